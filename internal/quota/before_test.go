@@ -1,0 +1,45 @@
+package quota_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/quota"
+)
+
+// TestStewardsAfterACut has ten members share 100 calls a second. Some go missing, and stewards that are appointed then give out more than
+// before. That counts only when all that are cut off must have been found.
+func TestStewardsAfterACut(t *testing.T) {
+	old, appointed := []string{"a", "b", "c"}, []string{"a", "d", "e"}
+	for name, tc := range map[string]struct {
+		missing  int
+		stewards []string
+		after    time.Duration
+		want     int // calls a second
+	}{
+		"new stewards":                {2, appointed, 0, 20},
+		"the same stewards":           {2, old, 0, 50},
+		"new ones, nobody is missing": {0, appointed, 0, 50},
+		"new ones, a minute later":    {2, appointed, time.Minute, 50},
+	} {
+		m := quota.NewMember(0, quota.Config{Limit: quota.Limit{Count: 100, Per: time.Second}})
+		tell := func(now time.Duration, stewards []string, level float64) {
+			for _, s := range stewards {
+				m.Told(now, s, quota.Answer{Level: level, Limit: 100})
+			}
+		}
+		m.Meet(0, 10, 0, old)
+		tell(0, old, 20)
+		m.Meet(0, 10-tc.missing, tc.missing, tc.stewards)
+		sent := 0
+		for now := tc.after; now < tc.after+4*time.Second; now += time.Millisecond {
+			tell(now, tc.stewards, 50)
+			if _, ok := m.Take(now, 1, 0); ok && now >= tc.after+3*time.Second {
+				sent++
+			}
+		}
+		if sent < tc.want-1 || sent > tc.want+1 {
+			t.Errorf("%s: %d calls a second, want %d", name, sent, tc.want)
+		}
+	}
+}
