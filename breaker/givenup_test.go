@@ -152,6 +152,32 @@ func TestAPageWithManyCharts(t *testing.T) {
 	})
 }
 
+// A stranger sends a dozen requests between two of others, each for something slow, and waits for a moment only.
+func TestStrangerAtAQuietServer(t *testing.T) {
+	for _, gap := range []time.Duration{400 * time.Millisecond, 5 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			b := breaker.New("a", breaker.Config{})
+			for range 100 {
+				time.Sleep(gap)
+				_, _ = ask(t, b, time.Minute, usual/10)
+			}
+			var stranger sync.WaitGroup
+			for range 12 {
+				time.Sleep(15 * time.Millisecond)
+				stranger.Go(func() {
+					ctx, end := context.WithTimeout(t.Context(), 100*time.Millisecond)
+					defer end()
+					_ = b.Do(attempts.Serve(ctx), func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
+				})
+			}
+			stranger.Wait()
+			if s := b.State(); s != breaker.Closed {
+				t.Errorf("with an answer every %v the breaker is %v", gap, s)
+			}
+		})
+	}
+}
+
 // Most people do not wait for the suggestions of a language model, which takes two seconds.
 func TestSuggestionsThatNobodyWaitsFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -18,7 +18,8 @@ func (b *Breaker) room(ctx context.Context, a *coord.Advice, n int, class rank.C
 	if attempts.StopwatchOf(ctx) != nil || isLongPoll(ctx) {
 		return 0, nil
 	}
-	as := hub.Asker{Class: class, Retry: n > 1, Only: b.lone.Load(), Timeout: b.timeout(ctx).Patience, Spread: spread(now)}
+	w := b.timeout(ctx)
+	as := hub.Asker{Class: class, Retry: n > 1, Only: b.lone.Load(), Timeout: w.Patience, Chosen: w.Cancelled, Spread: spread(now)}
 	if n == 0 { // class says which first attempts go, and this is none
 		as.Class = attempts.Class(ctx)
 	}

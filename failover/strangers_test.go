@@ -302,3 +302,65 @@ func afterAnOutage(t *testing.T, s said) (failed int) {
 	all.Wait()
 	return int(after.Load())
 }
+
+// TestStrangersInAnOverload has a server take twenty times as long for half a minute, and keep its queue. The program gives each request a
+// second. Whatever time a stranger chooses, the window closes, so that the queue is gone soon after.
+func TestStrangersInAnOverload(t *testing.T) {
+	t.Parallel()
+	for _, s := range []said{nil, {retryhttp.Timeout: {"200"}}, {retryhttp.Timeout: {"900"}}, {retryhttp.Timeout: {"86400000"}}} {
+		t.Run(fmt.Sprint(s), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				if failed := afterAnOverload(t, s); failed > 0 {
+					t.Errorf("%d requests of others fail over ten seconds after it", failed)
+				}
+			})
+		})
+	}
+}
+
+func afterAnOverload(t *testing.T, s said) (failed int64) {
+	g, err := failover.New("payments", failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer g.Close()
+	const begins, ends = 25 * time.Second, 55 * time.Second
+	start := time.Now()
+	var mu sync.Mutex
+	var free time.Duration // when the server has done what it has got
+	server := func(ctx context.Context, _ failover.Endpoint) error {
+		now, takes := time.Since(start), 5*time.Millisecond
+		if begins < now && now < ends {
+			takes *= 20
+		}
+		mu.Lock()
+		free = max(free, now) + takes
+		answer := time.After(free - now)
+		mu.Unlock()
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-answer:
+			return nil
+		}
+	}
+	call := func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		return g.Do(ctx, server)
+	}
+	var all sync.WaitGroup
+	var after atomic.Int64
+	for i := range 7000 {
+		time.Sleep(10 * time.Millisecond)
+		all.Go(func() {
+			if i%10 == 0 {
+				_ = overHTTP(t.Context(), s, call)
+			} else if overHTTP(t.Context(), nil, call) != nil && time.Since(start) > ends+10*time.Second {
+				after.Add(1)
+			}
+		})
+	}
+	all.Wait()
+	return after.Load()
+}

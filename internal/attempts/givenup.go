@@ -16,9 +16,10 @@ import (
 // rule, because the upper one gives up some milliseconds earlier. If that said nothing, a service that answers nobody
 // would leave no evidence.
 type GivenUp struct {
-	tail   quantile.P95  // of the latency of answers
-	missed atomic.Uint32 // attempts given up since one was last answered
-	last   atomic.Int64  // when one was, to within often
+	tail   quantile.P95    // of the latency of answers
+	missed atomic.Uint32   // attempts given up since one was last answered
+	last   atomic.Int64    // when one was, to within often
+	gap    quantile.Median // of the time between answers, if that is often or more
 }
 
 // often is how closely the time of the last answer is known. Nothing else keeps healthy calls from writing it all the time.
@@ -33,9 +34,14 @@ func (g *GivenUp) Succeeded(now time.Duration) {
 		g.missed.Store(0)
 	}
 	if since := now - time.Duration(g.last.Load()); since >= often || since < 0 {
-		g.last.Store(int64(now))
+		if g.last.Swap(int64(now)) != 0 && since > 0 {
+			g.gap.Add(since)
+		}
 	}
 }
+
+// Gap returns how much time usually lies between two answers, or often if that is less or unknown.
+func (g *GivenUp) Gap() time.Duration { return max(g.gap.Value(), often) }
 
 // AnsweredWithin reports whether an attempt was answered less than d before now.
 func (g *GivenUp) AnsweredWithin(d, now time.Duration) bool {
@@ -49,6 +55,14 @@ type Wait struct {
 	Own       bool          // it has one of its own
 	Cancelled bool          // it had no deadline, or that was not over, or a client has chosen it
 	Patience  time.Duration // how long its caller waits for an answer that is of use; LongPatience if nobody knows
+}
+
+// Known returns Patience, or 0 if a client has chosen it.
+func (w Wait) Known() time.Duration {
+	if w.Cancelled {
+		return 0
+	}
+	return w.Patience
 }
 
 // LongPatience is how long callers are taken to wait who have no deadline, and at least those whose client has chosen it. If it were

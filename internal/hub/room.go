@@ -24,6 +24,7 @@ type Asker struct {
 	Retry   bool
 	Only    bool // no other endpoint could take it
 	Timeout time.Duration
+	Chosen  bool   // by a client of this process
 	Spread  uint32 // any number that differs from call to call
 }
 
@@ -58,7 +59,7 @@ func (e *Endpoint) caller(now time.Duration, a *coord.Advice, as Asker) window.C
 		part -= turnPart * as.Turn.Unit(0)
 	}
 	return window.Caller{Strained: a.Phi < coord.PhiFull && a.Coordinated() && a.Evidence.Strained(),
-		Patience: as.Timeout, Retry: as.Retry, Part: part, Answered: a.Answers && !a.Told, Follows: a.Coordinated() && !a.Told,
+		Patience: as.Timeout, Chosen: as.Chosen, Retry: as.Retry, Part: part, Answered: a.Answers && !a.Told, Follows: a.Coordinated() && !a.Told,
 		Usual: a.Usual, Fleet: a.Fleet, Only: as.Only, Probes: a.Probes(), Chance: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), Awake: awake.Since(now),
 	}
 }
