@@ -60,8 +60,7 @@ type usedService struct {
 	endpoints byname.Table[*usedEndpoint]
 
 	// The watcher's notes.
-	odd    bool // this member's policy differs from that of most replicas of its program, and that has been logged
-	misfit bool // the log has said that the AttemptTimeout does not suit
+	odd bool // this member's policy differs from that of most replicas of its program, and that has been logged
 }
 
 type usedEndpoint struct {

@@ -14,8 +14,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestSolitary has a member that is alone in its cluster make calls that all fail. Its log must say so, as that of a process without a
-// cluster does.
+// TestSolitary has a member that is alone in its cluster make calls that all fail, or nearly do. Its log must say so, as that of a
+// process without a cluster does.
 func TestSolitary(t *testing.T) {
 	for name, tt := range map[string]struct {
 		every time.Duration
@@ -24,6 +24,7 @@ func TestSolitary(t *testing.T) {
 	}{
 		"refused":           {100 * time.Millisecond, func(context.Context) error { return errors.New("refused") }, "gossip: payments fails since "},
 		"refused, seldom":   {2 * time.Second, func(context.Context) error { return errors.New("refused") }, "gossip: payments fails since "},
+		"late answers":      {100 * time.Millisecond, func(context.Context) error { time.Sleep(900 * time.Millisecond); return nil }, "gossip: the AttemptTimeout of a service does not suit\" service=payments timeout=1s why="},
 		"no answer":         {100 * time.Millisecond, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }, "if the endpoint is up, that is too short\" service=payments endpoint=eu timeout=1s"},
 		"no answer, seldom": {2 * time.Second, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }, "if the endpoint is up, that is too short\" service=payments endpoint=eu timeout=1s"},
 	} {

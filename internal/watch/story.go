@@ -70,6 +70,7 @@ type ending struct {
 type story struct {
 	service *hub.Service
 	moves   moves
+	hints   hints
 
 	again       uint64 // as of the last tick
 	heard       bool   // in this tick
@@ -93,7 +94,6 @@ type story struct {
 	ended       time.Time // of the trouble before, if the log had told of it
 	sum, recent counts    // since it began, and since the log has told something
 	cost        counts    // from began to last
-	vain        bool      // the log has said that its AttemptTimeout may be too short
 	warned      time.Time // when the log last had a warning about one of its endpoints
 }
 
@@ -129,7 +129,9 @@ func (w *Watcher) hear(now time.Duration, e *Endpoint) {
 	if n.well += d.ok; d.vain() > 0 {
 		n.well = 0
 	}
-	s.tick.add(d)
+	if s.tick.add(d); d.ok > 0 {
+		s.hints.answered = w.at
+	}
 	if n.left {
 		return
 	}
@@ -199,6 +201,10 @@ func Agreed(names map[string]uint64, least uint64) []string {
 // tellServices ends a tick: it logs what has begun at the services, what has changed, and what is over.
 func (w *Watcher) tellServices() {
 	for service, s := range w.stories {
+		if !s.heard && w.Alone { // calls begin again after a pause
+			*s = story{service: service, again: service.Repeated(), hints: s.hints}
+			continue
+		}
 		if !s.heard { // this process does not use the service any more
 			delete(w.stories, service)
 			continue
@@ -209,6 +215,7 @@ func (w *Watcher) tellServices() {
 		s.again = again
 		s.next(w)
 		s.moves.tell(w, service.Name())
+		w.tellMisfit(s)
 		s.at = (s.at + 1) % lately
 		s.heard, s.tick, s.all, s.pods, s.bad, s.hurt, s.worst, s.avoided = false, counts{}, 0, 0, 0, 0, nil, false
 		clear(s.names)

@@ -1,0 +1,81 @@
+package failover_test
+
+import (
+	"context"
+	"log/slog"
+	"regexp"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+const forever = time.Hour // an answer that takes so long does not come
+
+// pods returns what calls a service of three pods, without a cluster and with an AttemptTimeout of a second. takes says how long the
+// answers of a pod take.
+func (w *witness) pods(t *testing.T, every time.Duration) (run func(lasts time.Duration, takes ...time.Duration)) {
+	g := group(t, failover.Config{
+		Endpoints: []failover.Endpoint{{Name: "0"}, {Name: "1"}, {Name: "2"}},
+		Retry:     retry.Policy{AttemptTimeout: time.Second}, Logger: slog.New(slog.NewTextHandler(w, nil)),
+	})
+	var calls sync.WaitGroup
+	t.Cleanup(calls.Wait)
+	return func(lasts time.Duration, takes ...time.Duration) {
+		for began := time.Now(); time.Since(began) < lasts; time.Sleep(every) {
+			calls.Go(func() {
+				_ = g.Do(t.Context(), func(ctx context.Context, e failover.Endpoint) error {
+					select {
+					case <-time.After(takes[e.Name[0]-'0']):
+						return nil
+					case <-ctx.Done():
+						return ctx.Err()
+					}
+				})
+			})
+		}
+	}
+}
+
+// says checks how often the log has had something since the last look.
+func (w *witness) says(t *testing.T, times int, what string) {
+	t.Helper()
+	if log, _ := w.told(); len(regexp.MustCompile(what).FindAllString(log, -1)) != times {
+		t.Errorf("want %d times %s in\n%s", times, what, log)
+	}
+}
+
+// TestTimeoutHasBecomeTooShort checks that the log names the timeout, once, when a service that has answered before no longer does so
+// in time. A short outage is no reason, and neither is a pod that hangs while others answer.
+func TestTimeoutHasBecomeTooShort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const ms, slow = time.Millisecond, 2 * time.Second
+		var w witness
+		run := w.pods(t, 100*ms)
+		run(10*time.Second, ms, ms, ms)
+		run(3*time.Minute, forever, ms, ms)
+		run(50*time.Second, slow, slow, slow)
+		w.says(t, 0, "AttemptTimeout")
+		run(30*time.Second, slow, slow, slow)
+		w.says(t, 1, `WARN msg="failover: no attempt at an endpoint has been answered within the AttemptTimeout for a minute; .* timeout=1s attempts=\d+ try=10s`)
+		time.Sleep(time.Minute)
+		run(2*time.Minute, slow, slow, slow)
+		w.says(t, 0, "AttemptTimeout")
+	})
+}
+
+// TestTimeoutCutsOffAnswers checks that a process without a cluster hears which timeout would do, and not again after a pause.
+func TestTimeoutCutsOffAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const takes = 900 * time.Millisecond
+		var w witness
+		run := w.pods(t, 100*time.Millisecond)
+		run(time.Minute, takes, takes, takes)
+		time.Sleep(time.Minute)
+		run(time.Minute, takes, takes, takes)
+		w.says(t, 1, `INFO msg="failover: the AttemptTimeout of a service does not suit" service=svc timeout=1s why="it is too short: .*; 1\.\ds would do"`)
+	})
+}
