@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -13,8 +14,8 @@ import (
 )
 
 // The log is read by people who want to know what broke, since when, and whom to wake. So a service whose calls fail has one
-// line when that begins, another one if it becomes something else, and one when it is over, whoever decides about the calls and
-// however many pods there are. The lines about single endpoints are for level debug.
+// line when that begins, another one if it becomes something else or the first pod is back, and one when it is over, whoever decides
+// about the calls and however many pods there are. The lines about single endpoints are for level debug.
 
 const (
 	lately   = 8  // ticks by which a pod is judged, or those since it began
@@ -60,6 +61,7 @@ func (c *counts) many(n uint64) bool { return n > 0 && float64(n) >= someLost*fl
 // ending is how the attempts at an endpoint end.
 type ending struct {
 	known, left bool
+	out         bool      // attempts have failed, and none has succeeded since
 	well        uint64    // attempts that have succeeded since the last one that did not
 	at          time.Time // when this was last read
 	was         counts
@@ -77,6 +79,8 @@ type story struct {
 	tick        counts
 	all         int               // endpoints in use
 	pods, bad   int               // those that were called lately, and the bad ones among them
+	out         int               // those in use that have not answered since they failed
+	awaited     bool              // the log has said that calls succeed again, but that some pods are still out
 	hurt        int               // those at which many calls fail, such as all those of one route
 	worst       *Endpoint         // one of the bad pods
 	avoided     bool              // first attempts avoid some of them
@@ -136,6 +140,9 @@ func (w *Watcher) hear(now time.Duration, e *Endpoint) {
 		return
 	}
 	s.all++
+	if n.out = d.ok == 0 && (n.out || d.silent+d.failed > 0); n.out {
+		s.out++
+	}
 	for _, b := range e.Because(now) {
 		if s.names == nil {
 			s.names = map[string]uint64{}
@@ -217,13 +224,17 @@ func (w *Watcher) tellServices() {
 		s.moves.tell(w, service.Name())
 		w.tellMisfit(s)
 		s.at = (s.at + 1) % lately
-		s.heard, s.tick, s.all, s.pods, s.bad, s.hurt, s.worst, s.avoided = false, counts{}, 0, 0, 0, 0, nil, false
+		s.heard, s.tick, s.all, s.pods, s.bad, s.hurt, s.out, s.worst, s.avoided = false, counts{}, 0, 0, 0, 0, 0, nil, false
 		clear(s.names)
 		clear(s.tellers)
 	}
 }
 
 func (s *story) next(w *Watcher) {
+	if s.awaited && s.out == 0 && s.all > 0 {
+		s.awaited = false
+		w.log(slog.LevelInfo, s.service.Name()+" has all its pods back", slog.String("service", s.service.Name()), slog.Int("pods", s.all))
+	}
 	calm := heals
 	if w.at.Sub(s.ended) < soon {
 		calm = flaps
@@ -253,7 +264,7 @@ func (s *story) next(w *Watcher) {
 	is := s.what()
 	if is.like(&s.trouble) {
 		s.other = 0
-	} else if s.healed == 0 {
+	} else if s.healed == 0 || is.reach == somePods {
 		s.other++
 	}
 	switch {
@@ -261,7 +272,7 @@ func (s *story) next(w *Watcher) {
 		s.over(w)
 	case s.said == 0 && (s.healed > 0 || !s.tellable(w, &is) || !w.troubles.Allow()):
 	case s.said == 0, s.other >= changes && s.said < mostSaid, s.other >= begins && is.excuses(&s.trouble):
-		s.said, s.trouble, s.other = s.said+1, is, 0
+		s.said, s.trouble, s.other, s.awaited = s.said+1, is, 0, false
 		s.tell(w)
 		s.recent = counts{}
 	}
@@ -294,6 +305,9 @@ func (s *story) over(w *Watcher) {
 		what = " has not been called for a minute. From "
 	}
 	text := s.service.Name() + what + s.began.Format(timeOfDay) + " to " + s.last.Format(timeOfDay) + " " + fate(&s.cost)
+	if s.awaited = s.healed > 0 && !s.trouble.below && s.out > 0; s.awaited {
+		text += fmt.Sprintf(". No answer yet from %d of %d pods", s.out, s.all)
+	}
 	w.log(slog.LevelInfo, text, append(s.attrs(&s.cost), slog.Duration("after", s.last.Sub(s.began).Round(time.Second)))...)
 }
 

@@ -90,6 +90,34 @@ func TestOneStory(t *testing.T) {
 	})
 }
 
+// TestPodByPod checks that the log has a line when the first pod is back although calls still fail, one if all are bad again, and
+// the last one within two seconds.
+func TestPodByPod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newEvening(t, "payments")
+		first := func(e *Endpoint) {
+			if e == v.pods[0] {
+				e.Totals.OK += 20
+			} else {
+				e.Totals.FailSlow += 2
+			}
+		}
+		v.run(time.Minute, 5, 0, 0)
+		v.run(10*time.Second, 0, 2, 0)
+		v.wants(`payments hangs on all 3 pods`)
+		v.run(6*time.Second, 0, 0, 0, first)
+		v.wants(`payments hangs on 2 of 3 pods since .* pods=3 bad=2`)
+		v.run(time.Minute, 0, 0, 0, first)
+		v.wants()
+		v.run(10*time.Second, 0, 2, 0)
+		v.wants(`payments hangs on all 3 pods`)
+		v.run(2*time.Second, 5, 0, 0)
+		v.wants(`payments answers again\. From .* calls failed"`)
+		v.run(time.Minute, 5, 0, 0)
+		v.wants()
+	})
+}
+
 // TestFieldsAgree checks that the fields of a line have the numbers of its sentence, also when half of the attempts that failed were
 // followed by others.
 func TestFieldsAgree(t *testing.T) {

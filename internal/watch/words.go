@@ -17,10 +17,20 @@ type trouble struct {
 	verb    string
 	below   bool     // a service that it calls is to blame
 	because []string // that one, then the one that that has called; nil if nobody has named them
+	reach   reach
 }
 
+// reach says how many of a service's pods are bad. It is 0 if that tells nothing.
+type reach int
+
+const (
+	somePods reach = iota + 1
+	allPods
+)
+
 func (t *trouble) like(other *trouble) bool {
-	return (t.verb == other.verb || t.below) && t.below == other.below && slices.Equal(t.because, other.because)
+	return (t.verb == other.verb || t.below) && t.below == other.below && slices.Equal(t.because, other.because) &&
+		(t.reach == other.reach || t.reach == 0 || other.reach == 0)
 }
 
 // excuses reports whether a service is to blame that is further down than the one that the log has named.
@@ -29,22 +39,36 @@ func (t *trouble) excuses(said *trouble) bool {
 	return len(t.because) > n && slices.Equal(t.because[:n], said.because)
 }
 
-// what says what is wrong.
+// what says what is wrong, and where.
 func (s *story) what() trouble {
+	t := s.fault()
+	switch {
+	case t.below || s.bad == 0:
+		t.reach = 0
+	case s.bad < s.pods:
+		t.reach = somePods
+	default:
+		t.reach = allPods
+	}
+	return t
+}
+
+func (s *story) fault() trouble {
 	c := &s.recent
+	hangs := c.ok < c.silent || s.bad > 0 && s.out >= s.bad // the answers may be those of pods that are well
 	switch failures := c.silent + c.failed; {
 	case s.said > 0 && failures == 0 && !s.avoided: // there have been no calls that tell anything else
 		return s.trouble
 	case s.because != nil && 4*c.below >= failures: // who waits for the same gets no answer
-		return trouble{"fails", true, s.because}
+		return trouble{verb: "fails", below: true, because: s.because}
 	case 2*c.below > failures:
-		return trouble{"fails", true, s.told}
-	case 2*c.silent >= failures && c.silent > 0 && (c.ok < c.silent || s.told != nil):
+		return trouble{verb: "fails", below: true, because: s.told}
+	case 2*c.silent >= failures && c.silent > 0 && (hangs || s.told != nil):
 		fault := coord.FaultHangs
-		if c.ok >= c.silent {
+		if !hangs {
 			fault = coord.FaultSlow
 		}
-		return trouble{Does(fault), s.told != nil, s.told}
+		return trouble{verb: Does(fault), below: s.told != nil, because: s.told}
 	case c.failed > c.silent:
 		return trouble{verb: "fails"}
 	case s.avoided:

@@ -79,3 +79,21 @@ func TestTimeoutCutsOffAnswers(t *testing.T) {
 		w.says(t, 1, `INFO msg="failover: the AttemptTimeout of a service does not suit" service=svc timeout=1s why="it is too short: .*; 1\.\ds would do"`)
 	})
 }
+
+// TestFirstPodIsBack checks that the log says that calls succeed again, how many pods that leaves out, and when those are back.
+func TestFirstPodIsBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const ms = time.Millisecond
+		var w witness
+		run := w.pods(t, 10*ms)
+		run(20*time.Second, ms, ms, ms)
+		run(20*time.Second, forever, forever, forever)
+		w.says(t, 1, `svc hangs on all 3 pods`)
+		run(10*time.Second, ms, forever, forever)
+		w.says(t, 1, `svc answers again\. .*\. No answer yet from 2 of 3 pods"`)
+		run(20*time.Second, ms, ms, forever)
+		w.says(t, 0, `failover: svc `)
+		run(10*time.Second, ms, ms, ms)
+		w.says(t, 1, `INFO msg="failover: svc has all its pods back" service=svc pods=3`)
+	})
+}
