@@ -48,18 +48,18 @@ func (v *vain) count(now time.Duration, was, is *coord.Totals) {
 // Where some answers come in time, tellMisfit says what suits.
 func (w *Watcher) tellUnanswered(now time.Duration, e *Endpoint) {
 	v, timeout, s := &e.vain, e.AttemptTimeout(), w.storyOf(e.Service)
-	least, what := vainFor, "has ever been answered within the AttemptTimeout"
+	least, what := vainFor, "no attempt at an endpoint has ever been answered within the AttemptTimeout"
 	if v.answered {
 		if w.at.Sub(s.hints.answered) < vainAgain || s.run > 0 && s.trouble.below { // others answer in time, or the cause is known
 			return
 		}
-		least, what = vainAgain, "has been answered within the AttemptTimeout for a minute"
+		least, what = vainAgain, "no attempt at an endpoint has been answered within the AttemptTimeout for a minute"
 	}
 	if s.hints.vain || timeout == 0 || v.silent < vainFrom || v.last-v.since < least || now-v.last >= Abandoned || !w.troubles.Allow() {
 		return
 	}
 	s.hints.vain = true
-	w.log(slog.LevelWarn, "no attempt at an endpoint "+what+"; if the endpoint is up, that is too short",
+	w.log(slog.LevelWarn, what+"; if the endpoint is up, that is too short",
 		e.attrs(slog.Duration("timeout", timeout), slog.Uint64("attempts", v.silent), slog.Duration("try", tryTimes*timeout))...)
 }
 
