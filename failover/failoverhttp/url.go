@@ -28,7 +28,17 @@ type baseURL struct {
 	direct          atomic.Bool // a response came by a connection to addr, and not to a proxy
 	problem, shown  string      // why the URL cannot be used, if so, and the URL without secrets for the error
 
+	secure *baseURL // the same with https, if the endpoint has named no scheme
+
 	trust trust
+}
+
+// of returns the base URL for a request to u. An endpoint that names no scheme never takes a request's encryption away.
+func (b *baseURL) of(u *url.URL) *baseURL {
+	if b.secure != nil && u != nil && strings.EqualFold(u.Scheme, "https") {
+		return b.secure
+	}
+	return b
 }
 
 // maxURLs limits how many parsed URLs are kept, since the endpoints of a group may keep changing.
@@ -54,11 +64,13 @@ func (t *Transport) parsed(e *failover.Endpoint) *baseURL {
 		}
 	}
 	b := parseBase(e.URL)
-	if e.Host != "" {
-		b.called = e.Host
-		b.call(e.Host)
+	for b := b; b != nil; b = b.secure {
+		if e.Host != "" {
+			b.called = e.Host
+			b.call(e.Host)
+		}
+		b.trust.begin(clock.Now())
 	}
-	b.trust.begin(clock.Now())
 	next := urls{}
 	if old != nil && len(*old) < maxURLs {
 		next = maps.Clone(*old)
@@ -74,7 +86,13 @@ func (t *Transport) parsed(e *failover.Endpoint) *baseURL {
 
 func parseBase(raw string) *baseURL {
 	if isHost(raw) {
-		raw = "http://" + raw
+		secure := parseBase("https://" + raw)
+		if strings.HasSuffix(secure.host, ":443") {
+			return secure
+		}
+		b := parseBase("http://" + raw)
+		b.secure = secure
+		return b
 	}
 	u, err := url.Parse(raw)
 	scheme, _, _ := strings.Cut(strings.ToLower(raw), ":")
@@ -129,7 +147,7 @@ func (t *Transport) direct(r *http.Request, e *failover.Endpoint, b *baseURL, ro
 	case e.URL == "":
 		return r.URL, r.Host, nil
 	}
-	if b.problem != "" {
+	if b = b.of(r.URL); b.problem != "" {
 		return nil, "", fmt.Errorf("failoverhttp: endpoint %q of service %q: URL %q %s",
 			e.Name, t.group.Service(), b.shown, b.problem)
 	}

@@ -94,13 +94,26 @@ func FuzzJoin(f *testing.F) {
 	})
 }
 
+// TestURLWithoutScheme checks that a request keeps its https unless the endpoint's URL says http, and gets it at port 443.
 func TestURLWithoutScheme(t *testing.T) {
-	for raw, want := range map[string]string{
-		"h": "http://h/x", "api.example.com/v1": "http://api.example.com/v1/x", "h:80": "http://h:80/x", "127.0.0.1:80/v1": "http://127.0.0.1:80/v1/x", "[::1]:80": "http://[::1]:80/x",
+	for _, tc := range []struct{ base, from, want string }{
+		{"h", "http", "http://h/x"},
+		{"h", "", "http://h/x"},
+		{"api.example.com/v1", "http", "http://api.example.com/v1/x"},
+		{"127.0.0.1:80/v1", "http", "http://127.0.0.1:80/v1/x"},
+		{"[::1]:80", "http", "http://[::1]:80/x"},
+		{"h:4430", "http", "http://h:4430/x"},
+		{"h", "https", "https://h/x"},
+		{"h:80", "https", "https://h:80/x"},
+		{"h:8443/v1", "https", "https://h:8443/v1/x"},
+		{"h:443", "http", "https://h:443/x"},
+		{"[::1]:443/v1", "", "https://[::1]:443/v1/x"},
+		{"http://h:443", "https", "http://h:443/x"},
 	} {
-		b := parseBase(raw)
-		if b.problem != "" || b.join(&url.URL{Path: "/x"}, new(url.URL)).String() != want {
-			t.Errorf("%s: %+v", raw, b)
+		r := &http.Request{URL: &url.URL{Scheme: tc.from, Host: "svc", Path: "/x"}}
+		got, host, err := direct(new(Transport), r, &failover.Endpoint{URL: tc.base, Host: "name"})
+		if err != nil || got.String() != tc.want || host != "name" {
+			t.Errorf("%s goes to %s as %v, called %s (%v); want %s", r.URL, tc.base, got, host, err, tc.want)
 		}
 	}
 }
