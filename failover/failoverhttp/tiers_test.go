@@ -27,15 +27,15 @@ func TestTiersAbove(t *testing.T) {
 		serve http.HandlerFunc // of the last tier, meanwhile
 		least float64          // share of the calls that succeed meanwhile
 		most  float64          // attempts at the last tier for each of them
-		holds bool             // the tiers above may hold calls back, since they would not be answered in time
+		phi   float64          // share of the calls that the tiers above let through at least; they hold back what would not be answered in time
 	}{
-		{"refuses", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }, 0, .5, false},
+		{"refuses", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }, 0, .5, 1},
 		{"refuses half", func(w http.ResponseWriter, _ *http.Request) {
 			if rand.IntN(2) == 0 {
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}
-		}, .99, 2.25, false},
-		{"hangs", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, 0, .5, true},
+		}, .99, 2.25, 1},
+		{"hangs", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, 0, .5, .8},
 	} {
 		t.Run(tc.fault, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -106,7 +106,7 @@ func TestTiersAbove(t *testing.T) {
 				}
 				for _, g := range above {
 					for _, d := range g.Explain().Decisions {
-						if d.Phi < 1 && !tc.holds {
+						if d.Phi < tc.phi {
 							t.Errorf("%s is restricted: %+v", d.Endpoint, d)
 						}
 					}
