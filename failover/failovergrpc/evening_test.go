@@ -47,6 +47,7 @@ type evening struct {
 	net     *virtual.Network
 	log     journal // the gateway's
 	grpc    bool    // or else HTTP
+	harmed  bool    // a pod has had a fault, or has ended while it was called
 	started int
 	seeds   []string
 	stop    []func()
@@ -322,6 +323,7 @@ func (s *evening) run(lasts time.Duration) {
 
 // breaks gives some pods a fault until the returned function is called.
 func (s *evening) breaks(pods []*replica, fault func(ctx context.Context, p *replica, route string) error) (mend func()) {
+	s.harmed = true
 	for _, p := range pods {
 		f := func(ctx context.Context, route string) error { return fault(ctx, p, route) }
 		p.fault.Store(&f)
@@ -366,6 +368,7 @@ func (s *evening) move() {
 
 // restart ends one pod after the other at once. Lookups hear of that a second late, and of the new one after another second.
 func (s *evening) restart() {
+	s.harmed = true
 	for _, p := range s.pods["payments"] {
 		s.end(p)
 		s.run(time.Second)
@@ -458,7 +461,7 @@ func play(t *testing.T, s *evening, fault func(*evening), says string) {
 		}
 	}
 	t.Logf("the gateway's log:\n%s", log)
-	if says == "" { // a few calls may fail before anybody knows which pod it is
+	if says == "" && s.harmed { // a few calls may fail before anybody knows which pod it is
 		log = regexp.MustCompile(`(?m)^.* failures=1?\d .*\n`).ReplaceAllString(log, "")
 	}
 	warnings := regexp.MustCompile("(?m)^.*level=(WARN|ERROR).*\n").FindAllString(log, -1)
