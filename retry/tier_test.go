@@ -217,6 +217,25 @@ func TestWhatDiscouragesTheTierAbove(t *testing.T) {
 	}
 }
 
+// TestHungCall checks that the tier above may retry a call that has hung only while nobody has retried it.
+func TestHungCall(t *testing.T) {
+	for _, tc := range []struct {
+		attempts, before int
+		want             bool
+	}{{1, 0, false}, {1, 1, true}, {2, 0, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx := retry.WithPrevious(t.Context(), tc.before)
+			err := retry.Do(ctx, retry.Policy{MaxAttempts: tc.attempts, AttemptTimeout: time.Second}, func(ctx context.Context) error {
+				<-ctx.Done()
+				return ctx.Err()
+			})
+			if got := retry.Discouraged(ctx); got != tc.want {
+				t.Errorf("%+v: discouraged %v (%v)", tc, got, err)
+			}
+		})
+	}
+}
+
 // TestRouteThatIsOff checks that Route.Off, the reason why there may be no retry, also
 // decides whether the client is discouraged.
 func TestRouteThatIsOff(t *testing.T) {
