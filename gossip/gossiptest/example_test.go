@@ -15,7 +15,7 @@ import (
 
 // A page shows no suggestions while their service is dimmed, and everything else all the same.
 func Example() {
-	cluster := gossiptest.New()
+	cluster := gossiptest.New() // in a test use For(t), which fails it if a name is misspelt
 	suggestions, err := failover.New("suggestions", failover.Config{
 		Cluster: cluster, Endpoints: []failover.Endpoint{{Name: "primary"}},
 	})
@@ -42,7 +42,7 @@ func Example() {
 func ExampleCluster_Dim() {
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer server.Close()
-	cluster := gossiptest.New()
+	cluster := gossiptest.New() // in a test use For(t), which fails it if a name is misspelt
 	payments, err := failover.New("payments", failover.Config{
 		Cluster: cluster, Endpoints: []failover.Endpoint{{Name: "primary", URL: server.URL}},
 	})
