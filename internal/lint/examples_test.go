@@ -32,3 +32,24 @@ func TestExamplesApart(t *testing.T) {
 		t.Errorf("%d clusters, %v", len(folders), err)
 	}
 }
+
+// TestSamplesToCopy checks what no compiler does in the samples that people begin with. Without the translation the alerts may find
+// no metrics, and without a key Join fails.
+func TestSamplesToCopy(t *testing.T) {
+	for _, file := range []string{"docs/observability.md", "examples/observe/moved/main.go"} {
+		for _, want := range []string{"prometheus.WithTranslationStrategy(otlptranslator.UnderscoreEscapingWithSuffixes)", ", otel.WithFewMetrics())"} {
+			if !strings.Contains(read(t, file), want) {
+				t.Errorf("%s lacks %s", file, want)
+			}
+		}
+	}
+	keyed := regexp.MustCompile(`FromEnvironment\(\)|Keys:|AllowPlaintext:`)
+	for _, p := range allPages(t) {
+		all, _ := p.fences(t)
+		for _, f := range all {
+			if strings.Contains(f.code, "gossip.Join(") && !keyed.MatchString(f.code) {
+				t.Errorf("%s:%d: this block joins a cluster without a key", p.file, f.line)
+			}
+		}
+	}
+}

@@ -37,12 +37,13 @@ func main() {
 
 	exporter, err := prometheus.New(prometheus.WithoutScopeInfo(), prometheus.WithTranslationStrategy(otlptranslator.UnderscoreEscapingWithSuffixes))
 	must(err)
-	metrics, err := otel.New(otel.WithMeterProvider(sdkmetric.NewMeterProvider(sdkmetric.WithReader(exporter))))
+	meters := sdkmetric.NewMeterProvider(sdkmetric.WithReader(exporter))
+	metrics, err := otel.New(otel.WithMeterProvider(meters), otel.WithFewMetrics()) // what alerts need; the whole dashboard needs all
 	must(err)
 
 	member := gossip.Config{
 		Bind:   *members,
-		Shadow: true, // without it the replicas decide as one
+		Shadow: true, // at first only watch what the cluster would do; each replica decides by itself
 		Hooks:  metrics.Gossip(),
 	}
 	must(member.FromEnvironment()) // GOSSIP_CLUSTER, GOSSIP_SEEDS, GOSSIP_KEY_FILE, ZONE
