@@ -152,7 +152,7 @@ func (c *call) translated(ref string, e *failover.Endpoint, sent *url.URL, host 
 	if e.URL == "" { // requests to this endpoint keep their own URL
 		return ref, sameHost(u, c.req.URL.Scheme, c.req.URL.Host)
 	}
-	b := c.t.parsed(e)
+	b := c.t.parsed(e).of(c.req.URL)
 	switch {
 	case b.isMeant(u, host):
 		path, below := strings.CutPrefix(u.EscapedPath(), b.escaped)

@@ -207,6 +207,9 @@ func TestTranslated(t *testing.T) {
 		{"http://e/v1", "svc", "http://svc/new", away + "http://e/new"},
 		{"http://e/v%2F1", "e", "/v%2F1/a%2Fb", "/a%2Fb"},
 
+		{"e", "e", "/new", "/new"},
+		{"e/v1", "e", "https://e/v1/new", "https://svc/new"},
+
 		{"", "svc", "http://other/new", away + "http://other/new"},
 		{"", "svc", "http://svc/new", "http://svc/new"},
 	} {
