@@ -3,11 +3,6 @@ package breaker
 import (
 	"context"
 	"sync/atomic"
-
-	"github.com/murmuration-go/murmuration/internal/awake"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/rank"
 )
 
 // Allow is the two-step form of Do, for calls that cannot be wrapped in a function. It
@@ -19,45 +14,17 @@ import (
 // error marked by Neutral, or it counts as a failure.
 func (b *Breaker) Allow() (done func(error), err error) {
 	ctx := context.Background()
-	a := b.shared.Advice()
-	if err := b.admit(ctx, a, 1, rank.Critical); err != nil {
+	var begun attempt
+	if err := b.begin(ctx, &begun, 1); err != nil {
 		return nil, b.refused(ctx, err)
 	}
-	now, w := clock.Now(), b.timeout(ctx)
-	room, ok := b.shared.Counted(now)
-	if !ok {
-		var err error
-		if room, err = b.room(ctx, a, 1, rank.Critical, now); err != nil {
-			return nil, b.refused(ctx, err)
-		}
-	}
-	awake.Calling(now)
-	b.shared.Wanted(spread(now))
-	p, err := b.enter(a, now)
-	if err != nil {
-		b.shared.Over(now, room, coord.Neutral, 0, 0)
-		b.shared.RefusedByBreaker()
-		return nil, b.refused(ctx, err)
-	}
-	at := b.shared.Send(a, telling(w), false, spread(now))
-	var once atomic.Bool
+	at := &struct {
+		attempt
+		done atomic.Bool
+	}{attempt: begun}
 	return func(err error) {
-		if once.Swap(true) {
-			return
+		if !at.done.Swap(true) {
+			_ = b.end(ctx, &at.attempt, err)
 		}
-		ended := clock.Now()
-		lost := awake.Lost(ended - now)
-		took := ended - now - lost
-		o := b.outcome(ctx, err, took, w, a)
-		if stoodStill(err, took, lost) {
-			o = coord.Neutral
-		}
-		if o == coord.Success {
-			b.givenUp.Succeeded(ended)
-		}
-		b.notePushback(err, o)
-		at.End(o, took)
-		b.shared.Over(ended, room, o, took, w.Patience)
-		p.end(b.judged(o, err, ended), now)
 	}, nil
 }

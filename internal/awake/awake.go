@@ -33,12 +33,18 @@ var process watcher
 
 // Calling says that a call begins. Pauses are noticed for ten seconds from then on.
 func Calling(now time.Duration) {
-	if now < clock.Real || now-time.Duration(process.called.Load()) < time.Second {
+	if now-time.Duration(process.called.Load()) >= time.Second {
+		process.call(now)
+	}
+}
+
+func (c *watcher) call(now time.Duration) {
+	if now < clock.Real {
 		return
 	}
-	process.called.Store(int64(now))
-	if process.due.Load() == 0 {
-		process.look(0, now)
+	c.called.Store(int64(now))
+	if c.due.Load() == 0 {
+		c.look(0, now)
 	}
 }
 

@@ -69,6 +69,13 @@ func (e *Endpoint) EndedWell(s window.Sent, took time.Duration) bool {
 	return e == nil || e.window.EndedWell(s, took)
 }
 
+// Leave takes back an attempt for which there was room, and that needs none after all.
+func (e *Endpoint) Leave(s window.Sent) {
+	if e != nil {
+		e.window.Leave(s)
+	}
+}
+
 // Over takes in how an attempt has ended for which there was room.
 func (e *Endpoint) Over(now time.Duration, s window.Sent, o coord.Outcome, took, timeout time.Duration) {
 	switch {
