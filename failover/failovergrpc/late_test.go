@@ -1,0 +1,82 @@
+package failovergrpc_test
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	testpb "google.golang.org/grpc/interop/grpc_testing"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/murmuration-go/murmuration/failover"
+)
+
+// expiring is a context whose time is over when over is closed.
+type expiring struct {
+	context.Context
+	over chan struct{}
+}
+
+func (e expiring) Done() <-chan struct{} { return e.over }
+
+func (e expiring) Err() error {
+	select {
+	case <-e.over:
+		return context.DeadlineExceeded
+	default:
+		return nil
+	}
+}
+
+// TestAnswerBeforeTheDeadline: the caller's time ends just after the answer has come. That is the result, unless there would have been a retry.
+func TestAnswerBeforeTheDeadline(t *testing.T) {
+	for code := codes.OK; code <= codes.Unauthenticated; code++ {
+		t.Run(code.String(), func(t *testing.T) {
+			ctx := expiring{context.Background(), make(chan struct{})}
+			slow := grpc.WithUnaryInterceptor(func(own context.Context, m string, q, r any, cc *grpc.ClientConn, next grpc.UnaryInvoker, o ...grpc.CallOption) error {
+				defer close(ctx.over)
+				return next(own, m, q, r, cc, o...)
+			})
+			s := newSetup(t, failover.Config{}, []grpc.DialOption{slow}, newServer(t, says(code, 0)).addr)
+			_, err := s.client.EmptyCall(ctx, &testpb.Empty{})
+			if code == codes.Unavailable {
+				wantCode(t, err, codes.DeadlineExceeded)
+			} else {
+				wantCode(t, err, code)
+			}
+		})
+	}
+}
+
+// madeUp is a stream that gRPC knows nothing of, and that never answers.
+type madeUp struct {
+	grpc.ClientStream
+	ctx context.Context
+}
+
+func (s madeUp) Header() (metadata.MD, error) { <-s.ctx.Done(); return nil, s.ctx.Err() }
+
+// TestCloseAfterStreamOfInterceptor: Close ends although nobody reports the end of a stream, whether or not its caller has given it up.
+func TestCloseAfterStreamOfInterceptor(t *testing.T) {
+	own := grpc.WithStreamInterceptor(func(ctx context.Context, _ *grpc.StreamDesc, _ *grpc.ClientConn, _ string, _ grpc.Streamer, _ ...grpc.CallOption) (grpc.ClientStream, error) {
+		return madeUp{ctx: ctx}, nil
+	})
+	for _, givenUp := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSetup(t, failover.Config{}, []grpc.DialOption{own}, "passthrough:///unused")
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			if _, err := s.client.FullDuplexCall(ctx); err != nil {
+				t.Fatal(err)
+			}
+			if givenUp {
+				cancel()
+			}
+			if err := s.conn.Close(); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
