@@ -10,9 +10,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/limits"
 )
 
-// tellQuotas tells the group's quotas what the vendor says with its answer to an attempt.
+// tellQuotas tells the group's quotas what the vendor says with its answer to an attempt, if there was one.
 func (c *call) tellQuotas(a *attempt, err error) {
-	if !c.group.HasQuotas() {
+	if !c.group.HasQuotas() || err != nil && !a.gotAnswer() {
 		return
 	}
 	said := metadata.Join(a.header, a.trailer)
@@ -22,6 +22,11 @@ func (c *call) tellQuotas(a *attempt, err error) {
 		said.Set("retry-after", strconv.FormatFloat(wait.Seconds(), 'f', 3, 64))
 	}
 	limits.Answered(a, said, refused)
+}
+
+// gotAnswer reports whether the server has sent headers or a status. Without a sightings handler only their metadata show that.
+func (a *attempt) gotAnswer() bool {
+	return a.saw(seenHeaders|seenStatus) || len(a.header) > 0 || a.madeStream() && len(a.trailer) > 0
 }
 
 // tellQuotas does the same for the first answer on a stream, or its end.

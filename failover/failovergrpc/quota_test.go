@@ -124,3 +124,24 @@ func TestAccountOfEachEndpoint(t *testing.T) {
 		t.Errorf("%v calls go to the endpoint with room", n)
 	}
 }
+
+// TestQuotaWithoutAnswer: a call that gets no answer does not show that the vendor accepts calls again. Any status does.
+func TestQuotaWithoutAnswer(t *testing.T) {
+	for _, answers := range []bool{false, true} {
+		ctx, cancel := context.WithCancel(bounded(t))
+		defer cancel()
+		l, c := limiter(t, quota.Config{})
+		a := newServer(t, func(ctx context.Context, _ int) error {
+			l.Heard(quota.Status{Refused: true, RetryAfter: time.Minute, Took: time.Hour}) // another call, which went earlier
+			if !answers {
+				cancel()
+				<-ctx.Done()
+			}
+			return status.Error(codes.NotFound, "as told")
+		})
+		_, err := newSetup(t, c, nil, a.addr).client.EmptyCall(ctx, &testpb.Empty{})
+		if d := l.Explain().Paused; (d == 0) != answers {
+			t.Errorf("after %v the quota pauses for %v", err, d)
+		}
+	}
+}
