@@ -6,7 +6,10 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"reflect"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
@@ -56,4 +59,67 @@ func TestErrorsOfTheBase(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestCauseOfTheCaller: net/http returns the cause with which a context has ended.
+func TestCauseOfTheCaller(t *testing.T) {
+	mine := errors.New("mine")
+	for _, limit := range []time.Duration{0, time.Hour} {
+		for _, method := range []string{"GET", "POST"} {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: limit}}, stub(func(r *http.Request) (*http.Response, error) {
+					<-r.Context().Done()
+					return nil, context.Cause(r.Context())
+				}), "http://a")
+				late, stop := context.WithTimeoutCause(t.Context(), time.Second, mine)
+				defer stop()
+				cancelled, cancel := context.WithCancelCause(t.Context())
+				time.AfterFunc(2*time.Second, func() { cancel(mine) })
+				for _, ctx := range []context.Context{late, cancelled} {
+					if _, err := s.transport.RoundTrip(request(t, method, "http://svc/", "").WithContext(ctx)); err != mine {
+						t.Errorf("%s with AttemptTimeout %v: got a %T: %v", method, limit, err, err)
+					}
+				}
+			})
+		}
+	}
+}
+
+// TestErrorOfInvalidRequest: it is that of net/http, and retry.NotSent knows it.
+func TestErrorOfInvalidRequest(t *testing.T) {
+	srv := server(t, statuses(200))
+	for _, spoil := range []func(*http.Request){
+		func(r *http.Request) { r.Header["a b"] = []string{"c"} },
+		func(r *http.Request) { r.Header["A"] = []string{"b\nc"} },
+		func(r *http.Request) { r.Header = nil },
+		func(r *http.Request) { r.Trailer = http.Header{"A\x00": nil} },
+		func(r *http.Request) { r.Method = "G T" },
+		func(r *http.Request) { r.URL.Scheme = "gopher" },
+		func(r *http.Request) { r.URL.Host = "" },
+	} {
+		req := request(t, "GET", srv.URL, "")
+		spoil(req)
+		_, want := new(http.Transport).RoundTrip(req)
+		_, err := newSetup(t, failover.Config{}, nil, "").transport.RoundTrip(req)
+		if !reflect.DeepEqual(err, want) || !retry.NotSent(&url.Error{Err: err}) {
+			t.Errorf("got a %T: %v, not sent: %v; want %v", err, err, retry.NotSent(err), want)
+		}
+	}
+}
+
+// TestClientTimeoutIsNamed: an http.Client says so only if its own timer has fired when the error arrives, and the deadline of the
+// context ends at the same moment.
+func TestClientTimeoutIsNamed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for range 50 {
+			s := newSetup(t, failover.Config{}, stub(func(r *http.Request) (*http.Response, error) {
+				<-r.Context().Done()
+				return nil, r.Context().Err()
+			}), "http://a")
+			s.client.Timeout = time.Second
+			if _, err := s.client.Get("http://svc/"); err == nil || !strings.Contains(err.Error(), "Client.Timeout exceeded") {
+				t.Fatalf("got %v", err)
+			}
+		}
+	})
 }
