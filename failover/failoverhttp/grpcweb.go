@@ -2,6 +2,8 @@ package failoverhttp
 
 import (
 	"bytes"
+	"compress/gzip"
+	"encoding/base64"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -14,13 +16,13 @@ import (
 // call which fails mostly has the trailer only.
 
 const (
-	webTrailer = 0x80 // the flags of the frame with the trailer
+	webTrailer = 0x80 // the flag of the frame with the trailer
+	webPacked  = 0x01 // that of a frame which is compressed
 	webLongest = 8192 // bytes of a trailer that are looked at
 )
 
 func isWeb(resp *http.Response) bool {
-	t := resp.Header.Get("Content-Type")
-	return strings.HasPrefix(t, "application/grpc-web") && !strings.HasPrefix(t, "application/grpc-web-text") // which is in base64
+	return strings.HasPrefix(resp.Header.Get("Content-Type"), "application/grpc-web")
 }
 
 // frames follows the frames of a body.
@@ -30,10 +32,29 @@ type frames struct {
 	left    int64   // bytes that follow in the present frame
 	past    bool    // there was a message
 	trailer []byte
+
+	text  bool   // the body is in base64
+	group []byte // of its characters, fewer than four
 }
 
-// follow takes in the next part of the body.
+// follow takes in the next part of the body. Text is decoded group by group, since there may be padding wherever the server has flushed.
 func (f *frames) follow(p []byte) {
+	if !f.text {
+		f.take(p)
+		return
+	}
+	for _, c := range p {
+		if f.group = append(f.group, c); len(f.group) == 4 {
+			var plain [3]byte
+			n, _ := base64.StdEncoding.Decode(plain[:], f.group) // the caller finds out what is wrong
+			f.take(plain[:n])
+			f.group = f.group[:0]
+		}
+	}
+}
+
+// take takes in the next bytes of the frames.
+func (f *frames) take(p []byte) {
 	for len(p) > 0 && !f.ended() {
 		if f.have < len(f.head) {
 			n := copy(f.head[f.have:], p)
@@ -43,28 +64,38 @@ func (f *frames) follow(p []byte) {
 			}
 		} else {
 			n := int(min(f.left, int64(len(p))))
-			if f.head[0] == webTrailer {
+			if f.head[0]&webTrailer != 0 {
 				f.trailer = append(f.trailer, p[:min(n, webLongest-len(f.trailer))]...)
 			}
 			f.left, p = f.left-int64(n), p[n:]
 		}
-		if f.have == len(f.head) && f.left == 0 && f.head[0] != webTrailer {
+		if f.have == len(f.head) && f.left == 0 && f.head[0]&webTrailer == 0 {
 			f.have, f.past = 0, true
 		}
 	}
 }
 
 // ended reports whether the trailer is complete. Nothing belongs behind it.
-func (f *frames) ended() bool { return f.have == len(f.head) && f.head[0] == webTrailer && f.left == 0 }
+func (f *frames) ended() bool {
+	return f.have == len(f.head) && f.head[0]&webTrailer != 0 && f.left == 0
+}
 
 // known reports whether the first frame is a message, or a trailer that is complete.
 func (f *frames) known() bool {
-	return f.past || f.ended() || f.have == len(f.head) && f.head[0] != webTrailer
+	return f.past || f.ended() || f.have == len(f.head) && f.head[0]&webTrailer == 0
 }
 
-// status returns the grpc-status in the trailer, or nothing.
+// status returns the grpc-status in the trailer, or nothing. Of compressions it knows gzip.
 func (f *frames) status() string {
-	for line := range bytes.Lines(f.trailer) {
+	trailer := f.trailer
+	if f.head[0]&webPacked != 0 {
+		z, err := gzip.NewReader(bytes.NewReader(trailer))
+		if err != nil {
+			return ""
+		}
+		trailer, _ = io.ReadAll(io.LimitReader(z, webLongest)) // its beginning may be enough
+	}
+	for line := range bytes.Lines(trailer) {
 		name, value, _ := strings.Cut(string(line), ":")
 		if strings.EqualFold(name, grpcStatus) {
 			return strings.TrimSpace(value)
@@ -87,6 +118,7 @@ type webBody struct {
 // gradeWeb is grade for gRPC-Web.
 func (a *attempt) gradeWeb(resp *http.Response) string {
 	b := &webBody{ReadCloser: resp.Body, begun: make(chan struct{})}
+	b.text = strings.HasPrefix(resp.Header.Get("Content-Type"), "application/grpc-web-text")
 	resp.Body = b
 	go func() {
 		defer close(b.begun)

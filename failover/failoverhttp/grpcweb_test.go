@@ -1,22 +1,40 @@
 package failoverhttp_test
 
 import (
+	"compress/gzip"
+	"encoding/base64"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
 // web returns a frame of gRPC-Web.
 func web(flags byte, text string) string {
 	n := len(text)
 	return string([]byte{flags, byte(n >> 24), byte(n >> 16), byte(n >> 8), byte(n)}) + text
+}
+
+func packed(text string) string {
+	var b strings.Builder
+	z := gzip.NewWriter(&b)
+	_, _ = io.WriteString(z, text)
+	_ = z.Close()
+	return b.String()
+}
+
+// inBubble runs a subtest in virtual time.
+func inBubble(t *testing.T, name string, f func(*testing.T)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) { synctest.Test(t, f) })
 }
 
 // TestGRPCWeb checks that responses of gRPC-Web count by the grpc-status in their bodies, and that the caller gets them unchanged, in
@@ -30,6 +48,9 @@ func TestGRPCWeb(t *testing.T) {
 		"OK":                             {web(0, "reply") + trailer("0"), []breaker.Outcome{success}},
 		"nothing but a trailer":          {trailer("14"), []breaker.Outcome{failure}},
 		"after messages":                 {web(0, "a") + web(0, "") + web(0, strings.Repeat("b", 2000)) + trailer("13"), []breaker.Outcome{success, failure}},
+		"a compressed trailer":           {web(0x81, packed("grpc-status: 14\r\n")), []breaker.Outcome{failure}},
+		"after a compressed message":     {web(1, packed("a")) + web(0, strings.Repeat("b", 2000)) + web(0x81, packed("grpc-status: 13\r\n")), []breaker.Outcome{success, failure}},
+		"an unknown compression":         {web(0x81, "grpc-status: 14"), []breaker.Outcome{success}},
 		"no fault of the pod":            {trailer("5"), []breaker.Outcome{neutral}},
 		"other names":                    {web(0x80, "Grpc-Message: grpc-status: 14\r\nGRPC-Status:0"), []breaker.Outcome{success}},
 		"a very long trailer":            {web(0x80, strings.Repeat("x: y\r\n", 5000)+"grpc-status: 14"), []breaker.Outcome{success}},
@@ -38,23 +59,51 @@ func TestGRPCWeb(t *testing.T) {
 		"nothing":                        {"", []breaker.Outcome{success}},
 		"a frame that promises too much": {"\x80\xff\xff\xff\xffgrpc-status: 14", []breaker.Outcome{failure}},
 	} {
-		for _, slowly := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s, byte by byte: %v", name, slowly), func(t *testing.T) {
+		for _, how := range []struct{ slowly, text bool }{{false, false}, {true, false}, {false, true}, {true, true}} {
+			inBubble(t, fmt.Sprintf("%s, %+v", name, how), func(t *testing.T) {
+				kind, sent := "application/grpc-web+proto", tc.body
+				if how.text { // in two parts, each with its padding
+					at, encode := min(len(sent), 4), base64.StdEncoding.EncodeToString
+					kind, sent = "application/grpc-web-text", encode([]byte(sent[:at]))+encode([]byte(sent[at:]))
+				}
 				s := newSetup(t, failover.Config{}, stub(func(*http.Request) (*http.Response, error) {
 					resp := respond(200)
-					resp.Header.Set("Content-Type", "application/grpc-web+proto")
-					body := io.Reader(strings.NewReader(tc.body))
-					if slowly {
+					resp.Header.Set("Content-Type", kind)
+					body := io.Reader(strings.NewReader(sent))
+					if how.slowly {
 						body = iotest.OneByteReader(body)
 					}
 					resp.Body = io.NopCloser(body)
 					return resp, nil
 				}), "http://a")
 				resp, err := s.client.Post("http://svc/", "application/grpc-web+proto", http.NoBody)
-				if code, body := read(t, resp, err); code != http.StatusOK || body != tc.body {
+				if code, body := read(t, resp, err); code != http.StatusOK || body != sent {
 					t.Errorf("got %d, %q", code, body)
 				}
 				s.Want(t, tc.want...)
+			})
+		}
+	}
+}
+
+// TestQuotaOfGRPC: RESOURCE_EXHAUSTED is a refusal, although it comes with status 200.
+func TestQuotaOfGRPC(t *testing.T) {
+	for status, want := range map[string]float64{"8": 1, "14": 0, "0": 0} {
+		for _, kind := range []string{"application/grpc", "application/grpc-web"} {
+			inBubble(t, kind+" "+status, func(t *testing.T) {
+				l, _ := quota.New("vendor", quota.Config{})
+				s := newSetup(t, failover.Config{Quotas: []*quota.Limiter{l}}, stub(func(*http.Request) (*http.Response, error) {
+					if kind == "application/grpc" {
+						return respond(200, "Content-Type", kind, "Grpc-Status", status), nil
+					}
+					resp := respond(200, "Content-Type", kind)
+					resp.Body = io.NopCloser(strings.NewReader(web(0x80, "grpc-status: "+status)))
+					return resp, nil
+				}), "http://a")
+				read2(s.client.Post("http://svc/", kind, http.NoBody))(t)
+				if got := l.Explain().Sums.Refused; got != want {
+					t.Errorf("%v calls count as refused", got)
+				}
 			})
 		}
 	}
