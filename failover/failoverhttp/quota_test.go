@@ -5,12 +5,14 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/quota"
+	"github.com/murmuration-go/murmuration/retry/quota/quotahttp"
 )
 
 // withQuota returns a client whose group has a single endpoint and a quota.
@@ -75,5 +77,31 @@ func TestQuotaUntilBodyEnds(t *testing.T) {
 	resp.Body.Close()
 	if calls != 2 || !l.Allow() || l.Allow() {
 		t.Errorf("after %d attempts not exactly one place is free", calls)
+	}
+}
+
+// TestQuotaWithStalledBody: looking for a refusal in a body that never comes does not keep a call from the next endpoint.
+func TestQuotaWithStalledBody(t *testing.T) {
+	for _, below := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			l, _ := quota.New("vendor", quota.Config{})
+			c := failover.Config{Quotas: []*quota.Limiter{l}}
+			base := http.RoundTripper(stub(func(r *http.Request) (*http.Response, error) {
+				if r.URL.Host == "b" {
+					return respond(200), nil
+				}
+				resp := respond(503)
+				resp.Body, _ = io.Pipe()
+				return resp, nil
+			}))
+			if below {
+				c.Quotas, base = nil, quotahttp.NewTransport(base, func(*http.Request) []*quota.Limiter { return []*quota.Limiter{l} })
+			}
+			s, began := newSetup(t, c, base, "http://a", "http://b"), time.Now()
+			if code, _ := read2(s.client.Get("http://svc/"))(t); code != 200 || time.Since(began) > time.Second/2 {
+				t.Errorf("got %d after %v", code, time.Since(began))
+			}
+			time.Sleep(failoverhttp.DefaultDrainTimeout) // after which the first response is closed
+		})
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
+	"time"
 )
 
 func TestRefused(t *testing.T) {
@@ -68,5 +70,32 @@ func TestRefusedWithoutBody(t *testing.T) {
 	}
 	if _, err := io.ReadAll(short); err != nil {
 		t.Error(err)
+	}
+}
+
+// TestRefusedWithStalledBody: a body that stalls holds nobody up. Its reader gets all of it, and closing it leaves no goroutine.
+func TestRefusedWithStalledBody(t *testing.T) {
+	for _, length := range []int64{-1, 10} {
+		for _, closed := range []bool{false, true} {
+			synctest.Test(t, func(t *testing.T) {
+				r, w := io.Pipe()
+				body, began := io.ReadCloser(r), time.Now()
+				defer func() { _ = body.Close() }()
+				if Refused(503, nil, &body, length) || time.Since(began) != patience {
+					t.Errorf("a refusal, or it took %v", time.Since(began))
+				}
+				if closed {
+					return
+				}
+				go func() {
+					_, _ = io.WriteString(w, "rate ")
+					_, _ = io.WriteString(w, "limit")
+					_ = w.Close()
+				}()
+				if got, err := io.ReadAll(body); string(got) != "rate limit" || err != nil {
+					t.Errorf("the reader gets %q, %v", got, err)
+				}
+			})
+		}
 	}
 }
