@@ -124,6 +124,31 @@ func TestAbsurdRetryAfter(t *testing.T) {
 	})
 }
 
+// TestLongRetryAfter: a wait is believed if the limit is for so long a time. Otherwise one call tries every five minutes.
+func TestLongRetryAfter(t *testing.T) {
+	const wait = 60000 * time.Second
+	for _, tc := range []struct {
+		name         string
+		limit        quota.Limit
+		lasts, opens time.Duration // for how long the vendor refuses calls, and when the first one is accepted
+		refused      int
+	}{
+		{"milliseconds by mistake", ten, time.Minute, 5 * time.Minute, 1},
+		{"a day that nobody has stated", ten, wait, wait, int(wait / (5 * time.Minute))},
+		{"a day", quota.Limit{Count: 1e6, Per: 24 * time.Hour}, wait, wait, 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l, began, refused := limiter(t, quota.Config{Limit: tc.limit}), time.Now(), 0
+			for ; l.Wait(t.Context()) == nil && time.Since(began) < tc.lasts; refused++ {
+				l.Heard(quota.Status{Refused: true, RetryAfter: wait - time.Since(began)})
+			}
+			if d := time.Since(began); d < tc.opens || d > tc.opens+time.Second || refused != tc.refused {
+				t.Errorf("%s: a call is accepted after %v and %d refusals", tc.name, d, refused)
+			}
+		})
+	}
+}
+
 // TestRefusedForAnother: a vendor that refuses a call for its tokens has requests left. Only a limiter for these knows better: without one,
 // the refusal counts for the limiter that there is.
 func TestRefusedForAnother(t *testing.T) {
