@@ -3,6 +3,7 @@ package quota_test
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -70,4 +71,21 @@ func BenchmarkAllow(b *testing.B) {
 			r.Allow()
 		}
 	})
+}
+
+// TestLessThanOne: half a call a minute is one in two minutes.
+func TestLessThanOne(t *testing.T) {
+	for _, per := range []time.Duration{time.Second, time.Minute, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			l, began := limiter(t, quota.Config{Limit: quota.Limit{Count: .5, Per: per}, MaxWait: 3 * per}), time.Now()
+			for range 6 {
+				if err := l.Wait(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if d := time.Since(began); d < 10*per-per/10 || d > 11*per {
+				t.Errorf("six calls take %v with half a call in %v", d, per)
+			}
+		})
+	}
 }
