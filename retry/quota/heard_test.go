@@ -189,6 +189,44 @@ func TestRefusedForHidden(t *testing.T) {
 	}
 }
 
+// TestRefusedElsewhere: refusals from a cache, or since another resource is used up, do not stop the quota's own calls.
+func TestRefusedElsewhere(t *testing.T) {
+	github := func(resource, limit, left string) []string {
+		return []string{"X-RateLimit-Resource", resource, "X-RateLimit-Limit", limit, "X-RateLimit-Remaining", left, "X-RateLimit-Reset", "50"}
+	}
+	core, hourly := github("core", "5000", "4000"), quota.Limit{Count: 5000, Per: time.Hour}
+	for _, tc := range []struct {
+		name              string
+		limit             quota.Limit
+		accepted, refused []string
+		stops             bool
+	}{
+		{"searches", hourly, core, github("search", "30", "0"), false},
+		{"searches, with a learned limit", quota.Limit{}, core, github("search", "30", "0"), false},
+		{"searches before all else", hourly, nil, github("search", "30", "0"), false},
+		{"a resource with the same limit", hourly, core, github("graphql", "5000", "0"), false},
+		{"a cache", hourly, core, []string{"Age", "3000", "Retry-After", "1800"}, false},
+		{"through a cache", hourly, core, []string{"Age", "0", "Retry-After", "50"}, true},
+		{"its own resource", hourly, github("graphql", "5000", "4000"), github("core", "5000", "0"), true},
+		{"its own, with less than is stated", hourly, nil, github("core", "60", "0"), true},
+		{"a quota for searches", quota.Limit{Count: 30, Per: time.Minute}, core, github("search", "30", "0"), true},
+		{"a secondary limit", hourly, core, append(github("search", "30", "20"), "Retry-After", "50"), true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := limiter(t, quota.Config{Limit: tc.limit})
+			for range 20 {
+				answer(t, l, false, tc.accepted...)
+			}
+			for range 2 {
+				answer(t, l, true, tc.refused...)
+			}
+			if d := l.Explain().Paused; (d > 2*time.Second) != tc.stops {
+				t.Errorf("%s: calls pause for %v", tc.name, d)
+			}
+		})
+	}
+}
+
 // TestHeard: callers without HTTP say it themselves.
 func TestHeard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
