@@ -16,13 +16,14 @@ import (
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
-// accounts returns a group of providers, each of which allows the account there 20 calls a second.
-func accounts(t *testing.T, names ...string) (*failover.Group, map[string]*quota.Limiter) {
+// accounts returns a group of providers, each of which allows the account there 20 calls a second. refusals counts the calls of
+// Hooks.Refused.
+func accounts(t *testing.T, refusals *atomic.Int64, names ...string) (*failover.Group, map[string]*quota.Limiter) {
 	t.Helper()
 	limits := map[string]*quota.Limiter{}
 	c := failover.Config{Retry: retry.Policy{AttemptTimeout: time.Second}}
 	for i, name := range names {
-		l, err := quota.New(name, quota.Config{Limit: quota.Limit{Count: 20, Per: time.Second}})
+		l, err := quota.New(name, quota.Config{Limit: quota.Limit{Count: 20, Per: time.Second}, Hooks: quota.Hooks{Refused: func(context.Context, *quota.Error) { refusals.Add(1) }}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -43,9 +44,9 @@ func TestAccounts(t *testing.T) {
 	for _, tc := range []struct{ wanted, least int }{{15, 900}, {30, 1800}, {60, 2300}} {
 		t.Run(fmt.Sprint(tc.wanted), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				g, limits := accounts(t, "a", "b")
 				var all sync.WaitGroup
-				var good atomic.Int64
+				var good, refusals atomic.Int64
+				g, limits := accounts(t, &refusals, "a", "b")
 				for range 60 * tc.wanted {
 					all.Go(func() {
 						ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
@@ -64,6 +65,10 @@ func TestAccounts(t *testing.T) {
 				if int(good.Load()) < tc.least {
 					t.Errorf("%d of %d calls succeed, want %d", good.Load(), 60*tc.wanted, tc.least)
 				}
+				lost, denied := int64(60*tc.wanted)-good.Load(), limits["a"].Explain().Sums.Denied+limits["b"].Explain().Sums.Denied
+				if n := refusals.Load(); n > lost || denied != float64(n) {
+					t.Errorf("%d calls fail, but hooks hear of %d refusals, and %v count as not sent", lost, n, denied)
+				}
 				if x := g.Explain(); len(x.Quotas) != 2 || !strings.Contains(x.String(), "all calls may go") && strings.Contains(x.String(), "no answer in time") {
 					t.Errorf("%v", x)
 				}
@@ -78,7 +83,7 @@ func TestAccounts(t *testing.T) {
 // TestAccountsFull: a call that no account has room for in time ends with the error of the one that would have it first.
 func TestAccountsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g, limits := accounts(t, "a", "b")
+		g, limits := accounts(t, new(atomic.Int64), "a", "b")
 		for name, wait := range map[string]time.Duration{"a": time.Hour, "b": time.Minute} {
 			limits[name].Heard(quota.Status{Refused: true, RetryAfter: wait})
 		}

@@ -53,7 +53,7 @@ func (g *Group) take(ctx context.Context, t *target) (context.Context, limits.Ca
 	return limits.Begin(ctx, g.quotasFor(t))
 }
 
-// takeNow is take for an attempt that does not wait: a hedge, which would not help, or one for which another endpoint may have room.
+// takeNow is take for a hedge, which would not help if it had to wait.
 func (g *Group) takeNow(ctx context.Context, t *target) (context.Context, limits.Call, error) {
 	if !g.HasQuotas() {
 		return ctx, nil, nil
@@ -70,7 +70,7 @@ func (w *way) take(ctx context.Context, g *Group, step *route.Step) (context.Con
 	var taken limits.Call
 	at, ok := w.course.FindRoom(&w.Table, w.routes, step.At, func(endpoint int) (time.Duration, bool) {
 		var err error
-		own, taken, err = g.takeNow(ctx, w.targets[endpoint])
+		own, taken, err = limits.Try(ctx, g.quotasFor(w.targets[endpoint]))
 		if e := (*limits.Error)(nil); errors.As(err, &e) && e.Temporary() {
 			return e.Wait, false
 		}

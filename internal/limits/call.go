@@ -18,11 +18,20 @@ type Call interface {
 // Begin waits until a call may go that needs all of the quotas, of which some may be nil, and returns the context for it. A call that needs
 // none is nil.
 func Begin(ctx context.Context, all []*Limiter) (context.Context, Call, error) {
+	return begin(ctx, all, false)
+}
+
+// Try is Begin for a call that goes now, and else looks for room elsewhere. So its *Error is no refusal, and no hook or counter hears of it.
+func Try(ctx context.Context, all []*Limiter) (context.Context, Call, error) {
+	return begin(ctx, all, true)
+}
+
+func begin(ctx context.Context, all []*Limiter, try bool) (context.Context, Call, error) {
 	for _, l := range all {
 		if l == nil {
 			continue
 		}
-		c, err := l.begin(ctx, all)
+		c, err := l.begin(ctx, all, try)
 		if err != nil {
 			return ctx, nil, err
 		}

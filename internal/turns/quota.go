@@ -75,6 +75,13 @@ func (q *Quota) Take(now time.Duration, cost float64, patience time.Duration) (t
 	return turn, ready, ok
 }
 
+// Try reports whether a call may go now, and takes what it costs. If it may not, nothing is counted.
+func (q *Quota) Try(now time.Duration, cost float64) bool {
+	q.mu.Lock()
+	defer q.unlock()
+	return q.member.Try(now, cost)
+}
+
 // Return gives back what a call has got: its place in line, or what it was expected to cost. It reports whether the call was still
 // in line.
 func (q *Quota) Return(now time.Duration, turn quota.Turn, cost float64) (waited bool) {
