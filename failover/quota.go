@@ -45,32 +45,80 @@ func (g *Group) allQuotas() []*limits.Limiter {
 	return all
 }
 
-// take waits until an attempt may go, and returns the context for it. The Call is nil if it needs no quota.
-func (g *Group) take(ctx context.Context, t *target) (context.Context, limits.Call, error) {
-	if !g.HasQuotas() {
-		return ctx, nil, nil
-	}
-	return limits.Begin(ctx, g.quotasFor(t))
-}
-
-// takeNow is take for a hedge, which would not help if it had to wait.
+// takeNow takes what a hedge needs, and returns the context for it. A hedge does not wait, since it would not help then. The Call is nil if
+// it needs no quota.
 func (g *Group) takeNow(ctx context.Context, t *target) (context.Context, limits.Call, error) {
 	if !g.HasQuotas() {
 		return ctx, nil, nil
 	}
-	return g.take(limits.Hurry(ctx), t)
+	return limits.Begin(limits.Hurry(ctx), g.quotasFor(t))
 }
 
-// take takes what the next attempt needs. If endpoints have accounts of their own, it may move the attempt to one that has room.
-func (w *way) take(ctx context.Context, g *Group, step *route.Step) (context.Context, limits.Call, error) {
-	if g.config.QuotasOf == nil || len(w.targets) == 1 || step.For == route.Diverted {
-		return g.take(ctx, w.targets[step.At])
+// below is what a call has found out about quotas below the group; see limits.Full.
+type below struct {
+	of      map[*target][]*limits.Limiter
+	planned route.Step // the present attempt, before it was moved to where there may be room
+}
+
+// mostBelow is how many endpoints a call tries in vain before it waits. There may be dozens of pods with one account.
+const mostBelow = 4
+
+// full reports whether an attempt has found no room below the group. Then it counts for nothing, and step is the same attempt anew.
+func (w *way) full(t *target, err error, step *route.Step) bool {
+	f, ok := err.(*limits.Full)
+	if !ok || w.below.at(t) != nil {
+		return false
 	}
-	var own context.Context
-	var taken limits.Call
+	if w.below == nil {
+		w.below = &below{of: map[*target][]*limits.Limiter{}, planned: *step}
+	}
+	w.below.of[t], *step = f.Quotas, w.below.planned
+	return true
+}
+
+// at returns the quotas that are known to be below an endpoint.
+func (b *below) at(t *target) []*limits.Limiter {
+	if b == nil {
+		return nil
+	}
+	return b.of[t]
+}
+
+// needs returns the quotas that an attempt at an endpoint is known to need.
+func (w *way) needs(g *Group, endpoint int) []*limits.Limiter {
+	t := w.targets[endpoint]
+	return append(slices.Clip(g.quotasFor(t)), w.below.at(t)...)
+}
+
+// take waits until the next attempt may go, and returns the context for it. The Call is nil if it needs no quota.
+func (w *way) take(ctx context.Context, g *Group, step *route.Step) (context.Context, limits.Call, error) {
+	if w.below != nil {
+		w.below.planned = *step
+	} else if !g.HasQuotas() {
+		return ctx, nil, nil
+	}
+	own, taken, err := w.findRoom(ctx, g, step)
+	if paid := w.below.at(w.targets[step.At]); paid != nil {
+		own = context.WithValue(own, limits.PaidKey{}, paid)
+	}
+	return own, taken, err
+}
+
+// findRoom takes what an attempt needs. If endpoints have accounts of their own, it may move the attempt to one that has room.
+func (w *way) findRoom(ctx context.Context, g *Group, step *route.Step) (own context.Context, taken limits.Call, err error) {
+	planned := w.needs(g, step.At)
+	if g.config.QuotasOf == nil && w.below == nil || len(w.targets) == 1 || step.For == route.Diverted {
+		return limits.Begin(ctx, planned)
+	}
 	at, ok := w.course.FindRoom(&w.Table, w.routes, step.At, func(endpoint int) (time.Duration, bool) {
-		var err error
-		own, taken, err = limits.Try(ctx, g.quotasFor(w.targets[endpoint]))
+		needs := planned
+		if endpoint != step.At {
+			blind := w.below != nil && w.below.at(w.targets[endpoint]) == nil
+			if needs = w.needs(g, endpoint); slices.Equal(needs, planned) || blind && len(w.below.of) >= mostBelow {
+				return math.MaxInt64, false
+			}
+		}
+		own, taken, err = limits.Try(ctx, needs)
 		if e := (*limits.Error)(nil); errors.As(err, &e) && e.Temporary() {
 			return e.Wait, false
 		}
@@ -82,7 +130,7 @@ func (w *way) take(ctx context.Context, g *Group, step *route.Step) (context.Con
 	if ok {
 		return own, taken, nil
 	}
-	return g.take(ctx, w.targets[at])
+	return limits.Begin(ctx, w.needs(g, at))
 }
 
 // give ends what take began. An attempt that was refused, or that reached nobody, has used nothing.

@@ -50,6 +50,9 @@ func (l *limiter) expected(ctx context.Context) *expected {
 	return e
 }
 
+// SameCost is for limits.SameCost.
+func (l *limiter) SameCost(a, b context.Context) bool { return l.expected(a) == l.expected(b) }
+
 // expects returns what an attempt is expected to cost.
 func (e *expected) expects() float64 {
 	if e == nil {
