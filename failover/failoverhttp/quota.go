@@ -1,15 +1,109 @@
 package failoverhttp
 
 import (
+	"context"
 	"net/http"
+	"slices"
+	"sync"
 
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/limits"
 )
 
 // tellQuotas tells the group's quotas of a response. code is its status, or what its grpc-status stands for.
 func (a *attempt) tellQuotas(resp *http.Response, code int) {
+	if a.below.taken() != nil && a.below.paid != nil { // the quotahttp.Transport has told the same Call
+		return
+	}
 	if code != http.StatusTooManyRequests { // in gRPC nothing else is a refusal
 		code = resp.StatusCode
 	}
 	limits.AnsweredHTTP(a.loop, code, resp.Header, &resp.Body, resp.ContentLength)
+}
+
+// below is the context of an attempt whose base has a quotahttp.Transport in it. It implements limits.Below. A nil below knows nothing.
+type below struct {
+	context.Context
+	seen *sight
+	loan *requestBody      // the body, if it cannot be rewound
+	paid []*limits.Limiter // what the group has taken for the attempt, after an earlier one had found no room
+
+	mu    sync.Mutex
+	asked bool
+	call  limits.Call
+	full  error
+}
+
+// withBelow gives the request of an attempt a below.
+func (a *attempt) withBelow(out *http.Request) {
+	a.below = &below{Context: out.Context(), seen: a.seen}
+	if !a.canRewind() {
+		a.below.loan = a.body
+	}
+	if !attempts.IsHedge(a.loop, a.ctx) { // whose context comes from that of the first attempt
+		a.below.paid, _ = a.loop.Value(limits.PaidKey{}).([]*limits.Limiter)
+	}
+	*out = *out.WithContext(a.below)
+}
+
+// Value implements context.Context.
+func (b *below) Value(key any) any {
+	if key == (limits.BelowKey{}) {
+		return b
+	}
+	return b.Context.Value(key)
+}
+
+// Begin implements limits.Below. A request waits where it is if the group could not make the attempt anew, or does not know what it costs.
+func (b *below) Begin(ctx context.Context, all []*limits.Limiter) (_ limits.Call, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	first := !b.asked
+	b.asked, b.full = true, nil
+	switch {
+	case first && slices.Equal(all, b.paid):
+		b.call, _ = b.Context.Value(limits.CallKey{}).(limits.Call)
+	case first && b.paid == nil && b.untouched() && limits.SameCost(ctx, b.Context, all):
+		if _, b.call, err = limits.Try(ctx, all); err != nil {
+			b.full = &limits.Full{Quotas: slices.Clone(all), Err: err}
+		}
+	default:
+		return nil, nil
+	}
+	return b.call, err
+}
+
+// untouched reports whether the base has neither got a connection nor read a body that cannot be read again.
+func (b *below) untouched() bool {
+	_, _, got := b.seen.seen()
+	return !got && (b.loan == nil || b.loan.unread())
+}
+
+// noRoom returns a *limits.Full if that is why the attempt has failed, in whatever words the base says so.
+func (b *below) noRoom() error {
+	if b == nil || !b.untouched() {
+		return nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.full
+}
+
+// taken returns the Call that Begin has returned, or nil.
+func (b *below) taken() limits.Call {
+	if b == nil {
+		return nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.call
+}
+
+// free frees the places of an attempt that has failed. Its body is closed only when the next one is sent, which may need them.
+func (b *below) free() {
+	if c := b.taken(); c != nil {
+		if end := c.Keep(); end != nil {
+			end()
+		}
+	}
 }

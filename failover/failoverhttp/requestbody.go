@@ -196,6 +196,13 @@ func (b *requestBody) untouched() bool {
 	return b.ended && !b.read
 }
 
+// unread reports whether the base has not read from the body yet.
+func (b *requestBody) unread() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return !b.read
+}
+
 // recall ends the loan. It returns false if that is too late because the body has been read.
 func (b *requestBody) recall() bool {
 	b.mu.Lock()
