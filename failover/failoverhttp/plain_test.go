@@ -110,16 +110,35 @@ func TestErrorOfInvalidRequest(t *testing.T) {
 // TestClientTimeoutIsNamed: an http.Client says so only if its own timer has fired when the error arrives, and the deadline of the
 // context ends at the same moment.
 func TestClientTimeoutIsNamed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for range 50 {
-			s := newSetup(t, failover.Config{}, stub(func(r *http.Request) (*http.Response, error) {
-				<-r.Context().Done()
-				return nil, r.Context().Err()
-			}), "http://a")
-			s.client.Timeout = time.Second
-			if _, err := s.client.Get("http://svc/"); err == nil || !strings.Contains(err.Error(), "Client.Timeout exceeded") {
-				t.Fatalf("got %v", err)
-			}
+	base := stub(func(r *http.Request) (*http.Response, error) {
+		switch r.URL.Path {
+		case "/away":
+			return respond(302, "Location", "http://elsewhere/"), nil
+		case "/body":
+			resp := respond(200)
+			body, w := io.Pipe()
+			context.AfterFunc(r.Context(), func() { w.CloseWithError(r.Context().Err()) })
+			resp.Body = body
+			return resp, nil
 		}
+		<-r.Context().Done()
+		return nil, r.Context().Err()
 	})
+	for _, path := range []string{"/", "/away", "/body"} {
+		synctest.Test(t, func(t *testing.T) {
+			for range 50 {
+				s := newSetup(t, failover.Config{}, base, "http://a")
+				s.client.Timeout = time.Second
+				resp, err := s.client.Get("http://svc" + path)
+				if err == nil {
+					_, err = io.ReadAll(resp.Body)
+					_ = resp.Body.Close()
+				}
+				if err == nil || !strings.Contains(err.Error(), "Client.Timeout") {
+					t.Errorf("%s: got %v", path, err)
+					return
+				}
+			}
+		})
+	}
 }

@@ -41,7 +41,9 @@ func (t *Transport) away(req *http.Request) (*http.Response, error) {
 	out := req.WithContext(req.Context())
 	out.Header = c.header(req.Context(), false, 1) // without the number of earlier attempts
 	resp, err := t.base.RoundTrip(out)
-	if err == nil && resp != nil {
+	if err != nil {
+		awaitCancel(req)
+	} else if resp != nil {
 		delete(resp.Header, retryhttp.Retry)
 		delete(resp.Header, retryhttp.Because)
 		resp.Request = t.leaving(req)
