@@ -75,17 +75,17 @@ func TestRefusedLeavesNoDebt(t *testing.T) {
 	}
 }
 
-// TestWaitsThatAreMeant: a vendor may refuse calls until its day or month is over. A wait of years is a mistake, or stands for "never", and
-// stops calls for some minutes only.
+// TestWaitsThatAreMeant: a vendor may refuse calls until its day or month is over. A wait that is longer than the limit's time may be a
+// mistake, or stand for "never", and stops calls for some minutes only.
 func TestWaitsThatAreMeant(t *testing.T) {
 	const start, day = time.Hour, 24 * time.Hour
-	for _, tc := range []struct{ says, want time.Duration }{
-		{time.Hour, time.Hour}, {9 * time.Hour, 9 * time.Hour}, {31 * day, 31 * day},
-		{365 * day, 5 * time.Minute}, {math.MaxInt64, 5 * time.Minute},
+	for _, tc := range []struct{ per, says, want time.Duration }{
+		{time.Hour, time.Hour, time.Hour}, {day, 9 * time.Hour, 9 * time.Hour}, {30 * day, 31 * day, 31 * day},
+		{0, 9 * time.Hour, 5 * time.Minute}, {365 * day, 365 * day, 5 * time.Minute}, {0, math.MaxInt64, 5 * time.Minute},
 	} {
 		m := quota.NewMember(0, tenASecond)
 		m.Take(start, 1, 0)
-		m.Heard(start, 1, quota.Status{Refused: true, RetryAfter: tc.says})
+		m.Heard(start, 1, quota.Status{Refused: true, RetryAfter: tc.says, Per: tc.per})
 		if _, ok := m.Take(start+tc.want-time.Second, 1, 0); ok {
 			t.Errorf("told to wait for %v, a call goes before %v are over", tc.says, tc.want)
 		}
