@@ -124,6 +124,31 @@ func TestAbsurdRetryAfter(t *testing.T) {
 	})
 }
 
+// TestLongRetryAfter: a wait is believed if the limit is for so long a time. Otherwise one call tries every five minutes.
+func TestLongRetryAfter(t *testing.T) {
+	const wait = 60000 * time.Second
+	for _, tc := range []struct {
+		name         string
+		limit        quota.Limit
+		lasts, opens time.Duration // for how long the vendor refuses calls, and when the first one is accepted
+		refused      int
+	}{
+		{"milliseconds by mistake", ten, time.Minute, 5 * time.Minute, 1},
+		{"a day that nobody has stated", ten, wait, wait, int(wait / (5 * time.Minute))},
+		{"a day", quota.Limit{Count: 1e6, Per: 24 * time.Hour}, wait, wait, 1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l, began, refused := limiter(t, quota.Config{Limit: tc.limit}), time.Now(), 0
+			for ; l.Wait(t.Context()) == nil && time.Since(began) < tc.lasts; refused++ {
+				l.Heard(quota.Status{Refused: true, RetryAfter: wait - time.Since(began)})
+			}
+			if d := time.Since(began); d < tc.opens || d > tc.opens+time.Second || refused != tc.refused {
+				t.Errorf("%s: a call is accepted after %v and %d refusals", tc.name, d, refused)
+			}
+		})
+	}
+}
+
 // TestRefusedForAnother: a vendor that refuses a call for its tokens has requests left. Only a limiter for these knows better: without one,
 // the refusal counts for the limiter that there is.
 func TestRefusedForAnother(t *testing.T) {
@@ -161,6 +186,44 @@ func TestRefusedForHidden(t *testing.T) {
 		if s := l.Explain(); s.Sums.Refused != 1 || s.Paused == 0 {
 			t.Errorf("%q: %+v", unit, s)
 		}
+	}
+}
+
+// TestRefusedElsewhere: refusals from a cache, or since another resource is used up, do not stop the quota's own calls.
+func TestRefusedElsewhere(t *testing.T) {
+	github := func(resource, limit, left string) []string {
+		return []string{"X-RateLimit-Resource", resource, "X-RateLimit-Limit", limit, "X-RateLimit-Remaining", left, "X-RateLimit-Reset", "50"}
+	}
+	core, hourly := github("core", "5000", "4000"), quota.Limit{Count: 5000, Per: time.Hour}
+	for _, tc := range []struct {
+		name              string
+		limit             quota.Limit
+		accepted, refused []string
+		stops             bool
+	}{
+		{"searches", hourly, core, github("search", "30", "0"), false},
+		{"searches, with a learned limit", quota.Limit{}, core, github("search", "30", "0"), false},
+		{"searches before all else", hourly, nil, github("search", "30", "0"), false},
+		{"a resource with the same limit", hourly, core, github("graphql", "5000", "0"), false},
+		{"a cache", hourly, core, []string{"Age", "3000", "Retry-After", "1800"}, false},
+		{"through a cache", hourly, core, []string{"Age", "0", "Retry-After", "50"}, true},
+		{"its own resource", hourly, github("graphql", "5000", "4000"), github("core", "5000", "0"), true},
+		{"its own, with less than is stated", hourly, nil, github("core", "60", "0"), true},
+		{"a quota for searches", quota.Limit{Count: 30, Per: time.Minute}, core, github("search", "30", "0"), true},
+		{"a secondary limit", hourly, core, append(github("search", "30", "20"), "Retry-After", "50"), true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := limiter(t, quota.Config{Limit: tc.limit})
+			for range 20 {
+				answer(t, l, false, tc.accepted...)
+			}
+			for range 2 {
+				answer(t, l, true, tc.refused...)
+			}
+			if d := l.Explain().Paused; (d > 2*time.Second) != tc.stops {
+				t.Errorf("%s: calls pause for %v", tc.name, d)
+			}
+		})
 	}
 }
 
