@@ -106,7 +106,7 @@ func (e *Error) Temporary() bool {
 
 // NotSent reports whether a call that ended with err has sent nothing, because a breaker, the cluster, a window or a quota refused
 // it, or because net/http found the request invalid. It is false if there was an attempt, and for nil.
-func NotSent(err error) bool { return attempts.NotSent(err) || attempts.Invalid(err) }
+func NotSent(err error) bool { return attempts.NotSent(err) }
 
 // Permanent marks an error as not worth a retry. The result unwraps to err; Permanent(nil)
 // is nil. Only the retry loop that runs the attempt heeds the mark. A loop around the whole

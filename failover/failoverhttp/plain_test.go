@@ -85,7 +85,7 @@ func TestCauseOfTheCaller(t *testing.T) {
 	}
 }
 
-// TestErrorOfInvalidRequest: it is that of net/http, and retry.NotSent knows it.
+// TestErrorOfInvalidRequest: it has the words of net/http and wraps its error, and retry.NotSent knows it.
 func TestErrorOfInvalidRequest(t *testing.T) {
 	srv := server(t, statuses(200))
 	for _, spoil := range []func(*http.Request){
@@ -101,7 +101,7 @@ func TestErrorOfInvalidRequest(t *testing.T) {
 		spoil(req)
 		_, want := new(http.Transport).RoundTrip(req)
 		_, err := newSetup(t, failover.Config{}, nil, "").transport.RoundTrip(req)
-		if !reflect.DeepEqual(err, want) || !retry.NotSent(&url.Error{Err: err}) {
+		if err.Error() != want.Error() || !reflect.DeepEqual(errors.Unwrap(err), want) || !retry.NotSent(&url.Error{Err: err}) {
 			t.Errorf("got a %T: %v, not sent: %v; want %v", err, err, retry.NotSent(err), want)
 		}
 	}
