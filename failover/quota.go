@@ -94,8 +94,6 @@ func (w *way) needs(g *Group, endpoint int) []*limits.Limiter {
 func (w *way) take(ctx context.Context, g *Group, step *route.Step) (context.Context, limits.Call, error) {
 	if w.below != nil {
 		w.below.planned = *step
-	} else if !g.HasQuotas() {
-		return ctx, nil, nil
 	}
 	own, taken, err := w.findRoom(ctx, g, step)
 	if paid := w.below.at(w.targets[step.At]); paid != nil {

@@ -117,9 +117,10 @@ func again(ctx context.Context, n int) tier {
 var repeated atomic.Bool
 
 // Repeats reports whether what is done with a context is part of a retry that this process makes.
-func Repeats(ctx context.Context) bool { return repeated.Load() && repeatsIn(ctx) }
-
-func repeatsIn(ctx context.Context) bool { // apart, so that Repeats is inlined
+func Repeats(ctx context.Context) bool {
+	if !repeated.Load() {
+		return false
+	}
 	t := tierOf(ctx)
 	return t.previous > 0 && !t.told
 }
