@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"regexp"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -95,5 +96,33 @@ func TestFirstPodIsBack(t *testing.T) {
 		w.says(t, 0, `failover: svc `)
 		run(10*time.Second, ms, ms, ms)
 		w.says(t, 1, `INFO msg="failover: svc has all its pods back" service=svc pods=3`)
+	})
+}
+
+// TestLogCountsCalls has three pods fail at once, so that their breakers open. A call that each of them refuses is one call, and the
+// trouble is over when calls succeed, though breakers are still open then.
+func TestLogCountsCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var w witness
+		g := group(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "0"}, {Name: "1"}, {Name: "2"}}, Logger: slog.New(slog.NewTextHandler(&w, nil))})
+		failed := 0
+		run := func(lasts time.Duration, answer error) {
+			for began := time.Now(); time.Since(began) < lasts; time.Sleep(10 * time.Millisecond) {
+				if g.Do(t.Context(), func(context.Context, failover.Endpoint) error { return answer }) != nil {
+					failed++
+				}
+			}
+		}
+		run(5*time.Second, nil)
+		run(23*time.Second, errDown)
+		run(3*time.Second, nil)
+		log, _ := w.told()
+		end := regexp.MustCompile(`svc answers again\. .* (\d+) of \d+ calls failed`).FindStringSubmatch(log)
+		if end == nil {
+			t.Fatalf("no end in\n%s", log)
+		}
+		if told, _ := strconv.Atoi(end[1]); told < failed*95/100 || told > failed*105/100 {
+			t.Errorf("%d calls have failed, and the log says\n%s", failed, log)
+		}
 	})
 }

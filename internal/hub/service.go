@@ -17,6 +17,7 @@ type Service struct {
 	burns   atomic.Uint64            // how often advice has emptied the retry budget
 	shadow  atomic.Uint32            // a ShadowBy
 	again   atomic.Uint64            // see Again
+	passed  atomic.Uint64            // see Pass
 	Cause   atomic.Pointer[[]string] // the services for which this one fails, each for the next, by the log; nil: none
 	company joint.Company
 	policy  Policy
@@ -53,8 +54,11 @@ func (s *Service) Name() string { return s.name }
 // Again counts n attempts that failed, after which their calls went on. So those that are left have failed for good.
 func (s *Service) Again(n uint64) { s.again.Add(n) }
 
-// Repeated returns how many there have been.
-func (s *Service) Repeated() uint64 { return s.again.Load() }
+// Pass counts a first attempt that was refused, after which its call asks again, mostly at another endpoint.
+func (s *Service) Pass() { s.passed.Add(1) }
+
+// Repeated returns how many Again and Pass have counted.
+func (s *Service) Repeated() (again, passed uint64) { return s.again.Load(), s.passed.Load() }
 
 // Company returns what is known about the other members that call the service; nil on a nil
 // Service, and in shadow mode, in which there are none.

@@ -36,15 +36,16 @@ const (
 type counts struct {
 	ok, silent, failed, unsent, below uint64
 	again                             uint64 // failed ones after which their calls went on
+	passed                            uint64 // the same for those that were not sent
 }
 
 func (c *counts) add(d counts) {
-	c.ok, c.silent, c.failed, c.unsent, c.below, c.again = c.ok+d.ok, c.silent+d.silent, c.failed+d.failed, c.unsent+d.unsent, c.below+d.below, c.again+d.again
+	*c = counts{c.ok + d.ok, c.silent + d.silent, c.failed + d.failed, c.unsent + d.unsent, c.below + d.below, c.again + d.again, c.passed + d.passed}
 }
 
 // since returns what has come since an earlier reading.
 func (c *counts) since(was counts) counts {
-	return counts{c.ok - was.ok, c.silent - was.silent, c.failed - was.failed, c.unsent - min(was.unsent, c.unsent), c.below - was.below, c.again - was.again}
+	return counts{c.ok - was.ok, c.silent - was.silent, c.failed - was.failed, c.unsent - min(was.unsent, c.unsent), c.below - was.below, c.again - was.again, 0}
 }
 
 // vain returns how many attempts have failed or were refused.
@@ -52,8 +53,11 @@ func (c *counts) vain() uint64 { return c.silent + c.failed + c.unsent }
 
 // lost returns how many calls have failed for good.
 func (c *counts) lost() uint64 {
-	return c.silent + c.failed - min(c.again, c.silent+c.failed) + c.unsent
+	return c.silent + c.failed - min(c.again, c.silent+c.failed) + c.refused()
 }
+
+// refused returns how many calls were not sent anywhere.
+func (c *counts) refused() uint64 { return c.unsent - min(c.passed, c.unsent) }
 
 // many reports whether n of the attempts or calls that did not succeed are so many that somebody should look.
 func (c *counts) many(n uint64) bool { return n > 0 && float64(n) >= someLost*float64(c.ok+n) }
@@ -74,7 +78,7 @@ type story struct {
 	moves   moves
 	hints   hints
 
-	again       uint64 // as of the last tick
+	is, was     counts // again and passed of the service, in this tick and in the last one
 	heard       bool   // in this tick
 	tick        counts
 	all         int               // endpoints in use
@@ -105,7 +109,8 @@ type story struct {
 func (w *Watcher) storyOf(service *hub.Service) *story {
 	s := w.stories[service]
 	if s == nil {
-		s = &story{service: service, again: service.Repeated()}
+		s = &story{service: service}
+		s.was.again, s.was.passed = service.Repeated()
 		if w.stories == nil {
 			w.stories = map[*hub.Service]*story{}
 		}
@@ -117,13 +122,16 @@ func (w *Watcher) storyOf(service *hub.Service) *story {
 // hear takes in how attempts at an endpoint have ended in this tick.
 func (w *Watcher) hear(now time.Duration, e *Endpoint) {
 	s, n := w.storyOf(e.Service), &e.ending
+	if !s.heard { // now, and not when the tick ends, to be of the same time as what the endpoints have counted
+		s.is.again, s.is.passed = e.Service.Repeated()
+	}
 	if s.heard = true; n.at.Equal(w.at) { // this tick has been heard
 		return
 	}
 	n.at = w.at
 	t, refused := &e.Totals, e.Tally()
 	below := e.Excused()
-	is := counts{t.OK, t.FailSlow, t.FailFast + below, refused.Refused + refused.ByBreaker - min(refused.Diverted, refused.Refused), below, t.Retries}
+	is := counts{t.OK, t.FailSlow, t.FailFast + below, refused.Refused + refused.ByBreaker - min(refused.Diverted, refused.Refused), below, t.Retries, 0}
 	s.moves.hear(w.at, e)
 	if !n.known {
 		n.was = is
@@ -209,7 +217,8 @@ func Agreed(names map[string]uint64, least uint64) []string {
 func (w *Watcher) tellServices() {
 	for service, s := range w.stories {
 		if !s.heard && w.Alone { // calls begin again after a pause
-			*s = story{service: service, again: service.Repeated(), hints: s.hints}
+			*s = story{service: service, hints: s.hints}
+			s.was.again, s.was.passed = service.Repeated()
 			continue
 		}
 		if !s.heard { // this process does not use the service any more
@@ -217,9 +226,8 @@ func (w *Watcher) tellServices() {
 			continue
 		}
 		s.judge()
-		again := service.Repeated()
-		s.tick.again = max(s.tick.again, again-s.again) // retries, where the calls are not those of a group
-		s.again = again
+		s.tick.again = max(s.tick.again, s.is.again-s.was.again) // retries, where the calls are not those of a group
+		s.tick.passed, s.was = s.is.passed-s.was.passed, s.is
 		s.next(w)
 		s.moves.tell(w, service.Name())
 		w.tellMisfit(s)
@@ -239,7 +247,7 @@ func (s *story) next(w *Watcher) {
 	if w.at.Sub(s.ended) < soon {
 		calm = flaps
 	}
-	fails := s.tick.many(s.tick.vain())
+	fails := s.tick.many(s.tick.silent + s.tick.failed + s.tick.refused())
 	switch bad := fails || s.avoided && !s.whole; {
 	case bad && s.run == 0:
 		if !fails && w.at.Sub(s.ended) < soon { // pods that come back step by step
@@ -312,7 +320,7 @@ func (s *story) over(w *Watcher) {
 }
 
 func (s *story) attrs(c *counts) []slog.Attr {
-	all := []slog.Attr{slog.String("service", s.service.Name()), slog.Uint64("failures", c.lost()), slog.Uint64("refused", c.unsent), slog.Uint64("silent", c.silent)}
+	all := []slog.Attr{slog.String("service", s.service.Name()), slog.Uint64("failures", c.lost()), slog.Uint64("refused", c.refused()), slog.Uint64("silent", c.silent)}
 	if s.trouble.below && len(s.trouble.because) > 0 {
 		all = append(all, slog.String("because", strings.Join(s.trouble.because, coord.Calls)))
 	}

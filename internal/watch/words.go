@@ -144,8 +144,8 @@ func fate(c *counts) string {
 		return "Others get its calls, and none has failed"
 	}
 	text := fmt.Sprintf("%d of %d calls failed", lost, c.ok+lost)
-	if c.unsent > 0 {
-		text += fmt.Sprintf(", %d of them refused here", c.unsent)
+	if n := c.refused(); n > 0 {
+		text += fmt.Sprintf(", %d of them refused here", n)
 	}
 	return text
 }
