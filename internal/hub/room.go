@@ -59,7 +59,7 @@ func (e *Endpoint) caller(now time.Duration, a *coord.Advice, as Asker) window.C
 		part -= turnPart * as.Turn.Unit(0)
 	}
 	return window.Caller{Strained: a.Phi < coord.PhiFull && a.Coordinated() && a.Evidence.Strained(),
-		Patience: as.Timeout, Chosen: as.Chosen, Retry: as.Retry, Part: part, Answered: a.Answers && !a.Told, Follows: a.Coordinated() && !a.Told,
+		Patience: as.Timeout, Chosen: as.Chosen, Retry: as.Retry, Part: part, Answered: a.Answers, Follows: a.Coordinated() && !a.Told,
 		Usual: a.Usual, Fleet: a.Fleet, Only: as.Only, Probes: a.Probes(), Chance: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), Awake: awake.Since(now),
 	}
 }
@@ -84,7 +84,7 @@ func (e *Endpoint) Over(now time.Duration, s window.Sent, o coord.Outcome, took,
 		e.window.Leave(s)
 	default:
 		a := e.Advice()
-		e.window.End(now, s, window.Ending{OK: o == coord.Success, Took: took, Patience: timeout, Answered: a.Answers && !a.Told, Awake: awake.Since(now)})
+		e.window.End(now, s, window.Ending{OK: o == coord.Success, Took: took, Patience: timeout, Answered: a.Answers, Awake: awake.Since(now)})
 	}
 }
 
