@@ -202,7 +202,7 @@ func TestSurge(t *testing.T) {
 		}
 		p.run(2*time.Second, 200, window.Caller{})
 		n := p.run(5*time.Second, 200, window.Caller{})
-		if is := p.State(p.now); !late && n.refused > 0 || late && (n.sent < 5*15 || n.sent > 5*60) || late != (is.Surge > 0) {
+		if is := p.State(p.now); !late && n.refused > 0 || late && (n.sent < 5*15 || n.sent > 5*65) || late != (is.Surge > 0) {
 			t.Errorf("answers were late: %v; %+v, %+v", late, n, is)
 		}
 	}

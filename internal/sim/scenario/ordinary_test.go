@@ -3,6 +3,7 @@ package scenario
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
@@ -78,5 +79,18 @@ func TestOneBadWay(t *testing.T) {
 				t.Errorf("%d members, seed %d: %.3f of the calls succeed", members, seed, r.Goodput)
 			}
 		}
+	}
+}
+
+// TestVanishingCalls checks that members who make enough calls to decide by themselves hear from the others that calls only vanish.
+func TestVanishingCalls(t *testing.T) {
+	t.Parallel()
+	s, err := Find("S4-60b")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := s[0].Run(Params{N: 12, Capacity: 50, Timeout: 400 * time.Millisecond, Seed: 1, Strategy: sim.Ours(sim.Options{})})
+	if r.Goodput < .9 {
+		t.Errorf("%.3f of the calls succeed", r.Goodput)
 	}
 }

@@ -1,0 +1,30 @@
+package window_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/window"
+)
+
+// TestSteepQueue has an endpoint suddenly bear a small part of the calls. What it has got by the time that the window closes must be
+// worked off soon, and the queue must not pass for what answers take by themselves.
+func TestSteepQueue(t *testing.T) {
+	for _, tc := range []struct {
+		bears   float64
+		longest time.Duration
+	}{{50, 600 * ms}, {20, time.Second}, {10, 5 * time.Second}} {
+		p := newProcess()
+		p.bears = 200
+		p.run(30*time.Second, 100, window.Caller{})
+		p.bears = tc.bears
+		longest := time.Duration(0)
+		for range 100 {
+			p.run(100*ms, 100, window.Caller{})
+			longest = max(longest, p.free-p.now)
+		}
+		if own := p.State(p.now).Own; longest > tc.longest || own > 110*ms {
+			t.Errorf("at %v of 100 calls a second the queue was %v long, and answers are said to take %v by themselves", tc.bears, longest, own)
+		}
+	}
+}
