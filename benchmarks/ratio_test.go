@@ -19,12 +19,12 @@ var ratios = []struct {
 	calls              int // in a round
 	limit, allocations float64
 }{
-	{"healthy call", healthy, "murmuration", "gobreaker", "", 20_000, 1.8, 0},
-	{"healthy call", healthy, "murmuration", "gobreaker-rolling", "", 20_000, 1.7, 0},
+	{"healthy call", healthy, "murmuration", "gobreaker", "", 20_000, 1.6, 0},
+	{"healthy call", healthy, "murmuration", "gobreaker-rolling", "", 20_000, 1.5, 0},
 	{"healthy call", healthy, "murmuration", "failsafe", "", 5_000, .4, 0},
 	{"healthy call", healthy, "murmuration", "failsafe-simple-breaker", "", 5_000, .45, 0},
 	{"healthy call to one of 64 endpoints", siblings, "64 endpoints", "2 endpoints", "", 20_000, 1.4, 0},
-	{"healthy call with a timeout", healthy, "murmuration-attempt-timeout", "gobreaker", "", 20_000, 2.6, 1},
+	{"healthy call with a timeout", healthy, "murmuration-attempt-timeout", "gobreaker", "", 20_000, 2.3, 1},
 	{"call refused by the cluster", refused, "murmuration-dimmed", "gobreaker", "", 20_000, 1.6, 0},
 	{"call refused by the local breaker", refused, "murmuration-open", "gobreaker", "", 20_000, 2.1, 0},
 	{"retried call", retried, "murmuration", "failsafe", "", 2_000, 1.3, 6},

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-var linkedRow = regexp.MustCompile("(?m)^\\| `([a-z/]+)` \\| at most ([0-9,]+) \\|.*\\|$")
+var linkedRow = regexp.MustCompile("(?m)^\\| `([a-z/`, ]+)` \\| at most ([0-9,]+) \\|.*\\|$")
 
 // TestLinkedLines holds a budget: how many lines of this module a program has in it by each of its packages. The table in
 // benchmarks/README.md says how many there are. It may only fall, by hundreds; who raises it says in the row why.
@@ -26,16 +26,20 @@ func TestLinkedLines(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n := linked(t, row[1]); n > most || n <= most-100 {
+		if n := linked(t, strings.Split(row[1], "`, `")...); n > most || n <= most-100 {
 			t.Errorf("%s links %d lines; benchmarks/README.md has %d", row[1], n, most)
 		}
 	}
 }
 
-// linked returns how many lines of this module a program has in it that imports a package, with comments, without tests.
-func linked(t *testing.T, pkg string) (lines int) {
+// linked returns how many lines of this module a program has in it that imports some packages, with comments, without tests.
+func linked(t *testing.T, packages ...string) (lines int) {
 	files := `{{if and .Module (eq .Module.Path "` + module + `")}}{{$dir := .Dir}}{{range .GoFiles}}{{$dir}}/{{.}}{{"\n"}}{{end}}{{end}}`
-	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", files, module+"/"+pkg).Output()
+	args := []string{"list", "-deps", "-f", files}
+	for _, p := range packages {
+		args = append(args, module+"/"+p)
+	}
+	out, err := exec.CommandContext(t.Context(), "go", args...).Output()
 	if err != nil {
 		t.Fatal(err)
 	}
