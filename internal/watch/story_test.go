@@ -204,7 +204,7 @@ func TestOneBadPod(t *testing.T) {
 		v.wants()
 		avoid(.99)
 		v.run(20*time.Second, 5, 0, 0)
-		v.wants(`payments is slow on 1 of 3 pods since ` + at + `: look at payments-1 \(10\.0\.0\.1:80\)\. Others get its calls, and none has failed"`)
+		v.wants(`payments is slow on 1 of 3 pods since ` + at + `: look at payments-1 \(10\.0\.0\.1:80\)\. 0 of \d+ calls failed"`)
 		avoid(0)
 		v.run(2*time.Second, 5, 0, 0)
 		v.wants(`payments answers again`)

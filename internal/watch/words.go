@@ -110,7 +110,7 @@ func Why(below bool, names []string, pod string) string {
 	case names != nil:
 		return because.Look(names)
 	case below:
-		return ", because a service that it calls does: its own log may say which"
+		return ", because of a service that it calls: its log may name that one"
 	case pod != "":
 		return ": look at " + pod
 	}
@@ -140,12 +140,9 @@ func (w *Watcher) below(address string) (word string) {
 // fate says what became of calls.
 func fate(c *counts) string {
 	lost := c.lost()
-	if lost == 0 {
-		return "Others get its calls, and none has failed"
-	}
 	text := fmt.Sprintf("%d of %d calls failed", lost, c.ok+lost)
 	if n := c.refused(); n > 0 {
-		text += fmt.Sprintf(", %d of them refused here", n)
+		text += fmt.Sprintf(", %d of them not sent", n)
 	}
 	return text
 }

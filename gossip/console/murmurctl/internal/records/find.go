@@ -68,7 +68,7 @@ const fileSign = `{"version":1,"id":`
 // warnings are in the lines at level Warn that a log has when an incident begins. Its record comes when it is over, at level Info, or
 // at level Debug where the log is for people.
 var warnings = [][]byte{
-	[]byte(" calls failed"), []byte("and none has failed"), []byte(" calls got no good answer"), []byte("lets only part of the calls to an endpoint through"), []byte("allows no retries to an endpoint"),
+	[]byte(" calls failed"), []byte(" calls got no good answer"), []byte("lets only part of the calls to an endpoint through"), []byte("allows no retries to an endpoint"),
 	[]byte("first attempts avoid an endpoint"),
 }
 

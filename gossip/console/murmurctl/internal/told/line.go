@@ -21,7 +21,7 @@ type Line struct {
 const (
 	timeOfDay = `(\d\d:\d\d:\d\d)`
 	from      = `(?:gossip|failover): ([^"]+?) `
-	fate      = `(?:(\d+) of (\d+) calls failed(?:, (\d+) of them refused here)?|Others get its calls, and none has failed)`
+	fate      = `(\d+) of (\d+) calls failed(?:, (\d+) of them not sent)?`
 )
 
 var (

@@ -89,7 +89,7 @@ func (t *Trouble) String() string {
 	case calls.failed == 0:
 		cost = "No call failed"
 	case calls.refused > 0:
-		cost += fmt.Sprintf(", %d of them refused there", calls.refused)
+		cost += fmt.Sprintf(", %d of them not sent", calls.refused)
 	}
 	return printable.Of(t.Service + " " + is.does + lasts + is.why + ". " + cost)
 }
