@@ -28,8 +28,11 @@ func TestMostPodsHang(t *testing.T) {
 		t.Run(fmt.Sprintf("a call every %v", gap), func(t *testing.T) {
 			t.Parallel()
 			var alone, together float64
-			synctest.Test(t, func(t *testing.T) { alone = whileMostHang(t, false, gap) })
-			synctest.Test(t, func(t *testing.T) { together = whileMostHang(t, true, gap) })
+			runs := int(gap/(50*time.Millisecond)) + 1 // for over a thousand calls: in a hundred, chance decides
+			for range runs {
+				synctest.Test(t, func(t *testing.T) { alone += whileMostHang(t, false, gap) / float64(runs) })
+				synctest.Test(t, func(t *testing.T) { together += whileMostHang(t, true, gap) / float64(runs) })
+			}
 			t.Logf("%.3f of the calls succeed alone, %.3f in a cluster", alone, together)
 			if together < alone-.03 || alone < .95 {
 				t.Errorf("%.3f of the calls succeed alone, %.3f in a cluster", alone, together)
