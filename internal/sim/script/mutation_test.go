@@ -28,7 +28,7 @@ var mutants = []struct {
 	{"G3", "the most restrictive steward decides", "node/view.go", "return f[1]\n", "return f[0]\n", 0},
 	{"G3", "one fresh verdict will do", "node/view.go", "if n < 2 {", "if f := fresh[:n]; n == 1 { fresh[1], n = f[0], 2 }\n\tif n < 2 {", 0},
 	{"G3", "a stale verdict seconds a fresh one", "node/view.go", "return now-h.asOf < valid\n", "return now-h.asOf < 9*valid\n", 0},
-	{"G3", "who calls often follows phi", "node/view.go", "a.Told = answers(f), v.knows", "a.Told = answers(f), false", 0},
+	{"G3", "who calls often follows phi", "node/view.go", "v.knows), v.knows", "v.knows), false", 0},
 	{"G3", "one steward delays retries", "node/pushback.go", "second := ends.Second", "second := ends.First", 0},
 	{"G3", "one reporter delays retries", "law/pushback.go", "max(s.until, ends.Second)", "max(s.until, ends.First)", 0},
 	{"G4", "lost verdicts delay retries for longer", "node/view.go", "Until: notYet(now, v.advice.Until)", "Until: notYet(now, v.advice.Until) + time.Millisecond", 0},
