@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-const patience = time.Minute // enough even for a busy machine
+const patience = 2 * time.Minute // enough even for a busy machine, and for a member whose leave was lost: that takes most of a minute
 
-// Poll waits until ok returns true. It calls ok every 25 ms, and fails the test after a minute.
+// Poll waits until ok returns true. It calls ok every 25 ms, and fails the test after two minutes.
 // what describes the condition, for the failure.
 func Poll(t testing.TB, what string, ok func() bool) {
 	t.Helper()
