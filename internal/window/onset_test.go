@@ -28,3 +28,19 @@ func TestSteepQueue(t *testing.T) {
 		}
 	}
 }
+
+// TestManyGuests checks that guests begin with fewer calls each where there are many of them.
+func TestManyGuests(t *testing.T) {
+	for fleet, want := range map[int]int{0: 4, 16: 4, 32: 2, 256: 1} {
+		w, sent := window.New(), 0
+		w.Guest(true)
+		for range 10 {
+			if _, no := w.Enter(time.Hour, window.Caller{Patience: time.Second, Fleet: fleet}); no == window.None {
+				sent++
+			}
+		}
+		if sent != want {
+			t.Errorf("one of %d begins with %d calls, want %d", fleet, sent, want)
+		}
+	}
+}
