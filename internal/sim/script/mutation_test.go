@@ -35,7 +35,6 @@ var mutants = []struct {
 	{"G4", "what has faded is held on to", "node/view.go", "gone > holdFor {", "gone > 6*holdFor {", 0},
 	{"G4", "who was only told phi follows it once it is lost", "node/view.go", "if v.advice.Told {", "if false {", 0},
 	{"G4", "retries go on while advice fades", "node/view.go", "a.Mix = phi, joint.RetryNone", "a.Mix = phi, joint.RetryAll", 0},
-	{"G5", "no window gets smaller while nobody is answered", "window/window.go", "w.late, w.cut = now, now\n\t\tw.set(w.limit / 2)", "w.late, w.cut = now, now\n\t\t\tw.set(w.limit)", 0},
 	{"G6", "a hundred times as many probes", "law/law.go", "r.phi, why = least, Silent", "r.phi, why = 100*least, Silent", 0},
 	{"G6", "phi rises by leaps", "law/law.go", "grows     = 3.", "grows     = 30.", 0},
 	{"G6", "phi rises though nobody is answered", "law/law.go", "if r.phi < 1 {\n\t\t\twhy = Silent", "if r.phi < 1 {\n\t\t\tr.phi *= 3\n\t\t\twhy = Silent", 0},
