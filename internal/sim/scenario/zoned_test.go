@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -54,7 +55,7 @@ func spareZones(t *testing.T, s Scenario, extras []Extra) {
 				if x.Mean > 1.08 || x.Peak > 1.65 { // there is a short queue, by which guests notice how much there is room for
 					t.Errorf("the load of a spare zone is %.2f of its capacity in 5 s, %.2f in 1 s", x.Mean, x.Peak)
 				}
-				if x.Own < .99 {
+				if x.Own < .98 || x.Own < .99 && !strings.HasSuffix(name, "churn") { // each new member begins with a few calls, whatever others have
 					t.Errorf("%.3f of their own users' calls succeed", x.Own)
 				}
 			})
