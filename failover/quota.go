@@ -54,7 +54,7 @@ func (g *Group) takeNow(ctx context.Context, t *target) (context.Context, limits
 	return limits.Begin(limits.Hurry(ctx), g.quotasFor(t))
 }
 
-// below is what a call has found out about quotas below the group; see limits.Full.
+// below is what a call has found out about quotas below the group; see limits.FullError.
 type below struct {
 	of      map[*target][]*limits.Limiter
 	planned route.Step // the present attempt, before it was moved to where there may be room
@@ -65,7 +65,7 @@ const mostBelow = 4
 
 // full reports whether an attempt has found no room below the group. Then it counts for nothing, and step is the same attempt anew.
 func (w *way) full(t *target, err error, step *route.Step) bool {
-	f, ok := err.(*limits.Full)
+	f, ok := err.(*limits.FullError)
 	if !ok || w.below.at(t) != nil {
 		return false
 	}

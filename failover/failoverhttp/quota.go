@@ -65,7 +65,7 @@ func (b *below) Begin(ctx context.Context, all []*limits.Limiter) (_ limits.Call
 		b.call, _ = b.Context.Value(limits.CallKey{}).(limits.Call)
 	case first && b.paid == nil && b.untouched() && limits.SameCost(ctx, b.Context, all):
 		if _, b.call, err = limits.Try(ctx, all); err != nil {
-			b.full = &limits.Full{Quotas: slices.Clone(all), Err: err}
+			b.full = &limits.FullError{Quotas: slices.Clone(all), Err: err}
 		}
 	default:
 		return nil, nil
@@ -79,7 +79,7 @@ func (b *below) untouched() bool {
 	return !got && (b.loan == nil || b.loan.unread())
 }
 
-// noRoom returns a *limits.Full if that is why the attempt has failed, in whatever words the base says so.
+// noRoom returns a *limits.FullError if that is why the attempt has failed, in whatever words the base says so.
 func (b *below) noRoom() error {
 	if b == nil || !b.untouched() {
 		return nil

@@ -3,7 +3,7 @@ package limits
 import "context"
 
 // A quotahttp.Transport may stand anywhere below a group. If a request waited for its turn there, that would count as latency of the
-// endpoint, while another one may have room. So an attempt that finds no room below ends with a Full. The group then takes these quotas
+// endpoint, while another one may have room. So an attempt that finds no room below ends with a FullError. The group then takes these quotas
 // itself, as if they were its own, and makes the attempt anew.
 
 // Below is what the context of an attempt has for BelowKey.
@@ -15,19 +15,19 @@ type Below interface {
 // BelowKey is the key by which a context has a Below.
 type BelowKey struct{}
 
-// PaidKey is the key by which the context of an attempt has the Quotas of a Full, once the group has taken from them.
+// PaidKey is the key by which the context of an attempt has the Quotas of a FullError, once the group has taken from them.
 type PaidKey struct{}
 
-// Full is the error of an attempt that was not sent, since quotas below the group have no room at the moment.
-type Full struct {
+// FullError is the error of an attempt that was not sent, since quotas below the group have no room at the moment.
+type FullError struct {
 	Quotas []*Limiter
 	Err    error
 }
 
-func (e *Full) Error() string { return e.Err.Error() }
+func (e *FullError) Error() string { return e.Err.Error() }
 
 // Unwrap returns Err.
-func (e *Full) Unwrap() error { return e.Err }
+func (e *FullError) Unwrap() error { return e.Err }
 
 // SameCost reports whether calls with two contexts are expected to cost the same.
 func SameCost(a, b context.Context, all []*Limiter) bool {
