@@ -3,6 +3,8 @@ package world
 import (
 	"context"
 	"errors"
+	"io"
+	"net"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -145,8 +147,15 @@ func TestPath(t *testing.T) {
 		t.Errorf("status %d through a whole path", got)
 	}
 	broken.Store(true)
-	if got := get(t, url); got != 0 {
-		t.Errorf("status %d through a broken path", got)
+	c, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", p.Addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
+	_ = c.(*net.TCPConn).CloseWrite()
+	if got, _ := io.ReadAll(c); len(got) > 0 { // it ends when the path has seen the client give up
+		t.Errorf("%q through a broken path", got)
 	}
 	broken.Store(false)
 	if got := get(t, url); got != http.StatusOK {
