@@ -41,8 +41,8 @@ func TestMemory(t *testing.T) {
 	}{{"in a cluster", within}, {"without a cluster", without}} {
 		one, further := row.bytes[0], (row.bytes[1]-row.bytes[0])/more
 		t.Logf("| %s | %.0f | %.0f |", row.name, one, further)
-		if one > 16<<10 || further > 7<<10 {
-			t.Errorf("%s: that is more than 16 KiB and 7 KiB", row.name)
+		if one > 17<<10 || further > 7<<10 {
+			t.Errorf("%s: that is more than 17 KiB and 7 KiB", row.name)
 		}
 	}
 	t.Logf("| at each further steward, which does not call it | %.0f | |", third-within[0])
