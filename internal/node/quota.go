@@ -164,7 +164,7 @@ func (n *Node) tellLevels(to string, rows []wire.LevelRow) {
 		n.heardLevels(v)
 		return
 	}
-	parts, err := n.writer.verdicts(v, n.nextSeq, n.messageSize)
+	parts, err := wire.SplitVerdicts(v, n.nextSeq, n.messageSize)
 	if err != nil {
 		n.stats.malformed(err)
 		return

@@ -69,7 +69,7 @@ func (n *Node) post(now time.Duration, m *mail) {
 			n.heardReport(now, r)
 			continue
 		}
-		parts, err := n.writer.reports(r, n.nextSeq, n.messageSize)
+		parts, err := wire.SplitReport(r, n.nextSeq, n.messageSize)
 		if err != nil {
 			n.stats.malformed(err)
 			continue
