@@ -18,8 +18,8 @@
 //  5. If answers take as long when hardly any calls go, load is not the reason, and nothing is held back for it.
 //
 // An endpoint with a short queue refuses what it has no room for. It shows by answers that get no more when more is sent. Then
-// there are no retries, which would only bring refusals. If calls have classes, those of the lowest ones are held back that it
-// does not answer anyway, so that it refuses none of the others.
+// there are no retries, which would only bring refusals, and for longer each time that they bring them back. If calls have classes,
+// those of the lowest ones are held back that it does not answer anyway, so that it refuses none of the others.
 //
 // # Invariants
 //
@@ -158,7 +158,7 @@ func (r *room) step(now time.Duration, t *seen) Why {
 		r.bore += (x - r.bore) * .1
 	}
 	r.phi = min(max(r.phi, least), 1)
-	if r.refusal.step(t); why == Well && r.refusal.back > 0 {
+	if r.refusal.step(t); why == Well && r.refusal.bars() {
 		why = Refuses
 	}
 	return why

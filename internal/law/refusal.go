@@ -7,6 +7,10 @@ const (
 	unsure  = 8.   // ticks of errors for another reason that are believed to have been before: that holds until it is known better
 	eased   = .05  // share that may go in addition after each tick without refusals for load
 	fills   = .95  // part of what it answers that may go then: its queue is short, and those of higher classes are to find room
+
+	offLeast = 16  // ticks for which retries stay off if they have brought the refusals back. Each time it is twice as many
+	offMost  = 120 // so that they help again soon if calls begin to fail for another reason
+	relapse  = 40  // ticks after which refusals that come back are not put down to the retries any more
 )
 
 // refusal finds out whether the endpoint refuses attempts for load. Then it answers as many, however many there are. If they fail
@@ -14,6 +18,8 @@ const (
 type refusal struct {
 	back     float64 // share of the calls that it does not answer; 0: it refuses none for load
 	ok, fast float64 // attempts that were answered, and refused, in a tick; averages over some
+	off      int     // ticks for which retries stay off after the refusals
+	on       int     // ticks until these are forgotten
 
 	ticks          float64 // since some are refused
 	sent, answered float64 // the averages since then
@@ -36,11 +42,29 @@ func (r *refusal) step(t *seen) {
 	brings := (r.both - r.sent*r.answered + before*(1-share)) / (r.squared - r.sent*r.sent + before) // answers that one attempt more brings
 	switch {
 	case share > down:
-		r.back = 0
+		r.back, r.on = 0, 0
 	case share > refuses && brings < (1-share)/4 && enough(min(t.answered, t.refused), t.present),
 		r.back > 0 && share > refuses/3 && brings < (1-share)/4:
+		r.begin()
 		r.back = min(max(1-fills*r.ok/Tick.Seconds()/max(t.wanted, .01), .01), .99)
 	case r.back > 0:
 		r.back = max(r.back-eased, 0)
+	case r.on > 0:
+		r.on--
 	}
 }
+
+// begin notes that there are refusals for load. Where a refusal costs the endpoint something, retries alone keep it overloaded: the
+// refusals end when they are off, and are back soon after them.
+func (r *refusal) begin() {
+	switch {
+	case r.on == 0:
+		r.off = 0
+	case r.back == 0:
+		r.off = min(max(2*r.off, offLeast), offMost)
+	}
+	r.on = r.off + relapse + r.off
+}
+
+// bars reports whether there are no retries, since they would only bring refusals.
+func (r *refusal) bars() bool { return r.back > 0 || r.on > relapse+r.off }
