@@ -31,7 +31,7 @@ func TestSteepQueue(t *testing.T) {
 
 // TestManyGuests checks that guests begin with fewer calls each where there are many of them.
 func TestManyGuests(t *testing.T) {
-	for fleet, want := range map[int]int{0: 4, 16: 4, 32: 2, 256: 1} {
+	for fleet, want := range map[int]int{0: 4, 8: 4, 16: 2, 256: 1} {
 		w, sent := window.New(), 0
 		w.Guest(true)
 		for range 10 {
@@ -41,6 +41,29 @@ func TestManyGuests(t *testing.T) {
 		}
 		if sent != want {
 			t.Errorf("one of %d begins with %d calls, want %d", fleet, sent, want)
+		}
+	}
+}
+
+// TestVeryLateAnswers checks that a guest needs fewer late answers to leave, the later they are.
+func TestVeryLateAnswers(t *testing.T) {
+	for took, want := range map[time.Duration]int{150 * ms: 6, 250 * ms: 3, 900 * ms: 2} {
+		p := newProcess()
+		p.Guest(true)
+		p.bears = 1000
+		p.run(10*time.Second, 10, window.Caller{})
+		p.now += time.Second
+		p.ends()
+		answers := 0
+		for ; answers < 10 && p.State(p.now).Limit != 1; answers++ {
+			s, _ := p.Enter(p.now, window.Caller{Patience: time.Second})
+			other, _ := p.Enter(p.now, window.Caller{Patience: time.Second}) // alone, it would take that long by itself
+			p.now += took
+			p.End(p.now, s, window.Ending{OK: true, Took: took})
+			p.Leave(other)
+		}
+		if answers != want {
+			t.Errorf("it leaves after %d answers that take %v, want %d", answers, took, want)
 		}
 	}
 }
