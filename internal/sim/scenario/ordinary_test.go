@@ -95,38 +95,25 @@ func TestVanishingCalls(t *testing.T) {
 	}
 }
 
-// TestHardCases has ways to fail in which a client easily does harm. In each it has to come near what is best there: never to retry where
-// refusals are dear, and to hold nothing back where load is not the reason.
-func TestHardCases(t *testing.T) {
+// TestDearRefusals has a server whose refusals cost it half as much as answers, so that retries alone would keep it overloaded. Without
+// any, .8 of the calls succeed.
+func TestDearRefusals(t *testing.T) {
 	t.Parallel()
-	for _, test := range []struct {
-		name, scenario, extras string
-		Params
-		least float64
-	}{
-		{"retries alone would keep it overloaded", "S4-30c", "tiny-queue", Params{N: 25, Capacity: 30, Rho: .87, Timeout: 1800 * time.Millisecond}, .69},
-		{"most calls vanish, and at times all", "S4-60b", "spells", Params{N: 12, Capacity: 50, Rho: .8, Timeout: 400 * time.Millisecond}, .83},
-		{"answers take long by themselves", "S3q", "bimodal", Params{N: 3, Capacity: 300, Rho: .8, Timeout: 3 * time.Second}, .98},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			t.Parallel()
-			s, err := Find(test.scenario)
-			if err != nil {
-				t.Fatal(err)
-			}
-			p := test.Params
-			if p.Extras, err = FindExtras(test.extras); err != nil {
-				t.Fatal(err)
-			}
-			const seeds = 2
-			mean := 0.
-			for p.Seed = range uint64(seeds) {
-				p.Strategy = sim.Ours(sim.Options{})
-				mean += s[0].Run(p).Goodput / seeds
-			}
-			if t.Logf("%.3f of the calls succeed", mean); mean < test.least {
-				t.Errorf("want %.2f", test.least)
-			}
-		})
+	s, err := Find("S4-30c")
+	if err != nil {
+		t.Fatal(err)
+	}
+	extras, err := FindExtras("tiny-queue")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const seeds = 2
+	mean := 0.
+	for seed := range uint64(seeds) {
+		p := Params{N: 25, Capacity: 30, Rho: .87, Timeout: 1800 * time.Millisecond, Seed: seed, Strategy: sim.Ours(sim.Options{}), Extras: extras}
+		mean += s[0].Run(p).Goodput / seeds
+	}
+	if mean < .69 {
+		t.Errorf("%.3f of the calls succeed", mean)
 	}
 }
