@@ -9,18 +9,18 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/murmuration-go/murmuration/retry/quota"
+	"github.com/murmuration-go/murmuration/internal/limits"
 )
 
 // quotas are the limiters that were made with the hooks. There are at most maxTargets.
 type quotas []limiter
 
 type limiter struct {
-	weak.Pointer[quota.Limiter]
+	weak.Pointer[limits.Limiter]
 	used float64 // as it was last observed; a counter must not fall if a call has cost less than expected
 }
 
-func (o *observed) limited(l *quota.Limiter) {
+func (o *observed) limited(l *limits.Limiter) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(o.quotas) >= maxTargets {
@@ -37,13 +37,13 @@ func (x *quotas) forget() {
 }
 
 // states returns the state of each quota. Limiters of the same name may share one part, so the first of them counts.
-func (o *observed) states() (all []quota.State) {
+func (o *observed) states() (all []limits.State) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.quotas.forget()
 	for i := range o.quotas {
 		l := o.quotas[i].Value()
-		if l == nil || slices.ContainsFunc(all, func(s quota.State) bool { return s.Name == l.Name() }) {
+		if l == nil || slices.ContainsFunc(all, func(s limits.State) bool { return s.Name == l.Name() }) {
 			continue
 		}
 		s := l.Explain()

@@ -177,6 +177,14 @@ func text(t *testing.T, types []declared, home, reader string, e ast.Expr) strin
 		return "*" + text(t, types, home, reader, e.X)
 	case *ast.ArrayType:
 		return "[]" + text(t, types, home, reader, e.Elt)
+	case *ast.FuncType: // a hook, which has no results
+		var params []string
+		for _, p := range e.Params.List {
+			for _, name := range p.Names {
+				params = append(params, name.Name+" "+text(t, types, home, reader, p.Type))
+			}
+		}
+		return "func(" + strings.Join(params, ", ") + ")"
 	case *ast.SelectorExpr:
 		pkg := e.X.(*ast.Ident).Name
 		for _, d := range types {

@@ -1,7 +1,6 @@
 package quota
 
 import (
-	"context"
 	"errors"
 	"time"
 
@@ -54,14 +53,11 @@ type Config struct {
 
 // Hooks are optional functions that report what a Limiter does. They run on the goroutine of the call that they are about, and should
 // return soon, since the call waits for them.
-type Hooks struct {
-	// Made is called by New with the Limiter that it is about to return.
-	Made func(l *Limiter)
-	// Waited is called when a call may go that had to wait for its turn.
-	Waited func(ctx context.Context, quota string, d time.Duration)
-	// Refused is called when a call may not go. It must not change the error.
-	Refused func(ctx context.Context, err *Error)
-}
+//
+//	Made    func(l *Limiter)                                         // is called by New with the Limiter that it is about to return
+//	Waited  func(ctx context.Context, quota string, d time.Duration) // is called when a call may go that had to wait for its turn
+//	Refused func(ctx context.Context, err *Error)                    // is called when a call may not go; it must not change the error
+type Hooks = limits.Hooks
 
 // ConfigError describes one fault in a Config.
 type ConfigError struct {
