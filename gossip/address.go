@@ -22,7 +22,7 @@ var errStranded = errors.New("this host has no address at which other members ca
 
 // follow keeps this member at an address that its host has. The host may have none when the member starts, such
 // as a laptop on a train, and it may get another one later.
-func (c *Cluster) follow(ctx context.Context, bind bindAddr, seeds []seed) {
+func (c *cluster) follow(ctx context.Context, bind bindAddr, seeds []seed) {
 	for pause(ctx, addressEvery) {
 		at := c.at()
 		if own, err := hostAddrs(); err != nil || !at.Addr().IsLoopback() && slices.Contains(own, at.Addr()) {
@@ -60,7 +60,7 @@ func (g *guess) over(now time.Time, alone bool) bool {
 }
 
 // chooser returns a function that chooses this member's address again when the first seed has resolved.
-func (c *Cluster) chooser(bind bindAddr) func(ctx context.Context, seeds []netip.AddrPort) {
+func (c *cluster) chooser(bind bindAddr) func(ctx context.Context, seeds []netip.AddrPort) {
 	var g guess
 	return func(ctx context.Context, seeds []netip.AddrPort) {
 		if g.over(time.Now(), c.roster.Len() < 2) {
@@ -76,7 +76,7 @@ func (c *Cluster) chooser(bind bindAddr) func(ctx context.Context, seeds []netip
 // move gives this member another address. memberlist cannot do that, so a new one takes the old one's place.
 // The old one leaves first, because the others accept another address at once only if the member has left, and
 // else when it has been dead for half a minute.
-func (c *Cluster) move(ctx context.Context, to netip.AddrPort, bind bindAddr, chosen string) {
+func (c *cluster) move(ctx context.Context, to netip.AddrPort, bind bindAddr, chosen string) {
 	c.moving.Lock()
 	if ctx.Err() != nil { // Leave or Close has begun
 		c.moving.Unlock()
@@ -104,7 +104,7 @@ func (c *Cluster) move(ctx context.Context, to netip.AddrPort, bind bindAddr, ch
 	}
 }
 
-func (c *Cluster) createList(bind bindAddr) (err error) {
+func (c *cluster) createList(bind bindAddr) (err error) {
 	labelled(c.name, func() {
 		var ml *memberlist.Memberlist
 		if ml, err = memberlist.Create(c.listConfig(bind)); err == nil {
@@ -115,7 +115,7 @@ func (c *Cluster) createList(bind bindAddr) (err error) {
 }
 
 // lost says why nobody can reach this member, if this host does not have its address; "" if it has.
-func (c *Cluster) lost() string {
+func (c *cluster) lost() string {
 	switch at := c.at().Addr(); {
 	case !c.stranded.Load():
 		return ""

@@ -17,7 +17,7 @@ import (
 
 // TestMove checks that the others know a member at once by its new address.
 func TestMove(t *testing.T) {
-	all := []*cluster{join(t, Config{})}
+	all := []*hooked{join(t, Config{})}
 	for range 2 {
 		all = append(all, join(t, Config{Bind: "0.0.0.0:0", Advertise: "127.0.0.1", AllowPlaintext: true, Seeds: []string{all[0].Addr()}}))
 	}
@@ -102,7 +102,7 @@ func TestNameComesLater(t *testing.T) {
 	}
 	ip("route add default via 172.18.0.1 dev eth1")
 	name := &lateName{names: names{a: map[string][]string{"tasks.shop": {"10.77.0.1"}}}}
-	var all []*cluster
+	var all []*hooked
 	for _, bind := range []string{":7960", ":7961"} {
 		all = append(all, join(t, Config{Bind: bind, AllowPlaintext: true, Seeds: []string{"dns+tasks.shop:7960", "dns+tasks.shop:7961"}, resolver: name}))
 	}
@@ -147,7 +147,7 @@ func TestHostWithoutNetwork(t *testing.T) {
 		return
 	}
 	ip("link set lo up")
-	var all []*cluster
+	var all []*hooked
 	for _, bind := range []string{":7960", ":7961"} {
 		all = append(all, join(t, Config{Bind: bind, AllowPlaintext: true, Seeds: []string{"127.0.0.1:7960"}}))
 	}

@@ -19,11 +19,11 @@ func TestClosedIsLetGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, 5, 3)
 		f.until(t, "complete lists", time.Minute, f.complete(5))
-		var gone []weak.Pointer[Cluster]
+		var gone []weak.Pointer[cluster]
 		f.net.Split(f.members[3].Addr(), f.members[4].Addr())
 		time.Sleep(5 * time.Second) // they suspect others
 		for _, i := range []int{4, 3} {
-			gone = append(gone, weak.Make(f.members[i]))
+			gone = append(gone, weak.Make(f.members[i].cluster))
 			if err := f.members[i].Close(); err != nil {
 				t.Error(err)
 			}

@@ -13,7 +13,7 @@
 //	err = c.Close()
 //
 // Pass the *Cluster to failover.Config, breaker.Config or retry.BudgetConfig. Call Leave before
-// Close: a member that only closes looks crashed to the others.
+// Close: a member that only closes looks crashed to the others. [membership.Cluster] has all methods.
 //
 // Your calls never depend on the cluster. With a nil *Cluster ("no cluster"), without peers, or
 // after the peers are lost, a member follows its local rules. Health says in which state the
@@ -65,7 +65,6 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/internal/transport"
 	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/node"
-	"github.com/murmuration-go/murmuration/internal/turns"
 )
 
 const (
@@ -77,9 +76,8 @@ const (
 	gossipMult  = 4                      // and each of them so many times, times the digits of the number of members
 )
 
-// Cluster is this process's membership of a cluster. Its methods are safe for concurrent use. A
-// nil *Cluster stands for "no cluster", and all methods work on it.
-type Cluster struct {
+// cluster is what is behind a Cluster, whose comments say what the exported methods do.
+type cluster struct {
 	cfg       Config
 	name      string
 	addr      atomic.Pointer[netip.AddrPort] // that the others are told; see at
@@ -118,7 +116,7 @@ type Cluster struct {
 
 	mu        sync.Mutex
 	services  hub.InUse[*hub.Service]
-	shares    hub.InUse[*turns.Quota]
+	shares    hub.InUse[share]
 	sharers   *node.Roster // those that share quotas, as of the driver's last look; nil before
 	suspended bool         // see Suspend
 	left      bool
@@ -130,51 +128,27 @@ type Cluster struct {
 	pruned    uint64
 }
 
-var (
-	_ hub.Keeper = (*Cluster)(nil)
-	_ hub.Fleet  = (*Cluster)(nil)
-)
-
-func (c *Cluster) isClosed() bool {
+func (c *cluster) Closed() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.closed
 }
 
-// Members returns the live members, including this one, sorted by name.
-func (c *Cluster) Members() []Member {
-	if c == nil {
-		return nil
-	}
+func (c *cluster) Members() []Member {
 	return c.history.heard(c.members())
 }
 
-// Addr returns this member's address. Other members put it into Config.Seeds to find this one.
-func (c *Cluster) Addr() string {
-	if c == nil {
-		return ""
-	}
+func (c *cluster) Addr() string {
 	return c.at().String()
 }
 
-func (c *Cluster) at() netip.AddrPort { return *c.addr.Load() }
+func (c *cluster) at() netip.AddrPort { return *c.addr.Load() }
 
-// Zone returns Config.Zone. Package failover prefers endpoints in this zone.
-func (c *Cluster) Zone() string {
-	if c == nil {
-		return ""
-	}
+func (c *cluster) Zone() string {
 	return c.cfg.Zone
 }
 
-// Leave tells the other members that this one is leaving, and waits until the message is on its
-// way. That takes some tenths of a second, or more than one if all leave at once. It takes 5 s at most, or until ctx ends;
-// then the error says which, and Close gives the message up to a second. From then on the member follows local rules. It
-// cannot join again: call Close next. Leaving twice does nothing.
-func (c *Cluster) Leave(ctx context.Context) error {
-	if c == nil {
-		return nil
-	}
+func (c *cluster) Leave(ctx context.Context) error {
 	c.mu.Lock()
 	if c.left || c.closed {
 		c.mu.Unlock()
@@ -208,7 +182,7 @@ func (c *Cluster) Leave(ctx context.Context) error {
 // leave first announces in the metadata that this member is about to go, and then goes. A member
 // that misses the announcement takes this one for crashed. That does no harm, except that it
 // counts as missing for some minutes.
-func (c *Cluster) leave(deadline time.Time) error {
+func (c *cluster) leave(deadline time.Time) error {
 	c.delegate.leaving.Store(true)
 	left := func() time.Duration { return max(time.Until(deadline), time.Millisecond) }
 	c.moving.Lock()
@@ -230,19 +204,7 @@ func sentWithin(n int) time.Duration {
 	return time.Duration(3*rounds)*gossipEvery + time.Second/2
 }
 
-// Close closes the sockets and waits until every goroutine has ended. From then on this process
-// follows local rules. Closing twice does nothing.
-//
-// Close does not tell the other members. Call Leave first if the process ends in good order.
-// Otherwise the others find out only after some seconds and take this member for crashed; if
-// several members close without leaving, that looks like a split network.
-//
-// Close usually takes some milliseconds. If this member is just probing a peer that does not
-// answer, Close waits until the probe times out: about a second, and at most ten.
-func (c *Cluster) Close() error {
-	if c == nil {
-		return nil
-	}
+func (c *cluster) Close() error {
 	c.close.Do(func() {
 		c.mu.Lock()
 		c.closed = true
@@ -265,64 +227,25 @@ func (c *Cluster) Close() error {
 }
 
 // shutdown ends memberlist and closes the sockets.
-func (c *Cluster) shutdown() error {
+func (c *cluster) shutdown() error {
 	c.moving.Lock()
 	defer c.moving.Unlock()
 	return errors.Join(c.transport.Shutdown(), c.ml.Load().Shutdown())
 }
 
-func (c *Cluster) send(to memberlist.Address, data []byte) error {
+func (c *cluster) send(to memberlist.Address, data []byte) error {
 	return c.ml.Load().SendToAddress(to, data)
 }
 
-func (c *Cluster) decryptFailures() uint64 { return c.bridge.Count(mlog.Key) }
+func (c *cluster) decryptFailures() uint64 { return c.bridge.Count(mlog.Key) }
 
-func (c *Cluster) labelMismatches() uint64 { return c.transport.Traffic().Strangers }
+func (c *cluster) labelMismatches() uint64 { return c.transport.Traffic().Strangers }
 
 // solitude collects what can explain why this member has no peer, if it has none.
-func (c *Cluster) solitude() (left bool, s solitude) {
+func (c *cluster) solitude() (left bool, s solitude) {
 	s = solitude{seeds: c.cfg.Seeds, decrypt: c.decryptFailures(), labels: c.labelMismatches()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.tried, s.last = c.tried || len(s.seeds) == 0, c.lastRound
 	return c.left, s
-}
-
-func (c *Cluster) setHealth(h Health, s node.Stats, pruned uint64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.health, c.stats, c.pruned = h, s, pruned
-}
-
-// Health returns the state of the coordination. It is at most one tick (250 ms) old.
-func (c *Cluster) Health() Health {
-	if c == nil {
-		return Health{Reason: "no cluster: gossip.Join was not called or has failed; working with local rules"}
-	}
-	c.mu.Lock()
-	h, stats, pruned, r, closed := c.health, c.stats, c.pruned, c.lastRound, c.closed
-	c.mu.Unlock()
-	h.Key, h.Shadow = c.keys.Current(), c.shadowOf()
-	h.Seeds = append([]Seed(nil), r.seeds...)
-	if r.err != nil {
-		h.SeedError = r.err.Error()
-	}
-	h.counts(stats)
-	c.orders.fill(&h)
-	d, t := c.delegate, c.transport.Traffic()
-	h.Dropped[dropOverflow] = d.overflow.Load()
-	h.Dropped[dropOversized] = d.oversized.Load()
-	h.Dropped[dropMembers] = c.roster.Refused()
-	h.Dropped[dropServices] = c.refused.Load()
-	h.Dropped[dropEndpoints] = c.refusedEndpoints.Load()
-	h.Dropped[dropCasts] = pruned
-	h.Received = d.received.Load()
-	h.PacketsIn, h.PacketsOut = t.PacketsIn, t.PacketsOut
-	h.BytesIn, h.BytesOut = t.BytesIn, t.BytesOut
-	h.ClockBehind = c.clocks.Behind()
-	h.DecryptFailures, h.LabelMismatches = c.decryptFailures(), c.labelMismatches()
-	if closed {
-		h.Mode, h.Reason, h.Members, h.Coverage = ModeAlone, "this member is closed; working with local rules", 1, 0
-	}
-	return h
 }

@@ -8,19 +8,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/clock"
 )
 
-// SetKeys replaces Config.Keys while the member runs, for example after a mounted Secret has
-// changed. Setting the same keys again does nothing, so a program may simply do so every few seconds.
-//
-// The members need not get the new keys at the same time. Each of them goes on using a key that was
-// left out until all live members hold a new one, and for ten minutes at most. Members that have not
-// got a new key by then are cut off.
-//
-// The error is a *ConfigError for each fault, as from Validate. Encryption cannot be turned on or off
-// while a member runs.
-func (c *Cluster) SetKeys(keys [][]byte) error {
-	if c == nil {
-		return nil
-	}
+func (c *cluster) SetKeys(keys [][]byte) error {
 	if c.keys == nil {
 		if len(keys) == 0 {
 			return nil
@@ -41,12 +29,7 @@ func (c *Cluster) SetKeys(keys [][]byte) error {
 	return nil
 }
 
-// SetOperators replaces Config.Operators while the member runs. Overrides that were signed with a key
-// that is not among them any more end here at once. Give all members the same keys.
-func (c *Cluster) SetOperators(operators []ed25519.PublicKey) error {
-	if c == nil {
-		return nil
-	}
+func (c *cluster) SetOperators(operators []ed25519.PublicKey) error {
 	if faults := operatorFaults(operators); len(faults) > 0 {
 		return errors.Join(faults...)
 	}
@@ -62,7 +45,7 @@ func (d *driver) chooseKey(now time.Duration) {
 }
 
 // tellAboutSelf sends this member's changed metadata to the others.
-func (c *Cluster) tellAboutSelf() {
+func (c *cluster) tellAboutSelf() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.left || c.closed {

@@ -23,7 +23,7 @@ func TestDatagramsFit(t *testing.T) {
 			net := virtual.New(4)
 			var eps []*hub.Endpoint
 			for i := range 4 {
-				m, err := Join(network.With(t.Context(), net.Open), Config{
+				m, err := joinOpen(network.With(t.Context(), net.Open), Config{
 					Cluster: name, Bind: fmt.Sprintf("10.0.0.%d:7960", i+1), Keys: [][]byte{bytes.Repeat([]byte("k"), 32)},
 					Seeds: []string{"10.0.0.1:7960"}, Logger: slog.New(slog.DiscardHandler),
 				})

@@ -70,7 +70,7 @@ func TestAgesGrowWhileWaiting(t *testing.T) {
 
 		m := &inbound{data: bytes.Clone(first), at: clock.Now()}
 		time.Sleep(time.Second)
-		d := &driver{c: &Cluster{roster: roster.New("self")}, known: known{node: node.New("self", 1)}}
+		d := &driver{c: &cluster{roster: roster.New("self")}, known: known{node: node.New("self", 1)}}
 		d.deliver(m)
 		if a := age(m.data); a != 2*time.Second {
 			t.Errorf("delivered with age %v", a)

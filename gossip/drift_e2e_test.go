@@ -17,13 +17,13 @@ import (
 func TestPolicyDrift(t *testing.T) {
 	t.Parallel()
 	a := join(t, Config{})
-	all := []*cluster{a}
+	all := []*hooked{a}
 	for range 3 {
 		all = append(all, join(t, Config{Seeds: []string{a.Addr()}, RequireSeeds: true}))
 	}
 	odd := all[3]
-	groups := map[*cluster]*failover.Group{}
-	use := func(m *cluster, attempts int) {
+	groups := map[*hooked]*failover.Group{}
+	use := func(m *hooked, attempts int) {
 		t.Helper()
 		g, err := failover.New("payments", failover.Config{
 			Endpoints: []failover.Endpoint{{Name: "eu"}, {Name: "us", Priority: 1}}, Cluster: m.Cluster,
@@ -68,7 +68,7 @@ func TestPolicyDrift(t *testing.T) {
 	use(odd, 2)
 	clustertest.Poll(t, "the end of the drift", func() bool {
 		call()
-		return !slices.ContainsFunc(all, func(m *cluster) bool { return m.Health().Drifting > 0 })
+		return !slices.ContainsFunc(all, func(m *hooked) bool { return m.Health().Drifting > 0 })
 	})
 	if n := odd.log.count(line); n != 1 {
 		t.Errorf("%d lines:\n%s", n, odd.log)
@@ -78,9 +78,9 @@ func TestPolicyDrift(t *testing.T) {
 // TestProgramsHaveTheirOwnSettings has two programs wait for the same service for different times, which
 // is no drift. The replicas of one program also call another service, for which they do differ.
 func TestProgramsHaveTheirOwnSettings(t *testing.T) {
-	var all []*cluster
+	var all []*hooked
 	var groups []*failover.Group
-	use := func(m *cluster, service string, p retry.Policy) {
+	use := func(m *hooked, service string, p retry.Policy) {
 		t.Helper()
 		g, err := failover.New(service, failover.Config{Endpoints: []failover.Endpoint{{Name: "eu"}}, Cluster: m.Cluster, Retry: p})
 		if err != nil {

@@ -27,7 +27,7 @@ const (
 // driver owns the node. Its goroutine passes messages, the list of members and the time to the
 // node, and carries out what the node asks for. What people are told of that is up to the watcher.
 type driver struct {
-	c *Cluster
+	c *cluster
 	known
 	watcher *watcher
 
@@ -79,7 +79,7 @@ type summary struct {
 	lateTicks, lostTicks                uint64
 }
 
-func newDriver(c *Cluster, incarnation uint64) *driver {
+func newDriver(c *cluster, incarnation uint64) *driver {
 	n := node.New(c.name, incarnation)
 	n.Listen(c.cfg.hears)
 	n.FitInto(udpBuffer - castOverhead - len(c.cfg.Cluster))

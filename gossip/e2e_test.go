@@ -28,7 +28,7 @@ func call(e *hub.Endpoint, ok bool) {
 // dim that endpoint, none may dim a healthy one, and Close must end the advice.
 func TestMembersActAsOne(t *testing.T) {
 	a := join(t, Config{})
-	all := []*cluster{a}
+	all := []*hooked{a}
 	for range 2 {
 		all = append(all, join(t, Config{Seeds: []string{a.Addr()}, RequireSeeds: true}))
 	}

@@ -46,7 +46,7 @@ func (e *echoes) heard(nonce uint64, answer *wire.Echo) {
 }
 
 // echoOverhead returns how many bytes a datagram has in addition to those of an Echo.
-func (c *Cluster) echoOverhead() int {
+func (c *cluster) echoOverhead() int {
 	overhead := 1 + 2 + len(c.cfg.Cluster) // memberlist's type and label
 	if len(c.cfg.Keys) > 0 {
 		overhead += 29
@@ -62,7 +62,7 @@ type answer struct {
 
 // echo sends a question to a member in a datagram of so many bytes. It returns nil if no answer comes
 // in time.
-func (c *Cluster) echo(ctx context.Context, m Member, question wire.Echo, bytes int) *answer {
+func (c *cluster) echo(ctx context.Context, m Member, question wire.Echo, bytes int) *answer {
 	e := &question
 	e.Member, e.Nonce, e.Clock = c.name, rand.Uint64(), time.Now()
 	data, err := wire.AppendEcho(nil, e, bytes-c.echoOverhead())

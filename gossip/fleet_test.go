@@ -16,7 +16,7 @@ import (
 // fleet is a cluster in a synctest bubble.
 type fleet struct {
 	net     *virtual.Network
-	members []*Cluster
+	members []*opened
 	eps     []*hub.Endpoint
 }
 
@@ -31,7 +31,7 @@ func launch(t *testing.T, n int, seed uint64) *fleet {
 	t.Cleanup(func() { f.close(t) })
 	for i := range n {
 		addr := fmt.Sprintf("10.0.0.%d:7960", i+1)
-		m, err := Join(network.With(t.Context(), f.net.Open), Config{
+		m, err := joinOpen(network.With(t.Context(), f.net.Open), Config{
 			Cluster: "test", Bind: addr, AllowPlaintext: true, Seeds: []string{"10.0.0.1:7960", "10.0.0.2:7960"},
 			JoinTimeout: -1, Logger: slog.New(slog.DiscardHandler),
 		})

@@ -34,7 +34,7 @@ func (d *driver) stand(now time.Duration) {
 }
 
 // standingOn returns the cluster's advice for an endpoint that this process begins to use.
-func (c *Cluster) standingOn(service, endpoint string) (coord.Advice, bool) {
+func (c *cluster) standingOn(service, endpoint string) (coord.Advice, bool) {
 	if s := c.standing.Load(); s != nil {
 		for i := range s.all {
 			if x := &s.all[i]; x.Service == service && x.Endpoint == endpoint {
@@ -61,7 +61,7 @@ const (
 )
 
 // appendHandover appends to the state what only a member that joins is told, as far as there is room.
-func (c *Cluster) appendHandover(state []byte) []byte {
+func (c *cluster) appendHandover(state []byte) []byte {
 	if len(state)+binary.MaxVarintLen64 > maxState {
 		return state
 	}
@@ -75,7 +75,7 @@ func (c *Cluster) appendHandover(state []byte) []byte {
 }
 
 // appendStanding appends the verdicts in force.
-func (c *Cluster) appendStanding(state []byte) []byte {
+func (c *cluster) appendStanding(state []byte) []byte {
 	s := c.standing.Load()
 	if s == nil {
 		return state
@@ -155,7 +155,7 @@ func next(all []byte) (entry, rest []byte, ok bool) {
 }
 
 // catchUp waits until the driver has dealt with all messages that have arrived so far.
-func (c *Cluster) catchUp(ctx context.Context) {
+func (c *cluster) catchUp(ctx context.Context) {
 	done := make(chan struct{})
 	select {
 	case c.delegate.inbox <- &inbound{done: done}:

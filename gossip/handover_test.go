@@ -45,7 +45,7 @@ func TestNewcomerFollowsAtOnce(t *testing.T) {
 			}
 			time.Sleep(tick / 5)
 		}
-		m, err := Join(network.With(t.Context(), f.net.Open), Config{
+		m, err := joinOpen(network.With(t.Context(), f.net.Open), Config{
 			Cluster: "test", Bind: "10.0.0.99:7960", AllowPlaintext: true, Seeds: []string{"10.0.0.1:7960"}, Logger: slog.New(slog.DiscardHandler),
 		})
 		if err != nil {
@@ -75,7 +75,7 @@ func TestNewcomerFollowsAtOnce(t *testing.T) {
 func TestStandingInState(t *testing.T) {
 	k, operators := operator(1)
 	c := Config{Cluster: "test", Operators: operators, Logger: slog.New(slog.DiscardHandler)}
-	var from Cluster
+	var from cluster
 	from.queue.NumNodes = func() int { return 1 }
 	from.orders = newOrders(c, &from.queue)
 	if _, err := from.orders.take(time.Now(), signed(t, k, anOrder(ForceOpen))); err != nil {

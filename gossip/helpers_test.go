@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/murmuration-go/murmuration/gossip/membership"
 )
 
 // TestMain checks that no goroutine is left when all tests have ended. It allows some time for
@@ -24,9 +26,26 @@ func TestMain(m *testing.M) {
 
 const patience = time.Minute
 
-// cluster is a member under test, with its log and a signal from its hooks.
-type cluster struct {
+// opened is a Cluster whose insides a test can see. Its exported methods are those of the Cluster, since that is embedded less deeply.
+type opened struct {
 	*Cluster
+	insides
+}
+
+type insides struct{ *cluster }
+
+// joinOpen is Join, without Hooks.Joined.
+func joinOpen(ctx context.Context, c Config) (*opened, error) {
+	cl, err := enter(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	return &opened{membership.Of(cl), insides{cl}}, nil
+}
+
+// hooked is a member under test, with its log and a signal from its hooks.
+type hooked struct {
+	*opened
 	log *lines
 
 	mu    sync.Mutex
@@ -36,7 +55,7 @@ type cluster struct {
 }
 
 // join starts a member on loopback, and closes it at the end of the test.
-func join(t testing.TB, c Config) *cluster {
+func join(t testing.TB, c Config) *hooked {
 	t.Helper()
 	m, err := tryJoin(t.Context(), c)
 	if err != nil {
@@ -50,8 +69,8 @@ func join(t testing.TB, c Config) *cluster {
 	return m
 }
 
-func tryJoin(ctx context.Context, c Config) (*cluster, error) {
-	m := &cluster{log: &lines{}, news: make(chan struct{})}
+func tryJoin(ctx context.Context, c Config) (*hooked, error) {
+	m := &hooked{log: &lines{}, news: make(chan struct{})}
 	c.Cluster = cmp.Or(c.Cluster, "test")
 	c.Bind = cmp.Or(c.Bind, "127.0.0.1:0")
 	if c.Logger == nil {
@@ -66,11 +85,11 @@ func tryJoin(ctx context.Context, c Config) (*cluster, error) {
 		},
 	}
 	var err error
-	m.Cluster, err = Join(ctx, c)
+	m.opened, err = joinOpen(ctx, c)
 	return m, err
 }
 
-func (m *cluster) tell(f func()) {
+func (m *hooked) tell(f func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f()
@@ -79,7 +98,7 @@ func (m *cluster) tell(f func()) {
 }
 
 // wait waits until a condition is true. It checks whenever a hook is called.
-func (m *cluster) wait(t testing.TB, what string, ok func() bool) {
+func (m *hooked) wait(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	deadline := time.NewTimer(patience)
 	defer deadline.Stop()
@@ -98,12 +117,12 @@ func (m *cluster) wait(t testing.TB, what string, ok func() bool) {
 	}
 }
 
-func (m *cluster) waitMembers(t testing.TB, n int) {
+func (m *hooked) waitMembers(t testing.TB, n int) {
 	t.Helper()
 	m.wait(t, "members", func() bool { return len(m.Members()) == n })
 }
 
-func (m *cluster) waitMode(t testing.TB, mode Mode) {
+func (m *hooked) waitMode(t testing.TB, mode Mode) {
 	t.Helper()
 	m.wait(t, mode.String(), func() bool { return m.Health().Mode == mode })
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/murmuration-go/murmuration/gossip/membership"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
 	"github.com/murmuration-go/murmuration/internal/coord"
@@ -197,7 +198,7 @@ func TestHostileMessages(t *testing.T) {
 	const liar, honest = "the-liar", "an-honest-member"
 	d := bench(t, liar, honest)
 	self := d.c.name
-	svc := hub.Resolve(d.c, "payments")
+	svc := hub.Resolve(membership.Of(d.c), "payments")
 	ep := svc.Endpoint("eu")
 	well := wire.VerdictRow{Service: "payments", Endpoint: "eu", Phi: coord.PhiFull}
 	last := clock.Now()
@@ -315,7 +316,7 @@ func TestOwnReportsGetThrough(t *testing.T) {
 		t.Error("no limit of names")
 	}
 	for i := range node.MaxUsed {
-		call(hub.Resolve(d.c, fmt.Sprint("own-", i)).Endpoint("eu"), true)
+		call(hub.Resolve(membership.Of(d.c), fmt.Sprint("own-", i)).Endpoint("eu"), true)
 	}
 	d.tick(clock.Now())
 	if got := d.node.Stats().Reports - before.Reports; got != node.MaxUsed { // with two members, each is a steward of every service
@@ -380,7 +381,7 @@ func TestHostileDatagrams(t *testing.T) {
 			}
 			return malformed > n/20 && h.LabelMismatches > strangers/2 && h.Received > n/10
 		})
-		for _, m := range []*cluster{a, b} {
+		for _, m := range []*hooked{a, b} {
 			if h := m.Health(); h.Members != 2 || h.Mode != ModeCoordinated {
 				t.Errorf("health %+v", h)
 			}

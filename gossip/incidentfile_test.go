@@ -114,7 +114,7 @@ func TestTornLine(t *testing.T) {
 func TestIncidentIsTold(t *testing.T) {
 	path, log := filepath.Join(t.TempDir(), "incidents"), &lines{}
 	var told []Incident
-	m, err := Join(t.Context(), Config{
+	m, err := joinOpen(t.Context(), Config{
 		Cluster: "test", Bind: "127.0.0.1:0", Zone: "z", IncidentFile: path, Logger: slog.New(slog.NewJSONHandler(log, nil)),
 		Hooks: Hooks{Incident: func(r Incident) { told = append(told, r) }},
 	})

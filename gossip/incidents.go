@@ -4,120 +4,12 @@ import (
 	"cmp"
 	"slices"
 	"sync"
-
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/incident"
 )
-
-// Incident is what one process saw of an incident of one endpoint. It begins when the cluster, an
-// operator or the process's own breaker restricts the endpoint, or when first attempts begin to avoid
-// it, and is over when that has not been so for 10 seconds. In shadow mode, what the cluster would have
-// done counts.
-//
-// All members that call the endpoint have an Incident of their own. A page of the documentation,
-// docs/telemetry.md#incident-records, describes the JSON, the log line and the file.
-//
-//	Version     int    // of the format: 1
-//	ID          string // unique: the member's name and a number
-//	Member      string // whose record it is
-//	Zone        string // the member's
-//	Service     string
-//	Endpoint    string
-//	Alone       bool           // the process had no cluster, and decided by itself
-//	Shadow      bool           // the process was in shadow mode, at least for a part of the time; see Would
-//	Began       time.Time      // when something first restricted the endpoint, to a quarter of a second
-//	Ended       time.Time      // when nothing did any more
-//	Cut         bool           // it was not over when the process stopped using the endpoint or the cluster
-//	FoundBy     breaker.Source // who restricted it first; local is the process itself
-//	Decided     time.Time      // when the cluster or an operator first did; zero if neither has
-//	Evidence    Evidence       // for the first decision to dim or avoid it or to limit retries, or else for the own breaker's
-//	Override    string         // the last operator's order, in words
-//	LowestPhi   float64        // smallest fraction of first tries that could go, the own breaker aside
-//	Dimmed      time.Duration  // for how long that fraction was below 1
-//	Recovery    time.Duration  // from the last time at about LowestPhi until it was 1 again; 0 if it never was
-//	Retries     breaker.Mode   // the most restrictive mode for retries
-//	BreakerOpen time.Duration  // for how long the process's own breaker was not closed
-//	Avoided     time.Duration  // for how long first attempts avoided it, because others that are as near did much better
-//	Fault       breaker.Fault  // what was wrong with it then
-//	Because     []Blame        // what failed answers said about whose call failed, the most frequent first, four at most
-//	Calls       IncidentCalls
-//	Would       IncidentWould
-//	Borrowed    float64         // tokens for retries, for the whole service
-//	Course      []IncidentPoint // at most 60 points; none in a record that came from another member
-type Incident = incident.Record
-
-// Blame counts failed answers that say the same about whose call failed. They come from internal servers: see
-// retryhttp.Internal. String says who is named, and by how many.
-//
-//	Services []string // the one that the endpoint called, then the one that that called; none: no call of the endpoint's own failed
-//	Answers  uint64
-type Blame = coord.Blame
-
-// IncidentCalls counts what became of a process's calls to an endpoint during an incident. Attempts
-// count when they end, and not at all if the caller cancelled them.
-//
-//	Wanted    uint64      // first tries that callers wanted to send
-//	Attempts  uint64      // that the endpoint got, retries included
-//	Failed    uint64      // of Attempts
-//	Retries   uint64      // of Attempts
-//	Refused   uint64      // first tries that were not sent
-//	ByBreaker uint64      // of Refused, by the process's own breaker
-//	Held      uint64      // retries that were not made, because none were allowed
-//	Denied    uint64      // retries that were not made, because the budget had no token
-//	Diverted  uint64      // calls that made their last attempt at another endpoint
-//	ByClass   ClassCounts // of the others of Refused; zero if all of these were critical
-type IncidentCalls = incident.Calls
-
-// IncidentWould counts what would have become of calls that were made in shadow mode.
-//
-//	Refuse  Spared      // first tries
-//	Hold    Spared      // retries
-//	Divert  uint64      // of the calls in Refuse, those that another endpoint would have taken
-//	Miss    Missed      // first tries that the process itself sent to another endpoint
-//	ByClass ClassCounts // of Refuse; zero if all were critical
-type IncidentWould = incident.Would
-
-// IncidentPoint is a part of the course of an incident: the time since the point before it.
-//
-//	At       time.Duration // when it ended, since Began
-//	Phi      float64       // the fraction of first tries that could go, the own breaker aside, on average
-//	Attempts float64       // a second, as are the next three
-//	Failed   float64
-//	Refused  float64
-//	Spared   float64 // attempts that would have been refused or held back, in shadow mode
-type IncidentPoint = incident.Point
-
-// Missed counts calls that a process sent to another endpoint by itself, and that might have failed if it had followed the cluster.
-//
-//	Sent uint64 // the cluster would have sent them to this endpoint
-//	Lost uint64 // it would have refused them, and no other endpoint would have taken them
-type Missed = coord.Missed
-
-// Spared counts attempts that the cluster would not have let go, by how they ended.
-//
-//	OK     uint64 // wrong to refuse, unless that had left room for others
-//	Failed uint64
-type Spared = coord.Spared
-
-// ClassCounts counts calls of each class; see package retry/priority. The zero ClassCounts says that all calls were
-// critical, or that there were none.
-//
-//	CriticalPlus  uint64
-//	Critical      uint64
-//	SheddablePlus uint64
-//	Sheddable     uint64
-type ClassCounts = coord.ClassCounts
 
 // maxIncidents is how many incidents a member keeps.
 const maxIncidents = 100
 
-// Incidents returns the last 100 incidents that are over, the newest first. That includes incidents
-// of other members, which this one was told of when it joined; Incident.Member says whose they are.
-// Do not change their Course.
-func (c *Cluster) Incidents() []Incident {
-	if c == nil {
-		return nil
-	}
+func (c *cluster) Incidents() []Incident {
 	return c.incidents.list()
 }
 

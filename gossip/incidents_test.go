@@ -117,7 +117,7 @@ func TestFleetRecordsIncident(t *testing.T) {
 			}
 		}
 
-		m, err := Join(network.With(t.Context(), f.net.Open), Config{
+		m, err := joinOpen(network.With(t.Context(), f.net.Open), Config{
 			Cluster: "test", Bind: "10.0.0.99:7960", AllowPlaintext: true, Seeds: []string{f.members[watcher].Addr()}, Logger: slog.New(slog.DiscardHandler),
 		})
 		if err != nil {

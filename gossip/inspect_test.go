@@ -40,7 +40,7 @@ func TestDecisionsAndBudgetsOfAllServices(t *testing.T) {
 	b.TellBudget(joint.ValuesOf("budget"), func() joint.BudgetStats { return joint.BudgetStats{Tokens: 2} })
 	ep := b.Endpoint("x")
 	ep.Publish(coord.Advice{Phi: coord.PhiFull, Mode: joint.RetryNone, Source: coord.SourceCluster})
-	if got := m.Budgets(); len(got) != 1 || got[0] != (Budget{"b", joint.BudgetStats{Tokens: 1.5}, 1}) {
+	if got := m.Budgets(); len(got) != 1 || got[0] != (Budget{Service: "b", BudgetStats: joint.BudgetStats{Tokens: 1.5}, Burns: 1}) {
 		t.Errorf("budgets %+v", got)
 	}
 	if err := m.Close(); err != nil {

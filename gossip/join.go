@@ -19,10 +19,10 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
 	"github.com/murmuration-go/murmuration/gossip/internal/signal"
 	"github.com/murmuration-go/murmuration/gossip/internal/transport"
+	"github.com/murmuration-go/murmuration/gossip/membership"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/node"
-	"github.com/murmuration-go/murmuration/internal/turns"
 	"github.com/murmuration-go/murmuration/internal/watch"
 )
 
@@ -64,6 +64,19 @@ const orderMult = 15
 // Join takes at most Config.JoinTimeout, or until ctx's deadline. It also fails if the Config is
 // invalid (see Validate), if it cannot listen, and if ctx is cancelled.
 func Join(ctx context.Context, c Config) (*Cluster, error) {
+	cl, err := enter(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	joined := membership.Of(cl)
+	if f := c.Hooks.Joined; f != nil {
+		f(joined)
+	}
+	return joined, nil
+}
+
+// enter starts a member, and waits for the others as Join says.
+func enter(ctx context.Context, c Config) (*cluster, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
@@ -113,14 +126,11 @@ func Join(ctx context.Context, c Config) (*Cluster, error) {
 	if c.RequireSeeds && j.alone() {
 		return nil, errors.Join(cl.noSeed(), cl.Close())
 	}
-	if f := cl.cfg.Hooks.Joined; f != nil {
-		f(cl)
-	}
 	return cl, nil
 }
 
 // start starts a member that does not look for others yet. It waits no longer than ctx.
-func start(ctx context.Context, c Config) (*Cluster, *joiner, error) {
+func start(ctx context.Context, c Config) (*cluster, *joiner, error) {
 	bind, err := parseBind(c.Bind)
 	if err != nil {
 		return nil, nil, err
@@ -138,7 +148,7 @@ func start(ctx context.Context, c Config) (*Cluster, *joiner, error) {
 	} else if err != nil {
 		return nil, nil, err
 	}
-	cl := &Cluster{
+	cl := &cluster{
 		cfg:        c,
 		name:       watch.NewName(),
 		maxCast:    udpBuffer - castOverhead - len(c.Cluster),
@@ -149,7 +159,7 @@ func start(ctx context.Context, c Config) (*Cluster, *joiner, error) {
 		driverDone: make(chan struct{}),
 		gone:       make(chan struct{}),
 		services:   hub.NewInUse[*hub.Service](node.MaxUsed),
-		shares:     hub.NewInUse[*turns.Quota](node.MaxUsed),
+		shares:     hub.NewInUse[share](node.MaxUsed),
 		health:     Health{Since: time.Now(), Members: 1, Reason: "just started"},
 	}
 	if cl.suspended = suspendedByEnvironment(); cl.suspended {
@@ -212,7 +222,7 @@ func start(ctx context.Context, c Config) (*Cluster, *joiner, error) {
 
 // listConfig returns memberlist's configuration. It is the LAN preset with shorter intervals, and
 // without compression, which costs more CPU than it is worth for our small messages.
-func (c *Cluster) listConfig(bind bindAddr) *memberlist.Config {
+func (c *cluster) listConfig(bind bindAddr) *memberlist.Config {
 	m := memberlist.DefaultLANConfig()
 	m.Name = c.name
 	m.Transport = lasting{c.transport}
@@ -237,14 +247,14 @@ func (c *Cluster) listConfig(bind bindAddr) *memberlist.Config {
 	return m
 }
 
-func (c *Cluster) noteRound(r round) {
+func (c *cluster) noteRound(r round) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.lastRound, c.tried = r, true
 }
 
 // noSeed returns the error of Join for a member that has found nobody.
-func (c *Cluster) noSeed() error {
+func (c *cluster) noSeed() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	why := ""

@@ -24,7 +24,7 @@ func TestMembersMeetAndPart(t *testing.T) {
 	a.wait(t, "a word about being alone", func() bool { return a.log.count(" was=") == 1 })
 	b := join(t, Config{Zone: "zb", Keys: key, Seeds: []string{a.Addr()}, RequireSeeds: true})
 	c := join(t, Config{Keys: key, Seeds: []string{b.Addr(), "127.0.0.1:1"}, RequireSeeds: true})
-	all := []*cluster{a, b, c}
+	all := []*hooked{a, b, c}
 	zones := map[string]string{a.Addr(): "za", b.Addr(): "zb", c.Addr(): ""}
 	for _, m := range all {
 		m.waitMembers(t, 3)
@@ -55,7 +55,7 @@ func TestMembersMeetAndPart(t *testing.T) {
 	}
 	a.waitMembers(t, 2)
 	c.waitMembers(t, 2)
-	for _, m := range []*cluster{a, c} {
+	for _, m := range []*hooked{a, c} {
 		if h := m.Health(); h.Missing != 0 || h.SplitSuspected {
 			t.Errorf("who left in good order is missing: %+v", h)
 		}
@@ -214,7 +214,7 @@ func TestAlone(t *testing.T) {
 
 			test.self.RequireSeeds, test.self.JoinTimeout = true, 200*time.Millisecond
 			m, err := tryJoin(t.Context(), test.self)
-			if !errors.Is(err, ErrNoSeed) || m.Cluster != nil {
+			if !errors.Is(err, ErrNoSeed) || m.opened != nil {
 				t.Errorf("with RequireSeeds: %v", err)
 			}
 			if peer.Health().Members != 1 {

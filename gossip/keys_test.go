@@ -26,7 +26,7 @@ var (
 )
 
 // keysMeet waits until every member sees every other one and, if a key is given, encrypts with it.
-func keysMeet(t *testing.T, what string, key []byte, all ...*cluster) {
+func keysMeet(t *testing.T, what string, key []byte, all ...*hooked) {
 	t.Helper()
 	clustertest.Poll(t, what, func() bool {
 		for _, m := range all {
@@ -44,7 +44,7 @@ func hexOf(key []byte) string {
 
 // replaceAll restarts the members one by one with other keys. No member may miss another one
 // meanwhile.
-func replaceAll(t *testing.T, fleet []*cluster, keys [][]byte) {
+func replaceAll(t *testing.T, fleet []*hooked, keys [][]byte) {
 	t.Helper()
 	for i, m := range fleet {
 		var seeds []string
@@ -75,7 +75,7 @@ func replaceAll(t *testing.T, fleet []*cluster, keys [][]byte) {
 func TestKeyReplaced(t *testing.T) {
 	t.Parallel()
 	first := join(t, Config{Keys: onlyOld})
-	fleet := []*cluster{first, join(t, Config{Keys: onlyOld, Seeds: []string{first.Addr()}}), join(t, Config{Keys: onlyOld, Seeds: []string{first.Addr()}})}
+	fleet := []*hooked{first, join(t, Config{Keys: onlyOld, Seeds: []string{first.Addr()}}), join(t, Config{Keys: onlyOld, Seeds: []string{first.Addr()}})}
 	keysMeet(t, "a fleet with the old key", oldKey, fleet...)
 
 	replaceAll(t, fleet, towardsNew)
@@ -94,7 +94,7 @@ func TestKeyReplaced(t *testing.T) {
 // TestKeysSetAnew checks that a running fleet goes from one key to another although its members get
 // the new key one after the other and none is ever given both, and that the old key is dropped.
 func TestKeysSetAnew(t *testing.T) {
-	fleet := []*cluster{join(t, Config{Keys: onlyOld})}
+	fleet := []*hooked{join(t, Config{Keys: onlyOld})}
 	for range 2 {
 		fleet = append(fleet, join(t, Config{Keys: onlyOld, Seeds: []string{fleet[0].Addr()}}))
 	}
@@ -125,7 +125,7 @@ func TestKeysSetAnew(t *testing.T) {
 func TestSetKeysRefuses(t *testing.T) {
 	open, sealed := join(t, Config{}), join(t, Config{Keys: onlyOld})
 	for _, test := range []struct {
-		m    *cluster
+		m    *hooked
 		keys [][]byte
 		want string
 	}{
@@ -214,7 +214,7 @@ func TestKeyOfReleasedMember(t *testing.T) {
 
 // withReleased waits until all members see each other with the old key in use, and then, when the
 // released member has gone, until the new key is in use.
-func withReleased(t *testing.T, there released, a, b *cluster) {
+func withReleased(t *testing.T, there released, a, b *hooked) {
 	t.Helper()
 	clustertest.Poll(t, "three members and the old key", func() bool {
 		return there.NumMembers() == 3 && len(a.Members()) == 3 && len(b.Members()) == 3 &&

@@ -20,8 +20,8 @@ func TestNewcomerSparesLaggard(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := &fleet{net: virtual.New(1)}
 				t.Cleanup(func() { f.close(t) })
-				start := func(keys [][]byte) *Cluster {
-					m, err := Join(network.With(t.Context(), f.net.Open), Config{
+				start := func(keys [][]byte) *opened {
+					m, err := joinOpen(network.With(t.Context(), f.net.Open), Config{
 						Cluster: "test", Bind: fmt.Sprintf("10.0.0.%d:7960", len(f.members)+1), Keys: keys,
 						Seeds: []string{"10.0.0.1:7960", "10.0.0.2:7960"}, Logger: slog.New(slog.DiscardHandler),
 					})

@@ -33,7 +33,7 @@ func TestLeaveWithoutTime(t *testing.T) {
 func TestAllLeaveTogether(t *testing.T) {
 	t.Parallel()
 	a := join(t, Config{})
-	all := []*cluster{a, join(t, Config{Seeds: []string{a.Addr()}}), join(t, Config{Seeds: []string{a.Addr()}})}
+	all := []*hooked{a, join(t, Config{Seeds: []string{a.Addr()}}), join(t, Config{Seeds: []string{a.Addr()}})}
 	for _, m := range all {
 		m.waitMembers(t, len(all))
 	}

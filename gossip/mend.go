@@ -27,7 +27,7 @@ const (
 // have to wait for memberlist's next exchange of full lists, which can take a minute or more in
 // larger fleets. So while many members reappear at once, each member exchanges lists with others
 // chosen at random. It does the same while forged orders keep it from looking at all that are gossiped.
-func (c *Cluster) mend(ctx context.Context) {
+func (c *cluster) mend(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -59,7 +59,7 @@ func (c *Cluster) mend(ctx context.Context) {
 // others have given it up. It takes them for alive, and they ignore what it reports. They would tell it with
 // the next exchange of full lists, which can take some minutes in larger fleets. So whoever hears such a
 // member exchanges lists with it at once.
-func (c *Cluster) heard(from netip.AddrPort, packet []byte) {
+func (c *cluster) heard(from netip.AddrPort, packet []byte) {
 	c.keys.Listen(from, packet)
 	if c.roster.GaveUp(from) {
 		select {
@@ -71,7 +71,7 @@ func (c *Cluster) heard(from netip.AddrPort, packet []byte) {
 
 // tryAgain opens connections to members to which one has failed, so that it becomes known whether
 // they can be reached, and to those that were given up and are heard again.
-func (c *Cluster) tryAgain(ctx context.Context) {
+func (c *cluster) tryAgain(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -84,7 +84,7 @@ func (c *Cluster) tryAgain(ctx context.Context) {
 
 // trySizes sends another member a datagram as large as those of gossip now and then. Some tunnels lose these and tell nobody, while the
 // small ones that tell who is alive arrive. A loss counts if it happens twice, since a network may lose anything.
-func (c *Cluster) trySizes(ctx context.Context) {
+func (c *cluster) trySizes(ctx context.Context) {
 	var m Member
 	for lost := 0; pause(ctx, between(sizesFrom, sizesTo)); {
 		if all := c.members(); lost == 0 {

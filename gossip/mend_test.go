@@ -20,7 +20,7 @@ func TestSleeperComesBack(t *testing.T) {
 		f := &fleet{net: virtual.New(5)}
 		defer f.close(t)
 		for i := range n {
-			m, err := Join(network.With(t.Context(), f.net.Open), Config{
+			m, err := joinOpen(network.With(t.Context(), f.net.Open), Config{
 				Cluster: "test", Bind: fmt.Sprintf("10.0.0.%d:7960", i+1), AllowPlaintext: true, Seeds: []string{"10.0.0.1:7960"},
 				Logger: slog.New(slog.DiscardHandler), exchangeEvery: -1,
 			})

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/gossip/membership"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/coord"
 	"github.com/murmuration-go/murmuration/internal/hub"
@@ -20,7 +21,7 @@ import (
 func TestHealthTellsBeforeAdviceIsFollowed(t *testing.T) {
 	const one, other = "one", "other"
 	d := bench(t, one, other)
-	svc := hub.Resolve(d.c, "payments")
+	svc := hub.Resolve(membership.Of(d.c), "payments")
 	ep := svc.Endpoint("eu")
 	var told []Health
 	svc.RefuseWith(func(string, string, *coord.Advice, rank.Class) error { // called each time before advice that dims is published
@@ -69,7 +70,7 @@ func TestHealthTellsBeforeAdviceIsFollowed(t *testing.T) {
 func TestMassFailureDoesNotSwampTheWatcher(t *testing.T) {
 	const one, other = "one", "other"
 	d := bench(t, one, other)
-	svc := hub.Resolve(d.c, "payments")
+	svc := hub.Resolve(membership.Of(d.c), "payments")
 	for i := range coord.MaxEndpoints {
 		call(svc.Endpoint(fmt.Sprint("pod-", i)), true)
 	}

@@ -2,40 +2,11 @@ package gossip
 
 import (
 	"crypto/ed25519"
-	"errors"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/coord"
 	"github.com/murmuration-go/murmuration/internal/override"
 )
-
-// Override is an operator's order about a service or one of its endpoints. It overrules the
-// cluster and the local breakers of all members until it expires or is revoked. It never allows
-// more retries than the budget has tokens for.
-//
-//	ID       string       // 32 hexadecimal digits
-//	Version  uint64       // the highest of an ID counts
-//	Kind     OverrideKind // what is ordered
-//	Service  string       // that it is about
-//	Endpoint string       // "": all of the service
-//	Author   string       // who orders it; refusals name them
-//	Reason   string       // for those who wonder
-//	Issued   time.Time    // when it was ordered
-//	Expires  time.Time    // when it ends, a day later at most
-//	Revoked  bool         // it is not in force any more
-//	Key      string       // which key signed it: the beginning of its hash, told by who took it
-//
-// To revoke an override, sign and place what its method Revocation returns.
-//
-// Members keep overrides in memory only. They remember a revocation for a day, so that nobody can
-// place the revoked override again. If all members are stopped at the same time, they forget
-// both, and somebody who kept a copy of a revoked override can place it again until it expires.
-// So give overrides a short life.
-type Override = coord.Override
-
-// OverrideKind says what an operator orders. Members of a later release may know kinds that this
-// version does not; the method Known tells.
-type OverrideKind = coord.OverrideKind
 
 // The kinds of override.
 //
@@ -86,23 +57,11 @@ func SignOverride(key ed25519.PrivateKey, cluster string, o Override) ([]byte, e
 	return override.Sign(key, cluster, o)
 }
 
-// PlaceOverride puts a signed override in force and sends it to all members. If the override is
-// already known, it does nothing. The error is an *OverrideError, unless the cluster is nil or
-// closed.
-func (c *Cluster) PlaceOverride(signed []byte) (Override, error) {
-	if c == nil || c.isClosed() {
-		return Override{}, errors.New("gossip: cannot place an override: this process has not joined a cluster, or has closed its membership")
-	}
+func (c *cluster) PlaceOverride(signed []byte) (Override, error) {
 	return c.orders.place(time.Now(), signed)
 }
 
-// Overrides returns the overrides in force, the latest issued first. Some may be of a kind that
-// only a later release knows, so that their Kind.Known is false. This member passes them on but
-// does not obey them.
-func (c *Cluster) Overrides() []Override {
-	if c == nil {
-		return nil
-	}
+func (c *cluster) Overrides() []Override {
 	active := c.orders.active()
 	all := make([]Override, len(active))
 	for i, o := range active {

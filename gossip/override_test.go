@@ -18,6 +18,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/murmuration-go/murmuration/gossip/membership"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
 	"github.com/murmuration-go/murmuration/internal/coord"
@@ -66,7 +67,7 @@ func TestOverrideReachesAll(t *testing.T) {
 	c := Config{Operators: operators, Seeds: []string{first.Addr()}, RequireSeeds: true}
 	second := join(t, c)
 	first.waitMembers(t, 2)
-	eu := func(m *cluster) *coord.Advice { return hub.Resolve(m, "payments").Endpoint("eu").Advice() }
+	eu := func(m *hooked) *coord.Advice { return hub.Resolve(m, "payments").Endpoint("eu").Advice() }
 	eu(first)
 	eu(second)
 
@@ -76,7 +77,7 @@ func TestOverrideReachesAll(t *testing.T) {
 	}
 	third := join(t, c)
 	eu(third)
-	all := []*cluster{first, second, third}
+	all := []*hooked{first, second, third}
 	clustertest.Poll(t, "the order to be in force", func() bool {
 		for _, m := range all {
 			if a := eu(m); a.Phi != 0 || a.Mode != joint.RetryNone || a.Source != coord.SourceOperator || a.Override.ID != o.ID {
@@ -327,7 +328,7 @@ func TestOrdersDuringFlood(t *testing.T) {
 		}
 		have := func(want int) func() bool {
 			return func() bool {
-				return !slices.ContainsFunc(f.members, func(m *Cluster) bool { return len(m.Overrides()) != want })
+				return !slices.ContainsFunc(f.members, func(m *opened) bool { return len(m.Overrides()) != want })
 			}
 		}
 		f.until(t, "order everywhere", 30*time.Second, have(1))
@@ -344,7 +345,7 @@ func TestFreeze(t *testing.T) {
 	k, operators := operator(1)
 	d := bench(t)
 	d.c.orders = newOrders(Config{Cluster: "test", Operators: operators, Logger: d.c.cfg.Logger}, &d.c.queue)
-	ep := hub.Resolve(d.c, "payments").Endpoint("eu")
+	ep := hub.Resolve(membership.Of(d.c), "payments").Endpoint("eu")
 	now := clock.Now()
 	d.tick(now)
 	s := d.used["payments"]

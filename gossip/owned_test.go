@@ -21,7 +21,7 @@ import (
 // are in progress. Close must wait for the probes of its own member, and for no others.
 func TestCloseWaitsForProbes(t *testing.T) {
 	other := join(t, Config{Cluster: "another"})
-	var members []*cluster
+	var members []*hooked
 	var seeds []string
 	for range 4 {
 		m, err := tryJoin(context.Background(), Config{Seeds: seeds})

@@ -23,41 +23,7 @@ const (
 	smallEcho    = 512 // bytes of a datagram that every path carries
 )
 
-// Probed is what Probe has found out.
-type Probed struct {
-	Unreachable []Unreachable // the paths to members that do not work, by protocol and name
-
-	// Seeds lists the addresses among Config.Seeds at which no member of this cluster answers. Their
-	// Error says what happened instead.
-	Seeds []Unreachable
-
-	// PolicyDrift lists the services for which not all replicas of some program have the same policy, by
-	// name. It rests on what every member itself says, whether or not it is making calls.
-	PolicyDrift []Drift
-
-	// Ahead says how far the clock of each member, by name, is ahead of this host's.
-	Ahead map[string]time.Duration
-
-	// FirstRelease has the names of the members that run the first release. They tell neither their
-	// policies nor their clocks.
-	FirstRelease []string
-}
-
-// Probe finds out what keeps members from working together. It asks
-//
-//   - the seeds that are not members to let this one join
-//   - each other member for an answer, by TCP and by UDP, there also in datagrams as large as those of
-//     gossip
-//   - each other member to connect to this one, and to tell its clock and its policies
-//   - members on other hosts whether they reach the other members on this one, and those that this one does
-//     not reach
-//
-// It takes up to ten seconds for each 16 members that do not answer, and ends early when ctx
-// ends. Health.Unreachable has what the member notices by itself, after half a minute or more.
-func (c *Cluster) Probe(ctx context.Context) (p Probed) {
-	if c == nil || c.isClosed() {
-		return p
-	}
+func (c *cluster) Probe(ctx context.Context) (p Probed) {
 	p.Seeds, p.Ahead = c.probeSeeds(ctx), map[string]time.Duration{}
 	var mu sync.Mutex
 	policies := map[string][]wire.PolicyOf{}
@@ -117,7 +83,7 @@ func forEach[T any](ctx context.Context, elements []T, do func(T)) {
 }
 
 // probeSeeds joins the seeds that are not members, and returns those with which that fails.
-func (c *Cluster) probeSeeds(ctx context.Context) (faults []Unreachable) {
+func (c *cluster) probeSeeds(ctx context.Context) (faults []Unreachable) {
 	var seeds []seed
 	for _, s := range c.cfg.Seeds {
 		if s, err := parseSeed(s); err == nil {
@@ -160,7 +126,7 @@ func ofFamily(addrs []netip.AddrPort, four bool) []netip.AddrPort {
 }
 
 // probeTCP returns nil if a connection to the member succeeds.
-func (c *Cluster) probeTCP(m Member) *Unreachable {
+func (c *cluster) probeTCP(m Member) *Unreachable {
 	if err := c.connect(m); err != nil {
 		return &Unreachable{Member: m.Name, Addr: m.Addr, Protocol: "tcp", Error: err.Error()}
 	}
@@ -169,7 +135,7 @@ func (c *Cluster) probeTCP(m Member) *Unreachable {
 
 // connect opens a connection to a member and closes it. It sends the cluster's name, without which
 // memberlist would log an error there.
-func (c *Cluster) connect(m Member) error {
+func (c *cluster) connect(m Member) error {
 	conn, err := c.transport.DialAddressTimeout(memberlist.Address{Addr: m.Addr, Name: m.Name}, dialTimeout)
 	if err != nil {
 		return err
@@ -179,7 +145,7 @@ func (c *Cluster) connect(m Member) error {
 
 // probeUDP returns nil if datagrams of any size get through to the member and back. It also returns
 // the member's policies, unless that fails.
-func (c *Cluster) probeUDP(ctx context.Context, m Member) (*Unreachable, *answer) {
+func (c *cluster) probeUDP(ctx context.Context, m Member) (*Unreachable, *answer) {
 	fault := &Unreachable{Member: m.Name, Addr: m.Addr, Protocol: "udp"}
 	if err := c.ping(m); err != nil {
 		fault.Error = err.Error()
@@ -200,7 +166,7 @@ func (c *Cluster) probeUDP(ctx context.Context, m Member) (*Unreachable, *answer
 	return fault, told
 }
 
-func (c *Cluster) ping(m Member) error {
+func (c *cluster) ping(m Member) error {
 	addr, err := netip.ParseAddrPort(m.Addr)
 	if err != nil {
 		return err
@@ -214,7 +180,7 @@ func (c *Cluster) ping(m Member) error {
 }
 
 // probeInbound asks a member to open a connection to this one. It returns nil unless that fails.
-func (c *Cluster) probeInbound(ctx context.Context, m Member) *Unreachable {
+func (c *cluster) probeInbound(ctx context.Context, m Member) *Unreachable {
 	if c.askPath(ctx, m, "") != wire.ConnectFailed {
 		return nil
 	}
@@ -223,7 +189,7 @@ func (c *Cluster) probeInbound(ctx context.Context, m Member) *Unreachable {
 
 // policies asks a member for its policies in datagrams of so many bytes, as often as it takes to get
 // all of them. It returns nil if an answer is missing.
-func (c *Cluster) policies(ctx context.Context, m Member, bytes int) *answer {
+func (c *cluster) policies(ctx context.Context, m Member, bytes int) *answer {
 	ask := func(first int) (a *answer) {
 		for try := 0; a == nil && try < probeTries; try++ {
 			a = c.echo(ctx, m, wire.Echo{First: first}, bytes)

@@ -20,7 +20,7 @@ import (
 )
 
 // use makes a member use services with the given ratio of their budgets.
-func use(c *Cluster, services int, ratio float64) {
+func use(c *opened, services int, ratio float64) {
 	for i := range services {
 		hub.Resolve(c, fmt.Sprintf("a-service-with-a-long-name-%02d", i)).Policy().Tell(hub.PartBudget, joint.ValuesOf("budget").Number("ratio", ratio))
 	}
@@ -87,7 +87,7 @@ func TestProbeBeside(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, 3, 1)
 		beside := f.members[0]
-		observer, err := Join(network.With(t.Context(), f.net.Open), Config{
+		observer, err := joinOpen(network.With(t.Context(), f.net.Open), Config{
 			Cluster: "test", Bind: "10.0.0.1:7961", AllowPlaintext: true, Seeds: []string{beside.Addr()}, Logger: slog.New(slog.DiscardHandler),
 		})
 		if err != nil {
@@ -155,9 +155,9 @@ func TestProbeFillsDatagrams(t *testing.T) {
 	for _, name := range []string{"shop", strings.Repeat("x", MaxClusterName)} {
 		synctest.Test(t, func(t *testing.T) {
 			paths, log := virtual.New(1), &lines{}
-			var all []*Cluster
+			var all []*opened
 			for i := range 2 {
-				m, err := Join(network.With(t.Context(), paths.Open), Config{
+				m, err := joinOpen(network.With(t.Context(), paths.Open), Config{
 					Cluster: name, Bind: fmt.Sprintf("10.0.0.%d:7960", i+1), Keys: [][]byte{make([]byte, 32)},
 					Seeds: []string{"10.0.0.1:7960"}, Logger: slog.New(slog.NewTextHandler(log, nil)),
 				})

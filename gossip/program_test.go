@@ -33,7 +33,7 @@ func TestProgramOf(t *testing.T) {
 func TestProgramsAreTold(t *testing.T) {
 	a := join(t, Config{Program: "checkout"})
 	b := join(t, Config{Seeds: []string{a.Addr()}})
-	for _, m := range []*cluster{a, b} {
+	for _, m := range []*hooked{a, b} {
 		clustertest.Poll(t, "both programs", func() bool {
 			is := map[string]string{}
 			for _, m := range m.Members() {

@@ -7,19 +7,25 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/node"
-	"github.com/murmuration-go/murmuration/internal/turns"
+	"github.com/murmuration-go/murmuration/internal/quota"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
-// HoldQuota returns this process's part in a quota that the members share: what create makes, or what another user in the
-// process has made under that name. The caller calls done when it does not use the quota any more. The quota is forgotten ten
-// seconds after its last user has done so.
-//
-// It returns nil, which stands for "no cluster", if the Cluster is nil or closed, if the name is empty, longer than 64 bytes
-// or not UTF-8, and if 256 other quotas are in use.
-func (c *Cluster) HoldQuota(name string, create func() *turns.Quota) (q *turns.Quota, done func()) {
-	if c == nil || joint.CheckName(name) != nil {
+// share is this process's part in a quota, as the driver sees it. Package turns has the only kind, and says what the methods do. It
+// is not named here, so that a member without quotas does not link it.
+type share interface {
+	limits.Quota
+	AskWith(f func())
+	Meet(now time.Duration, live, missing int, stewards []string)
+	Told(now time.Duration, by string, a quota.Answer)
+	Tick(now time.Duration) (quota.Report, bool)
+	Urgent(now time.Duration) (quota.Report, bool)
+}
+
+func (c *cluster) HoldQuota(name string, create func() limits.Quota) (q limits.Quota, done func()) {
+	if joint.CheckName(name) != nil {
 		return nil, func() {}
 	}
 	c.mu.Lock()
@@ -27,8 +33,8 @@ func (c *Cluster) HoldQuota(name string, create func() *turns.Quota) (q *turns.Q
 	if c.closed {
 		return nil, func() {}
 	}
-	u, _ := c.shares.Take(name, func() *turns.Quota {
-		q := create()
+	u, _ := c.shares.Take(name, func() share {
+		q := create().(share)
 		q.AskWith(c.asks.Give)
 		now := clock.Now()
 		meet(now, q, c.sharersNow(now)) // the driver may not have heard of those whom this process has just joined
@@ -48,14 +54,19 @@ func (c *Cluster) HoldQuota(name string, create func() *turns.Quota) (q *turns.Q
 	})
 }
 
-// CoordQuotas returns this process's parts in the quotas that it uses, by name. Package console shows them.
-func (c *Cluster) CoordQuotas() []*turns.Quota {
-	if c == nil {
-		return nil
+func (c *cluster) CoordQuotas() []limits.Quota {
+	all := []limits.Quota{}
+	for _, q := range c.allShares() {
+		all = append(all, q)
 	}
+	return all
+}
+
+// allShares returns this process's parts in quotas, by name.
+func (c *cluster) allShares() []share {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	all := make([]*turns.Quota, 0, len(c.shares.All()))
+	all := make([]share, 0, len(c.shares.All()))
 	for _, u := range c.shares.All() {
 		all = append(all, u.Value)
 	}
@@ -63,17 +74,17 @@ func (c *Cluster) CoordQuotas() []*turns.Quota {
 }
 
 // share tells the quotas of this process who shares them.
-func (c *Cluster) share(now time.Duration, r *node.Roster) {
+func (c *cluster) share(now time.Duration, r *node.Roster) {
 	c.mu.Lock()
 	c.sharers = r
 	c.mu.Unlock()
-	for _, q := range c.CoordQuotas() {
+	for _, q := range c.allShares() {
 		meet(now, q, r)
 	}
 }
 
 // sharersNow returns the list of members as it is, without their programs.
-func (c *Cluster) sharersNow(now time.Duration) *node.Roster {
+func (c *cluster) sharersNow(now time.Duration) *node.Roster {
 	live := c.roster.Members()
 	names := []string{c.name}
 	for _, m := range live {
@@ -82,7 +93,7 @@ func (c *Cluster) sharersNow(now time.Duration) *node.Roster {
 	return node.NewRoster(names).Lack(c.roster.Missing(now)).WithUnable(unable(live))
 }
 
-func meet(now time.Duration, q *turns.Quota, r *node.Roster) {
+func meet(now time.Duration, q share, r *node.Roster) {
 	live, missing, stewards := r.Sharers(q.Name())
 	q.Meet(now, live, missing, stewards)
 }
@@ -102,7 +113,7 @@ func (d *driver) quotas(now time.Duration) (rows []wire.QuotaRow) {
 	d.c.mu.Lock()
 	d.c.shares.Forget(now - keepIdle)
 	d.c.mu.Unlock()
-	for _, q := range d.c.CoordQuotas() {
+	for _, q := range d.c.allShares() {
 		if r, ok := q.Tick(now); ok {
 			rows = append(rows, wire.QuotaRow{Name: q.Name(), Report: r})
 		}
@@ -113,7 +124,7 @@ func (d *driver) quotas(now time.Duration) (rows []wire.QuotaRow) {
 // askStewards reports about the quotas for which a call waits.
 func (d *driver) askStewards(now time.Duration) {
 	var rows []wire.QuotaRow
-	for _, q := range d.c.CoordQuotas() {
+	for _, q := range d.c.allShares() {
 		if r, ok := q.Urgent(now); ok {
 			rows = append(rows, wire.QuotaRow{Name: q.Name(), Report: r})
 		}
@@ -128,7 +139,7 @@ func (d *driver) level(now time.Duration, out *node.Output) {
 	if len(out.Levels) == 0 {
 		return
 	}
-	for _, q := range d.c.CoordQuotas() {
+	for _, q := range d.c.allShares() {
 		for _, l := range out.Levels {
 			if l.Quota == q.Name() {
 				q.Told(now, l.Steward, l.Answer)
@@ -138,14 +149,14 @@ func (d *driver) level(now time.Duration, out *node.Output) {
 }
 
 // keepPart leaves each quota of this process its part of the limit, now that it does not hear the others any more.
-func (c *Cluster) keepPart(now time.Duration) {
+func (c *cluster) keepPart(now time.Duration) {
 	c.mu.Lock()
 	r := c.sharers
 	c.mu.Unlock()
 	if r == nil {
 		return
 	}
-	for _, q := range c.CoordQuotas() {
+	for _, q := range c.allShares() {
 		live, missing, _ := r.Sharers(q.Name())
 		q.Meet(now, 1, live-1+missing, nil)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/turns"
 )
 
-func aHundred() *turns.Quota {
+func aHundred() limits.Quota {
 	return turns.New(clock.Now(), "vendor", quota.Config{Limit: quota.Limit{Count: 100, Per: time.Second, Burst: 100}, Seed: 1})
 }
 
@@ -31,7 +31,7 @@ func TestFleetSharesQuota(t *testing.T) {
 		for _, m := range f.members {
 			q, done := m.HoldQuota("vendor", aHundred)
 			defer done()
-			parts = append(parts, q)
+			parts = append(parts, q.(*turns.Quota))
 		}
 		vendor := rate.NewLimiter(100, 100)
 		accepted, refused := 0, 0
@@ -92,8 +92,8 @@ func TestHoldQuota(t *testing.T) {
 		if s := q.Explain(clock.Now()); s.Live != 2 || s.Level != 50 {
 			t.Errorf("at first it knows %+v, want half of the limit", s)
 		}
-		same, _ := m.HoldQuota("vendor", func() *turns.Quota { t.Error("made twice"); return nil })
-		if same != q || !slices.Equal(m.CoordQuotas(), []*turns.Quota{q}) {
+		same, _ := m.HoldQuota("vendor", func() limits.Quota { t.Error("made twice"); return nil })
+		if same != q || !slices.Equal(m.CoordQuotas(), []limits.Quota{q}) {
 			t.Error("two users of a quota have different parts")
 		}
 		for _, bad := range []string{"", "\xff", strings.Repeat("x", 65)} {

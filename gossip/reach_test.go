@@ -54,7 +54,7 @@ const aCrash = 50
 // survivors are the members that have not crashed.
 type survivors struct {
 	key     ed25519.PrivateKey
-	members []*cluster
+	members []*hooked
 }
 
 // crashed starts a fleet, waits until all members know each other, and then lets the last third
@@ -62,7 +62,7 @@ type survivors struct {
 func crashed(t *testing.T, n int) *survivors {
 	key, operators := operator(1)
 	c := Config{Operators: operators, Logger: slog.New(slog.DiscardHandler), exchangeEvery: -1}
-	var all []*cluster
+	var all []*hooked
 	for range n {
 		m := join(t, c)
 		all = append(all, m)
@@ -95,7 +95,7 @@ func (s *survivors) order(t *testing.T, n int) (took []time.Duration) {
 			t.Fatal(err)
 		}
 		clustertest.Poll(t, fmt.Sprintf("order %d to be in force", i), func() bool {
-			return !slices.ContainsFunc(s.members, func(m *cluster) bool {
+			return !slices.ContainsFunc(s.members, func(m *hooked) bool {
 				a := hub.Resolve(m, "payments").Endpoint("eu").Advice()
 				return revokes != (a.RetryMode() == joint.RetryAll) || revokes == (a.RetriesOff != nil)
 			})

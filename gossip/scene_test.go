@@ -44,7 +44,7 @@ type scene struct {
 // patient is one process.
 type patient struct {
 	id      int
-	cluster *Cluster
+	cluster *opened
 	seen    *hub.Endpoint
 	client  *http.Client
 	dead    chan struct{}
@@ -76,7 +76,7 @@ func newScene(t *testing.T, n int) *scene {
 	for id := range n {
 		p := &patient{id: id, dead: make(chan struct{})}
 		var err error
-		p.cluster, err = Join(network.With(t.Context(), s.network.Open), Config{
+		p.cluster, err = joinOpen(network.With(t.Context(), s.network.Open), Config{
 			Cluster: "test", Bind: "127.0.0.1:0", Seeds: seeds, Logger: slog.New(slog.DiscardHandler),
 			Hooks: Hooks{
 				ModeChange:     func(Mode, Mode, string) { s.log.add(line{id: id, what: "mode"}) },

@@ -157,13 +157,6 @@ func lookup(ctx context.Context, r resolver, host string, port uint16) ([]netip.
 	return addrs, nil
 }
 
-// Seed is the result of the last round of joining for one entry of Config.Seeds.
-type Seed struct {
-	Seed      string `json:"seed"`
-	Addresses int    `json:"addresses"`       // addresses found, without this member's own
-	Error     string `json:"error,omitempty"` // why the lookup failed
-}
-
 // resolveAll looks up all seeds at the same time. It returns each address once.
 func resolveAll(ctx context.Context, r resolver, seeds []seed, own func(netip.AddrPort) bool) ([]netip.AddrPort, []Seed) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)

@@ -20,21 +20,8 @@ import (
 // one is dropped at once if another one needs the room.
 const keepIdle = 10 * time.Second
 
-// CoordService returns the state that this process shares for a service that it calls. The same
-// name gives the same pointer, and the state is kept until the cluster is closed.
-//
-// It returns nil, which stands for "no cluster", if the Cluster is nil or closed, if the name is
-// empty, longer than 64 bytes or not UTF-8, and if 256 other services are in use.
-func (c *Cluster) CoordService(name string) joint.Service {
-	s, _ := c.HoldService(name)
-	return s
-}
-
-// HoldService is CoordService for a caller that will stop using the service, such as a
-// failover.Group that is closed one day. The caller then calls done. The service is forgotten ten
-// seconds after its last user has done so.
-func (c *Cluster) HoldService(name string) (s *hub.Service, done func()) {
-	if c == nil || joint.CheckName(name) != nil {
+func (c *cluster) HoldService(name string) (s *hub.Service, done func()) {
+	if joint.CheckName(name) != nil {
 		return nil, func() {}
 	}
 	u, full := c.use(name)
@@ -55,7 +42,7 @@ func (c *Cluster) HoldService(name string) (s *hub.Service, done func()) {
 
 // use finds or makes a service. full says that there was no room for it. u is also nil if the
 // Cluster is closed.
-func (c *Cluster) use(name string) (u *hub.Use[*hub.Service], full bool) {
+func (c *cluster) use(name string) (u *hub.Use[*hub.Service], full bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -66,7 +53,7 @@ func (c *Cluster) use(name string) (u *hub.Use[*hub.Service], full bool) {
 }
 
 // allServices returns the services of this process by name. The caller holds the lock.
-func (c *Cluster) allServices() []*hub.Service {
+func (c *cluster) allServices() []*hub.Service {
 	all := make([]*hub.Service, 0, len(c.services.All()))
 	for _, u := range c.services.All() {
 		all = append(all, u.Value)
@@ -75,7 +62,7 @@ func (c *Cluster) allServices() []*hub.Service {
 }
 
 // refuse counts an endpoint for which its service has no room, and logs the first one.
-func (c *Cluster) refuse(service, endpoint string) {
+func (c *cluster) refuse(service, endpoint string) {
 	if c.refusedEndpoints.Add(1) == 1 {
 		c.cfg.Logger.Warn("gossip: a service has too many endpoints in use, so calls to this endpoint and to any further ones follow local rules only: "+
 			"close groups and breakers that are no longer used, or spread the endpoints over several services",
@@ -86,7 +73,7 @@ func (c *Cluster) refuse(service, endpoint string) {
 // newService makes a service. The counters of its endpoints start at zero, even if the stewards
 // have heard higher ones from an earlier service of the same name. That is safe because no two
 // endpoints made here ever use the same tag, and stewards count each new tag from zero.
-func (c *Cluster) newService(name string) *hub.Service {
+func (c *cluster) newService(name string) *hub.Service {
 	s := hub.NewService(name)
 	if !c.roster.Met() {
 		s.Company().BeginAlone()

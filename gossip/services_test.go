@@ -17,9 +17,9 @@ import (
 )
 
 // single starts a member without peers in a synctest bubble.
-func single(t *testing.T, log *lines) *Cluster {
+func single(t *testing.T, log *lines) *opened {
 	t.Helper()
-	m, err := Join(network.With(t.Context(), virtual.New(1).Open), Config{
+	m, err := joinOpen(network.With(t.Context(), virtual.New(1).Open), Config{
 		Cluster: "test", Bind: "10.0.0.1:7960", AllowPlaintext: true, Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	})
 	if err != nil {
@@ -33,7 +33,7 @@ func single(t *testing.T, log *lines) *Cluster {
 	return m
 }
 
-func open(t *testing.T, m *Cluster, service string) *failover.Group {
+func open(t *testing.T, m *opened, service string) *failover.Group {
 	t.Helper()
 	g, err := failover.New(service, failover.Config{Cluster: m, Endpoints: []failover.Endpoint{{Name: "a"}}})
 	if err != nil {
@@ -94,24 +94,24 @@ func TestServicesComeAndGo(t *testing.T) {
 func TestServiceIsKeptWhileInUse(t *testing.T) {
 	for _, test := range []struct {
 		name string
-		use  func(t *testing.T, m *Cluster) // runs after a group of "svc" was opened and before it is closed
+		use  func(t *testing.T, m *opened) // runs after a group of "svc" was opened and before it is closed
 		kept bool
 	}{
-		{name: "nobody", use: func(*testing.T, *Cluster) {}},
-		{name: "another group", kept: true, use: func(t *testing.T, m *Cluster) { open(t, m, "svc") }},
-		{name: "a group for a moment", use: func(t *testing.T, m *Cluster) {
+		{name: "nobody", use: func(*testing.T, *opened) {}},
+		{name: "another group", kept: true, use: func(t *testing.T, m *opened) { open(t, m, "svc") }},
+		{name: "a group for a moment", use: func(t *testing.T, m *opened) {
 			g := open(t, m, "svc")
 			_, _ = g.Close(), g.Close()
 		}},
-		{name: "a breaker", kept: true, use: func(_ *testing.T, m *Cluster) {
+		{name: "a breaker", kept: true, use: func(_ *testing.T, m *opened) {
 			breaker.New("b", breaker.Config{Service: "svc", Cluster: m})
 		}},
-		{name: "a breaker for a moment", use: func(_ *testing.T, m *Cluster) {
+		{name: "a breaker for a moment", use: func(_ *testing.T, m *opened) {
 			b := breaker.New("b", breaker.Config{Service: "svc", Cluster: m})
 			b.Close()
 			b.Close()
 		}},
-		{name: "a budget", kept: true, use: func(_ *testing.T, m *Cluster) {
+		{name: "a budget", kept: true, use: func(_ *testing.T, m *opened) {
 			retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: m})
 		}},
 	} {

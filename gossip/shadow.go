@@ -11,32 +11,20 @@ import (
 // Suspend does. Empty, 0, false, no and off mean that it is not set. Resume ends it.
 const SuspendVariable = "MURMURATION_SUSPEND"
 
-// Suspend makes this process follow its local rules only, for all services and at once, until Resume. It
-// then decides by itself, as without a cluster.
-// It is the switch for when the coordination itself does harm, so it needs nothing from the other
-// members and waits for nothing.
-//
-// The member stays in the cluster in shadow mode: it reports and hears as before, and its Incidents
-// tell what the cluster would have done. Operators' orders have no effect on it. An operator can put
-// all members into this state by an order of the kind LocalRules.
-func (c *Cluster) Suspend() {
+func (c *cluster) Suspend() {
 	if c.suspend(true) {
 		c.cfg.Logger.Warn("gossip: the program has called Suspend, so this process follows local rules only, at least until it calls Resume")
 	}
 }
 
-// Resume ends Suspend: what the cluster advises by now is in force at once.
-func (c *Cluster) Resume() {
+func (c *cluster) Resume() {
 	if c.suspend(false) {
 		c.cfg.Logger.Warn("gossip: the program has called Resume, so this process follows the cluster again, except where Config.Shadow, the Shadow of a service or an operator's order prevents it")
 	}
 }
 
 // suspend reports whether that changes anything.
-func (c *Cluster) suspend(on bool) (changed bool) {
-	if c == nil {
-		return false
-	}
+func (c *cluster) suspend(on bool) (changed bool) {
 	c.mu.Lock()
 	changed = c.suspended != on
 	c.suspended = on
@@ -66,14 +54,14 @@ func suspendedByEnvironment() bool {
 }
 
 // shade puts a new service into shadow mode if need be. The caller holds the lock.
-func (c *Cluster) shade(s *hub.Service) {
+func (c *cluster) shade(s *hub.Service) {
 	s.Shadow(hub.ShadowBySwitch, c.suspended)
 	s.Shadow(hub.ShadowByCluster, c.cfg.Shadow)
 	s.Shadow(hub.ShadowByOrder, coord.LocalRulesFor(c.orders.active(), s.Name()) != nil)
 }
 
 // shadeAll follows operators' orders that turn shadow mode on or off.
-func (c *Cluster) shadeAll() {
+func (c *cluster) shadeAll() {
 	c.mu.Lock()
 	all := c.allServices() // those included that the driver has not taken up yet
 	c.mu.Unlock()
@@ -83,7 +71,7 @@ func (c *Cluster) shadeAll() {
 }
 
 // shadowOf says in words why all services of this process are in shadow mode, or "" if they are not.
-func (c *Cluster) shadowOf() string {
+func (c *cluster) shadowOf() string {
 	c.mu.Lock()
 	suspended := c.suspended
 	c.mu.Unlock()

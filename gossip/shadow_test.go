@@ -81,7 +81,7 @@ func TestLocalRulesByOrder(t *testing.T) {
 	b := join(t, Config{Operators: operators, Seeds: []string{a.Addr()}, RequireSeeds: true})
 	shadowed := func(service string, want bool) func() bool {
 		return func() bool {
-			for _, m := range []*cluster{a, b} {
+			for _, m := range []*hooked{a, b} {
 				if (hub.Resolve(m, service).Endpoint("eu").Advice().Shadow != nil) != want {
 					return false
 				}

@@ -33,7 +33,7 @@ func TestSolitary(t *testing.T) {
 				f := &fleet{net: virtual.New(1)}
 				t.Cleanup(func() { f.close(t) })
 				log := &lines{}
-				m, err := Join(network.With(t.Context(), f.net.Open), Config{
+				m, err := joinOpen(network.With(t.Context(), f.net.Open), Config{
 					Cluster: "test", Bind: "10.0.0.1:7960", AllowPlaintext: true, JoinTimeout: -1, Logger: slog.New(slog.NewTextHandler(log, nil)),
 				})
 				if err != nil {

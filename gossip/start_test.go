@@ -43,7 +43,7 @@ func TestSeedsBehindDeadNameServer(t *testing.T) {
 				defer f.close(t)
 				for _, bind := range []string{"10.0.0.1:7960", "10.0.0.2:7960"} {
 					c.Bind = bind
-					m, err := Join(ctx, c)
+					m, err := joinOpen(ctx, c)
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -90,12 +90,12 @@ func TestFleetStartsAtOnce(t *testing.T) {
 					c.Seeds = append(c.Seeds, fmt.Sprintf("10.0.0.%d:7960", i+1))
 				}
 				began := time.Now()
-				joined := make(chan *Cluster)
+				joined := make(chan *opened)
 				for i := range n {
 					c := c
 					c.Bind = c.Seeds[i]
 					time.AfterFunc(time.Duration(i)*10*time.Millisecond, func() {
-						m, err := Join(network.With(t.Context(), f.net.Open), c)
+						m, err := joinOpen(network.With(t.Context(), f.net.Open), c)
 						if err != nil {
 							t.Error(err)
 						}
@@ -212,7 +212,7 @@ func TestJoinTimeoutHoldsForLookups(t *testing.T) {
 					defer cancel()
 				}
 				began := time.Now()
-				m, err := Join(ctx, Config{
+				m, err := joinOpen(ctx, Config{
 					Cluster: "test", Bind: "0.0.0.0:7960", AllowPlaintext: true, Seeds: []string{"dns+shop:7960"}, resolver: silent,
 					JoinTimeout: test.timeout, RequireSeeds: test.required, Logger: slog.New(slog.NewTextHandler(log, nil)),
 				})
@@ -227,7 +227,11 @@ func TestJoinTimeoutHoldsForLookups(t *testing.T) {
 				if log.count("msg=\"gossip: started\"") != 1 || !strings.Contains(log.String(), "chosen=\"by the ") {
 					t.Errorf("no address in the log:\n%s", log)
 				}
-				(&fleet{members: []*Cluster{m}}).close(t)
+				var f fleet
+				if m != nil {
+					f.members = append(f.members, m)
+				}
+				f.close(t)
 			})
 		})
 	}

@@ -94,7 +94,7 @@ func (s *scene) check() {
 			}
 			if l.alone {
 				alone++
-				if !told(func(h line) bool { return h.what == "health" && h.health.short() }) {
+				if !told(func(h line) bool { return h.what == "health" && short(h.health) }) {
 					s.t.Errorf("member %d, line %d: not told that stewards are not heard, for which %v", id, i, l.refusal)
 				}
 			}
@@ -130,4 +130,4 @@ func (l *line) explains(e *breaker.OpenError) bool {
 }
 
 // short reports whether Health says that fewer than two stewards are heard.
-func (h *Health) short() bool { return h.Mode != ModeCoordinated || h.Coverage < .6 }
+func short(h Health) bool { return h.Mode != ModeCoordinated || h.Coverage < .6 }

@@ -20,10 +20,10 @@ func TestProgramsApart(t *testing.T) {
 		f := &fleet{net: virtual.New(1)}
 		t.Cleanup(func() { f.close(t) })
 		calls := map[string][]string{"checkout": {"payments", "payments/reports"}, "nightly": {"payments"}, "search": {"index"}}
-		members, logs := map[string]*Cluster{}, map[string]*lines{}
+		members, logs := map[string]*opened{}, map[string]*lines{}
 		for i, program := range []string{"checkout", "nightly", "search"} {
 			logs[program] = &lines{}
-			m, err := Join(network.With(t.Context(), f.net.Open), Config{
+			m, err := joinOpen(network.With(t.Context(), f.net.Open), Config{
 				Cluster: "test", Program: program, Bind: fmt.Sprintf("10.0.0.%d:7960", i+1), AllowPlaintext: true, Seeds: []string{"10.0.0.1:7960"},
 				JoinTimeout: -1, Logger: slog.New(slog.NewTextHandler(logs[program], nil)),
 			})

@@ -89,7 +89,7 @@ func record(t *testing.T) []*recording.Tape {
 	defer running.Wait()
 	defer stop()
 	var seeds []string
-	var members []*cluster
+	var members []*hooked
 	var tapes []*recording.Tape
 	var breakers []*breaker.Breaker
 	for range taped {
@@ -147,7 +147,7 @@ func record(t *testing.T) []*recording.Tape {
 }
 
 // closeAll closes all members, which ends the recording.
-func closeAll(members []*cluster) []error {
+func closeAll(members []*hooked) []error {
 	errs := make([]error, len(members))
 	var closing sync.WaitGroup
 	for i, m := range members {

@@ -12,7 +12,7 @@ import (
 const mostAsked = 2
 
 // isBeside reports whether a member is on the host of this one.
-func (c *Cluster) isBeside(m Member) bool {
+func (c *cluster) isBeside(m Member) bool {
 	a, err := netip.ParseAddrPort(m.Addr)
 	return err == nil && a.Addr() == c.at().Addr()
 }
@@ -20,7 +20,7 @@ func (c *Cluster) isBeside(m Member) bool {
 // askPath asks a member whether it can connect to the member of the given name, which then also has to answer
 // it by UDP. If the name is empty, it asks for a connection to this member. It returns NoConnect if that stays
 // unknown.
-func (c *Cluster) askPath(ctx context.Context, m Member, to string) wire.Connect {
+func (c *cluster) askPath(ctx context.Context, m Member, to string) wire.Connect {
 	for range probeTries {
 		if a := c.echo(ctx, m, wire.Echo{Connect: wire.ConnectWanted, To: to}, smallEcho); a != nil {
 			return a.Connect
@@ -30,7 +30,7 @@ func (c *Cluster) askPath(ctx context.Context, m Member, to string) wire.Connect
 }
 
 // probeBeside returns the paths that fail from members on other hosts to the other ones on this host.
-func (c *Cluster) probeBeside(ctx context.Context, elsewhere, others []Member) (faults []Unreachable) {
+func (c *cluster) probeBeside(ctx context.Context, elsewhere, others []Member) (faults []Unreachable) {
 	var mu sync.Mutex
 	forEach(ctx, elsewhere, func(m Member) {
 		for _, to := range others {
@@ -56,7 +56,7 @@ func (c *Cluster) probeBeside(ctx context.Context, elsewhere, others []Member) (
 
 // compareReach finds out which of the members that this one does not reach are reached by others, and sets
 // OthersReach in their faults.
-func (c *Cluster) compareReach(ctx context.Context, elsewhere []Member, faults []Unreachable) {
+func (c *cluster) compareReach(ctx context.Context, elsewhere []Member, faults []Unreachable) {
 	silent := map[string][]*Unreachable{}
 	var names []string
 	for i := range faults {

@@ -11,40 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/node"
 )
 
-// Disagreement is a fresh verdict about an endpoint that asks for something else than what is in
-// force, which is what two stewards agree on.
-type Disagreement struct {
-	Service  string  `json:"service"`
-	Endpoint string  `json:"endpoint"`
-	Steward  string  `json:"steward"`  // name of the member that gave the verdict
-	Says     Opinion `json:"says"`     // what the verdict asks for
-	InForce  Opinion `json:"in_force"` // what the cluster has decided, even if an operator overrules it
-}
-
-// Opinion says which calls may go to an endpoint.
-type Opinion struct {
-	Phi     float64 `json:"phi"`     // fraction of first attempts that may go, 0 to 1
-	Retries string  `json:"retries"` // which retries may go: all, ratio (those that first attempts have earned) or none
-}
-
-// Verdict is what a steward has decided about an endpoint, as this member has heard it.
-type Verdict struct {
-	Service  string `json:"service"`
-	Endpoint string `json:"endpoint"`
-	Steward  string `json:"steward"` // name of the member that gave the verdict
-	State    string `json:"state"`   // closed, not-load or dim
-	Opinion
-	Age   time.Duration `json:"age"`   // time since the steward decided
-	Fresh bool          `json:"fresh"` // the verdict counts; what two fresh verdicts agree on is in force
-}
-
-// Verdicts returns the stewards' verdicts about the endpoints that History covers, as they were at
-// most a second ago. They are in the order in which the endpoints were first seen, and recorded
-// from the first call of History on.
-func (c *Cluster) Verdicts() (all []Verdict) {
-	if c == nil {
-		return nil
-	}
+func (c *cluster) Verdicts() (all []Verdict) {
 	h := &c.history
 	h.mu.Lock()
 	pasts := h.pasts
@@ -61,9 +28,11 @@ func (c *Cluster) Verdicts() (all []Verdict) {
 	return all
 }
 
-func opinion(phi coord.Phi, m joint.Mode) Opinion { return Opinion{phi.Float(), m.String()} }
+func opinion(phi coord.Phi, m joint.Mode) Opinion {
+	return Opinion{Phi: phi.Float(), Retries: m.String()}
+}
 
-func (o Opinion) differs(p Opinion) bool {
+func differ(o, p Opinion) bool {
 	return o.Retries != p.Retries || (o.Phi < 1) != (p.Phi < 1) || o.Phi > p.Phi*apart || p.Phi > o.Phi*apart
 }
 
@@ -85,8 +54,8 @@ func (t *standing) add(service, endpoint string, a *coord.Advice, v *node.Verdic
 		return // there is no decision of the cluster that it could disagree with
 	}
 	says, is := opinion(v.Row.Phi, v.Row.Mode), opinion(a.Phi, a.Mode)
-	if says.differs(is) {
-		t.apart = append(t.apart, Disagreement{service, endpoint, v.Origin.Member, says, is})
+	if differ(says, is) {
+		t.apart = append(t.apart, Disagreement{Service: service, Endpoint: endpoint, Steward: v.Origin.Member, Says: says, InForce: is})
 	}
 }
 

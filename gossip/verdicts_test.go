@@ -105,8 +105,8 @@ func TestEndpoints(t *testing.T) {
 		}
 	}
 	want := []Endpoint{
-		{Service: "a", Name: "x", Opinion: Opinion{1, "all"}, Breaker: "closed", DecidedBy: "local", Spill: 1, Reason: "well"},
-		{Service: "a", Name: "y", Opinion: Opinion{1, "all"}, Breaker: "closed", DecidedBy: "local", Spill: 1, Fresh: 2, Reason: "well"},
+		{Service: "a", Name: "x", Opinion: Opinion{Phi: 1, Retries: "all"}, Breaker: "closed", DecidedBy: "local", Spill: 1, Reason: "well"},
+		{Service: "a", Name: "y", Opinion: Opinion{Phi: 1, Retries: "all"}, Breaker: "closed", DecidedBy: "local", Spill: 1, Fresh: 2, Reason: "well"},
 		{Service: "b", Name: "x", Opinion: opinion(1, joint.RetryNone), Breaker: "closed", DecidedBy: "cluster", Fresh: 3, Evidence: why, Reason: "answers are late"},
 	}
 	if !slices.Equal(all, want) {

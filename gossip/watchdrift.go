@@ -9,45 +9,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/node"
 )
 
-// Drift is a service for which not all replicas of one program have the same policy. A policy is the
-// endpoints of the failover.Group and the numbers in the configuration of its retries, budget and
-// breakers, including defaults. Functions, URLs and the member's zone are not part of it.
-//
-// Different programs may have different policies for the same service. Members of earlier releases do
-// not tell their program, so they are compared with each other, and with nobody else.
-//
-// Drift is normal during a rollout and ends with it. That includes a rollout of a version of this
-// library with other defaults. If drift lasts longer, some replica was left behind or is configured
-// differently: compare its configuration with that of another one.
-//
-// Members of the first release report their policies in a form that cannot be compared with this
-// one. They are not counted at all.
-type Drift struct {
-	Service string `json:"service"`
-
-	// Program is the Config.Program of the replicas. It is empty for members of earlier releases.
-	Program string `json:"program,omitempty"`
-
-	// Own says that this member is one of those that differ: OwnPolicy is not Policy, which most
-	// replicas have. If two policies are equally common, it is arbitrary which one counts as that of
-	// most replicas.
-	Own     bool `json:"own"`
-	Members int  `json:"members"` // how many replicas differ from most
-
-	// Odd are the names of replicas that differ. In Health there are at most 16, and only the three
-	// stewards of the service know them; at other members Odd is empty.
-	Odd []string `json:"odd,omitempty"`
-
-	// Settings are the fields of failover.Config that may differ. Only Probe finds them out.
-	Settings []string `json:"settings,omitempty"`
-
-	// Policy and OwnPolicy are hashes of policies, in hexadecimal. They only show whether two
-	// policies are the same. OwnPolicy is empty if this member is a steward of the service but does
-	// not use it itself, or runs another program.
-	Policy    string `json:"policy"`
-	OwnPolicy string `json:"own_policy,omitempty"`
-}
-
 func policyText(hash uint32) string {
 	if hash == 0 {
 		return ""

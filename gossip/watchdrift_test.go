@@ -27,7 +27,7 @@ func newHearing(t *testing.T, services int) *hearing {
 	b := &hearing{t: t, log: &lines{}, now: time.Hour}
 	n := node.New("a", 1)
 	n.SetMembers(node.NewRoster([]string{"a", "b", "c"}))
-	b.watcher = newWatcher(&Cluster{cfg: Config{Logger: slog.New(slog.NewTextHandler(b.log, nil))}})
+	b.watcher = newWatcher(&cluster{cfg: Config{Logger: slog.New(slog.NewTextHandler(b.log, nil))}})
 	b.known = known{node: n, used: map[string]*usedService{}}
 	for i := range services {
 		name := fmt.Sprintf("svc-%02d", i)

@@ -22,7 +22,7 @@ const outOfUse = int(2 * time.Second / tick) // ticks without traffic after whic
 // The watcher does not know the driver, and decides nothing about calls. Its methods are here and in the
 // other files whose names begin with watch. Package watch tells of single endpoints.
 type watcher struct {
-	c *Cluster
+	c *cluster
 
 	mood    mood
 	since   time.Time // when the mode began
@@ -55,7 +55,7 @@ type notes struct {
 	past  *past // nil if no history is kept
 }
 
-func newWatcher(c *Cluster) *watcher {
+func newWatcher(c *cluster) *watcher {
 	w := &watcher{c: c, since: time.Now(), recorded: clock.Now(), faultsAt: clock.Now(), between: rate.NewLimiter(20, 20)}
 	w.endpoint = watch.New(watch.Watcher{Member: &watch.Member{Name: c.name}, Zone: c.cfg.Zone, Log: c.cfg.Logger, Level: watch.LevelOfRecords(c.cfg.Logger), Record: w.keep, At: func(endpoint string) (called, below string) {
 		m, called := c.roster.At(endpoint)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/gossip/membership"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/hub"
 )
@@ -19,7 +20,7 @@ func (unreachable) State() string { return "open" }
 // reach while its calls go elsewhere and only probes are left, but not when nobody calls any more.
 func TestOwnPathIsToldBetweenProbes(t *testing.T) {
 	d := bench(t)
-	ep := hub.Resolve(d.c, "payments").Endpoint("eu")
+	ep := hub.Resolve(membership.Of(d.c), "payments").Endpoint("eu")
 	ep.Join(unreachable{})
 	now := clock.Now()
 	told := func() bool {

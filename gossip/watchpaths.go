@@ -12,31 +12,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/clock"
 )
 
-// Unreachable is a path between this member and another one that does not work. Most likely a
-// firewall or a network policy blocks a port.
-type Unreachable struct {
-	Member   string `json:"member"`
-	Addr     string `json:"addr"`
-	Protocol string `json:"protocol"` // "udp" or "tcp"
-
-	// Inbound says that packets or connections from the other member do not arrive here. If it is
-	// false, those from here do not arrive there.
-	Inbound bool   `json:"inbound"`
-	Error   string `json:"error,omitempty"` // for TCP: why the last connection failed
-
-	// To is the name of another member on this host, if the path leads there and not to this one. Only
-	// Probe finds that out.
-	To string `json:"to,omitempty"`
-
-	// OthersReach says that another member reaches this one, so that the fault lies between the two hosts.
-	// Only Probe finds that out.
-	OthersReach bool `json:"others_reach,omitempty"`
-
-	// Bytes is set if datagrams of that size get lost between the members, although small ones
-	// arrive. Only Probe lists all such paths.
-	Bytes int `json:"bytes,omitempty"`
-}
-
 // pings handles memberlist's callbacks about probes by UDP. The zero pings is ready for use.
 type pings struct {
 	clocks.Book

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/gossip/membership"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/hub"
 )
@@ -11,7 +12,7 @@ import (
 func TestTimeoutsThatDoNotSuit(t *testing.T) {
 	d := bench(t)
 	for service, takes := range map[string]time.Duration{"reports": 900 * time.Millisecond, "payments": 14 * time.Millisecond, "stock": 14 * time.Millisecond} {
-		svc := hub.Resolve(d.c, service)
+		svc := hub.Resolve(membership.Of(d.c), service)
 		svc.Endpoint("a")
 		wait := 10 * time.Second
 		if service == "payments" {

@@ -5,7 +5,7 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/gossip/membership"
 )
 
 // itself is the value of murmuration.because if no call of a service's own failed.
@@ -13,9 +13,9 @@ const itself = "own"
 
 // becauseGauge observes whose call failed, as the failed answers of each service say. There is nothing to observe while no
 // answer says anything.
-func becauseGauge(g *gauges) func(metric.Observer, []gossip.Endpoint) {
+func becauseGauge(g *gauges) func(metric.Observer, []membership.Endpoint) {
 	share := g.number(becauseName, "1", "The share of a service's failed answers of the last ten seconds that name this other service, whose call failed, among those that say anything about that.")
-	return func(to metric.Observer, all []gossip.Endpoint) {
+	return func(to metric.Observer, all []membership.Endpoint) {
 		named := map[name]uint64{} // by service and whom it names
 		answered := map[string]uint64{}
 		for i := range all {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/gossip/membership"
 )
 
 // refused is called for each attempt that a breaker refused. The call may still go to another
@@ -84,7 +84,7 @@ func (t *Telemetry) callRefused(ctx context.Context, service string, err error) 
 	t.inst.callRefusal.Add(ctx, 1, t.targets.get(service, "").with(l).add...)
 }
 
-func (t *Telemetry) modeChange(from, to gossip.Mode, _ string) {
+func (t *Telemetry) modeChange(from, to membership.Mode, _ string) {
 	ctx := context.Background()
 	if t.inst.modeTransition.Enabled(ctx) {
 		t.inst.modeTransition.Add(ctx, 1, metric.WithAttributes(fromKey.String(from.String()), toKey.String(to.String())))

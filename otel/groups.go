@@ -6,7 +6,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/gossip/membership"
 )
 
 // groups are those that have no cluster, which would know their endpoints. There are at most maxTargets.
@@ -39,20 +39,20 @@ func (x *groups) all() (all []*failover.Group) {
 }
 
 // endpointsOf returns the endpoints of groups in the form in which a cluster returns its own.
-func endpointsOf(groups []*failover.Group) (all []gossip.Endpoint) {
+func endpointsOf(groups []*failover.Group) (all []membership.Endpoint) {
 	for _, g := range groups {
 		x := g.Explain()
 		for i := range x.Endpoints {
 			is := &x.Endpoints[i]
-			e := gossip.Endpoint{
-				Service: x.Service, Name: is.Name, Opinion: gossip.Opinion{Phi: is.Phi, Retries: is.Retries.String()},
+			e := membership.Endpoint{
+				Service: x.Service, Name: is.Name, Opinion: membership.Opinion{Phi: is.Phi, Retries: is.Retries.String()},
 				Window: is.Window, UnderWay: is.UnderWay, Spill: is.Spill, Pushback: is.Pushback, Avoided: is.Avoided, Because: is.Because, Breaker: breaker.Closed.String(),
 			}
 			if is.State == breaker.Open || is.State == breaker.HalfOpen {
 				e.Breaker, e.Phi = is.State.String(), 1
 			}
 			if x.Shadow {
-				e.Shadow = &gossip.Opinion{}
+				e.Shadow = &membership.Opinion{}
 			}
 			all = append(all, e)
 		}

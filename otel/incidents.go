@@ -6,11 +6,11 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/gossip/membership"
 )
 
 // incident is called when an incident of an endpoint is over.
-func (t *Telemetry) incident(r gossip.Incident) {
+func (t *Telemetry) incident(r membership.Incident) {
 	ctx := context.Background() // an incident belongs to no call
 	if t.inst.incidentDuration.Enabled(ctx) {
 		l := found + 2*label(r.FoundBy)
@@ -31,7 +31,7 @@ func (t *Telemetry) incident(r gossip.Incident) {
 	span.End(trace.WithTimestamp(r.Ended))
 }
 
-func incidentAttributes(r *gossip.Incident) []attribute.KeyValue {
+func incidentAttributes(r *membership.Incident) []attribute.KeyValue {
 	n := func(k attribute.Key, n uint64) attribute.KeyValue { return k.Int64(total(n)) }
 	all := []attribute.KeyValue{
 		incidentIDKey.String(r.ID), decidedByKey.String(r.FoundBy.String()), shadowKey.Bool(r.Shadow), phiKey.Float64(r.LowestPhi),

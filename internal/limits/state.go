@@ -32,6 +32,12 @@ func (b By) String() string {
 	return "unknown"
 }
 
+// Quota is this process's part in a quota, which a cluster holds for all Limiters of the same name.
+type Quota interface {
+	Name() string
+	Explain(now time.Duration) State
+}
+
 // State is what a member knows about its quota.
 type State struct {
 	Name    string  // of the quota

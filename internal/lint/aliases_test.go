@@ -206,7 +206,7 @@ func text(t *testing.T, types []declared, home, reader string, e ast.Expr) strin
 				return d.name
 			}
 			if public == "" {
-				public = filepath.Base(d.folder) + "." + d.name
+				public = filepath.Base(strings.TrimSuffix(d.folder, "/membership")) + "." + d.name // programs know its types from gossip
 			}
 		}
 		if public != "" {

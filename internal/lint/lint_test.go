@@ -74,6 +74,11 @@ var arrows = []struct {
 		reason: "the shell moves counters and advice and does not know who uses them",
 	},
 	{
+		from:   []string{"gossip/membership"},
+		never:  []string{"gossip", "internal/node", "internal/wire", "internal/quota", "internal/network", "github.com/hashicorp"},
+		reason: "otel imports it, and a program with telemetry need not have a cluster",
+	},
+	{
 		from:   []string{"."},
 		never:  []string{"github.com/hashicorp"},
 		except: []string{"gossip", "internal/network", "benchmarks"},

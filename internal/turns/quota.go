@@ -20,7 +20,7 @@ type Cluster interface {
 	// HoldQuota returns what this process has for a quota: what create makes, or what another user in the process has made
 	// before. It returns nil if the quota cannot take part; callers then have the whole limit. They call done when they do not
 	// use the quota any more; further calls of done do nothing.
-	HoldQuota(name string, create func() *Quota) (q *Quota, done func())
+	HoldQuota(name string, create func() limits.Quota) (q limits.Quota, done func())
 }
 
 // Quota is this process's part in a quota. Its calls share it with the cluster's driver. It is safe for concurrent use.

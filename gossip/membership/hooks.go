@@ -1,4 +1,4 @@
-package gossip
+package membership
 
 // Hooks are optional functions that are called when something changes. Except for Joined they run
 // on the goroutine that does the coordination, after Health and Members have been updated. They

@@ -1,0 +1,230 @@
+package membership
+
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/joint"
+)
+
+// Endpoint is an endpoint that this process uses, as the cluster sees it, and what this process does about it.
+type Endpoint struct {
+	Service string `json:"service"`
+	Name    string `json:"name"`
+
+	// Opinion is what the cluster or an operator has decided. If they restrict nothing, its Phi is the share of the first
+	// attempts that have found room in the Window lately. A process that makes several calls a second to the endpoint goes by
+	// its Window whatever the cluster says.
+	Opinion
+
+	// Window is how many calls this process may have under way there, so that they are answered in time. It is 0 while there is
+	// no limit: until answers are late. UnderWay is how many there are, without those that wait by their nature, like streams.
+	Window   int `json:"window"`
+	UnderWay int `json:"under_way"`
+	// Reason says why calls are held back: "answers are late", "nobody is answered", "many calls at once" (this process
+	// suddenly makes several times as many as usual), "refused for load" or "an operator decides". It is "well" if they are not.
+	Reason string `json:"reason"`
+
+	// Classes is the fraction of the first attempts of each class that may go or, in shadow mode, that could. It is zero
+	// unless they differ.
+	Classes ClassShares `json:"classes,omitzero"`
+	// Surge is the share of its first attempts that this process keeps to, because it suddenly wants to make several times as
+	// many as usual while the service is strained. It is 0 if it does not.
+	Surge float64 `json:"surge,omitzero"`
+	// Shadow is what would be in force if this process followed the cluster. It is nil unless the
+	// process is in shadow mode, in which it decides by itself, as without a cluster.
+	Shadow *Opinion `json:"shadow,omitempty"`
+	// Spill is 1 if a call of this process may come here now after it failed or was refused at another endpoint, and else 0.
+	Spill float64 `json:"spill"`
+
+	// DecidedBy is "cluster" or "operator", or "local" if this process decides by itself. Evidence
+	// says what the decision is based on, and Age how old that is, unless it is that of this
+	// process's own breaker.
+	DecidedBy string        `json:"decided_by"`
+	Evidence  Evidence      `json:"evidence,omitzero"`
+	Age       time.Duration `json:"age,omitzero"`
+
+	// Began is the evidence on which the endpoint began to be restricted, and For how long ago that was. They are zero if
+	// Evidence is hardly later.
+	Began Evidence      `json:"began,omitzero"`
+	For   time.Duration `json:"for,omitzero"`
+
+	// Override is the operator's order that decided, if there is one. Routing is the order that
+	// moves calls away from this endpoint or to it.
+	Override *Override `json:"override,omitempty"`
+	Routing  *Override `json:"routing,omitempty"`
+
+	// Pushback is how much longer retries must wait because the endpoint has asked two members
+	// for a pause, for example by Retry-After. It is 0 if it has not. First attempts do not wait.
+	Pushback time.Duration `json:"pushback"`
+
+	// Grant is always zero.
+	Grant Grant `json:"grant,omitzero"`
+
+	// Avoided says whether first attempts avoid the endpoint, because others that are equally near do
+	// much better. The cluster decides that, or this process alone.
+	Avoided Avoidance `json:"avoided,omitzero"`
+
+	// Part is how much of its part of this process's first attempts the endpoint gets.
+	Part Part `json:"part,omitzero"`
+
+	// Speed is how long the endpoint takes, beside what it usually takes.
+	Speed Speed `json:"speed,omitzero"`
+
+	// Breaker is the state of this process's own breaker: closed, half-open or open. It is closed
+	// while the cluster or an operator decides instead of the breaker.
+	Breaker string `json:"breaker"`
+
+	// Because says what most failed answers of the last ten seconds, to this process, say about whose call failed.
+	Because Because `json:"because,omitzero"`
+
+	Fresh int `json:"fresh"` // stewards whose verdict is fresh, at most three
+
+	// OwnPathBroken says that this process fails to reach the endpoint although the cluster has
+	// recent reports about it and finds nothing wrong.
+	OwnPathBroken bool `json:"own_path_broken"`
+}
+
+// Opinion says which calls may go to an endpoint.
+type Opinion struct {
+	Phi     float64 `json:"phi"`     // fraction of first attempts that may go, 0 to 1
+	Retries string  `json:"retries"` // which retries may go: all, ratio (those that first attempts have earned) or none
+}
+
+// Verdict is what a steward has decided about an endpoint, as this member has heard it.
+type Verdict struct {
+	Service  string `json:"service"`
+	Endpoint string `json:"endpoint"`
+	Steward  string `json:"steward"` // name of the member that gave the verdict
+	State    string `json:"state"`   // closed, not-load or dim
+	Opinion
+	Age   time.Duration `json:"age"`   // time since the steward decided
+	Fresh bool          `json:"fresh"` // the verdict counts; what two fresh verdicts agree on is in force
+}
+
+// Decision is a change in how this process treats an endpoint. Its embedded Decision has
+//
+//	At       time.Time      // when it was decided
+//	Endpoint string         // which the decision is about
+//	Source   breaker.Source // who decided; local also when the cluster or an operator ceases to
+//	State    string         // closed, half-open, open or dimmed
+//	Phi      float64        // fraction of first tries that may go
+//	Retries  breaker.Mode   // which retries may go
+//	Evidence Evidence       // what it rests on
+//	Age      time.Duration  // of the evidence, when it was decided
+//	Override *Override      // of an operator that counts
+//	Routing  *Override      // by which an operator has calls move
+//	Avoided  *Avoidance     // set if first attempts begin to avoid it, or cease to (Share 0); the rest is as before
+type Decision struct {
+	Service string `json:"service"`
+	coord.Decision
+}
+
+// Budget is the retry budget of a service in this process. Its embedded BudgetStats say what
+// became of all tokens since the budget was made; see retry.BudgetStats:
+//
+//	Tokens   float64 // held now; negative is a debt
+//	Start    float64 // held when it was made
+//	Earned   float64 // by first tries, and by calls that succeeded
+//	Minted   float64 // of the stipend
+//	Borrowed float64 // always 0: members do not lend each other tokens
+//	Spent    float64 // on retries that were sent, or are about to be
+//	Lent     float64 // always 0
+//	Burned   float64 // by the cluster's verdicts
+//	Cut      float64 // given back beyond what the budget may hold
+//	Asked    uint64  // always 0
+//	Short    uint64  // always 0
+//	Earns    float64 // by the next first try, without what its success pays; 0 while there are no retries
+type Budget struct {
+	Service string `json:"service"`
+	joint.BudgetStats
+	Burns uint64 `json:"burns"` // how often the cluster has asked for the budget to be emptied
+}
+
+// Evidence says what a decision of the cluster is based on.
+//
+//	Steward   string        // who decided; "" for this member
+//	State     string        // closed, not-load or dim
+//	Reporters int           // members whose reports were heard
+//	Failures  uint64        // failed attempts in the window
+//	Silent    uint64        // of Failures, those that got no answer in time
+//	Outcomes  uint64        // attempts that ended in the window
+//	Window    time.Duration // the span that Failures and Outcomes cover
+//	Latency   time.Duration // mean latency of the successes in the window
+//	Baseline  time.Duration // the healthy mean latency (L0)
+//	Demand    float64       // first tries wanted per second, cluster-wide
+type Evidence = coord.Evidence
+
+// Grant is always zero. Members of earlier releases were granted retries.
+//
+//	Retries  float64       // that a first try may earn; a budget may have a limit of its own
+//	Evidence Evidence      // what that rests on
+//	Age      time.Duration // of the evidence
+type Grant = coord.Grant
+
+// Avoidance says that first attempts avoid an endpoint, because others that are equally near do much
+// better. A few still go there, to find out when it has recovered. The zero Avoidance means that they
+// do not avoid it. String describes it in a sentence.
+//
+//	Share    float64        // of its first attempts that go to the others
+//	Fault    breaker.Fault  // what is wrong with it
+//	Source   breaker.Source // the cluster, or local if only this process avoids it
+//	Age      time.Duration  // since when
+//	Evidence Evidence       // what that rests on, if the cluster has decided it
+type Avoidance = coord.Avoidance
+
+// Part is how much an endpoint gets of the first attempts that its weight gives it, if that is clearly less than all
+// because it has more to do than others that are equally near. 0 means that it gets its part. String says so in words.
+type Part = coord.Part
+
+// ClassShares has a share for each class of calls, from 0 to 1; see package retry/priority. The zero ClassShares says that
+// classes make no difference. String has all of them as percentages.
+//
+//	CriticalPlus  float64
+//	Critical      float64
+//	SheddablePlus float64
+//	Sheddable     float64
+type ClassShares = coord.ClassShares
+
+// Speed is how long an endpoint takes for the attempts that succeed, by the reports of all members. The zero Speed says that this is
+// not known.
+//
+//	Lately  time.Duration // in the last half second with any
+//	Usually time.Duration // while all is well
+type Speed = coord.Speed
+
+// Because says what most failed answers of an endpoint name. They come from internal servers: see retryhttp.Internal. The
+// zero Because says that no answer has said anything. String says it in a sentence.
+//
+//	Services string // "payments", or "payments > ledger" if that one's call to ledger has failed; "": no call of the endpoint's own failed
+//	Named    uint64 // failed answers that say so
+//	Answered uint64 // failed answers that say anything about that
+type Because = coord.Because
+
+// Override is an operator's order about a service or one of its endpoints. It overrules the
+// cluster and the local breakers of all members until it expires or is revoked. It never allows
+// more retries than the budget has tokens for.
+//
+//	ID       string       // 32 hexadecimal digits
+//	Version  uint64       // the highest of an ID counts
+//	Kind     OverrideKind // what is ordered
+//	Service  string       // that it is about
+//	Endpoint string       // "": all of the service
+//	Author   string       // who orders it; refusals name them
+//	Reason   string       // for those who wonder
+//	Issued   time.Time    // when it was ordered
+//	Expires  time.Time    // when it ends, a day later at most
+//	Revoked  bool         // it is not in force any more
+//	Key      string       // which key signed it: the beginning of its hash, told by who took it
+//
+// To revoke an override, sign and place what its method Revocation returns.
+//
+// Members keep overrides in memory only. They remember a revocation for a day, so that nobody can
+// place the revoked override again. If all members are stopped at the same time, they forget
+// both, and somebody who kept a copy of a revoked override can place it again until it expires.
+// So give overrides a short life.
+type Override = coord.Override
+
+// OverrideKind says what an operator orders. Members of a later release may know kinds that this
+// version does not; the method Known tells.
+type OverrideKind = coord.OverrideKind
