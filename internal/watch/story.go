@@ -69,7 +69,7 @@ type ending struct {
 	well        uint64    // attempts that have succeeded since the last one that did not
 	at          time.Time // when this was last read
 	was         counts
-	ring        [lately]counts
+	ring        [lately]struct{ ok, vain uint32 } // attempts in each of the last ticks
 }
 
 // story is what the log tells of a service.
@@ -78,32 +78,42 @@ type story struct {
 	moves   moves
 	hints   hints
 
-	is, was     counts // again and passed of the service, in this tick and in the last one
-	heard       bool   // in this tick
-	tick        counts
-	all         int               // endpoints in use
-	pods, bad   int               // those that were called lately, and the bad ones among them
-	out         int               // those in use that have not answered since they failed
-	awaited     bool              // the log has said that calls succeed again, but that some pods are still out
-	hurt        int               // those at which many calls fail, such as all those of one route
-	worst       *Endpoint         // one of the bad pods
-	avoided     bool              // first attempts avoid some of them
-	names       map[string]uint64 // how many failed answers have named which services lately
-	because     []string          // those that most of them name
-	tellers     map[string]uint64 // how many of the hurt pods say for which services their own calls fail
-	told        []string          // those that most of them name
-	at          int               // of the rings of its endpoints
-	run, healed int               // ticks since it began, and those at their end in which all was well
-	whole       bool              // it was not only the trouble of a few pods
-	other       int               // ticks for which something else has been wrong
-	said        int               // lines about the present trouble
-	trouble     trouble
-	began, last time.Time
-	ended       time.Time // of the trouble before, if the log had told of it
-	sum, recent counts    // since it began, and since the log has told something
-	cost        counts    // from began to last
-	warned      time.Time // when the log last had a warning about one of its endpoints
+	is, was   repeats // of the service, in this tick and in the last one
+	heard     bool    // in this tick
+	avoided   bool    // first attempts avoid some of the bad pods
+	awaited   bool    // the log has said that calls succeed again, but that some pods are still out
+	whole     bool    // it was not only the trouble of a few pods
+	tick      counts
+	all       int               // endpoints in use
+	pods, bad int               // those that were called lately, and the bad ones among them
+	out       int               // those in use that have not answered since they failed
+	hurt      int               // those at which many calls fail, such as all those of one route
+	worst     *Endpoint         // one of the bad pods
+	names     map[string]uint64 // how many failed answers have named which services lately
+	because   []string          // those that most of them name
+	tellers   map[string]uint64 // how many of the hurt pods say for which services their own calls fail
+	told      []string          // those that most of them name
+	at        int               // of the rings of its endpoints
+	ended     time.Time         // of the trouble before, if the log had told of it
+	warned    time.Time         // when the log last had a warning about one of its endpoints
+
+	run      int // ticks since the trouble began; 0 while there is none
+	*episode     // nil until there has been trouble, so read it only if run is not 0
 }
+
+// episode is a time in which something is wrong with a service. Most services never have one.
+type episode struct {
+	trouble     trouble
+	healed      int // ticks at its end in which all was well
+	other       int // ticks for which something else has been wrong
+	said        int // lines about it
+	began, last time.Time
+	sum, recent counts // since it began, and since the log has told something
+	cost        counts // from began to last
+}
+
+// repeats are the fields of counts that only a whole service has.
+type repeats struct{ again, passed uint64 }
 
 // storyOf returns what the log tells of a service.
 func (w *Watcher) storyOf(service *hub.Service) *story {
@@ -137,7 +147,8 @@ func (w *Watcher) hear(now time.Duration, e *Endpoint) {
 		n.was = is
 	}
 	d := is.since(n.was)
-	n.known, n.was, n.ring[s.at] = true, is, d
+	n.known, n.was = true, is
+	n.ring[s.at].ok, n.ring[s.at].vain = uint32(d.ok), uint32(d.vain())
 	if n.well += d.ok; d.vain() > 0 {
 		n.well = 0
 	}
@@ -157,11 +168,12 @@ func (w *Watcher) hear(now time.Duration, e *Endpoint) {
 		}
 		s.names[strings.Join(b.Services, coord.Calls)] += b.Answers
 	}
-	var since, all counts
+	var since counts
+	called := false
 	for i := range lately {
 		c := n.ring[(s.at+lately-i)%lately]
-		if all.add(c); i <= s.run {
-			since.add(c)
+		if called = called || c.ok > 0 || c.vain > 0; i <= s.run {
+			since.add(counts{ok: uint64(c.ok), failed: uint64(c.vain)})
 		}
 	}
 	a := e.Avoided(now)
@@ -178,7 +190,7 @@ func (w *Watcher) hear(now time.Duration, e *Endpoint) {
 			s.tellers[strings.Join(because.Services(below), coord.Calls)]++
 		}
 	}
-	if avoided || all.ok+all.vain() > 0 {
+	if avoided || called {
 		s.pods++
 	}
 }
@@ -253,8 +265,11 @@ func (s *story) next(w *Watcher) {
 		if !fails && w.at.Sub(s.ended) < soon { // pods that come back step by step
 			return
 		}
-		s.healed, s.other, s.said, s.whole = 0, 0, 0, false
-		s.began, s.last, s.sum, s.recent = w.before, w.at, counts{}, counts{}
+		next := &episode{began: w.before, last: w.at}
+		if s.episode != nil { // until more is known, it is most likely the same as before
+			next.trouble = s.trouble
+		}
+		s.episode, s.whole = next, false
 	case s.run == 0:
 		return
 	case bad:
@@ -338,7 +353,10 @@ type Trouble struct {
 func (w *Watcher) Below() (word string) {
 	var worst *story
 	for _, s := range w.stories {
-		if lost := s.sum.lost(); s.run >= begins && s.whole && lost >= fewLost && s.sum.many(lost) && (worst == nil || lost > worst.sum.lost()) {
+		if s.run < begins || !s.whole {
+			continue
+		}
+		if lost := s.sum.lost(); lost >= fewLost && s.sum.many(lost) && (worst == nil || lost > worst.sum.lost()) {
 			worst = s
 		}
 	}
@@ -355,7 +373,7 @@ func (w *Watcher) Below() (word string) {
 // Troubles returns what is wrong now, by the names of the services.
 func (w *Watcher) Troubles() (all []Trouble) {
 	for service, s := range w.stories {
-		if s.said > 0 && s.run > 0 {
+		if s.run > 0 && s.said > 0 {
 			all = append(all, Trouble{service.Name(), printable.Of(s.sentence(w, &s.sum))})
 		}
 	}
