@@ -58,6 +58,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/murmuration-go/murmuration/gossip/internal/clocks"
 	"github.com/murmuration-go/murmuration/gossip/internal/keychain"
 	"github.com/murmuration-go/murmuration/gossip/internal/mlog"
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
@@ -95,7 +96,7 @@ type cluster struct {
 	standing  atomic.Pointer[inForce]
 
 	asks       signal.Signal // a call waits for what the stewards of a quota say
-	clocks     pings
+	clocks     clocks.Book
 	echoes     echoes
 	doubtful   chan netip.AddrPort // members to be connected to; see tryAgain
 	stopDriver chan struct{}

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/time/rate"
 
+	"github.com/murmuration-go/murmuration/gossip/internal/roster"
 	"github.com/murmuration-go/murmuration/internal/byname"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/coord"
@@ -41,11 +42,10 @@ type driver struct {
 type known struct {
 	node *node.Node
 
-	members []Member
+	members []roster.Member
 	addrs   map[string]string // addresses of the other live members, by name
 
-	used  map[string]*usedService
-	order []*usedService // by name
+	used byname.Table[*usedService]
 
 	strangers strangers
 
@@ -62,6 +62,9 @@ type usedService struct {
 	// The watcher's notes.
 	odd bool // this member's policy differs from that of most replicas of its program, and that has been logged
 }
+
+// Name returns the service's name.
+func (s *usedService) Name() string { return s.name }
 
 type usedEndpoint struct {
 	ep     *hub.Endpoint
@@ -82,16 +85,16 @@ type summary struct {
 func newDriver(c *cluster, incarnation uint64) *driver {
 	n := node.New(c.name, incarnation)
 	n.Listen(c.cfg.hears)
-	n.FitInto(udpBuffer - castOverhead - len(c.cfg.Cluster))
+	n.FitInto(c.maxCast)
 	return &driver{
-		c: c, known: known{node: n, addrs: map[string]string{}, used: map[string]*usedService{}},
+		c: c, known: known{node: n, addrs: map[string]string{}},
 		watcher: newWatcher(c), echoes: rate.NewLimiter(echoesMost, echoesMost),
 	}
 }
 
 // endpoint returns the named endpoint, or nil if this process does not use it.
 func (k *known) endpoint(service, name string) *usedEndpoint {
-	if s := k.used[service]; s != nil {
+	if s := k.used.Get(service); s != nil {
 		return s.endpoints.Get(name)
 	}
 	return nil
@@ -185,27 +188,36 @@ func (d *driver) carryOut(now time.Duration, out *node.Output) {
 // meet updates the list of live members.
 func (d *driver) meet(now time.Duration) {
 	live := d.c.roster.Members()
-	d.members = told(live)
-	names := make([]string, 0, len(d.members)+1)
-	programs := map[string]string{d.c.name: d.c.cfg.Program}
+	d.members = live
 	clear(d.addrs)
-	for _, m := range d.members {
-		names = append(names, m.Name)
-		if m.Program != "" {
-			programs[m.Name] = m.Program
-		}
+	for _, m := range live {
 		if !m.Self {
 			d.addrs[m.Name] = m.Addr
 		}
 	}
-	d.strangers.live = live
-	d.strangers.judge(d.c.cfg.Program)
+	d.strangers.judge(live, d.c.cfg.Program)
 	d.missing = d.c.roster.Missing(now)
-	r := node.NewRoster(append(names, d.c.name)).WithPrograms(programs).Lack(d.missing).WithUnable(unable(live))
+	r := d.c.rosterOf(live, d.missing)
 	d.node.SetMembers(r)
 	d.c.share(now, r)
 	d.chooseKey(now)
 	d.watcher.observe(now, &d.known)
+}
+
+// rosterOf returns the list of members as the node and the quotas need it.
+func (c *cluster) rosterOf(live []roster.Member, missing int) *node.Roster {
+	names, programs := []string{c.name}, map[string]string{c.name: c.cfg.Program}
+	var unable []string // their release knows nothing of quotas
+	for _, m := range live {
+		names = append(names, m.Name)
+		if m.Program != "" {
+			programs[m.Name] = m.Program
+		}
+		if !m.Shares && !m.Self {
+			unable = append(unable, m.Name)
+		}
+	}
+	return node.NewRoster(names).WithPrograms(programs).Lack(missing).WithUnable(unable)
 }
 
 func (d *driver) tick(now time.Duration) {
@@ -234,8 +246,8 @@ func (d *driver) tick(now time.Duration) {
 func (d *driver) sample(now time.Duration) []node.Samples {
 	d.turnOver(now)
 	d.watcher.endpoint.Next()
-	samples := make([]node.Samples, 0, len(d.order))
-	for _, s := range d.order {
+	samples := make([]node.Samples, 0, d.used.Len())
+	for _, s := range d.used.All() {
 		used := d.endpoints(now, s)
 		all := node.Samples{Service: s.name, Policy: s.svc.Policy().Hash(), Endpoints: make([]coord.Sample, 0, len(used))}
 		for _, u := range used {
@@ -254,7 +266,7 @@ func (d *driver) apply(now time.Duration, out *node.Output) {
 		d.publish(now, a)
 	}
 	for _, l := range out.Loads {
-		if s := d.used[l.Service]; s != nil {
+		if s := d.used.Get(l.Service); s != nil {
 			s.svc.SetLoad(now, l.Rate, l.Members)
 		}
 	}
@@ -291,7 +303,7 @@ func (d *driver) gossip(now time.Duration, out *node.Output) {
 // members use; that advice is dropped.
 func (d *driver) publish(now time.Duration, a node.Advice) {
 	if u := d.endpoint(a.Service, a.Endpoint); u != nil {
-		d.advise(now, d.used[a.Service], u, a.Advice)
+		d.advise(now, d.used.Get(a.Service), u, a.Advice)
 	}
 }
 
@@ -300,7 +312,7 @@ func (d *driver) publish(now time.Duration, a node.Advice) {
 func (d *driver) resign() {
 	d.c.keepPart(clock.Now())
 	d.watcher.endpoint.Next()
-	for _, s := range d.order {
+	for _, s := range d.used.All() {
 		for _, u := range s.endpoints.All() {
 			sample := u.ep.Sample()
 			d.watcher.endpoint.Track(&u.notes.Endpoint, &sample)

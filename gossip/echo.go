@@ -103,8 +103,8 @@ func (d *driver) echoed(e *wire.Echo, bytes int) {
 	if !ok || !d.echoes.Allow() {
 		return
 	}
-	answer := &wire.Echo{Answer: true, Member: d.c.name, Nonce: e.Nonce, Clock: time.Now(), First: min(e.First, len(d.order)), Total: len(d.order)}
-	for _, s := range d.order[answer.First:] {
+	answer := &wire.Echo{Answer: true, Member: d.c.name, Nonce: e.Nonce, Clock: time.Now(), First: min(e.First, d.used.Len()), Total: d.used.Len()}
+	for _, s := range d.used.All()[answer.First:] {
 		answer.Policies = append(answer.Policies, wire.PolicyOf{Service: s.name, PolicyHashes: s.svc.Policy().Hashes()})
 	}
 	reply := func() {

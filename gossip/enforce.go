@@ -33,7 +33,7 @@ func (d *driver) advise(now time.Duration, s *usedService, u *usedEndpoint, a *c
 // enforceAll applies the operators' orders to all endpoints. It is called when the orders change.
 func (d *driver) enforceAll(now time.Duration) {
 	d.c.shadeAll()
-	for _, s := range d.order {
+	for _, s := range d.used.All() {
 		for _, u := range s.endpoints.All() {
 			d.enforce(now, s, u)
 		}
@@ -44,7 +44,7 @@ func (d *driver) enforceAll(now time.Duration) {
 // order is.
 func (d *driver) enforceOrders(now time.Duration) {
 	ordered := len(d.c.orders.active()) > 0
-	for _, s := range d.order {
+	for _, s := range d.used.All() {
 		for _, u := range s.endpoints.All() {
 			if ordered || u.orders != nil && u.orders.Reopening() {
 				d.enforce(now, s, u)

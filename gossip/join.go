@@ -230,7 +230,7 @@ func (c *cluster) listConfig(bind bindAddr) *memberlist.Config {
 	m.BindPort = int(bind.port)
 	m.AdvertiseAddr = c.at().Addr().String()
 	m.AdvertisePort = int(c.at().Port())
-	m.Delegate, m.Events, m.Alive, m.Ping = c.delegate, c.roster, c.roster, &c.clocks
+	m.Delegate, m.Events, m.Alive, m.Ping = c.delegate, c.roster, c.roster, pings{&c.clocks, &c.transport.Paths}
 	m.DelegateProtocolMin, m.DelegateProtocolMax, m.DelegateProtocolVersion = 1, 1, 1
 	m.Logger = c.bridge.Logger()
 	m.EnableCompression = false

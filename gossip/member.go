@@ -1,14 +1,12 @@
 package gossip
 
 import (
-	"github.com/murmuration-go/murmuration/gossip/internal/roster"
 	"github.com/murmuration-go/murmuration/internal/hub"
 )
 
 // members returns the live members without Heard and Trust, which the history fills in.
-func (c *cluster) members() []Member { return told(c.roster.Members()) }
-
-func told(live []roster.Member) []Member {
+func (c *cluster) members() []Member {
+	live := c.roster.Members()
 	all := make([]Member, len(live))
 	for i, m := range live {
 		all[i] = Member{Name: m.Name, Addr: m.Addr, Zone: m.Zone, Self: m.Self, Version: m.Version, Program: m.Program}

@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/murmuration-go/murmuration/gossip/internal/paths"
 	"github.com/murmuration-go/murmuration/internal/clock"
 )
 
@@ -97,7 +96,7 @@ func (c *cluster) trySizes(ctx context.Context) {
 			lost = 0
 			c.transport.Paths.Narrow(nil)
 		} else if lost++; lost > 1 {
-			c.transport.Paths.Narrow(&paths.Fault{Member: m.Name, Addr: m.Addr, Protocol: "udp", Bytes: fault.Bytes})
+			c.transport.Paths.Narrow(fault)
 		}
 	}
 }

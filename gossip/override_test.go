@@ -348,7 +348,7 @@ func TestFreeze(t *testing.T) {
 	ep := hub.Resolve(membership.Of(d.c), "payments").Endpoint("eu")
 	now := clock.Now()
 	d.tick(now)
-	s := d.used["payments"]
+	s := d.used.Get("payments")
 	u := s.endpoints.Get("eu")
 	said := func(phi float64) {
 		d.advise(now, s, u, &coord.Advice{Phi: coord.PhiOf(phi), Fresh: 3, Source: coord.SourceCluster, Mode: joint.RetryNone})

@@ -4,7 +4,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/murmuration-go/murmuration/gossip/internal/roster"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/limits"
@@ -37,7 +36,7 @@ func (c *cluster) HoldQuota(name string, create func() limits.Quota) (q limits.Q
 		q := create().(share)
 		q.AskWith(c.asks.Give)
 		now := clock.Now()
-		meet(now, q, c.sharersNow(now)) // the driver may not have heard of those whom this process has just joined
+		meet(now, q, c.rosterOf(c.roster.Members(), c.roster.Missing(now))) // the driver may not have heard of those whom this process has just joined
 		return q
 	})
 	if u == nil {
@@ -83,29 +82,9 @@ func (c *cluster) share(now time.Duration, r *node.Roster) {
 	}
 }
 
-// sharersNow returns the list of members as it is, without their programs.
-func (c *cluster) sharersNow(now time.Duration) *node.Roster {
-	live := c.roster.Members()
-	names := []string{c.name}
-	for _, m := range live {
-		names = append(names, m.Name)
-	}
-	return node.NewRoster(names).Lack(c.roster.Missing(now)).WithUnable(unable(live))
-}
-
 func meet(now time.Duration, q share, r *node.Roster) {
 	live, missing, stewards := r.Sharers(q.Name())
 	q.Meet(now, live, missing, stewards)
-}
-
-// unable returns the names of the members whose release knows nothing of quotas.
-func unable(live []roster.Member) (names []string) {
-	for _, m := range live {
-		if !m.Shares && !m.Self {
-			names = append(names, m.Name)
-		}
-	}
-	return names
 }
 
 // quotas returns what this process has to say about its quotas in this tick.

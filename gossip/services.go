@@ -1,7 +1,6 @@
 package gossip
 
 import (
-	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -100,25 +99,21 @@ func (c *cluster) newService(name string) *hub.Service {
 func (d *driver) turnOver(now time.Duration) {
 	d.c.mu.Lock()
 	d.c.services.Forget(now - keepIdle)
+	for _, u := range d.c.services.All() {
+		if d.used.Get(u.Name) == nil { // otherwise an old service of that name is dropped first, and the node must see a tick without it
+			d.used.Set(&usedService{name: u.Name, svc: u.Value})
+		}
+	}
 	var gone []*usedService
-	d.order = slices.DeleteFunc(d.order, func(s *usedService) bool {
+	d.used.DropFunc(func(s *usedService) bool {
 		if svc, ok := d.c.services.Get(s.name); ok && svc == s.svc {
 			return false
 		}
 		gone = append(gone, s)
 		return true
 	})
-	for _, u := range d.c.services.All() {
-		if d.used[u.Name] == nil { // otherwise an old service of that name is dropped first, and the node must see a tick without it
-			s := &usedService{name: u.Name, svc: u.Value}
-			d.used[u.Name] = s
-			d.order = append(d.order, s)
-		}
-	}
 	d.c.mu.Unlock()
-	slices.SortFunc(d.order, func(a, b *usedService) int { return cmp.Compare(a.name, b.name) })
 	for _, s := range gone {
-		delete(d.used, s.name)
 		for _, u := range s.endpoints.All() {
 			d.watcher.gone(u)
 		}

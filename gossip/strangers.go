@@ -18,11 +18,10 @@ type strangers struct {
 	since time.Duration // since when
 	told  bool          // the others have been told
 	names []string      // the programs
-	live  []roster.Member
 }
 
 // use takes in what this process uses. It reports whether the others should be told.
-func (s *strangers) use(now time.Duration, program, uses string) (tell bool) {
+func (s *strangers) use(now time.Duration, live []roster.Member, program, uses string) (tell bool) {
 	if uses != s.uses {
 		s.uses, s.since, s.told = uses, now, false
 	}
@@ -30,22 +29,22 @@ func (s *strangers) use(now time.Duration, program, uses string) (tell bool) {
 		return false
 	}
 	s.told = true
-	s.judge(program)
+	s.judge(live, program)
 	return true
 }
 
 // judge finds the programs anew. Until it is clear what this process uses there are none.
-func (s *strangers) judge(program string) {
+func (s *strangers) judge(live []roster.Member, program string) {
 	s.names = nil
 	if s.told {
-		s.names = roster.Strangers(s.live, program, s.uses)
+		s.names = roster.Strangers(live, program, s.uses)
 	}
 }
 
 // tellUses tells the others which services and quotas this process uses, if that has changed.
 func (d *driver) tellUses(now time.Duration) {
 	var names []string
-	for _, s := range d.order {
+	for _, s := range d.used.All() {
 		names = append(names, "service "+s.name)
 	}
 	d.c.mu.Lock()
@@ -54,7 +53,7 @@ func (d *driver) tellUses(now time.Duration) {
 	}
 	d.c.mu.Unlock()
 	uses := roster.UsesOf(names)
-	if !d.strangers.use(now, d.c.cfg.Program, uses) {
+	if !d.strangers.use(now, d.members, d.c.cfg.Program, uses) {
 		return
 	}
 	if was := d.c.delegate.uses.Swap(&uses); was == nil && uses != "" || was != nil && *was != uses {

@@ -20,7 +20,7 @@ func policyText(hash uint32) string {
 // differ from that of most replicas of its program.
 func (w *watcher) drift(now time.Duration, k *known, h *Health) {
 	for x := range k.node.Drifts(now) {
-		if s := k.used[x.Service]; s != nil && x.Program == w.c.cfg.Program {
+		if s := k.used.Get(x.Service); s != nil && x.Program == w.c.cfg.Program {
 			if x.IsOdd() && !s.odd {
 				w.c.cfg.Logger.Warn("gossip: this member's endpoints or settings for a service differ from those of most replicas of its program; unless a rollout is under way, run murmurctl check, which names the settings to compare",
 					"service", x.Service, "program", x.Program, "own", policyText(x.Own), "most", policyText(x.Policy), "differ", x.Members)

@@ -28,10 +28,10 @@ func newHearing(t *testing.T, services int) *hearing {
 	n := node.New("a", 1)
 	n.SetMembers(node.NewRoster([]string{"a", "b", "c"}))
 	b.watcher = newWatcher(&cluster{cfg: Config{Logger: slog.New(slog.NewTextHandler(b.log, nil))}})
-	b.known = known{node: n, used: map[string]*usedService{}}
+	b.known = known{node: n}
 	for i := range services {
 		name := fmt.Sprintf("svc-%02d", i)
-		b.used[name] = &usedService{name: name}
+		b.used.Set(&usedService{name: name})
 		b.samples = append(b.samples, node.Samples{Service: name, Policy: 5, Endpoints: []coord.Sample{{Endpoint: "e", Phi: coord.PhiFull}}})
 	}
 	b.node.Tick(b.now, b.samples, 255)

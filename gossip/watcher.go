@@ -101,7 +101,7 @@ func (w *watcher) count(now time.Duration, u *usedEndpoint, sample *coord.Sample
 func (w *watcher) observe(now time.Duration, k *known) {
 	missing, members, delay := w.c.roster.Missing(now), max(len(k.members), 1), slices.Max(k.delays[:])
 	h := Health{
-		Name: w.c.name, Members: members, Services: len(k.order), Missing: missing, SplitSuspected: roster.IsSplit(missing, members),
+		Name: w.c.name, Members: members, Services: k.used.Len(), Missing: missing, SplitSuspected: roster.IsSplit(missing, members),
 		Trust: trustOf(delay), TickDelay: delay, LateTicks: k.sum.lateTicks, LostTicks: k.sum.lostTicks,
 		Sent: k.sum.sent, Cast: k.sum.cast, SendErrors: k.sum.sendErrors,
 	}
@@ -157,7 +157,7 @@ func (w *watcher) observe(now time.Duration, k *known) {
 func (w *watcher) endpoints(now time.Duration, k *known, h *Health) (short int) {
 	var t standing
 	fresh := 0
-	for _, s := range k.order {
+	for _, s := range k.used.All() {
 		for _, u := range s.endpoints.All() {
 			w.endpoint.Tell(now, &u.notes.Endpoint, u.advice)
 			// Calls leave an endpoint that cannot be reached, and the probes that remain are too few to

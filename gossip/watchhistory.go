@@ -16,7 +16,7 @@ func (w *watcher) record(now time.Duration, k *known) {
 	w.recorded = now
 	at := time.Now().UnixMilli()
 	without := 0
-	for _, s := range k.order {
+	for _, s := range k.used.All() {
 		for _, u := range s.endpoints.All() {
 			n := &u.notes
 			if n.past == nil {

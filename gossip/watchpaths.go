@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"net/netip"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -12,32 +11,16 @@ import (
 	"github.com/murmuration-go/murmuration/internal/clock"
 )
 
-// pings handles memberlist's callbacks about probes by UDP. The zero pings is ready for use.
+// pings handles memberlist's callbacks about probes by UDP.
 type pings struct {
-	clocks.Book
-
-	mu       sync.Mutex
-	answered map[string]time.Duration // when members, by name, last answered a probe, since the last call of answers
+	*clocks.Book
+	paths *paths.Book
 }
 
 // NotifyPingComplete is called when a member has answered a probe by UDP.
-func (p *pings) NotifyPingComplete(other *memberlist.Node, rtt time.Duration, payload []byte) {
+func (p pings) NotifyPingComplete(other *memberlist.Node, rtt time.Duration, payload []byte) {
 	p.Book.NotifyPingComplete(other, rtt, payload)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.answered == nil {
-		p.answered = map[string]time.Duration{}
-	}
-	p.answered[other.Name] = clock.Now()
-}
-
-// answers returns which members have answered since the last call, and when.
-func (p *pings) answers() map[string]time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	all := p.answered
-	p.answered = nil
-	return all
+	p.paths.Answered(clock.Now(), other.Name)
 }
 
 const (
@@ -54,9 +37,6 @@ func (w *watcher) reach(now time.Duration, k *known, h *Health) {
 				live = append(live, paths.Peer{Name: m.Name, Addr: a})
 			}
 		}
-		for member, at := range w.c.clocks.answers() {
-			w.c.transport.Paths.Answered(at, member)
-		}
 		var again netip.AddrPort
 		w.faults, again = w.c.transport.Paths.Faults(now, live)
 		w.faultsAt = now
@@ -67,7 +47,5 @@ func (w *watcher) reach(now time.Duration, k *known, h *Health) {
 			}
 		}
 	}
-	for _, f := range w.faults[:min(len(w.faults), mostUnreachable)] {
-		h.Unreachable = append(h.Unreachable, Unreachable{Member: f.Member, Addr: f.Addr, Protocol: f.Protocol, Inbound: f.Inbound, Error: f.Error, Bytes: f.Bytes})
-	}
+	h.Unreachable = append(h.Unreachable, w.faults[:min(len(w.faults), mostUnreachable)]...)
 }

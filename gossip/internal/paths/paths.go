@@ -12,6 +12,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/murmuration-go/murmuration/gossip/membership"
 )
 
 const (
@@ -26,17 +28,7 @@ const (
 )
 
 // Fault is a path that does not work.
-type Fault struct {
-	Member, Addr string // the member at the other end
-	Protocol     string // "udp" or "tcp"
-
-	// Inbound says that packets from the other member do not arrive here. If it is false, packets or
-	// connections from here do not arrive there.
-	Inbound bool
-	Error   string // for TCP: why the last connection failed
-
-	Bytes int // the size of datagrams that get lost in either direction, if small ones arrive
-}
+type Fault = membership.Unreachable
 
 // Peer is a live member.
 type Peer struct {

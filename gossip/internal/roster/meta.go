@@ -54,36 +54,19 @@ const (
 // Encode returns the encoded metadata.
 func (m Meta) Encode() []byte {
 	b := []byte{metaVersion}
-	if m.Zone != "" {
-		b = append(b, metaZone, byte(len(m.Zone)))
-		b = append(b, m.Zone...)
+	section := func(tag byte, present bool, payload string) {
+		if present {
+			b = append(append(b, tag, byte(len(payload))), payload...)
+		}
 	}
-	if m.Leaving {
-		b = append(b, metaLeaving, 0)
-	}
-	if m.Keys != "" {
-		b = append(b, metaKeys, byte(len(m.Keys)))
-		b = append(b, m.Keys...)
-	}
-	if m.Version != "" && len(m.Version) <= maxVersion {
-		b = append(b, metaVersionOf, byte(len(m.Version)))
-		b = append(b, m.Version...)
-	}
-	if m.Program != "" {
-		b = append(b, metaProgram, byte(len(m.Program)))
-		b = append(b, m.Program...)
-	}
-	if m.Shares {
-		b = append(b, metaShares, 0)
-	}
-	if m.Uses != "" {
-		b = append(b, metaUses, byte(len(m.Uses)))
-		b = append(b, m.Uses...)
-	}
-	if m.Below != "" && len(m.Below) <= maxBelow {
-		b = append(b, metaBelow, byte(len(m.Below)))
-		b = append(b, m.Below...)
-	}
+	section(metaZone, m.Zone != "", m.Zone)
+	section(metaLeaving, m.Leaving, "")
+	section(metaKeys, m.Keys != "", m.Keys)
+	section(metaVersionOf, m.Version != "" && len(m.Version) <= maxVersion, m.Version)
+	section(metaProgram, m.Program != "", m.Program)
+	section(metaShares, m.Shares, "")
+	section(metaUses, m.Uses != "", m.Uses)
+	section(metaBelow, m.Below != "" && len(m.Below) <= maxBelow, m.Below)
 	return b
 }
 
