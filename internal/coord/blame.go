@@ -1,7 +1,6 @@
 package coord
 
 import (
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -19,15 +18,16 @@ type Blame struct {
 // Calls stands between services of which each has called the next one.
 const Calls = " > "
 
-const noneOfItsCalls = "none of its calls"
+// NoneOfItsCalls stands in place of a name if no call of the endpoint's own failed.
+const NoneOfItsCalls = "none of its calls"
 
-// String says who is named, and by how many answers. ParseBlames reads it.
+// String says who is named, and by how many answers. murmurctl reads that in logs.
 func (b Blame) String() string {
-	name := noneOfItsCalls
+	name := NoneOfItsCalls
 	if len(b.Services) > 0 {
 		all := make([]string, len(b.Services))
 		for i, s := range b.Services {
-			if all[i] = s; s == "" || s == noneOfItsCalls || strings.ContainsAny(s, `>("`) || strings.TrimSpace(s) != s {
+			if all[i] = s; s == "" || s == NoneOfItsCalls || strings.ContainsAny(s, `>("`) || strings.TrimSpace(s) != s {
 				all[i] = strconv.Quote(s)
 			}
 		}
@@ -35,46 +35,6 @@ func (b Blame) String() string {
 	}
 	return fmt.Sprintf("%s (%d)", name, b.Answers)
 }
-
-// ParseBlames reads what fmt makes of a []Blame, as in a log line that is text: [payments > ledger (41) none of its calls (3)].
-func ParseBlames(text string) (all []Blame, err error) {
-	rest, begins := strings.CutPrefix(text, "[")
-	rest, ends := strings.CutSuffix(rest, "]")
-	if !begins || !ends {
-		return nil, errBlames
-	}
-	for rest != "" {
-		var b Blame
-		for more := true; more; {
-			var name string
-			if quoted, err := strconv.QuotedPrefix(rest); err == nil && quoted[0] == '"' {
-				name, _ = strconv.Unquote(quoted)
-				rest = rest[len(quoted):]
-			} else {
-				end := strings.Index(rest, " (")
-				if next := strings.Index(rest, Calls); next >= 0 && next < end {
-					end = next
-				}
-				if end < 0 {
-					return nil, errBlames
-				}
-				if name, rest = rest[:end], rest[end:]; name == noneOfItsCalls {
-					break
-				}
-			}
-			b.Services = append(b.Services, name)
-			rest, more = strings.CutPrefix(rest, Calls)
-		}
-		count, after, found := strings.Cut(rest, ")")
-		if b.Answers, err = strconv.ParseUint(strings.TrimPrefix(count, " ("), 10, 64); err != nil || !found {
-			return nil, errBlames
-		}
-		all, rest = append(all, b), strings.TrimPrefix(after, " ")
-	}
-	return all, nil
-}
-
-var errBlames = errors.New("not a list such as [payments > ledger (41) none of its calls (3)]")
 
 // Because says what most failed answers of an endpoint name. The zero Because says that no answer has said anything.
 type Because struct {

@@ -246,7 +246,7 @@ func (x *filler) set(to reflect.Value, text string) (err error) {
 		to.SetFloat(v)
 	case reflect.Slice:
 		if blames, ok := to.Addr().Interface().(*[]coord.Blame); ok && !json.Valid([]byte(text)) { // a slog.TextHandler writes them for people
-			*blames, err = coord.ParseBlames(text)
+			*blames, err = parseBlames(text)
 			return err
 		}
 		if err = json.Unmarshal([]byte(text), to.Addr().Interface()); err != nil {

@@ -1,0 +1,49 @@
+package records
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+
+	"github.com/murmuration-go/murmuration/internal/coord"
+)
+
+// parseBlames reads what fmt makes of a []coord.Blame, as in a log line that is text: [payments > ledger (41) none of its calls (3)].
+func parseBlames(text string) (all []coord.Blame, err error) {
+	rest, begins := strings.CutPrefix(text, "[")
+	rest, ends := strings.CutSuffix(rest, "]")
+	if !begins || !ends {
+		return nil, errBlames
+	}
+	for rest != "" {
+		var b coord.Blame
+		for more := true; more; {
+			var name string
+			if quoted, err := strconv.QuotedPrefix(rest); err == nil && quoted[0] == '"' {
+				name, _ = strconv.Unquote(quoted)
+				rest = rest[len(quoted):]
+			} else {
+				end := strings.Index(rest, " (")
+				if next := strings.Index(rest, coord.Calls); next >= 0 && next < end {
+					end = next
+				}
+				if end < 0 {
+					return nil, errBlames
+				}
+				if name, rest = rest[:end], rest[end:]; name == coord.NoneOfItsCalls {
+					break
+				}
+			}
+			b.Services = append(b.Services, name)
+			rest, more = strings.CutPrefix(rest, coord.Calls)
+		}
+		count, after, found := strings.Cut(rest, ")")
+		if b.Answers, err = strconv.ParseUint(strings.TrimPrefix(count, " ("), 10, 64); err != nil || !found {
+			return nil, errBlames
+		}
+		all, rest = append(all, b), strings.TrimPrefix(after, " ")
+	}
+	return all, nil
+}
+
+var errBlames = errors.New("not a list such as [payments > ledger (41) none of its calls (3)]")
