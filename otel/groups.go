@@ -1,46 +1,18 @@
 package otel
 
 import (
-	"slices"
-	"weak"
-
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip/membership"
 )
 
-// groups are those that have no cluster, which would know their endpoints. There are at most maxTargets.
-type groups []weak.Pointer[failover.Group]
+func (o *observed) grouped(g *failover.Group) { o.groups.add(g, struct{}{}) }
 
-func (o *observed) grouped(g *failover.Group) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if len(o.groups) >= maxTargets {
-		o.groups.forget()
-	}
-	if len(o.groups) < maxTargets {
-		o.groups = append(o.groups, weak.Make(g))
-	}
-}
-
-// forget drops the groups that have been garbage collected.
-func (x *groups) forget() {
-	*x = slices.DeleteFunc(*x, func(p weak.Pointer[failover.Group]) bool { return p.Value() == nil })
-}
-
-func (x *groups) all() (all []*failover.Group) {
-	x.forget()
-	for _, p := range *x {
-		if g := p.Value(); g != nil {
-			all = append(all, g)
-		}
-	}
-	return all
-}
-
-// endpointsOf returns the endpoints of groups in the form in which a cluster returns its own.
-func endpointsOf(groups []*failover.Group) (all []membership.Endpoint) {
-	for _, g := range groups {
+// alone returns the endpoints of the groups without a cluster in the form in which a cluster returns its own, and how many such groups
+// there are.
+func (o *observed) alone() (all []membership.Endpoint, groups int) {
+	for g := range o.groups.all() {
+		groups++
 		x := g.Explain()
 		for i := range x.Endpoints {
 			is := &x.Endpoints[i]
@@ -57,5 +29,5 @@ func endpointsOf(groups []*failover.Group) (all []membership.Endpoint) {
 			all = append(all, e)
 		}
 	}
-	return all
+	return all, groups
 }

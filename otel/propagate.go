@@ -25,36 +25,11 @@ func WithPropagators(p propagation.TextMapPropagator) Option {
 //
 // A nil base means http.DefaultTransport.
 func (t *Telemetry) Inject(base http.RoundTripper) http.RoundTripper {
-	if base == nil {
-		base = http.DefaultTransport
-	}
-	return &inject{t.propagators, base}
-}
-
-type inject struct {
-	propagators propagation.TextMapPropagator
-	base        http.RoundTripper
-}
-
-func (i *inject) RoundTrip(req *http.Request) (*http.Response, error) {
-	sent := req.Clone(req.Context()) // a RoundTripper must not change the request that it gets
-	i.propagators.Inject(req.Context(), propagation.HeaderCarrier(sent.Header))
-	return i.base.RoundTrip(sent)
-}
-
-// Unwrap and Rewrap let a failoverhttp.Transport choose the connections of each attempt.
-func (i *inject) Unwrap() http.RoundTripper { return i.base }
-
-// Rewrap returns the same wrapper around another base.
-func (i *inject) Rewrap(base http.RoundTripper) http.RoundTripper {
-	return &inject{i.propagators, base}
-}
-
-// CloseIdleConnections passes on http.Client.CloseIdleConnections.
-func (i *inject) CloseIdleConnections() {
-	if c, ok := i.base.(interface{ CloseIdleConnections() }); ok {
-		c.CloseIdleConnections()
-	}
+	return wrap(base, func(base http.RoundTripper, req *http.Request) (*http.Response, error) {
+		sent := req.Clone(req.Context()) // a RoundTripper must not change the request that it gets
+		t.propagators.Inject(req.Context(), propagation.HeaderCarrier(sent.Header))
+		return base.RoundTrip(sent)
+	})
 }
 
 // Extract returns a handler that reads the trace context and baggage from a request's headers, and

@@ -5,50 +5,25 @@ import (
 	"math"
 	"slices"
 	"time"
-	"weak"
 
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/murmuration-go/murmuration/internal/limits"
 )
 
-// quotas are the limiters that were made with the hooks. There are at most maxTargets.
-type quotas []limiter
-
-type limiter struct {
-	weak.Pointer[limits.Limiter]
-	used float64 // as it was last observed; a counter must not fall if a call has cost less than expected
-}
-
-func (o *observed) limited(l *limits.Limiter) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if len(o.quotas) >= maxTargets {
-		o.quotas.forget()
-	}
-	if len(o.quotas) < maxTargets {
-		o.quotas = append(o.quotas, limiter{Pointer: weak.Make(l)})
-	}
-}
-
-// forget drops the limiters that have been garbage collected.
-func (x *quotas) forget() {
-	*x = slices.DeleteFunc(*x, func(l limiter) bool { return l.Value() == nil })
-}
+func (o *observed) limited(l *limits.Limiter) { o.quotas.add(l, 0) }
 
 // states returns the state of each quota. Limiters of the same name may share one part, so the first of them counts.
 func (o *observed) states() (all []limits.State) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.quotas.forget()
-	for i := range o.quotas {
-		l := o.quotas[i].Value()
-		if l == nil || slices.ContainsFunc(all, func(s limits.State) bool { return s.Name == l.Name() }) {
+	o.usage.Lock()
+	defer o.usage.Unlock()
+	for l, used := range o.quotas.all() {
+		if slices.ContainsFunc(all, func(s limits.State) bool { return s.Name == l.Name() }) {
 			continue
 		}
 		s := l.Explain()
-		o.quotas[i].used = max(o.quotas[i].used, s.Sums.Used)
-		s.Sums.Used = o.quotas[i].used
+		*used = max(*used, s.Sums.Used) // a counter must not fall if a call has cost less than expected
+		s.Sums.Used = *used
 		all = append(all, s)
 	}
 	return all

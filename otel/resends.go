@@ -18,21 +18,11 @@ import (
 //	client := &http.Client{Transport: failoverhttp.NewTransport(g, base)}
 //
 // A nil base means http.DefaultTransport.
-func (t *Telemetry) Resends(base http.RoundTripper) http.RoundTripper {
-	if base == nil {
-		base = http.DefaultTransport
-	}
-	return &resends{t, base}
-}
+func (t *Telemetry) Resends(base http.RoundTripper) http.RoundTripper { return wrap(base, t.resend) }
 
-type resends struct {
-	telemetry *Telemetry
-	base      http.RoundTripper
-}
-
-func (r *resends) RoundTrip(req *http.Request) (*http.Response, error) {
+func (t *Telemetry) resend(base http.RoundTripper, req *http.Request) (*http.Response, error) {
 	n, above := before(req)
-	if s := scopeOf(req.Context(), attemptScope{r.telemetry}); s != nil {
+	if s := scopeOf(req.Context(), attemptScope{t}); s != nil {
 		n, above = n+s.number-1, s.Context
 	}
 	if n > 0 {
@@ -40,7 +30,7 @@ func (r *resends) RoundTrip(req *http.Request) (*http.Response, error) {
 			span.SetAttributes(resendKey.Int(n))
 		}
 	}
-	resp, err := r.base.RoundTrip(req)
+	resp, err := base.RoundTrip(req)
 	if err == nil && resp.Header["Location"] != nil {
 		key := weak.Make(resp)
 		requests.Store(key, n+1)
@@ -64,19 +54,4 @@ func before(req *http.Request) (n int, last context.Context) {
 		n, _ = sent.(int)
 	}
 	return n, from.Request.Context()
-}
-
-// Unwrap and Rewrap let a failoverhttp.Transport choose the connections of each attempt.
-func (r *resends) Unwrap() http.RoundTripper { return r.base }
-
-// Rewrap returns the same wrapper around another base.
-func (r *resends) Rewrap(base http.RoundTripper) http.RoundTripper {
-	return &resends{r.telemetry, base}
-}
-
-// CloseIdleConnections passes on http.Client.CloseIdleConnections.
-func (r *resends) CloseIdleConnections() {
-	if c, ok := r.base.(interface{ CloseIdleConnections() }); ok {
-		c.CloseIdleConnections()
-	}
 }
