@@ -17,6 +17,7 @@ import (
 
 // TestMove checks that the others know a member at once by its new address.
 func TestMove(t *testing.T) {
+	t.Parallel()
 	all := []*hooked{join(t, Config{})}
 	for range 2 {
 		all = append(all, join(t, Config{Bind: "0.0.0.0:0", Advertise: "127.0.0.1", AllowPlaintext: true, Seeds: []string{all[0].Addr()}}))

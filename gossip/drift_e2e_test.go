@@ -78,6 +78,7 @@ func TestPolicyDrift(t *testing.T) {
 // TestProgramsHaveTheirOwnSettings has two programs wait for the same service for different times, which
 // is no drift. The replicas of one program also call another service, for which they do differ.
 func TestProgramsHaveTheirOwnSettings(t *testing.T) {
+	t.Parallel()
 	var all []*hooked
 	var groups []*failover.Group
 	use := func(m *hooked, service string, p retry.Policy) {

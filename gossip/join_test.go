@@ -19,6 +19,7 @@ import (
 )
 
 func TestMembersMeetAndPart(t *testing.T) {
+	t.Parallel()
 	key := [][]byte{bytes.Repeat([]byte("k"), 32)}
 	a := join(t, Config{Zone: "za", Keys: key})
 	a.wait(t, "a word about being alone", func() bool { return a.log.count(" was=") == 1 })

@@ -94,6 +94,7 @@ func TestKeyReplaced(t *testing.T) {
 // TestKeysSetAnew checks that a running fleet goes from one key to another although its members get
 // the new key one after the other and none is ever given both, and that the old key is dropped.
 func TestKeysSetAnew(t *testing.T) {
+	t.Parallel()
 	fleet := []*hooked{join(t, Config{Keys: onlyOld})}
 	for range 2 {
 		fleet = append(fleet, join(t, Config{Keys: onlyOld, Seeds: []string{fleet[0].Addr()}}))

@@ -228,6 +228,7 @@ func laterOrder(t testing.TB, k ed25519.PrivateKey, kind OverrideKind) []byte {
 
 // TestExpiry checks that an override ends when it expires.
 func TestExpiry(t *testing.T) {
+	t.Parallel()
 	k, operators := operator(1)
 	m := join(t, Config{Operators: operators})
 	eu := hub.Resolve(m, "payments").Endpoint("eu")

@@ -3,6 +3,7 @@ package otel_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"runtime"
 	"strings"
 	"testing"
@@ -18,6 +19,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/coord"
 	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/network"
+	"github.com/murmuration-go/murmuration/internal/network/virtual"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -243,9 +246,19 @@ func TestObservedBudgets(t *testing.T) {
 // However many services a process has, each instrument keeps within its limit and counts everything
 // beyond it together. The cluster counts the services that it does not coordinate.
 func TestTenThousandServices(t *testing.T) {
+	synctest.Test(t, tenThousandServices) // time stands still, or else all groups would work while the others are made
+}
+
+func tenThousandServices(t *testing.T) {
 	const services, served = 10_000, 256
 	l := newLab(t)
-	m := join(t, gossip.Config{Hooks: l.Gossip()})
+	m, err := gossip.Join(network.With(t.Context(), virtual.New(1).Open), gossip.Config{
+		Cluster: "test", Bind: "127.0.0.1:7960", Hooks: l.Gossip(), Logger: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = m.Close() }()
 	for i := range services {
 		g, err := failover.New(fmt.Sprintf("svc-%d", i), failover.Config{
 			Endpoints: []failover.Endpoint{{Name: "a"}}, Cluster: m, Hooks: l.Failover(),
@@ -259,6 +272,7 @@ func TestTenThousandServices(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	time.Sleep(time.Second / 4) // a tick
 	series, calls := map[string]int{}, 0
 	got := l.metrics()
 	for key, value := range got {

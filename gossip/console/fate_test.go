@@ -14,6 +14,7 @@ import (
 
 // TestFates checks that the page has one line for endpoints of a service that share a fate.
 func TestFates(t *testing.T) {
+	t.Parallel()
 	node, err := exec.LookPath("node")
 	if err != nil {
 		t.Skip("needs Node.js")

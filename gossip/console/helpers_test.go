@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"flag"
 	"io"
 	"log/slog"
 	"math/rand/v2"
@@ -21,7 +22,11 @@ import (
 	"github.com/murmuration-go/murmuration/internal/hub"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	flag.Parse()
+	_ = flag.Set("test.parallel", "8") // those that run side by side wait for members or for Node.js
+	goleak.VerifyTestMain(m)
+}
 
 const patience = time.Minute
 

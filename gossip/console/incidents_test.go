@@ -28,6 +28,7 @@ func open(t *testing.T, m *gossip.Cluster, service, endpoint string) {
 
 // The list of incidents is short, and each is there in full.
 func TestIncidents(t *testing.T) {
+	t.Parallel()
 	m := live.Join(t, 1, gossip.Config{Cluster: "shop"})[0]
 	at := serve(t, console.Handler(m, quiet)).URL + "/api/v1/"
 	if s := read[snapshot](t, at+"snapshot"); s.Incidents != 0 || s.LastIncident != "" {

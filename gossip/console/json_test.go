@@ -37,6 +37,7 @@ var paths = []string{
 
 // TestJSON has three members dim an endpoint, and finds that in the answers of all paths.
 func TestJSON(t *testing.T) {
+	t.Parallel()
 	key, pub := operatorKey(1)
 	members := live.Join(t, 3, gossip.Config{Cluster: "shop", Zone: "eu", Keys: [][]byte{[]byte(keyText)}, Operators: []ed25519.PublicKey{pub}})
 	m := members[0]
@@ -195,6 +196,7 @@ func TestNoCluster(t *testing.T) {
 
 // TestBounds checks that a snapshot leaves out what is beyond its limits, and counts it.
 func TestBounds(t *testing.T) {
+	t.Parallel()
 	m := live.Join(t, 1, gossip.Config{Cluster: "shop"})[0]
 	at := serve(t, console.Handler(m, quiet)).URL + "/api/v1/"
 	for i := range 10 {

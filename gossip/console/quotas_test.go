@@ -12,6 +12,7 @@ import (
 
 // TestQuotas checks that the JSON and the page show what this member knows of its quotas.
 func TestQuotas(t *testing.T) {
+	t.Parallel()
 	m := live.Join(t, 1, gossip.Config{Cluster: "shop"})[0]
 	at := serve(t, console.Handler(m, quiet)).URL + "/api/v1/snapshot"
 	l, err := quota.New(evil, quota.Config{Cluster: m, Limit: quota.Limit{Count: 2, Per: time.Hour, Burst: 2}})

@@ -20,6 +20,7 @@ import (
 // TestStream checks that a viewer gets a snapshot each second, even if the server's timeouts
 // are short.
 func TestStream(t *testing.T) {
+	t.Parallel()
 	m := live.Join(t, 1, gossip.Config{Cluster: "shop"})[0]
 	s := httptest.NewUnstartedServer(console.Handler(m, quiet))
 	s.Config.ReadTimeout, s.Config.WriteTimeout = time.Second, time.Second

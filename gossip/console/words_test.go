@@ -39,6 +39,7 @@ const say = `Object.fromEntries(input.map((e) =>
 // TestWhatIsRestrictedWherePhiIsOne checks that the JSON and the page show what keeps calls
 // from an endpoint even if its phi is 1.
 func TestWhatIsRestrictedWherePhiIsOne(t *testing.T) {
+	t.Parallel()
 	m := live.Join(t, 1, gossip.Config{Cluster: "shop"})[0]
 	at := serve(t, console.Handler(m, quiet)).URL + "/api/v1/endpoints"
 	b := breaker.New("broken", breaker.Config{Service: "svc", Cluster: m, ConsecutiveFailures: 1})
@@ -74,6 +75,7 @@ func TestWhatIsRestrictedWherePhiIsOne(t *testing.T) {
 
 // TestWindowInWords checks how the page tells how many calls this member has under way, and why it holds back others.
 func TestWindowInWords(t *testing.T) {
+	t.Parallel()
 	local := func(name string, phi float64, window, under int, reason string) gossip.Endpoint {
 		return gossip.Endpoint{Name: name, Opinion: gossip.Opinion{Phi: phi, Retries: "all"}, Window: window, UnderWay: under, Reason: reason, Breaker: "closed", DecidedBy: "local"}
 	}
@@ -152,6 +154,7 @@ func TestAvoided(t *testing.T) {
 
 // TestBadPodInWords checks how the page tells of an incident in which a bad pod's calls went to others.
 func TestBadPodInWords(t *testing.T) {
+	t.Parallel()
 	r := gossip.Incident{
 		FoundBy: breaker.SourceCluster, Decided: time.Now(), Evidence: gossip.Evidence{Steward: "web-1", Failures: 2, Outcomes: 2, Reporters: 4},
 		LowestPhi: 1, Retries: breaker.RetryRatio, Avoided: time.Minute, Fault: coord.FaultFails, Calls: gossip.IncidentCalls{Wanted: 9, Attempts: 9, Failed: 8},
@@ -186,6 +189,7 @@ const sayKinds = `Object.fromEntries(input.map((o) => [o.id, say.kind(o)]))`
 
 // TestKindsInWords checks that the page marks an override that this member does not obey.
 func TestKindsInWords(t *testing.T) {
+	t.Parallel()
 	got := inWords(t, sayKinds, []map[string]string{
 		{"id": "1", "kind": "drain"}, {"id": "2", "kind": "kind-7"}, {"id": "3", "kind": "kind-7", "name": "throttle"},
 	})
@@ -223,6 +227,7 @@ func inWords(t *testing.T, expression string, input any) map[string]string {
 
 // TestClassesInWords checks how the page says which classes of calls may go, and which were refused.
 func TestClassesInWords(t *testing.T) {
+	t.Parallel()
 	var r gossip.Incident
 	r.Calls.Refused, r.Calls.ByClass = 9300, gossip.ClassCounts{Critical: 200, Sheddable: 9100}
 	e := gossip.Endpoint{Classes: gossip.ClassShares{CriticalPlus: 1, Critical: .5}}
@@ -236,6 +241,7 @@ func TestClassesInWords(t *testing.T) {
 
 // TestShortSpans checks that no duration is said to be none.
 func TestShortSpans(t *testing.T) {
+	t.Parallel()
 	got := inWords(t, `Object.fromEntries(Object.entries(input).map(([k, ns]) => [k, say.span(ns)]))`, map[string]time.Duration{
 		"none": 0, "short": 400 * time.Microsecond, "longer": 1200 * time.Microsecond,
 	})

@@ -187,6 +187,7 @@ func TestCheckPrograms(t *testing.T) {
 
 // TestHere checks that a check listens on loopback only if all seeds do, and nothing else was asked for.
 func TestHere(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct{ bind, advertise, seeds, want string }{
 		{gossip.DefaultBind, "", "127.0.0.1:7960,localhost:7961", "127.0.0.1:7960"},
 		{gossip.DefaultBind, "", "dns+localhost:7960", "127.0.0.1:7960"},
@@ -222,6 +223,7 @@ func TestHere(t *testing.T) {
 
 // TestPortTaken checks what is said if another program listens where the service is to listen.
 func TestPortTaken(t *testing.T) {
+	t.Parallel()
 	members := live.Join(t, 2, gossip.Config{Cluster: "shop"})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
