@@ -294,3 +294,32 @@ func TestTurningMarks(t *testing.T) {
 		}
 	}
 }
+
+// TestOneSentenceEach checks that the page says a fact as errors and the log do. It puts the words together itself, since it lets ages
+// grow between two snapshots.
+func TestOneSentenceEach(t *testing.T) {
+	t.Parallel()
+	type fact struct {
+		Func string // of words.js
+		Of   any
+		Says string
+	}
+	all := []fact{{"part", gossip.Endpoint{Part: .4}, gossip.Part(.4).String()}}
+	for _, b := range []gossip.Because{{Services: "payments > ledger", Named: 40, Answered: 41}, {Named: 5, Answered: 6}} {
+		all = append(all, fact{"because", b, b.String()})
+	}
+	for _, e := range []gossip.Evidence{{Failures: 41, Outcomes: 60}, {Failures: 41, Silent: 40, Outcomes: 60}} {
+		all = append(all, fact{"why", e, e.String()})
+	}
+	for f := coord.FaultNone + 1; f <= coord.LastFault; f++ {
+		a := gossip.Avoidance{Share: .9, Fault: f}
+		_, wrong, _ := strings.Cut(a.String(), "has found that ")
+		all = append(all, fact{"avoidance", a, "because " + wrong + ";"})
+	}
+	got := inWords(t, `Object.fromEntries(input.map((f) => [f.Says, say[f.Func](f.Of, 0)]))`, all)
+	for _, f := range all {
+		if !strings.Contains(got[f.Says], f.Says) {
+			t.Errorf("the page says %q, and others %q", got[f.Says], f.Says)
+		}
+	}
+}
