@@ -64,7 +64,7 @@ func ExampleJoin() {
 
 // Setting the same keys again does nothing, so a program can take up a mounted Secret by reading it
 // every few seconds.
-func ExampleCluster_SetKeys() {
+func ExampleCluster_setKeys() {
 	renew := func(ctx context.Context, c *gossip.Cluster, file string) {
 		for every := time.Tick(10 * time.Second); ; {
 			key, err := os.ReadFile(file)
@@ -94,7 +94,7 @@ func ExampleConfig_Validate() {
 }
 
 // A nil *Cluster stands for "no cluster", and all methods work on it.
-func ExampleCluster_Health() {
+func ExampleCluster_none() {
 	var none *gossip.Cluster
 	h := none.Health()
 	fmt.Println(h.Mode, "-", h.Reason)

@@ -2,7 +2,7 @@ package gossip
 
 import "github.com/murmuration-go/murmuration/gossip/membership"
 
-// A process's membership, and the state of the coordination itself. Package [membership] describes them.
+// Cluster and these other types are about the members, and the coordination itself. Package [membership] describes them.
 type (
 	Cluster      = membership.Cluster
 	Hooks        = membership.Hooks
@@ -18,7 +18,7 @@ type (
 	Probed       = membership.Probed
 )
 
-// What is known and decided about the endpoints that this process calls. Package [membership] describes them.
+// Endpoint and these other types are about the endpoints that this process calls. Package [membership] describes them.
 type (
 	Endpoint     = membership.Endpoint
 	Opinion      = membership.Opinion
@@ -36,7 +36,7 @@ type (
 	OverrideKind = membership.OverrideKind
 )
 
-// What has happened at these endpoints. Package [membership] describes them.
+// History and these other types say what has happened at endpoints. Package [membership] describes them.
 type (
 	History       = membership.History
 	Series        = membership.Series
