@@ -22,7 +22,7 @@ const outOfUse = int(2 * time.Second / tick) // ticks without traffic after whic
 // The watcher does not know the driver, and decides nothing about calls. Its methods are here and in the
 // other files whose names begin with watch. Package watch tells of single endpoints.
 type watcher struct {
-	c *Cluster
+	c *cluster
 
 	mood    mood
 	since   time.Time // when the mode began
@@ -55,7 +55,7 @@ type notes struct {
 	past  *past // nil if no history is kept
 }
 
-func newWatcher(c *Cluster) *watcher {
+func newWatcher(c *cluster) *watcher {
 	w := &watcher{c: c, since: time.Now(), recorded: clock.Now(), faultsAt: clock.Now(), between: rate.NewLimiter(20, 20)}
 	w.endpoint = watch.New(watch.Watcher{Member: &watch.Member{Name: c.name}, Zone: c.cfg.Zone, Log: c.cfg.Logger, Level: watch.LevelOfRecords(c.cfg.Logger), Record: w.keep, At: func(endpoint string) (called, below string) {
 		m, called := c.roster.At(endpoint)
@@ -101,7 +101,7 @@ func (w *watcher) count(now time.Duration, u *usedEndpoint, sample *coord.Sample
 func (w *watcher) observe(now time.Duration, k *known) {
 	missing, members, delay := w.c.roster.Missing(now), max(len(k.members), 1), slices.Max(k.delays[:])
 	h := Health{
-		Name: w.c.name, Members: members, Services: len(k.order), Missing: missing, SplitSuspected: roster.IsSplit(missing, members),
+		Name: w.c.name, Members: members, Services: k.used.Len(), Missing: missing, SplitSuspected: roster.IsSplit(missing, members),
 		Trust: trustOf(delay), TickDelay: delay, LateTicks: k.sum.lateTicks, LostTicks: k.sum.lostTicks,
 		Sent: k.sum.sent, Cast: k.sum.cast, SendErrors: k.sum.sendErrors,
 	}
@@ -157,7 +157,7 @@ func (w *watcher) observe(now time.Duration, k *known) {
 func (w *watcher) endpoints(now time.Duration, k *known, h *Health) (short int) {
 	var t standing
 	fresh := 0
-	for _, s := range k.order {
+	for _, s := range k.used.All() {
 		for _, u := range s.endpoints.All() {
 			w.endpoint.Tell(now, &u.notes.Endpoint, u.advice)
 			// Calls leave an endpoint that cannot be reached, and the probes that remain are too few to
