@@ -8,6 +8,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/awake"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/host"
 	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/rank"
 	"github.com/murmuration-go/murmuration/internal/served"
@@ -24,7 +25,7 @@ type attempt struct {
 	room   window.Sent
 	counts hub.Attempt
 	start  time.Duration
-	wait   attempts.Wait
+	wait   host.Wait
 	watch  *attempts.Stopwatch
 	over   bool // it has been counted
 }
@@ -33,7 +34,7 @@ type attempt struct {
 func (b *Breaker) begin(ctx context.Context, at *attempt, n int) (refusal error) {
 	a, class := b.shared.Advice(), rank.Critical
 	if n == 1 {
-		class = attempts.Class(ctx)
+		class = attempts.Of(ctx).Priority.Class
 	}
 	if n != 1 || !a.Told && a.Phi < coord.PhiFull {
 		if err := b.admit(ctx, a, n, class); err != nil {
@@ -65,7 +66,7 @@ func (b *Breaker) begin(ctx context.Context, at *attempt, n int) (refusal error)
 	at.wait = b.timeout(ctx)
 	b.shared.Untimed(!at.wait.Own)
 	at.counts = b.shared.SendClassed(a, class, telling(at.wait), n > 1, spread(now))
-	if at.watch = attempts.StopwatchOf(ctx); at.watch != nil || isLongPoll(ctx) {
+	if at.watch = attempts.Of(ctx).Stopwatch; at.watch != nil || attempts.Of(ctx).LongPoll {
 		at.counts = at.counts.Patient()
 		b.shared.Leave(at.room) // it needs no room
 		at.room = 0
@@ -76,13 +77,11 @@ func (b *Breaker) begin(ctx context.Context, at *attempt, n int) (refusal error)
 // marked returns the context of an attempt that may be a probe, or be told to use a new connection.
 func (b *Breaker) marked(ctx context.Context, at *attempt) context.Context {
 	probe := at.pass.isProbe()
+	if b.renews(at.pass, at.start) {
+		ctx = attempts.WithRenew(ctx)
+	}
 	if probe {
 		at.pass.attend(ctx)
-	}
-	switch {
-	case b.renews(at.pass, at.start):
-		return attempts.WithRenew(ctx, probe)
-	case probe:
 		return attempts.WithProbe(ctx)
 	}
 	return ctx
@@ -95,7 +94,7 @@ func (b *Breaker) end(ctx context.Context, at *attempt, err error) error {
 	if took >= served.Long {
 		lost = awake.Lost(took)
 		if took -= lost; took >= served.Long {
-			served.Waited(ctx, at.start, now)
+			attempts.Of(ctx).Request().Waited(at.start, now)
 		}
 	}
 	itself := took // without what the endpoint has waited for others
@@ -112,7 +111,7 @@ func (b *Breaker) end(ctx context.Context, at *attempt, err error) error {
 	}
 	b.count(at, o, err, itself, now)
 	if err == nil && o == coord.Success {
-		served.Succeeded(ctx, b.service())
+		attempts.Of(ctx).Request().Succeeded(b.service())
 	} else {
 		b.tell(ctx, err, o, took, at.wait, at.advice.Thr)
 	}
@@ -151,14 +150,14 @@ func (b *Breaker) count(at *attempt, o coord.Outcome, err error, took, now time.
 
 // learn takes in how long a successful attempt took.
 func (b *Breaker) learn(ctx context.Context, took time.Duration) {
-	if isLongPoll(ctx) { // it took as long as it had to wait for news
+	if attempts.Of(ctx).LongPoll { // it took as long as it had to wait for news
 		return
 	}
 	b.latency.Add(took)
 	b.givenUp.Answered(took)
-	if own := b.config.AttemptTimeout; own == attempts.Timeout(ctx, own) { // not of calls that have a timeout of their own
+	if own := b.config.AttemptTimeout; own == attempts.Of(ctx).Limit(own) { // not of calls that have a timeout of their own
 		wait := time.Duration(0)
-		if limit, call := attempts.Loop(ctx); limit == own { // the caller waits for longer than that
+		if limit, call := attempts.Of(ctx).Loop(); call != nil && limit == own { // the caller waits for longer than that
 			ctx = call
 		}
 		if until, ok := ctx.Deadline(); ok {

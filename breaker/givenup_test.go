@@ -10,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/middleware"
 )
 
 // TestCallsGivenUp checks when a cancelled call counts as one without an answer, at an endpoint that
@@ -97,9 +98,9 @@ func TestTimeOfAClient(t *testing.T) {
 					all.Go(func() {
 						ctx, end := within(t.Context())
 						if tc.own {
-							ctx, end = within(attempts.Serve(t.Context()))
+							ctx, end = within(middleware.Serve(t.Context()))
 						} else {
-							ctx = attempts.Serve(ctx)
+							ctx = middleware.Serve(ctx)
 						}
 						defer end()
 						_ = b.Do(ctx, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
@@ -167,7 +168,7 @@ func TestStrangerAtAQuietServer(t *testing.T) {
 				stranger.Go(func() {
 					ctx, end := context.WithTimeout(t.Context(), 100*time.Millisecond)
 					defer end()
-					_ = b.Do(attempts.Serve(ctx), func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
+					_ = b.Do(middleware.Serve(ctx), func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
 				})
 			}
 			stranger.Wait()
@@ -237,7 +238,7 @@ func isNeutral(err error) breaker.Outcome {
 // stream marks a context as that of an attempt to open a stream.
 func stream(open bool) func(context.Context) context.Context {
 	return func(ctx context.Context) context.Context {
-		w := &attempts.Stopwatch{Context: ctx}
+		w := attempts.NewStopwatch(ctx, false)
 		w.Open.Store(open)
 		return w
 	}

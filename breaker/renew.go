@@ -15,7 +15,7 @@ const renewsEvery = time.Second
 // their own connections, as to a database, should close them then, as examples/databases does. That is true once a second at most.
 //
 // Connections over HTTP need none of this. Package failoverhttp renews them by itself.
-func Renew(ctx context.Context) bool { return attempts.Renew(ctx) }
+func Renew(ctx context.Context) bool { return attempts.Of(ctx).Renew() }
 
 // renews reports whether the attempt that begins now is to be told.
 func (b *Breaker) renews(p *pass, now time.Duration) bool {

@@ -126,7 +126,7 @@ func TestSilentStreamAsAProbe(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := opened(t, breaker.Config{})
-			w := &attempts.Stopwatch{Context: t.Context()}
+			w := attempts.NewStopwatch(t.Context(), false)
 			end, ended := make(chan error), make(chan struct{})
 			go func() {
 				defer close(ended)

@@ -15,16 +15,16 @@ import (
 // room counts an attempt in the window of this process, or returns the refusal if there is no room for it. Attempts that wait by
 // their nature, like long polls and streams, need none.
 func (b *Breaker) room(ctx context.Context, a *coord.Advice, n int, class rank.Class, now time.Duration) (window.Sent, error) {
-	if attempts.StopwatchOf(ctx) != nil || isLongPoll(ctx) {
+	if attempts.Of(ctx).Stopwatch != nil || attempts.Of(ctx).LongPoll {
 		return 0, nil
 	}
 	w := b.timeout(ctx)
 	as := hub.Asker{Class: class, Retry: n > 1, Only: b.lone.Load(), Timeout: w.Patience, Chosen: w.Cancelled, Spread: spread(now)}
 	if n == 0 { // class says which first attempts go, and this is none
-		as.Class = attempts.Class(ctx)
+		as.Class = attempts.Of(ctx).Priority.Class
 	}
 	if as.Class != rank.Critical || attempts.HasClasses() {
-		as.Turn = attempts.Turn(ctx)
+		as.Turn = attempts.Of(ctx).Turn()
 	}
 	sent, refusal := b.shared.Enter(now, a, as)
 	if refusal == window.None {

@@ -10,7 +10,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/ledger"
 	"github.com/murmuration-go/murmuration/internal/route"
-	"github.com/murmuration-go/murmuration/internal/served"
 )
 
 // notice remembers whether the last attempt of the group has reached anybody. It is for refusals: a breaker does not
@@ -39,10 +38,10 @@ func (w *way) awaits(ctx context.Context, g *Group, err error, ran bool) (next r
 	}
 	now, p := clock.Now(), &g.config.Retry
 	wait, ok := w.await.Again(now, g.config.Await, room, ledger.Backoff{Base: p.BaseDelay, Max: p.MaxDelay}, rand.Float64())
-	if !ok || !pause(ctx, wait) {
+	if !ok || !attempts.Sleep(ctx, wait) {
 		return next, false
 	}
-	served.Waited(ctx, now, clock.Now())
+	attempts.Of(ctx).Request().Waited(now, clock.Now())
 	if ran {
 		w.call.Unreached(err)
 	} else { // the next attempt may be the probe, so that the call finds out soon
@@ -53,17 +52,4 @@ func (w *way) awaits(ctx context.Context, g *Group, err error, ran bool) (next r
 	}
 	w.course, w.refusal, w.left = route.Call{}, nil, diversion{}
 	return w.course.Begin(&w.Table, w.routes), true
-}
-
-// pause waits for d. It returns false if the call ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return ctx.Err() == nil
-	case <-ctx.Done():
-	case <-attempts.End(ctx):
-	}
-	return false
 }

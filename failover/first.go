@@ -76,7 +76,7 @@ func (w *way) find(ctx context.Context, g *Group, step route.Step) route.Step {
 			return step
 		case <-ctx.Done():
 			return step
-		case <-attempts.End(ctx):
+		case <-attempts.Of(ctx).End():
 			return step
 		}
 	}

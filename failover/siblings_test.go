@@ -264,7 +264,7 @@ func TestTrialsAreShort(t *testing.T) {
 					ctx, began, counts := t.Context(), time.Now(), counts.Load()
 					var single bool
 					if rand.IntN(4) == 0 {
-						ctx, single = &attempts.Once{Context: ctx}, true
+						ctx, single = attempts.Unrepeatable(ctx), true
 					}
 					_ = g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
 						if e.Name == "a" && hangs.Load() {

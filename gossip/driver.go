@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/time/rate"
 
+	"github.com/murmuration-go/murmuration/internal/awake"
 	"github.com/murmuration-go/murmuration/internal/byname"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/coord"
@@ -15,7 +16,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/law"
 	"github.com/murmuration-go/murmuration/internal/node"
 	"github.com/murmuration-go/murmuration/internal/override"
-	"github.com/murmuration-go/murmuration/internal/served"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -121,7 +121,7 @@ func (d *driver) run(stop <-chan struct{}) {
 		case <-timer.C:
 			now := clock.Now()
 			d.late(now - due)
-			served.Late(now, now-due)
+			awake.Late(now, now-due)
 			d.tick(now)
 			for due += tick; due <= now; due += tick {
 				d.sum.lostTicks++

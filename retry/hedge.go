@@ -42,12 +42,10 @@ func (h *Hedge) after(tail *quantile.P95) time.Duration {
 	return max(tail.Value(), shortestDelay)
 }
 
-type unhedgedKey struct{}
-
 // WithoutHedge returns a context whose calls are never hedged, whatever their Policy says.
 // Use it for calls that must not run twice at the same time.
 func WithoutHedge(ctx context.Context) context.Context {
-	return context.WithValue(ctx, unhedgedKey{}, true)
+	return attempts.With(ctx, func(t *attempts.Terms) { t.Unhedged = true })
 }
 
 // MayHedge reports whether the current attempt may have a hedge beside it, in which case a
@@ -55,5 +53,6 @@ func WithoutHedge(ctx context.Context) context.Context {
 func (c *Call) MayHedge(ctx context.Context) bool { return c.policy.Hedge != nil && c.mayHedge(ctx) }
 
 func (c *Call) mayHedge(ctx context.Context) bool {
-	return c.Number() == 1 && attempts.Max(ctx, c.policy.maxAttempts()) > 1 && ctx.Value(unhedgedKey{}) == nil
+	t := attempts.Of(ctx)
+	return c.Number() == 1 && t.Max(c.policy.maxAttempts()) > 1 && !t.Unhedged
 }

@@ -37,7 +37,7 @@ func play(ctx context.Context, p retry.Policy, steps ...step) (got played) {
 	running := 0
 	start := time.Now()
 	got.value, got.err = retry.Value(ctx, p, func(ctx context.Context) (int, error) {
-		n := attempts.Number(ctx)
+		n := attempts.Of(ctx).Number()
 		mu.Lock()
 		running++
 		i := len(got.began)

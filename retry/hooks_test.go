@@ -73,7 +73,7 @@ func TestHooksInOrder(t *testing.T) {
 func TestContextTellsTheAttempt(t *testing.T) {
 	var numbers []int
 	_ = retry.Do(t.Context(), retry.Policy{MaxAttempts: 3, BaseDelay: -1}, func(ctx context.Context) error {
-		numbers = append(numbers, attempts.Number(ctx))
+		numbers = append(numbers, attempts.Of(ctx).Number())
 		return errDown
 	})
 	if !slices.Equal(numbers, []int{1, 2, 3}) {

@@ -10,12 +10,15 @@ import (
 // WithMaxAttempts returns a context whose calls make at most n attempts, whatever their
 // Policy says. An n below 1 counts as 1.
 func WithMaxAttempts(ctx context.Context, n int) context.Context {
-	return attempts.WithMax(ctx, n)
+	return attempts.With(ctx, func(t *attempts.Terms) { t.Attempts = max(n, 1) })
 }
 
 // WithAttemptTimeout returns a context whose calls have d as their AttemptTimeout, whatever
 // their Policy says; 0 means none. Use it for a route that takes longer than most: its
 // calls would otherwise time out and count as failures of the endpoint.
 func WithAttemptTimeout(ctx context.Context, d time.Duration) context.Context {
-	return attempts.WithTimeout(ctx, d)
+	if d <= 0 {
+		d = -1
+	}
+	return attempts.With(ctx, func(t *attempts.Terms) { t.Timeout = d })
 }

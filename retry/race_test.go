@@ -45,7 +45,7 @@ func ends(t *testing.T, attempt int, how func()) (recovered any, wentOn bool) {
 				running--
 				mu.Unlock()
 			}()
-			if attempts.Number(ctx) == attempt {
+			if attempts.Of(ctx).Number() == attempt {
 				time.Sleep(15 * ms)
 				how()
 			}
@@ -202,7 +202,7 @@ func TestLosingValueIsClosed(t *testing.T) {
 		}{{nil, [2]int{1, 0}}, {errDown, [2]int{0, 0}}} {
 			var made [2]closer
 			got, err := retry.Value(t.Context(), hedged(), func(ctx context.Context) (*closer, error) {
-				n := attempts.Number(ctx)
+				n := attempts.Of(ctx).Number()
 				if n == 1 {
 					time.Sleep(50 * ms) // ignores its context and succeeds although it has lost
 					return &made[0], tc.first
@@ -234,7 +234,7 @@ func TestWhatIsNotLost(t *testing.T) {
 				}
 			}()
 			_, _ = retry.Value(t.Context(), hedged(), func(ctx context.Context) (*closer, error) {
-				if attempts.Number(ctx) > 1 {
+				if attempts.Of(ctx).Number() > 1 {
 					return &made, nil
 				}
 				time.Sleep(50 * ms)

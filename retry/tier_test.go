@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/coord"
 	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/middleware"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -106,13 +106,13 @@ func TestWordOfAClient(t *testing.T) {
 		attempts int
 		left     float64
 	}{
-		"none":                    {attempts.Serve(t.Context()), 3, 5},
-		"garbage":                 {attempts.Serve(t.Context(), "-1", "", "many"), 3, 5},
-		"one":                     {attempts.Serve(t.Context(), "1"), 1, 7},
-		"many, and none":          {attempts.Serve(attempts.Serve(t.Context(), "99999999999999999999"), "0"), 1, 7},
-		"within a retry":          {attempts.Serve(retry.WithPrevious(t.Context(), 2), "1"), 3, 2},
-		"the server knows of one": {retry.WithPrevious(attempts.Serve(t.Context(), "1"), 1), 3, 2},
-		"the server knows better": {retry.WithPrevious(attempts.Serve(t.Context(), "2"), 1), 1, 7},
+		"none":                    {middleware.Serve(t.Context()), 3, 5},
+		"garbage":                 {middleware.Serve(t.Context(), "-1", "", "many"), 3, 5},
+		"one":                     {middleware.Serve(t.Context(), "1"), 1, 7},
+		"many, and none":          {middleware.Serve(middleware.Serve(t.Context(), "99999999999999999999"), "0"), 1, 7},
+		"within a retry":          {middleware.Serve(retry.WithPrevious(t.Context(), 2), "1"), 3, 2},
+		"the server knows of one": {retry.WithPrevious(middleware.Serve(t.Context(), "1"), 1), 3, 2},
+		"the server knows better": {retry.WithPrevious(middleware.Serve(t.Context(), "2"), 1), 1, 7},
 	} {
 		b := retry.NewBudget(retry.BudgetConfig{Burst: 7, Ratio: -1})
 		n := 0

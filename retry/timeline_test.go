@@ -242,7 +242,7 @@ func TestNothingAfterTheEnd(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			end, stop := context.WithCancel(t.Context())
 			ran := 0
-			_ = retry.Do(&attempts.Until{Context: t.Context(), End: end}, retry.Policy{MaxAttempts: 5, BaseDelay: delay}, func(context.Context) error {
+			_ = retry.Do(new(attempts.Until).Begin(t.Context(), end, nil), retry.Policy{MaxAttempts: 5, BaseDelay: delay}, func(context.Context) error {
 				ran++
 				stop()
 				return errDown

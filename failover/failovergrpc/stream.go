@@ -66,10 +66,11 @@ type stream struct {
 func newStream(c call, desc *grpc.StreamDesc, o opener) *stream {
 	s := &stream{call: c, desc: desc, opener: o, turn: make(chan struct{})}
 	s.repeats = !desc.ClientStreams && c.MayRepeat() && !c.mustNotRepeat()
-	s.watch = &attempts.Stopwatch{Context: s.unmarked()}
+	ctx := s.unmarked()
 	if !s.repeats {
-		s.watch.Context = &attempts.Once{Context: s.watch.Context}
+		ctx = attempts.Unrepeatable(ctx)
 	}
+	s.watch = attempts.NewStopwatch(ctx, false)
 	s.ctx = s.watch
 	s.parties.Store(2)
 	return s

@@ -100,7 +100,7 @@ type unaryCall struct {
 // Only a sightings handler knows when the waiting is over and the time of the attempt begins.
 func (u *unaryCall) waitLong() {
 	if u.waits {
-		u.clock = &attempts.Stopwatch{Context: u.ctx, Bounds: true}
+		u.clock = attempts.NewStopwatch(u.ctx, true)
 		u.ctx = u.clock
 	}
 }

@@ -53,7 +53,7 @@ func (c *call) awaitProbe(within time.Duration) bool {
 	select {
 	case <-c.ctx.Done():
 		return false
-	case <-attempts.End(c.ctx):
+	case <-attempts.Of(c.ctx).End():
 		return false
 	case <-time.After(min(max(within, readyEvery), look)):
 		return true

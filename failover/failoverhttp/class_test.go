@@ -18,7 +18,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/rank"
-	requests "github.com/murmuration-go/murmuration/internal/served"
+	"github.com/murmuration-go/murmuration/internal/userturn"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/priority"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
@@ -75,7 +75,7 @@ func newShop(t *testing.T) *shop {
 	s, service := new(shop), hub.NewService("below")
 	s.bank = service.Endpoint("a")
 	bank := calling(t, tier(t, true, func(_ http.ResponseWriter, r *http.Request) {
-		s.class, s.turn = priority.Of(r.Context()), attempts.Turn(r.Context())
+		s.class, s.turn = priority.Of(r.Context()), attempts.Of(r.Context()).Turn()
 	}), clustertest.Of(service))
 	payments := calling(t, tier(t, true, func(w http.ResponseWriter, r *http.Request) {
 		if !bank(r.Context()) {
@@ -147,7 +147,7 @@ func TestPagesAreServedWhole(t *testing.T) {
 	now, whole, refused := time.Now(), 0, 0
 	for i := 0; whole < 3 || refused < 3; i++ {
 		user := fmt.Sprint("user ", i)
-		turn := requests.TurnOf(user, now)
+		turn := userturn.Of(user, now)
 		goes, want := turn < rank.Turn(coord.PhiFull/4), 0
 		if !goes && turn < rank.Turn(coord.PhiFull/4*3) {
 			continue // it depends on the others

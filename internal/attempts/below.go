@@ -11,7 +11,7 @@ import (
 // Below notes that the endpoint of the attempt with the context ctx has waited for so long for services that it
 // calls. It has no effect unless the attempt has a timeout.
 func Below(ctx context.Context, d time.Duration) {
-	if c, ok := ctx.Value(boundedKey{}).(*Context); ok {
+	if c := Of(ctx).bounded; c != nil {
 		c.below.Store(int64(d))
 	}
 }

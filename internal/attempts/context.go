@@ -3,7 +3,6 @@ package attempts
 import (
 	"context"
 	"fmt"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,53 +14,50 @@ import (
 // own timeout, as opposed to the caller's.
 var ErrTimeout = fmt.Errorf("retry: attempt timed out after its AttemptTimeout: %w", context.DeadlineExceeded)
 
-// Context is the context of one attempt: it knows the timeout, which attempt of the call it is, and whether it is a
-// probe. It ends like the result of context.WithTimeoutCause, but creates the timer only when somebody waits for the end.
-// Most attempts are over before that.
+// Context is the context of one attempt. It ends like the result of context.WithTimeoutCause, but creates the timer only when
+// somebody waits for the end. Most attempts are over before that.
 type Context struct {
-	context.Context               //nolint:containedctx // it is a context itself
-	until           time.Duration // as a reading of clock.Now; 0: it has no timeout, or one by a Stopwatch
-	limit           time.Duration // the whole timeout
-	below           atomic.Int64  // see Below
+	carrier
+	until time.Duration // as a reading of clock.Now; 0: it has no timeout, or one by a Stopwatch
+	limit time.Duration // the whole timeout
+	below atomic.Int64  // see Below
 
 	mu     sync.Mutex
 	waited context.Context //nolint:containedctx // has the timer; nil until somebody waits
 	cancel context.CancelFunc
 	ended  bool
-
-	probe bool
-	renew *atomic.Bool // see Renew; nil: there is no need
-	tier               // only of an attempt after the first
+	marked bool // its Terms differ from those of its parent in more than the timeout
 }
 
 // Begin returns the context of the n-th attempt of a call, counted from 1. The attempt begins now and may take
-// the given time, unless WithTimeout says otherwise. Call End when it is over. A first attempt without a timeout
+// the given time, unless the Terms say otherwise. Call End when it is over. A first attempt without a timeout
 // needs no context of its own: the Context is then nil, and End does nothing.
 //
-// call is the context of the call, and ctx the one that a breaker gives to the attempt: the same, or that of a probe,
+// call is the context of the call, whose Terms these are, and ctx the one that a breaker gives to the attempt: the same, or that of a probe,
 // which Begin completes.
 //
 // Under a Stopwatch with Bounds set the context has no deadline, because the end of the timeout moves with every
 // Restart.
-func Begin(call, ctx context.Context, n int, timeout time.Duration) (context.Context, *Context) {
-	timeout = Timeout(ctx, timeout)
-	c := probeOf(call, ctx)
-	if c == nil {
-		if n <= 1 && timeout <= 0 {
-			return ctx, nil
-		}
-		c = &Context{Context: ctx}
+func (t *Terms) Begin(call, ctx context.Context, n int, timeout time.Duration) (context.Context, *Context) {
+	if timeout = t.Limit(timeout); n <= 1 && timeout <= 0 {
+		return ctx, nil
+	}
+	c, _ := ctx.(*Context)
+	switch above, _ := call.(*Context); {
+	case c == nil || c == above: // in a call that is itself made within an attempt, ctx may be the context of that one
+		c = &Context{carrier: carrier{ctx, *t}, marked: n > 1}
+	default:
+		c.marked = true
 	}
 	if n > 1 {
-		c.tier = again(ctx, n)
+		c.terms.tier = t.tier.again(n)
 	}
-	if timeout <= 0 {
-		return c, c
-	}
-	if w := StopwatchOf(ctx); w != nil && w.Bounds {
+	switch w := t.Stopwatch; {
+	case timeout <= 0:
+	case w != nil && w.Bounds:
 		c.Context, c.cancel = w.bound(c.Context, timeout)
-	} else {
-		c.until, c.limit = clock.Now()+timeout, timeout
+	default:
+		c.until, c.limit, c.terms.bounded = clock.Now()+timeout, timeout, c
 	}
 	return c, c
 }
@@ -73,19 +69,20 @@ func (c *Context) Bounded() (left time.Duration, without context.Context, ok boo
 		return 0, nil, false
 	}
 	without = c.Context
-	if c.probe || c.renew != nil || c.number > 0 {
-		without = &Context{Context: c.Context, probe: c.probe, renew: c.renew, tier: c.tier}
+	if c.marked {
+		same := &carrier{c.Context, c.terms}
+		same.terms.bounded, without = Of(c.Context).bounded, same
 	}
 	return c.until - clock.Now(), without, true
 }
 
-// Loop returns the timeout of the attempt to which a context belongs, and the context of the call that makes the
-// attempt. They are 0 and ctx itself if the attempt has no timeout, or one by a Stopwatch.
-func Loop(ctx context.Context) (timeout time.Duration, call context.Context) {
-	if c, ok := ctx.Value(boundedKey{}).(*Context); ok {
+// Loop returns the timeout of the attempt within which the calls are made, and the context of the call that makes that
+// attempt. They are 0 and nil if there is none with a timeout, or with one by a Stopwatch.
+func (t *Terms) Loop() (timeout time.Duration, call context.Context) {
+	if c := t.bounded; c != nil {
 		return c.limit, c.Context
 	}
-	return 0, ctx
+	return 0, nil
 }
 
 // End ends the context, as a context.CancelFunc does, if it has a timeout.
@@ -168,57 +165,8 @@ func (c *Context) Deadline() (time.Time, bool) {
 
 // Value implements context.Context.
 func (c *Context) Value(key any) any {
-	switch {
-	case c.until != 0 && key == (boundedKey{}):
-		return c
-	case c.number > 0 && key == (tierKey{}):
-		return &c.tier
-	case c.probe && key == (probeKey{}):
-		return c
-	case c.renew != nil && key == (renewKey{}):
-		return c.renew
+	if IsKey(key) {
+		return &c.terms
 	}
 	return c.latest().Value(key)
-}
-
-type boundedKey struct{}
-
-// Limits returns the timeout of the attempt to which a context belongs, as Loop does, and reports whether until, which is
-// the deadline of the context, is that of the request that is being served: then its client has chosen it.
-func Limits(ctx context.Context, until time.Time) (timeout time.Duration, client bool) {
-	for {
-		switch c := ctx.Value(boundedKey{}).(type) {
-		case *Context:
-			if timeout == 0 {
-				timeout = c.limit
-			}
-			ctx = c.Context
-		case *serving:
-			its, ok := c.Context.Deadline()
-			return timeout, ok && !until.Before(its)
-		default:
-			return timeout, false
-		}
-	}
-}
-
-// bound returns the context of an attempt that begins now and may take d from the last Restart, and what ends it.
-func (w *Stopwatch) bound(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
-	start := clock.Now()
-	ctx, cancel := context.WithCancelCause(ctx)
-	var timer *time.Timer
-	timer = time.AfterFunc(math.MaxInt64, func() { // checking here is cheaper than moving the timer with every Restart
-		switch left := d - w.Took(start); {
-		case ctx.Err() != nil:
-		case left > 0:
-			timer.Reset(left)
-		default:
-			cancel(ErrTimeout)
-		}
-	})
-	timer.Reset(d)
-	return ctx, func() {
-		timer.Stop()
-		cancel(context.Canceled)
-	}
 }

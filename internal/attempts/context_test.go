@@ -28,7 +28,7 @@ func TestBounded(t *testing.T) {
 					if end == "the caller's time" {
 						d = time.Hour
 					}
-					b, own := Begin(parent, parent, 1, d)
+					b, own := Of(parent).Begin(parent, parent, 1, d)
 					defer own.End()
 					want, stop := context.WithTimeoutCause(parent, d, ErrTimeout)
 					defer stop()
@@ -56,7 +56,7 @@ func TestBounded(t *testing.T) {
 		}
 	}
 	if n := testing.AllocsPerRun(100, func() {
-		_, own := Begin(t.Context(), t.Context(), 1, time.Hour)
+		_, own := Of(t.Context()).Begin(t.Context(), t.Context(), 1, time.Hour)
 		own.End()
 	}); n > 1 {
 		t.Errorf("%v allocations", n)
@@ -68,22 +68,22 @@ func TestBounded(t *testing.T) {
 func TestOneContext(t *testing.T) {
 	call := t.Context()
 	if n := testing.AllocsPerRun(100, func() {
-		_, own := Begin(call, WithProbe(call), 3, time.Hour)
+		_, own := Of(call).Begin(call, WithProbe(call), 3, time.Hour)
 		own.End()
 	}); n > 1 {
 		t.Errorf("%v allocations", n)
 	}
 	for name, timeout := range map[string]time.Duration{"bounded": time.Hour, "endless": 0} {
-		ctx, own := Begin(call, WithProbe(call), 3, timeout)
-		if !IsProbe(ctx, call) || Number(ctx) != 3 || Previous(ctx) != 2 {
-			t.Errorf("%s: probe %v, attempt %d after %d others", name, IsProbe(ctx, call), Number(ctx), Previous(ctx))
+		ctx, own := Of(call).Begin(call, WithProbe(call), 3, timeout)
+		if !IsProbe(ctx, call) || Of(ctx).Number() != 3 || Of(ctx).Previous() != 2 {
+			t.Errorf("%s: probe %v, attempt %d after %d others", name, IsProbe(ctx, call), Of(ctx).Number(), Of(ctx).Previous())
 		}
-		within, its := Begin(ctx, ctx, 2, time.Minute)
+		within, its := Of(ctx).Begin(ctx, ctx, 2, time.Minute)
 		its.End()
-		if ctx.Err() != nil || within.Err() == nil || Number(ctx) != 3 || Previous(within) != 3 || IsProbe(within, ctx) {
+		if ctx.Err() != nil || within.Err() == nil || Of(ctx).Number() != 3 || Of(within).Previous() != 3 || IsProbe(within, ctx) {
 			t.Errorf("%s: the call within it is not a call of its own", name)
 		}
-		if _, without, ok := own.Bounded(); ok != (timeout > 0) || ok && (!IsProbe(without, call) || Number(without) != 3) {
+		if _, without, ok := own.Bounded(); ok != (timeout > 0) || ok && (!IsProbe(without, call) || Of(without).Number() != 3) {
 			t.Errorf("%s: without its timeout the attempt is another one", name)
 		}
 	}

@@ -1,8 +1,8 @@
 package attempts
 
 import (
+	"cmp"
 	"context"
-	"sync/atomic"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/clock"
@@ -13,28 +13,10 @@ import (
 // accepts from them.
 const MaxPrevious = 10
 
-// ReadPrevious reads the number of earlier attempts that another process has sent: decimal
-// digits, however many. It returns at most MaxPrevious. It returns the largest of several
-// values and ignores invalid ones; without a valid value it returns 0.
-func ReadPrevious(values ...string) (most int) {
-	for _, v := range values {
-		n := 0
-		for i := 0; i < len(v); i++ {
-			if v[i] < '0' || v[i] > '9' {
-				n = 0
-				break
-			}
-			n = min(10*n+int(v[i]-'0'), MaxPrevious)
-		}
-		most = max(most, n)
-	}
-	return most
-}
-
 // tier says which attempt of a call a context belongs to.
 type tier struct {
 	number   int32         // of the attempt; 0 if there is none after the first
-	previous int32         // how many attempts came before, in tiers further up as well
+	previous int8          // how many attempts came before, in tiers further up as well
 	told     bool          // only a client says so, and nobody knows whether it is true
 	began    time.Duration // by clock.Now; 0 if nothing came before
 }
@@ -43,94 +25,66 @@ type tier struct {
 // has connected again may go on for days, and so may a stream.
 const repeating = 10 * time.Second
 
-type tierKey struct{}
+// now returns the tier as far as it still counts.
+func (t tier) now() tier {
+	if t.began != 0 && clock.Now()-t.began >= repeating {
+		return tier{}
+	}
+	return t
+}
 
-var top tier // of contexts without any
+// again returns the tier of the n-th attempt of a call that is made within this one, which is not the first.
+func (t tier) again(n int) tier {
+	t = t.now()
+	return tier{int32(n), int8(min(int(t.previous)+n-1, MaxPrevious)), t.told, clock.Now()}
+}
 
-// serving is the context of a request that is being served. It is itself a context, rather than a value in one, to
-// save an allocation.
+// Repeats reports whether the calls are part of a retry that this process makes.
+func (t *Terms) Repeats() bool { return t.tier.previous > 0 && !t.tier.told && t.Previous() > 0 }
+
+// Previous returns how many attempts came before; see retry.Previous.
+func (t *Terms) Previous() int { return int(t.tier.now().previous) }
+
+// Number returns the number of the attempt, so that a breaker inside a retry loop can tell retries from first attempts.
+func (t *Terms) Number() int { return max(int(t.tier.now().number), 1) }
+
+// serving is the context of a request that is being served.
 type serving struct {
-	context.Context                 //nolint:containedctx // it is a context itself
-	tier            tier            // of the attempt to which the request belongs
-	request         *served.Request // own, unless an outer context has one already
-	own             served.Request
+	carrier
+	request *served.Request // own, unless an outer context has one already
+	own     served.Request
 }
 
-func (s *serving) Value(key any) any {
-	switch {
-	case key == (tierKey{}):
-		return &s.tier
-	case served.IsKey(key):
-		return s.request
-	case key == (boundedKey{}):
-		return s
+// Serve returns the context for serving a request before which there were n attempts; see retry.WithPrevious. told says that
+// only its client says so.
+func Serve(ctx context.Context, n int, told bool) context.Context {
+	s := new(serving)
+	t := s.derive(ctx)
+	s.request = cmp.Or(t.Request(), &s.own)
+	t.serving, t.bounded, t.tier = s, nil, t.tier.now()
+	if n = min(n, MaxPrevious); n > int(t.tier.previous) || n == int(t.tier.previous) && !told {
+		t.tier.previous, t.tier.told = int8(n), told
 	}
-	return s.Context.Value(key)
-}
-
-// tierOf returns the innermost tier of a context.
-func tierOf(ctx context.Context) *tier {
-	if t, ok := ctx.Value(tierKey{}).(*tier); ok && (t.began == 0 || clock.Now()-t.began < repeating) {
-		return t
-	}
-	return &top
-}
-
-// WithPrevious returns the context for serving a request before which there were n attempts; see retry.WithPrevious.
-func WithPrevious(ctx context.Context, n int) context.Context { return serve(ctx, n, false) }
-
-// Serve returns the context for serving a request whose client says how many attempts it has made before. These are the
-// values that it has sent; see ReadPrevious. Anybody can say that, so it costs the request its own retries and nobody else
-// anything.
-func Serve(ctx context.Context, told ...string) context.Context {
-	return serve(ctx, ReadPrevious(told...), true)
-}
-
-func serve(ctx context.Context, n int, told bool) context.Context {
-	s := &serving{Context: ctx, tier: *tierOf(ctx), request: served.Of(ctx)}
-	if n = min(n, MaxPrevious); n > int(s.tier.previous) || n == int(s.tier.previous) && !told {
-		s.tier.previous, s.tier.told = int32(max(n, 0)), told
-	}
-	if s.request == nil {
-		s.request = &s.own
-	}
-	if s.tier.previous > 0 {
-		s.tier.began = clock.Now()
-		if !repeated.Load() {
-			repeated.Store(true)
-		}
+	if t.tier.previous > 0 {
+		t.tier.began = clock.Now()
 	}
 	return s
 }
 
-// again returns the tier of the n-th attempt of a call, which is not the first.
-func again(ctx context.Context, n int) tier {
-	if !repeated.Load() {
-		repeated.Store(true)
+// Request returns the request for which the calls are made, or nil if there is none.
+func (t *Terms) Request() *served.Request {
+	if t.serving == nil {
+		return nil
 	}
-	above := tierOf(ctx)
-	return tier{int32(n), int32(min(int(above.previous)+n-1, MaxPrevious)), above.told, clock.Now()}
+	return t.serving.request
 }
 
-// repeated says that some context in this process has earlier attempts. Until then no first attempt has to look for
-// them.
-var repeated atomic.Bool
-
-// Repeats reports whether what is done with a context is part of a retry that this process makes.
-func Repeats(ctx context.Context) bool {
-	if !repeated.Load() {
+// ByClient reports whether until, which is the deadline of the context, is that of the request that is being served: then its
+// client has chosen it.
+func (t *Terms) ByClient(until time.Time) bool {
+	if t.serving == nil {
 		return false
 	}
-	t := tierOf(ctx)
-	return t.previous > 0 && !t.told
+	its, ok := t.serving.Deadline()
+	return ok && !until.Before(its)
 }
-
-// repeatsFor reports whether what is done with a context is, by the word of a client, part of a retry.
-func repeatsFor(ctx context.Context) bool { return repeated.Load() && tierOf(ctx).told }
-
-// Previous returns how many attempts came before; see retry.Previous.
-func Previous(ctx context.Context) int { return int(tierOf(ctx).previous) }
-
-// Number returns the number of the attempt to which a context belongs, so that a breaker inside
-// a retry loop can tell retries from first attempts.
-func Number(ctx context.Context) int { return max(int(tierOf(ctx).number), 1) }

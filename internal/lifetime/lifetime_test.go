@@ -18,7 +18,7 @@ var errLate = errors.New("late")
 // loops make contexts of a retry loop that end after a second.
 var loops = map[string]func(ctx context.Context) (context.Context, func()){
 	"bounded": func(ctx context.Context) (context.Context, func()) {
-		ctx, own := attempts.Begin(ctx, ctx, 1, time.Second)
+		ctx, own := attempts.Of(ctx).Begin(ctx, ctx, 1, time.Second)
 		return ctx, own.End
 	},
 	"any other": func(ctx context.Context) (context.Context, func()) {

@@ -2,11 +2,7 @@ package served
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
-
-	"github.com/murmuration-go/murmuration/internal/because"
-	"github.com/murmuration-go/murmuration/internal/clock"
 )
 
 // Call is a call to another service that has failed or was refused.
@@ -26,34 +22,22 @@ func (c *Call) like(other *Call) bool { return c.Service == other.Service && c.L
 // the answer, say nothing about it.
 var over = new([]Call)
 
-// marked counts the requests that have failed calls. While there are none, calls that succeed need not look
-// for their request.
-var marked atomic.Int64
-
-// Failed notes that the last call to a service, made for the request of ctx, has failed or was refused.
-func Failed(ctx context.Context, c Call) { Of(ctx).note(c, true) }
+// Failed notes that the last call to a service has failed or was refused.
+func (r *Request) Failed(c Call) { r.note(c, true) }
 
 // Succeeded notes that the last call to a service has succeeded.
-func Succeeded(ctx context.Context, service string) {
-	if marked.Load() > 0 {
-		Of(ctx).note(Call{Service: service}, false)
+func (r *Request) Succeeded(service string) {
+	if r != nil && r.failed.Load() != nil {
+		r.note(Call{Service: service}, false)
 	}
 }
 
-// Unsure notes that a call made for the request of ctx has ended without success, and that nobody knows whose fault that
+// Unsure notes that a call made for the request has ended without success, and that nobody knows whose fault that
 // is. So the server must not say that no call of its own has failed.
-func Unsure(ctx context.Context) {
-	if r := Of(ctx); r != nil {
+func (r *Request) Unsure() {
+	if r != nil {
 		r.unsure.Store(true)
 	}
-}
-
-// since returns for how long a delay of this process makes it uncertain whether the service was at fault.
-func (c *Call) since() time.Duration {
-	if c.Refused { // for what had happened before
-		return longAgo
-	}
-	return recent
 }
 
 func (r *Request) note(c Call, failed bool) {
@@ -85,51 +69,49 @@ func (r *Request) note(c Call, failed bool) {
 		if len(has) == 0 {
 			next = nil
 		}
-		// The mark is there before the failure is, and goes after it. So no call that succeeds overlooks one.
-		if old == nil {
-			marked.Add(1)
-		}
-		swapped := r.failed.CompareAndSwap(old, next)
-		if swapped && next == nil || !swapped && old == nil {
-			marked.Add(-1)
-		}
-		if swapped {
+		if r.failed.CompareAndSwap(old, next) {
 			return
 		}
 	}
 }
 
-// End notes how the request of ctx has ended. below reports whether the request has failed because of a service below: a
-// call to it has failed, and requests to which that happens usually fail. word is what the answer says about that, in the
-// form of package because. It is empty if the request has not failed, or if it is not certain. Call End once, when that is
-// to be told to the client.
-func End(ctx context.Context, failed bool) (below bool, word string) {
-	r := Of(ctx)
+// End ends the request, and returns the calls that had failed by then. sure says that the request had not ended before, and that it
+// is known of all other calls that they have not failed.
+func (r *Request) End() (failed []Call, sure bool) {
 	if r == nil {
-		return false, ""
+		return nil, false
 	}
 	old := r.failed.Swap(over)
-	if old == nil && failed && !r.unsure.Load() {
-		return false, because.Own
-	} else if old == nil || old == over {
-		return false, ""
+	if old != nil {
+		failed = *old
 	}
-	marked.Add(-1)
-	if !failed && ctx.Err() != nil { // its client has gone, and nobody knows whether it would have got on
-		return false, ""
+	return failed, old != over && !r.unsure.Load()
+}
+
+// Breakers tell how each attempt has ended. They know neither of answers that fail after they have begun, nor of calls that are
+// made at the same time. The methods below tell of these.
+
+// Lost notes that a call to a service has failed for good. An attempt that succeeds makes up for those before it, which is right
+// for retries. But a request may need the answers to several calls that are made at the same time, and then nothing makes up for
+// the one that is missing.
+func (r *Request) Lost(service string) {
+	r.Failed(Call{Service: service, Lost: true, Maybe: true})
+}
+
+// Broke notes that an answer of a service has broken off. because is what it has said about that; see Call.Below.
+func (r *Request) Broke(service, because string) {
+	r.Failed(Call{Service: service, Below: because})
+	r.Lost(service)
+}
+
+// atOnce is how close to the end of its time somebody fails who was waiting at that moment. Who was busy with something else
+// finds out later, and a server that is told the deadline ends a little earlier.
+const atOnce = 50 * time.Millisecond
+
+// RanOut notes that somebody got no more of an answer of a service because ctx has ended. If that was for its deadline, which
+// came while he was waiting, the service is the likely reason. Nobody can be sure, so it is not named.
+func (r *Request) RanOut(ctx context.Context, service string) {
+	if until, ok := ctx.Deadline(); ok && time.Since(until).Abs() <= atOnce {
+		r.Failed(Call{Service: service, Maybe: true})
 	}
-	var needed []because.Call
-	held, now := false, clock.Now()
-	for _, c := range *old {
-		share, spare := needs.learn(now, need{c.Service, c.Lost}, failed)
-		below = below || failed && share > mostly && !spare
-		if failed && share >= nearlyAlways && !spare && !c.Maybe {
-			needed = append(needed, because.Call{Service: c.Service, Below: c.Below})
-		}
-		held = held || c.Timeout > 0 && heldUp.longest(now, c.since()) > c.Timeout/2
-	}
-	if held { // a call may seem to have timed out, although its answer was there
-		return below, ""
-	}
-	return below, because.Say(needed)
 }

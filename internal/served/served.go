@@ -4,7 +4,6 @@
 package served
 
 import (
-	"context"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -13,7 +12,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/rank"
 )
 
-// Request is what is known about one request. The zero Request is ready to use, and safe for concurrent use.
+// Request is what is known about one request. The zero Request is ready to use, and safe for concurrent use. A nil
+// Request stands for none, and keeps nothing.
 type Request struct {
 	inVain atomic.Int64           // until when another try would be useless, by clock.Now; 0: it would not
 	unsure atomic.Bool            // see Unsure
@@ -22,17 +22,6 @@ type Request struct {
 	waited, waitedUntil atomic.Int64 // see Waited
 
 	turn atomic.Uint32 // see Turn
-}
-
-type key struct{}
-
-// IsKey reports whether key is the one by which contexts tell their Request.
-func IsKey(k any) bool { return k == (key{}) }
-
-// Of returns the request for which ctx stands, or nil if there is none.
-func Of(ctx context.Context) *Request {
-	r, _ := ctx.Value(key{}).(*Request)
-	return r
 }
 
 // Discourage notes that another try of the request would be useless at present, whichever server it reached.
@@ -66,13 +55,12 @@ func (r *Request) Turn() rank.Turn {
 	return rank.Turn(r.turn.Load())
 }
 
-// Long is how long a call must take to be worth looking for its request.
+// Long is how long a call must take for the wait to count.
 const Long = 10 * time.Millisecond
 
 // Waited notes that the server has waited for another service from one time until another, by the same clock. Of calls
 // that are made at the same time, each moment counts once.
-func Waited(ctx context.Context, from, to time.Duration) {
-	r := Of(ctx)
+func (r *Request) Waited(from, to time.Duration) {
 	if r == nil || to-from < Long {
 		return
 	}

@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/awake"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/coord"
 	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/served"
 )
 
 const (
@@ -64,7 +64,7 @@ func (c *Cluster) Wake() {
 func after(d time.Duration, f func()) {
 	due := clock.Now() + d
 	time.AfterFunc(d, func() {
-		served.Late(clock.Now(), clock.Now()-due)
+		awake.Late(clock.Now(), clock.Now()-due)
 		f()
 	})
 }

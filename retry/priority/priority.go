@@ -19,9 +19,11 @@ package priority
 
 import (
 	"context"
+	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/rank"
+	"github.com/murmuration-go/murmuration/internal/userturn"
 )
 
 // Class says how much a call matters. The zero Class is Critical.
@@ -37,10 +39,12 @@ const (
 
 // With returns a context whose calls have a class. In the context of a request that has a class itself, calls get at
 // most that one.
-func With(ctx context.Context, c Class) context.Context { return attempts.WithClass(ctx, c) }
+func With(ctx context.Context, c Class) context.Context {
+	return attempts.WithPriority(ctx, func(p *attempts.Priority) { p.Class, p.Given = min(max(c, p.Most), Sheddable), true })
+}
 
 // Of returns the class of the calls that are made with a context.
-func Of(ctx context.Context) Class { return attempts.Class(ctx) }
+func Of(ctx context.Context) Class { return attempts.Of(ctx).Priority.Class }
 
 // ForUser says for whom the calls of a context are made. While only a part of the calls of a class may go, all calls of a
 // user go, or none does: a page that needs ten calls is of no use if five of them are refused. Which users that are changes
@@ -50,7 +54,13 @@ func Of(ctx context.Context) Class { return attempts.Class(ctx) }
 // Without ForUser, the calls that a server makes for the same request go or are refused together, if it uses
 // retryhttp.Handler or the interceptors of retrygrpc. In the context of a request for which a client that is
 // trusted with CriticalPlus has said this already, ForUser changes nothing.
-func ForUser(ctx context.Context, user string) context.Context { return attempts.WithUser(ctx, user) }
+func ForUser(ctx context.Context, user string) context.Context {
+	return attempts.WithPriority(ctx, func(p *attempts.Priority) {
+		if !p.Told {
+			p.Turn = userturn.Of(user, time.Now())
+		}
+	})
+}
 
 // Trust returns a context for a server whose clients may give their requests classes up to most. Without it they can
 // only lower them. Use it where only your own services get through, such as at a listener of their own:
@@ -61,4 +71,6 @@ func ForUser(ctx context.Context, user string) context.Context { return attempts
 //	}
 //
 // With a most below Critical, requests without a class get that one.
-func Trust(ctx context.Context, most Class) context.Context { return attempts.TrustClass(ctx, most) }
+func Trust(ctx context.Context, most Class) context.Context {
+	return attempts.WithPriority(ctx, func(p *attempts.Priority) { p.Trusted = min(max(most, CriticalPlus), Sheddable) })
+}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/served"
 )
 
@@ -80,7 +81,7 @@ func (p *patience) tell(ctx context.Context, h http.Header) {
 	if p == nil || p.begun.Load() {
 		return
 	}
-	if d := served.Of(ctx).WaitedFor(); d > 0 {
+	if d := attempts.Of(ctx).Request().WaitedFor(); d > 0 {
 		h.Set(Waited, strconv.FormatInt(d.Milliseconds(), 10))
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"net/http"
 
 	"github.com/murmuration-go/murmuration/internal/because"
-	"github.com/murmuration-go/murmuration/internal/served"
+	"github.com/murmuration-go/murmuration/internal/middleware"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -37,7 +37,7 @@ func (w *writer) fails(status int) {
 	if retry.Discouraged(w.ctx) {
 		h.Set(Retry, no)
 	}
-	lies, word := served.End(w.ctx, true)
+	lies, word := middleware.End(w.ctx, true)
 	if lies && status >= 500 {
 		h.Set(Fault, below)
 	}

@@ -1,4 +1,4 @@
-package served
+package middleware
 
 import (
 	"sync"
@@ -22,7 +22,7 @@ type known struct {
 // need is a kind of failure that a request may or may not get over.
 type need struct {
 	service string
-	lost    bool // see Call
+	lost    bool // see served.Call
 }
 
 var needs needed

@@ -1,4 +1,5 @@
-package served
+// Package userturn draws the turn of each user: whose calls go first while only a part of them may.
+package userturn
 
 import (
 	"crypto/rand"
@@ -22,14 +23,14 @@ func init() {
 	turns.Store(&own)
 }
 
-// ShareTurns gives users the same turns in all processes that have the same key. Without it they have others in each process.
-func ShareTurns(key []byte) {
+// Share gives users the same turns in all processes that have the same key. Without it they have others in each process.
+func Share(key []byte) {
 	secret := sha256.Sum256(append([]byte("murmuration turns\x00"), key...))
 	turns.Store(&secret)
 }
 
-// TurnOf returns the turn of a user at a time.
-func TurnOf(user string, at time.Time) rank.Turn {
+// Of returns the turn of a user at a time.
+func Of(user string, at time.Time) rank.Turn {
 	b := make([]byte, 0, 128)
 	b = append(b, turns.Load()[:]...)
 	b = binary.BigEndian.AppendUint64(b, uint64(at.Unix()/int64(turnLasts/time.Second)))

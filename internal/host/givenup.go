@@ -1,4 +1,5 @@
-package attempts
+// Package host has what a process knows of an endpoint from its own attempts.
+package host
 
 import (
 	"math"

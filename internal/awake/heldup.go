@@ -1,4 +1,4 @@
-package served
+package awake
 
 import (
 	"slices"
@@ -17,9 +17,9 @@ type delay struct{ at, by time.Duration }
 
 var heldUp delays
 
+// The times of delays.
 const (
-	recent  = 2 * time.Second       // how long a delay counts for what happens now
-	longAgo = 10 * time.Second      // and for what follows from what happened
+	LongAgo = 10 * time.Second      // how long one is remembered
 	slight  = 10 * time.Millisecond // a shorter one is nothing
 )
 
@@ -33,10 +33,12 @@ func Late(now, by time.Duration) {
 func (d *delays) add(now, by time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.all = append(slices.DeleteFunc(d.all, func(x delay) bool { return x.by <= by || !x.counts(now, longAgo) }), delay{now, by})
+	d.all = append(slices.DeleteFunc(d.all, func(x delay) bool { return x.by <= by || !x.counts(now, LongAgo) }), delay{now, by})
 }
 
-// longest returns the longest of the delays since then.
+// HeldUp returns the longest delay that Late was told of within the last time, which is LongAgo at most.
+func HeldUp(now, within time.Duration) time.Duration { return heldUp.longest(now, within) }
+
 func (d *delays) longest(now, since time.Duration) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()

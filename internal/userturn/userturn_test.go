@@ -1,4 +1,4 @@
-package served
+package userturn
 
 import (
 	"bytes"
@@ -13,13 +13,13 @@ import (
 // TestTurnsAreSecret: a user has the same turn in all processes with the same key for an hour. Who does not know the key cannot choose a name
 // that comes first.
 func TestTurnsAreSecret(t *testing.T) {
-	t.Cleanup(func() { ShareTurns([]byte("of the other tests")) })
+	t.Cleanup(func() { Share([]byte("of the other tests")) })
 	at := time.Date(2030, 5, 6, 7, 0, 0, 0, time.UTC)
 	const users = 2000
 	with := func(key byte, at time.Time) (all []rank.Turn) {
-		ShareTurns(bytes.Repeat([]byte{key}, 32))
+		Share(bytes.Repeat([]byte{key}, 32))
 		for i := range users {
-			all = append(all, TurnOf(fmt.Sprint("user ", i), at))
+			all = append(all, Of(fmt.Sprint("user ", i), at))
 		}
 		return all
 	}

@@ -1,0 +1,36 @@
+package attempts
+
+import (
+	"context"
+	"testing"
+)
+
+func TestNumber(t *testing.T) {
+	ctx := context.Background()
+	if n := Of(ctx).Number(); n != 1 {
+		t.Errorf("a bare context is of attempt %d", n)
+	}
+	if n := Of(nth(nth(ctx, 2), 3)).Number(); n != 3 {
+		t.Errorf("got attempt %d, want 3", n)
+	}
+}
+
+// A call made within a hedge is not a hedge itself, but may have one of its own.
+func TestWhoseHedge(t *testing.T) {
+	ctx := context.Background()
+	if IsHedge(nth(ctx, 2), ctx) || !IsHedge(nth(WithHedge(ctx), 2), ctx) {
+		t.Error("a hedge is not told from a retry")
+	}
+	inner := WithHedge(ctx)
+	if IsHedge(nth(inner, 2), inner) {
+		t.Error("a retry within a hedge is taken for a hedge")
+	}
+	if !IsHedge(WithHedge(inner), inner) {
+		t.Error("a hedge within a hedge is taken for a retry")
+	}
+}
+
+func nth(ctx context.Context, n int) context.Context {
+	ctx, _ = Of(ctx).Begin(ctx, ctx, n, 0)
+	return ctx
+}

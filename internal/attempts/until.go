@@ -1,0 +1,80 @@
+package attempts
+
+import (
+	"context"
+	"time"
+)
+
+// Until is the context of a call whose adapter has reasons of its own why there must be no further attempt. It is
+// cheaper than a context that ends with either of two.
+type Until struct {
+	carrier
+	end  context.Context //nolint:containedctx // of whatever makes the call; may be nil
+	call Call            // nil if it may be repeated
+}
+
+// Call is what an adapter knows of a call.
+type Call interface {
+	// MayRepeat reports whether the call may be repeated once an attempt has reached its endpoint.
+	MayRepeat() bool
+}
+
+// Begin makes u a child of ctx whose call makes no further attempt once end is over, and returns it. If end or call is nil,
+// what ctx says about that goes on to hold.
+func (u *Until) Begin(ctx, end context.Context, call Call) context.Context {
+	t := u.derive(ctx)
+	if above := t.until; above != nil {
+		u.end, u.call = above.end, above.call
+	}
+	if end != nil {
+		u.end = end
+	}
+	if call != nil {
+		u.call = call
+	}
+	t.until = u
+	return u
+}
+
+// Unrepeatable returns the context of a call that must not be repeated.
+func Unrepeatable(ctx context.Context) context.Context { return new(Until).Begin(ctx, nil, never{}) }
+
+type never struct{}
+
+func (never) MayRepeat() bool { return false }
+
+// MayRepeat reports whether the call may be repeated. If not, no attempt of it is ended early because another endpoint would be
+// quicker.
+func (t *Terms) MayRepeat() bool {
+	return t.until == nil || t.until.call == nil || t.until.call.MayRepeat()
+}
+
+// HasEnded reports whether the call must make no further attempt.
+func (t *Terms) HasEnded() bool {
+	return t.until != nil && t.until.end != nil && t.until.end.Err() != nil
+}
+
+// End returns a channel that is closed when HasEnded becomes true, or nil if it never will.
+func (t *Terms) End() <-chan struct{} {
+	if t.until == nil || t.until.end == nil {
+		return nil
+	}
+	return t.until.end.Done()
+}
+
+// Sleep waits for d before an attempt. It returns false if the context or the call ends first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	t := Of(ctx)
+	if d <= 0 {
+		return ctx.Err() == nil && !t.HasEnded()
+	}
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return ctx.Err() == nil
+	case <-ctx.Done():
+	case <-t.End():
+	}
+	return false
+}
