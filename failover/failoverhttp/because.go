@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/murmuration-go/murmuration/internal/because"
-	"github.com/murmuration-go/murmuration/retry/retryhttp"
+	"github.com/murmuration-go/murmuration/internal/retryheader"
 )
 
 // whose takes the header Because off a response, and returns what it says if the endpoint is internal and has failed with
@@ -12,15 +12,15 @@ import (
 // that passes responses on. So people read them where programs log how a request has ended: in the status line, of which a
 // proxy passes on only the number.
 func whose(resp *http.Response, code int, internal bool) (word string) {
-	values := resp.Header[retryhttp.Because]
+	values := resp.Header[retryheader.Because]
 	if values == nil {
-		values = resp.Trailer[retryhttp.Because] // of gRPC
+		values = resp.Trailer[retryheader.Because] // of gRPC
 	}
 	if values == nil {
 		return ""
 	}
-	delete(resp.Header, retryhttp.Because)
-	delete(resp.Trailer, retryhttp.Because)
+	delete(resp.Header, retryheader.Because)
+	delete(resp.Trailer, retryheader.Because)
 	if !internal || code < 500 && code != http.StatusTooManyRequests {
 		return ""
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/murmuration-go/murmuration/retry/retryhttp"
+	"github.com/murmuration-go/murmuration/internal/retryheader"
 )
 
 // Clients such as connect-go's send calls by gRPC's own protocol through a Transport. Their responses have HTTP status 200
@@ -91,7 +91,7 @@ func (b *gradedBody) Read(p []byte) (n int, err error) {
 		n, err = copy(p, b.first[:b.n]), b.err
 	}
 	if err == io.EOF {
-		delete(*b.trailer, retryhttp.Because) // see whose
+		delete(*b.trailer, retryheader.Because) // see whose
 	}
 	if err == io.EOF && b.failed != nil {
 		if status := b.trailer.Get(grpcStatus); isFailure(asHTTP(status)) {

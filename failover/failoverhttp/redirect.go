@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/retry/retryhttp"
+	"github.com/murmuration-go/murmuration/internal/retryheader"
 )
 
 // An endpoint redirects to URLs with its own host, but the http.Client follows them as if they
@@ -44,8 +44,8 @@ func (t *Transport) away(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		awaitCancel(req)
 	} else if resp != nil {
-		delete(resp.Header, retryhttp.Retry)
-		delete(resp.Header, retryhttp.Because)
+		delete(resp.Header, retryheader.Retry)
+		delete(resp.Header, retryheader.Because)
 		resp.Request = t.leaving(req)
 	}
 	return resp, err

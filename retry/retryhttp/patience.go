@@ -2,45 +2,14 @@ package retryhttp
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/served"
+	"github.com/murmuration-go/murmuration/internal/retryheader"
 )
-
-// left returns how many milliseconds a server has for the answer to a request with the context ctx, or "" if
-// there is no limit.
-func left(ctx context.Context) string {
-	until, ok := ctx.Deadline()
-	if !ok {
-		return ""
-	}
-	d := time.Until(until)
-	return strconv.FormatInt(max((d-served.Margin(d)).Milliseconds(), 1), 10)
-}
-
-// longest is the longest time that a client can ask for.
-const longest = 24 * time.Hour
-
-// readTimeout reads the values of the header Timeout. It returns the shortest time among the valid ones, and
-// false if there is none.
-func readTimeout(values []string) (shortest time.Duration, ok bool) {
-	for _, v := range values {
-		ms, err := strconv.ParseUint(v, 10, 64)
-		if err != nil && !errors.Is(err, strconv.ErrRange) || ms == 0 {
-			continue
-		}
-		d := time.Duration(min(ms, uint64(longest.Milliseconds()))) * time.Millisecond
-		if !ok || d < shortest {
-			shortest, ok = d, true
-		}
-	}
-	return shortest, ok
-}
 
 // patience ends the context of a request after the time for which its client waits, unless the answer has begun: a
 // client that reads an answer reads on.
@@ -89,7 +58,7 @@ func (p *patience) tell(ctx context.Context, h http.Header) {
 // ReadWaited returns for how long the headers of a response say that the server has waited for services that it calls. It
 // returns 0 if they say nothing.
 func ReadWaited(h http.Header) time.Duration {
-	d, _ := readTimeout(h[Waited])
+	d, _ := retryheader.ReadTime(h[Waited])
 	return d
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/because"
 	"github.com/murmuration-go/murmuration/internal/middleware"
+	"github.com/murmuration-go/murmuration/internal/retryheader"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -35,11 +36,11 @@ func (w *writer) WriteHeader(status int) {
 func (w *writer) fails(status int) {
 	h := w.Header()
 	if retry.Discouraged(w.ctx) {
-		h.Set(Retry, no)
+		h.Set(Retry, retryheader.No)
 	}
 	lies, word := middleware.End(w.ctx, true)
 	if lies && status >= 500 {
-		h.Set(Fault, below)
+		h.Set(Fault, retryheader.Below)
 	}
 	delete(h, Because)                                                           // a proxy may have copied it
 	if w.internal && word != "" && (word != because.Own || w.ctx.Err() == nil) { // a call may still be under way
