@@ -16,7 +16,7 @@ func (b *Breaker) Allow() (done func(error), err error) {
 	ctx := context.Background()
 	var begun attempt
 	if err := b.begin(ctx, &begun, 1); err != nil {
-		return nil, b.refused(ctx, err)
+		return nil, b.refused(ctx, &begun, err)
 	}
 	at := &struct {
 		attempt

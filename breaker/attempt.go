@@ -2,6 +2,8 @@ package breaker
 
 import (
 	"context"
+	"errors"
+	"math/rand/v2"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
@@ -10,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/coord"
 	"github.com/murmuration-go/murmuration/internal/host"
 	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/rank"
 	"github.com/murmuration-go/murmuration/internal/served"
 	"github.com/murmuration-go/murmuration/internal/window"
@@ -20,31 +23,57 @@ import (
 // Each healthy call comes through here, and a function call costs a tenth of what reading the clock does. So what only some attempts
 // need stands behind a condition.
 type attempt struct {
+	terms  *attempts.Terms
 	advice *coord.Advice // under which it was sent
 	pass   *pass         // of the local machine; nil if that has no say
 	room   window.Sent
 	counts hub.Attempt
 	start  time.Duration
 	wait   host.Wait
-	watch  *attempts.Stopwatch
 	over   bool // it has been counted
+}
+
+// patient reports whether the attempt waits by its nature, like long polls and streams. It needs no room in the window.
+func (at *attempt) patient() bool { return at.terms.Stopwatch != nil || at.terms.LongPoll }
+
+// DoAttempt is like Do, for callers that number the attempts of a call themselves. n = 1 is
+// the first attempt; only first attempts count as demand and can be dimmed. A higher n is a
+// retry, which is refused while retries are off. n = 0 is an attempt diverted from another
+// endpoint, which is neither (see Takes).
+func (b *Breaker) DoAttempt(ctx context.Context, n int, fn func(context.Context) error) error {
+	var at attempt
+	if err := b.begin(ctx, &at, n); err != nil {
+		return b.refused(ctx, &at, err)
+	}
+	defer func() {
+		if !at.over { // fn has panicked or ended its goroutine, or Classify has
+			now := clock.Now()
+			b.record.Reached(true)
+			b.count(&at, coord.Failure, nil, now-at.start, now)
+		}
+	}()
+	own := ctx // of the attempt, with which it ends; ctx ends with the caller
+	if at.pass.isProbe() || !b.shared.Calm() {
+		own = b.marked(ctx, &at)
+	}
+	return b.end(ctx, &at, fn(own))
 }
 
 // begin begins the n-th attempt of a call (see DoAttempt), unless the cluster, the window or the local machine refuses it.
 func (b *Breaker) begin(ctx context.Context, at *attempt, n int) (refusal error) {
-	a, class := b.shared.Advice(), rank.Critical
-	if n == 1 {
-		class = attempts.Of(ctx).Priority.Class
+	a, t, class := b.shared.Advice(), attempts.Of(ctx), rank.Critical
+	if at.advice, at.terms = a, t; n == 1 {
+		class = t.Priority.Class
 	}
 	if n != 1 || !a.Told && a.Phi < coord.PhiFull {
-		if err := b.admit(ctx, a, n, class); err != nil {
+		if err := b.admit(at, n, class); err != nil {
 			return err
 		}
 	}
-	now := clock.Now()
-	room, ok := b.shared.Counted(now)
-	if !ok {
-		if room, refusal = b.room(ctx, a, n, class, now); refusal != nil {
+	now, ok := clock.Now(), false
+	at.start, at.wait = now, b.timeout(ctx, t)
+	if at.room, ok = b.shared.Counted(now); !ok && !at.patient() {
+		if refusal = b.room(at, n); refusal != nil {
 			return refusal
 		}
 	}
@@ -54,90 +83,211 @@ func (b *Breaker) begin(ctx context.Context, at *attempt, n int) (refusal error)
 			b.shared.Classed(class, spread(now))
 		}
 	}
-	at.advice, at.room, at.start = a, room, now
 	if at.pass, refusal = b.enter(a, now); refusal != nil {
-		b.shared.Leave(room)
+		b.shared.Leave(at.room)
 		if n == 1 {
 			b.shared.RefusedByBreaker()
 		}
 		return refusal
 	}
 	awake.Calling(now)
-	at.wait = b.timeout(ctx)
 	b.shared.Untimed(!at.wait.Own)
 	at.counts = b.shared.SendClassed(a, class, telling(at.wait), n > 1, spread(now))
-	if at.watch = attempts.Of(ctx).Stopwatch; at.watch != nil || attempts.Of(ctx).LongPoll {
+	if at.patient() {
 		at.counts = at.counts.Patient()
-		b.shared.Leave(at.room) // it needs no room
+		b.shared.Leave(at.room)
 		at.room = 0
 	}
 	return nil
 }
 
+// timeout returns how long an attempt may take: its own timeout, or else the time left to
+// the caller's deadline, or else a second.
+func (b *Breaker) timeout(ctx context.Context, t *attempts.Terms) host.Wait {
+	if own := t.Limit(b.config.AttemptTimeout); own > 0 {
+		return host.Wait{Timeout: own, Own: true, Patience: own}
+	}
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return host.Wait{Timeout: joint.DefaultAttemptTimeout, Patience: host.LongPatience}
+	}
+	left := time.Until(deadline)
+	own, _ := t.Loop()
+	client := t.ByClient(deadline)
+	if own > 0 && left > own-min(own/10, 100*time.Millisecond) { // the attempt is just beginning, so this call is all of it
+		return host.Wait{Timeout: own, Own: true, Patience: own}
+	}
+	left = max(left, 100*time.Millisecond)
+	w := host.Wait{Timeout: min(left, 10*time.Second), Cancelled: client, Patience: left}
+	if client {
+		w.Patience = max(left, host.LongPatience)
+	}
+	return w
+}
+
+// telling returns the timeout by which others judge the endpoint. What a client has chosen for its own request is none.
+func telling(w host.Wait) time.Duration {
+	if w.Cancelled {
+		return joint.DefaultAttemptTimeout
+	}
+	return w.Timeout
+}
+
+// admit applies the cluster's advice to a first attempt that it restricts, or to any other. It counts the demand of the calls that it refuses;
+// the caller counts that of the others.
+func (b *Breaker) admit(at *attempt, n int, class rank.Class) error {
+	a := at.advice
+	switch {
+	case n == 0 && a.Mode != joint.RetryNone && (a.Told || a.Phi == coord.PhiFull):
+		return nil // a diverted attempt is no retry, so it may go even if an operator has turned retries off
+	case n != 1:
+		err := b.retriesOff(a)
+		if err != nil {
+			b.shared.Held()
+		}
+		return err
+	}
+	r := rand.Uint32()
+	if b.shared.Lets(a, class, at.terms.Turn(), r) {
+		return nil
+	}
+	b.shared.Refused(class, r>>16)
+	if err := a.RefusalOf(class); err != nil {
+		return err
+	}
+	return dimmed(b.config.Service, b.endpoint, a, class) // the advice was published before the cluster could prepare refusals
+}
+
+// room counts an attempt in the window of this process, or returns the refusal if there is no room for it.
+func (b *Breaker) room(at *attempt, n int) error {
+	now := at.start
+	as := hub.Asker{Turn: at.terms.Turn(), Retry: n > 1, Only: b.record.Lone.Load(), Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Spread: spread(now)}
+	if n <= 1 {
+		as.Class = at.terms.Priority.Class
+	}
+	var refusal window.Refusal
+	switch at.room, refusal = b.shared.Enter(now, at.advice, as); {
+	case refusal == window.None:
+		return nil
+	case n == 1:
+		b.shared.Refused(as.Class, spread(now))
+	case n > 1:
+		b.shared.Held()
+	}
+	return b.crowded.get(b, now, refusal == window.Surge, n > 1)
+}
+
+// refused tells of a refusal: the request that is being served, if there is one, and the hook.
+func (b *Breaker) refused(ctx context.Context, at *attempt, err error) error {
+	e, ok := err.(*OpenError)
+	if r := at.terms.Request(); r != nil {
+		r.Failed(served.Call{
+			Service: b.service(), Timeout: b.timeout(ctx, at.terms).Timeout, Refused: true, Maybe: ok && (e.Surge || e.Source != SourceOperator && e.Evidence.State == "closed"),
+		})
+	}
+	if h := b.config.Hooks.Refused; h != nil && ok {
+		h(ctx, e)
+	}
+	return err
+}
+
 // marked returns the context of an attempt that may be a probe, or be told to use a new connection.
 func (b *Breaker) marked(ctx context.Context, at *attempt) context.Context {
-	probe := at.pass.isProbe()
 	if b.renews(at.pass, at.start) {
 		ctx = attempts.WithRenew(ctx)
 	}
-	if probe {
-		at.pass.attend(ctx)
-		return attempts.WithProbe(ctx)
+	if at.pass.isProbe() {
+		at.pass.attend(at.terms)
+		ctx = attempts.WithProbe(ctx)
 	}
 	return ctx
 }
 
 // end counts how an attempt has ended, and returns the error for its caller. ctx is that of the caller.
 func (b *Breaker) end(ctx context.Context, at *attempt, err error) error {
-	took := at.watch.Took(at.start)
+	r, request := b.record, at.terms.Request()
+	took := at.terms.Stopwatch.Took(at.start)
 	now, lost := at.start+took, time.Duration(0)
 	if took >= served.Long {
 		lost = awake.Lost(took)
 		if took -= lost; took >= served.Long {
-			attempts.Of(ctx).Request().Waited(at.start, now)
+			request.Waited(at.start, now)
 		}
 	}
 	itself := took // without what the endpoint has waited for others
 	if waited, ok := err.(*attempts.WaitedError); ok {
 		err, itself = nil, max(took-waited.For, 0)
 	}
-	o := coord.Success
-	if err != nil || b.config.Classify != nil || b.awayAt.Load() != 0 {
-		o = b.outcome(ctx, err, took, at.wait, at.advice)
+	o, c := coord.Success, caller{}
+	if err != nil {
+		c = callerOf(ctx, at.terms, took)
+	}
+	if err != nil || b.config.Classify != nil || r.Unreached() {
+		o = b.outcome(at, c, err, took)
 		if err != nil && lost > took { // this process mostly stood still, so that no answer could have reached it
 			o = coord.Neutral
 		}
 		b.notePushback(err, o)
 	}
 	b.count(at, o, err, itself, now)
-	if err == nil && o == coord.Success {
-		attempts.Of(ctx).Request().Succeeded(b.service())
-	} else {
-		b.tell(ctx, err, o, took, at.wait, at.advice.Thr)
+	if err != nil || o != coord.Success {
+		b.tell(at, c, err, o, took)
+	} else if request != nil {
+		request.Succeeded(b.service())
 	}
-	if b.ended != nil {
-		b.ended(o, itself, now)
+	if r.Ended != nil {
+		r.Ended(o, itself, now)
 	}
 	if o == coord.Success {
-		b.givenUp.Succeeded(now)
-		if !b.latency.Warm() || spread(at.start)&15 == 0 {
-			b.learn(ctx, took)
+		r.GivenUp.Succeeded(now)
+		if !r.Latency.Warm() || spread(at.start)&15 == 0 {
+			b.learn(ctx, at.terms, took)
 		}
 	}
 	return err
 }
 
-// abort counts an attempt as a failure whose function has panicked or ended its goroutine, or whose Classify has.
-func (b *Breaker) abort(at *attempt) {
-	now := clock.Now()
-	b.awayAt.Store(0)
-	b.count(at, coord.Failure, nil, now-at.start, now)
+// caller is what has become of the caller of an attempt that has failed. The zero caller still waits.
+type caller struct {
+	ended     bool // its context has
+	cancelled bool // and not by its deadline
+
+	// left says that the context has ended, or that so little is left until its deadline that the server may have given up for it: a
+	// server that is told how long its caller waits ends a little earlier, to say why it has failed.
+	left bool
+
+	// hungUp says that it has left before its deadline, or at one that the client of a request has chosen. Both say
+	// as much about the client as about the endpoint: anybody can send a request that takes long, and wait for a moment only.
+	hungUp bool
+
+	// gaveUp says that it has left because somebody did not want to wait any longer.
+	// A cancellation with a cause has another reason: the call lost against its hedge, say, or
+	// a sibling of it has failed, as in an errgroup. Long polls and open streams end without news as a matter of course.
+	gaveUp bool
+}
+
+func callerOf(ctx context.Context, t *attempts.Terms, took time.Duration) (c caller) {
+	err := ctx.Err()
+	c.ended, c.left = err != nil, err != nil
+	c.cancelled = c.ended && !errors.Is(err, context.DeadlineExceeded)
+	until, limited := ctx.Deadline()
+	if limited && !c.left {
+		left := time.Until(until)
+		c.left = left <= served.Margin(left+took)+time.Millisecond // the time is told in milliseconds
+	}
+	if !c.left {
+		return c
+	}
+	c.hungUp = c.cancelled || limited && t.ByClient(until)
+	streams := t.Stopwatch != nil && t.Stopwatch.Open.Load()
+	c.gaveUp = !t.LongPoll && (!c.hungUp || !streams && (!c.cancelled || context.Cause(ctx) == context.Canceled))
+	return c
 }
 
 // count tells an outcome to the cluster, the window and the local machine.
 func (b *Breaker) count(at *attempt, o coord.Outcome, err error, took, now time.Duration) {
 	at.over = true
-	b.streak.Add(o)
+	b.record.Streak.Add(o)
 	at.counts.End(o, took)
 	if !b.shared.EndedWell(at.room, took) {
 		b.shared.Over(now, at.room, o, took, at.wait.Known())
@@ -149,15 +299,15 @@ func (b *Breaker) count(at *attempt, o coord.Outcome, err error, took, now time.
 }
 
 // learn takes in how long a successful attempt took.
-func (b *Breaker) learn(ctx context.Context, took time.Duration) {
-	if attempts.Of(ctx).LongPoll { // it took as long as it had to wait for news
+func (b *Breaker) learn(ctx context.Context, t *attempts.Terms, took time.Duration) {
+	if t.LongPoll { // it took as long as it had to wait for news
 		return
 	}
-	b.latency.Add(took)
-	b.givenUp.Answered(took)
-	if own := b.config.AttemptTimeout; own == attempts.Of(ctx).Limit(own) { // not of calls that have a timeout of their own
+	b.record.Latency.Add(took)
+	b.record.GivenUp.Answered(took)
+	if own := b.config.AttemptTimeout; own > 0 && own == t.Limit(own) { // not of calls that have a timeout of their own
 		wait := time.Duration(0)
-		if limit, call := attempts.Of(ctx).Loop(); call != nil && limit == own { // the caller waits for longer than that
+		if limit, call := t.Loop(); limit == own { // the caller waits for longer than that
 			ctx = call
 		}
 		if until, ok := ctx.Deadline(); ok {

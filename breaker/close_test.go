@@ -7,7 +7,6 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/forfailover"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
@@ -82,15 +81,15 @@ func TestCloseEndsPlace(t *testing.T) {
 		}
 	}
 	at(0)
-	forfailover.Of(lasting).Locate(coord.Place{Target: 1})
-	forfailover.Of(brief).Locate(coord.Place{Target: 2})
+	breaker.RecordOf(lasting).User.Locate(coord.Place{Target: 1})
+	breaker.RecordOf(brief).User.Locate(coord.Place{Target: 2})
 	at(2)
-	forfailover.Of(brief).Locate(coord.Place{Target: 3})
+	breaker.RecordOf(brief).User.Locate(coord.Place{Target: 3})
 	at(3)
 	brief.Close()
 	at(1)
-	forfailover.Of(brief).Locate(coord.Place{Target: 4})
+	breaker.RecordOf(brief).User.Locate(coord.Place{Target: 4})
 	at(1)
-	forfailover.Of(lasting).Locate(coord.Place{Target: 5})
+	breaker.RecordOf(lasting).User.Locate(coord.Place{Target: 5})
 	at(5)
 }

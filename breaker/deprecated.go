@@ -1,6 +1,9 @@
 package breaker
 
 import (
+	"cmp"
+
+	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/coord"
 	"github.com/murmuration-go/murmuration/internal/hub"
 )
@@ -9,12 +12,12 @@ import (
 // sent to this one.
 //
 // Deprecated: a failover.Group does this for you.
-func (b *Breaker) Takes() bool { return (*inner)(b).Takes() }
+func (b *Breaker) Takes() bool { return b.record.Takes() }
 
 // Needed counts a call that could be diverted from this endpoint.
 //
 // Deprecated: a failover.Group does this for you.
-func (b *Breaker) Needed() { (*inner)(b).Needed() }
+func (b *Breaker) Needed() { b.shared.Needed(spread(clock.Now())) }
 
 // Planned returns false: members do not plan together any more which calls come from elsewhere. Each asks Takes.
 //
@@ -24,20 +27,20 @@ func (b *Breaker) Planned() bool { return false }
 // Hasten lets the next call through as the probe before OpenTimeout has passed.
 //
 // Deprecated: a failover.Group does this for you.
-func (b *Breaker) Hasten() bool { return (*inner)(b).Hasten() }
+func (b *Breaker) Hasten() bool { return b.record.Hasten() }
 
 // Locate tells the cluster this process's zone, whether its home is another endpoint, and
 // the capacity of this one.
 //
 // Deprecated: a failover.Group does this for you.
 func (b *Breaker) Locate(zone string, away bool, capacity float64) {
-	(*inner)(b).Locate(coord.Place{Zone: zone, Away: away, Capacity: capacity})
+	b.record.User.Locate(coord.Place{Zone: zone, Away: away, Capacity: capacity})
 }
 
 // LogTo records the state changes of a breaker without a cluster in a log.
 //
 // Deprecated: a failover.Group does this for you.
-func (b *Breaker) LogTo(log *hub.Log) { (*inner)(b).LogTo(log) }
+func (b *Breaker) LogTo(log *hub.Log) { b.log = cmp.Or(b.log, log) }
 
 // Ordered returns what an operator has ordered about where first attempts go: coord.Drain,
 // coord.Prefer, or 0 for nothing.

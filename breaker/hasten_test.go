@@ -9,7 +9,6 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/forfailover"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
@@ -76,7 +75,7 @@ func TestLoneEndpointIsProbedSoon(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			cl := newCluster()
 			b := breaker.New("a", in(cl))
-			forfailover.Of(b).Lone(true)
+			breaker.RecordOf(b).Lone.Store(true)
 			cl.endpoint().Publish(a)
 			times(row, b, errDown)
 			time.Sleep(2 * time.Second) // in a cluster the row must last for so long
@@ -99,7 +98,7 @@ func TestRestart(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := breaker.New("a", breaker.Config{})
-			forfailover.Of(b).Lone(true)
+			breaker.RecordOf(b).Lone.Store(true)
 			began := time.Now()
 			for b.Do(t.Context(), func(context.Context) error {
 				if time.Since(began) < gone {

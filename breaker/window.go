@@ -1,43 +1,13 @@
 package breaker
 
 import (
-	"context"
 	"sync/atomic"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
-	"github.com/murmuration-go/murmuration/internal/rank"
 	"github.com/murmuration-go/murmuration/internal/window"
 )
-
-// room counts an attempt in the window of this process, or returns the refusal if there is no room for it. Attempts that wait by
-// their nature, like long polls and streams, need none.
-func (b *Breaker) room(ctx context.Context, a *coord.Advice, n int, class rank.Class, now time.Duration) (window.Sent, error) {
-	if attempts.Of(ctx).Stopwatch != nil || attempts.Of(ctx).LongPoll {
-		return 0, nil
-	}
-	w := b.timeout(ctx)
-	as := hub.Asker{Class: class, Retry: n > 1, Only: b.lone.Load(), Timeout: w.Patience, Chosen: w.Cancelled, Spread: spread(now)}
-	if n == 0 { // class says which first attempts go, and this is none
-		as.Class = attempts.Of(ctx).Priority.Class
-	}
-	if as.Class != rank.Critical || attempts.HasClasses() {
-		as.Turn = attempts.Of(ctx).Turn()
-	}
-	sent, refusal := b.shared.Enter(now, a, as)
-	if refusal == window.None {
-		return sent, nil
-	}
-	switch {
-	case n == 1:
-		b.shared.Refused(class, spread(now))
-	case n > 1:
-		b.shared.Held()
-	}
-	return sent, b.crowded.get(b, now, refusal == window.Surge, n > 1)
-}
 
 // crowded has the refusals for calls that find no room. Each is prepared for many calls.
 type crowded [3]atomic.Pointer[refusal]
@@ -92,10 +62,10 @@ const oldConnections = 5 * time.Second
 
 // judged returns what the local machine is told of an attempt, once the window has been told.
 func (b *Breaker) judged(o coord.Outcome, err error, now time.Duration) coord.Outcome {
-	elsewhere := b.ended != nil && !b.lone.Load()
+	elsewhere := b.record.Ended != nil && !b.record.Lone.Load()
 	switch {
-	case o == coord.Failure && !b.config.ruled && !elsewhere && attempts.Broke(err) && b.givenUp.AnsweredWithin(oldConnections, now),
-		o == coord.Slow && b.shared != nil && b.leavesLoad(b.shared.Advice()) && (b.lone.Load() || !b.oneByOne(now)):
+	case o == coord.Failure && !b.config.ruled && !elsewhere && attempts.Broke(err) && b.record.GivenUp.AnsweredWithin(oldConnections, now),
+		o == coord.Slow && b.shared != nil && b.leavesLoad(b.shared.Advice()) && (b.record.Lone.Load() || !b.oneByOne(now)):
 		return coord.Neutral
 	}
 	return o

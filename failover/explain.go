@@ -54,7 +54,7 @@ type EndpointState struct {
 // Explain returns the state of every endpoint, nearest first: who decided it, on what evidence,
 // and how old that evidence is. It also returns the latest decisions that led there.
 func (g *Group) Explain() Explanation {
-	x := Explanation{Service: g.service, Zone: g.config.Zone, Shadow: g.shared.InShadow() != 0, BudgetTokens: g.config.Retry.Budget.Tokens(), BudgetEarns: g.config.Retry.Budget.Stats().Earns, Decisions: g.log.Decisions()}
+	x := Explanation{Service: g.service, Zone: g.config.Zone, Shadow: g.shared.InShadow() != 0, BudgetTokens: g.config.Retry.Budget.Tokens(), BudgetEarns: g.config.Retry.Budget.Stats().Earns, Decisions: g.shared.Log().Decisions()}
 	r := g.routes.Load()
 	for _, t := range r.targets {
 		st := t.breaker.Status()

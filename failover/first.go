@@ -37,12 +37,12 @@ func (w *way) mayFind(t *target) bool {
 	case t.first != nil && w.last != nil && attempts.Unreached(w.last) && !t.pod.source.reached.Load():
 		return true
 	}
-	return !t.itself && t.inner.Away() && w.nowhere()
+	return !t.itself && t.Away() && w.nowhere()
 }
 
 // nowhere reports whether the latest attempt at each endpoint did not reach it.
 func (r *routes) nowhere() bool {
-	return !slices.ContainsFunc(r.targets, func(t *target) bool { return !t.off && !t.inner.Away() })
+	return !slices.ContainsFunc(r.targets, func(t *target) bool { return !t.off && !t.Away() })
 }
 
 // find returns the next step of a call whose endpoint only stands for others, or that waits for an answer. It chooses

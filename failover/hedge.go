@@ -43,7 +43,7 @@ func hedged[T any](ctx context.Context, g *Group, r *routes, at int, c retry.Cal
 		return route
 	}
 	both := func(run func(context.Context, *retry.Call) error) (bool, error) {
-		return race(&c, ctx, r.targets[at].tail, to, run)
+		return race(&c, ctx, &r.targets[at].tail, to, run)
 	}
 	v, hedge, err := twin.Value(both, func(ctx context.Context, c *retry.Call) (v T, err error) {
 		if c.Number() > 1 {

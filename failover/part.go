@@ -107,9 +107,6 @@ func (g *Group) newPart(name string) *Group {
 		return g
 	}
 	c := g.config
-	if h, ok := c.Cluster.(held); ok {
-		c.Cluster = h.cluster
-	}
 	c.Retry = c.Routes[name].policy(c.Retry)
 	p := &Group{service: g.routeName(name), config: c, whole: g}
 	p.begin()

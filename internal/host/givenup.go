@@ -1,4 +1,3 @@
-// Package host has what a process knows of an endpoint from its own attempts.
 package host
 
 import (

@@ -48,6 +48,9 @@ func NewService(name string) *Service {
 	return s
 }
 
+// CoordService makes a Service the Cluster of those who share a hold on it.
+func (s *Service) CoordService(string) joint.Service { return s }
+
 // Name returns the service's name.
 func (s *Service) Name() string { return s.name }
 

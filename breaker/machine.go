@@ -1,0 +1,130 @@
+package breaker
+
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/joint"
+)
+
+// machine is a Breaker as a host.Breaker, which documents the methods. They are not for users.
+type machine Breaker
+
+func (m *machine) OwnPath() bool  { return (*Breaker)(m).OwnPath() }
+func (m *machine) State() string  { return (*Breaker)(m).own().String() }
+func (m *machine) NoRetry() error { return m.crowded.get((*Breaker)(m), clock.Now(), false, true) }
+
+func (m *machine) Accepts() bool {
+	b, a, now := (*Breaker)(m), m.shared.Advice(), clock.Now()
+	if a.Frozen {
+		return b.frozen(b.machine(a, now), a) == nil
+	}
+	if a.Binds() {
+		return a.Phi == coord.PhiFull && a.Mode != joint.RetryNone
+	}
+	return !b.machine(a, now).open(now)
+}
+
+func (m *machine) Deserted() bool {
+	l := m.life.Load()
+	return l.away.Load() && l.hastened.Load() == 0
+}
+
+func (m *machine) Hasten() bool {
+	b := (*Breaker)(m)
+	a := b.shared.Advice()
+	if a.Binds() || a.Frozen {
+		return false
+	}
+	now := clock.Now()
+	l := b.machine(a, now)
+	wait := min(l.soon(), l.openFor)
+	if State(l.state.Load()) != Open || now-time.Duration(l.openedAt.Load()) <= wait || l.hasty.Swap(true) {
+		return false
+	}
+	l.hastened.Add(1)
+	return true
+}
+
+// enter asks the local state machine to let a call through. It returns a nil pass if the
+// machine has no say: while the cluster's advice is in force the machine rests, and while
+// an operator has frozen it, it stays as it is.
+func (b *Breaker) enter(a *coord.Advice, now time.Duration) (*pass, error) {
+	if a.Binds() {
+		if l := b.life.Load(); State(l.state.Load()) != Closed && !a.Frozen {
+			b.rest(l)
+		}
+		return nil, nil
+	}
+	l := b.life.Load()
+	if p := l.pass.Load(); p != nil && now < p.until && l.era == a.Era && !a.Frozen { // it is closed
+		return p, nil
+	}
+	if l = b.machine(a, now); a.Frozen {
+		return nil, b.frozen(l, a)
+	}
+	p := l.enter(now)
+	if p == nil {
+		return nil, l.refuse(now)
+	}
+	return p, nil
+}
+
+// frozen returns the refusal by a local machine that an operator has frozen, or nil if that
+// machine is closed. A frozen machine counts nothing.
+func (b *Breaker) frozen(l *local, a *coord.Advice) error {
+	if State(l.state.Load()) == Closed {
+		return nil
+	}
+	return &OpenError{
+		Service: b.config.Service, Endpoint: b.endpoint, Source: SourceOperator, Override: a.Override,
+		Age: max(clock.Now()-a.AsOf, 0), Evidence: l.evidence(),
+	}
+}
+
+// machine returns the local state machine. It replaces the machine if the cluster's advice
+// has ended since the machine began, and if the machine is stuck.
+func (b *Breaker) machine(a *coord.Advice, now time.Duration) *local {
+	l := b.life.Load()
+	if l.era == a.Era && !l.stuck(now) {
+		return l
+	}
+	return b.replace(a, now)
+}
+
+func (b *Breaker) replace(a *coord.Advice, now time.Duration) *local {
+	b.mu.Lock()
+	old := b.life.Load()
+	wary := old.stuck(now)
+	if old.era >= a.Era && !wary {
+		b.mu.Unlock() // another goroutine has replaced it
+		return old
+	}
+	return b.install(old, newLocal(b, max(old.era, a.Era), wary && old.era >= a.Era))
+}
+
+// rest replaces a machine that is not closed with one that is, since others decide from now on. So whoever hears of changes
+// does not take it for open as long as that lasts.
+func (b *Breaker) rest(old *local) {
+	b.mu.Lock()
+	if b.life.Load() != old {
+		b.mu.Unlock()
+		return
+	}
+	b.install(old, newLocal(b, old.era, false))
+}
+
+// install puts a new machine in the place of the old one, tells of the change, and unlocks mu.
+func (b *Breaker) install(old, l *local) *local {
+	c := change{from: State(old.state.Load()), to: Closed}
+	if c.from != c.to {
+		b.write(c)
+	}
+	b.life.Store(l)
+	b.mu.Unlock()
+	if c.from != c.to {
+		b.note(c)
+	}
+	return l
+}

@@ -1,0 +1,130 @@
+// Package host has what a process knows of an endpoint from its own attempts. A breaker writes it, and the group that the breaker
+// belongs to chooses endpoints by it.
+package host
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/quantile"
+	"github.com/murmuration-go/murmuration/internal/window"
+)
+
+// Record is what one breaker knows of its endpoint. It is safe for concurrent use once it is open.
+//
+// A group makes the Record itself, and gives it to breaker.New as the Cluster. So the breaker shares the group's hold on the
+// service, and takes no further room in the cluster.
+type Record struct {
+	Service *hub.Service                                   // of the group; nil outside of one
+	Ended   func(o coord.Outcome, took, now time.Duration) // tells the group of each attempt; nil outside of one
+
+	Shared *hub.Endpoint // what all users in this process count, and the advice; nil: local only
+	User   *hub.User     // tells them what only this one knows
+	Breaker
+
+	Lone    atomic.Bool     // no other endpoint could take its calls, and the user leaves it to the breaker how long it stays open
+	Latency quantile.Median // of the attempts that succeed
+	GivenUp GivenUp
+	Streak  coord.Streak
+
+	awayAt atomic.Int64 // when the last attempt did not reach the endpoint; 0 if it did
+	lostAt atomic.Int64 // when connections were last lost
+	leftAt atomic.Int64 // when a cancelled attempt last counted
+}
+
+// Breaker is what only the state machine of a breaker can say or do.
+type Breaker interface {
+	hub.Own
+
+	// Accepts reports whether it lets diverted attempts through.
+	Accepts() bool
+
+	// NoRetry returns the refusal of a retry for which the window has no room.
+	NoRetry() error
+
+	// Deserted reports whether it is open because nobody listened, as far as the last attempts could tell at once. Then a probe
+	// costs nothing.
+	Deserted() bool
+
+	// Hasten lets the next call through as the probe before OpenTimeout has passed, for callers
+	// that have no other endpoint to turn to. It returns false and changes nothing unless the
+	// breaker has been open for half a second, or less if nobody listens there, and by its own rules
+	// rather than by advice. That time doubles with each hastened probe that times out, up to
+	// OpenTimeout.
+	Hasten() bool
+}
+
+// CoordService implements hub.Cluster.
+func (r *Record) CoordService(string) joint.Service { return r.Service }
+
+// Open begins the record of a breaker. shared may be nil.
+func (r *Record) Open(shared *hub.Endpoint, b Breaker) {
+	r.Shared, r.Breaker = shared, b
+	r.User = shared.Join(b)
+}
+
+// Advice returns the advice in force.
+func (r *Record) Advice() *coord.Advice { return r.Shared.Advice() }
+
+// Window returns the state of this process's window.
+func (r *Record) Window() window.State { return r.Shared.Window(clock.Now()) }
+
+// HasRoom reports whether this process may have one more call, or retry, under way.
+func (r *Record) HasRoom(retry bool) bool {
+	return r.Shared.HasRoom(clock.Now(), r.Advice(), hub.Asker{Retry: retry})
+}
+
+// Takes reports whether there is room for an attempt that failed or was refused at another endpoint, the caller's home. It counts
+// and reserves nothing.
+func (r *Record) Takes() bool { return r.HasRoom(false) && r.Accepts() }
+
+// Reached notes whether an attempt has reached the endpoint. It has not if its name does not resolve, or nothing listens there.
+func (r *Record) Reached(is bool) {
+	if !is {
+		r.awayAt.Store(int64(clock.Now()))
+	} else if r.Unreached() {
+		r.awayAt.Store(0)
+	}
+}
+
+// Unreached reports whether the last attempt did not reach the endpoint.
+func (r *Record) Unreached() bool { return r.awayAt.Load() != 0 }
+
+// Away is Unreached if that was less than a minute ago. After that the endpoint may be back, and if calls went on passing it over,
+// nobody would find out.
+func (r *Record) Away() bool {
+	at := r.awayAt.Load()
+	return at != 0 && clock.Now()-time.Duration(at) < time.Minute
+}
+
+// Clean reports whether the last attempts reached the endpoint and succeeded.
+func (r *Record) Clean() bool { return r.Streak.Clean() && !r.Unreached() }
+
+// SameLoss reports whether another attempt has already reported the loss of a connection: one
+// that ended while this one was running. since is when this one got the connection. When a
+// load balancer is replaced, a dozen requests fail with it, but they are not a dozen failures
+// in a row. An endpoint that loses every connection is still found out, by the attempts that
+// start later.
+func (r *Record) SameLoss(since time.Duration) bool {
+	for {
+		last := r.lostAt.Load()
+		if last != 0 && since <= time.Duration(last) {
+			return true
+		}
+		if r.lostAt.CompareAndSwap(last, int64(clock.Now())) {
+			return false
+		}
+	}
+}
+
+// SameLeave reports whether an attempt was cancelled so soon after another one that has counted that no answer was due between them.
+// Who closes a page with a dozen slow charts has lost patience once, and not a dozen times in a row. Nor can a stranger make up a row
+// of failures between two requests of others.
+func (r *Record) SameLeave() bool {
+	last, now := r.leftAt.Load(), int64(clock.Now())
+	return last != 0 && now-last < int64(r.GivenUp.Gap()) || !r.leftAt.CompareAndSwap(last, now)
+}
