@@ -4,8 +4,6 @@ import (
 	"context"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/quantile"
-	"github.com/murmuration-go/murmuration/internal/twin"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -30,9 +28,6 @@ type pair[T any] struct {
 	err   error
 }
 
-// race runs a first attempt, and a hedge beside it if it takes long. Package retry implements it.
-var race = twin.Race.(func(*retry.Call, context.Context, *quantile.P95, func() retry.Route, func(context.Context, *retry.Call) error) (bool, error))
-
 // hedged is attempt for a first attempt that gets a hedge if it takes long. The hedge goes where
 // a retry would go.
 func hedged[T any](ctx context.Context, g *Group, r *routes, at int, c retry.Call, fn func(context.Context, *Endpoint) (T, error)) pair[T] {
@@ -42,10 +37,8 @@ func hedged[T any](ctx context.Context, g *Group, r *routes, at int, c retry.Cal
 		other, route = r.hedge(at)
 		return route
 	}
-	both := func(run func(context.Context, *retry.Call) error) (bool, error) {
-		return race(&c, ctx, &r.targets[at].tail, to, run)
-	}
-	v, hedge, err := twin.Value(both, func(ctx context.Context, c *retry.Call) (v T, err error) {
+	//nolint:staticcheck // it is deprecated for programs, since a group does this for them
+	v, hedge, err := retry.Hedged(ctx, &c, &r.targets[at].tail, to, func(ctx context.Context, c *retry.Call) (v T, err error) {
 		if c.Number() > 1 {
 			ctx, taken, err := g.takeNow(ctx, r.targets[other])
 			if err != nil {
