@@ -22,15 +22,16 @@ func (g *Group) notice(err error) {
 
 // awaits reports whether the call goes on although it would end, or pay for a retry, because nobody can be reached. It
 // has then waited, and chosen the endpoint of the next attempt. Since nothing was sent, that costs no token.
-func (w *way) awaits(ctx context.Context, g *Group, err error, ran bool) (next route.Step, ok bool) {
+func (w *way) awaits(ctx context.Context, err error, ran bool) bool {
+	g := w.group
 	switch {
 	case !ran:
 		e, ok := err.(*breaker.OpenError)
 		if !ok || e.Source != breaker.SourceLocal || e.Phi > 0 || e.Surge || !g.lost.Load() {
-			return next, false
+			return false
 		}
 	case !attempts.Unreached(err) || !w.call.MayDivert(ctx, err):
-		return next, false
+		return false
 	}
 	room := ledger.NoDeadline
 	if d, limited := ctx.Deadline(); limited {
@@ -39,17 +40,15 @@ func (w *way) awaits(ctx context.Context, g *Group, err error, ran bool) (next r
 	now, p := clock.Now(), &g.config.Retry
 	wait, ok := w.await.Again(now, g.config.Await, room, ledger.Backoff{Base: p.BaseDelay, Max: p.MaxDelay}, rand.Float64())
 	if !ok || !attempts.Sleep(ctx, wait) {
-		return next, false
+		return false
 	}
-	attempts.Of(ctx).Request().Waited(now, clock.Now())
+	w.terms.Request().Waited(now, clock.Now())
 	if ran {
 		w.call.Unreached(err)
 	} else { // the next attempt may be the probe, so that the call finds out soon
 		g.probesEarly(w.targets[w.course.At()])
 	}
-	if w.routes = g.routes.Load(); w.before != nil { // a lookup may have found the service meanwhile
-		w.routes = g.present(w.routes)
-	}
 	w.course, w.refusal, w.left = route.Call{}, nil, diversion{}
-	return w.course.Begin(&w.Table, w.routes), true
+	w.begin() // a lookup may have found the service meanwhile
+	return true
 }

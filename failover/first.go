@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/route"
 )
 
 // errUnknown is the error of an attempt at a name of which nobody knows yet where its servers are.
@@ -26,11 +25,9 @@ func (t *target) unknown() bool {
 // family. Only if they are not reached, and never were, the call waits for the answer that may have better ones.
 //
 // A call also waits for an answer if no endpoint could be reached lately: all servers may have been replaced.
-func (w *way) waits(t *target) bool { return t.pod != nil && w.mayFind(t) } // small, since each attempt asks
-
-func (w *way) mayFind(t *target) bool {
+func (w *way) waits(t *target) bool {
 	switch {
-	case t.itself && t.first == nil:
+	case t.pod == nil, t.itself && t.first == nil:
 		return false
 	case t.itself && t.pod.source.named():
 		return true
@@ -45,27 +42,28 @@ func (r *routes) nowhere() bool {
 	return !slices.ContainsFunc(r.targets, func(t *target) bool { return !t.off && !t.Away() })
 }
 
-// find returns the next step of a call whose endpoint only stands for others, or that waits for an answer. It chooses
+// find chooses anew for a call whose endpoint only stands for others, or that waits for an answer. It chooses
 // among what has been found meanwhile. The wait ends with the call, or after a second if there is something else to try.
-func (w *way) find(ctx context.Context, g *Group, step route.Step) route.Step {
+func (w *way) find(ctx context.Context) {
+	g := w.group
 	var late <-chan time.Time
 	for now := g.routes.Load(); ; now = g.latest() {
 		if now != w.routes {
 			w.routes = now
-			step = w.course.Begin(&w.Table, now)
+			w.step = w.course.Begin(&w.Table, now)
 		} else if late != nil {
-			return step // nothing has changed, or the group is closed
+			return // nothing has changed, or the group is closed
 		}
-		t := w.targets[step.At]
+		t := w.targets[w.step.At]
 		if !w.waits(t) {
-			return step
+			return
 		}
 		answer := t.first
 		if answer == nil {
 			answer = g.news(t.pod.source, w.last != nil)
 		}
 		if answer == nil {
-			return step
+			return
 		}
 		if late == nil {
 			late = time.After(w.longest(t))
@@ -73,11 +71,11 @@ func (w *way) find(ctx context.Context, g *Group, step route.Step) route.Step {
 		select {
 		case <-answer:
 		case <-late:
-			return step
+			return
 		case <-ctx.Done():
-			return step
-		case <-attempts.Of(ctx).End():
-			return step
+			return
+		case <-w.terms.End():
+			return
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -45,11 +46,11 @@ func hedged[T any](ctx context.Context, g *Group, r *routes, at int, c retry.Cal
 				return v, err
 			}
 			defer end(taken) // in case fn panics
-			v, ran, err := attempt(ctx, g, r.targets[other], c, g.config.Retry.AttemptTimeout, nil, fn)
+			v, ran, err := attempt(ctx, attempts.Of(ctx), g, r.targets[other], c, g.config.Retry.AttemptTimeout, nil, fn)
 			give(taken, ran, err)
 			return v, err
 		}
-		v, ran, err = attempt(ctx, g, r.targets[at], c, g.config.Retry.AttemptTimeout, nil, fn)
+		v, ran, err = attempt(ctx, attempts.Of(ctx), g, r.targets[at], c, g.config.Retry.AttemptTimeout, nil, fn)
 		return v, err
 	})
 	p.call, p.v, p.ran, p.err = c, v, ran, err

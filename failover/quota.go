@@ -63,16 +63,16 @@ type below struct {
 // mostBelow is how many endpoints a call tries in vain before it waits. There may be dozens of pods with one account.
 const mostBelow = 4
 
-// full reports whether an attempt has found no room below the group. Then it counts for nothing, and step is the same attempt anew.
-func (w *way) full(t *target, err error, step *route.Step) bool {
+// full reports whether an attempt has found no room below the group. Then it counts for nothing, and the same attempt is made anew.
+func (w *way) full(t *target, err error) bool {
 	f, ok := err.(*limits.FullError)
 	if !ok || w.below.at(t) != nil {
 		return false
 	}
 	if w.below == nil {
-		w.below = &below{of: map[*target][]*limits.Limiter{}, planned: *step}
+		w.below = &below{of: map[*target][]*limits.Limiter{}, planned: w.step}
 	}
-	w.below.of[t], *step = f.Quotas, w.below.planned
+	w.below.of[t], w.step = f.Quotas, w.below.planned
 	return true
 }
 
@@ -85,34 +85,34 @@ func (b *below) at(t *target) []*limits.Limiter {
 }
 
 // needs returns the quotas that an attempt at an endpoint is known to need.
-func (w *way) needs(g *Group, endpoint int) []*limits.Limiter {
+func (w *way) needs(endpoint int) []*limits.Limiter {
 	t := w.targets[endpoint]
-	return append(slices.Clip(g.quotasFor(t)), w.below.at(t)...)
+	return append(slices.Clip(w.group.quotasFor(t)), w.below.at(t)...)
 }
 
-// take waits until the next attempt may go, and returns the context for it. The Call is nil if it needs no quota.
-func (w *way) take(ctx context.Context, g *Group, step *route.Step) (context.Context, limits.Call, error) {
+// take waits until the next attempt may go, and returns the context for it.
+func (w *way) take(ctx context.Context) (own context.Context, err error) {
 	if w.below != nil {
-		w.below.planned = *step
+		w.below.planned = w.step
 	}
-	own, taken, err := w.findRoom(ctx, g, step)
-	if paid := w.below.at(w.targets[step.At]); paid != nil {
+	own, w.taken, err = w.findRoom(ctx)
+	if paid := w.below.at(w.targets[w.step.At]); paid != nil {
 		own = context.WithValue(own, limits.PaidKey{}, paid)
 	}
-	return own, taken, err
+	return own, err
 }
 
 // findRoom takes what an attempt needs. If endpoints have accounts of their own, it may move the attempt to one that has room.
-func (w *way) findRoom(ctx context.Context, g *Group, step *route.Step) (own context.Context, taken limits.Call, err error) {
-	planned := w.needs(g, step.At)
-	if g.config.QuotasOf == nil && w.below == nil || len(w.targets) == 1 || step.For == route.Diverted {
+func (w *way) findRoom(ctx context.Context) (own context.Context, taken limits.Call, err error) {
+	planned := w.needs(w.step.At)
+	if w.group.config.QuotasOf == nil && w.below == nil || len(w.targets) == 1 || w.step.For == route.Diverted {
 		return limits.Begin(ctx, planned)
 	}
-	at, ok := w.course.FindRoom(&w.Table, w.routes, step.At, func(endpoint int) (time.Duration, bool) {
+	at, ok := w.course.FindRoom(&w.Table, w.routes, w.step.At, func(endpoint int) (time.Duration, bool) {
 		needs := planned
-		if endpoint != step.At {
+		if endpoint != w.step.At {
 			blind := w.below != nil && w.below.at(w.targets[endpoint]) == nil
-			if needs = w.needs(g, endpoint); slices.Equal(needs, planned) || blind && len(w.below.of) >= mostBelow {
+			if needs = w.needs(endpoint); slices.Equal(needs, planned) || blind && len(w.below.of) >= mostBelow {
 				return math.MaxInt64, false
 			}
 		}
@@ -122,13 +122,13 @@ func (w *way) findRoom(ctx context.Context, g *Group, step *route.Step) (own con
 		}
 		return math.MaxInt64, err == nil
 	})
-	if at != step.At {
-		step.At, step.For = at, route.Usual
+	if at != w.step.At {
+		w.step.At, w.step.For = at, route.Usual
 	}
 	if ok {
 		return own, taken, nil
 	}
-	return limits.Begin(ctx, w.needs(g, at))
+	return limits.Begin(ctx, w.needs(at))
 }
 
 // give ends what take began. An attempt that was refused, or that reached nobody, has used nothing.
@@ -147,18 +147,18 @@ func end(c limits.Call) {
 
 // unaffordable ends a call whose next attempt a quota has refused, with err. No other endpoint would help, since the vendor counts calls
 // to all of them.
-func (w *way) unaffordable(ctx context.Context, g *Group, err error, diverted bool) error {
+func (w *way) unaffordable(ctx context.Context, err error) error {
 	w.refusal = err
 	lost := w.call.Untaken()
-	if diverted && lost == nil && !attempts.NotSent(w.last) { // a retry has settled with the attempt before it, and this one has not
+	if w.step.For == route.Diverted && lost == nil && !attempts.NotSent(w.last) { // a retry has settled with the attempt before it, and this one has not
 		lost = w.last
 	}
 	if lost == nil {
-		return w.ended(ctx, g, false)
+		return w.ended(ctx, false)
 	}
 	w.call.Failed(ctx, lost)
 	w.over = true
-	out := w.ended(ctx, g, false)
+	out := w.ended(ctx, false)
 	if e, ok := out.(*retry.Error); ok {
 		alsoBecause(e, err)
 	}

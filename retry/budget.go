@@ -156,22 +156,6 @@ func newBudget(c BudgetConfig, shared joint.Service) *Budget {
 	return b
 }
 
-func (b *Budget) firstTry(mode Mode, repeats bool) {
-	switch {
-	case b == nil:
-	case repeats:
-		b.account.Repeated(clock.Now(), mode)
-	case !b.account.Earn(mode):
-		b.account.FirstTry(clock.Now(), mode)
-	}
-}
-
-func (b *Budget) succeeded() {
-	if b != nil {
-		b.account.Succeeded()
-	}
-}
-
 // ledger returns what decides about the tokens, or nil if there is no budget.
 func (b *Budget) ledger() *ledger.Account {
 	if b == nil {
