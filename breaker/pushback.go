@@ -1,28 +1,26 @@
 package breaker
 
 import (
-	"errors"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/coord"
 )
 
-// notePushback tells the cluster that an endpoint has asked for a pause in retries. The
-// error says so by a method, like those of retry.After, so the breaker need not know which
-// package made it. An outcome that does not count as a failure, such as a refusal of too
+// notePushback tells the cluster that an endpoint has asked for a pause in retries.
+// An outcome that does not count as a failure, such as a refusal of too
 // many requests, is about the caller and may concern nobody else.
 func (b *Breaker) notePushback(err error, o coord.Outcome) {
 	if err == nil || b.shared == nil {
 		return
 	}
-	var p interface{ Pushback() time.Duration }
-	switch {
-	case !errors.As(err, &p):
+	switch wait, ok := attempts.Pushback(err); {
+	case !ok:
 	case o == coord.Neutral:
-		b.shared.OverQuota(clock.Now(), p.Pushback())
+		b.shared.OverQuota(clock.Now(), wait)
 	default:
-		b.shared.PushedBack(clock.Now(), p.Pushback())
+		b.shared.PushedBack(clock.Now(), wait)
 	}
 }
 

@@ -151,9 +151,8 @@ func (e *markedError) Marked() error { return e.err }
 // ask for a wait. A mark that the error is not worth a retry does not hide such a request
 // in the error below it.
 func (e *markedError) Pushback() time.Duration {
-	var inner interface{ Pushback() time.Duration }
-	if e.after < 0 && errors.As(e.err, &inner) {
-		return inner.Pushback()
+	if wait, ok := attempts.Pushback(e.err); ok && e.after < 0 {
+		return wait
 	}
 	return e.after
 }
@@ -162,14 +161,8 @@ func (e *markedError) Pushback() time.Duration {
 // may also be a server that the attempt itself has called: where a retry is useless there,
 // it is useless here.
 func refusesRetries(err error) bool {
-	var m *markedError
-	for errors.As(err, &m) {
-		if m.pushback {
-			return true
-		}
-		err = m.err
-	}
-	return false
+	m, ok := errors.AsType[*markedError](err)
+	return ok && (m.pushback || refusesRetries(m.err))
 }
 
 // ConfigError describes one fault of a Policy or BudgetConfig.
