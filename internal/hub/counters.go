@@ -49,7 +49,12 @@ type tagged struct {
 func newTagged() *tagged { return &tagged{shard: make([]taggedShard, shards)} }
 
 // countsOf returns the counters of the attempts that are sent under published advice.
-func countsOf(a *coord.Advice) *tagged { return a.Counts.(*tagged) }
+func (e *Endpoint) countsOf(a *coord.Advice) *tagged {
+	if a.Counts == nil {
+		return e.first
+	}
+	return a.Counts.(*tagged)
+}
 
 // okAccumulator turns the packed words of one set of shards into wider counts. Only the reader
 // uses it, under the endpoint's lock.

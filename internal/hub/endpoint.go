@@ -33,6 +33,7 @@ type Endpoint struct {
 	named   named
 	window  *window.Window // of the calls under way
 	totals  []totalsShard
+	first   *tagged // of the first tag. Its advice has no Counts, so that endpoints can share it
 
 	mu     sync.Mutex // guards okAcc, quota, late, own, sent, demand, listed, publishing and changes of users
 	okAcc  okAccumulator
@@ -47,8 +48,8 @@ type Endpoint struct {
 }
 
 func newEndpoint(s *Service, name string) *Endpoint {
-	e := &Endpoint{service: s, name: name, totals: make([]totalsShard, shards), window: window.New()}
-	e.advice.Store(&coord.Advice{Phi: coord.PhiFull, Counts: newTagged()})
+	e := &Endpoint{service: s, name: name, totals: make([]totalsShard, shards), first: newTagged(), window: window.New()}
+	e.advice.Store(noAdvice)
 	return e
 }
 
@@ -106,7 +107,11 @@ func (e *Endpoint) renew() {
 
 // begin is Publish for a new endpoint that nobody has seen yet. Its tags continue from a's.
 func (e *Endpoint) begin(a coord.Advice) {
-	e.advice.Load().Tag = a.Tag
+	if a == Alone && e.service.InShadow() == 0 {
+		e.advice.Store(&Alone)
+		return
+	}
+	e.advice.Store(&coord.Advice{Phi: coord.PhiFull, Tag: a.Tag})
 	e.change(func(*coord.Advice) coord.Advice { return a })
 }
 
@@ -130,7 +135,7 @@ func (e *Endpoint) follow(old, given *coord.Advice) {
 		given.Tag, given.Counts = was.Tag, was.Counts
 	} else {
 		given.Tag, given.Counts = was.Tag+1, newTagged()
-		e.sent += countsOf(was).attempts()
+		e.sent += e.countsOf(was).attempts()
 	}
 	given.BeginFrom(old.Given())
 	given.Cut = e.cut(given)
@@ -249,7 +254,7 @@ func (e *Endpoint) SendClassed(a *coord.Advice, c rank.Class, timeout time.Durat
 	if e.timeout.Load() != int64(timeout) {
 		e.timeout.Store(int64(timeout))
 	}
-	at := Attempt{endpoint: e, tagged: countsOf(a), timeout: timeout}
+	at := Attempt{endpoint: e, tagged: e.countsOf(a), timeout: timeout}
 	at.as.shard, at.as.retry = spread&shardMask, retry
 	if a.Shadow != nil && e.spares(a.Shadow, c, retry, spread) {
 		at.as.spared = int8(rank.Of(c)) + 1
@@ -394,7 +399,7 @@ func (e *Endpoint) read(now time.Duration) coord.Sample {
 		s.Flow.Strained += t.strained.Load()
 	}
 	s.Totals.OK, s.Totals.OKLatency = e.okAcc.advance(ok)
-	counts := countsOf(a)
+	counts := e.countsOf(a)
 	s.Tagged = counts.read()
 	s.Flow.Sent = e.sent + counts.attempts()
 	s.Flow.Denied = e.denied.Load()

@@ -9,15 +9,18 @@ import (
 
 // own remembers what became of this process's attempts in the last two seconds.
 type own struct {
-	seen [9]struct { // the last tick first
-		at time.Duration
-		coord.Totals
-	}
+	seen [9]reading // the last tick first
+}
+
+// reading is what Own needs of the coord.Totals at a time. The counts may wrap, since only their differences matter.
+type reading struct {
+	at, latency                    time.Duration
+	demand, ok, failSlow, failFast uint32
 }
 
 func (o *own) note(now time.Duration, t *coord.Totals) {
 	copy(o.seen[1:], o.seen[:])
-	o.seen[0].at, o.seen[0].Totals = now, *t
+	o.seen[0] = reading{now, t.OKLatency, uint32(t.Demand), uint32(t.OK), uint32(t.FailSlow), uint32(t.FailFast)}
 }
 
 // Own returns what this process has seen lately of the endpoint, on which its window rests.
@@ -35,17 +38,17 @@ func (e *Endpoint) Own() coord.Evidence {
 			was = s
 		}
 	}
-	v := coord.Evidence{Reporters: 1, State: "closed", Baseline: w.Own, Window: (is.at - was.at).Round(10 * time.Millisecond), Silent: is.FailSlow - was.FailSlow}
+	v := coord.Evidence{Reporters: 1, State: "closed", Baseline: w.Own, Window: (is.at - was.at).Round(10 * time.Millisecond), Silent: uint64(is.failSlow - was.failSlow)}
 	if w.Through < 1 {
 		v.State = "dim"
 	}
-	v.Failures = v.Silent + is.FailFast - was.FailFast
-	ok := is.OK - was.OK
+	v.Failures = v.Silent + uint64(is.failFast-was.failFast)
+	ok := uint64(is.ok - was.ok)
 	if v.Outcomes = v.Failures + ok; ok > 0 {
-		v.Latency = coord.LatencySince(is.OKLatency, was.OKLatency) / time.Duration(ok)
+		v.Latency = coord.LatencySince(is.latency, was.latency) / time.Duration(ok)
 	}
 	if v.Window > 0 {
-		v.Demand = float64(is.Demand-was.Demand) / v.Window.Seconds()
+		v.Demand = float64(is.demand-was.demand) / v.Window.Seconds()
 	}
 	return v
 }
