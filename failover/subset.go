@@ -30,9 +30,10 @@ type choice struct {
 	chosen     []int
 }
 
-func newChooser(size int, fleet hub.Fleet) *chooser {
-	x := &chooser{size: size, fleet: fleet, self: fmt.Sprintf("%016x", rand.Uint64())}
-	if fleet != nil {
+func newChooser(size int, c Cluster) *chooser {
+	x := &chooser{size: size, self: fmt.Sprintf("%016x", rand.Uint64())}
+	if fleet, ok := c.(hub.Fleet); ok && hub.Present(c) {
+		x.fleet = fleet
 		x.self, _ = fleet.CoordMembers()
 	}
 	return x
@@ -80,7 +81,7 @@ func (g *Group) choose(found []member, room int) []member {
 		return nil
 	}
 	if g.subset == nil {
-		g.subset = newChooser(g.config.Subset, g.fleet)
+		g.subset = newChooser(g.config.Subset, g.config.Cluster)
 	}
 	pods := make([]subset.Pod, len(found))
 	for i, m := range found {

@@ -44,21 +44,15 @@ func (a *attempt) grade(resp *http.Response) string {
 	if status := resp.Header.Get(grpcStatus); status != "" || resp.Body == http.NoBody {
 		return status
 	}
-	if isWeb(resp) {
-		return a.gradeWeb(resp)
-	}
-	b := &gradedBody{ReadCloser: resp.Body, trailer: &resp.Trailer, begun: make(chan struct{})}
+	b := &gradedBody{ReadCloser: resp.Body, trailer: &resp.Trailer, web: framesOf(resp), begun: make(chan struct{})}
 	resp.Body = b
-	go func() {
-		b.n, b.err = b.ReadCloser.Read(b.first[:])
-		close(b.begun)
-	}()
+	go b.begin()
 	wait := time.NewTimer(drainGrace)
 	defer wait.Stop()
 	select {
 	case <-b.begun:
-		if b.n == 0 && b.err == io.EOF {
-			return b.trailer.Get(grpcStatus)
+		if b.web == nil && len(b.ahead) == 0 && b.err == io.EOF || b.web != nil && b.status() != "" {
+			return b.status()
 		}
 	case <-wait.C:
 	}
@@ -71,30 +65,64 @@ func (a *attempt) grade(resp *http.Response) string {
 type gradedBody struct {
 	io.ReadCloser
 	trailer *http.Header
+	web     *frames     // has the trailer instead, if that is part of the body
 	failed  func(error) // is told if the call has failed; nil if that is known
 
-	begun chan struct{} // closed after the first Read, whose results are below; nil once they have been used
-	first [1]byte
-	n     int
+	begun chan struct{} // closed by begin, whose results are below; nil once they are used up
+	ahead []byte
 	err   error
+	first [1]byte // is all of ahead, but for gRPC-Web
+}
+
+// begin reads until it is known whether a message comes first, or the trailer.
+func (b *gradedBody) begin() {
+	defer close(b.begun)
+	var n int
+	if b.web == nil {
+		n, b.err = b.read(b.first[:])
+		b.ahead = b.first[:n]
+		return
+	}
+	for part := make([]byte, 512); b.err == nil && !b.web.known() && len(b.ahead) < webLongest; {
+		n, b.err = b.read(part)
+		b.ahead = append(b.ahead, part[:n]...)
+	}
+}
+
+func (b *gradedBody) read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if b.web != nil {
+		b.web.follow(p[:n])
+	}
+	return n, err
+}
+
+// status returns the grpc-status in the trailer, or nothing.
+func (b *gradedBody) status() string {
+	if b.web != nil {
+		return b.web.status()
+	}
+	return b.trailer.Get(grpcStatus)
 }
 
 func (b *gradedBody) Read(p []byte) (n int, err error) {
 	switch {
 	case b.begun == nil:
-		n, err = b.ReadCloser.Read(p)
+		n, err = b.read(p)
 	case len(p) == 0:
 		return 0, nil
 	default:
 		<-b.begun
-		b.begun = nil
-		n, err = copy(p, b.first[:b.n]), b.err
+		n = copy(p, b.ahead)
+		if b.ahead = b.ahead[n:]; len(b.ahead) == 0 {
+			b.begun, err = nil, b.err
+		}
 	}
 	if err == io.EOF {
 		delete(*b.trailer, retryheader.Because) // see whose
 	}
 	if err == io.EOF && b.failed != nil {
-		if status := b.trailer.Get(grpcStatus); isFailure(asHTTP(status)) {
+		if status := b.status(); isFailure(asHTTP(status)) {
 			b.failed(fmt.Errorf("gRPC status %s", status))
 		}
 		b.failed = nil

@@ -5,11 +5,9 @@ import (
 	"compress/gzip"
 	"encoding/base64"
 	"encoding/binary"
-	"fmt"
 	"io"
 	"net/http"
 	"strings"
-	"time"
 )
 
 // In gRPC-Web messages and the trailer are frames of the body: a byte of flags, four with the length, and the rest. That of a
@@ -21,8 +19,13 @@ const (
 	webLongest = 8192 // bytes of a trailer that are looked at
 )
 
-func isWeb(resp *http.Response) bool {
-	return strings.HasPrefix(resp.Header.Get("Content-Type"), "application/grpc-web")
+// framesOf returns what follows the frames of a response, or nil if that is not by gRPC-Web.
+func framesOf(resp *http.Response) *frames {
+	form, web := strings.CutPrefix(resp.Header.Get("Content-Type"), "application/grpc-web")
+	if !web {
+		return nil
+	}
+	return &frames{text: strings.HasPrefix(form, "-text")}
 }
 
 // frames follows the frames of a body.
@@ -102,68 +105,4 @@ func (f *frames) status() string {
 		}
 	}
 	return ""
-}
-
-// webBody is the body of a gRPC-Web response.
-type webBody struct {
-	io.ReadCloser
-	frames
-	failed func(error) // is told if the call has failed; nil if that is known
-
-	begun chan struct{} // closed once it is known what comes first, which is in ahead; nil once that is used up
-	ahead bytes.Buffer
-	err   error
-}
-
-// gradeWeb is grade for gRPC-Web.
-func (a *attempt) gradeWeb(resp *http.Response) string {
-	b := &webBody{ReadCloser: resp.Body, begun: make(chan struct{})}
-	b.text = strings.HasPrefix(resp.Header.Get("Content-Type"), "application/grpc-web-text")
-	resp.Body = b
-	go func() {
-		defer close(b.begun)
-		var part [512]byte
-		for b.err == nil && !b.known() && b.ahead.Len() < webLongest {
-			var n int
-			n, b.err = b.ReadCloser.Read(part[:])
-			b.follow(part[:n])
-			b.ahead.Write(part[:n])
-		}
-	}()
-	wait := time.NewTimer(drainGrace)
-	defer wait.Stop()
-	select {
-	case <-b.begun:
-		if status := b.status(); status != "" {
-			return status
-		}
-	case <-wait.C:
-	}
-	c, endpoint := a.call, a.endpoint
-	b.failed = func(err error) { c.broke(endpoint, err) }
-	return ""
-}
-
-func (b *webBody) Read(p []byte) (n int, err error) {
-	if b.begun != nil {
-		if len(p) == 0 {
-			return 0, nil
-		}
-		<-b.begun
-		n, _ = b.ahead.Read(p)
-		if b.ahead.Len() > 0 {
-			return n, nil
-		}
-		b.begun, err = nil, b.err
-	} else {
-		n, err = b.ReadCloser.Read(p)
-		b.follow(p[:n])
-	}
-	if err == io.EOF && b.failed != nil {
-		if status := b.status(); isFailure(asHTTP(status)) {
-			b.failed(fmt.Errorf("gRPC status %s", status))
-		}
-		b.failed = nil
-	}
-	return n, err
 }

@@ -30,9 +30,9 @@ type Record struct {
 	Latency quantile.Median // of the attempts that succeed
 	GivenUp GivenUp
 	Streak  coord.Streak
+	Losses  Losses
 
 	awayAt atomic.Int64 // when the last attempt did not reach the endpoint; 0 if it did
-	lostAt atomic.Int64 // when connections were last lost
 	leftAt atomic.Int64 // when a cancelled attempt last counted
 }
 
@@ -104,27 +104,29 @@ func (r *Record) Away() bool {
 // Clean reports whether the last attempts reached the endpoint and succeeded.
 func (r *Record) Clean() bool { return r.Streak.Clean() && !r.Unreached() }
 
-// SameLoss reports whether another attempt has already reported the loss of a connection: one
-// that ended while this one was running. since is when this one got the connection. When a
-// load balancer is replaced, a dozen requests fail with it, but they are not a dozen failures
-// in a row. An endpoint that loses every connection is still found out, by the attempts that
-// start later.
-func (r *Record) SameLoss(since time.Duration) bool {
-	for {
-		last := r.lostAt.Load()
-		if last != 0 && since <= time.Duration(last) {
-			return true
-		}
-		if r.lostAt.CompareAndSwap(last, int64(clock.Now())) {
-			return false
-		}
-	}
-}
-
 // SameLeave reports whether an attempt was cancelled so soon after another one that has counted that no answer was due between them.
 // Who closes a page with a dozen slow charts has lost patience once, and not a dozen times in a row. Nor can a stranger make up a row
 // of failures between two requests of others.
 func (r *Record) SameLeave() bool {
 	last, now := r.leftAt.Load(), int64(clock.Now())
 	return last != 0 && now-last < int64(r.GivenUp.Gap()) || !r.leftAt.CompareAndSwap(last, now)
+}
+
+// Losses knows when connections to an endpoint were last lost. The zero Losses is ready to use, and safe for concurrent use.
+type Losses struct{ at atomic.Int64 }
+
+// IsNew takes in that an attempt has lost the connection that it had from a time on. It returns false if another attempt has
+// reported that already: one that ended while this one was running. When a load balancer is replaced, a dozen requests fail with
+// it, but they are not a dozen failures in a row. An endpoint that loses every connection is still found out, by the attempts that
+// start later.
+func (l *Losses) IsNew(since time.Duration) bool {
+	for {
+		last := l.at.Load()
+		if last != 0 && since <= time.Duration(last) {
+			return false
+		}
+		if l.at.CompareAndSwap(last, int64(clock.Now())) {
+			return true
+		}
+	}
 }

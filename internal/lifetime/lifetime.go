@@ -110,11 +110,14 @@ func (j *joined) Value(key any) any {
 
 // causeKey is the context key by which context.Cause finds out why a context has ended. The values come from another
 // context, which may have ended before, and for another reason.
-var causeKey = func() any {
+var causeKey = KeyOf(context.Cause)
+
+// KeyOf returns the key by which a function of another package looks for its value in a context.
+func KeyOf[T any](look func(context.Context) T) any {
 	k := keyFinder{Context: context.Background()}
-	_ = context.Cause(&k)
+	look(&k)
 	return k.key
-}()
+}
 
 // keyFinder is a context that records the last key that it was asked for.
 type keyFinder struct {
