@@ -2,7 +2,6 @@ package breaker
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"time"
 
@@ -218,23 +217,13 @@ func (b *Breaker) end(ctx context.Context, at *attempt, err error) error {
 	if waited, ok := err.(*attempts.WaitedError); ok {
 		err, itself = nil, max(took-waited.For, 0)
 	}
-	o, c := coord.Success, caller{}
-	if err != nil {
-		c = callerOf(ctx, at.terms, took)
-	}
+	o := coord.Success
 	if err != nil || b.config.Classify != nil || r.Unreached() {
-		o = b.outcome(at, c, err, took)
-		if err != nil && lost > took { // this process mostly stood still, so that no answer could have reached it
-			o = coord.Neutral
-		}
-		b.notePushback(err, o)
-	}
-	b.count(at, o, err, itself, now)
-	if err != nil || o != coord.Success {
-		b.tell(at, c, err, o, took)
+		o = b.judge(at, endingOf(ctx, at.terms, err, took), lost > took)
 	} else if request != nil {
 		request.Succeeded(b.service())
 	}
+	b.count(at, o, err, itself, now)
 	if r.Ended != nil {
 		r.Ended(o, itself, now)
 	}
@@ -245,43 +234,6 @@ func (b *Breaker) end(ctx context.Context, at *attempt, err error) error {
 		}
 	}
 	return err
-}
-
-// caller is what has become of the caller of an attempt that has failed. The zero caller still waits.
-type caller struct {
-	ended     bool // its context has
-	cancelled bool // and not by its deadline
-
-	// left says that the context has ended, or that so little is left until its deadline that the server may have given up for it: a
-	// server that is told how long its caller waits ends a little earlier, to say why it has failed.
-	left bool
-
-	// hungUp says that it has left before its deadline, or at one that the client of a request has chosen. Both say
-	// as much about the client as about the endpoint: anybody can send a request that takes long, and wait for a moment only.
-	hungUp bool
-
-	// gaveUp says that it has left because somebody did not want to wait any longer.
-	// A cancellation with a cause has another reason: the call lost against its hedge, say, or
-	// a sibling of it has failed, as in an errgroup. Long polls and open streams end without news as a matter of course.
-	gaveUp bool
-}
-
-func callerOf(ctx context.Context, t *attempts.Terms, took time.Duration) (c caller) {
-	err := ctx.Err()
-	c.ended, c.left = err != nil, err != nil
-	c.cancelled = c.ended && !errors.Is(err, context.DeadlineExceeded)
-	until, limited := ctx.Deadline()
-	if limited && !c.left {
-		left := time.Until(until)
-		c.left = left <= served.Margin(left+took)+time.Millisecond // the time is told in milliseconds
-	}
-	if !c.left {
-		return c
-	}
-	c.hungUp = c.cancelled || limited && t.ByClient(until)
-	streams := t.Stopwatch != nil && t.Stopwatch.Open.Load()
-	c.gaveUp = !t.LongPoll && (!c.hungUp || !streams && (!c.cancelled || context.Cause(ctx) == context.Canceled))
-	return c
 }
 
 // count tells an outcome to the cluster, the window and the local machine.
