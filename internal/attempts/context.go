@@ -3,7 +3,6 @@ package attempts
 import (
 	"context"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,24 +16,31 @@ var ErrTimeout = fmt.Errorf("retry: attempt timed out after its AttemptTimeout: 
 // Context is the context of one attempt. It ends like the result of context.WithTimeoutCause, but creates the timer only when
 // somebody waits for the end. Most attempts are over before that.
 type Context struct {
-	carrier
-	until time.Duration // as a reading of clock.Now; 0: it has no timeout, or one by a Stopwatch
-	limit time.Duration // the whole timeout
-	below atomic.Int64  // see Below
+	context.Context //nolint:containedctx // it is a context itself
+	terms           Terms
+	until           time.Duration // as a reading of clock.Now; 0: it has no timeout, or one by a Stopwatch
+	limit           time.Duration // the whole timeout
+	below           atomic.Int64  // see Below
 
-	mu     sync.Mutex
-	waited context.Context //nolint:containedctx // has the timer; nil until somebody waits
-	cancel context.CancelFunc
-	ended  bool
-	marked bool // its Terms differ from those of its parent in more than the timeout
+	timer  atomic.Pointer[timer] // nil until somebody waits, or End is called
+	marked bool                  // its Terms differ from those of its parent in more than the timeout
 }
+
+// timer is the context that has the timer of a Context.
+type timer struct {
+	context.Context //nolint:containedctx // it is a context itself
+	cancel          context.CancelFunc
+}
+
+// unwaited is the timer of a Context that has ended before anybody waited for that.
+var unwaited = &timer{cancel: func() {}}
 
 // Begin returns the context of the n-th attempt of a call, counted from 1. The attempt begins now and may take
 // the given time, unless the Terms say otherwise. Call End when it is over. A first attempt without a timeout
 // needs no context of its own: the Context is then nil, and End does nothing.
 //
-// call is the context of the call, whose Terms these are, and ctx the one that a breaker gives to the attempt: the same, or that of a probe,
-// which Begin completes.
+// call is the context of the call, whose Terms these are, and ctx the one that a breaker gives to the attempt: the same, or one
+// from WithProbe or WithRenew, which Begin completes.
 //
 // Under a Stopwatch with Bounds set the context has no deadline, because the end of the timeout moves with every
 // Restart.
@@ -45,17 +51,19 @@ func (t *Terms) Begin(call, ctx context.Context, n int, timeout time.Duration) (
 	c, _ := ctx.(*Context)
 	switch above, _ := call.(*Context); {
 	case c == nil || c == above: // in a call that is itself made within an attempt, ctx may be the context of that one
-		c = &Context{carrier: carrier{ctx, *t}, marked: n > 1}
+		c = &Context{Context: ctx, terms: *t, marked: n > 1}
 	default:
 		c.marked = true
 	}
 	if n > 1 {
-		c.terms.tier = t.tier.again(n)
+		c.terms.tier = c.terms.tier.again(n)
 	}
 	switch w := t.Stopwatch; {
 	case timeout <= 0:
 	case w != nil && w.Bounds:
-		c.Context, c.cancel = w.bound(c.Context, timeout)
+		bound := new(timer)
+		c.Context, bound.cancel = w.bound(c.Context, timeout)
+		c.timer.Store(bound)
 	default:
 		c.until, c.limit, c.terms.bounded = clock.Now()+timeout, timeout, c
 	}
@@ -70,7 +78,7 @@ func (c *Context) Bounded() (left time.Duration, without context.Context, ok boo
 	}
 	without = c.Context
 	if c.marked {
-		same := &carrier{c.Context, c.terms}
+		same := &carrier{Context: c.Context, terms: c.terms}
 		same.terms.bounded, without = Of(c.Context).bounded, same
 	}
 	return c.until - clock.Now(), without, true
@@ -87,44 +95,28 @@ func (t *Terms) Loop() (timeout time.Duration, call context.Context) {
 
 // End ends the context, as a context.CancelFunc does, if it has a timeout.
 func (c *Context) End() {
-	if c == nil {
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.ended = true
-	if c.cancel != nil {
-		c.cancel()
+	if c != nil && !c.timer.CompareAndSwap(nil, unwaited) {
+		c.timer.Load().cancel()
 	}
 }
 
 // wait returns the context that has the timer, and creates it if necessary.
 func (c *Context) wait() context.Context {
-	if c.until == 0 {
-		return c.Context
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	switch {
-	case c.waited != nil:
-	case c.ended: // End was called before the timeout, so the cause is not the timeout, even if that has passed since
-		c.waited, c.cancel = context.WithCancel(c.Context)
-		c.cancel()
-	default:
-		c.waited, c.cancel = context.WithTimeoutCause(c.Context, c.until-clock.Now(), ErrTimeout)
-	}
-	return c.waited
-}
-
-// latest returns the context with the timer if there is one, otherwise the parent.
-func (c *Context) latest() context.Context {
-	if c.until == 0 {
-		return c.Context
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.waited != nil {
-		return c.waited
+	for c.until != 0 {
+		old := c.timer.Load()
+		if old != nil && old != unwaited {
+			return old.Context
+		}
+		t := new(timer)
+		if old == unwaited { // End was called before the timeout, so the cause is not the timeout, even if that has passed since
+			t.Context, t.cancel = context.WithCancel(c.Context)
+			t.cancel()
+		} else {
+			t.Context, t.cancel = context.WithTimeoutCause(c.Context, c.until-clock.Now(), ErrTimeout)
+		}
+		if !c.timer.CompareAndSwap(old, t) {
+			t.cancel()
+		}
 	}
 	return c.Context
 }
@@ -137,9 +129,7 @@ func (c *Context) Err() error {
 	if c.until == 0 {
 		return c.Context.Err()
 	}
-	c.mu.Lock()
-	over := c.waited != nil || c.ended
-	c.mu.Unlock()
+	over := c.timer.Load() != nil
 	switch late := clock.Now() >= c.until; {
 	case late: // the timer may not have fired yet
 		w := c.wait()
@@ -168,5 +158,8 @@ func (c *Context) Value(key any) any {
 	if IsKey(key) {
 		return &c.terms
 	}
-	return c.latest().Value(key)
+	if t := c.timer.Load(); t != nil && t.Context != nil {
+		return t.Value(key)
+	}
+	return c.Context.Value(key)
 }

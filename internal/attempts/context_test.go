@@ -3,6 +3,7 @@ package attempts
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -85,6 +86,22 @@ func TestOneContext(t *testing.T) {
 		}
 		if _, without, ok := own.Bounded(); ok != (timeout > 0) || ok && (!IsProbe(without, call) || Of(without).Number() != 3) {
 			t.Errorf("%s: without its timeout the attempt is another one", name)
+		}
+	}
+}
+
+// TestEndsForAllWhoWait checks that those who begin to wait at the same time, and while the attempt ends, get the same channel.
+func TestEndsForAllWhoWait(t *testing.T) {
+	for range 1000 {
+		ctx, own := Of(t.Context()).Begin(t.Context(), t.Context(), 1, time.Hour)
+		var done [2]<-chan struct{}
+		var all sync.WaitGroup
+		all.Go(func() { done[0] = ctx.Done() })
+		all.Go(own.End)
+		all.Go(func() { done[1] = ctx.Done() })
+		all.Wait()
+		if done[0] != done[1] || done[0] != ctx.Done() || ctx.Err() != context.Canceled {
+			t.Fatalf("they wait for %v, and it has ended with %v", done, ctx.Err())
 		}
 	}
 }

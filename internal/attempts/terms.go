@@ -16,6 +16,15 @@ import (
 // Terms are all that a context says about the calls that are made with it. They are one value, so that a call has to look for
 // them only once, however long its chain of contexts is. They never change: a context that says something else has a copy.
 type Terms struct {
+	*Lasting // apart, so that the context of each attempt need not copy it
+
+	// Of which attempt the context is. Calls made within that inherit all of it.
+	tier    tier     // which one it is, and what came before
+	bounded *Context // the attempt, if it has a timeout; nil again for a request that is served within it
+}
+
+// Lasting is the part of the Terms that seldom changes from one attempt to the next.
+type Lasting struct {
 	// What the program wants, whatever is configured.
 	Timeout  time.Duration // of each attempt; 0: as configured; negative: none
 	Attempts int           // how many a call may make; 0: as configured
@@ -23,22 +32,17 @@ type Terms struct {
 	LongPoll bool // calls wait for news, and may well end without any
 	Unhedged bool
 
-	// Of which attempt the context is. Calls made within that inherit all of it.
-	hedges, probes uint8        // within how many of them; see IsHedge
-	tier           tier         // what came before
-	bounded        *Context     // the attempt, if it has a timeout; nil again for a request that is served within it
-	renew          *atomic.Bool // see Renew; nil: there is no need
-
-	// What adapters and servers say.
+	// What adapters, servers and breakers say.
 	Stopwatch *Stopwatch // nil: all of an attempt's time counts
 	until     *Until
 	serving   *serving
+	renew     *atomic.Bool // see Renew; nil: there is no need
 }
 
 type termsKey struct{}
 
 // usual are the Terms of a context that says nothing.
-var usual = Terms{Priority: Priority{Most: rank.CriticalPlus}}
+var usual = Terms{Lasting: &Lasting{Priority: Priority{Most: rank.CriticalPlus}}}
 
 // Of returns the Terms of a context. They are never nil. Do not change them.
 func Of(ctx context.Context) *Terms {
@@ -51,15 +55,17 @@ func Of(ctx context.Context) *Terms {
 // IsKey reports whether key is the one by which contexts tell their Terms.
 func IsKey(key any) bool { return key == (termsKey{}) }
 
-// carrier is a context with Terms of its own. The other contexts of this package embed one, to be a single allocation each.
+// carrier is a context with Terms of its own. Other contexts embed one, to be a single allocation each.
 type carrier struct {
 	context.Context //nolint:containedctx // it is a context itself
 	terms           Terms
+	lasting         Lasting
 }
 
 // derive makes c a child of parent, and returns its Terms, which may be changed until c is used.
 func (c *carrier) derive(parent context.Context) *Terms {
 	c.Context, c.terms = parent, *Of(parent)
+	c.lasting, c.terms.Lasting = *c.terms.Lasting, &c.lasting
 	return &c.terms
 }
 
@@ -98,34 +104,33 @@ func (t *Terms) Limit(configured time.Duration) time.Duration {
 // WithHedge marks a context as belonging to a hedge: an attempt that is sent while another one
 // of the same call is under way.
 func WithHedge(ctx context.Context) context.Context {
-	return With(ctx, func(t *Terms) { t.hedges++ })
+	return With(ctx, func(t *Terms) { t.tier.hedges++ })
 }
 
 // IsHedge reports whether the attempt with context ctx is a hedge of the call that was made
 // with the context call. It does not matter whether that call is itself made within a hedge.
 func IsHedge(ctx, call context.Context) bool {
-	n := Of(ctx).hedges
-	return n != 0 && n != Of(call).hedges
+	n := Of(ctx).tier.hedges
+	return n != 0 && n != Of(call).tier.hedges
 }
 
 // WithProbe returns the context of an attempt with which a breaker tests whether its endpoint has recovered.
 func WithProbe(ctx context.Context) context.Context {
-	c := new(Context)
-	c.derive(ctx).probes++
+	c := &Context{Context: ctx, terms: *Of(ctx)}
+	c.terms.tier.probes++
 	return c
 }
 
 // IsProbe is IsHedge for probes. A probe may last for long and make many calls, such as one that has opened a stream.
 func IsProbe(ctx, call context.Context) bool {
-	n := Of(ctx).probes
-	return n != 0 && n != Of(call).probes
+	n := Of(ctx).tier.probes
+	return n != 0 && n != Of(call).tier.probes
 }
 
 // WithRenew returns the context of an attempt that had better use a new connection.
 func WithRenew(ctx context.Context) context.Context {
-	c := new(Context)
-	c.derive(ctx).renew = new(atomic.Bool)
-	return c
+	told := With(ctx, func(t *Terms) { t.renew = new(atomic.Bool) })
+	return &Context{Context: ctx, terms: *Of(told)} // for Begin to complete
 }
 
 // Renew reports whether the attempt had better use a new connection. Only the first to ask is told, since calls to others that are made

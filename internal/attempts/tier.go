@@ -15,9 +15,12 @@ const MaxPrevious = 10
 
 // tier says which attempt of a call a context belongs to.
 type tier struct {
-	number   int32         // of the attempt; 0 if there is none after the first
+	hedges, probes uint8 // within how many of them the context is; see IsHedge
+
+	// The rest counts only for a while; see now.
 	previous int8          // how many attempts came before, in tiers further up as well
 	told     bool          // only a client says so, and nobody knows whether it is true
+	number   int32         // of the attempt; 0 if there is none after the first
 	began    time.Duration // by clock.Now; 0 if nothing came before
 }
 
@@ -26,17 +29,18 @@ type tier struct {
 const repeating = 10 * time.Second
 
 // now returns the tier as far as it still counts.
-func (t tier) now() tier {
+func (t *tier) now() tier {
 	if t.began != 0 && clock.Now()-t.began >= repeating {
-		return tier{}
+		return tier{hedges: t.hedges, probes: t.probes}
 	}
-	return t
+	return *t
 }
 
 // again returns the tier of the n-th attempt of a call that is made within this one, which is not the first.
-func (t tier) again(n int) tier {
-	t = t.now()
-	return tier{int32(n), int8(min(int(t.previous)+n-1, MaxPrevious)), t.told, clock.Now()}
+func (t *tier) again(n int) tier {
+	next := t.now()
+	next.number, next.previous, next.began = int32(n), int8(min(int(next.previous)+n-1, MaxPrevious)), clock.Now()
+	return next
 }
 
 // Repeats reports whether the calls are part of a retry that this process makes.
