@@ -49,7 +49,7 @@ var arrows = []struct {
 		reason: "they need only the words; what the calls of this process share is for those who carry out decisions",
 	},
 	{
-		from:   []string{"internal/attempts"},
+		from:   []string{"internal/attempts", "internal/host", "internal/middleware"},
 		never:  []string{"retry", "breaker", "failover", "gossip", "otel", "net/http"},
 		reason: "it binds those who send attempts and those who decide about them, over any protocol",
 	},
@@ -57,6 +57,12 @@ var arrows = []struct {
 		from:   []string{"retry"},
 		never:  []string{"breaker", "failover", "gossip", "otel"},
 		reason: "refusals are known by NotSent, not by their package",
+	},
+	{
+		from:   []string{"retry", "breaker", "failover"},
+		never:  []string{"internal/middleware", "retry/retryhttp"},
+		except: []string{"retry/retryhttp", "retry/retrygrpc"},
+		reason: "a client links nothing that only servers need",
 	},
 	{
 		from:   []string{"breaker"},
