@@ -69,9 +69,10 @@ func (b *Breaker) begin(ctx context.Context, at *attempt, n int) (refusal error)
 			return err
 		}
 	}
-	now, ok := clock.Now(), false
-	at.start, at.wait = now, b.timeout(ctx, t)
-	if at.room, ok = b.shared.Counted(now); !ok && !at.patient() {
+	now := clock.Now()
+	room, ok := b.shared.Counted(now)
+	at.start, at.wait, at.room = now, b.timeout(ctx, t), room
+	if !ok && !at.patient() {
 		if refusal = b.room(at, n); refusal != nil {
 			return refusal
 		}

@@ -49,10 +49,9 @@ func (t *Terms) Begin(call, ctx context.Context, n int, timeout time.Duration) (
 		return ctx, nil
 	}
 	c, _ := ctx.(*Context)
-	switch above, _ := call.(*Context); {
-	case c == nil || c == above: // in a call that is itself made within an attempt, ctx may be the context of that one
+	if above, _ := call.(*Context); c == nil || c == above { // in a call that is itself made within an attempt, ctx may be the context of that one
 		c = &Context{Context: ctx, terms: *t, marked: n > 1}
-	default:
+	} else {
 		c.marked = true
 	}
 	if n > 1 {
