@@ -158,7 +158,7 @@ func TestCallsAfterTheEnd(t *testing.T) {
 // Calls for one request may be made side by side.
 func TestSideBySide(t *testing.T) {
 	needs = needed{}
-	ctx, r := request(t)
+	ctx, _ := request(t)
 	var calls sync.WaitGroup
 	for i := range 8 {
 		service := string(rune('a' + i))
@@ -173,8 +173,8 @@ func TestSideBySide(t *testing.T) {
 		})
 	}
 	calls.Wait()
-	if got, _ := r.End(); len(got) != 1 || got[0].Service != "d" {
-		t.Errorf("failed are %v", got)
+	if below, word := End(ctx, true); !below || word != "d" {
+		t.Errorf("the fault is below: %v, %q", below, word)
 	}
 }
 
