@@ -10,7 +10,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/ledger"
 	"github.com/murmuration-go/murmuration/internal/route"
-	"github.com/murmuration-go/murmuration/internal/served"
 )
 
 // notice remembers whether the last attempt of the group has reached anybody. It is for refusals: a breaker does not
@@ -23,15 +22,16 @@ func (g *Group) notice(err error) {
 
 // awaits reports whether the call goes on although it would end, or pay for a retry, because nobody can be reached. It
 // has then waited, and chosen the endpoint of the next attempt. Since nothing was sent, that costs no token.
-func (w *way) awaits(ctx context.Context, g *Group, err error, ran bool) (next route.Step, ok bool) {
+func (w *way) awaits(ctx context.Context, err error, ran bool) bool {
+	g := w.group
 	switch {
 	case !ran:
 		e, ok := err.(*breaker.OpenError)
 		if !ok || e.Source != breaker.SourceLocal || e.Phi > 0 || e.Surge || !g.lost.Load() {
-			return next, false
+			return false
 		}
 	case !attempts.Unreached(err) || !w.call.MayDivert(ctx, err):
-		return next, false
+		return false
 	}
 	room := ledger.NoDeadline
 	if d, limited := ctx.Deadline(); limited {
@@ -39,31 +39,16 @@ func (w *way) awaits(ctx context.Context, g *Group, err error, ran bool) (next r
 	}
 	now, p := clock.Now(), &g.config.Retry
 	wait, ok := w.await.Again(now, g.config.Await, room, ledger.Backoff{Base: p.BaseDelay, Max: p.MaxDelay}, rand.Float64())
-	if !ok || !pause(ctx, wait) {
-		return next, false
+	if !ok || !attempts.Sleep(ctx, wait) {
+		return false
 	}
-	served.Waited(ctx, now, clock.Now())
+	w.terms.Request().Waited(now, clock.Now())
 	if ran {
 		w.call.Unreached(err)
 	} else { // the next attempt may be the probe, so that the call finds out soon
 		g.probesEarly(w.targets[w.course.At()])
 	}
-	if w.routes = g.routes.Load(); w.before != nil { // a lookup may have found the service meanwhile
-		w.routes = g.present(w.routes)
-	}
 	w.course, w.refusal, w.left = route.Call{}, nil, diversion{}
-	return w.course.Begin(&w.Table, w.routes), true
-}
-
-// pause waits for d. It returns false if the call ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return ctx.Err() == nil
-	case <-ctx.Done():
-	case <-attempts.End(ctx):
-	}
-	return false
+	w.begin() // a lookup may have found the service meanwhile
+	return true
 }
