@@ -17,8 +17,10 @@ import (
 )
 
 // Cluster is this process's membership of a cluster. Its methods are safe for concurrent use. A
-// nil *Cluster stands for "no cluster", and all methods work on it.
+// nil *Cluster stands for "no cluster", and all methods work on it. The same holds for a zero Cluster.
 type Cluster struct{ member member }
+
+func (c *Cluster) isNone() bool { return c == nil || c.member == nil }
 
 var (
 	_ hub.Keeper = (*Cluster)(nil)
@@ -87,7 +89,7 @@ type Member struct {
 // then the error says which, and Close gives the message up to a second. From then on the member follows local rules. It
 // cannot join again: call Close next. Leaving twice does nothing.
 func (c *Cluster) Leave(ctx context.Context) error {
-	if c == nil {
+	if c.isNone() {
 		return nil
 	}
 	return c.member.Leave(ctx)
@@ -103,7 +105,7 @@ func (c *Cluster) Leave(ctx context.Context) error {
 // Close usually takes some milliseconds. If this member is just probing a peer that does not
 // answer, Close waits until the probe times out: about a second, and at most ten.
 func (c *Cluster) Close() error {
-	if c == nil {
+	if c.isNone() {
 		return nil
 	}
 	return c.member.Close()
@@ -111,7 +113,7 @@ func (c *Cluster) Close() error {
 
 // Name returns Config.Cluster. The name of this member is in Health.
 func (c *Cluster) Name() string {
-	if c == nil {
+	if c.isNone() {
 		return ""
 	}
 	return c.member.Name()
@@ -119,7 +121,7 @@ func (c *Cluster) Name() string {
 
 // Addr returns this member's address. Other members put it into Config.Seeds to find this one.
 func (c *Cluster) Addr() string {
-	if c == nil {
+	if c.isNone() {
 		return ""
 	}
 	return c.member.Addr()
@@ -127,7 +129,7 @@ func (c *Cluster) Addr() string {
 
 // Zone returns Config.Zone. Package failover prefers endpoints in this zone.
 func (c *Cluster) Zone() string {
-	if c == nil {
+	if c.isNone() {
 		return ""
 	}
 	return c.member.Zone()
@@ -135,7 +137,7 @@ func (c *Cluster) Zone() string {
 
 // Members returns the live members, including this one, sorted by name.
 func (c *Cluster) Members() []Member {
-	if c == nil {
+	if c.isNone() {
 		return nil
 	}
 	return c.member.Members()
@@ -143,7 +145,7 @@ func (c *Cluster) Members() []Member {
 
 // Health returns the state of the coordination. It is at most one tick (250 ms) old.
 func (c *Cluster) Health() Health {
-	if c == nil {
+	if c.isNone() {
 		return Health{Reason: "no cluster: gossip.Join was not called or has failed; working with local rules"}
 	}
 	return c.member.Health()
@@ -161,7 +163,7 @@ func (c *Cluster) Health() Health {
 // It takes up to ten seconds for each 16 members that do not answer, and ends early when ctx
 // ends. Health.Unreachable has what the member notices by itself, after half a minute or more.
 func (c *Cluster) Probe(ctx context.Context) Probed {
-	if c == nil || c.member.Closed() {
+	if c.isNone() || c.member.Closed() {
 		return Probed{}
 	}
 	return c.member.Probe(ctx)
@@ -170,7 +172,7 @@ func (c *Cluster) Probe(ctx context.Context) Probed {
 // Endpoints returns the endpoints that this process uses, sorted by service and name. There are
 // none if the cluster is closed or nil.
 func (c *Cluster) Endpoints() []Endpoint {
-	if c == nil {
+	if c.isNone() {
 		return nil
 	}
 	return c.member.Endpoints()
@@ -181,7 +183,7 @@ func (c *Cluster) Endpoints() []Endpoint {
 // restricts only its retries is left out, since that may change with every probe. There are none if the
 // cluster is closed or nil.
 func (c *Cluster) Decisions(n int) []Decision {
-	if c == nil {
+	if c.isNone() {
 		return nil
 	}
 	return c.member.Decisions(n)
@@ -190,7 +192,7 @@ func (c *Cluster) Decisions(n int) []Decision {
 // Budgets returns the retry budgets of this process that take part in the cluster, sorted by
 // service. There are none if the cluster is closed or nil.
 func (c *Cluster) Budgets() []Budget {
-	if c == nil {
+	if c.isNone() {
 		return nil
 	}
 	return c.member.Budgets()
@@ -201,7 +203,7 @@ func (c *Cluster) Budgets() []Budget {
 // endpoints of services that are in use, and the last 15 minutes of each, in 29 kB. A nil Cluster
 // has no history.
 func (c *Cluster) History(service string, since time.Time) History {
-	if c == nil {
+	if c.isNone() {
 		return History{}
 	}
 	return c.member.History(service, since)
@@ -211,7 +213,7 @@ func (c *Cluster) History(service string, since time.Time) History {
 // most a second ago. They are in the order in which the endpoints were first seen, and recorded
 // from the first call of History on.
 func (c *Cluster) Verdicts() []Verdict {
-	if c == nil {
+	if c.isNone() {
 		return nil
 	}
 	return c.member.Verdicts()
@@ -221,7 +223,7 @@ func (c *Cluster) Verdicts() []Verdict {
 // of other members, which this one was told of when it joined; Incident.Member says whose they are.
 // Do not change their Course.
 func (c *Cluster) Incidents() []Incident {
-	if c == nil {
+	if c.isNone() {
 		return nil
 	}
 	return c.member.Incidents()
@@ -236,14 +238,14 @@ func (c *Cluster) Incidents() []Incident {
 // tell what the cluster would have done. Operators' orders have no effect on it. An operator can put
 // all members into this state by an order of the kind LocalRules.
 func (c *Cluster) Suspend() {
-	if c != nil {
+	if !c.isNone() {
 		c.member.Suspend()
 	}
 }
 
 // Resume ends Suspend: what the cluster advises by now is in force at once.
 func (c *Cluster) Resume() {
-	if c != nil {
+	if !c.isNone() {
 		c.member.Resume()
 	}
 }
@@ -258,7 +260,7 @@ func (c *Cluster) Resume() {
 // The error is a *ConfigError for each fault, as from Validate. Encryption cannot be turned on or off
 // while a member runs.
 func (c *Cluster) SetKeys(keys [][]byte) error {
-	if c == nil {
+	if c.isNone() {
 		return nil
 	}
 	return c.member.SetKeys(keys)
@@ -267,7 +269,7 @@ func (c *Cluster) SetKeys(keys [][]byte) error {
 // SetOperators replaces Config.Operators while the member runs. Overrides that were signed with a key
 // that is not among them any more end here at once. Give all members the same keys.
 func (c *Cluster) SetOperators(operators []ed25519.PublicKey) error {
-	if c == nil {
+	if c.isNone() {
 		return nil
 	}
 	return c.member.SetOperators(operators)
@@ -277,7 +279,7 @@ func (c *Cluster) SetOperators(operators []ed25519.PublicKey) error {
 // already known, it does nothing. The error is an *OverrideError, unless the cluster is nil or
 // closed.
 func (c *Cluster) PlaceOverride(signed []byte) (Override, error) {
-	if c == nil || c.member.Closed() {
+	if c.isNone() || c.member.Closed() {
 		return Override{}, errors.New("gossip: cannot place an override: this process has not joined a cluster, or has closed its membership")
 	}
 	return c.member.PlaceOverride(signed)
@@ -287,7 +289,7 @@ func (c *Cluster) PlaceOverride(signed []byte) (Override, error) {
 // only a later release knows, so that their Kind.Known is false. This member passes them on but
 // does not obey them.
 func (c *Cluster) Overrides() []Override {
-	if c == nil {
+	if c.isNone() {
 		return nil
 	}
 	return c.member.Overrides()
@@ -307,7 +309,7 @@ func (c *Cluster) CoordService(name string) joint.Service {
 // failover.Group that is closed one day. The caller then calls done. The service is forgotten ten
 // seconds after its last user has done so.
 func (c *Cluster) HoldService(name string) (s *hub.Service, done func()) {
-	if c == nil {
+	if c.isNone() {
 		return nil, func() {}
 	}
 	return c.member.HoldService(name)
@@ -317,7 +319,7 @@ func (c *Cluster) HoldService(name string) (s *hub.Service, done func()) {
 // failover.Group calls it to work out which endpoints each member uses. If the Cluster is nil, left
 // or closed, there are none.
 func (c *Cluster) CoordMembers() (self string, all []hub.Member) {
-	if c == nil {
+	if c.isNone() {
 		return "", nil
 	}
 	return c.member.CoordMembers()
@@ -330,7 +332,7 @@ func (c *Cluster) CoordMembers() (self string, all []hub.Member) {
 // It returns nil, which stands for "no cluster", if the Cluster is nil or closed, if the name is empty, longer than 64 bytes
 // or not UTF-8, and if 256 other quotas are in use.
 func (c *Cluster) HoldQuota(name string, create func() limits.Quota) (q limits.Quota, done func()) {
-	if c == nil {
+	if c.isNone() {
 		return nil, func() {}
 	}
 	return c.member.HoldQuota(name, create)
@@ -338,7 +340,7 @@ func (c *Cluster) HoldQuota(name string, create func() limits.Quota) (q limits.Q
 
 // CoordQuotas returns this process's parts in the quotas that it uses, by name. Package console shows them.
 func (c *Cluster) CoordQuotas() []limits.Quota {
-	if c == nil {
+	if c.isNone() {
 		return nil
 	}
 	return c.member.CoordQuotas()
