@@ -30,6 +30,7 @@ type row struct {
 
 	credit        float64       // use that is believed at once
 	counted       float64       // what was accepted of it in the last minute or so; it can give back no more
+	open          float64       // what it has sent in the last second or so, and was not refused yet
 	sent, refused float64       // in this epoch
 	lately        outcome       // in the last seconds
 	openedAt      time.Duration // when it last said that the vendor accepts calls again
@@ -43,7 +44,7 @@ func (r *row) Name() string { return r.member }
 // believe returns what a member has used and what it was refused, as far as that can be true.
 func (s *Steward) believe(now time.Duration, r *row, used, refused float64) (float64, float64) {
 	if s.limit == 0 || s.law.rate(1) >= most {
-		return max(used, 0), min(max(refused, 0), max(used, 0))
+		return max(used, 0), r.refusals(now, used, refused)
 	}
 	d := since(now, r.heard)
 	unit := min(max(s.unit, 1), max(s.burst/10, 1))
@@ -54,10 +55,18 @@ func (s *Steward) believe(now time.Duration, r *row, used, refused float64) (flo
 	r.credit = min(r.credit+d*max(1.25*told, s.own()), max(s.burst/4, 10*unit))
 	r.counted *= fade(d, 60)
 	used = max(min(used, r.credit), -r.counted)
-	refused = min(max(refused, 0), max(used, 0))
+	refused = r.refusals(now, used, refused)
 	r.credit -= used
 	r.counted += used - refused
 	return used, refused
+}
+
+// refusals returns as much of what a member was refused as it has sent lately: the answer may come a report later than the call.
+func (r *row) refusals(now time.Duration, used, refused float64) float64 {
+	r.open = r.open*fade(since(now, r.heard), 1) + max(used, 0)
+	refused = min(max(refused, 0), r.open)
+	r.open -= refused
+	return refused
 }
 
 // judge ends an epoch of the law. It returns true if the vendor has nothing left.

@@ -106,7 +106,7 @@ func (w *recent) eases(now time.Duration) time.Duration {
 // next takes in that the vendor has refused a call, as all since then, and returns after how long to try again if it does not say that: after
 // as long as it has lasted already, then after a quiet minute, which some vendors want, and then soon, since it can only be over by itself.
 func (w *recent) next(now, since time.Duration) time.Duration {
-	if now-w.refused >= mostWait {
+	if now-max(w.refused, since) >= mostWait {
 		w.quiet = now
 	}
 	w.refused = now
@@ -115,8 +115,10 @@ func (w *recent) next(now, since time.Duration) time.Duration {
 		after = max(lasted, leastWait)
 	} else if w.quiet < since || now-w.quiet > 4*mostWait {
 		after = mostWait
+	} else if lasted > mostWait {
+		after /= 2
 	}
-	return min(after, max(w.eases(now), lasted/4))
+	return min(after, max(w.eases(now), lasted/8))
 }
 
 // refuses takes in that the vendor has refused everything since some seconds ago.
@@ -148,8 +150,8 @@ func (w *recent) opens(now time.Duration) {
 	case !w.shut:
 	case now-w.tried < 3*epoch: // chance
 		w.found, w.last = w.before[0], w.before[1]
-	case w.full && now-w.refused > time.Minute:
-		w.found, w.tried = w.last, now
+	case w.full && now-w.refused > time.Minute && !near(w.last, w.count):
+		w.found, w.tried = .97*w.last, now // calls under way count on either side of a window's end
 	}
 	w.shut = false
 }
