@@ -55,6 +55,7 @@ func (s *Steward) believe(now time.Duration, r *row, used, refused float64) (flo
 	r.credit = min(r.credit+d*max(1.25*told, s.own()), max(s.burst/4, 10*unit))
 	r.counted *= fade(d, 60)
 	used = max(min(used, r.credit), -r.counted)
+	r.open = min(r.open, r.counted)
 	refused = r.refusals(now, used, refused)
 	r.credit -= used
 	r.counted += used - refused
