@@ -17,6 +17,9 @@
 // A member has a token bucket that fills at the second largest of the three levels. A call only looks at that bucket, and never waits for
 // the network. Calls that have to wait stand in line, first come, first served.
 //
+// Stewards keep a sum of what was used too much or too little, and correct the level by it. For some seconds after a steward was appointed or
+// the fleet has grown, members may report to others. Then it leaves them their parts, and saves nothing up.
+//
 // # Calls at the same time
 //
 // If Limit.Per is 0, the limit is one on calls under way: see held.go. A call keeps its place until Settle says that it costs nothing any
@@ -42,5 +45,6 @@
 //   - The limit divided by the number of replicas: half of it stays unused if some are busier than others.
 //   - A model of the vendor's bucket or window, corrected by headers: wrong wherever a vendor does something else.
 //   - A cut by a fixed part for each refusal: one in a hundred that has nothing to do with the limit costs most of the calls.
+//   - Trying more soon after each cut: a little more gets through in waves, and twice as many are refused where the limit is lower than stated.
 //   - No reserve for those who cannot be heard: 5 to 10 % of the calls refused while the network is cut.
 package quota

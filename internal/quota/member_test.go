@@ -189,3 +189,41 @@ func TestLearnsBucket(t *testing.T) {
 		}
 	}
 }
+
+// TestPauses: if a vendor refuses everything and does not say for how long, calls try soon, then later, and then after a quiet minute. What
+// was before makes no difference.
+func TestPauses(t *testing.T) {
+	m := quota.NewMember(0, quota.Config{Limit: quota.Limit{Count: 6000, Per: time.Minute}})
+	for _, begin := range []time.Duration{time.Hour, 2 * time.Hour} {
+		var tries []time.Duration
+		for now := begin; now < begin+2*time.Minute; now += 50 * time.Millisecond {
+			if _, ok := m.Take(now, 1, 0); ok {
+				tries = append(tries, now-begin)
+				m.Heard(now, 1, quota.Status{Refused: true})
+			}
+		}
+		quiet := time.Duration(0)
+		for i := range tries[1:] {
+			quiet = max(quiet, tries[i+1]-tries[i])
+		}
+		if tries[1] > time.Second || quiet < time.Minute || len(tries) > 20 {
+			t.Errorf("from %v on calls try after %v", begin, tries)
+		}
+		m.Take(begin+10*time.Minute, 1, 0)
+		m.Heard(begin+10*time.Minute, 1, quota.Status{})
+	}
+}
+
+// TestRefusalsLeaveWhatIsLeft: headers are not old because what is left stays the same while calls are refused.
+func TestRefusalsLeaveWhatIsLeft(t *testing.T) {
+	m := quota.NewMember(0, quota.Config{})
+	s := quota.Status{HasLeft: true, Limit: 600, Per: time.Minute}
+	m.Heard(0, 1, s)
+	s.Refused = true
+	for range 50 {
+		m.Heard(time.Second, 1, s)
+	}
+	if got := m.Explain(time.Second).Limit; got.Count != 600 {
+		t.Errorf("the limit is %+v", got)
+	}
+}

@@ -1,0 +1,48 @@
+package quota
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// busy has the first members of fifty report that they want 8 calls a second, and send 2.
+func busy(s *Steward, now time.Duration, members int) {
+	for m := range members {
+		s.Report(now, fmt.Sprint(m), 1, uint64(now/Tick)+1, Report{Want: 8, Next: 1, Limit: 100, Burst: 100, Used: 2 * now.Seconds(), Lately: .5, Unit: 1})
+	}
+}
+
+// TestAppointedMeanwhile: a steward that is new hears only the members who know of it. It leaves the others their parts for a while, unless
+// it hears a single one, which is how a quota begins to be used.
+func TestAppointedMeanwhile(t *testing.T) {
+	for _, tc := range []struct {
+		heard       int
+		after       time.Duration
+		least, most float64
+	}{{25, 3 * time.Second, 1.5, 2.1}, {25, 20 * time.Second, 4, 8}, {1, time.Second, 90, 300}} {
+		s := NewSteward(0)
+		s.Meet(50, 0, everybody)
+		level := 0.
+		for now := time.Duration(0); now <= tc.after; now += Tick {
+			busy(s, now, tc.heard)
+			level = s.level(now)
+		}
+		if level < tc.least || level > tc.most {
+			t.Errorf("with %d of 50 heard the level is %.3g after %v, want %v to %v", tc.heard, level, tc.after, tc.least, tc.most)
+		}
+	}
+}
+
+// TestRefusedLater: the refusal of a call may come in the report after that of the call, but not of more calls than were sent.
+func TestRefusedLater(t *testing.T) {
+	for claimed, want := range map[float64]float64{3: 3, 1e6: 4} {
+		s := NewSteward(0)
+		s.Report(0, "a", 1, 1, Report{Next: 1, Limit: 100, Burst: 100})
+		s.Report(Tick, "a", 1, 2, Report{Next: 1, Limit: 100, Burst: 100, Used: 4})
+		s.Report(2*Tick, "a", 1, 3, Report{Next: 1, Limit: 100, Burst: 100, Used: 4, Refused: claimed})
+		if got := s.rows.Get("a").refused; got < 3 || got > want {
+			t.Errorf("of %v refusals %v count, want 3 to %v", claimed, got, want)
+		}
+	}
+}
