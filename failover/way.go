@@ -172,7 +172,7 @@ func (w *way) refused(err error) {
 	if !ok {
 		e = &breaker.OpenError{}
 	}
-	w.step = w.course.Refused(&w.Table, w.routes, route.Refusal{By: e.Source, Some: e.Phi > 0, Retry: e.Retry, Surge: e.Surge, Down: e.Evidence.Stalled()})
+	w.step = w.course.Refused(&w.Table, w.routes, route.Refusal{By: e.Source, Some: e.Phi > 0, Retry: e.Retry, Surge: e.Surge})
 }
 
 // retry waits for a retry, if there is to be one.

@@ -10,7 +10,7 @@
 //
 //  1. While answers are quick, all calls go.
 //  2. If answers are late, or as many calls are under way as would make them late, then as many go as the endpoint answers,
-//     less what lets the others leave its queue within the time that callers wait.
+//     less what lets the others leave its queue within the time that callers wait. That is not so while its siblings take them.
 //  3. If nobody is answered, a few probes go. As soon as two members get answers, most of what the endpoint has answered
 //     before may go again.
 //  4. Otherwise the share grows: quickly up to what the endpoint has answered before, and then by a fifth in the time in which a
@@ -50,6 +50,7 @@ const (
 	triesOf   = .05 // and of all calls, but not more than probes
 	fewEnded  = 10  // attempts in a tick below which what is answered a second is averaged over more ticks
 	failing   = .07 // share of failures from which an endpoint does not count as well
+	relieves  = .25 // share of its calls that siblings take from which late answers are left to them: they have less to do
 	granted   = 1.5 // retries that a success pays for, as members of earlier releases hear it
 
 	heardFor = 2 * time.Second // without an answer, after which only those few tries go
@@ -92,6 +93,7 @@ type seen struct {
 	present  int     // reporters
 	timeout  float64 // seconds that callers wait
 	usual    float64 // seconds that answers take when all is well
+	relief   float64 // share of its calls that its siblings take; see package avoid
 	inForce  float64 // the share in force, on which at least two stewards agree
 }
 
@@ -121,7 +123,7 @@ func (r *room) step(now time.Duration, t *seen) Why {
 	if r.contradicted(now, t) {
 		return Returns
 	}
-	switch late := t.latency > quick || t.latency > queue && (r.phi < 1 || under > quick*x); {
+	switch late := t.relief < relieves && (t.latency > quick || t.latency > queue && (r.phi < 1 || under > quick*x)); {
 	case t.ok == 0 && t.missing >= nobody && enough(t.waiting, t.present):
 		if r.silent == 0 {
 			r.silent = now

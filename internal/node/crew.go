@@ -70,6 +70,7 @@ func (s *crew) step(now time.Duration) {
 			s.forget(d.endpoint)
 			continue
 		}
+		d.law.Relieved(d.relief)
 		d.law.Step(now)
 	}
 	s.compare(now)
