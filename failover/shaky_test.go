@@ -1,0 +1,55 @@
+package failover_test
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/joint"
+)
+
+// TestShakyPods checks that a pod at which the cluster has just held back calls takes neither those of its sibling nor retries, and that
+// the error says on what evidence.
+func TestShakyPods(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := inCluster("a", "b")
+		c.Endpoints[1].Priority, c.Endpoints[1].Zone = c.Endpoints[0].Priority, c.Endpoints[0].Zone
+		g := group(t, c)
+		held := coord.Advice{
+			Phi: 1, Mode: joint.RetryNone, Source: coord.SourceCluster, Fresh: 3, AsOf: clock.Now(),
+			Evidence: coord.Evidence{Steward: "steward", Outcomes: 10},
+		}
+		well, shaky := coord.Advice{Phi: coord.PhiFull, Fresh: 3}, coord.Advice{Phi: coord.PhiFull, Fresh: 3, Shaky: &held}
+		refused := func() (n int) {
+			for range 100 {
+				if _, err := call(t, g); errors.Is(err, breaker.ErrOpen) {
+					n++
+				}
+			}
+			return n
+		}
+		advise(s, "a", held)
+		if advise(s, "b", well); refused() > 0 {
+			t.Error("calls are refused though a sibling is well")
+		}
+		if advise(s, "b", shaky); refused() == 0 {
+			t.Error("a shaky sibling takes all calls")
+		}
+
+		advise(s, "a", shaky)
+		went, err := call(t, g, "a", "b")
+		var open *breaker.OpenError
+		if len(went) != 1 || !errors.As(err, &open) || !open.Retry || open.Source != breaker.SourceCluster || open.Evidence.Steward != "steward" {
+			t.Errorf("a call that fails went to %q: %v", went, err)
+		}
+		advise(s, "a", well)
+		advise(s, "b", well)
+		if went, _ := call(t, g, "a", "b"); !slices.Contains(went, "a") || !slices.Contains(went, "b") {
+			t.Errorf("afterwards it went to %q", went)
+		}
+	})
+}
