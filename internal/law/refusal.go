@@ -40,17 +40,19 @@ func (r *refusal) step(t *seen) {
 	r.squared += (sent*sent - r.squared) * counts
 	before := unsure*counts*r.sent + .01
 	brings := (r.both - r.sent*r.answered + before*(1-share)) / (r.squared - r.sent*r.sent + before) // answers that one attempt more brings
+	tooMany := min(max(1-fills*r.ok/Tick.Seconds()/max(t.wanted, .01), .01), .99)
+	r.on = max(r.on-1, 0)
 	switch {
 	case share > down:
 		r.back, r.on = 0, 0
 	case share > refuses && brings < (1-share)/4 && enough(min(t.answered, t.refused), t.present),
 		r.back > 0 && share > refuses/3 && brings < (1-share)/4:
 		r.begin()
-		r.back = min(max(1-fills*r.ok/Tick.Seconds()/max(t.wanted, .01), .01), .99)
-	case r.back > 0:
+		r.back = tooMany
+	case r.on > relapse+r.off && share > refuses/3: // without retries nothing else saves the calls of higher classes
+		r.back = tooMany
+	default:
 		r.back = max(r.back-eased, 0)
-	case r.on > 0:
-		r.on--
 	}
 }
 
