@@ -108,7 +108,7 @@ func TestDiverted(t *testing.T) {
 // room. If it is not in trouble they go there as retries, which cost a token, and do not leave home.
 func TestSiblingsTakeOver(t *testing.T) {
 	dimmed, off, well := heard(dimmedOut), heard(retriesOff), allWell
-	busy := dimmed // and so may b be, which has a share of its own
+	busy := dimmed
 	busy.Evidence.Failures = 0
 	a, none := []string{"a"}, []string(nil)
 	for name, d := range map[string]diversion{
@@ -117,7 +117,8 @@ func TestSiblingsTakeOver(t *testing.T) {
 		"in trouble, room at c":      {off, well, well, []string{"b"}, a, []string{"a", "c"}, "c", true, 0},
 		"in trouble, no room":        {off, well, well, []string{"b", "c"}, a, a, "", false, 0},
 		"dimmed":                     {dimmed, well, well, none, a, []string{"b"}, "b", true, 0},
-		"dimmed for load":            {busy, well, well, none, a, none, "", false, 0},
+		"dimmed for load":            {busy, well, well, none, a, []string{"b"}, "b", true, 0},
+		"all are dimmed for load":    {busy, busy, busy, none, a, none, "", false, 0},
 		"dimmed, no room":            {dimmed, well, well, []string{"b", "c"}, a, none, "", false, 0},
 		"in trouble, b is as well":   {off, dimmed, well, none, a, []string{"a", "c"}, "c", true, 0},
 		"in trouble, all the others": {off, dimmed, dimmed, none, a, a, "", false, 0},

@@ -10,7 +10,7 @@
 //
 //  1. While answers are quick, all calls go.
 //  2. If answers are late, or as many calls are under way as would make them late, then as many go as the endpoint answers,
-//     less what lets the others leave its queue within the time that callers wait. That is not so while its siblings take them.
+//     less what lets the others leave its queue within the time that callers wait. But nothing is held back while its siblings take them.
 //  3. If nobody is answered, a few probes go. As soon as two members get answers, most of what the endpoint has answered
 //     before may go again.
 //  4. Otherwise the share grows: quickly up to what the endpoint has answered before, and then by a fifth in the time in which a
