@@ -24,5 +24,5 @@ func (s *Steward) rest(now time.Duration, t *pooled) {
 	s.room, s.why = newRoom(), Rested
 	s.delayRetries(now)
 	s.present = t.present
-	s.last = s.decide(now)
+	s.last = s.decide(now, 0)
 }

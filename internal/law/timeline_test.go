@@ -189,3 +189,14 @@ func TestTimelines(t *testing.T) {
 		})
 	}
 }
+
+// TestEvidenceBeforeAnyEnd has calls that all hang, and whose callers wait for long.
+func TestEvidenceBeforeAnyEnd(t *testing.T) {
+	b := newBench(t, 2)
+	for _, m := range b.members {
+		m.row.Flow.Waiting, m.row.Flow.Late = 30, 30
+	}
+	if d := b.tick(load{lost: 30}); d.Why != law.Silent || d.Failures != 60 || d.Outcomes != 60 {
+		t.Errorf("%v, since %d of %d attempts have failed; want that nobody is answered, and 60 of 60", d.Why, d.Failures, d.Outcomes)
+	}
+}
