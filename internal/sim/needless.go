@@ -19,24 +19,29 @@ type refusal struct {
 	retry bool
 }
 
-// answers reports whether the server still has a process, and those that it calls have time for more, too.
-func (s *Server) answers(w *World) bool {
-	return s.Served() && (s.service.below == nil || slices.ContainsFunc(s.service.below.Servers, func(b *Server) bool {
-		return !b.stalled && b.paused <= w.now && b.capacity > 0 && b.Waiting() == 0 && b.answers(w)
-	}))
-}
-
-// refused follows an attempt that the client of m has just refused to send.
-func (s *Server) refused(w *World, m *Member, retry bool) {
-	if !s.answers(w) {
-		return
-	}
+// answers reports whether the server would answer m: it takes the request, has a process that runs, and one of the servers that
+// this calls has time for more and would answer, too.
+func (s *Server) answers(w *World, m *Member) bool {
 	if s.Fate != nil {
 		was := *w.faults // others must not notice that somebody asks
 		fate := s.Fate(m)
 		if *w.faults = was; fate != Queued {
-			return
+			return false
 		}
+	}
+	if s.service.below == nil {
+		return true
+	}
+	at := slices.IndexFunc(s.processes, func(p *Member) bool { return p.alive && !p.paused(w) })
+	return at >= 0 && slices.ContainsFunc(s.service.below.Servers, func(b *Server) bool {
+		return !b.stalled && b.paused <= w.now && b.capacity > 0 && b.Waiting() == 0 && b.answers(w, s.processes[at])
+	})
+}
+
+// refused follows an attempt that the client of m has just refused to send.
+func (s *Server) refused(w *World, m *Member, retry bool) {
+	if !s.answers(w, m) {
+		return
 	}
 	s.idled(w)
 	s.idle.refused = append(s.idle.refused, refusal{w.now, 1, retry})
