@@ -84,7 +84,7 @@ func (e *Endpoint) Over(now time.Duration, s window.Sent, o coord.Outcome, took,
 		e.window.Leave(s)
 	default:
 		a := e.Advice()
-		e.window.End(now, s, window.Ending{OK: o == coord.Success, Took: took, Patience: timeout, Answered: a.Answers, Awake: awake.Since(now)})
+		e.window.End(now, s, window.Ending{OK: o == coord.Success, GivenUp: o == coord.Slow, Took: took, Patience: timeout, Answered: a.Answers, Awake: awake.Since(now)})
 	}
 }
 

@@ -1,0 +1,147 @@
+package failover_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+// backlog is a server that does one thing after the other, also for callers who have gone.
+type backlog struct {
+	mu   sync.Mutex
+	free time.Time // when it has done what it has got
+}
+
+func (b *backlog) serve(ctx context.Context, takes time.Duration) error {
+	b.mu.Lock()
+	done := time.Now().Add(max(time.Until(b.free), 0) + takes)
+	b.free = done
+	b.mu.Unlock()
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(time.Until(done)):
+		return nil
+	}
+}
+
+// TestCallersWhoGiveUpEarly has callers wait for 800 ms, which no setting says. For 20 s requests take a second in place of 30 ms, so
+// that plain calls would leave each pod with minutes of work.
+func TestCallersWhoGiveUpEarly(t *testing.T) {
+	t.Parallel()
+	const waits = 800 * time.Millisecond
+	type call func(ctx context.Context, do func(context.Context) error) error
+	plain := func(ctx context.Context, do func(context.Context) error) error { return do(ctx) }
+	cancels := func(ctx context.Context, do func(context.Context) error) error {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer time.AfterFunc(waits, cancel).Stop()
+		return do(ctx)
+	}
+	expires := func(ctx context.Context, do func(context.Context) error) error {
+		ctx, cancel := context.WithTimeout(ctx, waits)
+		defer cancel()
+		return do(ctx)
+	}
+	for name, tc := range map[string]struct {
+		around, within call
+		timeout        time.Duration
+	}{
+		"users go away":                         {cancels, plain, 0},
+		"users go away before a long timeout":   {cancels, plain, 10 * time.Second},
+		"the function has a timeout of its own": {plain, expires, 0},
+		"they have a deadline":                  {expires, plain, 0},
+	} {
+		for _, pods := range []int{1, 3} {
+			t.Run(fmt.Sprintf("%s, %d pods", name, pods), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					cfg, servers := failover.Config{Retry: retry.Policy{AttemptTimeout: tc.timeout}}, map[string]*backlog{}
+					for i := range pods {
+						cfg.Endpoints = append(cfg.Endpoints, failover.Endpoint{Name: fmt.Sprint(i)})
+						servers[fmt.Sprint(i)] = new(backlog)
+					}
+					g, err := failover.New("payments", cfg)
+					if err != nil {
+						t.Fatal(err)
+					}
+					defer g.Close()
+					const begins, ends = 20 * time.Second, 40 * time.Second
+					var all sync.WaitGroup
+					var lastFailed atomic.Int64
+					start, r := time.Now(), rand.New(rand.NewPCG(1, 2))
+					for time.Since(start) < 2*time.Minute {
+						time.Sleep(time.Duration(r.ExpFloat64() * float64(time.Second) / 10 / float64(pods)))
+						at, takes := time.Since(start), 30*time.Millisecond
+						if begins < at && at < ends {
+							takes = time.Second
+						}
+						all.Go(func() {
+							if tc.around(t.Context(), func(ctx context.Context) error {
+								return g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
+									return tc.within(ctx, func(ctx context.Context) error { return servers[e.Name].serve(ctx, takes) })
+								})
+							}) != nil {
+								lastFailed.Store(int64(at))
+							}
+						})
+					}
+					all.Wait()
+					if after := time.Duration(lastFailed.Load()) - ends; after > 15*time.Second {
+						t.Errorf("calls fail until %v after it", after.Round(time.Second))
+					}
+				})
+			})
+		}
+	}
+}
+
+// TestStrangerWhoGivesUp has a stranger ask a quiet server for something that takes long, again and again, and go away after a moment.
+// Others make two calls a second.
+func TestStrangerWhoGivesUp(t *testing.T) {
+	t.Parallel()
+	for _, every := range []time.Duration{20 * time.Millisecond, 200 * time.Millisecond, time.Second} {
+		for _, timeout := range []time.Duration{0, time.Second} {
+			t.Run(fmt.Sprintf("every %v, AttemptTimeout %v", every, timeout), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					g, err := failover.New("payments", failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Retry: retry.Policy{AttemptTimeout: timeout}})
+					if err != nil {
+						t.Fatal(err)
+					}
+					defer g.Close()
+					call := func(ctx context.Context, takes time.Duration) error {
+						return g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error { return new(backlog).serve(ctx, takes) })
+					}
+					var stranger sync.WaitGroup
+					defer stranger.Wait()
+					goesOn, stop := context.WithCancel(t.Context())
+					defer stop()
+					stranger.Go(func() {
+						for time.Sleep(20 * time.Second); goesOn.Err() == nil; time.Sleep(every) {
+							ctx, cancel := context.WithCancel(goesOn)
+							time.AfterFunc(100*time.Millisecond, cancel)
+							stranger.Go(func() { _ = call(ctx, time.Second/2) })
+						}
+					})
+					failed, r := 0, rand.New(rand.NewPCG(1, 2))
+					for range 1000 {
+						time.Sleep(time.Duration(r.ExpFloat64() * float64(time.Second) / 2))
+						if call(t.Context(), 5*time.Millisecond) != nil {
+							failed++
+						}
+					}
+					if failed > 0 {
+						t.Errorf("%d of 1000 calls of others fail", failed)
+					}
+				})
+			})
+		}
+	}
+}
