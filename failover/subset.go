@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/murmuration-go/murmuration/internal/hub"
-	"github.com/murmuration-go/murmuration/internal/route"
 	"github.com/murmuration-go/murmuration/internal/subset"
 )
 
@@ -17,6 +16,7 @@ type chooser struct {
 	size  int       // Config.Subset
 	fleet hub.Fleet // nil: the other callers are unknown
 	self  string    // in the fleet; random without one
+	rule  subset.Rule
 
 	members []subset.Member // as last known
 	last    choice          // and what came of it
@@ -31,10 +31,13 @@ type choice struct {
 }
 
 func newChooser(size int, c Cluster) *chooser {
-	x := &chooser{size: size, self: fmt.Sprintf("%016x", rand.Uint64())}
+	x := &chooser{size: size, self: fmt.Sprintf("%016x", rand.Uint64()), rule: subset.Alone}
 	if fleet, ok := c.(hub.Fleet); ok && hub.Present(c) {
 		x.fleet = fleet
 		x.self, _ = fleet.CoordMembers()
+		if c, ok := c.(subset.Cluster); ok && c.CoordSubset() != nil {
+			x.rule = c.CoordSubset()
+		}
 	}
 	return x
 }
@@ -54,7 +57,7 @@ func (x *chooser) choose(zone string, pods []subset.Pod, room int) []int {
 		now.members = x.known()
 	}
 	if l := &x.last; now.size != l.size || now.most != l.most || !slices.Equal(now.pods, l.pods) || !slices.Equal(now.members, l.members) {
-		now.chosen = subset.Choose(subset.Member{Name: x.self, Zone: zone}, now.members, pods, now.size, now.most)
+		now.chosen = x.rule(subset.Member{Name: x.self, Zone: zone}, now.members, pods, now.size, now.most)
 		x.last = now
 	}
 	return x.last.chosen
@@ -85,7 +88,7 @@ func (g *Group) choose(found []member, room int) []member {
 	}
 	pods := make([]subset.Pod, len(found))
 	for i, m := range found {
-		pods[i] = subset.Pod{Name: m.Name, Place: route.Place{Zone: m.Zone, Priority: m.Priority}}
+		pods[i] = subset.Pod{Name: m.Name, Zone: m.Zone, Priority: m.Priority}
 	}
 	var chosen []member
 	for _, i := range g.subset.choose(g.config.Zone, pods, room) {

@@ -13,6 +13,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
 	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/subset"
+	"github.com/murmuration-go/murmuration/internal/subset/deal"
 )
 
 // fleet is a list of members that a test sets.
@@ -42,6 +44,8 @@ func (s seat) CoordMembers() (string, []hub.Member) {
 	defer s.fleet.mu.Unlock()
 	return s.self, s.fleet.members
 }
+
+func (seat) CoordSubset() subset.Rule { return deal.Choose }
 
 func (f *fleet) seat(i int) seat {
 	return seat{clustertest.Of(hub.NewService("svc")), f, fmt.Sprint("member-", i)}

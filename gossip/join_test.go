@@ -128,7 +128,7 @@ func TestNilCluster(t *testing.T) {
 	if hub.Resolve(c, "x") != nil || c.Members() != nil || c.Endpoints() != nil || c.Addr() != "" || c.Zone() != "" || c.Leave(t.Context()) != nil || c.Close() != nil {
 		t.Error("a nil cluster does something")
 	}
-	if self, fleet := c.CoordMembers(); self != "" || fleet != nil {
+	if self, fleet := c.CoordMembers(); self != "" || fleet != nil || c.CoordSubset() != nil {
 		t.Errorf("%q is one of %v", self, fleet)
 	}
 	if h := c.Health(); h.Mode != ModeAlone || h.Reason == "" {

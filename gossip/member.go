@@ -2,6 +2,8 @@ package gossip
 
 import (
 	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/subset"
+	"github.com/murmuration-go/murmuration/internal/subset/deal"
 )
 
 // members returns the live members without Heard and Trust, which the history fills in.
@@ -13,6 +15,8 @@ func (c *cluster) members() []Member {
 	}
 	return all
 }
+
+func (*cluster) CoordSubset() subset.Rule { return deal.Choose }
 
 func (c *cluster) CoordMembers() (self string, all []hub.Member) {
 	c.mu.Lock()

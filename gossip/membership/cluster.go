@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/limits"
+	"github.com/murmuration-go/murmuration/internal/subset"
 )
 
 // Cluster is this process's membership of a cluster. Its methods are safe for concurrent use. A
@@ -23,8 +24,9 @@ type Cluster struct{ member member }
 func (c *Cluster) isNone() bool { return c == nil || c.member == nil }
 
 var (
-	_ hub.Keeper = (*Cluster)(nil)
-	_ hub.Fleet  = (*Cluster)(nil)
+	_ hub.Keeper     = (*Cluster)(nil)
+	_ hub.Fleet      = (*Cluster)(nil)
+	_ subset.Cluster = (*Cluster)(nil)
 )
 
 // member does what the methods of a Cluster say.
@@ -52,6 +54,7 @@ type member interface {
 	Overrides() []Override
 	HoldService(name string) (s *hub.Service, done func())
 	CoordMembers() (self string, all []hub.Member)
+	CoordSubset() subset.Rule
 	HoldQuota(name string, create func() limits.Quota) (q limits.Quota, done func())
 	CoordQuotas() []limits.Quota
 }
@@ -323,6 +326,14 @@ func (c *Cluster) CoordMembers() (self string, all []hub.Member) {
 		return "", nil
 	}
 	return c.member.CoordMembers()
+}
+
+// CoordSubset returns the rule by which a failover.Group works that out. If the Cluster is nil, there is none.
+func (c *Cluster) CoordSubset() subset.Rule {
+	if c.isNone() {
+		return nil
+	}
+	return c.member.CoordSubset()
 }
 
 // HoldQuota returns this process's part in a quota that the members share: what create makes, or what another user in the

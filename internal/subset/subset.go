@@ -1,154 +1,74 @@
-// Package subset decides which pods a member talks to if there are more than it should. It is pure:
-// the names of all members and of all pods go in, and the pods of one member come out.
+// Package subset decides which pods a process talks to if there are more than it should. It is pure.
 //
-// The members of a cluster know each other, so each of them works out what all of them choose, and
-// takes its own part. Nobody has to be asked.
-//
-// # Rules
-//
-//  1. A member talks to as many pods as it is told, and to more while the members are few: as many
-//     as it takes to give each pod Watchers members, up to a limit.
-//  2. Three quarters of them are the nearest pods, which get the first attempts. The others are for
-//     failover, in another zone for example. Either part is larger if there is not enough of the
-//     other.
-//  3. The members to which the same pods are near share them out evenly: the number of members of a
-//     pod is less than two from the mean, and not 0 if the members' parts suffice for that.
-//  4. One member or pod more or less changes few of the choices.
-//  5. Members that know slightly different members or pods make slightly different choices.
-//
-// # How
-//
-// Each pair of a member and a pod has a score, a hash of their names. The pairs are taken in the
-// order of their scores, except those whose member has enough pods or whose pod has enough members.
-// So whoever comes or goes displaces some pairs with lower scores, these displace a few others, and
-// all the rest stays. This is done twice: until each pod has nearly its part, and then with a little
-// more room. With a single limit some pods would be left with too few, or some members.
-//
-// What was tried with 1,000 members, 24 pods for each of them and 400 pods, where the mean is 60
-// members a pod:
-//
-//   - The highest scores of each member alone, as in rendezvous hashing, give pods 35 to 90 members.
-//   - A limit for each pod, as in consistent hashing with bounded loads, leaves some pods with 40 if
-//     it has any room to spare.
-//   - To deal out the pods in turns, or from a low-discrepancy sequence (Ward, Wankadia and Guliani,
-//     Reinventing Backend Subsetting at Google, 2022), needs members or pods with numbers. Names have
-//     none that stay the same while others come and go.
+// A process by itself chooses at random. The members of a cluster share the pods out, by package deal.
 package subset
 
 import (
+	"bytes"
 	"cmp"
-	"math"
-	"math/bits"
+	"crypto/sha256"
 	"slices"
-
-	"github.com/murmuration-go/murmuration/internal/rendezvous"
-	"github.com/murmuration-go/murmuration/internal/route"
 )
 
-// Watchers is how many members each pod should have at least. Two must say that a pod is in trouble
-// before the cluster believes it, and a third may have no calls just then.
-const Watchers = 3
-
-// Member is a member that calls the pods.
+// Member is a process that calls the pods.
 type Member struct{ Name, Zone string }
 
-// Pod is one of the pods that a member may talk to.
+// Pod is one of the pods that a process may talk to. How near it is follows route.Compare, which a program
+// with a cluster but no group does not link.
 type Pod struct {
-	Name  string
-	Place route.Place // only Zone and Priority count
+	Name, Zone string
+	Priority   int
 }
 
-// Choose returns the indices of the pods that the member self talks to: size of them, or up to most
-// if the members are few. They are in an order that differs between members, so that not all of
-// them turn to the same pod first. Neither the order of members nor that of pods matters, and it
-// does not matter whether self is among the members.
-func Choose(self Member, members []Member, pods []Pod, size, most int) []int {
+// far returns 1 if the pod is known to be in another zone, and otherwise 0.
+func (p *Pod) far(zone string) int {
+	if zone != "" && p.Zone != "" && p.Zone != zone {
+		return 1
+	}
+	return 0
+}
+
+// Rule returns the indices of the pods that self talks to: size of them, or up to most if the members
+// are few. They are in an order that differs between processes, so that not all of them turn to the
+// same pod first. One pod more or less changes few of the choices.
+type Rule func(self Member, members []Member, pods []Pod, size, most int) []int
+
+// Cluster is a cluster whose members share the pods out.
+type Cluster interface {
+	// CoordSubset returns the Rule of its members, or nil if it stands for no cluster.
+	CoordSubset() Rule
+}
+
+// Alone is the Rule of a process that knows no others, and so takes most pods: in each tier those for
+// which the hash of both names is lowest.
+func Alone(self Member, _ []Member, pods []Pod, _, most int) (chosen []int) {
 	if len(pods) == 0 {
 		return nil
 	}
-	own := key(self.Name)
-	mates := alike(self, members, pods)
-	chosen := share(self.Zone, mates, pods, size, most)[slices.Index(mates, own)]
-	scores := make([]uint64, len(pods))
-	for _, i := range chosen {
-		scores[i] = score(own, rendezvous.Hash(pods[i].Name))
+	hashes := make([][sha256.Size]byte, len(pods))
+	for i, p := range pods {
+		hashes[i] = sha256.Sum256([]byte(self.Name + " " + p.Name))
 	}
-	slices.SortFunc(chosen, func(a, b int) int {
-		return cmp.Or(cmp.Compare(scores[b], scores[a]), cmp.Compare(pods[a].Name, pods[b].Name))
-	})
+	byHash := func(a, b int) int { return bytes.Compare(hashes[a][:], hashes[b][:]) }
+	tiers := Tiers(self.Zone, pods)
+	for t, n := range Parts(min(most, len(pods)), tiers) {
+		slices.SortFunc(tiers[t], byHash)
+		chosen = append(chosen, tiers[t][:n]...)
+	}
+	slices.SortFunc(chosen, byHash)
 	return chosen
 }
 
-// share returns the indices of the pods of each of the members with the given keys, to which the
-// same pods are near as to the zone.
-func share(zone string, members []uint64, pods []Pod, size, most int) [][]int {
-	each := max(float64(size), Watchers*float64(len(pods))/float64(len(members)))
-	each = min(each, float64(most), float64(len(pods)))
-	near := tiers(zone, pods)
-	fewer, more := parts(int(each), near), parts(min(int(each)+1, len(pods)), near)
-	chosen := make([][]int, len(members))
-	for t, tier := range near {
-		quota := make([]int, len(members))
-		for i, m := range members {
-			quota[i] = fewer[t]
-			if int(each+fraction(m)) > int(each) {
-				quota[i] = more[t]
-			}
-		}
-		hashes := make([]uint64, len(tier))
-		for i, p := range tier {
-			hashes[i] = rendezvous.Hash(pods[p].Name)
-		}
-		for i, dealt := range deal(members, hashes, quota) {
-			chosen[i] = slices.Grow(chosen[i], len(dealt))
-			for _, p := range dealt {
-				chosen[i] = append(chosen[i], tier[p])
-			}
-		}
-	}
-	return chosen
-}
-
-// key returns the number that stands for a member. It is mixed because scores depend on its
-// exclusive or with the hash of a pod, and the hashes of similar names differ in similar ways.
-func key(member string) uint64 { return rendezvous.Mix(rendezvous.Hash(member)) }
-
-func score(member, pod uint64) uint64 { return rendezvous.Mix(member ^ pod) }
-
-// fraction returns a number in [0, 1) that depends on h only. Added before rounding down, it makes
-// the sum of many rounded numbers right, and has few of them change at the same time.
-func fraction(h uint64) float64 { return float64(rendezvous.Mix(^h)>>11) / (1 << 53) }
-
-// alike returns the keys of the members to which the same pods are near as to self, in ascending
-// order: those in its zone, or all whose zones have no pods if its own has none. The zone that
-// counts is the one that self has among the members, since the others know that one.
-func alike(self Member, members []Member, pods []Pod) []uint64 {
-	zones := map[string]bool{}
-	for _, p := range pods {
-		zones[p.Place.Zone] = p.Place.Zone != ""
-	}
-	zone := self.Zone
-	if i := slices.IndexFunc(members, func(m Member) bool { return m.Name == self.Name }); i >= 0 {
-		zone = members[i].Zone
-	}
-	keys := []uint64{key(self.Name)}
-	for _, m := range members {
-		if m.Name != self.Name && (m.Zone == zone || !zones[zone] && !zones[m.Zone]) {
-			keys = append(keys, key(m.Name))
-		}
-	}
-	slices.Sort(keys)
-	return keys
-}
-
-// tiers returns the indices of the pods, those that are equally near to a zone together and the
+// Tiers returns the indices of the pods, those that are equally near to a zone together and the
 // nearest first. Within a tier they are in the order of their names.
-func tiers(zone string, pods []Pod) [][]int {
+func Tiers(zone string, pods []Pod) [][]int {
 	all := make([]int, len(pods))
 	for i := range all {
 		all[i] = i
 	}
-	distance := func(a, b int) int { return route.Compare(zone, &pods[a].Place, &pods[b].Place) }
+	distance := func(a, b int) int {
+		return cmp.Or(pods[a].far(zone)-pods[b].far(zone), cmp.Compare(pods[a].Priority, pods[b].Priority))
+	}
 	slices.SortFunc(all, func(a, b int) int { return cmp.Or(distance(a, b), cmp.Compare(pods[a].Name, pods[b].Name)) })
 	var list [][]int
 	for from, i := 0, 1; i <= len(all); i++ {
@@ -160,9 +80,10 @@ func tiers(zone string, pods []Pod) [][]int {
 	return list
 }
 
-// parts returns how many of a member's n pods are in each tier, by rule 2. n is at most the number of
-// all pods.
-func parts(n int, tiers [][]int) []int {
+// Parts returns how many of a process's n pods are in each tier. Three quarters of them are the nearest
+// pods, which get the first attempts. The others are for failover, in another zone for example. Either
+// part is larger if there is not enough of the other. n is at most the number of all pods.
+func Parts(n int, tiers [][]int) []int {
 	far := 0
 	for _, t := range tiers[1:] {
 		far += len(t)
@@ -178,118 +99,4 @@ func parts(n int, tiers [][]int) []int {
 		}
 	}
 	return list
-}
-
-// deal returns the indices of each member's pods. quota is how many each member gets, which is at
-// most the number of pods.
-func deal(members, pods []uint64, quota []int) [][]int {
-	d := dealer{members: members, pods: pods, quota: quota, dealt: make([][]int, len(members)), load: make([]int, len(pods)), room: make([]int, len(pods))}
-	sum := 0
-	for _, q := range quota {
-		sum += q
-	}
-	for i, all := 0, make([]int, sum); i < len(quota); i++ {
-		d.dealt[i], all = all[:0:quota[i]], all[quota[i]:]
-	}
-	mean := float64(sum) / float64(len(pods))
-	d.allow(1)
-	best := d.pairs(1 - 1.5*mean/float64(len(members))) // half as many again as needed, since some will not do
-	for _, most := range []float64{mean - 1, mean + 1} {
-		d.allow(most)
-		d.take(best)
-		d.take(d.pairs(0))
-		d.swap()
-	}
-	return d.dealt
-}
-
-type dealer struct {
-	members, pods []uint64
-	quota         []int   // of each member
-	dealt         [][]int // pods of each member
-	load          []int   // members of each pod
-	room          []int   // the most that each pod may have now
-}
-
-// allow sets how many members each pod may have: one of the whole numbers next to most, so that the
-// mean is about most, and at least 1.
-func (d *dealer) allow(most float64) {
-	for i, p := range d.pods {
-		d.room[i] = max(int(most+fraction(p)), 1)
-	}
-}
-
-func (d *dealer) wants(member int) bool { return len(d.dealt[member]) < d.quota[member] }
-
-func (d *dealer) free(pod int) bool { return d.load[pod] < d.room[pod] }
-
-// pairs returns the pairs of members and pods that may still be taken and have at least the given
-// score, as a fraction of the highest. They are in the order of their scores. The lowest bits of
-// each number are the index of the pair, since numbers are sorted several times as fast as structs.
-func (d *dealer) pairs(least float64) (list []uint64) {
-	var free []int
-	for j := range d.pods {
-		if d.free(j) {
-			free = append(free, j)
-		}
-	}
-	from := uint64(max(least, 0) * math.MaxUint64)
-	low := d.indexBits()
-	for i, m := range d.members {
-		if !d.wants(i) {
-			continue
-		}
-		for _, j := range free {
-			if s := score(m, d.pods[j]); s >= from {
-				list = append(list, ^s>>low<<low|uint64(i*len(d.pods)+j))
-			}
-		}
-	}
-	slices.Sort(list)
-	return list
-}
-
-func (d *dealer) indexBits() int { return bits.Len(uint(len(d.members) * len(d.pods))) }
-
-// take takes those of the pairs whose member wants more pods and whose pod has room for it.
-func (d *dealer) take(pairs []uint64) {
-	index := uint64(1)<<d.indexBits() - 1
-	for _, p := range pairs {
-		i, j := int(p&index)/len(d.pods), int(p&index)%len(d.pods)
-		if d.wants(i) && d.free(j) && !slices.Contains(d.dealt[i], j) {
-			d.dealt[i] = append(d.dealt[i], j)
-			d.load[j]++
-		}
-	}
-}
-
-// swap serves the members that want more pods and already have all that are free. Such a member gets
-// a pod of another one, which gets a free one instead. There always is one to swap with: of the pods
-// that the member lacks, none is free, so each has at least as many members as the free one, and one
-// of these does not have the free one.
-func (d *dealer) swap() {
-	for j := range d.pods {
-		for i := range d.members {
-			for d.free(j) && d.wants(i) && d.swapFor(i, j) {
-			}
-		}
-	}
-}
-
-// swapFor has the free pod j go to a member that gives one of its own to the member i.
-func (d *dealer) swapFor(i, j int) bool {
-	for _, has := range d.dealt {
-		if slices.Contains(has, j) {
-			continue
-		}
-		for k, p := range has {
-			if !slices.Contains(d.dealt[i], p) {
-				d.dealt[i] = append(d.dealt[i], p)
-				has[k] = j
-				d.load[j]++
-				return true
-			}
-		}
-	}
-	return false
 }
