@@ -9,7 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/incident"
+	"github.com/murmuration-go/murmuration/internal/incident/handover"
 	"github.com/murmuration-go/murmuration/internal/node"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -139,7 +139,7 @@ func (x *incidents) take(now time.Time, rest []byte) {
 		if b, rest, ok = next(rest); !ok {
 			return
 		}
-		if r := incident.TakeHanded(b, now); r != nil && r.Member != x.self { // this member knows its own better
+		if r := handover.Read(b, now); r != nil && r.Member != x.self { // this member knows its own better
 			x.add(r)
 		}
 	}

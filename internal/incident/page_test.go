@@ -1,4 +1,4 @@
-package incident
+package incident_test
 
 import (
 	"encoding/json"
@@ -7,6 +7,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/murmuration-go/murmuration/internal/incident"
+	"github.com/murmuration-go/murmuration/internal/incident/handover"
 )
 
 var capital = regexp.MustCompile(`([a-z])([A-Z])`)
@@ -14,7 +17,7 @@ var capital = regexp.MustCompile(`([a-z])([A-Z])`)
 // TestPage checks what the page about telemetry says of records: keys are the names of fields, which the reference describes, and its
 // example is a record.
 func TestPage(t *testing.T) {
-	for _, part := range []any{Record{}, Record{}.Evidence, Calls{}, Would{}, Point{}} {
+	for _, part := range []any{incident.Record{}, incident.Record{}.Evidence, incident.Calls{}, incident.Would{}, incident.Point{}} {
 		for f := range reflect.TypeOf(part).Fields() {
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 			if want := strings.ToLower(capital.ReplaceAllString(f.Name, "${1}_$2")); name != want {
@@ -30,11 +33,11 @@ func TestPage(t *testing.T) {
 	example, _, _ = strings.Cut(example, "```")
 	read := json.NewDecoder(strings.NewReader(example))
 	read.DisallowUnknownFields()
-	var r Record
+	var r incident.Record
 	if err := read.Decode(&r); err != nil {
 		t.Fatal(err)
 	}
-	if got := TakeHanded([]byte(example), r.Ended); got == nil || len(r.Course) == 0 {
+	if got := handover.Read([]byte(example), r.Ended); got == nil || len(r.Course) == 0 {
 		t.Errorf("the example makes no sense: %+v", r)
 	}
 }

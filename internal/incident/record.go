@@ -5,6 +5,7 @@
 package incident
 
 import (
+	"encoding/json"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/coord"
@@ -53,6 +54,20 @@ type Record struct {
 	Would    Would         `json:"would,omitzero"`
 	Borrowed float64       `json:"borrowed"`         // tokens for retries, for the whole service
 	Course   []Point       `json:"course,omitempty"` // at most 60 points; none in a record that came from another member
+}
+
+// MaxHanded is the size of the largest record that members hand to each other, in bytes.
+const MaxHanded = 4 << 10
+
+// Hand returns the record for another member, without its course, or nil if it is too large.
+func (r *Record) Hand() []byte {
+	brief := *r
+	brief.Course = nil
+	b, err := json.Marshal(&brief)
+	if err != nil || len(b) > MaxHanded {
+		return nil
+	}
+	return b
 }
 
 // Calls counts what became of the process's calls to the endpoint during an incident. Attempts count

@@ -1,4 +1,5 @@
-package incident
+// Package handover reads the records of incidents that members of a cluster hand to one that joins.
+package handover
 
 import (
 	"encoding/json"
@@ -7,11 +8,9 @@ import (
 	"unicode"
 
 	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/incident"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
-
-// MaxHanded is the size of the largest record that members hand to each other, in bytes.
-const MaxHanded = 4 << 10
 
 const (
 	longestText = 1 << 10   // in a record from another member, in bytes
@@ -19,22 +18,11 @@ const (
 	ahead       = time.Hour // how far another member's clock may be ahead
 )
 
-// Hand returns the record for another member, without its course, or nil if it is too large.
-func (r *Record) Hand() []byte {
-	brief := *r
-	brief.Course = nil
-	b, err := json.Marshal(&brief)
-	if err != nil || len(b) > MaxHanded {
-		return nil
-	}
-	return b
-}
-
-// TakeHanded reads what Hand has returned at another member. It returns nil for a record that makes no
+// Read reads what incident.Record.Hand has returned at another member. It returns nil for a record that makes no
 // sense or is of a later version. Such a record could crowd out others, or trouble whoever prints it.
-func TakeHanded(b []byte, now time.Time) *Record {
-	var r Record
-	if len(b) > MaxHanded || json.Unmarshal(b, &r) != nil || r.Version < 1 || r.Version > Version {
+func Read(b []byte, now time.Time) *incident.Record {
+	var r incident.Record
+	if len(b) > incident.MaxHanded || json.Unmarshal(b, &r) != nil || r.Version < 1 || r.Version > incident.Version {
 		return nil
 	}
 	r.Began, r.Ended, r.Course = r.Began.UTC(), r.Ended.UTC(), nil
