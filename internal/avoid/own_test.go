@@ -1,11 +1,16 @@
 package avoid
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/coord"
 )
+
+const tick = 250 * time.Millisecond
+
+func name(i int) string { return fmt.Sprintf("pod-%03d", i) }
 
 // TestOwnForgets checks that a process which makes no calls for a while does not go on saying that it avoids
 // an endpoint, and does not avoid it when it calls again: the endpoint may have been well for hours.

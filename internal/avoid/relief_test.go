@@ -1,9 +1,11 @@
-package avoid
+package avoid_test
 
 import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/avoid"
+	"github.com/murmuration-go/murmuration/internal/avoid/relief"
 	"github.com/murmuration-go/murmuration/internal/coord"
 )
 
@@ -51,16 +53,15 @@ func TestPollsAreNoLoad(t *testing.T) {
 // counted while they were under way.
 func TestTimeoutsAreNoLoad(t *testing.T) {
 	for slow, relieved := range map[float64]bool{0: true, 5: false} {
-		var tier Tier
+		var tier relief.Tier
 		now := time.Hour
 		for range 20 {
 			now += tick
-			all := []Endpoint{{Name: name(0), Wanted: 25, OK: 20, Failed: 5, Slow: slow, Waiting: 20}}
+			all := []avoid.Endpoint{{Name: name(0), Wanted: 25, OK: 20, Failed: 5, Slow: slow, Waiting: 20}}
 			for i := 1; i < 5; i++ {
-				all = append(all, Endpoint{Name: name(i), Wanted: 25, OK: 25, Waiting: 20, Strained: true})
+				all = append(all, avoid.Endpoint{Name: name(i), Wanted: 25, OK: 25, Waiting: 20, Strained: true})
 			}
 			tier.Step(now, all)
-			tier.Relieve()
 		}
 		if r := tier.Relief(name(0)); (r > 0) != relieved {
 			t.Errorf("%v of 5 failures are slow: it leaves %.2f of its calls to others", slow, r.Float())

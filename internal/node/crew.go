@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/avoid"
+	"github.com/murmuration-go/murmuration/internal/avoid/relief"
 	"github.com/murmuration-go/murmuration/internal/byname"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -21,8 +21,8 @@ type crew struct {
 	program   string
 	duties    byname.Table[*duty]
 	callers   byname.Table[*caller]
-	callOrder []string      // the callers' names, in the order in which they came
-	tiers     []*avoid.Tier // sets of siblings
+	callOrder []string       // the callers' names, in the order in which they came
+	tiers     []*relief.Tier // sets of siblings
 
 	policy  uint32   // hash that most replicas have; 0 if none has told its own
 	odd     []string // replicas that have another one, sorted

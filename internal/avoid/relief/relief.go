@@ -1,9 +1,14 @@
-package avoid
+// Package relief gives fewer calls to an endpoint that works, but has more to do than its siblings. That takes the reports of
+// all members, so only stewards run it. Like package avoid it is pure.
+package relief
 
 import (
 	"math"
+	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/avoid"
+	"github.com/murmuration-go/murmuration/internal/byname"
 	"github.com/murmuration-go/murmuration/internal/coord"
 )
 
@@ -24,8 +29,18 @@ const (
 	pollsMost = .5               // of the calls of a second; where there are more, nobody knows what is work
 )
 
+// Tier is an avoid.Tier that also relieves endpoints. The zero value is ready to use. It is not safe for concurrent use.
+type Tier struct {
+	avoid.Tier
+	burdens byname.Table[*burden]
+	dt      float64 // seconds that the last tick took
+}
+
 // burden is how much an endpoint has to do, compared with its siblings.
 type burden struct {
+	avoid.Standing
+	name    string
+	dimmed  bool
 	waiting float64       // attempts under way
 	least   [2]float64    // of them in the last two spans of pollsOver
 	since   time.Duration // when the present one began
@@ -34,10 +49,47 @@ type burden struct {
 	excess float64 // calls that it has more to do, as a share of those that it gets in reliefOver
 	relief float64 // the share of its first attempts that it leaves to the siblings
 	known  bool    // it can be compared with them
+	seen   bool    // in this tick
 }
 
-func newBurden(now time.Duration, waiting float64) burden {
-	return burden{waiting: waiting, least: [2]float64{waiting, waiting}, since: now, speed: 1}
+// Name returns the endpoint's name.
+func (b *burden) Name() string { return b.name }
+
+// Step takes one tick, as avoid.Tier.Step does. It fills in the Relief of the endpoints.
+func (t *Tier) Step(now time.Duration, endpoints []avoid.Endpoint) {
+	for i := range endpoints {
+		if b := t.burdens.Get(endpoints[i].Name); b != nil {
+			endpoints[i].Relief = b.relief
+		}
+	}
+	if dt := t.Tier.Step(now, endpoints); dt > 0 {
+		t.dt = dt
+		t.take(now, endpoints)
+	}
+	t.relieve()
+}
+
+// HasAny reports whether any of the endpoints was there at the last Step.
+func (t *Tier) HasAny(endpoints []avoid.Endpoint) bool {
+	return slices.ContainsFunc(endpoints, func(e avoid.Endpoint) bool { return t.burdens.Get(e.Name) != nil })
+}
+
+// take takes in what the endpoints have to do, and forgets all others.
+func (t *Tier) take(now time.Duration, endpoints []avoid.Endpoint) {
+	for _, b := range t.burdens.All() {
+		b.seen = false
+	}
+	for i := range endpoints {
+		e := &endpoints[i]
+		b := t.burdens.Get(e.Name)
+		if b == nil {
+			b = &burden{name: e.Name, least: [2]float64{e.Waiting, e.Waiting}, since: now, speed: 1}
+			t.burdens.Set(b)
+		}
+		b.seen, b.Standing, b.dimmed = true, t.Standing(e.Name), e.Dimmed
+		b.take(now, e.Waiting)
+	}
+	t.burdens.DropFunc(func(b *burden) bool { return !b.seen })
 }
 
 func (b *burden) take(now time.Duration, waiting float64) {
@@ -52,47 +104,44 @@ func (b *burden) polls() float64 { return min(b.least[0], b.least[1]) }
 
 // load returns how much an endpoint has to do. What has just failed at once counts too: one that refuses is quick, and must
 // not attract calls.
-func (s *sibling) load() float64 {
-	return s.burden.waiting - s.burden.polls() + reliefFails*s.soon().quick
-}
+func (b *burden) load() float64 { return b.waiting - b.polls() + reliefFails*b.Refused }
 
-// Relieve works out which share of its first attempts each endpoint leaves to its siblings, because it has more to do than
-// they. Call it after Step, with the reports of all members. The aim is that calls take equally long everywhere.
+// relieve works out which share of its first attempts each endpoint leaves to its siblings, because it has more to do than
+// they. The aim is that calls take equally long everywhere.
 //
 // What an endpoint has more under way than its part is to be gone after reliefOver: it gets so many calls fewer in that
 // time. That is three times as long as it takes until the members hear of it, since otherwise they would all go too far,
 // and then back. What does not pass is learned as the speed of the endpoint, so that a slower one needs no standing queue
 // to get fewer calls. Nobody gets more than its part by being quick: all members would rush there on old information.
-func (t *Tier) Relieve() {
+func (t *Tier) relieve() {
 	dimmed, shares, parts, load := 0, 0., 0., 0.
-	for _, s := range t.siblings.All() {
-		if s.dimmed {
+	for _, b := range t.burdens.All() {
+		if b.dimmed {
 			dimmed++
 		}
 	}
-	for _, s := range t.siblings.All() {
-		b := &s.burden
-		b.known = 3*dimmed < t.siblings.Len() && s.keeps == 1 && b.polls() <= pollsMost*s.share*t.rate+reliefFew
+	for _, b := range t.burdens.All() {
+		b.known = 3*dimmed < t.burdens.Len() && !b.Avoided && b.polls() <= pollsMost*b.Share*t.Rate()+reliefFew
 		if b.known {
-			shares += s.share
-			parts += s.share * (1 - b.relief)
-			load += s.load()
+			shares += b.Share
+			parts += b.Share * (1 - b.relief)
+			load += b.load()
 		} else {
 			b.speed, b.excess, b.relief = 1, 0, 0
 		}
 	}
 	speeds := 0.
-	for _, s := range t.siblings.All() {
-		if b := &s.burden; b.known {
-			part := load * s.share * (1 - b.relief) / max(parts, .001)
-			b.excess = (s.load() - part) / (s.share*t.rate*reliefOver + reliefFew)
+	for _, b := range t.burdens.All() {
+		if b.known {
+			part := load * b.Share * (1 - b.relief) / max(parts, .001)
+			b.excess = (b.load() - part) / (b.Share*t.Rate()*reliefOver + reliefFew)
 			b.speed += ((1-b.speed)/speedForget - b.excess/speedLearn) * t.dt
 			b.speed = min(max(b.speed, speedLeast), speedMost)
-			speeds += b.speed * s.share / max(shares, .001)
+			speeds += b.speed * b.Share / max(shares, .001)
 		}
 	}
-	for _, s := range t.siblings.All() {
-		if b := &s.burden; b.known {
+	for _, b := range t.burdens.All() {
+		if b.known {
 			b.speed /= max(speeds, speedLeast)
 			relief := min(max(1-b.speed+b.excess, 0), reliefMost)
 			if math.Abs(relief-b.relief) >= reliefStep || relief == 0 {
@@ -105,8 +154,8 @@ func (t *Tier) Relieve() {
 // Relief returns the share of the first attempts drawn for an endpoint that should be drawn again, because
 // its siblings have less to do.
 func (t *Tier) Relief(name string) coord.Share {
-	if s := t.siblings.Get(name); s != nil {
-		return coord.ShareOf(s.burden.relief)
+	if b := t.burdens.Get(name); b != nil {
+		return coord.ShareOf(b.relief)
 	}
 	return 0
 }
