@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 )
 
@@ -35,15 +36,8 @@ func isControl(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }
 
 // isToken reports whether s is a token by RFC 9110, section 5.6.2.
 func isToken(s string) bool {
-	const special = "!#$%&'*+-.^_`|~"
-	for i := range len(s) {
-		switch b := s[i]; {
-		case 'a' <= b && b <= 'z', 'A' <= b && b <= 'Z', '0' <= b && b <= '9':
-		case strings.IndexByte(special, b) < 0:
-			return false
-		}
-	}
-	return s != ""
+	const allowed = "!#$%&'*+-.^_`|~0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	return s != "" && strings.TrimLeft(s, allowed) == ""
 }
 
 // refusals are parts of the error texts with which net/http rejects a request while writing it.
@@ -69,10 +63,5 @@ func unwritable(r *http.Request, err error) bool {
 		return true
 	}
 	text := err.Error()
-	for _, r := range refusals {
-		if strings.Contains(text, r) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(refusals, func(r string) bool { return strings.Contains(text, r) })
 }
