@@ -8,17 +8,17 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 )
 
-// whose returns what the trailer of an attempt that failed says about whose call failed, if the endpoint is internal.
-func (a *attempt) whose(code codes.Code) string {
+// because returns what the trailer of an attempt that failed says about whose call failed, if the endpoint is internal.
+func (a *attempt) because(code codes.Code) string {
 	if !a.internal || !isFailure(code) {
 		return ""
 	}
 	return because.Read(a.trailer[retrygrpc.Because])
 }
 
-// discreet returns a trailer for the caller, without the names of services that the endpoint calls. A proxy may pass it
+// withoutBecause returns a trailer for the caller, without the names of services that the endpoint calls. A proxy may pass it
 // on to strangers.
-func discreet(trailer metadata.MD) metadata.MD {
+func withoutBecause(trailer metadata.MD) metadata.MD {
 	if trailer[retrygrpc.Because] == nil {
 		return trailer
 	}

@@ -17,14 +17,14 @@ func (c *call) tellQuotas(a *attempt, err error) {
 	}
 	said := metadata.Join(a.header, a.trailer)
 	s := status.Convert(err)
-	refused := s.Code() == codes.ResourceExhausted && !a.unfit(s.Code())
+	refused := s.Code() == codes.ResourceExhausted && !a.failedHere(s.Code())
 	if wait, told := pushback(a, s); refused && told && wait > 0 {
 		said.Set("retry-after", strconv.FormatFloat(wait.Seconds(), 'f', 3, 64))
 	}
 	limits.Answered(a, said, refused)
 }
 
-// gotAnswer reports whether the server has sent headers or a status. Without a sightings handler only their metadata show that.
+// gotAnswer reports whether the server has sent headers or a status. Without a statsHandler only their metadata show that.
 func (a *attempt) gotAnswer() bool {
 	return a.saw(seenHeaders|seenStatus) || len(a.header) > 0 || a.madeStream() && len(a.trailer) > 0
 }

@@ -331,7 +331,7 @@ func (s *stream) CloseSend() error {
 // Trailer implements grpc.ClientStream.
 func (s *stream) Trailer() metadata.MD {
 	if o := s.latest(); o != nil {
-		return discreet(o.inner.Trailer())
+		return withoutBecause(o.inner.Trailer())
 	}
 	return nil
 }

@@ -97,7 +97,7 @@ type unaryCall struct {
 }
 
 // waitLong lets a call with WaitForReady to a single target wait there for as long as the caller allows.
-// Only a sightings handler knows when the waiting is over and the time of the attempt begins.
+// Only a statsHandler knows when the waiting is over and the time of the attempt begins.
 func (u *unaryCall) waitLong() {
 	if u.waits {
 		u.clock = attempts.NewStopwatch(u.ctx, true)
@@ -166,7 +166,7 @@ func UnaryClientInterceptor(g *failover.Group) grpc.UnaryClientInterceptor {
 	return unaryInterceptor(g, false)
 }
 
-// unaryInterceptor is UnaryClientInterceptor. seen says that the connection has a sightings handler.
+// unaryInterceptor is UnaryClientInterceptor. seen says that the connection has a statsHandler.
 func unaryInterceptor(g *failover.Group, seen bool) grpc.UnaryClientInterceptor {
 	return func(ctx context.Context, method string, args, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		u := unaryCall{call: newCall(ctx, g, method, nil, opts), args: args, reply: reply}
@@ -191,6 +191,6 @@ func DialOptions(g *failover.Group) []grpc.DialOption {
 		grpc.WithChainUnaryInterceptor(unaryInterceptor(g, true)),
 		grpc.WithChainStreamInterceptor(streamInterceptor(g, true)),
 		grpc.WithDisableRetry(),
-		grpc.WithStatsHandler(new(sightings)),
+		grpc.WithStatsHandler(new(statsHandler)),
 	}
 }

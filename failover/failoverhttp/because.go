@@ -7,11 +7,11 @@ import (
 	"github.com/murmuration-go/murmuration/internal/retryheader"
 )
 
-// whose takes the header Because off a response, and returns what it says if the endpoint is internal and has failed with
+// takeBecause takes the header Because off a response, and returns what it says if the endpoint is internal and has failed with
 // a status that means the same as code. The names of services must not go on to strangers, as they would from a gateway
 // that passes responses on. So people read them where programs log how a request has ended: in the status line, of which a
 // proxy passes on only the number.
-func whose(resp *http.Response, code int, internal bool) (word string) {
+func takeBecause(resp *http.Response, code int, internal bool) (word string) {
 	values := resp.Header[retryheader.Because]
 	if values == nil {
 		values = resp.Trailer[retryheader.Because] // of gRPC

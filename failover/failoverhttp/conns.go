@@ -35,8 +35,8 @@ type conns struct {
 	base   http.RoundTripper
 	plain  *http.Transport        // the base, if it is a *http.Transport
 	single func() *http.Transport // returns a copy that makes a new connection for each request
-	dials  atomic.Bool            // a sight has seen the base begin to make a connection, as it always can with net/http
-	quotas atomic.Bool            // a sight has seen that there is a quotahttp.Transport in the base
+	dials  atomic.Bool            // a connTrace has seen the base begin to make a connection, as it always can with net/http
+	quotas atomic.Bool            // a connTrace has seen that there is a quotahttp.Transport in the base
 
 	mu      sync.Mutex                                 // serialises changes
 	renewed atomic.Pointer[map[string]*http.Transport] // the latest copy for each endpoint that has one

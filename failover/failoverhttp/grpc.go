@@ -38,13 +38,13 @@ func asHTTP(status string) int {
 	return http.StatusBadRequest
 }
 
-// grade returns the grpc-status of a response, or nothing if its body has something in it, or has not begun after
+// statusOfGRPC returns the grpc-status of a response, or nothing if its body has something in it, or has not begun after
 // drainGrace, as in a stream without news. If such a call fails in the end, the group is told then.
-func (a *attempt) grade(resp *http.Response) string {
+func (a *attempt) statusOfGRPC(resp *http.Response) string {
 	if status := resp.Header.Get(grpcStatus); status != "" || resp.Body == http.NoBody {
 		return status
 	}
-	b := &gradedBody{ReadCloser: resp.Body, trailer: &resp.Trailer, web: framesOf(resp), begun: make(chan struct{})}
+	b := &grpcBody{ReadCloser: resp.Body, trailer: &resp.Trailer, web: framesOf(resp), begun: make(chan struct{})}
 	resp.Body = b
 	go b.begin()
 	wait := time.NewTimer(drainGrace)
@@ -56,13 +56,13 @@ func (a *attempt) grade(resp *http.Response) string {
 		}
 	case <-wait.C:
 	}
-	c, endpoint := a.call, a.endpoint
-	b.failed = func(err error) { c.broke(endpoint, err) }
+	x, endpoint := a.exchange, a.endpoint
+	b.failed = func(err error) { x.broke(endpoint, err) }
 	return ""
 }
 
-// gradedBody is the body of a response whose trailer says how the call has ended.
-type gradedBody struct {
+// grpcBody is the body of a response whose trailer says how the call has ended.
+type grpcBody struct {
 	io.ReadCloser
 	trailer *http.Header
 	web     *frames     // has the trailer instead, if that is part of the body
@@ -75,7 +75,7 @@ type gradedBody struct {
 }
 
 // begin reads until it is known whether a message comes first, or the trailer.
-func (b *gradedBody) begin() {
+func (b *grpcBody) begin() {
 	defer close(b.begun)
 	var n int
 	if b.web == nil {
@@ -89,7 +89,7 @@ func (b *gradedBody) begin() {
 	}
 }
 
-func (b *gradedBody) read(p []byte) (int, error) {
+func (b *grpcBody) read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if b.web != nil {
 		b.web.follow(p[:n])
@@ -98,14 +98,14 @@ func (b *gradedBody) read(p []byte) (int, error) {
 }
 
 // status returns the grpc-status in the trailer, or nothing.
-func (b *gradedBody) status() string {
+func (b *grpcBody) status() string {
 	if b.web != nil {
 		return b.web.status()
 	}
 	return b.trailer.Get(grpcStatus)
 }
 
-func (b *gradedBody) Read(p []byte) (n int, err error) {
+func (b *grpcBody) Read(p []byte) (n int, err error) {
 	switch {
 	case b.begun == nil:
 		n, err = b.read(p)
@@ -119,7 +119,7 @@ func (b *gradedBody) Read(p []byte) (n int, err error) {
 		}
 	}
 	if err == io.EOF {
-		delete(*b.trailer, retryheader.Because) // see whose
+		delete(*b.trailer, retryheader.Because) // see takeBecause
 	}
 	if err == io.EOF && b.failed != nil {
 		if status := b.status(); isFailure(asHTTP(status)) {

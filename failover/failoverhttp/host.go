@@ -37,15 +37,15 @@ func (c *conns) of(host string) *conns {
 			next = maps.Clone(*old)
 		}
 	}
-	h := newConns(c.group, calling(c.plain, host))
+	h := newConns(c.group, withServerName(c.plain, host))
 	next[host] = h
 	c.hosts.Store(&next)
 	return h
 }
 
-// calling returns a copy of a transport that calls servers by the name host, whatever their
+// withServerName returns a copy of a transport that calls servers by the name host, whatever their
 // addresses.
-func calling(t *http.Transport, host string) *http.Transport {
+func withServerName(t *http.Transport, host string) *http.Transport {
 	c := clone(t)
 	proxies := secureProxies{base: t}
 	open := func(proxy *url.URL) *url.URL { return proxy }
@@ -72,9 +72,9 @@ func calling(t *http.Transport, host string) *http.Transport {
 	return c
 }
 
-// named explains the error of an attempt that has failed because the base checks the certificate
+// explainHost explains the error of an attempt that has failed because the base checks the certificate
 // of an endpoint with a Host against its address.
-func (c *conns) named(err error, e *failover.Endpoint) error {
+func (c *conns) explainHost(err error, e *failover.Endpoint) error {
 	if e.Host == "" || c.plain != nil && c.plain.DialTLSContext == nil && c.plain.DialTLS == nil { //nolint:staticcheck // an application may still use the old DialTLS
 		return err
 	}

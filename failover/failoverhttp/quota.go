@@ -12,7 +12,7 @@ import (
 
 // tellQuotas tells the group's quotas of a response. code is its status, or what its grpc-status stands for.
 func (a *attempt) tellQuotas(resp *http.Response, code int) {
-	if a.below.taken() != nil && a.below.paid != nil { // the quotahttp.Transport has told the same Call
+	if a.quotas.taken() != nil && a.quotas.paid != nil { // the quotahttp.Transport has told the same Call
 		return
 	}
 	if code != http.StatusTooManyRequests { // in gRPC nothing else is a refusal
@@ -21,12 +21,12 @@ func (a *attempt) tellQuotas(resp *http.Response, code int) {
 	limits.AnsweredHTTP(a.loop, code, resp.Header, &resp.Body, resp.ContentLength)
 }
 
-// below is the context of an attempt whose base has a quotahttp.Transport in it. It implements limits.Below. A nil below knows nothing.
-type below struct {
+// quotaContext is the context of an attempt whose base has a quotahttp.Transport in it. It implements limits.Below. A nil quotaContext knows nothing.
+type quotaContext struct {
 	context.Context
-	seen *sight
-	loan *requestBody      // the body, if it cannot be rewound
-	paid []*limits.Limiter // what the group has taken for the attempt, after an earlier one had found no room
+	trace *connTrace
+	loan  *requestBody      // the body, if it cannot be rewound
+	paid  []*limits.Limiter // what the group has taken for the attempt, after an earlier one had found no room
 
 	mu    sync.Mutex
 	asked bool
@@ -34,20 +34,20 @@ type below struct {
 	full  error
 }
 
-// withBelow gives the request of an attempt a below.
-func (a *attempt) withBelow(out *http.Request) {
-	a.below = &below{Context: out.Context(), seen: a.seen}
+// withQuotas gives the request of an attempt a quotaContext.
+func (a *attempt) withQuotas(out *http.Request) {
+	a.quotas = &quotaContext{Context: out.Context(), trace: a.trace}
 	if !a.canRewind() {
-		a.below.loan = a.body
+		a.quotas.loan = a.body
 	}
 	if !attempts.IsHedge(a.loop, a.ctx) { // whose context comes from that of the first attempt
-		a.below.paid, _ = a.loop.Value(limits.PaidKey{}).([]*limits.Limiter)
+		a.quotas.paid, _ = a.loop.Value(limits.PaidKey{}).([]*limits.Limiter)
 	}
-	*out = *out.WithContext(a.below)
+	*out = *out.WithContext(a.quotas)
 }
 
 // Value implements context.Context.
-func (b *below) Value(key any) any {
+func (b *quotaContext) Value(key any) any {
 	if key == (limits.BelowKey{}) {
 		return b
 	}
@@ -55,7 +55,7 @@ func (b *below) Value(key any) any {
 }
 
 // Begin implements limits.Below. A request waits where it is if the group could not make the attempt anew, or does not know what it costs.
-func (b *below) Begin(ctx context.Context, all []*limits.Limiter) (_ limits.Call, err error) {
+func (b *quotaContext) Begin(ctx context.Context, all []*limits.Limiter) (_ limits.Call, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	first := !b.asked
@@ -74,13 +74,13 @@ func (b *below) Begin(ctx context.Context, all []*limits.Limiter) (_ limits.Call
 }
 
 // untouched reports whether the base has neither got a connection nor read a body that cannot be read again.
-func (b *below) untouched() bool {
-	_, _, got := b.seen.seen()
+func (b *quotaContext) untouched() bool {
+	_, _, got := b.trace.seen()
 	return !got && (b.loan == nil || b.loan.unread())
 }
 
 // noRoom returns a *limits.FullError if that is why the attempt has failed, in whatever words the base says so.
-func (b *below) noRoom() error {
+func (b *quotaContext) noRoom() error {
 	if b == nil || !b.untouched() {
 		return nil
 	}
@@ -90,7 +90,7 @@ func (b *below) noRoom() error {
 }
 
 // taken returns the Call that Begin has returned, or nil.
-func (b *below) taken() limits.Call {
+func (b *quotaContext) taken() limits.Call {
 	if b == nil {
 		return nil
 	}
@@ -100,7 +100,7 @@ func (b *below) taken() limits.Call {
 }
 
 // free frees the places of an attempt that has failed. Its body is closed only when the next one is sent, which may need them.
-func (b *below) free() {
+func (b *quotaContext) free() {
 	if c := b.taken(); c != nil {
 		if end := c.Keep(); end != nil {
 			end()

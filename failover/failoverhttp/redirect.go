@@ -37,9 +37,9 @@ func (t *Transport) leaving(req *http.Request) *http.Request {
 
 // away sends a request that has left the group.
 func (t *Transport) away(req *http.Request) (*http.Response, error) {
-	c := call{t: t, req: req}
+	x := exchange{t: t, req: req}
 	out := req.WithContext(req.Context())
-	out.Header = c.header(req.Context(), false, 1) // without the number of earlier attempts
+	out.Header = x.header(req.Context(), false, 1) // without the number of earlier attempts
 	resp, err := t.base.RoundTrip(out)
 	if err != nil {
 		awaitCancel(req)
@@ -52,32 +52,32 @@ func (t *Transport) away(req *http.Request) (*http.Response, error) {
 }
 
 // translate changes the URLs in the headers of an endpoint's response to what the caller can use.
-func (c *call) translate(resp *http.Response, e *failover.Endpoint, sent *url.URL, host string) {
-	if resp.Request = c.req; len(resp.Header) == 0 {
+func (x *exchange) translate(resp *http.Response, e *failover.Endpoint, sent *url.URL, host string) {
+	if resp.Request = x.req; len(resp.Header) == 0 {
 		return
 	}
 	if l := resp.Header["Location"]; len(l) > 0 && l[0] != "" {
 		var stays bool
-		if l[0], stays = c.translated(l[0], e, sent, host); !stays {
-			resp.Request = c.t.leaving(c.req)
+		if l[0], stays = x.translated(l[0], e, sent, host); !stays {
+			resp.Request = x.t.leaving(x.req)
 		}
 	}
 	if l := resp.Header["Content-Location"]; len(l) > 0 && l[0] != "" {
-		l[0], _ = c.translated(l[0], e, sent, host)
+		l[0], _ = x.translated(l[0], e, sent, host)
 	}
 	for i, l := range resp.Header["Link"] {
-		resp.Header["Link"][i] = c.links(l, e, sent, host)
+		resp.Header["Link"][i] = x.links(l, e, sent, host)
 	}
 	if e.URL != "" {
 		for i, cookie := range resp.Header["Set-Cookie"] {
-			resp.Header["Set-Cookie"][i] = c.t.parsed(e).cookie(cookie, c.req.URL.Hostname(), c.isOpen())
+			resp.Header["Set-Cookie"][i] = x.t.parsed(e).cookie(cookie, x.req.URL.Hostname(), x.isOpen())
 		}
 	}
 }
 
 // links returns a Link header (RFC 8288) with its references translated. These are the parts
 // between angle brackets that are not in quotes.
-func (c *call) links(l string, e *failover.Endpoint, sent *url.URL, host string) string {
+func (x *exchange) links(l string, e *failover.Endpoint, sent *url.URL, host string) string {
 	var b strings.Builder
 	quoted, last := false, strings.LastIndexByte(l, '>') // to search behind the last one again and again would take long
 	for i := 0; i < len(l); i++ {
@@ -95,7 +95,7 @@ func (c *call) links(l string, e *failover.Endpoint, sent *url.URL, host string)
 			b.WriteByte(l[i])
 			continue
 		}
-		ref, _ := c.translated(l[i+1:i+end], e, sent, host)
+		ref, _ := x.translated(l[i+1:i+end], e, sent, host)
 		b.WriteString("<" + ref + ">")
 		i += end
 	}
@@ -105,8 +105,8 @@ func (c *call) links(l string, e *failover.Endpoint, sent *url.URL, host string)
 // isOpen reports whether the caller keeps cookies by an http URL, so that its client would not send back any that are
 // marked as Secure. A server that passes on the request of a client, as a reverse proxy does, passes on the cookies too,
 // and must not take the mark from them.
-func (c *call) isOpen() bool {
-	return c.req.URL.Scheme == "http" && c.req.Context().Value(http.ServerContextKey) == nil
+func (x *exchange) isOpen() bool {
+	return x.req.URL.Scheme == "http" && x.req.Context().Value(http.ServerContextKey) == nil
 }
 
 // cookie returns a Set-Cookie header for the caller, who uses another host than the endpoint's
@@ -144,7 +144,7 @@ func inDomain(host, domain string) bool {
 
 // translated returns an endpoint's URL reference in the form for the caller, and whether it leads
 // to the group.
-func (c *call) translated(ref string, e *failover.Endpoint, sent *url.URL, host string) (string, bool) {
+func (x *exchange) translated(ref string, e *failover.Endpoint, sent *url.URL, host string) (string, bool) {
 	u, err := url.Parse(ref)
 	if err != nil {
 		return ref, true // the http.Client reports the error
@@ -152,38 +152,38 @@ func (c *call) translated(ref string, e *failover.Endpoint, sent *url.URL, host 
 	bare, relative := u.Scheme == "" && u.Host == "", u.Scheme == ""
 	u = sent.ResolveReference(u)
 	if e.URL == "" { // requests to this endpoint keep their own URL
-		return ref, sameHost(u, c.req.URL.Scheme, c.req.URL.Host)
+		return ref, sameHost(u, x.req.URL.Scheme, x.req.URL.Host)
 	}
-	b := c.t.parsed(e).of(c.req.URL)
+	b := x.t.parsed(e).of(x.req.URL)
 	switch {
 	case b.isMeant(u, host):
 		path, below := strings.CutPrefix(u.EscapedPath(), b.escaped)
 		switch {
-		case b.escaped == "" && (bare || !relative && u.Scheme == c.req.URL.Scheme && sameHost(u, u.Scheme, c.req.URL.Host)):
+		case b.escaped == "" && (bare || !relative && u.Scheme == x.req.URL.Scheme && sameHost(u, u.Scheme, x.req.URL.Host)):
 			return ref, true
 		case below && (b.escaped == "" || strings.HasPrefix(path, "/")):
-			return c.reference(cmp.Or(path, "/"), u, relative || c.isCalled(u)), true
+			return x.reference(cmp.Or(path, "/"), u, relative || x.isCalled(u)), true
 		case below && path == "" && b.slash == "":
-			return c.reference("", u, relative || c.isCalled(u)), true
+			return x.reference("", u, relative || x.isCalled(u)), true
 		}
 		u.Scheme, u.Host = b.scheme, b.name
-	case u.Scheme == c.req.URL.Scheme && sameHost(u, c.req.URL.Scheme, c.req.URL.Host):
+	case u.Scheme == x.req.URL.Scheme && sameHost(u, x.req.URL.Scheme, x.req.URL.Host):
 		return ref, true // the endpoint has used the caller's own host
 	}
 	return u.String(), false
 }
 
 // isCalled reports whether a URL has the Host that the caller has set.
-func (c *call) isCalled(u *url.URL) bool {
-	return c.req.Host != "" && c.req.Host != c.req.URL.Host && sameHost(u, u.Scheme, c.req.Host)
+func (x *exchange) isCalled(u *url.URL) bool {
+	return x.req.Host != "" && x.req.Host != x.req.URL.Host && sameHost(u, u.Scheme, x.req.Host)
 }
 
 // reference returns a reference below the caller's URL, with this path and the query and fragment of u.
-func (c *call) reference(path string, u *url.URL, relative bool) string {
+func (x *exchange) reference(path string, u *url.URL, relative bool) string {
 	if !relative {
-		path = c.req.URL.Scheme + "://" + c.req.URL.Host + path
+		path = x.req.URL.Scheme + "://" + x.req.URL.Host + path
 	} else if path == "" || strings.HasPrefix(path, "//") { // without a host, it would mean the present path, or be read as a host
-		path = "//" + c.req.URL.Host + path
+		path = "//" + x.req.URL.Host + path
 	}
 	if u.ForceQuery || u.RawQuery != "" {
 		path += "?" + u.RawQuery

@@ -8,27 +8,27 @@ import (
 )
 
 // request holds the request that an attempt sends and the body of its response, so that both need
-// only one allocation. The request of the first attempt is part of the call.
+// only one allocation. The request of the first attempt is part of the exchange.
 type request struct {
 	http.Request
 	url  url.URL
 	body responseBody
 }
 
-func (c *call) newRequest() *request {
-	if c.begun.Swap(true) {
+func (x *exchange) newRequest() *request {
+	if x.begun.Swap(true) {
 		return new(request)
 	}
-	return &c.first
+	return &x.first
 }
 
-// copied returns a shallow copy of a request to a URL with the context of an attempt, and the sight
-// that watches its connections. The sight is nil if mute says that the base does not report them.
-func (r *request) copied(life *lifetime.Life, from *http.Request, to *url.URL, conns *conns, mute bool) (*http.Request, *sight) {
+// copied returns a shallow copy of a request to a URL with the context of an attempt, and the connTrace
+// that watches its connections. The connTrace is nil if untraced says that the base does not report them.
+func (r *request) copied(life *lifetime.Life, from *http.Request, to *url.URL, conns *conns, untraced bool) (*http.Request, *connTrace) {
 	ctx := life.Context()
 	switch {
-	case !mute:
-		s := &sight{Context: ctx, cut: life.Cut(), conns: conns, secure: to.Scheme == "https"}
+	case !untraced:
+		s := &connTrace{Context: ctx, cut: life.Cut(), conns: conns, secure: to.Scheme == "https"}
 		r.Request = *from.WithContext(s)
 		return &r.Request, s
 	case same(ctx, from.Context()):
@@ -41,18 +41,18 @@ func (r *request) copied(life *lifetime.Life, from *http.Request, to *url.URL, c
 
 // mayRepeat reports whether the request may be sent more than once: by the rule of net/http, by
 // WithResend, or by Transport.Resend.
-func (c *call) mayRepeat() bool {
-	switch c.req.Method {
+func (x *exchange) mayRepeat() bool {
+	switch x.req.Method {
 	case "", http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:
 		return true
 	}
-	if hasKey(c.req) {
+	if hasKey(x.req) {
 		return true
 	}
-	if c.req.Context().Value(resendKey{}) != nil {
+	if x.req.Context().Value(resendKey{}) != nil {
 		return true
 	}
-	return c.t.Resend != nil && c.t.Resend(c.req)
+	return x.t.Resend != nil && x.t.Resend(x.req)
 }
 
 // hasKey reports whether a request has an idempotency key, by which the server recognises
@@ -67,8 +67,8 @@ func hasKey(r *http.Request) bool {
 }
 
 // mayHedge reports whether two attempts of the request may be under way at the same time.
-func (c *call) mayHedge() bool {
-	_, upgrade := c.req.Header["Upgrade"]
-	_, expect := c.req.Header["Expect"]
-	return c.idempotent && c.canRewind() && !upgrade && !expect && len(c.req.Trailer) == 0
+func (x *exchange) mayHedge() bool {
+	_, upgrade := x.req.Header["Upgrade"]
+	_, expect := x.req.Header["Expect"]
+	return x.idempotent && x.canRewind() && !upgrade && !expect && len(x.req.Trailer) == 0
 }

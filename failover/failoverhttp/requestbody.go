@@ -15,52 +15,52 @@ var errBodySpent = errors.New("failoverhttp: cannot send the request again: its 
 // nextBody returns the body for the next attempt, and the same body as a *requestBody if it needs
 // to be watched. If the request has a GetBody, the base gets the body for good. Otherwise the
 // base gets it on loan, so that another attempt can send it as long as nobody has read any of it.
-func (c *call) nextBody() (io.ReadCloser, *requestBody, error) {
-	body := c.req.Body
+func (x *exchange) nextBody() (io.ReadCloser, *requestBody, error) {
+	body := x.req.Body
 	if body == nil || body == http.NoBody {
-		c.handed.Store(true)
+		x.handed.Store(true)
 		return body, nil, nil
 	}
-	if c.req.GetBody == nil {
+	if x.req.GetBody == nil {
 		switch {
-		case c.loan == nil:
-		case c.loan.isEmpty():
-			return http.NoBody, c.loan, nil
-		case !c.loan.recall():
+		case x.loan == nil:
+		case x.loan.isEmpty():
+			return http.NoBody, x.loan, nil
+		case !x.loan.recall():
 			return nil, nil, errBodySpent
 		}
-		c.handed.Store(true)
-		c.loan = c.newBody(body, &upload{clock: c.clock})
-		return c.loan, c.loan, nil
+		x.handed.Store(true)
+		x.loan = x.newBody(body, &upload{clock: x.clock})
+		return x.loan, x.loan, nil
 	}
-	if c.handed.Swap(true) {
+	if x.handed.Swap(true) {
 		var err error
-		if body, err = c.req.GetBody(); err != nil {
+		if body, err = x.req.GetBody(); err != nil {
 			return nil, nil, err
 		}
 	}
-	if c.inOneGo(body) {
+	if x.inOneGo(body) {
 		return body, nil, nil
 	}
-	b := c.newBody(body, &upload{clock: c.clock})
+	b := x.newBody(body, &upload{clock: x.clock})
 	b.final = true
 	return b, b, nil
 }
 
-// again returns the GetBody for an attempt. net/http calls it when it repeats the request by
+// getBody returns the GetBody for an attempt. net/http calls it when it repeats the request by
 // itself, for example because an idle connection was closed. The new body is watched like the
 // first one.
-func (c *call) again(first *requestBody) func() (io.ReadCloser, error) {
-	if first == nil || c.req.GetBody == nil {
-		return c.req.GetBody
+func (x *exchange) getBody(first *requestBody) func() (io.ReadCloser, error) {
+	if first == nil || x.req.GetBody == nil {
+		return x.req.GetBody
 	}
 	return func() (io.ReadCloser, error) {
-		body, err := c.req.GetBody()
+		body, err := x.req.GetBody()
 		if err != nil {
 			first.up.got(0, false, true)
 			return nil, err
 		}
-		b := c.newBody(body, first.up)
+		b := x.newBody(body, first.up)
 		b.final = true
 		return b, nil
 	}
@@ -72,8 +72,8 @@ const oneGo = 16 << 10
 // inOneGo reports whether a body need not be watched: it is short and in memory, so that reading
 // it takes no time and cannot fail. It is better not to wrap such a body, since net/http sends it
 // together with the headers only if it is not wrapped.
-func (c *call) inOneGo(body io.ReadCloser) bool {
-	if c.req.ContentLength <= 0 || c.req.ContentLength > oneGo {
+func (x *exchange) inOneGo(body io.ReadCloser) bool {
+	if x.req.ContentLength <= 0 || x.req.ContentLength > oneGo {
 		return false
 	}
 	t := reflect.TypeOf(body)
@@ -88,9 +88,9 @@ func (c *call) inOneGo(body io.ReadCloser) bool {
 }
 
 // uploads reports whether the request has a body that may take time to send.
-func (c *call) uploads() bool {
-	body := c.req.Body
-	return body != nil && body != http.NoBody && (c.req.GetBody == nil || !c.inOneGo(body))
+func (x *exchange) uploads() bool {
+	body := x.req.Body
+	return body != nil && body != http.NoBody && (x.req.GetBody == nil || !x.inOneGo(body))
 }
 
 var (
@@ -104,8 +104,8 @@ var (
 
 // canRewind reports whether the request can be sent any number of times: it has no body, or a
 // GetBody.
-func (c *call) canRewind() bool {
-	return c.req.Body == nil || c.req.Body == http.NoBody || c.req.GetBody != nil
+func (x *exchange) canRewind() bool {
+	return x.req.Body == nil || x.req.Body == http.NoBody || x.req.GetBody != nil
 }
 
 // rewindable reports whether another attempt could send the whole body.
@@ -137,8 +137,8 @@ type requestBody struct {
 	final bool  // not a loan: Close closes the body
 }
 
-func (c *call) newBody(inner io.ReadCloser, up *upload) *requestBody {
-	return &requestBody{inner: inner, up: up, length: c.req.ContentLength}
+func (x *exchange) newBody(inner io.ReadCloser, up *upload) *requestBody {
+	return &requestBody{inner: inner, up: up, length: x.req.ContentLength}
 }
 
 func (b *requestBody) Read(p []byte) (int, error) {

@@ -9,14 +9,14 @@ import (
 
 var errStalled = fmt.Errorf("failoverhttp: the response body stalled: no data within Transport.StallTimeout: %w", context.DeadlineExceeded)
 
-// steady is a response body that is cut off if one Read gets no data for too long.
-type steady struct {
+// stallGuard is a response body that is cut off if one Read gets no data for too long.
+type stallGuard struct {
 	io.ReadCloser
 	within time.Duration      // how long a Read may take
 	cut    context.CancelFunc // ends the context of the attempt
 }
 
-func (s *steady) Read(p []byte) (int, error) {
+func (s *stallGuard) Read(p []byte) (int, error) {
 	late := time.AfterFunc(s.within, s.cut)
 	n, err := s.ReadCloser.Read(p)
 	if !late.Stop() && err != nil && err != io.EOF {

@@ -138,9 +138,9 @@ func (b *baseURL) call(host string) {
 
 func (b *baseURL) hostname() string { return (&url.URL{Host: b.name}).Hostname() }
 
-// direct returns the URL and the Host header for sending a request to an endpoint, whose URL is b. It may store
+// target returns the URL and the Host header for sending a request to an endpoint, whose URL is b. It may store
 // the URL in room, which saves an allocation.
-func (t *Transport) direct(r *http.Request, e *failover.Endpoint, b *baseURL, room *url.URL) (*url.URL, string, error) {
+func (t *Transport) target(r *http.Request, e *failover.Endpoint, b *baseURL, room *url.URL) (*url.URL, string, error) {
 	switch {
 	case r.URL == nil:
 		return nil, "", errors.New("failoverhttp: request has no URL")

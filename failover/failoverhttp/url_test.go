@@ -140,7 +140,7 @@ func TestUnfitURL(t *testing.T) {
 
 // direct returns where a request to an endpoint goes.
 func direct(t *Transport, r *http.Request, e *failover.Endpoint) (*url.URL, string, error) {
-	return t.direct(r, e, t.parsed(e), new(url.URL))
+	return t.target(r, e, t.parsed(e), new(url.URL))
 }
 
 func TestParsedURLsAreBounded(t *testing.T) {
@@ -213,13 +213,13 @@ func TestTranslated(t *testing.T) {
 		{"", "svc", "http://other/new", away + "http://other/new"},
 		{"", "svc", "http://svc/new", "http://svc/new"},
 	} {
-		c := &call{t: new(Transport), req: &http.Request{URL: &url.URL{Scheme: "https", Host: "svc", Path: "/a/b"}}}
+		x := &exchange{t: new(Transport), req: &http.Request{URL: &url.URL{Scheme: "https", Host: "svc", Path: "/a/b"}}}
 		e := failover.Endpoint{URL: tc.base}
-		sent, _, err := direct(c.t, c.req, &e)
+		sent, _, err := direct(x.t, x.req, &e)
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, stays := c.translated(tc.ref, &e, sent, tc.host)
+		got, stays := x.translated(tc.ref, &e, sent, tc.host)
 		if !stays {
 			got = away + got
 		}
@@ -236,19 +236,19 @@ func FuzzTranslated(f *testing.F) {
 	f.Add("https://e", "/", "http://e//other/%2F")
 	f.Add("http://e/v%2F", "/a", "/v%2F/./b")
 	f.Fuzz(func(t *testing.T, base, path, ref string) {
-		c := &call{t: new(Transport), req: &http.Request{URL: &url.URL{Scheme: "http", Host: "caller", Path: "/" + path}}}
+		x := &exchange{t: new(Transport), req: &http.Request{URL: &url.URL{Scheme: "http", Host: "caller", Path: "/" + path}}}
 		e := failover.Endpoint{URL: base}
 		r, err := url.Parse(ref)
 		if err != nil || ref == "" || r.Opaque != "" || base == "" || parseBase(base).problem != "" {
 			return
 		}
-		sent, host, _ := direct(c.t, c.req, &e)
+		sent, host, _ := direct(x.t, x.req, &e)
 		want := sent.ResolveReference(r)
 		if sameHost(want, "http", "caller") || sameHost(want, "https", "caller") {
 			return
 		}
-		got, stays := c.translated(ref, &e, sent, host)
-		next, err := c.req.URL.Parse(got)
+		got, stays := x.translated(ref, &e, sent, host)
+		next, err := x.req.URL.Parse(got)
 		if err != nil {
 			t.Fatalf("%q from %q becomes %q: %v", ref, sent, got, err)
 		}
@@ -256,7 +256,7 @@ func FuzzTranslated(f *testing.F) {
 			if next.Host != "caller" {
 				t.Errorf("%q from %q becomes %q, which is elsewhere", ref, sent, got)
 			}
-			next, _, _ = direct(c.t, &http.Request{URL: next}, &e)
+			next, _, _ = direct(x.t, &http.Request{URL: next}, &e)
 		}
 		if next.RequestURI() != want.RequestURI() || !sameHost(next, want.Scheme, want.Host) && !(stays && sent.Scheme == "https") {
 			t.Errorf("%q from %q becomes %q and leads to %q, want %q", ref, sent, got, next, want)
@@ -298,13 +298,13 @@ func TestLinks(t *testing.T) {
 		`</v1/a`: `</v1/a`,
 		``:       ``,
 	} {
-		c := &call{t: new(Transport), req: &http.Request{URL: &url.URL{Scheme: "https", Host: "svc", Path: "/a/b"}}}
+		x := &exchange{t: new(Transport), req: &http.Request{URL: &url.URL{Scheme: "https", Host: "svc", Path: "/a/b"}}}
 		e := failover.Endpoint{URL: "http://e/v1"}
-		sent, _, err := direct(c.t, c.req, &e)
+		sent, _, err := direct(x.t, x.req, &e)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := c.links(header, &e, sent, "e"); got != want {
+		if got := x.links(header, &e, sent, "e"); got != want {
 			t.Errorf("%s becomes %s, want %s", header, got, want)
 		}
 	}
@@ -312,10 +312,10 @@ func TestLinks(t *testing.T) {
 
 // TestLinkWithoutEnd checks that the time for a Link header does not grow with the square of its length.
 func TestLinkWithoutEnd(t *testing.T) {
-	c := &call{t: new(Transport), req: &http.Request{URL: new(url.URL)}}
+	x := &exchange{t: new(Transport), req: &http.Request{URL: new(url.URL)}}
 	header := ">" + strings.Repeat("<", 4<<20) // takes minutes if each reference is searched for its end
 	began := time.Now()
-	if got := c.links(header, &failover.Endpoint{URL: "http://e/v1"}, new(url.URL), "e"); got != header {
+	if got := x.links(header, &failover.Endpoint{URL: "http://e/v1"}, new(url.URL), "e"); got != header {
 		t.Error("the header has changed")
 	}
 	if took := time.Since(began); took > 10*time.Second {

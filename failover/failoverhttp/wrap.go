@@ -48,13 +48,13 @@ func unwrap(base http.RoundTripper) (inner *http.Transport, around func(http.Rou
 	return inner, func(next http.RoundTripper) http.RoundTripper { return w.Rewrap(within(next)) }
 }
 
-// chosen is what a wrapped base has in place of its *http.Transport. It sends each attempt by the connections that were
+// viaChosen is what a wrapped base has in place of its *http.Transport. It sends each attempt by the connections that were
 // chosen for it, so one wrapper serves all copies. All other requests go to the *http.Transport.
-type chosen struct{ otherwise *http.Transport }
+type viaChosen struct{ otherwise *http.Transport }
 
 type viaKey struct{}
 
-func (c chosen) RoundTrip(r *http.Request) (*http.Response, error) {
+func (c viaChosen) RoundTrip(r *http.Request) (*http.Response, error) {
 	if via, ok := r.Context().Value(viaKey{}).(http.RoundTripper); ok {
 		return via.RoundTrip(r)
 	}

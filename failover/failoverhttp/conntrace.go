@@ -19,12 +19,12 @@ import (
 	"github.com/murmuration-go/murmuration/internal/limits"
 )
 
-// sight is the context of an attempt that the base gets. It records what net/http reports through
+// connTrace is the context of an attempt that the base gets. It records what net/http reports through
 // a httptrace.ClientTrace: whether it asked for a connection, and whether it got one. The trace
 // is made only when net/http looks for it in the context, so a base that reports nothing costs
 // nothing.
 //
-// sight also stops two kinds of repetition by net/http:
+// connTrace also stops two kinds of repetition by net/http:
 //
 //   - An HTTP/2 server can refuse a request that it has not looked at, because there are too many on a connection or because it
 //     shuts down. net/http would send the request again, on the same connection or another one, up to six times within a minute, or on
@@ -32,11 +32,11 @@ import (
 //   - If a connection that had been idle breaks, net/http would send the request again on the
 //     next idle connection, and so on through all of them. Here, if the second one breaks, too, the request is sent
 //     again only on a new connection. This one works with any base that sends requests by net/http.
-type sight struct {
+type connTrace struct {
 	context.Context
 	cut   context.CancelFunc // ends the context; set if the connection may use HTTP/2
 	conns *conns
-	via   http.RoundTripper // sends the attempt, if the base is a wrapper; see chosen
+	via   http.RoundTripper // sends the attempt, if the base is a wrapper; see viaChosen
 
 	secure bool // the endpoint's URL is https
 
@@ -74,7 +74,7 @@ var errRefused = errors.New("the server refused the request before working on it
 var traceKey = lifetime.KeyOf(httptrace.ContextClientTrace)
 
 // Value implements context.Context.
-func (s *sight) Value(key any) any {
+func (s *connTrace) Value(key any) any {
 	switch {
 	case attempts.IsKey(key):
 		return attempts.Of(s.Context).Untimed()
@@ -96,12 +96,12 @@ func (s *sight) Value(key any) any {
 		s.conns.dials.Store(true)
 	}
 	if s.trace == nil {
-		s.hooks = httptrace.ClientTrace{GetConn: s.ask, GotConn: s.get}
+		s.hooks = httptrace.ClientTrace{GetConn: s.getConn, GotConn: s.gotConn}
 		if s.secure {
-			s.hooks.TLSHandshakeStart = s.shake
+			s.hooks.TLSHandshakeStart = s.handshakeStart
 		}
 		if s.conns.plain == nil {
-			s.hooks.GotFirstResponseByte = s.hear
+			s.hooks.GotFirstResponseByte = s.firstByte
 		}
 		s.trace = &s.hooks
 		if httptrace.ContextClientTrace(s.Context) != nil { // call the caller's own trace too
@@ -112,7 +112,7 @@ func (s *sight) Value(key any) any {
 }
 
 // patience returns how long a pod may take to accept the connection that the attempt needs.
-func (s *sight) patience() time.Duration {
+func (s *connTrace) patience() time.Duration {
 	until, ok := s.Deadline()
 	if !ok || !accept.Several(s.conns.group) {
 		return accept.Limit
@@ -120,8 +120,8 @@ func (s *sight) patience() time.Duration {
 	return accept.Patience(time.Until(until))
 }
 
-// ask is the trace's GetConn: the base asks for a connection.
-func (s *sight) ask(addr string) {
+// getConn is the trace's GetConn: the base asks for a connection.
+func (s *connTrace) getConn(addr string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.asked, s.dials = true, false
@@ -145,23 +145,23 @@ func (s *sight) ask(addr string) {
 	}
 }
 
-// shake is the trace's TLSHandshakeStart: somebody has accepted a connection.
-func (s *sight) shake() {
+// handshakeStart is the trace's TLSHandshakeStart: somebody has accepted a connection.
+func (s *connTrace) handshakeStart() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.answered = true
 }
 
-// hear is the trace's GotFirstResponseByte. What a base that is no *http.Transport sends after an answer, such as one that
+// firstByte is the trace's GotFirstResponseByte. What a base that is no *http.Transport sends after an answer, such as one that
 // asks for a login, is another request.
-func (s *sight) hear() {
+func (s *connTrace) firstByte() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.conn = nil
 }
 
-// get is the trace's GotConn: the base has got a connection.
-func (s *sight) get(c httptrace.GotConnInfo) {
+// gotConn is the trace's GotConn: the base has got a connection.
+func (s *connTrace) gotConn(c httptrace.GotConnInfo) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -190,7 +190,7 @@ func (s *sight) get(c httptrace.GotConnInfo) {
 
 // again is called when a request is about to be sent again on a connection that has been idle, before anything is written to it. A
 // server may have closed a single connection just as the request came. If two break, the others will, too.
-func (s *sight) again(conn net.Conn) {
+func (s *connTrace) again(conn net.Conn) {
 	if s.broke {
 		_ = conn.Close()
 	}
@@ -198,16 +198,16 @@ func (s *sight) again(conn net.Conn) {
 }
 
 // leaveQueue notes that the base need not wait any longer for other requests to end.
-func (s *sight) leaveQueue(now time.Duration) {
+func (s *connTrace) leaveQueue(now time.Duration) {
 	if s.began != 0 {
 		s.queued = now - s.began
 	}
 }
 
-// The methods below may be called on a nil sight, which has seen nothing.
+// The methods below may be called on a nil connTrace, which has seen nothing.
 
 // read returns what the base has reported so far.
-func (s *sight) read() progress {
+func (s *connTrace) read() progress {
 	if s == nil {
 		return progress{}
 	}
@@ -218,7 +218,7 @@ func (s *sight) read() progress {
 
 // seen returns what the base has done for the endpoint: told is whether it has looked for a trace, as net/http
 // does, and asked and got are whether it asked for a connection and got one.
-func (s *sight) seen() (told, asked, got bool) {
+func (s *connTrace) seen() (told, asked, got bool) {
 	p := s.read()
 	if s != nil && s.at != nil && !p.own && s.at.direct.Load() { // all of its connections were to others
 		return p.trace != nil, false, false
@@ -226,15 +226,15 @@ func (s *sight) seen() (told, asked, got bool) {
 	return p.trace != nil, p.asked, p.got
 }
 
-// mute reports whether the base never reports its connections. If it has done so once, it does so for each
+// untraced reports whether the base never reports its connections. If it has done so once, it does so for each
 // request that it sends, and may answer others from a cache.
-func (t *Transport) mute() bool { return t.quiet.Load() && !t.tells.Load() && !t.wraps }
+func (t *Transport) untraced() bool { return t.skipsTrace.Load() && !t.traces.Load() && !t.wraps }
 
 // learn notes whether the base has reported the connection of an attempt that got a response.
-func (t *Transport) learn(s *sight) {
-	does := &t.quiet
+func (t *Transport) learn(s *connTrace) {
+	does := &t.skipsTrace
 	if told, _, _ := s.seen(); told {
-		does = &t.tells
+		does = &t.traces
 	}
 	if !does.Load() { // the check spares most calls the write
 		does.Store(true)
@@ -246,7 +246,7 @@ func (t *Transport) learn(s *sight) {
 
 // unaccepted reports whether the attempt with the context ctx has timed out before anybody accepted a
 // connection, as happens if an address leads nowhere.
-func (s *sight) unaccepted(ctx context.Context) bool {
+func (s *connTrace) unaccepted(ctx context.Context) bool {
 	if s == nil || !errors.Is(context.Cause(ctx), context.DeadlineExceeded) || s.waits() {
 		return false
 	}
@@ -259,7 +259,7 @@ func (s *sight) unaccepted(ctx context.Context) bool {
 
 // waits reports whether the attempt has spent most of its time waiting for a connection of one's own, because the base
 // may make no more of them (see http.Transport.MaxConnsPerHost). That says nothing about the endpoint.
-func (s *sight) waits() bool {
+func (s *connTrace) waits() bool {
 	if s == nil || s.conns.copies() {
 		return false
 	}
@@ -271,7 +271,7 @@ func (s *sight) waits() bool {
 }
 
 // waited returns for how long the attempt has waited like that before it got its connection.
-func (s *sight) waited() time.Duration {
+func (s *connTrace) waited() time.Duration {
 	p := s.read()
 	if p.queued < time.Millisecond { // a free connection takes some time too
 		return 0
@@ -283,7 +283,7 @@ func (s *sight) waited() time.Duration {
 // while that was idle, as servers do when they shut down. If an earlier request had used it, net/http
 // has sent the request again by itself. But it takes a spare connection, which was made and then not
 // needed, for a new one.
-func (s *sight) outlived(err error) bool {
+func (s *connTrace) outlived(err error) bool {
 	return s.read().spare && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||
 		strings.HasSuffix(err.Error(), "server closed idle connection"))
 }
@@ -295,14 +295,14 @@ const silence = time.Second
 // silent reports whether the attempt with the context ctx has timed out on a connection that an
 // earlier request had used. all says that the time for the whole call was up, and not only for
 // the attempt.
-func (s *sight) silent(ctx context.Context, all bool) bool {
+func (s *connTrace) silent(ctx context.Context, all bool) bool {
 	p := s.read()
 	return p.got && p.reused && errors.Is(context.Cause(ctx), context.DeadlineExceeded) &&
 		(!all || clock.Now()-p.since >= silence)
 }
 
 // answeredBy notes that the attempt was answered, if an earlier request had used its connection.
-func (s *sight) answeredBy(t *trust) {
+func (s *connTrace) answeredBy(t *trust) {
 	p := s.read()
 	if p.got && p.reused && t.answered.Load() < int64(p.since) {
 		t.answered.Store(int64(p.since))
@@ -310,11 +310,11 @@ func (s *sight) answeredBy(t *trust) {
 }
 
 // shares reports whether there may be other requests on the connection of the attempt.
-func (s *sight) shares() bool { return s.conns.shares(s.read().conn) }
+func (s *connTrace) shares() bool { return s.conns.shares(s.read().conn) }
 
 // lost returns when the attempt got its connection, or 0 if it has none. An error that is not an answer of
 // the endpoint means that the connection is lost, for all attempts that are on it.
-func (s *sight) lost() time.Duration {
+func (s *connTrace) lost() time.Duration {
 	p := s.read()
 	if !p.got {
 		return 0

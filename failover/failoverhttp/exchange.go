@@ -20,8 +20,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// call is one request of the caller, from RoundTrip to its response. The first attempt and its
-// hedge, which are under way at the same time, share one call.
+// exchange is one request of the caller, from RoundTrip to its response. The first attempt and its
+// hedge, which are under way at the same time, share one exchange.
 //
 // Invariants:
 //  1. The caller's request is only read. Each attempt has a copy of the headers, for two reasons.
@@ -34,8 +34,8 @@ import (
 //     response of the attempt that was under way beside it. They stay untouched until the next
 //     attempt is really about to be sent.
 //  3. The caller's body is closed by exactly one side: by the base once the body has been handed
-//     over for good, and by call.end otherwise. No two attempts read the same body.
-type call struct {
+//     over for good, and by exchange.end otherwise. No two attempts read the same body.
+type exchange struct {
 	t     *Transport
 	group *failover.Group // that of the Transport, or a route of it
 	req   *http.Request
@@ -50,7 +50,7 @@ type call struct {
 	mu      sync.Mutex
 	answers [2]answer
 
-	// The flags are together so that a call, with the 8 bytes that the allocator adds, fits into its size of 704 bytes.
+	// The flags are together so that an exchange, with the 8 bytes that the allocator adds, fits into its size of 704 bytes.
 	idempotent bool
 	bare       bool         // the request had no headers
 	watched    bool         // Request.Cancel is being watched
@@ -73,11 +73,11 @@ type answer struct {
 
 // attempt is one attempt to send the request of a call.
 type attempt struct {
-	*call
-	loop  context.Context // the context of the retry loop for this attempt
-	body  *requestBody    // the body that the base reads; nil if it need not be watched
-	seen  *sight          // what the base has reported about its connections
-	below *below          // nil unless the base has quotas
+	*exchange
+	loop   context.Context // the context of the retry loop for this attempt
+	body   *requestBody    // the body that the base reads; nil if it need not be watched
+	trace  *connTrace      // what the base has reported about its connections
+	quotas *quotaContext   // nil unless the base has quotas
 
 	endpoint string
 	conns    *conns            // of all endpoints with the same Host
@@ -87,11 +87,11 @@ type attempt struct {
 }
 
 // send sends the request through the group.
-func (c *call) send() (*http.Response, error) {
-	if c.group.Hedges() && c.mayHedge() {
-		return failover.Value(c.ctx, c.group, c.attempt)
+func (x *exchange) send() (*http.Response, error) {
+	if x.group.Hedges() && x.mayHedge() {
+		return failover.Value(x.ctx, x.group, x.attempt)
 	}
-	return failover.Unhedged(c.ctx, c.group, c.attempt)
+	return failover.Unhedged(x.ctx, x.group, x.attempt)
 }
 
 // An HTTP/2 server refuses requests unseen if there are too many on a connection. How many it allows, net/http learns only from
@@ -102,22 +102,22 @@ const (
 )
 
 // attempt is the function that the group runs. It sends the request once, or again where it has been refused unseen.
-func (c *call) attempt(loop context.Context, e failover.Endpoint) (*http.Response, error) {
+func (x *exchange) attempt(loop context.Context, e failover.Endpoint) (*http.Response, error) {
 	most := askedOne
-	if accept.Several(c.group) {
+	if accept.Several(x.group) {
 		most = askedFirst
 	}
 	for asked := 1; ; asked++ {
-		resp, full, err := c.try(loop, &e, asked)
-		if !full || asked == most || !letPass(loop, asked) {
+		resp, full, err := x.try(loop, &e, asked)
+		if !full || asked == most || !waitToAskAgain(loop, asked) {
 			return resp, err
 		}
 	}
 }
 
-// letPass waits before a request that was refused unseen is sent again, each time for longer, since as many others wait for their
+// waitToAskAgain waits before a request that was refused unseen is sent again, each time for longer, since as many others wait for their
 // turn. It reports false if the attempt ends first.
-func letPass(loop context.Context, asked int) bool {
+func waitToAskAgain(loop context.Context, asked int) bool {
 	wait, end := context.WithTimeout(loop, time.Duration(rand.Int64N(int64(time.Millisecond)<<asked)))
 	defer end()
 	<-wait.Done()
@@ -126,54 +126,54 @@ func letPass(loop context.Context, asked int) bool {
 
 // try sends the request once, for the asked-th time in this attempt. full says that the server has refused it unseen, and
 // that it can be sent again.
-func (c *call) try(loop context.Context, e *failover.Endpoint, asked int) (_ *http.Response, full bool, _ error) {
-	r, at := c.newRequest(), c.t.parsed(e).of(c.req.URL)
-	to, host, err := c.t.direct(c.req, e, at, &r.url)
+func (x *exchange) try(loop context.Context, e *failover.Endpoint, asked int) (_ *http.Response, full bool, _ error) {
+	r, at := x.newRequest(), x.t.parsed(e).of(x.req.URL)
+	to, host, err := x.t.target(x.req, e, at, &r.url)
 	if err != nil {
 		return nil, false, &attempts.UnsentError{Err: err}
 	}
-	body, watched, err := c.nextBody()
+	body, watched, err := x.nextBody()
 	if err != nil {
 		return nil, false, &attempts.UnsentError{Err: err}
 	}
 	defer watched.leave()
-	a := attempt{call: c, loop: loop, body: watched, endpoint: e.Name, conns: c.t.conns.of(e.Host), trust: &at.trust}
+	a := attempt{exchange: x, loop: loop, body: watched, endpoint: e.Name, conns: x.t.conns.of(e.Host), trust: &at.trust}
 	a.via = a.conns.base
 	fresh := false
-	if r != &c.first || a.conns.changed() || attempts.IsProbe(loop, c.ctx) {
+	if r != &x.first || a.conns.changed() || attempts.IsProbe(loop, x.ctx) {
 		a.via, fresh = a.choose()
 	}
 	n := asked
 	if asked == 1 {
-		n = c.sending(attempts.IsHedge(loop, c.ctx), e.Name)
+		n = x.sending(attempts.IsHedge(loop, x.ctx), e.Name)
 	}
 
 	begin := lifetime.Begin
-	if c.t.StallTimeout > 0 || !c.t.mute() && a.conns.mayShare(to) {
+	if x.t.StallTimeout > 0 || !x.t.untraced() && a.conns.mayShare(to) {
 		begin = lifetime.BeginOwn
 	}
-	life := begin(c.req.Context(), loop)
+	life := begin(x.req.Context(), loop)
 	defer life.EndUnlessKept()
 	var out *http.Request
-	out, a.seen = r.copied(&life, c.req, to, a.conns, c.t.mute())
-	if a.seen != nil && a.conns.plain == nil && e.URL != "" {
-		a.seen.at = at
+	out, a.trace = r.copied(&life, x.req, to, a.conns, x.t.untraced())
+	if a.trace != nil && a.conns.plain == nil && e.URL != "" {
+		a.trace.at = at
 	}
 	out.URL, out.Host, out.Body = to, host, body
-	out.Header = c.header(loop, e.Internal, n)
+	out.Header = x.header(loop, e.Internal, n)
 	if watched != nil {
-		out.GetBody = c.again(watched)
+		out.GetBody = x.getBody(watched)
 	}
 
 	if a.trust.closes.Load() && a.trust.closes.Swap(false) || fresh && !a.conns.copies() {
 		out.Close = true
 	}
 	if a.conns.quotas.Load() {
-		a.withBelow(out)
+		a.withQuotas(out)
 	}
 	by := a.via
-	if c.t.wraps {
-		a.seen.via, by = a.via, c.t.base
+	if x.t.wraps {
+		a.trace.via, by = a.via, x.t.base
 	}
 	resp, err := by.RoundTrip(out)
 	switch {
@@ -181,20 +181,20 @@ func (c *call) try(loop context.Context, e *failover.Endpoint, asked int) (_ *ht
 		if resp != nil && resp.Body != nil { // a RoundTripper must not return both
 			_ = resp.Body.Close()
 		}
-		if err := a.below.noRoom(); err != nil {
+		if err := a.quotas.noRoom(); err != nil {
 			a.watch()
 			return nil, false, err
 		}
-		err = a.judge(out, a.conns.named(err, e))
+		err = a.judge(out, a.conns.explainHost(err, e))
 		return nil, a.full, err
 	case resp == nil:
 		err := fmt.Errorf("failoverhttp: the base RoundTripper %T returned neither a response nor an error, which is a bug in it", a.via)
 		return nil, false, retry.Permanent(breaker.Neutral(err))
 	}
-	if a.seen != nil {
-		c.t.learn(a.seen)
-		a.seen.answeredBy(a.trust)
-		r.body.seen = a.seen
+	if a.trace != nil {
+		x.t.learn(a.trace)
+		a.trace.answeredBy(a.trust)
+		r.body.trace = a.trace
 	}
 	if resp.Body == nil {
 		resp.Body = http.NoBody
@@ -204,13 +204,13 @@ func (c *call) try(loop context.Context, e *failover.Endpoint, asked int) (_ *ht
 		return nil, false, a.judge(out, context.Cause(loop))
 	}
 	err = a.judgeStatus(resp, out.Header, e.Internal)
-	c.translate(resp, e, to, host)
+	x.translate(resp, e, to, host)
 	if err != nil {
-		a.below.free()
-	} else if resp.Body != http.NoBody && c.group.HasQuotas() {
+		a.quotas.free()
+	} else if resp.Body != http.NoBody && x.group.HasQuotas() {
 		r.body.cancel = limits.Keep(loop)
 	}
-	c.keep(resp, &r.body, &life, e.Name)
+	x.keep(resp, &r.body, &life, e.Name)
 	return resp, false, err
 }
 
@@ -243,18 +243,18 @@ func same(a, b any) bool {
 // header returns the headers of an attempt whose context is loop. Only internal endpoints are told about
 // the attempt, and what they are told always comes from loop: headers that a proxy has copied from the request
 // it received are removed.
-func (c *call) header(loop context.Context, internal bool, number int) http.Header {
+func (x *exchange) header(loop context.Context, internal bool, number int) http.Header {
 	tells := internal
 	if tells {
 		_, limited := loop.Deadline()
 		tells = limited || retry.Previous(loop) > 0 || attempts.Of(loop).TellClass() != ""
 	}
-	if number == 1 && !tells && (c.bare || c.t.conns.plain != nil && !c.t.wraps && !c.copied()) { // a *http.Transport changes no headers
-		return c.req.Header
+	if number == 1 && !tells && (x.bare || x.t.conns.plain != nil && !x.t.wraps && !x.copied()) { // a *http.Transport changes no headers
+		return x.req.Header
 	}
 	h := http.Header{}
-	if !c.bare {
-		h = c.req.Header.Clone()
+	if !x.bare {
+		h = x.req.Header.Clone()
 	}
 	switch {
 	case h == nil: // invalid; the base will say so
@@ -269,54 +269,54 @@ func (c *call) header(loop context.Context, internal bool, number int) http.Head
 }
 
 // copied reports whether the request has headers that only the Transport may set.
-func (c *call) copied() bool {
-	_, previous := c.req.Header[retryheader.PreviousAttempts]
-	_, timeout := c.req.Header[retryheader.Timeout]
-	_, priority := c.req.Header[retryheader.Priority]
+func (x *exchange) copied() bool {
+	_, previous := x.req.Header[retryheader.PreviousAttempts]
+	_, timeout := x.req.Header[retryheader.Timeout]
+	_, priority := x.req.Header[retryheader.Priority]
 	return previous || timeout || priority
 }
 
 // sending counts an attempt that is about to be sent, and discards the responses to the attempts
 // before it. A hedge discards nothing. Nor does the first attempt, which may have been held up
 // until after the hedge was answered.
-func (c *call) sending(hedge bool, endpoint string) (number int) {
-	c.mu.Lock()
-	c.attempts++
-	number = int(c.attempts)
-	if hedge || !c.retries {
-		c.retries = c.retries || !hedge
-		c.mu.Unlock()
+func (x *exchange) sending(hedge bool, endpoint string) (number int) {
+	x.mu.Lock()
+	x.attempts++
+	number = int(x.attempts)
+	if hedge || !x.retries {
+		x.retries = x.retries || !hedge
+		x.mu.Unlock()
 		return number
 	}
-	old := c.answers
-	c.answers = [2]answer{}
-	c.mu.Unlock()
+	old := x.answers
+	x.answers = [2]answer{}
+	x.mu.Unlock()
 	for _, a := range old {
-		a.discard(c.t, endpoint)
+		a.discard(x.t, endpoint)
 	}
 	return number
 }
 
 // keep adds a response to the answers. The end of its body ends the context of the attempt. If
 // the body breaks off, the group is told, unless the attempt has already counted as a failure.
-func (c *call) keep(resp *http.Response, body *responseBody, life *lifetime.Life, endpoint string) {
+func (x *exchange) keep(resp *http.Response, body *responseBody, life *lifetime.Life, endpoint string) {
 	a := answer{resp: resp, endpoint: endpoint}
-	if c.watchBody(resp, body, life, endpoint) {
+	if x.watchBody(resp, body, life, endpoint) {
 		a.body = body
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	x.mu.Lock()
+	defer x.mu.Unlock()
 	i := 0
-	if c.answers[0].resp != nil {
+	if x.answers[0].resp != nil {
 		i = 1
 	}
-	c.answers[i] = a
+	x.answers[i] = a
 }
 
 // watchBody replaces the body of a response by b, whose end also ends the context of the attempt.
 // It returns false and leaves the body as it is if there is none, or if the connection has been
 // upgraded to another protocol and no context has to end with it.
-func (c *call) watchBody(resp *http.Response, b *responseBody, life *lifetime.Life, endpoint string) bool {
+func (x *exchange) watchBody(resp *http.Response, b *responseBody, life *lifetime.Life, endpoint string) bool {
 	if resp.Body == http.NoBody {
 		return false
 	}
@@ -326,12 +326,12 @@ func (c *call) watchBody(resp *http.Response, b *responseBody, life *lifetime.Li
 		return false
 	}
 	b.inner, b.upgraded, b.cancel = resp.Body, upgraded, end
-	b.underWay = lifetime.Linger(c.group, endpoint)
-	if d := c.t.StallTimeout; d > 0 && !upgraded {
-		b.inner = &steady{resp.Body, d, end}
+	b.underWay = lifetime.Linger(x.group, endpoint)
+	if d := x.t.StallTimeout; d > 0 && !upgraded {
+		b.inner = &stallGuard{resp.Body, d, end}
 	}
 	if !isFailure(resp.StatusCode) && !upgraded {
-		b.call, b.endpoint = c, endpoint
+		b.call, b.endpoint = x, endpoint
 	}
 	resp.Body = b.withWriter()
 	return true
@@ -350,10 +350,10 @@ func both(a, b func()) func() {
 
 // take removes a response from the answers, so that it is not discarded, and reports whether it
 // was there. It must be called after all attempts have ended.
-func (c *call) take(resp *http.Response) bool {
-	for i, a := range c.answers {
+func (x *exchange) take(resp *http.Response) bool {
+	for i, a := range x.answers {
 		if resp != nil && a.resp == resp {
-			c.answers[i] = answer{}
+			x.answers[i] = answer{}
 			return true
 		}
 	}
@@ -375,20 +375,20 @@ func (a *answer) discard(t *Transport, next string) {
 }
 
 // end releases everything that the call still holds when RoundTrip returns or panics.
-func (c *call) end() {
-	for _, a := range c.answers {
+func (x *exchange) end() {
+	for _, a := range x.answers {
 		if a.resp != nil {
-			c.t.discard(a.resp, a.body, 0)
+			x.t.discard(a.resp, a.body, 0)
 		}
 	}
 	switch {
-	case c.loan != nil:
-		c.loan.settle()
-	case !c.handed.Load() && c.req.Body != nil:
-		_ = c.req.Body.Close()
+	case x.loan != nil:
+		x.loan.settle()
+	case !x.handed.Load() && x.req.Body != nil:
+		_ = x.req.Body.Close()
 	}
-	if c.quit != nil {
-		c.quit()
+	if x.quit != nil {
+		x.quit()
 	}
 }
 
@@ -411,32 +411,32 @@ func awaitCancel(req *http.Request) {
 }
 
 // gone reports whether the caller has given up, by the context or by Request.Cancel.
-func (c *call) gone() bool {
+func (x *exchange) gone() bool {
 	select {
-	case <-c.legacy:
-		c.canceled()
+	case <-x.legacy:
+		x.canceled()
 	default:
 	}
-	return c.ctx.Err() != nil
+	return x.ctx.Err() != nil
 }
 
 // watch makes Request.Cancel end the wait before the next attempt. During an attempt the base
 // does that.
-func (c *call) watch() {
-	if c.legacy == nil {
+func (x *exchange) watch() {
+	if x.legacy == nil {
 		return
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.watched {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.watched {
 		return
 	}
-	c.watched = true
+	x.watched = true
 	go func() {
 		select {
-		case <-c.legacy:
-			c.canceled()
-		case <-c.ctx.Done():
+		case <-x.legacy:
+			x.canceled()
+		case <-x.ctx.Done():
 		}
 	}()
 }
@@ -445,10 +445,10 @@ func (c *call) watch() {
 // http.Client is over, the Client closes Request.Cancel while the context ends by its deadline.
 // canceled then waits for the deadline, because a deadline counts against an endpoint and a
 // cancellation does not.
-func (c *call) canceled() {
-	if d, ok := c.ctx.Deadline(); ok && time.Until(d) <= 0 {
-		<-c.ctx.Done()
+func (x *exchange) canceled() {
+	if d, ok := x.ctx.Deadline(); ok && time.Until(d) <= 0 {
+		<-x.ctx.Done()
 		return
 	}
-	c.quit()
+	x.quit()
 }

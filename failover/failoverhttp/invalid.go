@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// unfit reports whether http.Transport refuses to send a request because it is invalid. The
+// isInvalid reports whether http.Transport refuses to send a request because it is invalid. The
 // checks are repeated here because http.Transport has no special error for this.
-func unfit(r *http.Request) bool {
+func isInvalid(r *http.Request) bool {
 	if r.URL.Scheme != "http" && r.URL.Scheme != "https" || r.URL.Host == "" || r.Header == nil {
 		return true
 	}
