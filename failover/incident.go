@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"reflect"
 
+	"github.com/murmuration-go/murmuration/internal/alone"
 	"github.com/murmuration-go/murmuration/internal/incident"
-	"github.com/murmuration-go/murmuration/internal/solo"
 )
 
 // Incident is what this process saw of an incident of one endpoint. It begins when something restricts the endpoint: the
@@ -51,8 +51,8 @@ type Logger interface {
 }
 
 // audience returns who wants to know what a process without a cluster does.
-func (c *Config) audience() solo.Audience {
-	a := solo.Audience{Zone: c.Zone, Incident: c.Hooks.Incident}
+func (c *Config) audience() alone.Audience {
+	a := alone.Audience{Zone: c.Zone, Incident: c.Hooks.Incident}
 	if l := c.Logger; l != nil {
 		if v := reflect.ValueOf(l); v.Kind() != reflect.Pointer || !v.IsNil() {
 			a.Log = l

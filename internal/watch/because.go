@@ -24,9 +24,9 @@ func (w *Watcher) tellBecause(now time.Duration, e *Endpoint) {
 			t.last = now
 		case w.blames.Allow():
 			if w.because == nil {
-				w.because = map[blamed]*spell{}
+				w.because = map[blamed]*period{}
 			}
-			w.because[k] = &spell{told: true, since: now, last: now}
+			w.because[k] = &period{told: true, since: now, last: now}
 			w.log(slog.LevelDebug, "requests fail at a service whose own calls to another one fail; look there first",
 				e.attrs(slog.String("because", b.Services), slog.Uint64("named", b.Named), slog.Uint64("answered", b.Answered))...)
 		}

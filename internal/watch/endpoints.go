@@ -25,17 +25,17 @@ const (
 	retriesFor = time.Second
 )
 
-// spell is a time in which something is the case at an endpoint. The log has one line when it begins and one
+// period is a time in which something is the case at an endpoint. The log has one line when it begins and one
 // when it is over, although what is in force may change every half second.
-type spell struct {
+type period struct {
 	told  bool          // the log has the first line and not yet the second
 	since time.Duration // when it began
 	last  time.Duration // when it was last the case
 	dims  bool          // the log has a line that says that calls are held back, and not only retries
 }
 
-// over reports whether a spell that the log has told of ends now, because it was last the case long enough ago.
-func (s *spell) over(now time.Duration) bool {
+// over reports whether a period that the log has told of ends now, because it was last the case long enough ago.
+func (s *period) over(now time.Duration) bool {
 	if !s.told || now-s.last < incident.Calm {
 		return false
 	}
@@ -43,7 +43,7 @@ func (s *spell) over(now time.Duration) bool {
 	return true
 }
 
-func (s *spell) lasted() time.Duration { return (s.last - s.since).Round(time.Millisecond) }
+func (s *period) lasted() time.Duration { return (s.last - s.since).Round(time.Millisecond) }
 
 // Tell logs what has begun at an endpoint and what is over. a is what the cluster advises, or this process by itself.
 func (w *Watcher) Tell(now time.Duration, e *Endpoint, a *coord.Advice) {
@@ -122,7 +122,7 @@ func (w *Watcher) tellTrouble(now time.Duration, e *Endpoint, a *coord.Advice) {
 // once returns the level of a warning about an endpoint. There is one for all endpoints of a service, and none while the log
 // tells what is wrong with the service, or soon after that.
 func (w *Watcher) once(e *Endpoint) slog.Level {
-	s := w.storyOf(e.Service)
+	s := w.logOf(e.Service)
 	if s.run > 0 && s.said > 0 || w.at.Sub(s.ended) < soon || w.at.Sub(s.warned) < soon {
 		return slog.LevelDebug
 	}
@@ -174,7 +174,7 @@ func (w *Watcher) tellItself(now time.Duration, e *Endpoint) {
 	case what != "" && t.told:
 		t.last = now
 	case what != "" && w.troubles.Allow():
-		*t = spell{told: true, since: now, last: now}
+		*t = period{told: true, since: now, last: now}
 		w.log(slog.LevelDebug, what, e.attrs(seenBy(now, e)...)...)
 	}
 }
@@ -205,7 +205,7 @@ func (w *Watcher) tellAvoided(now time.Duration, e *Endpoint) {
 	case a.Share > 0 && t.told:
 		t.last = now
 	case a.Share > 0 && tellable(&a) && w.avoided.Allow():
-		*t = spell{told: true, since: now - a.Age, last: now}
+		*t = period{told: true, since: now - a.Age, last: now}
 		attrs := []slog.Attr{slog.String("fault", a.Fault.String()), slog.String("decided_by", a.Source.String())}
 		if a.Source == coord.SourceCluster && a.Evidence.Outcomes > 0 { // of a pod that hangs there may be none
 			attrs = append(attrs, grounds(&a.Evidence)...)
@@ -247,5 +247,5 @@ func (w *Watcher) Gone(e *Endpoint) {
 	if e.trouble.told || e.alone.told || e.avoided.told {
 		w.log(slog.LevelDebug, "this process does not use an endpoint any more with which there was trouble", e.attrs()...)
 	}
-	e.trouble, e.alone, e.avoided = spell{}, spell{}, spell{}
+	e.trouble, e.alone, e.avoided = period{}, period{}, period{}
 }

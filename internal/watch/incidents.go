@@ -14,7 +14,7 @@ import (
 func (w *Watcher) Track(e *Endpoint, sample *coord.Sample) {
 	was := e.Totals
 	e.Totals = sample.Totals
-	e.vain.count(clock.Now(), &was, &sample.Totals)
+	e.unanswered.count(clock.Now(), &was, &sample.Totals)
 	a := e.Advice()
 	seen := incident.Seen{
 		Advice: w.inForce(a, e), Shadow: a.Shadow != nil, Itself: w.holdsBack(clock.Now(), e), Breaker: e.Breaker(),

@@ -10,32 +10,32 @@ import (
 )
 
 const (
-	vainFor   = 10 * time.Second // how long attempts must get no answer before the log says so
-	vainAgain = time.Minute      // the same if the endpoint has answered before: then it is more likely to hang
-	vainFrom  = 5                // and how many of them
+	unansweredFor   = 10 * time.Second // how long attempts must get no answer before the log says so
+	unansweredAgain = time.Minute      // the same if the endpoint has answered before: then it is more likely to hang
+	unansweredFrom  = 5                // and how many of them
 
 	// tryTimes is how many times the AttemptTimeout the log recommends to try where nothing is answered within it. How long the
 	// answers take shows only once some come.
 	tryTimes = 10
 )
 
-// hints is what a story keeps so that the log says each thing about the service's AttemptTimeout once, and only with reason.
+// hints is what a serviceLog keeps so that the log says each thing about the service's AttemptTimeout once, and only with reason.
 type hints struct {
-	vain, misfit bool      // the log has said it
-	answered     time.Time // when an attempt at any endpoint last succeeded
+	unanswered, misfit bool      // the log has said it
+	answered           time.Time // when an attempt at any endpoint last succeeded
 }
 
-// vain counts the attempts in a row that got no answer from an endpoint.
-type vain struct {
+// unanswered counts the attempts in a row that got no answer from an endpoint.
+type unanswered struct {
 	answered    bool // some attempt has succeeded
 	silent      uint64
 	since, last time.Duration // of the first and the last of them
 }
 
-func (v *vain) count(now time.Duration, was, is *coord.Totals) {
+func (v *unanswered) count(now time.Duration, was, is *coord.Totals) {
 	switch {
 	case is.OK > was.OK || is.FailFast > was.FailFast:
-		*v = vain{answered: v.answered || is.OK > was.OK}
+		*v = unanswered{answered: v.answered || is.OK > was.OK}
 	case is.FailSlow > was.FailSlow:
 		if v.silent == 0 {
 			v.since = now
@@ -47,24 +47,24 @@ func (v *vain) count(now time.Duration, was, is *coord.Totals) {
 // tellUnanswered logs once for a service if the AttemptTimeout may be too short for an endpoint that does not answer within it.
 // Where some answers come in time, tellMisfit says what suits.
 func (w *Watcher) tellUnanswered(now time.Duration, e *Endpoint) {
-	v, timeout, s := &e.vain, e.AttemptTimeout(), w.storyOf(e.Service)
-	least, what := vainFor, "no attempt at an endpoint has ever been answered within the AttemptTimeout"
+	v, timeout, s := &e.unanswered, e.AttemptTimeout(), w.logOf(e.Service)
+	least, what := unansweredFor, "no attempt at an endpoint has ever been answered within the AttemptTimeout"
 	if v.answered {
-		if w.at.Sub(s.hints.answered) < vainAgain || s.run > 0 && s.trouble.below { // others answer in time, or the cause is known
+		if w.at.Sub(s.hints.answered) < unansweredAgain || s.run > 0 && s.trouble.below { // others answer in time, or the cause is known
 			return
 		}
-		least, what = vainAgain, "no attempt at an endpoint has been answered within the AttemptTimeout for a minute"
+		least, what = unansweredAgain, "no attempt at an endpoint has been answered within the AttemptTimeout for a minute"
 	}
-	if s.hints.vain || timeout == 0 || v.silent < vainFrom || v.last-v.since < least || now-v.last >= Abandoned || !w.troubles.Allow() {
+	if s.hints.unanswered || timeout == 0 || v.silent < unansweredFrom || v.last-v.since < least || now-v.last >= Abandoned || !w.troubles.Allow() {
 		return
 	}
-	s.hints.vain = true
+	s.hints.unanswered = true
 	w.log(slog.LevelWarn, what+"; if the endpoint is up, that is too short",
 		e.attrs(slog.Duration("timeout", timeout), slog.Uint64("attempts", v.silent), slog.Duration("try", tryTimes*timeout))...)
 }
 
 // tellMisfit logs once for a service that its AttemptTimeout does not suit, but not while people look for something else.
-func (w *Watcher) tellMisfit(s *story) {
+func (w *Watcher) tellMisfit(s *serviceLog) {
 	if m := s.service.Timing().Misfit(); !s.hints.misfit && m != (hub.Misfit{}) && w.Troubles() == nil {
 		s.hints.misfit = true
 		w.log(slog.LevelInfo, "the AttemptTimeout of a service does not suit",

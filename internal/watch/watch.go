@@ -43,8 +43,8 @@ type Watcher struct {
 	// pods cannot crowd out trouble.
 	troubles, avoided, blames *rate.Limiter
 
-	because map[blamed]*spell       // what the log has told of; see tellBecause
-	stories map[*hub.Service]*story // of the services that are called
+	because  map[blamed]*period           // what the log has told of; see tellBecause
+	services map[*hub.Service]*serviceLog // of the services that are called
 
 	at, before time.Time // when the counters were read, and when they were the time before
 }
@@ -77,10 +77,10 @@ type Endpoint struct {
 	Service *hub.Service
 	Totals  coord.Totals // as of the last tick
 
-	ending           ending
-	trouble, avoided spell
-	vain             vain
-	alone            spell             // in shadow mode: this process restricts calls by itself
+	outcomes         outcomes
+	trouble, avoided period
+	unanswered       unanswered
+	alone            period            // in shadow mode: this process restricts calls by itself
 	itself           bool              // this process alone decided when the trouble began
 	incidents        *incident.Tracker // nil while there is nothing to track
 	named            map[string]uint64 // what its answers had named when the incident began; see hub.Endpoint.BecauseSince

@@ -11,15 +11,15 @@ import (
 // settled is how long no pod must come or go until the log says what has changed: a rollout replaces one after the other.
 const settled = 15 * time.Second
 
-// moves counts the pods of a service that have come and gone. Only those that were looked up are pods.
-type moves struct {
+// podChanges counts the pods of a service that have come and gone. Only those that were looked up are pods.
+type podChanges struct {
 	present, came, went int
 	first, last         time.Time // when the first pod came, and when the last one came or went
 }
 
 // hear takes in whether an endpoint is in use.
-func (m *moves) hear(at time.Time, e *Endpoint) {
-	n, used := &e.ending, e.InUse()
+func (m *podChanges) hear(at time.Time, e *Endpoint) {
+	n, used := &e.outcomes, e.InUse()
 	if used == (n.known && !n.left) {
 		return
 	}
@@ -43,7 +43,7 @@ func (m *moves) hear(at time.Time, e *Endpoint) {
 }
 
 // tell logs once that pods have come or gone.
-func (m *moves) tell(w *Watcher, service string) {
+func (m *podChanges) tell(w *Watcher, service string) {
 	if m.came+m.went == 0 || w.at.Sub(m.last) < settled {
 		return
 	}

@@ -1,8 +1,8 @@
-// Package solo tells what a process decides that has no cluster: in its log, in incident records and to whoever asks. Its own
+// Package alone tells what a process decides that has no cluster: in its log, in incident records and to whoever asks. Its own
 // windows decide; see package window.
 //
 // Nothing runs while nobody calls.
-package solo
+package alone
 
 import (
 	"math/rand/v2"
@@ -29,18 +29,18 @@ type Cluster struct {
 	service *hub.Service
 	awake   atomic.Bool
 
-	mu     sync.Mutex // guards the fields below
-	teller *teller    // nil: nobody listens
-	closed bool
-	called uint64        // attempts wanted and under way, as of the last tick
-	since  time.Duration // when that last changed
-	wanted uint64        // first attempts wanted, as of the last tick
-	asked  time.Duration // when that last changed
+	mu       sync.Mutex // guards the fields below
+	reporter *reporter  // nil: nobody listens
+	closed   bool
+	called   uint64        // attempts wanted and under way, as of the last tick
+	since    time.Duration // when that last changed
+	wanted   uint64        // first attempts wanted, as of the last tick
+	asked    time.Duration // when that last changed
 }
 
 // New returns the Cluster for a service. The audience hears what happens until Close.
 func New(service string, a Audience) *Cluster {
-	c := &Cluster{service: hub.NewService(service), teller: newTeller(a)}
+	c := &Cluster{service: hub.NewService(service), reporter: newReporter(a)}
 	c.service.Company().BeginAlone()
 	c.service.BeginWith(func(*hub.Endpoint) coord.Advice { return hub.Alone })
 	return c
@@ -54,7 +54,7 @@ func (c *Cluster) Wake() {
 	if !c.awake.Load() && !c.awake.Swap(true) {
 		c.mu.Lock()
 		c.since = clock.Now()
-		c.teller.wake()
+		c.reporter.wake()
 		c.mu.Unlock()
 		after(rand.N(tick), c.tick)
 	}
@@ -73,7 +73,7 @@ func after(d time.Duration, f func()) {
 func (c *Cluster) tick() {
 	c.mu.Lock()
 	goesOn := c.step(clock.Now())
-	news := c.teller.take()
+	news := c.reporter.take()
 	c.mu.Unlock()
 	say(news)
 	if goesOn {
@@ -88,9 +88,11 @@ func (c *Cluster) step(now time.Duration) bool {
 		return false
 	}
 	c.service.Forget(now - keepIdle)
-	read, called, wanted := c.teller.begin(c.service), uint64(0), uint64(0)
+	c.reporter.begin(c.service)
+	var called, wanted uint64
 	for _, e := range c.service.Endpoints() {
-		s := read(e, now)
+		s := e.SampleAt(now)
+		c.reporter.track(c.service, e, &s)
 		called += s.Totals.Demand + s.Flow.Sent + s.Flow.Waiting
 		wanted += s.Totals.Demand
 	}
@@ -98,9 +100,9 @@ func (c *Cluster) step(now time.Duration) bool {
 		c.wanted, c.asked = wanted, now
 	}
 	for _, e := range c.service.Endpoints() {
-		tell(e, now, now-c.asked < quiet)
+		publish(e, now, now-c.asked < quiet)
 	}
-	c.teller.tell(now)
+	c.reporter.tell(now)
 	if called != c.called {
 		c.called, c.since = called, now
 	}
@@ -111,8 +113,8 @@ func (c *Cluster) step(now time.Duration) bool {
 	return true
 }
 
-// tell publishes what the window of an endpoint does. It holds back nobody unless somebody calls.
-func tell(e *hub.Endpoint, now time.Duration, called bool) {
+// publish has the advice say what the window of an endpoint does. It holds back nobody unless somebody calls.
+func publish(e *hub.Endpoint, now time.Duration, called bool) {
 	w, was := e.Window(now), e.Advice().Given()
 	dims := called && w.Through < 1
 	if !dims && was.Phi == coord.PhiFull {
@@ -128,16 +130,16 @@ func tell(e *hub.Endpoint, now time.Duration, called bool) {
 // Close ends the ticks. It tells the audience how what it knows of has ended.
 func (c *Cluster) Close() {
 	c.mu.Lock()
-	c.teller.end(clock.Now())
-	news := c.teller.take()
-	c.teller, c.closed = nil, true
+	c.reporter.end(clock.Now())
+	news := c.reporter.take()
+	c.reporter, c.closed = nil, true
 	c.mu.Unlock()
 	say(news)
 }
 
 // rest ends the ticks until the next call. What is told now will not hold any more when that comes.
 func (c *Cluster) rest() {
-	c.teller.rest()
+	c.reporter.rest()
 	for _, e := range c.service.Endpoints() {
 		if e.Advice().Given().Phi < coord.PhiFull {
 			e.Publish(hub.Alone)

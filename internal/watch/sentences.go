@@ -40,7 +40,7 @@ func (t *trouble) excuses(said *trouble) bool {
 }
 
 // what says what is wrong, and where.
-func (s *story) what() trouble {
+func (s *serviceLog) what() trouble {
 	t := s.fault()
 	switch {
 	case t.below || s.bad == 0:
@@ -53,7 +53,7 @@ func (s *story) what() trouble {
 	return t
 }
 
-func (s *story) fault() trouble {
+func (s *serviceLog) fault() trouble {
 	c := &s.recent
 	hangs := c.ok < c.silent || s.bad > 0 && s.out >= s.bad // the answers may be those of pods that are well
 	switch failures := c.silent + c.failed; {
@@ -83,7 +83,7 @@ func Does(f coord.Fault) string {
 }
 
 // sentence says what is wrong with a service, since when, and what that costs.
-func (s *story) sentence(w *Watcher, c *counts) string {
+func (s *serviceLog) sentence(w *Watcher, c *counts) string {
 	t, where, pod := &s.trouble, "", ""
 	switch {
 	case t.below || s.pods < 2:
@@ -101,7 +101,7 @@ func (s *story) sentence(w *Watcher, c *counts) string {
 			pod = w.pod(s.worst.Name())
 		}
 	}
-	return s.service.Name() + " " + t.verb + where + " since " + s.began.Format(timeOfDay) + Why(t.below, t.because, pod) + ". " + fate(c)
+	return s.service.Name() + " " + t.verb + where + " since " + s.began.Format(timeOfDay) + Why(t.below, t.because, pod) + ". " + lostCalls(c)
 }
 
 // Why ends what is said of a service in trouble: a service below may be to blame, which often has a name, or a single pod.
@@ -137,8 +137,8 @@ func (w *Watcher) below(address string) (word string) {
 	return word
 }
 
-// fate says what became of calls.
-func fate(c *counts) string {
+// lostCalls says what became of calls.
+func lostCalls(c *counts) string {
 	lost := c.lost()
 	text := fmt.Sprintf("%d of %d calls failed", lost, c.ok+lost)
 	if n := c.refused(); n > 0 {

@@ -48,8 +48,8 @@ func (c *counts) since(was counts) counts {
 	return counts{c.ok - was.ok, c.silent - was.silent, c.failed - was.failed, c.unsent - min(was.unsent, c.unsent), c.below - was.below, c.again - was.again, 0}
 }
 
-// vain returns how many attempts have failed or were refused.
-func (c *counts) vain() uint64 { return c.silent + c.failed + c.unsent }
+// unsuccessful returns how many attempts have failed or were refused.
+func (c *counts) unsuccessful() uint64 { return c.silent + c.failed + c.unsent }
 
 // lost returns how many calls have failed for good.
 func (c *counts) lost() uint64 {
@@ -62,20 +62,20 @@ func (c *counts) refused() uint64 { return c.unsent - min(c.passed, c.unsent) }
 // many reports whether n of the attempts or calls that did not succeed are so many that somebody should look.
 func (c *counts) many(n uint64) bool { return n > 0 && float64(n) >= someLost*float64(c.ok+n) }
 
-// ending is how the attempts at an endpoint end.
-type ending struct {
+// outcomes is how the attempts at an endpoint end.
+type outcomes struct {
 	known, left bool
 	out         bool      // attempts have failed, and none has succeeded since
 	well        uint64    // attempts that have succeeded since the last one that did not
 	at          time.Time // when this was last read
 	was         counts
-	ring        [lately]struct{ ok, vain uint32 } // attempts in each of the last ticks
+	ring        [lately]struct{ ok, unsuccessful uint32 } // attempts in each of the last ticks
 }
 
-// story is what the log tells of a service.
-type story struct {
+// serviceLog is what the log tells of a service.
+type serviceLog struct {
 	service *hub.Service
-	moves   moves
+	changes podChanges
 	hints   hints
 
 	is, was   repeats // of the service, in this tick and in the last one
@@ -91,7 +91,7 @@ type story struct {
 	worst     *Endpoint         // one of the bad pods
 	names     map[string]uint64 // how many failed answers have named which services lately
 	because   []string          // those that most of them name
-	tellers   map[string]uint64 // how many of the hurt pods say for which services their own calls fail
+	belows    map[string]uint64 // how many of the hurt pods say for which services their own calls fail
 	told      []string          // those that most of them name
 	at        int               // of the rings of its endpoints
 	ended     time.Time         // of the trouble before, if the log had told of it
@@ -115,23 +115,23 @@ type episode struct {
 // repeats are the fields of counts that only a whole service has.
 type repeats struct{ again, passed uint64 }
 
-// storyOf returns what the log tells of a service.
-func (w *Watcher) storyOf(service *hub.Service) *story {
-	s := w.stories[service]
+// logOf returns what the log tells of a service.
+func (w *Watcher) logOf(service *hub.Service) *serviceLog {
+	s := w.services[service]
 	if s == nil {
-		s = &story{service: service}
+		s = &serviceLog{service: service}
 		s.was.again, s.was.passed = service.Repeated()
-		if w.stories == nil {
-			w.stories = map[*hub.Service]*story{}
+		if w.services == nil {
+			w.services = map[*hub.Service]*serviceLog{}
 		}
-		w.stories[service] = s
+		w.services[service] = s
 	}
 	return s
 }
 
 // hear takes in how attempts at an endpoint have ended in this tick.
 func (w *Watcher) hear(now time.Duration, e *Endpoint) {
-	s, n := w.storyOf(e.Service), &e.ending
+	s, n := w.logOf(e.Service), &e.outcomes
 	if !s.heard { // now, and not when the tick ends, to be of the same time as what the endpoints have counted
 		s.is.again, s.is.passed = e.Service.Repeated()
 	}
@@ -142,14 +142,14 @@ func (w *Watcher) hear(now time.Duration, e *Endpoint) {
 	t, refused := &e.Totals, e.Tally()
 	below := e.Excused()
 	is := counts{t.OK, t.FailSlow, t.FailFast + below, refused.Refused + refused.ByBreaker - min(refused.Diverted, refused.Refused), below, t.Retries, 0}
-	s.moves.hear(w.at, e)
+	s.changes.hear(w.at, e)
 	if !n.known {
 		n.was = is
 	}
 	d := is.since(n.was)
 	n.known, n.was = true, is
-	n.ring[s.at].ok, n.ring[s.at].vain = uint32(d.ok), uint32(d.vain())
-	if n.well += d.ok; d.vain() > 0 {
+	n.ring[s.at].ok, n.ring[s.at].unsuccessful = uint32(d.ok), uint32(d.unsuccessful())
+	if n.well += d.ok; d.unsuccessful() > 0 {
 		n.well = 0
 	}
 	if s.tick.add(d); d.ok > 0 {
@@ -172,22 +172,22 @@ func (w *Watcher) hear(now time.Duration, e *Endpoint) {
 	called := false
 	for i := range lately {
 		c := n.ring[(s.at+lately-i)%lately]
-		if called = called || c.ok > 0 || c.vain > 0; i <= s.run {
-			since.add(counts{ok: uint64(c.ok), failed: uint64(c.vain)})
+		if called = called || c.ok > 0 || c.unsuccessful > 0; i <= s.run {
+			since.add(counts{ok: uint64(c.ok), failed: uint64(c.unsuccessful)})
 		}
 	}
 	a := e.Avoided(now)
 	avoided := a.Share > .5 && tellable(&a) && (a.Fault == coord.FaultSlow || n.well < isWell)
-	if avoided || since.vain() > since.ok {
+	if avoided || since.unsuccessful() > since.ok {
 		s.bad, s.worst, s.avoided = s.bad+1, e, s.avoided || avoided
 	}
-	if since.many(since.vain()) {
+	if since.many(since.unsuccessful()) {
 		s.hurt++
 		if below := w.below(e.Name()); below != "" {
-			if s.tellers == nil {
-				s.tellers = map[string]uint64{}
+			if s.belows == nil {
+				s.belows = map[string]uint64{}
 			}
-			s.tellers[strings.Join(because.Services(below), coord.Calls)]++
+			s.belows[strings.Join(because.Services(below), coord.Calls)]++
 		}
 	}
 	if avoided || called {
@@ -197,8 +197,8 @@ func (w *Watcher) hear(now time.Duration, e *Endpoint) {
 
 // judge finds out whom most failed answers name. One that names payments agrees with those that say that payments failed for
 // its bank, if these are not few.
-func (s *story) judge() {
-	s.because, s.told = Agreed(s.names, fewLost), Agreed(s.tellers, uint64(s.hurt+1)/2)
+func (s *serviceLog) judge() {
+	s.because, s.told = Agreed(s.names, fewLost), Agreed(s.belows, uint64(s.hurt+1)/2)
 }
 
 // Agreed returns what most names say, if at least so many do.
@@ -227,30 +227,30 @@ func Agreed(names map[string]uint64, least uint64) []string {
 
 // tellServices ends a tick: it logs what has begun at the services, what has changed, and what is over.
 func (w *Watcher) tellServices() {
-	for service, s := range w.stories {
+	for service, s := range w.services {
 		if !s.heard && w.Alone { // calls begin again after a pause
-			*s = story{service: service, hints: s.hints}
+			*s = serviceLog{service: service, hints: s.hints}
 			s.was.again, s.was.passed = service.Repeated()
 			continue
 		}
 		if !s.heard { // this process does not use the service any more
-			delete(w.stories, service)
+			delete(w.services, service)
 			continue
 		}
 		s.judge()
 		s.tick.again = max(s.tick.again, s.is.again-s.was.again) // retries, where the calls are not those of a group
 		s.tick.passed, s.was = s.is.passed-s.was.passed, s.is
 		s.next(w)
-		s.moves.tell(w, service.Name())
+		s.changes.tell(w, service.Name())
 		w.tellMisfit(s)
 		s.at = (s.at + 1) % lately
 		s.heard, s.tick, s.all, s.pods, s.bad, s.hurt, s.out, s.worst, s.avoided = false, counts{}, 0, 0, 0, 0, 0, nil, false
 		clear(s.names)
-		clear(s.tellers)
+		clear(s.belows)
 	}
 }
 
-func (s *story) next(w *Watcher) {
+func (s *serviceLog) next(w *Watcher) {
 	if s.awaited && s.out == 0 && s.all > 0 {
 		s.awaited = false
 		w.log(slog.LevelInfo, s.service.Name()+" has all its pods back", slog.String("service", s.service.Name()), slog.Int("pods", s.all))
@@ -302,7 +302,7 @@ func (s *story) next(w *Watcher) {
 }
 
 // tellable reports whether people should know of trouble of which the log has not told yet.
-func (s *story) tellable(w *Watcher, is *trouble) bool {
+func (s *serviceLog) tellable(w *Watcher, is *trouble) bool {
 	least := begins
 	if is.because == nil && (is.below || s.recent.silent > 0) {
 		least = doubts
@@ -311,13 +311,13 @@ func (s *story) tellable(w *Watcher, is *trouble) bool {
 	return s.run >= least && lost >= fewLost && s.sum.many(lost) || s.run >= lasts && s.avoided && w.at.Sub(s.ended) >= soon
 }
 
-func (s *story) tell(w *Watcher) {
+func (s *serviceLog) tell(w *Watcher) {
 	names := s.trouble.because
 	s.service.Cause.Store(&names)
 	w.log(slog.LevelWarn, s.sentence(w, &s.recent), append(s.attrs(&s.recent), slog.Int("pods", s.pods), slog.Int("bad", s.bad))...)
 }
 
-func (s *story) over(w *Watcher) {
+func (s *serviceLog) over(w *Watcher) {
 	if s.run = 0; s.said == 0 {
 		return
 	}
@@ -327,14 +327,14 @@ func (s *story) over(w *Watcher) {
 	if s.healed == 0 {
 		what = " has not been called for a minute. From "
 	}
-	text := s.service.Name() + what + s.began.Format(timeOfDay) + " to " + s.last.Format(timeOfDay) + " " + fate(&s.cost)
+	text := s.service.Name() + what + s.began.Format(timeOfDay) + " to " + s.last.Format(timeOfDay) + " " + lostCalls(&s.cost)
 	if s.awaited = s.healed > 0 && !s.trouble.below && s.out > 0; s.awaited {
 		text += fmt.Sprintf(". No answer yet from %d of %d pods", s.out, s.all)
 	}
 	w.log(slog.LevelInfo, text, append(s.attrs(&s.cost), slog.Duration("after", s.last.Sub(s.began).Round(time.Second)))...)
 }
 
-func (s *story) attrs(c *counts) []slog.Attr {
+func (s *serviceLog) attrs(c *counts) []slog.Attr {
 	all := []slog.Attr{slog.String("service", s.service.Name()), slog.Uint64("failures", c.lost()), slog.Uint64("refused", c.refused()), slog.Uint64("silent", c.silent)}
 	if s.trouble.below && len(s.trouble.because) > 0 {
 		all = append(all, slog.String("because", strings.Join(s.trouble.because, coord.Calls)))
@@ -351,8 +351,8 @@ type Trouble struct {
 // Below returns for which service the calls of this process fail now, as package because writes it. Those that call this process
 // need to know that: it may give them no answer while it waits.
 func (w *Watcher) Below() (word string) {
-	var worst *story
-	for _, s := range w.stories {
+	var worst *serviceLog
+	for _, s := range w.services {
 		if s.run < begins || !s.whole {
 			continue
 		}
@@ -372,7 +372,7 @@ func (w *Watcher) Below() (word string) {
 
 // Troubles returns what is wrong now, by the names of the services.
 func (w *Watcher) Troubles() (all []Trouble) {
-	for service, s := range w.stories {
+	for service, s := range w.services {
 		if s.run > 0 && s.said > 0 {
 			all = append(all, Trouble{service.Name(), printable.Of(s.sentence(w, &s.sum))})
 		}
