@@ -96,10 +96,6 @@ func (f Fault) MarshalText() ([]byte, error) { return []byte(f.String()), nil }
 
 // UnmarshalText reads the name of a fault. It takes the faults of later releases as unknown.
 func (f *Fault) UnmarshalText(text []byte) error {
-	for *f = FaultNone; *f <= LastFault; *f++ {
-		if f.String() == string(text) {
-			return nil
-		}
-	}
+	*f = named(text, LastFault, LastFault+1)
 	return nil
 }
