@@ -16,7 +16,10 @@ func TestSizeOfAClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	for dep := range strings.Lines(string(deps)) {
-		for _, never := range []string{module + "/gossip", module + "/otel", module + "/retry/quota", module + "/internal/quota", "github.com/hashicorp", "go.opentelemetry.io", "google.golang.org"} {
+		for _, never := range []string{
+			module + "/gossip", module + "/otel", module + "/retry/quota", module + "/internal/quota", "github.com/hashicorp", "go.opentelemetry.io", "google.golang.org",
+			module + "/internal/avoid/relief", module + "/internal/incident/handover", module + "/internal/rendezvous", module + "/internal/subset/deal",
+		} {
 			if strings.HasPrefix(dep, never) {
 				t.Errorf("a client without a cluster and quotas imports %s", dep)
 			}
