@@ -13,10 +13,10 @@ import (
 // chooser chooses the endpoints in use if more are found than this process should use; package
 // subset has the rules. Group.mu guards it.
 type chooser struct {
-	size  int       // Config.Subset
-	fleet hub.Fleet // nil: the other callers are unknown
-	self  string    // in the fleet; random without one
-	rule  subset.Rule
+	size  int         // Config.Subset
+	fleet hub.Fleet   // nil: the other callers are unknown
+	self  string      // in the fleet; random without one
+	rule  subset.Rule // that of the fleet, or subset.Alone
 
 	members []subset.Member // as last known
 	last    choice          // and what came of it

@@ -49,6 +49,9 @@ func TestMembersMeetAndPart(t *testing.T) {
 		if self != m.Health().Name || len(fleet) != 3 || !slices.Contains(fleet, hub.Member{Name: self, Zone: m.Zone()}) {
 			t.Errorf("%s shares endpoints out among %+v", self, fleet)
 		}
+		if m.CoordSubset() == nil {
+			t.Errorf("%s has no rule for that", self)
+		}
 	}
 
 	if err := b.Leave(t.Context()); err != nil {
