@@ -49,6 +49,9 @@ func TestMembersMeetAndPart(t *testing.T) {
 		if self != m.Health().Name || len(fleet) != 3 || !slices.Contains(fleet, hub.Member{Name: self, Zone: m.Zone()}) {
 			t.Errorf("%s shares endpoints out among %+v", self, fleet)
 		}
+		if m.CoordSubset() == nil {
+			t.Errorf("%s has no rule for that", self)
+		}
 	}
 
 	if err := b.Leave(t.Context()); err != nil {
@@ -128,7 +131,7 @@ func TestNilCluster(t *testing.T) {
 	if hub.Resolve(c, "x") != nil || c.Members() != nil || c.Endpoints() != nil || c.Addr() != "" || c.Zone() != "" || c.Leave(t.Context()) != nil || c.Close() != nil {
 		t.Error("a nil cluster does something")
 	}
-	if self, fleet := c.CoordMembers(); self != "" || fleet != nil {
+	if self, fleet := c.CoordMembers(); self != "" || fleet != nil || c.CoordSubset() != nil {
 		t.Errorf("%q is one of %v", self, fleet)
 	}
 	if h := c.Health(); h.Mode != ModeAlone || h.Reason == "" {
