@@ -12,12 +12,12 @@ import (
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/node"
-	"github.com/murmuration-go/murmuration/internal/quota"
+	"github.com/murmuration-go/murmuration/internal/quota/client"
 	"github.com/murmuration-go/murmuration/internal/turns"
 )
 
 func aHundred() limits.Quota {
-	return turns.New(clock.Now(), "vendor", quota.Config{Limit: quota.Limit{Count: 100, Per: time.Second, Burst: 100}, Seed: 1})
+	return turns.New(clock.Now(), "vendor", client.Config{Limit: limits.Limit{Count: 100, Per: time.Second, Burst: 100}, Seed: 1})
 }
 
 // TestFleetSharesQuota has one member after the other make most of the calls to a vendor, twice as many as it allows. Then half of

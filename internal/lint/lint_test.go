@@ -80,6 +80,11 @@ var arrows = []struct {
 		reason: "the shell moves counters and advice and does not know who uses them",
 	},
 	{
+		from:   []string{"gossip", "otel", "internal/node", "internal/wire"},
+		never:  []string{"internal/quota/client", "internal/turns"},
+		reason: "a member without quotas may become a steward of one, but makes no calls that take from it",
+	},
+	{
 		from:   []string{"gossip/membership"},
 		never:  []string{"gossip", "internal/node", "internal/wire", "internal/quota", "internal/network", "github.com/hashicorp"},
 		reason: "otel imports it, and a program with telemetry need not have a cluster",

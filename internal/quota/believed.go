@@ -43,17 +43,17 @@ func (r *row) Name() string { return r.member }
 
 // believe returns what a member has used and what it was refused, as far as that can be true.
 func (s *Steward) believe(now time.Duration, r *row, used, refused float64) (float64, float64) {
-	if s.limit == 0 || s.law.rate(1) >= most {
+	if s.limit == 0 || s.law.Rate(1) >= Unlimited {
 		return max(used, 0), r.refusals(now, used, refused)
 	}
-	d := since(now, r.heard)
+	d := Since(now, r.heard)
 	unit := min(max(s.unit, 1), max(s.burst/10, 1))
 	told := min(r.told, s.limit)
-	if now-r.toldAt > lease {
+	if now-r.toldAt > Lease {
 		told = 0
 	}
 	r.credit = min(r.credit+d*max(1.25*told, s.own()), max(s.burst/4, 10*unit))
-	r.counted *= fade(d, 60)
+	r.counted *= Fade(d, 60)
 	used = max(min(used, r.credit), -r.counted)
 	r.open = min(r.open, r.counted)
 	refused = r.refusals(now, used, refused)
@@ -64,7 +64,7 @@ func (s *Steward) believe(now time.Duration, r *row, used, refused float64) (flo
 
 // refusals returns as much of what a member was refused as it has sent lately: the answer may come a report later than the call.
 func (r *row) refusals(now time.Duration, used, refused float64) float64 {
-	r.open = r.open*fade(since(now, r.heard), 1) + max(used, 0)
+	r.open = r.open*Fade(Since(now, r.heard), 1) + max(used, 0)
 	refused = min(max(refused, 0), r.open)
 	r.open -= refused
 	return refused
@@ -76,7 +76,7 @@ func (s *Steward) judge(now time.Duration) (empty bool) {
 	sent, refused, lately, unit := 0., 0., outcome{}, max(s.unit, 1)
 	for _, r := range s.rows.All() {
 		sent, refused = sent+r.sent, refused+r.refused
-		left := fade(since(now, s.law.at), 3)
+		left := Fade(Since(now, s.law.at), 3)
 		r.lately = outcome{r.lately.sent*left + r.sent, r.lately.refused*left + r.refused}
 		lately = outcome{lately.sent + r.lately.sent, lately.refused + r.lately.refused}
 		if first == nil || r.refused > first.refused {
@@ -92,7 +92,7 @@ func (s *Steward) judge(now time.Duration) (empty bool) {
 		r.sent, r.refused = 0, 0
 	}
 	s.law.sent, s.law.refused = sent, refused
-	return s.law.judge(now, unit)
+	return s.law.Judge(now, unit)
 }
 
 // elect takes the limit of the member in the middle. While a new one is rolled out, that is the one of most members.
@@ -114,8 +114,8 @@ func (s *Steward) elect() {
 			count = s.burst
 		}
 	}
-	s.law.window.set(count, s.limit)
-	s.law.limit = s.limit
+	s.law.Window.Set(count, s.limit)
+	s.law.Limit = s.limit
 }
 
 // stands reports whether the vendor refuses everything: two members say so, and they have more than half of the calls. What a member wants counts
@@ -124,13 +124,13 @@ func (s *Steward) stands(now time.Duration) bool {
 	n, standing, paused, all := 0, 0, 0., 0.
 	for _, r := range s.rows.All() {
 		silence := now - r.heard
-		if !r.counts || silence > late {
+		if !r.counts || silence > Late {
 			continue
 		}
 		n++
 		want := min(r.Want, max(r.told, s.own()))
 		all += want
-		if r.Pause > max(silence, leastWait) {
+		if r.Pause > max(silence, LeastWait) {
 			standing++
 			paused += want
 		}
@@ -140,7 +140,7 @@ func (s *Steward) stands(now time.Duration) bool {
 
 // tries reports whether a member may find out now if the vendor, which refuses everything, accepts calls again. One does for all.
 func (s *Steward) tries(now time.Duration, r *row) bool {
-	may := func(r *row) bool { return r.counts && r.Pause > 0 && r.Pause <= late }
+	may := func(r *row) bool { return r.counts && r.Pause > 0 && r.Pause <= Late }
 	for _, o := range s.rows.All() {
 		if may(o) && o.member < r.member {
 			return false
@@ -155,13 +155,13 @@ func (s *Steward) opens(now time.Duration, r *row) {
 		return
 	}
 	r.openedAt, s.openAt = now, now
-	s.law.window.opens(now)
+	s.law.Window.Opens(now)
 	for _, r := range s.rows.All() {
 		r.Pause, r.told = 0, 0 // tell them
 	}
 }
 
-// unitOf smooths what a usual call costs.
+// learnUnit smooths what a usual call costs.
 func (s *Steward) learnUnit(unit float64) {
 	unit = max(unit, 1)
 	if s.unit == 0 {

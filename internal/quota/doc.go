@@ -7,9 +7,9 @@
 //   - What the user states is where it begins. If nothing is stated, that is what headers tell.
 //   - What is refused says how much was too much, and no more: one call of a hundred that is refused for another reason changes nothing.
 //   - Headers of accepted calls are hints. They let calls go faster, and never stop anybody.
-//   - Who is refused everything waits (refused.go): for as long as the vendor says, or until one call that tries is accepted.
+//   - Who is refused everything waits (client/refused.go): for as long as the vendor says, or until one call that tries is accepted.
 //
-// Member is a client's part, and Steward a steward's. Each process has one Member for each quota. A member that is alone runs the law by
+// client.Member is a client's part, and Steward a steward's. Each process has one Member for each quota. A member that is alone runs the law by
 // itself. Otherwise each quota has three stewards, who run it on what all members report, and answer with one number for all, the level:
 // how much each member may send a second. A member that wants less than the level sends what it wants, and the others get equal parts of
 // the rest (max-min fairness). Since all know the same number, demand can move from one member to another without a message.

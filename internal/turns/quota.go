@@ -1,4 +1,4 @@
-// Package turns lets the calls of a process wait for their turn in a quota. It is the shell around a quota.Member: it has the lock
+// Package turns lets the calls of a process wait for their turn in a quota. It is the shell around a client.Member: it has the lock
 // that calls and the cluster's driver share, and wakes calls that may go.
 package turns
 
@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/quota"
+	"github.com/murmuration-go/murmuration/internal/quota/client"
 )
 
 // Cluster is a hub.Cluster whose members share what vendors allow them together.
@@ -27,10 +28,10 @@ type Cluster interface {
 type Quota struct {
 	name string
 	asks atomic.Pointer[func()]
-	set  atomic.Pointer[quota.Limit] // by the user
+	set  atomic.Pointer[limits.Limit] // by the user
 
 	mu     sync.Mutex
-	member *quota.Member
+	member *client.Member
 	line   []place // in the order of their turns
 	timer  *time.Timer
 	armed  bool
@@ -38,13 +39,13 @@ type Quota struct {
 
 // place is that of a call in line.
 type place struct {
-	turn  quota.Turn
+	turn  client.Turn
 	ready chan struct{} // closed when the call may go
 }
 
 // New returns the part of a process that is alone, until Meet names others.
-func New(now time.Duration, name string, c quota.Config) *Quota {
-	q := &Quota{name: name, member: quota.NewMember(now, c)}
+func New(now time.Duration, name string, c client.Config) *Quota {
+	q := &Quota{name: name, member: client.NewMember(now, c)}
 	q.set.Store(&c.Limit)
 	return q
 }
@@ -53,7 +54,7 @@ func New(now time.Duration, name string, c quota.Config) *Quota {
 func (q *Quota) Name() string { return q.name }
 
 // Limit returns the limit that the user has set; the zero Limit is one that is learned.
-func (q *Quota) Limit() quota.Limit { return *q.set.Load() }
+func (q *Quota) Limit() limits.Limit { return *q.set.Load() }
 
 // Held reports whether the limit is one on calls at the same time, so that calls have to be returned when they end.
 func (q *Quota) Held() bool { return q.set.Load().Held() }
@@ -61,7 +62,7 @@ func (q *Quota) Held() bool { return q.set.Load().Held() }
 // Take asks for a call that is expected to cost so much, for a caller that can wait for so long at most. If ok is false it may not
 // go. Otherwise it may go at once if turn is 0, and else when ready is closed. A caller that does not want to wait any longer
 // calls Return.
-func (q *Quota) Take(now time.Duration, cost float64, patience time.Duration) (turn quota.Turn, ready <-chan struct{}, ok bool) {
+func (q *Quota) Take(now time.Duration, cost float64, patience time.Duration) (turn client.Turn, ready <-chan struct{}, ok bool) {
 	q.mu.Lock()
 	turn, ok = q.member.Take(now, cost, patience)
 	if turn != 0 {
@@ -84,11 +85,11 @@ func (q *Quota) Try(now time.Duration, cost float64) bool {
 
 // Return gives back what a call has got: its place in line, or what it was expected to cost. It reports whether the call was still
 // in line.
-func (q *Quota) Return(now time.Duration, turn quota.Turn, cost float64) (waited bool) {
+func (q *Quota) Return(now time.Duration, turn client.Turn, cost float64) (waited bool) {
 	q.mu.Lock()
 	defer q.unlock()
 	if turn != 0 && q.member.Leave(turn) {
-		at, _ := slices.BinarySearchFunc(q.line, turn, func(p place, t quota.Turn) int { return int(p.turn) - int(t) })
+		at, _ := slices.BinarySearchFunc(q.line, turn, func(p place, t client.Turn) int { return int(p.turn) - int(t) })
 		q.line = slices.Delete(q.line, at, at+1)
 		waited = true
 	} else {
@@ -108,7 +109,7 @@ func (q *Quota) Settle(now time.Duration, expected, actual float64) {
 
 // Heard takes in what the vendor said with the answer to a call that has cost so much. It reports whether the call counts as refused
 // for this quota; then do not settle it.
-func (q *Quota) Heard(now time.Duration, cost float64, s quota.Status) (refused bool) {
+func (q *Quota) Heard(now time.Duration, cost float64, s limits.Status) (refused bool) {
 	q.mu.Lock()
 	defer q.unlock()
 	refused = q.member.Heard(now, cost, s)
@@ -117,7 +118,7 @@ func (q *Quota) Heard(now time.Duration, cost float64, s quota.Status) (refused 
 }
 
 // SetLimit replaces the limit.
-func (q *Quota) SetLimit(now time.Duration, l quota.Limit) {
+func (q *Quota) SetLimit(now time.Duration, l limits.Limit) {
 	q.mu.Lock()
 	defer q.unlock()
 	q.member.SetLimit(now, l)
@@ -126,7 +127,7 @@ func (q *Quota) SetLimit(now time.Duration, l quota.Limit) {
 }
 
 // Delay returns how long a call in line will wait if nothing changes.
-func (q *Quota) Delay(now time.Duration, turn quota.Turn) time.Duration {
+func (q *Quota) Delay(now time.Duration, turn client.Turn) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.member.Delay(now, turn)

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/quota"
+	"github.com/murmuration-go/murmuration/internal/quota/client"
 	"github.com/murmuration-go/murmuration/internal/turns"
 )
 
@@ -21,8 +23,8 @@ func TestBooks(t *testing.T) {
 
 func books(t *testing.T, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 0))
-	limit := quota.Limit{Count: float64(1 + random.IntN(100)), Per: time.Second, Burst: float64(1 + random.IntN(20))}
-	q := turns.New(clock.Now(), "books", quota.Config{Limit: limit, Seed: seed})
+	limit := limits.Limit{Count: float64(1 + random.IntN(100)), Per: time.Second, Burst: float64(1 + random.IntN(20))}
+	q := turns.New(clock.Now(), "books", client.Config{Limit: limit, Seed: seed})
 	began := time.Now()
 	var mu sync.Mutex
 	spent, dearest := 0., 0.
@@ -68,7 +70,7 @@ func books(t *testing.T, seed uint64) {
 // TestAsks: a call that has to wait in a fleet makes the driver ask the stewards, and goes as soon as they have answered.
 func TestAsks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := turns.New(clock.Now(), "fleet", quota.Config{Limit: quota.Limit{Count: 10, Per: time.Second}})
+		q := turns.New(clock.Now(), "fleet", client.Config{Limit: limits.Limit{Count: 10, Per: time.Second}})
 		asked := make(chan struct{}, 100)
 		q.AskWith(func() { asked <- struct{}{} })
 		stewards := []string{"a", "b", "c"}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/limits"
-	"github.com/murmuration-go/murmuration/internal/quota"
+	"github.com/murmuration-go/murmuration/internal/quota/client"
 )
 
 // Reservation is the turn of a call that may go later. It is not safe for concurrent use.
@@ -26,7 +26,7 @@ type reservation struct {
 	limiter *limiter
 	cost    float64
 	began   time.Duration
-	turn    quota.Turn
+	turn    client.Turn
 	ready   <-chan struct{} // nil: the call may go
 	ok      bool
 }

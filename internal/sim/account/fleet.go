@@ -4,7 +4,9 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/quota"
+	"github.com/murmuration-go/murmuration/internal/quota/client"
 )
 
 // fleet has the members of a cluster, and the stewards of their quota. Messages between them take 2 ms.
@@ -19,8 +21,8 @@ type fleet struct {
 type member struct {
 	f         *fleet
 	i         int
-	part      *quota.Member
-	line      map[quota.Turn]*call
+	part      *client.Member
+	line      map[client.Turn]*call
 	looks     int
 	mean, dev float64 // how long answers take
 }
@@ -35,7 +37,7 @@ const found = 10 * time.Second // after a cut, each side has found out who is mi
 func newFleet(w *world) limiter {
 	f := &fleet{w: w}
 	for i := range w.n {
-		m := &member{f: f, i: i, line: map[quota.Turn]*call{}, part: quota.NewMember(w.now, quota.Config{Limit: w.sc.Limit, Seed: w.r.Uint64()})}
+		m := &member{f: f, i: i, line: map[client.Turn]*call{}, part: client.NewMember(w.now, client.Config{Limit: w.sc.Limit, Seed: w.r.Uint64()})}
 		f.members = append(f.members, m)
 		if w.n > 1 {
 			w.every(quota.Tick, func() {
@@ -194,7 +196,7 @@ func (f *fleet) answered(c *call, s status, took time.Duration) {
 		m.dev += (max(took.Seconds()-m.mean, m.mean-took.Seconds()) - m.dev) / 8
 		m.mean += (took.Seconds() - m.mean) / 8
 	}
-	refused := m.part.Heard(w.now, c.cost, quota.Status{
+	refused := m.part.Heard(w.now, c.cost, limits.Status{
 		Refused: s.refused, RetryAfter: s.retryAfter, HasLeft: s.hasLeft, Left: s.left, Limit: s.limit, Reset: s.reset, Fills: s.fills, Per: s.per, Took: took,
 	})
 	switch {

@@ -3,14 +3,14 @@ package account
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/quota"
+	"github.com/murmuration-go/murmuration/internal/limits"
 )
 
 // Vendor is a vendor, and those who call it.
 type Vendor struct {
 	Name     string
-	Limit    quota.Limit // that the user states; the zero Limit: none
-	allowed  float64     // a second, in truth
+	Limit    limits.Limit // that the user states; the zero Limit: none
+	allowed  float64      // a second, in truth
 	make     func() *vendor
 	strange  float64 // a second, by others on the account
 	tokens   bool
@@ -27,8 +27,10 @@ const (
 
 // Vendors returns all vendors, with scale times the limits that their names tell.
 func Vendors(scale float64) (l []*Vendor) {
-	per := func(count float64, per time.Duration) quota.Limit { return quota.Limit{Count: count * scale, Per: per} }
-	add := func(name string, stated quota.Limit, allowed float64, of func() *vendor, more ...func(*Vendor)) {
+	per := func(count float64, per time.Duration) limits.Limit {
+		return limits.Limit{Count: count * scale, Per: per}
+	}
+	add := func(name string, stated limits.Limit, allowed float64, of func() *vendor, more ...func(*Vendor)) {
 		s := &Vendor{Name: name, Limit: stated, allowed: allowed * scale, make: of, patience: 5 * sec, answer: 200 * time.Millisecond}
 		for _, f := range more {
 			f(s)
@@ -49,7 +51,7 @@ func Vendors(scale float64) (l []*Vendor) {
 	with := func(f func() *vendor, change func(*vendor)) func() *vendor {
 		return func() *vendor { v := f(); change(v); return v }
 	}
-	unknown := quota.Limit{}
+	unknown := limits.Limit{}
 	add("bucket 100/s", per(100, sec), 100, b(100, 100, "none"))
 	add("bucket 100/s, told only", unknown, 100, b(100, 100, "full"))
 	add("bucket 100/s, unknown", unknown, 100, b(100, 100, "none"))
@@ -89,10 +91,10 @@ func Vendors(scale float64) (l []*Vendor) {
 	add("headers of another resource, told only", unknown, 100, b(100, 100, "other"))
 	add("headers without a limit", unknown, 100, b(100, 100, "partial"))
 	tokens := func(s *Vendor) { s.tokens, s.patience, s.answer = true, 20*sec, 2*sec }
-	add("million tokens a minute", quota.Limit{Count: 1e6 * scale, Per: min1, Burst: 50000 * scale}, 1e6/60, b(1e6/60, 1e5, "none"), tokens)
+	add("million tokens a minute", limits.Limit{Count: 1e6 * scale, Per: min1, Burst: 50000 * scale}, 1e6/60, b(1e6/60, 1e5, "none"), tokens)
 	add("million tokens a minute, told only", unknown, 1e6/60, b(1e6/60, 1e6, "full"), tokens)
-	add("tokens, 4 of 5 from the cache, told", quota.Limit{Count: 1e6 * scale, Per: min1, Burst: 50000 * scale}, 1e6/60, b(1e6/60, 1e6, "full"), tokens, func(s *Vendor) { s.cached = 5 })
-	add("20 at the same time", quota.Limit{Count: 20}, 20/.5/scale, func() *vendor { return &vendor{places: 20} }, func(s *Vendor) { s.answer = 500 * time.Millisecond })
-	add("5 at the same time", quota.Limit{Count: 5}, 5/.5/scale, func() *vendor { return &vendor{places: 5} }, func(s *Vendor) { s.answer = 500 * time.Millisecond })
+	add("tokens, 4 of 5 from the cache, told", limits.Limit{Count: 1e6 * scale, Per: min1, Burst: 50000 * scale}, 1e6/60, b(1e6/60, 1e6, "full"), tokens, func(s *Vendor) { s.cached = 5 })
+	add("20 at the same time", limits.Limit{Count: 20}, 20/.5/scale, func() *vendor { return &vendor{places: 20} }, func(s *Vendor) { s.answer = 500 * time.Millisecond })
+	add("5 at the same time", limits.Limit{Count: 5}, 5/.5/scale, func() *vendor { return &vendor{places: 5} }, func(s *Vendor) { s.answer = 500 * time.Millisecond })
 	return l
 }

@@ -1,18 +1,20 @@
-package quota_test
+package client_test
 
 import (
 	"math"
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/quota"
+	"github.com/murmuration-go/murmuration/internal/quota/client"
 )
 
 const forever = time.Hour
 
 // TestAlone: without others the whole limit is this member's, as with a plain token bucket.
 func TestAlone(t *testing.T) {
-	m := quota.NewMember(0, quota.Config{Limit: quota.Limit{Count: 10, Per: time.Second}})
+	m := client.NewMember(0, client.Config{Limit: limits.Limit{Count: 10, Per: time.Second}})
 	for i := range 10 {
 		if _, ok := m.Take(0, 1, 0); !ok {
 			t.Fatalf("call %d of a burst of 10 was turned away", i+1)
@@ -36,13 +38,13 @@ func TestAlone(t *testing.T) {
 	}
 }
 
-var tenASecond = quota.Config{Limit: quota.Limit{Count: 10, Per: time.Second}}
+var tenASecond = client.Config{Limit: limits.Limit{Count: 10, Per: time.Second}}
 
 // TestAloneHeedsRefusals: what a member has saved up is worth nothing once the vendor refuses its calls.
 func TestAloneHeedsRefusals(t *testing.T) {
-	m := quota.NewMember(0, tenASecond)
+	m := client.NewMember(0, tenASecond)
 	m.Take(0, 1, 0)
-	m.Heard(0, 1, quota.Status{Refused: true, RetryAfter: 7 * time.Second})
+	m.Heard(0, 1, limits.Status{Refused: true, RetryAfter: 7 * time.Second})
 	if _, ok := m.Take(0, 1, 6*time.Second); ok {
 		t.Error("a call waits that cannot go in time")
 	}
@@ -63,13 +65,13 @@ func TestAloneHeedsRefusals(t *testing.T) {
 
 // TestRefusedLeavesNoDebt: the vendor does not count what it has refused.
 func TestRefusedLeavesNoDebt(t *testing.T) {
-	m := quota.NewMember(0, quota.Config{Limit: quota.Limit{Count: 600, Per: time.Minute, Burst: 20}})
+	m := client.NewMember(0, client.Config{Limit: limits.Limit{Count: 600, Per: time.Minute, Burst: 20}})
 	for range 6 {
 		m.Take(0, 1, 0)
-		m.Heard(0, 1, quota.Status{})
+		m.Heard(0, 1, limits.Status{})
 	}
 	m.Take(10*time.Second, 500, 0)
-	m.Heard(10*time.Second, 500, quota.Status{Refused: true})
+	m.Heard(10*time.Second, 500, limits.Status{Refused: true})
 	if _, ok := m.Take(11*time.Second, 1, 0); !ok {
 		t.Error("the next call waits until the vendor has got what it has refused")
 	}
@@ -83,9 +85,9 @@ func TestWaitsThatAreMeant(t *testing.T) {
 		{time.Hour, time.Hour, time.Hour}, {day, 9 * time.Hour, 9 * time.Hour}, {30 * day, 31 * day, 31 * day},
 		{0, 9 * time.Hour, 5 * time.Minute}, {365 * day, 365 * day, 5 * time.Minute}, {0, math.MaxInt64, 5 * time.Minute},
 	} {
-		m := quota.NewMember(0, tenASecond)
+		m := client.NewMember(0, tenASecond)
 		m.Take(start, 1, 0)
-		m.Heard(start, 1, quota.Status{Refused: true, RetryAfter: tc.says, Per: tc.per})
+		m.Heard(start, 1, limits.Status{Refused: true, RetryAfter: tc.says, Per: tc.per})
 		if _, ok := m.Take(start+tc.want-time.Second, 1, 0); ok {
 			t.Errorf("told to wait for %v, a call goes before %v are over", tc.says, tc.want)
 		}
@@ -97,9 +99,9 @@ func TestWaitsThatAreMeant(t *testing.T) {
 
 // TestHeardNoNumber: what is no number must not stay in the books, since then there would be no limit any more.
 func TestHeardNoNumber(t *testing.T) {
-	for _, s := range []quota.Status{{Left: math.NaN(), Limit: 10}, {Left: 5, Limit: math.NaN()}} {
+	for _, s := range []limits.Status{{Left: math.NaN(), Limit: 10}, {Left: 5, Limit: math.NaN()}} {
 		s.HasLeft = true
-		m := quota.NewMember(0, tenASecond)
+		m := client.NewMember(0, tenASecond)
 		m.Heard(0, 1, s)
 		m.Take(time.Minute, 10, 0)
 		if _, ok := m.Take(time.Minute, 1, 0); ok {
@@ -110,7 +112,7 @@ func TestHeardNoNumber(t *testing.T) {
 
 // TestReportsWhatIsUsed: in the shadow mode a call can end, and have cost less than expected, before its turn has come.
 func TestReportsWhatIsUsed(t *testing.T) {
-	m := quota.NewMember(0, tenASecond)
+	m := client.NewMember(0, tenASecond)
 	m.Take(0, 100, forever)
 	m.Take(0, 10, forever)
 	m.Settle(0, 10, 1)
@@ -121,13 +123,13 @@ func TestReportsWhatIsUsed(t *testing.T) {
 
 // TestAloneLearns: until the vendor says what the limit is, every call may go. Then what it says is left may go at once.
 func TestAloneLearns(t *testing.T) {
-	m := quota.NewMember(0, quota.Config{})
+	m := client.NewMember(0, client.Config{})
 	for range 1000 {
 		if _, ok := m.Take(0, 1, 0); !ok {
 			t.Fatal("there is no limit yet")
 		}
 	}
-	m.Heard(time.Second, 1, quota.Status{HasLeft: true, Left: 40, Limit: 5000, Per: time.Hour, Reset: 1800 * time.Second})
+	m.Heard(time.Second, 1, limits.Status{HasLeft: true, Left: 40, Limit: 5000, Per: time.Hour, Reset: 1800 * time.Second})
 	went := 0
 	for {
 		if _, ok := m.Take(time.Second, 1, 0); !ok {
@@ -138,7 +140,7 @@ func TestAloneLearns(t *testing.T) {
 	if went > 40 {
 		t.Errorf("%d calls went, and 40 were left", went)
 	}
-	m.Heard(time.Second, 1, quota.Status{HasLeft: true, Left: 0, Limit: 5000, Per: time.Hour, Reset: 1800 * time.Second})
+	m.Heard(time.Second, 1, limits.Status{HasLeft: true, Left: 0, Limit: 5000, Per: time.Hour, Reset: 1800 * time.Second})
 	if s := m.Explain(time.Second); s.Paused != 0 || s.Limit.Per != time.Hour {
 		t.Errorf("what headers say with an accepted call stops others: %+v", s)
 	}
@@ -146,12 +148,12 @@ func TestAloneLearns(t *testing.T) {
 
 // TestLearnsWindow: near its end a window looks like a shorter one.
 func TestLearnsWindow(t *testing.T) {
-	m := quota.NewMember(0, quota.Config{})
+	m := client.NewMember(0, client.Config{})
 	for _, tc := range []struct {
 		left, reset float64
 		want        time.Duration
 	}{{4000, 10, time.Minute}, {4990, 3599, time.Hour}, {100, 58.8, time.Hour}, {3, 1, time.Hour}} {
-		m.Heard(0, 1, quota.Status{HasLeft: true, Left: tc.left, Limit: 5000, Reset: time.Duration(tc.reset * float64(time.Second))})
+		m.Heard(0, 1, limits.Status{HasLeft: true, Left: tc.left, Limit: 5000, Reset: time.Duration(tc.reset * float64(time.Second))})
 		if s := m.Explain(0); s.Limit.Per != tc.want {
 			t.Errorf("with %v left for %v s the limit is for %v, want %v", tc.left, tc.reset, s.Limit.Per, tc.want)
 		}
@@ -160,13 +162,13 @@ func TestLearnsWindow(t *testing.T) {
 
 // TestLearnsLongWindow: the longest time until a window ends says how long they are.
 func TestLearnsLongWindow(t *testing.T) {
-	m := quota.NewMember(0, quota.Config{})
+	m := client.NewMember(0, client.Config{})
 	for _, tc := range []struct {
 		now, left, reset float64
 		want             time.Duration
 	}{{0, 100, 50, time.Minute}, {49, 10, 1, time.Minute}, {51, 899, 899, 15 * time.Minute}, {900, 500, 50, 15 * time.Minute}} {
 		now := time.Duration(tc.now) * time.Second
-		m.Heard(now, 1, quota.Status{HasLeft: true, Left: tc.left, Limit: 900, Reset: time.Duration(tc.reset) * time.Second})
+		m.Heard(now, 1, limits.Status{HasLeft: true, Left: tc.left, Limit: 900, Reset: time.Duration(tc.reset) * time.Second})
 		if got := m.Explain(now).Limit.Per; got != tc.want {
 			t.Errorf("after %v s the limit is for %v, want %v", tc.now, got, tc.want)
 		}
@@ -175,14 +177,14 @@ func TestLearnsLongWindow(t *testing.T) {
 
 // TestLearnsBucket: servers round what they say about a bucket.
 func TestLearnsBucket(t *testing.T) {
-	for _, s := range []quota.Status{
+	for _, s := range []limits.Status{
 		{Limit: 5000, Left: 4999, Reset: 12 * time.Millisecond},
 		{Limit: 160000, Left: 159976, Reset: 9 * time.Millisecond},
 		{Limit: 50, Left: 49, Reset: 2 * time.Second},
 		{Limit: 600000, Left: 0, Reset: time.Minute},
 	} {
 		s.HasLeft, s.Fills = true, true
-		m := quota.NewMember(0, quota.Config{})
+		m := client.NewMember(0, client.Config{})
 		m.Heard(0, 1, s)
 		if got := m.Explain(0).Limit; got.Count != s.Limit || got.Per != time.Minute {
 			t.Errorf("%+v: learned %+v", s, got)
@@ -193,13 +195,13 @@ func TestLearnsBucket(t *testing.T) {
 // TestPauses: if a vendor refuses everything and does not say for how long, calls try soon, then later, and then after a quiet minute. What
 // was before makes no difference.
 func TestPauses(t *testing.T) {
-	m := quota.NewMember(0, quota.Config{Limit: quota.Limit{Count: 6000, Per: time.Minute}})
+	m := client.NewMember(0, client.Config{Limit: limits.Limit{Count: 6000, Per: time.Minute}})
 	for _, begin := range []time.Duration{time.Hour, 2 * time.Hour} {
 		var tries []time.Duration
 		for now := begin; now < begin+2*time.Minute; now += 50 * time.Millisecond {
 			if _, ok := m.Take(now, 1, 0); ok {
 				tries = append(tries, now-begin)
-				m.Heard(now, 1, quota.Status{Refused: true})
+				m.Heard(now, 1, limits.Status{Refused: true})
 			}
 		}
 		quiet := time.Duration(0)
@@ -210,14 +212,14 @@ func TestPauses(t *testing.T) {
 			t.Errorf("from %v on calls try after %v", begin, tries)
 		}
 		m.Take(begin+10*time.Minute, 1, 0)
-		m.Heard(begin+10*time.Minute, 1, quota.Status{})
+		m.Heard(begin+10*time.Minute, 1, limits.Status{})
 	}
 }
 
 // TestRefusalsLeaveWhatIsLeft: headers are not old because what is left stays the same while calls are refused.
 func TestRefusalsLeaveWhatIsLeft(t *testing.T) {
-	m := quota.NewMember(0, quota.Config{})
-	s := quota.Status{HasLeft: true, Limit: 600, Per: time.Minute}
+	m := client.NewMember(0, client.Config{})
+	s := limits.Status{HasLeft: true, Limit: 600, Per: time.Minute}
 	m.Heard(0, 1, s)
 	s.Refused = true
 	for range 50 {

@@ -1,4 +1,6 @@
-package quota
+// Package client is the part of a quota that only a process needs which makes calls: it says when they may go. The comment of
+// package quota has the rules. Every member of a cluster may become a steward, but only programs with a quota link this package.
+package client
 
 import (
 	"slices"
@@ -6,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/quorum"
+	"github.com/murmuration-go/murmuration/internal/quota"
 )
 
 // rests is how long after its last call a member rests.
@@ -14,7 +17,7 @@ const rests = 2 * time.Second
 // Member is a client's part in a quota: it says when calls may go, and tells the stewards what they need to know. It is not
 // safe for concurrent use. See calls.go for the side of the calls.
 type Member struct {
-	limit  Limit
+	limit  limits.Limit
 	rate   float64 // that the limit allows a second
 	burst  float64
 	learns bool // the limit is not known but from headers
@@ -35,11 +38,11 @@ type Member struct {
 	under  float64 // calls under way, if the limit is one on them
 	demand demand  // over a tick
 	uses   demand  // over some seconds, to tell people
-	sums   Sums
+	sums   limits.Sums
 	shut   shut
 
 	calledAt time.Duration
-	last     Report
+	last     quota.Report
 	lastAt   time.Duration
 	goodbyes int  // reports that are yet to say that it rests
 	asking   bool // a call needs an answer from the stewards
@@ -48,15 +51,15 @@ type Member struct {
 
 	looked  time.Duration // when the law was last asked
 	lawful  float64       // what it said
-	law     law           // for a member that is alone
-	lawSums Sums
+	law     quota.Law     // for a member that is alone
+	lawSums limits.Sums
 }
 
 // heard is the level that a steward has told.
 type heard struct {
 	by string
 	at time.Duration
-	Answer
+	quota.Answer
 }
 
 // before is how things were when members began to go missing. Stewards that are appointed since then cannot know how many others are
@@ -69,23 +72,23 @@ type before struct {
 
 // Config has the settings of a Member.
 type Config struct {
-	Limit Limit
+	Limit limits.Limit
 	Safe  bool   // send no more than the stewards have counted
 	Seed  uint64 // any random number
 }
 
 // NewMember returns a member that is alone: the whole limit is its own until Meet names others.
 func NewMember(now time.Duration, c Config) *Member {
-	m := &Member{safe: c.Safe, seed: c.Seed, live: 1, lastAt: now - longAgo, calledAt: now - longAgo, askedAt: now - longAgo, law: newLaw(now)}
-	m.told.at, m.spareAt = now-longAgo, now
+	m := &Member{safe: c.Safe, seed: c.Seed, live: 1, lastAt: now - quota.LongAgo, calledAt: now - quota.LongAgo, askedAt: now - quota.LongAgo, law: quota.NewLaw(now)}
+	m.told.at, m.spareAt = now-quota.LongAgo, now
 	m.shut.until, m.before.until = now, now
-	m.bucket.at, m.demand, m.uses = now, demand{over: Tick.Seconds(), at: now}, demand{over: 2, at: now}
+	m.bucket.at, m.demand, m.uses = now, demand{over: quota.Tick.Seconds(), at: now}, demand{over: 2, at: now}
 	m.SetLimit(now, c.Limit)
 	return m
 }
 
 // SetLimit replaces the limit. The zero Limit is learned from the vendor.
-func (m *Member) SetLimit(now time.Duration, l Limit) {
+func (m *Member) SetLimit(now time.Duration, l limits.Limit) {
 	m.learns = !l.Known()
 	if !l.Held() {
 		m.under = 0 // nobody says any more when these calls end
@@ -93,7 +96,7 @@ func (m *Member) SetLimit(now time.Duration, l Limit) {
 	m.adopt(now, l, limits.Rate(l))
 }
 
-func (m *Member) adopt(now time.Duration, l Limit, rate float64) {
+func (m *Member) adopt(now time.Duration, l limits.Limit, rate float64) {
 	m.bucket.fill(now)
 	first := m.rate == 0
 	m.limit, m.rate, m.burst = l, rate, burst(l)
@@ -115,12 +118,12 @@ func (m *Member) Meet(now time.Duration, live, missing int, stewards []string) {
 	case missing == 0 || len(m.stewards) == 0 || m.limit.Held():
 		m.before.until = now
 	case missing > m.missing && now < m.before.until:
-		m.before.until = now + missed
+		m.before.until = now + quota.Missed
 	case missing > m.missing:
 		level, _ := m.level(now)
-		m.before = before{m.stewards, level, now + missed}
+		m.before = before{m.stewards, level, now + quota.Missed}
 	}
-	m.live, m.missing, m.stewards, m.looked = max(live, 1), missing, stewards, now-longAgo
+	m.live, m.missing, m.stewards, m.looked = max(live, 1), missing, stewards, now-quota.LongAgo
 	kept := m.heard[:0]
 	for _, h := range m.heard {
 		for _, name := range stewards {
@@ -136,8 +139,8 @@ func (m *Member) Meet(now time.Duration, live, missing int, stewards []string) {
 }
 
 // Told takes in what a steward has answered. Then ask Next whether calls may go now.
-func (m *Member) Told(now time.Duration, by string, a Answer) {
-	if a.Opens && !m.shut.asked && now-m.shut.from > epoch {
+func (m *Member) Told(now time.Duration, by string, a quota.Answer) {
+	if a.Opens && !m.shut.asked && now-m.shut.from > quota.Epoch {
 		m.shut.open(now)
 	}
 	at := slices.IndexFunc(m.heard, func(h heard) bool { return h.by == by })
@@ -171,7 +174,7 @@ func (m *Member) level(now time.Duration) (float64, bool) {
 	var level quorum.Largest[float64]
 	fresh := 0
 	for i := range m.heard {
-		if h := &m.heard[i]; now-h.at < lease && (!m.limit.Held() || h.at >= m.askedAt) { // each place counts, so what was told before is outdated
+		if h := &m.heard[i]; now-h.at < quota.Lease && (!m.limit.Held() || h.at >= m.askedAt) { // each place counts, so what was told before is outdated
 			level.Add(m.believed(now, h))
 			fresh++
 		}
@@ -198,7 +201,7 @@ func (m *Member) allowed(now time.Duration) (rate float64, led bool) {
 	if m.alone() {
 		if now-m.looked >= look {
 			m.count(now)
-			m.looked, m.lawful = now, m.law.rate(1/float64(1+m.missing))
+			m.looked, m.lawful = now, m.law.Rate(1/float64(1+m.missing))
 		}
 		return m.lawful, false
 	}
@@ -214,10 +217,10 @@ const look = 10 * time.Millisecond
 
 // count feeds the law of a member that is alone.
 func (m *Member) count(now time.Duration) {
-	m.looked = now - longAgo
+	m.looked = now - quota.LongAgo
 	sent, refused := m.sums.Used-m.lawSums.Used, m.sums.Refused-m.lawSums.Refused
 	m.lawSums = m.sums
-	if m.law.count(now, sent, refused, m.unit()) && m.law.judge(now, m.unit()) {
+	if m.law.Count(now, sent, refused, m.unit()) && m.law.Judge(now, m.unit()) {
 		m.bucket.tokens = min(m.bucket.tokens, 0)
 	}
 }
@@ -225,7 +228,7 @@ func (m *Member) count(now time.Duration) {
 // own is what this member may send a second if it hears nobody: its part of the limit.
 func (m *Member) own() float64 {
 	if m.rate == 0 {
-		return most
+		return quota.Unlimited
 	}
 	return m.rate / float64(m.live+m.missing)
 }
@@ -233,13 +236,13 @@ func (m *Member) own() float64 {
 // most is how much this member may send at once after a rest: its part of the vendor's burst.
 func (m *Member) most() float64 {
 	if m.live+m.missing == 1 {
-		return max(m.law.atOnce(m.burst), m.unit())
+		return max(m.law.AtOnce(m.burst), m.unit())
 	}
 	return max(min(m.burst, max(m.rate, 1))/float64(m.live+m.missing), m.unit()) // the stewards give out the rest
 }
 
 // Tick is to be called once a tick. It returns false if there is nothing to report.
-func (m *Member) Tick(now time.Duration) (Report, bool) {
+func (m *Member) Tick(now time.Duration) (quota.Report, bool) {
 	want := m.want(now)
 	switch {
 	case now-m.calledAt >= rests && m.line.len() == 0 && m.under == 0: // it says that it rests, and says it again
@@ -247,10 +250,10 @@ func (m *Member) Tick(now time.Duration) (Report, bool) {
 			m.goodbyes = 2
 		}
 		if m.goodbyes--; m.goodbyes < 0 && m.sums.Used <= m.last.Used { // a call may cost more than expected, and be answered only now
-			return Report{}, false
+			return quota.Report{}, false
 		}
-	case m.line.len() == 0 && !m.shut.opens && want <= 2*m.last.Want && now-m.lastAt < time.Duration(m.last.Next)*Tick-10*time.Millisecond:
-		return Report{}, false
+	case m.line.len() == 0 && !m.shut.opens && want <= 2*m.last.Want && now-m.lastAt < time.Duration(m.last.Next)*quota.Tick-10*time.Millisecond:
+		return quota.Report{}, false
 	}
 	return m.report(now, false), true
 }
@@ -260,11 +263,11 @@ func (m *Member) Tick(now time.Duration) (Report, bool) {
 func (m *Member) Asks() bool { return m.asking }
 
 // Urgent returns a report that the stewards answer at once.
-func (m *Member) Urgent(now time.Duration) Report { return m.report(now, true) }
+func (m *Member) Urgent(now time.Duration) quota.Report { return m.report(now, true) }
 
-func (m *Member) report(now time.Duration, urgent bool) Report {
+func (m *Member) report(now time.Duration, urgent bool) quota.Report {
 	rate, burst := m.known()
-	r := Report{
+	r := quota.Report{
 		Want: m.want(now), Next: 1, Urgent: urgent,
 		Limit: rate, Burst: burst, Windows: windows(m.limit), Held: m.limit.Held(), Safe: m.safe,
 		Used: max(m.sums.Used, 0), Refused: m.sums.Refused, Lately: m.sums.Used - m.last.Used,
@@ -275,12 +278,33 @@ func (m *Member) report(now time.Duration, urgent bool) Report {
 		r.Used = m.under
 	case now-m.calledAt >= rests && m.line.len() == 0:
 		r.Next, r.Want = 0, 0
-	case led && m.line.len() == 0 && r.Want*calm < min(level, m.own()) && m.burst >= m.rate:
-		r.Next = calm
+	case led && m.line.len() == 0 && r.Want*quota.Calm < min(level, m.own()) && m.burst >= m.rate:
+		r.Next = quota.Calm
 	}
 	m.last, m.lastAt, m.asking, m.shut.opens = r, now, false, false
 	if urgent {
 		m.askedAt = now
 	}
 	return r
+}
+
+// windows reports whether the vendor counts in windows, as far as the limit tells. Refusals tell of shorter ones than ten seconds soon enough.
+func windows(l limits.Limit) bool {
+	return l.Per >= 10*time.Second && (l.Burst == 0 || l.Burst >= l.Count)
+}
+
+// burst returns how much the vendor allows at once.
+func burst(l limits.Limit) float64 {
+	switch {
+	case !l.Known():
+		return 0
+	case l.Held():
+		return l.Count
+	case l.Burst > 0:
+		return l.Burst
+	}
+	if l.Per >= 10*time.Second { // most vendors count in windows, and refusals tell of the others
+		return l.Count
+	}
+	return min(max(limits.Rate(l), 1), max(l.Count, 1))
 }

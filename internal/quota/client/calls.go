@@ -1,8 +1,9 @@
-package quota
+package client
 
 import (
-	"slices"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/quota"
 )
 
 // Turn is the number of a call that waits in line; 0: none.
@@ -66,7 +67,7 @@ func (m *Member) Next(now time.Duration) (Turn, time.Duration) {
 	}
 	first := m.line.calls[0]
 	if wait := m.wait(now, first.cost, 0); wait > 0 {
-		return 0, min(wait, Tick) // the level may change without a word from anybody
+		return 0, min(wait, quota.Tick) // the level may change without a word from anybody
 	}
 	m.line.drop(0)
 	m.spend(now, first.cost)
@@ -106,10 +107,10 @@ func (m *Member) Until(now time.Duration, cost float64) time.Duration {
 func (m *Member) until(now time.Duration, ahead, cost float64) time.Duration {
 	shut := m.closed(now)
 	if m.limit.Held() {
-		return max(shut, Tick) // nobody knows when the others end; look again by then
+		return max(shut, quota.Tick) // nobody knows when the others end; look again by then
 	}
 	m.bucket.fill(now)
-	lasting := bucket{rate: max(m.bucket.rate, min(m.own(), m.law.right))} // the level may be low for a moment
+	lasting := bucket{rate: max(m.bucket.rate, min(m.own(), m.law.Right))} // the level may be low for a moment
 	return max(shut, lasting.lasts(ahead+min(cost, m.bucket.size)-m.bucket.tokens))
 }
 
@@ -124,7 +125,7 @@ func (m *Member) Settle(now time.Duration, expected, actual float64) {
 	m.bucket.fill(now)
 	m.bucket.tokens -= actual - expected
 	m.sums.Used += actual - expected
-	m.law.window.accepted(now, actual-expected)
+	m.law.Window.Accepted(now, actual-expected)
 }
 
 func (m *Member) spend(now time.Duration, cost float64) {
@@ -133,7 +134,7 @@ func (m *Member) spend(now time.Duration, cost float64) {
 	}
 	m.bucket.tokens -= cost
 	m.sums.Used += cost
-	m.law.window.accepted(now, cost)
+	m.law.Window.Accepted(now, cost)
 	m.shut.goes(now)
 }
 
@@ -158,9 +159,9 @@ func (m *Member) wait(now time.Duration, cost, extra float64) time.Duration {
 	}
 	if led && level == 0 { // the vendor refuses all of them
 		m.bucket.tokens = min(m.bucket.tokens, 0)
-		return Tick
+		return quota.Tick
 	}
-	if level >= most { // there is no limit yet
+	if level >= quota.Unlimited { // there is no limit yet
 		m.bucket.tokens = m.bucket.size + cost
 		return 0
 	}
@@ -174,8 +175,8 @@ func (m *Member) wait(now time.Duration, cost, extra float64) time.Duration {
 // closed returns for how long no call may go: the vendor refuses everything, or would do so.
 func (m *Member) closed(now time.Duration) time.Duration {
 	wait := m.shut.closed(now)
-	if w := &m.law.window; m.alone() && w.left(now) < .99*min(m.unit(), max(w.allows()/8, 1), w.allows()) {
-		wait = max(wait, w.per/parts)
+	if w := &m.law.Window; m.alone() && w.Left(now) < .99*min(m.unit(), max(w.Allows()/8, 1), w.Allows()) {
+		wait = max(wait, w.Part())
 	}
 	return wait
 }
@@ -191,51 +192,6 @@ func (m *Member) want(now time.Duration) float64 {
 	return m.demand.rate(now) + m.line.cost
 }
 
-// line has the calls that wait, in the order in which they came.
-type line struct {
-	calls []waiting
-	cost  float64 // of all of them
-	last  Turn
-	unit  float64 // what calls cost, smoothed
-}
-
-type waiting struct {
-	turn Turn
-	cost float64
-}
-
-func (l *line) len() int { return len(l.calls) }
-
-func (l *line) learn(cost float64) {
-	if l.unit == 0 {
-		l.unit = cost
-	}
-	l.unit += (cost - l.unit) / 16
-}
-
-func (l *line) join(cost float64) Turn {
-	l.last++
-	l.calls = append(l.calls, waiting{l.last, cost})
-	l.cost += cost
-	return l.last
-}
-
-func (l *line) find(turn Turn) (at int, found bool) {
-	return slices.BinarySearchFunc(l.calls, turn, func(w waiting, turn Turn) int { return int(w.turn) - int(turn) })
-}
-
-func (l *line) drop(at int) {
-	l.cost -= l.calls[at].cost
-	if at == 0 {
-		l.calls = l.calls[1:]
-	} else {
-		l.calls = slices.Delete(l.calls, at, at+1)
-	}
-	if len(l.calls) == 0 {
-		l.calls, l.cost = nil, 0 // no rounding errors are left
-	}
-}
-
 // demand smooths what callers ask for.
 type demand struct {
 	over float64 // seconds
@@ -243,43 +199,13 @@ type demand struct {
 	at   time.Duration
 }
 
-func (d *demand) rate(now time.Duration) float64 { return d.sum * fade(since(now, d.at), d.over) }
+func (d *demand) rate(now time.Duration) float64 {
+	return d.sum * quota.Fade(quota.Since(now, d.at), d.over)
+}
 
 func (d *demand) add(now time.Duration, cost float64) {
-	if since(now, d.at) > d.over/100 { // else hardly anything has faded, and reckoning that would cost more than the rest of a call
+	if quota.Since(now, d.at) > d.over/100 { // else hardly anything has faded, and reckoning that would cost more than the rest of a call
 		d.sum, d.at = d.rate(now), now
 	}
 	d.sum += cost / d.over
-}
-
-// bucket is a token bucket, of which both the rate and the size may change.
-type bucket struct {
-	rate, size, tokens float64
-	at                 time.Duration
-}
-
-func (b *bucket) fill(now time.Duration) {
-	if now > b.at {
-		b.tokens = min(b.size, b.tokens+since(now, b.at)*b.rate)
-		b.at = now
-	}
-}
-
-// wait returns how long a call must wait. One that costs more than the bucket holds goes when it is full, and leaves a debt.
-func (b *bucket) wait(cost float64) time.Duration {
-	return b.lasts(min(cost, b.size) - b.tokens)
-}
-
-// forever is how long it takes if nothing comes in.
-const forever = 1 << 62 * time.Nanosecond
-
-// lasts returns how long it takes until so much has come in.
-func (b *bucket) lasts(tokens float64) time.Duration {
-	switch {
-	case tokens <= 1e-9:
-		return 0
-	case tokens >= b.rate*forever.Seconds():
-		return forever
-	}
-	return max(time.Duration(tokens/b.rate*float64(time.Second)), 1)
 }

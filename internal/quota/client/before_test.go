@@ -1,10 +1,12 @@
-package quota_test
+package client_test
 
 import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/quota"
+	"github.com/murmuration-go/murmuration/internal/quota/client"
 )
 
 // TestStewardsAfterACut has ten members share 100 calls a second. Some go missing, and stewards that are appointed then give out more than
@@ -22,7 +24,7 @@ func TestStewardsAfterACut(t *testing.T) {
 		"new ones, nobody is missing": {0, appointed, 0, 50},
 		"new ones, a minute later":    {2, appointed, time.Minute, 50},
 	} {
-		m := quota.NewMember(0, quota.Config{Limit: quota.Limit{Count: 100, Per: time.Second}})
+		m := client.NewMember(0, client.Config{Limit: limits.Limit{Count: 100, Per: time.Second}})
 		tell := func(now time.Duration, stewards []string, level float64) {
 			for _, s := range stewards {
 				m.Told(now, s, quota.Answer{Level: level, Limit: 100})

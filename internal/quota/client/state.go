@@ -1,10 +1,11 @@
-package quota
+package client
 
 import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/quorum"
+	"github.com/murmuration-go/murmuration/internal/quota"
 )
 
 // Explain returns what the member knows.
@@ -30,7 +31,7 @@ func (m *Member) Explain(now time.Duration) limits.State {
 	if led {
 		var limit, others, wanted quorum.Largest[float64]
 		for i := range m.heard {
-			if h := &m.heard[i]; now-h.at < lease {
+			if h := &m.heard[i]; now-h.at < quota.Lease {
 				limit.Add(h.Limit)
 				others.Add(h.Others)
 				wanted.Add(h.Wanted)
@@ -41,9 +42,9 @@ func (m *Member) Explain(now time.Duration) limits.State {
 			s.Rate = limit.Second
 		}
 	} else if m.alone() && m.rate > 0 {
-		s.Others = max(m.rate-m.law.rate(1), 0)
-	} else if m.alone() && m.law.rate(1) < most {
-		s.Rate = m.law.rate(1)
+		s.Others = max(m.rate-m.law.Rate(1), 0)
+	} else if m.alone() && m.law.Rate(1) < quota.Unlimited {
+		s.Rate = m.law.Rate(1)
 	}
 	return s
 }

@@ -1,0 +1,237 @@
+package client
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/limits"
+	"github.com/murmuration-go/murmuration/internal/quota"
+)
+
+var stewards = []string{"x", "y", "z"}
+
+// TestNoSteward decides alone: the rate is between what the two others say.
+func TestNoStewardDecidesAlone(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		m := NewMember(0, Config{Limit: limits.Limit{Count: 100, Per: time.Second}})
+		m.Meet(0, 10, 0, stewards)
+		a, b := rapid.Float64Range(0, 100).Draw(t, "a"), rapid.Float64Range(0, 100).Draw(t, "b")
+		lie := rapid.SampledFrom([]float64{0, 5, 50, 1e9}).Draw(t, "lie")
+		m.Told(0, "x", quota.Answer{Level: a})
+		m.Told(0, "y", quota.Answer{Level: b})
+		m.Told(0, "z", quota.Answer{Level: lie})
+		m.Told(0, "stranger", quota.Answer{Level: 1e9})
+		if rate, led := m.allowed(0); !led || rate < min(a, b) || rate > max(a, b) {
+			t.Errorf("%v a second, led %v", rate, led)
+		}
+	})
+}
+
+// TestOwnPart: a member that hears fewer than two stewards keeps to its part, and both sides of a split to the limit.
+func TestOwnPart(t *testing.T) {
+	m := NewMember(0, Config{Limit: limits.Limit{Count: 100, Per: time.Second}})
+	m.Meet(0, 4, 6, stewards)
+	m.Told(0, "x", quota.Answer{Level: 80})
+	if s := m.Explain(0); s.Level != 10 || s.By != limits.ByPart {
+		t.Errorf("%v a second by %v, want 10 by its part", s.Level, s.By)
+	}
+	m.Told(0, "y", quota.Answer{Level: 70})
+	if s := m.Explain(0); s.Level != 70 || s.By != limits.ByStewards {
+		t.Errorf("%v a second by %v, want 70 by stewards", s.Level, s.By)
+	}
+	if s := m.Explain(quota.Lease); s.Level != 10 {
+		t.Errorf("%v a second when the levels have expired, want 10", s.Level)
+	}
+}
+
+// TestSafe: a member in the safe mode sends no more than two stewards have counted for it, or its part.
+func TestSafe(t *testing.T) {
+	m := NewMember(0, Config{Limit: limits.Limit{Count: 100, Per: time.Second}, Safe: true})
+	m.Meet(0, 10, 0, stewards)
+	for range 5 {
+		m.Take(0, 1, 0)
+	}
+	r := m.Urgent(0)
+	for i, by := range stewards {
+		m.Told(time.Millisecond, by, quota.Answer{Level: 90})
+		want := 10.
+		if i > 0 {
+			want = r.Want
+		}
+		if rate, _ := m.allowed(time.Millisecond); rate != want {
+			t.Errorf("after %d answers it sends %v a second, want %v", i+1, rate, want)
+		}
+	}
+}
+
+// TestBooks: whatever callers do, a member sends no more than its rate and its bucket allow, and in the order of the calls.
+func TestBooks(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		const rate, burst = 10, 20
+		m := NewMember(0, Config{Limit: limits.Limit{Count: rate, Per: time.Second, Burst: burst}})
+		now := time.Duration(0)
+		var line []Turn
+		for range rapid.IntRange(1, 200).Draw(t, "steps") {
+			now += time.Duration(rapid.IntRange(0, 500).Draw(t, "ms")) * time.Millisecond
+			switch rapid.IntRange(0, 3).Draw(t, "what") {
+			case 0, 1:
+				cost := float64(rapid.IntRange(1, 10).Draw(t, "cost"))
+				turn, ok := m.Take(now, cost, time.Duration(rapid.IntRange(0, 9).Draw(t, "s"))*time.Second)
+				if turn > 0 {
+					line = append(line, turn)
+				} else if ok && len(line) > 0 {
+					t.Fatal("a call has overtaken others")
+				}
+			case 2:
+				for {
+					turn, wait := m.Next(now)
+					if turn == 0 {
+						if (wait == 0) != (len(line) == 0) {
+							t.Fatalf("%d wait, and the next one for %v", len(line), wait)
+						}
+						break
+					}
+					if turn != line[0] {
+						t.Fatalf("turn %d instead of %d", turn, line[0])
+					}
+					line = line[1:]
+				}
+			case 3:
+				if len(line) > 0 {
+					at := rapid.IntRange(0, len(line)-1).Draw(t, "who leaves")
+					if !m.Leave(line[at]) || m.Leave(line[at]) {
+						t.Fatal("it was in line once")
+					}
+					line = slices.Delete(line, at, at+1)
+				}
+			}
+			if sent := m.sums.Used; sent > burst+rate*now.Seconds()+1e-6 {
+				t.Fatalf("%v sent after %v", sent, now)
+			}
+		}
+	})
+}
+
+// TestSettle: what a call has cost in the end counts.
+func TestSettle(t *testing.T) {
+	m := NewMember(0, Config{Limit: limits.Limit{Count: 100, Per: time.Second, Burst: 100}})
+	m.Take(0, 100, 0)
+	m.Settle(0, 100, 60)
+	if _, ok := m.Take(0, 40, 0); !ok {
+		t.Error("40 that were not needed are not there")
+	}
+	m.Settle(0, 40, 140)
+	if turn, ok := m.Take(0, 1, 2*time.Second); !ok || m.Delay(0, turn) != 1010*time.Millisecond {
+		t.Errorf("the debt of 100 lasts %v", m.Delay(0, turn))
+	}
+}
+
+// TestHeedsItsOwnPause: a member whose call the vendor has refused sends none until the vendor wants some, whatever the stewards say.
+func TestHeedsItsOwnPause(t *testing.T) {
+	m := NewMember(0, Config{Limit: limits.Limit{Count: 10, Per: time.Second}})
+	m.Meet(0, 3, 0, stewards)
+	sent := map[bool]int{}
+	for now := time.Duration(0); now < 70*time.Second; now += quota.Tick {
+		for _, by := range stewards {
+			m.Told(now, by, quota.Answer{Level: 10})
+		}
+		for ok := true; ok; {
+			if _, ok = m.Take(now, 1, 0); ok {
+				sent[now > time.Second && now < time.Minute]++
+			}
+		}
+		switch now {
+		case 0: // that is less than a second, rounded up
+			m.Heard(now, 1, limits.Status{Refused: true, RetryAfter: time.Second})
+			if s := m.Explain(now); s.Level != 10 {
+				t.Errorf("a short pause stops the member: %+v", s)
+			}
+		case time.Second:
+			m.Heard(now, 1, limits.Status{Refused: true, RetryAfter: time.Minute})
+		}
+	}
+	if sent[true] > 2 || sent[false] < 30 { // what came in since the last call may still go
+		t.Errorf("%d calls went during the pause, and %d at other times", sent[true], sent[false])
+	}
+}
+
+// TestPlacesAlone: a member that is alone keeps exactly to a limit on calls at the same time.
+func TestPlacesAlone(t *testing.T) {
+	m := NewMember(0, Config{Limit: limits.Limit{Count: 2}})
+	m.Take(0, 1, 0)
+	m.Take(0, 1, 0)
+	if _, ok := m.Take(0, 1, 0); ok {
+		t.Error("a third call went")
+	}
+	turn, ok := m.Take(0, 1, time.Second)
+	if next, _ := m.Next(0); !ok || next != 0 {
+		t.Error("a third call went")
+	}
+	m.Settle(0, 1, 0)
+	if next, _ := m.Next(0); next != turn {
+		t.Error("the free place was not taken")
+	}
+}
+
+// TestMorePlacesThanThereAre: a call that needs more places than the limit has goes when all are free, so that it does not block the line.
+func TestMorePlacesThanThereAre(t *testing.T) {
+	for live := 1; live < 3; live++ {
+		m, s := NewMember(0, Config{Limit: limits.Limit{Count: 10}}), quota.NewSteward(-time.Hour)
+		m.Meet(0, live, 0, stewards)
+		m.Take(0, 1, 0)
+		first, _ := m.Take(0, 20, time.Hour)
+		second, _ := m.Take(0, 1, time.Hour)
+		var went []Turn
+		for now := time.Duration(0); now < 5*time.Second; now += quota.Tick {
+			s.Report(now, "a", 1, uint64(now/quota.Tick)+1, m.Urgent(now))
+			a, _ := s.Answer(now, "a")
+			for _, by := range stewards {
+				m.Told(now, by, a)
+			}
+			switch now {
+			case time.Second:
+				m.Settle(now, 1, 0)
+			case 3 * time.Second:
+				m.Settle(now, 20, 0)
+			}
+			for next, _ := m.Next(now); next != 0; next, _ = m.Next(now) {
+				if now < time.Second || len(went) > 0 && now < 3*time.Second {
+					t.Errorf("of %d members one lets call %d go after %v", live, next, now)
+				}
+				went = append(went, next)
+			}
+		}
+		if !slices.Equal(went, []Turn{first, second}) {
+			t.Errorf("of %d members one lets the calls %v go", live, went)
+		}
+	}
+}
+
+// TestRests: a member that has not called for a while says so twice, and then is silent.
+func TestRests(t *testing.T) {
+	m := NewMember(0, Config{Limit: limits.Limit{Count: 100, Per: time.Second}})
+	m.Meet(0, 10, 0, stewards)
+	m.Take(0, 1, 0)
+	var next []int
+	for now := time.Duration(0); now < 10*time.Second; now += quota.Tick {
+		for _, by := range stewards {
+			m.Told(now, by, quota.Answer{Level: 50})
+		}
+		if r, ok := m.Tick(now); ok {
+			next = append(next, r.Next)
+		}
+	}
+	m.Settle(10*time.Second, 1, 5) // its call has lasted for so long, and stewards must hear what it has cost
+	if r, ok := m.Tick(10 * time.Second); !ok || r.Lately != 4 || r.Next != 0 {
+		t.Errorf("a late answer is reported as %+v, %v", r, ok)
+	}
+	if r, ok := m.Tick(10*time.Second + quota.Tick); ok {
+		t.Errorf("it is reported again: %+v", r)
+	}
+	if !slices.Equal(next[len(next)-2:], []int{0, 0}) || slices.Contains(next[:len(next)-2], 0) || len(next) > 6 {
+		t.Errorf("the ticks until the next reports: %v", next)
+	}
+}
