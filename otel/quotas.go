@@ -29,21 +29,18 @@ func (o *observed) states() (all []limits.State) {
 	return all
 }
 
-func (o *observed) quotaGauges(g *gauges) func(metric.Observer) {
-	usage := g.total(quotaUsageName, "{unit}", "What calls have cost in units of the quota, by what became of them.")
-	limit := g.number(quotaLimitName, "{unit}", "What the vendor allows the whole account.")
-	level := g.number(quotaLevelName, "{unit}", "What this process may use.")
-	wanted := g.number(quotaWantedName, "{unit}", "What this process would use.")
-	needed := g.number(quotaNeededName, "{unit}", "How large the limit would have to be for all to use what they want.")
-	others := g.number(quotaOthersName, "{unit}", "What others than the members of the cluster seem to use.")
+func (o *observed) quotaGauges(m *meter) func(metric.Observer) {
+	usage := m.total("murmuration.quota.usage", "{unit}" /* by quota, outcome */, "What calls have cost in units of the quota, by what became of them.")
+	limit := m.number("murmuration.quota.limit", "{unit}" /* by quota */, "What the vendor allows the whole account.")
+	level := m.number("murmuration.quota.level", "{unit}" /* by quota */, "What this process may use.")
+	wanted := m.number("murmuration.quota.wanted", "{unit}" /* by quota */, "What this process would use.")
+	needed := m.number("murmuration.quota.needed", "{unit}" /* by quota */, "How large the limit would have to be for all to use what they want.")
+	others := m.number("murmuration.quota.others", "{unit}" /* by quota */, "What others than the members of the cluster seem to use.")
 	return func(to metric.Observer) {
 		for _, s := range o.states() {
-			with := metric.WithAttributes(quotaKey.String(s.Name))
-			for _, x := range []struct {
-				outcome string
-				n       float64
-			}{{"used", s.Sums.Used}, {"refused", s.Sums.Refused}, {"waited", s.Sums.Waited}, {"denied", s.Sums.Denied}} {
-				usage(to, int64(math.Round(x.n)), with, metric.WithAttributes(outcomeKey.String(x.outcome)))
+			with := quotaKey.String(s.Name)
+			for outcome, n := range map[string]float64{"used": s.Sums.Used, "refused": s.Sums.Refused, "waited": s.Sums.Waited, "denied": s.Sums.Denied} {
+				usage(to, int64(math.Round(n)), with, outcomeKey.String(outcome))
 			}
 			wanted(to, s.Wanted, with)
 			if s.Rate == 0 { // not known yet

@@ -13,7 +13,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/origin"
-	"github.com/murmuration-go/murmuration/retry/priority"
+	"github.com/murmuration-go/murmuration/internal/rank"
 )
 
 // These limits bound how many attribute sets are kept. With a handful of error types for each pair,
@@ -121,7 +121,7 @@ const (
 
 // refusedBy returns the label of a refusal.
 func refusedBy(e *breaker.OpenError) label {
-	return decidedBy + label(e.Source) + 16*label(e.Class-priority.CriticalPlus)
+	return decidedBy + label(e.Source) + 16*label(e.Class-rank.CriticalPlus)
 }
 
 // options are the same attributes for each kind of instrument.
@@ -204,9 +204,9 @@ func (l label) attributes() []attribute.KeyValue {
 	case l < decidedBy:
 		return []attribute.KeyValue{outcome(l).errorType()}
 	case l < transition:
-		class := breaker.Class((l-decidedBy)/16) + priority.CriticalPlus
+		class := breaker.Class((l-decidedBy)/16) + rank.CriticalPlus
 		attrs := []attribute.KeyValue{decidedByKey.String(breaker.Source((l - decidedBy) % 16).String())}
-		if class != priority.Critical {
+		if class != rank.Critical {
 			attrs = append(attrs, classKey.String(class.String()))
 		}
 		return attrs

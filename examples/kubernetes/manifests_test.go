@@ -183,7 +183,7 @@ func TestAlertsAreExplained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names, err := os.ReadFile("../../otel/keys.go")
+	names, err := os.ReadFile("../../docs/telemetry.md") // internal/lint checks that it has the names of package otel, and no others
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,7 +195,7 @@ func TestAlertsAreExplained(t *testing.T) {
 			}
 			for _, metric := range regexp.MustCompile(`murmuration_\w+`).FindAllString(r.Expr.String(), -1) {
 				name := units.ReplaceAllString(metric, "")
-				if !strings.Contains(known, `"`+name+`"`) {
+				if !strings.Contains(known, "`"+name+"`") {
 					t.Errorf("%s%s: there is no metric %s", r.Record, r.Alert, metric)
 				}
 			}

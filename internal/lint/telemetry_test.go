@@ -18,29 +18,39 @@ import (
 	"github.com/murmuration-go/murmuration/otel"
 )
 
-// metricLine is a metric in the comment of package otel: its name, unit and attributes. The package's own tests compare them with
-// what it records.
-var metricLine = regexp.MustCompile(`(?m)^//\t(murmuration\.[a-z_.]+) +(\S+) *(.*)$`)
+// metricLine is where package otel makes an instrument, with the name and the attributes of its metric. The package's own tests
+// check what it records.
+var metricLine = regexp.MustCompile(`= m\.\w+\("(murmuration\.[a-z_.]+)"(?:.* /\* by (.*) \*/)?`)
+
+// otelSource returns the source of package otel, without its tests.
+func otelSource(t *testing.T) (all string) {
+	sources(t, func(file, text string) {
+		if strings.HasPrefix(file, "otel/") && !strings.HasSuffix(file, "_test.go") {
+			all += text
+		}
+	})
+	return all
+}
 
 // TestMetricsTable makes the table of metrics in docs/telemetry.md of the instruments of package otel.
 func TestMetricsTable(t *testing.T) {
 	attributes := map[string]string{}
-	for _, m := range metricLine.FindAllStringSubmatch(read(t, "otel/otel.go"), -1) {
-		attributes[m[1]+" "+m[2]] = m[3]
+	for _, m := range metricLine.FindAllStringSubmatch(otelSource(t), -1) {
+		attributes[m[1]] = m[2]
 	}
 	var all instruments
 	if _, err := otel.New(otel.WithMeterProvider(provider{meter: &all})); err != nil {
 		t.Fatal(err)
 	}
 	if len(all.told) != len(attributes) || len(all.told) < 40 {
-		t.Errorf("package otel has %d metrics, and %d in its comment", len(all.told), len(attributes))
+		t.Errorf("package otel has %d metrics, and %d in its source", len(all.told), len(attributes))
 	}
 	slices.SortFunc(all.told, func(a, b instrument) int { return cmp.Compare(a.name, b.name) })
 	table := "| metric, in its unit, by its attributes | what it is |\n|---|---|\n"
 	for _, i := range all.told {
-		with, known := attributes[i.name+" "+i.unit]
+		with, known := attributes[i.name]
 		if !known {
-			t.Errorf("the comment of package otel does not have %s in %s", i.name, i.unit)
+			t.Errorf("the source of package otel does not have %s", i.name)
 		}
 		if with != "" {
 			with = " by " + with

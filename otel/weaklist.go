@@ -7,9 +7,9 @@ import (
 	"weak"
 )
 
-// watched are things that metrics describe for as long as the program uses them, each with a note. There are at most maxTargets. It is
+// weakList has things that metrics describe for as long as the program uses them, each with a note. There are at most maxTargets. It is
 // safe for concurrent use.
-type watched[T, Note any] struct {
+type weakList[T, Note any] struct {
 	mu   sync.Mutex
 	list []noted[T, Note]
 }
@@ -19,7 +19,7 @@ type noted[T, Note any] struct {
 	note  *Note
 }
 
-func (w *watched[T, Note]) add(thing *T, note Note) {
+func (w *weakList[T, Note]) add(thing *T, note Note) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.list) >= maxTargets {
@@ -31,12 +31,12 @@ func (w *watched[T, Note]) add(thing *T, note Note) {
 }
 
 // forget drops what has been garbage collected. The caller holds the lock.
-func (w *watched[T, Note]) forget() {
+func (w *weakList[T, Note]) forget() {
 	w.list = slices.DeleteFunc(w.list, func(n noted[T, Note]) bool { return n.thing.Value() == nil })
 }
 
 // all returns what still exists. The lock is not held while the caller looks at it.
-func (w *watched[T, Note]) all() iter.Seq2[*T, *Note] {
+func (w *weakList[T, Note]) all() iter.Seq2[*T, *Note] {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.forget()
