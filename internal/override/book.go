@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"crypto/ed25519"
 	"encoding/hex"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -115,7 +114,7 @@ func (b *Book) SetOperators(operators []ed25519.PublicKey) {
 // Nobody knows who has sent a gossiped override. So while somebody floods the members with forged ones,
 // most are refused as Paced without a look, and a genuine one has to come by Place or Exchange.
 func (b *Book) Take(now time.Time, signed []byte) (o *coord.Override, news bool, err error) {
-	return b.count(b.take(now, signed, gossiped))
+	return b.take(now, signed, gossiped)
 }
 
 // Place is Take for an override that comes from its operator and not from another member. If it has expired, it is not kept: the
@@ -123,14 +122,14 @@ func (b *Book) Take(now time.Time, signed []byte) (o *coord.Override, news bool,
 //
 // It is never Paced: to receive the operator's request costs as much as to check its signature.
 func (b *Book) Place(now time.Time, signed []byte) (o *coord.Override, news bool, err error) {
-	return b.count(b.take(now, signed, placed))
+	return b.take(now, signed, placed)
 }
 
 // Exchange is Take for an override out of another member's full state. It is never Paced. The caller must not read on in
 // a state in which one has a BadSignature: members hold only what they have checked, so the sender is none. Then each forged
 // state costs one check, which is less than to receive it.
 func (b *Book) Exchange(now time.Time, signed []byte) (o *coord.Override, news bool, err error) {
-	return b.count(b.take(now, signed, exchanged))
+	return b.take(now, signed, exchanged)
 }
 
 // way is how an override has come.
@@ -142,20 +141,18 @@ const (
 	placed
 )
 
-func (b *Book) count(o *coord.Override, news bool, err error) (*coord.Override, bool, error) {
-	var e *Error
-	if errors.As(err, &e) {
-		b.refused[e.Refusal]++
-	}
-	return o, news, err
+// refuse counts a refusal, and returns its error.
+func (b *Book) refuse(r Refusal) error {
+	b.refused[r]++
+	return &Error{r}
 }
 
 func (b *Book) take(now time.Time, signed []byte, came way) (o *coord.Override, news bool, err error) {
 	if len(signed) <= overhead || len(signed) > MaxSigned {
-		return nil, false, &Error{Malformed}
+		return nil, false, b.refuse(Malformed)
 	}
 	if o, err = wire.DecodeOrder(signed[overhead:]); err != nil {
-		return nil, false, &Error{Malformed}
+		return nil, false, b.refuse(Malformed)
 	}
 	was, known := b.held[o.ID]
 	if known && bytes.Equal(was.signed, signed) {
@@ -165,23 +162,23 @@ func (b *Book) take(now time.Time, signed []byte, came way) (o *coord.Override, 
 	key, ok := b.keys[id]
 	switch {
 	case len(b.keys) == 0:
-		return nil, false, &Error{NoOperators}
+		return nil, false, b.refuse(NoOperators)
 	case !ok:
-		return nil, false, &Error{UnknownKey}
+		return nil, false, b.refuse(UnknownKey)
 	case o.Expires.Sub(o.Issued) > MaxLife:
-		return nil, false, &Error{TooLong}
+		return nil, false, b.refuse(TooLong)
 	case check(o, false) != nil: // Sign would not have signed it
-		return nil, false, &Error{Malformed}
+		return nil, false, b.refuse(Malformed)
 	case o.Issued.After(now.Add(Skew)):
-		return nil, false, &Error{FromFuture}
+		return nil, false, b.refuse(FromFuture)
 	case known && !newer(o, signed, was):
-		return nil, false, &Error{Superseded}
+		return nil, false, b.refuse(Superseded)
 	case now.After(o.Issued.Add(MaxLife + Skew)): // expired, whatever its signature
-		return nil, false, &Error{Expired}
+		return nil, false, b.refuse(Expired)
 	case came == gossiped && !b.looks.AllowN(now, 1):
-		return nil, false, &Error{Paced}
+		return nil, false, b.refuse(Paced)
 	case !ed25519.Verify(key, text(b.cluster, signed[overhead:]), signed[keyIDSize:overhead]):
-		return nil, false, &Error{BadSignature}
+		return nil, false, b.refuse(BadSignature)
 	}
 	o.Key = hex.EncodeToString(id[:])
 	e := entry{o, bytes.Clone(signed), o.Issued.Add(MaxLife + Skew)}
@@ -190,14 +187,14 @@ func (b *Book) take(now time.Time, signed []byte, came way) (o *coord.Override, 
 	}
 	over := e.ended(now)
 	if over && !o.Revoked && came == placed {
-		return nil, false, &Error{Expired}
+		return nil, false, b.refuse(Expired)
 	}
 	if !known && !b.room(now, over) {
-		return nil, false, &Error{Full}
+		return nil, false, b.refuse(Full)
 	}
 	b.held[o.ID] = e
 	if over && !o.Revoked { // kept, so that older versions are refused
-		return nil, false, &Error{Expired}
+		return nil, false, b.refuse(Expired)
 	}
 	return o, true, nil
 }
@@ -247,11 +244,7 @@ func newer(o *coord.Override, signed []byte, was entry) bool {
 // Forget drops every override of which no version can be in force any more and, of the others
 // that have ended, all beyond MaxHeld.
 func (b *Book) Forget(now time.Time) {
-	for id, e := range b.held {
-		if now.After(e.until) {
-			delete(b.held, id)
-		}
-	}
+	maps.DeleteFunc(b.held, func(_ string, e entry) bool { return now.After(e.until) })
 	b.trim(now, MaxHeld)
 }
 
