@@ -20,7 +20,21 @@ import (
 // nil *Cluster stands for "no cluster", and all methods work on it. The same holds for a zero Cluster.
 type Cluster struct{ member member }
 
-func (c *Cluster) isNone() bool { return c == nil || c.member == nil }
+// self returns the member, which is none for a nil or zero Cluster.
+func (c *Cluster) self() member {
+	if c == nil || c.member == nil {
+		return none{}
+	}
+	return c.member
+}
+
+// open is self for what a closed member cannot do.
+func (c *Cluster) open() member {
+	if c.self().Closed() {
+		return none{}
+	}
+	return c.self()
+}
 
 var (
 	_ hub.Keeper = (*Cluster)(nil)
@@ -88,12 +102,7 @@ type Member struct {
 // way. That takes some tenths of a second, or more than one if all leave at once. It takes 5 s at most, or until ctx ends;
 // then the error says which, and Close gives the message up to a second. From then on the member follows local rules. It
 // cannot join again: call Close next. Leaving twice does nothing.
-func (c *Cluster) Leave(ctx context.Context) error {
-	if c.isNone() {
-		return nil
-	}
-	return c.member.Leave(ctx)
-}
+func (c *Cluster) Leave(ctx context.Context) error { return c.self().Leave(ctx) }
 
 // Close closes the sockets and waits until every goroutine has ended. From then on this process
 // follows local rules. Closing twice does nothing.
@@ -104,52 +113,22 @@ func (c *Cluster) Leave(ctx context.Context) error {
 //
 // Close usually takes some milliseconds. If this member is just probing a peer that does not
 // answer, Close waits until the probe times out: about a second, and at most ten.
-func (c *Cluster) Close() error {
-	if c.isNone() {
-		return nil
-	}
-	return c.member.Close()
-}
+func (c *Cluster) Close() error { return c.self().Close() }
 
 // Name returns Config.Cluster. The name of this member is in Health.
-func (c *Cluster) Name() string {
-	if c.isNone() {
-		return ""
-	}
-	return c.member.Name()
-}
+func (c *Cluster) Name() string { return c.self().Name() }
 
 // Addr returns this member's address. Other members put it into Config.Seeds to find this one.
-func (c *Cluster) Addr() string {
-	if c.isNone() {
-		return ""
-	}
-	return c.member.Addr()
-}
+func (c *Cluster) Addr() string { return c.self().Addr() }
 
 // Zone returns Config.Zone. Package failover prefers endpoints in this zone.
-func (c *Cluster) Zone() string {
-	if c.isNone() {
-		return ""
-	}
-	return c.member.Zone()
-}
+func (c *Cluster) Zone() string { return c.self().Zone() }
 
 // Members returns the live members, including this one, sorted by name.
-func (c *Cluster) Members() []Member {
-	if c.isNone() {
-		return nil
-	}
-	return c.member.Members()
-}
+func (c *Cluster) Members() []Member { return c.self().Members() }
 
 // Health returns the state of the coordination. It is at most one tick (250 ms) old.
-func (c *Cluster) Health() Health {
-	if c.isNone() {
-		return Health{Reason: "no cluster: gossip.Join was not called or has failed; working with local rules"}
-	}
-	return c.member.Health()
-}
+func (c *Cluster) Health() Health { return c.self().Health() }
 
 // Probe finds out what keeps members from working together. It asks
 //
@@ -162,72 +141,39 @@ func (c *Cluster) Health() Health {
 //
 // It takes up to ten seconds for each 16 members that do not answer, and ends early when ctx
 // ends. Health.Unreachable has what the member notices by itself, after half a minute or more.
-func (c *Cluster) Probe(ctx context.Context) Probed {
-	if c.isNone() || c.member.Closed() {
-		return Probed{}
-	}
-	return c.member.Probe(ctx)
-}
+func (c *Cluster) Probe(ctx context.Context) Probed { return c.open().Probe(ctx) }
 
 // Endpoints returns the endpoints that this process uses, sorted by service and name. There are
 // none if the cluster is closed or nil.
-func (c *Cluster) Endpoints() []Endpoint {
-	if c.isNone() {
-		return nil
-	}
-	return c.member.Endpoints()
-}
+func (c *Cluster) Endpoints() []Endpoint { return c.self().Endpoints() }
 
 // Decisions returns the latest decisions of this process about all services, at most n, the
 // newest first. The last 256 for each service are kept. While first attempts avoid an endpoint, what
 // restricts only its retries is left out, since that may change with every probe. There are none if the
 // cluster is closed or nil.
-func (c *Cluster) Decisions(n int) []Decision {
-	if c.isNone() {
-		return nil
-	}
-	return c.member.Decisions(n)
-}
+func (c *Cluster) Decisions(n int) []Decision { return c.self().Decisions(n) }
 
 // Budgets returns the retry budgets of this process that take part in the cluster, sorted by
 // service. There are none if the cluster is closed or nil.
-func (c *Cluster) Budgets() []Budget {
-	if c.isNone() {
-		return nil
-	}
-	return c.member.Budgets()
-}
+func (c *Cluster) Budgets() []Budget { return c.self().Budgets() }
 
 // History returns what has happened after since at the endpoints of a service, or at all endpoints
 // if service is empty. Recording begins with the first call of History. It covers at most 256
 // endpoints of services that are in use, and the last 15 minutes of each, in 29 kB. A nil Cluster
 // has no history.
 func (c *Cluster) History(service string, since time.Time) History {
-	if c.isNone() {
-		return History{}
-	}
-	return c.member.History(service, since)
+	return c.self().History(service, since)
 }
 
 // Verdicts returns the stewards' verdicts about the endpoints that History covers, as they were at
 // most a second ago. They are in the order in which the endpoints were first seen, and recorded
 // from the first call of History on.
-func (c *Cluster) Verdicts() []Verdict {
-	if c.isNone() {
-		return nil
-	}
-	return c.member.Verdicts()
-}
+func (c *Cluster) Verdicts() []Verdict { return c.self().Verdicts() }
 
 // Incidents returns the last 100 incidents that are over, the newest first. That includes incidents
 // of other members, which this one was told of when it joined; Incident.Member says whose they are.
 // Do not change their Course.
-func (c *Cluster) Incidents() []Incident {
-	if c.isNone() {
-		return nil
-	}
-	return c.member.Incidents()
-}
+func (c *Cluster) Incidents() []Incident { return c.self().Incidents() }
 
 // Suspend makes this process follow its local rules only, for all services and at once, until Resume. It
 // then decides by itself, as without a cluster.
@@ -237,18 +183,10 @@ func (c *Cluster) Incidents() []Incident {
 // The member stays in the cluster in shadow mode: it reports and hears as before, and its Incidents
 // tell what the cluster would have done. Operators' orders have no effect on it. An operator can put
 // all members into this state by an order of the kind LocalRules.
-func (c *Cluster) Suspend() {
-	if !c.isNone() {
-		c.member.Suspend()
-	}
-}
+func (c *Cluster) Suspend() { c.self().Suspend() }
 
 // Resume ends Suspend: what the cluster advises by now is in force at once.
-func (c *Cluster) Resume() {
-	if !c.isNone() {
-		c.member.Resume()
-	}
-}
+func (c *Cluster) Resume() { c.self().Resume() }
 
 // SetKeys replaces Config.Keys while the member runs, for example after a mounted Secret has
 // changed. Setting the same keys again does nothing, so a program may simply do so every few seconds.
@@ -259,41 +197,25 @@ func (c *Cluster) Resume() {
 //
 // The error is a *ConfigError for each fault, as from Validate. Encryption cannot be turned on or off
 // while a member runs.
-func (c *Cluster) SetKeys(keys [][]byte) error {
-	if c.isNone() {
-		return nil
-	}
-	return c.member.SetKeys(keys)
-}
+func (c *Cluster) SetKeys(keys [][]byte) error { return c.self().SetKeys(keys) }
 
 // SetOperators replaces Config.Operators while the member runs. Overrides that were signed with a key
 // that is not among them any more end here at once. Give all members the same keys.
 func (c *Cluster) SetOperators(operators []ed25519.PublicKey) error {
-	if c.isNone() {
-		return nil
-	}
-	return c.member.SetOperators(operators)
+	return c.self().SetOperators(operators)
 }
 
 // PlaceOverride puts a signed override in force and sends it to all members. If the override is
 // already known, it does nothing. The error is an *OverrideError, unless the cluster is nil or
 // closed.
 func (c *Cluster) PlaceOverride(signed []byte) (Override, error) {
-	if c.isNone() || c.member.Closed() {
-		return Override{}, errors.New("gossip: cannot place an override: this process has not joined a cluster, or has closed its membership")
-	}
-	return c.member.PlaceOverride(signed)
+	return c.open().PlaceOverride(signed)
 }
 
 // Overrides returns the overrides in force, the latest issued first. Some may be of a kind that
 // only a later release knows, so that their Kind.Known is false. This member passes them on but
 // does not obey them.
-func (c *Cluster) Overrides() []Override {
-	if c.isNone() {
-		return nil
-	}
-	return c.member.Overrides()
-}
+func (c *Cluster) Overrides() []Override { return c.self().Overrides() }
 
 // CoordService returns the state that this process shares for a service that it calls. The same
 // name gives the same pointer, and the state is kept until the cluster is closed.
@@ -309,21 +231,13 @@ func (c *Cluster) CoordService(name string) joint.Service {
 // failover.Group that is closed one day. The caller then calls done. The service is forgotten ten
 // seconds after its last user has done so.
 func (c *Cluster) HoldService(name string) (s *hub.Service, done func()) {
-	if c.isNone() {
-		return nil, func() {}
-	}
-	return c.member.HoldService(name)
+	return c.self().HoldService(name)
 }
 
 // CoordMembers returns the name of this member, and the names and zones of all live members. A
 // failover.Group calls it to work out which endpoints each member uses. If the Cluster is nil, left
 // or closed, there are none.
-func (c *Cluster) CoordMembers() (self string, all []hub.Member) {
-	if c.isNone() {
-		return "", nil
-	}
-	return c.member.CoordMembers()
-}
+func (c *Cluster) CoordMembers() (self string, all []hub.Member) { return c.self().CoordMembers() }
 
 // HoldQuota returns this process's part in a quota that the members share: what create makes, or what another user in the
 // process has made under that name. The caller calls done when it does not use the quota any more. The quota is forgotten ten
@@ -332,16 +246,44 @@ func (c *Cluster) CoordMembers() (self string, all []hub.Member) {
 // It returns nil, which stands for "no cluster", if the Cluster is nil or closed, if the name is empty, longer than 64 bytes
 // or not UTF-8, and if 256 other quotas are in use.
 func (c *Cluster) HoldQuota(name string, create func() limits.Quota) (q limits.Quota, done func()) {
-	if c.isNone() {
-		return nil, func() {}
-	}
-	return c.member.HoldQuota(name, create)
+	return c.self().HoldQuota(name, create)
 }
 
 // CoordQuotas returns this process's parts in the quotas that it uses, by name. Package console shows them.
-func (c *Cluster) CoordQuotas() []limits.Quota {
-	if c.isNone() {
-		return nil
-	}
-	return c.member.CoordQuotas()
+func (c *Cluster) CoordQuotas() []limits.Quota { return c.self().CoordQuotas() }
+
+// none is the member of "no cluster".
+type none struct{}
+
+func (none) Closed() bool                              { return true }
+func (none) Leave(context.Context) error               { return nil }
+func (none) Close() error                              { return nil }
+func (none) Name() string                              { return "" }
+func (none) Addr() string                              { return "" }
+func (none) Zone() string                              { return "" }
+func (none) Members() []Member                         { return nil }
+func (none) Probe(context.Context) Probed              { return Probed{} }
+func (none) Endpoints() []Endpoint                     { return nil }
+func (none) Decisions(int) []Decision                  { return nil }
+func (none) Budgets() []Budget                         { return nil }
+func (none) History(string, time.Time) History         { return History{} }
+func (none) Verdicts() []Verdict                       { return nil }
+func (none) Incidents() []Incident                     { return nil }
+func (none) Suspend()                                  {}
+func (none) Resume()                                   {}
+func (none) SetKeys([][]byte) error                    { return nil }
+func (none) SetOperators([]ed25519.PublicKey) error    { return nil }
+func (none) Overrides() []Override                     { return nil }
+func (none) HoldService(string) (*hub.Service, func()) { return nil, func() {} }
+func (none) CoordMembers() (string, []hub.Member)      { return "", nil }
+func (none) CoordQuotas() []limits.Quota               { return nil }
+
+func (none) HoldQuota(string, func() limits.Quota) (limits.Quota, func()) { return nil, func() {} }
+
+func (none) Health() Health {
+	return Health{Reason: "no cluster: gossip.Join was not called or has failed; working with local rules"}
+}
+
+func (none) PlaceOverride([]byte) (Override, error) {
+	return Override{}, errors.New("gossip: cannot place an override: this process has not joined a cluster, or has closed its membership")
 }
