@@ -22,7 +22,7 @@ var errStranded = errors.New("this host has no address at which other members ca
 
 // follow keeps this member at an address that its host has. The host may have none when the member starts, such
 // as a laptop on a train, and it may get another one later.
-func (c *cluster) follow(ctx context.Context, bind bindAddr, seeds []seed) {
+func (c *cluster) follow(ctx context.Context) {
 	for pause(ctx, addressEvery) {
 		at := c.at()
 		if own, err := hostAddrs(); err != nil || !at.Addr().IsLoopback() && slices.Contains(own, at.Addr()) {
@@ -30,11 +30,11 @@ func (c *cluster) follow(ctx context.Context, bind bindAddr, seeds []seed) {
 			continue
 		}
 		c.stranded.Store(true)
-		if bind.concrete() {
+		if c.bind.concrete() {
 			continue
 		}
-		if a, chosen, err := advertised(ctx, c.cfg, bind, seeds); err == nil {
-			c.move(ctx, netip.AddrPortFrom(a.Addr(), at.Port()), bind, chosen)
+		if a, chosen, err := advertised(ctx, c.cfg, c.bind, c.seeds); err == nil {
+			c.move(ctx, netip.AddrPortFrom(a.Addr(), at.Port()), chosen)
 		}
 	}
 }
@@ -60,15 +60,15 @@ func (g *guess) over(now time.Time, alone bool) bool {
 }
 
 // chooser returns a function that chooses this member's address again when the first seed has resolved.
-func (c *cluster) chooser(bind bindAddr) func(ctx context.Context, seeds []netip.AddrPort) {
+func (c *cluster) chooser() func(ctx context.Context, seeds []netip.AddrPort) {
 	var g guess
 	return func(ctx context.Context, seeds []netip.AddrPort) {
 		if g.over(time.Now(), c.roster.Len() < 2) {
 			return
 		}
-		ip, seed := towards(seeds, bind)
+		ip, seed := towards(seeds, c.bind)
 		if g.settled = ip.IsValid(); g.settled && ip != c.at().Addr() {
-			c.move(ctx, netip.AddrPortFrom(ip, c.at().Port()), bind, bySeed+seed.String())
+			c.move(ctx, netip.AddrPortFrom(ip, c.at().Port()), bySeed+seed.String())
 		}
 	}
 }
@@ -76,7 +76,7 @@ func (c *cluster) chooser(bind bindAddr) func(ctx context.Context, seeds []netip
 // move gives this member another address. memberlist cannot do that, so a new one takes the old one's place.
 // The old one leaves first, because the others accept another address at once only if the member has left, and
 // else when it has been dead for half a minute.
-func (c *cluster) move(ctx context.Context, to netip.AddrPort, bind bindAddr, chosen string) {
+func (c *cluster) move(ctx context.Context, to netip.AddrPort, chosen string) {
 	c.moving.Lock()
 	if ctx.Err() != nil { // Leave or Close has begun
 		c.moving.Unlock()
@@ -86,7 +86,7 @@ func (c *cluster) move(ctx context.Context, to netip.AddrPort, bind bindAddr, ch
 	_ = old.Leave(time.Second) // an error only means that the others take longer
 	c.addr.Store(&to)
 	c.roster.Forget()
-	err := c.createList(bind)
+	err := c.createList()
 	if err == nil {
 		_ = old.Shutdown()
 		c.stranded.Store(false)
@@ -99,15 +99,15 @@ func (c *cluster) move(ctx context.Context, to netip.AddrPort, bind bindAddr, ch
 	c.cfg.Logger.Info("gossip: this member has moved to another address", "was", from.String(), "address", to.String(), "chosen", chosen)
 	for _, m := range others {
 		if !m.Self && c.roster.Len() < 2 && ctx.Err() == nil {
-			_, _ = c.ml.Load().Join([]string{m.Addr}) // otherwise the seeds lead to them
+			_ = c.exchange(m.Addr) // otherwise the seeds lead to them
 		}
 	}
 }
 
-func (c *cluster) createList(bind bindAddr) (err error) {
+func (c *cluster) createList() (err error) {
 	labelled(c.name, func() {
 		var ml *memberlist.Memberlist
-		if ml, err = memberlist.Create(c.listConfig(bind)); err == nil {
+		if ml, err = memberlist.Create(c.listConfig()); err == nil {
 			c.ml.Store(ml)
 		}
 	})

@@ -28,7 +28,7 @@ func TestMove(t *testing.T) {
 	moved := all[2]
 	to := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.2"), moved.at().Port())
 	began := time.Now()
-	moved.move(t.Context(), to, bindAddr{port: to.Port()}, "by the test")
+	moved.move(t.Context(), to, "by the test")
 	clustertest.Poll(t, "the new address", func() bool {
 		n := 0
 		for _, m := range all {

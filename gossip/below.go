@@ -1,6 +1,10 @@
 package gossip
 
-import "time"
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/gossip/internal/roster"
+)
 
 // mostTell is how many replicas of a program tell the others for which service their calls fail. In a large fleet all of them find
 // out at the same time, and each tells everybody.
@@ -22,8 +26,7 @@ func (d *driver) tellBelow(now time.Duration) {
 	if before < mostTell {
 		below = d.watcher.endpoint.Below()
 	}
-	if was := d.c.delegate.below.Load(); was == nil && below != "" || was != nil && *was != below {
-		d.c.delegate.below.Store(&below)
+	if d.c.delegate.describe(func(m *roster.Meta) { m.Below = below }) {
 		d.c.tellAboutSelf()
 		d.told = now
 	}

@@ -83,6 +83,9 @@ type cluster struct {
 	name      string
 	addr      atomic.Pointer[netip.AddrPort] // that the others are told; see at
 	stranded  atomic.Bool                    // this host does not have that address
+	suspended atomic.Bool                    // see Suspend
+	bind      bindAddr
+	seeds     []seed
 	maxCast   int
 	ml        atomic.Pointer[memberlist.Memberlist]
 	moving    sync.Mutex // keeps move apart from Leave and Close
@@ -118,8 +121,6 @@ type cluster struct {
 	mu        sync.Mutex
 	services  hub.InUse[*hub.Service]
 	shares    hub.InUse[share]
-	sharers   *node.Roster // those that share quotas, as of the driver's last look; nil before
-	suspended bool         // see Suspend
 	left      bool
 	closed    bool
 	tried     bool // the first round of joining has ended
@@ -184,7 +185,7 @@ func (c *cluster) Leave(ctx context.Context) error {
 // that misses the announcement takes this one for crashed. That does no harm, except that it
 // counts as missing for some minutes.
 func (c *cluster) leave(deadline time.Time) error {
-	c.delegate.leaving.Store(true)
+	c.delegate.describe(func(m *roster.Meta) { m.Leaving = true })
 	left := func() time.Duration { return max(time.Until(deadline), time.Millisecond) }
 	c.moving.Lock()
 	defer c.moving.Unlock()
@@ -236,6 +237,12 @@ func (c *cluster) shutdown() error {
 
 func (c *cluster) send(to memberlist.Address, data []byte) error {
 	return c.ml.Load().SendToAddress(to, data)
+}
+
+// exchange connects to an address, and exchanges the lists of members and the full state with whoever answers.
+func (c *cluster) exchange(addr string) error {
+	_, err := c.ml.Load().Join([]string{addr})
+	return err
 }
 
 func (c *cluster) decryptFailures() uint64 { return c.bridge.Count(mlog.Key) }

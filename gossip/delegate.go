@@ -3,13 +3,13 @@ package gossip
 import (
 	"bytes"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/keychain"
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/release"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -23,19 +23,17 @@ const (
 
 // delegate handles memberlist's callbacks about messages. They never block.
 type delegate struct {
-	zone      string
-	program   string
 	keys      *keychain.Keychain
-	leaving   atomic.Bool
-	uses      atomic.Pointer[string] // see roster.Meta; nil: not known yet
-	below     atomic.Pointer[string] // the same; nil: nothing fails
-	inbox     chan *inbound          // of pointers to save memory, because it is nearly always empty
+	inbox     chan *inbound // of pointers to save memory, because it is nearly always empty
 	orders    *orders
 	incidents *incidents
 	handover  func(state []byte) []byte // Cluster.appendHandover
 	packets   atomic.Uint64             // packets that had room for broadcasts
 
 	received, oversized, overflow atomic.Uint64
+
+	mu   sync.Mutex
+	meta roster.Meta // without Keys, which the keychain has
 }
 
 // inbound is a message and the time at which it arrived, or only a channel to be closed when its turn
@@ -47,14 +45,20 @@ type inbound struct {
 }
 
 func (d *delegate) NodeMeta(int) []byte {
-	m := roster.Meta{Zone: d.zone, Leaving: d.leaving.Load(), Keys: strings.Join(d.keys.Fingerprints(), ""), Version: release.Version(), Program: d.program, Shares: true}
-	if uses := d.uses.Load(); uses != nil {
-		m.Uses = *uses
-	}
-	if below := d.below.Load(); below != nil {
-		m.Below = *below
-	}
+	d.mu.Lock()
+	m := d.meta
+	d.mu.Unlock()
+	m.Keys = strings.Join(d.keys.Fingerprints(), "")
 	return m.Encode()
+}
+
+// describe changes what this member says about itself, and reports whether that is news. See tellAboutSelf.
+func (d *delegate) describe(change func(*roster.Meta)) (news bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	was := d.meta
+	change(&d.meta)
+	return d.meta != was
 }
 
 // LocalState returns what this member hands over to another one. join says that one of them joins the

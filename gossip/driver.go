@@ -32,6 +32,7 @@ type driver struct {
 	known
 	watcher *watcher
 
+	sharers *node.Roster  // the members, as quotas were last told
 	missing int           // members that have not left
 	told    time.Duration // when the others last heard for which service the calls of this process fail
 	ticks   int
@@ -67,10 +68,11 @@ type usedService struct {
 func (s *usedService) Name() string { return s.name }
 
 type usedEndpoint struct {
-	ep     *hub.Endpoint
-	advice *coord.Advice      // the cluster's advice, in force (or about to be) unless an operator orders something else
-	orders *override.Enforcer // nil until there is an order about it
-	notes  notes              // the watcher's
+	service string
+	ep      *hub.Endpoint
+	advice  *coord.Advice      // the cluster's advice, in force (or about to be) unless an operator orders something else
+	orders  *override.Enforcer // nil until there is an order about it
+	notes   notes              // the watcher's
 }
 
 // Name returns the endpoint's name.
@@ -98,6 +100,17 @@ func (k *known) endpoint(service, name string) *usedEndpoint {
 		return s.endpoints.Get(name)
 	}
 	return nil
+}
+
+// endpoints yields the endpoints of all services.
+func (k *known) endpoints(yield func(*usedEndpoint) bool) {
+	for _, s := range k.used.All() {
+		for _, u := range s.endpoints.All() {
+			if !yield(u) {
+				return
+			}
+		}
+	}
 }
 
 // run drives the node until stop is closed. It starts at a random phase, so that the ticks of
@@ -197,9 +210,11 @@ func (d *driver) meet(now time.Duration) {
 	}
 	d.strangers.judge(live, d.c.cfg.Program)
 	d.missing = d.c.roster.Missing(now)
-	r := d.c.rosterOf(live, d.missing)
-	d.node.SetMembers(r)
-	d.c.share(now, r)
+	d.sharers = d.c.rosterOf(live, d.missing)
+	d.node.SetMembers(d.sharers)
+	for _, q := range d.c.allShares() {
+		meet(now, q, d.sharers)
+	}
 	d.chooseKey(now)
 	d.watcher.observe(now, &d.known)
 }
@@ -229,7 +244,7 @@ func (d *driver) tick(now time.Duration) {
 	d.tellUses(now)
 	d.c.orders.expire(time.Now())
 	d.enforceOrders(now)
-	out := d.node.Tick(now, samples, d.trust(), d.quotas(now)...)
+	out := d.node.Tick(now, samples, d.trust(), d.reports(now, share.Tick)...)
 	d.noteAdvice(out.Advice)
 	d.watcher.observe(now, &d.known)
 	d.tellBelow(now)
@@ -248,7 +263,7 @@ func (d *driver) sample(now time.Duration) []node.Samples {
 	d.watcher.endpoint.Next()
 	samples := make([]node.Samples, 0, d.used.Len())
 	for _, s := range d.used.All() {
-		used := d.endpoints(now, s)
+		used := d.endpointsOf(now, s)
 		all := node.Samples{Service: s.name, Policy: s.svc.Policy().Hash(), Endpoints: make([]coord.Sample, 0, len(used))}
 		for _, u := range used {
 			sample := u.ep.Sample()
@@ -263,7 +278,9 @@ func (d *driver) sample(now time.Duration) []node.Samples {
 // apply carries out what the node asks for.
 func (d *driver) apply(now time.Duration, out *node.Output) {
 	for _, a := range out.Advice {
-		d.publish(now, a)
+		if u := d.endpoint(a.Service, a.Endpoint); u != nil { // the node also advises on endpoints that only other members use
+			d.advise(now, u, a.Advice)
+		}
 	}
 	for _, l := range out.Loads {
 		if s := d.used.Get(l.Service); s != nil {
@@ -299,18 +316,10 @@ func (d *driver) gossip(now time.Duration, out *node.Output) {
 	}
 }
 
-// publish puts advice in force in this process. The node also advises on endpoints that only other
-// members use; that advice is dropped.
-func (d *driver) publish(now time.Duration, a node.Advice) {
-	if u := d.endpoint(a.Service, a.Endpoint); u != nil {
-		d.advise(now, d.used.Get(a.Service), u, a.Advice)
-	}
-}
-
 // resign puts local rules in force for all services, including those that came or went since the
 // last tick.
 func (d *driver) resign() {
-	d.c.keepPart(clock.Now())
+	d.keepPart(clock.Now())
 	d.watcher.endpoint.Next()
 	for _, s := range d.used.All() {
 		for _, u := range s.endpoints.All() {
@@ -320,10 +329,7 @@ func (d *driver) resign() {
 		}
 		s.svc.Release()
 	}
-	d.c.mu.Lock()
-	all := d.c.allServices()
-	d.c.mu.Unlock()
-	for _, s := range all {
+	for _, s := range held(d.c, &d.c.services) {
 		s.Release()
 	}
 }

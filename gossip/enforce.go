@@ -25,18 +25,16 @@ func (d *driver) noteAdvice(all []node.Advice) (news bool) {
 }
 
 // advise puts the cluster's advice in force, unless an operator has ordered something else.
-func (d *driver) advise(now time.Duration, s *usedService, u *usedEndpoint, a *coord.Advice) {
+func (d *driver) advise(now time.Duration, u *usedEndpoint, a *coord.Advice) {
 	u.advice = a
-	d.enforce(now, s, u)
+	d.enforce(now, u)
 }
 
 // enforceAll applies the operators' orders to all endpoints. It is called when the orders change.
 func (d *driver) enforceAll(now time.Duration) {
 	d.c.shadeAll()
-	for _, s := range d.used.All() {
-		for _, u := range s.endpoints.All() {
-			d.enforce(now, s, u)
-		}
+	for u := range d.endpoints {
+		d.enforce(now, u)
 	}
 }
 
@@ -44,17 +42,15 @@ func (d *driver) enforceAll(now time.Duration) {
 // order is.
 func (d *driver) enforceOrders(now time.Duration) {
 	ordered := len(d.c.orders.active()) > 0
-	for _, s := range d.used.All() {
-		for _, u := range s.endpoints.All() {
-			if ordered || u.orders != nil && u.orders.Reopening() {
-				d.enforce(now, s, u)
-			}
+	for u := range d.endpoints {
+		if ordered || u.orders != nil && u.orders.Reopening() {
+			d.enforce(now, u)
 		}
 	}
 }
 
-func (d *driver) enforce(now time.Duration, s *usedService, u *usedEndpoint) {
-	orders := d.c.orders.on(s.name, u.ep.Name())
+func (d *driver) enforce(now time.Duration, u *usedEndpoint) {
+	orders := d.c.orders.on(u.service, u.ep.Name())
 	if u.orders == nil {
 		if orders == (coord.Orders{}) {
 			u.ep.Publish(*u.advice)

@@ -86,8 +86,7 @@ func (c *cluster) appendStanding(state []byte) []byte {
 			if len(state)+binary.MaxVarintLen16+len(m) > maxState {
 				return state
 			}
-			state = binary.AppendUvarint(state, uint64(len(m)))
-			state = append(state, m...)
+			state = appendEntry(state, m)
 			age, _ := wire.Age(m)
 			wire.SetAge(state[len(state)-len(m):], age+held)
 		}
@@ -109,8 +108,7 @@ func (x *incidents) appendTo(state []byte) []byte {
 		if len(state)+binary.MaxVarintLen16+len(b) > room {
 			break
 		}
-		state = binary.AppendUvarint(state, uint64(len(b)))
-		state = append(state, b...)
+		state = appendEntry(state, b)
 	}
 	return state
 }
@@ -118,9 +116,8 @@ func (x *incidents) appendTo(state []byte) []byte {
 // takeHandover takes in what appendHandover has written. rest is what follows the orders.
 func (d *delegate) takeHandover(rest []byte) {
 	for range inboxSize / 2 {
-		var m []byte
-		var ok bool
-		if m, rest, ok = next(rest); !ok {
+		m, ok := next(&rest)
+		if !ok {
 			return
 		}
 		if len(m) == endOfVerdicts {
@@ -134,9 +131,8 @@ func (d *delegate) takeHandover(rest []byte) {
 // take takes in what appendTo has written.
 func (x *incidents) take(now time.Time, rest []byte) {
 	for range maxIncidents {
-		var b []byte
-		var ok bool
-		if b, rest, ok = next(rest); !ok {
+		b, ok := next(&rest)
+		if !ok {
 			return
 		}
 		if r := incident.TakeHanded(b, now); r != nil && r.Member != x.self { // this member knows its own better
@@ -145,13 +141,20 @@ func (x *incidents) take(now time.Time, rest []byte) {
 	}
 }
 
-// next returns the first of several entries, each preceded by its length, and what follows it.
-func next(all []byte) (entry, rest []byte, ok bool) {
-	n, size := binary.Uvarint(all)
-	if size <= 0 || n > uint64(len(all)-size) {
-		return nil, nil, false
+// appendEntry appends what next reads.
+func appendEntry(all, entry []byte) []byte {
+	return append(binary.AppendUvarint(all, uint64(len(entry))), entry...)
+}
+
+// next takes the first of several entries, each preceded by its length, from the front of all.
+func next(all *[]byte) (entry []byte, ok bool) {
+	n, size := binary.Uvarint(*all)
+	if size <= 0 || n > uint64(len(*all)-size) {
+		return nil, false
 	}
-	return all[size : size+int(n)], all[size+int(n):], true
+	end := size + int(n)
+	entry, *all = (*all)[size:end], (*all)[end:]
+	return entry, true
 }
 
 // catchUp waits until the driver has dealt with all messages that have arrived so far.

@@ -15,19 +15,6 @@ const (
 	dropCasts     = "cast-overflow"      // a broadcast: it was too long, or the queue of outgoing ones was full
 )
 
-// counts fills in the counters that the node keeps.
-func countsOf(h *Health, s node.Stats) {
-	h.Repeated = s.Repeated
-	h.Malformed = make(map[string]uint64, wire.NumErrorKinds)
-	for k, n := range s.Malformed {
-		h.Malformed[wire.ErrorKind(k).String()] = n
-	}
-	h.Dropped = make(map[string]uint64, int(node.NumDrops)+6)
-	for d, n := range s.Dropped {
-		h.Dropped[node.Drop(d).String()] = n
-	}
-}
-
 func (c *cluster) setHealth(h Health, s node.Stats, pruned uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -43,7 +30,15 @@ func (c *cluster) Health() Health {
 	if r.err != nil {
 		h.SeedError = r.err.Error()
 	}
-	countsOf(&h, stats)
+	h.Repeated = stats.Repeated
+	h.Malformed = make(map[string]uint64, wire.NumErrorKinds)
+	for k, n := range stats.Malformed {
+		h.Malformed[wire.ErrorKind(k).String()] = n
+	}
+	h.Dropped = make(map[string]uint64, int(node.NumDrops)+6)
+	for d, n := range stats.Dropped {
+		h.Dropped[node.Drop(d).String()] = n
+	}
 	c.orders.fill(&h)
 	d, t := c.delegate, c.transport.Traffic()
 	h.Dropped[dropOverflow] = d.overflow.Load()

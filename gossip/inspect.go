@@ -34,10 +34,8 @@ func (c *cluster) Budgets() []Budget {
 
 // using returns the services of this process by name, or none if the cluster is closed.
 func (c *cluster) using() []*hub.Service {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closed {
+	if c.Closed() {
 		return nil
 	}
-	return c.allServices()
+	return held(c, &c.services)
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/release"
 	"github.com/murmuration-go/murmuration/internal/watch"
 )
 
@@ -107,8 +108,8 @@ func enter(ctx context.Context, c Config) (*cluster, error) {
 	cl.background.Go(func() { cl.mend(jctx) })
 	cl.background.Go(func() { cl.tryAgain(jctx) })
 	cl.background.Go(func() { cl.trySizes(jctx) })
-	if c.Advertise == "" && !j.bind.loopback() && cl.transport.Sockets() {
-		cl.background.Go(func() { cl.follow(jctx, j.bind, j.seeds) })
+	if c.Advertise == "" && !cl.bind.loopback() && cl.transport.Sockets() {
+		cl.background.Go(func() { cl.follow(jctx) })
 	}
 	cl.incidentFile = openIncidentFile(c.IncidentFile, c.Logger)
 	go func() {
@@ -150,6 +151,8 @@ func start(ctx context.Context, c Config) (*cluster, *joiner, error) {
 	}
 	cl := &cluster{
 		cfg:        c,
+		bind:       bind,
+		seeds:      seeds,
 		name:       watch.NewName(),
 		maxCast:    udpBuffer - castOverhead - len(c.Cluster),
 		bridge:     mlog.New(c.Logger),
@@ -162,7 +165,8 @@ func start(ctx context.Context, c Config) (*cluster, *joiner, error) {
 		shares:     hub.NewInUse[share](node.MaxUsed),
 		health:     Health{Since: time.Now(), Members: 1, Reason: "just started"},
 	}
-	if cl.suspended = suspendedByEnvironment(); cl.suspended {
+	if suspendedByEnvironment() {
+		cl.suspended.Store(true)
 		c.Logger.Warn("gossip: the coordination is suspended by the environment variable "+SuspendVariable+"; this process follows only local rules until it is restarted without that, or Resume is called", "variable", SuspendVariable)
 	}
 	cl.incidents.self = cl.name
@@ -173,36 +177,35 @@ func start(ctx context.Context, c Config) (*cluster, *joiner, error) {
 	cl.queue.QueueBroadcast(anchor{})
 	cl.orders = newOrders(c, &cl.queue)
 	cl.delegate = &delegate{
-		zone: c.Zone, program: c.Program, keys: cl.keys,
+		meta: roster.Meta{Zone: c.Zone, Program: c.Program, Version: release.Version(), Shares: true}, keys: cl.keys,
 		inbox: make(chan *inbound, inboxSize), orders: cl.orders, incidents: &cl.incidents, handover: cl.appendHandover,
 	}
 
-	if cl.transport, bind.port, err = transport.Open(ctx, c.Cluster, bind.host(), bind.port, cl.heard, cl.bridge.Logger()); err != nil {
+	if cl.transport, cl.bind.port, err = transport.Open(ctx, c.Cluster, bind.host(), bind.port, cl.heard, cl.bridge.Logger()); err != nil {
 		return nil, nil, fmt.Errorf("gossip: cannot listen at %s (see Config.Bind; TCP and UDP are both needed): %w", c.Bind, err)
 	}
 	cl.bridge.Unprobed = func(member string) { cl.transport.Paths.Unprobed(clock.Now(), member) }
 	if adv.Port() == 0 {
-		adv = netip.AddrPortFrom(adv.Addr(), bind.port)
+		adv = netip.AddrPortFrom(adv.Addr(), cl.bind.port)
 	}
 	cl.addr.Store(&adv)
 	cl.stranded.Store(stranded)
-	if err := cl.createList(bind); err != nil {
+	if err := cl.createList(); err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("gossip: %w", err), cl.transport.Shutdown())
 	}
 	c.Logger.Info("gossip: started", "name", cl.name, "address", adv.String(), "chosen", chosen)
 	until, _ := ctx.Deadline()
 	var choose func(context.Context, []netip.AddrPort)
 	if c.Advertise == "" && !bind.concrete() && !stranded && !strings.HasPrefix(chosen, bySeed) && cl.transport.Sockets() {
-		choose = cl.chooser(bind)
+		choose = cl.chooser()
 	}
 	return cl, &joiner{
 		choose:   choose,
 		until:    until,
-		bind:     bind,
 		seeds:    seeds,
 		resolver: c.resolver,
 		interval: c.RejoinInterval,
-		own:      func() func(netip.AddrPort) bool { return ownAddr(cl.at(), bind) },
+		own:      func() func(netip.AddrPort) bool { return ownAddr(cl.at(), cl.bind) },
 		known:    cl.roster.Has,
 		alone:    func() bool { return cl.roster.Len() < 2 },
 		four:     func() bool { return cl.at().Addr().Is4() },
@@ -211,7 +214,7 @@ func start(ctx context.Context, c Config) (*cluster, *joiner, error) {
 			if cl.stranded.Load() {
 				return errStranded
 			}
-			_, err := cl.ml.Load().Join([]string{a.String()})
+			err := cl.exchange(a.String())
 			if err == nil && cl.roster.Len() < 2 {
 				return errOwn
 			}
@@ -222,12 +225,12 @@ func start(ctx context.Context, c Config) (*cluster, *joiner, error) {
 
 // listConfig returns memberlist's configuration. It is the LAN preset with shorter intervals, and
 // without compression, which costs more CPU than it is worth for our small messages.
-func (c *cluster) listConfig(bind bindAddr) *memberlist.Config {
+func (c *cluster) listConfig() *memberlist.Config {
 	m := memberlist.DefaultLANConfig()
 	m.Name = c.name
 	m.Transport = lasting{c.transport}
 	m.Label = c.cfg.Cluster
-	m.BindPort = int(bind.port)
+	m.BindPort = int(c.bind.port)
 	m.AdvertiseAddr = c.at().Addr().String()
 	m.AdvertisePort = int(c.at().Port())
 	m.Delegate, m.Events, m.Alive, m.Ping = c.delegate, c.roster, c.roster, pings{&c.clocks, &c.transport.Paths}
@@ -276,7 +279,6 @@ const (
 // does not heal by itself.
 type joiner struct {
 	until    time.Time // Join may be waiting until then
-	bind     bindAddr
 	seeds    []seed
 	resolver resolver
 	interval time.Duration

@@ -46,7 +46,7 @@ func (c *cluster) mend(ctx context.Context) {
 			}
 			all := c.roster.Members()
 			if m := all[rand.IntN(len(all))]; !m.Self {
-				_, _ = c.ml.Load().Join([]string{m.Addr}) // an error does not matter: memberlist's probes find dead members
+				_ = c.exchange(m.Addr) // an error does not matter: memberlist's probes find dead members
 			}
 		}
 	}
@@ -61,10 +61,15 @@ func (c *cluster) mend(ctx context.Context) {
 func (c *cluster) heard(from netip.AddrPort, packet []byte) {
 	c.keys.Listen(from, packet)
 	if c.roster.GaveUp(from) {
-		select {
-		case c.doubtful <- from:
-		default: // another one is being tried
-		}
+		c.doubt(from)
+	}
+}
+
+// doubt has tryAgain connect to an address, unless it is trying another one.
+func (c *cluster) doubt(a netip.AddrPort) {
+	select {
+	case c.doubtful <- a:
+	default:
 	}
 }
 
@@ -76,7 +81,7 @@ func (c *cluster) tryAgain(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case a := <-c.doubtful:
-			_, _ = c.ml.Load().Join([]string{a.String()}) // the transport notes the result
+			_ = c.exchange(a.String()) // the transport notes the result
 		}
 	}
 }

@@ -75,11 +75,6 @@ func (o *orders) take(now time.Time, signed []byte) (Override, error) {
 	return o.takeAndCast(now, signed, o.book.Take, &o.news)
 }
 
-// place is take for an override that comes from its operator.
-func (o *orders) place(now time.Time, signed []byte) (Override, error) {
-	return o.takeAndCast(now, signed, o.book.Place, &o.news)
-}
-
 func (o *orders) takeAndCast(now time.Time, signed []byte, take func(time.Time, []byte) (*coord.Override, bool, error), to *memberlist.TransmitLimitedQueue) (Override, error) {
 	o.mu.Lock()
 	var ended []*coord.Override
@@ -227,8 +222,7 @@ func (o *orders) state() []byte {
 	defer o.mu.Unlock()
 	b := []byte{stateVersion}
 	for _, signed := range o.book.Signed() {
-		b = binary.AppendUvarint(b, uint64(len(signed)))
-		b = append(b, signed...)
+		b = appendEntry(b, signed)
 	}
 	return b
 }
@@ -246,16 +240,15 @@ func (o *orders) merge(now time.Time, b []byte) (rest []byte) {
 	}
 	b = b[1:]
 	for held := 0; ; held++ {
-		n, size := binary.Uvarint(b)
-		switch {
-		case n == endOfOrders:
+		if n, size := binary.Uvarint(b); n == endOfOrders {
 			return b[size:]
-		case size <= 0 || n > uint64(len(b)-size) || held == 2*override.MaxHeld:
+		}
+		signed, ok := next(&b)
+		if !ok || held == 2*override.MaxHeld {
 			return nil
 		}
-		if _, err := o.takeAndCast(now, b[size:size+int(n)], o.book.Exchange, o.casts); isRefusal(err, override.BadSignature) { // the book counts refused orders
+		if _, err := o.takeAndCast(now, signed, o.book.Exchange, o.casts); isRefusal(err, override.BadSignature) { // the book counts refused orders
 			return nil
 		}
-		b = b[size+int(n):]
 	}
 }

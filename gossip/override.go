@@ -58,7 +58,7 @@ func SignOverride(key ed25519.PrivateKey, cluster string, o Override) ([]byte, e
 }
 
 func (c *cluster) PlaceOverride(signed []byte) (Override, error) {
-	return c.orders.place(time.Now(), signed)
+	return c.orders.takeAndCast(time.Now(), signed, c.orders.book.Place, &c.orders.news)
 }
 
 func (c *cluster) Overrides() []Override {

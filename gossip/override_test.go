@@ -352,7 +352,7 @@ func TestFreeze(t *testing.T) {
 	s := d.used.Get("payments")
 	u := s.endpoints.Get("eu")
 	said := func(phi float64) {
-		d.advise(now, s, u, &coord.Advice{Phi: coord.PhiOf(phi), Fresh: 3, Source: coord.SourceCluster, Mode: joint.RetryNone})
+		d.advise(now, u, &coord.Advice{Phi: coord.PhiOf(phi), Fresh: 3, Source: coord.SourceCluster, Mode: joint.RetryNone})
 	}
 	if _, err := d.c.orders.take(time.Now(), signed(t, k, anOrder(Freeze))); err != nil {
 		t.Fatal(err)

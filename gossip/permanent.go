@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"encoding/hex"
 	"net/netip"
 	"os"
 	"strconv"
@@ -41,18 +42,14 @@ func permanentIn(table string, ip netip.Addr) netip.Addr {
 		if len(f) < 5 || len(f[0]) != 32 {
 			continue
 		}
-		var parts []string
-		for i := 0; i < len(f[0]); i += 4 {
-			parts = append(parts, f[0][i:i+4])
-		}
-		a, err := netip.ParseAddr(strings.Join(parts, ":"))
+		a, err := hex.DecodeString(f[0])
 		bits, bad := strconv.ParseUint(f[2], 16, 8)
 		flags, worse := strconv.ParseUint(f[4], 16, 32)
 		if err != nil || bad != nil || worse != nil {
 			continue
 		}
-		e := entry{netip.PrefixFrom(a, int(bits)), f[1], flags}
-		if all = append(all, e); a == ip && flags&flagTemporary != 0 {
+		e := entry{netip.PrefixFrom(netip.AddrFrom16([16]byte(a)), int(bits)), f[1], flags}
+		if all = append(all, e); e.network.Addr() == ip && flags&flagTemporary != 0 {
 			temporary = &e
 		}
 	}

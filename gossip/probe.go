@@ -84,19 +84,13 @@ func forEach[T any](ctx context.Context, elements []T, do func(T)) {
 
 // probeSeeds joins the seeds that are not members, and returns those with which that fails.
 func (c *cluster) probeSeeds(ctx context.Context) (faults []Unreachable) {
-	var seeds []seed
-	for _, s := range c.cfg.Seeds {
-		if s, err := parseSeed(s); err == nil {
-			seeds = append(seeds, s)
-		}
-	}
-	addrs, _ := resolveAll(ctx, c.cfg.resolver, seeds, func(netip.AddrPort) bool { return false })
+	addrs, _ := resolveAll(ctx, c.cfg.resolver, c.seeds, func(netip.AddrPort) bool { return false })
 	addrs = slices.DeleteFunc(ofFamily(addrs, c.at().Addr().Is4()), c.roster.Has)
 	var mu sync.Mutex
 	forEach(ctx, addrs[:min(len(addrs), mostUnreachable)], func(a netip.AddrPort) {
 		u := c.probeTCP(Member{Addr: a.String()})
 		if u == nil {
-			if _, err := c.ml.Load().Join([]string{a.String()}); err != nil {
+			if err := c.exchange(a.String()); err != nil {
 				u = &Unreachable{Addr: a.String(), Protocol: "tcp", Error: unlisted(err)}
 			}
 		}

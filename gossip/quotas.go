@@ -1,11 +1,9 @@
 package gossip
 
 import (
-	"sync"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/node"
 	"github.com/murmuration-go/murmuration/internal/quota"
@@ -24,33 +22,18 @@ type share interface {
 }
 
 func (c *cluster) HoldQuota(name string, create func() limits.Quota) (q limits.Quota, done func()) {
-	if joint.CheckName(name) != nil {
-		return nil, func() {}
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closed {
-		return nil, func() {}
-	}
-	u, _ := c.shares.Take(name, func() share {
+	q, done, full := hold(c, &c.shares, name, func() share {
 		q := create().(share)
 		q.AskWith(c.asks.Give)
 		now := clock.Now()
 		meet(now, q, c.rosterOf(c.roster.Members(), c.roster.Missing(now))) // the driver may not have heard of those whom this process has just joined
 		return q
 	})
-	if u == nil {
-		if c.refusedQuotas.Add(1) == 1 {
-			c.cfg.Logger.Warn("gossip: too many quotas are in use, so this process keeps to this one and to any further ones by itself: "+
-				"close limiters that are no longer used, and give those for the same quota the same name", "quota", name, "in_use", node.MaxUsed)
-		}
-		return nil, func() {}
+	if full && c.refusedQuotas.Add(1) == 1 {
+		c.cfg.Logger.Warn("gossip: too many quotas are in use, so this process keeps to this one and to any further ones by itself: "+
+			"close limiters that are no longer used, and give those for the same quota the same name", "quota", name, "in_use", node.MaxUsed)
 	}
-	return u.Value, sync.OnceFunc(func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		u.Done(clock.Now())
-	})
+	return q, done
 }
 
 func (c *cluster) CoordQuotas() []limits.Quota {
@@ -62,38 +45,17 @@ func (c *cluster) CoordQuotas() []limits.Quota {
 }
 
 // allShares returns this process's parts in quotas, by name.
-func (c *cluster) allShares() []share {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	all := make([]share, 0, len(c.shares.All()))
-	for _, u := range c.shares.All() {
-		all = append(all, u.Value)
-	}
-	return all
-}
-
-// share tells the quotas of this process who shares them.
-func (c *cluster) share(now time.Duration, r *node.Roster) {
-	c.mu.Lock()
-	c.sharers = r
-	c.mu.Unlock()
-	for _, q := range c.allShares() {
-		meet(now, q, r)
-	}
-}
+func (c *cluster) allShares() []share { return held(c, &c.shares) }
 
 func meet(now time.Duration, q share, r *node.Roster) {
 	live, missing, stewards := r.Sharers(q.Name())
 	q.Meet(now, live, missing, stewards)
 }
 
-// quotas returns what this process has to say about its quotas in this tick.
-func (d *driver) quotas(now time.Duration) (rows []wire.QuotaRow) {
-	d.c.mu.Lock()
-	d.c.shares.Forget(now - keepIdle)
-	d.c.mu.Unlock()
+// reports returns what this process has to say about its quotas: in a tick, or since a call waits.
+func (d *driver) reports(now time.Duration, report func(share, time.Duration) (quota.Report, bool)) (rows []wire.QuotaRow) {
 	for _, q := range d.c.allShares() {
-		if r, ok := q.Tick(now); ok {
+		if r, ok := report(q, now); ok {
 			rows = append(rows, wire.QuotaRow{Name: q.Name(), Report: r})
 		}
 	}
@@ -102,13 +64,7 @@ func (d *driver) quotas(now time.Duration) (rows []wire.QuotaRow) {
 
 // askStewards reports about the quotas for which a call waits.
 func (d *driver) askStewards(now time.Duration) {
-	var rows []wire.QuotaRow
-	for _, q := range d.c.allShares() {
-		if r, ok := q.Urgent(now); ok {
-			rows = append(rows, wire.QuotaRow{Name: q.Name(), Report: r})
-		}
-	}
-	if len(rows) > 0 {
+	if rows := d.reports(now, share.Urgent); len(rows) > 0 {
 		d.carryOut(now, d.node.Ask(now, d.trust(), rows...))
 	}
 }
@@ -128,15 +84,9 @@ func (d *driver) level(now time.Duration, out *node.Output) {
 }
 
 // keepPart leaves each quota of this process its part of the limit, now that it does not hear the others any more.
-func (c *cluster) keepPart(now time.Duration) {
-	c.mu.Lock()
-	r := c.sharers
-	c.mu.Unlock()
-	if r == nil {
-		return
-	}
-	for _, q := range c.allShares() {
-		live, missing, _ := r.Sharers(q.Name())
+func (d *driver) keepPart(now time.Duration) {
+	for _, q := range d.c.allShares() {
+		live, missing, _ := d.sharers.Sharers(q.Name())
 		q.Meet(now, 1, live-1+missing, nil)
 	}
 }

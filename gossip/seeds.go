@@ -300,7 +300,7 @@ func sourceTo(a netip.AddrPort) (netip.Addr, bool) {
 // ownAddr returns a function that reports whether an address leads to this member itself.
 func ownAddr(self netip.AddrPort, bind bindAddr) func(netip.AddrPort) bool {
 	own := map[netip.AddrPort]bool{self: true}
-	if bind.addr.IsValid() && !bind.addr.IsUnspecified() {
+	if bind.concrete() {
 		own[netip.AddrPortFrom(bind.addr, bind.port)] = true
 	} else if addrs, err := hostAddrs(); err == nil {
 		for _, a := range addrs {

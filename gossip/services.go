@@ -20,41 +20,40 @@ import (
 const keepIdle = 10 * time.Second
 
 func (c *cluster) HoldService(name string) (s *hub.Service, done func()) {
-	if joint.CheckName(name) != nil {
-		return nil, func() {}
-	}
-	u, full := c.use(name)
+	s, done, full := hold(c, &c.services, name, func() *hub.Service { return c.newService(name) })
 	if full && c.refused.Add(1) == 1 {
 		c.cfg.Logger.Warn("gossip: too many services are in use, so calls to this one and to any further ones follow local rules only: "+
 			"close groups and breakers that are no longer used, and give those for the same service the same name",
 			"service", name, "in_use", node.MaxUsed)
 	}
+	return s, done
+}
+
+// hold finds or makes a service or a quota, and counts one more user of it until done is called. full says that there was no room
+// for it. v is also zero if the name is not valid, or the Cluster is closed.
+func hold[V any](c *cluster, table *hub.InUse[V], name string, create func() V) (v V, done func(), full bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed || joint.CheckName(name) != nil {
+		return v, func() {}, false
+	}
+	u, _ := table.Take(name, create) // the driver finds out which one made room
 	if u == nil {
-		return nil, func() {}
+		return v, func() {}, true
 	}
 	return u.Value, sync.OnceFunc(func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		u.Done(clock.Now())
-	})
+	}), false
 }
 
-// use finds or makes a service. full says that there was no room for it. u is also nil if the
-// Cluster is closed.
-func (c *cluster) use(name string) (u *hub.Use[*hub.Service], full bool) {
+// held returns the services or the quotas of this process by name, including those that the driver has not taken up yet.
+func held[V any](c *cluster, table *hub.InUse[V]) []V {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed {
-		return nil, false
-	}
-	u, _ = c.services.Take(name, func() *hub.Service { return c.newService(name) }) // the driver finds out which service made room
-	return u, u == nil
-}
-
-// allServices returns the services of this process by name. The caller holds the lock.
-func (c *cluster) allServices() []*hub.Service {
-	all := make([]*hub.Service, 0, len(c.services.All()))
-	for _, u := range c.services.All() {
+	all := make([]V, 0, len(table.All()))
+	for _, u := range table.All() {
 		all = append(all, u.Value)
 	}
 	return all
@@ -81,12 +80,10 @@ func (c *cluster) newService(name string) *hub.Service {
 	s.WhenFull(func(endpoint string) { c.refuse(name, endpoint) })
 	s.BeginWith(func(ep *hub.Endpoint) coord.Advice {
 		is := *ep.Advice()
-		is.Tag = (c.made.Add(1) - 1) << 16
 		if standing, ok := c.standingOn(name, ep.Name()); ok {
-			tag := is.Tag
 			is = standing
-			is.Tag = tag
 		}
+		is.Tag = (c.made.Add(1) - 1) << 16
 		var o override.Enforcer
 		a := o.Enforce(clock.Now(), is, c.orders.on(name, ep.Name()))
 		a.Tag = is.Tag
@@ -95,10 +92,11 @@ func (c *cluster) newService(name string) *hub.Service {
 	return s
 }
 
-// turnOver takes up new services and lets go of those that nobody uses any more.
+// turnOver takes up new services and lets go of the services and quotas that nobody uses any more.
 func (d *driver) turnOver(now time.Duration) {
 	d.c.mu.Lock()
 	d.c.services.Forget(now - keepIdle)
+	d.c.shares.Forget(now - keepIdle)
 	for _, u := range d.c.services.All() {
 		if d.used.Get(u.Name) == nil { // otherwise an old service of that name is dropped first, and the node must see a tick without it
 			d.used.Set(&usedService{name: u.Name, svc: u.Value})
@@ -121,18 +119,18 @@ func (d *driver) turnOver(now time.Duration) {
 	}
 }
 
-// endpoints returns the endpoints of a service. Before that it takes up new ones and lets go of
+// endpointsOf returns the endpoints of a service. Before that it takes up new ones and lets go of
 // those that nobody uses any more.
-func (d *driver) endpoints(now time.Duration, s *usedService) []*usedEndpoint {
+func (d *driver) endpointsOf(now time.Duration, s *usedService) []*usedEndpoint {
 	s.svc.Forget(now - keepIdle)
 	present := s.svc.Endpoints()
 	all := make([]*usedEndpoint, 0, len(present))
 	for _, ep := range present {
 		u := s.endpoints.Get(ep.Name())
 		if u == nil {
-			u = &usedEndpoint{ep: ep, notes: notes{Endpoint: watch.Endpoint{Endpoint: ep, Service: s.svc}}}
+			u = &usedEndpoint{service: s.name, ep: ep, notes: notes{Endpoint: watch.Endpoint{Endpoint: ep, Service: s.svc}}}
 			s.endpoints.Set(u)
-			d.advise(now, s, u, d.node.Advised(now, s.name, ep.Name()))
+			d.advise(now, u, d.node.Advised(now, s.name, ep.Name()))
 		}
 		if u.ep == ep { // otherwise an old endpoint of that name is dropped first, as in turnOver
 			all = append(all, u)

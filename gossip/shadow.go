@@ -25,22 +25,16 @@ func (c *cluster) Resume() {
 
 // suspend reports whether that changes anything.
 func (c *cluster) suspend(on bool) (changed bool) {
-	c.mu.Lock()
-	changed = c.suspended != on
-	c.suspended = on
-	c.mu.Unlock()
-	for done := false; !done; { // again if somebody else has changed it meanwhile
-		c.mu.Lock()
-		is, all := c.suspended, c.allServices()
-		c.mu.Unlock()
-		for _, s := range all {
+	changed = c.suspended.Swap(on) != on
+	for {
+		is := c.suspended.Load()
+		for _, s := range held(c, &c.services) {
 			s.Shadow(hub.ShadowBySwitch, is)
 		}
-		c.mu.Lock()
-		done = c.suspended == is
-		c.mu.Unlock()
+		if c.suspended.Load() == is { // else somebody has changed it meanwhile
+			return changed
+		}
 	}
-	return changed
 }
 
 // suspendedByEnvironment reports whether SuspendVariable says so. In doubt it does: whoever sets a
@@ -55,28 +49,22 @@ func suspendedByEnvironment() bool {
 
 // shade puts a new service into shadow mode if need be. The caller holds the lock.
 func (c *cluster) shade(s *hub.Service) {
-	s.Shadow(hub.ShadowBySwitch, c.suspended)
+	s.Shadow(hub.ShadowBySwitch, c.suspended.Load())
 	s.Shadow(hub.ShadowByCluster, c.cfg.Shadow)
 	s.Shadow(hub.ShadowByOrder, coord.LocalRulesFor(c.orders.active(), s.Name()) != nil)
 }
 
 // shadeAll follows operators' orders that turn shadow mode on or off.
 func (c *cluster) shadeAll() {
-	c.mu.Lock()
-	all := c.allServices() // those included that the driver has not taken up yet
-	c.mu.Unlock()
-	for _, s := range all {
+	for _, s := range held(c, &c.services) {
 		s.Shadow(hub.ShadowByOrder, coord.LocalRulesFor(c.orders.active(), s.Name()) != nil)
 	}
 }
 
 // shadowOf says in words why all services of this process are in shadow mode, or "" if they are not.
 func (c *cluster) shadowOf() string {
-	c.mu.Lock()
-	suspended := c.suspended
-	c.mu.Unlock()
 	switch o := coord.LocalRulesFor(c.orders.active(), coord.AllServices); {
-	case suspended:
+	case c.suspended.Load():
 		return "this process follows local rules only, because the coordination was suspended by Suspend or " + SuspendVariable + "; to end that, call Resume, or restart without the variable"
 	case c.cfg.Shadow:
 		return "this process follows local rules only, because of Config.Shadow"

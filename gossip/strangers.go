@@ -47,16 +47,11 @@ func (d *driver) tellUses(now time.Duration) {
 	for _, s := range d.used.All() {
 		names = append(names, "service "+s.name)
 	}
-	d.c.mu.Lock()
-	for _, u := range d.c.shares.All() {
-		names = append(names, "quota "+u.Name)
+	for _, q := range d.c.allShares() {
+		names = append(names, "quota "+q.Name())
 	}
-	d.c.mu.Unlock()
 	uses := roster.UsesOf(names)
-	if !d.strangers.use(now, d.members, d.c.cfg.Program, uses) {
-		return
-	}
-	if was := d.c.delegate.uses.Swap(&uses); was == nil && uses != "" || was != nil && *was != uses {
+	if d.strangers.use(now, d.members, d.c.cfg.Program, uses) && d.c.delegate.describe(func(m *roster.Meta) { m.Uses = uses }) {
 		d.c.tellAboutSelf()
 	}
 }

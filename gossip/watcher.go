@@ -157,30 +157,28 @@ func (w *watcher) observe(now time.Duration, k *known) {
 func (w *watcher) endpoints(now time.Duration, k *known, h *Health) (short int) {
 	var t standing
 	fresh := 0
-	for _, s := range k.used.All() {
-		for _, u := range s.endpoints.All() {
-			w.endpoint.Tell(now, &u.notes.Endpoint, u.advice)
-			// Calls leave an endpoint that cannot be reached, and the probes that remain are too few to
-			// count as use.
-			if now-u.notes.last < watch.Abandoned && u.ep.OwnPathBroken() {
-				h.OwnPaths = append(h.OwnPaths, s.name+"/"+u.ep.Name())
-			}
-			if !u.notes.inUse {
-				continue
-			}
-			mixed := false
-			for v := range k.node.Verdicts(now, s.name, u.ep.Name()) {
-				t.add(s.name, u.ep.Name(), u.advice, &v)
-				mixed = mixed || v.Fresh && v.Row.Target != 0
-			}
-			if mixed {
-				h.MixedEndpoints = append(h.MixedEndpoints, s.name+"/"+u.ep.Name())
-			}
-			h.Endpoints++
-			fresh += min(u.advice.Fresh, expected(h.Members))
-			if u.advice.Fresh < 2 {
-				short++
-			}
+	for u := range k.endpoints {
+		w.endpoint.Tell(now, &u.notes.Endpoint, u.advice)
+		// Calls leave an endpoint that cannot be reached, and the probes that remain are too few to
+		// count as use.
+		if now-u.notes.last < watch.Abandoned && u.ep.OwnPathBroken() {
+			h.OwnPaths = append(h.OwnPaths, u.service+"/"+u.ep.Name())
+		}
+		if !u.notes.inUse {
+			continue
+		}
+		mixed := false
+		for v := range k.node.Verdicts(now, u.service, u.ep.Name()) {
+			t.add(u.service, u.ep.Name(), u.advice, &v)
+			mixed = mixed || v.Fresh && v.Row.Target != 0
+		}
+		if mixed {
+			h.MixedEndpoints = append(h.MixedEndpoints, u.service+"/"+u.ep.Name())
+		}
+		h.Endpoints++
+		fresh += min(u.advice.Fresh, expected(h.Members))
+		if u.advice.Fresh < 2 {
+			short++
 		}
 	}
 	slices.Sort(h.OwnPaths)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/quorum"
 )
 
 // record adds a point to the history of each endpoint, once a second.
@@ -16,19 +17,18 @@ func (w *watcher) record(now time.Duration, k *known) {
 	w.recorded = now
 	at := time.Now().UnixMilli()
 	without := 0
-	for _, s := range k.used.All() {
-		for _, u := range s.endpoints.All() {
-			n := &u.notes
-			if n.past == nil {
-				if n.past = h.open(s.name, u.ep.Name(), n.Totals); n.past == nil {
-					without++
-				}
-				continue
+	for u := range k.endpoints {
+		n := &u.notes
+		if n.past == nil {
+			if n.past = h.open(u.service, u.ep.Name(), n.Totals); n.past == nil {
+				without++
 			}
-			q := n.rates(span)
-			q.at, q.phi, q.demand = at, float32(shown(u.ep, now)), k.demand(now, s.name, u.ep.Name())
-			n.past.add(q, k.verdicts(now, s.name, u.ep.Name()))
+			continue
 		}
+		q := n.rates(span)
+		verdicts, demand := k.verdicts(now, u.service, u.ep.Name())
+		q.at, q.phi, q.demand = at, float32(shown(u.ep, now)), float32(float64(demand)/1000)
+		n.past.add(q, verdicts)
 	}
 	h.note(without, k.voices(now))
 }
@@ -42,15 +42,20 @@ func shown(e *hub.Endpoint, now time.Duration) float64 {
 	return e.Window(now).Through
 }
 
-// verdicts returns the stewards' verdicts about an endpoint.
-func (k *known) verdicts(now time.Duration, service, endpoint string) (all []Verdict) {
+// verdicts returns the stewards' verdicts about an endpoint. demand is the cluster's first attempts there, in thousandths per second,
+// as at least two fresh verdicts confirm.
+func (k *known) verdicts(now time.Duration, service, endpoint string) (all []Verdict, demand uint64) {
+	var demands quorum.Largest[uint64]
 	for v := range k.node.Verdicts(now, service, endpoint) {
 		all = append(all, Verdict{
 			Service: service, Endpoint: endpoint, Steward: v.Origin.Member, State: v.Row.State.String(),
 			Opinion: opinion(v.Row.Phi, v.Row.Mode), Age: v.Age, Fresh: v.Fresh,
 		})
+		if v.Fresh {
+			demands.Add(v.Row.Demand)
+		}
 	}
-	return all
+	return all, demands.Second
 }
 
 // voices returns when each live member was last heard.
@@ -77,20 +82,4 @@ func (n *notes) rates(span time.Duration) point {
 		wanted: rate(is.Demand, was.Demand), ok: rate(is.OK, was.OK),
 		failed: rate(is.FailSlow+is.FailFast, was.FailSlow+was.FailFast), retries: rate(is.Retries, was.Retries),
 	}
-}
-
-// demand returns the cluster's first attempts per second to an endpoint, as at least two fresh
-// verdicts confirm: the second largest value.
-func (k *known) demand(now time.Duration, service, endpoint string) float32 {
-	var first, second uint64
-	for v := range k.node.Verdicts(now, service, endpoint) {
-		switch {
-		case !v.Fresh:
-		case v.Row.Demand > first:
-			first, second = v.Row.Demand, first
-		default:
-			second = max(second, v.Row.Demand)
-		}
-	}
-	return float32(float64(second) / 1000)
 }

@@ -41,10 +41,7 @@ func (w *watcher) reach(now time.Duration, k *known, h *Health) {
 		w.faults, again = w.c.transport.Paths.Faults(now, live)
 		w.faultsAt = now
 		if again.IsValid() {
-			select {
-			case w.c.doubtful <- again:
-			default: // another one is being tried
-			}
+			w.c.doubt(again)
 		}
 	}
 	h.Unreachable = append(h.Unreachable, w.faults[:min(len(w.faults), mostUnreachable)]...)

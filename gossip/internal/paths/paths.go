@@ -8,6 +8,7 @@ package paths
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -52,6 +53,14 @@ type Book struct {
 // span says when something was first and last noticed.
 type span struct{ first, last time.Duration }
 
+// until returns the span up to now. It begins now, unless it was noticed before.
+func (s span) until(now time.Duration, before bool) span {
+	if !before {
+		return span{now, now}
+	}
+	return span{s.first, now}
+}
+
 // failure is a span of connections that have failed.
 type failure struct {
 	span
@@ -66,12 +75,7 @@ type failure struct {
 func (b *Book) Heard(now time.Duration, from netip.AddrPort) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.heard == nil {
-		b.heard = map[netip.AddrPort]time.Duration{}
-	}
-	if _, ok := b.heard[from]; ok || len(b.heard) < mostKept {
-		b.heard[from] = now
-	}
+	keep(&b.heard, from, now)
 }
 
 // Has reports whether a packet has come from the address of a live member.
@@ -90,16 +94,8 @@ func (b *Book) Dialled(now time.Duration, to netip.AddrPort, err error) {
 		delete(b.failed, to)
 		return
 	}
-	if b.failed == nil {
-		b.failed = map[netip.AddrPort]failure{}
-	}
-	f, ok := b.failed[to]
-	if !ok {
-		f.first = now
-	}
-	if f.last, f.why = now, err.Error(); ok || len(b.failed) < mostKept {
-		b.failed[to] = f
-	}
+	f, before := b.failed[to]
+	keep(&b.failed, to, failure{f.until(now, before), err.Error()})
 }
 
 // Answered notes that a member has answered a probe by UDP. So packets arrive in both directions,
@@ -107,12 +103,7 @@ func (b *Book) Dialled(now time.Duration, to netip.AddrPort, err error) {
 func (b *Book) Answered(now time.Duration, member string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.answered == nil {
-		b.answered = map[string]time.Duration{}
-	}
-	if _, ok := b.answered[member]; ok || len(b.answered) < mostKept {
-		b.answered[member] = now
-	}
+	keep(&b.answered, member, now)
 	delete(b.unprobed, member)
 }
 
@@ -120,16 +111,8 @@ func (b *Book) Answered(now time.Duration, member string) {
 func (b *Book) Unprobed(now time.Duration, member string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.unprobed == nil {
-		b.unprobed = map[string]span{}
-	}
-	s, ok := b.unprobed[member]
-	if !ok {
-		s.first = now
-	}
-	if s.last = now; ok || len(b.unprobed) < mostKept {
-		b.unprobed[member] = s
-	}
+	s, before := b.unprobed[member]
+	keep(&b.unprobed, member, s.until(now, before))
 }
 
 // Narrow notes a path on which only small datagrams arrive, or with nil that there is none. One is enough: mostly all paths of a host
@@ -211,10 +194,16 @@ func (b *Book) Faults(now time.Duration, live []Peer) (faults []Fault, again net
 	return faults, again
 }
 
-func forget[K comparable, V any](m map[K]V, keep map[K]bool) {
-	for k := range m {
-		if !keep[k] {
-			delete(m, k)
-		}
+// keep puts a value into a map, which may be nil, unless that takes a further one of mostKept places.
+func keep[K comparable, V any](m *map[K]V, key K, v V) {
+	if *m == nil {
+		*m = map[K]V{}
 	}
+	if _, ok := (*m)[key]; ok || len(*m) < mostKept {
+		(*m)[key] = v
+	}
+}
+
+func forget[K comparable, V any](m map[K]V, live map[K]bool) {
+	maps.DeleteFunc(m, func(key K, _ V) bool { return !live[key] })
 }

@@ -3,8 +3,8 @@
 package roster
 
 import (
+	"cmp"
 	"fmt"
-	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -25,17 +25,15 @@ const MaxLive = 4096
 
 // Member is a live member.
 type Member struct {
-	Name, Addr, Zone, Version, Program string
-	Self                               bool
-	Shares                             bool   // it shares quotas
-	Uses, Below                        string // see Meta
+	Name, Addr string
+	Self       bool
+	Meta       // what it says about itself
 }
 
 // peer is what the roster knows about a live member.
 type peer struct {
 	Member
-	leaving bool   // it has announced that it is leaving
-	keys    string // fingerprints of keys that it holds, one after the other; empty if unknown
+	keys string // fingerprints of keys that it holds, one after the other; empty if unknown
 }
 
 // Roster is the list of live members. memberlist calls its Notify methods with memberlist's own lock
@@ -108,8 +106,7 @@ func (r *Roster) NotifyUpdate(n *memberlist.Node) { r.put(n) }
 
 func (r *Roster) put(n *memberlist.Node) {
 	addr := AddrOf(n)
-	meta := decodeMeta(n.Meta)
-	m := Member{Name: strings.Clone(n.Name), Addr: addr.String(), Zone: meta.Zone, Version: meta.Version, Program: meta.Program, Self: n.Name == r.self, Shares: meta.Shares, Uses: meta.Uses, Below: meta.Below}
+	m := Member{Name: strings.Clone(n.Name), Addr: addr.String(), Self: n.Name == r.self, Meta: decodeMeta(n.Meta)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.frozen {
@@ -122,10 +119,7 @@ func (r *Roster) put(n *memberlist.Node) {
 		r.losses.comes(clock.Now(), m.Name, m.Addr)
 		r.losses.company(clock.Now())
 	}
-	p.Member, p.leaving = m, meta.Leaving
-	if meta.Keys != "" {
-		p.keys = meta.Keys
-	}
+	p.Member, p.keys = m, cmp.Or(m.Keys, p.keys)
 	r.holders.add(addr, &p)
 	r.live[m.Name] = p
 	r.addrs[addr]++
@@ -147,7 +141,7 @@ func (r *Roster) NotifyLeave(n *memberlist.Node) {
 	r.drop(n.Name)
 	switch {
 	case !known:
-	case m.leaving:
+	case m.Leaving:
 		r.losses.leaves(clock.Now())
 	case r.addrs[AddrOf(n)] == 0:
 		r.giveUp(clock.Now(), AddrOf(n))
@@ -211,7 +205,7 @@ func (r *Roster) Forget() {
 }
 
 func (r *Roster) forget() {
-	for name := range maps.Clone(r.live) {
+	for name := range r.live {
 		if name != r.self {
 			r.drop(name)
 		}

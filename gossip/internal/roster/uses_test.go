@@ -14,14 +14,14 @@ func TestStrangers(t *testing.T) {
 		return UsesOf(services)
 	}
 	members := []Member{
-		{Program: "gateway", Uses: uses("orders"), Self: true},
-		{Program: "orders", Uses: uses("payments")},
-		{Program: "payments", Uses: uses("bank")},
-		{Program: "reports", Uses: uses("bank", "archive")},
-		{Program: "new"}, // has not told yet
-		{Program: "cinema", Uses: uses("films")},
-		{Program: "cinema", Uses: uses("films")},
-		{Program: "films", Uses: uses("disks")},
+		{Meta: Meta{Program: "gateway", Uses: uses("orders")}, Self: true},
+		{Meta: Meta{Program: "orders", Uses: uses("payments")}},
+		{Meta: Meta{Program: "payments", Uses: uses("bank")}},
+		{Meta: Meta{Program: "reports", Uses: uses("bank", "archive")}},
+		{Meta: Meta{Program: "new"}}, // has not told yet
+		{Meta: Meta{Program: "cinema", Uses: uses("films")}},
+		{Meta: Meta{Program: "cinema", Uses: uses("films")}},
+		{Meta: Meta{Program: "films", Uses: uses("disks")}},
 	}
 	if got, want := Strangers(members, "gateway", members[0].Uses), []string{"cinema", "films"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -127,9 +127,6 @@ func (t *Transport) WriteTo(b []byte, addr string) (time.Time, error) {
 func (t *Transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
 	t.packetsOut.Add(1)
 	t.bytesOut.Add(uint64(len(b)))
-	if n, ok := t.inner.(memberlist.NodeAwareTransport); ok {
-		return n.WriteToAddress(b, a)
-	}
 	return t.inner.WriteTo(b, a.Addr)
 }
 
@@ -151,12 +148,9 @@ func (t *Transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 }
 
 func (t *Transport) dial(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
-	switch inner := t.inner.(type) {
-	case *memberlist.NetTransport:
+	if t.Sockets() {
 		d := net.Dialer{Timeout: timeout, Control: smallSegments}
 		return d.DialContext(t.ctx, "tcp", a.Addr)
-	case memberlist.NodeAwareTransport:
-		return inner.DialAddressTimeout(a, timeout)
 	}
 	return t.inner.DialTimeout(a.Addr, timeout)
 }
