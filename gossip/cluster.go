@@ -105,7 +105,7 @@ type cluster struct {
 	stopDriver chan struct{}
 	driverDone chan struct{}
 	stopJoiner context.CancelFunc
-	background sync.WaitGroup // the joiner, mend, and whatever else waits for other members
+	background sync.WaitGroup // the joiner, rejoin, and whatever else waits for other members
 	gone       chan struct{}  // closed when leave has returned
 	close      sync.Once
 	closeErr   error
@@ -249,9 +249,9 @@ func (c *cluster) decryptFailures() uint64 { return c.bridge.Count(mlog.Key) }
 
 func (c *cluster) labelMismatches() uint64 { return c.transport.Traffic().Strangers }
 
-// solitude collects what can explain why this member has no peer, if it has none.
-func (c *cluster) solitude() (left bool, s solitude) {
-	s = solitude{seeds: c.cfg.Seeds, decrypt: c.decryptFailures(), labels: c.labelMismatches()}
+// whyAlone collects what can explain why this member has no peer, if it has none.
+func (c *cluster) whyAlone() (left bool, s whyAlone) {
+	s = whyAlone{seeds: c.cfg.Seeds, decrypt: c.decryptFailures(), labels: c.labelMismatches()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.tried, s.last = c.tried || len(s.seeds) == 0, c.lastRound

@@ -208,7 +208,7 @@ func (c Config) Validate() error {
 	if len(c.Seeds) > MaxSeeds {
 		fault("Seeds", "has %d entries; the limit is %d; a few members are enough, or one DNS name that has the addresses of all", len(c.Seeds), MaxSeeds)
 	}
-	someSeed := len(tidy(c.Seeds)) > 0
+	someSeed := len(trimSeeds(c.Seeds)) > 0
 	for i, s := range c.Seeds {
 		s = trim.Space(s)
 		if _, err := parseSeed(s); err != nil && (s != "" || !someSeed) {
@@ -283,7 +283,7 @@ func operatorFaults(operators []ed25519.PublicKey) (errs []error) {
 // filled in.
 func (c Config) private() Config {
 	c.Bind = cmp.Or(c.Bind, DefaultBind)
-	c.Seeds = tidy(c.Seeds)
+	c.Seeds = trimSeeds(c.Seeds)
 	c.Keys = keysOf(c.Keys)
 	c.Program = cmp.Or(c.Program, program())
 	c.JoinTimeout = cmp.Or(c.JoinTimeout, defaultJoinTimeout)

@@ -50,8 +50,8 @@ type known struct {
 
 	strangers strangers
 
-	delays [delaysKept]time.Duration // of the last ticks
-	sum    summary
+	delays  [delaysKept]time.Duration // of the last ticks
+	counted counters
 }
 
 // usedService is a service of this process.
@@ -78,8 +78,8 @@ type usedEndpoint struct {
 // Name returns the endpoint's name.
 func (u *usedEndpoint) Name() string { return u.ep.Name() }
 
-// summary holds what the driver counts for Health.
-type summary struct {
+// counters holds what the driver counts for Health.
+type counters struct {
 	sent, cast, sendErrors, prunedCasts uint64
 	lateTicks, lostTicks                uint64
 }
@@ -140,7 +140,7 @@ func (d *driver) run(stop <-chan struct{}) {
 			awake.Late(now, now-due)
 			d.tick(now)
 			for due += tick; due <= now; due += tick {
-				d.sum.lostTicks++
+				d.counted.lostTicks++
 			}
 			timer.Reset(due - clock.Now())
 		}
@@ -154,7 +154,7 @@ func (d *driver) late(delay time.Duration) {
 	d.delays[d.ticks%delaysKept] = delay
 	d.ticks++
 	if delay > lateFrom {
-		d.sum.lateTicks++
+		d.counted.lateTicks++
 	}
 }
 
@@ -168,7 +168,7 @@ func (d *driver) deliver(m *inbound) {
 	default:
 	}
 	if m.done != nil {
-		d.stand(now)
+		d.noteStanding(now)
 		close(m.done)
 		return
 	}
@@ -249,9 +249,9 @@ func (d *driver) tick(now time.Duration) {
 	d.watcher.observe(now, &d.known)
 	d.tellBelow(now)
 	d.apply(now, out)
-	d.stand(now)
+	d.noteStanding(now)
 	if q := &d.c.queue; q.NumQueued() > maxQueued {
-		d.sum.prunedCasts += uint64(q.NumQueued() - maxQueued)
+		d.counted.prunedCasts += uint64(q.NumQueued() - maxQueued)
 		q.Prune(maxQueued)
 	}
 	d.watcher.record(now, &d.known)
@@ -259,7 +259,7 @@ func (d *driver) tick(now time.Duration) {
 
 // sample reads the counters of every service of this process.
 func (d *driver) sample(now time.Duration) []node.Samples {
-	d.turnOver(now)
+	d.syncServices(now)
 	d.watcher.endpoint.Next()
 	samples := make([]node.Samples, 0, d.used.Len())
 	for _, s := range d.used.All() {
@@ -292,13 +292,13 @@ func (d *driver) apply(now time.Duration, out *node.Output) {
 		if !ok {
 			continue // the member is gone, or it is this one
 		}
-		d.sum.sent++
+		d.counted.sent++
 		if err := d.c.send(memberlist.Address{Addr: addr, Name: s.To}, s.Data); err != nil {
-			d.sum.sendErrors++
+			d.counted.sendErrors++
 		}
 	}
 	d.gossip(now, out)
-	d.level(now, out)
+	d.passLevels(now, out)
 }
 
 // gossip gives memberlist the messages for all members.
@@ -308,10 +308,10 @@ func (d *driver) gossip(now time.Duration, out *node.Output) {
 	}
 	for _, c := range out.Casts {
 		if len(c.Data) > d.c.maxCast {
-			d.sum.prunedCasts++ // too long for any packet
+			d.counted.prunedCasts++ // too long for any packet
 			continue
 		}
-		d.sum.cast++
+		d.counted.cast++
 		d.c.queue.QueueBroadcast(newCast(c.Key, c.Data, now))
 	}
 }

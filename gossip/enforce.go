@@ -32,7 +32,7 @@ func (d *driver) advise(now time.Duration, u *usedEndpoint, a *coord.Advice) {
 
 // enforceAll applies the operators' orders to all endpoints. It is called when the orders change.
 func (d *driver) enforceAll(now time.Duration) {
-	d.c.shadeAll()
+	d.c.applyShadowOrders()
 	for u := range d.endpoints {
 		d.enforce(now, u)
 	}

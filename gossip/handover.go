@@ -25,8 +25,8 @@ type inForce struct {
 	all []node.Standing
 }
 
-// stand notes what is in force.
-func (d *driver) stand(now time.Duration) {
+// noteStanding notes what is in force.
+func (d *driver) noteStanding(now time.Duration) {
 	is, was := d.node.Standing(now), d.c.standing.Load()
 	if len(is) > 0 || was != nil && len(was.all) > 0 {
 		d.c.standing.Store(&inForce{now, is})

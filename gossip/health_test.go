@@ -33,12 +33,12 @@ func TestJudge(t *testing.T) {
 		{"left", func(s *situation) { s.left = true }, ModeAlone, "has left"},
 		{"first", func(s *situation) { s.members = 1 }, ModeAlone, "no seeds are configured"},
 		{"waiting", func(s *situation) { s.members, s.alone.seeds = 1, []string{"a:1"} }, ModeAlone, "not answered yet"},
-		{"itself", func(s *situation) { s.members, s.alone = 1, solitude{seeds: []string{"a:1"}, tried: true} }, ModeAlone, "nobody but this member"},
+		{"itself", func(s *situation) { s.members, s.alone = 1, whyAlone{seeds: []string{"a:1"}, tried: true} }, ModeAlone, "nobody but this member"},
 		{"refused", func(s *situation) {
-			s.members, s.alone = 1, solitude{seeds: []string{"a:1", "b:2"}, tried: true, last: round{tried: 1, err: errors.New("connection refused")}}
+			s.members, s.alone = 1, whyAlone{seeds: []string{"a:1", "b:2"}, tried: true, last: round{tried: 1, err: errors.New("connection refused")}}
 		}, ModeAlone, "no peer answers at these seeds: a:1, b:2 (connection refused: nothing listens there, or a firewall refuses)"},
-		{"gone", func(s *situation) { s.members, s.alone = 1, solitude{seeds: []string{"a:1"}, tried: true, met: true} }, ModeAlone, "are gone"},
-		{"strangers", func(s *situation) { s.members, s.alone = 1, solitude{decrypt: 2, labels: 3} }, ModeAlone, "2 packets or connections could not be decrypted with Keys; 3 packets"},
+		{"gone", func(s *situation) { s.members, s.alone = 1, whyAlone{seeds: []string{"a:1"}, tried: true, met: true} }, ModeAlone, "are gone"},
+		{"strangers", func(s *situation) { s.members, s.alone = 1, whyAlone{decrypt: 2, labels: 3} }, ModeAlone, "2 packets or connections could not be decrypted with Keys; 3 packets"},
 	}
 	for _, test := range tests {
 		s := ok
@@ -66,7 +66,7 @@ func TestMood(t *testing.T) {
 		{"solitude counts at once", []Mode{c, d, d, d, a}, []Mode{c, c, c, d, a}},
 		{"company without verdicts", []Mode{a, d, d, d}, []Mode{a, a, a, d}},
 	} {
-		var m mood
+		var m modeInForce
 		for i, mode := range test.say {
 			was := m.mode
 			changed := m.move(time.Duration(i)*time.Second, mode, "why")
@@ -80,9 +80,9 @@ func TestMood(t *testing.T) {
 func TestMoodIsLoggedOnce(t *testing.T) {
 	var out bytes.Buffer
 	log := slog.New(slog.NewTextHandler(&out, nil))
-	var m mood
+	var m modeInForce
 	lines := func() int { return strings.Count(out.String(), "\n") }
-	s := &situation{members: 1, alone: solitude{seeds: []string{"a:1"}}}
+	s := &situation{members: 1, alone: whyAlone{seeds: []string{"a:1"}}}
 	at := func(now time.Duration, reason string) {
 		was := m.mode
 		changed := m.move(now, ModeAlone, reason)

@@ -13,7 +13,7 @@ import (
 )
 
 func TestHistoryKeepsTheLast(t *testing.T) {
-	var p past
+	var p series
 	start := time.UnixMilli(1_000_000)
 	for i := range 2*maxPoints + 7 {
 		p.add(point{at: start.Add(time.Duration(i) * time.Second).UnixMilli(), phi: 1, wanted: float32(i)}, nil)
@@ -34,7 +34,7 @@ func TestHistoryKeepsTheLast(t *testing.T) {
 
 func TestHistoryIsBounded(t *testing.T) {
 	var h history
-	for i := range maxPasts {
+	for i := range maxSeries {
 		if h.open("svc", fmt.Sprint(i), coord.Totals{}) == nil {
 			t.Fatalf("no room for endpoint %d", i)
 		}
@@ -43,7 +43,7 @@ func TestHistoryIsBounded(t *testing.T) {
 		t.Error("room for one too many")
 	}
 	h.note(1, nil)
-	if got := h.read("", 0); len(got.Series) != maxPasts || got.Without != 1 {
+	if got := h.read("", 0); len(got.Series) != maxSeries || got.Without != 1 {
 		t.Errorf("%d series, %d without", len(got.Series), got.Without)
 	}
 	if got := h.read("other", 0); len(got.Series) != 0 {
@@ -90,7 +90,7 @@ func TestHistory(t *testing.T) {
 		}
 		m := f.members[0]
 		load(10 * time.Second)
-		if pasts := m.history.pasts; pasts != nil {
+		if pasts := m.history.series; pasts != nil {
 			t.Errorf("recorded unasked: %d", len(pasts))
 		}
 		if h := m.History("", time.Time{}); len(h.Series) != 0 || h.Without != 0 {

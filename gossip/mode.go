@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// mood holds the mode in force. A change to or from ModeAlone counts at once, except from
+// modeInForce holds the mode in force. A change to or from ModeAlone counts at once, except from
 // ModeAlone to ModeDegraded. Any other change counts once it has lasted for the time settle.
-type mood struct {
+type modeInForce struct {
 	mode   Mode
 	reason string
 	want   Mode
@@ -20,7 +20,7 @@ type mood struct {
 }
 
 // move takes the mode that fits the situation, and reports whether the mode in force changes.
-func (m *mood) move(now time.Duration, mode Mode, reason string) bool {
+func (m *modeInForce) move(now time.Duration, mode Mode, reason string) bool {
 	if mode != m.want {
 		m.want, m.since = mode, now
 	}
@@ -38,16 +38,16 @@ func (m *mood) move(now time.Duration, mode Mode, reason string) bool {
 // settle is how long a change between ModeCoordinated and ModeDegraded must last before it counts.
 const settle = 2 * time.Second
 
-// moodLogEvery is the shortest time between two log lines about the same mode with new reasons.
-const moodLogEvery = time.Minute
+// modeLogEvery is the shortest time between two log lines about the same mode with new reasons.
+const modeLogEvery = time.Minute
 
 // say logs each change of mode. While the member is alone it also logs new reasons for that.
-func (m *mood) say(log *slog.Logger, now time.Duration, changed bool, from Mode, s *situation) {
+func (m *modeInForce) say(log *slog.Logger, now time.Duration, changed bool, from Mode, s *situation) {
 	switch {
 	case changed:
 	case m.mode != ModeAlone || !s.alone.tried:
 		return
-	case m.told && (digits(m.reason) == digits(m.log) || now-m.toldAt < moodLogEvery):
+	case m.told && (digits(m.reason) == digits(m.log) || now-m.toldAt < modeLogEvery):
 		return
 	}
 	level := slog.LevelWarn

@@ -114,11 +114,11 @@ func isRefusal(err error, r override.Refusal) bool {
 }
 
 // missing reports whether this member may lack an order that the others have. Somebody gossips more orders than it can look
-// at, so a genuine one among them may have been dropped. Then members exchange their full state more often; see mend.
+// at, so a genuine one among them may have been dropped. Then members exchange their full state more often; see rejoin.
 func (o *orders) missing(now time.Time) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return !o.last.IsZero() && now.Sub(o.last) < mendTo
+	return !o.last.IsZero() && now.Sub(o.last) < rejoinTo
 }
 
 // refusalsEvery is how often refused orders are logged for the same reason. The same order arrives

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -104,21 +102,6 @@ func (c *cluster) probeSeeds(ctx context.Context) (faults []Unreachable) {
 	return faults
 }
 
-// ofFamily returns the addresses that are IPv4, or those that are IPv6, unless there are none. A member
-// is reached by one family only, even if its name leads to addresses of both.
-func ofFamily(addrs []netip.AddrPort, four bool) []netip.AddrPort {
-	var same []netip.AddrPort
-	for _, a := range addrs {
-		if a.Addr().Is4() == four {
-			same = append(same, a)
-		}
-	}
-	if len(same) == 0 {
-		return addrs
-	}
-	return same
-}
-
 // probeTCP returns nil if a connection to the member succeeds.
 func (c *cluster) probeTCP(m Member) *Unreachable {
 	if err := c.connect(m); err != nil {
@@ -204,65 +187,83 @@ func (c *cluster) policies(ctx context.Context, m Member, bytes int) *answer {
 	return all
 }
 
-// compare returns the services for which not all replicas of a program have the same policy. policies has
-// what members say, by name.
-func compare(policies map[string][]wire.PolicyOf, members []Member) (all []Drift) {
-	type use struct{ service, program string }
-	users := map[use]map[string]joint.PolicyHashes{} // by member
-	for _, m := range members {
-		for _, p := range policies[m.Name] {
-			if p.All == 0 {
-				continue
-			}
-			u := use{p.Service, m.Program}
-			if users[u] == nil {
-				users[u] = map[string]joint.PolicyHashes{}
-			}
-			users[u][m.Name] = p.PolicyHashes
-		}
-	}
-	for u, replicas := range users {
-		if d := driftAmong(replicas); d.Members > 0 {
-			d.Service, d.Program = u.service, u.program
-			all = append(all, d)
-		}
-	}
-	slices.SortFunc(all, func(a, b Drift) int {
-		return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Program, b.Program))
-	})
-	return all
+// mostAsked is how many members are asked whether they reach one that this member does not reach.
+const mostAsked = 2
+
+// isBeside reports whether a member is on the host of this one.
+func (c *cluster) isBeside(m Member) bool {
+	a, err := netip.ParseAddrPort(m.Addr)
+	return err == nil && a.Addr() == c.at().Addr()
 }
 
-// driftAmong compares the policies of replicas for one service with the one that most of them have. As
-// among stewards, the smaller hash wins if two are equally common.
-func driftAmong(users map[string]joint.PolicyHashes) (d Drift) {
-	count := map[joint.PolicyHashes]int{}
-	for _, p := range users {
-		count[p]++
+// askPath asks a member whether it can connect to the member of the given name, which then also has to answer
+// it by UDP. If the name is empty, it asks for a connection to this member. It returns NoConnect if that stays
+// unknown.
+func (c *cluster) askPath(ctx context.Context, m Member, to string) wire.Connect {
+	for range probeTries {
+		if a := c.echo(ctx, m, wire.Echo{Connect: wire.ConnectWanted, To: to}, smallEcho); a != nil {
+			return a.Connect
+		}
 	}
-	most := slices.MinFunc(slices.Collect(maps.Keys(count)), func(a, b joint.PolicyHashes) int {
-		return cmp.Or(cmp.Compare(count[b], count[a]), cmp.Compare(a.All, b.All))
+	return wire.NoConnect
+}
+
+// probeBeside returns the paths that fail from members on other hosts to the other ones on this host.
+func (c *cluster) probeBeside(ctx context.Context, elsewhere, others []Member) (faults []Unreachable) {
+	var mu sync.Mutex
+	forEach(ctx, elsewhere, func(m Member) {
+		for _, to := range others {
+			if !c.isBeside(to) {
+				continue
+			}
+			fault := Unreachable{Member: m.Name, Addr: m.Addr, Inbound: true, To: to.Name}
+			switch c.askPath(ctx, m, to.Name) {
+			case wire.ConnectFailed:
+				fault.Protocol = "tcp"
+			case wire.ProbeFailed:
+				fault.Protocol = "udp"
+			default:
+				continue
+			}
+			mu.Lock()
+			faults = append(faults, fault)
+			mu.Unlock()
+		}
 	})
-	var retries, budget, breaker bool
-	for _, member := range slices.Sorted(maps.Keys(users)) {
-		p := users[member]
-		if p.All == most.All {
+	return faults
+}
+
+// compareReach finds out which of the members that this one does not reach are reached by others, and sets
+// OthersReach in their faults.
+func (c *cluster) compareReach(ctx context.Context, elsewhere []Member, faults []Unreachable) {
+	silent := map[string][]*Unreachable{}
+	var names []string
+	for i := range faults {
+		u := &faults[i]
+		if u.Inbound || u.Bytes > 0 {
 			continue
 		}
-		retries = retries || p.Group != most.Group
-		budget = budget || p.Budget != most.Budget
-		breaker = breaker || p.Breakers != most.Breakers
-		d.Members++
-		d.Odd = append(d.Odd, member)
-	}
-	d.Policy = policyText(most.All)
-	for _, s := range []struct {
-		differ bool
-		fields []string
-	}{{retries, []string{"Endpoints", "Retry", "DrainOver"}}, {budget, []string{"Budget"}}, {breaker, []string{"Breaker"}}} {
-		if s.differ {
-			d.Settings = append(d.Settings, s.fields...)
+		if silent[u.Member] == nil {
+			names = append(names, u.Member)
 		}
+		silent[u.Member] = append(silent[u.Member], u)
 	}
-	return d
+	forEach(ctx, names[:min(len(names), probesAtOnce)], func(name string) {
+		asked := 0
+		for _, m := range elsewhere {
+			if m.Name == name {
+				continue
+			}
+			if asked++; asked > mostAsked {
+				return
+			}
+			got := c.askPath(ctx, m, name)
+			for _, u := range silent[name] {
+				u.OthersReach = u.OthersReach || got == wire.ConnectDone || got == wire.ProbeFailed && u.Protocol == "tcp"
+			}
+			if got == wire.ConnectDone {
+				return
+			}
+		}
+	})
 }

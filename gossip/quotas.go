@@ -69,8 +69,8 @@ func (d *driver) askStewards(now time.Duration) {
 	}
 }
 
-// level passes on what the stewards have answered.
-func (d *driver) level(now time.Duration, out *node.Output) {
+// passLevels passes on what the stewards have answered.
+func (d *driver) passLevels(now time.Duration, out *node.Output) {
 	if len(out.Levels) == 0 {
 		return
 	}

@@ -30,9 +30,9 @@ type resolver interface {
 	LookupSRV(ctx context.Context, service, proto, name string) (string, []*net.SRV, error)
 }
 
-// tidy returns the entries of Config.Seeds without what a list that is split at its commas may leave in them:
+// trimSeeds returns the entries of Config.Seeds without what a list that is split at its commas may leave in them:
 // "a:7960, b:7960," has white space, and an empty entry at its end.
-func tidy(seeds []string) (list []string) {
+func trimSeeds(seeds []string) (list []string) {
 	for _, s := range seeds {
 		if s = trim.Space(s); s != "" {
 			list = append(list, s)
@@ -188,124 +188,17 @@ func resolveAll(ctx context.Context, r resolver, seeds []seed, own func(netip.Ad
 	return all, status
 }
 
-// elsewhere are addresses reserved for documentation (RFC 5737, RFC 3849). No network uses them,
-// so packets to them would take the default route.
-var elsewhere = []netip.AddrPort{netip.MustParseAddrPort("203.0.113.1:9"), netip.MustParseAddrPort("[2001:db8::1]:9")}
-
-// advertised chooses the address that other members are told, and says how it was chosen. The port
-// may be 0. The lookup of seeds gets half of ctx's time, so that the rest is left for joining them.
-func advertised(ctx context.Context, c Config, bind bindAddr, seeds []seed) (a netip.AddrPort, chosen string, err error) {
-	given, err := parseAdvertise(c.Advertise)
-	if err != nil || given.IsValid() {
-		return given, "by Advertise", err
-	}
-	if bind.concrete() {
-		return netip.AddrPortFrom(bind.addr, 0), "by Bind", nil
-	}
-	if d, ok := ctx.Deadline(); ok {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Until(d)/2)
-		defer cancel()
-	}
-	addrs, _ := resolveAll(ctx, c.resolver, seeds, func(netip.AddrPort) bool { return false })
-	if ip, seed := towards(addrs, bind); ip.IsValid() {
-		return netip.AddrPortFrom(ip, 0), bySeed + seed.String(), nil
-	}
-	// Not the first interface: their order means nothing, and it may be a bridge within this host.
-	for _, a := range elsewhere {
-		if ip, ok := sourceTo(a); ok && bind.reaches(ip) {
-			return netip.AddrPortFrom(permanent(ip), 0), "by the default route", nil
-		}
-	}
-	ip, err := firstAddr(bind)
-	return netip.AddrPortFrom(permanent(ip), 0), "as the first of this host's interfaces; set Advertise if others cannot reach it", err
-}
-
-const bySeed = "by the route to seed "
-
-// towards returns this host's address on the way to the first of the seeds to which there is one. It is not valid if there is none.
-func towards(seeds []netip.AddrPort, bind bindAddr) (ip netip.Addr, seed netip.AddrPort) {
-	seeds = slices.Clone(seeds)
-	commonFirst(seeds)
-	for _, a := range seeds[:min(len(seeds), 8)] {
-		if ip, ok := sourceTo(a); ok && bind.reaches(ip) {
-			return permanent(ip), a
-		}
-	}
-	return netip.Addr{}, netip.AddrPort{}
-}
-
-// commonFirst moves the addresses of the more common IP family to the front, or IPv4 if there are
-// as many of both. If some members have only IPv4, or only IPv6, that is the family that all
-// members have, and so they can all reach each other.
-func commonFirst(addrs []netip.AddrPort) {
-	four := 0
+// ofFamily returns the addresses that are IPv4, or those that are IPv6, unless there are none. A member
+// is reached by one family only, even if its name leads to addresses of both.
+func ofFamily(addrs []netip.AddrPort, four bool) []netip.AddrPort {
+	var same []netip.AddrPort
 	for _, a := range addrs {
-		if a.Addr().Is4() {
-			four++
+		if a.Addr().Is4() == four {
+			same = append(same, a)
 		}
 	}
-	first := 2*four >= len(addrs)
-	slices.SortStableFunc(addrs, func(a, b netip.AddrPort) int {
-		switch {
-		case a.Addr().Is4() == b.Addr().Is4():
-			return 0
-		case a.Addr().Is4() == first:
-			return -1
-		}
-		return 1
-	})
-}
-
-// reaches reports whether other hosts may reach this one at ip if it listens at b, which is all
-// interfaces.
-func (b bindAddr) reaches(ip netip.Addr) bool {
-	return ip.IsGlobalUnicast() && (ip.Is4() || !b.addr.Is4())
-}
-
-// firstAddr returns the first address of this host's interfaces that other hosts may reach.
-func firstAddr(bind bindAddr) (netip.Addr, error) {
-	own, err := hostAddrs()
-	if err != nil {
-		return netip.Addr{}, &ConfigError{"Advertise", fmt.Sprintf("is empty, and this host's addresses cannot be listed (%v); set it to the address at which other members reach this one", err)}
+	if len(same) == 0 {
+		return addrs
 	}
-	return firstOf(own, bind)
-}
-
-func firstOf(own []netip.Addr, bind bindAddr) (netip.Addr, error) {
-	if i := slices.IndexFunc(own, bind.reaches); i >= 0 {
-		return own[i], nil
-	}
-	if slices.ContainsFunc(own, bindAddr{}.reaches) {
-		return netip.Addr{}, &ConfigError{"Bind", fmt.Sprintf("is %v, which listens on IPv4 only, but other members can reach this host only by IPv6; leave out the host, as in %q", bind.addr, DefaultBind)}
-	}
-	return netip.Addr{}, errStranded
-}
-
-// sourceTo returns the local address from which packets to a would be sent. It sends none.
-func sourceTo(a netip.AddrPort) (netip.Addr, bool) {
-	c, err := (&net.Dialer{}).DialContext(context.Background(), "udp", a.String()) // sends no packet and does not wait
-	if err != nil {
-		return netip.Addr{}, false
-	}
-	defer func() { _ = c.Close() }()
-	u, ok := c.LocalAddr().(*net.UDPAddr)
-	if !ok {
-		return netip.Addr{}, false
-	}
-	ip := u.AddrPort().Addr().Unmap()
-	return ip, !ip.IsLoopback()
-}
-
-// ownAddr returns a function that reports whether an address leads to this member itself.
-func ownAddr(self netip.AddrPort, bind bindAddr) func(netip.AddrPort) bool {
-	own := map[netip.AddrPort]bool{self: true}
-	if bind.concrete() {
-		own[netip.AddrPortFrom(bind.addr, bind.port)] = true
-	} else if addrs, err := hostAddrs(); err == nil {
-		for _, a := range addrs {
-			own[netip.AddrPortFrom(a, bind.port)] = true
-		}
-	}
-	return func(a netip.AddrPort) bool { return own[a] }
+	return same
 }

@@ -319,7 +319,7 @@ func TestSeedLeadsBack(t *testing.T) {
 	}
 	addr, balancer = balanced(t)
 	alone := join(t, Config{Bind: addr, Seeds: []string{balancer}})
-	if _, s := alone.solitude(); !strings.Contains(s.reason(), "lead to nobody but this member") {
+	if _, s := alone.whyAlone(); !strings.Contains(s.reason(), "lead to nobody but this member") {
 		t.Errorf("reason %q", s.reason())
 	}
 }

@@ -76,7 +76,7 @@ func (c *cluster) newService(name string) *hub.Service {
 	if !c.roster.Met() {
 		s.Company().BeginAlone()
 	}
-	c.shade(s)
+	c.applyShadow(s)
 	s.WhenFull(func(endpoint string) { c.refuse(name, endpoint) })
 	s.BeginWith(func(ep *hub.Endpoint) coord.Advice {
 		is := *ep.Advice()
@@ -92,8 +92,8 @@ func (c *cluster) newService(name string) *hub.Service {
 	return s
 }
 
-// turnOver takes up new services and lets go of the services and quotas that nobody uses any more.
-func (d *driver) turnOver(now time.Duration) {
+// syncServices takes up new services and lets go of the services and quotas that nobody uses any more.
+func (d *driver) syncServices(now time.Duration) {
 	d.c.mu.Lock()
 	d.c.services.Forget(now - keepIdle)
 	d.c.shares.Forget(now - keepIdle)
@@ -132,7 +132,7 @@ func (d *driver) endpointsOf(now time.Duration, s *usedService) []*usedEndpoint 
 			s.endpoints.Set(u)
 			d.advise(now, u, d.node.Advised(now, s.name, ep.Name()))
 		}
-		if u.ep == ep { // otherwise an old endpoint of that name is dropped first, as in turnOver
+		if u.ep == ep { // otherwise an old endpoint of that name is dropped first, as in syncServices
 			all = append(all, u)
 		}
 	}

@@ -47,15 +47,15 @@ func suspendedByEnvironment() bool {
 	return true
 }
 
-// shade puts a new service into shadow mode if need be. The caller holds the lock.
-func (c *cluster) shade(s *hub.Service) {
+// applyShadow puts a new service into shadow mode if need be. The caller holds the lock.
+func (c *cluster) applyShadow(s *hub.Service) {
 	s.Shadow(hub.ShadowBySwitch, c.suspended.Load())
 	s.Shadow(hub.ShadowByCluster, c.cfg.Shadow)
 	s.Shadow(hub.ShadowByOrder, coord.LocalRulesFor(c.orders.active(), s.Name()) != nil)
 }
 
-// shadeAll follows operators' orders that turn shadow mode on or off.
-func (c *cluster) shadeAll() {
+// applyShadowOrders follows operators' orders that turn shadow mode on or off.
+func (c *cluster) applyShadowOrders() {
 	for _, s := range held(c, &c.services) {
 		s.Shadow(hub.ShadowByOrder, coord.LocalRulesFor(c.orders.active(), s.Name()) != nil)
 	}

@@ -27,7 +27,7 @@ type situation struct {
 	delay     time.Duration
 	endpoints int // endpoints in use
 	short     int // endpoints in use with fewer than two fresh verdicts
-	alone     solitude
+	alone     whyAlone
 }
 
 // judge returns the mode that fits the situation, and the reason for it.
@@ -45,8 +45,8 @@ func (s *situation) judge() (Mode, string) {
 	return ModeCoordinated, fmt.Sprintf("%d members", s.members)
 }
 
-// solitude holds what can explain why a member has no peer.
-type solitude struct {
+// whyAlone holds what can explain why a member has no peer.
+type whyAlone struct {
 	seeds           []string
 	tried           bool // a round of joining has ended, or there is nobody to join
 	met             bool // there has been another member
@@ -54,7 +54,7 @@ type solitude struct {
 	decrypt, labels uint64
 }
 
-func (s *solitude) reason() string {
+func (s *whyAlone) reason() string {
 	var why []string
 	at := strings.Join(s.seeds, ", ")
 	switch {

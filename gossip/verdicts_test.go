@@ -36,7 +36,7 @@ func TestDisagreements(t *testing.T) {
 		{"full while others dim", dim, 1, joint.RetryAll, false, 1},
 		{"nothing in force", coord.Advice{Phi: coord.PhiFull, Fresh: 1}, .1, joint.RetryNone, false, 0},
 	} {
-		var s standing
+		var s verdictSummary
 		v := node.Verdict{Origin: wire.Origin{Member: "m"}, Row: &wire.VerdictRow{Phi: coord.PhiOf(test.phi), Mode: test.mode}, Fresh: !test.stale}
 		s.add("svc", "a", &test.advice, &v)
 		var h Health
@@ -54,11 +54,11 @@ func TestDisagreements(t *testing.T) {
 
 func TestStanding(t *testing.T) {
 	var h Health
-	new(standing).tell(&h)
+	new(verdictSummary).tell(&h)
 	if h.VerdictAgeP50 != 0 || h.VerdictAgeP99 != 0 || h.Disagree != 0 {
 		t.Errorf("of no verdicts: %+v", h)
 	}
-	var s standing
+	var s verdictSummary
 	advice := coord.Advice{Phi: coord.PhiFull, Fresh: 2}
 	for i := 200; i > 0; i-- {
 		v := node.Verdict{

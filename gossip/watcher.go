@@ -19,12 +19,12 @@ const outOfUse = int(2 * time.Second / tick) // ticks without traffic after whic
 // watcher tells people what happens: by Health, the log, hooks, records of incidents, and the history.
 //
 // The driver calls it at each tick, and when members or advice have changed, with what it knows by then.
-// The watcher does not know the driver, and decides nothing about calls. Its methods are here and in the
-// other files whose names begin with watch. Package watch tells of single endpoints.
+// The watcher does not know the driver, and decides nothing about calls. Its methods for drift, paths and the history
+// are in the files of these subjects. Package watch tells of single endpoints.
 type watcher struct {
 	c *cluster
 
-	mood    mood
+	mode    modeInForce
 	since   time.Time // when the mode began
 	met     bool      // there has been another member
 	members int       // as Hooks.MembersChanged was last told
@@ -48,11 +48,11 @@ type watcher struct {
 // notes are what the watcher keeps about an endpoint.
 type notes struct {
 	watch.Endpoint
-	busy  int           // ticks for which the endpoint stays in use without further traffic
-	from  time.Duration // when the traffic began
-	last  time.Duration // when there was last any
-	inUse bool
-	past  *past // nil if no history is kept
+	busy   int           // ticks for which the endpoint stays in use without further traffic
+	from   time.Duration // when the traffic began
+	last   time.Duration // when there was last any
+	inUse  bool
+	series *series // nil if no history is kept
 }
 
 func newWatcher(c *cluster) *watcher {
@@ -75,7 +75,7 @@ func (w *watcher) keep(r *Incident) {
 
 // gone ends what is told of an endpoint that this process has ceased to use.
 func (w *watcher) gone(u *usedEndpoint) {
-	w.c.history.forget(u.notes.past)
+	w.c.history.forget(u.notes.series)
 	w.endpoint.Gone(&u.notes.Endpoint)
 }
 
@@ -102,8 +102,8 @@ func (w *watcher) observe(now time.Duration, k *known) {
 	missing, members, delay := w.c.roster.Missing(now), max(len(k.members), 1), slices.Max(k.delays[:])
 	h := Health{
 		Name: w.c.name, Members: members, Services: k.used.Len(), Missing: missing, SplitSuspected: roster.IsSplit(missing, members),
-		Trust: trustOf(delay), TickDelay: delay, LateTicks: k.sum.lateTicks, LostTicks: k.sum.lostTicks,
-		Sent: k.sum.sent, Cast: k.sum.cast, SendErrors: k.sum.sendErrors,
+		Trust: trustOf(delay), TickDelay: delay, LateTicks: k.counted.lateTicks, LostTicks: k.counted.lostTicks,
+		Sent: k.counted.sent, Cast: k.counted.cast, SendErrors: k.counted.sendErrors,
 	}
 	short := w.endpoints(now, k, &h)
 	h.Troubles = w.endpoint.Troubles()
@@ -121,7 +121,7 @@ func (w *watcher) observe(now time.Duration, k *known) {
 		"gossip: the traffic that failed between this member and others works again, or those members are gone", asReason(closed)...)
 
 	s := situation{members: members, trust: h.Trust, delay: delay, endpoints: h.Endpoints, short: short}
-	s.left, s.alone = w.c.solitude()
+	s.left, s.alone = w.c.whyAlone()
 	w.met = w.met || len(k.addrs) > 0
 	s.alone.met = w.met
 	mode, reason := s.judge()
@@ -135,16 +135,16 @@ func (w *watcher) observe(now time.Duration, k *known) {
 	if mode == ModeAlone {
 		h.Coverage = 0
 	}
-	from := w.mood.mode
-	changed := w.mood.move(now, mode, reason)
+	from := w.mode.mode
+	changed := w.mode.move(now, mode, reason)
 	if changed {
 		w.since = time.Now()
 	}
-	h.Mode, h.Reason, h.Since = w.mood.mode, w.mood.reason, w.since
-	w.c.setHealth(h, k.node.Stats(), k.sum.prunedCasts)
-	w.mood.say(w.c.cfg.Logger, now, changed, from, &s)
+	h.Mode, h.Reason, h.Since = w.mode.mode, w.mode.reason, w.since
+	w.c.setHealth(h, k.node.Stats(), k.counted.prunedCasts)
+	w.mode.say(w.c.cfg.Logger, now, changed, from, &s)
 	if f := w.c.cfg.Hooks.ModeChange; f != nil && changed {
-		f(from, w.mood.mode, w.mood.reason)
+		f(from, w.mode.mode, w.mode.reason)
 	}
 	if f := w.c.cfg.Hooks.MembersChanged; f != nil && len(k.members) != w.members {
 		f(len(k.members))
@@ -155,7 +155,7 @@ func (w *watcher) observe(now time.Duration, k *known) {
 // endpoints fills in what Health says about endpoints, and logs what begins and ends there. It returns for
 // how many of those in use fewer than two stewards are heard.
 func (w *watcher) endpoints(now time.Duration, k *known, h *Health) (short int) {
-	var t standing
+	var t verdictSummary
 	fresh := 0
 	for u := range k.endpoints {
 		w.endpoint.Tell(now, &u.notes.Endpoint, u.advice)

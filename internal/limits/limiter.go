@@ -94,3 +94,10 @@ type expected interface {
 
 // Expects returns an Expected with these methods.
 func Expects(e expected) *Expected { return &Expected{e} }
+
+// Hooks is a quota.Hooks.
+type Hooks struct {
+	Made    func(l *Limiter)                                         // is called by New with the Limiter that it is about to return
+	Waited  func(ctx context.Context, quota string, d time.Duration) // is called when a call may go that had to wait for its turn
+	Refused func(ctx context.Context, err *Error)                    // is called when a call may not go; it must not change the error
+}

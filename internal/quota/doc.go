@@ -22,7 +22,7 @@
 //
 // # Calls at the same time
 //
-// If Limit.Per is 0, the limit is one on calls under way: see held.go. A call keeps its place until Settle says that it costs nothing any
+// If Limit.Per is 0, the limit is one on calls under way: see concurrent.go. A call keeps its place until Settle says that it costs nothing any
 // more. A member that is alone keeps the limit exactly.
 //
 // # Invariants

@@ -47,14 +47,14 @@ type Roster struct {
 	Changed signal.Signal // given when the list has changed
 	Healing signal.Signal // given when a split begins to heal
 
-	mu     sync.Mutex
-	live   map[string]peer
-	addrs  map[netip.AddrPort]int // number of live members at each address
-	losses losses
-	mend   mending
-	gaveUp map[netip.AddrPort]time.Duration // when the member at an address was found dead, unless there is another one now
-	frozen bool                             // this member has left, so nobody else counts any more
-	heard  func(netip.AddrPort) bool
+	mu      sync.Mutex
+	live    map[string]peer
+	addrs   map[netip.AddrPort]int // number of live members at each address
+	losses  losses
+	healing healing
+	gaveUp  map[netip.AddrPort]time.Duration // when the member at an address was found dead, unless there is another one now
+	frozen  bool                             // this member has left, so nobody else counts any more
+	heard   func(netip.AddrPort) bool
 
 	holders holders
 }
@@ -63,8 +63,8 @@ type Roster struct {
 func New(self string) *Roster {
 	return &Roster{
 		self: self, Changed: signal.New(), Healing: signal.New(),
-		mend: mending{born: clock.Now()},
-		live: map[string]peer{}, addrs: map[netip.AddrPort]int{}, losses: losses{dead: map[string]death{}}, gaveUp: map[netip.AddrPort]time.Duration{},
+		healing: healing{born: clock.Now()},
+		live:    map[string]peer{}, addrs: map[netip.AddrPort]int{}, losses: losses{dead: map[string]death{}}, gaveUp: map[netip.AddrPort]time.Duration{},
 	}
 }
 

@@ -27,7 +27,7 @@ func (m *Member) Take(now time.Duration, cost float64, patience time.Duration) (
 			m.spend(now, cost)
 			return 0, true
 		}
-		if patience > 0 && (m.limit.Held() && m.shut.closed(now) <= patience || !m.limit.Held() && m.live > 1 && m.asking || m.Until(now, cost) <= patience) {
+		if patience > 0 && (m.limit.Held() && m.pause.closed(now) <= patience || !m.limit.Held() && m.live > 1 && m.asking || m.Until(now, cost) <= patience) {
 			m.sums.Waited += cost
 			return m.line.join(cost), true
 		}
@@ -56,7 +56,7 @@ func (m *Member) wanted(now time.Duration, cost float64) {
 // TooDear reports whether the vendor would never accept a call that costs so much: it is more than the whole limit. A limit that was
 // learned counts only if the vendor has told it apart from what is left. One of less than 1 is a pace for calls that cost 1.
 func (m *Member) TooDear(cost float64) bool {
-	return m.limit.Known() && (!m.learns || m.told.whole) && !m.limit.Held() && cost > max(m.limit.Count, m.burst, 1)
+	return m.limit.Known() && (!m.learns || m.headers.whole) && !m.limit.Held() && cost > max(m.limit.Count, m.burst, 1)
 }
 
 // Next returns the turn of the next call in line if it may go now. Else it returns 0, and after how long to ask again.
@@ -135,7 +135,7 @@ func (m *Member) spend(now time.Duration, cost float64) {
 	m.bucket.tokens -= cost
 	m.sums.Used += cost
 	m.law.Window.Accepted(now, cost)
-	m.shut.goes(now)
+	m.pause.goes(now)
 }
 
 // wait returns how long the first call in line must wait. extra is the cost of a call that is not in line yet.
@@ -167,14 +167,14 @@ func (m *Member) wait(now time.Duration, cost, extra float64) time.Duration {
 	}
 	wait := m.bucket.wait(cost)
 	if m.live > 1 && now-m.lastAt > ask {
-		m.asking = m.shut.opens || wait > 0 && !led || m.want(now)+extra > 2*m.last.Want+m.own()
+		m.asking = m.pause.opens || wait > 0 && !led || m.want(now)+extra > 2*m.last.Want+m.own()
 	}
 	return wait
 }
 
 // closed returns for how long no call may go: the vendor refuses everything, or would do so.
 func (m *Member) closed(now time.Duration) time.Duration {
-	wait := m.shut.closed(now)
+	wait := m.pause.closed(now)
 	if w := &m.law.Window; m.alone() && w.Left(now) < .99*min(m.unit(), max(w.Allows()/8, 1), w.Allows()) {
 		wait = max(wait, w.Part())
 	}

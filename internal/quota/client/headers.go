@@ -11,8 +11,8 @@ import (
 // faster is how much faster than the limit says calls may go if headers tell that more is left than was reckoned.
 const faster = 20
 
-// told is what headers have said.
-type told struct {
+// headers is what headers have said.
+type headers struct {
 	limit, left float64
 	whole       bool          // the limit is not just what is left
 	longest     time.Duration // until the end of a window
@@ -26,7 +26,7 @@ type told struct {
 // it ends. Of several limits the highest one counts, since refusals tell if that is too high. Headers of which less is left only by
 // chance when calls are accepted are about something else, or old.
 func (m *Member) learn(now time.Duration, cost float64, s *limits.Status) {
-	t, reset := &m.told, s.Reset.Seconds()
+	t, reset := &m.headers, s.Reset.Seconds()
 	var rate float64
 	switch {
 	case now < t.doubt:
@@ -110,7 +110,7 @@ func (m *Member) hurry(now time.Duration, s *limits.Status) {
 	}
 	if d := quota.Since(now, m.spareAt); d >= 0 {
 		spare := 0.
-		if s.HasLeft && s.Reset > 0 && now >= m.told.doubt && (m.learns || s.Limit == m.limit.Count) {
+		if s.HasLeft && s.Reset > 0 && now >= m.headers.doubt && (m.learns || s.Limit == m.limit.Count) {
 			if spare = s.Left / (s.Reset + m.limit.Per/10).Seconds(); s.Fills { // what a bucket holds may go at once
 				spare = 12 * max(s.Left-s.Limit/10, 0) / s.Reset.Seconds()
 			}

@@ -24,7 +24,7 @@ type Member struct {
 	safe   bool
 	seed   uint64 // for random numbers
 
-	told    told
+	headers headers
 	spare   float64 // a second, that could be sent by what is left
 	spareAt time.Duration
 
@@ -39,7 +39,7 @@ type Member struct {
 	demand demand  // over a tick
 	uses   demand  // over some seconds, to tell people
 	sums   limits.Sums
-	shut   shut
+	pause  pause
 
 	calledAt time.Duration
 	last     quota.Report
@@ -80,8 +80,8 @@ type Config struct {
 // NewMember returns a member that is alone: the whole limit is its own until Meet names others.
 func NewMember(now time.Duration, c Config) *Member {
 	m := &Member{safe: c.Safe, seed: c.Seed, live: 1, lastAt: now - quota.LongAgo, calledAt: now - quota.LongAgo, askedAt: now - quota.LongAgo, law: quota.NewLaw(now)}
-	m.told.at, m.spareAt = now-quota.LongAgo, now
-	m.shut.until, m.before.until = now, now
+	m.headers.at, m.spareAt = now-quota.LongAgo, now
+	m.pause.until, m.before.until = now, now
 	m.bucket.at, m.demand, m.uses = now, demand{over: quota.Tick.Seconds(), at: now}, demand{over: 2, at: now}
 	m.SetLimit(now, c.Limit)
 	return m
@@ -140,8 +140,8 @@ func (m *Member) Meet(now time.Duration, live, missing int, stewards []string) {
 
 // Told takes in what a steward has answered. Then ask Next whether calls may go now.
 func (m *Member) Told(now time.Duration, by string, a quota.Answer) {
-	if a.Opens && !m.shut.asked && now-m.shut.from > quota.Epoch {
-		m.shut.open(now)
+	if a.Opens && !m.pause.asked && now-m.pause.from > quota.Epoch {
+		m.pause.open(now)
 	}
 	at := slices.IndexFunc(m.heard, func(h heard) bool { return h.by == by })
 	if at < 0 {
@@ -252,7 +252,7 @@ func (m *Member) Tick(now time.Duration) (quota.Report, bool) {
 		if m.goodbyes--; m.goodbyes < 0 && m.sums.Used <= m.last.Used { // a call may cost more than expected, and be answered only now
 			return quota.Report{}, false
 		}
-	case m.line.len() == 0 && !m.shut.opens && want <= 2*m.last.Want && now-m.lastAt < time.Duration(m.last.Next)*quota.Tick-10*time.Millisecond:
+	case m.line.len() == 0 && !m.pause.opens && want <= 2*m.last.Want && now-m.lastAt < time.Duration(m.last.Next)*quota.Tick-10*time.Millisecond:
 		return quota.Report{}, false
 	}
 	return m.report(now, false), true
@@ -271,7 +271,7 @@ func (m *Member) report(now time.Duration, urgent bool) quota.Report {
 		Want: m.want(now), Next: 1, Urgent: urgent,
 		Limit: rate, Burst: burst, Windows: windows(m.limit), Held: m.limit.Held(), Safe: m.safe,
 		Used: max(m.sums.Used, 0), Refused: m.sums.Refused, Lately: m.sums.Used - m.last.Used,
-		Pause: m.shut.pause(now), Unit: m.unit(), Opens: m.shut.opens,
+		Pause: m.pause.reported(now), Unit: m.unit(), Opens: m.pause.opens,
 	}
 	switch level, led := m.level(now); {
 	case r.Held:
@@ -281,7 +281,7 @@ func (m *Member) report(now time.Duration, urgent bool) quota.Report {
 	case led && m.line.len() == 0 && r.Want*quota.Calm < min(level, m.own()) && m.burst >= m.rate:
 		r.Next = quota.Calm
 	}
-	m.last, m.lastAt, m.asking, m.shut.opens = r, now, false, false
+	m.last, m.lastAt, m.asking, m.pause.opens = r, now, false, false
 	if urgent {
 		m.askedAt = now
 	}

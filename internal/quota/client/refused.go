@@ -8,10 +8,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota"
 )
 
-// shut is what a member knows about a vendor that refuses everything. A refusal concerns its own call, at first. If the next ones are
+// pause is what a member knows about a vendor that refuses everything. A refusal concerns its own call, at first. If the next ones are
 // refused too, more than chance explains, it concerns all, until a call is accepted that was sent later. Where the vendor does not say how long
 // that will last, one call tries now and then: see quota.Window.Next.
-type shut struct {
+type pause struct {
 	first time.Duration // when the first of these calls was sent
 	row   float64       // how many were refused in a row
 	sent  float64       // how many calls have gone since
@@ -44,7 +44,7 @@ const (
 
 // refused takes in that a call was refused. after is how long the vendor wants no calls, if it says so; else w knows when to try. per is the time
 // of the limit, if that is known.
-func (s *shut) refused(now, sent, after, per time.Duration, w *quota.Window) {
+func (s *pause) refused(now, sent, after, per time.Duration, w *quota.Window) {
 	if s.row == 0 {
 		s.first, s.sent = sent, 1
 		s.needs = max(math.Ceil(math.Log(byChance)/math.Log(min(s.usual, .5))), 2)
@@ -71,7 +71,7 @@ func (s *shut) refused(now, sent, after, per time.Duration, w *quota.Window) {
 }
 
 // accepted takes in that a call was accepted, and reports whether that ends a time in which none was.
-func (s *shut) accepted(now, sent time.Duration) (opens bool) {
+func (s *pause) accepted(now, sent time.Duration) (opens bool) {
 	s.usual -= s.usual / recalls
 	s.good++
 	if s.row > 0 && sent >= s.first {
@@ -85,20 +85,20 @@ func (s *shut) accepted(now, sent time.Duration) (opens bool) {
 	return opens
 }
 
-func (s *shut) open(now time.Duration) {
+func (s *pause) open(now time.Duration) {
 	s.row, s.sure, s.tried, s.until = 0, false, false, min(s.until, now)
 }
 
 // closed returns for how long no call may go.
-func (s *shut) closed(now time.Duration) time.Duration {
+func (s *pause) closed(now time.Duration) time.Duration {
 	if !s.sure {
 		return 0
 	}
 	return max(s.until-now, 0)
 }
 
-// pause is what the stewards hear: a member that has yet to find out whether the vendor accepts calls again still pauses.
-func (s *shut) pause(now time.Duration) time.Duration {
+// reported is what the stewards hear: a member that has yet to find out whether the vendor accepts calls again still pauses.
+func (s *pause) reported(now time.Duration) time.Duration {
 	if s.sure && now-s.first > 3*quota.Epoch {
 		return max(s.until-now, quota.Late)
 	}
@@ -106,7 +106,7 @@ func (s *shut) pause(now time.Duration) time.Duration {
 }
 
 // goes notes that a call goes. After a pause the first one tries, and the others wait a moment for its answer.
-func (s *shut) goes(now time.Duration) {
+func (s *pause) goes(now time.Duration) {
 	s.sent++
 	if s.sure && s.tried {
 		s.sure = false
@@ -131,25 +131,25 @@ func (m *Member) Heard(now time.Duration, cost float64, s limits.Status) (refuse
 		m.hurry(now, &s)
 	}
 	if !s.Refused {
-		if m.shut.accepted(now, now-s.Took) {
+		if m.pause.accepted(now, now-s.Took) {
 			m.law.Window.Opens(now)
 		}
 		return false
 	}
 	m.sums.Refused += cost
 	m.law.Window.Accepted(now, -cost)
-	m.shut.refused(now, now-s.Took, s.RetryAfter, m.limit.Per, &m.law.Window)
+	m.pause.refused(now, now-s.Took, s.RetryAfter, m.limit.Per, &m.law.Window)
 	m.bucket.tokens = max(m.bucket.tokens, 0) // it leaves no debt
-	if m.shut.sure {
+	if m.pause.sure {
 		last := now
-		if m.shut.asked {
-			last = max(now, m.shut.until-quota.Epoch)
+		if m.pause.asked {
+			last = max(now, m.pause.until-quota.Epoch)
 		}
 		m.bucket.fill(now)
-		if last-m.shut.first > 3*quota.Epoch && m.law.Pause(now, m.shut.first) && m.alone() && m.rate == 0 { // shorter ones are those of a bucket that is empty
+		if last-m.pause.first > 3*quota.Epoch && m.law.Pause(now, m.pause.first) && m.alone() && m.rate == 0 { // shorter ones are those of a bucket that is empty
 			m.bucket.size = m.most()
 			m.bucket.tokens = m.bucket.size // for the next window
-		} else if !m.shut.asked && m.law.Window.Allows() == 0 {
+		} else if !m.pause.asked && m.law.Window.Allows() == 0 {
 			m.bucket.tokens = 0 // a burst after the pause would bring about the next one
 		}
 	}

@@ -26,7 +26,7 @@ func (m *Member) Explain(now time.Duration) limits.State {
 	} else if m.live+m.missing > 1 {
 		s.By = limits.ByPart
 	}
-	s.Paused = max(m.shut.until-now, 0)
+	s.Paused = max(m.pause.until-now, 0)
 	s.FleetWanted = s.Wanted
 	if led {
 		var limit, others, wanted quorum.Largest[float64]

@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	burst   = 10 * time.Second // if many members arrive within this time, they are the other side of a split
-	young   = time.Minute      // in a member's first minute, they are just members of a fleet that is starting
-	mendFor = 15 * time.Second // how long after the last of them the split counts as healing
+	burst    = 10 * time.Second // if many members arrive within this time, they are the other side of a split
+	young    = time.Minute      // in a member's first minute, they are just members of a fleet that is starting
+	healsFor = 15 * time.Second // how long after the last of them the split counts as healing
 )
 
-// mending is what a roster knows about a split that is healing.
-type mending struct {
+// healing is what a roster knows about a split that is healing.
+type healing struct {
 	born    time.Duration // when this member started
 	began   time.Duration // when the last burst of arrivals began
 	arrived int           // members that arrived in it
@@ -26,7 +26,7 @@ type mending struct {
 // arrives notes that a member is alive. The caller holds the lock and has not yet put the member on
 // the list.
 func (r *Roster) arrives(name string) {
-	now, m := clock.Now(), &r.mend
+	now, m := clock.Now(), &r.healing
 	_, known := r.live[name]
 	_, dead := r.losses.dead[name]
 	if known || !dead && now-m.born < young {
@@ -42,11 +42,11 @@ func (r *Roster) arrives(name string) {
 	}
 }
 
-// Mending reports whether a split is healing.
-func (r *Roster) Mending(now time.Duration) bool {
+// IsHealing reports whether a split is healing.
+func (r *Roster) IsHealing(now time.Duration) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return !r.frozen && r.mend.split && now-r.mend.at < mendFor
+	return !r.frozen && r.healing.split && now-r.healing.at < healsFor
 }
 
 // sleepsFor is how long a member that was found dead may come back without knowing that it was.

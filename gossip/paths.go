@@ -1,6 +1,8 @@
 package gossip
 
 import (
+	"context"
+	"math/rand/v2"
 	"net/netip"
 	"time"
 
@@ -26,6 +28,9 @@ func (p pings) NotifyPingComplete(other *memberlist.Node, rtt time.Duration, pay
 const (
 	reachEvery      = 2 * time.Second // between two checks of the paths
 	mostUnreachable = 64              // the most paths that Health lists
+
+	sizesFrom = 10 * time.Second // shortest time between two large datagrams of trySizes
+	sizesTo   = 20 * time.Second // longest
 )
 
 // reach finds out which members this one cannot talk to, and fills in what Health says about that.
@@ -45,4 +50,24 @@ func (w *watcher) reach(now time.Duration, k *known, h *Health) {
 		}
 	}
 	h.Unreachable = append(h.Unreachable, w.faults[:min(len(w.faults), mostUnreachable)]...)
+}
+
+// trySizes sends another member a datagram as large as those of gossip now and then. Some tunnels lose these and tell nobody, while the
+// small ones that tell who is alive arrive. A loss counts if it happens twice, since a network may lose anything.
+func (c *cluster) trySizes(ctx context.Context) {
+	var m Member
+	for lost := 0; pause(ctx, between(sizesFrom, sizesTo)); {
+		if all := c.members(); lost == 0 {
+			m = all[rand.IntN(len(all))]
+		}
+		if m.Self {
+			continue
+		}
+		if fault, _ := c.probeUDP(ctx, m); fault == nil || fault.Bytes == 0 {
+			lost = 0
+			c.transport.Paths.Narrow(nil)
+		} else if lost++; lost > 1 {
+			c.transport.Paths.Narrow(fault)
+		}
+	}
 }

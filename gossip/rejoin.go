@@ -10,15 +10,12 @@ import (
 )
 
 const (
-	mendFrom = time.Second     // shortest time between two exchanges of a member
-	mendTo   = 6 * time.Second // longest
-	missedTo = 2 * time.Second // longest while operators' orders may be missing, which are urgent
-
-	sizesFrom = 10 * time.Second // shortest time between two large datagrams of trySizes
-	sizesTo   = 20 * time.Second // longest
+	rejoinFrom = time.Second     // shortest time between two exchanges of a member
+	rejoinTo   = 6 * time.Second // longest
+	missedTo   = 2 * time.Second // longest while operators' orders may be missing, which are urgent
 )
 
-// mend helps the two sides of a split to find together again.
+// rejoin helps the two sides of a split to find together again.
 //
 // Each side has declared the members of the other side dead. It believes that one of them is alive
 // only when that member says so anew, and a member does that when it hears that it is thought dead.
@@ -26,7 +23,7 @@ const (
 // have to wait for memberlist's next exchange of full lists, which can take a minute or more in
 // larger fleets. So while many members reappear at once, each member exchanges lists with others
 // chosen at random. It does the same while forged orders keep it from looking at all that are gossiped.
-func (c *cluster) mend(ctx context.Context) {
+func (c *cluster) rejoin(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -35,13 +32,13 @@ func (c *cluster) mend(ctx context.Context) {
 		case <-c.orders.missed:
 		}
 		for {
-			longest := mendTo
+			longest := rejoinTo
 			if c.orders.missing(time.Now()) {
 				longest = missedTo
-			} else if !c.roster.Mending(clock.Now()) {
+			} else if !c.roster.IsHealing(clock.Now()) {
 				break
 			}
-			if !pause(ctx, between(mendFrom, longest)) {
+			if !pause(ctx, between(rejoinFrom, longest)) {
 				break
 			}
 			all := c.roster.Members()
@@ -82,26 +79,6 @@ func (c *cluster) tryAgain(ctx context.Context) {
 			return
 		case a := <-c.doubtful:
 			_ = c.exchange(a.String()) // the transport notes the result
-		}
-	}
-}
-
-// trySizes sends another member a datagram as large as those of gossip now and then. Some tunnels lose these and tell nobody, while the
-// small ones that tell who is alive arrive. A loss counts if it happens twice, since a network may lose anything.
-func (c *cluster) trySizes(ctx context.Context) {
-	var m Member
-	for lost := 0; pause(ctx, between(sizesFrom, sizesTo)); {
-		if all := c.members(); lost == 0 {
-			m = all[rand.IntN(len(all))]
-		}
-		if m.Self {
-			continue
-		}
-		if fault, _ := c.probeUDP(ctx, m); fault == nil || fault.Bytes == 0 {
-			lost = 0
-			c.transport.Paths.Narrow(nil)
-		} else if lost++; lost > 1 {
-			c.transport.Paths.Narrow(fault)
 		}
 	}
 }

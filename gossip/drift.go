@@ -1,0 +1,118 @@
+package gossip
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/wire"
+)
+
+func policyText(hash uint32) string {
+	if hash == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%08x", hash)
+}
+
+// drift fills in what Health says about policies. It also logs when this member's policy begins to
+// differ from that of most replicas of its program.
+func (w *watcher) drift(now time.Duration, k *known, h *Health) {
+	for x := range k.node.Drifts(now) {
+		if s := k.used.Get(x.Service); s != nil && x.Program == w.c.cfg.Program {
+			if x.IsOdd() && !s.odd {
+				w.c.cfg.Logger.Warn("gossip: this member's endpoints or settings for a service differ from those of most replicas of its program; unless a rollout is under way, run murmurctl check, which names the settings to compare",
+					"service", x.Service, "program", x.Program, "own", policyText(x.Own), "most", policyText(x.Policy), "differ", x.Members)
+			}
+			s.odd = x.IsOdd()
+		}
+		if x.Policy != 0 {
+			h.PolicyDrift = append(h.PolicyDrift, driftOf(&x))
+		}
+	}
+	h.Drifting = len(h.PolicyDrift)
+	slices.SortFunc(h.PolicyDrift, func(a, b Drift) int {
+		if a.Own != b.Own { // those of this member come first, because the list may be cut off
+			if a.Own {
+				return -1
+			}
+			return 1
+		}
+		return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Program, b.Program))
+	})
+	h.PolicyDrift = h.PolicyDrift[:min(h.Drifting, mostShown)]
+}
+
+func driftOf(d *node.Drift) Drift {
+	return Drift{
+		Service: d.Service, Program: d.Program, Own: d.IsOdd(), Members: d.Members, Odd: d.Odd,
+		Policy: policyText(d.Policy), OwnPolicy: policyText(d.Own),
+	}
+}
+
+// compare returns the services for which not all replicas of a program have the same policy. policies has
+// what members say, by name.
+func compare(policies map[string][]wire.PolicyOf, members []Member) (all []Drift) {
+	type use struct{ service, program string }
+	users := map[use]map[string]joint.PolicyHashes{} // by member
+	for _, m := range members {
+		for _, p := range policies[m.Name] {
+			if p.All == 0 {
+				continue
+			}
+			u := use{p.Service, m.Program}
+			if users[u] == nil {
+				users[u] = map[string]joint.PolicyHashes{}
+			}
+			users[u][m.Name] = p.PolicyHashes
+		}
+	}
+	for u, replicas := range users {
+		if d := driftAmong(replicas); d.Members > 0 {
+			d.Service, d.Program = u.service, u.program
+			all = append(all, d)
+		}
+	}
+	slices.SortFunc(all, func(a, b Drift) int {
+		return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Program, b.Program))
+	})
+	return all
+}
+
+// driftAmong compares the policies of replicas for one service with the one that most of them have. As
+// among stewards, the smaller hash wins if two are equally common.
+func driftAmong(users map[string]joint.PolicyHashes) (d Drift) {
+	count := map[joint.PolicyHashes]int{}
+	for _, p := range users {
+		count[p]++
+	}
+	most := slices.MinFunc(slices.Collect(maps.Keys(count)), func(a, b joint.PolicyHashes) int {
+		return cmp.Or(cmp.Compare(count[b], count[a]), cmp.Compare(a.All, b.All))
+	})
+	var retries, budget, breaker bool
+	for _, member := range slices.Sorted(maps.Keys(users)) {
+		p := users[member]
+		if p.All == most.All {
+			continue
+		}
+		retries = retries || p.Group != most.Group
+		budget = budget || p.Budget != most.Budget
+		breaker = breaker || p.Breakers != most.Breakers
+		d.Members++
+		d.Odd = append(d.Odd, member)
+	}
+	d.Policy = policyText(most.All)
+	for _, s := range []struct {
+		differ bool
+		fields []string
+	}{{retries, []string{"Endpoints", "Retry", "DrainOver"}}, {budget, []string{"Budget"}}, {breaker, []string{"Breaker"}}} {
+		if s.differ {
+			d.Settings = append(d.Settings, s.fields...)
+		}
+	}
+	return d
+}
