@@ -28,7 +28,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
 	"github.com/murmuration-go/murmuration/internal/hub"
-	"github.com/murmuration-go/murmuration/internal/middleware"
+	"github.com/murmuration-go/murmuration/internal/middleware/blame"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
@@ -298,7 +298,7 @@ func TestStreamThatBreaksBelow(t *testing.T) {
 			_, err = st.Recv()
 		}
 		wantCode(t, err, codes.Internal)
-		if below, word := middleware.End(ctx, true); !below || word != tc.want {
+		if below, word := blame.End(ctx, true); !below || word != tc.want {
 			t.Errorf("%s: the server says %v, %q, want %q", tc.name, below, word, tc.want)
 		}
 		s.conn.Close()
@@ -330,7 +330,7 @@ func TestStreamThatStallsBelow(t *testing.T) {
 			}
 			_, err = st.Recv()
 			wantCode(t, err, codes.DeadlineExceeded)
-			if below, word := middleware.End(ctx, true); below == busy || word == "svc" {
+			if below, word := blame.End(ctx, true); below == busy || word == "svc" {
 				t.Errorf("busy %v: the server says %v, %q", busy, below, word)
 			}
 		})
@@ -357,7 +357,7 @@ func TestStreamThatBreaksAtOnce(t *testing.T) {
 		}
 		wantCode(t, err, codes.Internal)
 		time.Sleep(2 * time.Second) // the server has other work too
-		if below, word := middleware.End(ctx, true); !below || word != "svc" {
+		if below, word := blame.End(ctx, true); !below || word != "svc" {
 			t.Errorf("the server says %v, %q", below, word)
 		}
 	})

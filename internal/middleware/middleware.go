@@ -1,5 +1,5 @@
 // Package middleware is what the servers of packages retryhttp and retrygrpc do whatever their protocol: they read what a client
-// says about its request, and find out whose fault it is if the request fails. Programs that only call others link none of it.
+// says about its request. Package blame finds out whose fault it is if the request fails.
 package middleware
 
 import (

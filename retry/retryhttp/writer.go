@@ -8,7 +8,7 @@ import (
 	"net/http"
 
 	"github.com/murmuration-go/murmuration/internal/because"
-	"github.com/murmuration-go/murmuration/internal/middleware"
+	"github.com/murmuration-go/murmuration/internal/middleware/blame"
 	"github.com/murmuration-go/murmuration/internal/retryheader"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -38,7 +38,7 @@ func (w *writer) fails(status int) {
 	if retry.Discouraged(w.ctx) {
 		h.Set(Retry, retryheader.No)
 	}
-	lies, word := middleware.End(w.ctx, true)
+	lies, word := blame.End(w.ctx, true)
 	if lies && status >= 500 {
 		h.Set(Fault, retryheader.Below)
 	}

@@ -1,4 +1,5 @@
-package middleware
+// Package blame finds out whose fault it is if a request fails that this process serves. Only servers link it.
+package blame
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package middleware
+package blame
 
 import (
 	"context"
@@ -12,12 +12,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/awake"
 	"github.com/murmuration-go/murmuration/internal/because"
 	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/middleware"
 	"github.com/murmuration-go/murmuration/internal/served"
 )
 
 // request returns the context in which a request is served.
 func request(t *testing.T) (context.Context, *served.Request) {
-	ctx := Serve(t.Context())
+	ctx := middleware.Serve(t.Context())
 	return ctx, of(ctx)
 }
 
