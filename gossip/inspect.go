@@ -39,26 +39,3 @@ func (c *cluster) using() []*hub.Service {
 	}
 	return held(c, &c.services)
 }
-
-// members returns the live members without Heard and Trust, which the history fills in.
-func (c *cluster) members() []Member {
-	live := c.roster.Members()
-	all := make([]Member, len(live))
-	for i, m := range live {
-		all[i] = Member{Name: m.Name, Addr: m.Addr, Zone: m.Zone, Self: m.Self, Version: m.Version, Program: m.Program}
-	}
-	return all
-}
-
-func (c *cluster) CoordMembers() (self string, all []hub.Member) {
-	c.mu.Lock()
-	gone := c.left || c.closed
-	c.mu.Unlock()
-	if gone {
-		return c.name, nil
-	}
-	for _, m := range c.roster.Members() {
-		all = append(all, hub.Member{Name: m.Name, Zone: m.Zone})
-	}
-	return c.name, all
-}
