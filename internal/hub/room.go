@@ -34,7 +34,25 @@ func (e *Endpoint) Enter(now time.Duration, a *coord.Advice, as Asker) (window.S
 	if e == nil || a.Ordered() {
 		return 0, window.None
 	}
-	return e.window.Enter(now, e.caller(now, a, as))
+	c := e.caller(now, a, as)
+	c.Moved = e.hasMoved()
+	return e.window.Enter(now, c)
+}
+
+// hasMoved reports whether there is a surge at this endpoint only because calls avoid others, or are back after they have avoided this one.
+func (e *Endpoint) hasMoved() bool {
+	all := e.service.Endpoints()
+	if len(all) < 2 || e.window.Calm() {
+		return false
+	}
+	var here, everywhere window.Demand
+	if here.Add(e.window); !here.Surges() {
+		return false
+	}
+	for _, other := range all {
+		everywhere.Add(other.window)
+	}
+	return !everywhere.Surges()
 }
 
 // HasRoom reports whether Enter would find room.

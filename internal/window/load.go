@@ -11,6 +11,7 @@ type load struct {
 	count         float64       // calls in that second
 	others        uint32        // calls counted elsewhere, as of the last turn
 	recent, usual float64       // calls a second
+	normal        float64       // usual, or what others make while that is not known
 }
 
 // takes counts a call that is wanted, and reports whether it may go. An answer was last late so long ago. Others were counted
@@ -22,15 +23,29 @@ func (l *load) takes(now, late time.Duration, c *Caller, others uint32) bool {
 		l.turn(now, over.Seconds())
 	}
 	l.count++
-	usual := l.usual
-	if now-l.since < surgeKnown {
-		usual = c.Usual
+	if l.normal = l.usual; now-l.since < surgeKnown {
+		l.normal = c.Usual
 	}
-	if late > surgeHolds || usual == 0 || l.recent < surges*usual+surgeLeast {
+	if late > surgeHolds || c.Moved || !surge(l.recent, l.normal) {
 		return true
 	}
-	return c.Chance < (usual+surgeLeast)*math.Pow(surgeRises, late.Seconds())/l.recent
+	return c.Chance < (l.normal+surgeLeast)*math.Pow(surgeRises, late.Seconds())/l.recent
 }
+
+func surge(recent, normal float64) bool { return normal > 0 && recent >= surges*normal+surgeLeast }
+
+// Demand is how many calls a second a process wants to make to some endpoints.
+type Demand struct{ recent, normal float64 }
+
+// Add adds those to one endpoint.
+func (d *Demand) Add(w *Window) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	d.recent, d.normal = d.recent+w.load.recent, d.normal+w.load.normal
+}
+
+// Surges reports whether they are several times as many as usual.
+func (d Demand) Surges() bool { return surge(d.recent, d.normal) }
 
 // few reports whether there are so few calls that they are no load, also if some come at once now and then.
 func (l *load) few() bool {

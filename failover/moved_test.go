@@ -1,0 +1,53 @@
+package failover_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+// TestMovedCallsAreNoSurge has five of six pods go down. The last one has room for all calls, but stands still for a moment now and then.
+func TestMovedCallsAreNoSurge(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := failover.Config{Retry: retry.Policy{AttemptTimeout: time.Second}}
+		for i := range 6 {
+			cfg.Endpoints = append(cfg.Endpoints, failover.Endpoint{Name: fmt.Sprint(i)})
+		}
+		g, err := failover.New("payments", cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer g.Close()
+		var all sync.WaitGroup
+		var surged atomic.Int64
+		for start := time.Now(); time.Since(start) < 70*time.Second; time.Sleep(10 * time.Millisecond) {
+			all.Go(func() {
+				err := g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
+					at := time.Since(start)
+					if e.Name != "0" && at > 30*time.Second {
+						return errDown
+					}
+					time.Sleep(5*time.Millisecond + max(600*time.Millisecond-at%(10*time.Second), 0))
+					return nil
+				})
+				if e, ok := errors.AsType[*breaker.OpenError](err); ok && e.Surge {
+					surged.Add(1)
+				}
+			})
+		}
+		all.Wait()
+		if n := surged.Load(); n > 1 { // the one with which the window finds out that there are more
+			t.Errorf("%d calls were refused as a surge", n)
+		}
+	})
+}
