@@ -32,7 +32,8 @@
 //     own path is broken, it is a second at most. Outcomes of an earlier life are dropped.
 //  7. A breaker that has been open for half a second may be hastened, and then lets a probe through.
 //     Each time that such a probe times out, the breaker must be open for twice as long before it
-//     can be hastened again, up to the open time. A Lone breaker is open only for that long.
+//     can be hastened again, up to the open time. A Lone breaker is open only for that long, and for two
+//     seconds at most.
 package simbreaker
 
 import (
@@ -52,6 +53,7 @@ const (
 	ownPath    = .9
 	ownPathIn  = time.Second
 	hastyIn    = 500 * time.Millisecond
+	loneMost   = 2 * time.Second
 )
 
 // Config has the fields of breaker.Config that configure the local rule. The zero value of a field
@@ -348,7 +350,7 @@ func (b *Breaker) openTime(a *coord.Advice) time.Duration {
 	case b.OwnPath(a):
 		return min(b.openFor, ownPathIn)
 	case b.config.Lone:
-		return min(b.openFor, hastyIn<<min(b.hastened, 10))
+		return min(b.openFor, hastyIn<<min(b.hastened, 10), loneMost)
 	}
 	return b.openFor
 }
