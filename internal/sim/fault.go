@@ -17,6 +17,8 @@ type lies struct {
 	verdict func(*wire.VerdictRow)
 	instead func(self string) []byte // returns what is sent instead of a message, or nil to keep the message
 	garble  float64                  // share of its messages in which bits are flipped
+
+	tampered bool
 }
 
 // LieInReports makes the member apply f to every row of its reports. A nil f ends that.
@@ -33,9 +35,14 @@ func (m *Member) SendInstead(f func(self string) []byte) { m.lies.instead = f }
 func (m *Member) Garble(share float64) { m.lies.garble = share }
 
 // Honest reports whether the member sends all its messages unchanged.
-func (m *Member) Honest() bool {
-	return m.lies.report == nil && m.lies.verdict == nil && m.lies.garble == 0 && m.lies.instead == nil
+func (m *Member) Honest() bool { return m.lies.none() }
+
+func (l *lies) none() bool {
+	return l.report == nil && l.verdict == nil && l.garble == 0 && l.instead == nil
 }
+
+// Tampered reports whether the member has ever sent a message while it was not Honest.
+func (m *Member) Tampered() bool { return m.lies.tampered }
 
 // Forged reports whether the content of any message has ever been changed.
 func (w *World) Forged() bool { return w.forged }
@@ -44,6 +51,7 @@ func (w *World) Forged() bool { return w.forged }
 // reports and verdicts: a member that also changed those that it passes on for others would
 // count as several liars.
 func (l *lies) tamper(w *World, self string, data []byte) []byte {
+	l.tampered = l.tampered || !l.none()
 	if l.garble > 0 && w.faultRand.Float64() < l.garble {
 		return garbled(w, data)
 	}
@@ -160,10 +168,13 @@ func (w *World) Jump(m *Member, d time.Duration) {
 func (w *World) Skew(m *Member, rate float64) {
 	w.Tracef("%s's clock runs at %.4f", m.Name, rate)
 	local := m.local(w.now)
-	m.rate = rate
+	m.rate, w.dragged = rate, w.dragged || rate <= .5
 	m.offset = 0
 	m.offset = local - m.local(w.now)
 }
+
+// Dragged reports whether a clock has ever run at half of its speed, or less.
+func (w *World) Dragged() bool { return w.dragged }
 
 // Network returns what currently happens to messages.
 func (w *World) Network() Network { return w.net }

@@ -10,6 +10,7 @@ import (
 type idleTime struct {
 	until   time.Duration // up to when it has been given away
 	refused []refusal
+	gone    float64 // callers who would have gone before their answer, and have not been left out yet
 }
 
 type refusal struct {
@@ -34,7 +35,7 @@ func (s *Server) answers(w *World, m *Member) bool {
 	}
 	at := slices.IndexFunc(s.processes, func(p *Member) bool { return p.alive && !p.paused(w) })
 	return at >= 0 && slices.ContainsFunc(s.service.below.Servers, func(b *Server) bool {
-		return !b.stalled && b.paused <= w.now && b.capacity > 0 && b.Waiting() == 0 && b.answers(w, s.processes[at])
+		return !b.stalled && b.paused <= w.now && b.capacity*b.service.Timeout.Seconds() > float64(len(b.workers)) && b.Waiting() == 0 && b.answers(w, s.processes[at])
 	})
 }
 
@@ -45,6 +46,18 @@ func (s *Server) refused(w *World, m *Member, retry bool) {
 	}
 	s.idled(w)
 	s.idle.refused = append(s.idle.refused, refusal{w.now, 1, retry})
+}
+
+// waits reports whether a caller would still be there after so long.
+func (i *idleTime) waits(s *Service, took, patience time.Duration) bool {
+	if took >= patience {
+		return false
+	}
+	if i.gone += s.HangsUp * float64(took) / float64(s.Timeout); i.gone >= 1 {
+		i.gone--
+		return false
+	}
+	return true
 }
 
 // idled gives away the time in which workers have been idle. It is called before that changes.
@@ -64,7 +77,7 @@ func (s *Server) idled(w *World) {
 				r.left -= float64(w.now-from) * float64(free) / each
 				return
 			}
-			if from = done; max(done-r.at, time.Duration(each)) < patience {
+			if from = done; i.waits(s.service, max(done-r.at, time.Duration(each)), patience) {
 				count := &s.service.Count.Needless
 				if r.retry {
 					count = &s.service.Count.Unretried

@@ -215,7 +215,7 @@ func (c *Checker) advice(w *sim.World, m *sim.Member, p place) {
 		"%s: phi %.4f, retries %v; no two of its stewards' fresh verdicts agree on more than %.4f, %v", m.Name, a.Phi.Float(), a.Mode, phi.Float(), mode)
 	c.check(w, "G3", rests || a.Phi == phi && a.Mode == mode,
 		"%s: phi %.4f, retries %v; the second most restrictive of its stewards' fresh verdicts is %.4f, %v", m.Name, a.Phi.Float(), a.Mode, phi.Float(), mode)
-	c.check(w, "G3", c.unwell || liars(w) > 1 || !m.Honest() || a.Phi == coord.PhiFull,
+	c.check(w, "G3", c.unwell || liars(w) > 1 || !m.Honest() || m.Tampered() || a.Phi == coord.PhiFull,
 		"%s: phi %.4f of an endpoint that has been healthy all the time, with %d member(s) broken", m.Name, a.Phi.Float(), liars(w))
 }
 

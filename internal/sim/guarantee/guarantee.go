@@ -120,17 +120,18 @@ func (c *Checker) Mended(w *sim.World) { c.mended = w.Now() }
 // harmless is the largest share of the calls that may be refused though they would have been answered in time.
 const harmless = .1
 
-// Ended checks what only shows over a whole history. Nobody is promised it where members lie: two stewards that do decide
-// for all.
+// Ended checks what only shows over a whole history. Nobody is promised it where members lie, since two stewards that do decide
+// for all. Nor where a slow clock makes each pause twice as long, or most callers go away, so that the endpoint seems to answer few.
 func (c *Checker) Ended(w *sim.World) {
-	calls, needless := 0, 0
+	calls, needless, excused := 0, 0, w.Forged() || w.Dragged()
 	for _, s := range w.Services() {
+		excused = excused || s.HangsUp > .5
 		calls += s.Count.Firsts
 		for _, n := range s.Count.Needless {
 			needless += n
 		}
 	}
-	c.check(w, "harm", w.Forged() || float64(needless) <= harmless*float64(calls)+unlucky,
+	c.check(w, "harm", excused || float64(needless) <= harmless*float64(calls)+unlucky,
 		"%d of %d calls were refused though they would have been answered in time", needless, calls)
 }
 
