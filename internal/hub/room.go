@@ -77,7 +77,7 @@ func (e *Endpoint) caller(now time.Duration, a *coord.Advice, as Asker) window.C
 		part -= turnPart * as.Turn.Unit(0)
 	}
 	return window.Caller{Strained: a.Phi < coord.PhiFull && a.Coordinated() && a.Evidence.Strained(),
-		Patience: as.Timeout, Chosen: as.Chosen, Retry: as.Retry, Part: part, Answered: a.Answers, Follows: a.Coordinated() && !a.Told,
+		Patience: as.Timeout, Chosen: as.Chosen, Retry: as.Retry, Part: part, Answered: a.Answers, Follows: a.Coordinated() && !a.Told, Fewer: a.Phi < coord.PhiFull,
 		Usual: a.Usual, Fleet: a.Fleet, Only: as.Only, Probes: a.Probes(), Chance: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), Awake: awake.Since(now),
 	}
 }

@@ -142,7 +142,7 @@ func TestNobodyElseIsBlamed(t *testing.T) {
 		say := func(words ...string) func(*Endpoint) {
 			return func(e *Endpoint) {
 				for _, word := range words {
-					e.Excuse()
+					e.Excuse(0)
 					e.Named(clock.Now(), word)
 				}
 			}
