@@ -3,6 +3,9 @@ package breaker
 import (
 	"context"
 	"sync/atomic"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/host"
 )
 
 // Allow is the two-step form of Do, for calls that cannot be wrapped in a function. It
@@ -14,17 +17,17 @@ import (
 // error marked by Neutral, or it counts as a failure.
 func (b *Breaker) Allow() (done func(error), err error) {
 	ctx := context.Background()
-	var begun attempt
-	if err := b.begin(ctx, &begun, 1); err != nil {
-		return nil, b.refused(ctx, &begun, err)
+	var begun host.Attempt
+	if err := begun.Begin(ctx, attempts.Of(ctx), b.record, 1); err != nil {
+		return nil, err
 	}
 	at := &struct {
-		attempt
+		host.Attempt
 		done atomic.Bool
-	}{attempt: begun}
+	}{Attempt: begun}
 	return func(err error) {
 		if !at.done.Swap(true) {
-			_ = b.end(ctx, &at.attempt, err)
+			at.End(ctx, err)
 		}
 	}, nil
 }

@@ -1,19 +1,46 @@
 package breaker
 
 import (
+	"context"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/host"
 	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/rank"
+	"github.com/murmuration-go/murmuration/internal/served"
 )
 
 // machine is a Breaker as a host.Breaker, which documents the methods. They are not for users.
 type machine Breaker
 
-func (m *machine) OwnPath() bool  { return (*Breaker)(m).OwnPath() }
-func (m *machine) State() string  { return (*Breaker)(m).own().String() }
-func (m *machine) NoRetry() error { return m.crowded.get((*Breaker)(m), clock.Now(), false, true) }
+func (m *machine) OwnPath() bool { return (*Breaker)(m).OwnPath() }
+func (m *machine) State() string { return (*Breaker)(m).own().String() }
+
+func (m *machine) Dimmed(a *coord.Advice, c rank.Class, retry bool) error {
+	if retry {
+		return (*Breaker)(m).retriesOff(a)
+	}
+	return dimmed(m.config.Service, m.endpoint, a, c)
+}
+
+func (m *machine) Crowded(now time.Duration, surge, retry bool) error {
+	return m.crowded.get((*Breaker)(m), now, surge, retry)
+}
+
+func (m *machine) Refused(ctx context.Context, refusal error, r *served.Request, timeout time.Duration) {
+	e, ok := refusal.(*OpenError)
+	if r != nil {
+		r.Failed(served.Call{
+			Service: m.record.Owner, Timeout: timeout, Refused: true, Maybe: ok && (e.Surge || e.Source != SourceOperator && e.Evidence.State == "closed"),
+		})
+	}
+	if h := m.config.Hooks.Refused; h != nil && ok {
+		h(ctx, e)
+	}
+}
 
 func (m *machine) Accepts() bool {
 	b, a, now := (*Breaker)(m), m.shared.Advice(), clock.Now()
@@ -47,28 +74,30 @@ func (m *machine) Hasten() bool {
 	return true
 }
 
-// enter asks the local state machine to let a call through. It returns a nil pass if the
-// machine has no say: while the cluster's advice is in force the machine rests, and while
-// an operator has frozen it, it stays as it is.
-func (b *Breaker) enter(a *coord.Advice, now time.Duration) (*pass, error) {
+// Enter returns no pass while the cluster's advice is in force, since the machine then rests. Nor does it while an operator
+// has frozen the machine, which then stays as it is.
+func (m *machine) Enter(a *coord.Advice, t *attempts.Terms, now time.Duration) (_ host.Pass, probe bool, _ error) {
+	b, l := (*Breaker)(m), m.life.Load()
 	if a.Binds() {
-		if l := b.life.Load(); State(l.state.Load()) != Closed && !a.Frozen {
+		if State(l.state.Load()) != Closed && !a.Frozen {
 			b.rest(l)
 		}
-		return nil, nil
+		return nil, false, nil
 	}
-	l := b.life.Load()
 	if p := l.pass.Load(); p != nil && now < p.until && l.era == a.Era && !a.Frozen { // it is closed
-		return p, nil
+		return p, false, nil
 	}
 	if l = b.machine(a, now); a.Frozen {
-		return nil, b.frozen(l, a)
+		return nil, false, b.frozen(l, a)
 	}
 	p := l.enter(now)
 	if p == nil {
-		return nil, l.refuse(now)
+		return nil, false, l.refuse(now)
 	}
-	return p, nil
+	if probe = p.closed == nil; probe {
+		p.attend(t)
+	}
+	return p, probe, nil
 }
 
 // frozen returns the refusal by a local machine that an operator has frozen, or nil if that

@@ -62,7 +62,7 @@ const oldConnections = 5 * time.Second
 
 // judged returns what the local machine is told of an attempt, once the window has been told.
 func (b *Breaker) judged(o coord.Outcome, err error, now time.Duration) coord.Outcome {
-	elsewhere := b.record.Ended != nil && !b.record.Lone.Load()
+	elsewhere := b.record.Service != nil && !b.record.Lone.Load()
 	switch {
 	case o == coord.Failure && !b.config.ruled && !elsewhere && attempts.Broke(err) && b.record.GivenUp.AnsweredWithin(oldConnections, now),
 		o == coord.Slow && b.shared != nil && b.leavesLoad(b.shared.Advice()) && (b.record.Lone.Load() || !b.oneByOne(now)):

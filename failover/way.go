@@ -17,7 +17,7 @@ import (
 // way is the state of one call: where it has been, and what came of that. Package route decides where it goes, and
 // package retry whether it may.
 //
-//	begin ──> clear ──> an attempt ──> succeeded
+//	begin ──> clear ──> an attempt ──> success
 //	            ↑           │
 //	            └── next <──┘──> the call's error
 type way struct {
@@ -49,9 +49,9 @@ func (w *way) begin() {
 	w.step = w.course.Begin(&w.Table, w.routes)
 }
 
-// isHindered reports whether clear may have anything to do. Most attempts need nothing of it.
-func (w *way) isHindered() bool {
-	return w.turned || w.targets[w.step.At].pod != nil || w.below != nil || w.group.HasQuotas()
+// isHindered reports whether clear may have anything to do for an attempt at t. Most attempts need nothing of it.
+func (w *way) isHindered(t *target) bool {
+	return w.turned || t.pod != nil || w.below != nil || w.group.HasQuotas()
 }
 
 // clear waits for what the present attempt needs: the answer of a lookup, and its turn in quotas. Either may move it to another
@@ -92,15 +92,14 @@ func (w *way) trial() time.Duration {
 	return w.Patience(w.routes, w.step.At, limit)
 }
 
-// succeeded ends the call with an attempt that has succeeded.
-func (w *way) succeeded() {
+// recovered notes that the call has succeeded, where earlier attempts or calls may have failed.
+func (w *way) recovered() {
 	if w.group.config.Await > 0 {
 		w.group.notice(nil)
 	}
 	if w.vain > 0 {
 		w.group.shared.Again(w.vain)
 	}
-	w.call.Succeeded()
 }
 
 // next takes in an attempt at t that has failed with err, or was refused unless it ran. It does what has to be done before the

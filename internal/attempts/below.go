@@ -16,22 +16,10 @@ func Below(ctx context.Context, d time.Duration) {
 	}
 }
 
-// WaitedError stands for the success of an attempt whose endpoint has waited for services that it calls. A group gives
-// it to its breaker, which returns nil in its place.
-type WaitedError struct{ For time.Duration }
-
-func (e *WaitedError) Error() string {
-	return "the endpoint has waited for others for " + e.For.String()
-}
-
-// Success returns the error with which an attempt that has succeeded ends for its breaker, mostly nil. A nil Context
-// knows nothing.
-func (c *Context) Success() error {
+// Waited returns what Below has noted. A nil Context knows nothing.
+func (c *Context) Waited() time.Duration {
 	if c == nil {
-		return nil
+		return 0
 	}
-	if d := time.Duration(c.below.Load()); d > 0 {
-		return &WaitedError{d}
-	}
-	return nil
+	return time.Duration(c.below.Load())
 }

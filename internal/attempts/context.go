@@ -45,6 +45,11 @@ var unwaited = &timer{cancel: func() {}}
 // Under a Stopwatch with Bounds set the context has no deadline, because the end of the timeout moves with every
 // Restart.
 func (t *Terms) Begin(call, ctx context.Context, n int, timeout time.Duration) (context.Context, *Context) {
+	return t.BeginAt(clock.Now(), call, ctx, n, timeout)
+}
+
+// BeginAt is Begin for those who have just read the clock.
+func (t *Terms) BeginAt(now time.Duration, call, ctx context.Context, n int, timeout time.Duration) (context.Context, *Context) {
 	if timeout = t.Limit(timeout); n <= 1 && timeout <= 0 {
 		return ctx, nil
 	}
@@ -55,7 +60,7 @@ func (t *Terms) Begin(call, ctx context.Context, n int, timeout time.Duration) (
 		c.marked = true
 	}
 	if n > 1 {
-		c.terms.tier = c.terms.tier.again(n)
+		c.terms.tier = c.terms.tier.again(n, now)
 	}
 	switch w := t.Stopwatch; {
 	case timeout <= 0:
@@ -64,7 +69,7 @@ func (t *Terms) Begin(call, ctx context.Context, n int, timeout time.Duration) (
 		c.Context, bound.cancel = w.bound(c.Context, timeout)
 		c.timer.Store(bound)
 	default:
-		c.until, c.limit, c.terms.bounded = clock.Now()+timeout, timeout, c
+		c.until, c.limit, c.terms.bounded = now+timeout, timeout, c
 	}
 	return c, c
 }

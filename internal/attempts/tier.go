@@ -37,9 +37,9 @@ func (t *tier) now() tier {
 }
 
 // again returns the tier of the n-th attempt of a call that is made within this one, which is not the first.
-func (t *tier) again(n int) tier {
+func (t *tier) again(n int, now time.Duration) tier {
 	next := t.now()
-	next.number, next.previous, next.began = int32(n), int8(min(int(next.previous)+n-1, MaxPrevious)), clock.Now()
+	next.number, next.previous, next.began = int32(n), int8(min(int(next.previous)+n-1, MaxPrevious)), now
 	return next
 }
 

@@ -1,16 +1,20 @@
-// Package host has what a process knows of an endpoint from its own attempts. A breaker writes it, and the group that the breaker
-// belongs to chooses endpoints by it.
+// Package host has what a process knows of an endpoint from its own attempts. Each Attempt writes it, a breaker judges by it, and the
+// group that the breaker belongs to chooses endpoints by it.
 package host
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/coord"
 	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/quantile"
+	"github.com/murmuration-go/murmuration/internal/rank"
+	"github.com/murmuration-go/murmuration/internal/served"
 	"github.com/murmuration-go/murmuration/internal/window"
 )
 
@@ -19,8 +23,12 @@ import (
 // A group makes the Record itself, and gives it to breaker.New as the Cluster. So the breaker shares the group's hold on the
 // service, and takes no further room in the cluster.
 type Record struct {
-	Service *hub.Service                                   // of the group; nil outside of one
-	Ended   func(o coord.Outcome, took, now time.Duration) // tells the group of each attempt; nil outside of one
+	Service *hub.Service // of the group; nil outside of one
+
+	// As the breaker is configured.
+	Owner      string        // the name of what the endpoint belongs to
+	Timeout    time.Duration // of attempts
+	Classifies bool          // even a success has to be judged
 
 	Shared *hub.Endpoint // what all users in this process count, and the advice; nil: local only
 	User   *hub.User     // tells them what only this one knows
@@ -32,19 +40,31 @@ type Record struct {
 	Streak  coord.Streak
 	Losses  Losses
 
-	awayAt atomic.Int64 // when the last attempt did not reach the endpoint; 0 if it did
-	leftAt atomic.Int64 // when a cancelled attempt last counted
+	awayAt    atomic.Int64 // when the last attempt did not reach the endpoint; 0 if it did
+	leftAt    atomic.Int64 // when a cancelled attempt last counted
+	renewedAt atomic.Int64 // when an attempt was last told to use a new connection
 }
 
 // Breaker is what only the state machine of a breaker can say or do.
 type Breaker interface {
 	hub.Own
 
+	// Enter asks it to let an attempt through, and says whether that is the probe. The Pass is nil if it has no say.
+	Enter(a *coord.Advice, t *attempts.Terms, now time.Duration) (p Pass, probe bool, refusal error)
+
+	// Judge returns the outcome of an attempt, and passes on what else its error says.
+	Judge(Ending) coord.Outcome
+
+	// Dimmed returns the refusal of an attempt by advice, and Crowded that of one for which the window has no room.
+	Dimmed(a *coord.Advice, c rank.Class, retry bool) error
+	Crowded(now time.Duration, surge, retry bool) error
+
+	// Refused tells of a refusal: the hook, and the request that is being served, if there is one. timeout is how long the attempt
+	// might have taken.
+	Refused(ctx context.Context, refusal error, r *served.Request, timeout time.Duration)
+
 	// Accepts reports whether it lets diverted attempts through.
 	Accepts() bool
-
-	// NoRetry returns the refusal of a retry for which the window has no room.
-	NoRetry() error
 
 	// Deserted reports whether it is open because nobody listened, as far as the last attempts could tell at once. Then a probe
 	// costs nothing.
@@ -56,6 +76,12 @@ type Breaker interface {
 	// rather than by advice. That time doubles with each hastened probe that times out, up to
 	// OpenTimeout.
 	Hasten() bool
+}
+
+// Pass is the permission of a state machine for an attempt.
+type Pass interface {
+	// End tells how the attempt has ended, once the window has been told.
+	End(o coord.Outcome, err error, start, now time.Duration)
 }
 
 // CoordService implements hub.Cluster.
@@ -81,6 +107,18 @@ func (r *Record) HasRoom(retry bool) bool {
 // Takes reports whether there is room for an attempt that failed or was refused at another endpoint, the caller's home. It counts
 // and reserves nothing.
 func (r *Record) Takes() bool { return r.HasRoom(false) && r.Accepts() }
+
+// NoRetry returns the refusal of a retry for which the window has no room.
+func (r *Record) NoRetry() error { return r.Crowded(clock.Now(), false, true) }
+
+// renewsEvery is how often an attempt is told to use a new connection.
+const renewsEvery = time.Second
+
+// renews reports whether it is time to tell an attempt that.
+func (r *Record) renews(now time.Duration) bool {
+	last := r.renewedAt.Load()
+	return (last == 0 || now-time.Duration(last) >= renewsEvery) && r.renewedAt.CompareAndSwap(last, int64(now))
+}
 
 // Reached notes whether an attempt has reached the endpoint. It has not if its name does not resolve, or nothing listens there.
 func (r *Record) Reached(is bool) {
