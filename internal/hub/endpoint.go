@@ -29,9 +29,9 @@ type Endpoint struct {
 	patient atomic.Int64  // attempts under way that wait by their nature; see Attempt.Patient
 	users   atomic.Pointer[[]*User]
 	classed atomic.Pointer[classed]
-	tally   tally
-	named   named
-	window  *window.Window // of the calls under way
+	tallied atomic.Pointer[tally] // nil until there is something to count
+	named   atomic.Pointer[named] // likewise
+	window  *window.Window        // of the calls under way
 	totals  []totalsShard
 	first   *tagged // of the first tag. Its advice has no Counts, so that endpoints can share it
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/because"
 	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/lazy"
 )
 
 const (
@@ -31,12 +32,20 @@ type said struct {
 	answers uint64
 }
 
+// answers returns what failed answers have said, or nil if none has said anything.
+func (e *Endpoint) answers() *named {
+	if e == nil {
+		return nil
+	}
+	return e.named.Load()
+}
+
 // Named counts a failed answer that has said a word. An empty one says nothing.
 func (e *Endpoint) Named(now time.Duration, word string) {
 	if e == nil || word == "" {
 		return
 	}
-	n := &e.named
+	n := lazy.Get(&e.named)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.all[word] == 0 && len(n.all) >= mostNamed { // an endpoint that makes up names is not worth the room
@@ -58,30 +67,31 @@ func (e *Endpoint) Named(now time.Duration, word string) {
 // Excuse counts a failed answer for which the endpoint is not to blame, since a service below it has failed.
 func (e *Endpoint) Excuse() {
 	if e != nil {
-		e.named.excused.Add(1)
+		lazy.Get(&e.named).excused.Add(1)
 	}
 }
 
 // Excused returns how many such answers there were.
 func (e *Endpoint) Excused() uint64 {
-	if e == nil {
-		return 0
+	if n := e.answers(); n != nil {
+		return n.excused.Load()
 	}
-	return e.named.excused.Load()
+	return 0
 }
 
 // Because returns what the failed answers of the last ten seconds say about whose call failed, the most frequent first.
 func (e *Endpoint) Because(now time.Duration) []coord.Blame {
-	if e == nil {
+	n := e.answers()
+	if n == nil {
 		return nil
 	}
-	e.named.mu.Lock()
-	defer e.named.mu.Unlock()
-	if len(e.named.recent) == 0 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if len(n.recent) == 0 {
 		return nil
 	}
 	sums := map[string]uint64{}
-	for _, s := range e.named.recent {
+	for _, s := range n.recent {
 		if now-s.at < namedFor {
 			sums[s.word] += s.answers
 		}
@@ -105,19 +115,20 @@ func (e *Endpoint) Look(now time.Duration) string {
 
 // BecauseSince returns the same for all answers since an earlier call, which has returned was. The first call gets nil.
 func (e *Endpoint) BecauseSince(was map[string]uint64) (now map[string]uint64, since []coord.Blame) {
-	if e == nil {
+	n := e.answers()
+	if n == nil {
 		return nil, nil
 	}
-	e.named.mu.Lock()
-	defer e.named.mu.Unlock()
-	if len(e.named.all) == 0 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if len(n.all) == 0 {
 		return nil, nil
 	}
-	now, sums := make(map[string]uint64, len(e.named.all)), map[string]uint64{}
-	for word, n := range e.named.all {
-		now[word] = n
-		if n > was[word] {
-			sums[word] = n - was[word]
+	now, sums := make(map[string]uint64, len(n.all)), map[string]uint64{}
+	for word, answers := range n.all {
+		now[word] = answers
+		if answers > was[word] {
+			sums[word] = answers - was[word]
 		}
 	}
 	return now, blames(sums)

@@ -43,7 +43,7 @@ func TestNamed(t *testing.T) {
 	for i := range 100 * mostNamed {
 		e.Named(now, fmt.Sprint("made-up-", i))
 	}
-	if all := e.Because(now); len(all) != coord.MaxBlames || len(e.named.all) > mostNamed || !slices.Equal(all[0].Services, []string{"payments", "ledger"}) {
-		t.Errorf("%d words are kept: %v", len(e.named.all), all)
+	if all := e.Because(now); len(all) != coord.MaxBlames || len(e.answers().all) > mostNamed || !slices.Equal(all[0].Services, []string{"payments", "ledger"}) {
+		t.Errorf("%d words are kept: %v", len(e.answers().all), all)
 	}
 }

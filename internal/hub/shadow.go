@@ -72,14 +72,14 @@ func (e *Endpoint) spares(given *coord.Advice, c rank.Class, retry bool, spread 
 		return !given.Retries()
 	}
 	would := given.Lets(c)
-	return !given.Told && would < coord.PhiFull && !e.Admit(would, e.tally.draw(spread))
+	return !given.Told && would < coord.PhiFull && !e.Admit(would, e.tally().draw(spread))
 }
 
 // spared counts an attempt that would not have been sent, once it has ended.
 func (e *Endpoint) spared(c rank.Class, retry bool, o coord.Outcome) {
-	t := &e.tally.wouldRefuse
+	t := &e.tally().wouldRefuse
 	if retry {
-		t = &e.tally.wouldHold
+		t = &e.tally().wouldHold
 	}
 	switch o {
 	case coord.Neutral:
@@ -94,7 +94,7 @@ func (e *Endpoint) spared(c rank.Class, retry bool, o coord.Outcome) {
 	}
 	e.spareClass(c)
 	if e.service.wouldTake(e) {
-		e.tally.wouldDivert.Add(1)
+		e.tally().wouldDivert.Add(1)
 	}
 }
 
@@ -112,9 +112,9 @@ func (e *Endpoint) moved(c rank.Class, spread uint32) {
 	}
 	switch {
 	case !e.spares(given, c, false, spread):
-		e.tally.wouldSend.Add(1)
+		e.tally().wouldSend.Add(1)
 	case !e.service.wouldTake(e):
-		e.tally.wouldLose.Add(1)
+		e.tally().wouldLose.Add(1)
 	}
 }
 

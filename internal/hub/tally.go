@@ -1,9 +1,11 @@
 package hub
 
 import (
+	"cmp"
 	"sync/atomic"
 
 	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/lazy"
 	"github.com/murmuration-go/murmuration/internal/rank"
 )
 
@@ -13,6 +15,10 @@ type tally struct {
 	wouldDivert, wouldSend, wouldLose  atomic.Uint64
 	drawn                              atomic.Uint32
 }
+
+var noTally tally
+
+func (e *Endpoint) tally() *tally { return lazy.Get(&e.tallied) }
 
 // draw returns a random number. It does not take one from a common source, because a simulation has to
 // repeat its history. So it scrambles spread, and how often it was called.
@@ -32,8 +38,8 @@ func (e *Endpoint) Tally() coord.Tally {
 	if e == nil {
 		return coord.Tally{}
 	}
-	t := &e.tally
 	refused, would := e.refusedByClass() // before all of them, so that they are never more
+	t := cmp.Or(e.tallied.Load(), &noTally)
 	return coord.Tally{
 		Refused: t.refused.Load(), ByBreaker: t.byBreaker.Load(), Held: t.held.Load(), Diverted: t.diverted.Load(),
 		WouldRefuse: t.wouldRefuse.read(), WouldHold: t.wouldHold.read(), WouldDivert: t.wouldDivert.Load(),
@@ -49,7 +55,7 @@ func (e *Endpoint) Refused(c rank.Class, spread uint32) {
 		return
 	}
 	e.Wanted(spread)
-	e.tally.refused.Add(1)
+	e.tally().refused.Add(1)
 	if e.Classed(c, spread); c != rank.Critical {
 		e.classed.Load().refused[rank.Of(c)].Add(1)
 	}
@@ -59,7 +65,7 @@ func (e *Endpoint) Refused(c rank.Class, spread uint32) {
 // RefusedByBreaker counts a first attempt that this process's own breaker has refused.
 func (e *Endpoint) RefusedByBreaker() {
 	if e != nil {
-		e.tally.byBreaker.Add(1)
+		e.tally().byBreaker.Add(1)
 		e.moved(rank.Critical, 0)
 	}
 }
@@ -67,14 +73,14 @@ func (e *Endpoint) RefusedByBreaker() {
 // Held counts a retry that was not made because none are allowed.
 func (e *Endpoint) Held() {
 	if e != nil {
-		e.tally.held.Add(1)
+		e.tally().held.Add(1)
 	}
 }
 
 // Diverted counts a call that left this endpoint, its home, for another one.
 func (e *Endpoint) Diverted() {
 	if e != nil {
-		e.tally.diverted.Add(1)
+		e.tally().diverted.Add(1)
 	}
 }
 
