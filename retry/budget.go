@@ -178,6 +178,16 @@ func (b *Budget) held(to Route) {
 	}
 }
 
+// route returns the Route of a retry for which the caller chooses no endpoint.
+func (b *Budget) route() Route {
+	if b == nil {
+		return Route{}
+	}
+	to := Route{Mode: b.mode(), Latency: b.Latency()}
+	to.Pushback, to.Failing = b.shared.Pushback(clock.Now())
+	return to
+}
+
 // mode returns which retries the cluster allows for the service as a whole.
 func (b *Budget) mode() Mode {
 	if b == nil {
