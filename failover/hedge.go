@@ -5,6 +5,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -31,7 +32,7 @@ type pair[T any] struct {
 
 // hedged is attempt for a first attempt that gets a hedge if it takes long. The hedge goes where
 // a retry would go.
-func hedged[T any](ctx context.Context, g *Group, r *routes, at int, c retry.Call, fn func(context.Context, *Endpoint) (T, error)) pair[T] {
+func hedged[T any](ctx context.Context, terms *attempts.Terms, g *Group, r *routes, at int, c retry.Call, fn func(context.Context, *Endpoint) (T, error)) pair[T] {
 	p := pair[T]{at: at}
 	other, ran := -1, false
 	to := func() (route retry.Route) {
@@ -40,17 +41,18 @@ func hedged[T any](ctx context.Context, g *Group, r *routes, at int, c retry.Cal
 	}
 	//nolint:staticcheck // it is deprecated for programs, since a group does this for them
 	v, hedge, err := retry.Hedged(ctx, &c, &r.targets[at].tail, to, func(ctx context.Context, c *retry.Call) (v T, err error) {
-		if c.Number() > 1 {
-			ctx, taken, err := g.takeNow(ctx, r.targets[other])
-			if err != nil {
+		t, terms, taken := r.targets[at], terms, limits.Call(nil)
+		if c.Number() > 1 { // the hedge, whose context says so
+			t, terms = r.targets[other], attempts.Of(ctx)
+			if ctx, taken, err = g.takeNow(ctx, t); err != nil {
 				return v, err
 			}
 			defer end(taken) // in case fn panics
-			v, ran, err := attempt(ctx, attempts.Of(ctx), g, r.targets[other], c, g.config.Retry.AttemptTimeout, nil, fn)
-			give(taken, ran, err)
-			return v, err
 		}
-		v, ran, err = attempt(ctx, attempts.Of(ctx), g, r.targets[at], c, g.config.Retry.AttemptTimeout, nil, fn)
+		v, sent, err := attempt(ctx, terms, g, t, c, g.config.Retry.AttemptTimeout, nil, fn)
+		if give(taken, sent, err); c.Number() == 1 {
+			ran = sent
+		}
 		return v, err
 	})
 	p.call, p.v, p.ran, p.err = c, v, ran, err
