@@ -14,25 +14,6 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// backlog is a server that does one thing after the other, also for callers who have gone.
-type backlog struct {
-	mu   sync.Mutex
-	free time.Time // when it has done what it has got
-}
-
-func (b *backlog) serve(ctx context.Context, takes time.Duration) error {
-	b.mu.Lock()
-	done := time.Now().Add(max(time.Until(b.free), 0) + takes)
-	b.free = done
-	b.mu.Unlock()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(time.Until(done)):
-		return nil
-	}
-}
-
 // TestCallersWhoGiveUpEarly has callers wait for 800 ms, which no setting says. For 20 s requests take a second in place of 30 ms, so
 // that plain calls would leave each pod with minutes of work.
 func TestCallersWhoGiveUpEarly(t *testing.T) {
@@ -86,7 +67,7 @@ func TestCallersWhoGiveUpEarly(t *testing.T) {
 						all.Go(func() {
 							if tc.around(t.Context(), func(ctx context.Context) error {
 								return g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
-									return tc.within(ctx, func(ctx context.Context) error { return servers[e.Name].serve(ctx, takes) })
+									return tc.within(ctx, func(ctx context.Context) error { return answerIn(ctx, servers[e.Name].add(takes), nil) })
 								})
 							}) != nil {
 								lastFailed.Store(int64(at))
@@ -117,7 +98,7 @@ func TestStrangerWhoGivesUp(t *testing.T) {
 					}
 					defer g.Close()
 					call := func(ctx context.Context, takes time.Duration) error {
-						return g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error { return new(backlog).serve(ctx, takes) })
+						return g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error { return answerIn(ctx, takes, nil) })
 					}
 					var stranger sync.WaitGroup
 					defer stranger.Wait()

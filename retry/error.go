@@ -25,6 +25,7 @@ var ErrSuperseded = fmt.Errorf("retry: this attempt is not needed any more, sinc
 
 var (
 	errNoTime = fmt.Errorf("retry: the deadline leaves no time for another attempt and the wait before it: %w", context.DeadlineExceeded)
+	errFutile = fmt.Errorf("%w, and calls that time out have lately done so again", ErrBudgetExhausted)
 	errPushed = fmt.Errorf("retry: the endpoint asked for a pause in retries, which leaves no time for another attempt before the deadline: %w", context.DeadlineExceeded)
 )
 

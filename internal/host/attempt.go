@@ -66,7 +66,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	} else if deadline, ok := ctx.Deadline(); ok {
 		at.wait = waitUntil(deadline, t)
 	} else {
-		at.wait = Wait{Timeout: joint.DefaultAttemptTimeout, Patience: LongPatience}
+		at.wait = Wait{Timeout: joint.DefaultAttemptTimeout, Unsaid: true}
 	}
 	if refusal != nil {
 		return at.refused(ctx, refusal)
@@ -111,11 +111,7 @@ func waitUntil(deadline time.Time, t *attempts.Terms) Wait {
 		return Wait{Timeout: own, Own: true, Patience: own}
 	}
 	left = max(left, 100*time.Millisecond)
-	w := Wait{Timeout: min(left, 10*time.Second), Cancelled: client, Patience: left}
-	if client {
-		w.Patience = max(left, LongPatience)
-	}
-	return w
+	return Wait{Timeout: min(left, 10*time.Second), Cancelled: client, Unsaid: client, Patience: left}
 }
 
 // telling returns the timeout by which others judge the endpoint. What a client has chosen for its own request is none.
@@ -153,7 +149,7 @@ func (at *Attempt) admit(n int, class rank.Class) error {
 // findRoom counts the attempt in the window of this process, or returns the refusal if there is no room for it.
 func (at *Attempt) findRoom(n int) error {
 	r, now := at.record, at.start
-	as := hub.Asker{Turn: at.terms.Turn(), Retry: n > 1, Only: r.Lone.Load(), Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Spread: Spread(now)}
+	as := hub.Asker{Turn: at.terms.Turn(), Retry: n > 1, Only: r.Lone.Load(), Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Unsaid: at.wait.Unsaid, Spread: Spread(now)}
 	if n <= 1 {
 		as.Class = at.terms.Priority.Class
 	}

@@ -54,20 +54,17 @@ type Wait struct {
 	Timeout   time.Duration // its own timeout, or else what the deadline left, or else a second
 	Own       bool          // it has one of its own
 	Cancelled bool          // it had no deadline, or that was not over, or a client has chosen it
-	Patience  time.Duration // how long its caller waits for an answer that is of use; LongPatience if nobody knows
+	Patience  time.Duration // how long its caller waits for an answer that is of use
+	Unsaid    bool          // the program has not said so: there is no deadline, or a client has chosen it
 }
 
-// Known returns Patience, or 0 if a client has chosen it.
+// Known returns Patience, or 0 if the program has not said it.
 func (w Wait) Known() time.Duration {
-	if w.Cancelled {
+	if w.Unsaid {
 		return 0
 	}
 	return w.Patience
 }
-
-// LongPatience is how long callers are taken to wait who have no deadline, and at least those whose client has chosen it. If it were
-// less, answers that take long by themselves would seem late, and be taken for a queue.
-const LongPatience = 10 * time.Second
 
 // mostMissed is how many attempts may be given up in a row, with no other end between them, before they are evidence
 // even though each was given up too soon by itself. If one call in three is answered in time, such a row comes by

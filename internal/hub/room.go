@@ -25,6 +25,7 @@ type Asker struct {
 	Only    bool // no other endpoint could take it
 	Timeout time.Duration
 	Chosen  bool   // by a client of this process
+	Unsaid  bool   // by the program
 	Spread  uint32 // any number that differs from call to call
 }
 
@@ -77,7 +78,7 @@ func (e *Endpoint) caller(now time.Duration, a *coord.Advice, as Asker) window.C
 		part -= turnPart * as.Turn.Unit(0)
 	}
 	return window.Caller{Strained: a.Phi < coord.PhiFull && a.Coordinated() && a.Evidence.Strained(),
-		Patience: as.Timeout, Chosen: as.Chosen, Retry: as.Retry, Part: part, Answered: a.Answers, Follows: a.Coordinated() && !a.Told, Fewer: a.Phi < coord.PhiFull,
+		Patience: as.Timeout, Chosen: as.Chosen, Unsaid: as.Unsaid, Retry: as.Retry, Part: part, Answered: a.Answers, Follows: a.Coordinated() && !a.Told, Fewer: a.Phi < coord.PhiFull,
 		Usual: a.Usual, Fleet: a.Fleet, Only: as.Only, Probes: a.Probes(), Chance: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), Awake: awake.Since(now),
 	}
 }

@@ -124,8 +124,8 @@ func TestAccountBoundHoldsInEveryWindow(t *testing.T) {
 			case 7, 8:
 				m.now += time.Duration(rapid.Int64Range(0, int64(3*time.Second)).Draw(t, "step"))
 			case 9:
-				a.Succeeded()
-				twin.Succeeded()
+				a.Succeeded(new(Tries))
+				twin.Succeeded(new(Tries))
 				m.ok++
 			case 10:
 				if service == nil {

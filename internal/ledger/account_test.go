@@ -356,7 +356,7 @@ func TestAccountAllocatesNothing(t *testing.T) {
 	a := NewAccount(0, Rules{}, hub.NewService("svc"))
 	if n := testing.AllocsPerRun(100, func() {
 		a.FirstTry(0, all)
-		a.Succeeded()
+		a.Succeeded(new(Tries))
 		if token, ok := a.Take(0, Want{Mode: all}, 0); ok {
 			a.GiveBack(token)
 		}

@@ -44,7 +44,7 @@ func TestEarns(t *testing.T) {
 			if where == "alone" {
 				want = 0
 			}
-			if got := earned(a, a.Succeeded); !near(got, want) {
+			if got := earned(a, func() { a.Succeeded(new(Tries)) }); !near(got, want) {
 				t.Errorf("%s, %s: a success earns %v, want %v", tt.name, where, got, want)
 			}
 		}

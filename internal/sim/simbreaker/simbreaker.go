@@ -26,7 +26,7 @@
 //  4. While advice binds the member, every attempt is allowed and none is counted. When the Era of
 //     the advice has changed, a new life begins: closed, with empty counters.
 //  5. A new life also begins if a probe has taken longer than both the open time and ten seconds,
-//     or if nobody has asked an open breaker for a minute after its open time. Such a life is
+//     or if nobody has asked an open breaker for a minute after its open time, or 20 s in a group. Such a life is
 //     wary: the breaker opens at any failure until an attempt that it allowed succeeds.
 //  6. The open time is OpenTimeout plus up to a tenth, drawn once in each life. If the member's
 //     own path is broken, it is a second at most. Outcomes of an earlier life are dropped.
@@ -47,13 +47,14 @@ import (
 
 // These constants have the values of the unexported constants of package breaker.
 const (
-	stuckAfter = 10 * time.Second
-	expires    = time.Minute
-	settle     = 2 * time.Second
-	ownPath    = .9
-	ownPathIn  = time.Second
-	hastyIn    = 500 * time.Millisecond
-	loneMost   = 2 * time.Second
+	stuckAfter     = 10 * time.Second
+	expires        = time.Minute
+	expiresInGroup = 20 * time.Second
+	settle         = 2 * time.Second
+	ownPath        = .9
+	ownPathIn      = time.Second
+	hastyIn        = 500 * time.Millisecond
+	loneMost       = 2 * time.Second
 )
 
 // Config has the fields of breaker.Config that configure the local rule. The zero value of a field
@@ -65,7 +66,8 @@ type Config struct {
 	FailureRatio        float64       // default 0.8, at most 1
 	ConsecutiveFailures int           // default 10, if they are unlikely to be chance; negative turns the rule off
 
-	Lone bool // no other endpoint could take the calls, and OpenTimeout is the default
+	InGroup bool // it is that of a failover.Group
+	Lone    bool // no other endpoint could take the calls, and OpenTimeout is the default
 
 	// OneByOne reports whether the process makes one call after the other, so that its window has room for all. nil: it does not.
 	OneByOne func(now time.Duration) bool
@@ -312,7 +314,7 @@ func (c *Config) tripped(ratio float64, n counts, r *coord.Rows) bool {
 // the machine has been open and nobody has asked it for too long. See rules 4 and 5.
 func (b *Breaker) renew(now time.Duration, era uint64) {
 	stuck := b.state == HalfOpen && b.probing && now-b.probeAt > max(b.openFor, stuckAfter) ||
-		b.state == Open && now-b.since > b.openFor+expires
+		b.state == Open && (now-b.since > b.openFor+expires || b.config.InGroup && now-b.since > b.openFor+expiresInGroup)
 	if era > b.era || stuck {
 		b.begin(now, max(b.era, era), era <= b.era)
 	}

@@ -1,0 +1,226 @@
+package failover_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+// day is calls at random times, and what pods do with them.
+type day struct {
+	pods     int           // 1 if 0
+	rate     float64       // calls a second
+	timeout  time.Duration // the AttemptTimeout
+	deadline func(request) time.Duration
+	serve    func(context.Context, request) error
+	from, to time.Duration // the calls that begin between these count
+}
+
+type request struct {
+	at   time.Duration // when the attempt is sent
+	luck float64       // in [0, 1), and the same for all attempts of a call
+	pod  *backlog
+}
+
+// troubled reports whether it is sent in the 20 s of the fault.
+func (r request) troubled() bool { return 40*time.Second < r.at && r.at < time.Minute }
+
+// work takes so long during the fault, and otherwise 30 ms. It returns when the pod will have done it.
+func (r request) work(troubled time.Duration) time.Duration {
+	if r.troubled() {
+		return r.pod.add(troubled)
+	}
+	return r.pod.add(30 * time.Millisecond)
+}
+
+// backlog does one thing after the other, also for callers who have gone.
+type backlog struct {
+	mu   sync.Mutex
+	free time.Time
+}
+
+func (w *backlog) add(takes time.Duration) time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	takes += max(time.Until(w.free), 0)
+	w.free = time.Now().Add(takes)
+	return takes
+}
+
+func answerIn(ctx context.Context, d time.Duration, err error) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return err
+	}
+}
+
+// wants fails unless at least this share of the calls succeeds.
+func (s day) wants(t *testing.T, least float64) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg, pods := failover.Config{Retry: retry.Policy{AttemptTimeout: s.timeout}}, map[string]*backlog{}
+		for i := range max(s.pods, 1) {
+			cfg.Endpoints = append(cfg.Endpoints, failover.Endpoint{Name: fmt.Sprint(i)})
+			pods[fmt.Sprint(i)] = new(backlog)
+		}
+		g, err := failover.New("payments", cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer g.Close()
+		var all sync.WaitGroup
+		var mu sync.Mutex
+		var ok, calls float64
+		start, r := time.Now(), rand.New(rand.NewPCG(1, 2))
+		for time.Since(start) < s.to {
+			time.Sleep(time.Duration(r.ExpFloat64() * float64(time.Second) / s.rate))
+			at, luck := time.Since(start), r.Float64()
+			all.Go(func() {
+				ctx := t.Context()
+				if s.deadline != nil {
+					var cancel context.CancelFunc
+					ctx, cancel = context.WithTimeout(ctx, s.deadline(request{at: at, luck: luck}))
+					defer cancel()
+				}
+				err := g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
+					return s.serve(ctx, request{time.Since(start), luck, pods[e.Name]})
+				})
+				mu.Lock()
+				defer mu.Unlock()
+				if at >= s.from {
+					if calls++; err == nil {
+						ok++
+					}
+				}
+			})
+		}
+		all.Wait()
+		if ok/calls < least {
+			t.Errorf("%.2f of the calls from %v to %v succeed, want %.2f", ok/calls, s.from, s.to, least)
+		}
+	})
+}
+
+func always(d time.Duration) func(request) time.Duration {
+	return func(request) time.Duration { return d }
+}
+
+// TestLongAnswers: nothing is wrong: answers take 8 to 24 s whatever the load, as those of a language model do, and callers have no deadline.
+func TestLongAnswers(t *testing.T) {
+	t.Parallel()
+	day{rate: 5, from: time.Minute, to: 5 * time.Minute, serve: func(ctx context.Context, r request) error {
+		return answerIn(ctx, 8*time.Second+time.Duration(r.luck*float64(16*time.Second)), nil)
+	}}.wants(t, .95)
+}
+
+// TestBlackHoleIsOver: what is sent during the fault is lost. From its end on the server answers at once.
+func TestBlackHoleIsOver(t *testing.T) {
+	t.Parallel()
+	for _, timeout := range []time.Duration{0, 10 * time.Second, 30 * time.Second} {
+		t.Run(fmt.Sprint(timeout), func(t *testing.T) {
+			day{rate: 20, timeout: timeout, from: time.Minute, to: 90 * time.Second, serve: func(ctx context.Context, r request) error {
+				if r.troubled() {
+					return answerIn(ctx, time.Minute, errors.New("connection timed out"))
+				}
+				return answerIn(ctx, 30*time.Millisecond, nil)
+			}}.wants(t, .85)
+		})
+	}
+}
+
+// TestSomeAnswersPassTheQueue: one request in five is answered from a cache, and passes the queue in which all others wait.
+func TestSomeAnswersPassTheQueue(t *testing.T) {
+	t.Parallel()
+	day{rate: 20, deadline: always(time.Second), from: 2 * time.Minute, to: 3 * time.Minute, serve: func(ctx context.Context, r request) error {
+		if r.luck < .2 {
+			return answerIn(ctx, 5*time.Millisecond, nil)
+		}
+		return answerIn(ctx, r.work(300*time.Millisecond), nil)
+	}}.wants(t, .7)
+}
+
+// TestSomeDeadlinesAreLong: callers wait for a second, but one in twenty for 30. During the fault requests take a second.
+func TestSomeDeadlinesAreLong(t *testing.T) {
+	t.Parallel()
+	day{rate: 20, from: 150 * time.Second, to: 3 * time.Minute,
+		deadline: func(r request) time.Duration {
+			if r.luck < .05 {
+				return 30 * time.Second
+			}
+			return time.Second
+		},
+		serve: func(ctx context.Context, r request) error { return answerIn(ctx, r.work(time.Second), nil) },
+	}.wants(t, .9)
+}
+
+// TestGatewayTimeout: a proxy before each pod answers 504 after a second, and the pod works on.
+func TestGatewayTimeout(t *testing.T) {
+	t.Parallel()
+	for i := range 2 { // it depends on chance
+		day{pods: 3, rate: 50 + float64(i), from: 90 * time.Second, to: 150 * time.Second, serve: func(ctx context.Context, r request) error {
+			if takes := r.work(time.Duration(r.luck * float64(600*time.Millisecond))); takes < time.Second {
+				return answerIn(ctx, takes, nil)
+			}
+			return answerIn(ctx, time.Second, errors.New("504"))
+		}}.wants(t, .9)
+	}
+}
+
+// TestSomeRequestsNeverMakeIt: one request in twenty takes longer than its timeout, wherever and however often it is sent.
+func TestSomeRequestsNeverMakeIt(t *testing.T) {
+	t.Parallel()
+	var mu sync.Mutex
+	sent := map[float64]int{}
+	day{rate: 30, timeout: time.Second, to: 2 * time.Minute, serve: func(ctx context.Context, r request) error {
+		if r.luck >= .05 {
+			return answerIn(ctx, 30*time.Millisecond, nil)
+		}
+		mu.Lock()
+		sent[r.luck]++
+		mu.Unlock()
+		return answerIn(ctx, 3*time.Second, nil)
+	}}.wants(t, .93)
+	all := 0
+	for _, n := range sent {
+		all += n
+	}
+	if each := float64(all) / float64(len(sent)); each > 1.4 {
+		t.Errorf("each of them is sent %.1f times", each)
+	}
+}
+
+// TestBatchAfterAnOutage: calls come fifty at a time, once a minute. One batch fails, and the server is well for the next.
+func TestBatchAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g, err := failover.New("payments", failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer g.Close()
+		for _, answer := range []error{nil, errDown, nil} {
+			var batch sync.WaitGroup
+			for range 50 {
+				batch.Go(func() {
+					err := g.Do(t.Context(), func(ctx context.Context, _ failover.Endpoint) error {
+						return answerIn(ctx, 30*time.Millisecond, answer)
+					})
+					if answer == nil && err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			batch.Wait()
+			time.Sleep(time.Minute)
+		}
+	})
+}
