@@ -9,8 +9,8 @@ import (
 const (
 	guess      = 10 * time.Second       // how long callers wait who do not say: with less, answers that take long by nature seem late
 	guessTimes = 4                      // times the usual answer that they wait at least
-	briefly    = 100 * time.Millisecond // who waits for less says nothing about others
 	guessFirst = 30 * time.Second       // how long they wait before anything has been answered
+	briefly    = 100 * time.Millisecond // who waits for less says nothing about others
 
 	lull    = 10 // times the usual time between two answers, without any: that is chance once in 20,000 answers
 	gaps    = 16 // answers over which that time is taken
