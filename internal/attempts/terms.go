@@ -104,7 +104,7 @@ func (t *Terms) Limit(configured time.Duration) time.Duration {
 // WithHedge marks a context as belonging to a hedge: an attempt that is sent while another one
 // of the same call is under way.
 func WithHedge(ctx context.Context) context.Context {
-	return With(ctx, func(t *Terms) { t.tier.hedges++ })
+	return With(ctx, func(t *Terms) { t.tier.hedges.deepen() })
 }
 
 // IsHedge reports whether the attempt with context ctx is a hedge of the call that was made
@@ -117,7 +117,7 @@ func IsHedge(ctx, call context.Context) bool {
 // WithProbe returns the context of an attempt with which a breaker tests whether its endpoint has recovered.
 func WithProbe(ctx context.Context) context.Context {
 	c := &Context{Context: ctx, terms: *Of(ctx)}
-	c.terms.tier.probes++
+	c.terms.tier.probes.deepen()
 	return c
 }
 

@@ -52,3 +52,15 @@ func TestTermsAddUp(t *testing.T) {
 		t.Errorf("at first they are %+v", is)
 	}
 }
+
+// A consumer that connects again from within its last attempt nests contexts without end.
+func TestDeepHedgesAndProbes(t *testing.T) {
+	call := t.Context()
+	for depth := 1; depth < 600; depth++ {
+		ctx := WithProbe(WithHedge(call))
+		if !IsHedge(ctx, call) || !IsProbe(ctx, call) || IsHedge(ctx, ctx) || IsProbe(ctx, ctx) {
+			t.Fatalf("at depth %d: hedge %t, probe %t", depth, IsHedge(ctx, call), IsProbe(ctx, call))
+		}
+		call = ctx
+	}
+}

@@ -3,6 +3,7 @@ package attempts
 import (
 	"cmp"
 	"context"
+	"math"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/clock"
@@ -15,7 +16,7 @@ const MaxPrevious = 10
 
 // tier says which attempt of a call a context belongs to.
 type tier struct {
-	hedges, probes uint8 // within how many of them the context is; see IsHedge
+	hedges, probes depth // within how many of them the context is; see IsHedge
 
 	// The rest counts only for a while; see now.
 	previous int8          // how many attempts came before, in tiers further up as well
@@ -23,6 +24,12 @@ type tier struct {
 	number   int32         // of the attempt; 0 if there is none after the first
 	began    time.Duration // by clock.Now; 0 if nothing came before
 }
+
+// depth is within how many hedges, or probes, a context is. Only two things matter: whether that is 0, and whether it differs from the depth
+// of the call. So after 255 it goes on with 1.
+type depth uint8
+
+func (d *depth) deepen() { *d = *d%math.MaxUint8 + 1 }
 
 // repeating is for how long an attempt does again what those before it did. What it does later is new: a consumer that
 // has connected again may go on for days, and so may a stream.
