@@ -50,10 +50,9 @@ func patient(t *attempts.Terms) bool { return t.Stopwatch != nil || t.LongPoll }
 // Begin begins the n-th attempt of a call (see breaker.DoAttempt), unless the cluster, the window or the state machine refuses it.
 // at must be the zero Attempt, and t the Terms of ctx.
 func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n int) (refusal error) {
-	at.record, at.terms = r, t
 	shared, class := r.Shared, rank.Critical
 	a := shared.Advice()
-	if at.advice = a; n == 1 {
+	if at.record, at.terms, at.advice = r, t, a; n == 1 {
 		class = t.Priority.Class
 	}
 	if n != 1 || !a.Told && a.Phi < coord.PhiFull {
