@@ -20,14 +20,21 @@ func (m *machine) OwnPath() bool { return (*Breaker)(m).OwnPath() }
 func (m *machine) State() string { return (*Breaker)(m).own().String() }
 
 func (m *machine) Dimmed(a *coord.Advice, c rank.Class, retry bool) error {
-	if retry {
-		return (*Breaker)(m).retriesOff(a)
+	if !retry {
+		if err := a.RefusalOf(c); err != nil {
+			return err
+		}
+		return dimmed(m.config.Service, m.endpoint, a, c) // the advice was published before the cluster could prepare refusals
 	}
-	return dimmed(m.config.Service, m.endpoint, a, c)
-}
-
-func (m *machine) Crowded(now time.Duration, surge, retry bool) error {
-	return m.crowded.get((*Breaker)(m), now, surge, retry)
+	by := a
+	if !a.InForce() && a.Shaky != nil {
+		by = a.Shaky
+	}
+	e := dimmed(m.config.Service, m.endpoint, by, rank.Critical).(*OpenError)
+	if e.Retry = true; a.RetriesOff != nil {
+		e.Source, e.Age, e.Evidence, e.Override = SourceOperator, max(clock.Now()-a.RetriesOffAt, 0), Evidence{}, a.RetriesOff
+	}
+	return e
 }
 
 func (m *machine) Refused(ctx context.Context, refusal error, r *served.Request, timeout time.Duration) {

@@ -12,7 +12,8 @@ import (
 // crowded has the refusals for calls that find no room. Each is prepared for many calls.
 type crowded [3]atomic.Pointer[refusal]
 
-func (c *crowded) get(b *Breaker, now time.Duration, surge, retry bool) error {
+func (m *machine) Crowded(now time.Duration, surge, retry bool) error {
+	b, c := (*Breaker)(m), &m.crowded
 	at := &c[0]
 	if surge {
 		at = &c[1]

@@ -44,12 +44,7 @@ var unwaited = &timer{cancel: func() {}}
 //
 // Under a Stopwatch with Bounds set the context has no deadline, because the end of the timeout moves with every
 // Restart.
-func (t *Terms) Begin(call, ctx context.Context, n int, timeout time.Duration) (context.Context, *Context) {
-	return t.BeginAt(clock.Now(), call, ctx, n, timeout)
-}
-
-// BeginAt is Begin for those who have just read the clock.
-func (t *Terms) BeginAt(now time.Duration, call, ctx context.Context, n int, timeout time.Duration) (context.Context, *Context) {
+func (t *Terms) Begin(call, ctx context.Context, n int, timeout, now time.Duration) (context.Context, *Context) {
 	if timeout = t.Limit(timeout); n <= 1 && timeout <= 0 {
 		return ctx, nil
 	}

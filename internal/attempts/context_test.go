@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/clock"
 )
 
 // TestBounded checks that the context always behaves like that of context.WithTimeoutCause,
@@ -29,7 +31,7 @@ func TestBounded(t *testing.T) {
 					if end == "the caller's time" {
 						d = time.Hour
 					}
-					b, own := Of(parent).Begin(parent, parent, 1, d)
+					b, own := Of(parent).Begin(parent, parent, 1, d, clock.Now())
 					defer own.End()
 					want, stop := context.WithTimeoutCause(parent, d, ErrTimeout)
 					defer stop()
@@ -57,7 +59,7 @@ func TestBounded(t *testing.T) {
 		}
 	}
 	if n := testing.AllocsPerRun(100, func() {
-		_, own := Of(t.Context()).Begin(t.Context(), t.Context(), 1, time.Hour)
+		_, own := Of(t.Context()).Begin(t.Context(), t.Context(), 1, time.Hour, clock.Now())
 		own.End()
 	}); n > 1 {
 		t.Errorf("%v allocations", n)
@@ -69,17 +71,17 @@ func TestBounded(t *testing.T) {
 func TestOneContext(t *testing.T) {
 	call := t.Context()
 	if n := testing.AllocsPerRun(100, func() {
-		_, own := Of(call).Begin(call, WithProbe(call), 3, time.Hour)
+		_, own := Of(call).Begin(call, WithProbe(call), 3, time.Hour, clock.Now())
 		own.End()
 	}); n > 1 {
 		t.Errorf("%v allocations", n)
 	}
 	for name, timeout := range map[string]time.Duration{"bounded": time.Hour, "endless": 0} {
-		ctx, own := Of(call).Begin(call, WithProbe(call), 3, timeout)
+		ctx, own := Of(call).Begin(call, WithProbe(call), 3, timeout, clock.Now())
 		if !IsProbe(ctx, call) || Of(ctx).Number() != 3 || Of(ctx).Previous() != 2 {
 			t.Errorf("%s: probe %v, attempt %d after %d others", name, IsProbe(ctx, call), Of(ctx).Number(), Of(ctx).Previous())
 		}
-		within, its := Of(ctx).Begin(ctx, ctx, 2, time.Minute)
+		within, its := Of(ctx).Begin(ctx, ctx, 2, time.Minute, clock.Now())
 		its.End()
 		if ctx.Err() != nil || within.Err() == nil || Of(ctx).Number() != 3 || Of(within).Previous() != 3 || IsProbe(within, ctx) {
 			t.Errorf("%s: the call within it is not a call of its own", name)
@@ -93,7 +95,7 @@ func TestOneContext(t *testing.T) {
 // TestEndsForAllWhoWait checks that those who begin to wait at the same time, and while the attempt ends, get the same channel.
 func TestEndsForAllWhoWait(t *testing.T) {
 	for range 1000 {
-		ctx, own := Of(t.Context()).Begin(t.Context(), t.Context(), 1, time.Hour)
+		ctx, own := Of(t.Context()).Begin(t.Context(), t.Context(), 1, time.Hour, clock.Now())
 		var done [2]<-chan struct{}
 		var all sync.WaitGroup
 		all.Go(func() { done[0] = ctx.Done() })

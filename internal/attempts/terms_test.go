@@ -3,6 +3,8 @@ package attempts
 import (
 	"context"
 	"testing"
+
+	"github.com/murmuration-go/murmuration/internal/clock"
 )
 
 func TestNumber(t *testing.T) {
@@ -31,7 +33,7 @@ func TestWhoseHedge(t *testing.T) {
 }
 
 func nth(ctx context.Context, n int) context.Context {
-	ctx, _ = Of(ctx).Begin(ctx, ctx, n, 0)
+	ctx, _ = Of(ctx).Begin(ctx, ctx, n, 0, clock.Now())
 	return ctx
 }
 

@@ -18,12 +18,16 @@ import (
 
 // Attempt is one attempt at an endpoint, and has what its outcome is counted in. A breaker and a group make theirs alike:
 //
-//	Begin ──> Context, Bound ──> the attempt is sent ──> End, or Abandon after a panic
+//	Begin ──> Context ──> the attempt is sent ──> End, or Abandon after a panic
 //
 // Each healthy call comes through here, and a function call costs a twentieth of what reading the clock does. So what only some
 // attempts need stands behind a condition.
 type Attempt struct {
-	Calls *hub.Calls // in which a group counts it until it ends; may be nil
+	// What a group has it hold until it ends. Either may be nil.
+	Calls *hub.Calls
+	Own   *attempts.Context
+
+	Start time.Duration // by clock.Now
 
 	// End sets these.
 	Outcome coord.Outcome
@@ -32,10 +36,8 @@ type Attempt struct {
 
 	record *Record
 	terms  *attempts.Terms
-	advice *coord.Advice     // under which it was sent
-	pass   Pass              // nil if the state machine has no say
-	own    *attempts.Context // nil unless it was bound
-	start  time.Duration
+	advice *coord.Advice // under which it was sent
+	pass   Pass          // nil if the state machine has no say
 	counts hub.Attempt
 	wait   Wait
 	room   window.Sent
@@ -72,7 +74,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	}
 	now := clock.Now()
 	room, ok := shared.Counted(now)
-	if at.start, at.room = now, room; !ok && !patient(t) {
+	if at.Start, at.room = now, room; !ok && !patient(t) {
 		if refusal = at.findRoom(n); refusal != nil {
 			return at.refused(ctx, refusal)
 		}
@@ -143,15 +145,12 @@ func (at *Attempt) admit(n int, class rank.Class) error {
 		return nil
 	}
 	r.Shared.Refused(class, random>>16)
-	if err := a.RefusalOf(class); err != nil {
-		return err
-	}
-	return r.Dimmed(a, class, false) // the advice was published before the cluster could prepare refusals
+	return r.Dimmed(a, class, false)
 }
 
 // findRoom counts the attempt in the window of this process, or returns the refusal if there is no room for it.
 func (at *Attempt) findRoom(n int) error {
-	r, now := at.record, at.start
+	r, now := at.record, at.Start
 	as := hub.Asker{Turn: at.terms.Turn(), Retry: n > 1, Only: r.Lone.Load(), Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Spread: Spread(now)}
 	if n <= 1 {
 		as.Class = at.terms.Priority.Class
@@ -183,9 +182,15 @@ func (at *Attempt) Context(ctx context.Context) context.Context {
 	return ctx
 }
 
+// renewsEvery is how often an attempt is told to use a new connection.
+const renewsEvery = time.Second
+
 func (at *Attempt) marked(ctx context.Context) context.Context {
-	if r := at.record; (at.probe || r.Shared.Window(at.start).Silent) && r.renews(at.start) {
-		ctx = attempts.WithRenew(ctx)
+	if r := at.record; at.probe || r.Shared.Window(at.Start).Silent {
+		last := r.renewedAt.Load()
+		if (last == 0 || at.Start-time.Duration(last) >= renewsEvery) && r.renewedAt.CompareAndSwap(last, int64(at.Start)) {
+			ctx = attempts.WithRenew(ctx)
+		}
 	}
 	if at.probe {
 		ctx = attempts.WithProbe(ctx)
@@ -193,44 +198,29 @@ func (at *Attempt) marked(ctx context.Context) context.Context {
 	return ctx
 }
 
-// Bound gives the attempt a number and a timeout in its context; see attempts.Terms.Begin. ctx is the result of Context for call.
-func (at *Attempt) Bound(call, ctx context.Context, n int, timeout time.Duration) context.Context {
-	ctx, at.own = at.terms.BeginAt(at.start, call, ctx, n, timeout)
-	return ctx
-}
-
-// Left returns how much is left of the timeout that Bound has set, or false if there is none.
-func (at *Attempt) Left() (time.Duration, bool) {
-	if at.own == nil {
-		return 0, false
-	}
-	left, _, ok := at.own.Bounded()
-	return left, ok
-}
-
 // release gives back what the attempt holds while it is under way.
 func (at *Attempt) release() {
-	at.own.End()
+	at.Own.End()
 	at.Calls.End()
-	at.own, at.Calls = nil, nil
+	at.Own, at.Calls = nil, nil
 }
 
 // End counts how the attempt has ended. ctx is the context of its caller.
 func (at *Attempt) End(ctx context.Context, err error) {
 	r, t := at.record, at.terms
 	var below time.Duration // for how long the endpoint has waited for services that it calls
-	if at.own != nil || at.Calls != nil {
+	if at.Own != nil || at.Calls != nil {
 		if err == nil {
-			below = at.own.Waited()
+			below = at.Own.Waited()
 		}
 		at.release()
 	}
-	took := t.Stopwatch.Between(at.start, clock.Now())
-	now, stood := at.start+took, false
+	took := t.Stopwatch.Took(at.Start, clock.Now())
+	now, stood := at.Start+took, false
 	if took >= served.Long {
 		lost := awake.Lost(took)
 		if took -= lost; took >= served.Long {
-			t.Request().Waited(at.start, now)
+			t.Request().Waited(at.Start, now)
 		}
 		stood = lost > took
 	}
@@ -251,7 +241,7 @@ func (at *Attempt) End(ctx context.Context, err error) {
 	at.count(err)
 	if o == coord.Success {
 		r.GivenUp.Succeeded(now)
-		if !r.Latency.Warm() || Spread(at.start)&15 == 0 {
+		if !r.Latency.Warm() || Spread(at.Start)&15 == 0 {
 			at.learn(ctx, took)
 		}
 	}
@@ -259,16 +249,13 @@ func (at *Attempt) End(ctx context.Context, err error) {
 
 // Abandon counts a failure unless End has counted the attempt: its function has panicked or ended its goroutine, or Classify has.
 func (at *Attempt) Abandon() {
-	if !at.over {
-		at.abandon()
+	if at.over {
+		return
 	}
-}
-
-func (at *Attempt) abandon() {
 	at.release()
 	now := clock.Now()
 	at.record.Reached(true)
-	at.Outcome, at.Took, at.Ended = coord.Failure, now-at.start, now
+	at.Outcome, at.Took, at.Ended = coord.Failure, now-at.Start, now
 	at.count(nil)
 }
 
@@ -282,7 +269,7 @@ func (at *Attempt) count(err error) {
 		r.Shared.Over(at.Ended, at.room, o, took, at.wait.Known())
 	}
 	if at.pass != nil {
-		at.pass.End(o, err, at.start, at.Ended)
+		at.pass.End(o, err, at.Start, at.Ended)
 	}
 }
 

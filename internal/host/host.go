@@ -111,15 +111,6 @@ func (r *Record) Takes() bool { return r.HasRoom(false) && r.Accepts() }
 // NoRetry returns the refusal of a retry for which the window has no room.
 func (r *Record) NoRetry() error { return r.Crowded(clock.Now(), false, true) }
 
-// renewsEvery is how often an attempt is told to use a new connection.
-const renewsEvery = time.Second
-
-// renews reports whether it is time to tell an attempt that.
-func (r *Record) renews(now time.Duration) bool {
-	last := r.renewedAt.Load()
-	return (last == 0 || now-time.Duration(last) >= renewsEvery) && r.renewedAt.CompareAndSwap(last, int64(now))
-}
-
 // Reached notes whether an attempt has reached the endpoint. It has not if its name does not resolve, or nothing listens there.
 func (r *Record) Reached(is bool) {
 	if !is {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/lifetime"
 )
 
@@ -18,7 +19,7 @@ var errLate = errors.New("late")
 // loops make contexts of a retry loop that end after a second.
 var loops = map[string]func(ctx context.Context) (context.Context, func()){
 	"bounded": func(ctx context.Context) (context.Context, func()) {
-		ctx, own := attempts.Of(ctx).Begin(ctx, ctx, 1, time.Second)
+		ctx, own := attempts.Of(ctx).Begin(ctx, ctx, 1, time.Second, clock.Now())
 		return ctx, own.End
 	},
 	"any other": func(ctx context.Context) (context.Context, func()) {
