@@ -24,12 +24,12 @@ var ratios = []struct {
 	{"healthy call", healthy, "murmuration", "failsafe", "", 5_000, .3, 0},
 	{"healthy call", healthy, "murmuration", "failsafe-simple-breaker", "", 5_000, .3, 0},
 	{"healthy call to one of 64 endpoints", siblings, "64 endpoints", "2 endpoints", "", 20_000, 1.6, 0},
-	{"healthy call with a timeout", healthy, "murmuration-attempt-timeout", "gobreaker", "", 20_000, 2.5, 1},
+	{"healthy call with a timeout", healthy, "murmuration-attempt-timeout", "gobreaker", "", 20_000, 2.3, 1},
 	{"call refused by the cluster", refused, "murmuration-dimmed", "gobreaker", "", 20_000, 1.6, 0},
 	{"call refused by the local breaker", refused, "murmuration-open", "gobreaker", "", 20_000, 2.1, 0},
 	{"retried call", retried, "murmuration", "failsafe", "", 2_000, .8, 2},
 	{"HTTP over a stub", stubbed(), "murmuration", "failsafe", "base", 2_000, .9, 2},
-	{"gRPC over a stub", unstarted(), "murmuration", "failsafe", "base", 2_000, .9, 4},
+	{"gRPC over a stub", unstarted(), "murmuration", "failsafe", "base", 2_000, .65, 4},
 	{"healthy call with a class", healthy, "murmuration-class", "murmuration", "", 20_000, 1.3, 0},
 }
 
