@@ -19,6 +19,11 @@ func decisive(fresh []*held, a *coord.Advice) (by *held) {
 			by = h
 		}
 	}
+	for _, h := range fresh { // a steward that has just been appointed goes by the others
+		if by != nil && by.row.Outcomes == 0 && by.row.Phi < coord.PhiFull && h.row.Phi < coord.PhiFull {
+			by = h
+		}
+	}
 	return by
 }
 
