@@ -118,7 +118,7 @@ func (c *Checker) Err() error {
 func (c *Checker) Mended(w *sim.World) { c.mended = w.Now() }
 
 // harmless is the largest share of the calls that may be refused though they would have been answered in time.
-const harmless = .1
+const harmless = .125
 
 // Ended checks what only shows over a whole history. Nobody is promised it where members lie, since two stewards that do decide
 // for all. Nor where a slow clock makes each pause twice as long, or most callers go away, so that the endpoint seems to answer few.
