@@ -1,0 +1,9 @@
+package script_test
+
+import (
+	"testing"
+
+	"github.com/murmuration-go/murmuration/internal/slow"
+)
+
+func TestMain(m *testing.M) { slow.Computing(m) }
