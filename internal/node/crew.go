@@ -65,7 +65,7 @@ func (n *Node) follows(s *service, row *wire.VerdictRow) bool {
 
 // step lets the law take its step for every endpoint.
 func (s *crew) step(now time.Duration) {
-	for _, d := range slices.Clone(s.duties.All()) {
+	for _, d := range slices.Backward(s.duties.All()) { // so that forgetting one moves none that is still to come
 		if d.law.Idle(now) {
 			s.forget(d.endpoint)
 			continue

@@ -6,7 +6,7 @@
 // can be recorded by package recording: a fresh node gives the same answers to the same calls.
 //
 // A node has two roles. As a member it reports what it saw to the stewards of the services that
-// it uses (report.go) and turns the verdicts it hears into advice (view.go). Each service has three
+// it uses (report.go, mail.go) and turns the verdicts it hears into advice (view.go). Each service has three
 // stewards, chosen by rendezvous hashing. As a steward, a node runs package law on the members' reports
 // (steward.go), and counts for each program the replicas whose policy differs from that of most
 // (policy.go). names.go decides which names of services and endpoints a node keeps. Its part in quotas

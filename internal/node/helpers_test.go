@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -116,7 +117,10 @@ func (s *single) tick() *node.Output {
 	return s.take(s.node.Tick(s.now, s.samples, 255))
 }
 
-func (s *single) take(out *node.Output) *node.Output {
+// take follows the advice, and returns a copy of the output that outlasts the node's next call.
+func (s *single) take(valid *node.Output) *node.Output {
+	out := new(*valid)
+	out.Sends, out.Advice = slices.Clone(out.Sends), slices.Clone(out.Advice)
 	s.out = out
 	for _, a := range out.Advice {
 		if a.Service == "svc" && a.Endpoint == "e" {

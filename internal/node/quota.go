@@ -46,10 +46,10 @@ func (n *Node) share() {
 
 // Ask reports about quotas for which a call waits, without waiting for the next tick.
 func (n *Node) Ask(now time.Duration, health uint8, quotas ...wire.QuotaRow) *Output {
-	n.out = Output{}
-	m := mail{health: health}
-	n.addQuotas(&m, quotas)
-	n.post(now, &m)
+	n.out.reset()
+	m := n.mail.begin(health)
+	n.addQuotas(m, quotas)
+	n.post(now, m)
 	if n.hears != nil {
 		n.hears.Asked(now, health, quotas, &n.out)
 	}
@@ -61,8 +61,8 @@ func (n *Node) addQuotas(m *mail, rows []wire.QuotaRow) {
 	for _, row := range rows {
 		_, _, stewards := n.roster.Sharers(row.Name)
 		for _, steward := range stewards {
-			r := m.to(steward)
-			r.Quotas = append(r.Quotas, row)
+			l := m.to(steward)
+			l.quotas = append(l.quotas, row)
 		}
 	}
 }
@@ -164,14 +164,8 @@ func (n *Node) tellLevels(to string, rows []wire.LevelRow) {
 		n.heardLevels(v)
 		return
 	}
-	parts, err := wire.SplitVerdicts(v, n.nextSeq, n.messageSize)
-	if err != nil {
-		n.stats.malformed(err)
-		return
-	}
-	for _, data := range parts {
-		n.out.Sends = append(n.out.Sends, Send{to, data})
-	}
+	parts, err := n.encoder.SplitVerdicts(v, n.nextSeq, n.messageSize)
+	n.send(to, parts, err)
 }
 
 // heardLevels passes on what a steward has answered, unless it was overtaken. Whoever uses the quota knows its stewards.

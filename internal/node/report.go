@@ -1,7 +1,6 @@
 package node
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -16,7 +15,7 @@ const silentTicks = int(2 * time.Second / law.Tick)
 
 // report sends this member's counters to the stewards of every service in use, and what it has to say about quotas.
 func (n *Node) report(now time.Duration, samples []Samples, health uint8, quotas []wire.QuotaRow) {
-	m := mail{health: health}
+	m := n.mail.begin(health)
 	for _, u := range samples {
 		s := n.use(u.Service)
 		if s == nil {
@@ -24,60 +23,17 @@ func (n *Node) report(now time.Duration, samples []Samples, health uint8, quotas
 		}
 		s.policy = u.Policy
 		policy := u.Policy
-		for _, e := range n.worthTelling(now, s, u.Endpoints) {
+		for i, picked := range n.worthTelling(now, s, u.Endpoints) {
+			if !picked {
+				continue
+			}
+			e := &u.Endpoints[i]
 			m.add(s, s.views.Get(e.Endpoint), e, policy)
 			policy = 0 // the same for all rows, so one carries it and saves five bytes in the others
 		}
 	}
-	n.addQuotas(&m, quotas)
-	n.post(now, &m)
-}
-
-// mail is what stewards are to be told. All for one steward goes together.
-type mail struct {
-	health  uint8
-	reports map[string]*wire.Report // without their origins
-}
-
-// to returns the report to a steward.
-func (m *mail) to(steward string) *wire.Report {
-	r := m.reports[steward]
-	if r == nil {
-		if m.reports == nil {
-			m.reports = map[string]*wire.Report{}
-		}
-		r = &wire.Report{}
-		m.reports[steward] = r
-	}
-	return r
-}
-
-func (m *mail) add(s *service, v *view, e *coord.Sample, policy uint32) {
-	row := wire.ReportRow{Service: s.name, Health: m.health, L0: v.l0, Policy: policy, Sample: *e}
-	for _, steward := range s.stewards {
-		r := m.to(steward)
-		r.Rows = append(r.Rows, row)
-	}
-}
-
-// post sends the reports.
-func (n *Node) post(now time.Duration, m *mail) {
-	for _, steward := range slices.Sorted(maps.Keys(m.reports)) {
-		r := m.reports[steward]
-		r.Origin = n.origin()
-		if steward == n.self {
-			n.heardReport(now, r)
-			continue
-		}
-		parts, err := wire.SplitReport(r, n.nextSeq, n.messageSize)
-		if err != nil {
-			n.stats.malformed(err)
-			continue
-		}
-		for _, data := range parts {
-			n.out.Sends = append(n.out.Sends, Send{steward, data})
-		}
-	}
+	n.addQuotas(m, quotas)
+	n.post(now, m)
 }
 
 // idleTicks is how often a member reports an endpoint that it does not call but may divert
@@ -97,9 +53,10 @@ const (
 const timeoutFor = 10 * time.Second
 
 // worthTelling picks the samples to report: those with traffic and, from time to time, those of
-// endpoints to which calls may be diverted.
-func (n *Node) worthTelling(now time.Duration, s *service, samples []coord.Sample) []*coord.Sample {
-	told, active := make([]bool, len(samples)), false
+// endpoints to which calls may be diverted. The result has an element for each sample, and is valid until the next call.
+func (n *Node) worthTelling(now time.Duration, s *service, samples []coord.Sample) []bool {
+	n.picked = append(n.picked[:0], make([]bool, len(samples))...)
+	told, active := n.picked, false
 	turns := uint64(1)
 	if len(samples) > fewEndpoints {
 		turns = uint64(len(samples)+inTurn-1) / inTurn
@@ -126,7 +83,6 @@ func (n *Node) worthTelling(now time.Duration, s *service, samples []coord.Sampl
 	if s.idle++; active {
 		s.idle = 0
 	}
-	var picked []*coord.Sample
 	for i := range samples {
 		v := s.views.Get(samples[i].Endpoint)
 		if v == nil {
@@ -137,12 +93,11 @@ func (n *Node) worthTelling(now time.Duration, s *service, samples []coord.Sampl
 			v.untold = min(v.untold, avoidedTicks)
 		}
 		if told[i] || v.untold <= 0 && (avoided || active && v.place.Away) {
-			picked = append(picked, &samples[i])
-			v.untold = idleTicks
+			told[i], v.untold = true, idleTicks
 		}
 		v.untold--
 	}
-	return picked
+	return told
 }
 
 // use returns the state of a service that this member uses. Room for MaxUsed of them is
