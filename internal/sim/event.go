@@ -1,6 +1,10 @@
 package sim
 
-import "time"
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/sim/agenda"
+)
 
 // handler is what happens in an event.
 type handler interface{ fire(w *World) }
@@ -10,83 +14,25 @@ type do func()
 
 func (f do) fire(*World) { f() }
 
-// event is a handler and the time at which it runs. Events of the same time happen in the
-// order in which they were planned, which n records.
-type event struct {
-	at time.Duration
-	n  uint64
-	h  handler
-}
-
-func (e *event) before(f *event) bool {
-	return e.at < f.at || e.at == f.at && e.n < f.n
-}
-
-// agenda is a heap of events in which each node has four children. Push and pop then touch
-// fewer cache lines than in a binary heap.
-type agenda struct{ events []event }
-
-func (q *agenda) push(e event) {
-	q.events = append(q.events, e)
-	i := len(q.events) - 1
-	for i > 0 {
-		up := (i - 1) / 4
-		if !e.before(&q.events[up]) {
-			break
-		}
-		q.events[i] = q.events[up]
-		i = up
-	}
-	q.events[i] = e
-}
-
-func (q *agenda) pop() event {
-	top := q.events[0]
-	n := len(q.events) - 1
-	last := q.events[n]
-	q.events[n] = event{}
-	q.events = q.events[:n]
-	if n == 0 {
-		return top
-	}
-	i := 0
-	for {
-		first := 4*i + 1
-		if first >= n {
-			break
-		}
-		least := first
-		for c := first + 1; c < min(first+4, n); c++ {
-			if q.events[c].before(&q.events[least]) {
-				least = c
-			}
-		}
-		if !q.events[least].before(&last) {
-			break
-		}
-		q.events[i] = q.events[least]
-		i = least
-	}
-	q.events[i] = last
-	return top
-}
-
 // After plans f to run after d.
 func (w *World) After(d time.Duration, f func()) { w.after(d, do(f)) }
 
 func (w *World) after(d time.Duration, h handler) {
 	w.planned++
-	w.agenda.push(event{w.now + max(d, 0), w.planned, h})
+	w.agenda.Add(agenda.Event[handler]{At: w.now + max(d, 0), N: w.planned, What: h})
 }
 
 // Run runs all events of the next d of virtual time.
 func (w *World) Run(d time.Duration) {
 	until := w.now + d
-	for len(w.agenda.events) > 0 && w.agenda.events[0].at <= until && !w.stopped {
-		e := w.agenda.pop()
-		w.now = e.at
+	for !w.stopped {
+		e, ok := w.agenda.Take(until)
+		if !ok {
+			break
+		}
+		w.now = e.At
 		w.events++
-		e.h.fire(w)
+		e.What.fire(w)
 		if w.watch != nil {
 			w.watch.After(w)
 		}
@@ -133,7 +79,7 @@ func (l *line) plan(w *World) {
 	}
 	if l.due = l.head < len(l.items); l.due {
 		it := &l.items[l.head]
-		w.agenda.push(event{max(it.at, w.now), it.n, l})
+		w.agenda.Add(agenda.Event[handler]{At: max(it.at, w.now), N: it.n, What: l})
 	}
 }
 

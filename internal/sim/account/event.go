@@ -6,44 +6,29 @@
 package account
 
 import (
-	"container/heap"
 	"math"
 	"math/rand/v2"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/sim/agenda"
 )
-
-type event struct {
-	at  time.Duration
-	seq int
-	f   func()
-}
-type events []event
-
-func (e events) Len() int { return len(e) }
-func (e events) Less(i, j int) bool {
-	return e[i].at < e[j].at || e[i].at == e[j].at && e[i].seq < e[j].seq
-}
-func (e events) Swap(i, j int) { e[i], e[j] = e[j], e[i] }
-func (e *events) Push(x any)   { *e = append(*e, x.(event)) }
-func (e *events) Pop() any     { l := *e; x := l[len(l)-1]; *e = l[:len(l)-1]; return x }
 
 type sim struct {
 	now time.Duration
-	q   events
-	seq int
+	q   agenda.Agenda[func()]
+	seq uint64
 	r   *rand.Rand
 }
 
 func (s *sim) after(d time.Duration, f func()) {
 	s.seq++
-	heap.Push(&s.q, event{s.now + max(d, 0), s.seq, f})
+	s.q.Add(agenda.Event[func()]{At: s.now + max(d, 0), N: s.seq, What: f})
 }
 
 func (s *sim) run(to time.Duration) {
-	for len(s.q) > 0 && s.q[0].at <= to {
-		e := heap.Pop(&s.q).(event)
-		s.now = e.at
-		e.f()
+	for e, ok := s.q.Take(to); ok; e, ok = s.q.Take(to) {
+		s.now = e.At
+		e.What()
 	}
 }
 
@@ -86,6 +71,7 @@ type world struct {
 // demand draws the calls of a member, whose rate may change.
 func (w *world) calls(i int, rate func() float64, to time.Duration) {
 	var next func()
+	arrive := func() { w.call(i); next() }
 	next = func() {
 		r := rate()
 		if w.now >= to {
@@ -102,7 +88,7 @@ func (w *world) calls(i int, rate func() float64, to time.Duration) {
 			}
 			return
 		}
-		w.after(gap, func() { w.call(i); next() })
+		w.after(gap, arrive)
 	}
 	next()
 }

@@ -27,6 +27,7 @@ const (
 type book struct {
 	incarnation uint64
 	self        string
+	decoder     wire.Decoder
 	members     map[string]bool
 	stewards    [][]string                 // by service
 	heard       map[place]map[string]entry // newest verdicts, by steward
@@ -105,7 +106,10 @@ func (b *book) told(w *sim.World, m *sim.Member) {
 
 // hear records the verdicts in a message.
 func (b *book) hear(w *sim.World, now time.Duration, data []byte) {
-	msg, err := wire.Decode(data)
+	if _, verdicts := wire.Age(data); !verdicts {
+		return
+	}
+	msg, err := b.decoder.Decode(data)
 	if err != nil || msg.Verdicts == nil {
 		return
 	}
