@@ -2,6 +2,7 @@
 package byname
 
 import (
+	"math/bits"
 	"slices"
 	"strings"
 )
@@ -15,6 +16,27 @@ type Named interface{ Name() string }
 type Table[V Named] struct {
 	all  []V
 	last int // the place where Get has found a value last; mostly the next one is wanted, or the same again
+
+	hints *hints // nil until Get has had to search among many
+}
+
+// few is the number of values among which a search costs no more than a hash.
+const few = 8
+
+// hints has, by the hash of a name, the place where a search has found such a name last. That may be another name, or have
+// moved since, so changes of the Table need not care for it.
+type hints []uint16
+
+// hint returns the element for a name.
+func (t *Table[V]) hint(name string) *uint16 {
+	if t.hints == nil || len(*t.hints) < 4*len(t.all) { // with less room many names would share one
+		t.hints = new(make(hints, 4<<bits.Len(uint(len(t.all)))))
+	}
+	hash := uint32(2166136261) // FNV-1a
+	for i := range len(name) {
+		hash = (hash ^ uint32(name[i])) * 16777619
+	}
+	return &(*t.hints)[int((hash^hash>>16)>>1)&(len(*t.hints)-1)]
 }
 
 // All returns all values. The caller must not change the slice, and may use it only until the Table changes.
@@ -31,8 +53,15 @@ func (t *Table[V]) Get(name string) (v V) {
 			return t.all[at]
 		}
 	}
+	hint := new(uint16)
+	if len(t.all) > few {
+		if hint = t.hint(name); int(*hint) < len(t.all) && t.all[*hint].Name() == name {
+			t.last = int(*hint)
+			return t.all[t.last]
+		}
+	}
 	if at, found := t.find(name); found {
-		t.last = at
+		t.last, *hint = at, uint16(at)
 		return t.all[at]
 	}
 	return v

@@ -2,7 +2,9 @@ package byname
 
 import (
 	"maps"
+	"math/rand/v2"
 	"slices"
+	"strconv"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -46,4 +48,26 @@ func TestTableIsAMapInOrder(t *testing.T) {
 			t.Fatalf("%v in order, want %v", got, want)
 		}
 	})
+}
+
+// TestHintsMayBeStale checks that Get finds what is there, and nothing else, while a large Table grows and shrinks.
+func TestHintsMayBeStale(t *testing.T) {
+	var table Table[*entry]
+	all := map[string]*entry{}
+	random := rand.New(rand.NewPCG(1, 1))
+	for i := range 20_000 {
+		name := strconv.Itoa(random.IntN(300))
+		if grows := i/2500%2 == 0; grows == (random.IntN(20) > 0) {
+			all[name] = &entry{name, i}
+			table.Set(all[name])
+		} else {
+			table.Drop(name)
+			delete(all, name)
+		}
+		for range 5 {
+			if name = strconv.Itoa(random.IntN(300)); table.Get(name) != all[name] {
+				t.Fatalf("step %d: %q is %v, want %v", i, name, table.Get(name), all[name])
+			}
+		}
+	}
 }
