@@ -21,7 +21,7 @@ type crew struct {
 	program   string
 	duties    byname.Table[*duty]
 	callers   byname.Table[*caller]
-	callOrder []string       // the callers' names, in the order in which they came
+	callOrder []*caller      // the same, in the order in which they came
 	tiers     []*relief.Tier // sets of siblings
 
 	policy  uint32   // hash that most replicas have; 0 if none has told its own
@@ -79,10 +79,10 @@ func (s *crew) step(now time.Duration) {
 
 // release forgets callers that are gone.
 func (s *crew) release(now time.Duration, r *Roster) {
-	s.callOrder = slices.DeleteFunc(s.callOrder, func(member string) bool {
-		gone := !r.Has(member) || now-s.callers.Get(member).heard > 30*time.Second
+	s.callOrder = slices.DeleteFunc(s.callOrder, func(c *caller) bool {
+		gone := !r.Has(c.member) || now-c.heard > 30*time.Second
 		if gone {
-			s.callers.Drop(member)
+			s.callers.Drop(c.member)
 			s.recount = true
 		}
 		return gone

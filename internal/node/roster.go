@@ -2,7 +2,6 @@ package node
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/murmuration-go/murmuration/internal/rendezvous"
 )
@@ -14,6 +13,7 @@ import (
 type Roster struct {
 	members  []rendezvous.Member // sorted by name, without duplicates
 	sharers  []rendezvous.Member // those that share quotas
+	has      map[string]bool     // the names of members, since every message is checked against them
 	missing  int
 	programs map[string]string // by member, for those that tell theirs
 }
@@ -24,7 +24,11 @@ func NewRoster(names []string) *Roster {
 	slices.Sort(names)
 	names = slices.Compact(names)
 	all := rendezvous.List(names)
-	return &Roster{members: all, sharers: all}
+	has := make(map[string]bool, len(names))
+	for _, name := range names {
+		has[name] = true
+	}
+	return &Roster{members: all, sharers: all, has: has}
 }
 
 // Lack returns a copy of the list which says how many members are missing: they crashed lately
@@ -81,14 +85,7 @@ func (r *Roster) Programs() map[string]string { return r.programs }
 func (r *Roster) Program(member string) string { return r.programs[member] }
 
 // Has reports whether the name is on the list.
-func (r *Roster) Has(name string) bool {
-	_, ok := r.find(name)
-	return ok
-}
-
-func (r *Roster) find(name string) (at int, ok bool) {
-	return slices.BinarySearchFunc(r.members, name, func(m rendezvous.Member, name string) int { return strings.Compare(m.Name, name) })
-}
+func (r *Roster) Has(name string) bool { return r.has[name] }
 
 // Len returns the number of members.
 func (r *Roster) Len() int { return len(r.members) }
