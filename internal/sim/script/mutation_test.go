@@ -67,7 +67,10 @@ func TestMutants(t *testing.T) {
 			}
 			write(t, filepath.Join(dir, "overlay.json"), overlay)
 			binary := filepath.Join(dir, "script.test")
-			build := exec.CommandContext(t.Context(), "go", "test", "-c", "-o", binary, "-overlay", filepath.Join(dir, "overlay.json"), ".")
+			// Building takes longer than finding the violation, so all that only a debugger needs is left out.
+			build := exec.CommandContext(t.Context(), "go", "test", "-c", "-o", binary, "-overlay", filepath.Join(dir, "overlay.json"),
+				"-vet=off", "-ldflags=-s -w", "-gcflags=../../../...=-dwarf=false", ".")
+			build.Env = append(os.Environ(), "GOGC=400")
 			if out, err := build.CombinedOutput(); err != nil {
 				t.Fatalf("%v\n%s", err, out)
 			}
