@@ -23,7 +23,7 @@ var mutants = []struct {
 	start     int // seed of the first history, near one that is known to notice; 0 means 1
 }{
 	{"G1", "retries cost nothing", "ledger/ledger.go", "CompareAndSwap(have, left)", "CompareAndSwap(have, have)", 0},
-	{"G1", "a success pays for ten times as many retries", "ledger/account.go", "a.ledger.Earn(a.success, ", "a.ledger.Earn(10*a.success, ", 0},
+	{"G1", "a success pays for ten times as many retries", "ledger/account.go", "a.ledger.Earn(a.success, ", "a.ledger.Earn(10*a.success, ", 89},
 	{"G1", "more retries are saved up", "ledger/account.go", "return paidBurst", "return 2 * paidBurst", 0},
 	{"G3", "the most restrictive steward decides", "node/view.go", "return f[1]\n", "return f[0]\n", 0},
 	{"G3", "one fresh verdict will do", "node/view.go", "if n < 2 {", "if f := fresh[:n]; n == 1 { fresh[1], n = f[0], 2 }\n\tif n < 2 {", 0},
@@ -40,7 +40,7 @@ var mutants = []struct {
 	{"G6", "phi rises though nobody is answered", "law/law.go", "if r.phi < 1 {\n\t\t\twhy = Silent", "if r.phi < 1 {\n\t\t\tr.phi *= 3\n\t\t\twhy = Silent", 0},
 	{"end", "no window grows", "window/window.go", "fits := 2 * w.limit", "fits := w.limit", 0},
 	{"end", "phi stays below what an endpoint has borne", "law/law.go", "eases     = 1.2", "eases     = 1.0", 1570},
-	{"why", "who takes over gives no reasons", "law/steward.go", "\t\ts.inherit(now)\n", "", 757},
+	{"why", "who takes over gives no reasons", "law/steward.go", "\t\ts.inherit(now)\n", "", 97},
 	{"why", "a steward is named that has said something else", "node/evidence.go", "same = h.row.Mode == a.Mode", "", 80},
 	{"G8", "the last verdict heard counts, not the newest", "node/view.go", "if !o.Newer(h.origin) {", "if o == h.origin {", 0},
 }
