@@ -12,7 +12,8 @@ import (
 // crowded has the refusals for calls that find no room. Each is prepared for many calls.
 type crowded [3]atomic.Pointer[refusal]
 
-func (c *crowded) get(b *Breaker, now time.Duration, surge, retry bool) error {
+func (m *machine) Crowded(now time.Duration, surge, retry bool) error {
+	b, c := (*Breaker)(m), &m.crowded
 	at := &c[0]
 	if surge {
 		at = &c[1]
@@ -62,7 +63,7 @@ const oldConnections = 5 * time.Second
 
 // judged returns what the local machine is told of an attempt, once the window has been told.
 func (b *Breaker) judged(o coord.Outcome, err error, now time.Duration) coord.Outcome {
-	elsewhere := b.record.Ended != nil && !b.record.Lone.Load()
+	elsewhere := b.record.Service != nil && !b.record.Lone.Load()
 	switch {
 	case o == coord.Failure && !b.config.ruled && !elsewhere && attempts.Broke(err) && b.record.GivenUp.AnsweredWithin(oldConnections, now),
 		o == coord.Slow && b.shared != nil && b.leavesLoad(b.shared.Advice()) && (b.record.Lone.Load() || !b.oneByOne(now)):

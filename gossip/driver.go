@@ -32,6 +32,7 @@ type driver struct {
 	known
 	watcher *watcher
 
+	sharers *node.Roster  // the members, as quotas were last told
 	missing int           // members that have not left
 	told    time.Duration // when the others last heard for which service the calls of this process fail
 	ticks   int
@@ -49,8 +50,8 @@ type known struct {
 
 	strangers strangers
 
-	delays [delaysKept]time.Duration // of the last ticks
-	sum    summary
+	delays  [delaysKept]time.Duration // of the last ticks
+	counted counters
 }
 
 // usedService is a service of this process.
@@ -67,17 +68,18 @@ type usedService struct {
 func (s *usedService) Name() string { return s.name }
 
 type usedEndpoint struct {
-	ep     *hub.Endpoint
-	advice *coord.Advice      // the cluster's advice, in force (or about to be) unless an operator orders something else
-	orders *override.Enforcer // nil until there is an order about it
-	notes  notes              // the watcher's
+	service string
+	ep      *hub.Endpoint
+	advice  *coord.Advice      // the cluster's advice, in force (or about to be) unless an operator orders something else
+	orders  *override.Enforcer // nil until there is an order about it
+	notes   notes              // the watcher's
 }
 
 // Name returns the endpoint's name.
 func (u *usedEndpoint) Name() string { return u.ep.Name() }
 
-// summary holds what the driver counts for Health.
-type summary struct {
+// counters holds what the driver counts for Health.
+type counters struct {
 	sent, cast, sendErrors, prunedCasts uint64
 	lateTicks, lostTicks                uint64
 }
@@ -98,6 +100,17 @@ func (k *known) endpoint(service, name string) *usedEndpoint {
 		return s.endpoints.Get(name)
 	}
 	return nil
+}
+
+// endpoints yields the endpoints of all services.
+func (k *known) endpoints(yield func(*usedEndpoint) bool) {
+	for _, s := range k.used.All() {
+		for _, u := range s.endpoints.All() {
+			if !yield(u) {
+				return
+			}
+		}
+	}
 }
 
 // run drives the node until stop is closed. It starts at a random phase, so that the ticks of
@@ -127,7 +140,7 @@ func (d *driver) run(stop <-chan struct{}) {
 			awake.Late(now, now-due)
 			d.tick(now)
 			for due += tick; due <= now; due += tick {
-				d.sum.lostTicks++
+				d.counted.lostTicks++
 			}
 			timer.Reset(due - clock.Now())
 		}
@@ -141,7 +154,7 @@ func (d *driver) late(delay time.Duration) {
 	d.delays[d.ticks%delaysKept] = delay
 	d.ticks++
 	if delay > lateFrom {
-		d.sum.lateTicks++
+		d.counted.lateTicks++
 	}
 }
 
@@ -155,7 +168,7 @@ func (d *driver) deliver(m *inbound) {
 	default:
 	}
 	if m.done != nil {
-		d.stand(now)
+		d.noteStanding(now)
 		close(m.done)
 		return
 	}
@@ -197,9 +210,11 @@ func (d *driver) meet(now time.Duration) {
 	}
 	d.strangers.judge(live, d.c.cfg.Program)
 	d.missing = d.c.roster.Missing(now)
-	r := d.c.rosterOf(live, d.missing)
-	d.node.SetMembers(r)
-	d.c.share(now, r)
+	d.sharers = d.c.rosterOf(live, d.missing)
+	d.node.SetMembers(d.sharers)
+	for _, q := range d.c.allShares() {
+		meet(now, q, d.sharers)
+	}
 	d.chooseKey(now)
 	d.watcher.observe(now, &d.known)
 }
@@ -229,14 +244,14 @@ func (d *driver) tick(now time.Duration) {
 	d.tellUses(now)
 	d.c.orders.expire(time.Now())
 	d.enforceOrders(now)
-	out := d.node.Tick(now, samples, d.trust(), d.quotas(now)...)
+	out := d.node.Tick(now, samples, d.trust(), d.reports(now, share.Tick)...)
 	d.noteAdvice(out.Advice)
 	d.watcher.observe(now, &d.known)
 	d.tellBelow(now)
 	d.apply(now, out)
-	d.stand(now)
+	d.noteStanding(now)
 	if q := &d.c.queue; q.NumQueued() > maxQueued {
-		d.sum.prunedCasts += uint64(q.NumQueued() - maxQueued)
+		d.counted.prunedCasts += uint64(q.NumQueued() - maxQueued)
 		q.Prune(maxQueued)
 	}
 	d.watcher.record(now, &d.known)
@@ -244,11 +259,11 @@ func (d *driver) tick(now time.Duration) {
 
 // sample reads the counters of every service of this process.
 func (d *driver) sample(now time.Duration) []node.Samples {
-	d.turnOver(now)
+	d.syncServices(now)
 	d.watcher.endpoint.Next()
 	samples := make([]node.Samples, 0, d.used.Len())
 	for _, s := range d.used.All() {
-		used := d.endpoints(now, s)
+		used := d.endpointsOf(now, s)
 		all := node.Samples{Service: s.name, Policy: s.svc.Policy().Hash(), Endpoints: make([]coord.Sample, 0, len(used))}
 		for _, u := range used {
 			sample := u.ep.Sample()
@@ -263,7 +278,9 @@ func (d *driver) sample(now time.Duration) []node.Samples {
 // apply carries out what the node asks for.
 func (d *driver) apply(now time.Duration, out *node.Output) {
 	for _, a := range out.Advice {
-		d.publish(now, a)
+		if u := d.endpoint(a.Service, a.Endpoint); u != nil { // the node also advises on endpoints that only other members use
+			d.advise(now, u, a.Advice)
+		}
 	}
 	for _, l := range out.Loads {
 		if s := d.used.Get(l.Service); s != nil {
@@ -275,13 +292,13 @@ func (d *driver) apply(now time.Duration, out *node.Output) {
 		if !ok {
 			continue // the member is gone, or it is this one
 		}
-		d.sum.sent++
+		d.counted.sent++
 		if err := d.c.send(memberlist.Address{Addr: addr, Name: s.To}, s.Data); err != nil {
-			d.sum.sendErrors++
+			d.counted.sendErrors++
 		}
 	}
 	d.gossip(now, out)
-	d.level(now, out)
+	d.passLevels(now, out)
 }
 
 // gossip gives memberlist the messages for all members.
@@ -291,26 +308,18 @@ func (d *driver) gossip(now time.Duration, out *node.Output) {
 	}
 	for _, c := range out.Casts {
 		if len(c.Data) > d.c.maxCast {
-			d.sum.prunedCasts++ // too long for any packet
+			d.counted.prunedCasts++ // too long for any packet
 			continue
 		}
-		d.sum.cast++
+		d.counted.cast++
 		d.c.queue.QueueBroadcast(newCast(c.Key, c.Data, now))
-	}
-}
-
-// publish puts advice in force in this process. The node also advises on endpoints that only other
-// members use; that advice is dropped.
-func (d *driver) publish(now time.Duration, a node.Advice) {
-	if u := d.endpoint(a.Service, a.Endpoint); u != nil {
-		d.advise(now, d.used.Get(a.Service), u, a.Advice)
 	}
 }
 
 // resign puts local rules in force for all services, including those that came or went since the
 // last tick.
 func (d *driver) resign() {
-	d.c.keepPart(clock.Now())
+	d.keepPart(clock.Now())
 	d.watcher.endpoint.Next()
 	for _, s := range d.used.All() {
 		for _, u := range s.endpoints.All() {
@@ -320,10 +329,7 @@ func (d *driver) resign() {
 		}
 		s.svc.Release()
 	}
-	d.c.mu.Lock()
-	all := d.c.allServices()
-	d.c.mu.Unlock()
-	for _, s := range all {
+	for _, s := range held(d.c, &d.c.services) {
 		s.Release()
 	}
 }

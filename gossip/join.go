@@ -1,13 +1,10 @@
 package gossip
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	mrand "math/rand/v2"
 	"net/netip"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -23,6 +20,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/release"
 	"github.com/murmuration-go/murmuration/internal/watch"
 )
 
@@ -104,11 +102,11 @@ func enter(ctx context.Context, c Config) (*cluster, error) {
 		defer once()
 		j.run(jctx)
 	})
-	cl.background.Go(func() { cl.mend(jctx) })
+	cl.background.Go(func() { cl.rejoin(jctx) })
 	cl.background.Go(func() { cl.tryAgain(jctx) })
 	cl.background.Go(func() { cl.trySizes(jctx) })
-	if c.Advertise == "" && !j.bind.loopback() && cl.transport.Sockets() {
-		cl.background.Go(func() { cl.follow(jctx, j.bind, j.seeds) })
+	if c.Advertise == "" && !cl.bind.loopback() && cl.transport.Sockets() {
+		cl.background.Go(func() { cl.follow(jctx) })
 	}
 	cl.incidentFile = openIncidentFile(c.IncidentFile, c.Logger)
 	go func() {
@@ -150,6 +148,8 @@ func start(ctx context.Context, c Config) (*cluster, *joiner, error) {
 	}
 	cl := &cluster{
 		cfg:        c,
+		bind:       bind,
+		seeds:      seeds,
 		name:       watch.NewName(),
 		maxCast:    udpBuffer - castOverhead - len(c.Cluster),
 		bridge:     mlog.New(c.Logger),
@@ -162,7 +162,8 @@ func start(ctx context.Context, c Config) (*cluster, *joiner, error) {
 		shares:     hub.NewInUse[share](node.MaxUsed),
 		health:     Health{Since: time.Now(), Members: 1, Reason: "just started"},
 	}
-	if cl.suspended = suspendedByEnvironment(); cl.suspended {
+	if suspendedByEnvironment() {
+		cl.suspended.Store(true)
 		c.Logger.Warn("gossip: the coordination is suspended by the environment variable "+SuspendVariable+"; this process follows only local rules until it is restarted without that, or Resume is called", "variable", SuspendVariable)
 	}
 	cl.incidents.self = cl.name
@@ -173,36 +174,35 @@ func start(ctx context.Context, c Config) (*cluster, *joiner, error) {
 	cl.queue.QueueBroadcast(anchor{})
 	cl.orders = newOrders(c, &cl.queue)
 	cl.delegate = &delegate{
-		zone: c.Zone, program: c.Program, keys: cl.keys,
+		meta: roster.Meta{Zone: c.Zone, Program: c.Program, Version: release.Version(), Shares: true}, keys: cl.keys,
 		inbox: make(chan *inbound, inboxSize), orders: cl.orders, incidents: &cl.incidents, handover: cl.appendHandover,
 	}
 
-	if cl.transport, bind.port, err = transport.Open(ctx, c.Cluster, bind.host(), bind.port, cl.heard, cl.bridge.Logger()); err != nil {
+	if cl.transport, cl.bind.port, err = transport.Open(ctx, c.Cluster, bind.host(), bind.port, cl.heard, cl.bridge.Logger()); err != nil {
 		return nil, nil, fmt.Errorf("gossip: cannot listen at %s (see Config.Bind; TCP and UDP are both needed): %w", c.Bind, err)
 	}
 	cl.bridge.Unprobed = func(member string) { cl.transport.Paths.Unprobed(clock.Now(), member) }
 	if adv.Port() == 0 {
-		adv = netip.AddrPortFrom(adv.Addr(), bind.port)
+		adv = netip.AddrPortFrom(adv.Addr(), cl.bind.port)
 	}
 	cl.addr.Store(&adv)
 	cl.stranded.Store(stranded)
-	if err := cl.createList(bind); err != nil {
+	if err := cl.createList(); err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("gossip: %w", err), cl.transport.Shutdown())
 	}
 	c.Logger.Info("gossip: started", "name", cl.name, "address", adv.String(), "chosen", chosen)
 	until, _ := ctx.Deadline()
 	var choose func(context.Context, []netip.AddrPort)
 	if c.Advertise == "" && !bind.concrete() && !stranded && !strings.HasPrefix(chosen, bySeed) && cl.transport.Sockets() {
-		choose = cl.chooser(bind)
+		choose = cl.chooser()
 	}
 	return cl, &joiner{
 		choose:   choose,
 		until:    until,
-		bind:     bind,
 		seeds:    seeds,
 		resolver: c.resolver,
 		interval: c.RejoinInterval,
-		own:      func() func(netip.AddrPort) bool { return ownAddr(cl.at(), bind) },
+		own:      func() func(netip.AddrPort) bool { return ownAddr(cl.at(), cl.bind) },
 		known:    cl.roster.Has,
 		alone:    func() bool { return cl.roster.Len() < 2 },
 		four:     func() bool { return cl.at().Addr().Is4() },
@@ -211,7 +211,7 @@ func start(ctx context.Context, c Config) (*cluster, *joiner, error) {
 			if cl.stranded.Load() {
 				return errStranded
 			}
-			_, err := cl.ml.Load().Join([]string{a.String()})
+			err := cl.exchange(a.String())
 			if err == nil && cl.roster.Len() < 2 {
 				return errOwn
 			}
@@ -222,12 +222,12 @@ func start(ctx context.Context, c Config) (*cluster, *joiner, error) {
 
 // listConfig returns memberlist's configuration. It is the LAN preset with shorter intervals, and
 // without compression, which costs more CPU than it is worth for our small messages.
-func (c *cluster) listConfig(bind bindAddr) *memberlist.Config {
+func (c *cluster) listConfig() *memberlist.Config {
 	m := memberlist.DefaultLANConfig()
 	m.Name = c.name
-	m.Transport = lasting{c.transport}
+	m.Transport = sharedTransport{c.transport}
 	m.Label = c.cfg.Cluster
-	m.BindPort = int(bind.port)
+	m.BindPort = int(c.bind.port)
 	m.AdvertiseAddr = c.at().Addr().String()
 	m.AdvertisePort = int(c.at().Port())
 	m.Delegate, m.Events, m.Alive, m.Ping = c.delegate, c.roster, c.roster, pings{&c.clocks, &c.transport.Paths}
@@ -263,165 +263,3 @@ func (c *cluster) noSeed() error {
 	}
 	return fmt.Errorf("%w in time at these seeds: %s%s; the first member of a cluster must not set RequireSeeds", ErrNoSeed, strings.Join(c.cfg.Seeds, ", "), why)
 }
-
-const (
-	seedTimeout = time.Second             // how long a round waits for a seed
-	firstLookup = time.Second             // how long the first round waits for look-ups; it doubles up to lookupTimeout
-	firstPause  = 100 * time.Millisecond  // between the first two rounds; it doubles after each round,
-	joinPause   = 300 * time.Millisecond  // up to this while Join may be waiting and nobody is found,
-	alonePause  = 2500 * time.Millisecond // up to this later while nobody is found, and else up to the interval
-)
-
-// joiner looks for other members. It keeps looking, because a split that lasts for over a minute
-// does not heal by itself.
-type joiner struct {
-	until    time.Time // Join may be waiting until then
-	bind     bindAddr
-	seeds    []seed
-	resolver resolver
-	interval time.Duration
-	own      func() func(netip.AddrPort) bool        // returns a function that reports whether an address leads to this member
-	choose   func(context.Context, []netip.AddrPort) // is told of each round's addresses, own ones included; nil: nobody asks
-	known    func(netip.AddrPort) bool               // reports whether a live member has this address
-	alone    func() bool
-	four     func() bool // reports whether others reach this member by IPv4
-	keys     *keychain.Keychain
-	join     func(netip.AddrPort) error
-	after    func(round)    // called after every round
-	joins    sync.WaitGroup // attempts to join that are in progress
-}
-
-// errOwn is the answer of this member itself, to which a seed may lead by an address that no interface
-// has: that of a load balancer in front of all members, or one that only this host knows for its own name.
-var errOwn = errors.New("this member has answered itself")
-
-// round is the result of one round of joining.
-type round struct {
-	seeds []Seed
-	tried int   // addresses that were asked and do not lead to this member
-	err   error // the last error, if nobody answered
-}
-
-// run makes rounds until ctx ends. The first rounds follow each other closely even if somebody has
-// answered. When a fleet starts, some members do not listen yet, and the others may have met in
-// several separate groups.
-func (j *joiner) run(ctx context.Context) {
-	if len(j.seeds) == 0 {
-		return
-	}
-	defer j.joins.Wait()
-	met := false
-	// Look-ups are short at first, because a resolver repeats a lost query only after 5 s. They get longer even
-	// while Join is waiting, because the answer may come only after that.
-	lookup := firstLookup
-	for every := firstPause; ; every *= 2 {
-		j.after(j.round(ctx, lookup))
-		lookup = min(2*lookup, lookupTimeout)
-		met = met || !j.alone()
-		joining := time.Now().Before(j.until)
-		switch {
-		case j.interval < 0 && (met || !joining):
-			return
-		case met:
-			every = min(every, j.interval)
-		case joining:
-			every = min(every, joinPause)
-		default:
-			every = min(every, alonePause)
-		}
-		if !pause(ctx, between(every/2, every*2)) {
-			return
-		}
-	}
-}
-
-// round looks up the seeds, which may take as long as lookup, and joins a few of those that are not
-// members yet, all at the same time. It ends when the first has answered. Others may still answer
-// later.
-func (j *joiner) round(ctx context.Context, lookup time.Duration) (r round) {
-	brief, cancel := context.WithTimeout(ctx, lookup)
-	defer cancel()
-	var mu sync.Mutex
-	var mine []netip.AddrPort
-	own := j.own()
-	addrs, status := resolveAll(brief, j.resolver, j.seeds, func(a netip.AddrPort) bool {
-		if !own(a) {
-			return false
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		mine = append(mine, a)
-		return true
-	})
-	r.seeds = status
-	if j.choose != nil && len(addrs)+len(mine) > 0 {
-		j.choose(ctx, slices.Concat(addrs, mine))
-	}
-	for _, s := range status {
-		if s.Error != "" {
-			r.err = errors.New(s.Error)
-		}
-	}
-	if !j.alone() { // the addresses of the other family would lead to members that are known by one of this family
-		addrs = ofFamily(addrs, j.four())
-	}
-	addrs = slices.DeleteFunc(addrs, j.known)
-	mrand.Shuffle(len(addrs), func(a, b int) { addrs[a], addrs[b] = addrs[b], addrs[a] })
-	addrs = addrs[:min(len(addrs), seedsARound)]
-	r.tried = len(addrs)
-	defer func() { j.keys.Tried(j.alone()) }()
-	for turn := 0; len(addrs) > 0 && (turn == 0 || j.alone()); turn++ {
-		if j.alone() && !j.keys.Try(turn) {
-			break
-		}
-		var own int
-		addrs, own, r.err = j.ask(ctx, addrs, r.err)
-		if r.tried -= own; r.err == nil {
-			break
-		}
-	}
-	return r
-}
-
-// ask joins members, all at the same time, until the first has answered. If none does, it returns
-// those that may accept another key, and the last error, or last if there was none. Answers of this member
-// itself do not count, except in own.
-func (j *joiner) ask(ctx context.Context, addrs []netip.AddrPort, last error) (unread []netip.AddrPort, own int, _ error) {
-	type answer struct {
-		from netip.AddrPort
-		err  error
-	}
-	answers := make(chan answer, len(addrs))
-	for _, a := range addrs {
-		j.joins.Go(func() { answers <- answer{a, j.join(a)} })
-	}
-	late := time.NewTimer(seedTimeout)
-	defer late.Stop()
-	for range addrs {
-		select {
-		case a := <-answers:
-			if errors.Is(a.err, errOwn) {
-				own++
-				continue
-			}
-			if last = a.err; last == nil {
-				return nil, own, nil
-			}
-			if mlog.Classify(last.Error()) == mlog.Key {
-				unread = append(unread, a.from)
-			}
-		case <-late.C:
-			return unread, own, cmp.Or(last, lateError(addrs[0]))
-		case <-ctx.Done():
-			return nil, own, last
-		}
-	}
-	return unread, own, last
-}
-
-// lateError is the error of a seed that neither answers nor refuses the connection.
-func lateError(seed netip.AddrPort) error {
-	return fmt.Errorf("%v does not answer within %v", seed, seedTimeout)
-}
-
-func between(a, b time.Duration) time.Duration { return a + mrand.N(max(b-a, 1)) }

@@ -3,6 +3,8 @@ package attempts
 import (
 	"context"
 	"testing"
+
+	"github.com/murmuration-go/murmuration/internal/clock"
 )
 
 func TestNumber(t *testing.T) {
@@ -31,7 +33,7 @@ func TestWhoseHedge(t *testing.T) {
 }
 
 func nth(ctx context.Context, n int) context.Context {
-	ctx, _ = Of(ctx).Begin(ctx, ctx, n, 0)
+	ctx, _ = Of(ctx).Begin(ctx, ctx, n, 0, clock.Now())
 	return ctx
 }
 
@@ -50,5 +52,17 @@ func TestTermsAddUp(t *testing.T) {
 	}
 	if is := Of(first); is.HasEnded() || !is.MayRepeat() || is.Stopwatch != nil || is.Request() != nil || Of(t.Context()).Max(5) != 5 {
 		t.Errorf("at first they are %+v", is)
+	}
+}
+
+// A consumer that connects again from within its last attempt nests contexts without end.
+func TestDeepHedgesAndProbes(t *testing.T) {
+	call := t.Context()
+	for depth := 1; depth < 600; depth++ {
+		ctx := WithProbe(WithHedge(call))
+		if !IsHedge(ctx, call) || !IsProbe(ctx, call) || IsHedge(ctx, ctx) || IsProbe(ctx, ctx) {
+			t.Fatalf("at depth %d: hedge %t, probe %t", depth, IsHedge(ctx, call), IsProbe(ctx, call))
+		}
+		call = ctx
 	}
 }

@@ -1,0 +1,113 @@
+package otel
+
+import (
+	"context"
+	"errors"
+
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/gossip/membership"
+)
+
+// refused is called for each attempt that a breaker refused. The call may still go to another
+// endpoint. Its span describes the first refusal, or the one that the call ends with.
+func (t *Telemetry) refused(ctx context.Context, e *breaker.OpenError) {
+	if t.inst.breakerRefusal.Enabled(ctx) {
+		o := t.targets.get(e.Service, e.Endpoint).with(refusedBy(e))
+		t.inst.breakerRefusal.Add(ctx, 1, o.add...)
+	}
+	if !t.spans.made.Load() {
+		return
+	}
+	if c := scopeOf(ctx, callScope{t}); c.recording() && !c.refused.Swap(true) {
+		c.span.SetAttributes(refusalAttributes(e)...)
+	}
+}
+
+// stateChange is called when a local breaker changes its state.
+func (t *Telemetry) stateChange(service, endpoint string, from, to breaker.State) {
+	ctx := context.Background() // a breaker's state belongs to no call
+	if t.inst.breakerTransition.Enabled(ctx) {
+		o := t.targets.get(service, endpoint).with(transition + 16*label(from) + label(to))
+		t.inst.breakerTransition.Add(ctx, 1, o.add...)
+	}
+}
+
+// routed is called with the endpoint that an attempt goes to.
+func (t *Telemetry) routed(ctx context.Context, _, endpoint string, _ int) {
+	if !t.spans.made.Load() {
+		return
+	}
+	if c := scopeOf(ctx, callScope{t}); c.recording() {
+		c.span.SetAttributes(endpointKey.String(endpointName(endpoint)))
+		if why := c.left.Load(); why != nil && why.To != endpoint {
+			c.left.Store(nil)
+		}
+	}
+}
+
+// diverted is called when a call leaves its home for another endpoint. It may come back, so the span tells of that when the
+// call ends.
+func (t *Telemetry) diverted(ctx context.Context, why *failover.DivertedError) {
+	if !t.spans.made.Load() {
+		return
+	}
+	if c := scopeOf(ctx, callScope{t}); c.recording() {
+		c.left.Store(why)
+	}
+}
+
+// tellLeft writes why the call has left its home, if it has not come back. If the home refused it, the span already has the reason.
+func (s *scope) tellLeft() {
+	why := s.left.Load()
+	if why == nil {
+		return
+	}
+	s.span.SetAttributes(divertedFromKey.String(endpointName(why.From)))
+	if !s.refused.Swap(true) {
+		s.span.SetAttributes(reasons(why.Source, why.Age, why.Phi, &why.Evidence, why.Override)...)
+	}
+}
+
+// callRefused is called for each call of which nothing was sent.
+func (t *Telemetry) callRefused(ctx context.Context, service string, err error) {
+	if !t.inst.callRefusal.Enabled(ctx) {
+		return
+	}
+	l := label(success) // not refused by a breaker, so there is no decided_by
+	var e *breaker.OpenError
+	if errors.As(err, &e) {
+		l = refusedBy(e)
+	}
+	t.inst.callRefusal.Add(ctx, 1, t.targets.get(service, "").with(l).add...)
+}
+
+func (t *Telemetry) modeChange(from, to membership.Mode, _ string) {
+	ctx := context.Background()
+	if t.inst.modeTransition.Enabled(ctx) {
+		t.inst.modeTransition.Add(ctx, 1, metric.WithAttributes(fromKey.String(from.String()), toKey.String(to.String())))
+	}
+}
+
+// flow is a way in which tokens enter or leave a budget other than by the calls of this process.
+type flow uint8
+
+const (
+	lent flow = iota
+	borrowed
+	burned
+)
+
+func (f flow) String() string { return [...]string{"lent", "borrowed", "burned"}[f] }
+
+// flow returns the hook that counts tokens of one flow.
+func (t *Telemetry) flow(f flow) func(service string, n float64) {
+	return func(service string, n float64) {
+		ctx := context.Background() // these tokens do not move on behalf of a call
+		if t.inst.budgetTokens.Enabled(ctx) {
+			t.inst.budgetTokens.Add(ctx, n, t.targets.get(service, "").with(tokens+label(f)).add...)
+		}
+	}
+}
