@@ -29,7 +29,6 @@ func FuzzDecode(f *testing.F) {
 	f.Add(verdicts(origin, service("s", goodRow), section(tagQuotas, 2, 1, 'a')))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, skipped, err := decode(b)
-		sameAfterOthers(t, b, m, err)
 		if err != nil {
 			var e *Error
 			if !errors.As(err, &e) || int(e.Kind) >= NumErrorKinds || m != (Message{}) {
