@@ -377,10 +377,16 @@ func (e *Endpoint) Glance(now time.Duration) coord.Sample {
 	return e.read(now)
 }
 
+// longestTold is the longest time that members say their callers wait. A deadline may be days away.
+const longestTold = 5 * time.Minute
+
 // read reads the counters. The caller must hold mu.
 func (e *Endpoint) read(now time.Duration) coord.Sample {
 	a := e.advice.Load().Given()
 	s := coord.Sample{Endpoint: e.name, Phi: a.Phi, Tag: a.Tag, Timeout: time.Duration(e.timeout.Load()), Ordered: a.Ordered()}
+	if p := e.window.Patience(); p > 0 && e.untimed.Load() { // stewards go by the same time as the window
+		s.Timeout = min(p, longestTold)
+	}
 	s.Sorts = a.Cut != coord.Cut{}
 	if c := e.classed.Load(); c != nil {
 		s.Mix = c.own.last

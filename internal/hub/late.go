@@ -24,7 +24,8 @@ type late struct {
 }
 
 // note notes how many attempts have been sent. An attempt may take as long as its timeout, or half a second if it has
-// none, and ten times as long as successes take on average.
+// none, and ten times as long as successes take on average. Before the first one nobody knows that, so it may take half of the
+// time that callers wait.
 func (l *late) note(now time.Duration, s *coord.Sample, untimed bool) {
 	l.may = max(s.Timeout, joint.DefaultAttemptTimeout/4)
 	if untimed {
@@ -32,6 +33,8 @@ func (l *late) note(now time.Duration, s *coord.Sample, untimed bool) {
 	}
 	if t := &s.Totals; t.OK > 0 {
 		l.may = max(l.may, 10*(t.OKLatency/time.Duration(t.OK)))
+	} else if untimed {
+		l.may = max(l.may, s.Timeout/2)
 	}
 	if since := now - l.sent[0].at; since >= l.may/lateParts || since < 0 { // at first the time says nothing
 		copy(l.sent[1:], l.sent[:])

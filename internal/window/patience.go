@@ -40,6 +40,16 @@ func (p *waits) unsaid(own time.Duration) time.Duration {
 	return max(guess, guessTimes*max(p.usual.Value(), own))
 }
 
+// Patience returns how long callers are taken to wait, or 0 before the first call.
+func (w *Window) Patience() time.Duration {
+	if w == nil {
+		return 0
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.patience
+}
+
 // limit returns how long a caller waits who is said to wait so long.
 func (p *waits) limit(now, said time.Duration) time.Duration {
 	if p.after > 0 && now-p.shown <= rests {

@@ -1,0 +1,98 @@
+package failover_test
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/racedetector"
+)
+
+// seldomDay is three replicas that call 1.8 times a second each, so that they follow the stewards.
+type seldomDay struct {
+	deadline time.Duration // 0: none
+	serve    func(context.Context, request) error
+	from, to time.Duration // the calls that begin between these count
+}
+
+// share returns which share of the calls succeeds.
+func (s seldomDay) share(t *testing.T, together bool) float64 {
+	var ok, calls atomic.Int64
+	synctest.Test(t, func(t *testing.T) {
+		var fleet []*gossip.Cluster
+		if together {
+			fleet = fleetOfThree(t)
+		}
+		var replicas []*failover.Group
+		for i := range 3 {
+			cfg := failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}}
+			if together {
+				cfg.Cluster = fleet[i]
+			}
+			g, err := failover.New("payments", cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer g.Close()
+			replicas = append(replicas, g)
+		}
+		var all sync.WaitGroup
+		start, r := time.Now(), rand.New(rand.NewPCG(1, 2))
+		for time.Since(start) < s.to {
+			time.Sleep(time.Duration(r.ExpFloat64() * float64(time.Second) / 5.4))
+			at, luck, g := time.Since(start), r.Float64(), replicas[r.IntN(3)]
+			all.Go(func() {
+				ctx := t.Context()
+				if s.deadline > 0 {
+					var cancel context.CancelFunc
+					ctx, cancel = context.WithTimeout(ctx, s.deadline)
+					defer cancel()
+				}
+				err := g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error {
+					return s.serve(ctx, request{at: time.Since(start), luck: luck})
+				})
+				if at >= s.from {
+					if calls.Add(1); err == nil {
+						ok.Add(1)
+					}
+				}
+			})
+		}
+		all.Wait()
+	})
+	return float64(ok.Load()) / float64(calls.Load())
+}
+
+func (s seldomDay) notBehind(t *testing.T) {
+	if racedetector.Enabled {
+		t.Skip("many timers in one bubble trouble the race detector")
+	}
+	t.Parallel()
+	alone, cluster := s.share(t, false), s.share(t, true)
+	if cluster < alone-.03 {
+		t.Errorf("%.2f of the calls succeed alone, and %.2f in a cluster", alone, cluster)
+	}
+}
+
+func between(least, most time.Duration) func(context.Context, request) error {
+	return func(ctx context.Context, r request) error {
+		return answerIn(ctx, least+time.Duration(r.luck*float64(most-least)), nil)
+	}
+}
+
+// TestClusterLongAnswers: nothing is wrong. Answers take seconds whatever the load, and there is no AttemptTimeout.
+func TestClusterLongAnswers(t *testing.T) {
+	t.Run("no deadline", seldomDay{from: time.Minute, to: 3 * time.Minute, serve: between(time.Second/2, 6*time.Second)}.notBehind)
+	t.Run("a minute", seldomDay{deadline: time.Minute, from: time.Minute, to: 3 * time.Minute, serve: between(8*time.Second, 24*time.Second)}.notBehind)
+}
+
+// TestClusterFirstAnswers: nothing is wrong. The replicas have just started, and the first answer takes 8 s.
+func TestClusterFirstAnswers(t *testing.T) {
+	seldomDay{to: 30 * time.Second, serve: between(8*time.Second, 9*time.Second)}.notBehind(t)
+}
