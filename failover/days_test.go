@@ -224,3 +224,23 @@ func TestBatchAfterAnOutage(t *testing.T) {
 		}
 	})
 }
+
+// TestTimeoutAndThenRefusal: one call in thirty times out, is then refused, and succeeds at last. None times out twice, so all are retried.
+func TestTimeoutAndThenRefusal(t *testing.T) {
+	t.Parallel()
+	var mu sync.Mutex
+	sent := map[float64]int{}
+	day{rate: 30, timeout: time.Second, to: time.Minute, serve: func(ctx context.Context, r request) error {
+		mu.Lock()
+		sent[r.luck]++
+		n := sent[r.luck]
+		mu.Unlock()
+		switch {
+		case r.luck < .03 && n == 1:
+			return answerIn(ctx, time.Minute, nil)
+		case r.luck < .03 && n == 2:
+			return errDown
+		}
+		return answerIn(ctx, 30*time.Millisecond, nil)
+	}}.wants(t, .995)
+}

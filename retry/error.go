@@ -12,6 +12,7 @@ import (
 
 // ErrBudgetExhausted is among the causes of an Error if the call wanted to retry but the
 // budget had no token for it.
+// A default budget also gives hardly any after a timeout while calls that time out do so again.
 var ErrBudgetExhausted = errors.New("retry: budget exhausted: retries are limited to a share of all calls")
 
 // ErrRetriesOff is among the causes of an Error if retries are turned off: by the cluster,

@@ -115,7 +115,7 @@ func waitUntil(deadline time.Time, t *attempts.Terms) Wait {
 	return Wait{Timeout: min(left, 10*time.Second), Cancelled: client, Unsaid: client, Patience: left}
 }
 
-// telling returns the timeout by which others judge the endpoint. What a client has chosen for its own request is none.
+// telling returns the timeout by which an outcome counts as slow. What a client has chosen for its own request is none.
 func (w *Wait) telling() time.Duration {
 	if w.Cancelled {
 		return joint.DefaultAttemptTimeout
