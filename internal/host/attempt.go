@@ -147,7 +147,7 @@ func (at *Attempt) admit(n int, class rank.Class) error {
 // findRoom counts the attempt in the window of this process, or returns the refusal if there is no room for it.
 func (at *Attempt) findRoom(n int) error {
 	r, now := at.record, at.Start
-	as := hub.Asker{Turn: at.terms.Turn(), Retry: n > 1, Only: r.Lone.Load(), Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Unsaid: at.wait.Unsaid, Spread: Spread(now)}
+	as := hub.Asker{Turn: at.terms.Turn(), Retry: n > 1, Diverted: n == 0, Only: r.Lone.Load(), Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Unsaid: at.wait.Unsaid, Spread: Spread(now)}
 	if n <= 1 {
 		as.Class = at.terms.Priority.Class
 	}

@@ -19,14 +19,15 @@ const turnPart = .25
 
 // Asker is an attempt that asks for room.
 type Asker struct {
-	Class   rank.Class
-	Turn    rank.Turn
-	Retry   bool
-	Only    bool // no other endpoint could take it
-	Timeout time.Duration
-	Chosen  bool   // by a client of this process
-	Unsaid  bool   // by the program
-	Spread  uint32 // any number that differs from call to call
+	Class    rank.Class
+	Turn     rank.Turn
+	Retry    bool
+	Diverted bool // from another endpoint
+	Only     bool // no other endpoint could take it
+	Timeout  time.Duration
+	Chosen   bool   // by a client of this process
+	Unsaid   bool   // by the program
+	Spread   uint32 // any number that differs from call to call
 }
 
 // Enter counts an attempt that is about to be sent in the window of this process, unless there is no room for it. When it
@@ -78,7 +79,7 @@ func (e *Endpoint) caller(now time.Duration, a *coord.Advice, as Asker) window.C
 		part -= turnPart * as.Turn.Unit(0)
 	}
 	return window.Caller{Strained: a.Phi < coord.PhiFull && a.Coordinated() && a.Evidence.Strained(),
-		Patience: as.Timeout, Chosen: as.Chosen, Unsaid: as.Unsaid, Retry: as.Retry, Part: part, Answered: a.Answers, Follows: a.Coordinated() && !a.Told, Fewer: a.Phi < coord.PhiFull,
+		Patience: as.Timeout, Chosen: as.Chosen, Unsaid: as.Unsaid, Retry: as.Retry, Diverted: as.Diverted, Part: part, Answered: a.Answers, Follows: a.Coordinated() && !a.Told, Fewer: a.Phi < coord.PhiFull,
 		Usual: a.Usual, Fleet: a.Fleet, Only: as.Only, Probes: a.Probes(), Chance: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), Awake: awake.Since(now),
 	}
 }
