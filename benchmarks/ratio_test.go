@@ -29,7 +29,7 @@ var ratios = []struct {
 	{"call refused by the local breaker", refused, "murmuration-open", "gobreaker", "", 20_000, 2.1, 0},
 	{"retried call", retried, "murmuration", "failsafe", "", 2_000, .8, 2},
 	{"HTTP over a stub", stubbed(), "murmuration", "failsafe", "base", 2_000, .9, 2},
-	{"gRPC over a stub", unstarted(), "murmuration", "failsafe", "base", 2_000, .65, 4},
+	{"gRPC over a stub", unstarted(), "murmuration", "failsafe", "base", 2_000, .75, 4},
 	{"healthy call with a class", healthy, "murmuration-class", "murmuration", "", 20_000, 1.3, 0},
 }
 
