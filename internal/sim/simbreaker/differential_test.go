@@ -62,7 +62,7 @@ var (
 )
 
 // forever is a timeout with which every answer is quick, so that the window of calls under way, which the stand-in lacks, has
-// room for all.
+// room for all. It still closes if many attempts in a row fail after a long time; see twins.run.
 const forever = 1e6 * time.Hour
 
 // follows checks that the stand-in behaves like a subject on random traces.

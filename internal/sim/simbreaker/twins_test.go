@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/coord"
 )
 
@@ -29,8 +30,12 @@ type flight struct {
 
 func (w *twins) now() time.Duration { return w.born + time.Since(w.began) }
 
-func (w *twins) run(tr trace) error {
+// run returns the first difference, unless the original's window has closed by then: the stand-in has none.
+func (w *twins) run(tr trace) (difference error) {
 	defer func() { // no attempt may be left waiting after a difference
+		if w.cluster != nil && w.cluster.endpoint().Window(clock.Now()).NoRetry {
+			difference = nil
+		}
 		for _, f := range w.flying {
 			f.end(success)
 		}
