@@ -8,7 +8,8 @@ import (
 )
 
 // decisive returns the verdict to quote as the reason for the advice: one with the same phi or,
-// if phi is 1, the same retry mode. It prefers a verdict whose steward has seen outcomes.
+// if phi is 1, the same retry mode. It prefers a verdict whose steward has seen outcomes, if need be one with
+// another phi below 1.
 func decisive(fresh []*held, a *coord.Advice) (by *held) {
 	for _, h := range fresh {
 		same := h.row.Phi == a.Phi || h.row.Back > 0 && a.Mode == joint.RetryNone
@@ -20,7 +21,7 @@ func decisive(fresh []*held, a *coord.Advice) (by *held) {
 		}
 	}
 	for _, h := range fresh { // a steward that has just been appointed goes by the others
-		if by != nil && by.row.Outcomes == 0 && by.row.Phi < coord.PhiFull && h.row.Phi < coord.PhiFull {
+		if by != nil && by.row.Outcomes == 0 && by.row.Phi < coord.PhiFull && h.row.Phi < coord.PhiFull && h.row.Outcomes > 0 {
 			by = h
 		}
 	}

@@ -51,7 +51,8 @@ func TestEvidenceIsTheDecision(t *testing.T) {
 			seen = seen || same(row) && row.Outcomes > 0
 		}
 		e, by := &a.Evidence, said[a.Evidence.Steward]
-		if !same(by) || by.State.String() != e.State || by.Failures != e.Failures || by.Outcomes != e.Outcomes || seen && e.Outcomes == 0 {
+		instead := !seen && by.Phi < coord.PhiFull && by.Outcomes > 0 // of those who have no evidence
+		if !same(by) && !instead || by.State.String() != e.State || by.Failures != e.Failures || by.Outcomes != e.Outcomes || seen && e.Outcomes == 0 {
 			t.Fatalf("phi %d, retries %v in force, by %+v; it has said %+v", a.Phi, a.Mode, e, by)
 		}
 	})
