@@ -5,7 +5,6 @@ const (
 	down    = .95  // share from which it does not work: that is no load
 	memory  = .025 // by how much a tick counts, after ten seconds, in what is known of the reason
 	unsure  = 8.   // ticks of errors for another reason that are believed to have been before: that holds until it is known better
-	begins  = 2    // ticks that are left out: while the errors begin there are fewer answers, however many attempts there are
 	eased   = .05  // share that may go in addition after each tick without refusals for load
 	fills   = .95  // part of what it answers that may go then: its queue is short, and those of higher classes are to find room
 
@@ -34,7 +33,7 @@ func (r *refusal) step(t *seen) {
 	if r.ticks++; share < refuses/3 {
 		r.ticks = 1
 	}
-	sent, counts := t.ok+t.fast+t.slow, max(1/max(r.ticks-begins, 1), memory)
+	sent, counts := t.ok+t.fast+t.slow, max(1/r.ticks, memory)
 	r.sent += (sent - r.sent) * counts
 	r.answered += (t.ok - r.answered) * counts
 	r.both += (sent*t.ok - r.both) * counts
