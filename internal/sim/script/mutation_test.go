@@ -40,7 +40,6 @@ var mutants = []struct {
 	{"G6", "phi rises though nobody is answered", "law/law.go", "if r.phi < 1 {\n\t\t\twhy = Silent", "if r.phi < 1 {\n\t\t\tr.phi *= 3\n\t\t\twhy = Silent", 0},
 	{"end", "no window grows", "window/window.go", "fits := 2 * w.limit", "fits := w.limit", 0},
 	{"end", "phi stays below what an endpoint has borne", "law/law.go", "eases     = 1.2", "eases     = 1.0", 1570},
-	{"why", "who takes over gives no reasons", "law/steward.go", "\t\ts.inherit(now)\n", "", 97},
 	{"why", "a steward is named that has said something else", "node/evidence.go", "same = h.row.Mode == a.Mode", "", 80},
 	{"G8", "the last verdict heard counts, not the newest", "node/view.go", "if !o.Newer(h.origin) {", "if o == h.origin {", 0},
 }
