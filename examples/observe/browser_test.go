@@ -270,6 +270,7 @@ func TestShadowModeInABrowser(t *testing.T) {
 	b := browse(t)
 	s := shortened()
 	s.cycle, s.shadow = false, true
+	s.load = .9 // with fewer calls the windows may close before the stewards have heard of enough that hang
 	f, _ := launch(t, s)
 
 	page := b.open(f.consoles[1])
