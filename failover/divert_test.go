@@ -99,7 +99,7 @@ func TestDiverted(t *testing.T) {
 		"the cluster dims the nearest room":    {well, dimmed, well, none, a, []string{"a", "c"}, "c", true, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { d.check(t, func(*failover.Config) {}) })
+			synctest.Test(t, func(t *testing.T) { d.check(t, func(c *failover.Config) { c.Await = -1 }) })
 		})
 	}
 }

@@ -19,6 +19,7 @@ type Explanation struct {
 	Shadow       bool    // in shadow mode; see EndpointState.Would
 	BudgetTokens float64 // tokens in the retry budget
 	BudgetEarns  float64 // tokens that the next first attempt earns; its success may pay for more, see retry.BudgetConfig
+	Waiting      int     // calls without any timeout that wait for room; see Config.Await
 	Endpoints    []EndpointState
 	Decisions    []Decision // the last 256 about this service in this process, oldest first
 	Lookups      []Lookup   // where endpoints come from that are looked up
@@ -55,6 +56,7 @@ type EndpointState struct {
 // and how old that evidence is. It also returns the latest decisions that led there.
 func (g *Group) Explain() Explanation {
 	x := Explanation{Service: g.service, Zone: g.config.Zone, Shadow: g.shared.InShadow() != 0, BudgetTokens: g.config.Retry.Budget.Tokens(), BudgetEarns: g.config.Retry.Budget.Stats().Earns, Decisions: g.shared.Log().Decisions()}
+	x.Waiting = g.line.Load().waiting()
 	r := g.routes.Load()
 	for _, t := range r.targets {
 		st := t.breaker.Status()
@@ -94,6 +96,9 @@ func (x Explanation) String() string {
 	fmt.Fprintf(&b, "%s has %.3g tokens for retries, and the next first attempt earns %.3g", x.Service, x.BudgetTokens, x.BudgetEarns)
 	if x.Shadow {
 		b.WriteString("; it is in shadow mode")
+	}
+	if x.Waiting > 0 {
+		fmt.Fprintf(&b, "; calls without any timeout that wait for room: %d", x.Waiting)
 	}
 	for i := range x.Endpoints {
 		e := &x.Endpoints[i]

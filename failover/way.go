@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/lazy"
 	"github.com/murmuration-go/murmuration/internal/ledger"
 	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/route"
@@ -24,12 +25,13 @@ type way struct {
 	*routes
 	group  *Group
 	terms  *attempts.Terms
-	step   route.Step   // the present attempt; its Do is End once the call has failed
-	course route.Call   // where it goes
-	call   retry.Call   // whether it may
-	await  ledger.Await // how long it has waited for somebody who can be reached
-	taken  limits.Call  // what the present attempt has taken from quotas; nil if it needs none
-	below  *below       // nil until an attempt has found no room below the group
+	step   route.Step    // the present attempt; its Do is End once the call has failed
+	course route.Call    // where it goes
+	call   retry.Call    // whether it may
+	await  ledger.Await  // how long it has waited for somebody who can be reached
+	queued time.Duration // since when it has waited for room; 0: it has not
+	taken  limits.Call   // what the present attempt has taken from quotas; nil if it needs none
+	below  *below        // nil until an attempt has found no room below the group
 
 	refusal error     // the first refusal since the last attempt that was sent, but for diverted ones
 	home    error     // with which the last attempt ended that was not diverted
@@ -94,8 +96,8 @@ func (w *way) trial() time.Duration {
 
 // recovered notes that the call has succeeded, where earlier attempts or calls may have failed.
 func (w *way) recovered() {
-	if w.group.config.Await > 0 {
-		w.group.notice(nil)
+	if l := w.group.line.Load(); l != nil {
+		l.answer()
 	}
 	if w.vain > 0 {
 		w.group.shared.Again(w.vain)
@@ -112,11 +114,8 @@ func (w *way) next(ctx context.Context, t *target, ran bool, err error) error {
 	} else {
 		w.refused(err)
 	}
-	if awaits && ran {
-		g.notice(err)
-		if (w.step.Do == route.Retry || w.step.Do == route.End) && w.awaits(ctx, err, ran) {
-			return nil
-		}
+	if awaits && ran && (w.step.Do == route.Retry || w.step.Do == route.End) && w.awaits(ctx, err, ran) {
+		return nil
 	}
 	if w.step.Do == route.Probe {
 		if w.step.Do = route.Send; !g.probesEarly(w.targets[w.step.At]) {
@@ -126,7 +125,7 @@ func (w *way) next(ctx context.Context, t *target, ran bool, err error) error {
 	if w.step.Do == route.Retry {
 		w.retry(ctx)
 	}
-	if w.step.Do == route.Send || awaits && !ran && w.awaits(ctx, err, ran) {
+	if w.step.Do == route.Send || !ran && (awaits && w.awaits(ctx, err, ran) || w.queues(ctx)) {
 		return nil
 	}
 	if w.vain > 1 {
@@ -146,6 +145,7 @@ func (w *way) after(ctx context.Context, t *target, err error) {
 		w.failed = t
 	}
 	w.vain++
+	lazy.Get(&w.group.line).failure(ctx, err)
 	if w.last = err; !diverted {
 		w.home = err
 	}

@@ -27,6 +27,8 @@ type Attempt struct {
 	Calls *hub.Calls
 	Own   *attempts.Context
 
+	Queued bool // its call was refused before, and has been counted then
+
 	Start time.Duration // by clock.Now
 
 	// End sets these.
@@ -50,7 +52,7 @@ type Attempt struct {
 func patient(t *attempts.Terms) bool { return t.Stopwatch != nil || t.LongPoll }
 
 // Begin begins the n-th attempt of a call (see breaker.DoAttempt), unless the cluster, the window or the state machine refuses it.
-// at must be the zero Attempt, and t the Terms of ctx.
+// at must be the zero Attempt but for Queued, and t the Terms of ctx.
 func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n int) (refusal error) {
 	shared, class := r.Shared, rank.Critical
 	a := shared.Advice()
@@ -80,13 +82,13 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 		}
 	}
 	spread := Spread(now)
-	if n == 1 {
+	if n == 1 && !at.Queued {
 		shared.Wanted(spread)
 		shared.Classed(class, spread)
 	}
 	if at.pass, at.probe, refusal = r.Enter(a, t, now); refusal != nil {
 		shared.Leave(at.room)
-		if n == 1 {
+		if n == 1 && !at.Queued {
 			shared.RefusedByBreaker()
 		}
 		return at.refused(ctx, refusal)
@@ -140,14 +142,16 @@ func (at *Attempt) admit(n int, class rank.Class) error {
 	if r.Shared.Lets(a, class, at.terms.Turn(), random) {
 		return nil
 	}
-	r.Shared.Refused(class, random>>16)
+	if !at.Queued {
+		r.Shared.Refused(class, random>>16)
+	}
 	return r.Dimmed(a, class, false)
 }
 
 // findRoom counts the attempt in the window of this process, or returns the refusal if there is no room for it.
 func (at *Attempt) findRoom(n int) error {
 	r, now := at.record, at.Start
-	as := hub.Asker{Turn: at.terms.Turn(), Retry: n > 1, Diverted: n == 0, Only: r.Lone.Load(), Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Unsaid: at.wait.Unsaid, Spread: Spread(now)}
+	as := hub.Asker{Turn: at.terms.Turn(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Only: r.Lone.Load(), Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Unsaid: at.wait.Unsaid, Spread: Spread(now)}
 	if n <= 1 {
 		as.Class = at.terms.Priority.Class
 	}
@@ -155,7 +159,7 @@ func (at *Attempt) findRoom(n int) error {
 	switch at.room, refusal = r.Shared.Enter(now, at.advice, as); {
 	case refusal == window.None:
 		return nil
-	case n == 1:
+	case n == 1 && !at.Queued:
 		r.Shared.Refused(as.Class, Spread(now))
 	case n > 1:
 		r.Shared.Held()
@@ -165,7 +169,9 @@ func (at *Attempt) findRoom(n int) error {
 
 // refused tells the breaker of a refusal, and returns it.
 func (at *Attempt) refused(ctx context.Context, err error) error {
-	at.record.Refused(ctx, err, at.terms.Request(), at.wait.Timeout)
+	if !at.Queued {
+		at.record.Refused(ctx, err, at.terms.Request(), at.wait.Timeout)
+	}
 	return err
 }
 

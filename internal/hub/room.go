@@ -23,6 +23,7 @@ type Asker struct {
 	Turn     rank.Turn
 	Retry    bool
 	Diverted bool // from another endpoint
+	Queued   bool // its call has asked before
 	Only     bool // no other endpoint could take it
 	Timeout  time.Duration
 	Chosen   bool   // by a client of this process
@@ -79,7 +80,7 @@ func (e *Endpoint) caller(now time.Duration, a *coord.Advice, as Asker) window.C
 		part -= turnPart * as.Turn.Unit(0)
 	}
 	return window.Caller{Strained: a.Phi < coord.PhiFull && a.Coordinated() && a.Evidence.Strained(),
-		Patience: as.Timeout, Chosen: as.Chosen, Unsaid: as.Unsaid, Retry: as.Retry, Diverted: as.Diverted, Part: part, Answered: a.Answers, Follows: a.Coordinated() && !a.Told, Fewer: a.Phi < coord.PhiFull,
+		Patience: as.Timeout, Chosen: as.Chosen, Unsaid: as.Unsaid, Retry: as.Retry, Queued: as.Queued, Diverted: as.Diverted, Part: part, Answered: a.Answers, Follows: a.Coordinated() && !a.Told, Fewer: a.Phi < coord.PhiFull,
 		Usual: a.Usual, Fleet: a.Fleet, Only: as.Only, Probes: a.Probes(), Chance: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), Awake: awake.Since(now),
 	}
 }

@@ -1,0 +1,249 @@
+package failover_test
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/retry"
+	"github.com/murmuration-go/murmuration/retry/priority"
+)
+
+// stall is a server that answers within 10 ms, but for a time in which it keeps all requests.
+type stall struct {
+	from, to time.Time
+	kept     atomic.Int64
+}
+
+// stalls returns a server that stalls after 30 s, for so long.
+func stalls(lasts time.Duration) *stall {
+	from := time.Now().Add(30 * time.Second)
+	return &stall{from: from, to: from.Add(lasts)}
+}
+
+func (s *stall) serve(ctx context.Context, _ failover.Endpoint) error {
+	takes := 10 * time.Millisecond
+	if now := time.Now(); now.After(s.from) && now.Before(s.to) {
+		s.kept.Add(1)
+		takes += s.to.Sub(now)
+	}
+	return answerIn(ctx, takes, nil)
+}
+
+// steadily makes 20 calls a second for so long, and does not wait for them.
+func steadily(all *sync.WaitGroup, lasts time.Duration, call func()) {
+	for range lasts / (50 * time.Millisecond) {
+		time.Sleep(50 * time.Millisecond)
+		all.Go(call)
+	}
+}
+
+func inBubble(t *testing.T, f func(*testing.T)) {
+	t.Helper()
+	if racedetector.Enabled {
+		t.Skip("many timers in one bubble trouble the race detector")
+	}
+	synctest.Test(t, f)
+}
+
+// TestCallsWaitOutAStall: as many calls succeed as would without a group, and the server keeps only those of the first seconds.
+func TestCallsWaitOutAStall(t *testing.T) {
+	for name, c := range map[string]struct {
+		leaves time.Duration // after which callers go away
+		fail   int64         // calls, without a group
+	}{"callers stay": {time.Hour, 0}, "callers leave after 10 s": {10 * time.Second, 200}} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				var refusals, failed atomic.Int64
+				g := group(t, failover.Config{Breaker: breaker.Config{Hooks: breaker.Hooks{Refused: func(context.Context, *breaker.OpenError) { refusals.Add(1) }}}})
+				s := stalls(20 * time.Second)
+				var all sync.WaitGroup
+				call := func() {
+					ctx, cancel := context.WithCancel(t.Context())
+					defer time.AfterFunc(c.leaves, cancel).Stop()
+					if g.Do(ctx, s.serve) != nil {
+						failed.Add(1)
+					}
+				}
+				steadily(&all, 45*time.Second, call)
+				if x := g.Explain(); x.Waiting < 150 || !strings.Contains(x.String(), "wait for room") {
+					t.Errorf("%d calls wait: %v", x.Waiting, x)
+				}
+				steadily(&all, 25*time.Second, call)
+				all.Wait()
+				if n := failed.Load(); n > c.fail+c.fail/5 { // 2 s pass from a probe whose caller has left to the next
+					t.Errorf("%d calls have failed, and %d would without a group", n, c.fail)
+				}
+				if n := s.kept.Load(); n > 200 {
+					t.Errorf("the server has kept %d requests of 400", n)
+				}
+				if n := refusals.Load(); n > 450 {
+					t.Errorf("%d refusals were told of the 400 calls of the stall", n)
+				}
+			})
+		})
+	}
+}
+
+// TestAllCallersWait: no new call comes that could find out that the server is back, and those that were sent meanwhile are lost.
+func TestAllCallersWait(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		g, s := group(t, failover.Config{}), stalls(15*time.Second)
+		var all sync.WaitGroup
+		var refused atomic.Int64
+		steadily(&all, 40*time.Second, func() {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			err := g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
+				if now := time.Now(); now.After(s.from) && now.Before(s.to) {
+					time.AfterFunc(6*time.Second, cancel)
+					return answerIn(ctx, never, nil)
+				}
+				return s.serve(ctx, e)
+			})
+			if errors.Is(err, breaker.ErrOpen) {
+				refused.Add(1)
+			}
+		})
+		waiting := g.Explain().Waiting
+		all.Wait()
+		if late := time.Since(s.to); waiting < 50 || refused.Load() > 0 || late > 8*time.Second {
+			t.Errorf("of %d calls in line %d were refused, and the last has ended %v after the server was back", waiting, refused.Load(), late)
+		}
+	})
+}
+
+// TestWhoWaitsForRoom makes a call ten seconds into a stall that does not end.
+func TestWhoWaitsForRoom(t *testing.T) {
+	type with = func(context.Context) (context.Context, context.CancelFunc)
+	marked := func(mark func(context.Context) context.Context) with {
+		return func(ctx context.Context) (context.Context, context.CancelFunc) { return context.WithCancel(mark(ctx)) }
+	}
+	leaves := func(after time.Duration) with {
+		return func(ctx context.Context) (context.Context, context.CancelFunc) {
+			ctx, cancel := context.WithCancel(ctx)
+			time.AfterFunc(after, cancel)
+			return ctx, cancel
+		}
+	}
+	for name, c := range map[string]struct {
+		await, inner time.Duration // the latter is a timeout within the function
+		others, it   with
+		closes       bool
+		waits        time.Duration
+	}{
+		"no timeout":           {waits: 30 * time.Second},
+		"its caller leaves":    {it: leaves(3 * time.Second), waits: 3 * time.Second},
+		"the group is closed":  {closes: true, waits: time.Second},
+		"Await is negative":    {await: -1},
+		"a timeout within":     {inner: 8 * time.Second},
+		"callers are in haste": {others: leaves(time.Second)},
+		"a deadline": {it: func(ctx context.Context) (context.Context, context.CancelFunc) {
+			return context.WithTimeout(ctx, time.Hour)
+		}},
+		"an AttemptTimeout": {it: marked(func(ctx context.Context) context.Context { return retry.WithAttemptTimeout(ctx, time.Second) })},
+		"sheddable":         {it: marked(func(ctx context.Context) context.Context { return priority.With(ctx, priority.SheddablePlus) })},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				g, s := group(t, failover.Config{Await: c.await}), stalls(never)
+				errSent := errors.New("sent")
+				var all sync.WaitGroup
+				others, end := context.WithCancel(t.Context())
+				defer all.Wait()
+				defer end()
+				do := func(ctx context.Context, how with, fn func(context.Context, failover.Endpoint) error) error {
+					if how == nil {
+						how = context.WithCancel
+					}
+					ctx, cancel := how(ctx)
+					defer cancel()
+					return g.Do(ctx, fn)
+				}
+				other := func() {
+					_ = do(others, c.others, func(ctx context.Context, e failover.Endpoint) error {
+						if c.inner > 0 {
+							var cancel context.CancelFunc
+							ctx, cancel = context.WithTimeout(ctx, c.inner)
+							defer cancel()
+						}
+						return s.serve(ctx, e)
+					})
+				}
+				steadily(&all, 40*time.Second, other)
+				all.Go(func() { steadily(&all, 31*time.Second, other) })
+				if c.closes {
+					time.AfterFunc(time.Second, func() { _ = g.Close() })
+				}
+				time.Sleep(time.Millisecond) // the last of the others has had its chance to be the probe
+				start := time.Now()
+				err := do(t.Context(), c.it, func(context.Context, failover.Endpoint) error { return retry.Permanent(errSent) })
+				if _, refused := err.(*breaker.OpenError); !refused || time.Since(start).Round(100*time.Millisecond) != c.waits {
+					t.Errorf("ended after %v, want a refusal after %v: %v", time.Since(start), c.waits, err)
+				}
+			})
+		})
+	}
+}
+
+// TestLineHasAnEnd: of many calls at once 10,000 wait, and the others are refused.
+func TestLineHasAnEnd(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		g, s := group(t, failover.Config{}), stalls(never)
+		ctx, end := context.WithCancel(t.Context())
+		var all sync.WaitGroup
+		var refused atomic.Int64
+		call := func() {
+			if errors.Is(g.Do(ctx, s.serve), breaker.ErrOpen) {
+				refused.Add(1)
+			}
+		}
+		steadily(&all, 40*time.Second, call)
+		for range 11_000 {
+			all.Go(call)
+		}
+		synctest.Wait()
+		if n := g.Explain().Waiting; n != 10_000 || refused.Load() < 1000 {
+			t.Errorf("%d calls wait, and %d were refused", n, refused.Load())
+		}
+		end()
+		all.Wait()
+		if n := g.Explain().Waiting; n != 0 {
+			t.Errorf("%d calls wait whose callers have gone", n)
+		}
+	})
+}
+
+// TestLineOnRealTime has calls join, leave and be woken at the same time, for the race detector.
+func TestLineOnRealTime(t *testing.T) {
+	var l failover.Line
+	var all sync.WaitGroup
+	var left atomic.Int64
+	for i := range 200 {
+		all.Go(func() {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			if i%2 == 0 {
+				go cancel()
+			}
+			if !l.Wait(ctx) && i%2 == 1 {
+				t.Error("a call has left the line whose caller still waits")
+			}
+			left.Add(1)
+		})
+	}
+	for left.Load() < 200 {
+		l.Answer()
+		runtime.Gosched()
+	}
+	all.Wait()
+}
