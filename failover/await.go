@@ -59,13 +59,10 @@ func (w *way) queues(ctx context.Context) bool {
 		return false
 	}
 	l, now := lazy.Get(&g.line), clock.Now()
-	if l.failed.Load() { // it would not wait for long either, be it for a timeout of which nothing is known here
-		return false
-	}
 	if w.queued == 0 {
 		w.queued = now
 	}
-	if !l.wait(ctx, w.queued+lineFor-now) || g.closed.Load() {
+	if l.fails() || !l.wait(ctx, w.queued+lineFor-now) || g.closed.Load() {
 		return false
 	}
 	w.terms.Request().Waited(now, clock.Now())

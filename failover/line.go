@@ -15,13 +15,14 @@ const (
 	lineMost  = 10_000                 // calls in line
 	lineTries = 250 * time.Millisecond // after which one of them tries again whatever happens, since there may be no other call
 	lineWakes = 2                      // calls that try again for each answer, so that their number doubles while there is room
+	lineFails = 3                      // failures in a row from which no call waits
 )
 
-// line has the calls of a group that wait for room, and knows how the last attempt has ended. The newest call is the first to go,
+// line has the calls of a group that wait for room, and knows how the last attempts have ended. The newest call is the first to go,
 // since its caller is the most likely to wait for the answer, too. The zero line is ready to use, and safe for concurrent use.
 type line struct {
 	lost   atomic.Bool  // the last attempt has reached nobody
-	failed atomic.Bool  // it has failed while its caller was still waiting
+	failed atomic.Int32 // attempts in a row that have failed while their callers were still waiting, up to lineFails
 	length atomic.Int32 // of calls
 
 	mu    sync.Mutex
@@ -32,15 +33,23 @@ type line struct {
 // failure takes in an attempt that has failed with err. ctx is the context of its caller.
 func (l *line) failure(ctx context.Context, err error) {
 	set(&l.lost, attempts.Unreached(err))
-	if ctx.Err() == nil {
-		set(&l.failed, true)
+	if ctx.Err() != nil {
+		l.failed.Store(0)
+	} else if !l.fails() {
+		l.failed.Add(1)
 	}
 }
+
+// fails reports whether attempts end by themselves, be it by a timeout of which nothing is known here. Then a call would not wait for
+// long without this library either.
+func (l *line) fails() bool { return l.failed.Load() >= lineFails }
 
 // answer takes in an attempt that has succeeded.
 func (l *line) answer() {
 	set(&l.lost, false)
-	set(&l.failed, false)
+	if l.failed.Load() != 0 {
+		l.failed.Store(0)
+	}
 	if l.length.Load() > 0 {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -94,7 +103,7 @@ func (l *line) join(turn chan struct{}) *list.Element {
 func (l *line) tick() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.wake(1); l.failed.Load() {
+	if l.wake(1); l.fails() {
 		l.wake(lineMost)
 	}
 	if l.calls.Len() == 0 {

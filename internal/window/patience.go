@@ -52,14 +52,14 @@ func (w *Window) Patience() time.Duration {
 
 // limit returns how long a caller waits who is said to wait so long.
 func (p *waits) limit(now, said time.Duration) time.Duration {
-	if p.impatient(now) {
+	if p.known(now) {
 		return min(said, p.after)
 	}
 	return said
 }
 
-// impatient reports whether callers have shown lately how long they wait.
-func (p *waits) impatient(now time.Duration) bool { return p.after > 0 && now-p.shown <= rests }
+// known reports whether callers have shown lately how long they wait.
+func (p *waits) known(now time.Duration) bool { return p.after > 0 && now-p.shown <= rests }
 
 // ceased reports whether answers have ceased for longer than chance explains.
 func (p *waits) ceased(now time.Duration) bool { return now-p.answered >= lull*p.gap }
