@@ -183,7 +183,7 @@ func (w *way) retry(ctx context.Context) {
 	next := w.course.Next(&w.Table, w.routes)
 	to := w.retryAt(next.At)
 	to.Elsewhere, to.Turn = next.Moves, next.Turns
-	if next.At >= 0 && errors.Is(err, context.DeadlineExceeded) && w.Slow(next.At) { // another attempt would only add to that
+	if next.At >= 0 && w.targets[next.At].burdened(err) {
 		to.Mode, to.Off = retry.ModeNone, w.targets[next.At].NoRetry()
 	}
 	if !w.call.Next(ctx, err, to) {
@@ -207,6 +207,9 @@ func (w *way) ended(ctx context.Context, ran bool) error {
 		}
 		if !w.over {
 			w.call.Failed(ctx, err)
+		}
+		if w.failed != nil && w.failed.burdened(w.last) { // a retry of the tier above would be one there, too
+			w.terms.Request().Discourage()
 		}
 		if err = w.call.Err(); w.call.Sent() > 0 {
 			return w.explained(err)
@@ -233,6 +236,11 @@ func (w *way) explained(err error) error {
 		w.group.outdated(e)
 	}
 	return err
+}
+
+// burdened reports whether an attempt has timed out at an endpoint that is merely slow, so that another one would only add to that.
+func (t *target) burdened(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) && t.Window().Slow
 }
 
 // isLost reports whether a call whose last attempt ended with err has failed by no fault of its caller's.
