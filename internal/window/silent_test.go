@@ -84,3 +84,51 @@ func TestStoodStill(t *testing.T) {
 		}
 	}
 }
+
+// silent returns a window that was answered for ten seconds, and has not been for as long, with the time by then. Its calls are those of c.
+func silent(c window.Caller) (*window.Window, time.Duration) {
+	w, now := window.New(), time.Hour
+	c.Patience = time.Second
+	for i := range 20 { // one a second
+		now += time.Second
+		if s, no := w.Enter(now, c); no == window.None && i < 10 {
+			w.End(now+10*ms, s, window.Ending{OK: true, Took: 10 * ms, Patience: time.Second})
+		} else if no == window.None {
+			w.End(now+time.Second, s, window.Ending{Took: time.Second, Patience: time.Second})
+		}
+	}
+	return w, now + time.Second
+}
+
+// TestFollowerFindsSilenceFirst: a process that leaves it to the fleet how many calls go still holds its own back while the fleet has not
+// noticed that nobody is answered.
+func TestFollowerFindsSilenceFirst(t *testing.T) {
+	for fewer, want := range map[bool]int{false: 1, true: 3} {
+		c := window.Caller{Patience: time.Second, Follows: true, Fewer: fewer}
+		w, now := silent(c)
+		now += 2 * time.Second
+		sent := 0
+		for range 10 {
+			if _, no := w.Enter(now, c); no == window.None {
+				sent++
+			}
+		}
+		if sent != want {
+			t.Errorf("the fleet lets fewer go: %v; of ten calls at once %d were sent, want %d", fewer, sent, want)
+		}
+	}
+}
+
+// TestDivertedCallIsNoProbe: the probes of a fleet are a share of the calls. One that has had its chance at another endpoint gets no second.
+func TestDivertedCallIsNoProbe(t *testing.T) {
+	w, now := silent(window.Caller{})
+	now += 2 * time.Second
+	c := window.Caller{Patience: time.Second, Probes: .05, Chance: .01, Diverted: true}
+	if _, no := w.Enter(now, c); no == window.None {
+		t.Error("a diverted call was sent")
+	}
+	c.Diverted = false
+	if _, no := w.Enter(now, c); no != window.None {
+		t.Error("a call at home was not sent")
+	}
+}

@@ -1,0 +1,99 @@
+package shop
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-retryablehttp"
+	"github.com/sony/gobreaker/v2"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/network"
+	"github.com/murmuration-go/murmuration/internal/network/virtual"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+// client is a way of calling.
+type client string
+
+const (
+	plain   client = "plain"
+	pair    client = "pair"
+	alone   client = "alone"
+	cluster client = "cluster"
+)
+
+var quiet = slog.New(slog.DiscardHandler)
+
+// joining returns a function that makes one more member of a cluster.
+func joining(t *testing.T, seed uint64) func() *gossip.Cluster {
+	ctx, n := network.With(t.Context(), virtual.New(seed).Open), 0
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's goroutines end when they time out
+	return func() *gossip.Cluster {
+		n++
+		m, err := gossip.Join(ctx, gossip.Config{
+			Cluster: "shop", Bind: fmt.Sprintf("10.0.0.%d:7960", n), Seeds: []string{"10.0.0.1:7960"}, AllowPlaintext: true, JoinTimeout: -1, Logger: quiet,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = m.Close() })
+		return m
+	}
+}
+
+// clientOf returns the client of a pod for a service. member may be nil.
+func (s *shop) clientOf(t *testing.T, service string, timeout time.Duration, member *gossip.Cluster) *http.Client {
+	switch s.client {
+	case plain:
+		return &http.Client{Transport: s, Timeout: timeout}
+	case pair:
+		retries := retryablehttp.NewClient()
+		retries.HTTPClient = &http.Client{Transport: s, Timeout: timeout}
+		retries.RetryMax, retries.RetryWaitMin, retries.RetryWaitMax = 2, 50*time.Millisecond, time.Second
+		retries.ErrorHandler, retries.Logger = retryablehttp.PassthroughErrorHandler, nil
+		return &http.Client{Transport: guarded{&retryablehttp.RoundTripper{Client: retries}, gobreaker.NewCircuitBreaker[*http.Response](gobreaker.Settings{
+			Interval: 10 * time.Second, Timeout: 10 * time.Second,
+			ReadyToTrip: func(c gobreaker.Counts) bool { return c.Requests >= 20 && c.TotalFailures*2 >= c.Requests },
+		})}}
+	case alone, cluster:
+	}
+	config := failover.Config{Cluster: member, Retry: retry.Policy{AttemptTimeout: timeout}, Logger: quiet}
+	for i := range s.size[service] {
+		config.Endpoints = append(config.Endpoints, failover.Endpoint{URL: fmt.Sprint("http://", service, i), Internal: true})
+	}
+	g, err := failover.New(service, config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = g.Close() })
+	return &http.Client{Transport: failoverhttp.NewTransport(g, s)}
+}
+
+// guarded has a gobreaker count answers from 500 on as failures, and still returns them.
+type guarded struct {
+	next    http.RoundTripper
+	breaker *gobreaker.CircuitBreaker[*http.Response]
+}
+
+var errStatus = errors.New("the answer says that the server has failed")
+
+func (g guarded) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := g.breaker.Execute(func() (*http.Response, error) {
+		resp, err := g.next.RoundTrip(req)
+		if err == nil && resp.StatusCode >= http.StatusInternalServerError {
+			err = errStatus
+		}
+		return resp, err
+	})
+	if errors.Is(err, errStatus) {
+		err = nil
+	}
+	return resp, err
+}
