@@ -3,9 +3,7 @@ package breaker
 import (
 	"cmp"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/host"
 	"github.com/murmuration-go/murmuration/internal/hub"
 )
 
@@ -18,7 +16,7 @@ func (b *Breaker) Takes() bool { return b.record.Takes() }
 // Needed counts a call that could be diverted from this endpoint.
 //
 // Deprecated: a failover.Group does this for you.
-func (b *Breaker) Needed() { b.shared.Needed(host.Spread(clock.Now())) }
+func (b *Breaker) Needed() { b.shared.Needed() }
 
 // Planned returns false: members do not plan together any more which calls come from elsewhere. Each asks Takes.
 //

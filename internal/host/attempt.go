@@ -79,22 +79,17 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 			return at.refused(ctx, refusal)
 		}
 	}
-	spread := Spread(now)
-	if n == 1 {
-		shared.Wanted(spread)
-		shared.Classed(class, spread)
-	}
 	if at.pass, at.probe, refusal = r.Enter(a, t, now); refusal != nil {
 		shared.Leave(at.room)
 		if n == 1 {
-			shared.RefusedByBreaker()
+			shared.RefusedByBreaker(class, Spread(now))
 		}
 		return at.refused(ctx, refusal)
 	}
 	at.marks = at.probe || !shared.Calm()
 	awake.Calling(now)
 	shared.Untimed(!at.wait.Own)
-	at.counts = shared.SendClassed(a, class, at.wait.telling(), n > 1, spread)
+	at.counts = shared.SendClassed(a, class, at.wait.telling(), n, Spread(now))
 	if patient(t) {
 		at.counts = at.counts.Patient()
 		shared.Leave(at.room)
@@ -123,8 +118,7 @@ func (w *Wait) telling() time.Duration {
 	return w.Timeout
 }
 
-// admit applies the cluster's advice to a first attempt that it restricts, or to any other. It counts the demand of the calls that it refuses;
-// the caller counts that of the others.
+// admit applies the cluster's advice to a first attempt that it restricts, or to any other. It counts those that it refuses.
 func (at *Attempt) admit(n int, class rank.Class) error {
 	r, a := at.record, at.advice
 	switch {

@@ -147,9 +147,7 @@ func TestRefusedByClass(t *testing.T) {
 				e.Refused(c, r>>16)
 				continue
 			}
-			e.Wanted(r)
-			e.Classed(c, r)
-			e.SendClassed(a, c, time.Second, false, r).End(coord.Success, time.Millisecond)
+			e.SendClassed(a, c, time.Second, 1, r).End(coord.Success, time.Millisecond)
 		}
 		n := e.Tally()
 		got, all := n.ByClass, n.Refused

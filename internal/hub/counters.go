@@ -8,26 +8,32 @@ import (
 	"github.com/murmuration-go/murmuration/internal/coord"
 )
 
-// A healthy call costs four atomic additions. A count and its latency share one word, so that
-// one addition updates both: the upper 24 bits hold the count, the lower 40 the microseconds.
-// The reader takes differences of the whole word each tick. These stay exact however often
-// either part wraps, as long as one tick has fewer than 2^24 successes and 2^40 microseconds.
-const okShift = 40
+// A healthy call costs two atomic additions here, one when it is sent and one when it ends, because numbers that grow together
+// share a word. The reader empties the words, so they need only hold what one tick brings: fewer than 2^24 successes and 2^40
+// microseconds.
+const (
+	wantedShift = 32 // first attempts that were wanted are above, attempts that were sent below
+	okShift     = 40 // successes are above, their microseconds below
+)
 
 func okWord(latency time.Duration) uint64 {
 	us := max(latency.Microseconds(), 0)
 	return 1<<okShift + uint64(min(us, 1<<36))
 }
 
-type totalsShard struct {
-	demand, ok, failSlow, failFast, retries, retriesOK atomic.Uint64
-	need, strained                                     atomic.Uint64 // 64 bytes in total: one cache line per shard
+// counters count the attempts that are sent under one tag, until the endpoint collects the numbers. They fill a cache line.
+//
+// When the tag changes they are retired, and collected once more. Whoever adds to them after that sees that they are retired, and
+// collects them itself. So no count is lost, and none belongs to a tag under which its attempt was not sent.
+type counters struct {
+	calls, ok, failSlow, failFast, neutral, strained atomic.Uint64
+
+	retired atomic.Bool
+	shards  atomic.Pointer[[]counters] // count in place of these once the endpoint has turned out to be busy
 }
 
-type taggedShard struct {
-	sent, neutral, ok, failSlow, failFast atomic.Uint64
-	_                                     [24]byte
-}
+// busy is from how many attempts between two readings processors may get in each other's way.
+const busy = 1000
 
 // shards is a power of two and at least GOMAXPROCS, up to 64. Calls on different processors
 // then mostly write to different cache lines.
@@ -41,62 +47,60 @@ var shards = func() int {
 
 var shardMask = uint32(shards - 1)
 
-type tagged struct {
-	shard []taggedShard
-	okAcc okAccumulator
-}
-
-func newTagged() *tagged { return &tagged{shard: make([]taggedShard, shards)} }
-
 // countsOf returns the counters of the attempts that are sent under published advice.
-func (e *Endpoint) countsOf(a *coord.Advice) *tagged {
+func (e *Endpoint) countsOf(a *coord.Advice) *counters {
 	if a.Counts == nil {
 		return e.first
 	}
-	return a.Counts.(*tagged)
+	return a.Counts.(*counters)
 }
 
-// okAccumulator turns the packed words of one set of shards into wider counts. Only the reader
-// uses it, under the endpoint's lock.
-type okAccumulator struct {
-	last      uint64
-	count, us uint64
-}
-
-func (a *okAccumulator) advance(word uint64) (count uint64, latency time.Duration) {
-	d := word - a.last
-	a.last = word
-	a.count += d >> okShift
-	a.us = (a.us + d&(1<<okShift-1)) & (coord.LatencyWrap - 1)
-	return a.count, time.Duration(a.us) * time.Microsecond
-}
-
-// attempts returns the number of attempts sent, whatever their outcome.
-func (t *tagged) attempts() (n uint64) {
-	for i := range t.shard {
-		n += t.shard[i].sent.Load()
+// shard returns where an attempt is counted from its beginning to its end.
+func (c *counters) shard(spread uint32) *counters {
+	if all := c.shards.Load(); all != nil {
+		return &(*all)[spread&shardMask]
 	}
-	return n
+	return c
 }
 
-func (t *tagged) read() (c coord.TagCounts) {
-	var ok uint64
+// sums are what an endpoint has collected under all tags.
+type sums struct {
+	attempts                  coord.TagCounts
+	wanted, neutral, strained uint64
+}
+
+// collect empties counters and their shards into the sums and into tag, and may retire them. The caller must hold mu.
+func (e *Endpoint) collect(c *counters, tag *coord.TagCounts, retire bool) {
+	if retire {
+		c.retired.Store(true)
+	}
 	// Outcomes are read before sends. An attempt that is sent or ends in between then counts as
 	// unresolved, and never as an outcome without a send.
-	for i := range t.shard {
-		s := &t.shard[i]
-		ok += s.ok.Load()
-		c.FailSlow += s.failSlow.Load()
-		c.FailFast += s.failFast.Load()
+	ok, slow, fast, neutral := c.ok.Swap(0), c.failSlow.Swap(0), c.failFast.Swap(0), c.neutral.Swap(0)
+	calls := c.calls.Swap(0)
+	sent := calls & (1<<wantedShift - 1)
+	for _, n := range [...]*coord.TagCounts{&e.sums.attempts, tag} {
+		n.Sent, n.OK, n.FailSlow, n.FailFast = n.Sent+sent-neutral, n.OK+ok>>okShift, n.FailSlow+slow, n.FailFast+fast
+		n.OKLatency = (n.OKLatency + time.Duration(ok&(1<<okShift-1))*time.Microsecond) % (coord.LatencyWrap * time.Microsecond)
 	}
-	c.OK, c.OKLatency = t.okAcc.advance(ok)
-	var neutral uint64
-	for i := range t.shard {
-		neutral += t.shard[i].neutral.Load()
+	e.sums.wanted += calls >> wantedShift
+	e.sums.neutral += neutral
+	e.sums.strained += c.strained.Swap(0)
+	if all := c.shards.Load(); all != nil {
+		for i := range *all {
+			e.collect(&(*all)[i], tag, retire)
+		}
+	} else if sent >= busy && shards > 1 && c == e.countsOf(e.advice.Load()) && !retire {
+		c.shards.Store(new(make([]counters, shards)))
 	}
-	for i := range t.shard {
-		c.Sent += t.shard[i].sent.Load()
-	}
-	c.Sent -= min(neutral, c.Sent)
-	return c
+}
+
+// collectPresent collects what has been counted under the present tag. The caller must hold mu.
+func (e *Endpoint) collectPresent() { e.collect(e.countsOf(e.advice.Load()), &e.tagged, false) }
+
+// collectRetired collects what has been added to counters that are retired.
+func (e *Endpoint) collectRetired(c *counters) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.collect(c, new(coord.TagCounts), true)
 }

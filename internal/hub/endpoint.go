@@ -20,27 +20,22 @@ type Endpoint struct {
 	service *Service
 	name    string
 	advice  atomic.Pointer[coord.Advice]
-	timeout atomic.Int64  // last attempt timeout in ns
-	untimed atomic.Bool   // that was only what a deadline left, or a guess
-	passed  atomic.Uint64 // see Admit
-	pushed  atomic.Int64  // see PushedBack
-	denied  atomic.Uint64
-	neutral atomic.Uint64 // attempts whose outcome says nothing
-	patient atomic.Int64  // attempts under way that wait by their nature; see Attempt.Patient
+	timeout atomic.Int64 // last attempt timeout in ns
+	untimed atomic.Bool  // that was only what a deadline left, or a guess
+	patient atomic.Int32 // attempts under way that wait by their nature; see Attempt.Patient
+	pushed  atomic.Int64 // see PushedBack
 	users   atomic.Pointer[[]*User]
 	classed atomic.Pointer[classed]
 	tallied atomic.Pointer[tally] // nil until there is something to count
 	named   atomic.Pointer[named] // likewise
 	window  *window.Window        // of the calls under way
-	totals  []totalsShard
-	first   *tagged // of the first tag. Its advice has no Counts, so that endpoints can share it
+	first   *counters             // of the first tag. Its advice has no Counts, so that endpoints can share it
 
-	mu     sync.Mutex // guards okAcc, quota, late, own, sent, demand, listed, publishing and changes of users
-	okAcc  okAccumulator
+	mu     sync.Mutex // guards the fields below, publishing and changes of users
+	sums   sums
+	tagged coord.TagCounts // the part of the sums that belongs to the present tag
 	late   late
 	quota  *quota // nil while there is none
-	sent   uint64 // attempts under earlier tags
-	demand uint64 // at the last reading
 	own    own
 	listed *coord.Advice // the advice to which the last decision in the log led; see aside
 	unused bool          // all users have left
@@ -48,7 +43,7 @@ type Endpoint struct {
 }
 
 func newEndpoint(s *Service, name string) *Endpoint {
-	e := &Endpoint{service: s, name: name, totals: make([]totalsShard, shards), first: newTagged(), window: window.New()}
+	e := &Endpoint{service: s, name: name, first: new(counters), window: window.New()}
 	e.advice.Store(noAdvice)
 	return e
 }
@@ -134,8 +129,9 @@ func (e *Endpoint) follow(old, given *coord.Advice) {
 	if was := old.Given(); given.Phi == was.Phi {
 		given.Tag, given.Counts = was.Tag, was.Counts
 	} else {
-		given.Tag, given.Counts = was.Tag+1, newTagged()
-		e.sent += e.countsOf(was).attempts()
+		given.Tag, given.Counts = was.Tag+1, new(counters)
+		e.collect(e.countsOf(was), &e.tagged, true)
+		e.tagged = coord.TagCounts{}
 	}
 	given.BeginFrom(old.Given())
 	given.Cut = e.cut(given)
@@ -184,21 +180,23 @@ func (e *Endpoint) refuse(a *coord.Advice) {
 	}
 }
 
-// Wanted counts a first attempt that the caller wants to send, whether or not it may. spread is
+// Wanted counts a first attempt that the caller wants to send, and that is counted neither as sent nor as refused. spread is
 // any number that differs from call to call.
 func (e *Endpoint) Wanted(spread uint32) {
 	if e == nil {
 		return
 	}
-	e.totals[spread&shardMask].demand.Add(1)
+	c := e.countsOf(e.advice.Load()).shard(spread)
+	if c.calls.Add(1 << wantedShift); c.retired.Load() {
+		e.collectRetired(c)
+	}
 }
 
 // Needed counts a call whose first attempt at this endpoint, its home, failed or was dimmed.
-func (e *Endpoint) Needed(spread uint32) {
-	if e == nil {
-		return
+func (e *Endpoint) Needed() {
+	if e != nil {
+		e.tally().need.Add(1)
 	}
-	e.totals[spread&shardMask].need.Add(1)
 }
 
 // Admit decides whether a first attempt may be sent when the fraction phi of them may. r is
@@ -213,38 +211,41 @@ func (e *Endpoint) Admit(phi coord.Phi, r uint32) bool {
 	if e == nil || phi > coord.PhiFull/2 {
 		return coord.Phi(r) < phi || phi == coord.PhiFull
 	}
-	if e.passed.Load() == 0 {
-		e.passed.CompareAndSwap(0, uint64(r)|1) // members must not be in step with each other
+	passed := &e.tally().passed
+	if passed.Load() == 0 {
+		passed.CompareAndSwap(0, uint64(r)|1) // members must not be in step with each other
 	}
 	p := uint64(phi)
 	step := p/2 + uint64(r)%(p+1+p&1) // phi on average
-	sum := e.passed.Add(step)
+	sum := passed.Add(step)
 	return sum>>16 != (sum-step)>>16
 }
 
 // Attempt is an attempt under way, together with the place where its outcome is counted. The
-// zero Attempt counts nothing. It has four fields in four words, and the last one has four fields, because
+// zero Attempt counts nothing. It has four fields in four words, because
 // the compiler keeps no struct with more in registers and every call passes one on.
 type Attempt struct {
 	endpoint *Endpoint
-	tagged   *tagged
+	counts   *counters
 	timeout  time.Duration
 	as       struct {
-		shard   uint32
 		retry   bool
 		patient bool
 		spared  int8 // 0, or the rank of its class and 1; see Endpoint.spares
 	}
 }
 
-// Send is SendClassed for a call without a class.
+// Send is SendClassed for a retry, or else for an attempt whose demand is counted elsewhere.
 func (e *Endpoint) Send(a *coord.Advice, timeout time.Duration, retry bool, spread uint32) Attempt {
-	return e.SendClassed(a, rank.Critical, timeout, retry, spread)
+	if retry {
+		return e.SendClassed(a, rank.Critical, timeout, 2, spread)
+	}
+	return e.SendClassed(a, rank.Critical, timeout, 0, spread)
 }
 
-// SendClassed counts an attempt that is about to be sent under advice a. timeout is the attempt's
-// timeout, or 0 if it has none; spread is the same as for Wanted. c matters for first attempts only.
-func (e *Endpoint) SendClassed(a *coord.Advice, c rank.Class, timeout time.Duration, retry bool, spread uint32) Attempt {
+// SendClassed counts the n-th attempt of a call (see breaker.DoAttempt), which is about to be sent under advice a. For a first
+// attempt that includes Wanted and Classed. timeout is the attempt's timeout, or 0 if it has none; spread is the same as for Wanted.
+func (e *Endpoint) SendClassed(a *coord.Advice, c rank.Class, timeout time.Duration, n int, spread uint32) Attempt {
 	if e == nil {
 		return Attempt{timeout: timeout}
 	}
@@ -254,13 +255,16 @@ func (e *Endpoint) SendClassed(a *coord.Advice, c rank.Class, timeout time.Durat
 	if e.timeout.Load() != int64(timeout) {
 		e.timeout.Store(int64(timeout))
 	}
-	at := Attempt{endpoint: e, tagged: e.countsOf(a), timeout: timeout}
-	at.as.shard, at.as.retry = spread&shardMask, retry
-	if a.Shadow != nil && e.spares(a.Shadow, c, retry, spread) {
-		at.as.spared = int8(rank.Of(c)) + 1
-		return at
+	at, word := Attempt{endpoint: e, counts: e.countsOf(a).shard(spread), timeout: timeout}, uint64(1)
+	if at.as.retry = n > 1; n == 1 {
+		word += 1 << wantedShift
+		e.Classed(c, spread)
 	}
-	at.tagged.shard[at.as.shard].sent.Add(1)
+	if a.Shadow == nil || !e.spares(a.Shadow, c, n > 1, spread) {
+		at.counts.calls.Add(word) // if they have just been retired, End collects it
+	} else if at.as.spared = int8(rank.Of(c)) + 1; n == 1 {
+		e.Wanted(spread)
+	}
 	return at
 }
 
@@ -314,31 +318,26 @@ func (at Attempt) End(o coord.Outcome, took time.Duration) {
 	if at.as.patient {
 		e.patient.Add(-1)
 	}
-	tot, tag := &e.totals[at.as.shard], &at.tagged.shard[at.as.shard]
+	c := at.counts
 	switch {
-	case o == coord.Neutral:
-		tag.neutral.Add(1)
-		e.neutral.Add(1)
-		return
 	case o == coord.Success:
-		w := okWord(took)
-		tot.ok.Add(w)
-		tag.ok.Add(w)
-		a := e.advice.Load().Given()
-		if took > a.Thr && a.Thr > 0 {
-			tot.strained.Add(1)
+		c.ok.Add(okWord(took))
+		if a := e.advice.Load().Given(); took > a.Thr && a.Thr > 0 {
+			c.strained.Add(1)
 		}
+	case o == coord.Neutral:
+		c.neutral.Add(1)
 	case o == coord.Slow || took > at.timeout/2:
-		tot.failSlow.Add(1)
-		tag.failSlow.Add(1)
+		c.failSlow.Add(1)
 	default:
-		tot.failFast.Add(1)
-		tag.failFast.Add(1)
+		c.failFast.Add(1)
 	}
-	if at.as.retry {
-		tot.retries.Add(1)
-		if o == coord.Success {
-			tot.retriesOK.Add(1)
+	if c.retired.Load() {
+		e.collectRetired(c)
+	}
+	if at.as.retry && o != coord.Neutral {
+		if e.tally().retries.Add(1); o == coord.Success {
+			e.tally().retriesOK.Add(1)
 		}
 	}
 }
@@ -357,13 +356,11 @@ func (e *Endpoint) SampleAt(now time.Duration) coord.Sample {
 	e.judgeQuota(now)
 	s := e.read(now)
 	e.late.note(now, &s, e.untimed.Load())
-	e.own.note(now, &s.Totals)
 	if c := e.classed.Load(); c != nil {
-		own := &e.classes().own
-		own.add(s.Totals.Demand-e.demand, c.read())
-		s.Mix = own.last
+		c.own.add(uint64(uint32(s.Totals.Demand)-e.own.seen[0].demand), c.read())
+		s.Mix = c.own.last
 	}
-	e.demand = s.Totals.Demand
+	e.own.note(now, &s.Totals)
 	return s
 }
 
@@ -391,26 +388,15 @@ func (e *Endpoint) read(now time.Duration) coord.Sample {
 	if c := e.classed.Load(); c != nil {
 		s.Mix = c.own.last
 	}
-	var ok uint64
-	neutral := e.neutral.Load() // before the attempts, so that none counts as ended and not as sent
-	for i := range e.totals {
-		t := &e.totals[i]
-		ok += t.ok.Load()
-		s.Totals.FailSlow += t.failSlow.Load()
-		s.Totals.FailFast += t.failFast.Load()
-		s.Totals.RetriesOK += t.retriesOK.Load()
-		s.Totals.Retries += t.retries.Load()
-		s.Totals.Demand += t.demand.Load()
-		s.Flow.Need += t.need.Load()
-		s.Flow.Strained += t.strained.Load()
-	}
-	s.Totals.OK, s.Totals.OKLatency = e.okAcc.advance(ok)
-	counts := e.countsOf(a)
-	s.Tagged = counts.read()
-	s.Flow.Sent = e.sent + counts.attempts()
-	s.Flow.Denied = e.denied.Load()
-	ended := s.Totals.OK + s.Totals.FailSlow + s.Totals.FailFast + neutral
-	s.Flow.Waiting = s.Flow.Sent - min(ended+uint64(e.Patient()), s.Flow.Sent)
+	t, all := cmp.Or(e.tallied.Load(), &noTally), &e.sums.attempts
+	s.Totals.RetriesOK = t.retriesOK.Load() // before those of which they are a part
+	s.Totals.Retries = t.retries.Load()
+	e.collectPresent()
+	s.Totals.Demand = e.sums.wanted + t.refused.Load() + t.byBreaker.Load()
+	s.Totals.OK, s.Totals.OKLatency, s.Totals.FailSlow, s.Totals.FailFast = all.OK, all.OKLatency, all.FailSlow, all.FailFast
+	s.Tagged = e.tagged
+	s.Flow = coord.Flow{Sent: all.Sent + e.sums.neutral, Need: t.need.Load(), Strained: e.sums.strained, Denied: t.denied.Load()}
+	s.Flow.Waiting = all.Sent - min(all.Resolved()+uint64(e.Patient()), all.Sent)
 	s.Flow.Late = e.late.count(now, s.Flow.Sent, s.Flow.Waiting)
 	s.Pushback = e.pushback(now)
 	if p := told(e, func(u *User) *coord.Place { return u.place.Load() }); p != nil {

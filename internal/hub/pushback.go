@@ -68,12 +68,10 @@ func (e *Endpoint) OverQuota(now, d time.Duration) {
 	e.quota.until = max(e.quota.until, now+min(d, coord.MaxPushback))
 }
 
-// served returns a number that changes with every success.
-func (e *Endpoint) served() (ok uint64) {
-	for i := range e.totals {
-		ok += e.totals[i].ok.Load()
-	}
-	return ok
+// served returns how many attempts have succeeded. The caller must hold mu.
+func (e *Endpoint) served() uint64 {
+	e.collectPresent()
+	return e.sums.attempts.OK
 }
 
 // judgeQuota shares a quota with other members if no attempt seems to get past it. The caller

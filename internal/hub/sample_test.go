@@ -7,8 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"pgregory.net/rapid"
-
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/coord"
 	"github.com/murmuration-go/murmuration/internal/joint"
@@ -148,55 +146,6 @@ func TestGrounds(t *testing.T) {
 			t.Errorf("phi %d by %v: %+v, want %+v", c.phi, c.by, got, c.want)
 		}
 	}
-}
-
-// The words are near the end of their range, as after years. Differences must stay exact when
-// either part wraps.
-func TestPackedWordsWrap(t *testing.T) {
-	for _, word := range []uint64{
-		1<<okShift - 1,         // the microseconds are about to wrap
-		^uint64(0),             // both parts are
-		(1<<24 - 1) << okShift, // the count is
-		^uint64(0) - 1<<okShift + 5,
-	} {
-		e := NewService("svc").Endpoint("a")
-		e.totals[0].ok.Store(word)
-		e.okAcc.last = word
-		for range 3 {
-			e.Send(e.Advice(), 0, false, 0).End(coord.Success, 20*time.Hour) // counts as 2^36 us
-			e.Send(e.Advice(), 0, false, 0).End(coord.Success, 7*time.Microsecond)
-		}
-		got := e.Sample().Totals
-		if want := 3 * (1<<36 + 7) * time.Microsecond; got.OK != 6 || got.OKLatency != want {
-			t.Errorf("from word %#x: %d ok, %v; want 6, %v", word, got.OK, got.OKLatency, want)
-		}
-	}
-}
-
-func TestAccumulatorIsExact(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		word := rapid.Uint64().Draw(t, "word")
-		acc := okAccumulator{last: word, us: rapid.SampledFrom([]uint64{0, coord.LatencyWrap - 1, coord.LatencyWrap / 2}).Draw(t, "us")}
-		was := time.Duration(acc.us) * time.Microsecond
-		var count uint64
-		for range rapid.IntRange(1, 20).Draw(t, "readings") {
-			var us time.Duration
-			for range rapid.IntRange(0, 8).Draw(t, "calls") {
-				d := time.Duration(rapid.Int64Range(0, 1<<36).Draw(t, "us")) * time.Microsecond
-				word += okWord(d)
-				us += d
-				count++
-			}
-			n, sum := acc.advance(word)
-			if n != count {
-				t.Fatalf("%d successes, want %d", n, count)
-			}
-			if got := coord.LatencySince(sum, was); got != us {
-				t.Fatalf("latency grew by %v, want %v", got, us)
-			}
-			was = sum
-		}
-	})
 }
 
 func TestNilEndpointCountsNothing(t *testing.T) {

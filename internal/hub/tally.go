@@ -9,8 +9,11 @@ import (
 	"github.com/murmuration-go/murmuration/internal/rank"
 )
 
+// tally counts what a healthy endpoint never sees.
 type tally struct {
+	passed                             atomic.Uint64 // see Admit
 	refused, byBreaker, held, diverted atomic.Uint64
+	retries, retriesOK, denied, need   atomic.Uint64
 	wouldRefuse, wouldHold             spared
 	wouldDivert, wouldSend, wouldLose  atomic.Uint64
 	drawn                              atomic.Uint32
@@ -54,7 +57,6 @@ func (e *Endpoint) Refused(c rank.Class, spread uint32) {
 	if e == nil {
 		return
 	}
-	e.Wanted(spread)
 	e.tally().refused.Add(1)
 	if e.Classed(c, spread); c != rank.Critical {
 		e.classed.Load().refused[rank.Of(c)].Add(1)
@@ -62,9 +64,10 @@ func (e *Endpoint) Refused(c rank.Class, spread uint32) {
 	e.moved(c, spread)
 }
 
-// RefusedByBreaker counts a first attempt that this process's own breaker has refused.
-func (e *Endpoint) RefusedByBreaker() {
+// RefusedByBreaker counts a first attempt that this process's own breaker has refused. It includes Wanted and Classed, too.
+func (e *Endpoint) RefusedByBreaker(c rank.Class, spread uint32) {
 	if e != nil {
+		e.Classed(c, spread)
 		e.tally().byBreaker.Add(1)
 		e.moved(rank.Critical, 0)
 	}
@@ -99,7 +102,7 @@ func (s *Service) Held(endpoint string) {
 // Denied counts a retry to the endpoint that the budget did not pay for.
 func (e *Endpoint) Denied() {
 	if e != nil {
-		e.denied.Add(1)
+		e.tally().denied.Add(1)
 	}
 }
 
