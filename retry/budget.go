@@ -122,7 +122,6 @@ type Budget struct {
 	shared  joint.Service
 	account *ledger.Account
 	latency quantile.Median
-	hooks   BudgetHooks
 	tail    Tail // latency of first attempts that may be hedged
 }
 
@@ -148,9 +147,9 @@ func NewBudget(c BudgetConfig) *Budget {
 
 func newBudget(c BudgetConfig, shared joint.Service) *Budget {
 	rules := ledger.Rules{Ratio: c.Ratio, MaxRatio: c.MaxRatio, Burst: c.Burst, Stipend: c.Stipend, MaxMembers: c.MaxMembers}
-	b := &Budget{service: c.Service, shared: cmp.Or[joint.Service](shared, joint.Nobody), account: ledger.NewAccount(clock.Now(), rules, shared), hooks: c.Hooks}
+	b := &Budget{service: c.Service, shared: cmp.Or[joint.Service](shared, joint.Nobody), account: ledger.NewAccount(clock.Now(), rules, shared)}
 	if burned := c.Hooks.Burned; burned != nil {
-		b.account.Burned = func(t ledger.Tokens) { burned(c.Service, t.Float()) }
+		b.account.Burned = func(t ledger.Tokens) { burned(b.service, t.Float()) }
 	}
 	b.shared.TellBudget(rules.Values(joint.ValuesOf("budget")), b.Stats)
 	return b

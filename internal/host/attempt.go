@@ -30,10 +30,13 @@ type Attempt struct {
 	Start time.Duration // by clock.Now
 
 	// End sets these.
-	Outcome coord.Outcome
 	Took    time.Duration // without what the endpoint has waited for others
 	Ended   time.Duration
+	Outcome coord.Outcome
 
+	probe  bool
+	marks  bool // its context may have something to say; see Context
+	over   bool // it has been counted
 	record *Record
 	terms  *attempts.Terms
 	advice *coord.Advice // under which it was sent
@@ -41,9 +44,6 @@ type Attempt struct {
 	counts hub.Attempt
 	wait   Wait
 	room   window.Sent
-	probe  bool
-	marks  bool // its context may have something to say; see Context
-	over   bool // it has been counted
 }
 
 // patient reports whether attempts wait by their nature, like long polls and streams. They need no room in the window.
@@ -63,11 +63,11 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 		}
 	}
 	if own := t.Limit(r.Timeout); own > 0 {
-		at.wait = Wait{Timeout: own, Own: true, Patience: own}
+		at.wait.Timeout, at.wait.Patience, at.wait.Own = own, own, true
 	} else if deadline, ok := ctx.Deadline(); ok {
 		at.wait = waitUntil(deadline, t)
 	} else {
-		at.wait = Wait{Timeout: joint.DefaultAttemptTimeout, Unsaid: true}
+		at.wait.Timeout, at.wait.Unsaid = joint.DefaultAttemptTimeout, true
 	}
 	if refusal != nil {
 		return at.refused(ctx, refusal)

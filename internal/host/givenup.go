@@ -52,14 +52,14 @@ func (g *GivenUp) AnsweredWithin(d, now time.Duration) bool {
 // Wait is how long an attempt that was given up might have gone on.
 type Wait struct {
 	Timeout   time.Duration // its own timeout, or else what the deadline left, or else a second
+	Patience  time.Duration // how long its caller waits for an answer that is of use
 	Own       bool          // it has one of its own
 	Cancelled bool          // it had no deadline, or that was not over, or a client has chosen it
-	Patience  time.Duration // how long its caller waits for an answer that is of use
-	Unsaid    bool          // the program has not said so: there is no deadline, or a client has chosen it
+	Unsaid    bool          // the program has not said Patience: there is no deadline, or a client has chosen it
 }
 
 // Known returns Patience, or 0 if the program has not said it.
-func (w Wait) Known() time.Duration {
+func (w *Wait) Known() time.Duration {
 	if w.Unsaid {
 		return 0
 	}

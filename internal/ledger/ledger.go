@@ -46,12 +46,11 @@ type Ledger struct {
 	earned, stipend, spent, burned, cut atomic.Int64 // Tokens
 }
 
-// New returns a ledger with the given balance.
-func New(now time.Duration, balance Tokens) *Ledger {
-	l := &Ledger{start: balance}
+// open gives a new ledger its balance.
+func (l *Ledger) open(now time.Duration, balance Tokens) {
+	l.start = balance
 	l.balance.Store(int64(balance))
 	l.minted.Store(int64(now))
-	return l
 }
 
 // Books accounts for all tokens of a ledger since it was opened:
