@@ -6,6 +6,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/lazy"
 	"github.com/murmuration-go/murmuration/internal/window"
 )
 
@@ -13,7 +14,7 @@ import (
 type crowded [3]atomic.Pointer[refusal]
 
 func (m *machine) Crowded(now time.Duration, surge, retry bool) error {
-	b, c := (*Breaker)(m), &m.crowded
+	b, c := (*Breaker)(m), lazy.Get(&m.crowded)
 	at := &c[0]
 	if surge {
 		at = &c[1]
