@@ -34,7 +34,7 @@ func (c *classes) learn(all []*reporter, demandMax float64) {
 		c.counts[i] *= mixFades
 	}
 	for _, r := range all {
-		if r.row.Phi < coord.PhiFull && r.row.Tagged.Sent > 0 {
+		if r.row.Dims {
 			r.evenly = !r.row.Sorts
 		}
 		if r.evenly || r.demand == 0 {

@@ -20,9 +20,7 @@ func (s *Steward) ordered(now time.Duration) bool {
 // decision. It resets the steward to the state of an endpoint about which nothing is known, so
 // that everything starts afresh when the orders end.
 func (s *Steward) rest(now time.Duration, t *pooled) {
-	s.window[0], s.window[1] = s.window[1], t.ended
-	s.room, s.why = newRoom(), Rested
+	s.room = newRoom()
 	s.delayRetries(now)
-	s.present = t.present
-	s.last = s.decide(now, 0)
+	s.last = s.decide(now, t, Rested, 0)
 }
