@@ -11,19 +11,19 @@ import (
 
 // entry is an entry of the configuration.
 type entry struct {
-	Endpoint         // or the one for the name itself
-	source   *source // nil if the entry is an endpoint by itself
+	*member         // the endpoint, or the one for the name itself; nil for Config.Discover
+	source  *source // nil if the entry is an endpoint by itself
 }
 
-// member is an endpoint in use.
+// member is an endpoint in use. It is never changed.
 type member struct {
 	Endpoint
-	share   float64 // of its weight; less than 1 while it is new
-	missing bool    // in the last answer of its source
-	pod     *pod    // nil for an endpoint that is in the configuration itself
+	share float64 // of its weight; less than 1 while it is new
+	pod   *pod    // nil for an endpoint that is in the configuration itself
 
-	itself bool          // it stands for endpoints that are not known yet
-	first  chan struct{} // see way.waits and source
+	missing bool          // in the last answer of its source
+	itself  bool          // it stands for endpoints that are not known yet
+	first   chan struct{} // see way.waits and source
 }
 
 // configure replaces the entries by those for a list of endpoints that has been checked. It starts
@@ -63,25 +63,25 @@ func (g *Group) entry(e Endpoint, old []entry) entry {
 	n, err := lookup.Parse(e.URL)
 	if err != nil { // an endpoint by itself, since it has been checked
 		e.Name = e.name()
-		return entry{Endpoint: e}
+		return entry{member: &member{Endpoint: e, share: 1}}
 	}
 	if n.Literal {
-		return entry{Endpoint: e.itself(n)}
+		return entry{member: &member{Endpoint: e.itself(n), share: 1}}
 	}
 	for _, o := range old {
 		if o.source != nil && o.source.entry == e {
 			return o
 		}
 	}
-	return entry{e.itself(n), byName(e, n, g.config.DNS)}
+	return entry{&member{Endpoint: e.itself(n)}, byName(e, n, g.config.DNS)}
 }
 
 // listed returns the endpoints that are to be in use now: those of the configuration, and this
 // process's part of those found. It tells package origin where they come from.
-func (g *Group) listed(now time.Duration) []member {
-	var list, found []member
+func (g *Group) listed(now time.Duration) []*member {
+	var list, found []*member
 	taken := map[string]bool{}
-	add := func(to *[]member, m member) {
+	add := func(to *[]*member, m *member) {
 		if !taken[m.Name] { // two names may lead to the same server
 			taken[m.Name] = true
 			*to = append(*to, m)
@@ -90,17 +90,17 @@ func (g *Group) listed(now time.Duration) []member {
 	for _, e := range g.entries {
 		switch {
 		case e.source == nil:
-			add(&list, member{Endpoint: e.Endpoint, share: 1})
+			add(&list, e.member)
 		case len(e.source.known) == 0:
 			for _, p := range e.source.itself {
-				add(&list, member{Endpoint: p.Endpoint, share: 1, pod: p, itself: true, first: e.source.first})
+				add(&list, &member{Endpoint: p.Endpoint, share: 1, pod: p, itself: true, first: e.source.first})
 			}
 		}
 	}
 	for _, e := range g.entries {
 		if s := e.source; s != nil && len(s.known) > 0 {
 			for _, p := range s.pods.InUse(now) {
-				add(&found, member{Endpoint: s.known[p.Name].Endpoint, share: p.Share, missing: p.Missing, pod: s.known[p.Name], first: s.first})
+				add(&found, &member{Endpoint: s.known[p.Name].Endpoint, share: p.Share, missing: p.Missing, pod: s.known[p.Name], first: s.first})
 			}
 		}
 	}
@@ -123,16 +123,21 @@ func (g *Group) refresh(now time.Duration) (changed bool) {
 		return false
 	}
 	list := g.listed(now)
-	if slices.Equal(list, g.members) {
+	if g.has(list) {
 		return false
 	}
-	changed = !slices.EqualFunc(list, g.members, func(a, b member) bool { return a.Endpoint == b.Endpoint })
+	changed = !slices.EqualFunc(list, g.members, func(a, b *member) bool { return a.Endpoint == b.Endpoint })
 	g.put(list)
 	return changed
 }
 
+// has reports whether these are the endpoints in use, with the same shares.
+func (g *Group) has(list []*member) bool {
+	return slices.EqualFunc(list, g.members, func(a, b *member) bool { return *a == *b })
+}
+
 // put puts other endpoints in use.
-func (g *Group) put(list []member) {
+func (g *Group) put(list []*member) {
 	old := g.routes.Load()
 	old.closeBut(list) // first, since new endpoints may need the room
 	g.members = list

@@ -135,11 +135,14 @@ func (r Route) policy(p retry.Policy) retry.Policy {
 
 // inherited takes over the entries of the group that a route belongs to, whose mu is held, and returns its endpoints. What
 // is known of their capacity is about all calls, and not about those of one route.
-func (g *Group) inherited() []member {
+func (g *Group) inherited() []*member {
 	g.entries = g.whole.entries
 	list := slices.Clone(g.whole.members)
-	for i := range list {
-		list[i].Capacity = 0
+	for i, m := range list {
+		if m.Capacity != 0 {
+			list[i] = new(*m)
+			list[i].Capacity = 0
+		}
 	}
 	return list
 }
@@ -147,7 +150,7 @@ func (g *Group) inherited() []member {
 // inherit takes over what has changed in the group that the route belongs to, whose mu is held.
 func (g *Group) inherit() {
 	g.mu.Lock()
-	if list := g.inherited(); !slices.Equal(list, g.members) {
+	if list := g.inherited(); !g.has(list) {
 		g.put(list)
 	}
 	g.mu.Unlock()

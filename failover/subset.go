@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/lazy"
 	"github.com/murmuration-go/murmuration/internal/subset"
 )
 
@@ -79,19 +80,20 @@ func (x *chooser) known() []subset.Member {
 }
 
 // choose returns those of the endpoints found that this process uses. There is room for so many.
-func (g *Group) choose(found []member, room int) []member {
+func (g *Group) choose(found []*member, room int) []*member {
 	if len(found) == 0 {
 		return nil
 	}
-	if g.subset == nil {
-		g.subset = newChooser(g.config.Subset, g.config.Cluster)
+	r := lazy.Get(&g.rivals)
+	if r.subset == nil {
+		r.subset = newChooser(g.config.Subset, g.config.Cluster)
 	}
 	pods := make([]subset.Pod, len(found))
 	for i, m := range found {
 		pods[i] = subset.Pod{Name: m.Name, Zone: m.Zone, Priority: m.Priority}
 	}
-	var chosen []member
-	for _, i := range g.subset.choose(g.config.Zone, pods, room) {
+	var chosen []*member
+	for _, i := range r.subset.choose(g.config.Zone, pods, room) {
 		chosen = append(chosen, found[i])
 	}
 	return chosen

@@ -3,6 +3,8 @@ package failover
 import (
 	"slices"
 	"sync"
+
+	"github.com/murmuration-go/murmuration/internal/lazy"
 )
 
 // watchers are the functions given to Group.Watch.
@@ -24,23 +26,24 @@ func (g *Group) Watch(fn func([]Endpoint)) (stop func()) {
 	if g.whole != nil {
 		return g.whole.Watch(fn)
 	}
-	w := &watcher{fn}
-	g.watchers.telling.Lock()
-	defer g.watchers.telling.Unlock()
-	g.watchers.list = append(g.watchers.list, w)
+	w, all := &watcher{fn}, lazy.Get(&g.watchers)
+	all.telling.Lock()
+	defer all.telling.Unlock()
+	all.list = append(all.list, w)
 	fn(g.endpoints())
 	return func() {
-		g.watchers.telling.Lock()
-		defer g.watchers.telling.Unlock()
-		g.watchers.list = slices.DeleteFunc(g.watchers.list, func(o *watcher) bool { return o == w })
+		all.telling.Lock()
+		defer all.telling.Unlock()
+		all.list = slices.DeleteFunc(all.list, func(o *watcher) bool { return o == w })
 	}
 }
 
 // tell calls every watcher with the present endpoints.
 func (g *Group) tell() {
-	g.watchers.telling.Lock()
-	defer g.watchers.telling.Unlock()
-	for _, w := range g.watchers.list {
+	all := lazy.Get(&g.watchers)
+	all.telling.Lock()
+	defer all.telling.Unlock()
+	for _, w := range all.list {
 		w.fn(g.endpoints())
 	}
 }
