@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/clock"
@@ -41,11 +40,7 @@ func hold[V any](c *cluster, table *hub.InUse[V], name string, create func() V) 
 	if u == nil {
 		return v, func() {}, true
 	}
-	return u.Value, sync.OnceFunc(func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		u.Done(clock.Now())
-	}), false
+	return u.Value, u.DoneOnce(&c.mu), false
 }
 
 // held returns the services or the quotas of this process by name, including those that the driver has not taken up yet.

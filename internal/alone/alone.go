@@ -30,8 +30,8 @@ type Cluster struct {
 	awake   atomic.Bool
 
 	mu       sync.Mutex // guards the fields below
-	reporter *reporter  // nil: nobody listens
 	closed   bool
+	reporter *reporter     // nil: nobody listens
 	called   uint64        // attempts wanted and under way, as of the last tick
 	since    time.Duration // when that last changed
 	wanted   uint64        // first attempts wanted, as of the last tick

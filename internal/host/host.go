@@ -34,10 +34,10 @@ type Record struct {
 	User   *hub.User     // tells them what only this one knows
 	Breaker
 
-	Lone    atomic.Bool     // no other endpoint could take its calls, and the user leaves it to the breaker how long it stays open
+	Lone    atomic.Bool // no other endpoint could take its calls, and the user leaves it to the breaker how long it stays open
+	Streak  coord.Streak
 	Latency quantile.Median // of the attempts that succeed
 	GivenUp GivenUp
-	Streak  coord.Streak
 	Losses  Losses
 
 	awayAt    atomic.Int64 // when the last attempt did not reach the endpoint; 0 if it did

@@ -18,8 +18,8 @@ type classed struct {
 }
 
 type classShard struct {
-	plus, sheddablePlus, sheddable atomic.Uint64
-	_                              [40]byte // a cache line for each shard
+	wanted [rank.Classes]atomic.Uint64 // that of Critical stays 0: it is what Wanted counts and no other class does
+	_      [32]byte                    // a cache line for each shard
 }
 
 // Classed counts the class of a first attempt that the caller wants to send, in addition to Wanted. spread is the same.
@@ -38,24 +38,15 @@ func (e *Endpoint) classes() *classed {
 }
 
 func (e *Endpoint) countClass(c rank.Class, spread uint32) {
-	switch s := &e.classes().shard[spread&shardMask]; c {
-	case rank.CriticalPlus:
-		s.plus.Add(1)
-	case rank.SheddablePlus:
-		s.sheddablePlus.Add(1)
-	case rank.Sheddable:
-		s.sheddable.Add(1)
-	case rank.Critical: // what Wanted counts and no other class does
-	}
+	e.classes().shard[spread&shardMask].wanted[rank.Of(c)].Add(1)
 }
 
 // read returns the counts of each class. That of Critical stays 0.
 func (c *classed) read() (n [rank.Classes]uint64) {
 	for i := range c.shard {
-		s := &c.shard[i]
-		n[rank.Of(rank.CriticalPlus)] += s.plus.Load()
-		n[rank.Of(rank.SheddablePlus)] += s.sheddablePlus.Load()
-		n[rank.Of(rank.Sheddable)] += s.sheddable.Load()
+		for class := range n {
+			n[class] += c.shard[i].wanted[class].Load()
+		}
 	}
 	return n
 }

@@ -85,10 +85,7 @@ func (e *Endpoint) Advice() *coord.Advice {
 // Publish puts a in force and sets its numbers, or keeps it aside in shadow mode. Tagged counters
 // start from zero when Phi changes. Only the cluster's driver calls it.
 func (e *Endpoint) Publish(a coord.Advice) {
-	if e == nil {
-		return
-	}
-	if e.change(func(*coord.Advice) coord.Advice { return a }) {
+	if e != nil && e.change(func(*coord.Advice) coord.Advice { return a }) {
 		e.service.rerouted()
 	}
 }

@@ -2,10 +2,8 @@ package hub
 
 import (
 	"slices"
-	"sync"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/coord"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
@@ -34,11 +32,7 @@ func (s *Service) Hold(name string) (e *Endpoint, done func()) {
 		}
 		return nil, func() {}
 	}
-	return u.Value, sync.OnceFunc(func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		u.Done(clock.Now())
-	})
+	return u.Value, u.DoneOnce(&s.mu)
 }
 
 func (s *Service) hold(name string) *Use[*Endpoint] {

@@ -39,7 +39,7 @@ func (p *Policy) forget(part string) { p.replace(part) }
 func (p *Policy) replace(part string, by ...policyPart) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.parts = append(slices.DeleteFunc(p.parts, func(is policyPart) bool { return is.name == part }), by...)
+	p.parts = slices.Concat(slices.DeleteFunc(p.parts, func(is policyPart) bool { return is.name == part }), by)
 	hashes := make([]uint64, 0, len(p.parts))
 	for _, is := range p.parts {
 		hashes = append(hashes, is.hash)

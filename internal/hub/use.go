@@ -3,7 +3,10 @@ package hub
 import (
 	"slices"
 	"strings"
+	"sync"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/clock"
 )
 
 // InUse is a table of named values that several parts of a process use, such as the endpoints
@@ -49,9 +52,19 @@ func (t *InUse[V]) Take(name string, create func() V) (u *Use[V], madeRoom []*Us
 }
 
 // Done says that one user does not use the entry any more.
-func (u *Use[V]) Done(now time.Duration) {
-	u.users--
-	u.since = now
+func (u *Use[V]) Done(now time.Duration) { u.users, u.since = u.users-1, now }
+
+// DoneOnce returns a function that calls Done with the owner's lock held. Further calls of it do nothing.
+func (u *Use[V]) DoneOnce(owner *sync.Mutex) func() {
+	done := false
+	return func() {
+		owner.Lock()
+		defer owner.Unlock()
+		if !done {
+			done = true
+			u.Done(clock.Now())
+		}
+	}
 }
 
 // makeRoom forgets the entry that has been unused for longest, if there is one.

@@ -15,8 +15,8 @@ const (
 // futility finds out that calls which have timed out do so again, while others succeed. Then it is these requests that take too
 // long. The server works on each attempt to its end, so a few of them, sent five times, leave it no time for the others.
 type futility struct {
-	vain  atomic.Int32 // retries that timed out like the attempt before
-	at    atomic.Int64 // when the last one did
+	at    atomic.Int64 // when a retry last timed out like the attempt before
+	vain  atomic.Int32 // how many have
 	fresh atomic.Bool  // no call has succeeded since then
 }
 

@@ -28,9 +28,9 @@ const (
 // period is a time in which something is the case at an endpoint. The log has one line when it begins and one
 // when it is over, although what is in force may change every half second.
 type period struct {
-	told  bool          // the log has the first line and not yet the second
 	since time.Duration // when it began
 	last  time.Duration // when it was last the case
+	told  bool          // the log has the first line and not yet the second
 	dims  bool          // the log has a line that says that calls are held back, and not only retries
 }
 

@@ -81,9 +81,9 @@ type Endpoint struct {
 	trouble, avoided period
 	unanswered       unanswered
 	alone            period            // in shadow mode: this process restricts calls by itself
-	itself           bool              // this process alone decided when the trouble began
 	incidents        *incident.Tracker // nil while there is nothing to track
 	named            map[string]uint64 // what its answers had named when the incident began; see hub.Endpoint.BecauseSince
+	itself           bool              // this process alone decided when the trouble began
 	left             bool              // nobody has watched it since End
 }
 
