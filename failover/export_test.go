@@ -18,4 +18,4 @@ type Line struct{ line }
 func (l *Line) Wait(ctx context.Context) bool { return l.wait(ctx, time.Hour) }
 
 // Answer takes in an answer.
-func (l *Line) Answer() { l.answer() }
+func (l *Line) Answer() { l.wake(lineWakes) }

@@ -1,6 +1,7 @@
 package failover_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"runtime"
@@ -140,10 +141,11 @@ func TestWhoWaitsForRoom(t *testing.T) {
 		others, it   with
 		closes       bool
 		waits        time.Duration
+		ends         error // nil: with the refusal
 	}{
 		"no timeout":           {waits: 30 * time.Second},
-		"its caller leaves":    {it: leaves(3 * time.Second), waits: 3 * time.Second},
-		"the group is closed":  {closes: true, waits: time.Second},
+		"its caller leaves":    {it: leaves(3 * time.Second), waits: 3 * time.Second, ends: context.Canceled},
+		"the group is closed":  {closes: true, waits: time.Second, ends: failover.ErrClosed},
 		"Await is negative":    {await: -1},
 		"a timeout within":     {inner: 8 * time.Second},
 		"callers are in haste": {others: leaves(time.Second)},
@@ -187,8 +189,8 @@ func TestWhoWaitsForRoom(t *testing.T) {
 				time.Sleep(time.Millisecond) // the last of the others has had its chance to be the probe
 				start := time.Now()
 				err := do(t.Context(), c.it, func(context.Context, failover.Endpoint) error { return retry.Permanent(errSent) })
-				if _, refused := err.(*breaker.OpenError); !refused || time.Since(start).Round(100*time.Millisecond) != c.waits {
-					t.Errorf("ended after %v, want a refusal after %v: %v", time.Since(start), c.waits, err)
+				if want := cmp.Or(c.ends, breaker.ErrOpen); !errors.Is(err, want) || time.Since(start).Round(100*time.Millisecond) != c.waits {
+					t.Errorf("ended after %v with %v, want %v after %v", time.Since(start), err, want, c.waits)
 				}
 			})
 		})

@@ -8,7 +8,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/lazy"
 	"github.com/murmuration-go/murmuration/internal/ledger"
 	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/route"
@@ -38,6 +37,7 @@ type way struct {
 	last    error     // with which the last attempt ended
 	left    diversion // of the last attempt
 	failed  *target   // of the last attempt that was sent and failed
+	crowded *target   // that has refused the call, and at which it may wait for room; nil if there is none
 	vain    uint64    // attempts that were sent and have failed
 	over    bool      // retry.Call has ended, and knows why
 	turned  bool      // a first attempt was refused, and there has been none since
@@ -96,8 +96,8 @@ func (w *way) trial() time.Duration {
 
 // recovered notes that the call has succeeded, where earlier attempts or calls may have failed.
 func (w *way) recovered() {
-	if l := w.group.line.Load(); l != nil {
-		l.answer()
+	if w.group.config.Await > 0 {
+		w.group.notice(nil)
 	}
 	if w.vain > 0 {
 		w.group.shared.Again(w.vain)
@@ -112,10 +112,13 @@ func (w *way) next(ctx context.Context, t *target, ran bool, err error) error {
 	if ran {
 		w.after(ctx, t, err)
 	} else {
-		w.refused(err)
+		w.refused(ctx, t, err)
 	}
-	if awaits && ran && (w.step.Do == route.Retry || w.step.Do == route.End) && w.awaits(ctx, err, ran) {
-		return nil
+	if awaits && ran {
+		g.notice(err)
+		if (w.step.Do == route.Retry || w.step.Do == route.End) && w.awaits(ctx, err, ran) {
+			return nil
+		}
 	}
 	if w.step.Do == route.Probe {
 		if w.step.Do = route.Send; !g.probesEarly(w.targets[w.step.At]) {
@@ -145,7 +148,6 @@ func (w *way) after(ctx context.Context, t *target, err error) {
 		w.failed = t
 	}
 	w.vain++
-	lazy.Get(&w.group.line).failure(ctx, err)
 	if w.last = err; !diverted {
 		w.home = err
 	}
@@ -159,10 +161,10 @@ func (w *way) after(ctx context.Context, t *target, err error) {
 	}
 }
 
-// refused takes in that a breaker has refused an attempt.
-func (w *way) refused(err error) {
+// refused takes in that the breaker of t has refused an attempt.
+func (w *way) refused(ctx context.Context, t *target, err error) {
 	if w.step.For != route.Diverted {
-		w.home, w.last, w.turned = err, err, w.call.Try() == 1
+		w.home, w.last, w.turned = err, err, w.call.Try() == 1 && w.queued == 0
 		if w.refusal == nil {
 			w.refusal = err
 		}
@@ -170,6 +172,8 @@ func (w *way) refused(err error) {
 	e, ok := err.(*breaker.OpenError)
 	if !ok {
 		e = &breaker.OpenError{}
+	} else if w.crowded == nil && w.step.For != route.Diverted && w.mayQueue(ctx) && t.isCrowded(e) {
+		w.crowded = t
 	}
 	w.step = w.course.Refused(&w.Table, w.routes, route.Refusal{By: e.Source, Some: e.Phi > 0, Retry: e.Retry, Surge: e.Surge})
 }

@@ -32,10 +32,13 @@ type Attempt struct {
 	Start time.Duration // by clock.Now
 
 	// End sets these.
-	Outcome coord.Outcome
 	Took    time.Duration // without what the endpoint has waited for others
 	Ended   time.Duration
+	Outcome coord.Outcome
 
+	probe  bool
+	marks  bool // its context may have something to say; see Context
+	over   bool // it has been counted
 	record *Record
 	terms  *attempts.Terms
 	advice *coord.Advice // under which it was sent
@@ -43,9 +46,6 @@ type Attempt struct {
 	counts hub.Attempt
 	wait   Wait
 	room   window.Sent
-	probe  bool
-	marks  bool // its context may have something to say; see Context
-	over   bool // it has been counted
 }
 
 // patient reports whether attempts wait by their nature, like long polls and streams. They need no room in the window.
@@ -65,11 +65,11 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 		}
 	}
 	if own := t.Limit(r.Timeout); own > 0 {
-		at.wait = Wait{Timeout: own, Own: true, Patience: own}
+		at.wait.Timeout, at.wait.Patience, at.wait.Own = own, own, true
 	} else if deadline, ok := ctx.Deadline(); ok {
 		at.wait = waitUntil(deadline, t)
 	} else {
-		at.wait = Wait{Timeout: joint.DefaultAttemptTimeout, Unsaid: true}
+		at.wait.Timeout, at.wait.Unsaid = joint.DefaultAttemptTimeout, true
 	}
 	if refusal != nil {
 		return at.refused(ctx, refusal)
@@ -81,22 +81,20 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 			return at.refused(ctx, refusal)
 		}
 	}
-	spread := Spread(now)
-	if n == 1 && !at.Queued {
-		shared.Wanted(spread)
-		shared.Classed(class, spread)
-	}
 	if at.pass, at.probe, refusal = r.Enter(a, t, now); refusal != nil {
 		shared.Leave(at.room)
 		if n == 1 && !at.Queued {
-			shared.RefusedByBreaker()
+			shared.RefusedByBreaker(class, Spread(now))
 		}
 		return at.refused(ctx, refusal)
 	}
 	at.marks = at.probe || !shared.Calm()
 	awake.Calling(now)
 	shared.Untimed(!at.wait.Own)
-	at.counts = shared.SendClassed(a, class, at.wait.telling(), n > 1, spread)
+	if at.Queued {
+		n = 0
+	}
+	at.counts = shared.SendClassed(a, class, at.wait.telling(), n, Spread(now))
 	if patient(t) {
 		at.counts = at.counts.Patient()
 		shared.Leave(at.room)
@@ -125,8 +123,7 @@ func (w *Wait) telling() time.Duration {
 	return w.Timeout
 }
 
-// admit applies the cluster's advice to a first attempt that it restricts, or to any other. It counts the demand of the calls that it refuses;
-// the caller counts that of the others.
+// admit applies the cluster's advice to a first attempt that it restricts, or to any other. It counts those that it refuses.
 func (at *Attempt) admit(n int, class rank.Class) error {
 	r, a := at.record, at.advice
 	switch {
@@ -211,6 +208,7 @@ func (at *Attempt) release() {
 func (at *Attempt) End(ctx context.Context, err error) {
 	r, t := at.record, at.terms
 	var below time.Duration // for how long the endpoint has waited for services that it calls
+	untimed := at.Own == nil
 	if at.Own != nil || at.Calls != nil {
 		if err == nil {
 			below = at.Own.Waited()
@@ -232,7 +230,9 @@ func (at *Attempt) End(ctx context.Context, err error) {
 		if err != nil {
 			e.seeCaller(ctx, t)
 		}
-		o = r.Judge(e)
+		if o = r.Judge(e); untimed && o != coord.Success && o != coord.Neutral && at.wait.Unsaid && !at.wait.Cancelled {
+			r.missed(now, took, e.Ended, o == coord.Slow)
+		}
 	} else if request := t.Request(); request != nil {
 		request.Succeeded(r.Owner)
 	}

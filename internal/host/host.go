@@ -34,11 +34,13 @@ type Record struct {
 	User   *hub.User     // tells them what only this one knows
 	Breaker
 
-	Lone    atomic.Bool     // no other endpoint could take its calls, and the user leaves it to the breaker how long it stays open
+	Lone    atomic.Bool // no other endpoint could take its calls, and the user leaves it to the breaker how long it stays open
+	Streak  coord.Streak
 	Latency quantile.Median // of the attempts that succeed
 	GivenUp GivenUp
-	Streak  coord.Streak
 	Losses  Losses
+
+	hangs atomic.Pointer[hangs] // nil until an attempt without any timeout has failed
 
 	awayAt    atomic.Int64 // when the last attempt did not reach the endpoint; 0 if it did
 	leftAt    atomic.Int64 // when a cancelled attempt last counted

@@ -17,6 +17,9 @@ var parts = [rank.Classes]float64{1.5, 1, .6, .3}
 // turnPart is by how much a user's turn changes that, so that some users have all of their calls and not all of them some.
 const turnPart = .25
 
+// queuedPart is how much of that calls may fill which have waited for room. They hear of it first, and would leave none for those that cannot wait.
+const queuedPart = .9
+
 // Asker is an attempt that asks for room.
 type Asker struct {
 	Class    rank.Class
@@ -78,6 +81,9 @@ func (e *Endpoint) caller(now time.Duration, a *coord.Advice, as Asker) window.C
 	part := parts[rank.Of(as.Class)]
 	if as.Turn != 0 {
 		part -= turnPart * as.Turn.Unit(0)
+	}
+	if as.Queued {
+		part *= queuedPart
 	}
 	return window.Caller{Strained: a.Phi < coord.PhiFull && a.Coordinated() && a.Evidence.Strained(),
 		Patience: as.Timeout, Chosen: as.Chosen, Unsaid: as.Unsaid, Retry: as.Retry, Queued: as.Queued, Diverted: as.Diverted, Part: part, Answered: a.Answers, Follows: a.Coordinated() && !a.Told, Fewer: a.Phi < coord.PhiFull,

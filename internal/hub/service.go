@@ -18,6 +18,7 @@ type Service struct {
 	shadow  atomic.Uint32            // a ShadowBy
 	again   atomic.Uint64            // see Again
 	passed  atomic.Uint64            // see Pass
+	queued  atomic.Uint64            // see Queue
 	Cause   atomic.Pointer[[]string] // the services for which this one fails, each for the next, by the log; nil: none
 	company joint.Company
 	policy  Policy
@@ -60,8 +61,14 @@ func (s *Service) Again(n uint64) { s.again.Add(n) }
 // Pass counts a first attempt that was refused, after which its call asks again, mostly at another endpoint.
 func (s *Service) Pass() { s.passed.Add(1) }
 
-// Repeated returns how many Again and Pass have counted.
-func (s *Service) Repeated() (again, passed uint64) { return s.again.Load(), s.passed.Load() }
+// Queue counts a first attempt that was refused, after which its call waits for room.
+func (s *Service) Queue() { s.queued.Add(1) }
+
+// Repeats is how many Again, Pass and Queue have counted.
+type Repeats struct{ Again, Passed, Queued uint64 }
+
+// Repeats returns the counts.
+func (s *Service) Repeats() Repeats { return Repeats{s.again.Load(), s.passed.Load(), s.queued.Load()} }
 
 // Company returns what is known about the other members that call the service; nil on a nil
 // Service, and in shadow mode, in which there are none.

@@ -144,5 +144,12 @@ func lostCalls(c *counts) string {
 	if n := c.refused(); n > 0 {
 		text += fmt.Sprintf(", %d of them not sent", n)
 	}
-	return text
+	switch waited := fmt.Sprintf("%d calls without any timeout had to wait for room", c.queued); {
+	case c.queued == 0:
+		return text
+	case lost == 0:
+		return waited
+	default:
+		return text + "; " + waited
+	}
 }

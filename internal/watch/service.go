@@ -37,15 +37,16 @@ type counts struct {
 	ok, silent, failed, unsent, below uint64
 	again                             uint64 // failed ones after which their calls went on
 	passed                            uint64 // the same for those that were not sent
+	queued                            uint64 // those that were not sent, after which their calls waited for room
 }
 
 func (c *counts) add(d counts) {
-	*c = counts{c.ok + d.ok, c.silent + d.silent, c.failed + d.failed, c.unsent + d.unsent, c.below + d.below, c.again + d.again, c.passed + d.passed}
+	*c = counts{c.ok + d.ok, c.silent + d.silent, c.failed + d.failed, c.unsent + d.unsent, c.below + d.below, c.again + d.again, c.passed + d.passed, c.queued + d.queued}
 }
 
 // since returns what has come since an earlier reading.
 func (c *counts) since(was counts) counts {
-	return counts{c.ok - was.ok, c.silent - was.silent, c.failed - was.failed, c.unsent - min(was.unsent, c.unsent), c.below - was.below, c.again - was.again, 0}
+	return counts{c.ok - was.ok, c.silent - was.silent, c.failed - was.failed, c.unsent - min(was.unsent, c.unsent), c.below - was.below, c.again - was.again, 0, 0}
 }
 
 // unsuccessful returns how many attempts have failed or were refused.
@@ -57,7 +58,7 @@ func (c *counts) lost() uint64 {
 }
 
 // refused returns how many calls were not sent anywhere.
-func (c *counts) refused() uint64 { return c.unsent - min(c.passed, c.unsent) }
+func (c *counts) refused() uint64 { return c.unsent - min(c.passed+c.queued, c.unsent) }
 
 // many reports whether n of the attempts or calls that did not succeed are so many that somebody should look.
 func (c *counts) many(n uint64) bool { return n > 0 && float64(n) >= someLost*float64(c.ok+n) }
@@ -78,11 +79,11 @@ type serviceLog struct {
 	changes podChanges
 	hints   hints
 
-	is, was   repeats // of the service, in this tick and in the last one
-	heard     bool    // in this tick
-	avoided   bool    // first attempts avoid some of the bad pods
-	awaited   bool    // the log has said that calls succeed again, but that some pods are still out
-	whole     bool    // it was not only the trouble of a few pods
+	is, was   hub.Repeats // of the service, in this tick and in the last one
+	heard     bool        // in this tick
+	avoided   bool        // first attempts avoid some of the bad pods
+	awaited   bool        // the log has said that calls succeed again, but that some pods are still out
+	whole     bool        // it was not only the trouble of a few pods
 	tick      counts
 	all       int               // endpoints in use
 	pods, bad int               // those that were called lately, and the bad ones among them
@@ -112,15 +113,12 @@ type episode struct {
 	cost        counts // from began to last
 }
 
-// repeats are the fields of counts that only a whole service has.
-type repeats struct{ again, passed uint64 }
-
 // logOf returns what the log tells of a service.
 func (w *Watcher) logOf(service *hub.Service) *serviceLog {
 	s := w.services[service]
 	if s == nil {
 		s = &serviceLog{service: service}
-		s.was.again, s.was.passed = service.Repeated()
+		s.was = service.Repeats()
 		if w.services == nil {
 			w.services = map[*hub.Service]*serviceLog{}
 		}
@@ -133,7 +131,7 @@ func (w *Watcher) logOf(service *hub.Service) *serviceLog {
 func (w *Watcher) hear(now time.Duration, e *Endpoint) {
 	s, n := w.logOf(e.Service), &e.outcomes
 	if !s.heard { // now, and not when the tick ends, to be of the same time as what the endpoints have counted
-		s.is.again, s.is.passed = e.Service.Repeated()
+		s.is = e.Service.Repeats()
 	}
 	if s.heard = true; n.at.Equal(w.at) { // this tick has been heard
 		return
@@ -141,7 +139,7 @@ func (w *Watcher) hear(now time.Duration, e *Endpoint) {
 	n.at = w.at
 	t, refused := &e.Totals, e.Tally()
 	below := e.Excused()
-	is := counts{t.OK, t.FailSlow, t.FailFast + below, refused.Refused + refused.ByBreaker - min(refused.Diverted, refused.Refused), below, t.Retries, 0}
+	is := counts{t.OK, t.FailSlow, t.FailFast + below, refused.Refused + refused.ByBreaker - min(refused.Diverted, refused.Refused), below, t.Retries, 0, 0}
 	s.changes.hear(w.at, e)
 	if !n.known {
 		n.was = is
@@ -230,7 +228,7 @@ func (w *Watcher) tellServices() {
 	for service, s := range w.services {
 		if !s.heard && w.Alone { // calls begin again after a pause
 			*s = serviceLog{service: service, hints: s.hints}
-			s.was.again, s.was.passed = service.Repeated()
+			s.was = service.Repeats()
 			continue
 		}
 		if !s.heard { // this process does not use the service any more
@@ -238,8 +236,8 @@ func (w *Watcher) tellServices() {
 			continue
 		}
 		s.judge()
-		s.tick.again = max(s.tick.again, s.is.again-s.was.again) // retries, where the calls are not those of a group
-		s.tick.passed, s.was = s.is.passed-s.was.passed, s.is
+		s.tick.again = max(s.tick.again, s.is.Again-s.was.Again) // retries, where the calls are not those of a group
+		s.tick.passed, s.tick.queued, s.was = s.is.Passed-s.was.Passed, s.is.Queued-s.was.Queued, s.is
 		s.next(w)
 		s.changes.tell(w, service.Name())
 		w.tellMisfit(s)
@@ -259,7 +257,7 @@ func (s *serviceLog) next(w *Watcher) {
 	if w.at.Sub(s.ended) < soon {
 		calm = flaps
 	}
-	fails := s.tick.many(s.tick.silent + s.tick.failed + s.tick.refused())
+	fails := s.tick.many(s.tick.silent + s.tick.failed + s.tick.refused() + s.tick.queued)
 	switch bad := fails || s.avoided && !s.whole; {
 	case bad && s.run == 0:
 		if !fails && w.at.Sub(s.ended) < soon { // pods that come back step by step
@@ -307,7 +305,7 @@ func (s *serviceLog) tellable(w *Watcher, is *trouble) bool {
 	if is.because == nil && (is.below || s.recent.silent > 0) {
 		least = doubts
 	}
-	lost := s.sum.lost()
+	lost := s.sum.lost() + s.sum.queued
 	return s.run >= least && lost >= fewLost && s.sum.many(lost) || s.run >= lasts && s.avoided && w.at.Sub(s.ended) >= soon
 }
 
@@ -336,6 +334,9 @@ func (s *serviceLog) over(w *Watcher) {
 
 func (s *serviceLog) attrs(c *counts) []slog.Attr {
 	all := []slog.Attr{slog.String("service", s.service.Name()), slog.Uint64("failures", c.lost()), slog.Uint64("refused", c.refused()), slog.Uint64("silent", c.silent)}
+	if c.queued > 0 {
+		all = append(all, slog.Uint64("waited", c.queued))
+	}
 	if s.trouble.below && len(s.trouble.because) > 0 {
 		all = append(all, slog.String("because", strings.Join(s.trouble.because, coord.Calls)))
 	}
