@@ -186,9 +186,9 @@ func TestRequestCancelEndsTheWait(t *testing.T) {
 			t.Fatal(err)
 		}
 		cancel, start := make(chan struct{}), time.Now()
-		req.Cancel = cancel //nolint:staticcheck // programs still use it
+		req.Cancel = cancel
 		time.AfterFunc(100*time.Millisecond, func() { close(cancel) })
-		_, err = failoverhttp.NewTransport(g, unsent{t}).RoundTrip(req) //nolint:bodyclose // there is none
+		_, err = failoverhttp.NewTransport(g, unsent{t}).RoundTrip(req)
 		if !errors.Is(err, context.Canceled) || time.Since(start) > time.Second {
 			t.Errorf("ended after %v: %v", time.Since(start), err)
 		}
