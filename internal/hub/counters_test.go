@@ -15,7 +15,7 @@ import (
 func TestSumsAreExact(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		e := NewService("svc").Endpoint("a")
-		was := rapid.SampledFrom([]time.Duration{0, coord.LatencyWrap - 1, coord.LatencyWrap / 2}).Draw(t, "us") * time.Microsecond
+		was := time.Duration(rapid.SampledFrom([]int64{0, coord.LatencyWrap - 1, coord.LatencyWrap / 2}).Draw(t, "us")) * time.Microsecond
 		e.sums.attempts.OKLatency = was
 		var count uint64
 		for range rapid.IntRange(1, 20).Draw(t, "readings") {
