@@ -36,13 +36,13 @@ func TestMemory(t *testing.T) {
 	t.Log("| held on the heap | bytes a service with one endpoint | each further endpoint |") // as README.md has it
 	t.Log("|---|---|---|")
 	for _, row := range []struct {
-		name  string
-		bytes [2]float64
-	}{{"in a cluster", within}, {"without a cluster", without}} {
+		name        string
+		bytes, most [2]float64 // most: with one endpoint, and for each further one
+	}{{"in a cluster", within, [2]float64{12_600, 5_600}}, {"without a cluster", without, [2]float64{5_300, 3_800}}} {
 		one, further := row.bytes[0], (row.bytes[1]-row.bytes[0])/more
 		t.Logf("| %s | %.0f | %.0f |", row.name, one, further)
-		if one > 17<<10 || further > 7<<10 {
-			t.Errorf("%s: that is more than 17 KiB and 7 KiB", row.name)
+		if one > row.most[0] || further > row.most[1] {
+			t.Errorf("%s: the limits are %.0f and %.0f", row.name, row.most[0], row.most[1])
 		}
 	}
 	t.Logf("| at each further steward, which does not call it | %.0f | |", third-within[0])

@@ -10,8 +10,8 @@ import (
 
 // ratios are the prices that must not rise: what ours takes over what theirs takes,
 // each beyond its base if there is one, and the most allocations beyond that. The
-// limits leave room for what machines differ in, which is half as much again: how long reading the clock and
-// atomic operations take. README.md has what was measured.
+// limits leave room for what machines differ in: how long reading the clock and atomic operations take. A round is
+// short enough to fit between two interruptions on a busy machine. README.md has what was measured.
 var ratios = []struct {
 	name               string
 	subjects           []subject
@@ -19,18 +19,18 @@ var ratios = []struct {
 	calls              int // in a round
 	limit, allocations float64
 }{
-	{"healthy call", healthy, "murmuration", "gobreaker", "", 20_000, 1.6, 0},
-	{"healthy call", healthy, "murmuration", "gobreaker-rolling", "", 20_000, 1.5, 0},
+	{"healthy call", healthy, "murmuration", "gobreaker", "", 4_000, 1.2, 0},
+	{"healthy call", healthy, "murmuration", "gobreaker-rolling", "", 4_000, 1.1, 0},
 	{"healthy call", healthy, "murmuration", "failsafe", "", 5_000, .3, 0},
 	{"healthy call", healthy, "murmuration", "failsafe-simple-breaker", "", 5_000, .3, 0},
-	{"healthy call to one of 64 endpoints", siblings, "64 endpoints", "2 endpoints", "", 20_000, 1.6, 0},
-	{"healthy call with a timeout", healthy, "murmuration-attempt-timeout", "gobreaker", "", 20_000, 2.3, 1},
-	{"call refused by the cluster", refused, "murmuration-dimmed", "gobreaker", "", 20_000, 1.6, 0},
-	{"call refused by the local breaker", refused, "murmuration-open", "gobreaker", "", 20_000, 2.1, 0},
+	{"healthy call to one of 64 endpoints", siblings, "64 endpoints", "2 endpoints", "", 4_000, 1.4, 0},
+	{"healthy call with a timeout", healthy, "murmuration-attempt-timeout", "gobreaker", "", 4_000, 2, 1},
+	{"call refused by the cluster", refused, "murmuration-dimmed", "gobreaker", "", 4_000, 1.3, 0},
+	{"call refused by the local breaker", refused, "murmuration-open", "gobreaker", "", 4_000, 1.8, 0},
 	{"retried call", retried, "murmuration", "failsafe", "", 2_000, .8, 2},
-	{"HTTP over a stub", stubbed(), "murmuration", "failsafe", "base", 2_000, .9, 2},
+	{"HTTP over a stub", stubbed(), "murmuration", "failsafe", "base", 2_000, .65, 2},
 	{"gRPC over a stub", unstarted(), "murmuration", "failsafe", "base", 2_000, .75, 4},
-	{"healthy call with a class", healthy, "murmuration-class", "murmuration", "", 20_000, 1.3, 0},
+	{"healthy call with a class", healthy, "murmuration-class", "murmuration", "", 4_000, 1.3, 0},
 }
 
 // TestRatios guards the price of the hot path as ratios to what others take, measured
@@ -51,7 +51,7 @@ func TestRatios(t *testing.T) {
 			}
 			ns := []float64{math.Inf(1), math.Inf(1), math.Inf(1)}
 			var ours, theirs float64
-			for n := 0; n < 100 || n < 1000 && ours > r.limit*theirs; n++ {
+			for n := 0; n < 200 || n < 5000 && ours > r.limit*theirs; n++ {
 				for i, call := range sides {
 					ns[i] = min(ns[i], round(r.calls, call))
 				}
