@@ -233,6 +233,9 @@ func (at *Attempt) End(ctx context.Context, err error) {
 		if o = r.Judge(e); untimed && o != coord.Success && o != coord.Neutral && at.wait.Unsaid && !at.wait.Cancelled {
 			r.missed(now, took, e.Ended, o == coord.Slow)
 		}
+		if most := at.wait.Patience; o == coord.Failure && (most == 0 || took < most-most/4) && attempts.CutOff(err) { // not for a deadline that was passed on
+			r.Shared.CutOff(now, took)
+		}
 	} else if request := t.Request(); request != nil {
 		request.Succeeded(r.Owner)
 	}

@@ -115,6 +115,13 @@ func (e *Endpoint) Over(now time.Duration, s window.Sent, o coord.Outcome, took,
 	}
 }
 
+// CutOff tells the window that a proxy has ended an attempt after so long.
+func (e *Endpoint) CutOff(now, took time.Duration) {
+	if e != nil {
+		e.window.CutOff(now, took)
+	}
+}
+
 // Calm reports whether all is well, so that there is no need to ask for the state of the window.
 func (e *Endpoint) Calm() bool { return e == nil || e.window.Calm() }
 

@@ -14,6 +14,7 @@ const (
 
 	lull    = 10 // times the usual time between two answers, without any: that is chance once in 20,000 answers
 	gaps    = 16 // answers over which that time is taken
+	means   = 8  // answers over which it is taken how long they take at present
 	vain    = 10 // times the usual answer after which a failure is as good as no answer, such as a proxy's 504
 	passing = 5  // times as quick as usual: such an answer may have passed by the queue, as one from a cache does
 	passed  = 4  // of them in a row that show that others do not wait in one either
@@ -24,12 +25,15 @@ const (
 // is said would take these calls for refusals, and never close.
 type waits struct {
 	usual quantile.Median // how long answers take when all is well
+	mean  time.Duration   // how long the last few have taken
 
 	answered, gap time.Duration // when the last answer came, and how often one does
+	most, mostAt  time.Duration // the longest answer lately, and when it came
 	quick         int           // answers in a row that were much quicker than usual
 	row           int           // calls that were given up since the last answer
 	longest       time.Duration // that one of them has waited
 	after, shown  time.Duration // how long callers wait by that, and when they last showed it; 0: as long as they say
+	cutOff        int           // calls that a proxy has cut off after that time, with no longer answer between them
 }
 
 // unsaid returns how long callers are taken to wait whose program does not say.
@@ -52,10 +56,25 @@ func (w *Window) Patience() time.Duration {
 
 // limit returns how long a caller waits who is said to wait so long.
 func (p *waits) limit(now, said time.Duration) time.Duration {
-	if p.after > 0 && now-p.shown <= rests {
+	if p.after > 0 && p.cutOff != 1 && now-p.shown <= rests {
 		return min(said, p.after)
 	}
 	return said
+}
+
+// CutOff takes in that a proxy has ended a call after so long, well before its caller would have. If that happens again, and no answer has
+// taken longer, nobody waits for longer than that, whether or not other calls are answered.
+func (w *Window) CutOff(now, took time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	p := &w.waits
+	if took < max(briefly, 2*p.usual.Value(), p.most) || now-w.load.since < surgeKnown { // the server may say the same of a service that it calls
+		return
+	}
+	if now-p.shown > rests {
+		p.after, p.cutOff = 0, 0
+	}
+	p.after, p.shown, p.cutOff = max(p.after, took), now, p.cutOff+1
 }
 
 // ceased reports whether answers have ceased for longer than chance explains.
@@ -64,6 +83,9 @@ func (p *waits) ceased(now time.Duration) bool { return now-p.answered >= lull*p
 // answer takes in an answer, and reports whether it has come through the queue, as far as anybody can tell. Answers take own by
 // themselves, and well says that none has been late or missing lately.
 func (p *waits) answer(now, took, own time.Duration, well bool) bool {
+	if took >= p.most || now-p.mostAt > 2*rests {
+		p.most, p.mostAt = took, now
+	}
 	if passing*took < p.usual.Value() {
 		if p.quick++; p.quick < passed {
 			return !p.ceased(now)
@@ -71,17 +93,30 @@ func (p *waits) answer(now, took, own time.Duration, well bool) bool {
 	} else {
 		p.quick = 0
 	}
-	if well {
+	if p.mean += (took - p.mean) / means; well {
 		p.usual.Add(took)
 	}
-	if took > p.after || took <= 2*own {
-		p.after = 0
+	if took > p.after || took <= 2*own && p.cutOff == 0 {
+		p.after, p.cutOff = 0, 0
 	}
 	if p.answered != 0 && p.row < unanswered {
 		p.gap += (min(now-p.answered, idle) - p.gap) / gaps
 	}
 	p.answered, p.row, p.longest = now, 0, 0
 	return true
+}
+
+// risen reports whether answers take clearly longer than usual, as they do in a queue. Where some are always late, a limit would refuse a
+// burst of calls that the endpoint answers as quickly as any others.
+func (p *waits) risen(patience time.Duration) bool {
+	usual := p.usual.Value()
+	return p.mean > usual+min(usual, patience-usual)/2
+}
+
+// exception reports whether the last answer says nothing about how long the others take by themselves, since it is far quicker. Where nine
+// of ten take long, each tenth would make these seem late.
+func (p *waits) exception(took, own time.Duration) bool {
+	return 0 < p.quick && p.quick < passed && passing*took < own
 }
 
 // failure takes in a call without an answer, and reports whether it is one of a row that ended before good, and so did not seem late.
@@ -96,6 +131,6 @@ func (p *waits) failure(now time.Duration, e *Ending, good time.Duration) bool {
 	if p.row < unanswered || !p.ceased(now) || p.longest > good {
 		return false
 	}
-	p.after, p.shown = p.longest, now
+	p.after, p.shown, p.cutOff = p.longest, now, 2*min(p.cutOff, 1)
 	return true
 }

@@ -95,7 +95,8 @@ func TestTimelines(t *testing.T) {
 		{"half of the capacity is lost", false, []step{
 			{20 * time.Second, 100, 1000, .99, 0, 0},
 			{30 * time.Second, 100, 50, .9, 20, 30}, // 25 calls are answered in half a second
-			{30 * time.Second, 100, 1000, .95, 50, never.Seconds()},
+			{time.Minute, 100, 50, .95, 20, 30},
+			{30 * time.Second, 100, 1000, .95, 0, 0},
 		}},
 		{"it stalls", false, []step{
 			{20 * time.Second, 100, 1000, .99, 0, 0},
