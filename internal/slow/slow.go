@@ -3,8 +3,8 @@
 //	go test ./...                        # some minutes on two cores
 //	SLOW=1 go test -timeout 30m ./...    # all tests
 //
-// SLOW=1 adds clusters in real time, long histories of the simulator, and mutants. The script
-// .ci/run sets it.
+// SLOW=1 adds clusters in real time, long histories of the simulator, mutants, and all cases of the
+// tables of which a sample runs by default. The script .ci/run sets it.
 package slow
 
 import (
@@ -20,5 +20,13 @@ func Only(t testing.TB, why string) {
 	t.Helper()
 	if !Tests() {
 		t.Skip(why + "; set SLOW=1 to run it")
+	}
+}
+
+// Sample skips a case of a table unless it is in the sample that runs by default, or tests may take long.
+func Sample(t testing.TB, in bool) {
+	t.Helper()
+	if !in {
+		Only(t, "only a sample of the cases runs by default")
 	}
 }
