@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/racedetector"
 	"github.com/murmuration-go/murmuration/internal/sim"
+	"github.com/murmuration-go/murmuration/internal/slow"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -150,6 +151,7 @@ func TestMissed(t *testing.T) {
 		casts int
 	}{{60, 0, 300}, {90, .1, 300}, {100, .5, 300}, {100, .7, 200}, {300, .6, 100}} {
 		t.Run(fmt.Sprintf("%d members, loss %.1f", c.n, c.loss), func(t *testing.T) {
+			slow.Sample(t, c.loss == .5)
 			t.Parallel()
 			f := newFleet(2, c.n, sim.Network{Loss: c.loss})
 			missed, stuck := 0., 0.

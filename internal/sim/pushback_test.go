@@ -6,6 +6,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/ledger"
 	"github.com/murmuration-go/murmuration/internal/sim"
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
 // pushed is a cluster whose server refuses a share of the requests for 20 s, with a RetryAfter.
@@ -79,6 +80,7 @@ func TestSharedPushback(t *testing.T) {
 		{"5 % refused, 12 % cut off, 2 s", 2 * time.Second, .05, .12, 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			slow.Sample(t, c.most == .6)
 			t.Parallel()
 			var during [2]int
 			for i, unshared := range []bool{true, false} {

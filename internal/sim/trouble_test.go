@@ -7,6 +7,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/law"
 	"github.com/murmuration-go/murmuration/internal/sim"
+	"github.com/murmuration-go/murmuration/internal/slow"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -135,6 +136,7 @@ func TestLyingReporter(t *testing.T) {
 	for _, lie := range sim.Lies() {
 		for _, n := range sizes {
 			t.Run(fmt.Sprintf("%s, %d members", lie.Name, n), func(t *testing.T) {
+				slow.Sample(t, n == 3)
 				t.Parallel()
 				c := newCluster(5, n, 1000, 800, sim.Network{})
 				c.Members()[0].LieInReports(lie.Report)

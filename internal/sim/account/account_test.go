@@ -1,9 +1,11 @@
 package account_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/murmuration-go/murmuration/internal/sim/account"
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
 func vendor(t *testing.T, name string) *account.Vendor {
@@ -20,7 +22,7 @@ func vendor(t *testing.T, name string) *account.Vendor {
 // TestVendors checks some cells of the tables that benchmarks/quota/tables prints. Time is virtual, so a change here comes from the code
 // alone.
 func TestVendors(t *testing.T) {
-	for _, tc := range []struct {
+	for i, tc := range []struct {
 		vendor, load string
 		members      int
 		good         float64 // of what is possible, at least
@@ -56,6 +58,7 @@ func TestVendors(t *testing.T) {
 		{"20 at the same time", "over", 20, .95, .015},
 	} {
 		t.Run(tc.vendor+", "+tc.load, func(t *testing.T) {
+			slow.Sample(t, tc.members < 20 || i%4 == 1)
 			t.Parallel()
 			c := account.Config{Vendor: vendor(t, tc.vendor), Load: tc.load, Members: tc.members, Limiter: "ours", Seed: 1}
 			r := account.Run(c)
@@ -69,15 +72,19 @@ func TestVendors(t *testing.T) {
 // TestCut checks a fleet of which a part is cut off from the others for a minute.
 func TestCut(t *testing.T) {
 	for _, tc := range []struct{ members, off int }{{20, 10}, {20, 1}, {3, 1}} {
-		good, refused := 0., 0.
-		for seed := range uint64(3) {
-			c := account.Config{Vendor: vendor(t, "bucket 100/s"), Load: "over", Members: tc.members, Cut: tc.off, Limiter: "ours", Seed: seed + 1}
-			r := account.Run(c)
-			good, refused = good+r.Good/account.Possible(c)/3, refused+r.Refused/3
-		}
-		if good < .93 || refused > .018 {
-			t.Errorf("%d of %d are cut off: %.3f of what is possible, and %.1f %% refused", tc.off, tc.members, good, 100*refused)
-		}
+		t.Run(fmt.Sprintf("%d of %d", tc.off, tc.members), func(t *testing.T) {
+			slow.Sample(t, tc.members == 3)
+			t.Parallel()
+			good, refused := 0., 0.
+			for seed := range uint64(3) {
+				c := account.Config{Vendor: vendor(t, "bucket 100/s"), Load: "over", Members: tc.members, Cut: tc.off, Limiter: "ours", Seed: seed + 1}
+				r := account.Run(c)
+				good, refused = good+r.Good/account.Possible(c)/3, refused+r.Refused/3
+			}
+			if good < .93 || refused > .018 {
+				t.Errorf("%d of %d are cut off: %.3f of what is possible, and %.1f %% refused", tc.off, tc.members, good, 100*refused)
+			}
+		})
 	}
 }
 

@@ -27,6 +27,7 @@ func TestStall(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{1, 2, 3, 5, 12, 50} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			slow.Sample(t, n <= 12)
 			t.Parallel()
 			seeds := uint64(20)
 			switch {
@@ -76,17 +77,21 @@ func TestStall(t *testing.T) {
 func TestGuests(t *testing.T) {
 	t.Parallel()
 	for _, load := range []float64{100, 1000} {
-		c := guarantee.New()
-		w := sim.New(sim.Config{Seed: 1, Members: 60, Zones: 2, Strategy: sim.Ours(sim.Options{}), Watch: c, Services: []sim.ServiceConfig{{
-			Load: load, Servers: []sim.ServerConfig{{Capacity: load}, {Capacity: .6 * load, Zone: 1}},
-		}}})
-		w.Run(10 * time.Second)
-		w.Service(0).Servers[0].Stall()
-		c.Down(w, 0, 0, true)
-		w.Run(time.Minute)
-		if err := c.Err(); err != nil {
-			t.Error(err)
-		}
+		t.Run(fmt.Sprint(load), func(t *testing.T) {
+			slow.Sample(t, load == 1000)
+			t.Parallel()
+			c := guarantee.New()
+			w := sim.New(sim.Config{Seed: 1, Members: 60, Zones: 2, Strategy: sim.Ours(sim.Options{}), Watch: c, Services: []sim.ServiceConfig{{
+				Load: load, Servers: []sim.ServerConfig{{Capacity: load}, {Capacity: .6 * load, Zone: 1}},
+			}}})
+			w.Run(10 * time.Second)
+			w.Service(0).Servers[0].Stall()
+			c.Down(w, 0, 0, true)
+			w.Run(time.Minute)
+			if err := c.Err(); err != nil {
+				t.Error(err)
+			}
+		})
 	}
 }
 

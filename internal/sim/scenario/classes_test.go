@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
 // TestClasses checks that critical-plus calls succeed while they have room, at the cost of the sheddable ones and hardly of
@@ -29,6 +30,7 @@ func TestClasses(t *testing.T) {
 			if brief() && c.members > 12 {
 				t.Skip("takes seconds")
 			}
+			slow.Sample(t, c.scenario == "S3" || c.scenario == "F1r")
 			t.Parallel()
 			found, err := Find(c.scenario)
 			if err != nil {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
 // tally records how many calls were wanted, by second.
@@ -21,14 +22,18 @@ func (*tally) Sent(*sim.World, *sim.Member, int, *sim.Attempt) {}
 // second, even if failed calls are made again.
 func TestSameWants(t *testing.T) {
 	t.Parallel()
-	for _, x := range Extras {
-		wanted := func(strategy sim.Strategy) []int {
-			var l tally
-			longStall.Run(Params{N: 5, Seed: 3, Capacity: 200, Strategy: strategy, Extras: []Extra{x}, Watch: &l})
-			return l.wanted
-		}
-		if ours, plain := wanted(sim.Ours(sim.Options{})), wanted(sim.NoRetries()); !slices.Equal(ours, plain) {
-			t.Errorf("%s: %v are wanted of the shipped client, %v of one without retries", x.ID, ours, plain)
-		}
+	for i, x := range Extras {
+		t.Run(x.ID, func(t *testing.T) {
+			slow.Sample(t, i%4 == 0)
+			t.Parallel()
+			wanted := func(strategy sim.Strategy) []int {
+				var l tally
+				longStall.Run(Params{N: 5, Seed: 3, Capacity: 200, Strategy: strategy, Extras: []Extra{x}, Watch: &l})
+				return l.wanted
+			}
+			if ours, plain := wanted(sim.Ours(sim.Options{})), wanted(sim.NoRetries()); !slices.Equal(ours, plain) {
+				t.Errorf("%s: %v are wanted of the shipped client, %v of one without retries", x.ID, ours, plain)
+			}
+		})
 	}
 }

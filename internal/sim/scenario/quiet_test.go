@@ -5,18 +5,23 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
 // TestNobodyIsAccused checks that on quiet days no call fails for the choice of its pod, and that nobody is told of a pod
 // that is well.
 func TestNobodyIsAccused(t *testing.T) {
 	for _, s := range Quiet {
-		for _, alone := range []bool{false, true} {
-			f := s.Run(Params{N: 10, Seed: 7, Rho: .8, Strategy: sim.Ours(sim.Options{Alone: alone, MaxAttempts: 1})}).Quiet
-			if f.Warnings > 0 || f.Errors > .0005 || f.P50 > .05 || f.P99 > .4 {
-				t.Errorf("%s, alone: %v: %+v", s.ID, alone, *f)
+		t.Run(s.ID, func(t *testing.T) {
+			slow.Sample(t, s.ID == "Q-spells" || s.ID == "Q-tails")
+			t.Parallel()
+			for _, alone := range []bool{false, true} {
+				f := s.Run(Params{N: 10, Seed: 7, Rho: .8, Strategy: sim.Ours(sim.Options{Alone: alone, MaxAttempts: 1})}).Quiet
+				if f.Warnings > 0 || f.Errors > .0005 || f.P50 > .05 || f.P99 > .4 {
+					t.Errorf("%s, alone: %v: %+v", s.ID, alone, *f)
+				}
 			}
-		}
+		})
 	}
 }
 

@@ -3,10 +3,12 @@ package scenario
 import (
 	"fmt"
 	"math"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
 // TestShadowAdvice checks that the advice to a fleet in shadow mode is that to a fleet that follows it:
@@ -19,6 +21,7 @@ func TestShadowAdvice(t *testing.T) {
 	}
 	for _, s := range list {
 		t.Run(s.ID, func(t *testing.T) {
+			slow.Sample(t, !strings.HasPrefix(s.ID, "S4-"))
 			t.Parallel()
 			for _, seed := range few(1, 2) {
 				follows, watches := mixed(s, 0, false, uint64(seed)), mixed(s, 12, false, uint64(seed))
@@ -42,6 +45,7 @@ func TestShadowRefusesNothingFalsely(t *testing.T) {
 	n := requests(t, 5_000_000)
 	for id, load := range map[string]float64{"S7": 800, "F0": 680} {
 		t.Run(id, func(t *testing.T) {
+			slow.Sample(t, id == "S7")
 			t.Parallel()
 			s, err := Find(id)
 			if err != nil {
@@ -77,6 +81,7 @@ func TestMixedFleet(t *testing.T) {
 	for _, s := range list {
 		for _, shadow := range []int{1, 6, 11} {
 			t.Run(fmt.Sprintf("%s, %d of 12", s.ID, shadow), func(t *testing.T) {
+				slow.Sample(t, shadow == 6)
 				t.Parallel()
 				s := s                    // changed below
 				var with, without mixture // the others' reports

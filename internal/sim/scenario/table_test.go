@@ -2,6 +2,7 @@ package scenario
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -75,6 +76,8 @@ func TestAll(t *testing.T) {
 		for _, n := range sizes(s.ID) {
 			name := fmt.Sprintf("%s, %d members", s.ID, n)
 			t.Run(name, func(t *testing.T) {
+				_, known := reference[s.ID]
+				slow.Sample(t, known || slices.Contains([]string{"S4-30b", "S10", "S9r-failures-inflated"}, s.ID))
 				t.Parallel()
 				l := runs(s, n, sim.Ours)
 				m, without := Mean(l), Mean(runs(s, n, func(sim.Options) sim.Strategy { return sim.NoRetries() }))

@@ -2,12 +2,14 @@ package scenario
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/ledger"
 	"github.com/murmuration-go/murmuration/internal/sim"
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
 // TestSpareZones checks that calls which fail in zone A fill the spare capacity of the other zones and
@@ -49,6 +51,7 @@ func spareZones(t *testing.T, s Scenario, extras []Extra) {
 		}
 		for seed := range seeds {
 			t.Run(fmt.Sprintf("%s %d members seed %d", name, members, seed+1), func(t *testing.T) {
+				slow.Sample(t, slices.Contains([]string{"F1r", "F1b", "F7x", "F1r with crash-steward", "F1r with split"}, name))
 				t.Parallel()
 				x := s.Run(Params{N: members, Seed: seed + 1, Strategy: sim.Ours(sim.Options{}), Extras: extras}).Spare
 				t.Logf("in the fault %.3f, of their own users %.3f; load over capacity %.2f in 5 s, %.2f in 1 s", x.InFault, x.Own, x.Mean, x.Peak)
@@ -122,6 +125,7 @@ func TestSiblingDies(t *testing.T) {
 	} {
 		for _, members := range few(3, 20, 100) {
 			t.Run(fmt.Sprintf("%d members, capacity %v, told %v", members, tc.capacity, tc.told), func(t *testing.T) {
+				slow.Sample(t, members == 3)
 				t.Parallel()
 				s := siblings(tc.capacity, tc.told)
 				x := s.Run(Params{N: members, Seed: 1, Strategy: budgeted}).Spare
@@ -152,6 +156,7 @@ func TestStandbyTakesOver(t *testing.T) {
 	} {
 		for _, members := range []int{3, 20} {
 			t.Run(fmt.Sprintf("%d members, capacity %v, told %v, down %v", members, tc.capacity, tc.told, tc.down), func(t *testing.T) {
+				slow.Sample(t, members == 3)
 				t.Parallel()
 				s := Scenario{
 					ID: "standby", Title: "zone A refuses for 60 s, B is idle", Lasts: time.Minute,

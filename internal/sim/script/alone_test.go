@@ -70,7 +70,7 @@ func TestShadow(t *testing.T) { decideAlike(t, ledger.Rules{}, math.MaxInt, hone
 func decideAlike(t *testing.T, rules ledger.Rules, shadow int, edit func(script.Script) script.Script) {
 	t.Helper()
 	refused, retries, dimmed := 0, 0, 0
-	seeds := uint64(20)
+	seeds := uint64(10)
 	if slow.Tests() {
 		seeds = 30
 	}

@@ -41,7 +41,7 @@ func (r *recorder) Delivered(w *sim.World, m *sim.Member, data []byte) {
 
 // TestReplay checks that a script gives the same history to the byte each time that it is run.
 func TestReplay(t *testing.T) {
-	seeds := uint64(2)
+	seeds := uint64(1)
 	if slow.Tests() {
 		seeds = 8
 	}

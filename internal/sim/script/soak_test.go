@@ -99,7 +99,7 @@ func (t *tally) String() string {
 // TestSoak runs random histories and checks all guarantees. The environment variable SEEDS sets the
 // number of histories, and START the first seed.
 func TestSoak(t *testing.T) {
-	seeds, start := 40, 1
+	seeds, start := 10, 1
 	if slow.Tests() {
 		seeds = 150
 	}
