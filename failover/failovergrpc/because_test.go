@@ -29,6 +29,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/clustertest"
 	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/middleware/blame"
+	"github.com/murmuration-go/murmuration/internal/slow"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
@@ -170,7 +171,7 @@ func TestWhoseCallFailed(t *testing.T) {
 	errBug := errors.New("a bug")
 	named := regexp.MustCompile(`(payments|stock|ledger)-\d+`)
 	run := 0 // so that no service is known from another run
-	for _, tc := range []struct {
+	for row, tc := range []struct {
 		fault    string
 		timeouts [3]time.Duration // of the gateway, orders and payments
 		payments serves
@@ -193,9 +194,10 @@ func TestWhoseCallFailed(t *testing.T) {
 		{fault: "the same and its own bug", stock: func(context.Context) error { return errBug }, own: func(n int) error { return []error{nil, nil, errBug}[n%3] }, want: "stock"},
 		{fault: "an impatient gateway", timeouts: [3]time.Duration{4 * time.Millisecond, second / 2, second / 4}},
 	} {
-		for _, p := range [][3]string{{"HTTP", "HTTP", "HTTP"}, {"gRPC", "gRPC", "gRPC"}, {"HTTP", "gRPC", "HTTP"}, {"gRPC", "HTTP", "gRPC"}} {
+		for column, p := range [][3]string{{"HTTP", "HTTP", "HTTP"}, {"gRPC", "gRPC", "gRPC"}, {"HTTP", "gRPC", "HTTP"}, {"gRPC", "HTTP", "gRPC"}} {
 			run++
 			t.Run(tc.fault+" over "+strings.Join(p[:], ", "), func(t *testing.T) {
+				slow.Sample(t, column == row%4) // each fault once, and the protocols in turn
 				synctest.Test(t, func(t *testing.T) {
 					var broken atomic.Bool
 					var n atomic.Int64

@@ -437,10 +437,8 @@ func TestWhatTheGatewaySays(t *testing.T) {
 		{"payments restart", (*evening).restart, ""},
 	} {
 		for _, grpc := range []bool{false, true} {
-			if grpc && tc.name != "the bank hangs" && !slow.Tests() {
-				continue
-			}
 			t.Run(fmt.Sprintf("%s, gRPC %v", tc.name, grpc), func(t *testing.T) {
+				slow.Sample(t, tc.name == "the bank hangs" || !grpc && tc.name == "payments restart")
 				t.Parallel()
 				synctest.Test(t, func(t *testing.T) { play(t, newEvening(t, grpc), tc.fault, tc.says) })
 			})

@@ -20,6 +20,7 @@ import (
 // A unary call that may be repeated is hedged, and the caller gets everything from the attempt that
 // answered. Other unary calls are not hedged, and streams never are.
 func TestHedge(t *testing.T) {
+	t.Parallel()
 	slow := func(ctx context.Context, _ int) error {
 		select {
 		case <-ctx.Done():

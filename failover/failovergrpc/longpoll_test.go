@@ -52,6 +52,7 @@ func TestLongPoll(t *testing.T) {
 // A stream that waits for news usually ends by its caller's deadline. With the interceptors of retrygrpc the server
 // ends it a little earlier, which is no failure either.
 func TestWatchesEndByTheirDeadline(t *testing.T) {
+	t.Parallel()
 	a := newServer(t, func(ctx context.Context, _ int) error {
 		if err := grpc.SendHeader(ctx, nil); err != nil {
 			return err

@@ -3,6 +3,7 @@ package failovergrpc_test
 import (
 	"context"
 	"errors"
+	"flag"
 	"net"
 	"testing"
 	"time"
@@ -21,7 +22,11 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/evidence"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	flag.Parse()
+	_ = flag.Set("test.parallel", "16") // most of those that run side by side wait for a timeout, and hardly need a core
+	goleak.VerifyTestMain(m)
+}
 
 const (
 	success = breaker.OutcomeSuccess

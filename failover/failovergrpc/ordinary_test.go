@@ -329,6 +329,7 @@ func waitForReady(t testing.TB) {
 
 // TestSeveralReadyAtLast: calls and streams wait for any of several endpoints, all of which are away at first.
 func TestSeveralReadyAtLast(t *testing.T) {
+	t.Parallel()
 	ready := make(chan struct{})
 	dial := grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 		select {

@@ -57,6 +57,7 @@ func TestPods(t *testing.T) {
 		{"TLS with a name", credentials.NewClientTLSFromCert(pool, "payments.test"), "payments.test payments.test"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
 			dns := nameserver.New(t)
 			listeners, ips, port := nameserver.Listen(t, 3)
 			var all []*pod

@@ -57,6 +57,7 @@ func TestStreamAsAProbe(t *testing.T) {
 
 // A probe on which neither side says anything does not keep other streams out for long.
 func TestSilentStreamAsAProbe(t *testing.T) {
+	t.Parallel()
 	a := newServer(t, nil)
 	c := failover.Config{Breaker: breaker.Config{ConsecutiveFailures: 1, OpenTimeout: time.Millisecond}}
 	s := newSetup(t, c, nil, a.addr)

@@ -18,6 +18,7 @@ import (
 // An attempt whose server gives up just before the AttemptTimeout is retried like one that gets no answer, whatever
 // code the server makes of that.
 func TestServersThatEndBeforeTheAttempt(t *testing.T) {
+	t.Parallel()
 	for _, code := range []codes.Code{codes.DeadlineExceeded, codes.Internal} {
 		hangs := newServer(t, func(ctx context.Context, _ int) error {
 			<-ctx.Done()

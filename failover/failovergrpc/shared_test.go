@@ -21,6 +21,7 @@ import (
 // TestBadPodBehindOneAddress: connections to one address lead to several pods in turn. The first one answers all calls
 // with an error. Calls leave it with a probe of the breaker, or without one after some failures.
 func TestBadPodBehindOneAddress(t *testing.T) {
+	t.Parallel()
 	for name, b := range map[string]breaker.Config{
 		"breaker":    {ConsecutiveFailures: 3, OpenTimeout: 10 * time.Millisecond},
 		"no breaker": {ConsecutiveFailures: 1e6, MinRequests: -1},
