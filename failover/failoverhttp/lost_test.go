@@ -25,6 +25,7 @@ func free() failover.Config { return failover.Config{Budget: retry.BudgetConfig{
 // TestNobodyAccepts: an attempt that times out before anybody has accepted its connection goes to another
 // endpoint for free. That is not so if a server has accepted it.
 func TestNobodyAccepts(t *testing.T) {
+	t.Parallel()
 	over := make(chan struct{})
 	t.Cleanup(func() { close(over) })
 	hangs, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -60,17 +61,18 @@ func TestNobodyAccepts(t *testing.T) {
 				}
 				return new(net.Dialer).DialContext(ctx, network, addr)
 			}
-			defer base.CloseIdleConnections()
 			c := free()
 			c.Endpoints = []failover.Endpoint{{Name: "a", URL: tc.url, Host: tc.host}, {Name: "b", URL: well.URL, Priority: 1}}
-			c.Retry.MaxAttempts = 1 // another one is made only if the first has reached nobody
-			s := newSetup(t, c, base)
+			c.Retry.MaxAttempts = 1                                                                // another one is made only if the first has reached nobody
 			timeouts := []time.Duration{200 * time.Millisecond, 2 * time.Second, 20 * time.Second} // the second server is slow if the machine is busy
 			if tc.host != "" {
 				timeouts = []time.Duration{0}
 			}
 			var err error
 			for _, timeout := range timeouts {
+				fresh := base.Clone() // an earlier dial that hangs would hold the only connection
+				t.Cleanup(fresh.CloseIdleConnections)
+				s := newSetup(t, c, fresh)
 				var req *http.Request
 				if req, err = http.NewRequestWithContext(retry.WithAttemptTimeout(t.Context(), timeout), http.MethodGet, "http://payments/", http.NoBody); err != nil {
 					t.Fatal(err)

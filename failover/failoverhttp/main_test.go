@@ -2,6 +2,7 @@ package failoverhttp_test
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -19,7 +20,11 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/evidence"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	flag.Parse()
+	_ = flag.Set("test.parallel", "16") // those that run side by side wait for a timeout or a lookup, and hardly need a core
+	goleak.VerifyTestMain(m)
+}
 
 const (
 	success = breaker.OutcomeSuccess

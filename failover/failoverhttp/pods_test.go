@@ -17,6 +17,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/internal/nameserver"
+	"github.com/murmuration-go/murmuration/internal/slow"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -227,10 +228,15 @@ func TestNewConnectionsKeepHTTP2(t *testing.T) {
 	}
 }
 
-// TestRollingReplacement replaces ten pods one by one under load, while DNS lags behind: it lists
+// TestRollingReplacement replaces pods one by one under load, while DNS lags behind: it lists
 // pods that have gone, and not yet those that have come. No call is lost.
 func TestRollingReplacement(t *testing.T) {
-	const n = 10
+	// Callers that never pause take all cores, and would disturb other tests.
+	n, pause := 10, time.Duration(0)
+	if !slow.Tests() {
+		t.Parallel()
+		n, pause = 6, 5*ms
+	}
 	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) })
 	dns, servers, ips, port := pods(t, 2*n, nil, false, h)
 	set(dns, ips[:n]...)
@@ -248,7 +254,7 @@ func TestRollingReplacement(t *testing.T) {
 				select {
 				case <-stop:
 					return
-				default:
+				case <-time.After(pause):
 				}
 				resp, err := s.client.Get("http://payments/")
 				if err != nil {

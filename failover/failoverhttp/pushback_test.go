@@ -89,6 +89,7 @@ func until(t *testing.T, what string, calls func(), ok func() bool) {
 // Retry-After. A third member, whose connection is cut off without an answer, also waits before
 // it retries. Its first attempts do not wait.
 func TestPushbackIsShared(t *testing.T) {
+	t.Parallel()
 	var down atomic.Bool
 	var tries atomic.Int32 // attempts of the third member, while the others get a Retry-After
 	s := server(t, func(_ int, w http.ResponseWriter, r *http.Request) {
@@ -116,12 +117,13 @@ func TestPushbackIsShared(t *testing.T) {
 		return true
 	})
 
-	short, cancel := context.WithTimeout(t.Context(), time.Second) // too short for any wait
-	defer cancel()
 	down.Store(true)
-	all[0].get(short, t, "http://svc/pushed")
 	until(t, "what two were told to be shared", func() {
-		all[1].get(short, t, "http://svc/pushed")
+		for _, c := range all[:2] { // again and again, since on a busy machine most of a wait may be over before it is shared
+			short, cancel := context.WithTimeout(t.Context(), time.Second) // too short for any wait
+			c.get(short, t, "http://svc/pushed")
+			cancel()
+		}
 		third.get(t.Context(), t, "http://svc/")
 	}, func() bool { return third.pushback() > 2*time.Second })
 

@@ -46,6 +46,7 @@ func crowd(t *testing.T, client *http.Client, calls int) (took []time.Duration) 
 // If a server is slow now and then, hedges make the slowest calls faster. If it is always slow,
 // there are only as many hedges as the budget allows.
 func TestHedgesCutTheTail(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct {
 		name         string
 		slow         time.Duration // long if it is cut short, so that a busy machine makes no difference

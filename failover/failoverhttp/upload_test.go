@@ -34,6 +34,7 @@ func (p *pauses) Read(b []byte) (int, error) {
 
 // A caller that is slow to provide the request body does not count against the endpoint.
 func TestSlowUploads(t *testing.T) {
+	t.Parallel()
 	srv := server(t, func(_ int, w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) })
 	c := failover.Config{Retry: retry.Policy{AttemptTimeout: time.Second}, Breaker: breaker.Config{ConsecutiveFailures: 3}}
 	s := newSetup(t, c, nil, srv.URL)
@@ -59,17 +60,18 @@ func TestStalledUpload(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
+	t.Cleanup(func() { _ = l.Close() })
 	for name, body := range map[string]io.Reader{
 		"stream": io.MultiReader(&endless{}), "in memory": bytes.NewReader(make([]byte, 64<<20)),
 	} {
-		s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: 100 * ms}}, nil, "http://"+l.Addr().String())
-		_, err := s.client.Post("http://svc/", "", body)
-		wantTimeout(t, err)
-		if t.Failed() {
-			t.Fatal(name)
-		}
-		s.Want(t, failure)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const timeout = time.Second // enough to connect on a busy machine
+			s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: timeout}}, nil, "http://"+l.Addr().String())
+			_, err := s.client.Post("http://svc/", "", body)
+			wantTimeout(t, err)
+			s.Want(t, failure)
+		})
 	}
 }
 
