@@ -139,7 +139,7 @@ func own(t *testing.T) bool {
 		ip addr add 10.1.0.1/16 dev nowhere; ip addr add fd01::1/64 dev nowhere nodad
 		shift; exec "$@"`
 	cmd := exec.CommandContext(t.Context(), "unshare", "-rmn", "sh", "-c", setup, "sh", conf,
-		os.Args[0], "-test.v", "-test.parallel=64", "-test.run=^"+t.Name()+"$")
+		os.Args[0], "-test.v", "-test.parallel=72", "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), inside+"=1", "GODEBUG=netdns=go")
 	switch out, err := cmd.CombinedOutput(); {
 	case !strings.Contains(string(out), "=== RUN"):

@@ -224,6 +224,7 @@ var shapes = []shape{
 
 // TestRequests compares what servers and callers get, with and without a group.
 func TestRequests(t *testing.T) {
+	t.Parallel()
 	for _, tc := range shapes {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
