@@ -15,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/network"
 	"github.com/murmuration-go/murmuration/internal/network/virtual"
 	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/slow"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -26,6 +27,7 @@ func TestMostPodsHang(t *testing.T) {
 	}
 	for _, gap := range []time.Duration{20 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond} {
 		t.Run(fmt.Sprintf("a call every %v", gap), func(t *testing.T) {
+			slow.Sample(t, gap < 500*time.Millisecond)
 			t.Parallel()
 			var alone, together float64
 			runs := int(gap/(50*time.Millisecond)) + 1 // for over a thousand calls: in a hundred, chance decides

@@ -71,7 +71,7 @@ func TestProgramsInOneCluster(t *testing.T) {
 		{errs, hangs}, {errs, fails}, {loses, hung}, {loses, errs}, {hung, isHasty},
 	}
 	if !slow.Tests() {
-		pairs = pairs[:2]
+		pairs = pairs[:1]
 	}
 	for _, pair := range pairs {
 		for _, gap := range []time.Duration{40 * time.Millisecond, 600 * time.Millisecond} {

@@ -151,6 +151,7 @@ func TestReplicasShareQuota(t *testing.T) {
 		{"a cut network of many", many, second, bucket, (*customer).cut, .01},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
+			slow.Sample(t, tc.replicas < many)
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				defer time.Sleep(time.Minute) // memberlist's goroutines end when they time out

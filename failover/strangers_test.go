@@ -22,6 +22,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/network"
 	"github.com/murmuration-go/murmuration/internal/network/virtual"
 	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/slow"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
@@ -156,6 +157,7 @@ func TestStrangersBesideAFleet(t *testing.T) {
 	} {
 		for _, gap := range []time.Duration{5 * time.Millisecond, 200 * time.Millisecond} {
 			t.Run(fmt.Sprintf("%s, every %v", name, gap), func(t *testing.T) {
+				slow.Sample(t, gap == 5*time.Millisecond)
 				t.Parallel()
 				beside := func(s said) (failed int) {
 					synctest.Test(t, func(t *testing.T) { failed = besideAStranger(t, tc.serve, s, time.Second, gap, fleetOfThree(t)...) })
