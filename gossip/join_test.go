@@ -182,6 +182,9 @@ func TestAlone(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
+			if !test.nobody { // or another member might take the port
+				t.Parallel()
+			}
 			peer := join(t, test.peer)
 			seed := peer.Addr()
 			if test.nobody {

@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/clustertest"
 	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
 // TestOrdersReachEverybody checks that gossip alone brings every order and every revocation to
@@ -32,6 +33,7 @@ func TestOrdersReachEverybody(t *testing.T) {
 	}
 	for _, n := range []int{6, 9, 30} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
+			slow.Sample(t, n == 6 || os.Getenv("ORDERS") != "")
 			var took []time.Duration
 			for fleet := 0; len(took) < orders; fleet++ {
 				t.Run(fmt.Sprint(fleet), func(t *testing.T) {

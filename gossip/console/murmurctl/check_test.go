@@ -126,6 +126,7 @@ func TestCheckIgnoresChecks(t *testing.T) {
 // TestCheckTriesKeys checks that a key file which can be read in several ways is read in the way that
 // suits the members.
 func TestCheckTriesKeys(t *testing.T) {
+	t.Parallel()
 	digits := []byte(strings.Repeat("0af1", 8)) // 32 bytes as they are, 16 in hex, 24 in base64
 	inHex, err := hex.DecodeString(string(digits))
 	if err != nil {
