@@ -18,8 +18,9 @@ var address = regexp.MustCompile(`replica at (\S+): .*\d a second`)
 func TestReplicas(t *testing.T) {
 	for _, name := range programs {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			program := filepath.Join(t.TempDir(), name)
-			if out, err := exec.CommandContext(t.Context(), "go", "build", "-o", program, "./"+name).CombinedOutput(); err != nil {
+			if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", program, "./"+name).CombinedOutput(); err != nil {
 				t.Fatalf("%v\n%s", err, out)
 			}
 			first := start(t, program)
