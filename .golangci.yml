@@ -37,7 +37,7 @@ linters:
     depguard:
       rules:
         core:
-          files: ["**/internal/law/*.go", "**/internal/quota/*.go", "**/internal/quota/client/*.go", "**/internal/node/*.go", "**/internal/wire/*.go", "!$test"]
+          files: ["**/internal/law/*.go", "**/internal/quota/*.go", "**/internal/quota/client/*.go", "**/internal/member/*.go", "**/internal/wire/*.go", "!$test"]
           deny:
             - pkg: math/rand
               desc: the core gets randomness as a parameter

@@ -13,9 +13,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/priority"
@@ -77,9 +77,9 @@ var healthy = []subject{
 var refused = []subject{
 	{"murmuration-dimmed", func(tb testing.TB) func() {
 		// A snapshot as a stalled endpoint gets it, kept in force.
-		s := clustertest.Of(hub.NewService("svc"))
+		s := clustertest.Of(board.NewService("svc"))
 		g := group(tb, failover.Config{Cluster: s})
-		s.Service.Endpoint("primary").Publish(coord.Advice{Mode: joint.RetryNone, Tag: 1, Source: coord.SourceCluster})
+		s.Service.Endpoint("primary").Publish(facts.Advice{Mode: joint.RetryNone, Tag: 1, Source: facts.SourceCluster})
 		ctx, fn := context.Background(), func(context.Context, failover.Endpoint) error { return nil }
 		return mustRefuse(tb, func() error { return g.Do(ctx, fn) })
 	}},

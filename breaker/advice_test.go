@@ -10,7 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -20,16 +20,16 @@ type advisor struct{ *cluster }
 
 func newAdvisor() *advisor { return &advisor{newCluster()} }
 
-func (c *advisor) publish(a coord.Advice) { c.endpoint().Publish(a) }
+func (c *advisor) publish(a facts.Advice) { c.endpoint().Publish(a) }
 
-func (c *advisor) clear() { c.publish(coord.Advice{Phi: coord.PhiFull}) }
+func (c *advisor) clear() { c.publish(facts.Advice{Phi: facts.PhiFull}) }
 
 func TestDimmingLetsAFractionThrough(t *testing.T) {
 	const n = 20_000
 	for _, phi := range []float64{0, .01, .25, .9} {
 		c := newAdvisor()
 		b := breaker.New("a", in(c))
-		c.publish(coord.Advice{Phi: coord.PhiOf(phi), Mode: joint.RetryNone, Source: coord.SourceCluster})
+		c.publish(facts.Advice{Phi: facts.PhiOf(phi), Mode: joint.RetryNone, Source: facts.SourceCluster})
 		ran := times(n, b, nil)
 		if got := float64(ran) / n; math.Abs(got-phi) > 6*math.Sqrt(phi*(1-phi)/n)+1e-4 {
 			t.Errorf("phi %v let %v through", phi, got)
@@ -42,7 +42,7 @@ func TestDimmingLetsAFractionThrough(t *testing.T) {
 		if phi == 0 {
 			state = breaker.Open
 		}
-		if b.State() != state || b.Status().Phi != coord.PhiOf(phi).Float() {
+		if b.State() != state || b.Status().Phi != facts.PhiOf(phi).Float() {
 			t.Errorf("the status is %+v", b.Status())
 		}
 	}
@@ -53,7 +53,7 @@ func TestRefusalSaysWhoAndWhy(t *testing.T) {
 		evidence := breaker.Evidence{Steward: "m3", State: "dim", Failures: 9, Outcomes: 10, Reporters: 4}
 		for _, early := range []bool{false, true} { // published before there was a breaker
 			c := newAdvisor()
-			a := coord.Advice{Mode: joint.RetryNone, Source: coord.SourceCluster, Evidence: evidence, AsOf: clock.Now() - 3*time.Second}
+			a := facts.Advice{Mode: joint.RetryNone, Source: facts.SourceCluster, Evidence: evidence, AsOf: clock.Now() - 3*time.Second}
 			if early {
 				c.publish(a)
 			}
@@ -79,10 +79,10 @@ func TestRefusalSaysWhoAndWhy(t *testing.T) {
 // TestLocalMachineRestsUnderAdvice checks that the local machine rests while advice is in
 // force, and that a new one with empty counts starts when the advice ends.
 func TestLocalMachineRestsUnderAdvice(t *testing.T) {
-	for _, a := range []coord.Advice{
-		{Phi: coord.PhiFull, Mode: joint.RetryRatio, Source: coord.SourceCluster},
-		{Phi: coord.PhiFull, Mode: joint.RetryNone, Source: coord.SourceCluster},
-		{Phi: coord.PhiFull, Source: coord.SourceOperator}, // ordered to stay in use
+	for _, a := range []facts.Advice{
+		{Phi: facts.PhiFull, Mode: joint.RetryRatio, Source: facts.SourceCluster},
+		{Phi: facts.PhiFull, Mode: joint.RetryNone, Source: facts.SourceCluster},
+		{Phi: facts.PhiFull, Source: facts.SourceOperator}, // ordered to stay in use
 	} {
 		c := newAdvisor()
 		b := breaker.New("a", in(c))
@@ -128,7 +128,7 @@ func TestLocalTripWaitsForTheCluster(t *testing.T) {
 			rules := in(c)
 			rules.ConsecutiveFailures = 10
 			b := breaker.New("a", rules)
-			c.publish(coord.Advice{Phi: coord.PhiFull, Lately: tc.lately})
+			c.publish(facts.Advice{Phi: facts.PhiFull, Lately: tc.lately})
 			times(9, b, errDown)
 			start := time.Now()
 			for b.State() == breaker.Closed && time.Since(start) < 10*time.Second {
@@ -162,7 +162,7 @@ func TestPartialFailuresAreTheClusters(t *testing.T) {
 		} {
 			c := newAdvisor()
 			b := breaker.New("a", in(c))
-			c.publish(coord.Advice{Phi: coord.PhiFull, Lately: tc.lately})
+			c.publish(facts.Advice{Phi: facts.PhiFull, Lately: tc.lately})
 			for range 60 {
 				times(10-tc.failures, b, nil)
 				times(tc.failures, b, errDown)
@@ -183,7 +183,7 @@ func TestEachLocalTripWaitsAnew(t *testing.T) {
 		config := in(c)
 		config.ConsecutiveFailures = 1
 		b := breaker.New("a", config)
-		c.publish(coord.Advice{Phi: coord.PhiFull, Lately: true})
+		c.publish(facts.Advice{Phi: facts.PhiFull, Lately: true})
 		for range 3 {
 			times(5, b, errDown)
 			time.Sleep(2*time.Second - 1)
@@ -202,15 +202,15 @@ func TestEachLocalTripWaitsAnew(t *testing.T) {
 
 func TestRetriesUnderAdvice(t *testing.T) {
 	for _, tc := range []struct {
-		advice  coord.Advice
+		advice  facts.Advice
 		goes    bool
 		mode    breaker.Mode
 		refused breaker.Source
 	}{
-		{advice: coord.Advice{Phi: coord.PhiFull}, goes: true, mode: breaker.RetryAll},
-		{advice: coord.Advice{Phi: coord.PhiFull, Mode: joint.RetryRatio, Source: coord.SourceCluster}, goes: true, mode: breaker.RetryRatio},
-		{advice: coord.Advice{Phi: coord.PhiFull, Mode: joint.RetryNone, Source: coord.SourceCluster}, mode: breaker.RetryNone, refused: breaker.SourceCluster},
-		{advice: coord.Advice{Phi: coord.PhiOf(.9), Mode: joint.RetryNone, Source: coord.SourceOperator}, mode: breaker.RetryNone, refused: breaker.SourceOperator},
+		{advice: facts.Advice{Phi: facts.PhiFull}, goes: true, mode: breaker.RetryAll},
+		{advice: facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryRatio, Source: facts.SourceCluster}, goes: true, mode: breaker.RetryRatio},
+		{advice: facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryNone, Source: facts.SourceCluster}, mode: breaker.RetryNone, refused: breaker.SourceCluster},
+		{advice: facts.Advice{Phi: facts.PhiOf(.9), Mode: joint.RetryNone, Source: facts.SourceOperator}, mode: breaker.RetryNone, refused: breaker.SourceOperator},
 	} {
 		c := newAdvisor()
 		b := breaker.New("a", in(c))
@@ -241,7 +241,7 @@ func TestRetriesUnderARetryLoop(t *testing.T) {
 	b := breaker.New("a", in(c))
 	err := retry.Do(t.Context(), retry.Policy{BaseDelay: -1}, func(ctx context.Context) error {
 		return b.Do(ctx, func(context.Context) error {
-			c.publish(coord.Advice{Phi: coord.PhiFull, Mode: joint.RetryNone, Source: coord.SourceCluster})
+			c.publish(facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryNone, Source: facts.SourceCluster})
 			return errDown
 		})
 	})
@@ -254,11 +254,11 @@ func TestRetriesUnderARetryLoop(t *testing.T) {
 func TestAllowUnderAdvice(t *testing.T) {
 	c := newAdvisor()
 	b := breaker.New("a", in(c))
-	c.publish(coord.Advice{Mode: joint.RetryNone, Source: coord.SourceCluster})
+	c.publish(facts.Advice{Mode: joint.RetryNone, Source: facts.SourceCluster})
 	if done, err := b.Allow(); !errors.Is(err, breaker.ErrOpen) || done != nil {
 		t.Errorf("allowed under phi 0: %v", err)
 	}
-	c.publish(coord.Advice{Phi: coord.PhiFull, Mode: joint.RetryNone})
+	c.publish(facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryNone})
 	done, err := b.Allow()
 	if err != nil {
 		t.Fatal(err)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/racedetector"
 	"github.com/murmuration-go/murmuration/retry/priority"
@@ -28,7 +28,7 @@ func TestCallsDoNotAllocate(t *testing.T) {
 		"dimmed by the cluster": breaker.New("a", in(dimmed)),
 		"no room":               breaker.New("a", in(full)),
 	} {
-		dimmed.publish(coord.Advice{Mode: joint.RetryNone, Source: coord.SourceCluster})
+		dimmed.publish(facts.Advice{Mode: joint.RetryNone, Source: facts.SourceCluster})
 		refused := name == "open" || name == "dimmed by the cluster" || name == "no room"
 		if name == "open" {
 			times(1, b, errDown)

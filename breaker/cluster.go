@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // InTrouble reports whether the cluster restricts calls to the endpoint, or an operator
@@ -29,7 +29,7 @@ func (b *Breaker) write(c change) {
 	if c.to == Open {
 		phi = 0
 	}
-	b.log.Add(coord.Decision{At: time.Now(), Endpoint: b.endpoint, Source: SourceLocal, State: c.to.String(), Phi: phi, Retries: RetryAll, Evidence: c.evidence})
+	b.log.Add(facts.Decision{At: time.Now(), Endpoint: b.endpoint, Source: SourceLocal, State: c.to.String(), Phi: phi, Retries: RetryAll, Evidence: c.evidence})
 }
 
 // note calls the hook for a state change of the local machine.

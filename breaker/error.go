@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/rank"
 )
 
@@ -15,13 +15,13 @@ import (
 var ErrOpen = errors.New("breaker: open")
 
 // Source says who made a decision.
-type Source = coord.Source
+type Source = facts.Source
 
 // The sources of a decision, in rising order of authority.
 const (
-	SourceLocal    = coord.SourceLocal    // this process, from its own attempts
-	SourceCluster  = coord.SourceCluster  // the cluster, from the reports of its members
-	SourceOperator = coord.SourceOperator // a person, by an override
+	SourceLocal    = facts.SourceLocal    // this process, from its own attempts
+	SourceCluster  = facts.SourceCluster  // the cluster, from the reports of its members
+	SourceOperator = facts.SourceOperator // a person, by an override
 )
 
 // Evidence says what a decision is based on.
@@ -36,7 +36,7 @@ const (
 //	Latency   time.Duration // mean latency of the successes in the window
 //	Baseline  time.Duration // the healthy mean latency (L0)
 //	Demand    float64       // first tries wanted per second, cluster-wide
-type Evidence = coord.Evidence
+type Evidence = facts.Evidence
 
 // Grant is how many retries each first attempt to an endpoint earned, in the records of earlier releases. Now calls that succeed
 // pay for retries, and it is always zero.
@@ -44,7 +44,7 @@ type Evidence = coord.Evidence
 //	Retries  float64       // that a first try may earn; a budget may have a limit of its own
 //	Evidence Evidence      // what that rests on
 //	Age      time.Duration // of the evidence
-type Grant = coord.Grant
+type Grant = facts.Grant
 
 // Avoidance says that first attempts avoid an endpoint, because others that are equally near do much
 // better. A few still go there, to find out when it has recovered. The zero Avoidance means that they
@@ -55,14 +55,14 @@ type Grant = coord.Grant
 //	Source   Source        // the cluster, or local if only this process avoids it
 //	Age      time.Duration // since when
 //	Evidence Evidence      // what that rests on, if the cluster has decided it
-type Avoidance = coord.Avoidance
+type Avoidance = facts.Avoidance
 
 // Speed is how long an endpoint takes for the attempts that succeed, and how long it usually takes, by the reports of all members.
 // The zero Speed says that this is not known. String says it in words.
 //
 //	Lately  time.Duration // in the last half second with any
 //	Usually time.Duration // while all is well
-type Speed = coord.Speed
+type Speed = facts.Speed
 
 // Because says what most failed answers of an endpoint name. They come from internal servers: see retryhttp.Internal. The
 // zero Because says that no answer has said anything. String says it in a sentence.
@@ -70,21 +70,21 @@ type Speed = coord.Speed
 //	Services string // "payments", or "payments > ledger" if that one's call to ledger has failed; "": no call of the endpoint's own failed
 //	Named    uint64 // failed answers that say so
 //	Answered uint64 // failed answers that say anything about that
-type Because = coord.Because
+type Because = facts.Because
 
 // Part is how much an endpoint gets of the first attempts that its weight gives it, if that is clearly less than all
 // because it has more to do than others that are equally near. 0 means that it gets its part. String says so in words.
-type Part = coord.Part
+type Part = facts.Part
 
 // Fault is what is wrong with an endpoint that first attempts avoid.
-type Fault = coord.Fault
+type Fault = facts.Fault
 
 // The faults.
 const (
-	FaultNone  = coord.FaultNone
-	FaultFails = coord.FaultFails // more of its attempts fail
-	FaultHangs = coord.FaultHangs // attempts pile up there without an answer
-	FaultSlow  = coord.FaultSlow  // its answers take several times as long
+	FaultNone  = facts.FaultNone
+	FaultFails = facts.FaultFails // more of its attempts fail
+	FaultHangs = facts.FaultHangs // attempts pile up there without an answer
+	FaultSlow  = facts.FaultSlow  // its answers take several times as long
 )
 
 // Class says how much a call matters; see package retry/priority, which has names for the classes.
@@ -97,7 +97,7 @@ type Class = rank.Class
 //	Critical      float64
 //	SheddablePlus float64
 //	Sheddable     float64
-type ClassShares = coord.ClassShares
+type ClassShares = facts.ClassShares
 
 // Override is an operator's order. Do not change it.
 //
@@ -112,7 +112,7 @@ type ClassShares = coord.ClassShares
 //	Expires  time.Time           // when it ends, a day later at most
 //	Revoked  bool                // it is not in force any more
 //	Key      string              // which key signed it: the beginning of its hash, told by who took it
-type Override = coord.Override
+type Override = facts.Override
 
 // OpenError is the error of a call that was refused: nothing was sent. It matches ErrOpen.
 //
@@ -170,7 +170,7 @@ type OpenError struct {
 	Began Evidence
 	For   time.Duration
 
-	look string // ends the text; see hub.Endpoint.Look
+	look string // ends the text; see board.Endpoint.Look
 }
 
 func (e *OpenError) Error() string {
@@ -201,10 +201,10 @@ func (e *OpenError) Error() string {
 		s += fmt.Sprintf("%s: only %.3g%% of first attempts may go%s", by, 100*e.Phi, e.ofClass())
 	}
 	if e.Override != nil {
-		s += " (" + coord.Ordered(e.Override, e.Age) + ")"
+		s += " (" + facts.Ordered(e.Override, e.Age) + ")"
 	}
 	if e.Evidence.Steward != "" {
-		s += " (" + coord.Decided(coord.Reason(e.Evidence, e.Began, e.For), &e.Evidence, e.Age) + ")"
+		s += " (" + facts.Decided(facts.Reason(e.Evidence, e.Began, e.For), &e.Evidence, e.Age) + ")"
 	}
 	return s + e.look
 }
@@ -259,13 +259,13 @@ func (e *OpenError) Timeout() bool { return false }
 func (e *OpenError) Temporary() bool { return true }
 
 // dimmed prepares the error for the first attempts of a class that are refused under the advice a.
-func dimmed(service, endpoint string, a *coord.Advice, c Class) error {
+func dimmed(service, endpoint string, a *facts.Advice, c Class) error {
 	e := &OpenError{
 		Service: service, Endpoint: endpoint, Source: a.Source,
 		Age: max(clock.Now()-a.AsOf, 0), Phi: a.Phi.Float(), Evidence: a.Evidence, Override: a.Override, look: a.Look,
 	}
 	e.Began, e.For = a.Began(clock.Now())
-	if a.Cut != (coord.Cut{}) {
+	if a.Cut != (facts.Cut{}) {
 		e.Class, e.Classes = c, a.Cut.Told()
 	}
 	return e

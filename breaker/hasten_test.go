@@ -8,7 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
@@ -48,9 +48,9 @@ func TestHasten(t *testing.T) {
 // TestHastenOverrulesNobody checks that Hasten does nothing if the cluster or an operator
 // has decided.
 func TestHastenOverrulesNobody(t *testing.T) {
-	for name, a := range map[string]coord.Advice{
-		"retries are off": {Phi: coord.PhiFull, Mode: joint.RetryNone, Source: coord.SourceCluster},
-		"frozen":          {Phi: coord.PhiFull, Frozen: true},
+	for name, a := range map[string]facts.Advice{
+		"retries are off": {Phi: facts.PhiFull, Mode: joint.RetryNone, Source: facts.SourceCluster},
+		"frozen":          {Phi: facts.PhiFull, Frozen: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			cl := newCluster()
@@ -68,14 +68,14 @@ func TestHastenOverrulesNobody(t *testing.T) {
 // TestLoneEndpointIsProbedSoon checks that the breaker of a group's only endpoint lets a probe through after half a second.
 // That holds in a cluster too if nobody there has decided, as where replicas make few calls.
 func TestLoneEndpointIsProbedSoon(t *testing.T) {
-	for name, a := range map[string]coord.Advice{
-		"nobody is heard":      {Phi: coord.PhiFull},
-		"the cluster is quiet": {Phi: coord.PhiFull, Fresh: 3, Lately: true},
+	for name, a := range map[string]facts.Advice{
+		"nobody is heard":      {Phi: facts.PhiFull},
+		"the cluster is quiet": {Phi: facts.PhiFull, Fresh: 3, Lately: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			cl := newCluster()
 			b := breaker.New("a", in(cl))
-			breaker.RecordOf(b).Lone.Store(true)
+			breaker.RecordOf(b).OnlyOne.Store(true)
 			cl.endpoint().Publish(a)
 			times(row, b, errDown)
 			time.Sleep(2 * time.Second) // in a cluster the row must last for so long
@@ -98,7 +98,7 @@ func TestRestart(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := breaker.New("a", breaker.Config{})
-			breaker.RecordOf(b).Lone.Store(true)
+			breaker.RecordOf(b).OnlyOne.Store(true)
 			began := time.Now()
 			for b.Do(t.Context(), func(context.Context) error {
 				if time.Since(began) < gone {

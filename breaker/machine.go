@@ -6,11 +6,11 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/host"
+	"github.com/murmuration-go/murmuration/internal/incoming"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/rank"
-	"github.com/murmuration-go/murmuration/internal/served"
 )
 
 // machine is a Breaker as a host.Breaker, which documents the methods. They are not for users.
@@ -19,7 +19,7 @@ type machine Breaker
 func (m *machine) OwnPath() bool { return (*Breaker)(m).OwnPath() }
 func (m *machine) State() string { return (*Breaker)(m).own().String() }
 
-func (m *machine) Dimmed(a *coord.Advice, c rank.Class, retry bool) error {
+func (m *machine) Dimmed(a *facts.Advice, c rank.Class, retry bool) error {
 	if !retry {
 		if err := a.RefusalOf(c); err != nil {
 			return err
@@ -37,10 +37,10 @@ func (m *machine) Dimmed(a *coord.Advice, c rank.Class, retry bool) error {
 	return e
 }
 
-func (m *machine) Refused(ctx context.Context, refusal error, r *served.Request, timeout time.Duration) {
+func (m *machine) Refused(ctx context.Context, refusal error, r *incoming.Request, timeout time.Duration) {
 	e, ok := refusal.(*OpenError)
 	if r != nil {
-		r.Failed(served.Call{
+		r.Failed(incoming.Failure{
 			Service: m.record.Owner, Timeout: timeout, Refused: true, Maybe: ok && (e.Surge || e.Source != SourceOperator && e.Evidence.State == "closed"),
 		})
 	}
@@ -55,7 +55,7 @@ func (m *machine) Accepts() bool {
 		return b.frozen(b.machine(a, now), a) == nil
 	}
 	if a.Binds() {
-		return a.Phi == coord.PhiFull && a.Mode != joint.RetryNone
+		return a.Phi == facts.PhiFull && a.Mode != joint.RetryNone
 	}
 	return !b.machine(a, now).open(now)
 }
@@ -83,7 +83,7 @@ func (m *machine) Hasten() bool {
 
 // Enter returns no pass while the cluster's advice is in force, since the machine then rests. Nor does it while an operator
 // has frozen the machine, which then stays as it is.
-func (m *machine) Enter(a *coord.Advice, t *attempts.Terms, now time.Duration) (_ host.Pass, probe bool, _ error) {
+func (m *machine) Enter(a *facts.Advice, t *attempts.Terms, now time.Duration) (_ host.Pass, probe bool, _ error) {
 	b, l := (*Breaker)(m), m.life.Load()
 	if a.Binds() {
 		if State(l.state.Load()) != Closed && !a.Frozen {
@@ -109,7 +109,7 @@ func (m *machine) Enter(a *coord.Advice, t *attempts.Terms, now time.Duration) (
 
 // frozen returns the refusal by a local machine that an operator has frozen, or nil if that
 // machine is closed. A frozen machine counts nothing.
-func (b *Breaker) frozen(l *local, a *coord.Advice) error {
+func (b *Breaker) frozen(l *local, a *facts.Advice) error {
 	if State(l.state.Load()) == Closed {
 		return nil
 	}
@@ -121,7 +121,7 @@ func (b *Breaker) frozen(l *local, a *coord.Advice) error {
 
 // machine returns the local state machine. It replaces the machine if the cluster's advice
 // has ended since the machine began, and if the machine is stuck.
-func (b *Breaker) machine(a *coord.Advice, now time.Duration) *local {
+func (b *Breaker) machine(a *facts.Advice, now time.Duration) *local {
 	l := b.life.Load()
 	if l.era == a.Era && !l.stuck(now) {
 		return l
@@ -129,7 +129,7 @@ func (b *Breaker) machine(a *coord.Advice, now time.Duration) *local {
 	return b.replace(a, now)
 }
 
-func (b *Breaker) replace(a *coord.Advice, now time.Duration) *local {
+func (b *Breaker) replace(a *facts.Advice, now time.Duration) *local {
 	b.mu.Lock()
 	old := b.life.Load()
 	wary := old.stuck(now)

@@ -5,16 +5,16 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // TestBreakersTellTheirPolicy checks that a breaker reports its settings, however they were
 // given, and that the report does not depend on the number of endpoints.
 func TestBreakersTellTheirPolicy(t *testing.T) {
 	tell := func(c breaker.Config, endpoints ...string) uint32 {
-		s := hub.NewService("svc")
+		s := board.NewService("svc")
 		c.Service, c.Cluster = "svc", &cluster{clustertest.Of(s)}
 		for _, name := range endpoints {
 			breaker.New(name, c)
@@ -23,8 +23,8 @@ func TestBreakersTellTheirPolicy(t *testing.T) {
 	}
 	plain := tell(breaker.Config{}, "a")
 	same := breaker.Config{
-		Window: coord.DefaultBreakerWindow, MinRequests: coord.DefaultMinRequests, FailureRatio: coord.DefaultFailureRatio,
-		ConsecutiveFailures: coord.DefaultConsecutiveFailures, OpenTimeout: coord.DefaultOpenTimeout,
+		Window: facts.DefaultBreakerWindow, MinRequests: facts.DefaultMinRequests, FailureRatio: facts.DefaultFailureRatio,
+		ConsecutiveFailures: facts.DefaultConsecutiveFailures, OpenTimeout: facts.DefaultOpenTimeout,
 		Classify: func(error) breaker.Outcome { return breaker.OutcomeDefault },
 	}
 	if plain == 0 || plain != tell(same, "b", "a") {

@@ -3,9 +3,9 @@ package breaker
 import (
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/window"
 )
@@ -88,13 +88,13 @@ func (b *Breaker) Status() Status {
 	w := b.shared.Window(now)
 	st.Pushback, st.Failing, st.Routing = a.Pushback(now), a.Failing, a.Routing
 	st.Avoided, st.Surge, st.Speed = a.Avoided(now), w.Surge, a.Given().Speed
-	if a.Coordinated() && st.State == Closed && b.shared.HasRoom(now, a, hub.Asker{}) {
+	if a.Coordinated() && st.State == Closed && b.shared.HasRoom(now, a, board.Asker{}) {
 		st.Spill = 1
 	}
 	return st
 }
 
-func (b *Breaker) status(a *coord.Advice) Status {
+func (b *Breaker) status(a *facts.Advice) Status {
 	now := clock.Now()
 	w := b.shared.Window(now)
 	st := b.decided(a, w, now)
@@ -103,7 +103,7 @@ func (b *Breaker) status(a *coord.Advice) Status {
 }
 
 // decided returns the part of the status that says what happens to calls.
-func (b *Breaker) decided(a *coord.Advice, w window.State, now time.Duration) Status {
+func (b *Breaker) decided(a *facts.Advice, w window.State, now time.Duration) Status {
 	if a.Binds() {
 		st := Status{Source: a.Source, Phi: a.Phi.Float(), Classes: a.Cut.Told(), Retries: a.Mode, Evidence: a.Evidence, Override: a.Override}
 		st.Age = max(now-a.AsOf, 0)
@@ -111,7 +111,7 @@ func (b *Breaker) decided(a *coord.Advice, w window.State, now time.Duration) St
 		switch {
 		case a.Phi == 0:
 			st.State = Open
-		case a.Phi < coord.PhiFull:
+		case a.Phi < facts.PhiFull:
 			st.State = Dimmed
 		}
 		return st

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/lazy"
 	"github.com/murmuration-go/murmuration/internal/window"
 )
@@ -54,7 +54,7 @@ func (b *Breaker) seen(w *window.State) Evidence {
 // leavesLoad reports whether the local machine leaves it to others to judge what may be load: the window of this process, and
 // the cluster. It then opens only if hardly anything succeeds. Who has set the rule for opening means it, and only the cluster
 // knows better.
-func (b *Breaker) leavesLoad(a *coord.Advice) bool {
+func (b *Breaker) leavesLoad(a *facts.Advice) bool {
 	return a.Lately && !(b.config.ruled && a.Alone())
 }
 
@@ -63,12 +63,12 @@ func (b *Breaker) leavesLoad(a *coord.Advice) bool {
 const oldConnections = 5 * time.Second
 
 // judged returns what the local machine is told of an attempt, once the window has been told.
-func (b *Breaker) judged(o coord.Outcome, err error, now time.Duration) coord.Outcome {
-	elsewhere := b.record.Service != nil && !b.record.Lone.Load()
+func (b *Breaker) judged(o facts.Outcome, err error, now time.Duration) facts.Outcome {
+	elsewhere := b.record.Service != nil && !b.record.OnlyOne.Load()
 	switch {
-	case o == coord.Failure && !b.config.ruled && !elsewhere && attempts.Broke(err) && b.record.GivenUp.AnsweredWithin(oldConnections, now),
-		o == coord.Slow && b.shared != nil && b.leavesLoad(b.shared.Advice()) && (b.record.Lone.Load() || !b.oneByOne(now)):
-		return coord.Neutral
+	case o == facts.Failure && !b.config.ruled && !elsewhere && attempts.Broke(err) && b.record.GivenUp.AnsweredWithin(oldConnections, now),
+		o == facts.Slow && b.shared != nil && b.leavesLoad(b.shared.Advice()) && (b.record.OnlyOne.Load() || !b.oneByOne(now)):
+		return facts.Neutral
 	}
 	return o
 }

@@ -11,8 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -39,7 +39,7 @@ func TestHearingNobodyIsLikeBeingAlone(t *testing.T) {
 			c.Shadow = true
 			alone := group(t, c)
 			c.Shadow = false
-			c.Cluster = clustertest.Of(hub.NewService("svc"))
+			c.Cluster = clustertest.Of(board.NewService("svc"))
 			silent := group(t, c)
 			for i := range rapid.IntRange(1, 60).Draw(r, "steps") {
 				if rapid.IntRange(0, 5).Draw(r, "action") == 0 {

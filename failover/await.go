@@ -54,6 +54,6 @@ func (w *way) awaits(ctx context.Context, err error, ran bool) bool {
 
 // anew chooses the endpoint as for a new call, after a wait in which much may have changed.
 func (w *way) anew() {
-	w.course, w.refusal, w.left, w.crowded = route.Call{}, nil, diversion{}, nil
+	w.course, w.refusal, w.left, w.crowded = route.Course{}, nil, diversion{}, nil
 	w.begin()
 }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/racedetector"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -251,9 +251,9 @@ func TestGroupCallsDoNotAllocate(t *testing.T) {
 		t.Skip("the race detector allocates")
 	}
 	ctx := t.Context()
-	shadow := hub.NewService("svc")
-	shadow.Shadow(hub.ShadowByCluster, true)
-	for name, cluster := range map[string]failover.Cluster{"alone": nil, "in a cluster": clustertest.Of(hub.NewService("svc")), "in shadow mode": clustertest.Of(shadow)} {
+	shadow := board.NewService("svc")
+	shadow.Shadow(board.ShadowByCluster, true)
+	for name, cluster := range map[string]failover.Cluster{"alone": nil, "in a cluster": clustertest.Of(board.NewService("svc")), "in shadow mode": clustertest.Of(shadow)} {
 		c := quick("a", "b")
 		c.Cluster = cluster
 		g := group(t, c)
@@ -274,7 +274,7 @@ func TestGroupCallsDoNotAllocate(t *testing.T) {
 			continue
 		}
 		g = group(t, c)
-		service := hub.Resolve(cluster, "")
+		service := board.Resolve(cluster, "")
 		clustertest.Crowd(service.Endpoint("a"), 10*time.Second)
 		if n := testing.AllocsPerRun(500, do); n != 0 {
 			t.Errorf("%s: passing over one that is full allocates %v times", name, n)

@@ -12,14 +12,14 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 // diversion is a test of one call whose first attempt goes to endpoint a, of a, b and c.
 type diversion struct {
-	a, b, c coord.Advice
+	a, b, c facts.Advice
 	full    []string // the endpoints that have no room
 	down    []string
 	went    []string
@@ -73,7 +73,7 @@ func (d diversion) check(t *testing.T, arrange func(*failover.Config)) {
 }
 
 // heard returns the advice as it is when three stewards are heard.
-func heard(a coord.Advice) coord.Advice {
+func heard(a facts.Advice) facts.Advice {
 	a.Fresh, a.Lately = 3, true
 	return a
 }
@@ -235,7 +235,7 @@ func TestOwnPath(t *testing.T) {
 func TestDivertedCallIsRefusedByAHalfOpenBreaker(t *testing.T) {
 	dimmed := heard(dimmedOut)
 	for name, tc := range map[string]struct {
-		a, c coord.Advice
+		a, c facts.Advice
 		full bool // c
 		went []string
 		ok   bool

@@ -8,7 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/limits"
 )
 
@@ -39,7 +39,7 @@ type Explanation struct {
 //	Override *breaker.Override  // of an operator that counts
 //	Routing  *breaker.Override  // by which an operator has calls move
 //	Avoided  *breaker.Avoidance // set if first attempts begin to avoid it, or cease to (Share 0); the rest is as before
-type Decision = coord.Decision
+type Decision = facts.Decision
 
 // EndpointState is the state of one endpoint, with the reasons for it.
 type EndpointState struct {
@@ -60,11 +60,11 @@ func (g *Group) Explain() Explanation {
 	r := g.routes.Load()
 	for _, t := range r.targets {
 		st := t.breaker.Status()
-		st.Avoided = coord.Both(st.Avoided, t.ended.Avoided(clock.Now()))
+		st.Avoided = facts.Both(st.Avoided, t.ended.Avoided(clock.Now()))
 		is := EndpointState{Endpoint: t.Endpoint, Status: st, Drained: t.off, Part: t.ended.Part()}
 		for _, e := range g.shared.Endpoints() {
 			if e.Name() == t.Name {
-				is.Would, is.Because = would(e.Advice().Shadow), coord.Most(e.Because(clock.Now()))
+				is.Would, is.Because = would(e.Advice().Shadow), facts.Most(e.Because(clock.Now()))
 			}
 		}
 		x.Endpoints = append(x.Endpoints, is)
@@ -77,12 +77,12 @@ func (g *Group) Explain() Explanation {
 }
 
 // would returns what EndpointState.Would is.
-func would(a *coord.Advice) string {
+func would(a *facts.Advice) string {
 	if a == nil || !a.InForce() && a.RetriesOff == nil {
 		return ""
 	}
 	state := breaker.Closed
-	if a.Phi < coord.PhiFull {
+	if a.Phi < facts.PhiFull {
 		state = breaker.Dimmed
 	}
 	return restriction{
@@ -191,7 +191,7 @@ func (r restriction) String() string {
 	who := map[breaker.Source]string{breaker.SourceLocal: "this process", breaker.SourceCluster: "the cluster", breaker.SourceOperator: "an operator"}[r.by]
 	may += " (decided by " + who
 	if r.evidence.Outcomes > 0 {
-		may += ": " + coord.Reason(*r.evidence, r.began, r.ago)
+		may += ": " + facts.Reason(*r.evidence, r.began, r.ago)
 	}
 	if r.order != nil {
 		may += ": " + r.order.String()

@@ -11,9 +11,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/ledger"
 	"github.com/murmuration-go/murmuration/retry"
@@ -27,7 +27,7 @@ func TestExplainTellsTheDecisions(t *testing.T) {
 			c := failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}}
 			c.Breaker.ConsecutiveFailures, c.Breaker.OpenTimeout = 3, time.Second
 			c.Retry.MaxAttempts = 1
-			service := hub.NewService("svc")
+			service := board.NewService("svc")
 			if clustered {
 				c.Cluster = clustertest.Of(service)
 			}
@@ -54,9 +54,9 @@ func TestExplainTellsTheDecisions(t *testing.T) {
 			call()
 			want := []string{"local open 0 3/3", "local half-open 1 0/0", "local closed 1 0/0"}
 			if clustered {
-				why := coord.Evidence{Steward: "m", Reporters: 5, Failures: 30, Outcomes: 40}
-				service.Endpoint("a").Publish(coord.Advice{Phi: coord.PhiOf(.2), Mode: joint.RetryNone, Source: coord.SourceCluster, Tag: 1, Evidence: why})
-				service.Endpoint("a").Publish(coord.Advice{Phi: coord.PhiFull, Tag: 2, Era: 1})
+				why := facts.Evidence{Steward: "m", Reporters: 5, Failures: 30, Outcomes: 40}
+				service.Endpoint("a").Publish(facts.Advice{Phi: facts.PhiOf(.2), Mode: joint.RetryNone, Source: facts.SourceCluster, Tag: 1, Evidence: why})
+				service.Endpoint("a").Publish(facts.Advice{Phi: facts.PhiFull, Tag: 2, Era: 1})
 				want = append(want, "cluster dimmed 0.2 40/30", "local closed 1 0/0")
 			}
 			var got []string
@@ -86,13 +86,13 @@ func TestExplainTellsWhatIsEarned(t *testing.T) {
 		{retry.BudgetConfig{Ratio: .2}, .2},
 		{retry.BudgetConfig{MaxMembers: 10}, ledger.DefaultRatio},
 	} {
-		service := hub.NewService("svc")
+		service := board.NewService("svc")
 		g := group(t, failover.Config{Endpoints: named("a", "b"), Cluster: clustertest.Of(service), Budget: tt.budget})
 		if x := g.Explain(); x.BudgetEarns != tt.earns {
 			t.Errorf("%+v: %v is earned, want %v", tt.budget, x.BudgetEarns, tt.earns)
 		}
 		off := allWell
-		off.RetriesOff = &coord.Override{Kind: coord.RetriesOff}
+		off.RetriesOff = &facts.Override{Kind: facts.RetriesOff}
 		advise(service, "a", off)
 		advise(service, "b", off)
 		if x := g.Explain(); x.BudgetEarns != 0 || x.Endpoints[0].RetriesOff == nil {
@@ -105,7 +105,7 @@ func TestExplainTellsWhatIsEarned(t *testing.T) {
 func TestExplanationInWords(t *testing.T) {
 	local := breaker.Evidence{State: "dim", Reporters: 1, Failures: 41, Outcomes: 60, Window: 500 * time.Millisecond}
 	cluster := breaker.Evidence{Steward: "m1", State: "dim", Reporters: 5, Outcomes: 60, Window: 500 * time.Millisecond, Latency: 210 * time.Millisecond, Baseline: 23 * time.Millisecond}
-	order := &breaker.Override{Kind: coord.ForceOpen, Author: "ann", Reason: "deploy", Expires: time.Unix(0, 0)}
+	order := &breaker.Override{Kind: facts.ForceOpen, Author: "ann", Reason: "deploy", Expires: time.Unix(0, 0)}
 	state := func(name string, st breaker.Status) failover.EndpointState {
 		return failover.EndpointState{Endpoint: failover.Endpoint{Name: name}, Status: st}
 	}
@@ -154,11 +154,11 @@ func TestBadHasNotMoreToDo(t *testing.T) {
 
 // TestExplainTellsOfSpeed: an endpoint that has become slower is told of before anything is restricted.
 func TestExplainTellsOfSpeed(t *testing.T) {
-	service := hub.NewService("svc")
+	service := board.NewService("svc")
 	g := group(t, failover.Config{Endpoints: named("a", "b"), Cluster: clustertest.Of(service)})
 	a, b := allWell, allWell
-	a.Speed = coord.Speed{Lately: 24 * time.Millisecond, Usually: 4 * time.Millisecond}
-	b.Speed = coord.Speed{Lately: 5 * time.Millisecond, Usually: 4 * time.Millisecond}
+	a.Speed = facts.Speed{Lately: 24 * time.Millisecond, Usually: 4 * time.Millisecond}
+	b.Speed = facts.Speed{Lately: 5 * time.Millisecond, Usually: 4 * time.Millisecond}
 	advise(service, "a", a)
 	advise(service, "b", b)
 	if got := state(t, g, "a").Speed; got != a.Speed {

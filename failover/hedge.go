@@ -41,7 +41,7 @@ func hedged[T any](ctx context.Context, terms *attempts.Terms, g *Group, r *rout
 	}
 	//nolint:staticcheck // it is deprecated for programs, since a group does this for them
 	v, hedge, err := retry.Hedged(ctx, &c, &r.targets[at].tail, to, func(ctx context.Context, c *retry.Call) (v T, err error) {
-		t, terms, taken := r.targets[at], terms, limits.Call(nil)
+		t, terms, taken := r.targets[at], terms, limits.Ticket(nil)
 		if c.Number() > 1 { // the hedge, whose context says so
 			t, terms = r.targets[other], attempts.Of(ctx)
 			if ctx, taken, err = g.takeNow(ctx, t); err != nil {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -73,21 +73,21 @@ func wants(t *testing.T, g *failover.Group, ok bool, went []string, down ...stri
 
 // trip opens an endpoint's local breaker.
 func trip(g *failover.Group, endpoint string) {
-	for range coord.DefaultConsecutiveFailures {
+	for range facts.DefaultConsecutiveFailures {
 		g.Report(endpoint, errDown)
 	}
 }
 
 // advise publishes advice on an endpoint, as the cluster would.
-func advise(s *hub.Service, endpoint string, a coord.Advice) {
+func advise(s *board.Service, endpoint string, a facts.Advice) {
 	e := s.Endpoint(endpoint)
 	e.Publish(a)
 }
 
 var (
-	dimmedOut  = coord.Advice{Mode: joint.RetryNone, Source: coord.SourceCluster, Evidence: coord.Evidence{Outcomes: 9, Failures: 9}}
-	retriesOff = coord.Advice{Phi: coord.PhiFull, Mode: joint.RetryNone, Source: coord.SourceCluster}
-	allWell    = coord.Advice{Phi: coord.PhiFull, Fresh: 3, Lately: true}
+	dimmedOut  = facts.Advice{Mode: joint.RetryNone, Source: facts.SourceCluster, Evidence: facts.Evidence{Outcomes: 9, Failures: 9}}
+	retriesOff = facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryNone, Source: facts.SourceCluster}
+	allWell    = facts.Advice{Phi: facts.PhiFull, Fresh: 3, Lately: true}
 )
 
 // state returns what Explain says about an endpoint.

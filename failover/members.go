@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover/internal/lookup"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/origin"
 )
 
@@ -54,7 +54,7 @@ func (g *Group) configure(list []Endpoint) {
 			e.source.begin(g)
 		}
 	}
-	g.shared.Policy().Tell(hub.PartGroup, g.config.policy(told))
+	g.shared.Policy().Tell(board.PartGroup, g.config.policy(told))
 }
 
 // entry returns the entry for an endpoint of the configuration. If it is looked up already, the

@@ -12,8 +12,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -132,11 +132,11 @@ func TestRoutesAreBounded(t *testing.T) {
 }
 
 // services is a cluster with several services.
-type services map[string]*hub.Service
+type services map[string]*board.Service
 
 func (s services) CoordService(name string) joint.Service {
 	if s[name] == nil {
-		s[name] = hub.NewService(name)
+		s[name] = board.NewService(name)
 	}
 	return s[name]
 }
@@ -149,8 +149,8 @@ func TestRoutesInCluster(t *testing.T) {
 	c.Cluster = all
 	g := group(t, c)
 	reports := g.Route("reports")
-	advise(all["svc/reports"], "a", coord.Advice{Phi: 0, Mode: joint.RetryNone, Source: coord.SourceCluster})
-	advise(all["svc/reports"], "b", coord.Advice{Phi: 0, Mode: joint.RetryNone, Source: coord.SourceCluster})
+	advise(all["svc/reports"], "a", facts.Advice{Phi: 0, Mode: joint.RetryNone, Source: facts.SourceCluster})
+	advise(all["svc/reports"], "b", facts.Advice{Phi: 0, Mode: joint.RetryNone, Source: facts.SourceCluster})
 	wants(t, g, true, []string{"a"})
 	var open *breaker.OpenError
 	if _, err := call(t, reports); !errors.As(err, &open) || open.Service != "svc/reports" {
@@ -159,7 +159,7 @@ func TestRoutesInCluster(t *testing.T) {
 	advise(all["svc/reports"], "a", allWell)
 	advise(all["svc/reports"], "b", allWell)
 	wants(t, reports, true, []string{"a"})
-	advise(all["svc"], "a", ordered(coord.Orders{Routing: an(coord.Drain)}))
+	advise(all["svc"], "a", ordered(facts.Orders{Routing: an(facts.Drain)}))
 	wants(t, g, true, []string{"b"})
 	wants(t, reports, true, []string{"b"})
 	wants(t, g.Route("late"), true, []string{"b"})

@@ -7,8 +7,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/ledger"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -16,7 +16,7 @@ import (
 // tells returns what a group with the changed configuration tells the cluster about its policy.
 func tells(t *testing.T, change func(*failover.Config)) uint32 {
 	t.Helper()
-	s := hub.NewService("svc")
+	s := board.NewService("svc")
 	c := quick("a", "b", "c")
 	c.Cluster = clustertest.Of(s)
 	change(&c)
@@ -81,7 +81,7 @@ func TestPolicyVector(t *testing.T) {
 
 // After an Update a group tells the same as a group that was made with those endpoints.
 func TestUpdateTellsThePolicy(t *testing.T) {
-	s := hub.NewService("svc")
+	s := board.NewService("svc")
 	c := quick("a", "b", "c")
 	c.Cluster = clustertest.Of(s)
 	g := group(t, c)

@@ -47,7 +47,7 @@ func (g *Group) allQuotas() []*limits.Limiter {
 
 // takeNow takes what a hedge needs, and returns the context for it. A hedge does not wait, since it would not help then. The Call is nil if
 // it needs no quota.
-func (g *Group) takeNow(ctx context.Context, t *target) (context.Context, limits.Call, error) {
+func (g *Group) takeNow(ctx context.Context, t *target) (context.Context, limits.Ticket, error) {
 	if !g.HasQuotas() {
 		return ctx, nil, nil
 	}
@@ -103,7 +103,7 @@ func (w *way) take(ctx context.Context) (own context.Context, err error) {
 }
 
 // findRoom takes what an attempt needs. If endpoints have accounts of their own, it may move the attempt to one that has room.
-func (w *way) findRoom(ctx context.Context) (own context.Context, taken limits.Call, err error) {
+func (w *way) findRoom(ctx context.Context) (own context.Context, taken limits.Ticket, err error) {
 	planned := w.needs(w.step.At)
 	if w.group.config.QuotasOf == nil && w.below == nil || len(w.targets) == 1 || w.step.For == route.Diverted {
 		return limits.Begin(ctx, planned)
@@ -132,14 +132,14 @@ func (w *way) findRoom(ctx context.Context) (own context.Context, taken limits.C
 }
 
 // give ends what take began. An attempt that was refused, or that reached nobody, has used nothing.
-func give(c limits.Call, ran bool, err error) {
+func give(c limits.Ticket, ran bool, err error) {
 	if c != nil && (!ran || err != nil && (attempts.NotSent(err) || attempts.Unreached(err))) {
 		c.Cancel()
 	}
 	end(c)
 }
 
-func end(c limits.Call) {
+func end(c limits.Ticket) {
 	if c != nil {
 		c.End()
 	}

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -41,7 +41,7 @@ func TestNearestFirst(t *testing.T) {
 // A group without a Zone uses the zone of its cluster.
 func TestZoneOfTheCluster(t *testing.T) {
 	c := quick("a")
-	c.Cluster = zoned{clustertest.Of(hub.NewService("svc"))}
+	c.Cluster = zoned{clustertest.Of(board.NewService("svc"))}
 	if got := group(t, c).Explain().Zone; got != "eu" {
 		t.Errorf("the zone is %q, want the cluster's", got)
 	}

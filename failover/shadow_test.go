@@ -16,10 +16,10 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -42,15 +42,15 @@ func TestShadowIsAlone(t *testing.T) {
 					Breaker: breaker.Config{OpenTimeout: 10 * time.Second, ConsecutiveFailures: 4, MinRequests: 10},
 				}
 			}
-			s := hub.NewService("svc")
+			s := board.NewService("svc")
 			shadow, lone := config(), config()
 			shadow.Endpoints[1].Priority, lone.Endpoints[1].Priority = 1, 1
 			shadow.Cluster, shadow.Shadow, lone.Shadow = clustertest.Of(s), true, true
 			groups := []*failover.Group{group(t, lone), group(t, shadow)}
 			for step := range steps {
 				if rng.IntN(3) == 0 {
-					advise(s, []string{"near", "far"}[rng.IntN(2)], coord.Advice{
-						Phi: coord.PhiOf(rng.Float64() * 2), Mode: joint.Mode(rng.IntN(3)), Source: coord.SourceCluster, Fresh: rng.IntN(4),
+					advise(s, []string{"near", "far"}[rng.IntN(2)], facts.Advice{
+						Phi: facts.PhiOf(rng.Float64() * 2), Mode: joint.Mode(rng.IntN(3)), Source: facts.SourceCluster, Fresh: rng.IntN(4),
 						Lately: rng.IntN(2) == 0, Failing: rng.IntN(9),
 					})
 					s.SetLoad(clock.Now(), rng.Uint64N(100), 1+rng.IntN(9))
@@ -85,14 +85,14 @@ func TestShadowForetells(t *testing.T) {
 	for name, spare := range map[string]joint.Mode{"another endpoint takes calls": joint.RetryAll, "no other endpoint takes calls": joint.RetryNone} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				lost := func(shadow bool) (n int, told coord.Tally) {
-					s := hub.NewService("svc")
-					s.Shadow(hub.ShadowByOrder, shadow)
+				lost := func(shadow bool) (n int, told facts.Tally) {
+					s := board.NewService("svc")
+					s.Shadow(board.ShadowByOrder, shadow)
 					endpoints := named("near", "far")
 					endpoints[1].Priority = 1
 					g := group(t, failover.Config{Endpoints: endpoints, Cluster: clustertest.Of(s), Retry: retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}})
-					advise(s, "near", coord.Advice{Phi: coord.PhiOf(.2), Mode: joint.RetryNone, Source: coord.SourceCluster, Fresh: 3, Lately: true})
-					advise(s, "far", coord.Advice{Phi: coord.PhiFull, Mode: spare, Source: coord.SourceCluster, Fresh: 3, Lately: true})
+					advise(s, "near", facts.Advice{Phi: facts.PhiOf(.2), Mode: joint.RetryNone, Source: facts.SourceCluster, Fresh: 3, Lately: true})
+					advise(s, "far", facts.Advice{Phi: facts.PhiFull, Mode: spare, Source: facts.SourceCluster, Fresh: 3, Lately: true})
 					for range 1000 {
 						if g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 							if e.Name == "near" {
@@ -119,14 +119,14 @@ func TestShadowForetells(t *testing.T) {
 
 // shaded is a service of a cluster in which a group calls a server that answers at once or, if hangs is set, not at all.
 type shaded struct {
-	service *hub.Service
+	service *board.Service
 	group   *failover.Group
 	hangs   atomic.Bool
 	served  atomic.Int64
 }
 
 func newShaded(t *testing.T) *shaded {
-	x := &shaded{service: hub.NewService("svc")}
+	x := &shaded{service: board.NewService("svc")}
 	x.group = group(t, failover.Config{Cluster: clustertest.Of(x.service), Retry: retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}})
 	return x
 }
@@ -166,7 +166,7 @@ func TestShadowDims(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newShaded(t)
 		e := x.service.Endpoint("a")
-		x.service.Shadow(hub.ShadowByOrder, true)
+		x.service.Shadow(board.ShadowByOrder, true)
 		if err := x.run(t, 5*time.Second); err != nil {
 			t.Fatalf("while all is well: %v", err)
 		}
@@ -179,7 +179,7 @@ func TestShadowDims(t *testing.T) {
 		if sent, wanted := reported(); sent != uint64(x.served.Load()) || wanted != 1000 || e.Tally().Refused+e.Tally().ByBreaker != wanted-sent {
 			t.Errorf("of %d calls %d were reported as sent; the server got %d, and %+v", wanted, sent, x.served.Load(), e.Tally())
 		}
-		advise(x.service, "a", coord.Advice{Phi: coord.PhiOf(.5), Mode: joint.RetryNone, Source: coord.SourceCluster, Evidence: coord.Evidence{Steward: "m1", Failures: 41, Outcomes: 60}})
+		advise(x.service, "a", facts.Advice{Phi: facts.PhiOf(.5), Mode: joint.RetryNone, Source: facts.SourceCluster, Evidence: facts.Evidence{Steward: "m1", Failures: 41, Outcomes: 60}})
 		if says := x.group.Explain().String(); !strings.Contains(says, "decided by this process: ") || !strings.Contains(says, "without shadow mode: 50% of first attempts may go, and no retries (decided by the cluster: 41 of 60 attempts failed") {
 			t.Errorf("explained:\n%s", says)
 		}
@@ -198,7 +198,7 @@ func TestShadowDims(t *testing.T) {
 		x.hangs.Store(true)
 		_ = x.run(t, 5*time.Second)
 		advise(x.service, "a", allWell)
-		x.service.Shadow(hub.ShadowByOrder, false)
+		x.service.Shadow(board.ShadowByOrder, false)
 		if a := e.Advice(); a.InForce() || a.Shadow != nil || !a.Coordinated() {
 			t.Errorf("after shadow mode: %+v", a)
 		}
@@ -216,12 +216,12 @@ func TestShadowUnderLoad(t *testing.T) {
 			done.Go(func() {
 				for n := range 200 {
 					time.Sleep(time.Duration(7+i) * 11 * time.Millisecond)
-					x.service.Shadow(hub.ShadowBy(1<<(i%2)), n%2 == 0)
+					x.service.Shadow(board.ShadowBy(1<<(i%2)), n%2 == 0)
 				}
 			})
 			done.Go(func() {
 				for range 100 {
-					advise(x.service, "a", coord.Advice{Phi: coord.PhiOf([]float64{.5, 1}[i%2]), Source: coord.SourceCluster})
+					advise(x.service, "a", facts.Advice{Phi: facts.PhiOf([]float64{.5, 1}[i%2]), Source: facts.SourceCluster})
 					time.Sleep(time.Duration(3+i) * 31 * time.Millisecond)
 				}
 			})

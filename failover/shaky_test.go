@@ -8,7 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
@@ -19,11 +19,11 @@ func TestShakyPods(t *testing.T) {
 		c, s := inCluster("a", "b")
 		c.Endpoints[1].Priority, c.Endpoints[1].Zone = c.Endpoints[0].Priority, c.Endpoints[0].Zone
 		g := group(t, c)
-		held := coord.Advice{
-			Phi: 1, Mode: joint.RetryNone, Source: coord.SourceCluster, Fresh: 3, AsOf: clock.Now(),
-			Evidence: coord.Evidence{Steward: "steward", Outcomes: 10},
+		held := facts.Advice{
+			Phi: 1, Mode: joint.RetryNone, Source: facts.SourceCluster, Fresh: 3, AsOf: clock.Now(),
+			Evidence: facts.Evidence{Steward: "steward", Outcomes: 10},
 		}
-		well, shaky := coord.Advice{Phi: coord.PhiFull, Fresh: 3}, coord.Advice{Phi: coord.PhiFull, Fresh: 3, Shaky: &held}
+		well, shaky := facts.Advice{Phi: facts.PhiFull, Fresh: 3}, facts.Advice{Phi: facts.PhiFull, Fresh: 3, Shaky: &held}
 		refused := func() (n int) {
 			for range 100 {
 				if _, err := call(t, g); errors.Is(err, breaker.ErrOpen) {

@@ -15,7 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/lifetime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -157,7 +157,7 @@ func TestWhoAvoids(t *testing.T) {
 		run()
 		run("a") // found by this process alone
 		led := allWell
-		led.Avoid, led.Fault, led.Avoiding = coord.PhiOf(.9), coord.FaultFails, &coord.Avoiding{AvoidedOn: coord.Evidence{Steward: "m1", Reporters: 5}, AvoidedAt: clock.Now()}
+		led.Avoid, led.Fault, led.Avoiding = facts.PhiOf(.9), facts.FaultFails, &facts.Avoiding{AvoidedOn: facts.Evidence{Steward: "m1", Reporters: 5}, AvoidedAt: clock.Now()}
 		advise(s, "a", led)
 		run("a")
 		if a := state(t, g, "a").Avoided; a.Source != breaker.SourceCluster || a.Evidence.Reporters != 5 || a.Age != 3*time.Second {
@@ -198,7 +198,7 @@ func TestDrainOfBadPod(t *testing.T) {
 				}
 				if led {
 					avoided := allWell
-					avoided.Avoid, avoided.Fault = coord.PhiOf(.99), coord.FaultFails
+					avoided.Avoid, avoided.Fault = facts.PhiOf(.99), facts.FaultFails
 					advise(s, "a", avoided)
 				}
 				run()
@@ -231,7 +231,7 @@ func TestOrderOutranksWhatOneProcessFinds(t *testing.T) {
 		if avoided() == 0 {
 			t.Fatal("it is not avoided while it fails")
 		}
-		order := coord.Orders{Admission: an(coord.ForceClosed)}
+		order := facts.Orders{Admission: an(facts.ForceClosed)}
 		advise(s, "a", order.Apply(allWell, allWell, clock.Now()))
 		if share := avoided(); share > 0 {
 			t.Errorf("%.2f of its calls avoid it against the order", share)

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/lazy"
 	"github.com/murmuration-go/murmuration/internal/subset"
 )
@@ -15,7 +15,7 @@ import (
 // subset has the rules. Group.mu guards it.
 type chooser struct {
 	size  int         // Config.Subset
-	fleet hub.Fleet   // nil: the other callers are unknown
+	fleet board.Fleet // nil: the other callers are unknown
 	self  string      // in the fleet; random without one
 	rule  subset.Rule // that of the fleet, or subset.Alone
 
@@ -33,7 +33,7 @@ type choice struct {
 
 func newChooser(size int, c Cluster) *chooser {
 	x := &chooser{size: size, self: fmt.Sprintf("%016x", rand.Uint64()), rule: subset.Alone}
-	if fleet, ok := c.(hub.Fleet); ok && hub.Present(c) {
+	if fleet, ok := c.(board.Fleet); ok && board.Present(c) {
 		x.fleet = fleet
 		x.self, _ = fleet.CoordMembers()
 		if c, ok := c.(subset.Cluster); ok && c.CoordSubset() != nil {

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/subset"
 	"github.com/murmuration-go/murmuration/internal/subset/deal"
 )
@@ -20,7 +20,7 @@ import (
 // fleet is a list of members that a test sets.
 type fleet struct {
 	mu      sync.Mutex
-	members []hub.Member
+	members []board.Member
 }
 
 func (f *fleet) set(n int) {
@@ -28,7 +28,7 @@ func (f *fleet) set(n int) {
 	defer f.mu.Unlock()
 	f.members = nil
 	for i := range n {
-		f.members = append(f.members, hub.Member{Name: fmt.Sprint("member-", i)})
+		f.members = append(f.members, board.Member{Name: fmt.Sprint("member-", i)})
 	}
 }
 
@@ -39,7 +39,7 @@ type seat struct {
 	self  string
 }
 
-func (s seat) CoordMembers() (string, []hub.Member) {
+func (s seat) CoordMembers() (string, []board.Member) {
 	s.fleet.mu.Lock()
 	defer s.fleet.mu.Unlock()
 	return s.self, s.fleet.members
@@ -48,7 +48,7 @@ func (s seat) CoordMembers() (string, []hub.Member) {
 func (seat) CoordSubset() subset.Rule { return deal.Choose }
 
 func (f *fleet) seat(i int) seat {
-	return seat{clustertest.Of(hub.NewService("svc")), f, fmt.Sprint("member-", i)}
+	return seat{clustertest.Of(board.NewService("svc")), f, fmt.Sprint("member-", i)}
 }
 
 func pods(n int) (names []string) {

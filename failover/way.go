@@ -25,11 +25,11 @@ type way struct {
 	group  *Group
 	terms  *attempts.Terms
 	step   route.Step    // the present attempt; its Do is End once the call has failed
-	course route.Call    // where it goes
+	course route.Course  // where it goes
 	call   retry.Call    // whether it may
 	await  ledger.Await  // how long it has waited for somebody who can be reached
 	queued time.Duration // since when it has waited for room; 0: it has not
-	taken  limits.Call   // what the present attempt has taken from quotas; nil if it needs none
+	taken  limits.Ticket // what the present attempt has taken from quotas; nil if it needs none
 	below  *below        // nil until an attempt has found no room below the group
 
 	refusal error     // the first refusal since the last attempt that was sent, but for diverted ones

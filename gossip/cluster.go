@@ -64,8 +64,8 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
 	"github.com/murmuration-go/murmuration/gossip/internal/signal"
 	"github.com/murmuration-go/murmuration/gossip/internal/transport"
-	"github.com/murmuration-go/murmuration/internal/hub"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/member"
 )
 
 const (
@@ -119,14 +119,14 @@ type cluster struct {
 	incidentFile     *incidentFile
 
 	mu        sync.Mutex
-	services  hub.InUse[*hub.Service]
-	shares    hub.InUse[share]
+	services  board.InUse[*board.Service]
+	shares    board.InUse[share]
 	left      bool
 	closed    bool
 	tried     bool // the first round of joining has ended
 	lastRound round
 	health    Health
-	stats     node.Stats
+	stats     member.Stats
 	pruned    uint64
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/trim"
 )
 
@@ -168,8 +168,8 @@ type Config struct {
 	// passed.
 	RejoinInterval time.Duration
 
-	resolver resolver      // replaces the system's resolver, for tests
-	hears    node.Listener // what the node does, for tests
+	resolver resolver        // replaces the system's resolver, for tests
+	hears    member.Listener // what the node does, for tests
 
 	exchangeEvery time.Duration // between two exchanges of full state with another member; default 30 s, negative: never, for tests
 }

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/network"
 	"github.com/murmuration-go/murmuration/internal/network/virtual"
 )
@@ -21,7 +21,7 @@ func TestDatagramsFit(t *testing.T) {
 	for _, name := range []string{"shop", strings.Repeat("x", MaxClusterName)} {
 		synctest.Test(t, func(t *testing.T) {
 			net := virtual.New(4)
-			var eps []*hub.Endpoint
+			var eps []*board.Endpoint
 			for i := range 4 {
 				m, err := joinOpen(network.With(t.Context(), net.Open), Config{
 					Cluster: name, Bind: fmt.Sprintf("10.0.0.%d:7960", i+1), Keys: [][]byte{bytes.Repeat([]byte("k"), 32)},
@@ -35,8 +35,8 @@ func TestDatagramsFit(t *testing.T) {
 						t.Error(err)
 					}
 				})
-				for i := range coord.MaxEndpoints {
-					eps = append(eps, hub.Resolve(m, "a service with a long name").Endpoint(fmt.Sprint("https://endpoint-", i, ".example.com:8443")))
+				for i := range facts.MaxEndpoints {
+					eps = append(eps, board.Resolve(m, "a service with a long name").Endpoint(fmt.Sprint("https://endpoint-", i, ".example.com:8443")))
 				}
 			}
 			for start := time.Now(); time.Since(start) < 10*time.Second; time.Sleep(tick) {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/override"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -23,7 +23,7 @@ import (
 // network's goroutine.
 func TestNotifyMsgNeverBlocks(t *testing.T) {
 	d := bench(t)
-	msg := verdictsBy(t, "somebody", 1, wire.VerdictRow{Service: "s", Endpoint: "e", Phi: coord.PhiFull})
+	msg := verdictsBy(t, "somebody", 1, wire.VerdictRow{Service: "s", Endpoint: "e", Phi: facts.PhiFull})
 	const over = 1000
 	for range inboxSize + over {
 		d.c.delegate.NotifyMsg(msg)
@@ -70,7 +70,7 @@ func TestAgesGrowWhileWaiting(t *testing.T) {
 
 		m := &inbound{data: bytes.Clone(first), at: clock.Now()}
 		time.Sleep(time.Second)
-		d := &driver{c: &cluster{roster: roster.New("self")}, known: known{node: node.New("self", 1)}}
+		d := &driver{c: &cluster{roster: roster.New("self")}, known: known{node: member.New("self", 1)}}
 		d.deliver(m)
 		if a := age(m.data); a != 2*time.Second {
 			t.Errorf("delivered with age %v", a)
@@ -141,7 +141,7 @@ func TestLargestCastFits(t *testing.T) {
 	name := func(n int) string { return strings.Repeat("x", n) }
 	big := verdictsBy(t, name(wire.MaxMember), 1<<63, wire.VerdictRow{
 		Service: name(joint.MaxName), Endpoint: name(joint.MaxName), Mode: joint.RetryNone, State: wire.Dim,
-		L0: wire.MaxSpan, Thr: wire.MaxSpan, Latency: wire.MaxSpan, Window: wire.MaxSpan,
+		L0: wire.MaxSpan, SlowFrom: wire.MaxSpan, Latency: wire.MaxSpan, Window: wire.MaxSpan,
 		Demand: wire.MaxCount, Reporters: wire.MaxCount, Failures: wire.MaxCount, Outcomes: wire.MaxCount,
 	})
 	c, _, err := start(t.Context(), Config{Cluster: name(MaxClusterName), Bind: "127.0.0.1:0"}.private())

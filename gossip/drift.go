@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -47,7 +47,7 @@ func (w *watcher) drift(now time.Duration, k *known, h *Health) {
 	h.PolicyDrift = h.PolicyDrift[:min(h.Drifting, mostShown)]
 }
 
-func driftOf(d *node.Drift) Drift {
+func driftOf(d *member.Drift) Drift {
 	return Drift{
 		Service: d.Service, Program: d.Program, Own: d.IsOdd(), Members: d.Members, Odd: d.Odd,
 		Policy: policyText(d.Policy), OwnPolicy: policyText(d.Own),

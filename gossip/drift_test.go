@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -20,19 +20,19 @@ type hearing struct {
 	log     *lines
 	now     time.Duration
 	seq     uint64
-	samples []node.Samples
+	samples []member.Samples
 }
 
 func newHearing(t *testing.T, services int) *hearing {
 	b := &hearing{t: t, log: &lines{}, now: time.Hour}
-	n := node.New("a", 1)
-	n.SetMembers(node.NewRoster([]string{"a", "b", "c"}))
+	n := member.New("a", 1)
+	n.SetMembers(member.NewRoster([]string{"a", "b", "c"}))
 	b.watcher = newWatcher(&cluster{cfg: Config{Logger: slog.New(slog.NewTextHandler(b.log, nil))}})
 	b.known = known{node: n}
 	for i := range services {
 		name := fmt.Sprintf("svc-%02d", i)
 		b.used.Set(&usedService{name: name})
-		b.samples = append(b.samples, node.Samples{Service: name, Policy: 5, Endpoints: []coord.Sample{{Endpoint: "e", Phi: coord.PhiFull}}})
+		b.samples = append(b.samples, member.Samples{Service: name, Policy: 5, Endpoints: []facts.Sample{{Endpoint: "e", Phi: facts.PhiFull}}})
 	}
 	b.node.Tick(b.now, b.samples, 255)
 	return b
@@ -43,7 +43,7 @@ func (b *hearing) hear(services int, policy uint32, drift uint64) {
 	b.t.Helper()
 	v := &wire.Verdicts{Origin: wire.Origin{Incarnation: 1}}
 	for _, s := range b.samples[:services] {
-		v.Rows = append(v.Rows, wire.VerdictRow{Service: s.Service, Endpoint: "e", Phi: coord.PhiFull, Policy: policy, Drift: drift})
+		v.Rows = append(v.Rows, wire.VerdictRow{Service: s.Service, Endpoint: "e", Phi: facts.PhiFull, Policy: policy, Drift: drift})
 	}
 	for _, v.Origin.Member = range []string{"b", "c"} {
 		parts, err := wire.SplitVerdicts(v, func() uint64 { b.seq++; return b.seq }, wire.MaxMessage)

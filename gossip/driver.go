@@ -10,12 +10,12 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
 	"github.com/murmuration-go/murmuration/internal/awake"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/byname"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/law"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/override"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -32,16 +32,16 @@ type driver struct {
 	known
 	watcher *watcher
 
-	sharers *node.Roster  // the members, as quotas were last told
-	missing int           // members that have not left
-	told    time.Duration // when the others last heard for which service the calls of this process fail
+	sharers *member.Roster // the members, as quotas were last told
+	missing int            // members that have not left
+	told    time.Duration  // when the others last heard for which service the calls of this process fail
 	ticks   int
 	echoes  *rate.Limiter // of this member's answers to an Echo
 }
 
 // known is what the driver knows. The watcher reads it, and writes nothing but its own notes there.
 type known struct {
-	node *node.Node
+	node *member.Member
 
 	members []roster.Member
 	addrs   map[string]string // addresses of the other live members, by name
@@ -57,7 +57,7 @@ type known struct {
 // usedService is a service of this process.
 type usedService struct {
 	name      string
-	svc       *hub.Service
+	svc       *board.Service
 	endpoints byname.Table[*usedEndpoint]
 
 	// The watcher's notes.
@@ -69,8 +69,8 @@ func (s *usedService) Name() string { return s.name }
 
 type usedEndpoint struct {
 	service string
-	ep      *hub.Endpoint
-	advice  *coord.Advice      // the cluster's advice, in force (or about to be) unless an operator orders something else
+	ep      *board.Endpoint
+	advice  *facts.Advice      // the cluster's advice, in force (or about to be) unless an operator orders something else
 	orders  *override.Enforcer // nil until there is an order about it
 	notes   notes              // the watcher's
 }
@@ -85,7 +85,7 @@ type counters struct {
 }
 
 func newDriver(c *cluster, incarnation uint64) *driver {
-	n := node.New(c.name, incarnation)
+	n := member.New(c.name, incarnation)
 	n.Listen(c.cfg.hears)
 	n.FitInto(c.maxCast)
 	return &driver{
@@ -191,7 +191,7 @@ func (d *driver) handle(now time.Duration, data []byte) {
 }
 
 // carryOut carries out what the node asks for between two ticks.
-func (d *driver) carryOut(now time.Duration, out *node.Output) {
+func (d *driver) carryOut(now time.Duration, out *member.Output) {
 	if d.noteAdvice(out.Advice) && d.watcher.between.Allow() {
 		d.watcher.observe(now, &d.known)
 	}
@@ -220,7 +220,7 @@ func (d *driver) meet(now time.Duration) {
 }
 
 // rosterOf returns the list of members as the node and the quotas need it.
-func (c *cluster) rosterOf(live []roster.Member, missing int) *node.Roster {
+func (c *cluster) rosterOf(live []roster.Member, missing int) *member.Roster {
 	names, programs := []string{c.name}, map[string]string{c.name: c.cfg.Program}
 	var unable []string // their release knows nothing of quotas
 	for _, m := range live {
@@ -232,7 +232,7 @@ func (c *cluster) rosterOf(live []roster.Member, missing int) *node.Roster {
 			unable = append(unable, m.Name)
 		}
 	}
-	return node.NewRoster(names).WithPrograms(programs).Lack(missing).WithUnable(unable)
+	return member.NewRoster(names).WithPrograms(programs).Lack(missing).WithUnable(unable)
 }
 
 func (d *driver) tick(now time.Duration) {
@@ -258,13 +258,13 @@ func (d *driver) tick(now time.Duration) {
 }
 
 // sample reads the counters of every service of this process.
-func (d *driver) sample(now time.Duration) []node.Samples {
+func (d *driver) sample(now time.Duration) []member.Samples {
 	d.syncServices(now)
 	d.watcher.endpoint.Next()
-	samples := make([]node.Samples, 0, d.used.Len())
+	samples := make([]member.Samples, 0, d.used.Len())
 	for _, s := range d.used.All() {
 		used := d.endpointsOf(now, s)
-		all := node.Samples{Service: s.name, Policy: s.svc.Policy().Hash(), Endpoints: make([]coord.Sample, 0, len(used))}
+		all := member.Samples{Service: s.name, Policy: s.svc.Policy().Hash(), Endpoints: make([]facts.Sample, 0, len(used))}
 		for _, u := range used {
 			sample := u.ep.Sample()
 			d.watcher.count(now, u, &sample)
@@ -276,7 +276,7 @@ func (d *driver) sample(now time.Duration) []node.Samples {
 }
 
 // apply carries out what the node asks for.
-func (d *driver) apply(now time.Duration, out *node.Output) {
+func (d *driver) apply(now time.Duration, out *member.Output) {
 	for _, a := range out.Advice {
 		if u := d.endpoint(a.Service, a.Endpoint); u != nil { // the node also advises on endpoints that only other members use
 			d.advise(now, u, a.Advice)
@@ -302,7 +302,7 @@ func (d *driver) apply(now time.Duration, out *node.Output) {
 }
 
 // gossip gives memberlist the messages for all members.
-func (d *driver) gossip(now time.Duration, out *node.Output) {
+func (d *driver) gossip(now time.Duration, out *member.Output) {
 	if len(d.addrs) == 0 {
 		return
 	}

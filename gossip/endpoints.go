@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/window"
 )
@@ -20,7 +20,7 @@ func (c *cluster) Endpoints() []Endpoint {
 			e := Endpoint{
 				Service: s.Name(), Name: ep.Name(), Opinion: Opinion{Phi: through(a, &w), Retries: a.RetryMode().String()}, DecidedBy: a.Source.String(),
 				Override: a.Override, Routing: a.Routing, Fresh: a.Given().Fresh, OwnPathBroken: ep.OwnPathBroken(),
-				Classes: a.Given().Cut.Told(), Surge: w.Surge, Window: int(w.Limit), UnderWay: w.UnderWay, Reason: reason(a, &w), Pushback: a.Pushback(now), Breaker: ep.Breaker(), Avoided: ep.Avoided(now), Speed: a.Given().Speed, Part: ep.Part(), Because: coord.Most(ep.Because(now)),
+				Classes: a.Given().Cut.Told(), Surge: w.Surge, Window: int(w.Limit), UnderWay: w.UnderWay, Reason: reason(a, &w), Pushback: a.Pushback(now), Breaker: ep.Breaker(), Avoided: ep.Avoided(now), Speed: a.Given().Speed, Part: ep.Part(), Because: facts.Most(ep.Because(now)),
 			}
 			if a.Shadow != nil {
 				would := opinion(a.Shadow.Phi, a.Shadow.RetryMode())
@@ -28,9 +28,9 @@ func (c *cluster) Endpoints() []Endpoint {
 			}
 			e.Override = cmp.Or(e.Override, a.RetriesOff)
 			if e.Override != nil {
-				e.DecidedBy = coord.SourceOperator.String()
+				e.DecidedBy = facts.SourceOperator.String()
 			}
-			if a.Phi == coord.PhiFull && e.Breaker == "closed" && ep.HasRoom(now, a, hub.Asker{}) {
+			if a.Phi == facts.PhiFull && e.Breaker == "closed" && ep.HasRoom(now, a, board.Asker{}) {
 				e.Spill = 1
 			}
 			if a.InForce() {
@@ -47,20 +47,20 @@ func (c *cluster) Endpoints() []Endpoint {
 }
 
 // through returns the share of the first attempts that may go: as the cluster or an operator decides, or else this process's window.
-func through(a *coord.Advice, w *window.State) float64 {
-	if a.Ordered() || a.Phi < coord.PhiFull {
+func through(a *facts.Advice, w *window.State) float64 {
+	if a.Ordered() || a.Phi < facts.PhiFull {
 		return a.Phi.Float()
 	}
 	return w.Through
 }
 
 // reason returns what Endpoint.Reason is.
-func reason(a *coord.Advice, w *window.State) string {
-	held := a.Binds() && a.Phi < coord.PhiFull
+func reason(a *facts.Advice, w *window.State) string {
+	held := a.Binds() && a.Phi < facts.PhiFull
 	switch {
 	case a.Ordered():
 		return "an operator decides"
-	case a.Source == coord.SourceCluster && a.Phi == coord.PhiFull && a.Mode == joint.RetryNone:
+	case a.Source == facts.SourceCluster && a.Phi == facts.PhiFull && a.Mode == joint.RetryNone:
 		return "refused for load"
 	case w.Surge > 0:
 		return "many calls at once"

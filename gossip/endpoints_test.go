@@ -10,9 +10,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/member"
 )
 
 // pods returns n endpoints whose names differ from those of other rounds.
@@ -95,8 +95,8 @@ func TestTooManyEndpoints(t *testing.T) {
 			if got := h.Dropped[dropEndpoints]; got != want || log.count("too many endpoints") != min(int(want), 1) {
 				t.Errorf("%d endpoints were refused, want %d\n%s", got, want, log)
 			}
-			if n := len(m.Endpoints()); n != coord.MaxEndpoints || h.Dropped[node.DropFull.String()] != 0 {
-				t.Errorf("%d endpoints are in use; the node had no room for %d", n, h.Dropped[node.DropFull.String()])
+			if n := len(m.Endpoints()); n != facts.MaxEndpoints || h.Dropped[member.DropFull.String()] != 0 {
+				t.Errorf("%d endpoints are in use; the node had no room for %d", n, h.Dropped[member.DropFull.String()])
 			}
 		}
 		update := func(g *failover.Group, list []failover.Endpoint) {
@@ -106,14 +106,14 @@ func TestTooManyEndpoints(t *testing.T) {
 			}
 		}
 		for round := range 3 { // the endpoints are replaced all at once
-			update(first, pods(round, coord.MaxEndpoints-1))
+			update(first, pods(round, facts.MaxEndpoints-1))
 		}
 		refused(0) // "a" belongs to the second group
 		update(second, pods(3, 3))
 		refused(2)
 		_ = first.Close()
 		update(first, pods(4, 10)) // has no effect, because the group is closed
-		update(second, pods(5, coord.MaxEndpoints))
+		update(second, pods(5, facts.MaxEndpoints))
 		refused(2)
 	})
 }
@@ -183,7 +183,7 @@ func TestWindowIsTold(t *testing.T) {
 		if e := look(20 * time.Second); e.UnderWay != 0 || e.Reason != "well" || e.Phi != 1 {
 			t.Errorf("afterwards: %+v", e)
 		}
-		hub.Resolve(m, "svc").Endpoint("a").Publish(coord.Advice{Phi: 0, Source: coord.SourceOperator})
+		board.Resolve(m, "svc").Endpoint("a").Publish(facts.Advice{Phi: 0, Source: facts.SourceOperator})
 		if e := m.Endpoints()[0]; e.Reason != "an operator decides" || e.Phi != 0 {
 			t.Errorf("by order: %+v", e)
 		}

@@ -3,15 +3,15 @@ package gossip
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/override"
 )
 
 // noteAdvice records advice that is about to be published, so that Health can show it before any call
 // is refused because of it. It reports whether calls to an endpoint begin to be held back. Everything
 // else can wait for the next tick, because the watcher looks at all endpoints whenever it looks.
-func (d *driver) noteAdvice(all []node.Advice) (news bool) {
+func (d *driver) noteAdvice(all []member.Advice) (news bool) {
 	for i := range all {
 		a := &all[i]
 		u := d.endpoint(a.Service, a.Endpoint)
@@ -25,7 +25,7 @@ func (d *driver) noteAdvice(all []node.Advice) (news bool) {
 }
 
 // advise puts the cluster's advice in force, unless an operator has ordered something else.
-func (d *driver) advise(now time.Duration, u *usedEndpoint, a *coord.Advice) {
+func (d *driver) advise(now time.Duration, u *usedEndpoint, a *facts.Advice) {
 	u.advice = a
 	d.enforce(now, u)
 }
@@ -52,7 +52,7 @@ func (d *driver) enforceOrders(now time.Duration) {
 func (d *driver) enforce(now time.Duration, u *usedEndpoint) {
 	orders := d.c.orders.on(u.service, u.ep.Name())
 	if u.orders == nil {
-		if orders == (coord.Orders{}) {
+		if orders == (facts.Orders{}) {
 			u.ep.Publish(*u.advice)
 			return
 		}

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/network"
 	"github.com/murmuration-go/murmuration/internal/network/virtual"
 	"github.com/murmuration-go/murmuration/internal/rendezvous"
@@ -17,7 +17,7 @@ import (
 type fleet struct {
 	net     *virtual.Network
 	members []*opened
-	eps     []*hub.Endpoint
+	eps     []*board.Endpoint
 }
 
 // seldom is in how many steps of a test in virtual time a member makes a call if it is to do what the cluster says: twice a
@@ -39,7 +39,7 @@ func launch(t *testing.T, n int, seed uint64) *fleet {
 			t.Fatal(err)
 		}
 		f.members = append(f.members, m)
-		f.eps = append(f.eps, hub.Resolve(m, "payments").Endpoint("eu"))
+		f.eps = append(f.eps, board.Resolve(m, "payments").Endpoint("eu"))
 		time.Sleep(37*time.Millisecond + time.Duration(i)*1013*time.Nanosecond)
 	}
 	return f

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/incident/handover"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -22,7 +22,7 @@ import (
 // inForce is what the cluster has in force, whether or not this process uses the endpoints.
 type inForce struct {
 	at  time.Duration
-	all []node.Standing
+	all []member.Standing
 }
 
 // noteStanding notes what is in force.
@@ -34,7 +34,7 @@ func (d *driver) noteStanding(now time.Duration) {
 }
 
 // standingOn returns the cluster's advice for an endpoint that this process begins to use.
-func (c *cluster) standingOn(service, endpoint string) (coord.Advice, bool) {
+func (c *cluster) standingOn(service, endpoint string) (facts.Advice, bool) {
 	if s := c.standing.Load(); s != nil {
 		for i := range s.all {
 			if x := &s.all[i]; x.Service == service && x.Endpoint == endpoint {
@@ -42,7 +42,7 @@ func (c *cluster) standingOn(service, endpoint string) (coord.Advice, bool) {
 			}
 		}
 	}
-	return coord.Advice{}, false
+	return facts.Advice{}, false
 }
 
 // A member that joins is also told of the last incidents, so that a rolling restart does not lose them.

@@ -9,13 +9,13 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/incident"
 	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/node"
 	"github.com/murmuration-go/murmuration/internal/racedetector"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -52,11 +52,11 @@ func TestNewcomerFollowsAtOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.members = append(f.members, m)
-		s := hub.Resolve(m, "payments")
+		s := board.Resolve(m, "payments")
 		bad, other := s.Endpoint("eu"), s.Endpoint("us")
 		began := time.Now()
 		for i := range 4 * int(time.Second/tick) { // no gap when the driver takes over from the first advice
-			if a := bad.Advice(); a.Phi == coord.PhiFull || a.Mode != joint.RetryNone || a.Evidence.Steward == "" {
+			if a := bad.Advice(); a.Phi == facts.PhiFull || a.Mode != joint.RetryNone || a.Evidence.Steward == "" {
 				t.Fatalf("%v after it has joined: %+v", time.Since(began), *a)
 			}
 			if i%8 == 0 { // so seldom that it does what the cluster says
@@ -85,7 +85,7 @@ func TestStandingInState(t *testing.T) {
 		verdictsBy(t, "a", 1, wire.VerdictRow{Service: "payments", Endpoint: "eu"}),
 		verdictsBy(t, "b", 1, wire.VerdictRow{Service: "payments", Endpoint: "eu"}),
 	}
-	from.standing.Store(&inForce{clock.Now(), []node.Standing{{Service: "payments", Endpoint: "eu", Verdicts: verdicts}}})
+	from.standing.Store(&inForce{clock.Now(), []member.Standing{{Service: "payments", Endpoint: "eu", Verdicts: verdicts}}})
 	plain := from.orders.state()
 	from.incidents.add(&incident.Record{
 		Version: 1, ID: "a/1", Member: "a", Service: "payments", Endpoint: "eu", Began: time.Unix(1e9, 0).UTC(), Ended: time.Unix(1e9+9, 0).UTC(),

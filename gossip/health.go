@@ -6,14 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
-// Reasons for Health.Dropped, in addition to those of node.Drop.
+// Reasons for Health.Dropped, in addition to those of member.Drop.
 const (
 	dropOverflow  = "overflow"           // a message: the queue of incoming messages was full
 	dropOversized = "oversized"          // a message: it was longer than any valid one
@@ -23,7 +23,7 @@ const (
 	dropCasts     = "cast-overflow"      // a broadcast: it was too long, or the queue of outgoing ones was full
 )
 
-func (c *cluster) setHealth(h Health, s node.Stats, pruned uint64) {
+func (c *cluster) setHealth(h Health, s member.Stats, pruned uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.health, c.stats, c.pruned = h, s, pruned
@@ -43,9 +43,9 @@ func (c *cluster) Health() Health {
 	for k, n := range stats.Malformed {
 		h.Malformed[wire.ErrorKind(k).String()] = n
 	}
-	h.Dropped = make(map[string]uint64, int(node.NumDrops)+6)
+	h.Dropped = make(map[string]uint64, int(member.NumDrops)+6)
 	for d, n := range stats.Dropped {
-		h.Dropped[node.Drop(d).String()] = n
+		h.Dropped[member.Drop(d).String()] = n
 	}
 	c.orders.fill(&h)
 	d, t := c.delegate, c.transport.Traffic()
@@ -69,13 +69,13 @@ func (c *cluster) Health() Health {
 // timeouts fills in what Health says about timeouts.
 func (w *watcher) timeouts(k *known, h *Health) {
 	for _, s := range k.used.All() {
-		if m := s.svc.Timing().Misfit(); m != (hub.Misfit{}) && len(h.TimeoutFaults) < mostShown {
+		if m := s.svc.Timing().Misfit(); m != (board.Misfit{}) && len(h.TimeoutFaults) < mostShown {
 			h.TimeoutFaults = append(h.TimeoutFaults, TimeoutFault{Service: s.name, AttemptTimeout: m.Timeout, CallersWait: m.Waits, AnswersTake: m.Takes})
 		}
 	}
 }
 
-func opinion(phi coord.Phi, m joint.Mode) Opinion {
+func opinion(phi facts.Phi, m joint.Mode) Opinion {
 	return Opinion{Phi: phi.Float(), Retries: m.String()}
 }
 
@@ -95,7 +95,7 @@ type verdictSummary struct {
 }
 
 // add takes a verdict about an endpoint, and the advice in force there.
-func (t *verdictSummary) add(service, endpoint string, a *coord.Advice, v *node.Verdict) {
+func (t *verdictSummary) add(service, endpoint string, a *facts.Advice, v *member.Verdict) {
 	t.ages = append(t.ages, v.Age)
 	if !v.Fresh || v.Elsewhere || !a.Coordinated() {
 		return // there is no decision of the cluster that it could disagree with

@@ -21,12 +21,12 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/murmuration-go/murmuration/gossip/membership"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/racedetector"
 	"github.com/murmuration-go/murmuration/internal/slow"
 	"github.com/murmuration-go/murmuration/internal/wire"
@@ -89,12 +89,12 @@ func reportBy(t testing.TB, member string, seq uint64, rows ...wire.ReportRow) [
 }
 
 func lies(t testing.TB, member string, seq uint64) [][]byte {
-	dim := wire.VerdictRow{Service: "payments", Endpoint: "eu", Phi: 100, Mode: joint.RetryNone, State: wire.Dim, Thr: time.Second, Demand: 1 << 40}
+	dim := wire.VerdictRow{Service: "payments", Endpoint: "eu", Phi: 100, Mode: joint.RetryNone, State: wire.Dim, SlowFrom: time.Second, Demand: 1 << 40}
 	other := dim
 	other.Service, other.Endpoint = "elsewhere", "us"
-	bad := wire.ReportRow{Service: "payments", Health: 255, Sample: coord.Sample{
-		Endpoint: "eu", Phi: coord.PhiFull, Timeout: time.Second,
-		Totals: coord.Totals{Demand: 1 << 50, FailSlow: 1 << 50}, Tagged: coord.TagCounts{Sent: 1 << 50, FailSlow: 1 << 50},
+	bad := wire.ReportRow{Service: "payments", Health: 255, Sample: facts.Sample{
+		Endpoint: "eu", Phi: facts.PhiFull, Timeout: time.Second,
+		Totals: facts.Totals{Demand: 1 << 50, FailSlow: 1 << 50}, Tagged: facts.TagCounts{Sent: 1 << 50, FailSlow: 1 << 50},
 	}}
 	worse := bad
 	worse.Service, worse.Endpoint = "elsewhere", "us"
@@ -198,14 +198,14 @@ func TestHostileMessages(t *testing.T) {
 	const liar, honest = "the-liar", "an-honest-member"
 	d := bench(t, liar, honest)
 	self := d.c.name
-	svc := hub.Resolve(membership.Of(d.c), "payments")
+	svc := board.Resolve(membership.Of(d.c), "payments")
 	ep := svc.Endpoint("eu")
-	well := wire.VerdictRow{Service: "payments", Endpoint: "eu", Phi: coord.PhiFull}
+	well := wire.VerdictRow{Service: "payments", Endpoint: "eu", Phi: facts.PhiFull}
 	last := clock.Now()
 	rows := func() (n uint64) { // rows that were used or dropped one by one
 		s := d.node.Stats()
 		for k, dropped := range s.Dropped {
-			if node.Drop(k) != node.DropStranger {
+			if member.Drop(k) != member.DropStranger {
 				n += dropped
 			}
 		}
@@ -278,8 +278,8 @@ func TestHostileMessages(t *testing.T) {
 			t.Errorf("no message was %v", wire.ErrorKind(k))
 		}
 	}
-	if s.Dropped[node.DropStranger] != want.stranger {
-		t.Errorf("%d strangers, want %d", s.Dropped[node.DropStranger], want.stranger)
+	if s.Dropped[member.DropStranger] != want.stranger {
+		t.Errorf("%d strangers, want %d", s.Dropped[member.DropStranger], want.stranger)
 	}
 	d.watcher.observe(clock.Now(), &d.known)
 	h := d.c.Health()
@@ -306,21 +306,21 @@ func TestHostileMessages(t *testing.T) {
 func TestOwnReportsGetThrough(t *testing.T) {
 	const liar = "the-liar"
 	d := bench(t, liar)
-	row := wire.ReportRow{Service: "payments", Sample: coord.Sample{Endpoint: "eu"}}
+	row := wire.ReportRow{Service: "payments", Sample: facts.Sample{Endpoint: "eu"}}
 	d.feed(reportBy(t, d.c.name, 1<<60, row))
-	for i := range node.MaxKnown + 100 {
+	for i := range member.MaxKnown + 100 {
 		d.feed(verdictsBy(t, liar, uint64(i+1), wire.VerdictRow{Service: fmt.Sprint("made-up-", i), Endpoint: "eu"}))
 	}
 	before := d.node.Stats()
-	if before.Dropped[node.DropFull] == 0 {
+	if before.Dropped[member.DropFull] == 0 {
 		t.Error("no limit of names")
 	}
-	for i := range node.MaxUsed {
-		call(hub.Resolve(membership.Of(d.c), fmt.Sprint("own-", i)).Endpoint("eu"), true)
+	for i := range member.MaxUsed {
+		call(board.Resolve(membership.Of(d.c), fmt.Sprint("own-", i)).Endpoint("eu"), true)
 	}
 	d.tick(clock.Now())
-	if got := d.node.Stats().Reports - before.Reports; got != node.MaxUsed { // with two members, each is a steward of every service
-		t.Errorf("%d of %d own reports were heard", got, node.MaxUsed)
+	if got := d.node.Stats().Reports - before.Reports; got != member.MaxUsed { // with two members, each is a steward of every service
+		t.Errorf("%d of %d own reports were heard", got, member.MaxUsed)
 	}
 }
 

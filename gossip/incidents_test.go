@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/incident"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/network"
@@ -48,9 +48,9 @@ func TestFleetRecordsIncident(t *testing.T) {
 					ep.Wanted(spread)
 					at := ep.Send(a, 200*time.Millisecond, false, spread)
 					if c.fail = !healthy; c.fail {
-						at.End(coord.Slow, 200*time.Millisecond)
+						at.End(facts.Slow, 200*time.Millisecond)
 					} else {
-						at.End(coord.Success, 5*time.Millisecond)
+						at.End(facts.Success, 5*time.Millisecond)
 					}
 				}
 				calls[i] = append(calls[i], c)
@@ -87,7 +87,7 @@ func TestFleetRecordsIncident(t *testing.T) {
 				t.Fatalf("member %d has %d records", i, len(all))
 			}
 			r := all[0]
-			if r.Member != m.name || r.Service != "payments" || r.Endpoint != "eu" || r.Cut || r.FoundBy != coord.SourceCluster ||
+			if r.Member != m.name || r.Service != "payments" || r.Endpoint != "eu" || r.Cut || r.FoundBy != facts.SourceCluster ||
 				r.Evidence.Steward == "" || r.Evidence.Failures == 0 || r.LowestPhi > .5 || r.Retries != joint.RetryNone || r.Recovery == 0 || len(r.Course) == 0 {
 				t.Errorf("member %d: %+v", i, r)
 			}

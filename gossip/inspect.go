@@ -3,7 +3,7 @@ package gossip
 import (
 	"slices"
 
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
 )
 
 func (c *cluster) Name() string {
@@ -33,7 +33,7 @@ func (c *cluster) Budgets() []Budget {
 }
 
 // using returns the services of this process by name, or none if the cluster is closed.
-func (c *cluster) using() []*hub.Service {
+func (c *cluster) using() []*board.Service {
 	if c.Closed() {
 		return nil
 	}

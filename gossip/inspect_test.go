@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
@@ -14,13 +14,13 @@ func TestDecisionsAndBudgetsOfAllServices(t *testing.T) {
 	if m.Name() != "shop" || m.Decisions(10) != nil || m.Budgets() != nil {
 		t.Errorf("at first: %q, %v, %v", m.Name(), m.Decisions(10), m.Budgets())
 	}
-	a, b := hub.Resolve(m, "a"), hub.Resolve(m, "b")
+	a, b := board.Resolve(m, "a"), board.Resolve(m, "b")
 	for i := range 4 {
 		s := a
 		if i%2 == 1 {
 			s = b
 		}
-		s.Log().Add(coord.Decision{Endpoint: fmt.Sprint(i)})
+		s.Log().Add(facts.Decision{Endpoint: fmt.Sprint(i)})
 	}
 	var got string
 	for _, d := range m.Decisions(3) {
@@ -39,7 +39,7 @@ func TestDecisionsAndBudgetsOfAllServices(t *testing.T) {
 	b.TellBudget(joint.ValuesOf("budget"), func() joint.BudgetStats { return joint.BudgetStats{Tokens: 1.5} })
 	b.TellBudget(joint.ValuesOf("budget"), func() joint.BudgetStats { return joint.BudgetStats{Tokens: 2} })
 	ep := b.Endpoint("x")
-	ep.Publish(coord.Advice{Phi: coord.PhiFull, Mode: joint.RetryNone, Source: coord.SourceCluster})
+	ep.Publish(facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryNone, Source: facts.SourceCluster})
 	if got := m.Budgets(); len(got) != 1 || got[0] != (Budget{Service: "b", BudgetStats: joint.BudgetStats{Tokens: 1.5}, Burns: 1}) {
 		t.Errorf("budgets %+v", got)
 	}

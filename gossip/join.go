@@ -17,9 +17,9 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/internal/signal"
 	"github.com/murmuration-go/murmuration/gossip/internal/transport"
 	"github.com/murmuration-go/murmuration/gossip/membership"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/hub"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/release"
 	"github.com/murmuration-go/murmuration/internal/watch"
 )
@@ -158,8 +158,8 @@ func start(ctx context.Context, c Config) (*cluster, *joiner, error) {
 		stopDriver: make(chan struct{}),
 		driverDone: make(chan struct{}),
 		gone:       make(chan struct{}),
-		services:   hub.NewInUse[*hub.Service](node.MaxUsed),
-		shares:     hub.NewInUse[share](node.MaxUsed),
+		services:   board.NewInUse[*board.Service](member.MaxUsed),
+		shares:     board.NewInUse[share](member.MaxUsed),
 		health:     Health{Since: time.Now(), Members: 1, Reason: "just started"},
 	}
 	if suspendedByEnvironment() {

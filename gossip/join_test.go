@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/hub"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/member"
 )
 
 func TestMembersMeetAndPart(t *testing.T) {
@@ -46,7 +46,7 @@ func TestMembersMeetAndPart(t *testing.T) {
 			t.Errorf("%d members are self", selves)
 		}
 		self, fleet := m.CoordMembers()
-		if self != m.Health().Name || len(fleet) != 3 || !slices.Contains(fleet, hub.Member{Name: self, Zone: m.Zone()}) {
+		if self != m.Health().Name || len(fleet) != 3 || !slices.Contains(fleet, board.Member{Name: self, Zone: m.Zone()}) {
 			t.Errorf("%s shares endpoints out among %+v", self, fleet)
 		}
 		if m.CoordSubset() == nil {
@@ -94,8 +94,8 @@ func TestMembersMeetAndPart(t *testing.T) {
 
 func TestClosed(t *testing.T) {
 	m := join(t, Config{})
-	svc := hub.Resolve(m, "payments")
-	if svc == nil || svc != hub.Resolve(m, "payments") {
+	svc := board.Resolve(m, "payments")
+	if svc == nil || svc != board.Resolve(m, "payments") {
 		t.Fatal("not the same service for the same name")
 	}
 	addr := m.Addr()
@@ -108,7 +108,7 @@ func TestClosed(t *testing.T) {
 	if err := m.Leave(t.Context()); err != nil {
 		t.Errorf("leave after close: %v", err)
 	}
-	if hub.Resolve(m, "payments") != nil {
+	if board.Resolve(m, "payments") != nil {
 		t.Error("a service of a closed cluster")
 	}
 	if h := m.Health(); h.Mode != ModeAlone || !strings.Contains(h.Reason, "closed") {
@@ -128,7 +128,7 @@ func TestClosed(t *testing.T) {
 
 func TestNilCluster(t *testing.T) {
 	var c *Cluster
-	if hub.Resolve(c, "x") != nil || c.Members() != nil || c.Endpoints() != nil || c.Addr() != "" || c.Zone() != "" || c.Leave(t.Context()) != nil || c.Close() != nil {
+	if board.Resolve(c, "x") != nil || c.Members() != nil || c.Endpoints() != nil || c.Addr() != "" || c.Zone() != "" || c.Leave(t.Context()) != nil || c.Close() != nil {
 		t.Error("a nil cluster does something")
 	}
 	if self, fleet := c.CoordMembers(); self != "" || fleet != nil || c.CoordSubset() != nil {
@@ -137,23 +137,23 @@ func TestNilCluster(t *testing.T) {
 	if h := c.Health(); h.Mode != ModeAlone || h.Reason == "" {
 		t.Errorf("health %+v", h)
 	}
-	if hub.Resolve(c, "x") != nil || hub.Resolve(nil, "x") != nil {
+	if board.Resolve(c, "x") != nil || board.Resolve(nil, "x") != nil {
 		t.Error("a nil cluster has services")
 	}
 }
 
 func TestServicesAreBounded(t *testing.T) {
 	m := join(t, Config{})
-	for i := range node.MaxUsed {
-		if hub.Resolve(m, strings.Repeat("s", 1+i%60)+string(rune('a'+i/60))) == nil {
+	for i := range member.MaxUsed {
+		if board.Resolve(m, strings.Repeat("s", 1+i%60)+string(rune('a'+i/60))) == nil {
 			t.Fatalf("service %d refused", i)
 		}
 	}
-	if hub.Resolve(m, "one too many") != nil {
+	if board.Resolve(m, "one too many") != nil {
 		t.Error("no limit")
 	}
 	for _, bad := range []string{"", strings.Repeat("x", 65), "\xff"} {
-		if hub.Resolve(m, bad) != nil {
+		if board.Resolve(m, bad) != nil {
 			t.Errorf("service %q", bad)
 		}
 	}

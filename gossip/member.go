@@ -1,7 +1,7 @@
 package gossip
 
 import (
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/subset"
 	"github.com/murmuration-go/murmuration/internal/subset/deal"
 )
@@ -18,7 +18,7 @@ func (c *cluster) members() []Member {
 
 func (*cluster) CoordSubset() subset.Rule { return deal.Choose }
 
-func (c *cluster) CoordMembers() (self string, all []hub.Member) {
+func (c *cluster) CoordMembers() (self string, all []board.Member) {
 	c.mu.Lock()
 	gone := c.left || c.closed
 	c.mu.Unlock()
@@ -26,7 +26,7 @@ func (c *cluster) CoordMembers() (self string, all []hub.Member) {
 		return c.name, nil
 	}
 	for _, m := range c.roster.Members() {
-		all = append(all, hub.Member{Name: m.Name, Zone: m.Zone})
+		all = append(all, board.Member{Name: m.Name, Zone: m.Zone})
 	}
 	return c.name, all
 }

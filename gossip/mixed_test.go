@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // TestTwoEnvironments checks that staging and production that share a cluster are told apart: the
@@ -17,10 +17,10 @@ func TestTwoEnvironments(t *testing.T) {
 		const n, production = 7, 4
 		f := launch(t, n, 3)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))
-		var eps []*hub.Endpoint
+		var eps []*board.Endpoint
 		for i, m := range f.members {
-			ep := hub.Resolve(m, "payments").Endpoint("eu")
-			ep.Join(nil).Locate(coord.Place{Target: map[bool]uint16{true: 1, false: 2}[i < production]})
+			ep := board.Resolve(m, "payments").Endpoint("eu")
+			ep.Join(nil).Locate(facts.Place{Target: map[bool]uint16{true: 1, false: 2}[i < production]})
 			eps = append(eps, ep)
 		}
 		load := func(staging bool) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip/internal/signal"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/override"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -32,7 +32,7 @@ type orders struct {
 	told [override.NumRefusals]time.Time // when a refused order was last logged, by reason
 	last time.Time                       // when a gossiped order was last not looked at
 
-	inForce atomic.Pointer[[]*coord.Override]
+	inForce atomic.Pointer[[]*facts.Override]
 }
 
 func newOrders(c Config, casts *memberlist.TransmitLimitedQueue) *orders {
@@ -42,7 +42,7 @@ func newOrders(c Config, casts *memberlist.TransmitLimitedQueue) *orders {
 	}
 	o.news.RetransmitMult, o.news.NumNodes = orderMult, casts.NumNodes
 	o.news.QueueBroadcast(anchor{})
-	o.inForce.Store(&[]*coord.Override{})
+	o.inForce.Store(&[]*facts.Override{})
 	return o
 }
 
@@ -63,11 +63,11 @@ func (o *orders) setOperators(keys []ed25519.PublicKey) {
 
 // active returns the orders in force, the latest issued first. That includes orders of a kind that
 // this member does not obey. The orders must not be changed.
-func (o *orders) active() []*coord.Override { return *o.inForce.Load() }
+func (o *orders) active() []*facts.Override { return *o.inForce.Load() }
 
 // on returns the orders that count for an endpoint.
-func (o *orders) on(service, endpoint string) coord.Orders {
-	return coord.OrdersOn(o.active(), service, endpoint)
+func (o *orders) on(service, endpoint string) facts.Orders {
+	return facts.OrdersOn(o.active(), service, endpoint)
 }
 
 // take takes a signed override that was gossiped, and passes it on if it is new.
@@ -75,9 +75,9 @@ func (o *orders) take(now time.Time, signed []byte) (Override, error) {
 	return o.takeAndCast(now, signed, o.book.Take, &o.news)
 }
 
-func (o *orders) takeAndCast(now time.Time, signed []byte, take func(time.Time, []byte) (*coord.Override, bool, error), to *memberlist.TransmitLimitedQueue) (Override, error) {
+func (o *orders) takeAndCast(now time.Time, signed []byte, take func(time.Time, []byte) (*facts.Override, bool, error), to *memberlist.TransmitLimitedQueue) (Override, error) {
 	o.mu.Lock()
-	var ended []*coord.Override
+	var ended []*facts.Override
 	order, news, err := take(now, signed)
 	if err == nil && news {
 		to.QueueBroadcast(newCast("override/"+order.ID, wire.AppendOverride(nil, signed), clock.Now()))
@@ -137,7 +137,7 @@ func (o *orders) refuses(now time.Time, err error) bool {
 }
 
 // tell logs an order. No lock is held, because a logger may do anything.
-func (o *orders) tell(what string, x *coord.Override, more ...any) {
+func (o *orders) tell(what string, x *facts.Override, more ...any) {
 	o.log.Warn(what, append([]any{
 		"override", x.Kind.String(), "service", x.Service, "endpoint", x.Endpoint,
 		"author", x.Author, "key", x.Key, "reason", x.Reason, "issued", x.Issued, "expires", x.Expires, "id", x.ID,
@@ -146,7 +146,7 @@ func (o *orders) tell(what string, x *coord.Override, more ...any) {
 
 // contradicts returns attributes that name the orders which a new one overrules, and those by which it is overruled, as when
 // two people have placed theirs at the same time.
-func (o *orders) contradicts(order *coord.Override) (attrs []any) {
+func (o *orders) contradicts(order *facts.Override) (attrs []any) {
 	var overrules, by []string
 	for _, x := range o.active() {
 		switch who := x.ID + " (" + x.Author + ")"; {
@@ -166,14 +166,14 @@ func (o *orders) contradicts(order *coord.Override) (attrs []any) {
 }
 
 // renew updates the orders in force, and returns those that have ended.
-func (o *orders) renew(now time.Time) (ended []*coord.Override) {
+func (o *orders) renew(now time.Time) (ended []*facts.Override) {
 	was, is := o.active(), o.book.Active(now)
 	if slices.Equal(was, is) {
 		return nil
 	}
 	o.inForce.Store(&is)
 	o.changed.Give()
-	return slices.DeleteFunc(slices.Clone(was), func(x *coord.Override) bool { return slices.Contains(is, x) })
+	return slices.DeleteFunc(slices.Clone(was), func(x *facts.Override) bool { return slices.Contains(is, x) })
 }
 
 // expire ends the orders that have expired.
@@ -186,7 +186,7 @@ func (o *orders) expire(now time.Time) {
 }
 
 // tellExpired logs those of the orders that ended because their time was over.
-func (o *orders) tellExpired(now time.Time, ended []*coord.Override) {
+func (o *orders) tellExpired(now time.Time, ended []*facts.Override) {
 	for _, x := range ended {
 		if !now.Before(x.Expires) {
 			o.tell("gossip: an operator's override has expired", x)

@@ -4,7 +4,7 @@ import (
 	"crypto/ed25519"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/override"
 )
 
@@ -17,17 +17,17 @@ import (
 // When an override ends that held back first attempts, they return over five seconds. The
 // stewards then start afresh, without what they knew about the endpoint before.
 const (
-	Freeze      = coord.Freeze      // what is in force at each member stays in force; only the share of diverted calls may still fall
-	ForceClosed = coord.ForceClosed // every first attempt is sent, and retries as the budget allows
-	ForceOpen   = coord.ForceOpen   // nothing is sent
-	Drain       = coord.Drain       // calls move to the other endpoints, over the time in failover's Config.DrainOver
-	Prefer      = coord.Prefer      // the first attempts of all members move to this endpoint, over the same time
-	RetriesOff  = coord.RetriesOff  // no retries; a call that fails may still be diverted to an endpoint that has room
-	LocalRules  = coord.LocalRules  // members follow their local rules only, as after Suspend; covers a whole service, or with Service "*" all of them
+	Freeze      = facts.Freeze      // what is in force at each member stays in force; only the share of diverted calls may still fall
+	ForceClosed = facts.ForceClosed // every first attempt is sent, and retries as the budget allows
+	ForceOpen   = facts.ForceOpen   // nothing is sent
+	Drain       = facts.Drain       // calls move to the other endpoints, over the time in failover's Config.DrainOver
+	Prefer      = facts.Prefer      // the first attempts of all members move to this endpoint, over the same time
+	RetriesOff  = facts.RetriesOff  // no retries; a call that fails may still be diverted to an endpoint that has room
+	LocalRules  = facts.LocalRules  // members follow their local rules only, as after Suspend; covers a whole service, or with Service "*" all of them
 )
 
 // MaxOverrideLife is the longest time for which an override can be in force.
-const MaxOverrideLife = coord.MaxOverrideLife
+const MaxOverrideLife = facts.MaxOverrideLife
 
 // OverrideRefusal is the reason why an override was refused. Its String is a key of
 // Health.OverridesRefused, one of

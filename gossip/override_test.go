@@ -19,10 +19,10 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/murmuration-go/murmuration/gossip/membership"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/override"
 	"github.com/murmuration-go/murmuration/internal/wire"
@@ -67,7 +67,7 @@ func TestOverrideReachesAll(t *testing.T) {
 	c := Config{Operators: operators, Seeds: []string{first.Addr()}, RequireSeeds: true}
 	second := join(t, c)
 	first.waitMembers(t, 2)
-	eu := func(m *hooked) *coord.Advice { return hub.Resolve(m, "payments").Endpoint("eu").Advice() }
+	eu := func(m *hooked) *facts.Advice { return board.Resolve(m, "payments").Endpoint("eu").Advice() }
 	eu(first)
 	eu(second)
 
@@ -80,14 +80,14 @@ func TestOverrideReachesAll(t *testing.T) {
 	all := []*hooked{first, second, third}
 	clustertest.Poll(t, "the order to be in force", func() bool {
 		for _, m := range all {
-			if a := eu(m); a.Phi != 0 || a.Mode != joint.RetryNone || a.Source != coord.SourceOperator || a.Override.ID != o.ID {
+			if a := eu(m); a.Phi != 0 || a.Mode != joint.RetryNone || a.Source != facts.SourceOperator || a.Override.ID != o.ID {
 				return false
 			}
 		}
 		return true
 	})
 	for _, m := range all {
-		if us := hub.Resolve(m, "payments").Endpoint("us").Advice(); us.InForce() {
+		if us := board.Resolve(m, "payments").Endpoint("us").Advice(); us.InForce() {
 			t.Errorf("of the other endpoint: %+v", us)
 		}
 		if x := m.Overrides(); len(x) != 1 || x[0].Author != "ada" || m.Health().Overrides != 1 {
@@ -105,7 +105,7 @@ func TestOverrideReachesAll(t *testing.T) {
 	}
 	clustertest.Poll(t, "the order to be over", func() bool {
 		for _, m := range all {
-			if a := eu(m); a.InForce() || a.Phi != coord.PhiFull || len(m.Overrides()) != 0 {
+			if a := eu(m); a.InForce() || a.Phi != facts.PhiFull || len(m.Overrides()) != 0 {
 				return false
 			}
 		}
@@ -120,8 +120,8 @@ func TestOperatorsSetAnew(t *testing.T) {
 	was, formerly := operator(1)
 	is, operators := operator(2)
 	m := join(t, Config{Operators: formerly})
-	ep := hub.Resolve(m, "payments").Endpoint("eu")
-	phi := func(want coord.Phi) func() bool { return func() bool { return ep.Advice().Phi == want } }
+	ep := board.Resolve(m, "payments").Endpoint("eu")
+	phi := func(want facts.Phi) func() bool { return func() bool { return ep.Advice().Phi == want } }
 	if _, err := m.PlaceOverride(signed(t, was, anOrder(ForceOpen))); err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +129,7 @@ func TestOperatorsSetAnew(t *testing.T) {
 	if err := m.SetOperators(operators); err != nil {
 		t.Fatal(err)
 	}
-	clustertest.Poll(t, "the order to be over", phi(coord.PhiFull))
+	clustertest.Poll(t, "the order to be over", phi(facts.PhiFull))
 	var refused *OverrideError
 	if _, err := m.PlaceOverride(signed(t, was, anOrder(ForceOpen))); !errors.As(err, &refused) || refused.Refusal.String() != "unknown-key" {
 		t.Errorf("an order of the former operator: %v", err)
@@ -152,7 +152,7 @@ func TestStolenKey(t *testing.T) {
 	thiefs, _ := operator(66)
 	thief := join(t, Config{Operators: []ed25519.PublicKey{thiefs.Public().(ed25519.PublicKey)}, Keys: [][]byte{key}, Seeds: []string{victim.Addr()}, RequireSeeds: true})
 	victim.waitMembers(t, 2)
-	eu := hub.Resolve(victim, "payments").Endpoint("eu")
+	eu := board.Resolve(victim, "payments").Endpoint("eu")
 
 	revoked := anOrder(ForceOpen)
 	revoked.ID, revoked.Version = override.NewID(), 1
@@ -195,7 +195,7 @@ func TestStolenKey(t *testing.T) {
 func TestLaterKindsAreNotObeyed(t *testing.T) {
 	k, operators := operator(1)
 	m := join(t, Config{Operators: operators})
-	eu := hub.Resolve(m, "payments").Endpoint("eu")
+	eu := board.Resolve(m, "payments").Endpoint("eu")
 	for _, x := range [][]byte{laterOrder(t, k, 200), signed(t, k, anOrder(RetriesOff))} {
 		if _, err := m.PlaceOverride(x); err != nil {
 			t.Fatal(err)
@@ -231,7 +231,7 @@ func TestExpiry(t *testing.T) {
 	t.Parallel()
 	k, operators := operator(1)
 	m := join(t, Config{Operators: operators})
-	eu := hub.Resolve(m, "payments").Endpoint("eu")
+	eu := board.Resolve(m, "payments").Endpoint("eu")
 	o := anOrder(RetriesOff)
 	o.Issued, o.Expires = time.Now().Add(-time.Hour), time.Now().Add(2*time.Second)
 	if _, err := m.PlaceOverride(signed(t, k, o)); err != nil {
@@ -346,13 +346,13 @@ func TestFreeze(t *testing.T) {
 	k, operators := operator(1)
 	d := bench(t)
 	d.c.orders = newOrders(Config{Cluster: "test", Operators: operators, Logger: d.c.cfg.Logger}, &d.c.queue)
-	ep := hub.Resolve(membership.Of(d.c), "payments").Endpoint("eu")
+	ep := board.Resolve(membership.Of(d.c), "payments").Endpoint("eu")
 	now := clock.Now()
 	d.tick(now)
 	s := d.used.Get("payments")
 	u := s.endpoints.Get("eu")
 	said := func(phi float64) {
-		d.advise(now, u, &coord.Advice{Phi: coord.PhiOf(phi), Fresh: 3, Source: coord.SourceCluster, Mode: joint.RetryNone})
+		d.advise(now, u, &facts.Advice{Phi: facts.PhiOf(phi), Fresh: 3, Source: facts.SourceCluster, Mode: joint.RetryNone})
 	}
 	if _, err := d.c.orders.take(time.Now(), signed(t, k, anOrder(Freeze))); err != nil {
 		t.Fatal(err)
@@ -365,7 +365,7 @@ func TestFreeze(t *testing.T) {
 	tag := ep.Advice().Tag
 	said(.25)
 	said(1)
-	if a := ep.Advice(); a.Phi != coord.PhiOf(.5) || a.Source != coord.SourceOperator || a.Tag != tag {
+	if a := ep.Advice(); a.Phi != facts.PhiOf(.5) || a.Source != facts.SourceOperator || a.Tag != tag {
 		t.Errorf("%+v", a)
 	}
 	later := anOrder(ForceClosed)
@@ -374,14 +374,14 @@ func TestFreeze(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.enforceAll(now)
-	if a := ep.Advice(); a.Phi != coord.PhiFull || a.Mode != joint.RetryAll || a.Source != coord.SourceOperator {
+	if a := ep.Advice(); a.Phi != facts.PhiFull || a.Mode != joint.RetryAll || a.Source != facts.SourceOperator {
 		t.Errorf("issued later: %+v", a)
 	}
 	if d.c.orders.expire(time.Now().Add(2 * time.Hour)); len(d.c.orders.active()) != 0 {
 		t.Fatal("in force for ever")
 	}
 	said(.125)
-	if a := ep.Advice(); a.Phi != coord.PhiOf(.125) || a.Source != coord.SourceCluster || a.Override != nil {
+	if a := ep.Advice(); a.Phi != facts.PhiOf(.125) || a.Source != facts.SourceCluster || a.Override != nil {
 		t.Errorf("afterwards: %+v", a)
 	}
 }
@@ -396,7 +396,7 @@ func TestOrdersEndWithTheCluster(t *testing.T) {
 	if _, err := m.PlaceOverride(signed(t, k, o)); err != nil {
 		t.Fatal(err)
 	}
-	svc := hub.Resolve(m, "payments")
+	svc := board.Resolve(m, "payments")
 	eu := svc.Endpoint("eu")
 	if eu.Advice().Phi != 0 {
 		t.Errorf("begins with %+v", eu.Advice())
@@ -404,8 +404,8 @@ func TestOrdersEndWithTheCluster(t *testing.T) {
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
-	for _, e := range []*hub.Endpoint{eu, svc.Endpoint("us")} {
-		if a := e.Advice(); a.InForce() || a.Phi != coord.PhiFull || a.Override != nil {
+	for _, e := range []*board.Endpoint{eu, svc.Endpoint("us")} {
+		if a := e.Advice(); a.InForce() || a.Phi != facts.PhiFull || a.Override != nil {
 			t.Errorf("%s: %+v", e.Name(), a)
 		}
 	}

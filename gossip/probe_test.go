@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/mlog"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/network"
 	"github.com/murmuration-go/murmuration/internal/network/virtual"
@@ -22,7 +22,7 @@ import (
 // use makes a member use services with the given ratio of their budgets.
 func use(c *opened, services int, ratio float64) {
 	for i := range services {
-		hub.Resolve(c, fmt.Sprintf("a-service-with-a-long-name-%02d", i)).Policy().Tell(hub.PartBudget, joint.ValuesOf("budget").Number("ratio", ratio))
+		board.Resolve(c, fmt.Sprintf("a-service-with-a-long-name-%02d", i)).Policy().Tell(board.PartBudget, joint.ValuesOf("budget").Number("ratio", ratio))
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/limits"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/quota"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -31,7 +31,7 @@ func (c *cluster) HoldQuota(name string, create func() limits.Quota) (q limits.Q
 	})
 	if full && c.refusedQuotas.Add(1) == 1 {
 		c.cfg.Logger.Warn("gossip: too many quotas are in use, so this process keeps to this one and to any further ones by itself: "+
-			"close limiters that are no longer used, and give those for the same quota the same name", "quota", name, "in_use", node.MaxUsed)
+			"close limiters that are no longer used, and give those for the same quota the same name", "quota", name, "in_use", member.MaxUsed)
 	}
 	return q, done
 }
@@ -47,7 +47,7 @@ func (c *cluster) CoordQuotas() []limits.Quota {
 // allShares returns this process's parts in quotas, by name.
 func (c *cluster) allShares() []share { return held(c, &c.shares) }
 
-func meet(now time.Duration, q share, r *node.Roster) {
+func meet(now time.Duration, q share, r *member.Roster) {
 	live, missing, stewards := r.Sharers(q.Name())
 	q.Meet(now, live, missing, stewards)
 }
@@ -70,7 +70,7 @@ func (d *driver) askStewards(now time.Duration) {
 }
 
 // passLevels passes on what the stewards have answered.
-func (d *driver) passLevels(now time.Duration, out *node.Output) {
+func (d *driver) passLevels(now time.Duration, out *member.Output) {
 	if len(out.Levels) == 0 {
 		return
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/limits"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/quota/client"
 	"github.com/murmuration-go/murmuration/internal/turns"
 )
@@ -101,7 +101,7 @@ func TestHoldQuota(t *testing.T) {
 				t.Errorf("%q got a part", bad)
 			}
 		}
-		for i := range node.MaxUsed {
+		for i := range member.MaxUsed {
 			m.HoldQuota(strings.Repeat("x", i%60+1)+string(rune('a'+i/60)), aHundred)
 		}
 		if q, _ := m.HoldQuota("one more", aHundred); q != nil {

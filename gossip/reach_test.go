@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/slow"
 )
@@ -98,7 +98,7 @@ func (s *survivors) order(t *testing.T, n int) (took []time.Duration) {
 		}
 		clustertest.Poll(t, fmt.Sprintf("order %d to be in force", i), func() bool {
 			return !slices.ContainsFunc(s.members, func(m *hooked) bool {
-				a := hub.Resolve(m, "payments").Endpoint("eu").Advice()
+				a := board.Resolve(m, "payments").Endpoint("eu").Advice()
 				return revokes != (a.RetryMode() == joint.RetryAll) || revokes == (a.RetriesOff != nil)
 			})
 		})

@@ -15,10 +15,10 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/network"
 	"github.com/murmuration-go/murmuration/internal/network/faulty"
-	"github.com/murmuration-go/murmuration/internal/node"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -45,7 +45,7 @@ type scene struct {
 type patient struct {
 	id      int
 	cluster *opened
-	seen    *hub.Endpoint
+	seen    *board.Endpoint
 	client  *http.Client
 	dead    chan struct{}
 	alone   time.Time // since when its requests fail while fewer than two stewards are heard; guarded by the story's lock
@@ -125,7 +125,7 @@ func (s *scene) serve(service string) {
 		base.Proxy = nil
 		s.t.Cleanup(base.CloseIdleConnections)
 		p.client = &http.Client{Transport: failoverhttp.NewTransport(g, base)}
-		p.seen = hub.Resolve(p.cluster, service).Endpoint("a")
+		p.seen = board.Resolve(p.cluster, service).Endpoint("a")
 		s.background(func(stop <-chan struct{}) { s.drive(p, stop) })
 	}
 	s.waitFor("stewards to be heard", func(p *patient) bool {
@@ -215,7 +215,7 @@ func (p *patient) top(service string) []string {
 	for _, m := range p.cluster.Members() {
 		names = append(names, m.Name)
 	}
-	return node.NewRoster(names).Top(service)
+	return member.NewRoster(names).Top(service)
 }
 
 func (s *scene) find(name string) *patient {

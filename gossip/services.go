@@ -4,11 +4,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/override"
 	"github.com/murmuration-go/murmuration/internal/watch"
 )
@@ -18,19 +18,19 @@ import (
 // one is dropped at once if another one needs the room.
 const keepIdle = 10 * time.Second
 
-func (c *cluster) HoldService(name string) (s *hub.Service, done func()) {
-	s, done, full := hold(c, &c.services, name, func() *hub.Service { return c.newService(name) })
+func (c *cluster) HoldService(name string) (s *board.Service, done func()) {
+	s, done, full := hold(c, &c.services, name, func() *board.Service { return c.newService(name) })
 	if full && c.refused.Add(1) == 1 {
 		c.cfg.Logger.Warn("gossip: too many services are in use, so calls to this one and to any further ones follow local rules only: "+
 			"close groups and breakers that are no longer used, and give those for the same service the same name",
-			"service", name, "in_use", node.MaxUsed)
+			"service", name, "in_use", member.MaxUsed)
 	}
 	return s, done
 }
 
 // hold finds or makes a service or a quota, and counts one more user of it until done is called. full says that there was no room
 // for it. v is also zero if the name is not valid, or the Cluster is closed.
-func hold[V any](c *cluster, table *hub.InUse[V], name string, create func() V) (v V, done func(), full bool) {
+func hold[V any](c *cluster, table *board.InUse[V], name string, create func() V) (v V, done func(), full bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed || joint.CheckName(name) != nil {
@@ -44,7 +44,7 @@ func hold[V any](c *cluster, table *hub.InUse[V], name string, create func() V) 
 }
 
 // held returns the services or the quotas of this process by name, including those that the driver has not taken up yet.
-func held[V any](c *cluster, table *hub.InUse[V]) []V {
+func held[V any](c *cluster, table *board.InUse[V]) []V {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all := make([]V, 0, len(table.All()))
@@ -59,21 +59,21 @@ func (c *cluster) refuse(service, endpoint string) {
 	if c.refusedEndpoints.Add(1) == 1 {
 		c.cfg.Logger.Warn("gossip: a service has too many endpoints in use, so calls to this endpoint and to any further ones follow local rules only: "+
 			"close groups and breakers that are no longer used, or spread the endpoints over several services",
-			"service", service, "endpoint", endpoint, "in_use", coord.MaxEndpoints)
+			"service", service, "endpoint", endpoint, "in_use", facts.MaxEndpoints)
 	}
 }
 
 // newService makes a service. The counters of its endpoints start at zero, even if the stewards
 // have heard higher ones from an earlier service of the same name. That is safe because no two
 // endpoints made here ever use the same tag, and stewards count each new tag from zero.
-func (c *cluster) newService(name string) *hub.Service {
-	s := hub.NewService(name)
+func (c *cluster) newService(name string) *board.Service {
+	s := board.NewService(name)
 	if !c.roster.Met() {
 		s.Company().BeginAlone()
 	}
 	c.applyShadow(s)
 	s.WhenFull(func(endpoint string) { c.refuse(name, endpoint) })
-	s.BeginWith(func(ep *hub.Endpoint) coord.Advice {
+	s.BeginWith(func(ep *board.Endpoint) facts.Advice {
 		is := *ep.Advice()
 		if standing, ok := c.standingOn(name, ep.Name()); ok {
 			is = standing

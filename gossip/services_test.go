@@ -9,10 +9,10 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/network"
 	"github.com/murmuration-go/murmuration/internal/network/virtual"
-	"github.com/murmuration-go/murmuration/internal/node"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -50,7 +50,7 @@ func TestServicesComeAndGo(t *testing.T) {
 		log := &lines{}
 		m := single(t, log)
 		m.History("", time.Time{})
-		for i := range 3 * node.MaxUsed {
+		for i := range 3 * member.MaxUsed {
 			if err := open(t, m, fmt.Sprint("brief-", i)).Close(); err != nil {
 				t.Fatal(err)
 			}
@@ -64,11 +64,11 @@ func TestServicesComeAndGo(t *testing.T) {
 		}
 
 		var groups []*failover.Group
-		for i := range node.MaxUsed {
+		for i := range member.MaxUsed {
 			groups = append(groups, open(t, m, fmt.Sprint("lasting-", i)))
 		}
 		time.Sleep(2 * tick)
-		if h := m.Health(); h.Services != node.MaxUsed || h.Dropped[dropServices] != 0 || log.count("too many services") != 0 {
+		if h := m.Health(); h.Services != member.MaxUsed || h.Dropped[dropServices] != 0 || log.count("too many services") != 0 {
 			t.Errorf("%d services, %d refused\n%s", h.Services, h.Dropped[dropServices], log)
 		}
 		for i := range 3 {
@@ -80,10 +80,10 @@ func TestServicesComeAndGo(t *testing.T) {
 		_ = groups[0].Close()
 		open(t, m, "taken")
 		time.Sleep(2 * tick)
-		if h := m.Health(); h.Services != node.MaxUsed || h.Dropped[dropServices] != 3 {
+		if h := m.Health(); h.Services != member.MaxUsed || h.Dropped[dropServices] != 3 {
 			t.Errorf("%d services, %d refused", h.Services, h.Dropped[dropServices])
 		}
-		if n := m.Health().Dropped[node.DropFull.String()]; n != 0 {
+		if n := m.Health().Dropped[member.DropFull.String()]; n != 0 {
 			t.Errorf("the node had no room %d times", n)
 		}
 	})
@@ -118,7 +118,7 @@ func TestServiceIsKeptWhileInUse(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := single(t, &lines{})
-				known := func() *hub.Service {
+				known := func() *board.Service {
 					s, done := m.HoldService("svc")
 					done()
 					return s
@@ -150,16 +150,16 @@ func TestServiceBeginsAfresh(t *testing.T) {
 		f := launch(t, n, 6)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))
 		healthy := false
-		load := func(eps ...*hub.Endpoint) {
+		load := func(eps ...*board.Endpoint) {
 			for _, ep := range eps {
 				call(ep, healthy)
 			}
 		}
 		s, done := f.members[0].HoldService("carts")
 		first := s.Endpoint("eu")
-		var others []*hub.Endpoint
+		var others []*board.Endpoint
 		for _, m := range f.members[1:] {
-			others = append(others, hub.Resolve(m, "carts").Endpoint("eu"))
+			others = append(others, board.Resolve(m, "carts").Endpoint("eu"))
 		}
 		f.until(t, "dimmed", 10*time.Second, func() bool {
 			load(others...)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/slow"
 	"github.com/murmuration-go/murmuration/internal/wire"
@@ -85,8 +85,8 @@ func TestSignalsOfStewardsThatCrash(t *testing.T) {
 func TestSignalsOfALiar(t *testing.T) {
 	slow.Only(t, "takes some seconds of fleets on sockets")
 	for name, lie := range map[string]wire.VerdictRow{
-		"closed to all": {Phi: coord.PhiOf(.001), Mode: joint.RetryNone, State: wire.Dim, Reporters: 5, Failures: 90, Outcomes: 90, Window: time.Second},
-		"all is well":   {Phi: coord.PhiFull, Reporters: 5, Outcomes: 90, Window: time.Second},
+		"closed to all": {Phi: facts.PhiOf(.001), Mode: joint.RetryNone, State: wire.Dim, Reporters: 5, Failures: 90, Outcomes: 90, Window: time.Second},
+		"all is well":   {Phi: facts.PhiFull, Reporters: 5, Outcomes: 90, Window: time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -95,7 +95,7 @@ func TestSignalsOfALiar(t *testing.T) {
 			disagrees := func(h *Health) bool {
 				return slices.ContainsFunc(h.Disagreements, func(d Disagreement) bool { return d.Steward == liar })
 			}
-			if lie.Phi < coord.PhiFull {
+			if lie.Phi < facts.PhiFull {
 				s.waitFor("the lie to be noticed", func(p *patient) bool { h := p.cluster.Health(); return disagrees(&h) })
 				if n := s.log.count(-1, func(l line) bool { return l.what == "failure" }); n > 0 {
 					t.Errorf("%d requests failed for what one steward says", n)

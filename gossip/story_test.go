@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
@@ -24,7 +24,7 @@ type line struct {
 	id       int
 	what     string // mode, members, health, decision or failure
 	health   Health
-	decision coord.Decision
+	decision facts.Decision
 	refusal  *breaker.OpenError
 	alone    bool // fewer than two stewards were heard when it failed
 	late     bool // the incident had begun
@@ -105,7 +105,7 @@ func (s *scene) check() {
 				}
 			}
 		}
-		if len(lines) == 0 || s.log.decided[id] >= hub.MaxDecisions {
+		if len(lines) == 0 || s.log.decided[id] >= board.MaxDecisions {
 			s.t.Errorf("member %d: %d lines, %d decisions", id, len(lines), s.log.decided[id])
 		}
 	}

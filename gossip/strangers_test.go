@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/network"
 	"github.com/murmuration-go/murmuration/internal/network/virtual"
 )
@@ -31,7 +31,7 @@ func TestProgramsApart(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, service := range calls[program] {
-				hub.Resolve(m, service)
+				board.Resolve(m, service)
 			}
 			f.members, members[program] = append(f.members, m), m
 		}
@@ -48,7 +48,7 @@ func TestProgramsApart(t *testing.T) {
 		if logs["nightly"].count("call no service that this one calls") != 1 || logs["nightly"].count("programs=search") != 1 {
 			t.Error("the log does not name search")
 		}
-		hub.Resolve(members["search"], "payments")
+		board.Resolve(members["search"], "payments")
 		names(nil)
 	})
 }

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
-	"github.com/murmuration-go/murmuration/internal/node"
-	"github.com/murmuration-go/murmuration/internal/node/recording"
+	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/member"
+	"github.com/murmuration-go/murmuration/internal/member/recording"
 	"github.com/murmuration-go/murmuration/internal/slow"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -116,7 +116,7 @@ func record(t *testing.T) []*recording.Tape {
 	for i := range members {
 		running.Go(func() { srv.load(ctx, breakers[i]) })
 	}
-	advice := func(i int) *coord.Advice { return hub.Resolve(members[i], "payments").Endpoint("eu").Advice() }
+	advice := func(i int) *facts.Advice { return board.Resolve(members[i], "payments").Endpoint("eu").Advice() }
 	all := func(ok func(i int) bool) func() bool {
 		return func() bool {
 			for i := range members {
@@ -162,9 +162,9 @@ type said struct{ dimmed, raised, followed, eased int }
 
 func hear(t *testing.T, tape *recording.Tape) (n said) {
 	t.Helper()
-	verdict, advised := coord.PhiFull, coord.PhiFull
-	count := func(now coord.Phi, was *coord.Phi, restricts, rises *int) {
-		if now < coord.PhiFull {
+	verdict, advised := facts.PhiFull, facts.PhiFull
+	count := func(now facts.Phi, was *facts.Phi, restricts, rises *int) {
+		if now < facts.PhiFull {
 			*restricts++
 		}
 		if now > *was {
@@ -240,7 +240,7 @@ func forge(t *testing.T, tape *recording.Tape) {
 		return nil
 	}
 	report := last("report", func(c *recording.Call) bool {
-		return len(c.Samples) > 0 && slices.ContainsFunc(c.Sends, func(s node.Send) bool { return wire.Kind(s.Data[0]) == wire.KindReport })
+		return len(c.Samples) > 0 && slices.ContainsFunc(c.Sends, func(s member.Send) bool { return wire.Kind(s.Data[0]) == wire.KindReport })
 	})
 	counted, sent := &report.Samples[0].Endpoints[0].Totals.OK, report.Sends[0].Data
 	cast := last("cast", func(c *recording.Call) bool { return len(c.Casts) > 0 }).Casts[0].Data

@@ -6,20 +6,20 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
 func TestDisagreements(t *testing.T) {
-	full := coord.Advice{Phi: coord.PhiFull, Fresh: 3}
-	dim := coord.Advice{Phi: coord.PhiOf(.1), Mode: joint.RetryNone, Fresh: 3}
+	full := facts.Advice{Phi: facts.PhiFull, Fresh: 3}
+	dim := facts.Advice{Phi: facts.PhiOf(.1), Mode: joint.RetryNone, Fresh: 3}
 	for _, test := range []struct {
 		name   string
-		advice coord.Advice
+		advice facts.Advice
 		phi    float64
 		mode   joint.Mode
 		stale  bool
@@ -34,10 +34,10 @@ func TestDisagreements(t *testing.T) {
 		{"far ahead", dim, .25, joint.RetryNone, false, 1},
 		{"far behind", dim, .01, joint.RetryNone, false, 1},
 		{"full while others dim", dim, 1, joint.RetryAll, false, 1},
-		{"nothing in force", coord.Advice{Phi: coord.PhiFull, Fresh: 1}, .1, joint.RetryNone, false, 0},
+		{"nothing in force", facts.Advice{Phi: facts.PhiFull, Fresh: 1}, .1, joint.RetryNone, false, 0},
 	} {
 		var s verdictSummary
-		v := node.Verdict{Origin: wire.Origin{Member: "m"}, Row: &wire.VerdictRow{Phi: coord.PhiOf(test.phi), Mode: test.mode}, Fresh: !test.stale}
+		v := member.Verdict{Origin: wire.Origin{Member: "m"}, Row: &wire.VerdictRow{Phi: facts.PhiOf(test.phi), Mode: test.mode}, Fresh: !test.stale}
 		s.add("svc", "a", &test.advice, &v)
 		var h Health
 		s.tell(&h)
@@ -59,9 +59,9 @@ func TestStanding(t *testing.T) {
 		t.Errorf("of no verdicts: %+v", h)
 	}
 	var s verdictSummary
-	advice := coord.Advice{Phi: coord.PhiFull, Fresh: 2}
+	advice := facts.Advice{Phi: facts.PhiFull, Fresh: 2}
 	for i := 200; i > 0; i-- {
-		v := node.Verdict{
+		v := member.Verdict{
 			Origin: wire.Origin{Member: fmt.Sprintf("m%03d", i)}, Row: &wire.VerdictRow{Phi: 1},
 			Age: time.Duration(i) * time.Millisecond, Fresh: true,
 		}
@@ -89,12 +89,12 @@ func TestEndpoints(t *testing.T) {
 	if all := m.Endpoints(); len(all) != 0 {
 		t.Errorf("endpoints of nobody: %+v", all)
 	}
-	why := coord.Evidence{Steward: "m1", State: "dim", Reporters: 3, Failures: 9, Outcomes: 10}
-	hub.Resolve(m, "b").Endpoint("x").Publish(coord.Advice{
-		Phi: 1, Mode: joint.RetryNone, Source: coord.SourceCluster, Fresh: 3, AsOf: clock.Now(), Evidence: why,
+	why := facts.Evidence{Steward: "m1", State: "dim", Reporters: 3, Failures: 9, Outcomes: 10}
+	board.Resolve(m, "b").Endpoint("x").Publish(facts.Advice{
+		Phi: 1, Mode: joint.RetryNone, Source: facts.SourceCluster, Fresh: 3, AsOf: clock.Now(), Evidence: why,
 	})
-	hub.Resolve(m, "a").Endpoint("y").Publish(coord.Advice{Phi: coord.PhiFull, Fresh: 2, AsOf: clock.Now(), Evidence: why})
-	hub.Resolve(m, "a").Endpoint("x").Publish(coord.Advice{Phi: coord.PhiFull})
+	board.Resolve(m, "a").Endpoint("y").Publish(facts.Advice{Phi: facts.PhiFull, Fresh: 2, AsOf: clock.Now(), Evidence: why})
+	board.Resolve(m, "a").Endpoint("x").Publish(facts.Advice{Phi: facts.PhiFull})
 	all := m.Endpoints()
 	for i := range all {
 		if e := &all[i]; e.DecidedBy == "cluster" {

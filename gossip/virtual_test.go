@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/racedetector"
 	"github.com/murmuration-go/murmuration/internal/slow"
@@ -50,19 +50,19 @@ func TestFleetDimsAndRecovers(t *testing.T) {
 				adv := ep.Advice()
 				spread := rng.Uint32()
 				ep.Wanted(spread)
-				if coord.Phi(rng.Uint32N(65536)) > adv.Phi {
+				if facts.Phi(rng.Uint32N(65536)) > adv.Phi {
 					continue
 				}
 				let++
 				at := ep.Send(adv, 200*time.Millisecond, false, spread)
 				if healthy {
-					at.End(coord.Success, 5*time.Millisecond)
+					at.End(facts.Success, 5*time.Millisecond)
 				} else {
-					at.End(coord.Slow, 200*time.Millisecond)
+					at.End(facts.Slow, 200*time.Millisecond)
 				}
 			}
 		}
-		count := func(ok func(*coord.Advice) bool) (n int) {
+		count := func(ok func(*facts.Advice) bool) (n int) {
 			for _, ep := range f.eps {
 				if ok(ep.Advice()) {
 					n++
@@ -72,13 +72,13 @@ func TestFleetDimsAndRecovers(t *testing.T) {
 		}
 		f.until(t, "verdicts everywhere", 20*time.Second, func() bool {
 			load()
-			return count((*coord.Advice).Coordinated) == n
+			return count((*facts.Advice).Coordinated) == n
 		})
 		for range 400 {
 			load()
 			time.Sleep(tick / 5)
 		}
-		if k := count((*coord.Advice).InForce); k > 0 {
+		if k := count((*facts.Advice).InForce); k > 0 {
 			t.Fatalf("%d members restrict a healthy endpoint", k)
 		}
 		wellInformed := func(oldest time.Duration) {
@@ -93,11 +93,11 @@ func TestFleetDimsAndRecovers(t *testing.T) {
 		healthy = false
 		f.until(t, "dimmed everywhere", 5*time.Second, func() bool {
 			load()
-			return count(func(a *coord.Advice) bool { return a.Phi < coord.PhiFull && a.Mode == joint.RetryNone }) == n
+			return count(func(a *facts.Advice) bool { return a.Phi < facts.PhiFull && a.Mode == joint.RetryNone }) == n
 		})
 		f.until(t, "probes only", 20*time.Second, func() bool {
 			load()
-			return count(func(a *coord.Advice) bool { return a.Phi.Float() < 2/float64(n) }) == n
+			return count(func(a *facts.Advice) bool { return a.Phi.Float() < 2/float64(n) }) == n
 		})
 		let, wanted = 0, 0
 		for range 400 { // 20 s
@@ -113,7 +113,7 @@ func TestFleetDimsAndRecovers(t *testing.T) {
 		healthy = true
 		f.until(t, "full again everywhere", 2*time.Minute, func() bool {
 			load()
-			return count(func(a *coord.Advice) bool { return !a.InForce() }) == n
+			return count(func(a *facts.Advice) bool { return !a.InForce() }) == n
 		})
 		for _, m := range f.members {
 			if h := m.Health(); h.Mode != ModeCoordinated || h.Coverage < .99 || h.Endpoints != 1 || h.LateTicks > 0 {
@@ -207,7 +207,7 @@ func TestStewardsCrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, n, 4)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))
-		var alive []*hub.Endpoint
+		var alive []*board.Endpoint
 		var dead int
 		load := func() {
 			for i, ep := range f.eps {
@@ -249,7 +249,7 @@ func TestStewardsCrash(t *testing.T) {
 			load()
 			time.Sleep(tick / 5)
 			for _, ep := range alive {
-				if a := ep.Advice(); !a.InForce() || a.Fresh > 0 && a.Fresh < 2 && a.Phi == coord.PhiFull {
+				if a := ep.Advice(); !a.InForce() || a.Fresh > 0 && a.Fresh < 2 && a.Phi == facts.PhiFull {
 					t.Fatalf("let go with the steward gone: %+v", a)
 				}
 			}

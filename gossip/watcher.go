@@ -10,7 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/internal/paths"
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/watch"
 )
 
@@ -81,7 +81,7 @@ func (w *watcher) gone(u *usedEndpoint) {
 
 // count takes in the counters of an endpoint. It works out whether the endpoint is in use: it had traffic
 // in the last two seconds, and the traffic began long enough ago that verdicts can be expected.
-func (w *watcher) count(now time.Duration, u *usedEndpoint, sample *coord.Sample) {
+func (w *watcher) count(now time.Duration, u *usedEndpoint, sample *facts.Sample) {
 	n := &u.notes
 	called := sample.Totals != n.Totals
 	w.endpoint.Track(&n.Endpoint, sample)

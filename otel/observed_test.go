@@ -13,11 +13,11 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
 	"github.com/murmuration-go/murmuration/internal/clustertest/live"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/network"
 	"github.com/murmuration-go/murmuration/internal/network/virtual"
@@ -45,11 +45,11 @@ func TestObservedOfTheCluster(t *testing.T) {
 	for tick := time.NewTicker(10 * time.Millisecond); m.Health().PacketsIn == 0 || m.Health().PacketsOut == 0; {
 		<-tick.C
 	}
-	svc := hub.Resolve(m, "svc")
-	svc.Endpoint("a").Publish(coord.Advice{
-		Phi: coord.PhiOf(.2), Mode: joint.RetryNone, Source: coord.SourceCluster, Fresh: 3,
+	svc := board.Resolve(m, "svc")
+	svc.Endpoint("a").Publish(facts.Advice{
+		Phi: facts.PhiOf(.2), Mode: joint.RetryNone, Source: facts.SourceCluster, Fresh: 3,
 	})
-	svc.Endpoint("https://user:secret@b.example/x").Publish(coord.Advice{Phi: coord.PhiFull, Fresh: 3})
+	svc.Endpoint("https://user:secret@b.example/x").Publish(facts.Advice{Phi: facts.PhiFull, Fresh: 3})
 
 	got := l.metrics()
 	for key, want := range map[string]string{
@@ -106,10 +106,10 @@ func TestObservedWherePhiIsOne(t *testing.T) {
 	_ = b.Do(t.Context(), func(context.Context) error { return errDown })
 
 	var got map[string]string
-	clustertest.While(hub.Resolve(m, "svc"), map[string]coord.Advice{
-		"off":     {Phi: coord.PhiFull, Mode: joint.RetryNone, Source: coord.SourceCluster},
-		"limited": {Phi: coord.PhiFull, Mode: joint.RetryRatio, Source: coord.SourceCluster},
-		"asked":   {Phi: coord.PhiFull, Until: clock.Now() + time.Hour},
+	clustertest.While(board.Resolve(m, "svc"), map[string]facts.Advice{
+		"off":     {Phi: facts.PhiFull, Mode: joint.RetryNone, Source: facts.SourceCluster},
+		"limited": {Phi: facts.PhiFull, Mode: joint.RetryRatio, Source: facts.SourceCluster},
+		"asked":   {Phi: facts.PhiFull, Until: clock.Now() + time.Hour},
 	}, func() { got = l.metrics() })
 	for endpoint, want := range map[string]struct{ all, ratio, none, open string }{
 		"off":     {"0 1", "0 1", "1 1", "0 1"},
@@ -194,16 +194,16 @@ func TestObservedDrift(t *testing.T) {
 	l := newLab(t)
 	a := join(t, gossip.Config{})
 	b := join(t, gossip.Config{Seeds: []string{a.Addr()}, Hooks: l.Gossip()})
-	hub.Resolve(a, "svc").Policy().Tell("budget", joint.ValuesOf("a"))
-	hub.Resolve(b, "svc").Policy().Tell("budget", joint.ValuesOf("b"))
+	board.Resolve(a, "svc").Policy().Tell("budget", joint.ValuesOf("a"))
+	board.Resolve(b, "svc").Policy().Tell("budget", joint.ValuesOf("b"))
 	got := l.metrics()
 	for tick := time.NewTicker(10 * time.Millisecond); got["policy.drift{service=svc}"] == ""; got = l.metrics() {
 		<-tick.C
 		for _, m := range []*gossip.Cluster{a, b} {
 			for _, service := range []string{"svc", "same"} {
-				e := hub.Resolve(m, service).Endpoint("e")
+				e := board.Resolve(m, service).Endpoint("e")
 				e.Wanted(0)
-				e.Send(e.Advice(), time.Second, false, 0).End(coord.Success, time.Millisecond)
+				e.Send(e.Advice(), time.Second, false, 0).End(facts.Success, time.Millisecond)
 			}
 		}
 	}

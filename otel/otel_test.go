@@ -18,9 +18,9 @@ import (
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/racedetector"
 	"github.com/murmuration-go/murmuration/otel"
@@ -236,10 +236,10 @@ func TestHooksDoNotAllocateWhenNothingRecords(t *testing.T) {
 				}
 			}
 		}
-		dimmed := advised{clustertest.Of(hub.NewService("svc"))}
+		dimmed := advised{clustertest.Of(board.NewService("svc"))}
 		allocs := func(tel *otel.Telemetry) float64 {
 			g := hooked(t, tel, dimmed)
-			dimmed.publish("a", coord.Advice{Mode: joint.RetryNone, Source: coord.SourceCluster, Tag: 1})
+			dimmed.publish("a", facts.Advice{Mode: joint.RetryNone, Source: facts.SourceCluster, Tag: 1})
 			return testing.AllocsPerRun(2000, func() { _ = cases()["healthy"](ctx, g) })
 		}
 		if without, with := allocs(nil), allocs(quiet(t)); with != without {

@@ -12,10 +12,10 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/otel"
 )
@@ -96,13 +96,13 @@ func TestObservedPods(t *testing.T) {
 	stop()
 	for i := range 8 {
 		for _, pod := range []string{"a", "b"} {
-			hub.Resolve(m, "svc").Endpoint(pod).Named(clock.Now(), []string{"payments ledger", "payments ledger", "payments ledger", "*"}[i%4])
+			board.Resolve(m, "svc").Endpoint(pod).Named(clock.Now(), []string{"payments ledger", "payments ledger", "payments ledger", "*"}[i%4])
 		}
 	}
 	var got map[string]string
-	clustertest.While(hub.Resolve(m, "svc"), map[string]coord.Advice{
-		"a": {Phi: 0, Mode: joint.RetryNone, Source: coord.SourceCluster, Avoid: coord.PhiOf(.9), Fault: coord.FaultHangs},
-		"b": {Phi: coord.PhiFull, Avoid: coord.PhiOf(.9), Fault: coord.FaultHangs},
+	clustertest.While(board.Resolve(m, "svc"), map[string]facts.Advice{
+		"a": {Phi: 0, Mode: joint.RetryNone, Source: facts.SourceCluster, Avoid: facts.PhiOf(.9), Fault: facts.FaultHangs},
+		"b": {Phi: facts.PhiFull, Avoid: facts.PhiOf(.9), Fault: facts.FaultHangs},
 	}, func() { got = l.metrics() })
 	const of = "{endpoint=Config.Discover "
 	for key, want := range map[string]string{

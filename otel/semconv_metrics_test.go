@@ -12,9 +12,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -95,8 +95,8 @@ func TestMetricsFollowTheConventions(t *testing.T) {
 		}
 	}
 	m := join(t, gossip.Config{Hooks: h.Gossip(), Keys: [][]byte{make([]byte, 32)}})
-	hub.Resolve(m, "svc").Endpoint("a").Publish(coord.Advice{Phi: coord.PhiOf(.5)})
-	hub.Resolve(m, "svc").Endpoint("a").Named(clock.Now(), "payments")
+	board.Resolve(m, "svc").Endpoint("a").Publish(facts.Advice{Phi: facts.PhiOf(.5)})
+	board.Resolve(m, "svc").Endpoint("a").Named(clock.Now(), "payments")
 	h.Gossip().ModeChange(gossip.ModeAlone, gossip.ModeCoordinated, "a member came")
 	h.Gossip().Incident(gossip.Incident{Service: "svc", Endpoint: "a", Shadow: true})
 	budget := retry.NewBudget(retry.BudgetConfig{Service: "svc", Hooks: h.Budget()})

@@ -20,10 +20,10 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
@@ -111,18 +111,18 @@ func (h *httpLab) get(ctx context.Context, c *http.Client, path string) {
 // inTrouble returns a change of Config that adds a cluster with advice on endpoint a. Endpoint b takes no calls unless there is
 // room.
 func inTrouble(phi float64, mode joint.Mode, room bool) func(*failover.Config) {
-	svc := hub.NewService("svc")
-	a := coord.Advice{Phi: coord.PhiOf(phi), Mode: mode, Fresh: 3, AsOf: clock.Now()}
-	if a.Phi < coord.PhiFull || mode != joint.RetryAll {
-		a.Source, a.Evidence = coord.SourceCluster, evidence
+	svc := board.NewService("svc")
+	a := facts.Advice{Phi: facts.PhiOf(phi), Mode: mode, Fresh: 3, AsOf: clock.Now()}
+	if a.Phi < facts.PhiFull || mode != joint.RetryAll {
+		a.Source, a.Evidence = facts.SourceCluster, evidence
 	}
-	if a.Phi < coord.PhiFull {
+	if a.Phi < facts.PhiFull {
 		a.Tag = 1
 	}
 	svc.Endpoint("a").Publish(a)
-	b := coord.Advice{Phi: coord.PhiFull, Fresh: 3}
+	b := facts.Advice{Phi: facts.PhiFull, Fresh: 3}
 	if !room {
-		b.Phi, b.Mode, b.Source, b.Evidence, b.AsOf, b.Tag = 0, joint.RetryNone, coord.SourceCluster, evidence, clock.Now(), 1
+		b.Phi, b.Mode, b.Source, b.Evidence, b.AsOf, b.Tag = 0, joint.RetryNone, facts.SourceCluster, evidence, clock.Now(), 1
 	}
 	svc.Endpoint("b").Publish(b)
 	return func(c *failover.Config) { c.Cluster = advised{clustertest.Of(svc)} }

@@ -9,16 +9,16 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/ledger"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-func newCluster() clustertest.Cluster { return clustertest.Of(hub.NewService("svc")) }
+func newCluster() clustertest.Cluster { return clustertest.Of(board.NewService("svc")) }
 
 // spend makes n calls whose attempts all fail, and returns how many retries they made.
 func spend(t *testing.T, b *retry.Budget, n int) (retries int) {
@@ -192,7 +192,7 @@ func TestVerdictEmptiesTheBudget(t *testing.T) {
 		b := retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl, Ratio: 1, Burst: 50, MaxMembers: 1})
 		p := retry.Policy{Budget: b}
 		time.Sleep(time.Minute)
-		e.Publish(coord.Advice{Phi: coord.PhiFull, Mode: joint.RetryNone})
+		e.Publish(facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryNone})
 		if got := b.Tokens(); got != 0 {
 			t.Fatalf("%v tokens are left", got)
 		}
@@ -206,7 +206,7 @@ func TestVerdictEmptiesTheBudget(t *testing.T) {
 		}
 		c := retry.Begin(&p)
 		c.FirstTry(retry.ModeNone)
-		e.Publish(coord.Advice{Phi: coord.PhiFull})
+		e.Publish(facts.Advice{Phi: facts.PhiFull})
 		if got := spend(t, retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl}), 10); got != 10 {
 			t.Errorf("10 first tries with ratio 1 paid for %d retries", got)
 		}
@@ -226,12 +226,12 @@ func TestDoHeedsTheVerdict(t *testing.T) {
 		err = retry.Do(t.Context(), p, func(context.Context) error { n++; return errDown })
 		return n, err
 	}
-	off := coord.Advice{Phi: coord.PhiFull, Mode: joint.RetryNone}
+	off := facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryNone}
 	a.Publish(off)
 	if n, err := attempts(); n != 3 {
 		t.Errorf("with one endpoint left: %d attempts, %v", n, err)
 	}
-	b.Publish(coord.Advice{Phi: coord.PhiFull / 2, Mode: joint.RetryNone, Tag: 1})
+	b.Publish(facts.Advice{Phi: facts.PhiFull / 2, Mode: joint.RetryNone, Tag: 1})
 	if n, err := attempts(); n != 1 || !errors.Is(err, retry.ErrRetriesOff) {
 		t.Errorf("with retries off everywhere: %d attempts, %v", n, err)
 	}
@@ -251,7 +251,7 @@ func TestBudgetsMadeAreToldOf(t *testing.T) {
 		told = append(told, b)
 	}}}
 	alone := []*retry.Budget{retry.NewBudget(c), retry.NewBudget(c)}
-	c.Cluster = clustertest.Of(hub.NewService("svc"))
+	c.Cluster = clustertest.Of(board.NewService("svc"))
 	first, again := retry.NewBudget(c), retry.NewBudget(c)
 	if first != again || !slices.Equal(told, append(alone, first)) {
 		t.Errorf("told of %v; made were %v and %v", told, alone, first)

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -15,7 +15,7 @@ import (
 // TestOrdersMintNothing checks that operators' orders, however often they change, never
 // allow more retries than first attempts have earned (guarantee G1).
 func TestOrdersMintNothing(t *testing.T) {
-	kinds := []coord.OverrideKind{0, coord.Freeze, coord.ForceClosed, coord.ForceOpen, coord.RetriesOff, coord.Drain, coord.Prefer}
+	kinds := []facts.OverrideKind{0, facts.Freeze, facts.ForceClosed, facts.ForceOpen, facts.RetriesOff, facts.Drain, facts.Prefer}
 	rapid.Check(t, func(t *rapid.T) {
 		const ratio, most, debt = .5, 2, 1
 		cl := newCluster()
@@ -24,18 +24,18 @@ func TestOrdersMintNothing(t *testing.T) {
 		attempts, calls := 0, 0
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
 			if kind := rapid.SampledFrom(kinds).Draw(t, "order"); rapid.Bool().Draw(t, "changes") {
-				a := coord.Advice{Phi: coord.Phi(rapid.Uint16Min(1).Draw(t, "phi")), Mode: joint.Mode(rapid.IntRange(0, 2).Draw(t, "mode")), Source: coord.SourceCluster}
-				var o coord.Orders
-				switch x := (&coord.Override{Kind: kind}); kind {
+				a := facts.Advice{Phi: facts.Phi(rapid.Uint16Min(1).Draw(t, "phi")), Mode: joint.Mode(rapid.IntRange(0, 2).Draw(t, "mode")), Source: facts.SourceCluster}
+				var o facts.Orders
+				switch x := (&facts.Override{Kind: kind}); kind {
 				case 0:
-				case coord.RetriesOff:
+				case facts.RetriesOff:
 					o.Retries = x
-				case coord.Drain, coord.Prefer:
+				case facts.Drain, facts.Prefer:
 					o.Routing = x
 				default:
 					o.Admission = x
 				}
-				e.Publish(o.Apply(a, coord.Advice{Phi: coord.PhiFull}, clock.Now()))
+				e.Publish(o.Apply(a, facts.Advice{Phi: facts.PhiFull}, clock.Now()))
 			}
 			calls++
 			_ = retry.Do(t.Context(), p, func(context.Context) error { attempts++; return errDown })

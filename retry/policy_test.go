@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/ledger"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -68,7 +68,7 @@ func TestPolicyValues(t *testing.T) {
 
 func TestBudgetTellsItsPolicy(t *testing.T) {
 	tell := func(c retry.BudgetConfig) uint32 {
-		s := hub.NewService("svc")
+		s := board.NewService("svc")
 		c.Service, c.Cluster = "svc", clustertest.Of(s)
 		retry.NewBudget(c)
 		return s.Policy().Hash()

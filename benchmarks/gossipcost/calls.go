@@ -10,7 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -119,5 +119,5 @@ func upstreams(n int, name string) (l []*upstream) {
 
 // phi is what is in force at a member.
 func (f *fleet) phi(m *gossip.Cluster, u *upstream) float64 {
-	return hub.Resolve(m, u.name).Endpoint(endpoints(f.pods)[0].Name).Advice().Phi.Float()
+	return board.Resolve(m, u.name).Endpoint(endpoints(f.pods)[0].Name).Advice().Phi.Float()
 }

@@ -23,9 +23,9 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // tab is a page in a real browser.
@@ -314,10 +314,10 @@ func TestManyPodsInABrowser(t *testing.T) {
 	t.Cleanup(func() { _ = m.Close() })
 	pod := func(n int) string { return fmt.Sprintf("10.0.0.%d:8080", n) }
 	for n := range failover.MaxEndpoints {
-		hub.Resolve(m, "payments").Endpoint(pod(n))
+		board.Resolve(m, "payments").Endpoint(pod(n))
 	}
-	hub.Resolve(m, "payments").Endpoint(pod(40)).Join(nil).TellAvoided(func(time.Duration) coord.Avoidance {
-		return coord.Avoidance{Share: .95, Fault: coord.FaultHangs, Source: coord.SourceLocal, Age: time.Minute}
+	board.Resolve(m, "payments").Endpoint(pod(40)).Join(nil).TellAvoided(func(time.Duration) facts.Avoidance {
+		return facts.Avoidance{Share: .95, Fault: facts.FaultHangs, Source: facts.SourceLocal, Age: time.Minute}
 	})
 	s := httptest.NewServer(console.Handler(m, console.Options{Logger: slog.New(slog.DiscardHandler)}))
 	t.Cleanup(s.Close)
@@ -344,7 +344,7 @@ func TestPodsComeAndGoInABrowser(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = m.Close() })
-	payments := hub.Resolve(m, "payments")
+	payments := board.Resolve(m, "payments")
 	payments.Endpoint("stays")
 	var gone []func()
 	for n := range 2 { // with more endpoints most have a line instead

@@ -26,8 +26,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/middleware/blame"
 	"github.com/murmuration-go/murmuration/internal/slow"
 	"github.com/murmuration-go/murmuration/retry"
@@ -283,7 +283,7 @@ func TestStreamThatBreaksBelow(t *testing.T) {
 		{"by that of a service below", metadata.Pairs("murmuration-fault", "below", retrygrpc.Because, "ledger"), "svc ledger", 0},
 	} {
 		a := newServer(t, func(ctx context.Context, _ int) error { return grpc.SetTrailer(ctx, tc.trailer) })
-		service := hub.NewService("svc")
+		service := board.NewService("svc")
 		s := newSetup(t, failover.Config{
 			Cluster:   clustertest.Of(service),
 			Endpoints: []failover.Endpoint{{Name: "a", URL: a.addr, Internal: true}},

@@ -14,8 +14,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/internal/evidence"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/hub"
 )
 
 // Once headers have arrived a stream is not opened again, even if the application has not asked for
@@ -56,7 +56,7 @@ func TestSilenceAfterHeaders(t *testing.T) {
 		_ = grpc.SendHeader(ctx, nil)
 		return hold(ctx, 0)
 	})
-	service := hub.NewService("svc")
+	service := board.NewService("svc")
 	s := newSetup(t, failover.Config{Cluster: clustertest.Of(service)}, nil, a.addr)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
@@ -79,7 +79,7 @@ func TestSubscription(t *testing.T) {
 		_ = grpc.SendHeader(ctx, nil)
 		return hold(ctx, 0)
 	})
-	service := hub.NewService("svc")
+	service := board.NewService("svc")
 	s := newSetup(t, failover.Config{Cluster: clustertest.Of(service)}, nil, a.addr)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

@@ -16,8 +16,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -85,7 +85,7 @@ func TestAttemptTimeoutOfAStream(t *testing.T) {
 func TestTimeOfAStream(t *testing.T) {
 	const pause = 200 * time.Millisecond
 	a := newServer(t, nil)
-	service := hub.NewService("svc")
+	service := board.NewService("svc")
 	s := newSetup(t, failover.Config{Cluster: clustertest.Of(service)}, nil, a.addr)
 	for _, run := range map[string]func(context.Context) error{
 		"bidi": func(ctx context.Context) error {

@@ -13,13 +13,13 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-type advisor struct{ service *hub.Service }
+type advisor struct{ service *board.Service }
 
 func (a advisor) CoordService(string) joint.Service { return a.service }
 
@@ -43,7 +43,7 @@ func TestWhatAServerWaitsForOthers(t *testing.T) {
 				time.Sleep(itself)
 				_ = database.Do(r.Context(), func(context.Context) error { time.Sleep(below); return nil })
 			}))
-			service := hub.NewService("orders")
+			service := board.NewService("orders")
 			s := newSetup(t, failover.Config{
 				Cluster:   advisor{service},
 				Endpoints: []failover.Endpoint{{Name: "a", URL: "http://a", Internal: tc.internal}},

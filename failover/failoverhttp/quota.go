@@ -30,7 +30,7 @@ type quotaContext struct {
 
 	mu    sync.Mutex
 	asked bool
-	call  limits.Call
+	call  limits.Ticket
 	full  error
 }
 
@@ -55,14 +55,14 @@ func (b *quotaContext) Value(key any) any {
 }
 
 // Begin implements limits.Below. A request waits where it is if the group could not make the attempt anew, or does not know what it costs.
-func (b *quotaContext) Begin(ctx context.Context, all []*limits.Limiter) (_ limits.Call, err error) {
+func (b *quotaContext) Begin(ctx context.Context, all []*limits.Limiter) (_ limits.Ticket, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	first := !b.asked
 	b.asked, b.full = true, nil
 	switch {
 	case first && slices.Equal(all, b.paid):
-		b.call, _ = b.Context.Value(limits.CallKey{}).(limits.Call)
+		b.call, _ = b.Context.Value(limits.TicketKey{}).(limits.Ticket)
 	case first && b.paid == nil && b.untouched() && limits.SameCost(ctx, b.Context, all):
 		if _, b.call, err = limits.Try(ctx, all); err != nil {
 			b.full = &limits.FullError{Quotas: slices.Clone(all), Err: err}
@@ -90,7 +90,7 @@ func (b *quotaContext) noRoom() error {
 }
 
 // taken returns the Call that Begin has returned, or nil.
-func (b *quotaContext) taken() limits.Call {
+func (b *quotaContext) taken() limits.Ticket {
 	if b == nil {
 		return nil
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -136,7 +136,7 @@ func TestUploadIsNotTimed(t *testing.T) {
 					time.Sleep(tc.after)
 					return respond(200), nil
 				})
-				seen := hub.NewService("svc")
+				seen := board.NewService("svc")
 				c := failover.Config{Retry: retry.Policy{AttemptTimeout: time.Second}, Cluster: clustertest.Of(seen)}
 				s := newSetup(t, c, base, "http://a")
 				ctx := t.Context()

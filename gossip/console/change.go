@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/override"
 	"github.com/murmuration-go/murmuration/internal/trim"
 )
@@ -145,7 +145,7 @@ func (h *handler) note(o *gossip.Override) string {
 	}
 	if o.Revoked {
 		for _, x := range h.c.Overrides() {
-			if coord.Overlap(&x, o) {
+			if facts.Overlap(&x, o) {
 				return "another override is still in force there, which you can revoke too: " + x.Kind.String() + ", ID " + x.ID + ", by " + x.Author
 			}
 		}
@@ -159,11 +159,11 @@ func (h *handler) note(o *gossip.Override) string {
 			return "this override has no effect while another one is in force, which you can revoke: ID " + x.ID + ", by " + x.Author
 		}
 	}
-	if o.Service == coord.AllServices {
+	if o.Service == facts.AllServices {
 		if o.Kind.NoEndpoint() {
 			return ""
 		}
-		return "this has no effect, since only " + coord.LocalRules.String() + " can be for all services: revoke it, and place one for each service"
+		return "this has no effect, since only " + facts.LocalRules.String() + " can be for all services: revoke it, and place one for each service"
 	}
 	known, found, watches := false, false, false
 	var meant *gossip.Endpoint // if the service has the name under which lists show an endpoint

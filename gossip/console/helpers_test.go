@@ -18,8 +18,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 func TestMain(m *testing.M) {
@@ -91,11 +91,11 @@ type history struct {
 }
 
 // fail makes a call, which times out if the endpoint's advice admits it.
-func fail(ep *hub.Endpoint) {
+func fail(ep *board.Endpoint) {
 	a, spread := ep.Advice(), rand.Uint32()
 	ep.Wanted(spread)
 	if ep.Admit(a.Phi, rand.Uint32N(65536)) {
-		ep.Send(a, 200*time.Millisecond, false, spread).End(coord.Slow, 200*time.Millisecond)
+		ep.Send(a, 200*time.Millisecond, false, spread).End(facts.Slow, 200*time.Millisecond)
 	}
 }
 

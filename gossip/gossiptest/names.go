@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/hub"
 )
 
 // about is what the test has said something about. An empty endpoint stands for all.
@@ -61,8 +61,8 @@ func (c *Cluster) routesOf(service string) (routes []string) {
 	return routes
 }
 
-func called(s *hub.Service) bool {
-	return slices.ContainsFunc(s.Endpoints(), func(e *hub.Endpoint) bool { return e.Glance(clock.Now()).Totals.Demand > 0 })
+func called(s *board.Service) bool {
+	return slices.ContainsFunc(s.Endpoints(), func(e *board.Endpoint) bool { return e.Glance(clock.Now()).Totals.Demand > 0 })
 }
 
 func quoted(names []string) string {

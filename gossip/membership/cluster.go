@@ -11,7 +11,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/subset"
@@ -38,8 +38,8 @@ func (c *Cluster) open() member {
 }
 
 var (
-	_ hub.Keeper     = (*Cluster)(nil)
-	_ hub.Fleet      = (*Cluster)(nil)
+	_ board.Keeper   = (*Cluster)(nil)
+	_ board.Fleet    = (*Cluster)(nil)
 	_ subset.Cluster = (*Cluster)(nil)
 )
 
@@ -66,8 +66,8 @@ type member interface {
 	SetOperators(operators []ed25519.PublicKey) error
 	PlaceOverride(signed []byte) (Override, error)
 	Overrides() []Override
-	HoldService(name string) (s *hub.Service, done func())
-	CoordMembers() (self string, all []hub.Member)
+	HoldService(name string) (s *board.Service, done func())
+	CoordMembers() (self string, all []board.Member)
 	CoordSubset() subset.Rule
 	HoldQuota(name string, create func() limits.Quota) (q limits.Quota, done func())
 	CoordQuotas() []limits.Quota
@@ -233,14 +233,14 @@ func (c *Cluster) CoordService(name string) joint.Service {
 // HoldService is CoordService for a caller that will stop using the service, such as a
 // failover.Group that is closed one day. The caller then calls done. The service is forgotten ten
 // seconds after its last user has done so.
-func (c *Cluster) HoldService(name string) (s *hub.Service, done func()) {
+func (c *Cluster) HoldService(name string) (s *board.Service, done func()) {
 	return c.self().HoldService(name)
 }
 
 // CoordMembers returns the name of this member, and the names and zones of all live members. A
 // failover.Group calls it to work out which endpoints each member uses. If the Cluster is nil, left
 // or closed, there are none.
-func (c *Cluster) CoordMembers() (self string, all []hub.Member) { return c.self().CoordMembers() }
+func (c *Cluster) CoordMembers() (self string, all []board.Member) { return c.self().CoordMembers() }
 
 // CoordSubset returns the rule by which a failover.Group works that out. If the Cluster is nil, there is none.
 func (c *Cluster) CoordSubset() subset.Rule { return c.self().CoordSubset() }
@@ -261,29 +261,29 @@ func (c *Cluster) CoordQuotas() []limits.Quota { return c.self().CoordQuotas() }
 // none is the member of "no cluster".
 type none struct{}
 
-func (none) Closed() bool                              { return true }
-func (none) Leave(context.Context) error               { return nil }
-func (none) Close() error                              { return nil }
-func (none) Name() string                              { return "" }
-func (none) Addr() string                              { return "" }
-func (none) Zone() string                              { return "" }
-func (none) Members() []Member                         { return nil }
-func (none) Probe(context.Context) Probed              { return Probed{} }
-func (none) Endpoints() []Endpoint                     { return nil }
-func (none) Decisions(int) []Decision                  { return nil }
-func (none) Budgets() []Budget                         { return nil }
-func (none) History(string, time.Time) History         { return History{} }
-func (none) Verdicts() []Verdict                       { return nil }
-func (none) Incidents() []Incident                     { return nil }
-func (none) Suspend()                                  {}
-func (none) Resume()                                   {}
-func (none) SetKeys([][]byte) error                    { return nil }
-func (none) SetOperators([]ed25519.PublicKey) error    { return nil }
-func (none) Overrides() []Override                     { return nil }
-func (none) HoldService(string) (*hub.Service, func()) { return nil, func() {} }
-func (none) CoordMembers() (string, []hub.Member)      { return "", nil }
-func (none) CoordSubset() subset.Rule                  { return nil }
-func (none) CoordQuotas() []limits.Quota               { return nil }
+func (none) Closed() bool                                { return true }
+func (none) Leave(context.Context) error                 { return nil }
+func (none) Close() error                                { return nil }
+func (none) Name() string                                { return "" }
+func (none) Addr() string                                { return "" }
+func (none) Zone() string                                { return "" }
+func (none) Members() []Member                           { return nil }
+func (none) Probe(context.Context) Probed                { return Probed{} }
+func (none) Endpoints() []Endpoint                       { return nil }
+func (none) Decisions(int) []Decision                    { return nil }
+func (none) Budgets() []Budget                           { return nil }
+func (none) History(string, time.Time) History           { return History{} }
+func (none) Verdicts() []Verdict                         { return nil }
+func (none) Incidents() []Incident                       { return nil }
+func (none) Suspend()                                    {}
+func (none) Resume()                                     {}
+func (none) SetKeys([][]byte) error                      { return nil }
+func (none) SetOperators([]ed25519.PublicKey) error      { return nil }
+func (none) Overrides() []Override                       { return nil }
+func (none) HoldService(string) (*board.Service, func()) { return nil, func() {} }
+func (none) CoordMembers() (string, []board.Member)      { return "", nil }
+func (none) CoordSubset() subset.Rule                    { return nil }
+func (none) CoordQuotas() []limits.Quota                 { return nil }
 
 func (none) HoldQuota(string, func() limits.Quota) (limits.Quota, func()) { return nil, func() {} }
 

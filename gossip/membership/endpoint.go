@@ -3,7 +3,7 @@ package membership
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
@@ -117,7 +117,7 @@ type Verdict struct {
 //	Avoided  *Avoidance     // set if first attempts begin to avoid it, or cease to (Share 0); the rest is as before
 type Decision struct {
 	Service string `json:"service"`
-	coord.Decision
+	facts.Decision
 }
 
 // Budget is the retry budget of a service in this process. Its embedded BudgetStats say what
@@ -153,14 +153,14 @@ type Budget struct {
 //	Latency   time.Duration // mean latency of the successes in the window
 //	Baseline  time.Duration // the healthy mean latency (L0)
 //	Demand    float64       // first tries wanted per second, cluster-wide
-type Evidence = coord.Evidence
+type Evidence = facts.Evidence
 
 // Grant is always zero. Members of earlier releases were granted retries.
 //
 //	Retries  float64       // that a first try may earn; a budget may have a limit of its own
 //	Evidence Evidence      // what that rests on
 //	Age      time.Duration // of the evidence
-type Grant = coord.Grant
+type Grant = facts.Grant
 
 // Avoidance says that first attempts avoid an endpoint, because others that are equally near do much
 // better. A few still go there, to find out when it has recovered. The zero Avoidance means that they
@@ -171,11 +171,11 @@ type Grant = coord.Grant
 //	Source   breaker.Source // the cluster, or local if only this process avoids it
 //	Age      time.Duration  // since when
 //	Evidence Evidence       // what that rests on, if the cluster has decided it
-type Avoidance = coord.Avoidance
+type Avoidance = facts.Avoidance
 
 // Part is how much an endpoint gets of the first attempts that its weight gives it, if that is clearly less than all
 // because it has more to do than others that are equally near. 0 means that it gets its part. String says so in words.
-type Part = coord.Part
+type Part = facts.Part
 
 // ClassShares has a share for each class of calls, from 0 to 1; see package retry/priority. The zero ClassShares says that
 // classes make no difference. String has all of them as percentages.
@@ -184,14 +184,14 @@ type Part = coord.Part
 //	Critical      float64
 //	SheddablePlus float64
 //	Sheddable     float64
-type ClassShares = coord.ClassShares
+type ClassShares = facts.ClassShares
 
 // Speed is how long an endpoint takes for the attempts that succeed, by the reports of all members. The zero Speed says that this is
 // not known.
 //
 //	Lately  time.Duration // in the last half second with any
 //	Usually time.Duration // while all is well
-type Speed = coord.Speed
+type Speed = facts.Speed
 
 // Because says what most failed answers of an endpoint name. They come from internal servers: see retryhttp.Internal. The
 // zero Because says that no answer has said anything. String says it in a sentence.
@@ -199,7 +199,7 @@ type Speed = coord.Speed
 //	Services string // "payments", or "payments > ledger" if that one's call to ledger has failed; "": no call of the endpoint's own failed
 //	Named    uint64 // failed answers that say so
 //	Answered uint64 // failed answers that say anything about that
-type Because = coord.Because
+type Because = facts.Because
 
 // Override is an operator's order about a service or one of its endpoints. It overrules the
 // cluster and the local breakers of all members until it expires or is revoked. It never allows
@@ -223,8 +223,8 @@ type Because = coord.Because
 // place the revoked override again. If all members are stopped at the same time, they forget
 // both, and somebody who kept a copy of a revoked override can place it again until it expires.
 // So give overrides a short life.
-type Override = coord.Override
+type Override = facts.Override
 
 // OverrideKind says what an operator orders. Members of a later release may know kinds that this
 // version does not; the method Known tells.
-type OverrideKind = coord.OverrideKind
+type OverrideKind = facts.OverrideKind

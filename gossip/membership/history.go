@@ -3,7 +3,7 @@ package membership
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/incident"
 )
 
@@ -73,7 +73,7 @@ type Incident = incident.Record
 //
 //	Services []string // the one that the endpoint called, then the one that that called; none: no call of the endpoint's own failed
 //	Answers  uint64
-type Blame = coord.Blame
+type Blame = facts.Blame
 
 // IncidentCalls counts what became of a process's calls to an endpoint during an incident. Attempts
 // count when they end, and not at all if the caller cancelled them.
@@ -113,13 +113,13 @@ type IncidentPoint = incident.Point
 //
 //	Sent uint64 // the cluster would have sent them to this endpoint
 //	Lost uint64 // it would have refused them, and no other endpoint would have taken them
-type Missed = coord.Missed
+type Missed = facts.Missed
 
 // Spared counts attempts that the cluster would not have let go, by how they ended.
 //
 //	OK     uint64 // wrong to refuse, unless that had left room for others
 //	Failed uint64
-type Spared = coord.Spared
+type Spared = facts.Spared
 
 // ClassCounts counts calls of each class; see package retry/priority. The zero ClassCounts says that all calls were
 // critical, or that there were none.
@@ -128,4 +128,4 @@ type Spared = coord.Spared
 //	Critical      uint64
 //	SheddablePlus uint64
 //	Sheddable     uint64
-type ClassCounts = coord.ClassCounts
+type ClassCounts = facts.ClassCounts

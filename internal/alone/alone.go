@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/awake"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
@@ -24,9 +24,9 @@ const (
 	quiet    = time.Second      // without a new call until nobody is held back
 )
 
-// Cluster is the hub.Cluster of one service of a process that is alone. Make one with New.
+// Cluster is the board.Cluster of one service of a process that is alone. Make one with New.
 type Cluster struct {
-	service *hub.Service
+	service *board.Service
 	awake   atomic.Bool
 
 	mu       sync.Mutex // guards the fields below
@@ -40,13 +40,13 @@ type Cluster struct {
 
 // New returns the Cluster for a service. The audience hears what happens until Close.
 func New(service string, a Audience) *Cluster {
-	c := &Cluster{service: hub.NewService(service), reporter: newReporter(a)}
+	c := &Cluster{service: board.NewService(service), reporter: newReporter(a)}
 	c.service.Company().BeginAlone()
-	c.service.BeginWith(func(*hub.Endpoint) coord.Advice { return hub.Alone })
+	c.service.BeginWith(func(*board.Endpoint) facts.Advice { return board.Alone })
 	return c
 }
 
-// CoordService implements hub.Cluster.
+// CoordService implements board.Cluster.
 func (c *Cluster) CoordService(string) joint.Service { return c.service }
 
 // Wake must be called with each call to the service.
@@ -114,15 +114,15 @@ func (c *Cluster) step(now time.Duration) bool {
 }
 
 // publish has the advice say what the window of an endpoint does. It holds back nobody unless somebody calls.
-func publish(e *hub.Endpoint, now time.Duration, called bool) {
+func publish(e *board.Endpoint, now time.Duration, called bool) {
 	w, was := e.Window(now), e.Advice().Given()
 	dims := called && w.Through < 1
-	if !dims && was.Phi == coord.PhiFull {
+	if !dims && was.Phi == facts.PhiFull {
 		return
 	}
-	a := hub.Alone
+	a := board.Alone
 	if dims {
-		a.Phi, a.AsOf, a.Evidence = min(max(coord.PhiOf(w.Through), 1), coord.PhiFull-1), now, e.Own()
+		a.Phi, a.AsOf, a.Evidence = min(max(facts.PhiOf(w.Through), 1), facts.PhiFull-1), now, e.Own()
 	}
 	e.Publish(a)
 }
@@ -141,8 +141,8 @@ func (c *Cluster) Close() {
 func (c *Cluster) rest() {
 	c.reporter.rest()
 	for _, e := range c.service.Endpoints() {
-		if e.Advice().Given().Phi < coord.PhiFull {
-			e.Publish(hub.Alone)
+		if e.Advice().Given().Phi < facts.PhiFull {
+			e.Publish(board.Alone)
 		}
 	}
 	c.awake.Store(false)

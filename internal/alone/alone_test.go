@@ -5,9 +5,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/rank"
 	"github.com/murmuration-go/murmuration/internal/window"
 )
@@ -15,19 +15,19 @@ import (
 // run makes 100 calls a second for a time, as far as there is room for them. Each fails after a second, or succeeds after a
 // millisecond.
 func run(c *Cluster, lasts time.Duration, well bool) {
-	e := hub.Resolve(c, "").Endpoint("a")
+	e := board.Resolve(c, "").Endpoint("a")
 	for began := time.Now(); time.Since(began) < lasts; time.Sleep(10 * time.Millisecond) {
 		c.Wake()
 		a, now, spread := e.Advice(), clock.Now(), uint32(time.Since(began)/time.Millisecond*7919)
-		room, no := e.Enter(now, a, hub.Asker{Timeout: time.Second, Spread: spread})
+		room, no := e.Enter(now, a, board.Asker{Timeout: time.Second, Spread: spread})
 		if no != window.None {
 			e.Refused(rank.Critical, spread)
 			continue
 		}
 		e.Wanted(spread)
-		at, o, took := e.Send(a, time.Second, false, spread), coord.Slow, time.Second
+		at, o, took := e.Send(a, time.Second, false, spread), facts.Slow, time.Second
 		if well {
-			o, took = coord.Success, time.Millisecond
+			o, took = facts.Success, time.Millisecond
 		}
 		time.AfterFunc(took, func() {
 			at.End(o, took)
@@ -42,13 +42,13 @@ func TestTellsOfTheWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := New("svc", Audience{})
 		defer c.Close()
-		e := hub.Resolve(c, "").Endpoint("a")
+		e := board.Resolve(c, "").Endpoint("a")
 		run(c, 5*time.Second, true)
 		if a := e.Advice(); a.InForce() {
 			t.Fatalf("while all is well: %+v", a)
 		}
 		run(c, 5*time.Second, false)
-		if a := e.Advice(); a.Phi > coord.PhiFull/2 || a.Binds() || a.Source != coord.SourceLocal || a.Evidence.Steward != "" || a.Evidence.Outcomes == 0 {
+		if a := e.Advice(); a.Phi > facts.PhiFull/2 || a.Binds() || a.Source != facts.SourceLocal || a.Evidence.Steward != "" || a.Evidence.Outcomes == 0 {
 			t.Errorf("while it hangs: %+v", a)
 		}
 		run(c, 20*time.Second, true)
@@ -63,7 +63,7 @@ func TestRests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := New("svc", Audience{})
 		defer c.Close()
-		e := hub.Resolve(c, "").Endpoint("a")
+		e := board.Resolve(c, "").Endpoint("a")
 		run(c, 5*time.Second, true)
 		run(c, 5*time.Second, false)
 		if !c.awake.Load() || !e.Advice().InForce() {

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/incident"
 	"github.com/murmuration-go/murmuration/internal/watch"
 )
@@ -81,7 +81,7 @@ func (r *reporter) rest() {
 }
 
 // begin begins a tick.
-func (r *reporter) begin(s *hub.Service) {
+func (r *reporter) begin(s *board.Service) {
 	if r == nil {
 		return
 	}
@@ -97,7 +97,7 @@ func (r *reporter) begin(s *hub.Service) {
 }
 
 // track takes in the counters of an endpoint.
-func (r *reporter) track(s *hub.Service, e *hub.Endpoint, sample *coord.Sample) {
+func (r *reporter) track(s *board.Service, e *board.Endpoint, sample *facts.Sample) {
 	if r == nil {
 		return
 	}

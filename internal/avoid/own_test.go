@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 const tick = 250 * time.Millisecond
@@ -19,17 +19,17 @@ func TestOwnForgets(t *testing.T) {
 	siblings := []Sibling{{Name: "a", Calls: new(Calls)}, {Name: "b", Calls: new(Calls)}, {Name: "c", Calls: new(Calls)}}
 	bad := siblings[0].Calls
 	now := time.Hour
-	call := func(a coord.Outcome) []Change {
+	call := func(a facts.Outcome) []Change {
 		now += tick
 		for _, s := range siblings {
-			s.Calls.Add(coord.Success, time.Millisecond)
+			s.Calls.Add(facts.Success, time.Millisecond)
 		}
 		bad.Add(a, time.Millisecond)
 		return o.Step(now, siblings)
 	}
 	var began time.Duration
 	for range 100 {
-		if changes := call(coord.Failure); len(changes) > 0 {
+		if changes := call(facts.Failure); len(changes) > 0 {
 			began = now
 		}
 	}
@@ -38,10 +38,10 @@ func TestOwnForgets(t *testing.T) {
 	}
 	ended := now
 	now += 12 * time.Hour
-	if a := bad.Avoided(now); a != (coord.Avoidance{}) {
+	if a := bad.Avoided(now); a != (facts.Avoidance{}) {
 		t.Errorf("after the night: %v", a)
 	}
-	changes := call(coord.Success)
+	changes := call(facts.Success)
 	if bad.Avoid() > 0 || o.Some() {
 		t.Error("what was known is twelve hours old, and calls still go by it")
 	}
@@ -63,12 +63,12 @@ func TestOwnSparesStrained(t *testing.T) {
 			now += tick
 			for i, s := range siblings {
 				for range 8 {
-					s.Calls.Add(coord.Success, took)
+					s.Calls.Add(facts.Success, took)
 				}
 				if i == 0 {
-					s.Calls.Add(coord.Slow, time.Second)
-					s.Calls.Add(coord.Slow, time.Second)
-					s.Calls.Add(coord.Slow, time.Second)
+					s.Calls.Add(facts.Slow, time.Second)
+					s.Calls.Add(facts.Slow, time.Second)
+					s.Calls.Add(facts.Slow, time.Second)
 				}
 			}
 			o.Step(now, siblings)

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // TestPace checks what one process makes of how long its attempts take: a pod that is slower gets noticed, requests that
@@ -24,7 +24,7 @@ func TestPace(t *testing.T) {
 			for i, s := range siblings {
 				for range 10 {
 					if d := took(i); d > 0 {
-						s.Calls.Add(coord.Success, d)
+						s.Calls.Add(facts.Success, d)
 					}
 				}
 			}
@@ -86,7 +86,7 @@ func TestPart(t *testing.T) {
 					n, took = tc.got, tc.took
 				}
 				for range n {
-					s.Calls.Add(coord.Success, took)
+					s.Calls.Add(facts.Success, took)
 				}
 			}
 			o.Step(now, siblings)
@@ -105,7 +105,7 @@ func TestPaceWhenNoTimePasses(t *testing.T) {
 	var o Own
 	siblings := []Sibling{{Name: "a", Calls: new(Calls), Weight: 1}, {Name: "b", Calls: new(Calls), Weight: 1}}
 	for i, s := range siblings {
-		s.Calls.Add(coord.Success, time.Duration(i+1)*10*time.Millisecond)
+		s.Calls.Add(facts.Success, time.Duration(i+1)*10*time.Millisecond)
 	}
 	o.Step(time.Hour, siblings)
 	before := siblings[1].Calls.Pace()

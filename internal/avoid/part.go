@@ -4,7 +4,7 @@ import (
 	"math"
 	"sync/atomic"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // The constants of part.
@@ -17,7 +17,7 @@ const (
 // part is how much of its part of this process's attempts an endpoint gets, for people to read.
 type part struct {
 	got float64       // attempts lately
-	is  atomic.Uint64 // a coord.Part
+	is  atomic.Uint64 // a facts.Part
 }
 
 // count adds what an endpoint has got in dt seconds.
@@ -46,9 +46,9 @@ func share(siblings []Sibling) {
 }
 
 // Part returns how much of its part of the attempts of this process the endpoint gets. On a nil Calls it returns 0.
-func (c *Calls) Part() coord.Part {
+func (c *Calls) Part() facts.Part {
 	if c == nil {
 		return 0
 	}
-	return coord.Part(math.Float64frombits(c.part.is.Load()))
+	return facts.Part(math.Float64frombits(c.part.is.Load()))
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/avoid"
 	"github.com/murmuration-go/murmuration/internal/avoid/relief"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // TestSlowerPodIsRelieved checks that a pod which cannot take its part of the calls gets what it can, and is
@@ -32,7 +32,7 @@ func TestSlowerPodIsRelieved(t *testing.T) {
 	}
 	f.pods[3] = pod{}
 	f.run(30 * time.Second)
-	if r := f.t.Relief(name(3)); r > coord.ShareOf(.1) {
+	if r := f.t.Relief(name(3)); r > facts.ShareOf(.1) {
 		t.Errorf("half a minute after it is well again, it leaves %.2f of its calls to others", r.Float())
 	}
 }

@@ -24,11 +24,11 @@ const (
 	longest   = 200 // bytes of an answer's word
 )
 
-// Call is a call to a service that has failed. Below is what the answer said, or "".
-type Call struct{ Service, Below string }
+// Cause is a call to a service that has failed. Below is what the answer said, or "".
+type Cause struct{ Service, Below string }
 
 // Say returns the word for an answer that failed after these calls had, or "" if there is nothing to say.
-func Say(calls []Call) string {
+func Say(calls []Cause) string {
 	var said []string
 	size := 0
 	for _, c := range calls {

@@ -10,23 +10,23 @@ import (
 func TestSay(t *testing.T) {
 	long := strings.Repeat("ü", 32) // 192 bytes on the way
 	for _, tc := range []struct {
-		calls    []Call
+		calls    []Cause
 		word     string
 		sentence string
 	}{
 		{nil, "", ""},
-		{[]Call{{"payments", ""}}, "payments", "its call to payments failed"},
-		{[]Call{{"payments", Own}}, "payments", "its call to payments failed"},
-		{[]Call{{"payments", "ledger"}}, "payments ledger", "its call to payments failed, and that of payments to ledger failed"},
-		{[]Call{{"payments", "a b c"}}, "payments a b c", "its call to payments failed, and that of payments to a failed, and that of a to b failed, and that of b to c failed"},
-		{[]Call{{"payments", "a b c d"}}, "payments a b c", "its call to payments failed, and that of payments to a failed, and that of a to b failed, and that of b to c failed"},
-		{[]Call{{"payments", "ledger, fx"}}, "payments ledger, payments fx", "its call to payments failed, and that of payments to ledger failed, and its call to payments failed, and that of payments to fx failed"},
-		{[]Call{{"stock", ""}, {"payments", ""}, {"mail", ""}}, "stock, payments", "its call to stock failed, and its call to payments failed"},
-		{[]Call{{"a, b *c", ""}}, "a%2C+b+%2Ac", "its call to a, b *c failed"},
-		{[]Call{{"*", ""}}, "%2A", "its call to * failed"},
-		{[]Call{{"bad\nname", ""}, {"payments", ""}}, "payments", "its call to payments failed"},
-		{[]Call{{long, "ledger+book"}, {"payments", ""}}, strings.Repeat("%C3%BC", 32), "its call to " + long + " failed"},
-		{[]Call{{long + long, ""}}, "", ""},
+		{[]Cause{{"payments", ""}}, "payments", "its call to payments failed"},
+		{[]Cause{{"payments", Own}}, "payments", "its call to payments failed"},
+		{[]Cause{{"payments", "ledger"}}, "payments ledger", "its call to payments failed, and that of payments to ledger failed"},
+		{[]Cause{{"payments", "a b c"}}, "payments a b c", "its call to payments failed, and that of payments to a failed, and that of a to b failed, and that of b to c failed"},
+		{[]Cause{{"payments", "a b c d"}}, "payments a b c", "its call to payments failed, and that of payments to a failed, and that of a to b failed, and that of b to c failed"},
+		{[]Cause{{"payments", "ledger, fx"}}, "payments ledger, payments fx", "its call to payments failed, and that of payments to ledger failed, and its call to payments failed, and that of payments to fx failed"},
+		{[]Cause{{"stock", ""}, {"payments", ""}, {"mail", ""}}, "stock, payments", "its call to stock failed, and its call to payments failed"},
+		{[]Cause{{"a, b *c", ""}}, "a%2C+b+%2Ac", "its call to a, b *c failed"},
+		{[]Cause{{"*", ""}}, "%2A", "its call to * failed"},
+		{[]Cause{{"bad\nname", ""}, {"payments", ""}}, "payments", "its call to payments failed"},
+		{[]Cause{{long, "ledger+book"}, {"payments", ""}}, strings.Repeat("%C3%BC", 32), "its call to " + long + " failed"},
+		{[]Cause{{long + long, ""}}, "", ""},
 	} {
 		word := Say(tc.calls)
 		if word != tc.word || Sentence(word) != tc.sentence {
@@ -54,9 +54,9 @@ func TestEachTierAddsItsWord(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		word := ""
 		for range rapid.IntRange(1, 8).Draw(t, "tiers") {
-			calls := []Call{{rapid.StringN(1, 64, 64).Draw(t, "service"), word}}
+			calls := []Cause{{rapid.StringN(1, 64, 64).Draw(t, "service"), word}}
 			if rapid.Bool().Draw(t, "two") {
-				calls = append(calls, Call{rapid.StringN(1, 64, 64).Draw(t, "other"), ""})
+				calls = append(calls, Cause{rapid.StringN(1, 64, 64).Draw(t, "other"), ""})
 			}
 			word = Say(calls)
 			if word != "" && Read([]string{word}) != word {

@@ -3,15 +3,15 @@
 package clustertest
 
 import (
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
-// Cluster is a hub.Cluster with a single service, whose advice the test publishes itself.
-type Cluster struct{ Service *hub.Service }
+// Cluster is a board.Cluster with a single service, whose advice the test publishes itself.
+type Cluster struct{ Service *board.Service }
 
 // Of returns a Cluster with the given service.
-func Of(s *hub.Service) Cluster { return Cluster{s} }
+func Of(s *board.Service) Cluster { return Cluster{s} }
 
 // CoordService returns the service of the Cluster for every name.
 func (c Cluster) CoordService(string) joint.Service { return c.Service }

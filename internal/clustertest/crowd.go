@@ -3,22 +3,22 @@ package clustertest
 import (
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // Crowd fills the window of this process for an endpoint whose callers wait so long, so that there is no room for another call.
-func Crowd(e *hub.Endpoint, timeout time.Duration) {
-	now, as := clock.Now(), hub.Asker{Timeout: timeout}
+func Crowd(e *board.Endpoint, timeout time.Duration) {
+	now, as := clock.Now(), board.Asker{Timeout: timeout}
 	for range 120 { // few calls would be no load
 		now += time.Millisecond
 		sent, _ := e.Enter(now, e.Advice(), as)
-		e.Over(now, sent, coord.Success, time.Millisecond, timeout)
+		e.Over(now, sent, facts.Success, time.Millisecond, timeout)
 	}
 	for _, took := range []time.Duration{time.Millisecond, timeout / 10 * 9} { // the second one is late
 		sent, _ := e.Enter(now, e.Advice(), as)
-		e.Over(now, sent, coord.Success, took, timeout)
+		e.Over(now, sent, facts.Success, took, timeout)
 	}
 	for e.HasRoom(now, e.Advice(), as) {
 		_, _ = e.Enter(now, e.Advice(), as)

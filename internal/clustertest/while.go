@@ -1,13 +1,13 @@
 package clustertest
 
 import (
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // While calls look while the given advice, by endpoint, is in force. If the member has published
 // advice of its own in the meantime, While puts the given advice in force again and repeats the call.
-func While(s *hub.Service, all map[string]coord.Advice, look func()) {
+func While(s *board.Service, all map[string]facts.Advice, look func()) {
 	for held := false; !held; {
 		for endpoint, a := range all {
 			s.Endpoint(endpoint).Publish(a)

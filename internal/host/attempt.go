@@ -7,12 +7,12 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/awake"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/incoming"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/rank"
-	"github.com/murmuration-go/murmuration/internal/served"
 	"github.com/murmuration-go/murmuration/internal/window"
 )
 
@@ -24,7 +24,7 @@ import (
 // attempts need stands behind a condition.
 type Attempt struct {
 	// What a group has it hold until it ends. Either may be nil.
-	Calls *hub.Calls
+	Calls *board.Calls
 	Own   *attempts.Context
 
 	Queued bool // its call was refused before, and has been counted then
@@ -34,16 +34,16 @@ type Attempt struct {
 	// End sets these.
 	Took    time.Duration // without what the endpoint has waited for others
 	Ended   time.Duration
-	Outcome coord.Outcome
+	Outcome facts.Outcome
 
 	probe  bool
 	marks  bool // its context may have something to say; see Context
 	over   bool // it has been counted
 	record *Record
 	terms  *attempts.Terms
-	advice *coord.Advice // under which it was sent
+	advice *facts.Advice // under which it was sent
 	pass   Pass          // nil if the state machine has no say
-	counts hub.Attempt
+	counts board.Attempt
 	wait   Wait
 	room   window.Sent
 }
@@ -59,7 +59,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	if at.record, at.terms, at.advice = r, t, a; n == 1 {
 		class = t.Priority.Class
 	}
-	if n != 1 || !a.Told && a.Phi < coord.PhiFull {
+	if n != 1 || !a.Told && a.Phi < facts.PhiFull {
 		if refusal = at.admit(n, class); refusal != nil && t.Request() == nil { // then nobody asks how long it might have taken
 			return at.refused(ctx, refusal)
 		}
@@ -127,7 +127,7 @@ func (w *Wait) telling() time.Duration {
 func (at *Attempt) admit(n int, class rank.Class) error {
 	r, a := at.record, at.advice
 	switch {
-	case n == 0 && a.Mode != joint.RetryNone && (a.Told || a.Phi == coord.PhiFull):
+	case n == 0 && a.Mode != joint.RetryNone && (a.Told || a.Phi == facts.PhiFull):
 		return nil // a diverted attempt is no retry, so it may go even if an operator has turned retries off
 	case n != 1 && a.Retries():
 		return nil
@@ -148,7 +148,7 @@ func (at *Attempt) admit(n int, class rank.Class) error {
 // findRoom counts the attempt in the window of this process, or returns the refusal if there is no room for it.
 func (at *Attempt) findRoom(n int) error {
 	r, now := at.record, at.Start
-	as := hub.Asker{Turn: at.terms.Turn(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Only: r.Lone.Load(), Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Unsaid: at.wait.Unsaid, Spread: Spread(now)}
+	as := board.Asker{Turn: at.terms.Turn(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Only: r.OnlyOne.Load(), Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Unsaid: at.wait.Unsaid, Spread: Spread(now)}
 	if n <= 1 {
 		as.Class = at.terms.Priority.Class
 	}
@@ -217,23 +217,23 @@ func (at *Attempt) End(ctx context.Context, err error) {
 	}
 	took := t.Stopwatch.Took(at.Start, clock.Now())
 	now, stood := at.Start+took, false
-	if took >= served.Long {
+	if took >= incoming.Long {
 		lost := awake.Lost(took)
-		if took -= lost; took >= served.Long {
+		if took -= lost; took >= incoming.Long {
 			t.Request().Waited(at.Start, now)
 		}
 		stood = lost > took
 	}
-	o := coord.Success
+	o := facts.Success
 	if err != nil || r.Classifies || r.Unreached() {
-		e := Ending{Err: err, Took: took, Stood: stood, Wait: at.wait, Thr: at.advice.Thr, Request: t.Request()}
+		e := Ending{Err: err, Took: took, Stood: stood, Wait: at.wait, SlowFrom: at.advice.SlowFrom, Request: t.Request()}
 		if err != nil {
 			e.seeCaller(ctx, t)
 		}
-		if o = r.Judge(e); untimed && o != coord.Success && o != coord.Neutral && at.wait.Unsaid && !at.wait.Cancelled {
-			r.missed(now, took, e.Ended, o == coord.Slow)
+		if o = r.Judge(e); untimed && o != facts.Success && o != facts.Neutral && at.wait.Unsaid && !at.wait.Cancelled {
+			r.missed(now, took, e.Ended, o == facts.Slow)
 		}
-		if most := at.wait.Patience; o == coord.Failure && (most == 0 || took < most-most/4) && attempts.CutOff(err) { // not for a deadline that was passed on
+		if most := at.wait.Patience; o == facts.Failure && (most == 0 || took < most-most/4) && attempts.CutOff(err) { // not for a deadline that was passed on
 			r.Shared.CutOff(now, took)
 		}
 	} else if request := t.Request(); request != nil {
@@ -244,7 +244,7 @@ func (at *Attempt) End(ctx context.Context, err error) {
 		at.Took = max(took-below, 0)
 	}
 	at.count(err)
-	if o == coord.Success {
+	if o == facts.Success {
 		r.GivenUp.Succeeded(now)
 		if !r.Latency.Warm() || Spread(at.Start)&15 == 0 {
 			at.learn(ctx, took)
@@ -260,7 +260,7 @@ func (at *Attempt) Abandon() {
 	at.release()
 	now := clock.Now()
 	at.record.Reached(true)
-	at.Outcome, at.Took, at.Ended = coord.Failure, now-at.Start, now
+	at.Outcome, at.Took, at.Ended = facts.Failure, now-at.Start, now
 	at.count(nil)
 }
 

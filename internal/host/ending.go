@@ -6,17 +6,17 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/served"
+	"github.com/murmuration-go/murmuration/internal/incoming"
 )
 
 // Ending is how an attempt has ended, for its breaker to judge.
 type Ending struct {
-	Err     error
-	Took    time.Duration
-	Stood   bool            // this process has mostly stood still meanwhile, so that no answer could have reached it
-	Wait    Wait            // how long it might have gone on
-	Thr     time.Duration   // of the advice under which it was sent
-	Request *served.Request // for which it was made, or nil
+	Err      error
+	Took     time.Duration
+	Stood    bool              // this process has mostly stood still meanwhile, so that no answer could have reached it
+	Wait     Wait              // how long it might have gone on
+	SlowFrom time.Duration     // of the advice under which it was sent
+	Request  *incoming.Request // for which it was made, or nil
 
 	// The rest is about the caller, and false if the attempt has succeeded.
 	Ended     bool // its context has ended
@@ -44,7 +44,7 @@ func (e *Ending) seeCaller(ctx context.Context, t *attempts.Terms) {
 	until, limited := ctx.Deadline()
 	if limited && !e.Left {
 		left := time.Until(until)
-		e.Left = left <= served.Margin(left+e.Took)+time.Millisecond // the time is told in milliseconds
+		e.Left = left <= incoming.Margin(left+e.Took)+time.Millisecond // the time is told in milliseconds
 	}
 	if e.Left {
 		e.HungUp = e.Cancelled || limited && t.ByClient(until)

@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/incoming"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/quantile"
 	"github.com/murmuration-go/murmuration/internal/rank"
-	"github.com/murmuration-go/murmuration/internal/served"
 	"github.com/murmuration-go/murmuration/internal/window"
 )
 
@@ -23,19 +23,19 @@ import (
 // A group makes the Record itself, and gives it to breaker.New as the Cluster. So the breaker shares the group's hold on the
 // service, and takes no further room in the cluster.
 type Record struct {
-	Service *hub.Service // of the group; nil outside of one
+	Service *board.Service // of the group; nil outside of one
 
 	// As the breaker is configured.
 	Owner      string        // the name of what the endpoint belongs to
 	Timeout    time.Duration // of attempts
 	Classifies bool          // even a success has to be judged
 
-	Shared *hub.Endpoint // what all users in this process count, and the advice; nil: local only
-	User   *hub.User     // tells them what only this one knows
+	Shared *board.Endpoint // what all users in this process count, and the advice; nil: local only
+	User   *board.User     // tells them what only this one knows
 	Breaker
 
-	Lone    atomic.Bool // no other endpoint could take its calls, and the user leaves it to the breaker how long it stays open
-	Streak  coord.Streak
+	OnlyOne atomic.Bool // no other endpoint could take its calls, and the user leaves it to the breaker how long it stays open
+	Streak  facts.Streak
 	Latency quantile.Median // of the attempts that succeed
 	GivenUp GivenUp
 	Losses  Losses
@@ -49,21 +49,21 @@ type Record struct {
 
 // Breaker is what only the state machine of a breaker can say or do.
 type Breaker interface {
-	hub.Own
+	board.Own
 
 	// Enter asks it to let an attempt through, and says whether that is the probe. The Pass is nil if it has no say.
-	Enter(a *coord.Advice, t *attempts.Terms, now time.Duration) (p Pass, probe bool, refusal error)
+	Enter(a *facts.Advice, t *attempts.Terms, now time.Duration) (p Pass, probe bool, refusal error)
 
 	// Judge returns the outcome of an attempt, and passes on what else its error says.
-	Judge(Ending) coord.Outcome
+	Judge(Ending) facts.Outcome
 
 	// Dimmed returns the refusal of an attempt by advice, and Crowded that of one for which the window has no room.
-	Dimmed(a *coord.Advice, c rank.Class, retry bool) error
+	Dimmed(a *facts.Advice, c rank.Class, retry bool) error
 	Crowded(now time.Duration, surge, retry bool) error
 
 	// Refused tells of a refusal: the hook, and the request that is being served, if there is one. timeout is how long the attempt
 	// might have taken.
-	Refused(ctx context.Context, refusal error, r *served.Request, timeout time.Duration)
+	Refused(ctx context.Context, refusal error, r *incoming.Request, timeout time.Duration)
 
 	// Accepts reports whether it lets diverted attempts through.
 	Accepts() bool
@@ -83,27 +83,27 @@ type Breaker interface {
 // Pass is the permission of a state machine for an attempt.
 type Pass interface {
 	// End tells how the attempt has ended, once the window has been told.
-	End(o coord.Outcome, err error, start, now time.Duration)
+	End(o facts.Outcome, err error, start, now time.Duration)
 }
 
-// CoordService implements hub.Cluster.
+// CoordService implements board.Cluster.
 func (r *Record) CoordService(string) joint.Service { return r.Service }
 
 // Open begins the record of a breaker. shared may be nil.
-func (r *Record) Open(shared *hub.Endpoint, b Breaker) {
+func (r *Record) Open(shared *board.Endpoint, b Breaker) {
 	r.Shared, r.Breaker = shared, b
 	r.User = shared.Join(b)
 }
 
 // Advice returns the advice in force.
-func (r *Record) Advice() *coord.Advice { return r.Shared.Advice() }
+func (r *Record) Advice() *facts.Advice { return r.Shared.Advice() }
 
 // Window returns the state of this process's window.
 func (r *Record) Window() window.State { return r.Shared.Window(clock.Now()) }
 
 // HasRoom reports whether this process may have one more call, or retry, under way.
 func (r *Record) HasRoom(retry bool) bool {
-	return r.Shared.HasRoom(clock.Now(), r.Advice(), hub.Asker{Retry: retry})
+	return r.Shared.HasRoom(clock.Now(), r.Advice(), board.Asker{Retry: retry})
 }
 
 // Takes reports whether there is room for an attempt that failed or was refused at another endpoint, the caller's home. It counts

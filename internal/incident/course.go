@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 const (
@@ -31,7 +31,7 @@ type part struct {
 
 // partOf returns what has happened between two readings of the counters. The endpoint got the attempts
 // that the cluster would have spared it, but the Totals do not include them.
-func partOf(took time.Duration, phi coord.Phi, was, is *Counters) part {
+func partOf(took time.Duration, phi facts.Phi, was, is *Counters) part {
 	failed := func(c *Counters) uint64 { return c.FailSlow + c.FailFast + c.WouldRefuse.Failed + c.WouldHold.Failed }
 	ok := func(c *Counters) uint64 { return c.OK + c.WouldRefuse.OK + c.WouldHold.OK }
 	spared := func(c *Counters) uint64 { return total(c.WouldRefuse) + total(c.WouldHold) }

@@ -6,7 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // TestTrackerProperties checks, whatever comes, that the records' counts are the differences of the
@@ -23,12 +23,12 @@ func TestTrackerProperties(t *testing.T) {
 		read := []reading{{at: now}}
 		tracker := New(now, Counters{})
 		var records []*Record
-		s := Seen{Advice: &coord.Advice{Phi: coord.PhiFull}, Breaker: "closed"}
+		s := Seen{Advice: &facts.Advice{Phi: facts.PhiFull}, Breaker: "closed"}
 		few := rapid.Uint64Range(0, 20)
 		for range rapid.IntRange(1, 200).Draw(t, "ticks") {
 			if rapid.IntRange(0, 9).Draw(t, "change") == 0 {
-				s.Advice = &coord.Advice{
-					Phi: rapid.SampledFrom([]coord.Phi{0, 100, coord.PhiFull / 2, coord.PhiFull, coord.PhiFull}).Draw(t, "phi"),
+				s.Advice = &facts.Advice{
+					Phi: rapid.SampledFrom([]facts.Phi{0, 100, facts.PhiFull / 2, facts.PhiFull, facts.PhiFull}).Draw(t, "phi"),
 				}
 				s.Breaker = rapid.SampledFrom([]string{"closed", "closed", "open"}).Draw(t, "breaker")
 				s.Avoided.Share = rapid.SampledFrom([]float64{0, 0, .9}).Draw(t, "avoided")
@@ -42,7 +42,7 @@ func TestTrackerProperties(t *testing.T) {
 			} {
 				*n += calls * uint64(i%4)
 			}
-			read = append(read, reading{now, s.Advice.Phi < coord.PhiFull || s.Breaker == "open" || s.Avoided.Share > 0, *c})
+			read = append(read, reading{now, s.Advice.Phi < facts.PhiFull || s.Breaker == "open" || s.Avoided.Share > 0, *c})
 			if r := tracker.Tick(now, &s); r != nil {
 				records = append(records, r)
 			}
@@ -88,8 +88,8 @@ func check(t *rapid.T, r *Record, from, till time.Time, was, is *Counters) {
 	if !r.Began.Equal(from) || !r.Ended.Equal(till) {
 		t.Errorf("from %v to %v, want from %v to %v", r.Began, r.Ended, from, till)
 	}
-	hold := coord.Spared{OK: is.WouldHold.OK - was.WouldHold.OK, Failed: is.WouldHold.Failed - was.WouldHold.Failed}
-	refuse := coord.Spared{OK: is.WouldRefuse.OK - was.WouldRefuse.OK, Failed: is.WouldRefuse.Failed - was.WouldRefuse.Failed}
+	hold := facts.Spared{OK: is.WouldHold.OK - was.WouldHold.OK, Failed: is.WouldHold.Failed - was.WouldHold.Failed}
+	refuse := facts.Spared{OK: is.WouldRefuse.OK - was.WouldRefuse.OK, Failed: is.WouldRefuse.Failed - was.WouldRefuse.Failed}
 	failed := is.FailSlow + is.FailFast - was.FailSlow - was.FailFast + hold.Failed + refuse.Failed
 	want := Calls{
 		Wanted: is.Demand - was.Demand, Attempts: is.OK - was.OK + hold.OK + refuse.OK + failed, Failed: failed,
@@ -125,12 +125,12 @@ func TestPartsProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now := start
 		tracker := New(now, Counters{})
-		s := Seen{Advice: &coord.Advice{Phi: coord.PhiFull}, Breaker: "closed"}
+		s := Seen{Advice: &facts.Advice{Phi: facts.PhiFull}, Breaker: "closed"}
 		var records []*Record
 		for range rapid.IntRange(1, 200).Draw(t, "ticks") {
 			if rapid.IntRange(0, 5).Draw(t, "change") == 0 {
 				s.Shadow = rapid.Bool().Draw(t, "shadow")
-				s.Advice = &coord.Advice{Phi: rapid.SampledFrom([]coord.Phi{0, coord.PhiFull}).Draw(t, "phi")}
+				s.Advice = &facts.Advice{Phi: rapid.SampledFrom([]facts.Phi{0, facts.PhiFull}).Draw(t, "phi")}
 			}
 			now = now.Add(time.Duration(rapid.SampledFrom([]int{250, 250, 3000, 10000}).Draw(t, "ms")) * time.Millisecond)
 			s.Demand += 3

@@ -8,7 +8,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
@@ -35,9 +35,9 @@ type Record struct {
 	Ended  time.Time `json:"ended"`           // when nothing did any more
 	Cut    bool      `json:"cut"`             // it was not over when the process stopped using the endpoint or the cluster
 
-	FoundBy  coord.Source   `json:"found_by"`           // who restricted it first; local is the process itself
+	FoundBy  facts.Source   `json:"found_by"`           // who restricted it first; local is the process itself
 	Decided  time.Time      `json:"decided,omitzero"`   // when the cluster or an operator first did; zero if neither has
-	Evidence coord.Evidence `json:"evidence,omitzero"`  // for the first decision to dim or avoid it or to limit retries, or else for the own breaker's
+	Evidence facts.Evidence `json:"evidence,omitzero"`  // for the first decision to dim or avoid it or to limit retries, or else for the own breaker's
 	Override string         `json:"override,omitempty"` // the last operator's order, in words
 
 	LowestPhi   float64       `json:"lowest_phi"`   // smallest fraction of first tries that could go, the own breaker aside
@@ -47,9 +47,9 @@ type Record struct {
 	BreakerOpen time.Duration `json:"breaker_open"` // for how long the process's own breaker was not closed
 
 	Avoided time.Duration `json:"avoided,omitzero"` // for how long first attempts avoided it, because others that are as near did much better
-	Fault   coord.Fault   `json:"fault,omitzero"`   // what was wrong with it then
+	Fault   facts.Fault   `json:"fault,omitzero"`   // what was wrong with it then
 
-	Because  []coord.Blame `json:"because,omitempty"` // what failed answers said about whose call failed, the most frequent first, four at most
+	Because  []facts.Blame `json:"because,omitempty"` // what failed answers said about whose call failed, the most frequent first, four at most
 	Calls    Calls         `json:"calls"`
 	Would    Would         `json:"would,omitzero"`
 	Borrowed float64       `json:"borrowed"`         // tokens for retries, for the whole service
@@ -83,17 +83,17 @@ type Calls struct {
 	Denied    uint64 `json:"denied"`     // retries that were not made, because the budget had no token
 	Diverted  uint64 `json:"diverted"`   // calls that made their last attempt at another endpoint
 
-	ByClass coord.ClassCounts `json:"by_class,omitzero"` // of the others of Refused; zero if all of these were critical
+	ByClass facts.ClassCounts `json:"by_class,omitzero"` // of the others of Refused; zero if all of these were critical
 }
 
 // Would counts what would have become of calls that were made in shadow mode.
 type Would struct {
-	Refuse coord.Spared `json:"refuse"`        // first tries
-	Hold   coord.Spared `json:"hold"`          // retries
+	Refuse facts.Spared `json:"refuse"`        // first tries
+	Hold   facts.Spared `json:"hold"`          // retries
 	Divert uint64       `json:"divert"`        // of the calls in Refuse, those that another endpoint would have taken
-	Miss   coord.Missed `json:"miss,omitzero"` // first tries that the process itself sent to another endpoint
+	Miss   facts.Missed `json:"miss,omitzero"` // first tries that the process itself sent to another endpoint
 
-	ByClass coord.ClassCounts `json:"by_class,omitzero"` // of Refuse; zero if all were critical
+	ByClass facts.ClassCounts `json:"by_class,omitzero"` // of Refuse; zero if all were critical
 }
 
 // Point is a part of the course of an incident: the time since the point before it.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
@@ -15,19 +15,19 @@ const Calm = 10 * time.Second
 
 // Counters are cumulative numbers about one endpoint. They only grow.
 type Counters struct {
-	coord.Totals
-	coord.Tally
+	facts.Totals
+	facts.Tally
 	Denied   uint64  // retries that the budget did not pay for
 	Borrowed float64 // tokens, for the whole service
 }
 
 // Seen is what a member sees of an endpoint at one moment.
 type Seen struct {
-	Advice  *coord.Advice // what the cluster and operators advise, whether or not the process follows it
+	Advice  *facts.Advice // what the cluster and operators advise, whether or not the process follows it
 	Shadow  bool          // it does not
 	Itself  bool          // the process holds back calls by itself
 	Breaker string        // the state of the process's own breaker
-	Avoided coord.Avoidance
+	Avoided facts.Avoidance
 	Counters
 }
 
@@ -35,21 +35,21 @@ type Seen struct {
 // a record would tell. Such an endpoint needs no Tracker.
 func (s *Seen) Quiet() bool {
 	_, restricted := s.by(true)
-	return !restricted && s.Tally == coord.Tally{} && s.Denied == 0
+	return !restricted && s.Tally == facts.Tally{} && s.Denied == 0
 }
 
 // by returns who restricts the endpoint, if anybody does. called says that somebody has called it
 // lately: a breaker that nobody calls stays half-open for ever and restricts nobody.
-func (s *Seen) by(called bool) (who coord.Source, restricted bool) {
+func (s *Seen) by(called bool) (who facts.Source, restricted bool) {
 	switch a := s.Advice; {
-	case a.Phi < coord.PhiFull || a.Mode != joint.RetryAll:
+	case a.Phi < facts.PhiFull || a.Mode != joint.RetryAll:
 		return a.Source, true
 	case a.RetriesOff != nil:
-		return coord.SourceOperator, true
+		return facts.SourceOperator, true
 	case s.Avoided.Share > 0:
 		return s.Avoided.Source, true
 	}
-	return coord.SourceLocal, s.Itself || s.Breaker == "open" || s.Breaker == "half-open" && called
+	return facts.SourceLocal, s.Itself || s.Breaker == "open" || s.Breaker == "half-open" && called
 }
 
 // Tracker makes the records of one endpoint. It looks at the endpoint once every interval, such as a
@@ -63,12 +63,12 @@ type Tracker struct {
 // run is an incident for which there is no record yet.
 type run struct {
 	record Record
-	lowest coord.Phi
+	lowest facts.Phi
 	lowAt  time.Time // when it was last that low
 	fullAt time.Time // when phi was first full after that; zero if it was not
-	order  *coord.Override
-	begun  *coord.Beginning // what Evidence is from; nil if that is from elsewhere
-	avoids coord.Evidence   // why first attempts began to avoid it, if the cluster has decided that
+	order  *facts.Override
+	begun  *facts.Beginning // what Evidence is from; nil if that is from elsewhere
+	avoids facts.Evidence   // why first attempts began to avoid it, if the cluster has decided that
 	from   Counters         // when it began
 	course course
 
@@ -106,7 +106,7 @@ func (t *Tracker) Tick(now time.Time, s *Seen) (over *Record) {
 		over = t.part()
 	}
 	if restricted && t.run == nil {
-		t.run = &run{record: Record{Version: Version, Began: t.at, FoundBy: who, Shadow: s.Shadow}, lowest: coord.PhiFull, from: t.last}
+		t.run = &run{record: Record{Version: Version, Began: t.at, FoundBy: who, Shadow: s.Shadow}, lowest: facts.PhiFull, from: t.last}
 	}
 	if x := t.run; x != nil {
 		x.course.add(partOf(took, s.Advice.Phi, &t.last, &s.Counters))
@@ -150,13 +150,13 @@ func (t *Tracker) Close() *Record {
 }
 
 // note takes in what is seen at the end of an interval.
-func (x *run) note(was, now time.Time, who coord.Source, s *Seen) {
+func (x *run) note(was, now time.Time, who facts.Source, s *Seen) {
 	r, a, took := &x.record, s.Advice, now.Sub(was)
 	r.Retries = max(r.Retries, a.RetryMode())
-	if who != coord.SourceLocal && r.Decided.IsZero() {
+	if who != facts.SourceLocal && r.Decided.IsZero() {
 		r.Decided = was
 	}
-	if a.InForce() && who != coord.SourceOperator {
+	if a.InForce() && who != facts.SourceOperator {
 		x.began(a)
 	}
 	if s.Breaker != "closed" {
@@ -175,7 +175,7 @@ func (x *run) note(was, now time.Time, who coord.Source, s *Seen) {
 		x.order = a.RetriesOff
 	}
 	switch {
-	case a.Phi == coord.PhiFull:
+	case a.Phi == facts.PhiFull:
 		if x.fullAt.IsZero() {
 			x.fullAt = now
 		}
@@ -187,17 +187,17 @@ func (x *run) note(was, now time.Time, who coord.Source, s *Seen) {
 }
 
 // low reports whether phi is about as low as it has been. What the probes amount to changes with the load.
-func low(phi, lowest coord.Phi) bool {
+func low(phi, lowest facts.Phi) bool {
 	l := lowest.Float()
 	return phi.Float() <= min(1.5*l, l+.05)
 }
 
 // began notes on what evidence the endpoint was first restricted, which may still grow.
-func (x *run) began(a *coord.Advice) {
+func (x *run) began(a *facts.Advice) {
 	switch r := &x.record; {
-	case a.Begun != nil && (x.begun == nil && r.Evidence == (coord.Evidence{}) || x.begun != nil && x.begun.At == a.Begun.At):
+	case a.Begun != nil && (x.begun == nil && r.Evidence == (facts.Evidence{}) || x.begun != nil && x.begun.At == a.Begun.At):
 		x.begun, r.Evidence = a.Begun, a.Begun.Evidence
-	case r.Evidence == (coord.Evidence{}):
+	case r.Evidence == (facts.Evidence{}):
 		r.Evidence = a.Evidence
 	}
 }
@@ -220,7 +220,7 @@ func (x *run) end() *Record {
 	if !x.lowAt.IsZero() && !x.fullAt.IsZero() {
 		r.Recovery = x.fullAt.Sub(x.lowAt).Round(unit)
 	}
-	if r.Dimmed == 0 && x.avoids != (coord.Evidence{}) { // the few attempts that it still gets are evidence of little
+	if r.Dimmed == 0 && x.avoids != (facts.Evidence{}) { // the few attempts that it still gets are evidence of little
 		r.Evidence = x.avoids
 	}
 	r.Dimmed, r.BreakerOpen, r.Avoided = r.Dimmed.Round(unit), r.BreakerOpen.Round(unit), r.Avoided.Round(unit)
@@ -235,7 +235,7 @@ func (x *run) end() *Record {
 	r.Would = Would{
 		Refuse: since(till.WouldRefuse, from.WouldRefuse), Hold: since(till.WouldHold, from.WouldHold),
 		Divert:  till.WouldDivert - from.WouldDivert,
-		Miss:    coord.Missed{Sent: till.WouldMiss.Sent - from.WouldMiss.Sent, Lost: till.WouldMiss.Lost - from.WouldMiss.Lost},
+		Miss:    facts.Missed{Sent: till.WouldMiss.Sent - from.WouldMiss.Sent, Lost: till.WouldMiss.Lost - from.WouldMiss.Lost},
 		ByClass: till.WouldByClass.Since(from.WouldByClass, total(till.WouldRefuse)-total(from.WouldRefuse)),
 	}
 	r.Shadow = r.Shadow || r.Would != Would{} // it may have been in shadow mode between two ticks only
@@ -244,10 +244,10 @@ func (x *run) end() *Record {
 	return &r
 }
 
-func total(s coord.Spared) uint64 { return s.OK + s.Failed }
+func total(s facts.Spared) uint64 { return s.OK + s.Failed }
 
-func since(now, was coord.Spared) coord.Spared {
-	return coord.Spared{OK: now.OK - was.OK, Failed: now.Failed - was.Failed}
+func since(now, was facts.Spared) facts.Spared {
+	return facts.Spared{OK: now.OK - was.OK, Failed: now.Failed - was.Failed}
 }
 
 // brief rounds x to three digits, to keep records short.

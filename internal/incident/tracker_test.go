@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
@@ -32,7 +32,7 @@ func newStage() *stage {
 }
 
 // play lets time pass in ticks. What is advised holds for all of it.
-func (s *stage) play(d time.Duration, a coord.Advice, each func(*Counters)) {
+func (s *stage) play(d time.Duration, a facts.Advice, each func(*Counters)) {
 	s.seen.Advice = &a
 	for end := s.now.Add(d); s.now.Before(end); {
 		s.now = s.now.Add(tick)
@@ -49,15 +49,15 @@ func fails(c *Counters)  { c.FailSlow += 10 }
 func dimmed(c *Counters) { c.Refused += 9; c.FailSlow++; c.Held++ }
 
 var (
-	full    = coord.Advice{Phi: coord.PhiFull}
-	tenth   = coord.Advice{Phi: coord.PhiOf(.1), Mode: joint.RetryNone, Source: coord.SourceCluster, Evidence: coord.Evidence{Steward: "a", Failures: 41}}
-	half    = coord.Advice{Phi: coord.PhiOf(.5), Mode: joint.RetryNone, Source: coord.SourceCluster, Evidence: coord.Evidence{Steward: "b"}}
-	noLoans = coord.Advice{Phi: coord.PhiFull, Mode: joint.RetryRatio, Source: coord.SourceCluster}
+	full    = facts.Advice{Phi: facts.PhiFull}
+	tenth   = facts.Advice{Phi: facts.PhiOf(.1), Mode: joint.RetryNone, Source: facts.SourceCluster, Evidence: facts.Evidence{Steward: "a", Failures: 41}}
+	half    = facts.Advice{Phi: facts.PhiOf(.5), Mode: joint.RetryNone, Source: facts.SourceCluster, Evidence: facts.Evidence{Steward: "b"}}
+	noLoans = facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryRatio, Source: facts.SourceCluster}
 )
 
 // TestRecord plays one incident each, and checks the record that it leaves.
 func TestRecord(t *testing.T) {
-	order := &coord.Override{Kind: coord.ForceOpen, Author: "ann", Reason: "deploy"}
+	order := &facts.Override{Kind: facts.ForceOpen, Author: "ann", Reason: "deploy"}
 	for name, c := range map[string]struct {
 		play func(*stage)
 		want Record // Began and Decided are those of the test, after 10 s in which all is well
@@ -68,26 +68,26 @@ func TestRecord(t *testing.T) {
 			s.play(time.Second, noLoans, well)
 		}, Record{
 			Ended: start.Add(13250 * time.Millisecond), Decided: start.Add(10 * time.Second),
-			FoundBy: coord.SourceCluster, Evidence: tenth.Evidence,
+			FoundBy: facts.SourceCluster, Evidence: tenth.Evidence,
 			LowestPhi: .1, Dimmed: 2 * time.Second, Recovery: 1250 * time.Millisecond, Retries: joint.RetryNone,
 			Calls: Calls{Wanted: 130, Attempts: 58, Failed: 8, Refused: 72, Held: 8},
 		}},
 		"only probes, which are a little more at last": {func(s *stage) {
 			more := tenth
-			more.Phi = coord.PhiOf(.12)
+			more.Phi = facts.PhiOf(.12)
 			s.play(time.Second, tenth, dimmed)
 			s.play(time.Minute, more, dimmed)
 			s.play(time.Second, half, dimmed)
 		}, Record{
 			Ended: start.Add(72250 * time.Millisecond), Decided: start.Add(10 * time.Second),
-			FoundBy: coord.SourceCluster, Evidence: tenth.Evidence,
+			FoundBy: facts.SourceCluster, Evidence: tenth.Evidence,
 			LowestPhi: .1, Dimmed: 62 * time.Second, Recovery: 1250 * time.Millisecond, Retries: joint.RetryNone,
 			Calls: Calls{Wanted: 2490, Attempts: 258, Failed: 248, Refused: 2232, Held: 248},
 		}},
 		"only retries are limited": {func(s *stage) {
 			s.play(time.Second, noLoans, well)
 		}, Record{
-			Ended: start.Add(11250 * time.Millisecond), Decided: start.Add(10 * time.Second), FoundBy: coord.SourceCluster,
+			Ended: start.Add(11250 * time.Millisecond), Decided: start.Add(10 * time.Second), FoundBy: facts.SourceCluster,
 			LowestPhi: 1, Retries: joint.RetryRatio, Calls: Calls{Wanted: 50, Attempts: 50},
 		}},
 		"a relapse within ten seconds": {func(s *stage) {
@@ -96,7 +96,7 @@ func TestRecord(t *testing.T) {
 			s.play(time.Second, half, dimmed)
 		}, Record{
 			Ended: start.Add(21250 * time.Millisecond), Decided: start.Add(10 * time.Second),
-			FoundBy: coord.SourceCluster, Evidence: tenth.Evidence,
+			FoundBy: facts.SourceCluster, Evidence: tenth.Evidence,
 			LowestPhi: .1, Dimmed: 2 * time.Second, Recovery: tick, Retries: joint.RetryNone,
 			Calls: Calls{Wanted: 450, Attempts: 378, Failed: 8, Refused: 72, Held: 8},
 		}},
@@ -107,7 +107,7 @@ func TestRecord(t *testing.T) {
 			s.play(time.Second, tenth, dimmed)
 		}, Record{
 			Ended: start.Add(12250 * time.Millisecond), Decided: start.Add(11 * time.Second),
-			FoundBy: coord.SourceLocal, Evidence: tenth.Evidence, BreakerOpen: time.Second,
+			FoundBy: facts.SourceLocal, Evidence: tenth.Evidence, BreakerOpen: time.Second,
 			LowestPhi: .1, Dimmed: time.Second, Recovery: tick, Retries: joint.RetryNone,
 			Calls: Calls{Wanted: 90, Attempts: 14, Failed: 4, Refused: 76, ByBreaker: 40, Held: 4},
 		}},
@@ -119,14 +119,14 @@ func TestRecord(t *testing.T) {
 			})
 		}, Record{
 			Ended: start.Add(11250 * time.Millisecond), Decided: start.Add(10 * time.Second),
-			FoundBy: coord.SourceCluster, Evidence: half.Evidence,
+			FoundBy: facts.SourceCluster, Evidence: half.Evidence,
 			LowestPhi: .5, Dimmed: time.Second, Recovery: tick, Retries: joint.RetryNone,
-			Calls: Calls{Wanted: 50, Attempts: 30, Refused: 20, ByClass: coord.ClassCounts{Critical: 4, Sheddable: 16}},
+			Calls: Calls{Wanted: 50, Attempts: 30, Refused: 20, ByClass: facts.ClassCounts{Critical: 4, Sheddable: 16}},
 		}},
 		"an operator": {func(s *stage) {
-			s.play(time.Second, coord.Advice{Source: coord.SourceOperator, Override: order}, func(c *Counters) { c.Refused += 10 })
+			s.play(time.Second, facts.Advice{Source: facts.SourceOperator, Override: order}, func(c *Counters) { c.Refused += 10 })
 		}, Record{
-			Ended: start.Add(11250 * time.Millisecond), Decided: start.Add(10 * time.Second), FoundBy: coord.SourceOperator,
+			Ended: start.Add(11250 * time.Millisecond), Decided: start.Add(10 * time.Second), FoundBy: facts.SourceOperator,
 			Override: order.String(), Dimmed: time.Second, Recovery: tick,
 			Calls: Calls{Wanted: 50, Attempts: 10, Refused: 40},
 		}},
@@ -142,18 +142,18 @@ func TestRecord(t *testing.T) {
 			})
 		}, Record{
 			Ended: start.Add(11250 * time.Millisecond), Decided: start.Add(10 * time.Second), Shadow: true,
-			FoundBy: coord.SourceCluster, Evidence: tenth.Evidence,
+			FoundBy: facts.SourceCluster, Evidence: tenth.Evidence,
 			LowestPhi: .1, Dimmed: time.Second, Recovery: tick, Retries: joint.RetryNone, Borrowed: 2,
 			Calls: Calls{Wanted: 50, Attempts: 58, Failed: 32, Retries: 8},
-			Would: Would{Refuse: coord.Spared{OK: 12, Failed: 24}, Hold: coord.Spared{Failed: 8}, Divert: 4},
+			Would: Would{Refuse: facts.Spared{OK: 12, Failed: 24}, Hold: facts.Spared{Failed: 8}, Divert: 4},
 		}},
 		"in shadow mode between two ticks": {func(s *stage) {
 			s.play(tick, tenth, func(c *Counters) { c.WouldRefuse.OK++; c.OK += 9 })
 		}, Record{
 			Ended: start.Add(10500 * time.Millisecond), Decided: start.Add(10 * time.Second), Shadow: true,
-			FoundBy: coord.SourceCluster, Evidence: tenth.Evidence,
+			FoundBy: facts.SourceCluster, Evidence: tenth.Evidence,
 			LowestPhi: .1, Dimmed: tick, Recovery: tick, Retries: joint.RetryNone,
-			Calls: Calls{Wanted: 20, Attempts: 20}, Would: Would{Refuse: coord.Spared{OK: 1}},
+			Calls: Calls{Wanted: 20, Attempts: 20}, Would: Would{Refuse: facts.Spared{OK: 1}},
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 // Implementations must be safe for concurrent use.
 type Cluster interface {
 	// CoordService returns the member's shared state for one upstream
-	// service, a *hub.Service, and the same one for the same name. It returns nil when the
+	// service, a *board.Service, and the same one for the same name. It returns nil when the
 	// service cannot take part (no cluster, closed, or too many services);
 	// callers then work locally.
 	CoordService(name string) Service

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/law"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -43,7 +43,7 @@ func newBench(t *testing.T, members int) *bench {
 	b.d = b.s.Decision()
 	for i := range members {
 		m := &member{origin: wire.Origin{Member: fmt.Sprint("member-", i), Incarnation: 1}}
-		m.row.Endpoint, m.row.Health, m.row.Phi, m.row.Timeout = "e", 255, coord.PhiFull, time.Second
+		m.row.Endpoint, m.row.Health, m.row.Phi, m.row.Timeout = "e", 255, facts.PhiFull, time.Second
 		b.members = append(b.members, m)
 	}
 	b.tick() // a steward ignores what was counted before a member's first report
@@ -95,10 +95,10 @@ func (b *bench) tick(loads ...load) law.Decision {
 }
 
 // follow makes all members apply a phi.
-func (b *bench) follow(phi coord.Phi) {
+func (b *bench) follow(phi facts.Phi) {
 	for _, m := range b.members {
 		if m.row.Phi != phi {
-			m.row.Phi, m.row.Tagged = phi, coord.TagCounts{}
+			m.row.Phi, m.row.Tagged = phi, facts.TagCounts{}
 			m.row.Tag++
 		}
 	}

@@ -3,7 +3,7 @@ package law
 import (
 	"slices"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/rank"
 )
 
@@ -12,7 +12,7 @@ import (
 // room from others.
 type classes struct {
 	counts [rank.Classes]float64
-	mix    coord.Mix
+	mix    facts.Mix
 }
 
 // mixFades is what a tick leaves of the counts: half of them in two ticks.
@@ -21,7 +21,7 @@ const mixFades = .7071
 // classify takes in the classes of a tick. Until a member uses any, there is nothing to keep.
 func (s *Steward) classify(demandMax float64) {
 	if s.classes == nil {
-		if !slices.ContainsFunc(s.order, func(r *reporter) bool { return r.row.Mix != coord.Mix{} }) {
+		if !slices.ContainsFunc(s.order, func(r *reporter) bool { return r.row.Mix != facts.Mix{} }) {
 			return
 		}
 		s.classes = new(classes)
@@ -45,13 +45,13 @@ func (c *classes) learn(all []*reporter, demandMax float64) {
 			c.counts[i] += n * share
 		}
 	}
-	c.mix = coord.MixOf(c.counts)
+	c.mix = facts.MixOf(c.counts)
 }
 
 // told returns the mix.
-func (c *classes) told() coord.Mix {
+func (c *classes) told() facts.Mix {
 	if c == nil {
-		return coord.Mix{}
+		return facts.Mix{}
 	}
 	return c.mix
 }

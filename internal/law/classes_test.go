@@ -3,7 +3,7 @@ package law_test
 import (
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -11,12 +11,12 @@ import (
 // TestMix checks how stewards pool what members say about the classes of their calls.
 func TestMix(t *testing.T) {
 	b := newBench(t, 4)
-	if b.ticks(8, well); b.d.Mix != (coord.Mix{}) {
+	if b.ticks(8, well); b.d.Mix != (facts.Mix{}) {
 		t.Errorf("without classes: %v", b.d.Mix)
 	}
-	b.members[0].row.Mix = coord.Mix{Plus: coord.MixFull}
-	b.members[1].row.Mix = coord.Mix{Sheddable: coord.MixFull}
-	if b.ticks(40, well); b.d.Mix != (coord.Mix{Plus: 32, Sheddable: 32}) {
+	b.members[0].row.Mix = facts.Mix{Plus: facts.MixFull}
+	b.members[1].row.Mix = facts.Mix{Sheddable: facts.MixFull}
+	if b.ticks(40, well); b.d.Mix != (facts.Mix{Plus: 32, Sheddable: 32}) {
 		t.Errorf("a quarter each: %v", b.d.Mix)
 	}
 	if b.ticks(40, load{ok: 100_000, latency: healthy}, well); b.d.Mix.Plus > 75 {
@@ -29,8 +29,8 @@ func TestMix(t *testing.T) {
 func TestMixWithoutOldMembers(t *testing.T) {
 	b := newBench(t, 4)
 	for i, m := range b.members {
-		if m.row.Mix = (coord.Mix{Plus: 64, Sheddable: 63}); i == 3 {
-			m.row.Mix = coord.Mix{} // knows no classes
+		if m.row.Mix = (facts.Mix{Plus: 64, Sheddable: 63}); i == 3 {
+			m.row.Mix = facts.Mix{} // knows no classes
 		}
 	}
 	b.ticks(40, well)
@@ -50,8 +50,8 @@ func TestMixWithoutOldMembers(t *testing.T) {
 func TestSheddableMembersAreNotSilent(t *testing.T) {
 	b := newBench(t, 3)
 	for i, m := range b.members {
-		if m.row.Mix = (coord.Mix{Plus: coord.MixFull}); i == 2 {
-			m.row.Mix = coord.Mix{Sheddable: coord.MixFull}
+		if m.row.Mix = (facts.Mix{Plus: facts.MixFull}); i == 2 {
+			m.row.Mix = facts.Mix{Sheddable: facts.MixFull}
 		}
 	}
 	b.ticks(40, well)
@@ -88,7 +88,7 @@ func TestRefusals(t *testing.T) {
 				b.tick(c.some)
 				b.tick(c.more)
 			}
-			if b.d.Mode != c.want || b.d.Phi != coord.PhiFull {
+			if b.d.Mode != c.want || b.d.Phi != facts.PhiFull {
 				t.Errorf("%v: retries %v, phi %v; want %v", b.d.State, b.d.Mode, b.d.Phi, c.want)
 			}
 			if b.ticks(80, well); b.d.Mode != joint.RetryAll {

@@ -7,7 +7,7 @@ import "slices"
 // nothing about the other's server, so only the reports about the server that most reporters
 // call are pooled.
 //
-// A member says by a number which server it calls (coord.Place.Target); members of the released
+// A member says by a number which server it calls (facts.Place.Target); members of the released
 // format say nothing, and are pooled. If most reporters name a server of their own, as they do
 // where each host has its own proxy, the servers are one endpoint all the same.
 

@@ -3,7 +3,7 @@ package law_test
 import (
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -54,7 +54,7 @@ func TestOwnServers(t *testing.T) {
 	if b.ticks(4, well); b.d.Target != 0 || b.d.Reporters != 4 {
 		t.Errorf("the odd one has changed its URL: %+v", b.d)
 	}
-	if b.d.Phi != coord.PhiFull {
+	if b.d.Phi != facts.PhiFull {
 		t.Errorf("phi is %v", b.d.Phi)
 	}
 }

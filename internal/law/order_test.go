@@ -3,7 +3,7 @@ package law_test
 import (
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/law"
 	"github.com/murmuration-go/murmuration/internal/wire"
@@ -17,17 +17,17 @@ func TestOrdersRest(t *testing.T) {
 	b.ticks(40, well)
 	b.ticks(8, load{slow: 100})
 	order(b, 1)
-	if d := b.ticks(4, load{slow: 3}); d.State != wire.Dim || d.Phi == coord.PhiFull {
+	if d := b.ticks(4, load{slow: 3}); d.State != wire.Dim || d.Phi == facts.PhiFull {
 		t.Fatalf("with an order that only one member claims: %+v", d)
 	}
 	order(b, 5)
 	for range 20 {
-		if d := b.ticks(1, load{slow: 3}); d.State != wire.Closed || d.Phi != coord.PhiFull || d.Mode != joint.RetryAll || d.Why != law.Rested {
+		if d := b.ticks(1, load{slow: 3}); d.State != wire.Closed || d.Phi != facts.PhiFull || d.Mode != joint.RetryAll || d.Why != law.Rested {
 			t.Fatalf("under an order: %+v", d)
 		}
 	}
 	order(b, 0)
-	if d := b.ticks(40, well); d.State != wire.Closed || d.Phi != coord.PhiFull {
+	if d := b.ticks(40, well); d.State != wire.Closed || d.Phi != facts.PhiFull {
 		t.Errorf("after the order, nothing failing: %+v", d)
 	}
 	for range 12 {
@@ -47,8 +47,8 @@ func TestOrdersRest(t *testing.T) {
 		b.tick(load{dimmed: 10})
 	}
 	order(b, 0)
-	b.follow(coord.PhiFull)
-	if d := b.ticks(4, well); d.State != wire.Closed || d.Phi != coord.PhiFull {
+	b.follow(facts.PhiFull)
+	if d := b.ticks(4, well); d.State != wire.Closed || d.Phi != facts.PhiFull {
 		t.Errorf("a steward appointed under an order: %+v", d)
 	}
 }

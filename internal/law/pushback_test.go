@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -22,8 +22,8 @@ type hearing struct {
 func (h *hearing) told(member string, left, ago time.Duration) {
 	h.seq++
 	row := &wire.ReportRow{Health: 255}
-	row.Phi = coord.PhiFull
-	row.Pushback = coord.Pushback{Left: left, Ago: ago}
+	row.Phi = facts.PhiFull
+	row.Pushback = facts.Pushback{Left: left, Ago: ago}
 	h.Report(h.now, wire.Origin{Member: member, Incarnation: 1, Seq: h.seq}, row)
 }
 
@@ -89,7 +89,7 @@ func TestPushbackTimeline(t *testing.T) {
 				if d.Pushback != x.want {
 					t.Errorf("after %v, %q saying %v: %v, want %v", x.at, x.member, x.left, d.Pushback, x.want)
 				}
-				if d.State != wire.Closed || d.Phi != coord.PhiFull || d.Mode != joint.RetryAll {
+				if d.State != wire.Closed || d.Phi != facts.PhiFull || d.Mode != joint.RetryAll {
 					t.Errorf("after %v: %+v", x.at, d)
 				}
 			}

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // TestRelief checks that late answers hold nothing back while siblings take a good part of the calls, and that no answers do.
@@ -17,8 +17,8 @@ func TestRelief(t *testing.T) {
 	}{{.1, late, true}, {.5, late, false}, {.5, none, true}} {
 		b := newBench(t, 4)
 		b.ticks(40, well)
-		b.s.Relieved(coord.ShareOf(tc.relief))
-		if b.ticks(8, tc.load); (b.d.Phi < coord.PhiFull) != tc.dims {
+		b.s.Relieved(facts.ShareOf(tc.relief))
+		if b.ticks(8, tc.load); (b.d.Phi < facts.PhiFull) != tc.dims {
 			t.Errorf("%+v: phi is %.2f", tc, b.d.Phi.Float())
 		}
 	}

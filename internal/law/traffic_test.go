@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/law"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -14,9 +14,9 @@ import (
 func TestTraffic(t *testing.T) {
 	b := newBench(t, 6)
 	for i, m := range b.members {
-		m.row.Place = coord.Place{Zone: "a", Capacity: 100}
+		m.row.Place = facts.Place{Zone: "a", Capacity: 100}
 		if i >= 4 {
-			m.row.Place = coord.Place{Zone: "b", Away: true, Capacity: 300}
+			m.row.Place = facts.Place{Zone: "b", Away: true, Capacity: 300}
 		}
 	}
 	b.ticks(4, well)
@@ -91,7 +91,7 @@ func TestHomeByVoices(t *testing.T) {
 	}{{1, 0, true}, {0, 1, false}, {1, 1, true}, {1, 2, false}, {1, 9, false}, {2, 9, true}, {5, 0, true}} {
 		b := newBench(t, c.home+c.away)
 		for i, m := range b.members {
-			m.row.Place = coord.Place{Zone: "z", Away: i >= c.home}
+			m.row.Place = facts.Place{Zone: "z", Away: i >= c.home}
 		}
 		b.ticks(2, well)
 		z := b.s.Traffic().Zones
@@ -121,7 +121,7 @@ func TestNotCalledAnyMore(t *testing.T) {
 	if b.ticks(12, load{slow: 100}); b.d.State != wire.Dim {
 		t.Fatalf("%v", b.d.State)
 	}
-	if b.ticks(int(20 * time.Second / law.Tick)); b.d.Phi != coord.PhiFull {
+	if b.ticks(int(20 * time.Second / law.Tick)); b.d.Phi != facts.PhiFull {
 		t.Errorf("after 20 s without calls: %+v", b.d)
 	}
 	for _, m := range b.members {

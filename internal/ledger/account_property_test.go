@@ -9,8 +9,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
@@ -71,9 +71,9 @@ func TestAccountBoundHoldsInEveryWindow(t *testing.T) {
 			MaxMembers: rapid.SampledFrom([]int{0, 1, 7}).Draw(t, "max members"),
 		}
 		width := rapid.IntRange(2, 40).Draw(t, "width")
-		var service *hub.Service
+		var service *board.Service
 		if rapid.Bool().Draw(t, "cluster") {
-			service = hub.NewService("svc")
+			service = board.NewService("svc")
 		}
 		ratio, success, stipend, saved := bound(rules, service != nil, width)
 		if service != nil && rapid.Bool().Draw(t, "alone at first") {
@@ -133,7 +133,7 @@ func TestAccountBoundHoldsInEveryWindow(t *testing.T) {
 				}
 				if rapid.Bool().Draw(t, "verdict") {
 					burns := service.Burns()
-					service.Endpoint("a").Publish(coord.Advice{Phi: coord.PhiFull, Mode: mode})
+					service.Endpoint("a").Publish(facts.Advice{Phi: facts.PhiFull, Mode: mode})
 					if a.Tokens(m.now) > 0 && service.Burns() > burns {
 						t.Fatalf("a verdict left %v tokens", a.Tokens(m.now))
 					}
@@ -171,7 +171,7 @@ func TestAccountBoundHoldsInEveryWindow(t *testing.T) {
 func TestAccountBoundHoldsConcurrently(t *testing.T) {
 	const hands, steps, width = 8, 4000, 10
 	rules := Rules{Burst: 3, Stipend: 500}
-	service := hub.NewService("svc")
+	service := board.NewService("svc")
 	service.SetLoad(0, 1000, width)
 	ratio, _, stipend, saved := bound(rules, true, width)
 	const start = 5 * time.Second // the member is old enough to mint
@@ -186,9 +186,9 @@ func TestAccountBoundHoldsConcurrently(t *testing.T) {
 				now := time.Duration(clock.Add(1000))
 				switch k := r.IntN(300); {
 				case k == 0:
-					service.Endpoint("a").Publish(coord.Advice{Phi: coord.PhiFull, Mode: none})
+					service.Endpoint("a").Publish(facts.Advice{Phi: facts.PhiFull, Mode: none})
 				case k == 1:
-					service.Endpoint("a").Publish(coord.Advice{Phi: coord.PhiFull})
+					service.Endpoint("a").Publish(facts.Advice{Phi: facts.PhiFull})
 				case k < 200:
 					firsts.Add(1)
 					a.FirstTry(now, all)

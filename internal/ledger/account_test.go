@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
@@ -23,13 +23,13 @@ const (
 type scene struct {
 	t       *testing.T
 	account *Account
-	service *hub.Service // nil: no cluster
+	service *board.Service // nil: no cluster
 	now     time.Duration
 	out     []Token // taken and neither sent nor given back
 }
 
 // joined returns the service as what an account knows of it; a nil one means that there is no cluster.
-func joined(s *hub.Service) joint.Service {
+func joined(s *board.Service) joint.Service {
 	if s == nil {
 		return nil
 	}
@@ -70,8 +70,8 @@ func load(rate uint64, members int) act {
 	return func(s *scene) { s.service.SetLoad(s.now, rate, members) }
 }
 
-func advise(phi coord.Phi, m joint.Mode) act {
-	return func(s *scene) { s.service.Endpoint("a").Publish(coord.Advice{Phi: phi, Mode: m}) }
+func advise(phi facts.Phi, m joint.Mode) act {
+	return func(s *scene) { s.service.Endpoint("a").Publish(facts.Advice{Phi: phi, Mode: m}) }
 }
 
 func inTurn(acts ...act) act {
@@ -194,39 +194,39 @@ func TestAccountTimelines(t *testing.T) {
 		}},
 		{name: "a ratio that a verdict asks for changes nothing", rules: Rules{Burst: 2, MaxMembers: 1}, cluster: true, steps: []step{
 			{0, take(all, unlucky, true), 1, 1},
-			{0, advise(coord.PhiFull, ratioOnly), 1, 1}, // does not empty
+			{0, advise(facts.PhiFull, ratioOnly), 1, 1}, // does not empty
 			{s, first(1, ratioOnly), 1.1, 1},
 			{s, take(ratioOnly, unlucky, true), 1, 2},
 			{s + 50*ms, take(all, unlucky, true), .5, 3}, // the stipend goes on
 		}},
 		{name: "emptied by a verdict", rules: Rules{Ratio: 1, Burst: 50, MaxMembers: 1}, cluster: true, steps: []step{
 			{0, take(all, unlucky, true), 49, 1},
-			{60 * s, advise(coord.PhiFull, none), 0, 1},
+			{60 * s, advise(facts.PhiFull, none), 0, 1},
 			{61 * s, first(10, none), 0, 1}, // nothing is earned
 			{61 * s, take(none, 0, false), 0, 1},
-			{90 * s, advise(coord.PhiFull/2, none), 0, 1}, // the same trouble
+			{90 * s, advise(facts.PhiFull/2, none), 0, 1}, // the same trouble
 			{120 * s, first(1, none), 0, 1},
-			{120 * s, advise(coord.PhiFull, all), 0, 1},
+			{120 * s, advise(facts.PhiFull, all), 0, 1},
 			{120 * s, first(3, all), 3, 1},
 			{121 * s, take(all, unlucky, true), 12, 2}, // the stipend since
-			{122 * s, advise(coord.PhiFull/2, all), 0, 2},
+			{122 * s, advise(facts.PhiFull/2, all), 0, 2},
 			{123 * s, take(all, unlucky, true), 9, 3},
 		}},
 		{name: "emptied by whatever comes first after a verdict", rules: Rules{Ratio: 1, Burst: 50, MaxMembers: 1}, cluster: true, steps: []step{
-			{s, inTurn(advise(coord.PhiFull, none), advise(coord.PhiFull, all), first(1, all)), 1, 0},
-			{2 * s, inTurn(advise(coord.PhiFull, none), advise(coord.PhiFull, all), take(all, unlucky, false)), 0, 0},
-			{3 * s, inTurn(advise(coord.PhiFull, none), advise(coord.PhiFull, all), first(3, none)), 0, 0},
+			{s, inTurn(advise(facts.PhiFull, none), advise(facts.PhiFull, all), first(1, all)), 1, 0},
+			{2 * s, inTurn(advise(facts.PhiFull, none), advise(facts.PhiFull, all), take(all, unlucky, false)), 0, 0},
+			{3 * s, inTurn(advise(facts.PhiFull, none), advise(facts.PhiFull, all), first(3, none)), 0, 0},
 			{4 * s, take(all, unlucky, true), 9, 1}, // the stipend of a second
 		}},
 		{name: "a verdict forgives no debt", rules: Rules{Burst: -1}, cluster: true, steps: []step{
 			{0, first(5, all), .5, 0},
 			{0, take(all, 0, true), -.5, 1},
-			{0, advise(coord.PhiFull, none), -.5, 1},
-			{0, advise(coord.PhiFull, all), -.5, 1},
+			{0, advise(facts.PhiFull, none), -.5, 1},
+			{0, advise(facts.PhiFull, all), -.5, 1},
 			{0, first(5, all), 0, 1},
 		}},
 		{name: "what another endpoint's first try earns in trouble", rules: Rules{Ratio: 1, Burst: 5}, cluster: true, steps: []step{
-			{0, advise(coord.PhiFull, none), 0, 0},
+			{0, advise(facts.PhiFull, none), 0, 0},
 			{0, first(2, all), 2, 0},
 			{0, take(none, 0, false), 2, 0}, // not to the one in trouble
 			{0, take(all, unlucky, true), 1, 1},
@@ -238,7 +238,7 @@ func TestAccountTimelines(t *testing.T) {
 			{0, first(1, all), 3, 1},
 			{0, back, 3, 0}, // no more than the burst
 			{0, take(all, unlucky, true), 2, 1},
-			{0, advise(coord.PhiFull, none), 0, 1},
+			{0, advise(facts.PhiFull, none), 0, 1},
 			{0, back, 0, 1}, // gone with the rest
 		}},
 		{name: "a debt given back", rules: Rules{Burst: -1}, steps: []step{
@@ -250,7 +250,7 @@ func TestAccountTimelines(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			s := &scene{t: t}
 			if tc.cluster {
-				s.service = hub.NewService("svc")
+				s.service = board.NewService("svc")
 			}
 			if tc.alone {
 				s.service.Company().BeginAlone()
@@ -299,11 +299,11 @@ func TestBurst(t *testing.T) {
 		{"shadow mode with a ratio", 0, .1, true, true, 1000, DefaultBurst, DefaultBurst},
 		{"next to none", 1e-9, 0, false, false, 0, 0, 0},
 	} {
-		var service *hub.Service
+		var service *board.Service
 		if tc.cluster {
-			service = hub.NewService("svc")
+			service = board.NewService("svc")
 			service.SetLoad(0, tc.rate, 3)
-			service.Shadow(hub.ShadowByCluster, tc.shadow)
+			service.Shadow(board.ShadowByCluster, tc.shadow)
 		}
 		a := NewAccount(0, Rules{Burst: tc.burst, Ratio: tc.ratio}, joined(service))
 		if got := a.Tokens(0); !near(got, tc.start) {
@@ -322,7 +322,7 @@ func TestBurst(t *testing.T) {
 // a retry.
 func TestQuietMember(t *testing.T) {
 	const s = time.Second
-	service := hub.NewService("svc")
+	service := board.NewService("svc")
 	a := NewAccount(0, Rules{}, service)
 	for at := s; at < 10*time.Minute; at += s {
 		calls := uint64(0)
@@ -353,7 +353,7 @@ func TestRatio(t *testing.T) {
 
 // TestAccountAllocatesNothing checks that neither a first attempt nor a retry allocates.
 func TestAccountAllocatesNothing(t *testing.T) {
-	a := NewAccount(0, Rules{}, hub.NewService("svc"))
+	a := NewAccount(0, Rules{}, board.NewService("svc"))
 	if n := testing.AllocsPerRun(100, func() {
 		a.FirstTry(0, all)
 		a.Succeeded(new(Tries))
@@ -370,10 +370,10 @@ func TestAccountAllocatesNothing(t *testing.T) {
 // the whole cluster did for ten minutes, and the whole stipend on each side after that.
 func TestElasticStipendInAPartition(t *testing.T) {
 	const members, rate = 12, 1000
-	services := make([]*hub.Service, members)
+	services := make([]*board.Service, members)
 	accounts := make([]*Account, members)
 	for i := range services {
-		services[i] = hub.NewService("svc")
+		services[i] = board.NewService("svc")
 		accounts[i] = NewAccount(0, Rules{Ratio: -1, Burst: 100, Stipend: 10}, services[i])
 	}
 	now := time.Duration(0)

@@ -3,8 +3,8 @@ package ledger
 import (
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
@@ -35,7 +35,7 @@ func TestEarns(t *testing.T) {
 			by()
 			return (a.Books().Earned - before).Float()
 		}
-		s := hub.NewService("svc")
+		s := board.NewService("svc")
 		for where, a := range map[string]*Account{"alone": NewAccount(0, tt.rules, nil), "in a cluster": NewAccount(0, tt.rules, s)} {
 			if got := earned(a, func() { a.FirstTry(0, joint.RetryAll) }); !near(got, tt.first) || got != a.Earns().Float() {
 				t.Errorf("%s, %s: a first try is said to earn %v and earns %v, want %v", tt.name, where, a.Earns().Float(), got, tt.first)
@@ -49,7 +49,7 @@ func TestEarns(t *testing.T) {
 			}
 		}
 		a := NewAccount(0, tt.rules, s)
-		s.Endpoint("a").Publish(coord.Advice{Phi: coord.PhiFull, RetriesOff: &coord.Override{Kind: coord.RetriesOff}})
+		s.Endpoint("a").Publish(facts.Advice{Phi: facts.PhiFull, RetriesOff: &facts.Override{Kind: facts.RetriesOff}})
 		if got := a.Earns(); got != 0 {
 			t.Errorf("%s: %v is earned while an operator has turned retries off", tt.name, got.Float())
 		}

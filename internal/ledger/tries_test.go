@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
@@ -77,7 +77,7 @@ func TestMost(t *testing.T) {
 		if got := Most(tc.configured, NewAccount(0, Rules{}, nil)); got != tc.alone {
 			t.Errorf("with %d configured there are %d attempts, want %d", tc.configured, got, tc.alone)
 		}
-		if got := Most(tc.configured, NewAccount(0, Rules{}, hub.NewService("svc"))); got != tc.cluster {
+		if got := Most(tc.configured, NewAccount(0, Rules{}, board.NewService("svc"))); got != tc.cluster {
 			t.Errorf("with %d configured there are %d attempts in a cluster, want %d", tc.configured, got, tc.cluster)
 		}
 	}

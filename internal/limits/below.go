@@ -8,8 +8,8 @@ import "context"
 
 // Below is what the context of an attempt has for BelowKey.
 type Below interface {
-	// Begin is called in place of the function Begin. If it returns neither a Call nor an error, the request has to wait where it is.
-	Begin(ctx context.Context, all []*Limiter) (Call, error)
+	// Begin is called in place of the function Begin. If it returns neither a Ticket nor an error, the request has to wait where it is.
+	Begin(ctx context.Context, all []*Limiter) (Ticket, error)
 }
 
 // BelowKey is the key by which a context has a Below.

@@ -10,7 +10,7 @@ import (
 // Limiter is a quota.Limiter.
 type Limiter struct {
 	limiter
-	begin func(ctx context.Context, all []*Limiter, try bool) (Call, error)
+	begin func(ctx context.Context, all []*Limiter, try bool) (Ticket, error)
 }
 
 // limiter has the methods of a Limiter.
@@ -54,7 +54,7 @@ type limiter interface {
 }
 
 // New returns a Limiter with these methods. begin lets a call go that takes from several of them.
-func New(l limiter, begin func(ctx context.Context, all []*Limiter, try bool) (Call, error)) *Limiter {
+func New(l limiter, begin func(ctx context.Context, all []*Limiter, try bool) (Ticket, error)) *Limiter {
 	return &Limiter{l, begin}
 }
 

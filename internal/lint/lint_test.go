@@ -24,12 +24,12 @@ var arrows = []struct {
 	reason      string
 }{
 	{
-		from:   []string{"internal/coord", "internal/hub", "internal/law", "internal/window", "internal/route", "internal/node", "internal/wire", "internal/byname", "internal/rendezvous", "internal/ledger", "internal/limits", "internal/quota", "internal/ratelimit", "internal/quantile", "internal/lifetime", "internal/subset", "failover/internal/discovery"},
+		from:   []string{"internal/facts", "internal/board", "internal/law", "internal/window", "internal/route", "internal/member", "internal/wire", "internal/byname", "internal/rendezvous", "internal/ledger", "internal/limits", "internal/quota", "internal/ratelimit", "internal/quantile", "internal/lifetime", "internal/subset", "failover/internal/discovery"},
 		never:  []string{"retry", "breaker", "failover", "gossip", "otel", "net", "net/http", "os", "log", "log/slog"},
 		reason: "the core decides and knows no network; the arrows point at it",
 	},
 	{
-		from:   []string{"internal/law", "internal/route", "internal/node", "internal/wire", "internal/byname", "internal/rendezvous", "internal/ledger", "internal/limits", "internal/quota", "internal/ratelimit", "internal/subset", "failover/internal/discovery"},
+		from:   []string{"internal/law", "internal/route", "internal/member", "internal/wire", "internal/byname", "internal/rendezvous", "internal/ledger", "internal/limits", "internal/quota", "internal/ratelimit", "internal/subset", "failover/internal/discovery"},
 		never:  []string{"math/rand", "math/rand/v2", "sync"},
 		reason: "the core is a deterministic machine: randomness and goroutines come from outside",
 	},
@@ -39,13 +39,13 @@ var arrows = []struct {
 		reason: "who has no cluster links them, too",
 	},
 	{
-		from:   []string{"internal/coord"},
-		never:  []string{"internal/attempts", "internal/avoid", "internal/hub", "internal/law", "internal/ledger", "internal/node", "internal/route", "internal/window", "internal/wire"},
+		from:   []string{"internal/facts"},
+		never:  []string{"internal/attempts", "internal/avoid", "internal/board", "internal/law", "internal/ledger", "internal/member", "internal/route", "internal/window", "internal/wire"},
 		reason: "it has the words that all others share, and is below them",
 	},
 	{
-		from:   []string{"internal/law", "internal/quota", "internal/window", "internal/route", "internal/node", "internal/wire", "internal/avoid", "internal/override", "internal/incident"},
-		never:  []string{"internal/hub"},
+		from:   []string{"internal/law", "internal/quota", "internal/window", "internal/route", "internal/member", "internal/wire", "internal/avoid", "internal/override", "internal/incident"},
+		never:  []string{"internal/board"},
 		reason: "they need only the words; what the calls of this process share is for those who carry out decisions",
 	},
 	{
@@ -80,13 +80,13 @@ var arrows = []struct {
 		reason: "the shell moves counters and advice and does not know who uses them",
 	},
 	{
-		from:   []string{"gossip", "otel", "internal/node", "internal/wire"},
+		from:   []string{"gossip", "otel", "internal/member", "internal/wire"},
 		never:  []string{"internal/quota/client", "internal/turns"},
 		reason: "a member without quotas may become a steward of one, but makes no calls that take from it",
 	},
 	{
 		from:   []string{"gossip/membership"},
-		never:  []string{"gossip", "internal/node", "internal/wire", "internal/quota", "internal/network", "github.com/hashicorp"},
+		never:  []string{"gossip", "internal/member", "internal/wire", "internal/quota", "internal/network", "github.com/hashicorp"},
 		reason: "otel imports it, and a program with telemetry need not have a cluster",
 	},
 	{
@@ -121,7 +121,7 @@ var arrows = []struct {
 	},
 	{
 		from:   []string{"retry/retryhttp", "retry/retrygrpc"},
-		never:  []string{"internal/ledger", "internal/law", "internal/window", "internal/node", "internal/wire"},
+		never:  []string{"internal/ledger", "internal/law", "internal/window", "internal/member", "internal/wire"},
 		reason: "an adapter carries numbers and words; what they cost is decided in retry",
 	},
 }

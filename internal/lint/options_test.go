@@ -36,11 +36,11 @@ var options = []struct {
 		"Stipend":  {"internal/ledger DefaultStipend"},
 	}},
 	{"breaker.Config", map[string][]string{
-		"Window":              {"internal/coord DefaultBreakerWindow"},
-		"MinRequests":         {"internal/coord DefaultMinRequests"},
-		"FailureRatio":        {"internal/coord DefaultFailureRatio", "breaker ownPath"},
-		"ConsecutiveFailures": {"internal/coord DefaultConsecutiveFailures"},
-		"OpenTimeout":         {"internal/coord DefaultOpenTimeout"},
+		"Window":              {"internal/facts DefaultBreakerWindow"},
+		"MinRequests":         {"internal/facts DefaultMinRequests"},
+		"FailureRatio":        {"internal/facts DefaultFailureRatio", "breaker ownPath"},
+		"ConsecutiveFailures": {"internal/facts DefaultConsecutiveFailures"},
+		"OpenTimeout":         {"internal/facts DefaultOpenTimeout"},
 	}},
 	{"failoverhttp.Transport", map[string][]string{
 		"RetryStatus": {"429", "502", "503", "504"},

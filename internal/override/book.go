@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -77,7 +77,7 @@ type Book struct {
 }
 
 type entry struct {
-	order  *coord.Override
+	order  *facts.Override
 	signed []byte
 	until  time.Time // after this no version of it can be in force, however far the clocks differ
 }
@@ -113,7 +113,7 @@ func (b *Book) SetOperators(operators []ed25519.PublicKey) {
 //
 // Nobody knows who has sent a gossiped override. So while somebody floods the members with forged ones,
 // most are refused as Paced without a look, and a genuine one has to come by Place or Exchange.
-func (b *Book) Take(now time.Time, signed []byte) (o *coord.Override, news bool, err error) {
+func (b *Book) Take(now time.Time, signed []byte) (o *facts.Override, news bool, err error) {
 	return b.take(now, signed, gossiped)
 }
 
@@ -121,14 +121,14 @@ func (b *Book) Take(now time.Time, signed []byte) (o *coord.Override, news bool,
 // operator is told that it was refused, so members whose clocks are behind must not get it from here and obey it.
 //
 // It is never Paced: to receive the operator's request costs as much as to check its signature.
-func (b *Book) Place(now time.Time, signed []byte) (o *coord.Override, news bool, err error) {
+func (b *Book) Place(now time.Time, signed []byte) (o *facts.Override, news bool, err error) {
 	return b.take(now, signed, placed)
 }
 
 // Exchange is Take for an override out of another member's full state. It is never Paced. The caller must not read on in
 // a state in which one has a BadSignature: members hold only what they have checked, so the sender is none. Then each forged
 // state costs one check, which is less than to receive it.
-func (b *Book) Exchange(now time.Time, signed []byte) (o *coord.Override, news bool, err error) {
+func (b *Book) Exchange(now time.Time, signed []byte) (o *facts.Override, news bool, err error) {
 	return b.take(now, signed, exchanged)
 }
 
@@ -147,7 +147,7 @@ func (b *Book) refuse(r Refusal) error {
 	return &Error{r}
 }
 
-func (b *Book) take(now time.Time, signed []byte, came way) (o *coord.Override, news bool, err error) {
+func (b *Book) take(now time.Time, signed []byte, came way) (o *facts.Override, news bool, err error) {
 	if len(signed) <= overhead || len(signed) > MaxSigned {
 		return nil, false, b.refuse(Malformed)
 	}
@@ -231,7 +231,7 @@ func (b *Book) trim(now time.Time, most int) {
 
 // newer reports whether o replaces the entry. It is a total order, so that all members end up
 // with the same override, whichever they hear first.
-func newer(o *coord.Override, signed []byte, was entry) bool {
+func newer(o *facts.Override, signed []byte, was entry) bool {
 	switch {
 	case o.Version != was.order.Version:
 		return o.Version > was.order.Version
@@ -249,14 +249,14 @@ func (b *Book) Forget(now time.Time) {
 }
 
 // Active returns the overrides in force, the latest issued first.
-func (b *Book) Active(now time.Time) []*coord.Override {
-	var all []*coord.Override
+func (b *Book) Active(now time.Time) []*facts.Override {
+	var all []*facts.Override
 	for _, e := range b.held {
 		if !e.ended(now) {
 			all = append(all, e.order)
 		}
 	}
-	slices.SortFunc(all, func(a, b *coord.Override) int {
+	slices.SortFunc(all, func(a, b *facts.Override) int {
 		return cmp.Or(b.Issued.Compare(a.Issued), strings.Compare(a.ID, b.ID))
 	})
 	return all

@@ -16,7 +16,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 var now = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
@@ -28,14 +28,14 @@ func key(n byte) ed25519.PrivateKey {
 
 func public(n byte) ed25519.PublicKey { return key(n).Public().(ed25519.PublicKey) }
 
-func order() coord.Override {
-	return coord.Override{
-		Kind: coord.ForceOpen, Service: "payments", Endpoint: "eu", Author: "ada", Reason: "deploy gone wrong",
+func order() facts.Override {
+	return facts.Override{
+		Kind: facts.ForceOpen, Service: "payments", Endpoint: "eu", Author: "ada", Reason: "deploy gone wrong",
 		Issued: now, Expires: now.Add(time.Hour),
 	}
 }
 
-func sign(t testing.TB, k ed25519.PrivateKey, o coord.Override) []byte {
+func sign(t testing.TB, k ed25519.PrivateKey, o facts.Override) []byte {
 	t.Helper()
 	b, err := Sign(k, "shop", o)
 	if err != nil {
@@ -223,7 +223,7 @@ func TestRevoked(t *testing.T) {
 	}
 }
 
-func second(_ *coord.Override, _ bool, err error) error { return err }
+func second(_ *facts.Override, _ bool, err error) error { return err }
 
 // TestLaterKinds checks that an order of a later release, with an unknown kind or unknown
 // fields, is kept and passed on byte for byte. This release can revoke it but not create it.
@@ -364,7 +364,7 @@ func TestAnySequence(t *testing.T) {
 		for range rapid.IntRange(1, 6).Draw(t, "orders") {
 			o := order()
 			o.ID, o.Version = rapid.SampledFrom(ids).Draw(t, "ID"), rapid.Uint64Range(1, 3).Draw(t, "version")
-			o.Kind = rapid.SampledFrom([]coord.OverrideKind{coord.Freeze, coord.ForceOpen}).Draw(t, "kind")
+			o.Kind = rapid.SampledFrom([]facts.OverrideKind{facts.Freeze, facts.ForceOpen}).Draw(t, "kind")
 			o.Expires = now.Add(time.Duration(rapid.IntRange(-30, 60).Draw(t, "minutes")) * time.Minute)
 			o.Issued = now.Add(-time.Hour)
 			if rapid.Bool().Draw(t, "revoked") {
@@ -397,7 +397,7 @@ func TestAnySequence(t *testing.T) {
 }
 
 func TestSignTellsEveryFault(t *testing.T) {
-	_, err := Sign(key(1), "shop", coord.Override{Kind: coord.Drain, Reason: "a\nb", Issued: now, Expires: now})
+	_, err := Sign(key(1), "shop", facts.Override{Kind: facts.Drain, Reason: "a\nb", Issued: now, Expires: now})
 	if err == nil {
 		t.Fatal("signed")
 	}

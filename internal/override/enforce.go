@@ -3,20 +3,20 @@ package override
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // Enforcer combines the cluster's advice about one endpoint with operators' orders into the
 // advice in force. In the zero value there has been no order yet.
 type Enforcer struct {
-	orders coord.Orders
+	orders facts.Orders
 	asOf   time.Duration // when orders.Admission came into force here
 	offAt  time.Duration // the same of orders.Retries
-	frozen *coord.Advice // what was in force when a freeze began
+	frozen *facts.Advice // what was in force when a freeze began
 	since  time.Duration // when the freeze began
 
-	held  *coord.Override // the last order that held phi below 1; nil when phi is back
-	phi   coord.Phi       // phi under that order
+	held  *facts.Override // the last order that held phi below 1; nil when phi is back
+	phi   facts.Phi       // phi under that order
 	ended time.Duration   // when that order ended
 }
 
@@ -24,7 +24,7 @@ type Enforcer struct {
 const freezeAtLast = 15 * time.Second
 
 // Enforce returns the advice in force. a is the cluster's advice.
-func (x *Enforcer) Enforce(now time.Duration, a coord.Advice, orders coord.Orders) coord.Advice {
+func (x *Enforcer) Enforce(now time.Duration, a facts.Advice, orders facts.Orders) facts.Advice {
 	freeze := freezes(orders)
 	if orders != x.orders {
 		if !freeze || !freezes(x.orders) {
@@ -57,13 +57,13 @@ func (x *Enforcer) Enforce(now time.Duration, a coord.Advice, orders coord.Order
 	if orders.Admission == nil {
 		return x.reopen(now, is)
 	}
-	if x.held = nil; is.Phi < coord.PhiFull {
+	if x.held = nil; is.Phi < facts.PhiFull {
 		x.held, x.phi, x.ended = orders.Admission, is.Phi, now
 	}
 	return is
 }
 
-func freezes(o coord.Orders) bool { return o.Admission != nil && o.Admission.Kind == coord.Freeze }
+func freezes(o facts.Orders) bool { return o.Admission != nil && o.Admission.Kind == facts.Freeze }
 
 // Reopening reports whether an order that held back first attempts has ended and phi is still
 // rising.
@@ -74,7 +74,7 @@ const reopens = 5 // doublings from a thirty-second to 1
 // reopen raises phi step by step after an order has held it down. Phi starts at its value under
 // the order, at least a thirty-second, and doubles every second until it reaches the cluster's.
 // Without this the load of all members would return at the same instant.
-func (x *Enforcer) reopen(now time.Duration, a coord.Advice) coord.Advice {
+func (x *Enforcer) reopen(now time.Duration, a facts.Advice) facts.Advice {
 	if x.held == nil {
 		return a
 	}
@@ -84,11 +84,11 @@ func (x *Enforcer) reopen(now time.Duration, a coord.Advice) coord.Advice {
 		x.held = &ended
 	}
 	step := min(max(now-x.ended, 0)/time.Second, reopens)
-	phi := coord.Phi(min(uint32(max(x.phi, coord.PhiFull/32))<<step, uint32(coord.PhiFull)))
+	phi := facts.Phi(min(uint32(max(x.phi, facts.PhiFull/32))<<step, uint32(facts.PhiFull)))
 	if step == reopens || phi >= a.Phi {
 		x.held = nil
 		return a
 	}
-	a.Phi, a.Source, a.Override, a.AsOf, a.Evidence, a.Told = phi, coord.SourceOperator, x.held, x.ended, coord.Evidence{}, false
+	a.Phi, a.Source, a.Override, a.AsOf, a.Evidence, a.Told = phi, facts.SourceOperator, x.held, x.ended, facts.Evidence{}, false
 	return a
 }

@@ -4,19 +4,19 @@ import (
 	"crypto/ed25519"
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
 // forced signs an override that Sign would refuse, with unknown fields at its end.
-func forced(t testing.TB, k ed25519.PrivateKey, o coord.Override, fields ...byte) []byte {
+func forced(t testing.TB, k ed25519.PrivateKey, o facts.Override, fields ...byte) []byte {
 	t.Helper()
 	o.ID, o.Version = NewID(), 1
 	return forcedAs(t, k, o, fields...)
 }
 
 // forcedAs is forced with a given ID and version.
-func forcedAs(t testing.TB, k ed25519.PrivateKey, o coord.Override, fields ...byte) []byte {
+func forcedAs(t testing.TB, k ed25519.PrivateKey, o facts.Override, fields ...byte) []byte {
 	t.Helper()
 	b, err := wire.AppendOrder(nil, &o)
 	if err != nil {

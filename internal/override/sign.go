@@ -27,7 +27,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -37,7 +37,7 @@ const (
 	overhead  = keyIDSize + ed25519.SignatureSize
 
 	// MaxLife is how long an override can be in force. Every revocation lasts as long.
-	MaxLife = coord.MaxOverrideLife
+	MaxLife = facts.MaxOverrideLife
 	// Skew is how far the clocks of members and operators may differ.
 	Skew = time.Minute
 	// MaxSigned is the largest size of a signed override in bytes.
@@ -67,18 +67,18 @@ func NewID() string {
 
 // check returns all faults of an override in one error. With known set, a kind of a later
 // release is a fault too.
-func check(o *coord.Override, known bool) error {
+func check(o *facts.Override, known bool) error {
 	var errs []error
 	fault := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if o.Kind == 0 || known && !o.Kind.Known() {
-		fault("Kind is none of those that this version knows: %s", coord.OverrideKinds())
+		fault("Kind is none of those that this version knows: %s", facts.OverrideKinds())
 	}
 	if err := joint.CheckName(o.Service); err != nil {
 		fault("Service %w", err)
 	}
 	switch {
 	case o.Endpoint != "" && o.Kind.NoEndpoint():
-		fault("Endpoint must be empty; an override of kind %s covers a whole service, or all of them if Service is %q", o.Kind, coord.AllServices)
+		fault("Endpoint must be empty; an override of kind %s covers a whole service, or all of them if Service is %q", o.Kind, facts.AllServices)
 	case o.Endpoint != "":
 		if err := joint.CheckName(o.Endpoint); err != nil {
 			fault("Endpoint %w", err)
@@ -114,7 +114,7 @@ func check(o *coord.Override, known bool) error {
 
 // Sign signs an override for a cluster. An override without an ID is new; it gets an ID and
 // version 1. If its kind is unknown to this release, it can only be revoked.
-func Sign(key ed25519.PrivateKey, cluster string, o coord.Override) ([]byte, error) {
+func Sign(key ed25519.PrivateKey, cluster string, o facts.Override) ([]byte, error) {
 	if len(key) != ed25519.PrivateKeySize {
 		return nil, fmt.Errorf("the key has %d bytes; an ed25519 private key has %d; gossip.ParseOperatorPrivate reads one from PEM", len(key), ed25519.PrivateKeySize)
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/served"
+	"github.com/murmuration-go/murmuration/internal/incoming"
 )
 
 // The names of the headers, in canonical form.
@@ -58,7 +58,7 @@ func left(ctx context.Context) string {
 		return ""
 	}
 	d := time.Until(until)
-	return strconv.FormatInt(max((d-served.Margin(d)).Milliseconds(), 1), 10)
+	return strconv.FormatInt(max((d-incoming.Margin(d)).Milliseconds(), 1), 10)
 }
 
 // longest is the longest time that a client can ask for.

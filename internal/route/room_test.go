@@ -20,7 +20,7 @@ func TestFindRoom(t *testing.T) {
 		{[]time.Duration{5, 7, never, 0}, 0, false},
 		{[]time.Duration{5, 3, 4, 0}, 1, false},
 	} {
-		var c Call
+		var c Course
 		k := &known{}
 		c.Begin(&table, k)
 		at, ok := c.FindRoom(&table, k, 0, func(i int) (time.Duration, bool) { return tc.waits[i], tc.waits[i] == 0 })

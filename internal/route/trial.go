@@ -3,12 +3,12 @@ package route
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // The constants of trials.
 const (
-	mostlyAvoided = coord.PhiFull / 4 * 3 // the share that goes elsewhere from which on the first attempts that an endpoint still gets are trials
+	mostlyAvoided = facts.PhiFull / 4 * 3 // the share that goes elsewhere from which on the first attempts that an endpoint still gets are trials
 
 	patienceTimes = 10 // the usual latency of the siblings
 	patienceLeast = 50 * time.Millisecond

@@ -4,17 +4,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 func TestTrial(t *testing.T) {
 	table := NewTable("", tier(3, 1))
 	k := known{
-		avoid:   map[int]coord.Phi{0: coord.PhiFull - 1},
+		avoid:   map[int]facts.Phi{0: facts.PhiFull - 1},
 		latency: []time.Duration{time.Second, 10 * time.Millisecond, 20 * time.Millisecond, time.Minute},
 	}
 	k.rand = func() float64 { return .99999999 } // the endpoint whose turn it is, and no other one in its place
-	var c Call
+	var c Course
 	if s := c.Begin(&table, &k); s != (Step{Do: Send, At: 0, For: Trial}) {
 		t.Errorf("the first step is %+v, want a trial at endpoint 0", s)
 	}
@@ -36,7 +36,7 @@ func TestTrial(t *testing.T) {
 	if got := table.Patience(&k, 0, time.Second); got != time.Second {
 		t.Errorf("with unknown latencies it may take %v, want the limit", got)
 	}
-	k.avoid[0] = coord.PhiFull / 2 // it gets half of its calls back: they are usual ones
+	k.avoid[0] = facts.PhiFull / 2 // it gets half of its calls back: they are usual ones
 	if s := c.Begin(&table, &k); s.For != Usual {
 		t.Errorf("half avoided: the first step is %+v", s)
 	}

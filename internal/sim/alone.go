@@ -1,16 +1,16 @@
 package sim
 
 import (
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // beginAlone begins the client of a process without a cluster.
-func (c *ours) beginAlone() *hub.Service {
+func (c *ours) beginAlone() *board.Service {
 	s := c.m.w.services[c.env.service]
-	shared := hub.NewService(s.Name)
+	shared := board.NewService(s.Name)
 	shared.Company().BeginAlone()
-	shared.BeginWith(func(*hub.Endpoint) coord.Advice { return hub.Alone })
+	shared.BeginWith(func(*board.Endpoint) facts.Advice { return board.Alone })
 	for i, server := range s.Servers {
 		c.eps = append(c.eps, shared.Endpoint(server.Name))
 		c.m.locate(c.eps[i], s, i)

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/incoming"
 	"github.com/murmuration-go/murmuration/internal/rank"
-	"github.com/murmuration-go/murmuration/internal/served"
 )
 
 // A server of a service with a Below is a client too: what it has worked on, one of its processes finishes with a call
@@ -53,7 +53,7 @@ func (s *Service) byUser(w *World) (u upper) {
 
 // draw returns the class of a call that a user makes.
 func (s *Service) draw(w *World) rank.Class {
-	x := w.classRand.IntN(coord.MixFull)
+	x := w.classRand.IntN(facts.MixFull)
 	switch plus, sheddablePlus := int(s.Mix.Plus), int(s.Mix.SheddablePlus); {
 	case x < plus:
 		return rank.CriticalPlus
@@ -90,7 +90,7 @@ func (c *call) waits(w *World) time.Duration {
 		left = min(left, c.Until-c.sentAt)
 	}
 	if w.cfg.Strategy.tells {
-		left -= served.Margin(left)
+		left -= incoming.Margin(left)
 	}
 	return c.sentAt + left + w.cfg.RTT/2
 }

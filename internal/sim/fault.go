@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -134,8 +134,8 @@ func Lies() []Lie {
 			r.Totals.FailSlow, r.Totals.FailFast, r.Tagged.FailSlow, r.Tagged.FailFast = 0, 0, 0, 0
 		}},
 		{"sent inflated", func(r *wire.ReportRow) { r.Tagged.Sent = big * (r.Totals.Demand + 1) }},
-		{"pushback inflated", func(r *wire.ReportRow) { r.Pushback = coord.Pushback{Left: time.Hour} }},
-		{"says nothing", func(r *wire.ReportRow) { r.Totals, r.Tagged = coord.Totals{}, coord.TagCounts{} }},
+		{"pushback inflated", func(r *wire.ReportRow) { r.Pushback = facts.Pushback{Left: time.Hour} }},
+		{"says nothing", func(r *wire.ReportRow) { r.Totals, r.Tagged = facts.Totals{}, facts.TagCounts{} }},
 	}
 }
 

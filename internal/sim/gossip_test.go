@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/racedetector"
 	"github.com/murmuration-go/murmuration/internal/sim"
@@ -53,9 +53,9 @@ func (f *fleet) cast(t *testing.T) (late []time.Duration) {
 	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{
 		Origin: wire.Origin{Member: steward.Name, Incarnation: 1, Seq: f.seq},
 		Rows: []wire.VerdictRow{{
-			Service: "svc", Endpoint: "a", Phi: coord.Phi(1) << (f.seq % 15), // smaller changes are no news
+			Service: "svc", Endpoint: "a", Phi: facts.Phi(1) << (f.seq % 15), // smaller changes are no news
 			Mode: joint.RetryNone, State: wire.Dim, Reporters: 5,
-			L0: 3 * ms, Thr: 30 * ms, Latency: 40 * ms, Window: 500 * ms, Demand: 800_000, Failures: 40, Outcomes: 50,
+			L0: 3 * ms, SlowFrom: 30 * ms, Latency: 40 * ms, Window: 500 * ms, Demand: 800_000, Failures: 40, Outcomes: 50,
 		}},
 	})
 	if err != nil {

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/rank"
 )
 
@@ -18,7 +18,7 @@ const pageGap = 20 * time.Millisecond // between the calls of a page
 
 // open makes the calls of a page. Where calls have classes, clients are told that they are for the same user.
 func (w *World) open(s *Service, m *Member, user upper) {
-	if s.Mix != (coord.Mix{}) {
+	if s.Mix != (facts.Mix{}) {
 		user.turn = rank.DrawnTurn(w.classRand.Uint32())
 	}
 	p := &page{counts: &s.Count.Pages[rank.Of(user.class)], second: w.Second(), left: s.Page}

@@ -8,16 +8,16 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/hub"
 	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/quota"
 	"github.com/murmuration-go/murmuration/internal/quota/client"
 )
 
-// Cluster is a hub.Cluster whose members share what vendors allow them together.
+// Cluster is a board.Cluster whose members share what vendors allow them together.
 type Cluster interface {
-	hub.Cluster
+	board.Cluster
 	// HoldQuota returns what this process has for a quota: what create makes, or what another user in the process has made
 	// before. It returns nil if the quota cannot take part; callers then have the whole limit. They call done when they do not
 	// use the quota any more; further calls of done do nothing.

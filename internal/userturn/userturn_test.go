@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/rank"
 )
 
@@ -26,7 +26,7 @@ func TestTurnsAreSecret(t *testing.T) {
 	first := with(1, at)
 	early := func(all []rank.Turn) (n int) { // of the users who come among the first tenth with the first key
 		for i := range all {
-			if first[i] <= rank.Turn(coord.PhiFull/10) && all[i] <= rank.Turn(coord.PhiFull/10) {
+			if first[i] <= rank.Turn(facts.PhiFull/10) && all[i] <= rank.Turn(facts.PhiFull/10) {
 				n++
 			}
 		}

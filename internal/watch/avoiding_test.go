@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // TestAvoidedIsToldTwice checks that the log has a line when first attempts begin to avoid an endpoint and
@@ -19,9 +19,9 @@ func TestAvoidedIsToldTwice(t *testing.T) {
 	began := clock.Now() - time.Hour
 	now := began
 	in := func(share float64, lasting time.Duration) {
-		e.Publish(coord.Advice{
-			Phi: coord.PhiFull, Fresh: 3, Avoid: coord.PhiOf(share), Fault: coord.FaultHangs,
-			Avoiding: &coord.Avoiding{AvoidedOn: coord.Evidence{Steward: "web-1", Failures: 3, Outcomes: 4, Reporters: 5}, AvoidedAt: began},
+		e.Publish(facts.Advice{
+			Phi: facts.PhiFull, Fresh: 3, Avoid: facts.PhiOf(share), Fault: facts.FaultHangs,
+			Avoiding: &facts.Avoiding{AvoidedOn: facts.Evidence{Steward: "web-1", Failures: 3, Outcomes: 4, Reporters: 5}, AvoidedAt: began},
 		})
 		for range lasting / tick {
 			w.tellAvoided(now, e)
@@ -44,8 +44,8 @@ func TestAvoidedIsToldTwice(t *testing.T) {
 	}
 
 	found := now // by this process alone
-	e.Join(nil).TellAvoided(func(now time.Duration) coord.Avoidance {
-		return coord.Avoidance{Share: .9, Fault: coord.FaultSlow, Source: coord.SourceLocal, Age: now - found}
+	e.Join(nil).TellAvoided(func(now time.Duration) facts.Avoidance {
+		return facts.Avoidance{Share: .9, Fault: facts.FaultSlow, Source: facts.SourceLocal, Age: now - found}
 	})
 	in(0, aloneFor)
 	if log.count("\n") != 2 {

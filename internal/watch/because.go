@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // blamed is a service whose failed answers name another one. All of its endpoints have one line in the log.
@@ -17,7 +17,7 @@ const itself = "own"
 // may be so while nothing restricts the service, since it is not to blame.
 func (w *Watcher) tellBecause(now time.Duration, e *Endpoint) {
 	service := e.Service.Name()
-	if b := coord.Most(e.Because(now)); b.Certain() && b.Services != "" {
+	if b := facts.Most(e.Because(now)); b.Certain() && b.Services != "" {
 		k := blamed{service, b.Services}
 		switch t := w.because[k]; {
 		case t != nil:
@@ -42,7 +42,7 @@ func (w *Watcher) tellBecause(now time.Duration, e *Endpoint) {
 
 // becauseOf returns a log attribute with what the endpoint's answers name, if they agree.
 func becauseOf(now time.Duration, e *Endpoint) []slog.Attr {
-	b := coord.Most(e.Because(now))
+	b := facts.Most(e.Because(now))
 	switch {
 	case !b.Certain():
 		return nil

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/incident"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
@@ -46,7 +46,7 @@ func (s *period) over(now time.Duration) bool {
 func (s *period) lasted() time.Duration { return (s.last - s.since).Round(time.Millisecond) }
 
 // Tell logs what has begun at an endpoint and what is over. a is what the cluster advises, or this process by itself.
-func (w *Watcher) Tell(now time.Duration, e *Endpoint, a *coord.Advice) {
+func (w *Watcher) Tell(now time.Duration, e *Endpoint, a *facts.Advice) {
 	if w.Log == nil {
 		return
 	}
@@ -59,8 +59,8 @@ func (w *Watcher) Tell(now time.Duration, e *Endpoint, a *coord.Advice) {
 }
 
 // who says who decides. A member of a cluster that hears nobody else decides for itself, too.
-func (w *Watcher) who(by coord.Source) string {
-	if w.Alone || by == coord.SourceLocal {
+func (w *Watcher) who(by facts.Source) string {
+	if w.Alone || by == facts.SourceLocal {
 		return "this process"
 	}
 	return "the cluster"
@@ -68,7 +68,7 @@ func (w *Watcher) who(by coord.Source) string {
 
 // tellTrouble logs when calls to an endpoint begin to be held back, or to fail for this member
 // only, and when that is over.
-func (w *Watcher) tellTrouble(now time.Duration, e *Endpoint, a *coord.Advice) {
+func (w *Watcher) tellTrouble(now time.Duration, e *Endpoint, a *facts.Advice) {
 	t, what := &e.trouble, w.restricts(now, a)
 	because, surge, level := restriction(a), e.Window(now).Surge, slog.LevelDebug
 	itself := what == "" && e.Advice().Shadow == nil && w.holdsBack(now, e)
@@ -76,7 +76,7 @@ func (w *Watcher) tellTrouble(now time.Duration, e *Endpoint, a *coord.Advice) {
 	case surge > 0:
 		what = "this process holds back calls to an endpoint, because it suddenly wants to make several times as many as usual"
 		because, level = []slog.Attr{slog.Float64("keeps_to", surge)}, slog.LevelWarn
-	case what != "" && !t.told && a.Phi == coord.PhiFull && e.Avoided(now).Share > 0:
+	case what != "" && !t.told && a.Phi == facts.PhiFull && e.Avoided(now).Share > 0:
 		what = "" // the log says that it is avoided; the few attempts that it still gets say little about retries
 	case itself:
 		what, because = itselfHoldsBack, seenBy(now, e)
@@ -98,14 +98,14 @@ func (w *Watcher) tellTrouble(now time.Duration, e *Endpoint, a *coord.Advice) {
 			more, level = append(more, slog.Bool("followed_here", false)), slog.LevelInfo
 		}
 		w.log(level, "the trouble with calls to an endpoint is over", e.attrs(more...)...)
-	case what != "" && goesOn && (t.dims || a.Phi == coord.PhiFull || !w.troubles.Allow()):
+	case what != "" && goesOn && (t.dims || a.Phi == facts.PhiFull || !w.troubles.Allow()):
 		t.last = now
 	case what != "" && (goesOn || w.troubles.Allow()): // it begins, or retries were restricted and now calls are
 		if !goesOn {
 			t.since = now
 		}
-		t.told, t.last, t.dims = true, now, itself || a.Phi < coord.PhiFull
-		e.itself = w.Alone || itself || a.InForce() && a.Source == coord.SourceLocal
+		t.told, t.last, t.dims = true, now, itself || a.Phi < facts.PhiFull
+		e.itself = w.Alone || itself || a.InForce() && a.Source == facts.SourceLocal
 		if a := e.Advice(); a.Shadow != nil || a.Override != nil {
 			because = append(because, slog.Bool("followed_here", false)) // this process is in shadow mode, or an operator decides
 		}
@@ -149,9 +149,9 @@ func seenBy(now time.Duration, e *Endpoint) []slog.Attr {
 }
 
 // restricts says how the advice restricts calls, or "" if it does not.
-func (w *Watcher) restricts(now time.Duration, a *coord.Advice) string {
+func (w *Watcher) restricts(now time.Duration, a *facts.Advice) string {
 	switch {
-	case a.Phi < coord.PhiFull:
+	case a.Phi < facts.PhiFull:
 		return w.who(a.Source) + " lets only part of the calls to an endpoint through"
 	case a.Begun != nil && now-a.Begun.At < retriesFor:
 	case a.Mode == joint.RetryRatio: // by verdicts of earlier releases
@@ -185,7 +185,7 @@ func (e *Endpoint) attrs(more ...slog.Attr) []slog.Attr {
 }
 
 // restriction returns log attributes that say what the advice in force does and what it is based on.
-func restriction(a *coord.Advice) []slog.Attr {
+func restriction(a *facts.Advice) []slog.Attr {
 	if !a.InForce() {
 		return nil
 	}
@@ -207,7 +207,7 @@ func (w *Watcher) tellAvoided(now time.Duration, e *Endpoint) {
 	case a.Share > 0 && tellable(&a) && w.avoided.Allow():
 		*t = period{told: true, since: now - a.Age, last: now}
 		attrs := []slog.Attr{slog.String("fault", a.Fault.String()), slog.String("decided_by", a.Source.String())}
-		if a.Source == coord.SourceCluster && a.Evidence.Outcomes > 0 { // of a pod that hangs there may be none
+		if a.Source == facts.SourceCluster && a.Evidence.Outcomes > 0 { // of a pod that hangs there may be none
 			attrs = append(attrs, grounds(&a.Evidence)...)
 		}
 		w.log(slog.LevelDebug, "first attempts avoid an endpoint, because others that are as near do much better", e.attrs(attrs...)...)
@@ -215,10 +215,10 @@ func (w *Watcher) tellAvoided(now time.Duration, e *Endpoint) {
 }
 
 // tellable reports whether the cluster avoids an endpoint, or this process has done so alone for long enough.
-func tellable(a *coord.Avoidance) bool { return a.Source != coord.SourceLocal || a.Age >= aloneFor }
+func tellable(a *facts.Avoidance) bool { return a.Source != facts.SourceLocal || a.Age >= aloneFor }
 
 // grounds returns log attributes that say what a decision of the cluster is based on.
-func grounds(e *coord.Evidence) []slog.Attr {
+func grounds(e *facts.Evidence) []slog.Attr {
 	all := counted(e)
 	if e.Latency > 0 && e.Baseline > 0 { // 0 means that nothing has succeeded, or that the usual latency is not known yet
 		all = append(all, slog.Duration("latency", e.Latency), slog.Duration("usually", e.Baseline))
@@ -226,7 +226,7 @@ func grounds(e *coord.Evidence) []slog.Attr {
 	return all
 }
 
-func counted(e *coord.Evidence) (all []slog.Attr) {
+func counted(e *facts.Evidence) (all []slog.Attr) {
 	if e.Steward != "" {
 		all = append(all, slog.String("steward", e.Steward))
 	}

@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/incident"
 )
 
 // Track takes in what has become of an endpoint since the last tick.
-func (w *Watcher) Track(e *Endpoint, sample *coord.Sample) {
+func (w *Watcher) Track(e *Endpoint, sample *facts.Sample) {
 	was := e.Totals
 	e.Totals = sample.Totals
 	e.unanswered.count(clock.Now(), &was, &sample.Totals)
@@ -40,23 +40,23 @@ func (w *Watcher) Track(e *Endpoint, sample *coord.Sample) {
 }
 
 // inForce returns what the cluster advises, or what the window of this process does if the cluster restricts nothing.
-func (w *Watcher) inForce(a *coord.Advice, e *Endpoint) *coord.Advice {
+func (w *Watcher) inForce(a *facts.Advice, e *Endpoint) *facts.Advice {
 	now := clock.Now()
 	if a.Shadow != nil || a.InForce() || !w.holdsBack(now, e) {
 		return a.Given()
 	}
 	own := *a
-	own.Phi, own.Source, own.Evidence, own.AsOf = coord.PhiOf(e.Window(now).Through), coord.SourceLocal, e.Own(), now
+	own.Phi, own.Source, own.Evidence, own.AsOf = facts.PhiOf(e.Window(now).Through), facts.SourceLocal, e.Own(), now
 	return &own
 }
 
 // avoided returns whether, and why, first attempts avoid an endpoint, or would if this process were not in shadow mode. What
 // this process alone has found counts once the log may tell it.
-func avoided(e *Endpoint) coord.Avoidance {
+func avoided(e *Endpoint) facts.Avoidance {
 	now := clock.Now()
-	a := coord.Both(e.Advice().Given().Avoided(now), e.Avoided(now))
+	a := facts.Both(e.Advice().Given().Avoided(now), e.Avoided(now))
 	if !tellable(&a) {
-		return coord.Avoidance{}
+		return facts.Avoidance{}
 	}
 	return a
 }
@@ -74,10 +74,10 @@ func (w *Watcher) over(e *Endpoint, r *incident.Record) {
 	}
 	w.Member.sign(r)
 	r.Zone, r.Alone, r.Service, r.Endpoint = w.Zone, w.Alone, e.Service.Name(), e.Name()
-	if r.Evidence == (coord.Evidence{}) {
+	if r.Evidence == (facts.Evidence{}) {
 		r.Evidence = opened(e, r.Began)
 	}
-	if r.Evidence == (coord.Evidence{}) && r.Avoided > 0 {
+	if r.Evidence == (facts.Evidence{}) && r.Avoided > 0 {
 		r.Evidence.State = "closed" // otherwise older releases would say that the own breaker had opened
 	}
 	_, r.Because = e.BecauseSince(e.named)
@@ -93,13 +93,13 @@ func (w *Watcher) over(e *Endpoint, r *incident.Record) {
 
 // opened returns why this process's own breaker opened, or why the process dimmed the endpoint by itself, the first time
 // since then.
-func opened(e *Endpoint, since time.Time) coord.Evidence {
+func opened(e *Endpoint, since time.Time) facts.Evidence {
 	all := e.Log().Decisions()
-	i := slices.IndexFunc(all, func(d coord.Decision) bool {
-		return d.Endpoint == e.Name() && d.Source == coord.SourceLocal && (d.State == "open" || d.State == "dimmed") && !d.At.Before(since)
+	i := slices.IndexFunc(all, func(d facts.Decision) bool {
+		return d.Endpoint == e.Name() && d.Source == facts.SourceLocal && (d.State == "open" || d.State == "dimmed") && !d.At.Before(since)
 	})
 	if i < 0 {
-		return coord.Evidence{}
+		return facts.Evidence{}
 	}
 	return all[i].Evidence
 }

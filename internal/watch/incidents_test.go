@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/incident"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
@@ -24,8 +24,8 @@ func TestAvoidedIsRecorded(t *testing.T) {
 		var records []*incident.Record
 		w := New(Watcher{Member: &Member{Name: "m"}, Record: func(r *incident.Record) { records = append(records, r) }})
 		e := endpoint("10.0.0.7:80")
-		watch := func(lasts time.Duration, a coord.Advice) {
-			a.Phi = coord.PhiFull
+		watch := func(lasts time.Duration, a facts.Advice) {
+			a.Phi = facts.PhiFull
 			e.Publish(a)
 			for range lasts / tick {
 				time.Sleep(tick)
@@ -34,36 +34,36 @@ func TestAvoidedIsRecorded(t *testing.T) {
 				w.Track(e, &sample)
 			}
 		}
-		found := coord.Evidence{Steward: "web-1", Failures: 3, Outcomes: 4, Reporters: 5}
-		avoided := coord.Advice{Avoid: coord.PhiOf(.99), Fault: coord.FaultHangs, Avoiding: &coord.Avoiding{AvoidedOn: found, AvoidedAt: clock.Now()}}
+		found := facts.Evidence{Steward: "web-1", Failures: 3, Outcomes: 4, Reporters: 5}
+		avoided := facts.Advice{Avoid: facts.PhiOf(.99), Fault: facts.FaultHangs, Avoiding: &facts.Avoiding{AvoidedOn: found, AvoidedAt: clock.Now()}}
 		watch(20*time.Second, avoided)
-		avoided.Mode, avoided.Source, avoided.Evidence = joint.RetryRatio, coord.SourceCluster, coord.Evidence{Steward: "web-2", Outcomes: 1}
+		avoided.Mode, avoided.Source, avoided.Evidence = joint.RetryRatio, facts.SourceCluster, facts.Evidence{Steward: "web-2", Outcomes: 1}
 		watch(10*time.Second, avoided)
-		watch(time.Minute, coord.Advice{})
+		watch(time.Minute, facts.Advice{})
 		if len(records) != 1 {
 			t.Fatalf("%d records", len(records))
 		}
-		if r := records[0]; r.Avoided != 30*time.Second || r.Fault != coord.FaultHangs || r.Evidence != found || r.FoundBy != coord.SourceCluster || !r.Decided.Equal(r.Began) {
+		if r := records[0]; r.Avoided != 30*time.Second || r.Fault != facts.FaultHangs || r.Evidence != found || r.FoundBy != facts.SourceCluster || !r.Decided.Equal(r.Began) {
 			t.Errorf("recorded: %+v", *r)
 		}
 
 		since := clock.Now() // this process alone avoids it
 		own := e.Join(nil)
-		own.TellAvoided(func(now time.Duration) coord.Avoidance {
-			return coord.Avoidance{Share: .9, Fault: coord.FaultFails, Source: coord.SourceLocal, Age: now - since}
+		own.TellAvoided(func(now time.Duration) facts.Avoidance {
+			return facts.Avoidance{Share: .9, Fault: facts.FaultFails, Source: facts.SourceLocal, Age: now - since}
 		})
-		watch(aloneFor-tick, coord.Advice{})
-		own.TellAvoided(func(time.Duration) coord.Avoidance { return coord.Avoidance{} })
-		watch(time.Minute, coord.Advice{})
+		watch(aloneFor-tick, facts.Advice{})
+		own.TellAvoided(func(time.Duration) facts.Avoidance { return facts.Avoidance{} })
+		watch(time.Minute, facts.Advice{})
 		if len(records) != 1 {
 			t.Errorf("a record of what the log does not tell: %+v", *records[1])
 		}
-		own.TellAvoided(func(time.Duration) coord.Avoidance {
-			return coord.Avoidance{Share: .9, Fault: coord.FaultFails, Source: coord.SourceLocal, Age: time.Minute}
+		own.TellAvoided(func(time.Duration) facts.Avoidance {
+			return facts.Avoidance{Share: .9, Fault: facts.FaultFails, Source: facts.SourceLocal, Age: time.Minute}
 		})
-		watch(5*time.Second, coord.Advice{})
+		watch(5*time.Second, facts.Advice{})
 		w.End(e)
-		if r := records[len(records)-1]; len(records) != 2 || r.Avoided != 5*time.Second || r.FoundBy != coord.SourceLocal || !r.Decided.IsZero() || r.Evidence.State == "" {
+		if r := records[len(records)-1]; len(records) != 2 || r.Avoided != 5*time.Second || r.FoundBy != facts.SourceLocal || !r.Decided.IsZero() || r.Evidence.State == "" {
 			t.Errorf("recorded: %+v", *r)
 		}
 	})
@@ -81,7 +81,7 @@ func TestNobodyWatches(t *testing.T) {
 				time.Sleep(tick)
 				w.Next()
 				e.Wanted(0)
-				w.Track(e, &coord.Sample{Totals: e.Sample().Totals})
+				w.Track(e, &facts.Sample{Totals: e.Sample().Totals})
 			}
 		}
 		watch(5 * time.Second)

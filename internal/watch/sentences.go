@@ -6,7 +6,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/because"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/origin"
 )
 
@@ -64,9 +64,9 @@ func (s *serviceLog) fault() trouble {
 	case 2*c.below > failures:
 		return trouble{verb: "fails", below: true, because: s.told}
 	case 2*c.silent >= failures && c.silent > 0 && (hangs || s.told != nil):
-		fault := coord.FaultHangs
+		fault := facts.FaultHangs
 		if !hangs {
-			fault = coord.FaultSlow
+			fault = facts.FaultSlow
 		}
 		return trouble{verb: Does(fault), below: s.told != nil, because: s.told}
 	case c.failed > c.silent:
@@ -74,12 +74,12 @@ func (s *serviceLog) fault() trouble {
 	case s.avoided:
 		return trouble{verb: Does(s.worst.Avoided(clock.Now()).Fault)}
 	}
-	return trouble{verb: Does(coord.FaultSlow)}
+	return trouble{verb: Does(facts.FaultSlow)}
 }
 
 // Does says what a service does with which something is wrong.
-func Does(f coord.Fault) string {
-	return [...]string{"does badly", "fails", "hangs", "is slow", "does badly"}[min(f, coord.LastFault+1)]
+func Does(f facts.Fault) string {
+	return [...]string{"does badly", "fails", "hangs", "is slow", "does badly"}[min(f, facts.LastFault+1)]
 }
 
 // sentence says what is wrong with a service, since when, and what that costs.

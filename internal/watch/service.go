@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/because"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/printable"
 )
 
@@ -75,15 +75,15 @@ type outcomes struct {
 
 // serviceLog is what the log tells of a service.
 type serviceLog struct {
-	service *hub.Service
+	service *board.Service
 	changes podChanges
 	hints   hints
 
-	is, was   hub.Repeats // of the service, in this tick and in the last one
-	heard     bool        // in this tick
-	avoided   bool        // first attempts avoid some of the bad pods
-	awaited   bool        // the log has said that calls succeed again, but that some pods are still out
-	whole     bool        // it was not only the trouble of a few pods
+	is, was   board.Repeats // of the service, in this tick and in the last one
+	heard     bool          // in this tick
+	avoided   bool          // first attempts avoid some of the bad pods
+	awaited   bool          // the log has said that calls succeed again, but that some pods are still out
+	whole     bool          // it was not only the trouble of a few pods
 	tick      counts
 	all       int               // endpoints in use
 	pods, bad int               // those that were called lately, and the bad ones among them
@@ -114,13 +114,13 @@ type episode struct {
 }
 
 // logOf returns what the log tells of a service.
-func (w *Watcher) logOf(service *hub.Service) *serviceLog {
+func (w *Watcher) logOf(service *board.Service) *serviceLog {
 	s := w.services[service]
 	if s == nil {
 		s = &serviceLog{service: service}
 		s.was = service.Repeats()
 		if w.services == nil {
-			w.services = map[*hub.Service]*serviceLog{}
+			w.services = map[*board.Service]*serviceLog{}
 		}
 		w.services[service] = s
 	}
@@ -164,7 +164,7 @@ func (w *Watcher) hear(now time.Duration, e *Endpoint) {
 		if s.names == nil {
 			s.names = map[string]uint64{}
 		}
-		s.names[strings.Join(b.Services, coord.Calls)] += b.Answers
+		s.names[strings.Join(b.Services, facts.Calls)] += b.Answers
 	}
 	var since counts
 	called := false
@@ -175,7 +175,7 @@ func (w *Watcher) hear(now time.Duration, e *Endpoint) {
 		}
 	}
 	a := e.Avoided(now)
-	avoided := a.Share > .5 && tellable(&a) && (a.Fault == coord.FaultSlow || n.well < isWell)
+	avoided := a.Share > .5 && tellable(&a) && (a.Fault == facts.FaultSlow || n.well < isWell)
 	if avoided || since.unsuccessful() > since.ok {
 		s.bad, s.worst, s.avoided = s.bad+1, e, s.avoided || avoided
 	}
@@ -185,7 +185,7 @@ func (w *Watcher) hear(now time.Duration, e *Endpoint) {
 			if s.belows == nil {
 				s.belows = map[string]uint64{}
 			}
-			s.belows[strings.Join(because.Services(below), coord.Calls)]++
+			s.belows[strings.Join(because.Services(below), facts.Calls)]++
 		}
 	}
 	if avoided || called {
@@ -209,7 +209,7 @@ func Agreed(names map[string]uint64, least uint64) []string {
 	for name, own := range names {
 		n := own
 		for other, m := range names {
-			if strings.HasPrefix(name, other+coord.Calls) && m <= 2*own {
+			if strings.HasPrefix(name, other+facts.Calls) && m <= 2*own {
 				n += m
 			}
 		}
@@ -220,7 +220,7 @@ func Agreed(names map[string]uint64, least uint64) []string {
 	if best == "" || most < least || 5*most < 4*all {
 		return nil
 	}
-	return strings.Split(best, coord.Calls)
+	return strings.Split(best, facts.Calls)
 }
 
 // tellServices ends a tick: it logs what has begun at the services, what has changed, and what is over.
@@ -338,7 +338,7 @@ func (s *serviceLog) attrs(c *counts) []slog.Attr {
 		all = append(all, slog.Uint64("waited", c.queued))
 	}
 	if s.trouble.below && len(s.trouble.because) > 0 {
-		all = append(all, slog.String("because", strings.Join(s.trouble.because, coord.Calls)))
+		all = append(all, slog.String("because", strings.Join(s.trouble.because, facts.Calls)))
 	}
 	return all
 }
@@ -366,7 +366,7 @@ func (w *Watcher) Below() (word string) {
 	}
 	is := worst.what()
 	for _, name := range slices.Backward(append([]string{worst.service.Name()}, is.because...)) {
-		word = because.Say([]because.Call{{Service: name, Below: word}})
+		word = because.Say([]because.Cause{{Service: name, Below: word}})
 	}
 	return word
 }

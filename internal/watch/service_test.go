@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/origin"
 )
 
@@ -19,13 +19,13 @@ type evening struct {
 	*testing.T
 	log     *lines
 	w       *Watcher
-	service *hub.Service
+	service *board.Service
 	pods    []*Endpoint
 }
 
 func newEvening(t *testing.T, service string) *evening {
 	log := new(lines)
-	v := &evening{T: t, log: log, w: New(Watcher{Log: slog.New(slog.NewTextHandler(log, nil))}), service: hub.NewService(service)}
+	v := &evening{T: t, log: log, w: New(Watcher{Log: slog.New(slog.NewTextHandler(log, nil))}), service: board.NewService(service)}
 	for i := range 3 {
 		v.pods = append(v.pods, v.pod(fmt.Sprintf("10.0.0.%d:80", i+1)))
 	}
@@ -47,7 +47,7 @@ func (v *evening) run(lasts time.Duration, ok, silent, failed uint64, do ...func
 			for _, f := range do {
 				f(e)
 			}
-			v.w.Tell(clock.Now(), e, &coord.Advice{Phi: coord.PhiFull, Fresh: 3})
+			v.w.Tell(clock.Now(), e, &facts.Advice{Phi: facts.PhiFull, Fresh: 3})
 		}
 	}
 }
@@ -195,7 +195,7 @@ func TestOneBadPod(t *testing.T) {
 		}
 		v.run(time.Minute, 5, 0, 0)
 		avoid := func(share float64) {
-			v.pods[0].Publish(coord.Advice{Phi: coord.PhiFull, Fresh: 3, Avoid: coord.PhiOf(share), Fault: coord.FaultSlow})
+			v.pods[0].Publish(facts.Advice{Phi: facts.PhiFull, Fresh: 3, Avoid: facts.PhiOf(share), Fault: facts.FaultSlow})
 		}
 		avoid(.99)
 		v.run(2*time.Second, 5, 0, 0) // it restarts
@@ -217,10 +217,10 @@ func TestOldVerdict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
 		v.run(time.Minute, 5, 0, 0)
-		v.pods[0].Publish(coord.Advice{Phi: coord.PhiFull, Fresh: 3, Avoid: coord.PhiOf(.99), Fault: coord.FaultFails})
+		v.pods[0].Publish(facts.Advice{Phi: facts.PhiFull, Fresh: 3, Avoid: facts.PhiOf(.99), Fault: facts.FaultFails})
 		v.run(time.Minute, 5, 0, 0)
 		v.wants()
-		v.pods[0].Publish(coord.Advice{Phi: coord.PhiFull, Fresh: 3})
+		v.pods[0].Publish(facts.Advice{Phi: facts.PhiFull, Fresh: 3})
 		v.run(5*time.Second, 0, 0, 2)
 		v.wants(`payments fails on all 3 pods since`)
 		v.run(70*time.Second, 0, 0, 0)
@@ -232,7 +232,7 @@ func TestOldVerdict(t *testing.T) {
 func TestPodsComeAndGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
-		users := map[*Endpoint]*hub.User{}
+		users := map[*Endpoint]*board.User{}
 		join := func(e *Endpoint) { users[e] = e.Join(nil) }
 		for _, e := range v.pods {
 			join(e)

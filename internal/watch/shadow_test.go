@@ -6,9 +6,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/incident"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/window"
@@ -22,18 +22,18 @@ func TestShadowIsTold(t *testing.T) {
 		log := new(lines)
 		w := New(Watcher{Member: &Member{Name: "m"}, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Record: func(r *incident.Record) { records = append(records, r) }})
 		e := endpoint("eu")
-		e.Service.Shadow(hub.ShadowByOrder, true)
-		watch := func(hangs bool, cluster coord.Advice, lasts time.Duration) {
+		e.Service.Shadow(board.ShadowByOrder, true)
+		watch := func(hangs bool, cluster facts.Advice, lasts time.Duration) {
 			e.Publish(cluster)
 			for range lasts / tick {
 				for range 10 {
-					s, no := e.Enter(clock.Now(), e.Advice(), hub.Asker{Timeout: time.Second})
+					s, no := e.Enter(clock.Now(), e.Advice(), board.Asker{Timeout: time.Second})
 					switch {
 					case no != window.None:
 					case hangs:
-						time.AfterFunc(time.Second, func() { e.Over(clock.Now(), s, coord.Slow, time.Second, time.Second) })
+						time.AfterFunc(time.Second, func() { e.Over(clock.Now(), s, facts.Slow, time.Second, time.Second) })
 					default:
-						e.Over(clock.Now(), s, coord.Success, time.Millisecond, time.Second)
+						e.Over(clock.Now(), s, facts.Success, time.Millisecond, time.Second)
 					}
 				}
 				time.Sleep(tick)
@@ -43,7 +43,7 @@ func TestShadowIsTold(t *testing.T) {
 				w.Tell(clock.Now(), e, e.Advice().Given())
 			}
 		}
-		well := coord.Advice{Phi: coord.PhiFull, Fresh: 3}
+		well := facts.Advice{Phi: facts.PhiFull, Fresh: 3}
 		watch(false, well, 5*time.Second)
 		if log.String() != "" {
 			t.Errorf("told of nothing\n%s", log)
@@ -53,8 +53,8 @@ func TestShadowIsTold(t *testing.T) {
 		if log.count("\n") != 1 || log.count(itDoes) != 1 {
 			t.Errorf("told\n%s", log)
 		}
-		would := coord.Advice{
-			Phi: coord.PhiOf(.1), Mode: joint.RetryNone, Source: coord.SourceCluster, Evidence: coord.Evidence{Steward: "web-1", Failures: 41, Outcomes: 60, Reporters: 3},
+		would := facts.Advice{
+			Phi: facts.PhiOf(.1), Mode: joint.RetryNone, Source: facts.SourceCluster, Evidence: facts.Evidence{Steward: "web-1", Failures: 41, Outcomes: 60, Reporters: 3},
 		}
 		watch(true, would, 2*time.Second)
 		const itWould = `level=WARN msg="gossip: the cluster lets only part of the calls to an endpoint through" service=payments endpoint=eu phi=0.1`
@@ -65,7 +65,7 @@ func TestShadowIsTold(t *testing.T) {
 		if len(records) != 1 || log.count("the trouble with calls to an endpoint is over") != 2 {
 			t.Fatalf("%d records, and\n%s", len(records), log)
 		}
-		if r := records[0]; !r.Shadow || r.FoundBy != coord.SourceLocal || r.Decided.Sub(r.Began) < 2*time.Second || r.LowestPhi != .1 {
+		if r := records[0]; !r.Shadow || r.FoundBy != facts.SourceLocal || r.Decided.Sub(r.Began) < 2*time.Second || r.LowestPhi != .1 {
 			t.Errorf("recorded: %+v", r)
 		}
 	})
@@ -79,8 +79,8 @@ func testOwnWindowIsTold(t *testing.T) {
 	log := new(lines)
 	w := New(Watcher{Member: &Member{Name: "m"}, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Record: func(r *incident.Record) { records = append(records, r) }})
 	e := endpoint("eu")
-	e.Publish(coord.Advice{Phi: coord.PhiFull, Fresh: 3, Lately: true, Told: true})
-	calls := func(lasts time.Duration, o coord.Outcome, took time.Duration) {
+	e.Publish(facts.Advice{Phi: facts.PhiFull, Fresh: 3, Lately: true, Told: true})
+	calls := func(lasts time.Duration, o facts.Outcome, took time.Duration) {
 		var open []window.Sent
 		for range lasts / tick {
 			time.Sleep(tick)
@@ -90,7 +90,7 @@ func testOwnWindowIsTold(t *testing.T) {
 			}
 			open = nil
 			for range 20 {
-				if s, no := e.Enter(now, e.Advice(), hub.Asker{Timeout: time.Second}); no == window.None {
+				if s, no := e.Enter(now, e.Advice(), board.Asker{Timeout: time.Second}); no == window.None {
 					open = append(open, s)
 				}
 			}
@@ -100,13 +100,13 @@ func testOwnWindowIsTold(t *testing.T) {
 			w.Tell(now, e, e.Advice())
 		}
 	}
-	calls(5*time.Second, coord.Success, time.Millisecond)
-	calls(5*time.Second, coord.Slow, time.Second)
+	calls(5*time.Second, facts.Success, time.Millisecond)
+	calls(5*time.Second, facts.Slow, time.Second)
 	if log.count("\n") != 1 || log.count("gossip: this process lets only part of the calls to an endpoint through") != 1 {
 		t.Errorf("told\n%s", log)
 	}
-	calls(time.Minute, coord.Success, time.Millisecond)
-	if len(records) != 1 || records[0].FoundBy != coord.SourceLocal || records[0].LowestPhi > .5 || records[0].Dimmed < 3*time.Second || records[0].Evidence.State != "dim" {
+	calls(time.Minute, facts.Success, time.Millisecond)
+	if len(records) != 1 || records[0].FoundBy != facts.SourceLocal || records[0].LowestPhi > .5 || records[0].Dimmed < 3*time.Second || records[0].Evidence.State != "dim" {
 		t.Errorf("recorded: %+v", records)
 	}
 	if log.count("\n") != 3 || log.count("the trouble with calls to an endpoint is over") != 1 {

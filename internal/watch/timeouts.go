@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 const (
@@ -32,7 +32,7 @@ type unanswered struct {
 	since, last time.Duration // of the first and the last of them
 }
 
-func (v *unanswered) count(now time.Duration, was, is *coord.Totals) {
+func (v *unanswered) count(now time.Duration, was, is *facts.Totals) {
 	switch {
 	case is.OK > was.OK || is.FailFast > was.FailFast:
 		*v = unanswered{answered: v.answered || is.OK > was.OK}
@@ -65,14 +65,14 @@ func (w *Watcher) tellUnanswered(now time.Duration, e *Endpoint) {
 
 // tellMisfit logs once for a service that its AttemptTimeout does not suit, but not while people look for something else.
 func (w *Watcher) tellMisfit(s *serviceLog) {
-	if m := s.service.Timing().Misfit(); !s.hints.misfit && m != (hub.Misfit{}) && w.Troubles() == nil {
+	if m := s.service.Timing().Misfit(); !s.hints.misfit && m != (board.Misfit{}) && w.Troubles() == nil {
 		s.hints.misfit = true
 		w.log(slog.LevelInfo, "the AttemptTimeout of a service does not suit",
 			slog.String("service", s.service.Name()), slog.Duration("timeout", m.Timeout), slog.String("why", Misfit(m.Takes, m.Waits)))
 	}
 }
 
-// Misfit says what is wrong with an AttemptTimeout, and which one would do; see hub.Misfit. Slow answers that were cut off are not
+// Misfit says what is wrong with an AttemptTimeout, and which one would do; see board.Misfit. Slow answers that were cut off are not
 // in takes, so it allows for twice as much. Two attempts fit into what callers wait, with some time to spare.
 func Misfit(takes, waits time.Duration) string {
 	if takes > 0 {

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/window"
 )
@@ -20,7 +20,7 @@ type lines struct{ strings.Builder }
 func (l *lines) count(what string) int { return strings.Count(l.String(), what) }
 
 func endpoint(name string) *Endpoint {
-	s := hub.NewService("payments")
+	s := board.NewService("payments")
 	return &Endpoint{Service: s, Endpoint: s.Endpoint(name)}
 }
 
@@ -29,10 +29,10 @@ func endpoint(name string) *Endpoint {
 func TestTroubleIsToldTwice(t *testing.T) {
 	log := new(lines)
 	w := New(Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
-	e, a := endpoint("eu"), &coord.Advice{}
+	e, a := endpoint("eu"), &facts.Advice{}
 	now := time.Hour
 	in := func(phi float64, mode joint.Mode, lasting time.Duration) {
-		a = &coord.Advice{Fresh: 3, Phi: coord.PhiOf(phi), Mode: mode, Source: coord.SourceCluster, Evidence: coord.Evidence{Steward: "web-1", Failures: 30, Outcomes: 40, Reporters: 5}}
+		a = &facts.Advice{Fresh: 3, Phi: facts.PhiOf(phi), Mode: mode, Source: facts.SourceCluster, Evidence: facts.Evidence{Steward: "web-1", Failures: 30, Outcomes: 40, Reporters: 5}}
 		for range lasting / tick {
 			w.tellTrouble(now, e, a)
 			now += tick
@@ -51,7 +51,7 @@ func TestTroubleIsToldTwice(t *testing.T) {
 	if log.count("\n") != 1 || log.count(begins) != 1 || log.count("retries=none steward=web-1 failures=30 outcomes=40 reporters=5") != 1 {
 		t.Errorf("told\n%s", log)
 	}
-	a = &coord.Advice{Phi: coord.PhiFull} // this member is cut off
+	a = &facts.Advice{Phi: facts.PhiFull} // this member is cut off
 	w.tellTrouble(now+time.Minute, e, a)
 	in(1, joint.RetryAll, 2*time.Second)
 	if log.count("\n") != 2 || log.count(`level=DEBUG msg="gossip: the trouble with calls to an endpoint is over" service=payments endpoint=eu after=55.75s`) != 1 {
@@ -61,7 +61,7 @@ func TestTroubleIsToldTwice(t *testing.T) {
 	if log.count("allows no retries") != 1 {
 		t.Errorf("told\n%s", log)
 	}
-	a = &coord.Advice{Phi: coord.PhiFull} // calls to the endpoint end, and begin again in the next trouble
+	a = &facts.Advice{Phi: facts.PhiFull} // calls to the endpoint end, and begin again in the next trouble
 	w.tellTrouble(now, e, a)
 	now += time.Hour
 	in(1, joint.RetryNone, time.Second)
@@ -81,7 +81,7 @@ func TestTroubleIsToldTwice(t *testing.T) {
 	for range 100 {
 		other := endpoint("us")
 		w.tellTrouble(now, other, a)
-		w.tellTrouble(now+time.Minute, other, &coord.Advice{Phi: coord.PhiFull, Fresh: 3})
+		w.tellTrouble(now+time.Minute, other, &facts.Advice{Phi: facts.PhiFull, Fresh: 3})
 	}
 	if n := strings.Count(log.String(), "\n"); n > 50 {
 		t.Errorf("%d lines about a hundred endpoints", n)
@@ -92,8 +92,8 @@ func TestTroubleIsToldTwice(t *testing.T) {
 func TestSlowIsTold(t *testing.T) {
 	log := new(lines)
 	w := New(Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
-	a := coord.Advice{Phi: coord.PhiFull / 4, Source: coord.SourceCluster}
-	a.Evidence = coord.Evidence{Steward: "web-1", Outcomes: 3, Reporters: 4, Latency: 554 * time.Millisecond, Baseline: 15 * time.Millisecond}
+	a := facts.Advice{Phi: facts.PhiFull / 4, Source: facts.SourceCluster}
+	a.Evidence = facts.Evidence{Steward: "web-1", Outcomes: 3, Reporters: 4, Latency: 554 * time.Millisecond, Baseline: 15 * time.Millisecond}
 	w.tellTrouble(time.Hour, endpoint("eu"), &a)
 	a.Evidence.Failures, a.Evidence.Latency = 3, 0 // nothing has succeeded
 	w.tellTrouble(time.Hour, endpoint("us"), &a)
@@ -108,25 +108,25 @@ func TestAvoidedIsNoOtherTrouble(t *testing.T) {
 	log := new(lines)
 	w := New(Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	e, now := endpoint("10.0.0.7:80"), time.Hour
-	in := func(avoid float64, phi coord.Phi, mode joint.Mode, lasting time.Duration) {
-		a := coord.Advice{Fresh: 3, Phi: phi, Mode: mode, Source: coord.SourceCluster, Avoid: coord.PhiOf(avoid), Fault: coord.FaultFails}
+	in := func(avoid float64, phi facts.Phi, mode joint.Mode, lasting time.Duration) {
+		a := facts.Advice{Fresh: 3, Phi: phi, Mode: mode, Source: facts.SourceCluster, Avoid: facts.PhiOf(avoid), Fault: facts.FaultFails}
 		e.Publish(a)
 		for range lasting / tick {
 			w.tellTrouble(now, e, &a)
 			now += tick
 		}
 	}
-	in(.99, coord.PhiFull, joint.RetryRatio, time.Minute)
-	in(.5, coord.PhiFull, joint.RetryAll, time.Minute)
+	in(.99, facts.PhiFull, joint.RetryRatio, time.Minute)
+	in(.5, facts.PhiFull, joint.RetryAll, time.Minute)
 	if log.String() != "" {
 		t.Errorf("told\n%s", log)
 	}
-	in(.5, coord.PhiFull/4, joint.RetryNone, time.Minute)
-	in(.5, coord.PhiFull, joint.RetryRatio, time.Minute)
+	in(.5, facts.PhiFull/4, joint.RetryNone, time.Minute)
+	in(.5, facts.PhiFull, joint.RetryRatio, time.Minute)
 	if log.count("\n") != 1 || log.count("lets only part of the calls to an endpoint through") != 1 {
 		t.Errorf("told\n%s", log)
 	}
-	in(0, coord.PhiFull, joint.RetryAll, time.Minute)
+	in(0, facts.PhiFull, joint.RetryAll, time.Minute)
 	if log.count("\n") != 2 || log.count("is over") != 1 {
 		t.Errorf("told\n%s", log)
 	}
@@ -140,8 +140,8 @@ func TestSurgeIsTold(t *testing.T) {
 	calls := func(lasts time.Duration, rate int, took time.Duration) {
 		for range int(lasts.Seconds()) * rate {
 			now += time.Second / time.Duration(rate)
-			if s, no := e.Enter(now, e.Advice(), hub.Asker{Timeout: time.Second, Spread: uint32(now / time.Millisecond)}); no == window.None {
-				e.Over(now, s, coord.Success, took, time.Second)
+			if s, no := e.Enter(now, e.Advice(), board.Asker{Timeout: time.Second, Spread: uint32(now / time.Millisecond)}); no == window.None {
+				e.Over(now, s, facts.Success, took, time.Second)
 			}
 			if now%tick == 0 {
 				w.tellTrouble(now, e, e.Advice())

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/incident"
 	"github.com/murmuration-go/murmuration/internal/printable"
 )
@@ -43,8 +43,8 @@ type Watcher struct {
 	// pods cannot crowd out trouble.
 	troubles, avoided, blames *rate.Limiter
 
-	because  map[blamed]*period           // what the log has told of; see tellBecause
-	services map[*hub.Service]*serviceLog // of the services that are called
+	because  map[blamed]*period             // what the log has told of; see tellBecause
+	services map[*board.Service]*serviceLog // of the services that are called
 
 	at, before time.Time // when the counters were read, and when they were the time before
 }
@@ -73,16 +73,16 @@ func (w *Watcher) Next() {
 
 // Endpoint is an endpoint that the process uses, with what a Watcher remembers of it.
 type Endpoint struct {
-	*hub.Endpoint
-	Service *hub.Service
-	Totals  coord.Totals // as of the last tick
+	*board.Endpoint
+	Service *board.Service
+	Totals  facts.Totals // as of the last tick
 
 	outcomes         outcomes
 	trouble, avoided period
 	unanswered       unanswered
 	alone            period            // in shadow mode: this process restricts calls by itself
 	incidents        *incident.Tracker // nil while there is nothing to track
-	named            map[string]uint64 // what its answers had named when the incident began; see hub.Endpoint.BecauseSince
+	named            map[string]uint64 // what its answers had named when the incident began; see board.Endpoint.BecauseSince
 	itself           bool              // this process alone decided when the trouble began
 	left             bool              // nobody has watched it since End
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
@@ -172,7 +172,7 @@ func TestEncodeErrors(t *testing.T) {
 	}{
 		{"too large", Message{Kind: KindReport, Report: typicalReport(30)}, ErrTooLarge},
 		{"too many rows", verdict(func(v *Verdicts) {
-			v.Rows = slices.Repeat([]VerdictRow{{Service: "s", Endpoint: "e", Phi: coord.PhiFull}}, MaxRows+1)
+			v.Rows = slices.Repeat([]VerdictRow{{Service: "s", Endpoint: "e", Phi: facts.PhiFull}}, MaxRows+1)
 		}), ErrTooManyRows},
 		{"no member name", verdict(func(v *Verdicts) { v.Origin.Member = "" }), ErrBadName},
 		{"long member name", verdict(func(v *Verdicts) { v.Origin.Member = strings.Repeat("m", MaxMember+1) }), ErrBadName},

@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 	"unsafe"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
@@ -97,13 +97,13 @@ func FuzzRoundTrip(f *testing.F) {
 	f.Fuzz(func(t *testing.T, member, s1, s2, endpoint string, x, y uint64, d1, d2 int64, phi uint16, health, small uint8) {
 		o := Origin{Member: member, Incarnation: x, Seq: y}
 		a, b := time.Duration(d1), time.Duration(d2)
-		sample := coord.Sample{
-			Endpoint: endpoint, Phi: coord.Phi(phi), Tag: y, Timeout: a,
-			Totals:   coord.Totals{Demand: x, OK: y, OKLatency: b, FailSlow: x, FailFast: y, Retries: x, RetriesOK: y},
-			Tagged:   coord.TagCounts{Sent: x, OK: y, OKLatency: a, FailSlow: x, FailFast: y},
-			Pushback: coord.Pushback{Left: a, Ago: b},
+		sample := facts.Sample{
+			Endpoint: endpoint, Phi: facts.Phi(phi), Tag: y, Timeout: a,
+			Totals:   facts.Totals{Demand: x, OK: y, OKLatency: b, FailSlow: x, FailFast: y, Retries: x, RetriesOK: y},
+			Tagged:   facts.TagCounts{Sent: x, OK: y, OKLatency: a, FailSlow: x, FailFast: y},
+			Pushback: facts.Pushback{Left: a, Ago: b},
 			Ordered:  x&1 == 1,
-			Grounds:  coord.Grounds{Failures: x, Outcomes: y, Window: a, Latency: b},
+			Grounds:  facts.Grounds{Failures: x, Outcomes: y, Window: a, Latency: b},
 		}
 		roundTrip(t, Message{Kind: KindReport, Report: &Report{Origin: o, Rows: []ReportRow{
 			{Service: s1, Health: health, Policy: uint32(x), L0: a, Sample: sample},
@@ -111,8 +111,8 @@ func FuzzRoundTrip(f *testing.F) {
 		}}}, sendable(member, s1, s2, endpoint) && a >= 0 && b >= 0)
 
 		row := VerdictRow{
-			Endpoint: endpoint, Phi: coord.Phi(phi), Mode: joint.Mode(small & 15), State: State(small >> 4),
-			L0: a, Thr: b, Latency: a, Window: b, Demand: x, Reporters: y, Failures: x, Outcomes: y,
+			Endpoint: endpoint, Phi: facts.Phi(phi), Mode: joint.Mode(small & 15), State: State(small >> 4),
+			L0: a, SlowFrom: b, Latency: a, Window: b, Demand: x, Reporters: y, Failures: x, Outcomes: y,
 			Failing: y, Pushback: b, Policy: uint32(y), Drift: x, Program: uint32(x),
 		}
 		v := &Verdicts{Origin: o, Age: b, Rows: []VerdictRow{row, row}}
@@ -180,7 +180,7 @@ func onWire(m Message) Message {
 		v.Age = min(v.Age, MaxAge).Truncate(ms)
 		for i := range v.Rows {
 			row := &v.Rows[i]
-			span(MaxSpan, &row.L0, &row.Thr, &row.Latency, &row.Window, &row.Pushback)
+			span(MaxSpan, &row.L0, &row.SlowFrom, &row.Latency, &row.Window, &row.Pushback)
 			count(&row.Demand, &row.Reporters, &row.Failures, &row.Outcomes, &row.Failing, &row.Drift)
 		}
 	}

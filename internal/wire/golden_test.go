@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/quota"
 )
@@ -31,16 +31,16 @@ func typicalReport(rows int) *Report {
 			Service: "payments",
 			Health:  255,
 			L0:      11840 * us,
-			Sample: coord.Sample{
+			Sample: facts.Sample{
 				Endpoint: fmt.Sprintf("10.4.17.%d:8443", 100+i),
-				Phi:      coord.PhiFull,
+				Phi:      facts.PhiFull,
 				Tag:      3,
 				Timeout:  time.Second,
-				Totals: coord.Totals{
+				Totals: facts.Totals{
 					Demand: 812345, OK: 811002, OKLatency: 9_718_334_201 * us,
 					FailSlow: 941, FailFast: 377, Retries: 1204, RetriesOK: 1077,
 				},
-				Tagged: coord.TagCounts{
+				Tagged: facts.TagCounts{
 					Sent: 51230, OK: 51201, OKLatency: 612_004_113 * us, FailSlow: 12, FailFast: 9,
 				},
 			},
@@ -56,15 +56,15 @@ func typicalVerdicts() *Verdicts {
 		Rows: []VerdictRow{
 			{
 				Service: "payments", Endpoint: "10.4.17.100:8443", Phi: 16384, Mode: joint.RetryNone, State: Dim,
-				L0: 11840 * us, Thr: 111840 * us, Latency: 402113 * us, Window: 5 * time.Second,
+				L0: 11840 * us, SlowFrom: 111840 * us, Latency: 402113 * us, Window: 5 * time.Second,
 				Demand: 1_204_250, Reporters: 41, Failures: 3120, Outcomes: 4417,
 			},
 			{
-				Service: "payments", Endpoint: "10.4.17.101:8443", Phi: coord.PhiFull, Mode: joint.RetryRatio, State: NotLoad,
-				L0: 9001 * us, Thr: 99010 * us, Latency: 9100 * us, Window: 5 * time.Second,
+				Service: "payments", Endpoint: "10.4.17.101:8443", Phi: facts.PhiFull, Mode: joint.RetryRatio, State: NotLoad,
+				L0: 9001 * us, SlowFrom: 99010 * us, Latency: 9100 * us, Window: 5 * time.Second,
 				Demand: 980_000, Reporters: 40, Failures: 310, Outcomes: 4800,
 			},
-			{Service: "search", Endpoint: "east", Phi: coord.PhiFull},
+			{Service: "search", Endpoint: "east", Phi: facts.PhiFull},
 		},
 	}
 }
@@ -72,8 +72,8 @@ func typicalVerdicts() *Verdicts {
 // pushedReport and pushedVerdicts have rows with all, some and none of the optional fields.
 func pushedReport() *Report {
 	r := typicalReport(3)
-	r.Rows[0].Pushback = coord.Pushback{Left: 9750 * ms, Ago: 250 * ms}
-	r.Rows[1].Pushback = coord.Pushback{Left: 2 * time.Second}
+	r.Rows[0].Pushback = facts.Pushback{Left: 9750 * ms, Ago: 250 * ms}
+	r.Rows[1].Pushback = facts.Pushback{Left: 2 * time.Second}
 	return r
 }
 
@@ -89,7 +89,7 @@ func pushedVerdicts() *Verdicts {
 func largestVerdictRow() VerdictRow {
 	row := VerdictRow{
 		Service: strings.Repeat("s", joint.MaxName), Endpoint: strings.Repeat("e", joint.MaxName), Mode: joint.RetryNone, State: Dim,
-		L0: MaxSpan, Thr: MaxSpan, Latency: MaxSpan, Window: MaxSpan,
+		L0: MaxSpan, SlowFrom: MaxSpan, Latency: MaxSpan, Window: MaxSpan,
 		Demand: MaxCount, Reporters: MaxCount, Failures: MaxCount, Outcomes: MaxCount, Failing: MaxCount, Pushback: MaxSpan,
 		Good: maxRate / 1000,
 	}
@@ -104,15 +104,15 @@ func largestReportRow() ReportRow {
 	return ReportRow{
 		Service: strings.Repeat("s", joint.MaxName),
 		L0:      MaxSpan,
-		Sample: coord.Sample{
+		Sample: facts.Sample{
 			Endpoint: strings.Repeat("e", joint.MaxName),
 			Tag:      1<<64 - 1,
 			Timeout:  MaxSpan,
-			Totals: coord.Totals{
+			Totals: facts.Totals{
 				Demand: MaxCount, OK: MaxCount, OKLatency: MaxSum,
 				FailSlow: MaxCount, FailFast: MaxCount, Retries: MaxCount, RetriesOK: MaxCount,
 			},
-			Tagged: coord.TagCounts{
+			Tagged: facts.TagCounts{
 				Sent: MaxCount, OK: MaxCount, OKLatency: MaxSum, FailSlow: MaxCount, FailFast: MaxCount,
 			},
 		},
@@ -121,7 +121,7 @@ func largestReportRow() ReportRow {
 
 func largestPushedRow() ReportRow {
 	row := largestReportRow()
-	row.Pushback = coord.Pushback{Left: MaxSpan, Ago: MaxSpan}
+	row.Pushback = facts.Pushback{Left: MaxSpan, Ago: MaxSpan}
 	return row
 }
 
@@ -133,10 +133,10 @@ func longestVerdictRow() VerdictRow {
 
 func longestReportRow() ReportRow {
 	row := largestPushedRow()
-	row.Flow = coord.Flow{Sent: MaxCount, Need: MaxCount, Strained: MaxCount}
-	row.Place = coord.Place{Zone: strings.Repeat("z", joint.MaxName), Away: true, Capacity: maxRate / 1000}
+	row.Flow = facts.Flow{Sent: MaxCount, Need: MaxCount, Strained: MaxCount}
+	row.Place = facts.Place{Zone: strings.Repeat("z", joint.MaxName), Away: true, Capacity: maxRate / 1000}
 	row.Policy = math.MaxUint32
-	row.Grounds = coord.Grounds{Failures: MaxCount, Outcomes: MaxCount, Window: MaxSpan, Latency: MaxSpan}
+	row.Grounds = facts.Grounds{Failures: MaxCount, Outcomes: MaxCount, Window: MaxSpan, Latency: MaxSpan}
 	return row
 }
 
@@ -183,33 +183,33 @@ func goldenMessages() map[string]Message {
 		"report-largest":  report(&Report{Origin: largestOrigin, Rows: []ReportRow{largestReportRow()}}),
 		"report-pushed":   report(pushedReport()),
 		"report-longest":  report(&Report{Origin: largestOrigin, Rows: []ReportRow{largestPushedRow()}}),
-		"report-zero-row": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{{Service: "s", Sample: coord.Sample{Endpoint: "é"}}}}),
+		"report-zero-row": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{{Service: "s", Sample: facts.Sample{Endpoint: "é"}}}}),
 		"verdicts":        verdicts(typicalVerdicts()),
 		"verdicts-pushed": verdicts(pushedVerdicts()),
 		"verdicts-empty":  verdicts(&Verdicts{Origin: Origin{Member: "m"}}),
 		"verdicts-zones": verdicts(&Verdicts{Origin: typicalVerdicts().Origin, Rows: []VerdictRow{
-			{Service: "payments", Endpoint: "east", Phi: coord.PhiFull, Good: 812.5, Zones: []ZoneShare{
+			{Service: "payments", Endpoint: "east", Phi: facts.PhiFull, Good: 812.5, Zones: []ZoneShare{
 				{Name: "", Sigma: 12}, {Name: "east", Memory: 640.125}, {Name: "west", Sigma: 255},
 			}},
-			{Service: "payments", Endpoint: "west", Phi: coord.PhiFull, Good: 90},
+			{Service: "payments", Endpoint: "west", Phi: facts.PhiFull, Good: 90},
 		}}),
 		"verdicts-largest": verdicts(&Verdicts{Origin: largestOrigin, Age: MaxAge, Rows: []VerdictRow{largestVerdictRow()}}),
 		"report-zone": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
-			{Service: "s", Health: 255, Sample: coord.Sample{Endpoint: "e", Phi: coord.PhiFull, Flow: coord.Flow{Sent: 7, Need: 2, Strained: 1}, Place: coord.Place{Zone: "z", Away: true, Capacity: 400}}},
-			{Service: "s", Health: 255, Sample: coord.Sample{Endpoint: "f", Phi: coord.PhiFull, Flow: coord.Flow{Sent: 7}}},
+			{Service: "s", Health: 255, Sample: facts.Sample{Endpoint: "e", Phi: facts.PhiFull, Flow: facts.Flow{Sent: 7, Need: 2, Strained: 1}, Place: facts.Place{Zone: "z", Away: true, Capacity: 400}}},
+			{Service: "s", Health: 255, Sample: facts.Sample{Endpoint: "f", Phi: facts.PhiFull, Flow: facts.Flow{Sent: 7}}},
 		}}),
 		"report-policy": report(policyReport()),
 		"report-late": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
-			{Service: "s", Health: 255, Sample: coord.Sample{Endpoint: "e", Phi: coord.PhiFull, Flow: coord.Flow{Sent: 700, Waiting: 41, Late: 12}}},
-			{Service: "s", Health: 255, Sample: coord.Sample{Endpoint: "f", Phi: coord.PhiFull, Flow: coord.Flow{Sent: 700, Waiting: 41}}},
+			{Service: "s", Health: 255, Sample: facts.Sample{Endpoint: "e", Phi: facts.PhiFull, Flow: facts.Flow{Sent: 700, Waiting: 41, Late: 12}}},
+			{Service: "s", Health: 255, Sample: facts.Sample{Endpoint: "f", Phi: facts.PhiFull, Flow: facts.Flow{Sent: 700, Waiting: 41}}},
 		}}),
 		"report-ordered": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
-			{Service: "s", Health: 255, Sample: coord.Sample{Endpoint: "e", Ordered: true}},
-			{Service: "s", Health: 255, Policy: 7, Sample: coord.Sample{Endpoint: "f", Phi: coord.PhiFull, Ordered: true, Place: coord.Place{Zone: "east\x00"}}},
+			{Service: "s", Health: 255, Sample: facts.Sample{Endpoint: "e", Ordered: true}},
+			{Service: "s", Health: 255, Policy: 7, Sample: facts.Sample{Endpoint: "f", Phi: facts.PhiFull, Ordered: true, Place: facts.Place{Zone: "east\x00"}}},
 		}}),
 		"report-grounds": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
-			{Service: "s", Health: 255, Sample: coord.Sample{Endpoint: "e", Phi: 655, Grounds: coord.Grounds{Failures: 41, Outcomes: 52, Window: 750 * ms, Latency: 310 * ms}}},
-			{Service: "s", Health: 255, Sample: coord.Sample{Endpoint: "f", Phi: 655, Grounds: coord.Grounds{Failures: 3, Outcomes: 3, Window: 500 * ms}}},
+			{Service: "s", Health: 255, Sample: facts.Sample{Endpoint: "e", Phi: 655, Grounds: facts.Grounds{Failures: 41, Outcomes: 52, Window: 750 * ms, Latency: 310 * ms}}},
+			{Service: "s", Health: 255, Sample: facts.Sample{Endpoint: "f", Phi: 655, Grounds: facts.Grounds{Failures: 3, Outcomes: 3, Window: 500 * ms}}},
 		}}),
 		"verdicts-policy": verdicts(policyVerdicts()),
 		"verdicts-patience": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
@@ -217,16 +217,16 @@ func goldenMessages() map[string]Message {
 			{Service: "s", Endpoint: "f", Phi: 655, Mode: joint.RetryNone, State: Dim},
 		}}),
 		"verdicts-relief": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
-			{Service: "s", Endpoint: "e", Phi: coord.PhiFull, Relief: coord.ShareOf(.4)},
-			{Service: "s", Endpoint: "f", Phi: coord.PhiFull},
+			{Service: "s", Endpoint: "e", Phi: facts.PhiFull, Relief: facts.ShareOf(.4)},
+			{Service: "s", Endpoint: "f", Phi: facts.PhiFull},
 		}}),
 		"report-mix": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
-			{Service: "s", Health: 255, Sample: coord.Sample{Endpoint: "e", Phi: 655, Mix: coord.Mix{Plus: 42, SheddablePlus: 3, Sheddable: 40}, Sorts: true}},
-			{Service: "s", Health: 255, Sample: coord.Sample{Endpoint: "f", Phi: coord.PhiFull, Mix: coord.Mix{Plus: 127}}},
+			{Service: "s", Health: 255, Sample: facts.Sample{Endpoint: "e", Phi: 655, Mix: facts.Mix{Plus: 42, SheddablePlus: 3, Sheddable: 40}, Sorts: true}},
+			{Service: "s", Health: 255, Sample: facts.Sample{Endpoint: "f", Phi: facts.PhiFull, Mix: facts.Mix{Plus: 127}}},
 		}}),
 		"verdicts-mix": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
-			{Service: "s", Endpoint: "e", Phi: 655, Mode: joint.RetryNone, State: Dim, Mix: coord.Mix{Plus: 42, SheddablePlus: 3, Sheddable: 40}},
-			{Service: "s", Endpoint: "f", Phi: coord.PhiFull, Mix: coord.Mix{Sheddable: 1}},
+			{Service: "s", Endpoint: "e", Phi: 655, Mode: joint.RetryNone, State: Dim, Mix: facts.Mix{Plus: 42, SheddablePlus: 3, Sheddable: 40}},
+			{Service: "s", Endpoint: "f", Phi: facts.PhiFull, Mix: facts.Mix{Sheddable: 1}},
 		}}),
 		"verdicts-program": verdicts(programVerdicts()),
 		"report-full":      report(&Report{Origin: largestOrigin, Rows: []ReportRow{longestReportRow()}}),

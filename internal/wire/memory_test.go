@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // TestDecodeKeepsNothing overwrites the input after decoding.
@@ -33,7 +33,7 @@ func allocBound(n int) uint64 { return 2048 + 44*uint64(n) }
 func TestDecodeAllocations(t *testing.T) {
 	var full, each Report
 	full.Origin.Member, each.Origin.Member = "m", "m"
-	row := ReportRow{Service: "s", Health: 255, Sample: coord.Sample{Endpoint: "e", Phi: coord.PhiFull}}
+	row := ReportRow{Service: "s", Health: 255, Sample: facts.Sample{Endpoint: "e", Phi: facts.PhiFull}}
 	for i := range 45 {
 		each.Rows = append(each.Rows, row)
 		each.Rows[i].Service = string(rune('a' + i%2))

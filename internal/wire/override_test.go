@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
-func anOrder() *coord.Override {
-	return &coord.Override{
-		ID: "000102030405060708090a0b0c0d0e0f", Version: 2, Kind: coord.Drain, Service: "payments", Endpoint: "eu",
+func anOrder() *facts.Override {
+	return &facts.Override{
+		ID: "000102030405060708090a0b0c0d0e0f", Version: 2, Kind: facts.Drain, Service: "payments", Endpoint: "eu",
 		Author: "ada", Reason: "deploy", Issued: time.Unix(1_790_000_000, 0).UTC(), Expires: time.Unix(1_790_003_600, 0).UTC(), Revoked: true,
 	}
 }
@@ -39,15 +39,15 @@ func TestOrderGolden(t *testing.T) {
 }
 
 func TestBadOrders(t *testing.T) {
-	for what, change := range map[string]func(o *coord.Override){
-		"no ID":          func(o *coord.Override) { o.ID = "" },
-		"upper case ID":  func(o *coord.Override) { o.ID = "0A0102030405060708090a0b0c0d0e0f" },
-		"kind":           func(o *coord.Override) { o.Kind = 0 },
-		"no endpoint":    func(o *coord.Override) { o.Endpoint = "" },
-		"no service":     func(o *coord.Override) { o.Service = "" },
-		"author":         func(o *coord.Override) { o.Author = string(make([]byte, MaxAuthor+1)) },
-		"no reason":      func(o *coord.Override) { o.Reason = "" },
-		"before all was": func(o *coord.Override) { o.Issued = time.Unix(-5, 0) },
+	for what, change := range map[string]func(o *facts.Override){
+		"no ID":          func(o *facts.Override) { o.ID = "" },
+		"upper case ID":  func(o *facts.Override) { o.ID = "0A0102030405060708090a0b0c0d0e0f" },
+		"kind":           func(o *facts.Override) { o.Kind = 0 },
+		"no endpoint":    func(o *facts.Override) { o.Endpoint = "" },
+		"no service":     func(o *facts.Override) { o.Service = "" },
+		"author":         func(o *facts.Override) { o.Author = string(make([]byte, MaxAuthor+1)) },
+		"no reason":      func(o *facts.Override) { o.Reason = "" },
+		"before all was": func(o *facts.Override) { o.Issued = time.Unix(-5, 0) },
 	} {
 		o := anOrder()
 		change(o)

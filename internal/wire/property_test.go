@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/quota"
 )
@@ -62,15 +62,15 @@ func genZones() *rapid.Generator[[]ZoneShare] {
 		names := rapid.SliceOfNDistinct(genZone(), 0, 2, rapid.ID[string]).Draw(t, "names")
 		slices.Sort(names)
 		for _, name := range names {
-			l = append(l, ZoneShare{name, coord.Share(rapid.Uint8().Draw(t, "sigma")), genRate().Draw(t, "memory")})
+			l = append(l, ZoneShare{name, facts.Share(rapid.Uint8().Draw(t, "sigma")), genRate().Draw(t, "memory")})
 		}
 		return l
 	})
 }
 
-func genMix(t *rapid.T) coord.Mix {
-	part := func() uint8 { return perhaps(rapid.Uint8Range(0, coord.MixFull)).Draw(t, "share") }
-	return coord.Mix{Plus: part(), SheddablePlus: part(), Sheddable: part()}
+func genMix(t *rapid.T) facts.Mix {
+	part := func() uint8 { return perhaps(rapid.Uint8Range(0, facts.MixFull)).Draw(t, "share") }
+	return facts.Mix{Plus: part(), SheddablePlus: part(), Sheddable: part()}
 }
 
 func genAmount() *rapid.Generator[float64] {
@@ -120,32 +120,32 @@ func genReport(rows int) *rapid.Generator[*Report] {
 			Health:  rapid.Uint8().Draw(t, "health"),
 			Policy:  perhaps(rapid.Uint32()).Draw(t, "policy"),
 			L0:      span.Draw(t, "L0"),
-			Sample: coord.Sample{
+			Sample: facts.Sample{
 				Endpoint: genName(joint.MaxName).Draw(t, "endpoint"),
 				Ordered:  rapid.Bool().Draw(t, "ordered"),
-				Phi:      coord.Phi(rapid.Uint16().Draw(t, "phi")),
-				Grounds: perhaps(rapid.Custom(func(t *rapid.T) coord.Grounds {
-					return coord.Grounds{
+				Phi:      facts.Phi(rapid.Uint16().Draw(t, "phi")),
+				Grounds: perhaps(rapid.Custom(func(t *rapid.T) facts.Grounds {
+					return facts.Grounds{
 						Failures: count.Draw(t, "failures"), Outcomes: count.Draw(t, "outcomes"),
 						Window: span.Draw(t, "window"), Latency: span.Draw(t, "mean"),
 					}
 				})).Draw(t, "grounds"),
 				Tag:     rapid.Uint64().Draw(t, "tag"),
 				Timeout: span.Draw(t, "timeout"),
-				Totals: coord.Totals{
+				Totals: facts.Totals{
 					Demand: count.Draw(t, "demand"), OK: count.Draw(t, "ok"), OKLatency: sum.Draw(t, "latency"),
 					FailSlow: count.Draw(t, "slow"), FailFast: count.Draw(t, "fast"),
 					Retries: count.Draw(t, "retries"), RetriesOK: count.Draw(t, "retriesOK"),
 				},
-				Tagged: coord.TagCounts{
+				Tagged: facts.TagCounts{
 					Sent: count.Draw(t, "sent"), OK: count.Draw(t, "taggedOK"), OKLatency: sum.Draw(t, "taggedLatency"),
 					FailSlow: count.Draw(t, "taggedSlow"), FailFast: count.Draw(t, "taggedFast"),
 				},
-				Pushback: coord.Pushback{Left: perhaps(span).Draw(t, "pushback"), Ago: perhaps(span).Draw(t, "ago")},
-				Flow:     coord.Flow{Sent: perhaps(count).Draw(t, "attempts"), Need: perhaps(count).Draw(t, "need"), Strained: perhaps(count).Draw(t, "strained"), Late: perhaps(count).Draw(t, "late")},
+				Pushback: facts.Pushback{Left: perhaps(span).Draw(t, "pushback"), Ago: perhaps(span).Draw(t, "ago")},
+				Flow:     facts.Flow{Sent: perhaps(count).Draw(t, "attempts"), Need: perhaps(count).Draw(t, "need"), Strained: perhaps(count).Draw(t, "strained"), Late: perhaps(count).Draw(t, "late")},
 				Mix:      genMix(t),
 				Sorts:    rapid.Bool().Draw(t, "sorts"),
-				Place:    coord.Place{Zone: genZone().Draw(t, "zone"), Away: rapid.Bool().Draw(t, "away"), Capacity: genRate().Draw(t, "capacity"), Yields: rapid.Bool().Draw(t, "yields")},
+				Place:    facts.Place{Zone: genZone().Draw(t, "zone"), Away: rapid.Bool().Draw(t, "away"), Capacity: genRate().Draw(t, "capacity"), Yields: rapid.Bool().Draw(t, "yields")},
 			},
 		}
 	})
@@ -160,10 +160,10 @@ func genVerdicts(rows int) *rapid.Generator[*Verdicts] {
 		return VerdictRow{
 			Service:  genService().Draw(t, "service"),
 			Endpoint: genName(joint.MaxName).Draw(t, "endpoint"),
-			Phi:      coord.Phi(rapid.Uint16().Draw(t, "phi")),
+			Phi:      facts.Phi(rapid.Uint16().Draw(t, "phi")),
 			Mode:     joint.Mode(rapid.Uint8Range(0, uint8(joint.LastMode)).Draw(t, "mode")),
 			State:    State(rapid.Uint8Range(0, uint8(LastState)).Draw(t, "state")),
-			L0:       span.Draw(t, "L0"), Thr: span.Draw(t, "thr"),
+			L0:       span.Draw(t, "L0"), SlowFrom: span.Draw(t, "thr"),
 			Latency: span.Draw(t, "latency"), Window: span.Draw(t, "window"),
 			Demand: count.Draw(t, "demand"), Reporters: count.Draw(t, "reporters"),
 			Failures: count.Draw(t, "failures"), Outcomes: count.Draw(t, "outcomes"),
@@ -171,9 +171,9 @@ func genVerdicts(rows int) *rapid.Generator[*Verdicts] {
 			Good: genRate().Draw(t, "good"), Zones: genZones().Draw(t, "zones"),
 			Policy: perhaps(rapid.Uint32()).Draw(t, "policy"), Drift: perhaps(count).Draw(t, "drift"),
 			Program: perhaps(rapid.Uint32()).Draw(t, "program"), Patience: perhaps(span).Draw(t, "patience"),
-			Relief: coord.Share(perhaps(rapid.Uint8()).Draw(t, "relief")), Mix: genMix(t),
-			Back:  coord.Share(perhaps(rapid.Uint8()).Draw(t, "back")),
-			Yield: coord.Share(perhaps(rapid.Uint8()).Draw(t, "yield")), Usually: genRate().Draw(t, "usually"),
+			Relief: facts.Share(perhaps(rapid.Uint8()).Draw(t, "relief")), Mix: genMix(t),
+			Back:  facts.Share(perhaps(rapid.Uint8()).Draw(t, "back")),
+			Yield: facts.Share(perhaps(rapid.Uint8()).Draw(t, "yield")), Usually: genRate().Draw(t, "usually"),
 		}
 	})
 	return rapid.Custom(func(t *rapid.T) *Verdicts {

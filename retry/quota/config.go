@@ -4,14 +4,14 @@ import (
 	"errors"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/hub"
+	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/limits"
 )
 
 // Cluster is the cluster whose members share a quota; *gossip.Cluster implements it. Nil, or a nil pointer, means that this process
 // has the whole limit.
-type Cluster = hub.Cluster
+type Cluster = board.Cluster
 
 // Limit is what a vendor allows a whole account. The zero Limit is one that has yet to be learned.
 //

@@ -9,7 +9,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/printable"
 )
 
@@ -57,7 +57,7 @@ func lacks(at string, s, other *state) error {
 	var missing []string
 	for _, o := range other.all() {
 		if !slices.ContainsFunc(s.all(), func(x *listed) bool { return x.ID == o.ID }) {
-			missing = append(missing, fmt.Sprintf("%s (%v of %s)", o.ID[:min(len(o.ID), shortID)], o.Kind, coord.Scope(&o.Override)))
+			missing = append(missing, fmt.Sprintf("%s (%v of %s)", o.ID[:min(len(o.ID), shortID)], o.Kind, facts.Scope(&o.Override)))
 		}
 	}
 	if len(missing) == 0 {
@@ -86,7 +86,7 @@ func (s *state) print(out io.Writer, now time.Time) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "ID\tKIND\tSCOPE\tAUTHOR\tENDS IN\tREASON")
 	line := func(kind string, o *listed) {
-		scope, author, reason := printable.Of(coord.Scope(&o.Override)), printable.Of(o.Author), printable.Of(o.Reason)
+		scope, author, reason := printable.Of(facts.Scope(&o.Override)), printable.Of(o.Author), printable.Of(o.Reason)
 		if o.OverruledBy != "" {
 			kind += ", overruled by " + o.OverruledBy[:min(len(o.OverruledBy), shortID)] + " (" + o.OverruledByAuthor + ")"
 		}

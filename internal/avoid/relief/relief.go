@@ -9,7 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/avoid"
 	"github.com/murmuration-go/murmuration/internal/byname"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // The constants of relief, by which endpoints that are well get different shares of the calls.
@@ -153,9 +153,9 @@ func (t *Tier) relieve() {
 
 // Relief returns the share of the first attempts drawn for an endpoint that should be drawn again, because
 // its siblings have less to do.
-func (t *Tier) Relief(name string) coord.Share {
+func (t *Tier) Relief(name string) facts.Share {
 	if b := t.burdens.Get(name); b != nil {
-		return coord.ShareOf(b.relief)
+		return facts.ShareOf(b.relief)
 	}
 	return 0
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/incident"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
@@ -47,7 +47,7 @@ func Read(b []byte, now time.Time) *incident.Record {
 	if joint.CheckName(r.Service) != nil || joint.CheckName(r.Endpoint) != nil || r.Member == "" || !strings.HasPrefix(r.ID, r.Member+"/") {
 		return nil
 	}
-	if len(r.Override) > longestText || len(r.Because) > coord.MaxBlames {
+	if len(r.Override) > longestText || len(r.Because) > facts.MaxBlames {
 		return nil
 	}
 	for _, name := range []string{r.ID, r.Member, r.Zone, e.Steward, e.State} {

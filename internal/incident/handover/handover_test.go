@@ -9,7 +9,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/incident"
 	"github.com/murmuration-go/murmuration/internal/joint"
 )
@@ -18,19 +18,19 @@ var start = time.Date(2026, 3, 1, 2, 0, 0, 0, time.UTC)
 
 // handed is a record with everything in it.
 func handed() *incident.Record {
-	s := incident.Seen{Shadow: true, Breaker: "closed", Advice: &coord.Advice{
-		Phi: coord.PhiOf(.1), Mode: joint.RetryNone, Source: coord.SourceCluster, Evidence: coord.Evidence{Steward: "a", Failures: 41},
-		Override: &coord.Override{Kind: coord.ForceOpen, Author: "ann", Reason: "line\nbreak"},
+	s := incident.Seen{Shadow: true, Breaker: "closed", Advice: &facts.Advice{
+		Phi: facts.PhiOf(.1), Mode: joint.RetryNone, Source: facts.SourceCluster, Evidence: facts.Evidence{Steward: "a", Failures: 41},
+		Override: &facts.Override{Kind: facts.ForceOpen, Author: "ann", Reason: "line\nbreak"},
 	}}
 	s.Demand, s.Refused, s.FailSlow, s.Held = 40, 36, 4, 4
 	tracker := incident.New(start, incident.Counters{})
 	tracker.Tick(start.Add(time.Second), &s)
-	s.Advice, s.Demand, s.OK = &coord.Advice{Phi: coord.PhiFull}, 50, 10
+	s.Advice, s.Demand, s.OK = &facts.Advice{Phi: facts.PhiFull}, 50, 10
 	tracker.Tick(start.Add(1250*time.Millisecond), &s)
 	r := tracker.Tick(start.Add(time.Minute), &s)
 	r.ID, r.Member, r.Zone, r.Service, r.Endpoint = "m/1", "m", "z", "payments", "eu"
 	r.Would.Hold.OK = 3
-	r.Avoided, r.Fault = time.Second, coord.FaultHangs
+	r.Avoided, r.Fault = time.Second, facts.FaultHangs
 	return r
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/awake"
 	"github.com/murmuration-go/murmuration/internal/because"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/served"
+	"github.com/murmuration-go/murmuration/internal/incoming"
 )
 
 // End notes how the request of ctx has ended. below reports whether the request has failed because of a service below: a
@@ -24,13 +24,13 @@ func End(ctx context.Context, failed bool) (below bool, word string) {
 	case len(calls) == 0, !failed && ctx.Err() != nil: // if its client has gone, nobody knows whether it would have got on
 		return false, ""
 	}
-	var needed []because.Call
+	var needed []because.Cause
 	held, now := false, clock.Now()
 	for _, c := range calls {
 		share, spare := needs.learn(now, need{c.Service, c.Lost}, failed)
 		below = below || failed && share > mostly && !spare
 		if failed && share >= nearlyAlways && !spare && !c.Maybe {
-			needed = append(needed, because.Call{Service: c.Service, Below: c.Below})
+			needed = append(needed, because.Cause{Service: c.Service, Below: c.Below})
 		}
 		held = held || c.Timeout > 0 && awake.HeldUp(now, since(&c)) > c.Timeout/2
 	}
@@ -44,7 +44,7 @@ func End(ctx context.Context, failed bool) (below bool, word string) {
 const recent = 2 * time.Second
 
 // since returns for how long a delay of this process makes it uncertain whether the service was at fault for a call.
-func since(c *served.Call) time.Duration {
+func since(c *incoming.Failure) time.Duration {
 	if c.Refused { // for what had happened before
 		return awake.LongAgo
 	}

@@ -12,19 +12,19 @@ import (
 	"github.com/murmuration-go/murmuration/internal/awake"
 	"github.com/murmuration-go/murmuration/internal/because"
 	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/incoming"
 	"github.com/murmuration-go/murmuration/internal/middleware"
-	"github.com/murmuration-go/murmuration/internal/served"
 )
 
 // request returns the context in which a request is served.
-func request(t *testing.T) (context.Context, *served.Request) {
+func request(t *testing.T) (context.Context, *incoming.Request) {
 	ctx := middleware.Serve(t.Context())
 	return ctx, of(ctx)
 }
 
-func of(ctx context.Context) *served.Request { return attempts.Of(ctx).Request() }
+func of(ctx context.Context) *incoming.Request { return attempts.Of(ctx).Request() }
 
-func fails(ctx context.Context, service string) { of(ctx).Failed(served.Call{Service: service}) }
+func fails(ctx context.Context, service string) { of(ctx).Failed(incoming.Failure{Service: service}) }
 
 func TestWhoseFaultItIs(t *testing.T) {
 	for name, tc := range map[string]struct {
@@ -68,7 +68,7 @@ func TestWhatRequestsCanDoWithout(t *testing.T) {
 		blamed := func(requests int, fails bool) (n int) {
 			for range requests {
 				ctx, _ := request(t)
-				of(ctx).Failed(served.Call{Service: "recommendations"})
+				of(ctx).Failed(incoming.Failure{Service: "recommendations"})
 				below, word := End(ctx, fails)
 				if below != (word != "") {
 					t.Errorf("the fault is below: %v, and it says %q", below, word)
@@ -201,27 +201,27 @@ func TestWhatAnAnswerSays(t *testing.T) { synctest.Test(t, whatAnAnswerSays) }
 
 func whatAnAnswerSays(t *testing.T) {
 	const timeout = 300 * time.Millisecond
-	payments := served.Call{Service: "payments"}
-	waited, refused := served.Call{Service: "payments", Timeout: timeout}, served.Call{Service: "payments", Timeout: timeout, Refused: true}
+	payments := incoming.Failure{Service: "payments"}
+	waited, refused := incoming.Failure{Service: "payments", Timeout: timeout}, incoming.Failure{Service: "payments", Timeout: timeout, Refused: true}
 	for _, tc := range []struct {
 		name  string
-		calls []served.Call
+		calls []incoming.Failure
 		held  time.Duration // by which this process has been held up
 		ago   time.Duration
 		want  string
 	}{
 		{name: "its own fault", want: because.Own},
-		{name: "a call failed", calls: []served.Call{payments}, want: "payments"},
-		{name: "so did one below", calls: []served.Call{{Service: "payments", Below: "ledger"}}, want: "payments ledger"},
-		{name: "the last one counts", calls: []served.Call{{Service: "payments", Below: "ledger"}, payments}, want: "payments"},
-		{name: "two calls", calls: []served.Call{{Service: "stock"}, payments}, want: "stock, payments"},
-		{name: "given up too soon", calls: []served.Call{{Service: "payments", Maybe: true}}},
-		{name: "timed out", calls: []served.Call{waited}, held: timeout / 3, want: "payments"},
-		{name: "timed out while this process was held up", calls: []served.Call{waited}, held: timeout},
-		{name: "timed out later", calls: []served.Call{waited}, held: timeout, ago: 3 * time.Second, want: "payments"},
-		{name: "refused for what happened then", calls: []served.Call{refused}, held: timeout, ago: 3 * time.Second},
-		{name: "refused much later", calls: []served.Call{refused}, held: timeout, ago: 11 * time.Second, want: "payments"},
-		{name: "answered while this process was held up", calls: []served.Call{payments}, held: timeout, want: "payments"},
+		{name: "a call failed", calls: []incoming.Failure{payments}, want: "payments"},
+		{name: "so did one below", calls: []incoming.Failure{{Service: "payments", Below: "ledger"}}, want: "payments ledger"},
+		{name: "the last one counts", calls: []incoming.Failure{{Service: "payments", Below: "ledger"}, payments}, want: "payments"},
+		{name: "two calls", calls: []incoming.Failure{{Service: "stock"}, payments}, want: "stock, payments"},
+		{name: "given up too soon", calls: []incoming.Failure{{Service: "payments", Maybe: true}}},
+		{name: "timed out", calls: []incoming.Failure{waited}, held: timeout / 3, want: "payments"},
+		{name: "timed out while this process was held up", calls: []incoming.Failure{waited}, held: timeout},
+		{name: "timed out later", calls: []incoming.Failure{waited}, held: timeout, ago: 3 * time.Second, want: "payments"},
+		{name: "refused for what happened then", calls: []incoming.Failure{refused}, held: timeout, ago: 3 * time.Second},
+		{name: "refused much later", calls: []incoming.Failure{refused}, held: timeout, ago: 11 * time.Second, want: "payments"},
+		{name: "answered while this process was held up", calls: []incoming.Failure{payments}, held: timeout, want: "payments"},
 	} {
 		needs = needed{}
 		if tc.held > 0 {
@@ -255,7 +255,7 @@ func TestNamesOnlyWhatIsNeeded(t *testing.T) {
 	named := 0
 	for i := range 100 {
 		ctx, _ := request(t)
-		of(ctx).Failed(served.Call{Service: "recommendations"})
+		of(ctx).Failed(incoming.Failure{Service: "recommendations"})
 		if _, word := End(ctx, i%2 == 1); word != "" { // by a fault of the server's own
 			named++
 		}
@@ -275,7 +275,7 @@ func TestLost(t *testing.T) {
 		"a call":     {lost: true, below: true},
 	} {
 		ctx, _ := request(t)
-		of(ctx).Failed(served.Call{Service: "payments"})
+		of(ctx).Failed(incoming.Failure{Service: "payments"})
 		if tc.lost {
 			of(ctx).Lost("payments")
 		}

@@ -22,7 +22,7 @@ type known struct {
 // need is a kind of failure that a request may or may not get over.
 type need struct {
 	service string
-	lost    bool // see served.Call
+	lost    bool // see incoming.Failure
 }
 
 var needs needed

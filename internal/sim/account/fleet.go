@@ -126,7 +126,7 @@ func (m *member) report(r quota.Report) {
 				if a, ok := s.quota.Answer(f.w.now, name); ok {
 					f.tell(s, name, a)
 				}
-				if r.Held { // as package node does it
+				if r.Held { // as package member does it
 					s.quota.Tick(f.w.now, func(to string, a quota.Answer) { f.tell(s, to, a) })
 				}
 			}

@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/law"
 	"github.com/murmuration-go/murmuration/internal/ledger"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/racedetector"
 	"github.com/murmuration-go/murmuration/internal/sim"
 	"github.com/murmuration-go/murmuration/internal/sim/guarantee"
@@ -164,10 +164,10 @@ func cutOff(w *sim.World, x *rigged) (far *sim.Member) {
 }
 
 // says lets the checker, and not the member's node, hear a verdict of a steward.
-func says(t *testing.T, w *sim.World, x *rigged, member, steward *sim.Member, phi coord.Phi) {
+func says(t *testing.T, w *sim.World, x *rigged, member, steward *sim.Member, phi facts.Phi) {
 	t.Helper()
 	state := wire.Dim
-	if phi == coord.PhiFull {
+	if phi == facts.PhiFull {
 		state = wire.Closed
 	}
 	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{
@@ -185,12 +185,12 @@ func rises(t *testing.T, w *sim.World, x *rigged, from, to float64, why law.Why)
 	t.Helper()
 	steward := w.Stewards(0)[0]
 	for _, other := range w.Stewards(0)[1:] {
-		says(t, w, x, steward, other, coord.PhiOf(from))
+		says(t, w, x, steward, other, facts.PhiOf(from))
 	}
-	x.Decided(w, steward, &node.Decision{
+	x.Decided(w, steward, &member.Decision{
 		Service: "svc", Endpoint: "a",
-		Was: law.Decision{Phi: coord.PhiOf(from), State: wire.Dim},
-		Is:  law.Decision{Phi: coord.PhiOf(to), State: wire.Dim, Demand: 800, Why: why},
+		Was: law.Decision{Phi: facts.PhiOf(from), State: wire.Dim},
+		Is:  law.Decision{Phi: facts.PhiOf(to), State: wire.Dim, Demand: 800, Why: why},
 	})
 }
 
@@ -243,7 +243,7 @@ func TestNotices(t *testing.T) {
 			x.before = func(_ *sim.World, m *sim.Member) {
 				if m == far && w.Now() > sim.Start+57*time.Second {
 					a := m.Advice(0, 0)
-					a.Phi, a.Mode = coord.PhiOf(3./800), joint.RetryNone // the value that was held
+					a.Phi, a.Mode = facts.PhiOf(3./800), joint.RetryNone // the value that was held
 				}
 			}
 		}, true},
@@ -280,7 +280,7 @@ func TestNotices(t *testing.T) {
 			if steward == member {
 				steward = w.Stewards(0)[1]
 			}
-			says(t, w, x, member, steward, coord.PhiFull)
+			says(t, w, x, member, steward, facts.PhiFull)
 		}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {

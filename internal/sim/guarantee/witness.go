@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/sim"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -20,7 +20,7 @@ import (
 // that arrives first counts.
 type witness struct {
 	of      *sim.Member
-	twin    *node.Node
+	twin    *member.Member
 	pending []pending
 	rand    *rand.Rand
 }
@@ -34,12 +34,12 @@ func (x *witness) told(w *sim.World, m *sim.Member) {
 	switch {
 	case x.of == nil && m.Index == len(w.Members())/2 || x.of == m && x.twin == nil:
 		x.of, x.rand = m, rand.New(rand.NewPCG(1, uint64(m.Index)))
-		x.twin = node.New(m.Name, m.Incarnation())
+		x.twin = member.New(m.Name, m.Incarnation())
 	case x.of != m:
 		return
 	}
 	x.hear() // with the old list, since these messages came before the new one
-	x.twin.SetMembers(node.NewRoster(m.Peers()))
+	x.twin.SetMembers(member.NewRoster(m.Peers()))
 }
 
 func (x *witness) restarted(m *sim.Member) {
@@ -88,7 +88,7 @@ func (x *witness) ticked(c *Checker, w *sim.World, m *sim.Member) {
 }
 
 // held describes the verdicts of other members that a node holds about an endpoint.
-func held(n *node.Node, service, endpoint, self string) string {
+func held(n *member.Member, service, endpoint, self string) string {
 	var l []string
 	for v := range n.Verdicts(0, service, endpoint) {
 		if o := v.Origin; o.Member != self {

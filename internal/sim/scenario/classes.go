@@ -1,11 +1,11 @@
 package scenario
 
 import (
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/rank"
 )
 
-var thirds = coord.Mix{Plus: 42, Sheddable: 42}
+var thirds = facts.Mix{Plus: 42, Sheddable: 42}
 
 // settles is how many seconds after the onset ClassFigures begin: by then the members know how much may go.
 const settles = 6

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
@@ -46,7 +46,7 @@ var incidents = []struct {
 type lookout struct{ retriesDimmed int }
 
 func (l *lookout) Sent(_ *sim.World, m *sim.Member, service int, a *sim.Attempt) {
-	if adv := m.Advice(service, a.Endpoint); a.N > 1 && adv.Phi < coord.PhiFull && adv.Binds() {
+	if adv := m.Advice(service, a.Endpoint); a.N > 1 && adv.Phi < facts.PhiFull && adv.Binds() {
 		l.retriesDimmed++
 	}
 }
@@ -54,7 +54,7 @@ func (l *lookout) Sent(_ *sim.World, m *sim.Member, service int, a *sim.Attempt)
 func (*lookout) After(*sim.World)                                        {}
 func (*lookout) Delivered(*sim.World, *sim.Member, []byte)               {}
 func (*lookout) Published(*sim.World, *sim.Member, int, int, sim.Advice) {}
-func (*lookout) Decided(*sim.World, *sim.Member, *node.Decision)         {}
+func (*lookout) Decided(*sim.World, *sim.Member, *member.Decision)       {}
 func (*lookout) Ticked(*sim.World, *sim.Member)                          {}
 func (*lookout) Told(*sim.World, *sim.Member)                            {}
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/ledger"
-	"github.com/murmuration-go/murmuration/internal/node"
+	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/sim"
 	"github.com/murmuration-go/murmuration/internal/sim/script"
 	"github.com/murmuration-go/murmuration/internal/slow"
@@ -22,7 +22,7 @@ func (still) After(*sim.World)                                        {}
 func (still) Sent(*sim.World, *sim.Member, int, *sim.Attempt)         {}
 func (still) Delivered(*sim.World, *sim.Member, []byte)               {}
 func (still) Published(*sim.World, *sim.Member, int, int, sim.Advice) {}
-func (still) Decided(*sim.World, *sim.Member, *node.Decision)         {}
+func (still) Decided(*sim.World, *sim.Member, *member.Decision)       {}
 func (still) Ticked(*sim.World, *sim.Member)                          {}
 func (still) Told(*sim.World, *sim.Member)                            {}
 

@@ -32,7 +32,7 @@
 //     own path is broken, it is a second at most. Outcomes of an earlier life are dropped.
 //  7. A breaker that has been open for half a second may be hastened, and then lets a probe through.
 //     Each time that such a probe times out, the breaker must be open for twice as long before it
-//     can be hastened again, up to the open time. A Lone breaker is open only for that long, and for two
+//     can be hastened again, up to the open time. A OnlyOne breaker is open only for that long, and for two
 //     seconds at most.
 package simbreaker
 
@@ -42,7 +42,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // These constants have the values of the unexported constants of package breaker.
@@ -67,7 +67,7 @@ type Config struct {
 	ConsecutiveFailures int           // default 10, if they are unlikely to be chance; negative turns the rule off
 
 	InGroup bool // it is that of a failover.Group
-	Lone    bool // no other endpoint could take the calls, and OpenTimeout is the default
+	OnlyOne bool // no other endpoint could take the calls, and OpenTimeout is the default
 
 	// OneByOne reports whether the process makes one call after the other, so that its window has room for all. nil: it does not.
 	OneByOne func(now time.Duration) bool
@@ -127,7 +127,7 @@ type Breaker struct {
 	hasty      bool          // it was hastened
 	hastened   int           // how often it was hastened since it was last closed
 	window     window
-	rows       coord.Rows
+	rows       facts.Rows
 	bad        bool          // the trip condition holds
 	badSince   time.Duration // since when
 	probing    bool          // a probe is under way
@@ -140,11 +140,11 @@ type Breaker struct {
 //
 // New panics if breaker.New would not accept the Window, OpenTimeout or FailureRatio. Unlike
 // breaker.New, it always allows both rules to be turned off, which gives a breaker that never opens.
-func New(c Config, r *rand.Rand, a *coord.Advice) *Breaker { return NewAt(0, c, r, a) }
+func New(c Config, r *rand.Rand, a *facts.Advice) *Breaker { return NewAt(0, c, r, a) }
 
 // NewAt is like New, for a breaker that is created at time now. The buckets of the first generation
 // begin at that time.
-func NewAt(now time.Duration, c Config, r *rand.Rand, a *coord.Advice) *Breaker {
+func NewAt(now time.Duration, c Config, r *rand.Rand, a *facts.Advice) *Breaker {
 	c = c.withDefaults()
 	if c.Window < 10*time.Millisecond || c.OpenTimeout < 0 || !(c.FailureRatio >= 0 && c.FailureRatio <= 1) {
 		panic(fmt.Sprintf("simbreaker: breaker.New would not take %+v", c))
@@ -157,12 +157,12 @@ func NewAt(now time.Duration, c Config, r *rand.Rand, a *coord.Advice) *Breaker 
 
 func (c Config) withDefaults() Config {
 	c.ruled = c.MinRequests != 0 || c.FailureRatio != 0 || c.ConsecutiveFailures != 0
-	c.Window = cmp.Or(c.Window, coord.DefaultBreakerWindow)
-	c.OpenTimeout = cmp.Or(c.OpenTimeout, coord.DefaultOpenTimeout)
-	c.MinRequests = cmp.Or(c.MinRequests, coord.DefaultMinRequests)
-	c.FailureRatio = cmp.Or(c.FailureRatio, coord.DefaultFailureRatio)
+	c.Window = cmp.Or(c.Window, facts.DefaultBreakerWindow)
+	c.OpenTimeout = cmp.Or(c.OpenTimeout, facts.DefaultOpenTimeout)
+	c.MinRequests = cmp.Or(c.MinRequests, facts.DefaultMinRequests)
+	c.FailureRatio = cmp.Or(c.FailureRatio, facts.DefaultFailureRatio)
 	if c.ConsecutiveFailures == 0 {
-		c.ConsecutiveFailures, c.byChance = coord.DefaultConsecutiveFailures, true
+		c.ConsecutiveFailures, c.byChance = facts.DefaultConsecutiveFailures, true
 	}
 	return c
 }
@@ -170,7 +170,7 @@ func (c Config) withDefaults() Config {
 // Allow reports whether an attempt may be sent under advice a. It does not apply the dimmer and the
 // retry mode: call it only for attempts that these let through. For each attempt that Allow admits,
 // call Done once with its outcome.
-func (b *Breaker) Allow(now time.Duration, a *coord.Advice) (Ticket, bool) {
+func (b *Breaker) Allow(now time.Duration, a *facts.Advice) (Ticket, bool) {
 	a = heard(a)
 	if a.Binds() {
 		return Ticket{}, true
@@ -188,14 +188,14 @@ func (b *Breaker) Allow(now time.Duration, a *coord.Advice) (Ticket, bool) {
 
 // Done counts the outcome of an attempt that Allow admitted. a is the advice that is in force when the
 // attempt ends. Done must not be called more than once for a Ticket.
-func (b *Breaker) Done(now time.Duration, t Ticket, o coord.Outcome, a *coord.Advice) {
+func (b *Breaker) Done(now time.Duration, t Ticket, o facts.Outcome, a *facts.Advice) {
 	if t.generation < b.born {
 		return
 	}
-	if one := b.config.OneByOne; o == coord.Slow && a != nil && b.leavesLoad(a) && (b.config.Lone || one == nil || !one(now)) {
-		o = coord.Neutral
+	if one := b.config.OneByOne; o == facts.Slow && a != nil && b.leavesLoad(a) && (b.config.OnlyOne || one == nil || !one(now)) {
+		o = facts.Neutral
 	}
-	if o == coord.Success {
+	if o == facts.Success {
 		b.wary = false // even if the success comes too late to be counted
 	}
 	b.grow(now)
@@ -203,9 +203,9 @@ func (b *Breaker) Done(now time.Duration, t Ticket, o coord.Outcome, a *coord.Ad
 	case t.generation != b.generation:
 	case b.state == HalfOpen:
 		b.probed(now, o)
-	case o == coord.Success:
+	case o == facts.Success:
 		b.window.success(t.age)
-	case o != coord.Neutral:
+	case o != facts.Neutral:
 		b.window.failure(t.age)
 		if b.trips(now, heard(a)) {
 			b.turn(now, Open)
@@ -219,7 +219,7 @@ func (b *Breaker) Done(now time.Duration, t Ticket, o coord.Outcome, a *coord.Ad
 //
 // As with gobreaker, asking for the state may change it: if a probe has taken too long, a new life begins,
 // whose buckets begin now.
-func (b *Breaker) State(now time.Duration, a *coord.Advice) State {
+func (b *Breaker) State(now time.Duration, a *facts.Advice) State {
 	b.renew(now, b.era)
 	b.advance(now, a)
 	return b.state
@@ -227,7 +227,7 @@ func (b *Breaker) State(now time.Duration, a *coord.Advice) State {
 
 // OpenFor returns how long the local machine has been open. It returns 0 if the machine is not open, or if
 // advice a is in force.
-func (b *Breaker) OpenFor(now time.Duration, a *coord.Advice) time.Duration {
+func (b *Breaker) OpenFor(now time.Duration, a *facts.Advice) time.Duration {
 	if heard(a).Binds() || b.State(now, a) != Open {
 		return 0
 	}
@@ -236,7 +236,7 @@ func (b *Breaker) OpenFor(now time.Duration, a *coord.Advice) time.Duration {
 
 // Hasten makes an open machine allow the next attempt, and reports whether it did. It works like
 // breaker.Hasten.
-func (b *Breaker) Hasten(now time.Duration, a *coord.Advice) bool {
+func (b *Breaker) Hasten(now time.Duration, a *facts.Advice) bool {
 	a = heard(a)
 	if a.Binds() {
 		return false
@@ -252,22 +252,22 @@ func (b *Breaker) Hasten(now time.Duration, a *coord.Advice) bool {
 }
 
 // OwnPath reports whether the member's own path is broken. It works like breaker.OwnPath.
-func (b *Breaker) OwnPath(a *coord.Advice) bool {
+func (b *Breaker) OwnPath(a *facts.Advice) bool {
 	a = heard(a)
 	return a.Coordinated() && !a.Binds() && b.era == a.Era && b.state != Closed && a.WellSince(b.broken)
 }
 
 // probed handles the outcome of a probe.
-func (b *Breaker) probed(now time.Duration, o coord.Outcome) {
+func (b *Breaker) probed(now time.Duration, o facts.Outcome) {
 	b.probing = false
 	switch o {
-	case coord.Neutral:
-	case coord.Success:
+	case facts.Neutral:
+	case facts.Success:
 		b.turn(now, Closed)
 	default:
-		if o == coord.Failure {
+		if o == facts.Failure {
 			b.hastened = 0 // it has cost next to nothing
-		} else if b.config.Lone {
+		} else if b.config.OnlyOne {
 			b.hastened++
 		}
 		b.turn(now, Open)
@@ -275,7 +275,7 @@ func (b *Breaker) probed(now time.Duration, o coord.Outcome) {
 }
 
 // trips reports whether a failure opens the machine.
-func (b *Breaker) trips(now time.Duration, a *coord.Advice) bool {
+func (b *Breaker) trips(now time.Duration, a *facts.Advice) bool {
 	b.rows.Add(b.window.sum.inRow, b.window.sum.ok)
 	ratio, leaves := b.config.FailureRatio, b.leavesLoad(a)
 	if leaves {
@@ -297,11 +297,11 @@ func (b *Breaker) trips(now time.Duration, a *coord.Advice) bool {
 
 // leavesLoad reports whether others judge what may be load. Who has set the rule for opening means it, and only a cluster
 // knows better.
-func (b *Breaker) leavesLoad(a *coord.Advice) bool {
+func (b *Breaker) leavesLoad(a *facts.Advice) bool {
 	return a.Lately && !(b.config.ruled && a.Alone())
 }
 
-func (c *Config) tripped(ratio float64, n counts, r *coord.Rows) bool {
+func (c *Config) tripped(ratio float64, n counts, r *facts.Rows) bool {
 	if c.ConsecutiveFailures > 0 && int64(r.Last) >= int64(c.ConsecutiveFailures) && !(c.byChance && r.ByChance(n.failed)) {
 		return true
 	}
@@ -331,7 +331,7 @@ func (b *Breaker) begin(now time.Duration, era uint64, wary bool) {
 }
 
 // advance updates the machine to the time now.
-func (b *Breaker) advance(now time.Duration, a *coord.Advice) {
+func (b *Breaker) advance(now time.Duration, a *facts.Advice) {
 	b.grow(now)
 	if b.state == Open && now-b.since > b.openTime(a) {
 		b.turn(now, HalfOpen)
@@ -345,13 +345,13 @@ func (b *Breaker) grow(now time.Duration) {
 }
 
 // openTime returns how long the machine stays open.
-func (b *Breaker) openTime(a *coord.Advice) time.Duration {
+func (b *Breaker) openTime(a *facts.Advice) time.Duration {
 	switch {
 	case b.hasty:
 		return min(b.openFor, hastyIn)
 	case b.OwnPath(a):
 		return min(b.openFor, ownPathIn)
-	case b.config.Lone:
+	case b.config.OnlyOne:
 		return min(b.openFor, hastyIn<<min(b.hastened, 10), loneMost)
 	}
 	return b.openFor
@@ -365,16 +365,16 @@ func (b *Breaker) turn(now time.Duration, s State) {
 	}
 	b.state, b.since = s, now
 	b.window.clear()
-	b.rows = coord.Rows{}
+	b.rows = facts.Rows{}
 	b.bad, b.probing, b.hasty = false, false, false
 	if s == Closed {
 		b.hastened = 0
 	}
 }
 
-var alone = &coord.Advice{Phi: coord.PhiFull}
+var alone = &facts.Advice{Phi: facts.PhiFull}
 
-func heard(a *coord.Advice) *coord.Advice {
+func heard(a *facts.Advice) *facts.Advice {
 	if a == nil {
 		return alone
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // twins are an original and its stand-in while they play the same trace.
@@ -15,7 +15,7 @@ type twins struct {
 	standIn  *Breaker // the Breaker inside machine
 	jitter   jitter
 	cluster  *cluster      // nil without a cluster
-	advice   *coord.Advice // nil without a cluster
+	advice   *facts.Advice // nil without a cluster
 	began    time.Time
 	born     time.Duration
 	told     uint64 // the life whose open time has been read from the original
@@ -144,7 +144,7 @@ func (w *twins) done(ticket Ticket, r result) error {
 func (w *twins) read() time.Duration {
 	if w.cluster != nil {
 		was := *w.advice
-		w.publish(coord.Advice{Phi: coord.PhiFull})
+		w.publish(facts.Advice{Phi: facts.PhiFull})
 		defer w.publish(was)
 	}
 	return w.original.openFor()
@@ -166,7 +166,7 @@ func (w *twins) look() error {
 	return nil
 }
 
-func (w *twins) publish(a coord.Advice) {
+func (w *twins) publish(a facts.Advice) {
 	w.cluster.endpoint().Publish(a)
 	w.advice = w.cluster.endpoint().Advice()
 }

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
 // wrong is a stand-in with one fault, which is one of these functions.
@@ -15,10 +15,10 @@ type wrong struct {
 	*Breaker
 	first  func(b *Breaker)                                                    // runs once, after New
 	before func(b *Breaker, now time.Duration)                                 // runs before each use
-	hear   func(b *Breaker, a coord.Advice) coord.Advice                       // replaces the advice
-	allow  func(b *Breaker, t Ticket, ok bool, a *coord.Advice) (Ticket, bool) // replaces the answer of Allow
-	end    func(b *Breaker, t Ticket, o coord.Outcome) (Ticket, coord.Outcome) // replaces the outcome
-	after  func(b *Breaker, o coord.Outcome, was Breaker)                      // runs after Done
+	hear   func(b *Breaker, a facts.Advice) facts.Advice                       // replaces the advice
+	allow  func(b *Breaker, t Ticket, ok bool, a *facts.Advice) (Ticket, bool) // replaces the answer of Allow
+	end    func(b *Breaker, t Ticket, o facts.Outcome) (Ticket, facts.Outcome) // replaces the outcome
+	after  func(b *Breaker, o facts.Outcome, was Breaker)                      // runs after Done
 }
 
 func (w wrong) make(b *Breaker) machine {
@@ -26,7 +26,7 @@ func (w wrong) make(b *Breaker) machine {
 	return &w
 }
 
-func (w *wrong) enter(now time.Duration, a *coord.Advice) *coord.Advice {
+func (w *wrong) enter(now time.Duration, a *facts.Advice) *facts.Advice {
 	if w.first != nil {
 		w.first(w.Breaker)
 		w.first = nil
@@ -41,7 +41,7 @@ func (w *wrong) enter(now time.Duration, a *coord.Advice) *coord.Advice {
 	return a
 }
 
-func (w *wrong) Allow(now time.Duration, a *coord.Advice) (Ticket, bool) {
+func (w *wrong) Allow(now time.Duration, a *facts.Advice) (Ticket, bool) {
 	a = w.enter(now, a)
 	t, ok := w.Breaker.Allow(now, a)
 	if w.allow != nil {
@@ -50,7 +50,7 @@ func (w *wrong) Allow(now time.Duration, a *coord.Advice) (Ticket, bool) {
 	return t, ok
 }
 
-func (w *wrong) Done(now time.Duration, t Ticket, o coord.Outcome, a *coord.Advice) {
+func (w *wrong) Done(now time.Duration, t Ticket, o facts.Outcome, a *facts.Advice) {
 	a = w.enter(now, a)
 	if w.end != nil {
 		t, o = w.end(w.Breaker, t, o)
@@ -62,7 +62,7 @@ func (w *wrong) Done(now time.Duration, t Ticket, o coord.Outcome, a *coord.Advi
 	}
 }
 
-func (w *wrong) State(now time.Duration, a *coord.Advice) State {
+func (w *wrong) State(now time.Duration, a *facts.Advice) State {
 	w.enter(now, nil)
 	return w.Breaker.State(now, a)
 }
@@ -87,70 +87,70 @@ func TestFaultsAreFound(t *testing.T) {
 		{"one bucket less", byDo, wrong{first: func(b *Breaker) { b.window.n-- }}},
 		{"buckets that begin a nanosecond late", byDo, wrong{first: func(b *Breaker) { b.since++ }}},
 		{"buckets that are a nanosecond longer", byDo, wrong{first: func(b *Breaker) { b.period++ }}},
-		{"outcomes in the bucket of their end", byDo, wrong{end: func(b *Breaker, tk Ticket, o coord.Outcome) (Ticket, coord.Outcome) {
+		{"outcomes in the bucket of their end", byDo, wrong{end: func(b *Breaker, tk Ticket, o facts.Outcome) (Ticket, facts.Outcome) {
 			if current(b, tk) {
 				tk.age = b.window.age
 			}
 			return tk, o
 		}}},
-		{"late results count", byDo, wrong{end: func(b *Breaker, tk Ticket, o coord.Outcome) (Ticket, coord.Outcome) {
+		{"late results count", byDo, wrong{end: func(b *Breaker, tk Ticket, o facts.Outcome) (Ticket, facts.Outcome) {
 			if tk.generation >= b.born && tk.generation < b.generation {
 				tk = Ticket{b.generation, b.window.age}
 			}
 			return tk, o
 		}}},
-		{"results of an earlier life count", byDo, wrong{end: func(b *Breaker, tk Ticket, o coord.Outcome) (Ticket, coord.Outcome) {
+		{"results of an earlier life count", byDo, wrong{end: func(b *Breaker, tk Ticket, o facts.Outcome) (Ticket, facts.Outcome) {
 			if tk.generation > 0 && tk.generation < b.born {
 				tk = Ticket{b.generation, b.window.age}
 			}
 			return tk, o
 		}}},
-		{"neutral is a success", byDo, wrong{end: func(_ *Breaker, tk Ticket, o coord.Outcome) (Ticket, coord.Outcome) {
-			if o == coord.Neutral {
-				o = coord.Success
+		{"neutral is a success", byDo, wrong{end: func(_ *Breaker, tk Ticket, o facts.Outcome) (Ticket, facts.Outcome) {
+			if o == facts.Neutral {
+				o = facts.Success
 			}
 			return tk, o
 		}}},
-		{"a neutral probe stays out", byDo, wrong{end: func(b *Breaker, tk Ticket, o coord.Outcome) (Ticket, coord.Outcome) {
-			if o == coord.Neutral && b.state == HalfOpen {
+		{"a neutral probe stays out", byDo, wrong{end: func(b *Breaker, tk Ticket, o facts.Outcome) (Ticket, facts.Outcome) {
+			if o == facts.Neutral && b.state == HalfOpen {
 				tk = Ticket{}
 			}
 			return tk, o
 		}}},
-		{"slow is neutral", byDo, wrong{end: func(_ *Breaker, tk Ticket, o coord.Outcome) (Ticket, coord.Outcome) {
-			if o == coord.Slow {
-				o = coord.Neutral
+		{"slow is neutral", byDo, wrong{end: func(_ *Breaker, tk Ticket, o facts.Outcome) (Ticket, facts.Outcome) {
+			if o == facts.Slow {
+				o = facts.Neutral
 			}
 			return tk, o
 		}}},
-		{"no settling", byDo, wrong{hear: func(_ *Breaker, a coord.Advice) coord.Advice { a.Lately = false; return a }}},
-		{"half is enough in company", byDo, wrong{hear: func(b *Breaker, a coord.Advice) coord.Advice {
+		{"no settling", byDo, wrong{hear: func(_ *Breaker, a facts.Advice) facts.Advice { a.Lately = false; return a }}},
+		{"half is enough in company", byDo, wrong{hear: func(b *Breaker, a facts.Advice) facts.Advice {
 			if a.Lately && b.config.MinRequests > 0 && float64(b.window.sum.failed) >= .5*float64(b.window.sum.ok+b.window.sum.failed) {
 				a.Lately = false
 			}
 			return a
 		}}},
-		{"settling alone", byDo, wrong{hear: func(_ *Breaker, a coord.Advice) coord.Advice { a.Lately = true; return a }}},
-		{"settling for a nanosecond more", byDo, wrong{after: func(b *Breaker, _ coord.Outcome, was Breaker) {
+		{"settling alone", byDo, wrong{hear: func(_ *Breaker, a facts.Advice) facts.Advice { a.Lately = true; return a }}},
+		{"settling for a nanosecond more", byDo, wrong{after: func(b *Breaker, _ facts.Outcome, was Breaker) {
 			if b.bad && !was.bad {
 				b.badSince++
 			}
 		}}},
-		{"a success ends the settling", byDo, wrong{after: func(b *Breaker, o coord.Outcome, _ Breaker) { b.bad = b.bad && o != coord.Success }}},
+		{"a success ends the settling", byDo, wrong{after: func(b *Breaker, o facts.Outcome, _ Breaker) { b.bad = b.bad && o != facts.Success }}},
 		{"not wary", byDo, wrong{before: func(b *Breaker, _ time.Duration) { b.wary = false }}},
-		{"wary for ever", byDo, wrong{after: func(b *Breaker, _ coord.Outcome, was Breaker) { b.wary = was.wary }}},
+		{"wary for ever", byDo, wrong{after: func(b *Breaker, _ facts.Outcome, was Breaker) { b.wary = was.wary }}},
 		{"probes are never given up", byDo, wrong{before: func(b *Breaker, now time.Duration) { b.probeAt = now }}},
-		{"probes are given up a nanosecond early", byDo, wrong{allow: func(b *Breaker, tk Ticket, ok bool, _ *coord.Advice) (Ticket, bool) {
+		{"probes are given up a nanosecond early", byDo, wrong{allow: func(b *Breaker, tk Ticket, ok bool, _ *facts.Advice) (Ticket, bool) {
 			if ok && b.probing {
 				b.probeAt--
 			}
 			return tk, ok
 		}}},
-		{"advice leaves the machine as it is", byDo, wrong{hear: func(b *Breaker, a coord.Advice) coord.Advice { a.Era = b.era; return a }}},
-		{"the machine works under advice", byDo, wrong{hear: func(_ *Breaker, a coord.Advice) coord.Advice {
-			return coord.Advice{Phi: coord.PhiFull, Lately: a.Lately, Era: a.Era}
+		{"advice leaves the machine as it is", byDo, wrong{hear: func(b *Breaker, a facts.Advice) facts.Advice { a.Era = b.era; return a }}},
+		{"the machine works under advice", byDo, wrong{hear: func(_ *Breaker, a facts.Advice) facts.Advice {
+			return facts.Advice{Phi: facts.PhiFull, Lately: a.Lately, Era: a.Era}
 		}}},
-		{"outcomes under advice count", byDo, wrong{end: func(b *Breaker, tk Ticket, o coord.Outcome) (Ticket, coord.Outcome) {
+		{"outcomes under advice count", byDo, wrong{end: func(b *Breaker, tk Ticket, o facts.Outcome) (Ticket, facts.Outcome) {
 			if tk.generation == 0 {
 				tk = Ticket{b.generation, b.window.age}
 			}
@@ -233,7 +233,7 @@ func TestRareTraces(t *testing.T) {
 					begins, waits(2 * second), {Do: land, Which: 1, Result: success}, fails, looks,
 				},
 			},
-			wrong: wrong{after: func(b *Breaker, _ coord.Outcome, was Breaker) {
+			wrong: wrong{after: func(b *Breaker, _ facts.Outcome, was Breaker) {
 				b.wary = was.wary && (b.wary || b.generation == was.generation && b.window.sum == was.window.sum)
 			}},
 		},

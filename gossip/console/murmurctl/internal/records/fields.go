@@ -15,7 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/incident"
 )
 
@@ -245,7 +245,7 @@ func (x *filler) set(to reflect.Value, text string) (err error) {
 		v, err = parseNumber(text)
 		to.SetFloat(v)
 	case reflect.Slice:
-		if blames, ok := to.Addr().Interface().(*[]coord.Blame); ok && !json.Valid([]byte(text)) { // a slog.TextHandler writes them for people
+		if blames, ok := to.Addr().Interface().(*[]facts.Blame); ok && !json.Valid([]byte(text)) { // a slog.TextHandler writes them for people
 			*blames, err = parseBlames(text)
 			return err
 		}

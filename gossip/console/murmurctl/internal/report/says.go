@@ -8,7 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/printable"
 	"github.com/murmuration-go/murmuration/internal/watch"
 )
@@ -17,12 +17,12 @@ import (
 // to look.
 func (x *Incident) Says() string {
 	fault := x.fault()
-	at := x.endpoints(func(r *gossip.Incident) bool { return fault == coord.FaultNone || faultOf(r) == fault })
+	at := x.endpoints(func(r *gossip.Incident) bool { return fault == facts.FaultNone || faultOf(r) == fault })
 	does, where, pod := watch.Does(fault), "", ""
 	because := x.because()
 	switch {
 	case because != nil:
-		does = watch.Does(coord.FaultFails)
+		does = watch.Does(facts.FaultFails)
 	case len(at) > 1:
 		where = fmt.Sprintf(" on %d pods", len(at))
 	case x.bad() != nil:
@@ -31,18 +31,18 @@ func (x *Incident) Says() string {
 		where = " at " + at[0]
 	}
 	lasted := " for " + clock.Span(x.Ended.Sub(x.Began))
-	if fault == coord.FaultNone && because == nil {
+	if fault == facts.FaultNone && because == nil {
 		return printable.Of(x.Service + " is restricted" + where + lasted)
 	}
 	return printable.Of(x.Service + " " + does + where + lasted + watch.Why(because != nil, because, pod))
 }
 
 // fault returns what was wrong where most calls failed or were held back, or would have been.
-func (x *Incident) fault() (worst coord.Fault) {
-	cost := map[coord.Fault]uint64{}
+func (x *Incident) fault() (worst facts.Fault) {
+	cost := map[facts.Fault]uint64{}
 	for i := range x.Records {
 		r := &x.Records[i]
-		if f := faultOf(r); f != coord.FaultNone {
+		if f := faultOf(r); f != facts.FaultNone {
 			cost[f] += 1 + r.Calls.Failed + r.Calls.Refused + all(r.Would.Refuse)
 		}
 	}
@@ -55,19 +55,19 @@ func (x *Incident) fault() (worst coord.Fault) {
 }
 
 // faultOf returns what was wrong with an endpoint, as far as a record says so.
-func faultOf(r *gossip.Incident) coord.Fault {
+func faultOf(r *gossip.Incident) facts.Fault {
 	switch e := &r.Evidence; {
-	case r.Fault != coord.FaultNone && r.Dimmed == 0:
+	case r.Fault != facts.FaultNone && r.Dimmed == 0:
 		return r.Fault
 	case e.Failures == 0 || 10*e.Failures < e.Outcomes:
 		if e.Strained() {
-			return coord.FaultSlow
+			return facts.FaultSlow
 		}
 		return r.Fault
 	case 2*e.Silent >= e.Failures:
-		return coord.FaultHangs
+		return facts.FaultHangs
 	}
-	return coord.FaultFails
+	return facts.FaultFails
 }
 
 // because returns the services below that are to blame, if most failed answers agree on them and are not few.
@@ -75,7 +75,7 @@ func (x *Incident) because() []string {
 	names, failed := map[string]uint64{}, x.Followed.Failed+x.Watched.Failed
 	for i := range x.Records {
 		for _, b := range x.Records[i].Because {
-			names[strings.Join(b.Services, coord.Calls)] += b.Answers
+			names[strings.Join(b.Services, facts.Calls)] += b.Answers
 		}
 	}
 	return watch.Agreed(names, max(3, failed/4))

@@ -7,7 +7,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/coord"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/printable"
 )
@@ -38,7 +38,7 @@ func (x *Incident) where() string {
 
 // cause says who found the incident, and on what evidence.
 func (x *Incident) cause() string {
-	by := func(s coord.Source) *gossip.Incident {
+	by := func(s facts.Source) *gossip.Incident {
 		return x.first(func(r *gossip.Incident) bool { return r.FoundBy == s })
 	}
 	if r := x.first(func(r *gossip.Incident) bool { return !r.Decided.IsZero() && r.Evidence.Steward != "" }); r != nil {
@@ -47,7 +47,7 @@ func (x *Incident) cause() string {
 		if e.Reporters > 1 {
 			told = fmt.Sprintf("The replicas found out together, from what %d of them reported%s.", e.Reporters, on(e))
 		}
-		if early := by(coord.SourceLocal); early != nil && early.BreakerOpen > 0 && early.Began.Add(time.Second).Before(r.Decided) {
+		if early := by(facts.SourceLocal); early != nil && early.BreakerOpen > 0 && early.Began.Add(time.Second).Before(r.Decided) {
 			told += fmt.Sprintf(" By then the own breaker of a replica had been open for %s.", clock.Span(r.Decided.Sub(early.Began)))
 		}
 		return told
@@ -58,10 +58,10 @@ func (x *Incident) cause() string {
 	if r := x.first(func(r *gossip.Incident) bool { return r.Alone && (r.Dimmed > 0 || r.Retries != joint.RetryAll) }); r != nil {
 		return "The replica found out by itself" + on(&r.Evidence) + "."
 	}
-	if r := x.first(func(r *gossip.Incident) bool { return r.FoundBy == coord.SourceLocal && r.Evidence.State != "" }); r != nil {
+	if r := x.first(func(r *gossip.Incident) bool { return r.FoundBy == facts.SourceLocal && r.Evidence.State != "" }); r != nil {
 		return "A replica found out by itself" + on(&r.Evidence) + "."
 	}
-	if r := by(coord.SourceLocal); r != nil {
+	if r := by(facts.SourceLocal); r != nil {
 		told := "Only replicas' own breakers stopped calls."
 		if x.clustered {
 			told = "Only replicas' own breakers stopped calls; the cluster did not."

@@ -1,0 +1,134 @@
+package board
+
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/awake"
+	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/rank"
+	"github.com/murmuration-go/murmuration/internal/window"
+)
+
+// parts is which part of the window the calls of each class may fill, the highest class first. Where there is no room for
+// all, those of a lower class find it full while there is some left for the others.
+var parts = [rank.Classes]float64{1.5, 1, .6, .3}
+
+// turnPart is by how much a user's turn changes that, so that some users have all of their calls and not all of them some.
+const turnPart = .25
+
+// queuedPart is how much of that calls may fill which have waited for room. They hear of it first, and would leave none for those that cannot wait.
+const queuedPart = .9
+
+// Asker is an attempt that asks for room.
+type Asker struct {
+	Class    rank.Class
+	Turn     rank.Turn
+	Retry    bool
+	Diverted bool // from another endpoint
+	Queued   bool // its call has asked before
+	Only     bool // no other endpoint could take it
+	Timeout  time.Duration
+	Chosen   bool   // by a client of this process
+	Unsaid   bool   // by the program
+	Spread   uint32 // any number that differs from call to call
+}
+
+// Enter counts an attempt that is about to be sent in the window of this process, unless there is no room for it. When it
+// is over, pass the result to Over.
+func (e *Endpoint) Enter(now time.Duration, a *facts.Advice, as Asker) (window.Sent, window.Refusal) {
+	if e == nil || a.Ordered() {
+		return 0, window.None
+	}
+	c := e.caller(now, a, as)
+	c.Moved = e.hasMoved()
+	return e.window.Enter(now, c)
+}
+
+// hasMoved reports whether there is a surge at this endpoint only because calls avoid others, or are back after they have avoided this one.
+func (e *Endpoint) hasMoved() bool {
+	all := e.service.Endpoints()
+	if len(all) < 2 || e.window.Calm() {
+		return false
+	}
+	var here, everywhere window.Demand
+	if here.Add(e.window); !here.Surges() {
+		return false
+	}
+	for _, other := range all {
+		everywhere.Add(other.window)
+	}
+	return !everywhere.Surges()
+}
+
+// HasRoom reports whether Enter would find room.
+func (e *Endpoint) HasRoom(now time.Duration, a *facts.Advice, as Asker) bool {
+	return e == nil || a.Ordered() || e.window.Room(now, e.caller(now, a, as))
+}
+
+// Counted is the part of Enter that is enough for most calls while all is well. It returns false if Enter must be asked.
+func (e *Endpoint) Counted(now time.Duration) (window.Sent, bool) {
+	if e == nil {
+		return 0, true
+	}
+	return e.window.Counted(now)
+}
+
+func (e *Endpoint) caller(now time.Duration, a *facts.Advice, as Asker) window.Caller {
+	if as.Timeout <= 0 {
+		as.Timeout = joint.DefaultAttemptTimeout
+	}
+	part := parts[rank.Of(as.Class)]
+	if as.Turn != 0 {
+		part -= turnPart * as.Turn.Unit(0)
+	}
+	if as.Queued {
+		part *= queuedPart
+	}
+	return window.Caller{Strained: a.Phi < facts.PhiFull && a.Coordinated() && a.Evidence.Strained(),
+		Patience: as.Timeout, Chosen: as.Chosen, Unsaid: as.Unsaid, Retry: as.Retry, Queued: as.Queued, Diverted: as.Diverted, Part: part, Answered: a.Answers, Follows: a.Coordinated() && !a.Told, Fewer: a.Phi < facts.PhiFull,
+		Usual: a.Usual, Fleet: a.Fleet, Only: as.Only, Probes: a.Probes(), Chance: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), Awake: awake.Since(now),
+	}
+}
+
+// EndedWell is the part of Over that is enough for most calls while all is well. It returns false if Over must be told.
+func (e *Endpoint) EndedWell(s window.Sent, took time.Duration) bool {
+	return e == nil || e.window.EndedWell(s, took)
+}
+
+// Leave takes back an attempt for which there was room, and that needs none after all.
+func (e *Endpoint) Leave(s window.Sent) {
+	if e != nil {
+		e.window.Leave(s)
+	}
+}
+
+// Over takes in how an attempt has ended for which there was room.
+func (e *Endpoint) Over(now time.Duration, s window.Sent, o facts.Outcome, took, timeout time.Duration) {
+	switch {
+	case e == nil:
+	case o == facts.Neutral:
+		e.window.Leave(s)
+	default:
+		a := e.Advice()
+		e.window.End(now, s, window.Ending{OK: o == facts.Success, GivenUp: o == facts.Slow, Took: took, Patience: timeout, Answered: a.Answers, Awake: awake.Since(now)})
+	}
+}
+
+// CutOff tells the window that a proxy has ended an attempt after so long.
+func (e *Endpoint) CutOff(now, took time.Duration) {
+	if e != nil {
+		e.window.CutOff(now, took)
+	}
+}
+
+// Calm reports whether all is well, so that there is no need to ask for the state of the window.
+func (e *Endpoint) Calm() bool { return e == nil || e.window.Calm() }
+
+// Window returns the state of the window. On a nil Endpoint there is no limit.
+func (e *Endpoint) Window(now time.Duration) window.State {
+	if e == nil {
+		return window.State{Through: 1}
+	}
+	return e.window.State(now)
+}

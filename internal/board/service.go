@@ -1,0 +1,170 @@
+package board
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/rank"
+)
+
+// Service is a member's shared state for one upstream service: its endpoints and the advice
+// about them. It is safe for concurrent use.
+type Service struct {
+	name    string
+	burns   atomic.Uint64            // how often advice has emptied the retry budget
+	shadow  atomic.Uint32            // a ShadowBy
+	again   atomic.Uint64            // see Again
+	passed  atomic.Uint64            // see Pass
+	queued  atomic.Uint64            // see Queue
+	Cause   atomic.Pointer[[]string] // the services for which this one fails, each for the next, by the log; nil: none
+	company joint.Company
+	policy  Policy
+	timing  Timing
+	log     Log
+
+	routing watchers
+
+	initial atomic.Pointer[func(e *Endpoint) facts.Advice]
+	full    atomic.Pointer[func(endpoint string)]
+	refusal atomic.Pointer[func(service, endpoint string, a *facts.Advice, c rank.Class) error]
+	budget  atomic.Pointer[func() joint.BudgetStats]
+
+	endpoints atomic.Pointer[[]*Endpoint] // in order of creation; copied on write
+
+	mu       sync.Mutex // guards the fields below, and writes to endpoints
+	inUse    InUse[*Endpoint]
+	attached []attachment
+}
+
+// attachment is what Attach keeps.
+type attachment struct{ key, value any }
+
+// NewService returns the state of a service about which nothing is known yet.
+func NewService(name string) *Service {
+	s := &Service{name: name, inUse: NewInUse[*Endpoint](facts.MaxEndpoints)}
+	s.endpoints.Store(&[]*Endpoint{})
+	return s
+}
+
+// CoordService makes a Service the Cluster of those who share a hold on it.
+func (s *Service) CoordService(string) joint.Service { return s }
+
+// Name returns the service's name.
+func (s *Service) Name() string { return s.name }
+
+// Again counts n attempts that failed, after which their calls went on. So those that are left have failed for good.
+func (s *Service) Again(n uint64) { s.again.Add(n) }
+
+// Pass counts a first attempt that was refused, after which its call asks again, mostly at another endpoint.
+func (s *Service) Pass() { s.passed.Add(1) }
+
+// Queue counts a first attempt that was refused, after which its call waits for room.
+func (s *Service) Queue() { s.queued.Add(1) }
+
+// Repeats is how many Again, Pass and Queue have counted.
+type Repeats struct{ Again, Passed, Queued uint64 }
+
+// Repeats returns the counts.
+func (s *Service) Repeats() Repeats { return Repeats{s.again.Load(), s.passed.Load(), s.queued.Load()} }
+
+// Company returns what is known about the other members that call the service; nil on a nil
+// Service, and in shadow mode, in which there are none.
+func (s *Service) Company() *joint.Company {
+	if s.InShadow() != 0 || s == nil {
+		return nil
+	}
+	return &s.company
+}
+
+// Policy returns the hashes of this process's settings for the service; nil on a nil Service.
+func (s *Service) Policy() *Policy {
+	if s == nil {
+		return nil
+	}
+	return &s.policy
+}
+
+// Timing returns what is known about how long calls take; nil on a nil Service.
+func (s *Service) Timing() *Timing {
+	if s == nil {
+		return nil
+	}
+	return &s.timing
+}
+
+// Log returns the last decisions about the service's endpoints; nil on a nil Service.
+func (s *Service) Log() *Log {
+	if s == nil {
+		return nil
+	}
+	return &s.log
+}
+
+// BeginWith sets a function that returns the first advice for a new endpoint. The endpoint's
+// tags continue from the Tag of that advice. The function must not use the Service.
+func (s *Service) BeginWith(f func(e *Endpoint) facts.Advice) { s.initial.Store(&f) }
+
+// Endpoints returns all endpoints. The caller must not change the slice.
+func (s *Service) Endpoints() []*Endpoint { return *s.endpoints.Load() }
+
+// Mode returns which retries are allowed at the least restricted endpoint of the service. It is
+// for callers that do not say which endpoint they will use: a retry is worthwhile if any
+// endpoint accepts it.
+func (s *Service) Mode() joint.Mode {
+	if s == nil {
+		return joint.RetryAll
+	}
+	list := *s.endpoints.Load()
+	if len(list) == 0 {
+		return joint.RetryAll
+	}
+	least := joint.RetryNone
+	for _, e := range list {
+		a := e.advice.Load()
+		if a.Phi == facts.PhiFull || a.Told {
+			least = min(least, a.RetryMode())
+		}
+	}
+	return least
+}
+
+// RefuseWith sets the function that creates the error for a dimmed first attempt of a class. Only the
+// first call counts, because all users of a service in one process share its advice.
+func (s *Service) RefuseWith(f func(service, endpoint string, a *facts.Advice, c rank.Class) error) {
+	if s != nil {
+		s.refusal.CompareAndSwap(nil, &f)
+	}
+}
+
+// SetLoad sets the number of first attempts in the last second, and the number of live members,
+// this one included. Only the cluster's driver calls it.
+func (s *Service) SetLoad(now time.Duration, rate uint64, members int) {
+	s.company.See(now, rate, members)
+}
+
+// Attach returns the value kept under key. If there is none it calls create to make it; create
+// must not use the Service's endpoints or attachments. Attach lets several users in one process
+// share what must exist once per member and service, such as the retry budget.
+func (s *Service) Attach(key any, create func() any) any {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, a := range s.attached {
+		if a.key == key {
+			return a.value
+		}
+	}
+	v := create()
+	s.attached = append(s.attached, attachment{key, v})
+	return v
+}
+
+// Burns returns how often advice has asked for the retry budget to be emptied.
+func (s *Service) Burns() uint64 {
+	if s == nil {
+		return 0
+	}
+	return s.burns.Load()
+}

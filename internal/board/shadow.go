@@ -1,0 +1,144 @@
+package board
+
+import (
+	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/rank"
+)
+
+// A process in shadow mode hears what the cluster advises but decides by itself, as without a cluster. For each
+// attempt it works out whether the cluster would have let it go, by the same code that decides when it follows, and
+// compares that with how the attempt ended. So it knows which refusals would have been wrong.
+//
+// Its reports hold only the attempts that it would have sent. To the stewards it looks like a member
+// that follows them, and no part of the law has to know of shadow mode. In particular, what they
+// decide does not wait for an effect that shadow mode prevents: a few probes that succeed end a
+// restriction, as they do when everybody follows.
+
+// ShadowBy is who has turned shadow mode on for a service. It stays on until everybody has turned it
+// off who has turned it on.
+type ShadowBy uint32
+
+// Those who can turn shadow mode on.
+const (
+	ShadowBySwitch  ShadowBy = 1 << iota // the program's or the environment's switch
+	ShadowByOrder                        // an operator's order
+	ShadowByCluster                      // the configuration of the cluster's member
+	ShadowByService                      // the configuration of the service
+)
+
+// Shadow turns shadow mode on or off for the service. It takes effect at once.
+func (s *Service) Shadow(by ShadowBy, on bool) {
+	if s == nil {
+		return
+	}
+	var was uint32
+	if on {
+		was = s.shadow.Or(uint32(by))
+	} else {
+		was = s.shadow.And(^uint32(by))
+	}
+	if (was != 0) != (s.InShadow() != 0) {
+		for _, e := range s.Endpoints() {
+			e.renew()
+		}
+	}
+}
+
+// Alone is the advice of a process for itself. Its windows see to it that calls are answered in time, so its breakers open only
+// where hardly anything succeeds.
+var Alone = facts.Advice{Phi: facts.PhiFull, Told: true, Lately: true}
+
+// alone returns the advice in force in shadow mode while the cluster gives other advice.
+func alone(given *facts.Advice) *facts.Advice {
+	a := Alone
+	a.Shadow, a.Counts = given, given.Counts
+	return &a
+}
+
+// InShadow returns who has turned shadow mode on, or 0 if it is off.
+func (s *Service) InShadow() ShadowBy {
+	if s == nil {
+		return 0
+	}
+	return ShadowBy(s.shadow.Load())
+}
+
+// spares reports whether an attempt that is sent would not have been sent if this process followed what the cluster advises.
+// spread is the same as for Wanted.
+func (e *Endpoint) spares(given *facts.Advice, c rank.Class, retry bool, spread uint32) bool {
+	if retry {
+		return !given.Retries()
+	}
+	would := given.Lets(c)
+	return !given.Told && would < facts.PhiFull && !e.Admit(would, e.tally().draw(spread))
+}
+
+// spared counts an attempt that would not have been sent, once it has ended.
+func (e *Endpoint) spared(c rank.Class, retry bool, o facts.Outcome) {
+	t := &e.tally().wouldRefuse
+	if retry {
+		t = &e.tally().wouldHold
+	}
+	switch o {
+	case facts.Neutral:
+		return
+	case facts.Success:
+		t.ok.Add(1)
+	case facts.Failure, facts.Slow:
+		t.failed.Add(1)
+	}
+	if retry {
+		return
+	}
+	e.spareClass(c)
+	if e.service.wouldTake(e) {
+		e.tally().wouldDivert.Add(1)
+	}
+}
+
+// moved counts a first attempt that this process itself has refused, if another endpoint takes it. Whoever follows the cluster may
+// lose such a call. While the cluster decides nothing, own breakers do so there too.
+func (e *Endpoint) moved(c rank.Class, spread uint32) {
+	given := e.Advice().Shadow
+	if given == nil || !given.Binds() || !e.service.takes(e, func(o *Endpoint) *facts.Advice {
+		if o.Breaker() != "closed" {
+			return nil
+		}
+		return o.Advice()
+	}) {
+		return
+	}
+	switch {
+	case !e.spares(given, c, false, spread):
+		e.tally().wouldSend.Add(1)
+	case !e.service.wouldTake(e):
+		e.tally().wouldLose.Add(1)
+	}
+}
+
+// wouldTake reports whether another endpoint than home would have taken a call that was refused there.
+func (s *Service) wouldTake(home *Endpoint) bool {
+	return s.takes(home, func(e *Endpoint) *facts.Advice {
+		if a := e.Advice().Given(); a.Phi == facts.PhiFull && a.Mode != joint.RetryNone {
+			return a
+		}
+		return nil
+	})
+}
+
+// takes reports whether another endpoint than home has room for a call. by returns the advice by which it takes calls that were refused
+// at home, or nil if it takes none.
+func (s *Service) takes(home *Endpoint, by func(*Endpoint) *facts.Advice) bool {
+	now := clock.Now()
+	for _, e := range s.Endpoints() {
+		if e == home {
+			continue
+		}
+		if a := by(e); a != nil && e.HasRoom(now, a, Asker{Class: rank.Critical}) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,74 @@
+package limits
+
+import (
+	"context"
+	"io"
+)
+
+// Ticket is a *quota.Call, which has got what it needs.
+type Ticket interface {
+	Context() context.Context
+	Answered(header map[string][]string, refused bool)
+	AnsweredHTTP(status int, header map[string][]string, body *io.ReadCloser, length int64)
+	Keep() (end func())
+	Cancel()
+	End()
+}
+
+// Begin waits until a call may go that needs all of the quotas, of which some may be nil, and returns the context for it. A call that needs
+// none is nil.
+func Begin(ctx context.Context, all []*Limiter) (context.Context, Ticket, error) {
+	return begin(ctx, all, false)
+}
+
+// Try is Begin for a call that goes now, and else looks for room elsewhere. So its *Error is no refusal, and no hook or counter hears of it.
+func Try(ctx context.Context, all []*Limiter) (context.Context, Ticket, error) {
+	return begin(ctx, all, true)
+}
+
+func begin(ctx context.Context, all []*Limiter, try bool) (context.Context, Ticket, error) {
+	for _, l := range all {
+		if l == nil {
+			continue
+		}
+		c, err := l.begin(ctx, all, try)
+		if err != nil {
+			return ctx, nil, err
+		}
+		return c.Context(), c, nil
+	}
+	return context.WithValue(ctx, TicketKey{}, nil), nil, nil // the call may be made in one that has a Ticket
+}
+
+// TicketKey is the key by which a Ticket's context has it.
+type TicketKey struct{}
+
+// Answered tells the Ticket that a context belongs to, if any, what the vendor says with its response.
+func Answered(ctx context.Context, header map[string][]string, refused bool) {
+	if c, ok := ctx.Value(TicketKey{}).(Ticket); ok {
+		c.Answered(header, refused)
+	}
+}
+
+// AnsweredHTTP is Answered for an HTTP response.
+func AnsweredHTTP(ctx context.Context, status int, header map[string][]string, body *io.ReadCloser, length int64) {
+	if c, ok := ctx.Value(TicketKey{}).(Ticket); ok {
+		c.AnsweredHTTP(status, header, body, length)
+	}
+}
+
+// Keep makes the caller say when the Ticket has ended that a context belongs to. end is nil if no quota needs that.
+func Keep(ctx context.Context) (end func()) {
+	if c, ok := ctx.Value(TicketKey{}).(Ticket); ok {
+		return c.Keep()
+	}
+	return nil
+}
+
+type hurriedKey struct{}
+
+// Hurry returns a context whose calls do not wait for their turn. It is for hedges: one that would have to wait makes nothing faster.
+func Hurry(ctx context.Context) context.Context { return context.WithValue(ctx, hurriedKey{}, true) }
+
+// Hurried reports whether a call does not wait for its turn.
+func Hurried(ctx context.Context) bool { return ctx.Value(hurriedKey{}) != nil }

@@ -1,0 +1,201 @@
+package member
+
+import (
+	"slices"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/facts"
+)
+
+// The names of services and endpoints come from other members, and one member could make up any
+// number of them. Three rules keep made-up names from crowding out real ones. Names that this
+// member uses have room of their own. A name that two members have mentioned lately never makes
+// room for one that only one member has. Among names that rest on one member each, the member
+// with the most of them loses one when another needs room.
+
+// spokenFor is how long a mention of a name counts.
+const spokenFor = time.Minute
+
+// voices holds the last two different members that have mentioned a name.
+type voices [2]voice
+
+type voice struct {
+	member string
+	at     time.Duration
+}
+
+func (v *voices) hear(now time.Duration, member string) {
+	if v[0].member != member {
+		v[1] = v[0]
+	}
+	v[0] = voice{member, now}
+}
+
+// sole returns the only member that has mentioned the name lately, or "" if none has. ok is
+// false if two have.
+func (v *voices) sole(now time.Duration) (member string, ok bool) {
+	recent := func(x voice) bool { return x.member != "" && now-x.at < spokenFor }
+	switch {
+	case !recent(v[0]):
+		return "", true
+	case recent(v[1]):
+		return "", false
+	}
+	return v[0].member, true
+}
+
+// yields picks the name that makes room for a new one from member by. It picks a name that
+// nobody has mentioned lately. If there is none, it finds the member with the most names that
+// only it mentions, and picks the one mentioned longest ago. It picks nothing if by would then
+// have as many such names as that member.
+func yields[N any](now time.Duration, by string, names []N, heard func(name N) *voices) (victim N, ok bool) {
+	count := map[string]int{}
+	most := by
+	for _, name := range names {
+		member, sole := heard(name).sole(now)
+		switch {
+		case !sole:
+			continue
+		case member == "":
+			return name, true
+		}
+		count[member]++
+		if count[member] > count[most] {
+			most = member
+		}
+	}
+	if count[most] <= count[by]+1 {
+		return victim, false
+	}
+	var since time.Duration
+	for _, name := range names {
+		v := heard(name)
+		if member, sole := v.sole(now); sole && member == most && (!ok || v[0].at < since) {
+			victim, since, ok = name, v[0].at, true
+		}
+	}
+	return victim, ok
+}
+
+// known returns the state of a service that member by mentions, and creates it if there is
+// room. It returns nil unless the member called steward is a steward of the service.
+func (n *Member) known(now time.Duration, name, by, steward string, otherwise Drop) *service {
+	s := n.services.Get(name)
+	if s == nil {
+		if !slices.Contains(n.roster.Top(name), steward) {
+			n.stats.Drop(otherwise)
+			return nil
+		}
+		if n.services.Len()-n.used >= MaxKnown-MaxUsed || n.sole[by] >= MaxUsed {
+			n.stats.Drop(DropFull)
+			return nil
+		}
+		s = n.add(name)
+		n.sole[by]++
+	} else if !slices.Contains(s.stewards, steward) {
+		n.stats.Drop(otherwise)
+		return nil
+	}
+	s.voices.hear(now, by)
+	return s
+}
+
+func (n *Member) add(name string) *service {
+	s := &service{name: name}
+	n.appoint(s)
+	n.services.Set(s)
+	return s
+}
+
+// expire forgets services that nobody has mentioned for a while, so that names seen once do not
+// fill the table. It also counts how many of the remaining names rest on each member alone.
+func (n *Member) expire(now time.Duration) {
+	clear(n.sole)
+	n.services.DropFunc(func(s *service) bool {
+		if s.used {
+			return false
+		}
+		member, sole := s.voices.sole(now)
+		if sole && member == "" {
+			return true
+		}
+		if sole {
+			n.sole[member]++
+		}
+		return false
+	})
+}
+
+// ownView returns the view of an endpoint that this member uses. There is always room, because
+// a process has at most facts.MaxEndpoints of them.
+func (n *Member) ownView(s *service, endpoint string) *view {
+	v := s.views.Get(endpoint)
+	if v == nil {
+		if s.own >= facts.MaxEndpoints {
+			n.stats.Drop(DropFull)
+			return nil
+		}
+		v = s.addView(endpoint)
+	}
+	if !v.own {
+		v.own = true
+		s.own++
+	}
+	return v
+}
+
+// maxHeard returns the number of endpoints of a service that a member keeps without using them: those
+// for which it is a steward, and facts.MaxEndpoints for other stewards.
+func (s *service) maxHeard() int { return max(s.judged(), facts.MaxEndpoints) + facts.MaxEndpoints }
+
+// heardView returns the view of an endpoint that a steward mentions, and creates it if there is
+// room.
+func (n *Member) heardView(now time.Duration, s *service, endpoint, steward string) *view {
+	v := s.views.Get(endpoint)
+	if v == nil {
+		if s.views.Len()-s.own >= s.maxHeard() && !n.makeRoom(now, s, steward, s.judges(endpoint)) {
+			n.stats.Drop(DropFull)
+			return nil
+		}
+		v = s.addView(endpoint)
+	}
+	v.voices.hear(now, steward)
+	return v
+}
+
+// makeRoom forgets an endpoint that this member neither uses nor is a steward for. With need
+// set it forgets any such endpoint if no other rule finds one; there are at least
+// facts.MaxEndpoints of them.
+func (n *Member) makeRoom(now time.Duration, s *service, by string, need bool) bool {
+	var others []string
+	for _, v := range s.views.All() {
+		if !v.own && !s.judges(v.endpoint) {
+			others = append(others, v.endpoint)
+		}
+	}
+	victim, ok := yields(now, by, others, func(name string) *voices { return &s.views.Get(name).voices })
+	if !ok && need && len(others) > 0 {
+		victim, ok = slices.MinFunc(others, func(a, b string) int {
+			return int(s.views.Get(a).voices[0].at - s.views.Get(b).voices[0].at)
+		}), true
+	}
+	if ok {
+		n.forgetView(s, victim)
+	}
+	return ok
+}
+
+func (s *service) addView(endpoint string) *view {
+	v := newView(endpoint)
+	s.views.Set(v)
+	return v
+}
+
+// forgetView drops the view of an endpoint and withdraws the advice.
+func (n *Member) forgetView(s *service, endpoint string) {
+	v := s.views.Get(endpoint)
+	s.views.Drop(endpoint)
+	if s.used && v.advice.InForce() {
+		n.out.Advice = append(n.out.Advice, Advice{s.name, endpoint, usual})
+	}
+}

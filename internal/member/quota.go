@@ -1,0 +1,184 @@
+package member
+
+import (
+	"slices"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/quota"
+	"github.com/murmuration-go/murmuration/internal/wire"
+)
+
+// A member passes the reports of its process about quotas on to their stewards, with the reports about services if there are
+// any. As a steward it runs quota.Steward on them, and answers.
+
+// maxQuotas limits for how many quotas a member is a steward.
+const maxQuotas = 1024
+
+// Level is what a steward has answered about a quota of this process.
+type Level struct {
+	Quota, Steward string
+	quota.Answer
+}
+
+// pool is what a member knows about a quota as one of its stewards.
+type pool struct {
+	name   string
+	law    *quota.Steward
+	voices voices // members that report about it
+}
+
+// Name returns the quota's name.
+func (p *pool) Name() string { return p.name }
+
+// share tells the stewards of quotas who is there, or ends their work here.
+func (n *Member) share() {
+	n.pools.DropFunc(func(p *pool) bool {
+		live, missing, stewards := n.roster.Sharers(p.name)
+		p.law.Meet(live, missing, n.roster.Has)
+		return !slices.Contains(stewards, n.self)
+	})
+	for from := range n.levels {
+		if !n.roster.Has(from) {
+			delete(n.levels, from)
+		}
+	}
+}
+
+// Ask reports about quotas for which a call waits, without waiting for the next tick.
+func (n *Member) Ask(now time.Duration, health uint8, quotas ...wire.QuotaRow) *Output {
+	n.out.reset()
+	m := n.mail.begin(health)
+	n.addQuotas(m, quotas)
+	n.post(now, m)
+	if n.hears != nil {
+		n.hears.Asked(now, health, quotas, &n.out)
+	}
+	return &n.out
+}
+
+// addQuotas adds reports about quotas to the mail.
+func (n *Member) addQuotas(m *mail, rows []wire.QuotaRow) {
+	for _, row := range rows {
+		_, _, stewards := n.roster.Sharers(row.Name)
+		for _, steward := range stewards {
+			l := m.to(steward)
+			l.quotas = append(l.quotas, row)
+		}
+	}
+}
+
+// heardQuotas takes in another member's reports about quotas, or this one's, and answers what is urgent.
+func (n *Member) heardQuotas(now time.Duration, r *wire.Report) {
+	var answers []wire.LevelRow
+	var places []*pool
+	for i := range r.Quotas {
+		row := &r.Quotas[i]
+		p := n.pool(now, row.Name, r.Origin.Member)
+		if p == nil {
+			continue
+		}
+		p.law.Report(now, r.Origin.Member, r.Origin.Incarnation, r.Origin.Seq, row.Report)
+		if !row.Urgent {
+			continue
+		}
+		if a, ok := p.law.Answer(now, r.Origin.Member); ok {
+			answers = append(answers, wire.LevelRow{Name: p.name, Answer: a})
+		}
+		if row.Held { // others may wait for a place that is free now
+			places = append(places, p)
+		}
+	}
+	n.tellLevels(r.Origin.Member, answers)
+	n.tellChanges(now, places)
+}
+
+// pool returns what the member knows about a quota that a member reports about. It returns nil if the member is not one of the
+// quota's stewards, and if there is no room.
+func (n *Member) pool(now time.Duration, name, by string) *pool {
+	p := n.pools.Get(name)
+	if p == nil {
+		live, missing, stewards := n.roster.Sharers(name)
+		if !slices.Contains(stewards, n.self) {
+			n.stats.Drop(DropNotMine)
+			return nil
+		}
+		if n.pools.Len() >= maxQuotas && !n.makeRoomForQuota(now, by) {
+			n.stats.Drop(DropFull)
+			return nil
+		}
+		p = &pool{name: name, law: quota.NewSteward(now)}
+		p.law.Meet(live, missing, n.roster.Has)
+		n.pools.Set(p)
+	}
+	p.voices.hear(now, by)
+	return p
+}
+
+func (n *Member) makeRoomForQuota(now time.Duration, by string) bool {
+	names := make([]string, 0, n.pools.Len())
+	for _, p := range n.pools.All() {
+		names = append(names, p.name)
+	}
+	victim, ok := yields(now, by, names, func(name string) *voices { return &n.pools.Get(name).voices })
+	if ok {
+		n.pools.Drop(victim)
+	}
+	return ok
+}
+
+// level tells members what has changed about the quotas for which this member is a steward.
+func (n *Member) level(now time.Duration) {
+	if n.pools.Len() == 0 {
+		return
+	}
+	n.pools.DropFunc(func(p *pool) bool { return now-p.voices[0].at >= spokenFor })
+	n.tellChanges(now, n.pools.All())
+}
+
+// tellChanges does that for some of these quotas.
+func (n *Member) tellChanges(now time.Duration, pools []*pool) {
+	if len(pools) == 0 {
+		return
+	}
+	var order []string
+	rows := map[string][]wire.LevelRow{}
+	for _, p := range pools {
+		p.law.Tick(now, func(member string, a quota.Answer) {
+			if rows[member] == nil {
+				order = append(order, member)
+			}
+			rows[member] = append(rows[member], wire.LevelRow{Name: p.name, Answer: a})
+		})
+	}
+	for _, member := range order {
+		n.tellLevels(member, rows[member])
+	}
+}
+
+func (n *Member) tellLevels(to string, rows []wire.LevelRow) {
+	if len(rows) == 0 {
+		return
+	}
+	v := &wire.Verdicts{Origin: n.origin(), Levels: rows}
+	if to == n.self {
+		n.heardLevels(v)
+		return
+	}
+	parts, err := n.encoder.SplitVerdicts(v, n.nextSeq, n.messageSize)
+	n.send(to, parts, err)
+}
+
+// heardLevels passes on what a steward has answered, unless it was overtaken. Whoever uses the quota knows its stewards.
+func (n *Member) heardLevels(m *wire.Verdicts) {
+	if len(m.Levels) == 0 {
+		return
+	}
+	if last, ok := n.levels[m.Origin.Member]; ok && !m.Origin.Newer(last) {
+		n.stats.Drop(DropStale)
+		return
+	}
+	n.levels[m.Origin.Member] = m.Origin
+	for i := range m.Levels {
+		n.out.Levels = append(n.out.Levels, Level{m.Levels[i].Name, m.Origin.Member, m.Levels[i].Answer})
+	}
+}

@@ -1,0 +1,411 @@
+package member
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/law"
+	"github.com/murmuration-go/murmuration/internal/wire"
+)
+
+// A steward sends its verdicts to each member that reports, in answer to a report: at once if
+// one has changed, and otherwise at the intervals below. The other stewards get those that are
+// not CLOSED even if they do not report, because they need them to work out which phi is in
+// force.
+const (
+	refreshTrouble = time.Second     // while an endpoint of the service is not CLOSED, pushes back or is avoided
+	refreshClosed  = 5 * time.Second // otherwise
+	manyEndpoints  = 32              // with more, both intervals are twice as long, so that gossip does not grow as fast as they do
+)
+
+// backNews is by how much the share that is held back must change to be sent at once.
+const backNews = .03
+
+// guestShare is which share of their calls members of earlier releases may send to an endpoint where they are not at home, while it
+// is well. Those of today find out by themselves how many it takes.
+const guestShare = .25
+
+// duty is a steward's state for one endpoint.
+type duty struct {
+	endpoint string
+	voices   voices // members that report about it
+	law      law.Steward
+	told     gist      // of the last decision that was sent at once
+	was      brief     // of the last one
+	avoid    facts.Phi // see package avoid
+	fault    facts.Fault
+	relief   facts.Share
+	toldBack facts.Share   // as it was last sent at once
+	changed  bool          // the verdict has changed and has not been sent yet
+	toldAll  time.Duration // when a change was last sent
+
+	until, cast time.Duration // end of the pushback as last decided, and as last sent to all members
+}
+
+// brief is what the next decision is compared with.
+type brief struct {
+	phi   facts.Phi
+	mode  joint.Mode
+	state wire.State
+}
+
+// row returns the last decision as a verdict for a program's replicas.
+func (d *duty) row(service, program string) wire.VerdictRow {
+	is := d.law.Decision()
+	row := wire.VerdictRow{
+		Service: service, Endpoint: d.endpoint, Program: wire.ProgramOf(program),
+		Phi: is.Phi, Mode: is.Mode, State: is.State, Avoid: d.avoid, Fault: d.fault, Relief: d.relief,
+		L0: micro(is.L0), SlowFrom: micro(is.SlowFrom), Latency: micro(is.Latency), Window: micro(is.Window),
+		Demand:    uint64(min(is.Demand*1000+.5, wire.MaxCount)),
+		Reporters: uint64(is.Reporters), Failures: is.Failures, Outcomes: is.Outcomes, Silent: is.Silent,
+		Failing: uint64(is.Failing), Pushback: micro(is.Pushback), Grant: is.Grant, Target: is.Target,
+		Patience: micro(is.Patience), Mix: is.Mix, Back: is.Back,
+	}
+	for _, z := range d.law.Traffic().Zones {
+		if !z.Home && is.State != wire.Dim {
+			row.Zones = append(row.Zones, wire.ZoneShare{Name: z.Zone, Sigma: facts.ShareOf(guestShare)})
+		}
+	}
+	return row
+}
+
+// Name returns the endpoint's name.
+func (d *duty) Name() string { return d.endpoint }
+
+// caller is a member that reports about a service.
+type caller struct {
+	member    string
+	asked     bool // it has reported since the last answer
+	heard     time.Duration
+	answered  time.Duration
+	endpoints []string // those that it reports about, sorted
+	first     []string // those among them that it has heard nothing about yet
+	policy    uint32   // hash that it reported last; 0 if none
+}
+
+// Name returns the member's name.
+func (c *caller) Name() string { return c.member }
+
+// heardReport takes in a report row by row.
+func (n *Member) heardReport(now time.Duration, r *wire.Report) {
+	if !n.roster.Has(r.Origin.Member) {
+		n.stats.Drop(DropStranger)
+		return
+	}
+	for i := range r.Rows {
+		n.heardRow(now, r.Origin, &r.Rows[i])
+	}
+	n.heardQuotas(now, r)
+}
+
+func (n *Member) heardRow(now time.Duration, from wire.Origin, row *wire.ReportRow) {
+	s := n.known(now, row.Service, from.Member, n.self, DropNotMine)
+	if s == nil {
+		return
+	}
+	program := n.roster.Program(from.Member)
+	own := s.crew(program)
+	for _, c := range s.crews {
+		if c != own && program != "" {
+			continue
+		}
+		taken := n.reported(now, s, c, from, row)
+		if c != own {
+			continue
+		}
+		switch taken {
+		case law.Stale:
+			n.stats.Drop(DropStale)
+		case law.Full:
+			n.stats.Drop(DropFull)
+		case law.Taken:
+			n.stats.Reports++
+			c.called(now, from.Member, row)
+		}
+	}
+}
+
+// reported takes in a row for one crew.
+func (n *Member) reported(now time.Duration, s *service, c *crew, from wire.Origin, row *wire.ReportRow) law.Intake {
+	d := n.duty(now, s, c, row.Endpoint, from.Member)
+	if d == nil {
+		return law.Full
+	}
+	row.Service, row.Endpoint = s.name, d.endpoint // the same names, without the copies that came with the message
+	taken := d.law.Report(now, from, row)
+	if taken == law.Taken {
+		d.voices.hear(now, from.Member)
+	}
+	return taken
+}
+
+func (s *crew) called(now time.Duration, member string, row *wire.ReportRow) {
+	c := s.callers.Get(member)
+	if c == nil {
+		c = &caller{member: member, answered: now - 2*refreshClosed} // gets an answer at once
+		s.callers.Set(c)
+		s.callOrder = append(s.callOrder, c)
+	}
+	c.asked, c.heard = true, now
+	if row.Policy != 0 && row.Policy != c.policy {
+		c.policy, s.recount = row.Policy, true
+	}
+	if at, ok := slices.BinarySearch(c.endpoints, row.Endpoint); !ok {
+		c.endpoints = slices.Insert(c.endpoints, at, row.Endpoint)
+		c.first = append(c.first, row.Endpoint)
+	}
+}
+
+// duty returns the steward's state for an endpoint that a member reports about. If there is
+// none it is created, provided there is room, and starts with what the other stewards are known
+// to have decided.
+func (n *Member) duty(now time.Duration, s *service, c *crew, endpoint, reporter string) *duty {
+	d := c.duties.Get(endpoint)
+	if d != nil {
+		return d
+	}
+	if n.full(s) && !s.dropDuty(now, reporter) {
+		return nil
+	}
+	d = &duty{endpoint: endpoint, law: *law.New(n.self, now), told: gist{phi: facts.PhiFull}, was: brief{phi: facts.PhiFull}, until: now, cast: now - pushNews}
+	d.law.Appoint(s.stewards)
+	if v := s.views.Get(endpoint); v != nil {
+		for _, h := range v.held {
+			if h.row.Concerns(c.program) {
+				d.law.Heard(h.asOf, h.origin, h.row.Phi)
+			}
+		}
+	}
+	c.duties.Set(d)
+	return d
+}
+
+// maxBeyond is how many endpoints a member judges in all services together, not counting the first
+// facts.MaxEndpoints of each.
+const maxBeyond = 4096
+
+// full reports whether the member can judge no further endpoint of the service.
+func (n *Member) full(s *service) bool {
+	switch judged := s.judged(); {
+	case judged < facts.MaxEndpoints:
+		return false
+	case judged >= facts.MaxJudged:
+		return true
+	}
+	beyond := 0
+	for _, other := range n.services.All() {
+		beyond += max(other.judged()-facts.MaxEndpoints, 0)
+	}
+	return beyond >= maxBeyond
+}
+
+// unheard is how long an endpoint must go without reports before it makes room for another one.
+// By then it is gone, like a pod that was replaced: members report every ten seconds even if
+// they only might divert calls to it, and every second while it is restricted.
+const unheard = 25 * time.Second
+
+// dropDuty makes room for an endpoint that a member reports about, if another one may go.
+func (s *service) dropDuty(now time.Duration, reporter string) bool {
+	type post struct {
+		*crew
+		*duty
+	}
+	var all []post
+	for _, c := range s.crews {
+		for _, d := range c.duties.All() {
+			all = append(all, post{c, d})
+		}
+	}
+	victim := slices.MinFunc(all, func(a, b post) int { return cmp.Compare(a.voices[0].at, b.voices[0].at) })
+	if now-victim.voices[0].at < unheard {
+		var ok bool
+		if victim, ok = yields(now, reporter, all, func(p post) *voices { return &p.voices }); !ok {
+			return false
+		}
+	}
+	victim.forget(victim.endpoint)
+	return true
+}
+
+// decide lets the law take its step for every endpoint, sends changes to all members, works out advice, and
+// answers the reporters whose turn it is.
+func (n *Member) decide(now time.Duration) {
+	for _, s := range n.services.All() {
+		for _, c := range s.crews {
+			c.step(now)
+			for _, d := range c.duties.All() {
+				n.decided(now, s, c, d)
+			}
+			c.release(now, n.roster)
+		}
+		s.crews = slices.DeleteFunc(s.crews, func(c *crew) bool { return c.duties.Len() == 0 && c.callers.Len() == 0 })
+		n.advise(now, s)
+	}
+	n.answer(now, n.services.All())
+}
+
+// decided records a decision and, if it is a change, sends it to all members. See pushback.go
+// for changes of a pushback.
+func (n *Member) decided(now time.Duration, s *service, c *crew, d *duty) {
+	row := d.row(s.name, c.program)
+	tell, news := d.pushed(now, row.Pushback)
+	changed := gistOf(&row).differs(d.told)
+	if changed {
+		d.told = gistOf(&row)
+	}
+	if is := (brief{row.Phi, row.Mode, row.State}); is != d.was {
+		n.out.Decisions = append(n.out.Decisions, Decision{s.name, d.endpoint, law.Decision{Phi: d.was.phi, State: d.was.state}, d.law.Decision()})
+		d.was = is
+	}
+	if was := d.toldBack.Float(); row.Back.Float() > was+backNews || row.Back.Float() < was-backNews || row.Back == 0 && was > 0 {
+		d.toldBack, tell = row.Back, true
+	}
+	tell = tell || row.Relief != d.law.Relief() // reporters only: without gossip, and the others make no calls
+	origin := n.origin()
+	if v := s.views.Get(d.endpoint); v != nil && n.follows(s, &row) {
+		v.take(origin, now, row)
+	}
+	d.changed = d.changed || changed || tell
+	if !changed && !news {
+		return
+	}
+	if row.Pushback > 0 {
+		d.cast = d.until
+	}
+	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{Origin: origin, Rows: []wire.VerdictRow{row}})
+	if err != nil {
+		n.stats.malformed(err)
+		return
+	}
+	n.cast(n.self, &row, data)
+}
+
+// answer sends reporters the verdicts about the endpoints that they report about: changed ones
+// at once, since gossip takes some tenths of a second, and all of them when it is their turn.
+// The other stewards get what has changed and what is not CLOSED. Rows for one member go
+// together, those for its own program first: members of earlier releases follow the first one about an endpoint.
+func (n *Member) answer(now time.Duration, services []*service) {
+	answers := map[string][]wire.VerdictRow{}
+	var to []string
+	tell := func(member string, row wire.VerdictRow) {
+		if answers[member] == nil {
+			to = append(to, member)
+		}
+		answers[member] = append(answers[member], row)
+	}
+	for _, s := range services {
+		every, trouble := s.refresh()
+		for _, c := range s.crews {
+			for _, caller := range c.callOrder {
+				c.answer(now, s.name, caller, every, trouble, tell)
+			}
+		}
+		for _, c := range s.crews {
+			fellows := trouble && now-c.toldFellows >= every
+			if fellows {
+				c.toldFellows = now
+			}
+			for _, d := range c.duties.All() {
+				if d.changed || fellows && d.was.state != wire.Closed {
+					is := d.row(s.name, c.program)
+					for _, steward := range s.stewards {
+						if !slices.ContainsFunc(answers[steward], func(row wire.VerdictRow) bool {
+							return row.Service == s.name && row.Endpoint == d.endpoint && row.Program == is.Program
+						}) {
+							tell(steward, is)
+						}
+					}
+				}
+				if d.changed {
+					d.changed, d.toldAll = false, now
+				}
+			}
+		}
+	}
+	n.sendAnswers(to, answers)
+}
+
+// answer tells a member what it has to hear now.
+func (s *crew) answer(now time.Duration, service string, c *caller, every time.Duration, trouble bool, tell func(member string, row wire.VerdictRow)) {
+	due := c.asked && now-c.answered >= every
+	if due {
+		c.asked, c.answered = false, now
+	}
+	policy, drift := s.policy, uint64(len(s.odd)) // one row carries them
+	for _, d := range s.duties.All() {
+		again := due && (!trouble || now-d.toldAll >= every || s.duties.Len() <= manyEndpoints)
+		if (again || d.changed || slices.Contains(c.first, d.endpoint)) && c.about(d.endpoint) {
+			row := d.row(service, s.program)
+			row.Policy, row.Drift = policy, drift
+			tell(c.member, row)
+			policy, drift = 0, 0
+		}
+	}
+	c.first = nil
+}
+
+func (n *Member) sendAnswers(to []string, answers map[string][]wire.VerdictRow) {
+	for _, member := range to {
+		if member == n.self {
+			continue
+		}
+		v := &wire.Verdicts{Origin: n.origin(), Rows: answers[member]}
+		parts, err := n.encoder.SplitVerdicts(v, n.nextSeq, n.messageSize)
+		n.send(member, parts, err)
+	}
+}
+
+// refresh returns how often unchanged verdicts are sent, and whether that is for trouble.
+func (s *service) refresh() (every time.Duration, trouble bool) {
+	every = refreshClosed
+	for _, c := range s.crews {
+		if slices.ContainsFunc(c.duties.All(), func(d *duty) bool {
+			return d.was.state != wire.Closed || micro(d.law.Decision().Pushback) > 0 || d.avoid > 0
+		}) {
+			every, trouble = refreshTrouble, true
+		}
+	}
+	if s.judged() > manyEndpoints {
+		every *= 2
+	}
+	return every, trouble
+}
+
+func (c *caller) about(endpoint string) bool {
+	_, ok := slices.BinarySearch(c.endpoints, endpoint)
+	return ok
+}
+
+// phiNews is by which part phi must change for members to hear of it at once. Where it moves all the time, they hear it with the
+// next answer.
+const phiNews = .25
+
+// gist is the part of a verdict whose changes members hear of at once.
+type gist struct {
+	phi, avoid facts.Phi
+	mode       joint.Mode
+	dim        bool
+}
+
+func gistOf(row *wire.VerdictRow) gist {
+	return gist{row.Phi, row.Avoid, row.Mode, row.State == wire.Dim}
+}
+
+// differs reports whether two verdicts of a steward lead members to do clearly different things, apart from pushbacks. What only
+// members of earlier releases follow can wait until it is their turn.
+func (a gist) differs(b gist) bool {
+	phi, was := a.phi.Float(), b.phi.Float()
+	return max(phi, was) > (1+phiNews)*min(phi, was) || (a.phi == facts.PhiFull) != (b.phi == facts.PhiFull) || a.mode != b.mode || a.dim != b.dim || a.avoid != b.avoid
+}
+
+func (n *Member) cast(steward string, row *wire.VerdictRow, data []byte) {
+	// Names may contain any byte. With the lengths in front the key is unambiguous.
+	key := string(binary.LittleEndian.AppendUint32([]byte{byte(len(steward)), byte(len(row.Service))}, row.Program)) + steward + row.Service + row.Endpoint
+	n.out.Casts = append(n.out.Casts, Cast{key, data})
+}
+
+func micro(d time.Duration) time.Duration { return d.Truncate(time.Microsecond) }

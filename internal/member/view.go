@@ -1,0 +1,428 @@
+package member
+
+import (
+	"cmp"
+	"math"
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/law"
+	"github.com/murmuration-go/murmuration/internal/quorum"
+	"github.com/murmuration-go/murmuration/internal/rendezvous"
+	"github.com/murmuration-go/murmuration/internal/wire"
+)
+
+// These constants say how long verdicts count, and how advice fades without them.
+const (
+	validTrouble = 5 * time.Second
+	validClosed  = 15 * time.Second
+	holdFor      = 10 * time.Second // how long the last restriction is kept without verdicts
+	provenWell   = 3                // successes after which a member that is alone lifts it
+	lately       = 5 * time.Second  // how long a member waits for stewards that it has lost
+	shakyFor     = 10 * time.Second // how long after the evidence for a restriction Advice.Shaky has it
+	wellStep     = time.Second      // Advice.Well moves in steps of at least this
+	wellGap      = 13 * time.Second // longest gap that Advice.WellFrom ignores: twice refreshClosed, and some time to spare
+)
+
+// A member that makes at least so many calls a second to an endpoint knows sooner and better than the cluster how many of
+// them may be under way. It ceases to if it makes clearly fewer.
+const (
+	knowsFrom  = 2.5
+	knowsUntil = 2.
+	knowsOver  = 5. // seconds over which they are counted
+)
+
+// count takes in a tick with so many first attempts.
+func (v *view) count(wanted uint64) {
+	v.calls += (float64(wanted)/law.Tick.Seconds() - v.calls) * law.Tick.Seconds() / knowsOver
+	v.knows = v.calls >= knowsFrom || v.knows && v.calls > knowsUntil
+}
+
+// view is what a member knows about one endpoint: the newest verdict of each steward, and the
+// advice that follows from them.
+type view struct {
+	endpoint string
+	held     []held // at most one per steward
+	voices   voices // stewards that mention the endpoint
+
+	calls   float64 // this member's first attempts a second, over about knowsOver
+	sampled uint64  // the last tick with a sample of it
+	demand  uint64  // first attempts when the load was last measured
+	place   facts.Place
+
+	advice        *facts.Advice // never changed, only replaced, since others keep it
+	l0            time.Duration
+	coordinatedAt time.Duration
+
+	own         bool // this member uses the endpoint
+	knows       bool // it makes enough calls to know by itself how many may be under way
+	coordinated bool // two verdicts have been fresh at some time
+	illSince    bool // two stewards have seen most attempts fail since Advice.Well
+	seenTraffic bool
+
+	// While fewer than two verdicts are fresh, phi is kept for a while and then relaxed. The others are as of when the verdicts were lost.
+	lost               bool
+	heldAt             facts.Phi
+	lostAt             time.Duration
+	lostOK, lostFailed uint64 // this member's counters
+
+	lastTotals   facts.Totals
+	told         facts.Totals // as last reported
+	calm         int          // ticks without anything amiss; see amiss
+	failed       uint64       // these are as of the last tick
+	denied       uint64
+	waiting      uint64
+	timeout      time.Duration // the shortest one lately of this member's attempts
+	timeoutAt    time.Duration
+	silent       int // ticks without traffic
+	untold       int // ticks until the endpoint is reported even without traffic
+	trafficSince time.Duration
+}
+
+type held struct {
+	origin wire.Origin
+	asOf   time.Duration // local time at which the verdict was decided
+	row    wire.VerdictRow
+	ends   time.Duration // the latest end of a pushback that this steward has mentioned
+}
+
+func (h *held) fresh(now time.Duration) bool {
+	valid := validTrouble
+	if h.usual() {
+		valid = validClosed
+	}
+	return now-h.asOf < valid
+}
+
+// usual reports whether the verdict restricts nothing and grants nothing.
+func (h *held) usual() bool {
+	return h.row.State == wire.Closed && h.row.Phi == facts.PhiFull && h.row.Mode == joint.RetryAll && h.row.Avoid == 0
+}
+
+// elsewhere reports whether a verdict is about another server than the one that this member
+// calls under the endpoint's name.
+func (h *held) elsewhere(target uint16) bool {
+	return h.row.Target != 0 && target != 0 && h.row.Target != target
+}
+
+// usual is the advice about an endpoint of which nothing is known.
+var usual = &facts.Advice{Phi: facts.PhiFull}
+
+func newView(endpoint string) *view {
+	return &view{endpoint: endpoint, advice: usual}
+}
+
+// Name returns the endpoint's name.
+func (v *view) Name() string { return v.endpoint }
+
+// keep forgets the verdicts of members that are not stewards any more.
+func (v *view) keep(stewards []string) {
+	v.held = slices.DeleteFunc(v.held, func(h held) bool { return !slices.Contains(stewards, h.origin.Member) })
+}
+
+// take keeps a verdict if it is newer than the last one from the same steward. It reports
+// whether it is, and whether the decision in it differs.
+func (v *view) take(o wire.Origin, asOf time.Duration, row wire.VerdictRow) (newer, changed bool) {
+	for i := range v.held {
+		h := &v.held[i]
+		if h.origin.Member != o.Member {
+			continue
+		}
+		if !o.Newer(h.origin) {
+			return false, false
+		}
+		next := held{origin: o, asOf: asOf, row: row}
+		changed = next.prolongs(h) || gistOf(&row).differs(gistOf(&h.row))
+		*h = next
+		return true, changed
+	}
+	next := held{origin: o, asOf: asOf, row: row}
+	changed = next.prolongs(&held{ends: asOf - pushNews}) || row.State != wire.Closed || row.Avoid > 0
+	v.held = append(append(make([]held, 0, len(v.held)+1), v.held...), next) // append alone would make room for four
+	return true, changed
+}
+
+// heardVerdicts takes in another steward's verdicts and follows them at once. If it is the
+// first to bring a change, the member passes it on to all members.
+func (n *Member) heardVerdicts(now time.Duration, m *wire.Verdicts) {
+	from := m.Origin.Member
+	switch {
+	case from == n.self: // an echo, or a forgery: continue above its sequence number
+		if m.Origin.Incarnation == n.incarnation && m.Origin.Seq < 1<<62 {
+			n.seq = max(n.seq, m.Origin.Seq)
+		}
+		n.stats.Repeated++
+		return
+	case !n.roster.Has(from):
+		n.stats.Drop(DropStranger)
+		return
+	}
+	n.heardLevels(m)
+	for _, row := range m.Rows {
+		s := n.known(now, row.Service, from, from, DropNotSteward)
+		if s == nil {
+			continue
+		}
+		v := n.heardView(now, s, row.Endpoint, from)
+		if v == nil {
+			continue
+		}
+		row.Service, row.Endpoint = s.name, v.endpoint // the same names, without the copies that came with the message
+		row.Phi = max(row.Phi, 1)                      // phi 0 would stop even the probes, and the endpoint could never recover
+		asOf := now - m.Age
+		for _, c := range s.crews {
+			if d := c.duties.Get(row.Endpoint); d != nil && row.Concerns(c.program) {
+				d.law.Heard(asOf, m.Origin, row.Phi)
+			}
+		}
+		if !n.follows(s, &row) {
+			n.stats.Verdicts++
+			continue
+		}
+		if row.Policy != 0 && (row.Program != 0 || n.roster.Program(n.self) == "") {
+			s.claimed(m.Origin, asOf, &row)
+		}
+		row.Policy, row.Drift = 0, 0 // whoever hears it from this member may run another program
+		newer, changed := v.take(m.Origin, asOf, row)
+		if !newer {
+			n.stats.Repeated++
+			continue
+		}
+		n.stats.Verdicts++
+		if changed {
+			relay := &wire.Verdicts{Origin: m.Origin, Age: m.Age, Rows: []wire.VerdictRow{row}}
+			if data, err := wire.AppendVerdicts(nil, relay); err == nil {
+				n.cast(from, &row, data)
+			}
+		}
+		if s.used {
+			n.adviseOn(now, s, v)
+		}
+	}
+}
+
+// advise works out the advice about every endpoint of a service in use.
+func (n *Member) advise(now time.Duration, s *service) {
+	if !s.used {
+		return
+	}
+	for _, v := range s.views.All() {
+		n.adviseOn(now, s, v)
+	}
+}
+
+func (n *Member) adviseOn(now time.Duration, s *service, v *view) {
+	next := s.next(now, v, n.roster.Len())
+	// While a restriction is in force it is published every tick, because errors tell the age
+	// of its evidence. Otherwise only changes are.
+	if next.InForce() || next != *v.advice {
+		kept := next // a copy, so that only what is published is allocated
+		v.advice = &kept
+		n.out.Advice = append(n.out.Advice, Advice{s.name, v.endpoint, v.advice})
+	}
+}
+
+// next turns the fresh verdicts into advice. Of phi and of the retry mode it takes the second
+// most restrictive value, so that no single steward decides anything. A verdict that rests on a
+// single reporter binds only that reporter.
+func (s *service) next(now time.Duration, v *view, members int) facts.Advice {
+	if members < 2 {
+		return v.fade(now, 0, true)
+	}
+	var fresh [rendezvous.Stewards]*held
+	var eased [rendezvous.Stewards]held // copies of those that do not restrict this member
+	n := 0
+	for i := range v.held {
+		h := &v.held[i]
+		if !h.fresh(now) || n == len(fresh) || h.elsewhere(v.place.Target) {
+			continue
+		}
+		if alone, spares := h.row.Reporters == 1 && !v.reporting(now), law.Spares(h.row.Patience, v.timeout); !h.usual() && (alone || spares) {
+			other := &eased[n]
+			*other = *h
+			other.row.Phi, other.row.Mode = facts.PhiFull, joint.RetryAll
+			if alone && v.advice.Avoid == 0 { // otherwise there are few reporters because members avoid the endpoint
+				other.row.Avoid = 0
+			}
+			h = other
+		}
+		fresh[n] = h
+		n++
+	}
+	if n < 2 {
+		return v.fade(now, n, false)
+	}
+	v.lost = false
+	// The second value in any order is one that no single steward can decide.
+	f := fresh[:n]
+	second := func(less func(a, b *wire.VerdictRow) int) *held {
+		for i := 1; i < len(f); i++ { // a stable sort, which for three costs a fraction of that of package slices
+			for j := i; j > 0 && less(&f[j].row, &f[j-1].row) < 0; j-- {
+				f[j], f[j-1] = f[j-1], f[j]
+			}
+		}
+		return f[1]
+	}
+	v.l0 = second(func(a, b *wire.VerdictRow) int { return cmp.Compare(a.L0, b.L0) }).row.L0
+	a := facts.Advice{Fresh: n, Lately: true}
+	a.Well, a.WellFrom = v.well(f)
+	a.Answers, a.Told = answers(f, v.knows), v.knows
+	v.coordinated, v.coordinatedAt = true, now
+	a.Speed = facts.Speed{Lately: second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Latency, a.Latency) }).row.Latency, Usually: v.l0}
+	a.SlowFrom = second(func(a, b *wire.VerdictRow) int { return cmp.Compare(a.SlowFrom, b.SlowFrom) }).row.SlowFrom
+	a.Mode = second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Mode, a.Mode) }).row.Mode
+	a.Failing = scale(second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Failing, a.Failing) }).row.Failing)
+	a.Phi = second(func(a, b *wire.VerdictRow) int { return cmp.Compare(a.Phi, b.Phi) }).row.Phi
+	back := v.heldBack(f)
+	if back > 0 && a.Phi == facts.PhiFull && mixOf(f, facts.PhiFull-back) != (facts.Mix{}) {
+		a.Phi, a.Told = facts.PhiFull-back, false // no member can see by itself how many calls of higher classes there are
+	}
+	if a.Told && a.Phi < facts.PhiFull && back == 0 { // its own window says how many retries there is room for
+		a.Mode = joint.RetryAll
+	}
+	if a.InForce() {
+		a.Mix = mixOf(f, a.Phi)
+	}
+	avoid := second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Avoid, a.Avoid) })
+	if was := v.advice; avoid.row.Avoid > 0 {
+		a.Avoid, a.Fault, a.Avoiding = avoid.row.Avoid, avoid.row.Fault, was.Avoiding
+		if was.Avoid == 0 {
+			a.Avoiding = &facts.Avoiding{AvoidedOn: avoid.evidence(), AvoidedAt: now}
+		}
+	}
+	a.Usual = usualOf(&second(func(a, b *wire.VerdictRow) int { return cmp.Compare(a.Demand, b.Demand) }).row)
+	a.Fleet = fleetOf(&second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Reporters, a.Reporters) }).row)
+	a.Relief = v.relief(now, f)
+	a.Until = v.until(now, f)
+	if a.InForce() {
+		by := decisive(f, &a)
+		a.Source, a.AsOf, a.Evidence = facts.SourceCluster, by.asOf, by.evidence()
+	}
+	if a.Phi == facts.PhiFull && !a.Told && s.own > 1 {
+		a.Shaky = v.shaky(now)
+	}
+	return a
+}
+
+// shaky returns the last advice that held back calls, if that was a moment ago.
+func (v *view) shaky(now time.Duration) *facts.Advice {
+	last := cmp.Or(v.advice.Shaky, v.advice)
+	if last.Phi == facts.PhiFull || now-last.AsOf > shakyFor {
+		return nil
+	}
+	return last
+}
+
+// usualOf returns how many calls a second a member makes on average, rounded so that it changes seldom.
+func usualOf(row *wire.VerdictRow) float64 {
+	if row.Demand == 0 || row.Reporters == 0 {
+		return 0
+	}
+	return math.Exp2(math.Round(math.Log2(float64(row.Demand) / 1000 / float64(row.Reporters))))
+}
+
+// fleetOf returns how many members call the endpoint, rounded so that it changes seldom.
+func fleetOf(row *wire.VerdictRow) int {
+	if row.Reporters == 0 {
+		return 0
+	}
+	return 1 << bits.Len(uint(row.Reporters-1))
+}
+
+// answers reports whether two stewards see the endpoint answer. A member that knows enough by itself would notice a queue later for that. So
+// for it they must also see that calls vanish: a fifth get no answer, and the others get theirs as soon as ever.
+func answers(fresh []*held, knows bool) bool {
+	n := 0
+	for _, h := range fresh {
+		r := &h.row
+		vanish := r.Phi == facts.PhiFull && r.Latency <= r.SlowFrom && r.Silent*5 >= r.Outcomes
+		if r.Outcomes > 0 && r.Failures*10 < r.Outcomes*9 && (!knows || vanish) {
+			n++
+		}
+	}
+	return n > 1
+}
+
+// relief returns how much relief two stewards want at least. A verdict that rests on a single reporter binds only that
+// reporter. Stewards of earlier releases want none.
+func (v *view) relief(now time.Duration, fresh []*held) facts.Share {
+	var told quorum.Largest[facts.Share]
+	for _, h := range fresh {
+		if h.row.Reporters != 1 || v.reporting(now) {
+			told.Add(h.row.Relief)
+		}
+	}
+	return told.Second
+}
+
+// well returns the latest time as of which two stewards have seen most attempts succeed, and
+// since when they have seen that without a gap. It moves in steps, because the advice would
+// otherwise change every tick.
+func (v *view) well(fresh []*held) (at, from time.Duration) {
+	var seen quorum.Largest[time.Duration]
+	ill := 0
+	for _, h := range fresh {
+		switch {
+		case h.row.Outcomes == 0:
+		case h.row.Failures > h.row.Outcomes/2:
+			ill++
+		default:
+			seen.Add(h.asOf - h.row.Window) // everything in the verdict ended after this time
+		}
+	}
+	second := seen.Second
+	v.illSince = v.illSince || ill > 1
+	was := v.advice
+	switch {
+	case second-was.Well < wellStep:
+		return was.Well, was.WellFrom
+	case v.illSince || second-was.Well > wellGap:
+		v.illSince = false
+		return second, second
+	}
+	return second, was.WellFrom
+}
+
+// fade returns the advice while the cluster is silent. The last phi is kept for ten seconds and
+// then doubles every second until it is 1 again; meanwhile retries are off. A member that is
+// left alone lifts the restriction sooner if some of its own calls have succeeded and none has
+// failed. Nothing is kept of what the member was only told. A pushback ends when it was to end. First attempts go on to avoid
+// the endpoint for as long as new stewards may need to speak. After that the member decides by itself, like a process without a
+// cluster.
+func (v *view) fade(now time.Duration, fresh int, alone bool) facts.Advice {
+	a := facts.Advice{
+		Phi: facts.PhiFull, Fresh: fresh, SlowFrom: v.advice.SlowFrom, Speed: v.advice.Speed, Well: v.advice.Well, WellFrom: v.advice.WellFrom, Until: notYet(now, v.advice.Until),
+		Lately: v.coordinated && now-v.coordinatedAt < lately,
+	}
+	if was := v.advice; a.Lately && !alone {
+		a.Avoid, a.Fault, a.Avoiding = was.Avoid, was.Fault, was.Avoiding
+	}
+	ok, failed := v.lastTotals.OK, v.lastTotals.FailSlow+v.lastTotals.FailFast
+	if !v.lost {
+		v.lost, v.lostAt, v.heldAt, v.lostOK, v.lostFailed = true, now, v.advice.Phi, ok, failed
+		if v.advice.Told {
+			v.heldAt = facts.PhiFull
+		}
+	}
+	if alone && ok >= v.lostOK+provenWell && failed == v.lostFailed {
+		v.lostAt = min(v.lostAt, now-holdFor)
+	}
+	phi := v.heldAt
+	if gone := now - v.lostAt; gone > holdFor {
+		doublings := min(int((gone-holdFor)/time.Second)+1, 17)
+		phi = facts.PhiOf(min(phi.Float()*float64(uint32(1)<<doublings), 1))
+	}
+	if phi == facts.PhiFull {
+		v.heldAt = phi
+		if !a.Lately {
+			a.Told, a.Lately = true, true
+		}
+		return a
+	}
+	a.Phi, a.Mode, a.Source, a.Mix = phi, joint.RetryNone, v.advice.Source, v.advice.Mix
+	a.AsOf, a.Evidence = v.advice.AsOf, v.advice.Evidence
+	return a
+}
