@@ -28,7 +28,7 @@ func (e *Evidence) Stalled() bool { return e.Outcomes > 0 && e.Failures*10 > e.O
 func (e *Evidence) Strained() bool { return e.Baseline > 0 && 2*e.Latency > 3*e.Baseline }
 
 // Late reports whether answers are late or missing, rather than that attempts fail at once.
-func (e *Evidence) Late() bool { return e.Strained() || 2*e.Silent >= e.Failures }
+func (e *Evidence) Late() bool { return e.Reporters > 0 && (e.Strained() || 2*e.Silent >= e.Failures) }
 
 // String says what has been seen, but not by whom.
 func (e Evidence) String() string {

@@ -106,12 +106,9 @@ func (p *waits) answer(now, took, own time.Duration, well bool) bool {
 	return true
 }
 
-// risen reports whether answers take clearly longer than usual, as they do in a queue. Where some are always late, a limit would refuse a
-// burst of calls that the endpoint answers as quickly as any others.
-func (p *waits) risen(patience time.Duration) bool {
-	usual := p.usual.Value()
-	return p.mean > usual+min(usual, patience-usual)/2
-}
+// risen reports whether answers take clearly longer than usual, as they do in a queue, or longer than good on average. Where some are always late,
+// a limit would refuse a burst of calls that the endpoint answers as quickly as any others.
+func (p *waits) risen(good time.Duration) bool { return p.mean > min(p.usual.Value()*3/2, good) }
 
 // exception reports whether the last answer says nothing about how long the others take by themselves, since it is far quicker. Where nine
 // of ten take long, each tenth would make these seem late.
