@@ -34,7 +34,7 @@ func (t *target) isCrowded(e *breaker.OpenError) bool {
 	if e.Source == breaker.SourceOperator || e.Surge {
 		return false
 	}
-	return (e.Window > 0 || e.Source == breaker.SourceCluster && e.Evidence.Late() || t.Window().Silent) && t.Hangs() > 0
+	return (e.Window > 0 || e.Source == breaker.SourceCluster && e.Evidence.Late() || !t.Shared.Calm() && t.Window().Silent) && t.Hangs() > 0
 }
 
 // queues reports whether a call that would end with a refusal tries again. It has then waited in line, and chosen the endpoint.
