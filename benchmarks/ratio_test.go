@@ -27,8 +27,8 @@ var ratios = []struct {
 	{"healthy call with a timeout", healthy, "murmuration-attempt-timeout", "gobreaker", "", 4_000, 2, 1},
 	{"call refused by the cluster", refused, "murmuration-dimmed", "gobreaker", "", 4_000, 1.3, 0},
 	{"call refused by the local breaker", refused, "murmuration-open", "gobreaker", "", 4_000, 1.8, 0},
-	{"retried call", retried, "murmuration", "failsafe", "", 2_000, .8, 2},
-	{"HTTP over a stub", stubbed(), "murmuration", "failsafe", "base", 2_000, .65, 2},
+	{"retried call", retried, "murmuration", "failsafe", "", 2_000, .95, 2},
+	{"HTTP over a stub", stubbed(), "murmuration", "failsafe", "base", 2_000, .75, 2},
 	{"gRPC over a stub", unstarted(), "murmuration", "failsafe", "base", 2_000, .75, 4},
 	{"healthy call with a class", healthy, "murmuration-class", "murmuration", "", 4_000, 1.3, 0},
 }

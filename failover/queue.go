@@ -22,19 +22,22 @@ const queueFor = 30 * time.Second
 // mayQueue reports whether the call is one that waits for room.
 func (w *way) mayQueue(ctx context.Context) bool {
 	c := &w.group.config
-	if w.terms.Limit(c.Retry.AttemptTimeout) > 0 || c.Await < 0 || w.call.Sent() > 0 || w.terms.Priority.Class > rank.Critical {
+	if w.terms.Limit(c.Retry.AttemptTimeout) > 0 || c.Await < 0 || w.terms.Priority.Class > rank.Critical {
 		return false
 	}
 	_, limited := ctx.Deadline()
 	return !limited
 }
 
-// isCrowded reports whether the endpoint has refused a call because answers are late or missing, and the call would have waited for its own.
+// isCrowded reports whether the endpoint has refused a call because answers are late or missing.
 func (t *target) isCrowded(e *breaker.OpenError) bool {
-	if e.Source == breaker.SourceOperator || e.Surge {
+	switch {
+	case e.Source == breaker.SourceOperator, e.Surge:
 		return false
+	case e.Source == breaker.SourceCluster:
+		return e.Evidence.Late()
 	}
-	return (e.Window > 0 || e.Source == breaker.SourceCluster && e.Evidence.Late() || !t.Shared.Calm() && t.Window().Silent) && t.Hangs() > 0
+	return e.Window > 0 || !t.Shared.Calm() && t.Window().Silent
 }
 
 // queues reports whether a call that would end with a refusal tries again. It has then waited in line, and chosen the endpoint.

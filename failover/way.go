@@ -172,7 +172,7 @@ func (w *way) refused(ctx context.Context, t *target, err error) {
 	e, ok := err.(*breaker.OpenError)
 	if !ok {
 		e = &breaker.OpenError{}
-	} else if w.crowded == nil && w.step.For != route.Diverted && w.mayQueue(ctx) && t.isCrowded(e) {
+	} else if w.crowded == nil && w.step.For != route.Diverted && t.isCrowded(e) && w.mayQueue(ctx) && t.Hangs() > 0 {
 		w.crowded = t
 	}
 	w.step = w.course.Refused(&w.Table, w.routes, route.Refusal{By: e.Source, Some: e.Phi > 0, Retry: e.Retry, Surge: e.Surge})

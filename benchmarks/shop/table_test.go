@@ -92,17 +92,17 @@ func TestTable(t *testing.T) {
 	if *seeds == 0 {
 		t.Skip("-seeds 8 prints it")
 	}
-	var b strings.Builder
-	b.WriteString("| timeouts | fault | plain | pair | alone | cluster | saved, % | harm, % |\n|---|---|---|---|---|---|---|---|\n")
+	t.Log("| timeouts | fault | plain | pair | alone | cluster | saved, % | harm, % |")
+	t.Log("|---|---|---|---|---|---|---|---|")
 	for _, limits := range []timeouts{{time.Second, time.Second}, {time.Second, 400 * ms}, {400 * ms, 400 * ms}, {}} {
 		for _, f := range faults {
 			got := compare(t, f, limits, *seeds, pair, alone, cluster)
+			var b strings.Builder
 			fmt.Fprintf(&b, "| %v | %s |", limits, f.name)
 			for _, c := range []client{plain, pair, alone, cluster} {
 				fmt.Fprintf(&b, " %.2f / %.2f |", got[c].during, got[c].after)
 			}
-			fmt.Fprintf(&b, " %.1f | %.1f |\n", 100*got[cluster].saved, 100*got[cluster].harmed)
+			t.Logf("%s %.1f | %.1f |", &b, 100*got[cluster].saved, 100*got[cluster].harmed)
 		}
 	}
-	fmt.Print(b.String())
 }
