@@ -49,7 +49,7 @@ func hedged[T any](ctx context.Context, terms *attempts.Terms, g *Group, r *rout
 			}
 			defer end(taken) // in case fn panics
 		}
-		v, sent, err := attempt(ctx, terms, g, t, c, manner{limit: g.config.Retry.AttemptTimeout}, fn)
+		v, sent, err := attempt(ctx, terms, t, c, manner{limit: g.config.Retry.AttemptTimeout}, fn)
 		if give(taken, sent, err); c.Number() == 1 {
 			ran = sent
 		}

@@ -48,7 +48,9 @@ func (w *way) begin() {
 	if w.routes = w.group.routes.Load(); w.before != nil {
 		w.routes = w.group.present(w.routes)
 	}
-	w.step = w.course.Begin(&w.Table, w.routes)
+	if w.step = (route.Step{Do: route.Send}); len(w.targets) > 1 { // else the zero Course has begun
+		w.step = w.course.Begin(&w.Table, w.routes)
+	}
 }
 
 // isHindered reports whether clear may have anything to do for an attempt at t. Most attempts need nothing of it.

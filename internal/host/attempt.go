@@ -21,13 +21,11 @@ import (
 //	Begin ──> Context ──> the attempt is sent ──> End, or Abandon after a panic
 //
 // Each healthy call comes through here, and a function call costs a twentieth of what reading the clock does. So what only some
-// attempts need stands behind a condition.
+// attempts need stands behind a condition, in a function of its own.
 type Attempt struct {
 	// What a group has it hold until it ends. Either may be nil.
 	Calls *board.Calls
 	Own   *attempts.Context
-
-	Queued bool // its call was refused before, and has been counted then
 
 	Start time.Duration // by clock.Now
 
@@ -36,6 +34,9 @@ type Attempt struct {
 	Ended   time.Duration
 	Outcome facts.Outcome
 
+	Queued bool // its call was refused before, and has been counted then
+
+	n      uint8 // 0: it is diverted; 1: a first attempt; 2: a retry
 	probe  bool
 	marks  bool // its context may have something to say; see Context
 	over   bool // it has been counted
@@ -54,53 +55,57 @@ func patient(t *attempts.Terms) bool { return t.Stopwatch != nil || t.LongPoll }
 // Begin begins the n-th attempt of a call (see breaker.DoAttempt), unless the cluster, the window or the state machine refuses it.
 // at must be the zero Attempt but for Queued, and t the Terms of ctx.
 func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n int) (refusal error) {
-	shared, class := r.Shared, rank.Critical
-	a := shared.Advice()
-	if at.record, at.terms, at.advice = r, t, a; n == 1 {
-		class = t.Priority.Class
-	}
+	a := r.Shared.Advice()
+	at.record, at.terms, at.advice, at.n = r, t, a, uint8(min(uint(n), 2))
 	if n != 1 || !a.Told && a.Phi < facts.PhiFull {
-		if refusal = at.admit(n, class); refusal != nil && t.Request() == nil { // then nobody asks how long it might have taken
+		if refusal = at.admit(); refusal != nil {
 			return at.refused(ctx, refusal)
 		}
 	}
-	if own := t.Limit(r.Timeout); own > 0 {
-		at.wait.Timeout, at.wait.Patience, at.wait.Own = own, own, true
-	} else if deadline, ok := ctx.Deadline(); ok {
-		at.wait = waitUntil(deadline, t)
-	} else {
-		at.wait.Timeout, at.wait.Unsaid = joint.DefaultAttemptTimeout, true
-	}
-	if refusal != nil {
-		return at.refused(ctx, refusal)
-	}
-	now := clock.Now()
-	room, ok := shared.Counted(now)
-	if at.Start, at.room = now, room; !ok && !patient(t) {
-		if refusal = at.findRoom(n); refusal != nil {
+	at.wait.set(ctx, at.terms, at.record.Timeout)
+	at.Start = clock.Now()
+	var counted bool
+	if at.room, counted = at.record.Shared.Counted(at.Start); !counted && !patient(at.terms) {
+		if refusal = at.findRoom(); refusal != nil {
 			return at.refused(ctx, refusal)
 		}
 	}
-	if at.pass, at.probe, refusal = r.Enter(a, t, now); refusal != nil {
-		shared.Leave(at.room)
-		if n == 1 && !at.Queued {
-			shared.RefusedByBreaker(class, Spread(now))
-		}
-		return at.refused(ctx, refusal)
+	if at.pass, at.probe, refusal = at.record.Enter(at.advice, at.terms, at.Start); refusal != nil {
+		return at.refused(ctx, at.barred(refusal))
 	}
+	awake.Calling(at.Start)
+	shared := at.record.Shared
 	at.marks = at.probe || !shared.Calm()
-	awake.Calling(now)
 	shared.Untimed(!at.wait.Own)
-	if at.Queued {
+	if n = int(at.n); at.Queued {
 		n = 0
 	}
-	at.counts = shared.SendClassed(a, class, at.wait.telling(), n, Spread(now))
-	if patient(t) {
+	at.counts = shared.SendClassed(at.advice, at.class(), at.wait.telling(), n, Spread(at.Start))
+	if patient(at.terms) {
 		at.counts = at.counts.Patient()
-		shared.Leave(at.room)
+		at.record.Shared.Leave(at.room)
 		at.room = 0
 	}
 	return nil
+}
+
+// class returns the class by which the attempt is counted. Only first attempts have one.
+func (at *Attempt) class() rank.Class {
+	if at.n != 1 {
+		return rank.Critical
+	}
+	return at.terms.Priority.Class
+}
+
+// set finds out how long an attempt may go on. configured is the timeout of its breaker.
+func (w *Wait) set(ctx context.Context, t *attempts.Terms, configured time.Duration) {
+	if own := t.Limit(configured); own > 0 {
+		w.Timeout, w.Patience, w.Own = own, own, true
+	} else if deadline, ok := ctx.Deadline(); ok {
+		*w = waitUntil(deadline, t)
+	} else {
+		w.Timeout, w.Unsaid = joint.DefaultAttemptTimeout, true
+	}
 }
 
 // waitUntil returns the Wait of an attempt that only its caller's deadline ends.
@@ -124,8 +129,8 @@ func (w *Wait) telling() time.Duration {
 }
 
 // admit applies the cluster's advice to a first attempt that it restricts, or to any other. It counts those that it refuses.
-func (at *Attempt) admit(n int, class rank.Class) error {
-	r, a := at.record, at.advice
+func (at *Attempt) admit() error {
+	r, a, n, class := at.record, at.advice, at.n, at.class()
 	switch {
 	case n == 0 && a.Mode != joint.RetryNone && (a.Told || a.Phi == facts.PhiFull):
 		return nil // a diverted attempt is no retry, so it may go even if an operator has turned retries off
@@ -146,8 +151,8 @@ func (at *Attempt) admit(n int, class rank.Class) error {
 }
 
 // findRoom counts the attempt in the window of this process, or returns the refusal if there is no room for it.
-func (at *Attempt) findRoom(n int) error {
-	r, now := at.record, at.Start
+func (at *Attempt) findRoom() error {
+	r, n, now := at.record, at.n, at.Start
 	as := board.Asker{Turn: at.terms.Turn(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Only: r.OnlyOne.Load(), Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Unsaid: at.wait.Unsaid, Spread: Spread(now)}
 	if n <= 1 {
 		as.Class = at.terms.Priority.Class
@@ -164,13 +169,31 @@ func (at *Attempt) findRoom(n int) error {
 	return r.Crowded(now, refusal == window.Surge, n > 1)
 }
 
-// refused tells the breaker of a refusal, and returns it.
-func (at *Attempt) refused(ctx context.Context, err error) error {
-	if !at.Queued {
-		at.record.Refused(ctx, err, at.terms.Request(), at.wait.Timeout)
+// barred takes back an attempt that the state machine has refused with err, and returns that.
+func (at *Attempt) barred(err error) error {
+	shared := at.record.Shared
+	shared.Leave(at.room)
+	if at.n == 1 && !at.Queued {
+		shared.RefusedByBreaker(at.class(), Spread(at.Start))
 	}
 	return err
 }
+
+// refused tells the breaker of a refusal, and returns it.
+func (at *Attempt) refused(ctx context.Context, err error) error {
+	if at.Queued {
+		return err
+	}
+	request := at.terms.Request()
+	if request != nil && at.wait.Timeout == 0 { // nobody else asks how long it might have taken
+		at.wait.set(ctx, at.terms, at.record.Timeout)
+	}
+	at.record.Refused(ctx, err, request, at.wait.Timeout)
+	return err
+}
+
+// RetryMode returns which retries the advice allows under which the attempt is sent.
+func (at *Attempt) RetryMode() joint.Mode { return at.advice.RetryMode() }
 
 // Context returns the context for the attempt, given that of its caller. It may say that the attempt is a probe, or had better use a new
 // connection.
@@ -206,57 +229,74 @@ func (at *Attempt) release() {
 
 // End counts how the attempt has ended. ctx is the context of its caller.
 func (at *Attempt) End(ctx context.Context, err error) {
-	r, t := at.record, at.terms
-	var below time.Duration // for how long the endpoint has waited for services that it calls
-	untimed := at.Own == nil
+	took := at.terms.Stopwatch.Took(at.Start, clock.Now())
+	at.Took, at.Ended = took, at.Start+took
+	r := at.record
+	if err != nil || took >= incoming.Long || r.Classifies || r.Unreached() || at.terms.Request() != nil {
+		at.judge(ctx, err)
+		took = at.Took
+	}
 	if at.Own != nil || at.Calls != nil {
 		if err == nil {
-			below = at.Own.Waited()
+			at.Took = max(took-at.Own.Waited(), 0) // for services that the endpoint calls
 		}
 		at.release()
 	}
-	took := t.Stopwatch.Took(at.Start, clock.Now())
-	now, stood := at.Start+took, false
-	if took >= incoming.Long {
-		lost := awake.Lost(took)
-		if took -= lost; took >= incoming.Long {
-			t.Request().Waited(at.Start, now)
-		}
-		stood = lost > took
+	if at.Outcome != facts.Success {
+		at.count(err)
+		return
 	}
-	o := facts.Success
-	if err != nil || r.Classifies || r.Unreached() {
-		e := Ending{Err: err, Took: took, Stood: stood, Wait: at.wait, SlowFrom: at.advice.SlowFrom, Request: t.Request()}
-		if err != nil {
-			e.seeCaller(ctx, t)
+	at.over = true
+	at.record.Streak.Add(facts.Success)
+	at.counts.End(facts.Success, at.Took)
+	if shared := at.record.Shared; !shared.EndedWell(at.room, at.Took) {
+		shared.Over(at.Ended, at.room, facts.Success, at.Took, at.wait.Known())
+	}
+	if at.pass != nil {
+		at.pass.Succeeded(Spread(at.Start))
+	}
+	at.record.GivenUp.Succeeded(at.Ended)
+	if !at.record.Latency.Warm() || Spread(at.Start)&15 == 0 {
+		at.learn(ctx, took)
+	}
+}
+
+// judge finds the outcome of an attempt that is not simply a quick success, and tells the request for which it was made.
+func (at *Attempt) judge(ctx context.Context, err error) {
+	r, request, now, stood := at.record, at.terms.Request(), at.Ended, false
+	if at.Took >= incoming.Long {
+		lost := awake.Lost(at.Took)
+		if at.Took -= lost; at.Took >= incoming.Long {
+			request.Waited(at.Start, now)
 		}
-		if o = r.Judge(e); untimed && o != facts.Success && o != facts.Neutral && at.wait.Unsaid && !at.wait.Cancelled {
-			r.missed(now, took, e.Ended, o == facts.Slow)
-		}
-		if most := at.wait.Patience; o == facts.Failure && (most == 0 || took < most-most/4) && attempts.CutOff(err) { // not for a deadline that was passed on
-			r.Shared.CutOff(now, took)
-		}
-	} else if request := t.Request(); request != nil {
+		stood = lost > at.Took
+	}
+	if err == nil && !r.Classifies && !r.Unreached() {
 		request.Succeeded(r.Owner)
+		return
 	}
-	at.Outcome, at.Took, at.Ended = o, took, now
-	if below > 0 {
-		at.Took = max(took-below, 0)
+	took := at.Took
+	e := Ending{Err: err, Took: took, Stood: stood, Wait: at.wait, SlowFrom: at.advice.SlowFrom, Request: request}
+	if err != nil {
+		e.seeCaller(ctx, at.terms)
 	}
-	at.count(err)
-	if o == facts.Success {
-		r.GivenUp.Succeeded(now)
-		if !r.Latency.Warm() || Spread(at.Start)&15 == 0 {
-			at.learn(ctx, took)
-		}
+	o := r.Judge(e)
+	if at.Outcome = o; at.Own == nil && o != facts.Success && o != facts.Neutral && at.wait.Unsaid && !at.wait.Cancelled {
+		r.missed(now, took, e.Ended, o == facts.Slow)
+	}
+	if most := at.wait.Patience; o == facts.Failure && (most == 0 || took < most-most/4) && attempts.CutOff(err) { // not for a deadline that was passed on
+		r.Shared.CutOff(now, took)
 	}
 }
 
 // Abandon counts a failure unless End has counted the attempt: its function has panicked or ended its goroutine, or Classify has.
 func (at *Attempt) Abandon() {
-	if at.over {
-		return
+	if !at.over {
+		at.abandon()
 	}
+}
+
+func (at *Attempt) abandon() {
 	at.release()
 	now := clock.Now()
 	at.record.Reached(true)
@@ -264,7 +304,7 @@ func (at *Attempt) Abandon() {
 	at.count(nil)
 }
 
-// count tells the outcome to the cluster, the window and the state machine.
+// count tells any other outcome than success to the cluster, the window and the state machine.
 func (at *Attempt) count(err error) {
 	r, o, took := at.record, at.Outcome, at.Took
 	at.over = true
@@ -274,7 +314,7 @@ func (at *Attempt) count(err error) {
 		r.Shared.Over(at.Ended, at.room, o, took, at.wait.Known())
 	}
 	if at.pass != nil {
-		at.pass.End(o, err, at.Start, at.Ended)
+		at.pass.End(o, err, at.Ended)
 	}
 }
 

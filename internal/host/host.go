@@ -82,8 +82,9 @@ type Breaker interface {
 
 // Pass is the permission of a state machine for an attempt.
 type Pass interface {
-	// End tells how the attempt has ended, once the window has been told.
-	End(o facts.Outcome, err error, start, now time.Duration)
+	// Succeeded and End tell how the attempt has ended, once the window has been told. spread differs from call to call.
+	Succeeded(spread uint32)
+	End(o facts.Outcome, err error, now time.Duration)
 }
 
 // CoordService implements board.Cluster.
