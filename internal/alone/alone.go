@@ -40,10 +40,7 @@ type Cluster struct {
 
 // New returns the Cluster for a service. The audience hears what happens until Close.
 func New(service string, a Audience) *Cluster {
-	c := &Cluster{service: board.NewService(service), reporter: newReporter(a)}
-	c.service.Company().BeginAlone()
-	c.service.BeginWith(func(*board.Endpoint) facts.Advice { return board.Alone })
-	return c
+	return &Cluster{service: board.NewAlone(service), reporter: newReporter(a)}
 }
 
 // CoordService implements board.Cluster.

@@ -19,10 +19,9 @@ func (s *Service) Endpoint(name string) *Endpoint {
 // nothing. An endpoint without holders is forgotten by Forget, or at once if another one needs
 // the room.
 //
-// Hold returns nil, which counts nothing, on a nil Service, for a bad name, and when
-// MaxEndpoints others are held.
+// Hold returns nil, which counts nothing, for a bad name, and when MaxEndpoints others are held.
 func (s *Service) Hold(name string) (e *Endpoint, done func()) {
-	if s == nil || joint.CheckName(name) != nil {
+	if joint.CheckName(name) != nil {
 		return nil, func() {}
 	}
 	u := s.hold(name)

@@ -11,7 +11,7 @@ import (
 )
 
 // Policy holds hashes of this process's settings for its calls of one service. All replicas of a
-// program should have the same settings. A nil Policy keeps nothing.
+// program should have the same settings. Tell does nothing on a nil Policy.
 type Policy struct {
 	mu    sync.Mutex
 	parts []policyPart // one for each endpoint, and a few more
@@ -26,17 +26,15 @@ type policyPart struct {
 
 // Tell sets the values of one part of the settings. They must be the values in force, with
 // defaults filled in, and the same in every process. The last call for a part counts.
-func (p *Policy) Tell(part string, v joint.Values) {
-	if p == nil {
-		return
-	}
-	p.replace(part, policyPart{part, v.Hash()})
-}
+func (p *Policy) Tell(part string, v joint.Values) { p.replace(part, policyPart{part, v.Hash()}) }
 
 // forget removes a part.
 func (p *Policy) forget(part string) { p.replace(part) }
 
 func (p *Policy) replace(part string, by ...policyPart) {
+	if p == nil {
+		return
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.parts = slices.Concat(slices.DeleteFunc(p.parts, func(is policyPart) bool { return is.name == part }), by)
@@ -68,9 +66,6 @@ const (
 
 // Hashes returns the hashes of the whole policy and of its parts.
 func (p *Policy) Hashes() joint.PolicyHashes {
-	if p == nil {
-		return joint.PolicyHashes{}
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var group, budget, breakers []uint64
@@ -100,9 +95,4 @@ func (e *Endpoint) part() string { return "endpoint " + e.name }
 // ascending order, or 0 if there are none. It does not depend on which part has which hash. So
 // a process that has not created the breaker of some endpoint yet has the same Hash as one that
 // has, if that breaker's settings equal those of the others.
-func (p *Policy) Hash() uint32 {
-	if p == nil {
-		return 0
-	}
-	return p.hash.Load()
-}
+func (p *Policy) Hash() uint32 { return p.hash.Load() }

@@ -56,9 +56,9 @@ func TestPolicyVector(t *testing.T) {
 	if n := len(s.policy.parts); n != facts.MaxEndpoints+1 {
 		t.Errorf("%d parts are kept", n)
 	}
-	var none *Service
+	none := NewAlone("svc")
 	none.Policy().Tell("budget", joint.ValuesOf("x"))
-	if none.Policy().Hash() != 0 {
-		t.Error("no service has a policy")
+	if none.Policy() != nil {
+		t.Error("a process without a cluster keeps hashes of its policy")
 	}
 }

@@ -99,9 +99,6 @@ func (e *Endpoint) pushback(now time.Duration) facts.Pushback {
 // at the endpoint that accepts retries soonest. Like Mode it is for callers that do not say
 // which endpoint they will use.
 func (s *Service) Pushback(now time.Duration) (left time.Duration, failing int) {
-	if s == nil {
-		return 0, 0
-	}
 	found := false
 	for _, e := range *s.endpoints.Load() {
 		a := e.advice.Load()

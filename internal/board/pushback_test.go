@@ -135,6 +135,4 @@ func TestPushbackOfAService(t *testing.T) {
 	check(2*time.Second, 16)
 	s.Endpoint("b").Publish(facts.Advice{Phi: facts.PhiFull, Until: 9 * time.Second, Failing: 2})
 	check(0, 2)
-	s = nil
-	check(0, 0)
 }

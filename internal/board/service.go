@@ -21,7 +21,7 @@ type Service struct {
 	queued  atomic.Uint64            // see Queue
 	Cause   atomic.Pointer[[]string] // the services for which this one fails, each for the next, by the log; nil: none
 	company joint.Company
-	policy  Policy
+	policy  *Policy // nil without a cluster, since there is nobody to compare it with
 	timing  Timing
 	log     Log
 
@@ -42,9 +42,19 @@ type Service struct {
 // attachment is what Attach keeps.
 type attachment struct{ key, value any }
 
-// NewService returns the state of a service about which nothing is known yet.
-func NewService(name string) *Service {
-	s := &Service{name: name, inUse: NewInUse[*Endpoint](facts.MaxEndpoints)}
+// NewService returns the state of a service about which a member knows nothing yet.
+func NewService(name string) *Service { return newService(name, new(Policy)) }
+
+// NewAlone is NewService for a process without a cluster. Its endpoints begin with the advice Alone.
+func NewAlone(name string) *Service {
+	s := newService(name, nil)
+	s.company.BeginAlone()
+	s.BeginWith(func(*Endpoint) facts.Advice { return Alone })
+	return s
+}
+
+func newService(name string, p *Policy) *Service {
+	s := &Service{name: name, policy: p, inUse: NewInUse[*Endpoint](facts.MaxEndpoints)}
 	s.endpoints.Store(&[]*Endpoint{})
 	return s
 }
@@ -70,38 +80,22 @@ type Repeats struct{ Again, Passed, Queued uint64 }
 // Repeats returns the counts.
 func (s *Service) Repeats() Repeats { return Repeats{s.again.Load(), s.passed.Load(), s.queued.Load()} }
 
-// Company returns what is known about the other members that call the service; nil on a nil
-// Service, and in shadow mode, in which there are none.
+// Company returns what is known about the other members that call the service; nil in shadow mode, in which there are none.
 func (s *Service) Company() *joint.Company {
-	if s.InShadow() != 0 || s == nil {
+	if s.InShadow() != 0 {
 		return nil
 	}
 	return &s.company
 }
 
-// Policy returns the hashes of this process's settings for the service; nil on a nil Service.
-func (s *Service) Policy() *Policy {
-	if s == nil {
-		return nil
-	}
-	return &s.policy
-}
+// Policy returns the hashes of this process's settings for the service; nil without a cluster.
+func (s *Service) Policy() *Policy { return s.policy }
 
-// Timing returns what is known about how long calls take; nil on a nil Service.
-func (s *Service) Timing() *Timing {
-	if s == nil {
-		return nil
-	}
-	return &s.timing
-}
+// Timing returns what is known about how long calls take.
+func (s *Service) Timing() *Timing { return &s.timing }
 
-// Log returns the last decisions about the service's endpoints; nil on a nil Service.
-func (s *Service) Log() *Log {
-	if s == nil {
-		return nil
-	}
-	return &s.log
-}
+// Log returns the last decisions about the service's endpoints.
+func (s *Service) Log() *Log { return &s.log }
 
 // BeginWith sets a function that returns the first advice for a new endpoint. The endpoint's
 // tags continue from the Tag of that advice. The function must not use the Service.
@@ -114,9 +108,6 @@ func (s *Service) Endpoints() []*Endpoint { return *s.endpoints.Load() }
 // for callers that do not say which endpoint they will use: a retry is worthwhile if any
 // endpoint accepts it.
 func (s *Service) Mode() joint.Mode {
-	if s == nil {
-		return joint.RetryAll
-	}
 	list := *s.endpoints.Load()
 	if len(list) == 0 {
 		return joint.RetryAll
@@ -134,9 +125,7 @@ func (s *Service) Mode() joint.Mode {
 // RefuseWith sets the function that creates the error for a dimmed first attempt of a class. Only the
 // first call counts, because all users of a service in one process share its advice.
 func (s *Service) RefuseWith(f func(service, endpoint string, a *facts.Advice, c rank.Class) error) {
-	if s != nil {
-		s.refusal.CompareAndSwap(nil, &f)
-	}
+	s.refusal.CompareAndSwap(nil, &f)
 }
 
 // SetLoad sets the number of first attempts in the last second, and the number of live members,
@@ -162,9 +151,4 @@ func (s *Service) Attach(key any, create func() any) any {
 }
 
 // Burns returns how often advice has asked for the retry budget to be emptied.
-func (s *Service) Burns() uint64 {
-	if s == nil {
-		return 0
-	}
-	return s.burns.Load()
-}
+func (s *Service) Burns() uint64 { return s.burns.Load() }

@@ -27,11 +27,6 @@ func TestEndpointsAreCapped(t *testing.T) {
 	if got := len(s.Endpoints()); got != facts.MaxEndpoints {
 		t.Errorf("%d endpoints, want %d", got, facts.MaxEndpoints)
 	}
-	var none *Service
-	if none.Endpoint("a") != nil || none.Burns() != 0 {
-		t.Error("a nil service has something")
-	}
-	none.RefuseWith(nil)
 }
 
 func TestAttachMakesOneOfAKind(t *testing.T) {

@@ -30,9 +30,6 @@ const (
 
 // Shadow turns shadow mode on or off for the service. It takes effect at once.
 func (s *Service) Shadow(by ShadowBy, on bool) {
-	if s == nil {
-		return
-	}
 	var was uint32
 	if on {
 		was = s.shadow.Or(uint32(by))
@@ -58,12 +55,7 @@ func alone(given *facts.Advice) *facts.Advice {
 }
 
 // InShadow returns who has turned shadow mode on, or 0 if it is off.
-func (s *Service) InShadow() ShadowBy {
-	if s == nil {
-		return 0
-	}
-	return ShadowBy(s.shadow.Load())
-}
+func (s *Service) InShadow() ShadowBy { return ShadowBy(s.shadow.Load()) }
 
 // spares reports whether an attempt that is sent would not have been sent if this process followed what the cluster advises.
 // spread is the same as for Wanted.

@@ -89,9 +89,6 @@ func (e *Endpoint) Diverted() {
 
 // Held counts a retry to the named endpoint that was not made because none are allowed.
 func (s *Service) Held(endpoint string) {
-	if s == nil {
-		return
-	}
 	for _, e := range s.Endpoints() {
 		if e.name == endpoint {
 			e.Held()
@@ -109,9 +106,6 @@ func (e *Endpoint) Denied() {
 // Denied counts a retry to the named endpoint that the budget did not pay for. With an empty
 // name the retry could have gone to any endpoint, and it counts at all of them.
 func (s *Service) Denied(endpoint string) {
-	if s == nil {
-		return
-	}
 	for _, e := range s.Endpoints() {
 		if endpoint == "" || e.name == endpoint {
 			e.Denied()

@@ -12,12 +12,8 @@ type watchers struct {
 }
 
 // WatchRouting calls f after each change of an operator's routing orders for the service's
-// endpoints, until stop is called. f runs on the goroutine that publishes advice. On a nil
-// Service it is never called.
+// endpoints, until stop is called. f runs on the goroutine that publishes advice.
 func (s *Service) WatchRouting(f func()) (stop func()) {
-	if s == nil {
-		return func() {}
-	}
 	w := &s.routing
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -31,6 +31,4 @@ func TestWatchRouting(t *testing.T) {
 	if e.Publish(facts.Advice{Phi: facts.PhiFull, Routing: drain}); told != 2 {
 		t.Error("told afterwards")
 	}
-	var none *Service
-	none.WatchRouting(nil)()
 }

@@ -1,16 +1,11 @@
 package sim
 
-import (
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/facts"
-)
+import "github.com/murmuration-go/murmuration/internal/board"
 
 // beginAlone begins the client of a process without a cluster.
 func (c *ours) beginAlone() *board.Service {
 	s := c.m.w.services[c.env.service]
-	shared := board.NewService(s.Name)
-	shared.Company().BeginAlone()
-	shared.BeginWith(func(*board.Endpoint) facts.Advice { return board.Alone })
+	shared := board.NewAlone(s.Name)
 	for i, server := range s.Servers {
 		c.eps = append(c.eps, shared.Endpoint(server.Name))
 		c.m.locate(c.eps[i], s, i)
