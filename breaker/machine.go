@@ -94,12 +94,15 @@ func (m *machine) Enter(a *facts.Advice, t *attempts.Terms, now time.Duration) (
 	if p := l.pass.Load(); p != nil && now < p.until && l.era == a.Era && !a.Frozen { // it is closed
 		return p, false, nil
 	}
+	if e := l.stillRefuses(a, now); e != nil {
+		return nil, false, e
+	}
 	if l = b.machine(a, now); a.Frozen {
 		return nil, false, b.frozen(l, a)
 	}
 	p := l.enter(now)
 	if p == nil {
-		return nil, false, l.refuse(now)
+		return nil, false, l.refuse(a, now)
 	}
 	if probe = p.closed == nil; probe {
 		p.attend(t)

@@ -113,8 +113,8 @@ func (w *way) next(ctx context.Context, t *target, ran bool, err error) error {
 	awaits := g.config.Await > 0
 	if ran {
 		w.after(ctx, t, err)
-	} else {
-		w.refused(ctx, t, err)
+	} else if w.refused(ctx, t, err) {
+		return w.lost(ctx, w.turnedAway(ctx, err))
 	}
 	if awaits && ran {
 		g.notice(err)
@@ -136,9 +136,13 @@ func (w *way) next(ctx context.Context, t *target, ran bool, err error) error {
 	if w.vain > 1 {
 		g.shared.Again(w.vain - 1)
 	}
-	err = w.ended(ctx, ran)
+	return w.lost(ctx, w.ended(ctx, ran))
+}
+
+// lost tells the request that is being served, if there is one, that the call has ended with err. It returns err.
+func (w *way) lost(ctx context.Context, err error) error {
 	if r := w.terms.Request(); r != nil && ctx.Err() == nil && isLost(w.last) {
-		r.Lost(g.service)
+		r.Lost(w.group.service)
 	}
 	return err
 }
@@ -163,21 +167,29 @@ func (w *way) after(ctx context.Context, t *target, err error) {
 	}
 }
 
-// refused takes in that the breaker of t has refused an attempt.
-func (w *way) refused(ctx context.Context, t *target, err error) {
+// refused takes in that the breaker of t has refused an attempt. It reports whether that is all of the call, as it is for most calls in
+// an incident: nothing was sent, there is no other endpoint, and nothing to wait for.
+func (w *way) refused(ctx context.Context, t *target, err error) (all bool) {
+	e, open := err.(*breaker.OpenError)
 	if w.step.For != route.Diverted {
-		w.home, w.last, w.turned = err, err, w.call.Try() == 1 && w.queued == 0
+		if w.last = err; open && w.crowded == nil && t.isCrowded(e) && w.mayQueue(ctx) && t.Hangs() > 0 {
+			w.crowded = t
+		}
+		if len(w.targets) == 1 && w.vain == 0 && w.crowded == nil && w.queued == 0 && w.group.config.Await <= 0 {
+			w.step = route.Step{}
+			return true
+		}
+		w.home, w.turned = err, w.call.Try() == 1 && w.queued == 0
 		if w.refusal == nil {
 			w.refusal = err
 		}
 	}
-	e, ok := err.(*breaker.OpenError)
-	if !ok {
-		e = &breaker.OpenError{}
-	} else if w.crowded == nil && w.step.For != route.Diverted && t.isCrowded(e) && w.mayQueue(ctx) && t.Hangs() > 0 {
-		w.crowded = t
+	var by route.Refusal
+	if open {
+		by = route.Refusal{By: e.Source, Some: e.Phi > 0, Retry: e.Retry, Surge: e.Surge}
 	}
-	w.step = w.course.Refused(&w.Table, w.routes, route.Refusal{By: e.Source, Some: e.Phi > 0, Retry: e.Retry, Surge: e.Surge})
+	w.step = w.course.Refused(&w.Table, w.routes, by)
+	return false
 }
 
 // retry waits for a retry, if there is to be one.
@@ -202,32 +214,38 @@ func (w *way) retry(ctx context.Context) {
 
 // ended returns the error of a call that ended without success. ran is false if its last attempt was refused.
 func (w *way) ended(ctx context.Context, ran bool) error {
-	g, err := w.group, w.refusal
-	if !ran && w.call.Sent() == 0 && w.left.from == nil { // by far the most frequent case in an incident
-		if e, ok := err.(*breaker.OpenError); ok && e.ByVerdict() {
-			w.terms.Request().Discourage()
-		}
-	} else {
-		if ran || w.left.from != nil {
-			err = w.last
-		}
-		if !w.over {
-			w.call.Failed(ctx, err)
-		}
-		if w.failed != nil && w.failed.burdened(w.last) { // a retry of the tier above would be one there, too
-			w.terms.Request().Discourage()
-		}
-		if err = w.call.Err(); w.call.Sent() > 0 {
-			return w.explained(err)
-		}
-		if w.left.from == nil {
-			return err
-		}
+	err := w.refusal
+	if ran || w.left.from != nil {
+		err = w.last
+	} else if w.call.Sent() == 0 {
+		return w.turnedAway(ctx, err)
 	}
-	if h := g.config.Hooks.Refused; h != nil {
-		h(ctx, g.service, err)
+	if !w.over {
+		w.call.Failed(ctx, err)
+	}
+	if w.failed != nil && w.failed.burdened(w.last) { // a retry of the tier above would be one there, too
+		w.terms.Request().Discourage()
+	}
+	if err = w.call.Err(); w.call.Sent() > 0 {
+		return w.explained(err)
+	}
+	if h := w.group.config.Hooks.Refused; h != nil && w.left.from != nil {
+		h(ctx, w.group.service, err)
 	}
 	return err
+}
+
+// turnedAway ends a call of which nothing was sent with its refusal, and returns that.
+func (w *way) turnedAway(ctx context.Context, refusal error) error {
+	if r := w.terms.Request(); r != nil {
+		if e, ok := refusal.(*breaker.OpenError); ok && e.ByVerdict() {
+			r.Discourage()
+		}
+	}
+	if h := w.group.config.Hooks.Refused; h != nil {
+		h(ctx, w.group.service, refusal)
+	}
+	return refusal
 }
 
 // explained adds to the error of a call what only the group knows.

@@ -92,9 +92,8 @@ func (e *Endpoint) spared(c rank.Class, retry bool, o facts.Outcome) {
 
 // moved counts a first attempt that this process itself has refused, if another endpoint takes it. Whoever follows the cluster may
 // lose such a call. While the cluster decides nothing, own breakers do so there too.
-func (e *Endpoint) moved(c rank.Class, spread uint32) {
-	given := e.Advice().Shadow
-	if given == nil || !given.Binds() || !e.service.takes(e, func(o *Endpoint) *facts.Advice {
+func (e *Endpoint) moved(given *facts.Advice, c rank.Class, spread uint32) {
+	if !given.Binds() || !e.service.takes(e, func(o *Endpoint) *facts.Advice {
 		if o.Breaker() != "closed" {
 			return nil
 		}

@@ -61,15 +61,20 @@ func (e *Endpoint) Refused(c rank.Class, spread uint32) {
 	if e.Classed(c, spread); c != rank.Critical {
 		e.classed.Load().refused[rank.Of(c)].Add(1)
 	}
-	e.moved(c, spread)
+	if given := e.advice.Load().Shadow; given != nil {
+		e.moved(given, c, spread)
+	}
 }
 
 // RefusedByBreaker counts a first attempt that this process's own breaker has refused. It includes Wanted and Classed, too.
 func (e *Endpoint) RefusedByBreaker(c rank.Class, spread uint32) {
-	if e != nil {
-		e.Classed(c, spread)
-		e.tally().byBreaker.Add(1)
-		e.moved(rank.Critical, 0)
+	if e == nil {
+		return
+	}
+	e.Classed(c, spread)
+	e.tally().byBreaker.Add(1)
+	if given := e.advice.Load().Shadow; given != nil {
+		e.moved(given, rank.Critical, 0)
 	}
 }
 

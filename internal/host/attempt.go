@@ -179,17 +179,22 @@ func (at *Attempt) barred(err error) error {
 	return err
 }
 
-// refused tells the breaker of a refusal, and returns it.
+// refused tells the breaker of a refusal if anybody wants to know, and returns it.
 func (at *Attempt) refused(ctx context.Context, err error) error {
-	if at.Queued {
-		return err
+	if at.record.Hooked || at.terms.Request() != nil {
+		at.tell(ctx, err)
 	}
-	request := at.terms.Request()
-	if request != nil && at.wait.Timeout == 0 { // nobody else asks how long it might have taken
+	return err
+}
+
+func (at *Attempt) tell(ctx context.Context, refusal error) {
+	if at.Queued {
+		return
+	}
+	if at.wait.Timeout == 0 {
 		at.wait.set(ctx, at.terms, at.record.Timeout)
 	}
-	at.record.Refused(ctx, err, request, at.wait.Timeout)
-	return err
+	at.record.Refused(ctx, refusal, at.terms.Request(), at.wait.Timeout)
 }
 
 // RetryMode returns which retries the advice allows under which the attempt is sent.

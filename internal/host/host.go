@@ -29,6 +29,7 @@ type Record struct {
 	Owner      string        // the name of what the endpoint belongs to
 	Timeout    time.Duration // of attempts
 	Classifies bool          // even a success has to be judged
+	Hooked     bool          // a hook wants to know of refusals
 
 	Shared *board.Endpoint // what all users in this process count, and the advice; nil: local only
 	User   *board.User     // tells them what only this one knows
