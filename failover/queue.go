@@ -37,7 +37,7 @@ func (t *target) isCrowded(e *breaker.OpenError) bool {
 	case e.Source == breaker.SourceCluster:
 		return e.Evidence.Late()
 	}
-	return e.Window > 0 || !t.Shared.Calm() && t.Window().Silent
+	return e.Window > 0 || t.Silent()
 }
 
 // queues reports whether a call that would end with a refusal tries again. It has then waited in line, and chosen the endpoint.

@@ -103,6 +103,9 @@ func (r *Record) Advice() *facts.Advice { return r.Shared.Advice() }
 // Window returns the state of this process's window.
 func (r *Record) Window() window.State { return r.Shared.Window(clock.Now()) }
 
+// Silent reports whether the endpoint answers nobody at present.
+func (r *Record) Silent() bool { return !r.Shared.Calm() && r.Window().Silent }
+
 // HasRoom reports whether this process may have one more call, or retry, under way.
 func (r *Record) HasRoom(retry bool) bool {
 	return r.Shared.HasRoom(clock.Now(), r.Advice(), board.Asker{Retry: retry})
