@@ -22,7 +22,7 @@ func chaos(ctx context.Context, r *run, s settings, start time.Time, note func(s
 		switch what {
 		case "kill-member":
 			for i, c := range r.clients {
-				t := c.(*together)
+				t := c.(*guarded)
 				if !r.dead[i] && t.self() != t.state().Evidence.Steward {
 					r.kill(i)
 					note("killed member %d", i)
@@ -33,11 +33,11 @@ func chaos(ctx context.Context, r *run, s settings, start time.Time, note func(s
 			steward := ""
 			for i, c := range r.clients {
 				if !r.dead[i] {
-					steward = c.(*together).state().Evidence.Steward
+					steward = c.(*guarded).state().Evidence.Steward
 				}
 			}
 			for i, c := range r.clients {
-				if !r.dead[i] && c.(*together).self() == steward {
+				if !r.dead[i] && c.(*guarded).self() == steward {
 					r.kill(i)
 					note("killed member %d, the steward whose verdict was in force", i)
 				}

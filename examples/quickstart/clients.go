@@ -27,7 +27,7 @@ const (
 	maxDelay       = 2 * time.Second
 )
 
-// client is a member that calls the server in one of the four ways.
+// client is a process that calls the server in one of the five ways.
 type client interface {
 	call(ctx context.Context) error
 	dimmer() float64 // fraction of first attempts that may be sent
@@ -94,9 +94,9 @@ func get(ctx context.Context, c *http.Client, url string) error {
 	return nil
 }
 
-// alone is a client as people usually write it: it retries with backoff and
+// usual is a client as people usually write it: it retries with backoff and
 // jitter, and may have a breaker of its own.
-type alone struct {
+type usual struct {
 	http    *http.Client
 	idle    *http.Transport
 	url     string
@@ -104,8 +104,8 @@ type alone struct {
 	breaker *gobreaker.CircuitBreaker[struct{}]
 }
 
-func newAlone(url string, t *tally, b *gobreaker.Settings) *alone {
-	c := &alone{url: url, policy: retry.Policy{
+func newUsual(url string, t *tally, b *gobreaker.Settings) *usual {
+	c := &usual{url: url, policy: retry.Policy{
 		MaxAttempts: maxAttempts, BaseDelay: baseDelay, MaxDelay: maxDelay, AttemptTimeout: attemptTimeout,
 		Retryable: func(err error) bool {
 			return !errors.Is(err, gobreaker.ErrOpenState) && !errors.Is(err, gobreaker.ErrTooManyRequests)
@@ -118,7 +118,7 @@ func newAlone(url string, t *tally, b *gobreaker.Settings) *alone {
 	return c
 }
 
-func (c *alone) call(ctx context.Context) error {
+func (c *usual) call(ctx context.Context) error {
 	return retry.Do(ctx, c.policy, func(ctx context.Context) error {
 		if c.breaker == nil {
 			return get(ctx, c.http, c.url)
@@ -130,14 +130,14 @@ func (c *alone) call(ctx context.Context) error {
 	})
 }
 
-func (c *alone) dimmer() float64 {
+func (c *usual) dimmer() float64 {
 	if c.breaker != nil && c.breaker.State() == gobreaker.StateOpen {
 		return 0
 	}
 	return 1
 }
 
-func (c *alone) kill() { c.idle.CloseIdleConnections() }
+func (c *usual) kill() { c.idle.CloseIdleConnections() }
 
 // short configures a gobreaker for short outages: it looks back 10 s, and opens for no longer than
 // it is told. So the comparison shows the effect of coordination and not that of thresholds.
@@ -151,29 +151,47 @@ func short(open time.Duration) *gobreaker.Settings {
 	}
 }
 
-// together is a client that is a member of a cluster.
-type together struct {
-	cluster *gossip.Cluster
+// guarded is a client that calls through Murmuration.
+type guarded struct {
+	cluster *gossip.Cluster // nil for a client that decides by itself
 	group   *failover.Group
 	http    *http.Client
 	idle    *http.Transport
 }
 
-// newTogether shows all that a program has to do to use Murmuration: join the cluster,
-// name the endpoints and wrap the HTTP transport.
-func newTogether(ctx context.Context, url string, seeds []string, t *tally) (*together, error) {
-	c := &together{}
-	var err error
-	c.cluster, err = gossip.Join(ctx, gossip.Config{
-		Cluster: "quickstart", Bind: "127.0.0.1:0", Seeds: seeds,
+// newLone makes a client without a cluster.
+func newLone(_ context.Context, url string, t *tally) (client, error) {
+	return newGuarded(url, nil, t)
+}
+
+// fleet makes clients that are members of one cluster. The first three are the seeds of the others.
+type fleet struct{ seeds []string }
+
+func (f *fleet) newMember(ctx context.Context, url string, t *tally) (client, error) {
+	cluster, err := gossip.Join(ctx, gossip.Config{
+		Cluster: "quickstart", Bind: "127.0.0.1:0", Seeds: f.seeds,
 		Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		return nil, err
 	}
+	c, err := newGuarded(url, cluster, t)
+	if err != nil {
+		_ = cluster.Close()
+		return nil, err
+	}
+	if len(f.seeds) < 3 {
+		f.seeds = append(f.seeds, cluster.Addr())
+	}
+	return c, nil
+}
+
+// newGuarded shows all that a program has to do to use Murmuration: name the endpoints and
+// wrap the HTTP transport. The cluster may be nil, and the hooks are only there to count.
+func newGuarded(url string, cluster *gossip.Cluster, t *tally) (client, error) {
+	c := &guarded{cluster: cluster}
 	telemetry, err := t.spans.Telemetry()
 	if err != nil {
-		_ = c.cluster.Close()
 		return nil, err
 	}
 	hooks := telemetry.Retry()
@@ -195,7 +213,6 @@ func newTogether(ctx context.Context, url string, seeds []string, t *tally) (*to
 		Hooks:   telemetry.Failover(),
 	})
 	if err != nil {
-		_ = c.cluster.Close()
 		return nil, err
 	}
 	var base *http.Client
@@ -204,13 +221,13 @@ func newTogether(ctx context.Context, url string, seeds []string, t *tally) (*to
 	return c, nil
 }
 
-func (c *together) call(ctx context.Context) error { return get(ctx, c.http, "http://backend/") }
+func (c *guarded) call(ctx context.Context) error { return get(ctx, c.http, "http://backend/") }
 
-func (c *together) state() breaker.Status { return c.group.Explain().Endpoints[0].Status }
+func (c *guarded) state() breaker.Status { return c.group.Explain().Endpoints[0].Status }
 
-func (c *together) dimmer() float64 { return c.state().Phi }
+func (c *guarded) dimmer() float64 { return c.state().Phi }
 
-func (c *together) self() string {
+func (c *guarded) self() string {
 	for _, m := range c.cluster.Members() {
 		if m.Self {
 			return m.Name
@@ -219,8 +236,10 @@ func (c *together) self() string {
 	return ""
 }
 
-func (c *together) kill() {
-	_ = c.cluster.Close()
+func (c *guarded) kill() {
+	if c.cluster != nil {
+		_ = c.cluster.Close()
+	}
 	_ = c.group.Close()
 	c.idle.CloseIdleConnections()
 }

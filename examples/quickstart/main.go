@@ -1,15 +1,16 @@
-// Command quickstart shows how a service whose replicas act as one survives an incident,
-// and what happens to replicas that each decide for themselves.
+// Command quickstart shows how clients with Murmuration get over a stall of their server,
+// and what happens to clients that only retry or have a circuit breaker.
 //
-// Twelve members call a real HTTP server over real sockets. The server has a
+// Twelve clients call a real HTTP server over real sockets. The server has a
 // finite capacity and an unbounded queue, and 2 s after the start it stalls for 3 s.
-// The same traffic is sent in four ways at the same time, each to a server of its own:
+// The same traffic is sent in five ways at the same time, each to a server of its own:
 //
 //   - plain retries
 //   - retries with a gobreaker in each client, with gobreaker's defaults
 //   - the same with gobreakers set for short outages: open for 10 s after half of 20 calls fail,
 //     or for as long as -open says
-//   - Murmuration, whose members form a real gossip cluster on loopback
+//   - Murmuration without a cluster, as in the README: each client decides by itself
+//   - the same, and the clients form a real gossip cluster on loopback
 //
 // Run it from the root of the repository:
 //
@@ -32,7 +33,14 @@ import (
 	"github.com/sony/gobreaker/v2"
 )
 
-const ours = "murmuration"
+// The places of the ways of calling in the results.
+const (
+	withRetries = iota
+	withBreaker
+	withShortBreaker
+	withoutCluster
+	withCluster
+)
 
 // tooLate is from how many milliseconds on delays of this machine change the results.
 const tooLate = 250
@@ -67,14 +75,21 @@ func main() {
 		os.Exit(1)
 	}
 	if *asJSON {
-		_ = json.NewEncoder(os.Stdout).Encode(map[string]any{
-			"scenario": "stall", "members": s.members, "seed": s.seed,
-			"stall_s": s.stall.Seconds(), "open_s": s.open.Seconds(), "duration_s": s.duration.Seconds(),
-			"capacity": s.capacity, "load": s.load, "runs": results,
-		})
+		_ = json.NewEncoder(os.Stdout).Encode(report(results, s))
 		return
 	}
 	table(os.Stdout, results, s)
+}
+
+// report is what -json prints. Scripts know the four "runs" by their places, so the one without a cluster has a key of its own.
+func report(results []result, s settings) map[string]any {
+	return map[string]any{
+		"scenario": "stall", "members": s.members, "seed": s.seed,
+		"stall_s": s.stall.Seconds(), "open_s": s.open.Seconds(), "duration_s": s.duration.Seconds(),
+		"capacity": s.capacity, "load": s.load,
+		"runs":            []result{results[withRetries], results[withBreaker], results[withShortBreaker], results[withCluster]},
+		"without_cluster": results[withoutCluster],
+	}
 }
 
 func (s settings) check() error {
@@ -101,32 +116,47 @@ func (s settings) check() error {
 	return errors.Join(append(faults, checkChaos(s.chaos))...)
 }
 
+// ways returns the ways of calling, not yet prepared.
+func ways(s settings) []*run {
+	plain := func(b func() *gobreaker.Settings) func(context.Context, string, *tally) (client, error) {
+		return func(_ context.Context, url string, t *tally) (client, error) {
+			if b == nil {
+				return newUsual(url, t, nil), nil
+			}
+			return newUsual(url, t, b()), nil
+		}
+	}
+	return []*run{
+		withRetries: {
+			name: "retries", title: "retries", make: plain(nil),
+			about: "each client retries up to three times, with backoff",
+		},
+		withBreaker: {
+			name: "gobreaker, default", title: "gobreaker", make: plain(func() *gobreaker.Settings { return &gobreaker.Settings{} }),
+			about: "the same, and each client has a circuit breaker",
+		},
+		withShortBreaker: {
+			name: fmt.Sprintf("gobreaker %v, our rule", s.open), title: fmt.Sprintf("gobreaker %g s", s.open.Seconds()),
+			make:  plain(func() *gobreaker.Settings { return short(s.open) }),
+			about: fmt.Sprintf("the same, but it opens for %g s instead of a minute", s.open.Seconds()),
+		},
+		withoutCluster: {
+			name: "murmuration, no cluster", title: "murmuration", make: newLone,
+			about: "each client by itself sends only as many calls as are answered in time",
+		},
+		withCluster: {
+			name: "murmuration", title: "as a cluster", make: new(fleet).newMember,
+			about: "the same, and the clients tell each other what they see",
+		},
+	}
+}
+
 // incident runs all ways of calling at the same time and returns their results.
 func incident(ctx context.Context, s settings, p *progress) ([]result, error) {
 	if err := s.check(); err != nil {
 		return nil, err
 	}
-	var seeds []string
-	plain := func(b func() *gobreaker.Settings) func(context.Context, string, *tally) (client, error) {
-		return func(_ context.Context, url string, t *tally) (client, error) {
-			if b == nil {
-				return newAlone(url, t, nil), nil
-			}
-			return newAlone(url, t, b()), nil
-		}
-	}
-	runs := []*run{
-		{name: "retries", title: "retries", about: "each client retries up to three times, with backoff", make: plain(nil)},
-		{name: "gobreaker, default", title: "gobreaker", about: "the same, and each client has a circuit breaker", make: plain(func() *gobreaker.Settings { return &gobreaker.Settings{} })},
-		{name: fmt.Sprintf("gobreaker %v, our rule", s.open), title: fmt.Sprintf("gobreaker %g s", s.open.Seconds()), about: fmt.Sprintf("the same, but it opens for %g s instead of a minute", s.open.Seconds()), make: plain(func() *gobreaker.Settings { return short(s.open) })},
-		{name: ours, title: ours, about: "the clients decide together", make: func(ctx context.Context, url string, t *tally) (client, error) {
-			c, err := newTogether(ctx, url, seeds, t)
-			if err == nil && len(seeds) < 3 {
-				seeds = append(seeds, c.cluster.Addr())
-			}
-			return c, err
-		}},
-	}
+	runs := ways(s)
 	start := time.Now().Add(time.Second + time.Duration(s.members)*50*time.Millisecond)
 	defer func() {
 		for _, r := range runs {
@@ -147,7 +177,7 @@ func incident(ctx context.Context, s settings, p *progress) ([]result, error) {
 			drivers.Go(func() { r.drive(ctx, start, m, arrivals(s, m), &calls) })
 		}
 	}
-	together := runs[len(runs)-1]
+	together := runs[withCluster]
 	drivers.Go(func() {
 		chaos(ctx, together, s, start, p.note, func(m int) {
 			var due []time.Duration
@@ -219,12 +249,13 @@ Calls that succeed: of those made from the stall on, %.0f s long. All is well wh
 of 5 s succeed; the time counts from the end of the stall. Requests for each call: until 10 s after
 the stall. Busiest second: requests after the stall, as a share of what the server can take.
 `, (s.traffic() - s.stallAt).Seconds())
-	if us := results[len(results)-1]; us.Name == ours {
-		fmt.Fprintf(w, `
-%s refused %d calls, or did not retry them. %d of their errors and %d of their traces
-say who decided that, on what evidence, and how old the evidence was.
-`, us.Name, us.Refused, us.Refused-us.Unexplained, us.RefusedSpans-us.UnexplainedSpans)
-	}
+	lone, members := results[withoutCluster], results[withCluster]
+	refused := lone.Refused + members.Refused
+	fmt.Fprintf(w, `
+In its two runs murmuration refused %d calls, or did not retry them. %d of their errors and
+%d of their traces say who decided that, and why.
+`, refused, refused-lone.Unexplained-members.Unexplained,
+		lone.RefusedSpans+members.RefusedSpans-lone.UnexplainedSpans-members.UnexplainedSpans)
 	fmt.Fprintf(w, "\nSeed %d; calls were made at most %.0f ms late.\n", s.seed, late)
 	if late > tooLate {
 		fmt.Fprintln(w, "This machine was too busy: the figures mean little. Run it again.")

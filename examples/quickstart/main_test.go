@@ -42,25 +42,49 @@ func incidentRuns(t testing.TB, chaos []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	plain, us := results[0], results[len(results)-1]
 	t.Logf("%+v", results)
-	if us.Amplification > 1.05 {
-		t.Errorf("amplification %v", us.Amplification)
+	plain, breaker := results[withRetries], results[withBreaker]
+	// How many times fewer attempts than with plain retries reach the stalled server. A client that is
+	// alone does not know that eleven others try it too, and sends more.
+	for way, fewer := range map[int]int{withoutCluster: 3, withCluster: 4} {
+		us := results[way]
+		if us.Amplification > 1.05 {
+			t.Errorf("%s: amplification %v", us.Name, us.Amplification)
+		}
+		if us.Refused == 0 || us.Unexplained != 0 {
+			t.Errorf("%s: of %d refused calls %d do not say why", us.Name, us.Refused, us.Unexplained)
+		}
+		if us.RefusedSpans != us.Refused || us.UnexplainedSpans != 0 {
+			t.Errorf("%s: of %d refused calls there are %d spans, and %d do not say why", us.Name, us.Refused, us.RefusedSpans, us.UnexplainedSpans)
+		}
+		if fewer*us.AttemptsDown > plain.AttemptsDown {
+			t.Errorf("%s: %d attempts reached the stalled server, of plain retries %d", us.Name, us.AttemptsDown, plain.AttemptsDown)
+		}
+		if us.RecoveryS == nil || us.Goodput <= plain.Goodput || us.Goodput <= breaker.Goodput {
+			t.Errorf("%s: goodput %v (plain retries %v, default breaker %v), recovery %v", us.Name, us.Goodput, plain.Goodput, breaker.Goodput, us.RecoveryS)
+		}
 	}
-	if us.RetriesDimmed > 10 { // some may go as soon as there is room again
-		t.Errorf("%d retries while dimmed", us.RetriesDimmed)
+	if n := results[withCluster].RetriesDimmed; n > 10 { // some may go as soon as there is room again
+		t.Errorf("%d retries while dimmed", n)
 	}
-	if us.Refused == 0 || us.Unexplained != 0 {
-		t.Errorf("of %d refused calls %d do not say why", us.Refused, us.Unexplained)
+}
+
+// TestReport checks that the runs have the names and places in the JSON by which scripts know them.
+func TestReport(t *testing.T) {
+	var results []result
+	for _, r := range ways(shortened) {
+		results = append(results, result{Name: r.name})
 	}
-	if us.RefusedSpans != us.Refused || us.UnexplainedSpans != 0 {
-		t.Errorf("of %d refused calls there are %d spans, and %d do not say why", us.Refused, us.RefusedSpans, us.UnexplainedSpans)
+	got := report(results, shortened)
+	var names []string
+	for _, r := range got["runs"].([]result) {
+		names = append(names, r.Name)
 	}
-	if 4*us.AttemptsDown > plain.AttemptsDown {
-		t.Errorf("%d attempts reached the stalled server, of plain retries %d", us.AttemptsDown, plain.AttemptsDown)
+	if want := []string{"retries", "gobreaker, default", "gobreaker 10s, our rule", "murmuration"}; !slices.Equal(names, want) {
+		t.Errorf("the runs are %q, and should be %q", names, want)
 	}
-	if us.RecoveryS == nil || us.Goodput <= plain.Goodput || us.Goodput <= results[1].Goodput {
-		t.Errorf("goodput %v (plain retries %v, default breaker %v), recovery %v", us.Goodput, plain.Goodput, results[1].Goodput, us.RecoveryS)
+	if name := got["without_cluster"].(result).Name; name != "murmuration, no cluster" {
+		t.Errorf("the run without a cluster is %q", name)
 	}
 }
 
@@ -116,14 +140,7 @@ func onset(b *testing.B) time.Duration {
 	s := shortened
 	s.seed = uint64(b.N)
 	start := time.Now().Add(time.Second)
-	var seeds []string
-	r := &run{name: ours, make: func(ctx context.Context, url string, t *tally) (client, error) {
-		c, err := newTogether(ctx, url, seeds, t)
-		if err == nil && len(seeds) < 3 {
-			seeds = append(seeds, c.cluster.Addr())
-		}
-		return c, err
-	}}
+	r := &run{make: new(fleet).newMember}
 	if err := r.prepare(ctx, s, start); err != nil {
 		b.Fatal(err)
 	}
