@@ -78,7 +78,7 @@ func TestOptionsTable(t *testing.T) {
 			return !isInternal(d.folder) && filepath.Base(d.folder)+"."+d.name == o.name
 		})
 		fmt.Fprintf(&tables, "### [%s](https://pkg.go.dev/%s/%s#%s)\n\n", o.name, module, types[i].folder, types[i].name)
-		var rows [][3]string
+		var rows [][2]string // names, and their default
 		for _, f := range types[i].spec.Type.(*ast.StructType).Fields.List {
 			doc := strings.Join(strings.Fields(f.Doc.Text()), " ")
 			var names []string
@@ -99,19 +99,18 @@ func TestOptionsTable(t *testing.T) {
 				rows[len(rows)-1][0] += ", " + names[0]
 				continue
 			}
-			is, what := told(doc)
-			rows = append(rows, [3]string{strings.Join(names, ", "), is, what})
+			rows = append(rows, [2]string{strings.Join(names, ", "), defaultIn(doc)})
 		}
 		var numbers, others []string
 		for _, row := range rows {
 			if strings.ContainsAny(row[1], "0123456789") {
-				numbers = append(numbers, fmt.Sprintf("| %s | %s | %s |\n", row[0], row[1], row[2]))
+				numbers = append(numbers, fmt.Sprintf("| %s | %s |\n", row[0], row[1]))
 			} else {
 				others = append(others, row[0])
 			}
 		}
 		if len(numbers) > 0 {
-			fmt.Fprintf(&tables, "| option | default | |\n|---|---|---|\n%s\n", strings.Join(numbers, ""))
+			fmt.Fprintf(&tables, "| option | default |\n|---|---|\n%s\n", strings.Join(numbers, ""))
 		}
 		if len(others) > 0 {
 			fmt.Fprintf(&tables, "Others: %s.\n\n", strings.Join(others, ", "))
@@ -120,26 +119,18 @@ func TestOptionsTable(t *testing.T) {
 	made(t, "docs/configuration.md", "options", strings.TrimSuffix(tables.String(), "\n"))
 }
 
-var (
-	// ofDefault finds what a comment says of the default.
-	ofDefault = regexp.MustCompile(`(?:The default is|Default:|defaults to|[Zz]ero means|Nil means|Empty means|By default|If it is (?:nil|empty|zero),) (?:that )?(.+?)(?:; |: |, and a negative|, because|, or to| \(|\.(?: |$))`)
-	begin     = regexp.MustCompile(`^\w+(?: and \w+)? (?:is |are )?(?:the )?`)
-	ending    = regexp.MustCompile(`[.:;](?: |$)|, which| \([a-zA-Z]|, because|, for example|, so that|, whether or not`)
-)
+// ofDefault finds what a comment says of the default.
+var ofDefault = regexp.MustCompile(`(?:The default is|Default:|defaults to|[Zz]ero means|Nil means|Empty means|By default|If it is (?:nil|empty|zero),) (?:that )?(.+?)(?:; |: |, and a negative|, because|, or to| \(|\.(?: |$))`)
 
-// told returns what a comment on a field says: the default, and the beginning of its first sentence without the field's name.
-func told(doc string) (is, what string) {
+// defaultIn returns the default that a comment on a field names.
+func defaultIn(doc string) string {
 	var all []string
 	for _, m := range ofDefault.FindAllStringSubmatch(doc, -1) {
 		if len(all) == 0 || strings.Contains(m[0], "defaults to") {
 			all = append(all, m[1])
 		}
 	}
-	if end := ending.FindStringIndex(doc); end != nil {
-		doc = doc[:end[0]]
-	}
-	what = begin.ReplaceAllString(doc, "")
-	return strings.Join(all, ", "), strings.ToUpper(what[:min(1, len(what))]) + what[min(1, len(what)):]
+	return strings.Join(all, ", ")
 }
 
 // constant returns the value of a constant as the pages write it, which is named by its folder and

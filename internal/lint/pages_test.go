@@ -186,6 +186,21 @@ func TestPagesBeginShortly(t *testing.T) {
 	}
 }
 
+// TestWordsOfTheManual holds a budget for the folder docs, so that it stays a manual that people read. Words are counted as by wc -w,
+// with tables and code.
+func TestWordsOfTheManual(t *testing.T) {
+	const most = 18_000
+	words := 0
+	for _, p := range allPages(t) {
+		if path.Dir(p.file) == "docs" {
+			words += len(strings.Fields(p.text))
+		}
+	}
+	if words > most {
+		t.Errorf("docs/*.md have %d words, and should have %d at most: cut what is said twice, or leave details to the comments in the code", words, most)
+	}
+}
+
 // sources calls fn with every source file of the repository that people read or users see.
 func sources(t *testing.T, fn func(file, text string)) {
 	t.Helper()

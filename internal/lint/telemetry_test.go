@@ -46,7 +46,7 @@ func TestMetricsTable(t *testing.T) {
 		t.Errorf("package otel has %d metrics, and %d in its source", len(all.told), len(attributes))
 	}
 	slices.SortFunc(all.told, func(a, b instrument) int { return cmp.Compare(a.name, b.name) })
-	table := "| metric, in its unit, by its attributes | what it is |\n|---|---|\n"
+	table := "| metric (unit) by attributes | what it is |\n|---|---|\n"
 	for _, i := range all.told {
 		with, known := attributes[i.name]
 		if !known {
@@ -55,7 +55,10 @@ func TestMetricsTable(t *testing.T) {
 		if with != "" {
 			with = " by " + with
 		}
-		table += fmt.Sprintf("| `%s`, %s%s | %s |\n", i.name, i.unit, with, i.description)
+		if !strings.HasPrefix(i.unit, "{") { // braces only say what is counted, as the description does
+			with = " (" + i.unit + ")" + with
+		}
+		table += fmt.Sprintf("| `%s`%s | %s |\n", i.name, with, i.description)
 	}
 	made(t, "docs/telemetry.md", "metrics", table)
 }
