@@ -99,19 +99,7 @@ type Class = rank.Class
 //	Sheddable     float64
 type ClassShares = facts.ClassShares
 
-// Override is an operator's order. Do not change it.
-//
-//	ID       string              // 32 hexadecimal digits
-//	Version  uint64              // the highest of an ID counts
-//	Kind     gossip.OverrideKind // what is ordered
-//	Service  string              // that it is about
-//	Endpoint string              // "": all of the service
-//	Author   string              // who orders it; refusals name them
-//	Reason   string              // for those who wonder
-//	Issued   time.Time           // when it was ordered
-//	Expires  time.Time           // when it ends, a day later at most
-//	Revoked  bool                // it is not in force any more
-//	Key      string              // which key signed it: the beginning of its hash, told by who took it
+// Override is an operator's order. Do not change it. See gossip/membership.Override for its fields.
 type Override = facts.Override
 
 // OpenError is the error of a call that was refused: nothing was sent. It matches ErrOpen.

@@ -38,19 +38,19 @@ type (
 	Decision = membership.Decision
 	// Budget is the retry budget of a service in this process.
 	Budget = membership.Budget
-	// Evidence says what a decision of the cluster is based on.
+	// Evidence says what a decision of the cluster is based on; see breaker.Evidence.
 	Evidence = membership.Evidence
 	// Grant is always zero.
 	Grant = membership.Grant
-	// Avoidance says that first attempts avoid an endpoint.
+	// Avoidance says that first attempts avoid an endpoint; see breaker.Avoidance.
 	Avoidance = membership.Avoidance
 	// Part is how much an endpoint gets of the first attempts that its weight gives it.
 	Part = membership.Part
-	// ClassShares has a share for each class of calls.
+	// ClassShares has a share for each class of calls; see breaker.ClassShares.
 	ClassShares = membership.ClassShares
-	// Speed is how long an endpoint takes for the attempts that succeed.
+	// Speed is how long an endpoint takes for the attempts that succeed; see breaker.Speed.
 	Speed = membership.Speed
-	// Because says what most failed answers of an endpoint name.
+	// Because says what most failed answers of an endpoint name; see breaker.Because.
 	Because = membership.Because
 	// Override is an operator's order about a service or one of its endpoints.
 	Override = membership.Override

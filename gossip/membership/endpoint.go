@@ -141,64 +141,25 @@ type Budget struct {
 	Burns uint64 `json:"burns"` // how often the cluster has asked for the budget to be emptied
 }
 
-// Evidence says what a decision of the cluster is based on.
-//
-//	Steward   string        // who decided; "" for this member
-//	State     string        // closed, not-load or dim
-//	Reporters int           // members whose reports were heard
-//	Failures  uint64        // failed attempts in the window
-//	Silent    uint64        // of Failures, those that got no answer in time
-//	Outcomes  uint64        // attempts that ended in the window
-//	Window    time.Duration // the span that Failures and Outcomes cover
-//	Latency   time.Duration // mean latency of the successes in the window
-//	Baseline  time.Duration // the healthy mean latency (L0)
-//	Demand    float64       // first tries wanted per second, cluster-wide
+// Evidence says what a decision of the cluster is based on. See breaker.Evidence for its fields.
 type Evidence = facts.Evidence
 
-// Grant is always zero. Members of earlier releases were granted retries.
-//
-//	Retries  float64       // that a first try may earn; a budget may have a limit of its own
-//	Evidence Evidence      // what that rests on
-//	Age      time.Duration // of the evidence
+// Grant is always zero. Members of earlier releases were granted retries. See breaker.Grant for its fields.
 type Grant = facts.Grant
 
-// Avoidance says that first attempts avoid an endpoint, because others that are equally near do much
-// better. A few still go there, to find out when it has recovered. The zero Avoidance means that they
-// do not avoid it. String describes it in a sentence.
-//
-//	Share    float64        // of its first attempts that go to the others
-//	Fault    breaker.Fault  // what is wrong with it
-//	Source   breaker.Source // the cluster, or local if only this process avoids it
-//	Age      time.Duration  // since when
-//	Evidence Evidence       // what that rests on, if the cluster has decided it
+// Avoidance says that first attempts avoid an endpoint, and why. See breaker.Avoidance for its fields.
 type Avoidance = facts.Avoidance
 
-// Part is how much an endpoint gets of the first attempts that its weight gives it, if that is clearly less than all
-// because it has more to do than others that are equally near. 0 means that it gets its part. String says so in words.
+// Part is how much an endpoint gets of the first attempts that its weight gives it; see breaker.Part.
 type Part = facts.Part
 
-// ClassShares has a share for each class of calls, from 0 to 1; see package retry/priority. The zero ClassShares says that
-// classes make no difference. String has all of them as percentages.
-//
-//	CriticalPlus  float64
-//	Critical      float64
-//	SheddablePlus float64
-//	Sheddable     float64
+// ClassShares has a share for each class of calls. See breaker.ClassShares for its fields.
 type ClassShares = facts.ClassShares
 
-// Speed is how long an endpoint takes for the attempts that succeed, by the reports of all members. The zero Speed says that this is
-// not known.
-//
-//	Lately  time.Duration // in the last half second with any
-//	Usually time.Duration // while all is well
+// Speed is how long an endpoint takes for the attempts that succeed. See breaker.Speed for its fields.
 type Speed = facts.Speed
 
-// Because says what most failed answers of an endpoint name. They come from internal servers: see retryhttp.Internal. The
-// zero Because says that no answer has said anything. String says it in a sentence.
-//
-//	Services string // "payments", or "payments > ledger" if that one's call to ledger has failed; "": no call of the endpoint's own failed
-//	Named    uint64 // failed answers that say so
-//	Answered uint64 // failed answers that say anything about that
+// Because says what most failed answers of an endpoint name. See breaker.Because for its fields.
 type Because = facts.Because
 
 // Override is an operator's order about a service or one of its endpoints. It overrules the

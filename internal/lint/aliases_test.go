@@ -9,6 +9,7 @@ import (
 	"go/token"
 	"io/fs"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,7 +27,8 @@ type declared struct {
 // TestHiddenFields: some public types are other names of internal ones, or have one
 // embedded, since packages share them that may not import each other. go doc shows no
 // field of those, so the comment has to: as an indented block, the very lines of the
-// declaration without tags.
+// declaration without tags. Where a type has two public names, one of them has the fields,
+// and the other one says which.
 func TestHiddenFields(t *testing.T) {
 	types := allTypes(t)
 	found := 0
@@ -46,7 +48,13 @@ func TestHiddenFields(t *testing.T) {
 				continue // it has none
 			}
 			found++
-			if doc := comment(public.doc); !strings.Contains(doc, want) {
+			if other := fieldsAt.FindStringSubmatch(comment(public.doc)); other != nil {
+				if !slices.ContainsFunc(types, func(d declared) bool {
+					return d.folder+"."+d.name == other[1] && slices.Contains(hidden(d), x) && !fieldsAt.MatchString(comment(d.doc))
+				}) {
+					t.Errorf("the comment on %s in %s leads to %s, which does not have its fields", public.name, public.folder, other[1])
+				}
+			} else if !strings.Contains(comment(public.doc), want) {
 				t.Errorf("the comment on %s in %s hides the fields of %s; it should have these lines:\n%s", public.name, public.folder, name, want)
 			}
 		}
@@ -55,6 +63,8 @@ func TestHiddenFields(t *testing.T) {
 		t.Errorf("only %d types have hidden fields; does this test still find them?", found)
 	}
 }
+
+var fieldsAt = regexp.MustCompile(`See ([\w/]+\.\w+) for its fields`)
 
 func isInternal(folder string) bool {
 	return slices.Contains(strings.Split(folder, "/"), "internal")
