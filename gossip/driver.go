@@ -17,6 +17,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/law"
 	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/override"
+	"github.com/murmuration-go/murmuration/internal/watch"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -61,7 +62,8 @@ type usedService struct {
 	endpoints byname.Table[*usedEndpoint]
 
 	// The watcher's notes.
-	odd bool // this member's policy differs from that of most replicas of its program, and that has been logged
+	notes watch.Service
+	odd   bool // this member's policy differs from that of most replicas of its program, and that has been logged
 }
 
 // Name returns the service's name.

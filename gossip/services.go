@@ -94,7 +94,7 @@ func (d *driver) syncServices(now time.Duration) {
 	d.c.shares.Forget(now - keepIdle)
 	for _, u := range d.c.services.All() {
 		if d.used.Get(u.Name) == nil { // otherwise an old service of that name is dropped first, and the node must see a tick without it
-			d.used.Set(&usedService{name: u.Name, svc: u.Value})
+			d.used.Set(&usedService{name: u.Name, svc: u.Value, notes: watch.Service{Service: u.Value}})
 		}
 	}
 	var gone []*usedService
@@ -123,7 +123,7 @@ func (d *driver) endpointsOf(now time.Duration, s *usedService) []*usedEndpoint 
 	for _, ep := range present {
 		u := s.endpoints.Get(ep.Name())
 		if u == nil {
-			u = &usedEndpoint{service: s.name, ep: ep, notes: notes{Endpoint: watch.Endpoint{Endpoint: ep, Service: s.svc}}}
+			u = &usedEndpoint{service: s.name, ep: ep, notes: notes{Endpoint: watch.Endpoint{Endpoint: ep, Service: &s.notes}}}
 			s.endpoints.Set(u)
 			d.advise(now, u, d.node.Advised(now, s.name, ep.Name()))
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/watch"
+	"github.com/murmuration-go/murmuration/internal/watch/clusterwatch"
 )
 
 const outOfUse = int(2 * time.Second / tick) // ticks without traffic after which an endpoint is no longer in use
@@ -57,10 +58,10 @@ type notes struct {
 
 func newWatcher(c *cluster) *watcher {
 	w := &watcher{c: c, since: time.Now(), recorded: clock.Now(), faultsAt: clock.Now(), between: rate.NewLimiter(20, 20)}
-	w.endpoint = watch.New(watch.Watcher{Member: &watch.Member{Name: c.name}, Zone: c.cfg.Zone, Log: c.cfg.Logger, Level: watch.LevelOfRecords(c.cfg.Logger), Record: w.keep, At: func(endpoint string) (called, below string) {
+	w.endpoint = watch.New(watch.Watcher{Member: &watch.Member{Name: c.name}, Zone: c.cfg.Zone, Log: c.cfg.Logger, Level: watch.LevelOfRecords(c.cfg.Logger), Record: w.keep, Cluster: clusterwatch.Cluster(func(endpoint string) (called, below string) {
 		m, called := c.roster.At(endpoint)
 		return called, m.Below
-	}})
+	})})
 	return w
 }
 

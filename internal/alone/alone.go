@@ -40,7 +40,8 @@ type Cluster struct {
 
 // New returns the Cluster for a service. The audience hears what happens until Close.
 func New(service string, a Audience) *Cluster {
-	c := &Cluster{service: board.NewService(service), reporter: newReporter(a)}
+	s := board.NewService(service)
+	c := &Cluster{service: s, reporter: newReporter(s, a)}
 	c.service.Company().BeginAlone()
 	c.service.BeginWith(func(*board.Endpoint) facts.Advice { return board.Alone })
 	return c
@@ -51,13 +52,22 @@ func (c *Cluster) CoordService(string) joint.Service { return c.service }
 
 // Wake must be called with each call to the service.
 func (c *Cluster) Wake() {
-	if !c.awake.Load() && !c.awake.Swap(true) {
-		c.mu.Lock()
-		c.since = clock.Now()
-		c.reporter.wake()
-		c.mu.Unlock()
-		after(rand.N(tick), c.tick)
+	if !c.awake.Load() {
+		c.wake()
 	}
+}
+
+// wake begins a time with calls.
+func (c *Cluster) wake() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.awake.Swap(true) {
+		return
+	}
+	if c.since = clock.Now(); c.reporter != nil {
+		c.reporter.Next()
+	}
+	after(rand.N(tick), c.tick)
 }
 
 // after calls f after d, and notes how late that is: then this process is held up.
@@ -69,48 +79,62 @@ func after(d time.Duration, f func()) {
 	})
 }
 
-// tick does the work of one tick and plans the next one.
+// tick does the work of one tick and plans the next one, unless it was the last one until the next call.
 func (c *Cluster) tick() {
 	c.mu.Lock()
-	goesOn := c.step(clock.Now())
-	news := c.reporter.take()
-	c.mu.Unlock()
-	say(news)
+	goesOn := !c.closed && c.step(clock.Now())
+	if !goesOn {
+		c.rest()
+	}
+	c.unlock(c.reporter)
 	if goesOn {
 		after(tick, c.tick)
 	}
 }
 
-// step does the work of one tick. It returns false if it was the last one until the next call.
-func (c *Cluster) step(now time.Duration) bool {
-	if c.closed {
-		c.rest()
-		return false
+// unlock unlocks mu, and then says what has waited for that.
+func (c *Cluster) unlock(r *reporter) {
+	var unsaid []func()
+	if r != nil {
+		unsaid, r.unsaid = r.unsaid, nil
 	}
+	c.mu.Unlock()
+	for _, say := range unsaid {
+		say()
+	}
+}
+
+// step does the work of one tick, and reports whether there have been calls lately.
+func (c *Cluster) step(now time.Duration) bool {
 	c.service.Forget(now - keepIdle)
-	c.reporter.begin(c.service)
+	present, r := c.service.Endpoints(), c.reporter
+	if r != nil {
+		r.begin(present)
+	}
 	var called, wanted uint64
-	for _, e := range c.service.Endpoints() {
+	for _, e := range present {
 		s := e.SampleAt(now)
-		c.reporter.track(c.service, e, &s)
+		if r != nil {
+			r.track(e, &s)
+		}
 		called += s.Totals.Demand + s.Flow.Sent + s.Flow.Waiting
 		wanted += s.Totals.Demand
 	}
 	if wanted != c.wanted {
 		c.wanted, c.asked = wanted, now
 	}
-	for _, e := range c.service.Endpoints() {
-		publish(e, now, now-c.asked < quiet)
-	}
-	c.reporter.tell(now)
 	if called != c.called {
 		c.called, c.since = called, now
 	}
-	if now-c.since >= idleFor {
-		c.rest()
-		return false
+	for _, e := range present {
+		publish(e, now, now-c.asked < quiet)
 	}
-	return true
+	if r != nil {
+		for _, e := range r.endpoints {
+			r.Tell(now, e, e.Advice())
+		}
+	}
+	return now-c.since < idleFor
 }
 
 // publish has the advice say what the window of an endpoint does. It holds back nobody unless somebody calls.
@@ -130,16 +154,21 @@ func publish(e *board.Endpoint, now time.Duration, called bool) {
 // Close ends the ticks. It tells the audience how what it knows of has ended.
 func (c *Cluster) Close() {
 	c.mu.Lock()
-	c.reporter.end(clock.Now())
-	news := c.reporter.take()
-	c.reporter, c.closed = nil, true
-	c.mu.Unlock()
-	say(news)
+	r := c.reporter
+	defer c.unlock(r)
+	if c.reporter, c.closed = nil, true; r != nil {
+		r.end(clock.Now(), c.awake.Load())
+	}
 }
 
-// rest ends the ticks until the next call. What is told now will not hold any more when that comes.
+// rest ends the ticks until the next call, and the incidents. What is told now will not hold any more when that call comes. But the
+// log does not say that trouble is over, since the call may find it again.
 func (c *Cluster) rest() {
-	c.reporter.rest()
+	if r := c.reporter; r != nil {
+		for _, e := range r.endpoints {
+			r.End(e)
+		}
+	}
 	for _, e := range c.service.Endpoints() {
 		if e.Advice().Given().Phi < facts.PhiFull {
 			e.Publish(board.Alone)

@@ -26,126 +26,68 @@ var member = sync.OnceValue(func() *watch.Member { return &watch.Member{Name: wa
 // reporter tells the audience what happens. The Cluster's mu guards it. What it has to say waits until mu is free again,
 // since whoever hears it may call the service, or close the group.
 type reporter struct {
-	watcher   *watch.Watcher
+	*watch.Watcher
+	to        Audience
+	service   watch.Service
 	endpoints []*watch.Endpoint
-	resting   bool // nobody calls
 	unsaid    []func()
 }
 
 // newReporter returns nil if nobody listens.
-func newReporter(a Audience) *reporter {
-	if a.Log == nil && a.Incident == nil {
+func newReporter(s *board.Service, to Audience) *reporter {
+	if to.Log == nil && to.Incident == nil {
 		return nil
 	}
-	r := &reporter{resting: true}
-	w := watch.Watcher{Member: member(), Zone: a.Zone, Alone: true, Record: func(record *incident.Record) {
-		if a.Incident != nil {
-			r.unsaid = append(r.unsaid, func() { a.Incident(*record) })
-		}
-	}}
-	if a.Log != nil {
-		w.Log, w.Level = later{r, a.Log}, watch.LevelOfRecords(a.Log)
+	r := &reporter{to: to, service: watch.Service{Service: s}}
+	r.Watcher = watch.New(watch.Watcher{Member: member(), Zone: to.Zone, Record: r.record})
+	if to.Log != nil {
+		r.Log, r.Level = r, watch.LevelOfRecords(to.Log)
 	}
-	r.watcher = watch.New(w)
 	return r
 }
 
-// later is a Logger whose lines wait.
-type later struct {
-	r  *reporter
-	to watch.Logger
+// LogAttrs implements watch.Logger.
+func (r *reporter) LogAttrs(ctx context.Context, level slog.Level, msg string, attrs ...slog.Attr) {
+	r.unsaid = append(r.unsaid, func() { r.to.Log.LogAttrs(ctx, level, msg, attrs...) })
 }
 
-func (l later) LogAttrs(ctx context.Context, level slog.Level, msg string, attrs ...slog.Attr) {
-	l.r.unsaid = append(l.r.unsaid, func() { l.to.LogAttrs(ctx, level, msg, attrs...) })
-}
-
-// wake begins a time with calls.
-func (r *reporter) wake() {
-	if r != nil && r.resting {
-		r.resting = false
-		r.watcher.Next()
+func (r *reporter) record(x *incident.Record) {
+	if r.to.Incident != nil {
+		r.unsaid = append(r.unsaid, func() { r.to.Incident(*x) })
 	}
 }
 
-// rest ends the incidents of a time with calls. The log does not say that trouble is over, since the next call may find
-// it again.
-func (r *reporter) rest() {
-	if r == nil {
-		return
-	}
-	r.resting = true
-	for _, e := range r.endpoints {
-		r.watcher.End(e)
-	}
-}
-
-// begin begins a tick.
-func (r *reporter) begin(s *board.Service) {
-	if r == nil {
-		return
-	}
-	r.watcher.Next()
-	present := s.Endpoints()
+// begin begins a tick, in which the service has these endpoints.
+func (r *reporter) begin(present []*board.Endpoint) {
+	r.Next()
 	r.endpoints = slices.DeleteFunc(r.endpoints, func(e *watch.Endpoint) bool {
 		gone := !slices.Contains(present, e.Endpoint)
 		if gone {
-			r.watcher.Gone(e)
+			r.Gone(e)
 		}
 		return gone
 	})
 }
 
 // track takes in the counters of an endpoint.
-func (r *reporter) track(s *board.Service, e *board.Endpoint, sample *facts.Sample) {
-	if r == nil {
-		return
-	}
+func (r *reporter) track(e *board.Endpoint, sample *facts.Sample) {
 	i := slices.IndexFunc(r.endpoints, func(known *watch.Endpoint) bool { return known.Endpoint == e })
 	if i < 0 {
-		i = len(r.endpoints)
-		r.endpoints = append(r.endpoints, &watch.Endpoint{Endpoint: e, Service: s})
+		i, r.endpoints = len(r.endpoints), append(r.endpoints, &watch.Endpoint{Endpoint: e, Service: &r.service})
 	}
-	r.watcher.Track(r.endpoints[i], sample)
+	r.Track(r.endpoints[i], sample)
 }
 
-// tell logs what has changed by the end of a tick.
-func (r *reporter) tell(now time.Duration) {
-	if r == nil {
-		return
+// end ends what is told, because the group is closed. called says that there have been calls lately.
+func (r *reporter) end(now time.Duration, called bool) {
+	if called {
+		r.Next()
 	}
 	for _, e := range r.endpoints {
-		r.watcher.Tell(now, e, e.Advice().Given())
-	}
-}
-
-// end ends what is told, because the group is closed.
-func (r *reporter) end(now time.Duration) {
-	if r == nil {
-		return
-	}
-	if !r.resting {
-		r.watcher.Next()
-	}
-	for _, e := range r.endpoints {
-		if !r.resting {
+		if called {
 			sample := e.Glance(now)
-			r.watcher.Track(e, &sample)
+			r.Track(e, &sample)
 		}
-		r.watcher.Gone(e)
+		r.Gone(e)
 	}
-}
-
-// say says what has waited. The caller must not hold mu, and takes what is unsaid with take.
-func say(all []func()) {
-	for _, f := range all {
-		f()
-	}
-}
-
-func (r *reporter) take() (all []func()) {
-	if r != nil {
-		all, r.unsaid = r.unsaid, nil
-	}
-	return all
 }

@@ -91,7 +91,7 @@ func (t *Tracker) Began() time.Time {
 }
 
 // Skip begins the next interval at the given time, because nobody has looked since the last one. There must be no incident
-// under way.
+// under way, unless that is when the last one ended.
 func (t *Tracker) Skip(to time.Time) { t.at = to }
 
 // Tick ends an interval. If an incident is over by now, Tick returns its record, but for who made it

@@ -1,4 +1,4 @@
-package watch
+package watch_test
 
 import (
 	"log/slog"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/watch"
 )
 
 // TestAvoidedIsToldTwice checks that the log has a line when first attempts begin to avoid an endpoint and
@@ -14,7 +15,7 @@ import (
 // endpoints must not fill the log.
 func TestAvoidedIsToldTwice(t *testing.T) {
 	log := new(lines)
-	w := New(Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+	w := member(watch.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	e := endpoint("10.0.0.7:80")
 	began := clock.Now() - time.Hour
 	now := began
@@ -24,7 +25,7 @@ func TestAvoidedIsToldTwice(t *testing.T) {
 			Avoiding: &facts.Avoiding{AvoidedOn: facts.Evidence{Steward: "web-1", Failures: 3, Outcomes: 4, Reporters: 5}, AvoidedAt: began},
 		})
 		for range lasting / tick {
-			w.tellAvoided(now, e)
+			w.TellAvoided(now, e)
 			now += tick
 		}
 	}
@@ -47,7 +48,7 @@ func TestAvoidedIsToldTwice(t *testing.T) {
 	e.Join(nil).TellAvoided(func(now time.Duration) facts.Avoidance {
 		return facts.Avoidance{Share: .9, Fault: facts.FaultSlow, Source: facts.SourceLocal, Age: now - found}
 	})
-	in(0, aloneFor)
+	in(0, watch.AloneFor)
 	if log.count("\n") != 2 {
 		t.Errorf("told before the cluster could have found the same\n%s", log)
 	}
@@ -56,7 +57,7 @@ func TestAvoidedIsToldTwice(t *testing.T) {
 		t.Errorf("told\n%s", log)
 	}
 	for range 100 {
-		w.tellAvoided(now, &Endpoint{Endpoint: e.Endpoint, Service: e.Service})
+		w.TellAvoided(now, &watch.Endpoint{Endpoint: e.Endpoint, Service: e.Service})
 	}
 	if n := log.count("\n"); n < 10 || n > 50 {
 		t.Errorf("%d lines about a hundred endpoints", n)

@@ -35,7 +35,7 @@ func (w *Watcher) tellBecause(now time.Duration, e *Endpoint) {
 		if k.service == service && t.over(now) {
 			delete(w.because, k)
 			w.log(slog.LevelDebug, "a service no longer says that its calls to another one fail",
-				slog.String("service", service), slog.String("because", k.because), slog.Duration("after", t.lasted()))
+				slog.String("service", service), slog.String("because", k.because), t.after())
 		}
 	}
 }

@@ -1,17 +1,19 @@
-package watch
+package watch_test
 
 import (
 	"log/slog"
 	"testing"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/watch"
 )
 
 // TestWhoseCallFailed checks that the log names the service whose call failed once for all pods, also if nothing is
 // restricted, and says when that is over.
 func TestWhoseCallFailed(t *testing.T) {
 	log := new(lines)
-	w := New(Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
-	pods := []*Endpoint{endpoint("1"), endpoint("2"), endpoint("3")}
+	w := member(watch.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+	pods := []*watch.Endpoint{endpoint("1"), endpoint("2"), endpoint("3")}
 	now := time.Hour
 	run := func(lasting time.Duration, words ...string) {
 		for range lasting / tick {
@@ -19,7 +21,7 @@ func TestWhoseCallFailed(t *testing.T) {
 				for _, word := range words {
 					e.Named(now, word)
 				}
-				w.tellBecause(now, e)
+				w.TellBecause(now, e)
 			}
 			now += tick
 		}
@@ -35,7 +37,7 @@ func TestWhoseCallFailed(t *testing.T) {
 		t.Errorf("told\n%s", log)
 	}
 	run(time.Minute)
-	if log.count("\n") != 2 || log.count(`level=DEBUG msg="gossip: a service no longer says that its calls to another one fail" service=payments because="payments > ledger" after=`) != 1 || len(w.because) != 0 {
+	if log.count("\n") != 2 || log.count(`level=DEBUG msg="gossip: a service no longer says that its calls to another one fail" service=payments because="payments > ledger" after=`) != 1 || w.Blamed() != 0 {
 		t.Errorf("told\n%s", log)
 	}
 }

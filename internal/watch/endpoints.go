@@ -7,7 +7,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/incident"
-	"github.com/murmuration-go/murmuration/internal/joint"
 )
 
 const (
@@ -19,10 +18,6 @@ const (
 	// If the endpoint is overloaded, the process dims it a moment later, and then the log has that. In a cluster the others
 	// have their say, and the log has theirs.
 	ownFor = time.Second
-
-	// retriesFor is how long only retries must be restricted before the log says so. A moment without them hurts
-	// nobody, and one process by itself often has it where an endpoint is busy.
-	retriesFor = time.Second
 )
 
 // period is a time in which something is the case at an endpoint. The log has one line when it begins and one
@@ -32,6 +27,7 @@ type period struct {
 	last  time.Duration // when it was last the case
 	told  bool          // the log has the first line and not yet the second
 	dims  bool          // the log has a line that says that calls are held back, and not only retries
+	own   bool          // see Line.Own
 }
 
 // over reports whether a period that the log has told of ends now, because it was last the case long enough ago.
@@ -43,7 +39,24 @@ func (s *period) over(now time.Duration) bool {
 	return true
 }
 
-func (s *period) lasted() time.Duration { return (s.last - s.since).Round(time.Millisecond) }
+// after returns a log attribute that says how long it has lasted.
+func (s *period) after() slog.Attr {
+	return slog.Duration("after", (s.last - s.since).Round(time.Millisecond))
+}
+
+// Line is what the log would say of the calls to an endpoint at the moment.
+type Line struct {
+	What   string // empty if nothing is the matter; Level and Attrs are then for the line that says that it is over
+	Level  slog.Level
+	Attrs  []slog.Attr
+	Alarm  bool // it is a warning, unless the log has had one about the service
+	Dims   bool // calls are held back, and not only retries
+	Own    bool // this process alone has decided that
+	Unsure bool // nobody knows whether what others have decided is over
+}
+
+// HoldsBack is what the log says of a process whose own window has no room for some calls.
+const HoldsBack = "this process lets only part of the calls to an endpoint through"
 
 // Tell logs what has begun at an endpoint and what is over. a is what the cluster advises, or this process by itself.
 func (w *Watcher) Tell(now time.Duration, e *Endpoint, a *facts.Advice) {
@@ -53,129 +66,54 @@ func (w *Watcher) Tell(now time.Duration, e *Endpoint, a *facts.Advice) {
 	w.hear(now, e)
 	w.tellTrouble(now, e, a)
 	w.tellUnanswered(now, e)
-	w.tellItself(now, e)
 	w.tellAvoided(now, e)
 	w.tellBecause(now, e)
 }
 
-// who says who decides. A member of a cluster that hears nobody else decides for itself, too.
-func (w *Watcher) who(by facts.Source) string {
-	if w.Alone || by == facts.SourceLocal {
-		return "this process"
+// tellTrouble logs when calls to an endpoint begin to be held back, and when that is over.
+func (w *Watcher) tellTrouble(now time.Duration, e *Endpoint, a *facts.Advice) {
+	l, aside := Line{Level: slog.LevelDebug, Dims: a.Phi < facts.PhiFull}, Line{}
+	if surge := e.Window(now).Surge; surge > 0 {
+		l.What = "this process holds back calls to an endpoint, because it suddenly wants to make several times as many as usual"
+		l.Attrs, l.Alarm = []slog.Attr{slog.Float64("keeps_to", surge)}, true
 	}
-	return "the cluster"
+	switch {
+	case w.Cluster != nil:
+		l, aside = w.Cluster.Lines(now, e.Endpoint, a, l, e.past != nil && e.past.trouble.told)
+	case l.What != "":
+	case l.Dims:
+		l.What, l.Attrs = HoldsBack, Restriction(a)
+	case e.Breaker() != "closed" && w.at.Sub(e.ails().incidents.Began()) >= ownFor:
+		v := opened(e, e.past.incidents.Began())
+		l.What, l.Attrs = "this process's own breaker lets only probes through to an endpoint", counted(&v)
+	}
+	if l.What != "" {
+		l.Attrs = append(l.Attrs, becauseOf(now, e)...)
+	}
+	if l.What != "" || aside.What != "" || e.past != nil {
+		w.say(now, e, &e.ails().trouble, &l)
+		w.say(now, e, &e.past.aside, &aside)
+	}
 }
 
-// tellTrouble logs when calls to an endpoint begin to be held back, or to fail for this member
-// only, and when that is over.
-func (w *Watcher) tellTrouble(now time.Duration, e *Endpoint, a *facts.Advice) {
-	t, what := &e.trouble, w.restricts(now, a)
-	because, surge, level := restriction(a), e.Window(now).Surge, slog.LevelDebug
-	itself := what == "" && e.Advice().Shadow == nil && w.holdsBack(now, e)
-	switch {
-	case surge > 0:
-		what = "this process holds back calls to an endpoint, because it suddenly wants to make several times as many as usual"
-		because, level = []slog.Attr{slog.Float64("keeps_to", surge)}, slog.LevelWarn
-	case what != "" && !t.told && a.Phi == facts.PhiFull && e.Avoided(now).Share > 0:
-		what = "" // the log says that it is avoided; the few attempts that it still gets say little about retries
-	case itself:
-		what, because = itselfHoldsBack, seenBy(now, e)
-	case what != "":
-	case e.OwnPathBroken():
-		what = "calls to an endpoint fail for this member but succeed for others; look for the cause at this member or on its way there"
-		level = slog.LevelWarn
-	case w.Alone && e.Breaker() != "closed" && w.at.Sub(e.incidents.Began()) >= ownFor:
-		what = "this process's own breaker lets only probes through to an endpoint"
-		v := opened(e, e.incidents.Began())
-		because = counted(&v)
-	}
-	goesOn := t.told && now-t.last < Abandoned
-	switch {
-	case what == "" && !e.itself && !a.Coordinated(): // too few verdicts to know, as when nobody calls the endpoint any more
-	case what == "" && t.over(now):
-		more := []slog.Attr{slog.Duration("after", t.lasted())}
-		if e.Advice().Shadow != nil {
-			more, level = append(more, slog.Bool("followed_here", false)), slog.LevelInfo
+// say logs a line if it begins a period or makes it worse, and logs when the period is over.
+func (w *Watcher) say(now time.Duration, e *Endpoint, t *period, l *Line) {
+	switch goesOn := t.told && now-t.last < Abandoned; {
+	case l.What == "":
+		if (t.own || !l.Unsure) && t.over(now) {
+			w.log(l.Level, "the trouble with calls to an endpoint is over", append(e.attrs(t.after()), l.Attrs...)...)
 		}
-		w.log(level, "the trouble with calls to an endpoint is over", e.attrs(more...)...)
-	case what != "" && goesOn && (t.dims || a.Phi == facts.PhiFull || !w.troubles.Allow()):
+	case goesOn && (t.dims || !l.Dims || !w.troubles.Allow()):
 		t.last = now
-	case what != "" && (goesOn || w.troubles.Allow()): // it begins, or retries were restricted and now calls are
+	case goesOn || w.troubles.Allow(): // it begins, or retries were restricted and now calls are
 		if !goesOn {
 			t.since = now
 		}
-		t.told, t.last, t.dims = true, now, itself || a.Phi < facts.PhiFull
-		e.itself = w.Alone || itself || a.InForce() && a.Source == facts.SourceLocal
-		if a := e.Advice(); a.Shadow != nil || a.Override != nil {
-			because = append(because, slog.Bool("followed_here", false)) // this process is in shadow mode, or an operator decides
+		t.told, t.last, t.dims, t.own = true, now, l.Dims, l.Own
+		if l.Alarm && e.Service.warns(w.at) {
+			l.Level = slog.LevelWarn
 		}
-		if e.Advice().Shadow != nil { // nothing else tells what the cluster would do
-			level = slog.LevelWarn
-		}
-		if level == slog.LevelWarn && e.Advice().Shadow == nil {
-			level = w.once(e)
-		}
-		w.log(level, what, e.attrs(append(because, becauseOf(now, e)...)...)...)
-	}
-}
-
-// once returns the level of a warning about an endpoint. There is one for all endpoints of a service, and none while the log
-// tells what is wrong with the service, or soon after that.
-func (w *Watcher) once(e *Endpoint) slog.Level {
-	s := w.logOf(e.Service)
-	if s.run > 0 && s.said > 0 || w.at.Sub(s.ended) < soon || w.at.Sub(s.warned) < soon {
-		return slog.LevelDebug
-	}
-	s.warned = w.at
-	return slog.LevelWarn
-}
-
-// itselfHoldsBack is what the log says of a member whose own window has no room for some calls.
-const itselfHoldsBack = "this process lets only part of the calls to an endpoint through"
-
-// someLack is the share of first attempts that find room below which the log says so. That a few of them do not is no trouble.
-const someLack = .9
-
-// holdsBack reports whether the window of this member of a cluster has no room for some calls. Without a cluster the advice
-// says so.
-func (w *Watcher) holdsBack(now time.Duration, e *Endpoint) bool {
-	return !w.Alone && !e.Advice().Ordered() && e.Window(now).Through < someLack
-}
-
-// seenBy returns log attributes that say how many calls find room in the window, and what this process has seen.
-func seenBy(now time.Duration, e *Endpoint) []slog.Attr {
-	v := e.Own()
-	return append([]slog.Attr{slog.Float64("phi", e.Window(now).Through)}, grounds(&v)...)
-}
-
-// restricts says how the advice restricts calls, or "" if it does not.
-func (w *Watcher) restricts(now time.Duration, a *facts.Advice) string {
-	switch {
-	case a.Phi < facts.PhiFull:
-		return w.who(a.Source) + " lets only part of the calls to an endpoint through"
-	case a.Begun != nil && now-a.Begun.At < retriesFor:
-	case a.Mode == joint.RetryRatio: // by verdicts of earlier releases
-		return w.who(a.Source) + " limits retries to an endpoint to a share of its first attempts"
-	case a.Mode != joint.RetryAll:
-		return w.who(a.Source) + " allows no retries to an endpoint"
-	}
-	return ""
-}
-
-// tellItself logs when this process, in shadow mode, begins to restrict calls by itself, and when that is over.
-func (w *Watcher) tellItself(now time.Duration, e *Endpoint) {
-	t, what := &e.alone, ""
-	if e.Advice().Shadow != nil && w.holdsBack(now, e) {
-		what = itselfHoldsBack
-	}
-	switch {
-	case what == "" && t.over(now):
-		w.log(slog.LevelDebug, "the trouble with calls to an endpoint is over", e.attrs(slog.Duration("after", t.lasted()))...)
-	case what != "" && t.told:
-		t.last = now
-	case what != "" && w.troubles.Allow():
-		*t = period{told: true, since: now, last: now}
-		w.log(slog.LevelDebug, what, e.attrs(seenBy(now, e)...)...)
+		w.log(l.Level, l.What, e.attrs(l.Attrs...)...)
 	}
 }
 
@@ -184,8 +122,8 @@ func (e *Endpoint) attrs(more ...slog.Attr) []slog.Attr {
 	return slices.Concat([]slog.Attr{slog.String("service", e.Service.Name()), slog.String("endpoint", e.Name())}, more)
 }
 
-// restriction returns log attributes that say what the advice in force does and what it is based on.
-func restriction(a *facts.Advice) []slog.Attr {
+// Restriction returns log attributes that say what the advice in force does and what it is based on.
+func Restriction(a *facts.Advice) []slog.Attr {
 	if !a.InForce() {
 		return nil
 	}
@@ -193,22 +131,25 @@ func restriction(a *facts.Advice) []slog.Attr {
 	if a.Begun != nil && a.Begun.Evidence.Outcomes > 0 {
 		why = &a.Begun.Evidence
 	}
-	return append([]slog.Attr{slog.Float64("phi", a.Phi.Float()), slog.String("retries", a.Mode.String())}, grounds(why)...)
+	return append([]slog.Attr{slog.Float64("phi", a.Phi.Float()), slog.String("retries", a.Mode.String())}, Grounds(why)...)
 }
 
 // tellAvoided logs when first attempts begin to avoid an endpoint, and when that is over.
 func (w *Watcher) tellAvoided(now time.Duration, e *Endpoint) {
-	t, a := &e.avoided, e.Avoided(now)
-	switch {
+	a := e.Avoided(now)
+	if a.Share == 0 && e.past == nil {
+		return
+	}
+	switch t := &e.ails().avoided; {
 	case a.Share == 0 && t.over(now):
-		w.log(slog.LevelDebug, "first attempts no longer avoid an endpoint", e.attrs(slog.Duration("after", t.lasted()))...)
+		w.log(slog.LevelDebug, "first attempts no longer avoid an endpoint", e.attrs(t.after())...)
 	case a.Share > 0 && t.told:
 		t.last = now
 	case a.Share > 0 && tellable(&a) && w.avoided.Allow():
 		*t = period{told: true, since: now - a.Age, last: now}
 		attrs := []slog.Attr{slog.String("fault", a.Fault.String()), slog.String("decided_by", a.Source.String())}
 		if a.Source == facts.SourceCluster && a.Evidence.Outcomes > 0 { // of a pod that hangs there may be none
-			attrs = append(attrs, grounds(&a.Evidence)...)
+			attrs = append(attrs, Grounds(&a.Evidence)...)
 		}
 		w.log(slog.LevelDebug, "first attempts avoid an endpoint, because others that are as near do much better", e.attrs(attrs...)...)
 	}
@@ -217,8 +158,8 @@ func (w *Watcher) tellAvoided(now time.Duration, e *Endpoint) {
 // tellable reports whether the cluster avoids an endpoint, or this process has done so alone for long enough.
 func tellable(a *facts.Avoidance) bool { return a.Source != facts.SourceLocal || a.Age >= aloneFor }
 
-// grounds returns log attributes that say what a decision of the cluster is based on.
-func grounds(e *facts.Evidence) []slog.Attr {
+// Grounds returns log attributes that say what a decision is based on.
+func Grounds(e *facts.Evidence) []slog.Attr {
 	all := counted(e)
 	if e.Latency > 0 && e.Baseline > 0 { // 0 means that nothing has succeeded, or that the usual latency is not known yet
 		all = append(all, slog.Duration("latency", e.Latency), slog.Duration("usually", e.Baseline))
@@ -244,8 +185,8 @@ func counted(e *facts.Evidence) (all []slog.Attr) {
 // has told of trouble there and not yet of its end. Often that is a bad pod which was replaced.
 func (w *Watcher) Gone(e *Endpoint) {
 	w.End(e)
-	if e.trouble.told || e.alone.told || e.avoided.told {
+	if p := e.past; p != nil && (p.trouble.told || p.aside.told || p.avoided.told) {
 		w.log(slog.LevelDebug, "this process does not use an endpoint any more with which there was trouble", e.attrs()...)
+		p.trouble, p.aside, p.avoided = period{}, period{}, period{}
 	}
-	e.trouble, e.alone, e.avoided = period{}, period{}, period{}
 }

@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"fmt"
 	"log/slog"
 	"slices"
 	"time"
@@ -12,59 +13,40 @@ import (
 
 // Track takes in what has become of an endpoint since the last tick.
 func (w *Watcher) Track(e *Endpoint, sample *facts.Sample) {
-	was := e.Totals
+	now, was := clock.Now(), e.Totals
 	e.Totals = sample.Totals
-	e.unanswered.count(clock.Now(), &was, &sample.Totals)
-	a := e.Advice()
+	e.countUnanswered(now, &was)
 	seen := incident.Seen{
-		Advice: w.inForce(a, e), Shadow: a.Shadow != nil, Itself: w.holdsBack(clock.Now(), e), Breaker: e.Breaker(),
+		Advice: e.Advice(), Breaker: e.Breaker(), Avoided: e.Avoided(now),
 		Counters: incident.Counters{Totals: sample.Totals, Tally: e.Tally(), Denied: sample.Flow.Denied},
-		Avoided:  avoided(e),
 	}
-	if e.incidents == nil && seen.Quiet() {
+	if w.Cluster != nil {
+		seen = w.Cluster.See(now, e.Endpoint, seen)
+	}
+	if !tellable(&seen.Avoided) { // what this process alone has found counts once the log may tell it
+		seen.Avoided = facts.Avoidance{}
+	}
+	if (e.past == nil || e.past.incidents == nil) && seen.Quiet() {
 		return
 	}
+	p := e.ails()
 	b, _ := e.Service.Budget()
 	seen.Borrowed = b.Borrowed
-	switch {
-	case e.incidents == nil: // all other counters were zero, because the endpoint was quiet
-		e.incidents = incident.New(w.before, incident.Counters{Totals: was, Borrowed: b.Borrowed})
-	case e.left:
-		e.incidents.Skip(w.before)
+	if p.incidents == nil { // all other counters were zero, because the endpoint was quiet
+		p.incidents = incident.New(w.before, incident.Counters{Totals: was, Borrowed: b.Borrowed})
 	}
-	e.left = false
-	if e.incidents.Began().IsZero() {
-		e.named, _ = e.BecauseSince(nil)
+	p.incidents.Skip(w.before) // the time since End, if any
+	if p.incidents.Began().IsZero() {
+		p.named, _ = e.BecauseSince(nil)
 	}
-	w.over(e, e.incidents.Tick(w.at, &seen))
-}
-
-// inForce returns what the cluster advises, or what the window of this process does if the cluster restricts nothing.
-func (w *Watcher) inForce(a *facts.Advice, e *Endpoint) *facts.Advice {
-	now := clock.Now()
-	if a.Shadow != nil || a.InForce() || !w.holdsBack(now, e) {
-		return a.Given()
-	}
-	own := *a
-	own.Phi, own.Source, own.Evidence, own.AsOf = facts.PhiOf(e.Window(now).Through), facts.SourceLocal, e.Own(), now
-	return &own
-}
-
-// avoided returns whether, and why, first attempts avoid an endpoint, or would if this process were not in shadow mode. What
-// this process alone has found counts once the log may tell it.
-func avoided(e *Endpoint) facts.Avoidance {
-	now := clock.Now()
-	a := facts.Both(e.Advice().Given().Avoided(now), e.Avoided(now))
-	if !tellable(&a) {
-		return facts.Avoidance{}
-	}
-	return a
+	w.over(e, p.incidents.Tick(w.at, &seen))
 }
 
 // End ends the incident of an endpoint that nobody watches from now on, until the next Track.
 func (w *Watcher) End(e *Endpoint) {
-	w.over(e, e.incidents.Close())
-	e.left = true
+	if e.past != nil {
+		w.over(e, e.past.incidents.Close())
+	}
 }
 
 // over completes the record of an incident, and passes it to everybody who wants to know. r may be nil.
@@ -72,15 +54,15 @@ func (w *Watcher) over(e *Endpoint, r *incident.Record) {
 	if r == nil {
 		return
 	}
-	w.Member.sign(r)
-	r.Zone, r.Alone, r.Service, r.Endpoint = w.Zone, w.Alone, e.Service.Name(), e.Name()
+	r.Member, r.ID = w.Member.Name, fmt.Sprint(w.Member.Name, "/", w.Member.records.Add(1))
+	r.Zone, r.Alone, r.Service, r.Endpoint = w.Zone, w.Cluster == nil, e.Service.Name(), e.Name()
 	if r.Evidence == (facts.Evidence{}) {
 		r.Evidence = opened(e, r.Began)
 	}
 	if r.Evidence == (facts.Evidence{}) && r.Avoided > 0 {
 		r.Evidence.State = "closed" // otherwise older releases would say that the own breaker had opened
 	}
-	_, r.Because = e.BecauseSince(e.named)
+	_, r.Because = e.BecauseSince(e.past.named)
 	if w.Log != nil {
 		level := w.Level
 		if r.Shadow { // somebody waits for them

@@ -1,4 +1,4 @@
-package watch
+package watch_test
 
 import (
 	"testing"
@@ -9,6 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/incident"
 	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/watch"
 )
 
 // own is what an endpoint's breaker says.
@@ -22,9 +23,9 @@ func (o *own) State() string { return o.state }
 func TestAvoidedIsRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var records []*incident.Record
-		w := New(Watcher{Member: &Member{Name: "m"}, Record: func(r *incident.Record) { records = append(records, r) }})
+		w := member(watch.Watcher{Member: &watch.Member{Name: "m"}, Record: func(r *incident.Record) { records = append(records, r) }})
 		e := endpoint("10.0.0.7:80")
-		watch := func(lasts time.Duration, a facts.Advice) {
+		run := func(lasts time.Duration, a facts.Advice) {
 			a.Phi = facts.PhiFull
 			e.Publish(a)
 			for range lasts / tick {
@@ -36,10 +37,10 @@ func TestAvoidedIsRecorded(t *testing.T) {
 		}
 		found := facts.Evidence{Steward: "web-1", Failures: 3, Outcomes: 4, Reporters: 5}
 		avoided := facts.Advice{Avoid: facts.PhiOf(.99), Fault: facts.FaultHangs, Avoiding: &facts.Avoiding{AvoidedOn: found, AvoidedAt: clock.Now()}}
-		watch(20*time.Second, avoided)
+		run(20*time.Second, avoided)
 		avoided.Mode, avoided.Source, avoided.Evidence = joint.RetryRatio, facts.SourceCluster, facts.Evidence{Steward: "web-2", Outcomes: 1}
-		watch(10*time.Second, avoided)
-		watch(time.Minute, facts.Advice{})
+		run(10*time.Second, avoided)
+		run(time.Minute, facts.Advice{})
 		if len(records) != 1 {
 			t.Fatalf("%d records", len(records))
 		}
@@ -52,16 +53,16 @@ func TestAvoidedIsRecorded(t *testing.T) {
 		own.TellAvoided(func(now time.Duration) facts.Avoidance {
 			return facts.Avoidance{Share: .9, Fault: facts.FaultFails, Source: facts.SourceLocal, Age: now - since}
 		})
-		watch(aloneFor-tick, facts.Advice{})
+		run(watch.AloneFor-tick, facts.Advice{})
 		own.TellAvoided(func(time.Duration) facts.Avoidance { return facts.Avoidance{} })
-		watch(time.Minute, facts.Advice{})
+		run(time.Minute, facts.Advice{})
 		if len(records) != 1 {
 			t.Errorf("a record of what the log does not tell: %+v", *records[1])
 		}
 		own.TellAvoided(func(time.Duration) facts.Avoidance {
 			return facts.Avoidance{Share: .9, Fault: facts.FaultFails, Source: facts.SourceLocal, Age: time.Minute}
 		})
-		watch(5*time.Second, facts.Advice{})
+		run(5*time.Second, facts.Advice{})
 		w.End(e)
 		if r := records[len(records)-1]; len(records) != 2 || r.Avoided != 5*time.Second || r.FoundBy != facts.SourceLocal || !r.Decided.IsZero() || r.Evidence.State == "" {
 			t.Errorf("recorded: %+v", *r)
@@ -73,10 +74,10 @@ func TestAvoidedIsRecorded(t *testing.T) {
 func TestNobodyWatches(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var records []*incident.Record
-		w := New(Watcher{Member: &Member{Name: "m"}, Alone: true, Record: func(r *incident.Record) { records = append(records, r) }})
+		w := watch.New(watch.Watcher{Member: &watch.Member{Name: "m"}, Record: func(r *incident.Record) { records = append(records, r) }})
 		e, b := endpoint("eu"), &own{"open"}
 		e.Join(b)
-		watch := func(lasts time.Duration) {
+		run := func(lasts time.Duration) {
 			for range lasts / tick {
 				time.Sleep(tick)
 				w.Next()
@@ -84,14 +85,14 @@ func TestNobodyWatches(t *testing.T) {
 				w.Track(e, &facts.Sample{Totals: e.Sample().Totals})
 			}
 		}
-		watch(5 * time.Second)
+		run(5 * time.Second)
 		w.End(e)
 		time.Sleep(time.Hour)
 		again := time.Now()
 		w.Next()
-		watch(5 * time.Second)
+		run(5 * time.Second)
 		b.state = "closed"
-		watch(time.Minute)
+		run(time.Minute)
 		if len(records) != 2 || !records[0].Cut || records[1].Cut || !records[1].Began.Equal(again) || records[1].BreakerOpen != 5*time.Second || records[1].ID != "m/2" || !records[1].Alone {
 			for _, r := range records {
 				t.Errorf("%+v", *r)

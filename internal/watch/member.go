@@ -1,20 +1,12 @@
 package watch
 
 import (
-	"crypto/rand"
-	"encoding/hex"
+	"cmp"
+	"fmt"
+	"math/rand/v2"
 	"os"
-	"strconv"
 	"strings"
 	"sync/atomic"
-
-	"github.com/murmuration-go/murmuration/internal/incident"
-)
-
-const (
-	perHostName = 64                             // the most bytes of the host's name that go into a member's name
-	nameChars   = "abcdefghijklmnopqrstuvwxyz" + // characters of the host's name that are kept in a member's name
-		"ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._"
 )
 
 // Member is whose records they are.
@@ -23,25 +15,15 @@ type Member struct {
 	records atomic.Uint64 // how many there have been
 }
 
-// sign gives a record its name.
-func (m *Member) sign(r *incident.Record) {
-	r.Member, r.ID = m.Name, m.Name+"/"+strconv.FormatUint(m.records.Add(1), 10)
-}
-
-// NewName returns the host's name with a random suffix. The name is unique to this start, so that a restarted process is
-// a new member and not in conflict with the old one.
+// NewName returns up to 64 bytes of the host's name, with a random suffix. The name is unique to this start, so that a restarted
+// process is a new member and not in conflict with the old one.
 func NewName() string {
-	host, err := os.Hostname()
-	if err != nil || host == "" {
-		host = "member"
-	}
+	host, _ := os.Hostname() // which is empty after an error
 	host = strings.Map(func(r rune) rune {
-		if strings.ContainsRune(nameChars, r) {
+		if strings.ContainsRune("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._", r) {
 			return r
 		}
 		return '-'
 	}, host)
-	b := make([]byte, 8)
-	rand.Read(b)
-	return host[:min(len(host), perHostName)] + "-" + hex.EncodeToString(b)
+	return fmt.Sprintf("%.64s-%016x", cmp.Or(host, "member"), rand.Uint64())
 }

@@ -17,17 +17,21 @@ type podChanges struct {
 	first, last         time.Time // when the first pod came, and when the last one came or went
 }
 
-// hear takes in whether an endpoint is in use.
-func (m *podChanges) hear(at time.Time, e *Endpoint) {
+// hearUse takes in whether an endpoint is in use.
+func (s *Service) hearUse(at time.Time, e *Endpoint) {
 	n, used := &e.outcomes, e.InUse()
 	if used == (n.known && !n.left) {
 		return
 	}
 	n.left = !used
-	switch pod := origin.Entry(e.Service.Name(), e.Name()) != e.Name(); {
-	case !pod || !used && !n.known:
+	if pod := origin.Entry(s.Name(), e.Name()) != e.Name(); !pod || !used && !n.known {
 		return
-	case used:
+	}
+	if s.changes == nil {
+		s.changes = new(podChanges)
+	}
+	m := s.changes
+	if used {
 		m.present++
 		if m.first.IsZero() {
 			m.first = at
@@ -36,7 +40,7 @@ func (m *podChanges) hear(at time.Time, e *Endpoint) {
 			return
 		}
 		m.came++
-	default:
+	} else {
 		m.present, m.went = m.present-1, m.went+1
 	}
 	m.last = at
@@ -44,7 +48,7 @@ func (m *podChanges) hear(at time.Time, e *Endpoint) {
 
 // tell logs once that pods have come or gone.
 func (m *podChanges) tell(w *Watcher, service string) {
-	if m.came+m.went == 0 || w.at.Sub(m.last) < settled {
+	if m == nil || m.came+m.went == 0 || w.at.Sub(m.last) < settled {
 		return
 	}
 	if m.present == 0 && m.came == 0 { // this process does not call the service any more

@@ -40,7 +40,7 @@ func (t *trouble) excuses(said *trouble) bool {
 }
 
 // what says what is wrong, and where.
-func (s *serviceLog) what() trouble {
+func (s *Service) what() trouble {
 	t := s.fault()
 	switch {
 	case t.below || s.bad == 0:
@@ -53,7 +53,7 @@ func (s *serviceLog) what() trouble {
 	return t
 }
 
-func (s *serviceLog) fault() trouble {
+func (s *Service) fault() trouble {
 	c := &s.recent
 	hangs := c.ok < c.silent || s.bad > 0 && s.out >= s.bad // the answers may be those of pods that are well
 	switch failures := c.silent + c.failed; {
@@ -62,13 +62,13 @@ func (s *serviceLog) fault() trouble {
 	case s.because != nil && 4*c.below >= failures: // who waits for the same gets no answer
 		return trouble{verb: "fails", below: true, because: s.because}
 	case 2*c.below > failures:
-		return trouble{verb: "fails", below: true, because: s.told}
-	case 2*c.silent >= failures && c.silent > 0 && (hangs || s.told != nil):
+		return trouble{verb: "fails", below: true, because: s.below}
+	case 2*c.silent >= failures && c.silent > 0 && (hangs || s.below != nil):
 		fault := facts.FaultHangs
 		if !hangs {
 			fault = facts.FaultSlow
 		}
-		return trouble{verb: Does(fault), below: s.told != nil, because: s.told}
+		return trouble{verb: Does(fault), below: s.below != nil, because: s.below}
 	case c.failed > c.silent:
 		return trouble{verb: "fails"}
 	case s.avoided:
@@ -83,7 +83,7 @@ func Does(f facts.Fault) string {
 }
 
 // sentence says what is wrong with a service, since when, and what that costs.
-func (s *serviceLog) sentence(w *Watcher, c *counts) string {
+func (s *Service) sentence(w *Watcher, c *counts) string {
 	t, where, pod := &s.trouble, "", ""
 	switch {
 	case t.below || s.pods < 2:
@@ -101,7 +101,7 @@ func (s *serviceLog) sentence(w *Watcher, c *counts) string {
 			pod = w.pod(s.worst.Name())
 		}
 	}
-	return s.service.Name() + " " + t.verb + where + " since " + s.began.Format(timeOfDay) + Why(t.below, t.because, pod) + ". " + lostCalls(c)
+	return s.Name() + " " + t.verb + where + " since " + s.began.Format(timeOfDay) + Why(t.below, t.because, pod) + ". " + lostCalls(c)
 }
 
 // Why ends what is said of a service in trouble: a service below may be to blame, which often has a name, or a single pod.
@@ -120,21 +120,13 @@ func Why(below bool, names []string, pod string) string {
 // pod returns what people call a pod, with its address.
 func (w *Watcher) pod(address string) string {
 	name := origin.Called(address)
-	if name == "" && w.At != nil {
-		name, _ = w.At(address)
+	if name == "" && w.Cluster != nil {
+		name, _ = w.Cluster.At(address)
 	}
 	if name == "" {
 		return address
 	}
 	return name + " (" + address + ")"
-}
-
-// below returns for which service the calls of the process at an address fail, if it says so.
-func (w *Watcher) below(address string) (word string) {
-	if w.At != nil {
-		_, word = w.At(address)
-	}
-	return word
 }
 
 // lostCalls says what became of calls.

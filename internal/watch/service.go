@@ -44,11 +44,6 @@ func (c *counts) add(d counts) {
 	*c = counts{c.ok + d.ok, c.silent + d.silent, c.failed + d.failed, c.unsent + d.unsent, c.below + d.below, c.again + d.again, c.passed + d.passed, c.queued + d.queued}
 }
 
-// since returns what has come since an earlier reading.
-func (c *counts) since(was counts) counts {
-	return counts{c.ok - was.ok, c.silent - was.silent, c.failed - was.failed, c.unsent - min(was.unsent, c.unsent), c.below - was.below, c.again - was.again, 0, 0}
-}
-
 // unsuccessful returns how many attempts have failed or were refused.
 func (c *counts) unsuccessful() uint64 { return c.silent + c.failed + c.unsent }
 
@@ -63,46 +58,49 @@ func (c *counts) refused() uint64 { return c.unsent - min(c.passed+c.queued, c.u
 // many reports whether n of the attempts or calls that did not succeed are so many that somebody should look.
 func (c *counts) many(n uint64) bool { return n > 0 && float64(n) >= someLost*float64(c.ok+n) }
 
-// outcomes is how the attempts at an endpoint end.
-type outcomes struct {
-	known, left bool
-	out         bool      // attempts have failed, and none has succeeded since
-	well        uint64    // attempts that have succeeded since the last one that did not
-	at          time.Time // when this was last read
-	was         counts
-	ring        [lately]struct{ ok, unsuccessful uint32 } // attempts in each of the last ticks
+// Service is a service that the process uses, with what a Watcher remembers of it. Its endpoints share it.
+type Service struct {
+	*board.Service
+	changes  *podChanges   // nil unless it has pods
+	repeats  board.Repeats // as of this tick
+	answered time.Duration // when an attempt at any endpoint last succeeded
+
+	ok        uint64 // attempts that have succeeded in this tick
+	all, pods int    // endpoints in use, and those that were called lately
+
+	listed, heard              bool // in Watcher.services, and in this tick
+	whole                      bool // the last trouble was not only that of a few pods
+	saidUnanswered, saidMisfit bool // the log says each thing about the AttemptTimeout once
+
+	*ailment // nil while all is well
 }
 
-// serviceLog is what the log tells of a service.
-type serviceLog struct {
-	service *board.Service
-	changes podChanges
-	hints   hints
-
-	is, was   board.Repeats // of the service, in this tick and in the last one
-	heard     bool          // in this tick
-	avoided   bool          // first attempts avoid some of the bad pods
-	awaited   bool          // the log has said that calls succeed again, but that some pods are still out
-	whole     bool          // it was not only the trouble of a few pods
-	tick      counts
-	all       int               // endpoints in use
-	pods, bad int               // those that were called lately, and the bad ones among them
-	out       int               // those in use that have not answered since they failed
-	hurt      int               // those at which many calls fail, such as all those of one route
-	worst     *Endpoint         // one of the bad pods
-	names     map[string]uint64 // how many failed answers have named which services lately
-	because   []string          // those that most of them name
-	belows    map[string]uint64 // how many of the hurt pods say for which services their own calls fail
-	told      []string          // those that most of them name
-	at        int               // of the rings of its endpoints
-	ended     time.Time         // of the trouble before, if the log had told of it
-	warned    time.Time         // when the log last had a warning about one of its endpoints
-
-	run      int // ticks since the trouble began; 0 while there is none
-	*episode     // nil until there has been trouble, so read it only if run is not 0
+// ailment is what a Watcher knows of a service while something goes wrong there, and for a while after that.
+type ailment struct {
+	census
+	because []string  // the services that most failed answers name
+	below   []string  // those that most of the hurt pods name
+	awaited bool      // the log has said that calls succeed again, but that some pods are still out
+	ended   time.Time // of the trouble before, if the log had told of it
+	warned  time.Time // when the log last had a warning about one of its endpoints
+	run     int       // ticks since the trouble began; 0 while there is none
+	episode
 }
 
-// episode is a time in which something is wrong with a service. Most services never have one.
+// census is what has gone wrong at the endpoints of a service in one tick.
+type census struct {
+	tick    counts
+	again   uint64            // retries, where the calls are not those of a group
+	bad     int               // pods
+	out     int               // those in use that have not answered since they failed
+	hurt    int               // those at which many calls fail, such as all those of one route
+	avoided bool              // first attempts avoid some of the bad pods
+	worst   *Endpoint         // one of the bad pods
+	names   map[string]uint64 // how many failed answers have named which services lately
+	belows  map[string]uint64 // how many of the hurt pods say for which services their own calls fail
+}
+
+// episode is a time in which something is wrong with a service.
 type episode struct {
 	trouble     trouble
 	healed      int // ticks at its end in which all was well
@@ -113,93 +111,29 @@ type episode struct {
 	cost        counts // from began to last
 }
 
-// logOf returns what the log tells of a service.
-func (w *Watcher) logOf(service *board.Service) *serviceLog {
-	s := w.services[service]
-	if s == nil {
-		s = &serviceLog{service: service}
-		s.was = service.Repeats()
-		if w.services == nil {
-			w.services = map[*board.Service]*serviceLog{}
-		}
-		w.services[service] = s
+// ails returns the ailment of the service, which has one at least until the next tick.
+func (s *Service) ails() *ailment {
+	if s.ailment == nil {
+		s.ailment = &ailment{census: census{names: map[string]uint64{}, belows: map[string]uint64{}}}
 	}
-	return s
+	return s.ailment
 }
 
-// hear takes in how attempts at an endpoint have ended in this tick.
-func (w *Watcher) hear(now time.Duration, e *Endpoint) {
-	s, n := w.logOf(e.Service), &e.outcomes
-	if !s.heard { // now, and not when the tick ends, to be of the same time as what the endpoints have counted
-		s.is = e.Service.Repeats()
+// told reports whether the log has said what is wrong with the service, and not yet that it is over.
+func (s *Service) told() bool { return s.ailment != nil && s.run > 0 && s.said > 0 }
+
+// warns reports whether a line about an endpoint is a warning. There is one for all endpoints of a service, and none while the log
+// tells what is wrong with the service, or soon after that.
+func (s *Service) warns(now time.Time) bool {
+	if x := s.ails(); s.told() || now.Sub(x.ended) < soon || now.Sub(x.warned) < soon {
+		return false
 	}
-	if s.heard = true; n.at.Equal(w.at) { // this tick has been heard
-		return
-	}
-	n.at = w.at
-	t, refused := &e.Totals, e.Tally()
-	below := e.Excused()
-	is := counts{t.OK, t.FailSlow, t.FailFast + below, refused.Refused + refused.ByBreaker - min(refused.Diverted, refused.Refused), below, t.Retries, 0, 0}
-	s.changes.hear(w.at, e)
-	if !n.known {
-		n.was = is
-	}
-	d := is.since(n.was)
-	n.known, n.was = true, is
-	n.ring[s.at].ok, n.ring[s.at].unsuccessful = uint32(d.ok), uint32(d.unsuccessful())
-	if n.well += d.ok; d.unsuccessful() > 0 {
-		n.well = 0
-	}
-	if s.tick.add(d); d.ok > 0 {
-		s.hints.answered = w.at
-	}
-	if n.left {
-		return
-	}
-	s.all++
-	if n.out = d.ok == 0 && (n.out || d.silent+d.failed > 0); n.out {
-		s.out++
-	}
-	for _, b := range e.Because(now) {
-		if s.names == nil {
-			s.names = map[string]uint64{}
-		}
-		s.names[strings.Join(b.Services, facts.Calls)] += b.Answers
-	}
-	var since counts
-	called := false
-	for i := range lately {
-		c := n.ring[(s.at+lately-i)%lately]
-		if called = called || c.ok > 0 || c.unsuccessful > 0; i <= s.run {
-			since.add(counts{ok: uint64(c.ok), failed: uint64(c.unsuccessful)})
-		}
-	}
-	a := e.Avoided(now)
-	avoided := a.Share > .5 && tellable(&a) && (a.Fault == facts.FaultSlow || n.well < isWell)
-	if avoided || since.unsuccessful() > since.ok {
-		s.bad, s.worst, s.avoided = s.bad+1, e, s.avoided || avoided
-	}
-	if since.many(since.unsuccessful()) {
-		s.hurt++
-		if below := w.below(e.Name()); below != "" {
-			if s.belows == nil {
-				s.belows = map[string]uint64{}
-			}
-			s.belows[strings.Join(because.Services(below), facts.Calls)]++
-		}
-	}
-	if avoided || called {
-		s.pods++
-	}
+	s.warned = now
+	return true
 }
 
-// judge finds out whom most failed answers name. One that names payments agrees with those that say that payments failed for
-// its bank, if these are not few.
-func (s *serviceLog) judge() {
-	s.because, s.told = Agreed(s.names, fewLost), Agreed(s.belows, uint64(s.hurt+1)/2)
-}
-
-// Agreed returns what most names say, if at least so many do.
+// Agreed returns what most names say, if at least so many do. One that names payments agrees with those that say that payments
+// failed for its bank, if these are not few.
 func Agreed(names map[string]uint64, least uint64) []string {
 	var all, most uint64
 	for _, n := range names {
@@ -225,33 +159,39 @@ func Agreed(names map[string]uint64, least uint64) []string {
 
 // tellServices ends a tick: it logs what has begun at the services, what has changed, and what is over.
 func (w *Watcher) tellServices() {
-	for service, s := range w.services {
-		if !s.heard && w.Alone { // calls begin again after a pause
-			*s = serviceLog{service: service, hints: s.hints}
-			s.was = service.Repeats()
+	for _, s := range w.services {
+		if !s.heard { // this process does not use the service any more, or calls begin again after a pause
+			*s = Service{Service: s.Service, answered: s.answered, saidUnanswered: s.saidUnanswered, saidMisfit: s.saidMisfit}
 			continue
 		}
-		if !s.heard { // this process does not use the service any more
-			delete(w.services, service)
-			continue
+		if s.ailment != nil {
+			s.next(w)
+			s.forget(w.at)
 		}
-		s.judge()
-		s.tick.again = max(s.tick.again, s.is.Again-s.was.Again) // retries, where the calls are not those of a group
-		s.tick.passed, s.tick.queued, s.was = s.is.Passed-s.was.Passed, s.is.Queued-s.was.Queued, s.is
-		s.next(w)
-		s.changes.tell(w, service.Name())
+		s.changes.tell(w, s.Name())
 		w.tellMisfit(s)
-		s.at = (s.at + 1) % lately
-		s.heard, s.tick, s.all, s.pods, s.bad, s.hurt, s.out, s.worst, s.avoided = false, counts{}, 0, 0, 0, 0, 0, nil, false
-		clear(s.names)
-		clear(s.belows)
+		s.heard, s.ok, s.all, s.pods = false, 0, 0, 0
+	}
+	w.services = slices.DeleteFunc(w.services, func(s *Service) bool { return !s.listed })
+}
+
+// forget forgets the census, and the whole ailment if that is of no use any more.
+func (s *Service) forget(now time.Time) {
+	clear(s.names)
+	clear(s.belows)
+	s.census = census{names: s.names, belows: s.belows}
+	if s.run == 0 && !s.awaited && now.Sub(s.ended) >= soon && now.Sub(s.warned) >= soon {
+		s.ailment = nil
 	}
 }
 
-func (s *serviceLog) next(w *Watcher) {
+// next takes the story of a service one tick further.
+func (s *Service) next(w *Watcher) {
+	s.because, s.below = Agreed(s.names, fewLost), Agreed(s.belows, uint64(s.hurt+1)/2)
+	s.tick.ok, s.tick.again = s.ok, max(s.tick.again, s.again)
 	if s.awaited && s.out == 0 && s.all > 0 {
 		s.awaited = false
-		w.log(slog.LevelInfo, s.service.Name()+" has all its pods back", slog.String("service", s.service.Name()), slog.Int("pods", s.all))
+		w.log(slog.LevelInfo, s.Name()+" has all its pods back", slog.String("service", s.Name()), slog.Int("pods", s.all))
 	}
 	calm := heals
 	if w.at.Sub(s.ended) < soon {
@@ -263,11 +203,7 @@ func (s *serviceLog) next(w *Watcher) {
 		if !fails && w.at.Sub(s.ended) < soon { // pods that come back step by step
 			return
 		}
-		next := &episode{began: w.before, last: w.at}
-		if s.episode != nil { // until more is known, it is most likely the same as before
-			next.trouble = s.trouble
-		}
-		s.episode, s.whole = next, false
+		s.episode, s.whole = episode{began: w.before, last: w.at}, false
 	case s.run == 0:
 		return
 	case bad:
@@ -300,7 +236,7 @@ func (s *serviceLog) next(w *Watcher) {
 }
 
 // tellable reports whether people should know of trouble of which the log has not told yet.
-func (s *serviceLog) tellable(w *Watcher, is *trouble) bool {
+func (s *Service) tellable(w *Watcher, is *trouble) bool {
 	least := begins
 	if is.because == nil && (is.below || s.recent.silent > 0) {
 		least = doubts
@@ -309,31 +245,31 @@ func (s *serviceLog) tellable(w *Watcher, is *trouble) bool {
 	return s.run >= least && lost >= fewLost && s.sum.many(lost) || s.run >= lasts && s.avoided && w.at.Sub(s.ended) >= soon
 }
 
-func (s *serviceLog) tell(w *Watcher) {
+func (s *Service) tell(w *Watcher) {
 	names := s.trouble.because
-	s.service.Cause.Store(&names)
+	s.Cause.Store(&names)
 	w.log(slog.LevelWarn, s.sentence(w, &s.recent), append(s.attrs(&s.recent), slog.Int("pods", s.pods), slog.Int("bad", s.bad))...)
 }
 
-func (s *serviceLog) over(w *Watcher) {
+func (s *Service) over(w *Watcher) {
 	if s.run = 0; s.said == 0 {
 		return
 	}
 	s.ended = w.at
-	s.service.Cause.Store(nil)
+	s.Cause.Store(nil)
 	what := " answers again. From "
 	if s.healed == 0 {
 		what = " has not been called for a minute. From "
 	}
-	text := s.service.Name() + what + s.began.Format(timeOfDay) + " to " + s.last.Format(timeOfDay) + " " + lostCalls(&s.cost)
+	text := s.Name() + what + s.began.Format(timeOfDay) + " to " + s.last.Format(timeOfDay) + " " + lostCalls(&s.cost)
 	if s.awaited = s.healed > 0 && !s.trouble.below && s.out > 0; s.awaited {
 		text += fmt.Sprintf(". No answer yet from %d of %d pods", s.out, s.all)
 	}
 	w.log(slog.LevelInfo, text, append(s.attrs(&s.cost), slog.Duration("after", s.last.Sub(s.began).Round(time.Second)))...)
 }
 
-func (s *serviceLog) attrs(c *counts) []slog.Attr {
-	all := []slog.Attr{slog.String("service", s.service.Name()), slog.Uint64("failures", c.lost()), slog.Uint64("refused", c.refused()), slog.Uint64("silent", c.silent)}
+func (s *Service) attrs(c *counts) []slog.Attr {
+	all := []slog.Attr{slog.String("service", s.Name()), slog.Uint64("failures", c.lost()), slog.Uint64("refused", c.refused()), slog.Uint64("silent", c.silent)}
 	if c.queued > 0 {
 		all = append(all, slog.Uint64("waited", c.queued))
 	}
@@ -352,9 +288,9 @@ type Trouble struct {
 // Below returns for which service the calls of this process fail now, as package because writes it. Those that call this process
 // need to know that: it may give them no answer while it waits.
 func (w *Watcher) Below() (word string) {
-	var worst *serviceLog
+	var worst *Service
 	for _, s := range w.services {
-		if s.run < begins || !s.whole {
+		if s.ailment == nil || s.run < begins || !s.whole {
 			continue
 		}
 		if lost := s.sum.lost(); lost >= fewLost && s.sum.many(lost) && (worst == nil || lost > worst.sum.lost()) {
@@ -365,7 +301,7 @@ func (w *Watcher) Below() (word string) {
 		return ""
 	}
 	is := worst.what()
-	for _, name := range slices.Backward(append([]string{worst.service.Name()}, is.because...)) {
+	for _, name := range slices.Backward(append([]string{worst.Name()}, is.because...)) {
 		word = because.Say([]because.Cause{{Service: name, Below: word}})
 	}
 	return word
@@ -373,9 +309,9 @@ func (w *Watcher) Below() (word string) {
 
 // Troubles returns what is wrong now, by the names of the services.
 func (w *Watcher) Troubles() (all []Trouble) {
-	for service, s := range w.services {
-		if s.run > 0 && s.said > 0 {
-			all = append(all, Trouble{service.Name(), printable.Of(s.sentence(w, &s.sum))})
+	for _, s := range w.services {
+		if s.told() {
+			all = append(all, Trouble{s.Name(), printable.Of(s.sentence(w, &s.sum))})
 		}
 	}
 	slices.SortFunc(all, func(a, b Trouble) int { return strings.Compare(a.Service, b.Service) })

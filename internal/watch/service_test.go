@@ -1,8 +1,9 @@
-package watch
+package watch_test
 
 import (
 	"fmt"
 	"log/slog"
+	"math"
 	"regexp"
 	"testing"
 	"testing/synctest"
@@ -12,33 +13,35 @@ import (
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/origin"
+	"github.com/murmuration-go/murmuration/internal/watch"
+	"github.com/murmuration-go/murmuration/internal/watch/clusterwatch"
 )
 
 // evening is a process that calls the three pods of a service.
 type evening struct {
 	*testing.T
 	log     *lines
-	w       *Watcher
-	service *board.Service
-	pods    []*Endpoint
+	w       *watch.Watcher
+	service *watch.Service
+	pods    []*watch.Endpoint
 }
 
 func newEvening(t *testing.T, service string) *evening {
 	log := new(lines)
-	v := &evening{T: t, log: log, w: New(Watcher{Log: slog.New(slog.NewTextHandler(log, nil))}), service: board.NewService(service)}
+	v := &evening{T: t, log: log, w: member(watch.Watcher{Log: slog.New(slog.NewTextHandler(log, nil))}), service: &watch.Service{Service: board.NewService(service)}}
 	for i := range 3 {
 		v.pods = append(v.pods, v.pod(fmt.Sprintf("10.0.0.%d:80", i+1)))
 	}
 	return v
 }
 
-func (v *evening) pod(name string) *Endpoint {
+func (v *evening) pod(name string) *watch.Endpoint {
 	origin.Tell(clock.Now(), v.service.Name(), map[string]string{name: "dns"})
-	return &Endpoint{Service: v.service, Endpoint: v.service.Endpoint(name)}
+	return &watch.Endpoint{Service: v.service, Endpoint: v.service.Endpoint(name)}
 }
 
 // run has each pod end so many attempts in a tick, after do.
-func (v *evening) run(lasts time.Duration, ok, silent, failed uint64, do ...func(e *Endpoint)) {
+func (v *evening) run(lasts time.Duration, ok, silent, failed uint64, do ...func(e *watch.Endpoint)) {
 	for range lasts / tick {
 		time.Sleep(tick)
 		v.w.Next()
@@ -95,7 +98,7 @@ func TestOneStory(t *testing.T) {
 func TestPodByPod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
-		first := func(e *Endpoint) {
+		first := func(e *watch.Endpoint) {
 			if e == v.pods[0] {
 				e.Totals.OK += 20
 			} else {
@@ -124,7 +127,7 @@ func TestFieldsAgree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
 		v.run(time.Minute, 5, 0, 0)
-		v.run(10*time.Second, 0, 2, 0, func(e *Endpoint) {
+		v.run(10*time.Second, 0, 2, 0, func(e *watch.Endpoint) {
 			e.Totals.Retries++
 		})
 		v.wants(`since ` + at + `, and no cause behind it is known\. 21 of 21 calls failed" service=payments failures=21 refused=0 silent=42`)
@@ -139,8 +142,8 @@ func TestNobodyElseIsBlamed(t *testing.T) {
 		v.run(time.Minute, 5, 0, 0)
 		v.run(time.Second, 0, 3, 0)
 		v.wants()
-		say := func(words ...string) func(*Endpoint) {
-			return func(e *Endpoint) {
+		say := func(words ...string) func(*watch.Endpoint) {
+			return func(e *watch.Endpoint) {
 				for _, word := range words {
 					e.Excuse(0)
 					e.Named(clock.Now(), word)
@@ -154,7 +157,7 @@ func TestNobodyElseIsBlamed(t *testing.T) {
 
 		v = newEvening(t, "orders") // no answer ever comes, but its pods are members of the cluster
 		below := ""
-		v.w.At = func(string) (string, string) { return "", below }
+		v.w.Cluster = clusterwatch.Cluster(func(string) (string, string) { return "", below })
 		v.run(time.Minute, 5, 0, 0)
 		v.run(time.Second, 0, 3, 0)
 		if v.run(tick, 0, 3, 0); v.w.Below() != "orders" {
@@ -190,9 +193,9 @@ func TestNobodyElseIsBlamed(t *testing.T) {
 func TestOneBadPod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
-		v.w.At = func(address string) (string, string) {
+		v.w.Cluster = clusterwatch.Cluster(func(address string) (string, string) {
 			return map[string]string{"10.0.0.1:80": "payments-1"}[address], ""
-		}
+		})
 		v.run(time.Minute, 5, 0, 0)
 		avoid := func(share float64) {
 			v.pods[0].Publish(facts.Advice{Phi: facts.PhiFull, Fresh: 3, Avoid: facts.PhiOf(share), Fault: facts.FaultSlow})
@@ -232,8 +235,8 @@ func TestOldVerdict(t *testing.T) {
 func TestPodsComeAndGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
-		users := map[*Endpoint]*board.User{}
-		join := func(e *Endpoint) { users[e] = e.Join(nil) }
+		users := map[*watch.Endpoint]*board.User{}
+		join := func(e *watch.Endpoint) { users[e] = e.Join(nil) }
 		for _, e := range v.pods {
 			join(e)
 		}
@@ -251,5 +254,25 @@ func TestPodsComeAndGo(t *testing.T) {
 		users[v.pods[5]].Leave()
 		v.run(time.Minute, 5, 0, 0)
 		v.wants(`payments: 1 pod fewer" service=payments came=0 went=1 pods=2`)
+	})
+}
+
+// TestTroubleIsForgotten checks that a healthy service and its endpoints have none of the notes that trouble needs, and that the
+// service loses them again.
+func TestTroubleIsForgotten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newEvening(t, "payments")
+		for _, e := range v.pods {
+			e.Totals.OK = math.MaxUint32 - 100 // the readings wrap around
+		}
+		if v.run(time.Minute, 5, 0, 0); v.service.Ails() || v.pods[0].Ails() {
+			t.Error("a healthy service has notes of trouble")
+		}
+		v.run(10*time.Second, 1, 0, 2)
+		v.run(time.Minute, 5, 0, 0)
+		v.wants(`payments fails on all 3 pods`, `payments answers again\. From .* 240 of 360 calls failed`)
+		if v.run(2*time.Minute, 5, 0, 0); v.service.Ails() {
+			t.Error("the service still has notes of trouble")
+		}
 	})
 }

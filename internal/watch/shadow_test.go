@@ -1,4 +1,4 @@
-package watch
+package watch_test
 
 import (
 	"log/slog"
@@ -11,6 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/incident"
 	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/watch"
 	"github.com/murmuration-go/murmuration/internal/window"
 )
 
@@ -20,10 +21,10 @@ func TestShadowIsTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var records []*incident.Record
 		log := new(lines)
-		w := New(Watcher{Member: &Member{Name: "m"}, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Record: func(r *incident.Record) { records = append(records, r) }})
+		w := member(watch.Watcher{Member: &watch.Member{Name: "m"}, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Record: func(r *incident.Record) { records = append(records, r) }})
 		e := endpoint("eu")
 		e.Service.Shadow(board.ShadowByOrder, true)
-		watch := func(hangs bool, cluster facts.Advice, lasts time.Duration) {
+		run := func(hangs bool, cluster facts.Advice, lasts time.Duration) {
 			e.Publish(cluster)
 			for range lasts / tick {
 				for range 10 {
@@ -44,11 +45,11 @@ func TestShadowIsTold(t *testing.T) {
 			}
 		}
 		well := facts.Advice{Phi: facts.PhiFull, Fresh: 3}
-		watch(false, well, 5*time.Second)
+		run(false, well, 5*time.Second)
 		if log.String() != "" {
 			t.Errorf("told of nothing\n%s", log)
 		}
-		watch(true, well, 5*time.Second)
+		run(true, well, 5*time.Second)
 		const itDoes = `level=DEBUG msg="gossip: this process lets only part of the calls to an endpoint through" service=payments endpoint=eu phi=0.`
 		if log.count("\n") != 1 || log.count(itDoes) != 1 {
 			t.Errorf("told\n%s", log)
@@ -56,12 +57,12 @@ func TestShadowIsTold(t *testing.T) {
 		would := facts.Advice{
 			Phi: facts.PhiOf(.1), Mode: joint.RetryNone, Source: facts.SourceCluster, Evidence: facts.Evidence{Steward: "web-1", Failures: 41, Outcomes: 60, Reporters: 3},
 		}
-		watch(true, would, 2*time.Second)
+		run(true, would, 2*time.Second)
 		const itWould = `level=WARN msg="gossip: the cluster lets only part of the calls to an endpoint through" service=payments endpoint=eu phi=0.1`
 		if log.count("\n") != 2 || log.count(itWould) != 1 || log.count("followed_here=false") != 1 {
 			t.Errorf("told\n%s", log)
 		}
-		watch(false, well, time.Minute)
+		run(false, well, time.Minute)
 		if len(records) != 1 || log.count("the trouble with calls to an endpoint is over") != 2 {
 			t.Fatalf("%d records, and\n%s", len(records), log)
 		}
@@ -77,7 +78,7 @@ func TestOwnWindowIsTold(t *testing.T) { synctest.Test(t, testOwnWindowIsTold) }
 func testOwnWindowIsTold(t *testing.T) {
 	var records []*incident.Record
 	log := new(lines)
-	w := New(Watcher{Member: &Member{Name: "m"}, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Record: func(r *incident.Record) { records = append(records, r) }})
+	w := member(watch.Watcher{Member: &watch.Member{Name: "m"}, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Record: func(r *incident.Record) { records = append(records, r) }})
 	e := endpoint("eu")
 	e.Publish(facts.Advice{Phi: facts.PhiFull, Fresh: 3, Lately: true, Told: true})
 	calls := func(lasts time.Duration, o facts.Outcome, took time.Duration) {

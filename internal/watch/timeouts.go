@@ -19,24 +19,20 @@ const (
 	tryTimes = 10
 )
 
-// hints is what a serviceLog keeps so that the log says each thing about the service's AttemptTimeout once, and only with reason.
-type hints struct {
-	unanswered, misfit bool      // the log has said it
-	answered           time.Time // when an attempt at any endpoint last succeeded
-}
-
 // unanswered counts the attempts in a row that got no answer from an endpoint.
 type unanswered struct {
-	answered    bool // some attempt has succeeded
 	silent      uint64
 	since, last time.Duration // of the first and the last of them
 }
 
-func (v *unanswered) count(now time.Duration, was, is *facts.Totals) {
-	switch {
+func (e *Endpoint) countUnanswered(now time.Duration, was *facts.Totals) {
+	switch is := &e.Totals; {
 	case is.OK > was.OK || is.FailFast > was.FailFast:
-		*v = unanswered{answered: v.answered || is.OK > was.OK}
+		if e.past != nil {
+			e.past.unanswered = unanswered{}
+		}
 	case is.FailSlow > was.FailSlow:
+		v := &e.ails().unanswered
 		if v.silent == 0 {
 			v.since = now
 		}
@@ -47,28 +43,31 @@ func (v *unanswered) count(now time.Duration, was, is *facts.Totals) {
 // tellUnanswered logs once for a service if the AttemptTimeout may be too short for an endpoint that does not answer within it.
 // Where some answers come in time, tellMisfit says what suits.
 func (w *Watcher) tellUnanswered(now time.Duration, e *Endpoint) {
-	v, timeout, s := &e.unanswered, e.AttemptTimeout(), w.logOf(e.Service)
+	if e.past == nil {
+		return
+	}
+	v, timeout, s := &e.past.unanswered, e.AttemptTimeout(), e.Service
 	least, what := unansweredFor, "no attempt at an endpoint has ever been answered within the AttemptTimeout"
-	if v.answered {
-		if w.at.Sub(s.hints.answered) < unansweredAgain || s.run > 0 && s.trouble.below { // others answer in time, or the cause is known
+	if e.Totals.OK > 0 {
+		if now-s.answered < unansweredAgain || s.told() && s.trouble.below { // others answer in time, or the cause is known
 			return
 		}
 		least, what = unansweredAgain, "no attempt at an endpoint has been answered within the AttemptTimeout for a minute"
 	}
-	if s.hints.unanswered || timeout == 0 || v.silent < unansweredFrom || v.last-v.since < least || now-v.last >= Abandoned || !w.troubles.Allow() {
+	if s.saidUnanswered || timeout == 0 || v.silent < unansweredFrom || v.last-v.since < least || now-v.last >= Abandoned || !w.troubles.Allow() {
 		return
 	}
-	s.hints.unanswered = true
+	s.saidUnanswered = true
 	w.log(slog.LevelWarn, what+"; if the endpoint is up, that is too short",
 		e.attrs(slog.Duration("timeout", timeout), slog.Uint64("attempts", v.silent), slog.Duration("try", tryTimes*timeout))...)
 }
 
 // tellMisfit logs once for a service that its AttemptTimeout does not suit, but not while people look for something else.
-func (w *Watcher) tellMisfit(s *serviceLog) {
-	if m := s.service.Timing().Misfit(); !s.hints.misfit && m != (board.Misfit{}) && w.Troubles() == nil {
-		s.hints.misfit = true
+func (w *Watcher) tellMisfit(s *Service) {
+	if m := s.Timing().Misfit(); !s.saidMisfit && m != (board.Misfit{}) && w.Troubles() == nil {
+		s.saidMisfit = true
 		w.log(slog.LevelInfo, "the AttemptTimeout of a service does not suit",
-			slog.String("service", s.service.Name()), slog.Duration("timeout", m.Timeout), slog.String("why", Misfit(m.Takes, m.Waits)))
+			slog.String("service", s.Name()), slog.Duration("timeout", m.Timeout), slog.String("why", Misfit(m.Takes, m.Waits)))
 	}
 }
 

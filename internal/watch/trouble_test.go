@@ -1,4 +1,4 @@
-package watch
+package watch_test
 
 import (
 	"log/slog"
@@ -9,6 +9,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/watch"
+	"github.com/murmuration-go/murmuration/internal/watch/clusterwatch"
 	"github.com/murmuration-go/murmuration/internal/window"
 )
 
@@ -19,22 +21,28 @@ type lines struct{ strings.Builder }
 
 func (l *lines) count(what string) int { return strings.Count(l.String(), what) }
 
-func endpoint(name string) *Endpoint {
+// member returns the Watcher of a member of a cluster.
+func member(w watch.Watcher) *watch.Watcher {
+	w.Cluster = clusterwatch.Cluster(func(string) (called, below string) { return "", "" })
+	return watch.New(w)
+}
+
+func endpoint(name string) *watch.Endpoint {
 	s := board.NewService("payments")
-	return &Endpoint{Service: s, Endpoint: s.Endpoint(name)}
+	return &watch.Endpoint{Service: &watch.Service{Service: s}, Endpoint: s.Endpoint(name)}
 }
 
 // TestTroubleIsToldTwice checks that an incident is logged once when it begins and once when it is
 // over, whatever is in force in between. A hundred endpoints must not fill the log.
 func TestTroubleIsToldTwice(t *testing.T) {
 	log := new(lines)
-	w := New(Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+	w := member(watch.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	e, a := endpoint("eu"), &facts.Advice{}
 	now := time.Hour
 	in := func(phi float64, mode joint.Mode, lasting time.Duration) {
 		a = &facts.Advice{Fresh: 3, Phi: facts.PhiOf(phi), Mode: mode, Source: facts.SourceCluster, Evidence: facts.Evidence{Steward: "web-1", Failures: 30, Outcomes: 40, Reporters: 5}}
 		for range lasting / tick {
-			w.tellTrouble(now, e, a)
+			w.TellTrouble(now, e, a)
 			now += tick
 		}
 	}
@@ -52,7 +60,7 @@ func TestTroubleIsToldTwice(t *testing.T) {
 		t.Errorf("told\n%s", log)
 	}
 	a = &facts.Advice{Phi: facts.PhiFull} // this member is cut off
-	w.tellTrouble(now+time.Minute, e, a)
+	w.TellTrouble(now+time.Minute, e, a)
 	in(1, joint.RetryAll, 2*time.Second)
 	if log.count("\n") != 2 || log.count(`level=DEBUG msg="gossip: the trouble with calls to an endpoint is over" service=payments endpoint=eu after=55.75s`) != 1 {
 		t.Errorf("told\n%s", log)
@@ -62,7 +70,7 @@ func TestTroubleIsToldTwice(t *testing.T) {
 		t.Errorf("told\n%s", log)
 	}
 	a = &facts.Advice{Phi: facts.PhiFull} // calls to the endpoint end, and begin again in the next trouble
-	w.tellTrouble(now, e, a)
+	w.TellTrouble(now, e, a)
 	now += time.Hour
 	in(1, joint.RetryNone, time.Second)
 	if log.count("allows no retries") != 2 {
@@ -80,8 +88,8 @@ func TestTroubleIsToldTwice(t *testing.T) {
 	}
 	for range 100 {
 		other := endpoint("us")
-		w.tellTrouble(now, other, a)
-		w.tellTrouble(now+time.Minute, other, &facts.Advice{Phi: facts.PhiFull, Fresh: 3})
+		w.TellTrouble(now, other, a)
+		w.TellTrouble(now+time.Minute, other, &facts.Advice{Phi: facts.PhiFull, Fresh: 3})
 	}
 	if n := strings.Count(log.String(), "\n"); n > 50 {
 		t.Errorf("%d lines about a hundred endpoints", n)
@@ -91,12 +99,12 @@ func TestTroubleIsToldTwice(t *testing.T) {
 // TestSlowIsTold checks that the log says why an endpoint is dimmed at which nothing fails.
 func TestSlowIsTold(t *testing.T) {
 	log := new(lines)
-	w := New(Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+	w := member(watch.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	a := facts.Advice{Phi: facts.PhiFull / 4, Source: facts.SourceCluster}
 	a.Evidence = facts.Evidence{Steward: "web-1", Outcomes: 3, Reporters: 4, Latency: 554 * time.Millisecond, Baseline: 15 * time.Millisecond}
-	w.tellTrouble(time.Hour, endpoint("eu"), &a)
+	w.TellTrouble(time.Hour, endpoint("eu"), &a)
 	a.Evidence.Failures, a.Evidence.Latency = 3, 0 // nothing has succeeded
-	w.tellTrouble(time.Hour, endpoint("us"), &a)
+	w.TellTrouble(time.Hour, endpoint("us"), &a)
 	if log.count("failures=0 outcomes=3 reporters=4 latency=554ms usually=15ms\n") != 1 || log.count("failures=3 outcomes=3 reporters=4\n") != 1 {
 		t.Errorf("told\n%s", log)
 	}
@@ -106,13 +114,13 @@ func TestSlowIsTold(t *testing.T) {
 // often have the cluster limit retries, even after its recovery. Trouble that the log has told of before goes on.
 func TestAvoidedIsNoOtherTrouble(t *testing.T) {
 	log := new(lines)
-	w := New(Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+	w := member(watch.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	e, now := endpoint("10.0.0.7:80"), time.Hour
 	in := func(avoid float64, phi facts.Phi, mode joint.Mode, lasting time.Duration) {
 		a := facts.Advice{Fresh: 3, Phi: phi, Mode: mode, Source: facts.SourceCluster, Avoid: facts.PhiOf(avoid), Fault: facts.FaultFails}
 		e.Publish(a)
 		for range lasting / tick {
-			w.tellTrouble(now, e, &a)
+			w.TellTrouble(now, e, &a)
 			now += tick
 		}
 	}
@@ -135,7 +143,7 @@ func TestAvoidedIsNoOtherTrouble(t *testing.T) {
 // TestSurgeIsTold checks that the log says when this process holds back its own calls.
 func TestSurgeIsTold(t *testing.T) {
 	log := new(lines)
-	w := New(Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+	w := member(watch.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	e, now := endpoint("eu"), time.Hour
 	calls := func(lasts time.Duration, rate int, took time.Duration) {
 		for range int(lasts.Seconds()) * rate {
@@ -144,7 +152,7 @@ func TestSurgeIsTold(t *testing.T) {
 				e.Over(now, s, facts.Success, took, time.Second)
 			}
 			if now%tick == 0 {
-				w.tellTrouble(now, e, e.Advice())
+				w.TellTrouble(now, e, e.Advice())
 			}
 		}
 	}

@@ -25,27 +25,36 @@ type Logger interface {
 	LogAttrs(ctx context.Context, level slog.Level, msg string, attrs ...slog.Attr)
 }
 
+// Cluster adds what only a member of a cluster has to tell: of verdicts, operators' orders and shadow mode.
+type Cluster interface {
+	// At returns what people call the pod at an address, and for which service the calls of the process there fail, as package
+	// because writes it. Both may be empty.
+	At(address string) (called, below string)
+	// See completes what the process sees by itself.
+	See(now time.Duration, e *board.Endpoint, own incident.Seen) incident.Seen
+	// Lines completes what the log would say of the calls to an endpoint for which the cluster advises a. told is whether it has said
+	// something already. aside is what the process does by itself in shadow mode.
+	Lines(now time.Duration, e *board.Endpoint, a *facts.Advice, own Line, told bool) (l, aside Line)
+}
+
 // Watcher tells of the endpoints of a process. Make one with New. It is not safe for concurrent use.
 type Watcher struct {
-	Member *Member
-	Zone   string                 // the member's
-	Log    Logger                 // nil: nobody reads
-	Record func(*incident.Record) // gets the record of each incident that is over; not nil
-	Alone  bool                   // the process has no cluster, and decides for itself
-	Level  slog.Level             // of the records in the log; see LevelOfRecords
-
-	// At returns what people call the pod at an address, and for which service the calls of the process there fail, as package
-	// because writes it. Both may be empty, and At nil.
-	At func(address string) (called, below string)
+	Member  *Member
+	Zone    string                 // the member's
+	Log     Logger                 // nil: nobody reads
+	Record  func(*incident.Record) // gets the record of each incident that is over; not nil
+	Cluster Cluster                // nil: the process has none, and decides for itself
+	Level   slog.Level             // of the records in the log; see LevelOfRecords
 
 	// These limit the log lines that begin an endpoint's trouble, or the time in which first attempts avoid an
 	// endpoint. If that line was left out, so is the one that ends it. Each has a limit of its own, so that single
 	// pods cannot crowd out trouble.
 	troubles, avoided, blames *rate.Limiter
 
-	because  map[blamed]*period             // what the log has told of; see tellBecause
-	services map[*board.Service]*serviceLog // of the services that are called
+	because  map[blamed]*period // what the log has told of; see tellBecause
+	services []*Service         // those that were heard in this tick or in the last one
 
+	tick       uint16    // the number of the present one
 	at, before time.Time // when the counters were read, and when they were the time before
 }
 
@@ -67,24 +76,35 @@ func LevelOfRecords(log Logger) slog.Level {
 
 // Next begins a tick, in which the counters of all endpoints are read.
 func (w *Watcher) Next() {
-	w.before, w.at = w.at, time.Now()
+	w.before, w.at, w.tick = w.at, time.Now(), w.tick+1
 	w.tellServices()
 }
 
 // Endpoint is an endpoint that the process uses, with what a Watcher remembers of it.
 type Endpoint struct {
 	*board.Endpoint
-	Service *board.Service
+	Service *Service
 	Totals  facts.Totals // as of the last tick
 
-	outcomes         outcomes
-	trouble, avoided period
-	unanswered       unanswered
-	alone            period            // in shadow mode: this process restricts calls by itself
-	incidents        *incident.Tracker // nil while there is nothing to track
-	named            map[string]uint64 // what its answers had named when the incident began; see board.Endpoint.BecauseSince
-	itself           bool              // this process alone decided when the trouble began
-	left             bool              // nobody has watched it since End
+	outcomes outcomes
+	past     *past // nil until something has gone wrong; see ails
+}
+
+// past is what a Watcher remembers of an endpoint at which something has gone wrong. Most have none.
+type past struct {
+	trouble, aside, avoided period // see Cluster.Lines for the first two
+	unanswered              unanswered
+	ticks                   []attempts        // those before the present one, since the trouble of the service began
+	incidents               *incident.Tracker // nil while there is nothing to track
+	named                   map[string]uint64 // what its answers had named when the incident began; see board.Endpoint.BecauseSince
+}
+
+// ails returns the past of the endpoint, which has one from now on.
+func (e *Endpoint) ails() *past {
+	if e.past == nil {
+		e.past = new(past)
+	}
+	return e.past
 }
 
 // log writes a line, which begins with the package that the user has configured.
@@ -93,7 +113,7 @@ func (w *Watcher) log(level slog.Level, what string, attrs ...slog.Attr) {
 		return
 	}
 	from := "gossip: "
-	if w.Alone {
+	if w.Cluster == nil {
 		from = "failover: "
 	}
 	w.Log.LogAttrs(context.Background(), level, printable.Of(from+what), attrs...)
