@@ -20,7 +20,7 @@ import (
 // fleet is a list of members that a test sets.
 type fleet struct {
 	mu      sync.Mutex
-	members []board.Member
+	members []subset.Member
 }
 
 func (f *fleet) set(n int) {
@@ -28,7 +28,7 @@ func (f *fleet) set(n int) {
 	defer f.mu.Unlock()
 	f.members = nil
 	for i := range n {
-		f.members = append(f.members, board.Member{Name: fmt.Sprint("member-", i)})
+		f.members = append(f.members, subset.Member{Name: fmt.Sprint("member-", i)})
 	}
 }
 
@@ -39,13 +39,13 @@ type seat struct {
 	self  string
 }
 
-func (s seat) CoordMembers() (string, []board.Member) {
+func (s seat) CoordMembers() (string, []subset.Member) {
 	s.fleet.mu.Lock()
 	defer s.fleet.mu.Unlock()
 	return s.self, s.fleet.members
 }
 
-func (seat) CoordSubset() subset.Rule { return deal.Choose }
+func (s seat) CoordSubset() subset.Rule { return deal.Rule(s.CoordMembers) }
 
 func (f *fleet) seat(i int) seat {
 	return seat{clustertest.Of(board.NewService("svc")), f, fmt.Sprint("member-", i)}

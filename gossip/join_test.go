@@ -16,6 +16,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
 	"github.com/murmuration-go/murmuration/internal/member"
+	"github.com/murmuration-go/murmuration/internal/subset"
 )
 
 func TestMembersMeetAndPart(t *testing.T) {
@@ -46,7 +47,7 @@ func TestMembersMeetAndPart(t *testing.T) {
 			t.Errorf("%d members are self", selves)
 		}
 		self, fleet := m.CoordMembers()
-		if self != m.Health().Name || len(fleet) != 3 || !slices.Contains(fleet, board.Member{Name: self, Zone: m.Zone()}) {
+		if self != m.Health().Name || len(fleet) != 3 || !slices.Contains(fleet, subset.Member{Name: self, Zone: m.Zone()}) {
 			t.Errorf("%s shares endpoints out among %+v", self, fleet)
 		}
 		if m.CoordSubset() == nil {

@@ -1,7 +1,6 @@
 package gossip
 
 import (
-	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/subset"
 	"github.com/murmuration-go/murmuration/internal/subset/deal"
 )
@@ -16,9 +15,9 @@ func (c *cluster) members() []Member {
 	return all
 }
 
-func (*cluster) CoordSubset() subset.Rule { return deal.Choose }
+func (c *cluster) CoordSubset() subset.Rule { return deal.Rule(c.CoordMembers) }
 
-func (c *cluster) CoordMembers() (self string, all []board.Member) {
+func (c *cluster) CoordMembers() (self string, all []subset.Member) {
 	c.mu.Lock()
 	gone := c.left || c.closed
 	c.mu.Unlock()
@@ -26,7 +25,7 @@ func (c *cluster) CoordMembers() (self string, all []board.Member) {
 		return c.name, nil
 	}
 	for _, m := range c.roster.Members() {
-		all = append(all, board.Member{Name: m.Name, Zone: m.Zone})
+		all = append(all, subset.Member{Name: m.Name, Zone: m.Zone})
 	}
 	return c.name, all
 }

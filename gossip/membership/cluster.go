@@ -39,7 +39,6 @@ func (c *Cluster) open() member {
 
 var (
 	_ board.Keeper   = (*Cluster)(nil)
-	_ board.Fleet    = (*Cluster)(nil)
 	_ subset.Cluster = (*Cluster)(nil)
 )
 
@@ -67,7 +66,7 @@ type member interface {
 	PlaceOverride(signed []byte) (Override, error)
 	Overrides() []Override
 	HoldService(name string) (s *board.Service, done func())
-	CoordMembers() (self string, all []board.Member)
+	CoordMembers() (self string, all []subset.Member)
 	CoordSubset() subset.Rule
 	HoldQuota(name string, create func() limits.Quota) (q limits.Quota, done func())
 	CoordQuotas() []limits.Quota
@@ -240,7 +239,7 @@ func (c *Cluster) HoldService(name string) (s *board.Service, done func()) {
 // CoordMembers returns the name of this member, and the names and zones of all live members. A
 // failover.Group calls it to work out which endpoints each member uses. If the Cluster is nil, left
 // or closed, there are none.
-func (c *Cluster) CoordMembers() (self string, all []board.Member) { return c.self().CoordMembers() }
+func (c *Cluster) CoordMembers() (self string, all []subset.Member) { return c.self().CoordMembers() }
 
 // CoordSubset returns the rule by which a failover.Group works that out. If the Cluster is nil, there is none.
 func (c *Cluster) CoordSubset() subset.Rule { return c.self().CoordSubset() }
@@ -281,7 +280,7 @@ func (none) SetKeys([][]byte) error                      { return nil }
 func (none) SetOperators([]ed25519.PublicKey) error      { return nil }
 func (none) Overrides() []Override                       { return nil }
 func (none) HoldService(string) (*board.Service, func()) { return nil, func() {} }
-func (none) CoordMembers() (string, []board.Member)      { return "", nil }
+func (none) CoordMembers() (string, []subset.Member)     { return "", nil }
 func (none) CoordSubset() subset.Rule                    { return nil }
 func (none) CoordQuotas() []limits.Quota                 { return nil }
 

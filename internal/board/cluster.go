@@ -28,17 +28,5 @@ func Hold(c Cluster, service string) (s *Service, done func()) {
 	return Resolve(c, service), func() {}
 }
 
-// Fleet is a Cluster that tells who its members are, so that they can share out the endpoints of a
-// service.
-type Fleet interface {
-	Cluster
-	// CoordMembers returns the name of this member, and all live members, this one included. Once
-	// this member has left the cluster there are none.
-	CoordMembers() (self string, all []Member)
-}
-
-// Member is a member of a Fleet.
-type Member struct{ Name, Zone string }
-
 // Present reports whether c is a cluster, that is, neither nil nor a nil pointer.
 func Present(c Cluster) bool { return joint.Present(c) }

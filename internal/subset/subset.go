@@ -28,35 +28,33 @@ func (p *Pod) far(zone string) int {
 	return 0
 }
 
-// Rule returns the indices of the pods that self talks to: size of them, or up to most if the members
+// Rule returns the indices of the pods that a process in a zone talks to: size of them, or up to most if the members
 // are few. They are in an order that differs between processes, so that not all of them turn to the
-// same pod first. One pod more or less changes few of the choices.
-type Rule func(self Member, members []Member, pods []Pod, size, most int) []int
+// same pod first. One pod more or less changes few of the choices. There must be pods.
+type Rule func(zone string, pods []Pod, size, most int) []int
 
 // Cluster is a cluster whose members share the pods out.
 type Cluster interface {
-	// CoordSubset returns the Rule of its members, or nil if it stands for no cluster.
+	// CoordSubset returns a new Rule for one service of this member, or nil if it stands for no cluster.
 	CoordSubset() Rule
 }
 
-// Alone is the Rule of a process that knows no others, and so takes most pods: in each tier those for
-// which the hash of both names is lowest.
-func Alone(self Member, _ []Member, pods []Pod, _, most int) (chosen []int) {
-	if len(pods) == 0 {
-		return nil
+// Alone returns the Rule of a process that knows no others. In each tier it takes the pods for which the hash of both names is lowest.
+func Alone(self string) Rule {
+	return func(zone string, pods []Pod, size, _ int) (chosen []int) {
+		hashes := make([][sha256.Size]byte, len(pods))
+		for i, p := range pods {
+			hashes[i] = sha256.Sum256([]byte(self + " " + p.Name))
+		}
+		byHash := func(a, b int) int { return bytes.Compare(hashes[a][:], hashes[b][:]) }
+		tiers := Tiers(zone, pods)
+		for t, n := range Parts(min(size, len(pods)), tiers) {
+			slices.SortFunc(tiers[t], byHash)
+			chosen = append(chosen, tiers[t][:n]...)
+		}
+		slices.SortFunc(chosen, byHash)
+		return chosen
 	}
-	hashes := make([][sha256.Size]byte, len(pods))
-	for i, p := range pods {
-		hashes[i] = sha256.Sum256([]byte(self.Name + " " + p.Name))
-	}
-	byHash := func(a, b int) int { return bytes.Compare(hashes[a][:], hashes[b][:]) }
-	tiers := Tiers(self.Zone, pods)
-	for t, n := range Parts(min(most, len(pods)), tiers) {
-		slices.SortFunc(tiers[t], byHash)
-		chosen = append(chosen, tiers[t][:n]...)
-	}
-	slices.SortFunc(chosen, byHash)
-	return chosen
 }
 
 // Tiers returns the indices of the pods, those that are equally near to a zone together and the

@@ -47,7 +47,31 @@ import (
 // before the cluster believes it, and a third may have no calls just then.
 const Watchers = 3
 
-// Choose is the subset.Rule of a cluster. Neither the order of members nor that of pods matters, and it
+// Rule returns the subset.Rule of a member, to which fleet tells its name and all live members. Once it has left the cluster there are
+// none. Those before then stay, since other pods would not be worth new connections. The Rule deals anew only if something has changed.
+func Rule(fleet func() (self string, all []subset.Member)) subset.Rule {
+	var known, hadMembers []subset.Member
+	var hadPods []subset.Pod
+	var hadSize, hadMost int
+	var chosen []int
+	self, _ := fleet()
+	return func(zone string, pods []subset.Pod, size, most int) []int {
+		var members []subset.Member
+		if len(pods) > size {
+			if _, all := fleet(); len(all) > 0 {
+				known = all
+			}
+			members = known
+		}
+		if size != hadSize || most != hadMost || !slices.Equal(pods, hadPods) || !slices.Equal(members, hadMembers) {
+			chosen = Choose(subset.Member{Name: self, Zone: zone}, members, pods, size, most)
+			hadMembers, hadPods, hadSize, hadMost = members, pods, size, most
+		}
+		return chosen
+	}
+}
+
+// Choose returns the pods of one member, as a subset.Rule does. Neither the order of members nor that of pods matters, and it
 // does not matter whether self is among the members.
 func Choose(self subset.Member, members []subset.Member, pods []subset.Pod, size, most int) []int {
 	if len(pods) == 0 {

@@ -196,14 +196,13 @@ func TestAlone(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		members, pods, size, most := drawFleet(t)
 		self := members[0]
-		counts := func(rule subset.Rule) (n []int) {
-			chosen := rule(self, nil, pods, size, most)
+		counts := func(chosen []int) (n []int) {
 			for _, tier := range subset.Tiers(self.Zone, pods) {
 				n = append(n, len(slices.DeleteFunc(tier, func(i int) bool { return !slices.Contains(chosen, i) })))
 			}
 			return append(n, len(chosen))
 		}
-		if got, want := counts(subset.Alone), counts(Choose); !slices.Equal(got, want) {
+		if got, want := counts(subset.Alone(self.Name)(self.Zone, pods, most, most)), counts(Choose(self, nil, pods, size, most)); !slices.Equal(got, want) {
 			t.Fatalf("%d of each tier and in all, want %d", got, want)
 		}
 	})
