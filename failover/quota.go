@@ -2,7 +2,6 @@ package failover
 
 import (
 	"context"
-	"errors"
 	"math"
 	"slices"
 	"time"
@@ -108,7 +107,7 @@ func (w *way) findRoom(ctx context.Context) (own context.Context, taken limits.T
 	if w.group.config.QuotasOf == nil && w.below == nil || len(w.targets) == 1 || w.step.For == route.Diverted {
 		return limits.Begin(ctx, planned)
 	}
-	at, ok := w.course.FindRoom(&w.Table, w.routes, w.step.At, func(endpoint int) (time.Duration, bool) {
+	at, ok := w.course.FindRoom(&w.Table, w.routes, w.step.At, func(endpoint int) (wait time.Duration, ok bool) {
 		needs := planned
 		if endpoint != w.step.At {
 			blind := w.below != nil && w.below.at(w.targets[endpoint]) == nil
@@ -116,11 +115,8 @@ func (w *way) findRoom(ctx context.Context) (own context.Context, taken limits.T
 				return math.MaxInt64, false
 			}
 		}
-		own, taken, err = limits.Try(ctx, needs)
-		if e := (*limits.Error)(nil); errors.As(err, &e) && e.Temporary() {
-			return e.Wait, false
-		}
-		return math.MaxInt64, err == nil
+		own, taken, wait, err = limits.Try(ctx, needs)
+		return wait, err == nil
 	})
 	if at != w.step.At {
 		w.step.At, w.step.For = at, route.Usual

@@ -64,7 +64,7 @@ func (b *quotaContext) Begin(ctx context.Context, all []*limits.Limiter) (_ limi
 	case first && slices.Equal(all, b.paid):
 		b.call, _ = b.Context.Value(limits.TicketKey{}).(limits.Ticket)
 	case first && b.paid == nil && b.untouched() && limits.SameCost(ctx, b.Context, all):
-		if _, b.call, err = limits.Try(ctx, all); err != nil {
+		if _, b.call, _, err = limits.Try(ctx, all); err != nil {
 			b.full = &limits.FullError{Quotas: slices.Clone(all), Err: err}
 		}
 	default:

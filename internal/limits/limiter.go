@@ -10,8 +10,11 @@ import (
 // Limiter is a quota.Limiter.
 type Limiter struct {
 	limiter
-	begin func(ctx context.Context, all []*Limiter, try bool) (Ticket, error)
+	begin Beginner
 }
+
+// Beginner lets a call go that takes from several Limiters, for Begin or for Try.
+type Beginner func(ctx context.Context, all []*Limiter, try bool) (c Ticket, wait time.Duration, err error)
 
 // limiter has the methods of a Limiter.
 type limiter interface {
@@ -53,10 +56,8 @@ type limiter interface {
 	Heard(s Status)
 }
 
-// New returns a Limiter with these methods. begin lets a call go that takes from several of them.
-func New(l limiter, begin func(ctx context.Context, all []*Limiter, try bool) (Ticket, error)) *Limiter {
-	return &Limiter{l, begin}
-}
+// New returns a Limiter with these methods.
+func New(l limiter, begin Beginner) *Limiter { return &Limiter{l, begin} }
 
 // Behind returns what New was given.
 func Behind(l *Limiter) any { return l.limiter }
@@ -94,10 +95,3 @@ type expected interface {
 
 // Expects returns an Expected with these methods.
 func Expects(e expected) *Expected { return &Expected{e} }
-
-// Hooks is a quota.Hooks.
-type Hooks struct {
-	Made    func(l *Limiter)                                         // is called by New with the Limiter that it is about to return
-	Waited  func(ctx context.Context, quota string, d time.Duration) // is called when a call may go that had to wait for its turn
-	Refused func(ctx context.Context, err *Error)                    // is called when a call may not go; it must not change the error
-}

@@ -3,6 +3,8 @@ package limits
 import (
 	"context"
 	"io"
+	"slices"
+	"time"
 )
 
 // Ticket is a *quota.Call, which has got what it needs.
@@ -18,26 +20,26 @@ type Ticket interface {
 // Begin waits until a call may go that needs all of the quotas, of which some may be nil, and returns the context for it. A call that needs
 // none is nil.
 func Begin(ctx context.Context, all []*Limiter) (context.Context, Ticket, error) {
-	return begin(ctx, all, false)
+	ctx, c, _, err := begin(ctx, all, false)
+	return ctx, c, err
 }
 
-// Try is Begin for a call that goes now, and else looks for room elsewhere. So its *Error is no refusal, and no hook or counter hears of it.
-func Try(ctx context.Context, all []*Limiter) (context.Context, Ticket, error) {
+// Try is Begin for a call that goes now, and else looks for room elsewhere. So its error is no refusal, and no hook or counter hears of
+// it. wait says when there will be room then.
+func Try(ctx context.Context, all []*Limiter) (_ context.Context, _ Ticket, wait time.Duration, _ error) {
 	return begin(ctx, all, true)
 }
 
-func begin(ctx context.Context, all []*Limiter, try bool) (context.Context, Ticket, error) {
-	for _, l := range all {
-		if l == nil {
-			continue
-		}
-		c, err := l.begin(ctx, all, try)
-		if err != nil {
-			return ctx, nil, err
-		}
-		return c.Context(), c, nil
+func begin(ctx context.Context, all []*Limiter, try bool) (context.Context, Ticket, time.Duration, error) {
+	i := slices.IndexFunc(all, func(l *Limiter) bool { return l != nil })
+	if i < 0 {
+		return context.WithValue(ctx, TicketKey{}, nil), nil, 0, nil // the call may be made in one that has a Ticket
 	}
-	return context.WithValue(ctx, TicketKey{}, nil), nil, nil // the call may be made in one that has a Ticket
+	c, wait, err := all[i].begin(ctx, all, try)
+	if err != nil {
+		return ctx, nil, wait, err
+	}
+	return c.Context(), c, 0, nil
 }
 
 // TicketKey is the key by which a Ticket's context has it.

@@ -19,7 +19,7 @@ func TestSizeOfAClient(t *testing.T) {
 		for _, never := range []string{
 			module + "/gossip", module + "/otel", module + "/retry/quota", module + "/internal/quota", "github.com/hashicorp", "go.opentelemetry.io", "google.golang.org",
 			module + "/internal/avoid/relief", module + "/internal/incident/handover", module + "/internal/rendezvous", module + "/internal/subset/deal",
-			module + "/internal/watch/clusterwatch",
+			module + "/internal/watch/clusterwatch", module + "/internal/limits/events",
 		} {
 			if strings.HasPrefix(dep, never) {
 				t.Errorf("a client without a cluster and quotas imports %s", dep)

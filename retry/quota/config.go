@@ -7,6 +7,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/limits"
+	"github.com/murmuration-go/murmuration/internal/limits/events"
 )
 
 // Cluster is the cluster whose members share a quota; *gossip.Cluster implements it. Nil, or a nil pointer, means that this process
@@ -57,7 +58,7 @@ type Config struct {
 //	Made    func(l *Limiter)                                         // is called by New with the Limiter that it is about to return
 //	Waited  func(ctx context.Context, quota string, d time.Duration) // is called when a call may go that had to wait for its turn
 //	Refused func(ctx context.Context, err *Error)                    // is called when a call may not go; it must not change the error
-type Hooks = limits.Hooks
+type Hooks = events.Hooks
 
 // ConfigError describes one fault in a Config.
 type ConfigError struct {

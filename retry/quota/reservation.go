@@ -6,6 +6,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/limits"
+	"github.com/murmuration-go/murmuration/internal/limits/events"
 	"github.com/murmuration-go/murmuration/internal/quota/client"
 )
 
@@ -64,7 +65,7 @@ func (r *reservation) Wait(ctx context.Context) error {
 	l := r.limiter
 	err := errMaxWait
 	if !r.ok && l.shared.TooDear(r.cost) {
-		err = limits.ErrTooDear
+		err = events.ErrTooDear
 	}
 	if r.ok {
 		if r.ready == nil {

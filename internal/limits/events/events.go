@@ -1,4 +1,6 @@
-package limits
+// Package events has what a quota.Limiter tells of its calls: their errors, and its hooks. It is for those who report these without
+// having a quota themselves.
+package events
 
 import (
 	"context"
@@ -8,6 +10,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/limits"
 )
 
 // Error is the error of a call that may not go: nothing was sent, and nothing of the quota was used.
@@ -15,7 +18,7 @@ type Error struct {
 	Quota string        // the name of the quota
 	Cost  float64       // of the call
 	Wait  time.Duration // how long the call has waited, or would have to
-	State State         // what this process knew of the quota
+	State limits.State  // what this process knew of the quota
 	Err   error         // why the call did not wait any longer, such as context.DeadlineExceeded
 }
 
@@ -52,3 +55,10 @@ func (e *Error) Timeout() bool { return errors.Is(e.Err, context.DeadlineExceede
 
 // Temporary reports whether a later call that costs the same may go. It may not if it costs more than the whole limit.
 func (e *Error) Temporary() bool { return e.Err != ErrTooDear }
+
+// Hooks is a quota.Hooks.
+type Hooks struct {
+	Made    func(l *limits.Limiter)                                  // is called by New with the Limiter that it is about to return
+	Waited  func(ctx context.Context, quota string, d time.Duration) // is called when a call may go that had to wait for its turn
+	Refused func(ctx context.Context, err *Error)                    // is called when a call may not go; it must not change the error
+}
