@@ -30,7 +30,7 @@ func (p *Pod) far(zone string) int {
 
 // Rule returns the indices of the pods that a process in a zone talks to: size of them, or up to most if the members
 // are few. They are in an order that differs between processes, so that not all of them turn to the
-// same pod first. One pod more or less changes few of the choices. There must be pods.
+// same pod first. One pod more or less changes few of the choices.
 type Rule func(zone string, pods []Pod, size, most int) []int
 
 // Cluster is a cluster whose members share the pods out.
@@ -42,6 +42,9 @@ type Cluster interface {
 // Alone returns the Rule of a process that knows no others. In each tier it takes the pods for which the hash of both names is lowest.
 func Alone(self string) Rule {
 	return func(zone string, pods []Pod, size, _ int) (chosen []int) {
+		if len(pods) == 0 {
+			return nil
+		}
 		hashes := make([][sha256.Size]byte, len(pods))
 		for i, p := range pods {
 			hashes[i] = sha256.Sum256([]byte(self + " " + p.Name))
