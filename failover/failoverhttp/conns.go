@@ -2,7 +2,6 @@ package failoverhttp
 
 import (
 	"crypto/tls"
-	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/seldom"
 )
 
 // conns chooses the connections for attempts, so that an attempt does not fail on the same
@@ -38,9 +38,8 @@ type conns struct {
 	dials  atomic.Bool            // a connTrace has seen the base begin to make a connection, as it always can with net/http
 	quotas atomic.Bool            // a connTrace has seen that there is a quotahttp.Transport in the base
 
-	mu      sync.Mutex                                 // serialises changes
-	renewed atomic.Pointer[map[string]*http.Transport] // the latest copy for each endpoint that has one
-	hosts   atomic.Pointer[map[string]*conns]          // for each failover.Endpoint.Host; see of
+	renewed seldom.Map[string, *http.Transport] // the latest copy for each endpoint that has one
+	hosts   seldom.Map[string, *conns]          // for each failover.Endpoint.Host; see of
 }
 
 // trust is what is known of the connections to an endpoint that earlier requests have used. Both times are those at
@@ -136,14 +135,12 @@ func speaksHTTP2(conn net.Conn) bool {
 const http2 = "h2"
 
 // changed reports whether copies of the base are in use.
-func (c *conns) changed() bool { return c.renewed.Load() != nil }
+func (c *conns) changed() bool { return c.renewed.All() != nil }
 
 // to returns the RoundTripper for requests to an endpoint: the base or the latest copy.
 func (c *conns) to(endpoint string) http.RoundTripper {
-	if m := c.renewed.Load(); m != nil {
-		if t := (*m)[endpoint]; t != nil {
-			return t
-		}
+	if t := c.renewed.All()[endpoint]; t != nil {
+		return t
 	}
 	return c.base
 }
@@ -158,22 +155,16 @@ func (c *conns) renew(endpoint string, used http.RoundTripper) http.RoundTripper
 		}
 		return c.base
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if now := c.to(endpoint); now != used {
-		return now
-	}
-	t := clone(c.plain)
-	next := map[string]*http.Transport{}
-	if old := c.renewed.Load(); old != nil && len(*old) < maxURLs {
-		next = maps.Clone(*old)
-	}
-	if old := next[endpoint]; old != nil {
-		old.CloseIdleConnections()
-	}
-	next[endpoint] = t
-	c.renewed.Store(&next)
-	return t
+	c.renewed.Change(func(all map[string]*http.Transport) {
+		if c.to(endpoint) != used {
+			return
+		}
+		if old := all[endpoint]; old != nil {
+			old.CloseIdleConnections()
+		}
+		put(all, endpoint, clone(c.plain))
+	})
+	return c.to(endpoint)
 }
 
 // once returns a RoundTripper that makes a new connection for each request.
@@ -189,14 +180,10 @@ func (c *conns) closeIdle() {
 	if b, ok := c.base.(interface{ CloseIdleConnections() }); ok {
 		b.CloseIdleConnections()
 	}
-	if m := c.renewed.Load(); m != nil {
-		for _, t := range *m {
-			t.CloseIdleConnections()
-		}
+	for _, t := range c.renewed.All() {
+		t.CloseIdleConnections()
 	}
-	if m := c.hosts.Load(); m != nil {
-		for _, h := range *m {
-			h.closeIdle()
-		}
+	for _, h := range c.hosts.All() {
+		h.closeIdle()
 	}
 }

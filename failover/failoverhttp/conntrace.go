@@ -247,14 +247,9 @@ func (t *Transport) learn(s *connTrace) {
 // unaccepted reports whether the attempt with the context ctx has timed out before anybody accepted a
 // connection, as happens if an address leads nowhere.
 func (s *connTrace) unaccepted(ctx context.Context) bool {
-	if s == nil || !errors.Is(context.Cause(ctx), context.DeadlineExceeded) || s.waits() {
-		return false
-	}
-	if t := s.conns.plain; t != nil && (t.DialTLSContext != nil || t.DialTLS != nil) { //nolint:staticcheck // an application may still use the old DialTLS
-		return false // it may have waited for a handshake that is not reported
-	}
 	p := s.read()
-	return p.asked && !p.got && !p.answered
+	return p.asked && !p.got && !p.answered && errors.Is(context.Cause(ctx), context.DeadlineExceeded) && !s.waits() &&
+		!dialsTLS(s.conns.plain) // else it may have waited for a handshake that is not reported
 }
 
 // waits reports whether the attempt has spent most of its time waiting for a connection of one's own, because the base

@@ -109,19 +109,24 @@ func (x *exchange) attempt(loop context.Context, e failover.Endpoint) (*http.Res
 	}
 	for asked := 1; ; asked++ {
 		resp, full, err := x.try(loop, &e, asked)
-		if !full || asked == most || !waitToAskAgain(loop, asked) {
+		if !full || asked == most {
+			return resp, err
+		}
+		await(loop.Done(), rand.N(time.Millisecond<<asked)) // each time for longer, since as many others wait for their turn
+		if loop.Err() != nil {
 			return resp, err
 		}
 	}
 }
 
-// waitToAskAgain waits before a request that was refused unseen is sent again, each time for longer, since as many others wait for their
-// turn. It reports false if the attempt ends first.
-func waitToAskAgain(loop context.Context, asked int) bool {
-	wait, end := context.WithTimeout(loop, time.Duration(rand.Int64N(int64(time.Millisecond)<<asked)))
-	defer end()
-	<-wait.Done()
-	return loop.Err() == nil
+// await reports whether done is closed within a time.
+func await(done <-chan struct{}, within time.Duration) bool {
+	select {
+	case <-done:
+		return true
+	case <-time.After(within):
+		return false
+	}
 }
 
 // try sends the request once, for the asked-th time in this attempt. full says that the server has refused it unseen, and
@@ -249,7 +254,7 @@ func (x *exchange) header(loop context.Context, internal bool, number int) http.
 		_, limited := loop.Deadline()
 		tells = limited || retry.Previous(loop) > 0 || attempts.Of(loop).TellClass() != ""
 	}
-	if number == 1 && !tells && (x.bare || x.t.conns.plain != nil && !x.t.wraps && !x.copied()) { // a *http.Transport changes no headers
+	if number == 1 && !tells && (x.bare || x.t.conns.plain != nil && !x.t.wraps && !has(x.req, own...)) { // a *http.Transport changes no headers
 		return x.req.Header
 	}
 	h := http.Header{}
@@ -261,19 +266,24 @@ func (x *exchange) header(loop context.Context, internal bool, number int) http.
 	case tells:
 		retryheader.Set(loop, h)
 	default:
-		h.Del(retryheader.PreviousAttempts)
-		h.Del(retryheader.Timeout)
-		h.Del(retryheader.Priority)
+		for _, name := range own {
+			h.Del(name)
+		}
 	}
 	return h
 }
 
-// copied reports whether the request has headers that only the Transport may set.
-func (x *exchange) copied() bool {
-	_, previous := x.req.Header[retryheader.PreviousAttempts]
-	_, timeout := x.req.Header[retryheader.Timeout]
-	_, priority := x.req.Header[retryheader.Priority]
-	return previous || timeout || priority
+// own are the headers that only the Transport may set.
+var own = []string{retryheader.PreviousAttempts, retryheader.Timeout, retryheader.Priority}
+
+// has reports whether a request has any of some headers, even without a value.
+func has(r *http.Request, names ...string) bool {
+	for _, name := range names {
+		if _, ok := r.Header[name]; ok {
+			return true
+		}
+	}
+	return false
 }
 
 // sending counts an attempt that is about to be sent, and discards the responses to the attempts
@@ -292,7 +302,9 @@ func (x *exchange) sending(hedge bool, endpoint string) (number int) {
 	x.answers = [2]answer{}
 	x.mu.Unlock()
 	for _, a := range old {
-		a.discard(x.t, endpoint)
+		if a.resp != nil {
+			a.discard(x.t, a.endpoint == endpoint)
+		}
 	}
 	return number
 }
@@ -300,10 +312,7 @@ func (x *exchange) sending(hedge bool, endpoint string) (number int) {
 // keep adds a response to the answers. The end of its body ends the context of the attempt. If
 // the body breaks off, the group is told, unless the attempt has already counted as a failure.
 func (x *exchange) keep(resp *http.Response, body *responseBody, life *lifetime.Life, endpoint string) {
-	a := answer{resp: resp, endpoint: endpoint}
-	if x.watchBody(resp, body, life, endpoint) {
-		a.body = body
-	}
+	a := answer{resp, x.watchBody(resp, body, life, endpoint), endpoint}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	i := 0
@@ -314,16 +323,16 @@ func (x *exchange) keep(resp *http.Response, body *responseBody, life *lifetime.
 }
 
 // watchBody replaces the body of a response by b, whose end also ends the context of the attempt.
-// It returns false and leaves the body as it is if there is none, or if the connection has been
+// It returns b, or nil and leaves the body as it is if there is none, or if the connection has been
 // upgraded to another protocol and no context has to end with it.
-func (x *exchange) watchBody(resp *http.Response, b *responseBody, life *lifetime.Life, endpoint string) bool {
+func (x *exchange) watchBody(resp *http.Response, b *responseBody, life *lifetime.Life, endpoint string) *responseBody {
 	if resp.Body == http.NoBody {
-		return false
+		return nil
 	}
 	upgraded := resp.StatusCode == http.StatusSwitchingProtocols
 	end := both(b.cancel, life.Keep())
 	if upgraded && end == nil {
-		return false
+		return nil
 	}
 	b.inner, b.upgraded, b.cancel = resp.Body, upgraded, end
 	b.underWay = lifetime.Linger(x.group, endpoint)
@@ -334,7 +343,7 @@ func (x *exchange) watchBody(resp *http.Response, b *responseBody, life *lifetim
 		b.call, b.endpoint = x, endpoint
 	}
 	resp.Body = b.withWriter()
-	return true
+	return b
 }
 
 // both returns a function that calls a and b, either of which may be nil.
@@ -360,25 +369,11 @@ func (x *exchange) take(resp *http.Response) bool {
 	return false
 }
 
-// discard discards an answer before the next attempt is sent, to the endpoint next. If that is
-// the same endpoint, discard waits a moment for the connection to become free, because the next
-// attempt can use it again.
-func (a *answer) discard(t *Transport, next string) {
-	if a.resp == nil {
-		return
-	}
-	grace := time.Duration(0)
-	if next == a.endpoint {
-		grace = drainGrace
-	}
-	t.discard(a.resp, a.body, grace)
-}
-
 // end releases everything that the call still holds when RoundTrip returns or panics.
 func (x *exchange) end() {
 	for _, a := range x.answers {
 		if a.resp != nil {
-			x.t.discard(a.resp, a.body, 0)
+			a.discard(x.t, false)
 		}
 	}
 	switch {
@@ -398,15 +393,8 @@ const cancelled = 20 * time.Millisecond
 // awaitCancel gives an http.Client time to notice that its Timeout is over, of which it tells by Request.Cancel. Only then does its
 // error say so.
 func awaitCancel(req *http.Request) {
-	legacy := req.Cancel // deprecated, but http.Client uses it
-	if legacy == nil || req.Context().Err() != context.DeadlineExceeded {
-		return
-	}
-	t := time.NewTimer(cancelled)
-	defer t.Stop()
-	select {
-	case <-legacy:
-	case <-t.C:
+	if legacy := req.Cancel; legacy != nil && req.Context().Err() == context.DeadlineExceeded { // deprecated, but http.Client uses it
+		await(legacy, cancelled)
 	}
 }
 

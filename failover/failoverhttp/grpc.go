@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/murmuration-go/murmuration/internal/retryheader"
 )
@@ -47,14 +46,8 @@ func (a *attempt) statusOfGRPC(resp *http.Response) string {
 	b := &grpcBody{ReadCloser: resp.Body, trailer: &resp.Trailer, web: framesOf(resp), begun: make(chan struct{})}
 	resp.Body = b
 	go b.begin()
-	wait := time.NewTimer(drainGrace)
-	defer wait.Stop()
-	select {
-	case <-b.begun:
-		if b.web == nil && len(b.ahead) == 0 && b.err == io.EOF || b.web != nil && b.status() != "" {
-			return b.status()
-		}
-	case <-wait.C:
+	if await(b.begun, drainGrace) && (b.web == nil && len(b.ahead) == 0 && b.err == io.EOF || b.web != nil && b.status() != "") {
+		return b.status()
 	}
 	x, endpoint := a.exchange, a.endpoint
 	b.failed = func(err error) { x.broke(endpoint, err) }

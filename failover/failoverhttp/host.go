@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 
@@ -21,25 +20,15 @@ func (c *conns) of(host string) *conns {
 	if host == "" || c.plain == nil {
 		return c
 	}
-	if m := c.hosts.Load(); m != nil {
-		if h := (*m)[host]; h != nil {
-			return h
-		}
+	h := c.hosts.All()[host]
+	if h == nil {
+		c.hosts.Change(func(all map[string]*conns) {
+			if h = all[host]; h == nil {
+				h = newConns(c.group, withServerName(c.plain, host))
+				put(all, host, h)
+			}
+		})
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	next := map[string]*conns{}
-	if old := c.hosts.Load(); old != nil {
-		if h := (*old)[host]; h != nil {
-			return h
-		}
-		if len(*old) < maxURLs {
-			next = maps.Clone(*old)
-		}
-	}
-	h := newConns(c.group, withServerName(c.plain, host))
-	next[host] = h
-	c.hosts.Store(&next)
 	return h
 }
 
@@ -51,7 +40,7 @@ func withServerName(t *http.Transport, host string) *http.Transport {
 	open := func(proxy *url.URL) *url.URL { return proxy }
 	if c.Dial == nil || c.DialContext != nil { //nolint:staticcheck // programs may still set Dial
 		c.DialContext = accept.Within(c.DialContext)
-		if c.DialTLSContext == nil && c.DialTLS == nil { //nolint:staticcheck // otherwise these call https proxies
+		if !dialsTLS(c) { // otherwise that calls https proxies
 			c.DialContext, open = proxies.over(c.DialContext), proxies.open
 		}
 	}
@@ -72,10 +61,15 @@ func withServerName(t *http.Transport, host string) *http.Transport {
 	return c
 }
 
+// dialsTLS reports whether the application makes the connections with TLS itself.
+func dialsTLS(t *http.Transport) bool {
+	return t != nil && (t.DialTLSContext != nil || t.DialTLS != nil) //nolint:staticcheck // an application may still use the old DialTLS
+}
+
 // explainHost explains the error of an attempt that has failed because the base checks the certificate
 // of an endpoint with a Host against its address.
 func (c *conns) explainHost(err error, e *failover.Endpoint) error {
-	if e.Host == "" || c.plain != nil && c.plain.DialTLSContext == nil && c.plain.DialTLS == nil { //nolint:staticcheck // an application may still use the old DialTLS
+	if e.Host == "" || c.plain != nil && !dialsTLS(c.plain) {
 		return err
 	}
 	var wrong x509.HostnameError

@@ -19,13 +19,8 @@ func isInvalid(r *http.Request) bool {
 	}
 	for _, h := range []http.Header{r.Header, r.Trailer} {
 		for name, values := range h {
-			if !isToken(name) {
+			if !isToken(name) || strings.ContainsFunc(strings.Join(values, ""), isControl) {
 				return true
-			}
-			for _, v := range values {
-				if strings.ContainsFunc(v, isControl) {
-					return true
-				}
 			}
 		}
 	}

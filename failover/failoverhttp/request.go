@@ -46,29 +46,14 @@ func (x *exchange) mayRepeat() bool {
 	case "", http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:
 		return true
 	}
-	if hasKey(x.req) {
-		return true
-	}
-	if x.req.Context().Value(resendKey{}) != nil {
-		return true
-	}
-	return x.t.Resend != nil && x.t.Resend(x.req)
+	return hasKey(x.req) || x.req.Context().Value(resendKey{}) != nil || x.t.Resend != nil && x.t.Resend(x.req)
 }
 
 // hasKey reports whether a request has an idempotency key, by which the server recognises
 // repetitions.
-func hasKey(r *http.Request) bool {
-	for _, h := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
-		if _, ok := r.Header[h]; ok {
-			return true
-		}
-	}
-	return false
-}
+func hasKey(r *http.Request) bool { return has(r, "Idempotency-Key", "X-Idempotency-Key") }
 
 // mayHedge reports whether two attempts of the request may be under way at the same time.
 func (x *exchange) mayHedge() bool {
-	_, upgrade := x.req.Header["Upgrade"]
-	_, expect := x.req.Header["Expect"]
-	return x.idempotent && x.canRewind() && !upgrade && !expect && len(x.req.Trailer) == 0
+	return x.idempotent && x.canRewind() && !has(x.req, "Upgrade", "Expect") && len(x.req.Trailer) == 0
 }

@@ -43,7 +43,6 @@ func (x *exchange) nextBody() (io.ReadCloser, *requestBody, error) {
 		return body, nil, nil
 	}
 	b := x.newBody(body, &upload{clock: x.clock})
-	b.final = true
 	return b, b, nil
 }
 
@@ -51,8 +50,8 @@ func (x *exchange) nextBody() (io.ReadCloser, *requestBody, error) {
 // itself, for example because an idle connection was closed. The new body is watched like the
 // first one.
 func (x *exchange) getBody(first *requestBody) func() (io.ReadCloser, error) {
-	if first == nil || x.req.GetBody == nil {
-		return x.req.GetBody
+	if x.req.GetBody == nil {
+		return nil
 	}
 	return func() (io.ReadCloser, error) {
 		body, err := x.req.GetBody()
@@ -60,9 +59,7 @@ func (x *exchange) getBody(first *requestBody) func() (io.ReadCloser, error) {
 			first.up.got(0, false, true)
 			return nil, err
 		}
-		b := x.newBody(body, first.up)
-		b.final = true
-		return b, nil
+		return x.newBody(body, first.up), nil
 	}
 }
 
@@ -111,9 +108,7 @@ func (x *exchange) canRewind() bool {
 // rewindable reports whether another attempt could send the whole body.
 func (a *attempt) rewindable(answered bool) bool {
 	switch {
-	case a.canRewind():
-		return true
-	case a.body.isEmpty():
+	case a.canRewind(), a.body.isEmpty():
 		return true
 	case answered: // the transport may still be about to read the body
 		return a.body.untouched()
@@ -137,8 +132,9 @@ type requestBody struct {
 	final bool  // not a loan: Close closes the body
 }
 
+// newBody watches a body. It is a loan unless the request has a GetBody.
 func (x *exchange) newBody(inner io.ReadCloser, up *upload) *requestBody {
-	return &requestBody{inner: inner, up: up, length: x.req.ContentLength}
+	return &requestBody{inner: inner, up: up, length: x.req.ContentLength, final: x.req.GetBody != nil}
 }
 
 func (b *requestBody) Read(p []byte) (int, error) {

@@ -3,7 +3,6 @@ package failoverhttp
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"net/http"
 	"net/url"
@@ -44,43 +43,33 @@ func (b *baseURL) of(u *url.URL) *baseURL {
 // maxURLs limits how many parsed URLs are kept, since the endpoints of a group may keep changing.
 const maxURLs = 8 * failover.MaxEndpoints
 
-// urls has the parsed URLs by what they were before. Those of a list differ by Host, which hardly any endpoint has.
-type urls map[string][]*baseURL
-
-func (u urls) find(e *failover.Endpoint) *baseURL {
-	for _, b := range u[e.URL] {
-		if b.called == e.Host {
-			return b
-		}
+// put adds to a map, which begins anew once it has maxURLs keys.
+func put[V any](all map[string]V, key string, v V) {
+	if len(all) >= maxURLs {
+		clear(all)
 	}
-	return nil
+	all[key] = v
 }
 
+// parsed returns the URL of an endpoint, and keeps it. Those with the same URL differ by Host, which hardly any endpoint has.
 func (t *Transport) parsed(e *failover.Endpoint) *baseURL {
-	old := t.urls.Load()
-	if old != nil {
-		if b := old.find(e); b != nil {
+	same := t.urls.All()[e.URL]
+	for _, b := range same {
+		if b.called == e.Host {
 			return b
 		}
 	}
 	b := parseBase(e.URL)
 	for b := b; b != nil; b = b.secure {
 		if e.Host != "" {
-			b.called = e.Host
 			b.call(e.Host)
 		}
 		b.trust.begin(clock.Now())
 	}
-	next := urls{}
-	if old != nil && len(*old) < maxURLs {
-		next = maps.Clone(*old)
-	}
-	same := next[e.URL]
 	if len(same) == failover.MaxEndpoints {
 		same = nil
 	}
-	next[e.URL] = append(slices.Clip(same), b)
-	t.urls.CompareAndSwap(old, &next) // if this fails, the URL is parsed again next time
+	t.urls.Change(func(all map[string][]*baseURL) { put(all, e.URL, append(slices.Clip(same), b)) }) // what another one has just parsed may be lost
 	return b
 }
 
@@ -130,7 +119,7 @@ func isHost(raw string) bool {
 
 // call sets what requests call the endpoint; see failover.Endpoint.Host.
 func (b *baseURL) call(host string) {
-	b.header, b.name = host, host
+	b.called, b.header, b.name = host, host, host
 	if port := (&url.URL{Host: b.host}).Port(); port != "" && (&url.URL{Host: host}).Port() == "" {
 		b.name = host + ":" + port
 	}

@@ -154,7 +154,7 @@ func TestParsedURLsAreBounded(t *testing.T) {
 			}
 		}
 		n := 0
-		for _, same := range *tr.urls.Load() {
+		for _, same := range tr.urls.All() {
 			n += len(same)
 		}
 		if n > maxURLs+failover.MaxEndpoints {

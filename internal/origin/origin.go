@@ -4,9 +4,11 @@
 package origin
 
 import (
-	"sync"
+	"maps"
 	"sync/atomic"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/seldom"
 )
 
 // keep is how long an endpoint is remembered that nobody tells of any more. It is this long because
@@ -20,10 +22,7 @@ type found struct {
 	last  atomic.Int64 // when it was last told
 }
 
-var (
-	all atomic.Pointer[map[name]*found] // replaced and never changed, so that readers take no lock
-	mu  sync.Mutex                      // serialises replacements
-)
+var all seldom.Map[name, *found]
 
 // Tell says which endpoints of a service are in use, each with the name of its entry. That is its own name if
 // it was not found but is in the configuration itself. Call it before the endpoints get any calls, and again
@@ -32,32 +31,22 @@ func Tell(now time.Duration, service string, entries map[string]string) {
 	if renew(now, service, entries) {
 		return
 	}
-	mu.Lock()
-	defer mu.Unlock()
-	next := map[name]*found{}
-	if old := all.Load(); old != nil {
-		for n, f := range *old {
-			if now-time.Duration(f.last.Load()) < keep {
-				next[n] = f
+	all.Change(func(all map[name]*found) {
+		maps.DeleteFunc(all, func(_ name, f *found) bool { return now-time.Duration(f.last.Load()) >= keep })
+		for endpoint, entry := range entries {
+			n := name{service, endpoint}
+			if delete(all, n); entry != endpoint {
+				all[n] = &found{entry: entry}
+				all[n].last.Store(int64(now))
 			}
 		}
-	}
-	for endpoint, entry := range entries {
-		if entry == endpoint {
-			delete(next, name{service, endpoint})
-			continue
-		}
-		f := &found{entry: entry}
-		f.last.Store(int64(now))
-		next[name{service, endpoint}] = f
-	}
-	all.Store(&next)
+	})
 }
 
 // renew reports whether all the entries are known already.
 func renew(now time.Duration, service string, entries map[string]string) bool {
 	for endpoint, entry := range entries {
-		f := get(service, endpoint)
+		f := all.All()[name{service, endpoint}]
 		if f == nil && entry == endpoint {
 			continue
 		}
@@ -69,17 +58,10 @@ func renew(now time.Duration, service string, entries map[string]string) bool {
 	return true
 }
 
-func get(service, endpoint string) *found {
-	if known := all.Load(); known != nil {
-		return (*known)[name{service, endpoint}]
-	}
-	return nil
-}
-
 // Entry returns the name of the entry by which an endpoint was found, or the endpoint's own if it was not
 // found but is in the configuration itself.
 func Entry(service, endpoint string) string {
-	if f := get(service, endpoint); f != nil {
+	if f := all.All()[name{service, endpoint}]; f != nil {
 		return f.entry
 	}
 	return endpoint
