@@ -18,10 +18,7 @@ func (t *Telemetry) refused(ctx context.Context, e *breaker.OpenError) {
 		o := t.targets.get(e.Service, e.Endpoint).with(refusedBy(e))
 		t.inst.breakerRefusal.Add(ctx, 1, o.add...)
 	}
-	if !t.spans.made.Load() {
-		return
-	}
-	if c := scopeOf(ctx, callScope{t}); c.recording() && !c.refused.Swap(true) {
+	if c := t.call(ctx); c != nil && !c.refused.Swap(true) {
 		c.span.SetAttributes(refusalAttributes(e)...)
 	}
 }
@@ -30,17 +27,13 @@ func (t *Telemetry) refused(ctx context.Context, e *breaker.OpenError) {
 func (t *Telemetry) stateChange(service, endpoint string, from, to breaker.State) {
 	ctx := context.Background() // a breaker's state belongs to no call
 	if t.inst.breakerTransition.Enabled(ctx) {
-		o := t.targets.get(service, endpoint).with(transition + 16*label(from) + label(to))
-		t.inst.breakerTransition.Add(ctx, 1, o.add...)
+		t.inst.breakerTransition.Add(ctx, 1, t.targets.get(service, endpoint).and(fromKey.String(from.String()), toKey.String(to.String())))
 	}
 }
 
 // routed is called with the endpoint that an attempt goes to.
 func (t *Telemetry) routed(ctx context.Context, _, endpoint string, _ int) {
-	if !t.spans.made.Load() {
-		return
-	}
-	if c := scopeOf(ctx, callScope{t}); c.recording() {
+	if c := t.call(ctx); c != nil {
 		c.span.SetAttributes(endpointKey.String(endpointName(endpoint)))
 		if why := c.left.Load(); why != nil && why.To != endpoint {
 			c.left.Store(nil)
@@ -51,10 +44,7 @@ func (t *Telemetry) routed(ctx context.Context, _, endpoint string, _ int) {
 // diverted is called when a call leaves its home for another endpoint. It may come back, so the span tells of that when the
 // call ends.
 func (t *Telemetry) diverted(ctx context.Context, why *failover.DivertedError) {
-	if !t.spans.made.Load() {
-		return
-	}
-	if c := scopeOf(ctx, callScope{t}); c.recording() {
+	if c := t.call(ctx); c != nil {
 		c.left.Store(why)
 	}
 }
@@ -91,23 +81,12 @@ func (t *Telemetry) modeChange(from, to membership.Mode, _ string) {
 	}
 }
 
-// flow is a way in which tokens enter or leave a budget other than by the calls of this process.
-type flow uint8
-
-const (
-	lent flow = iota
-	borrowed
-	burned
-)
-
-func (f flow) String() string { return [...]string{"lent", "borrowed", "burned"}[f] }
-
-// flow returns the hook that counts tokens of one flow.
-func (t *Telemetry) flow(f flow) func(service string, n float64) {
+// flow returns the hook that counts tokens which enter or leave a budget in one way, other than by the calls of this process.
+func (t *Telemetry) flow(flow string) func(service string, n float64) {
 	return func(service string, n float64) {
 		ctx := context.Background() // these tokens do not move on behalf of a call
 		if t.inst.budgetTokens.Enabled(ctx) {
-			t.inst.budgetTokens.Add(ctx, n, t.targets.get(service, "").with(tokens+label(f)).add...)
+			t.inst.budgetTokens.Add(ctx, n, t.targets.get(service, "").and(flowKey.String(flow)))
 		}
 	}
 }

@@ -13,16 +13,13 @@ import (
 func (t *Telemetry) incident(r membership.Incident) {
 	ctx := context.Background() // an incident belongs to no call
 	if t.inst.incidentDuration.Enabled(ctx) {
-		l := found + 2*label(r.FoundBy)
-		if r.Shadow {
-			l++
-		}
-		t.inst.incidentDuration.Record(ctx, r.Ended.Sub(r.Began).Seconds(), t.targets.get(r.Service, r.Endpoint).with(l).record...)
+		with := t.targets.get(r.Service, r.Endpoint).and(decidedByKey.String(r.FoundBy.String()), shadowKey.Bool(r.Shadow))
+		t.inst.incidentDuration.Record(ctx, r.Ended.Sub(r.Began).Seconds(), with)
 	}
 	if r.Shadow && t.inst.incidentSpared.Enabled(ctx) {
 		of := t.targets.get(r.Service, r.Endpoint)
-		t.inst.incidentSpared.Add(ctx, total(r.Would.Refuse.OK+r.Would.Hold.OK), of.with(spared).add...)
-		t.inst.incidentSpared.Add(ctx, total(r.Would.Refuse.Failed+r.Would.Hold.Failed), of.with(spared+1).add...)
+		t.inst.incidentSpared.Add(ctx, total(r.Would.Refuse.OK+r.Would.Hold.OK), of.and(outcomeKey.String("ok")))
+		t.inst.incidentSpared.Add(ctx, total(r.Would.Refuse.Failed+r.Would.Hold.Failed), of.and(outcomeKey.String("failed")))
 	}
 	_, span := t.spans.tracer.Start(ctx, incidentSpan, append(t.targets.startOptions(r.Service, r.Endpoint), trace.WithNewRoot(), trace.WithTimestamp(r.Began))...)
 	if span.IsRecording() {

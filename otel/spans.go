@@ -97,3 +97,13 @@ func scopeOf(ctx context.Context, key any) *scope {
 
 // recording reports whether there is a span to write to.
 func (s *scope) recording() bool { return s != nil && s.span != nil && s.span.IsRecording() }
+
+// call returns the scope of the call that a context belongs to, or nil unless that has a span to write to.
+func (t *Telemetry) call(ctx context.Context) *scope {
+	if t.spans.made.Load() {
+		if c := scopeOf(ctx, callScope{t}); c.recording() {
+			return c
+		}
+	}
+	return nil
+}

@@ -1,11 +1,8 @@
 package otel
 
 import (
-	"maps"
 	"net/url"
 	"strings"
-	"sync"
-	"sync/atomic"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
@@ -14,6 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/origin"
 	"github.com/murmuration-go/murmuration/internal/rank"
+	"github.com/murmuration-go/murmuration/internal/seldom"
 )
 
 // These limits bound how many attribute sets are kept. With a handful of error types for each pair,
@@ -23,24 +21,15 @@ const (
 	maxStatuses = 40  // a target with this many labels counts new HTTP statuses as _OTHER
 )
 
-// targets keeps the attribute sets of every service and endpoint, so that recording does not have to
-// make them. Readers take no lock, because the maps are replaced and never changed.
+// targets keeps the attribute sets of every service and endpoint, so that recording does not have to make them.
 type targets struct {
 	pods     bool // see WithPods
-	all      atomic.Pointer[map[name]*target]
-	overflow *target // for services beyond the limit
-
-	mu       sync.Mutex      // serialises additions
-	services map[string]bool // the services that have a target
+	all      seldom.Map[name, *target]
+	overflow *target                      // for services beyond the limit
+	services seldom.Map[string, struct{}] // those that have a target
 }
 
 type name struct{ service, endpoint string }
-
-func (ts *targets) init() {
-	ts.all.Store(new(map[name]*target))
-	ts.overflow = newTarget(name{service: other})
-	ts.services = map[string]bool{}
-}
 
 // entry returns the name that metrics have for an endpoint: for one that was found by a lookup that of its
 // entry in the configuration, unless WithPods wants its own.
@@ -56,35 +45,23 @@ func (ts *targets) entry(service, endpoint string) string {
 // all new services. The limit can be reached because pods come and go as long as a process lives.
 func (ts *targets) get(service, endpoint string) *target {
 	n := name{service, ts.entry(service, endpoint)}
-	if t := (*ts.all.Load())[n]; t != nil {
-		return t
-	}
-	return ts.add(n)
-}
-
-func (ts *targets) add(n name) *target {
-	rest := name{n.service, other}
-	if all := *ts.all.Load(); len(all) >= maxTargets && all[rest] != nil {
-		return all[rest]
-	}
-	ts.mu.Lock()
-	defer ts.mu.Unlock()
-	old := *ts.all.Load()
-	if len(old) >= maxTargets {
-		if !ts.services[n.service] {
+	all := ts.all.All()
+	if all[n] == nil && len(all) >= maxTargets {
+		if _, known := ts.services.All()[service]; !known {
 			return ts.overflow
 		}
-		n = rest // adds at most one target for each known service
+		n.endpoint = other // adds at most one target for each known service
 	}
-	if t := old[n]; t != nil {
+	if t := all[n]; t != nil {
 		return t
 	}
-	ts.services[n.service] = true
-	all := make(map[name]*target, len(old)+1)
-	maps.Copy(all, old)
-	all[n] = newTarget(n)
-	ts.all.Store(&all)
-	return all[n]
+	ts.all.Change(func(next map[name]*target) {
+		if len(next) == len(all) { // otherwise somebody else was faster, and the limit may be reached now
+			next[n] = newTarget(n)
+			ts.services.Change(func(known map[string]struct{}) { known[service] = struct{}{} })
+		}
+	})
+	return ts.get(service, endpoint)
 }
 
 // startOptions returns the options to start a span with. Spans are not aggregated, so they have the
@@ -103,21 +80,14 @@ type target struct {
 	attrs []attribute.KeyValue
 	start []trace.SpanStartOption
 
-	labels atomic.Pointer[map[label]options]
-	mu     sync.Mutex // serialises additions
+	labels seldom.Map[label, options]
 }
 
-// label stands for the attributes that a measurement has beside those of its target. It is an outcome,
-// or one of the values below.
+// label stands for the attributes that the measurement of a call has beside those of its target. It is an outcome, or a refusal.
 type label uint16
 
-const (
-	decidedBy  label = 1000 // + breaker.Source + 16 * breaker.Class; see refusedBy
-	transition label = 2000 // + 16 * from + to, both breaker.State
-	tokens     label = 3000 // + flow
-	found      label = 4000 // + 2 * breaker.Source, + 1 in shadow mode
-	spared     label = 5000 // + 1 if the attempt failed
-)
+// decidedBy is the first label of a refusal.
+const decidedBy label = 1000
 
 // refusedBy returns the label of a refusal.
 func refusedBy(e *breaker.OpenError) label {
@@ -132,9 +102,7 @@ type options struct {
 
 func newTarget(n name) *target {
 	attrs := attributes(n)
-	t := &target{name: n, attrs: attrs, start: startOptions(attrs)}
-	t.labels.Store(new(map[label]options))
-	return t
+	return &target{name: n, attrs: attrs, start: startOptions(attrs)}
 }
 
 func attributes(n name) (attrs []attribute.KeyValue) {
@@ -171,30 +139,24 @@ func endpointName(s string) string {
 	return strings.ToValidUTF8(s, "?")
 }
 
-// with returns the options with the attributes of the target and of a label.
-func (t *target) with(l label) options {
-	if o, ok := (*t.labels.Load())[l]; ok {
-		return o
-	}
-	return t.add(l)
+// and returns the attributes of the target and some more. It is for what seldom happens, and keeps nothing.
+func (t *target) and(more ...attribute.KeyValue) metric.MeasurementOption {
+	return metric.WithAttributes(append(more, t.attrs...)...)
 }
 
-func (t *target) add(l label) options {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	old := *t.labels.Load()
-	if l < decidedBy && outcome(l).isStatus() && len(old) >= maxStatuses {
-		l = label(otherError)
-	}
-	if o, ok := old[l]; ok {
+// with returns the options with the attributes of the target and of a label.
+func (t *target) with(l label) options {
+	all := t.labels.All()
+	if o, ok := all[l]; ok {
 		return o
 	}
-	all := make(map[label]options, len(old)+1)
-	maps.Copy(all, old)
-	set := metric.WithAttributeSet(attribute.NewSet(append(l.attributes(), t.attrs...)...))
-	all[l] = options{record: []metric.RecordOption{set}, add: []metric.AddOption{set}}
-	t.labels.Store(&all)
-	return all[l]
+	if outcome(l).isStatus() && len(all) >= maxStatuses {
+		return t.with(label(otherError))
+	}
+	set := t.and(l.attributes()...)
+	o := options{record: []metric.RecordOption{set}, add: []metric.AddOption{set}}
+	t.labels.Change(func(all map[label]options) { all[l] = o })
+	return o
 }
 
 func (l label) attributes() []attribute.KeyValue {
@@ -203,20 +165,11 @@ func (l label) attributes() []attribute.KeyValue {
 		return nil
 	case l < decidedBy:
 		return []attribute.KeyValue{outcome(l).errorType()}
-	case l < transition:
-		class := breaker.Class((l-decidedBy)/16) + rank.CriticalPlus
-		attrs := []attribute.KeyValue{decidedByKey.String(breaker.Source((l - decidedBy) % 16).String())}
-		if class != rank.Critical {
-			attrs = append(attrs, classKey.String(class.String()))
-		}
-		return attrs
-	case l >= spared:
-		return []attribute.KeyValue{outcomeKey.String([]string{"ok", "failed"}[l-spared])}
-	case l >= found:
-		return []attribute.KeyValue{decidedByKey.String(breaker.Source((l - found) / 2).String()), shadowKey.Bool((l-found)%2 == 1)}
-	case l >= tokens:
-		return []attribute.KeyValue{flowKey.String(flow(l - tokens).String())}
 	}
-	l -= transition
-	return []attribute.KeyValue{fromKey.String(breaker.State(l / 16).String()), toKey.String(breaker.State(l % 16).String())}
+	class := breaker.Class((l-decidedBy)/16) + rank.CriticalPlus
+	attrs := []attribute.KeyValue{decidedByKey.String(breaker.Source((l - decidedBy) % 16).String())}
+	if class != rank.Critical {
+		attrs = append(attrs, classKey.String(class.String()))
+	}
+	return attrs
 }
