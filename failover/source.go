@@ -77,12 +77,16 @@ func (p *pod) ended(err error) {
 // unreached notes that a call has not reached the pod, or got no answer in time, and so hastens the
 // next lookup.
 func (p *pod) unreached() {
-	if p.lost.Load() || p.lost.Swap(true) {
-		return
+	if !p.lost.Load() && !p.lost.Swap(true) {
+		p.source.hasten(p.Name)
 	}
+}
+
+// hasten hastens the next lookup. lost is the name of a pod that a call has not reached, if any.
+func (s *source) hasten(lost string) {
 	select {
-	case p.source.lost <- p.Name:
-	default: // many others are lost too, and they have hastened the next lookup
+	case s.lost <- lost:
+	default: // many pods are lost, and they have hastened it
 	}
 }
 
@@ -221,10 +225,7 @@ func (g *Group) news(s *source, again bool) chan struct{} {
 	old := clock.Now()-s.heardAt >= s.recent()
 	if s.next == nil && !s.ended && (old || again && s.named()) {
 		s.next = make(chan struct{})
-		select {
-		case s.lost <- "":
-		default: // many pods are lost, and they have hastened the next lookup
-		}
+		s.hasten("")
 	}
 	return s.next
 }

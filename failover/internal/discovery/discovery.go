@@ -92,29 +92,20 @@ func (p *Pods) Answer(now time.Duration, random float64, names []string) {
 		return
 	}
 	listed := make(map[string]bool, len(names))
-	stay, missing := 0, 0
 	for _, name := range names {
-		if listed[name] {
-			continue
-		}
 		listed[name] = true
-		if p.all[name] != nil {
-			stay++
-		}
 	}
-	news := stay < len(listed)
+	news, missing := false, 0
 	for name, q := range p.all {
-		switch {
-		case listed[name]:
-			news = news || q.missing
-			q.missing = false
-		case !q.missing:
-			news, q.missing, q.from = true, true, now
-			missing++
-		default:
+		if q.missing == listed[name] { // it has gone, or is back
+			news, q.missing, q.from = true, !q.missing, now
+		}
+		if q.missing {
 			missing++
 		}
 	}
+	stay := len(p.all) - missing
+	news = news || stay < len(listed)
 	if news {
 		p.same = now
 	}

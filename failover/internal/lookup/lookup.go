@@ -3,6 +3,7 @@ package lookup
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -102,26 +103,19 @@ func (n *Name) bySRV(ctx context.Context, r Resolver, again bool) ([]Server, err
 // rank returns the servers that SRV records lead to. Priorities are counted from 0, and weights
 // are relative to the average of their priority.
 func (n *Name) rank(records []*net.SRV) []Server {
-	type tier struct{ sum, count float64 }
-	tiers := map[uint16]*tier{}
-	var order []uint16
+	sums, counts := map[uint16]float64{}, map[uint16]float64{} // of the weights and of the servers, by priority
 	addrs := make([][]netip.Addr, len(records))
 	for i, s := range records {
 		four, six := split(n.known[s.Target].addrs)
 		if addrs[i] = n.family.of(four, six); len(addrs[i]) == 0 {
 			addrs[i] = slices.Concat(four, six) // of the other family, for here a server has only that
 		}
-		if len(addrs[i]) == 0 {
-			continue
+		if servers := float64(len(addrs[i])); servers > 0 {
+			sums[s.Priority] += float64(s.Weight) * servers
+			counts[s.Priority] += servers
 		}
-		if tiers[s.Priority] == nil {
-			tiers[s.Priority] = new(tier)
-			order = append(order, s.Priority)
-		}
-		tiers[s.Priority].sum += float64(s.Weight) * float64(len(addrs[i]))
-		tiers[s.Priority].count += float64(len(addrs[i]))
 	}
-	slices.Sort(order)
+	order := slices.Sorted(maps.Keys(counts))
 	var list []Server
 	seen := map[netip.AddrPort]bool{} // two names may lead to the same server
 	for i, s := range records {
@@ -134,8 +128,8 @@ func (n *Name) rank(records []*net.SRV) []Server {
 			to := n.server(at)
 			origin.Call(to.Name, s.Target)
 			to.Priority = slices.Index(order, s.Priority)
-			if t := tiers[s.Priority]; t.sum > 0 {
-				to.Weight = max(float64(s.Weight)/(t.sum/t.count), .01) // 0 means hardly ever (RFC 2782)
+			if sum := sums[s.Priority]; sum > 0 {
+				to.Weight = max(float64(s.Weight)/(sum/counts[s.Priority]), .01) // 0 means hardly ever (RFC 2782)
 			}
 			list = append(list, to)
 		}
