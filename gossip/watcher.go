@@ -15,7 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/watch/clusterwatch"
 )
 
-const outOfUse = int(2 * time.Second / tick) // ticks without traffic after which an endpoint is no longer in use
+const outOfUse = int8(2 * time.Second / tick) // ticks without traffic after which an endpoint is no longer in use
 
 // watcher tells people what happens: by Health, the log, hooks, records of incidents, and the history.
 //
@@ -49,9 +49,9 @@ type watcher struct {
 // notes are what the watcher keeps about an endpoint.
 type notes struct {
 	watch.Endpoint
-	busy   int           // ticks for which the endpoint stays in use without further traffic
 	from   time.Duration // when the traffic began
 	last   time.Duration // when there was last any
+	busy   int8          // ticks for which the endpoint stays in use without further traffic
 	inUse  bool
 	series *series // nil if no history is kept
 }

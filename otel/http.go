@@ -1,6 +1,7 @@
 package otel
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"runtime"
@@ -15,11 +16,7 @@ import (
 // global one at the time of New. If the program sets a global propagator only later, that one is used
 // from then on.
 func WithPropagators(p propagation.TextMapPropagator) Option {
-	return func(c *config) {
-		if p != nil {
-			c.propagators = p
-		}
-	}
+	return func(c *config) { c.propagators = cmp.Or(p, c.propagators) }
 }
 
 // Inject returns a RoundTripper that sends the trace context and baggage of each attempt in the

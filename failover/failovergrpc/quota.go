@@ -1,6 +1,7 @@
 package failovergrpc
 
 import (
+	"context"
 	"strconv"
 
 	"google.golang.org/grpc/codes"
@@ -21,7 +22,7 @@ func (c *call) tellQuotas(a *attempt, err error) {
 	if wait, told := pushback(a, s); refused && told && wait > 0 {
 		said.Set("retry-after", strconv.FormatFloat(wait.Seconds(), 'f', 3, 64))
 	}
-	limits.Answered(a, said, refused)
+	tellTicket(a, said, refused)
 }
 
 // gotAnswer reports whether the server has sent headers or a status. Without a statsHandler only their metadata show that.
@@ -37,7 +38,7 @@ func (o *opened) tellQuotas(err error) {
 		o.stream.tellQuotas(o.attempt, err)
 	default:
 		if said, err := o.inner.Header(); err == nil {
-			limits.Answered(o, said, false)
+			tellTicket(o, said, false)
 		}
 	}
 }
@@ -55,5 +56,12 @@ func (o *opened) keepPlaces() {
 func (o *opened) freePlaces() {
 	if end := o.places.Swap(nil); end != nil {
 		(*end)()
+	}
+}
+
+// tellTicket tells the Ticket that a context belongs to, if any, what the vendor says.
+func tellTicket(ctx context.Context, said map[string][]string, refused bool) {
+	if c := limits.TicketOf(ctx); c != nil {
+		c.Answered(said, refused)
 	}
 }

@@ -12,13 +12,14 @@ import (
 
 // tellQuotas tells the group's quotas of a response. code is its status, or what its grpc-status stands for.
 func (a *attempt) tellQuotas(resp *http.Response, code int) {
-	if a.quotas.taken() != nil && a.quotas.paid != nil { // the quotahttp.Transport has told the same Call
+	c := limits.TicketOf(a.loop)
+	if c == nil || a.quotas.taken() != nil && a.quotas.paid != nil { // the quotahttp.Transport has told the same Call
 		return
 	}
 	if code != http.StatusTooManyRequests { // in gRPC nothing else is a refusal
 		code = resp.StatusCode
 	}
-	limits.AnsweredHTTP(a.loop, code, resp.Header, &resp.Body, resp.ContentLength)
+	c.AnsweredHTTP(code, resp.Header, &resp.Body, resp.ContentLength)
 }
 
 // quotaContext is the context of an attempt whose base has a quotahttp.Transport in it. It implements limits.Below. A nil quotaContext knows nothing.
@@ -55,15 +56,15 @@ func (b *quotaContext) Value(key any) any {
 }
 
 // Begin implements limits.Below. A request waits where it is if the group could not make the attempt anew, or does not know what it costs.
-func (b *quotaContext) Begin(ctx context.Context, all []*limits.Limiter) (_ limits.Ticket, err error) {
+func (b *quotaContext) Begin(ctx context.Context, all []*limits.Limiter, sameCost func(context.Context) bool) (_ limits.Ticket, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	first := !b.asked
 	b.asked, b.full = true, nil
 	switch {
 	case first && slices.Equal(all, b.paid):
-		b.call, _ = b.Context.Value(limits.TicketKey{}).(limits.Ticket)
-	case first && b.paid == nil && b.untouched() && limits.SameCost(ctx, b.Context, all):
+		b.call = limits.TicketOf(b.Context)
+	case first && b.paid == nil && b.untouched() && sameCost(b.Context):
 		if _, b.call, _, err = limits.Try(ctx, all); err != nil {
 			b.full = &limits.FullError{Quotas: slices.Clone(all), Err: err}
 		}

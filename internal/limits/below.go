@@ -9,7 +9,8 @@ import "context"
 // Below is what the context of an attempt has for BelowKey.
 type Below interface {
 	// Begin is called in place of the function Begin. If it returns neither a Ticket nor an error, the request has to wait where it is.
-	Begin(ctx context.Context, all []*Limiter) (Ticket, error)
+	// sameCost reports whether the request is expected to cost as much as one with the context of the attempt.
+	Begin(ctx context.Context, all []*Limiter, sameCost func(attempt context.Context) bool) (Ticket, error)
 }
 
 // BelowKey is the key by which a context has a Below.
@@ -28,15 +29,3 @@ func (e *FullError) Error() string { return e.Err.Error() }
 
 // Unwrap returns Err.
 func (e *FullError) Unwrap() error { return e.Err }
-
-// SameCost reports whether calls with two contexts are expected to cost the same.
-func SameCost(a, b context.Context, all []*Limiter) bool {
-	for _, l := range all {
-		if l != nil && !l.limiter.(interface {
-			SameCost(a, b context.Context) bool
-		}).SameCost(a, b) {
-			return false
-		}
-	}
-	return true
-}

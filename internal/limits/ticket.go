@@ -45,23 +45,15 @@ func begin(ctx context.Context, all []*Limiter, try bool) (context.Context, Tick
 // TicketKey is the key by which a Ticket's context has it.
 type TicketKey struct{}
 
-// Answered tells the Ticket that a context belongs to, if any, what the vendor says with its response.
-func Answered(ctx context.Context, header map[string][]string, refused bool) {
-	if c, ok := ctx.Value(TicketKey{}).(Ticket); ok {
-		c.Answered(header, refused)
-	}
-}
-
-// AnsweredHTTP is Answered for an HTTP response.
-func AnsweredHTTP(ctx context.Context, status int, header map[string][]string, body *io.ReadCloser, length int64) {
-	if c, ok := ctx.Value(TicketKey{}).(Ticket); ok {
-		c.AnsweredHTTP(status, header, body, length)
-	}
+// TicketOf returns the Ticket that a context belongs to, or nil.
+func TicketOf(ctx context.Context) Ticket {
+	c, _ := ctx.Value(TicketKey{}).(Ticket)
+	return c
 }
 
 // Keep makes the caller say when the Ticket has ended that a context belongs to. end is nil if no quota needs that.
 func Keep(ctx context.Context) (end func()) {
-	if c, ok := ctx.Value(TicketKey{}).(Ticket); ok {
+	if c := TicketOf(ctx); c != nil {
 		return c.Keep()
 	}
 	return nil

@@ -3,6 +3,7 @@ package watch
 import (
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/board"
@@ -64,7 +65,7 @@ func (w *Watcher) tellUnanswered(now time.Duration, e *Endpoint) {
 
 // tellMisfit logs once for a service that its AttemptTimeout does not suit, but not while people look for something else.
 func (w *Watcher) tellMisfit(s *Service) {
-	if m := s.Timing().Misfit(); !s.saidMisfit && m != (board.Misfit{}) && w.Troubles() == nil {
+	if m := s.Timing().Misfit(); !s.saidMisfit && m != (board.Misfit{}) && !slices.ContainsFunc(w.services, (*Service).told) {
 		s.saidMisfit = true
 		w.log(slog.LevelInfo, "the AttemptTimeout of a service does not suit",
 			slog.String("service", s.Name()), slog.Duration("timeout", m.Timeout), slog.String("why", Misfit(m.Takes, m.Waits)))

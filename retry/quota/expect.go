@@ -50,7 +50,7 @@ func (l *limiter) expected(ctx context.Context) *expected {
 	return e
 }
 
-// SameCost is for limits.SameCost.
+// SameCost reports whether calls with two contexts are expected to cost the same. It is for package quotahttp.
 func (l *limiter) SameCost(a, b context.Context) bool { return l.expected(a) == l.expected(b) }
 
 // expects returns what an attempt is expected to cost.
