@@ -12,9 +12,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/watch"
+	"github.com/murmuration-go/murmuration/internal/watch/clusterwatch"
 )
 
-const outOfUse = int(2 * time.Second / tick) // ticks without traffic after which an endpoint is no longer in use
+const outOfUse = int8(2 * time.Second / tick) // ticks without traffic after which an endpoint is no longer in use
 
 // watcher tells people what happens: by Health, the log, hooks, records of incidents, and the history.
 //
@@ -48,19 +49,19 @@ type watcher struct {
 // notes are what the watcher keeps about an endpoint.
 type notes struct {
 	watch.Endpoint
-	busy   int           // ticks for which the endpoint stays in use without further traffic
 	from   time.Duration // when the traffic began
 	last   time.Duration // when there was last any
+	busy   int8          // ticks for which the endpoint stays in use without further traffic
 	inUse  bool
 	series *series // nil if no history is kept
 }
 
 func newWatcher(c *cluster) *watcher {
 	w := &watcher{c: c, since: time.Now(), recorded: clock.Now(), faultsAt: clock.Now(), between: rate.NewLimiter(20, 20)}
-	w.endpoint = watch.New(watch.Watcher{Member: &watch.Member{Name: c.name}, Zone: c.cfg.Zone, Log: c.cfg.Logger, Level: watch.LevelOfRecords(c.cfg.Logger), Record: w.keep, At: func(endpoint string) (called, below string) {
+	w.endpoint = watch.New(watch.Watcher{Member: &watch.Member{Name: c.name}, Zone: c.cfg.Zone, Log: c.cfg.Logger, Level: watch.LevelOfRecords(c.cfg.Logger), Record: w.keep, Cluster: clusterwatch.Cluster(func(endpoint string) (called, below string) {
 		m, called := c.roster.At(endpoint)
 		return called, m.Below
-	}})
+	})})
 	return w
 }
 
