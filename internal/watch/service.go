@@ -69,7 +69,7 @@ type Service struct {
 	all, pods int    // endpoints in use, and those that were called lately
 
 	listed, heard              bool // in Watcher.services, and in this tick
-	whole                      bool // the last trouble was not only that of a few pods
+	whole                      bool // the trouble is not only that of a few pods
 	saidUnanswered, saidMisfit bool // the log says each thing about the AttemptTimeout once
 
 	*ailment // nil while all is well
@@ -198,7 +198,7 @@ func (s *Service) next(w *Watcher) {
 		calm = flaps
 	}
 	fails := s.tick.many(s.tick.silent + s.tick.failed + s.tick.refused() + s.tick.queued)
-	switch bad := fails || s.avoided && !s.whole; {
+	switch bad := fails || s.avoided && (s.run == 0 || !s.whole); {
 	case bad && s.run == 0:
 		if !fails && w.at.Sub(s.ended) < soon { // pods that come back step by step
 			return

@@ -214,6 +214,20 @@ func TestOneBadPod(t *testing.T) {
 	})
 }
 
+// TestBadPodAfterAnOutage checks that the log names such a pod also if the last trouble was that of the whole service.
+func TestBadPodAfterAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newEvening(t, "payments")
+		v.run(time.Minute, 5, 0, 0)
+		v.run(10*time.Second, 0, 0, 2)
+		v.run(3*time.Minute, 5, 0, 0)
+		v.wants(`payments fails on all 3 pods`, `payments answers again`)
+		v.pods[0].Publish(facts.Advice{Phi: facts.PhiFull, Fresh: 3, Avoid: facts.PhiOf(.99), Fault: facts.FaultSlow})
+		v.run(20*time.Second, 5, 0, 0)
+		v.wants(`payments is slow on 1 of 3 pods`)
+	})
+}
+
 // TestOldVerdict checks that the log says nothing of a pod that the cluster still avoids although it is well again, and of all
 // others that the trouble is over, even if nobody calls them any more.
 func TestOldVerdict(t *testing.T) {
