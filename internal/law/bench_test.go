@@ -15,7 +15,9 @@ import (
 type bench struct {
 	t       *testing.T
 	now     time.Duration
-	s       *law.Steward
+	s       law.Steward
+	pool    law.Pool
+	relief  facts.Share
 	members []*member
 	fellows bool
 	d       law.Decision
@@ -39,8 +41,8 @@ const healthy = 10 * time.Millisecond
 
 func newBench(t *testing.T, members int) *bench {
 	b := &bench{t: t, now: time.Hour, fellows: true}
-	b.s = law.New("steward", b.now)
-	b.d = b.s.Decision()
+	b.s = law.New(b.now)
+	b.d = law.Decision{Phi: facts.PhiFull}
 	for i := range members {
 		m := &member{origin: wire.Origin{Member: fmt.Sprint("member-", i), Incarnation: 1}}
 		m.row.Endpoint, m.row.Health, m.row.Phi, m.row.Timeout = "e", 255, facts.PhiFull, time.Second
@@ -89,10 +91,12 @@ func (b *bench) tick(loads ...load) law.Decision {
 			b.s.Heard(b.now, wire.Origin{Member: fellow, Seq: uint64(b.now)}, b.d.Phi)
 		}
 	}
-	b.d = b.s.Step(b.now)
+	b.step()
 	b.follow(b.d.Phi)
 	return b.d
 }
+
+func (b *bench) step() { b.d = b.s.Step(b.now, b.relief, &b.pool) }
 
 // follow makes all members apply a phi.
 func (b *bench) follow(phi facts.Phi) {

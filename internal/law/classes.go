@@ -1,8 +1,6 @@
 package law
 
 import (
-	"slices"
-
 	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/rank"
 )
@@ -10,48 +8,32 @@ import (
 // classes is how the first attempts of all members spread over the classes lately, from which each member works out
 // which of them go. Members that dim all classes alike are left out: they send phi of all their calls, and so take no
 // room from others.
-type classes struct {
-	counts [rank.Classes]float64
-	mix    facts.Mix
-}
+type classes [rank.Classes]float64
 
 // mixFades is what a tick leaves of the counts: half of them in two ticks.
 const mixFades = .7071
 
-// classify takes in the classes of a tick. Until a member uses any, there is nothing to keep.
-func (s *Steward) classify(demandMax float64) {
+// classify takes in the classes of a tick, and returns the mix. Until a member uses any, there is nothing to keep.
+func (s *Steward) classify(t *Pool) facts.Mix {
 	if s.classes == nil {
-		if !slices.ContainsFunc(s.order, func(r *reporter) bool { return r.row.Mix != facts.Mix{} }) {
-			return
+		if t.count(func(r *part) bool { return r.mix != facts.Mix{} }) == 0 {
+			return facts.Mix{}
 		}
 		s.classes = new(classes)
 	}
-	s.classes.learn(s.order, demandMax)
-}
-
-func (c *classes) learn(all []*reporter, demandMax float64) {
-	for i := range c.counts {
-		c.counts[i] *= mixFades
+	for i := range s.classes {
+		s.classes[i] *= mixFades
 	}
-	for _, r := range all {
-		if r.row.Dims {
-			r.evenly = !r.row.Sorts
+	for r := range t.all {
+		if r.dims {
+			r.evenly = !r.sorts
 		}
 		if r.evenly || r.demand == 0 {
 			continue
 		}
-		n := min(r.demand, demandMax)
-		for i, share := range r.row.Mix.Shares() {
-			c.counts[i] += n * share
+		for i, share := range r.mix.Shares() {
+			s.classes[i] += r.demand * share
 		}
 	}
-	c.mix = facts.MixOf(c.counts)
-}
-
-// told returns the mix.
-func (c *classes) told() facts.Mix {
-	if c == nil {
-		return facts.Mix{}
-	}
-	return c.mix
+	return facts.MixOf(*s.classes)
 }

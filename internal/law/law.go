@@ -66,14 +66,14 @@ type room struct {
 	bears   float64       // the same on average over more ticks, if there are few
 	bore    float64       // what it answered when it last had a queue, or when all was well
 	lost    float64       // attempts a second that get no answer
-	late    bool          // answers were late in the last tick
 	silent  time.Duration // since when nobody is answered; 0: some are
 	heard   time.Duration // when anybody last got an answer
-	alone   bool          // by the word of the only reporter
 	back    time.Duration // when answers were last quick again
 	free    time.Duration // until when all calls go, since another one has got an answer
 	probing time.Duration // since when only probes go; 0: more do
 	refusal refusal
+	late    bool // answers were late in the last tick
+	alone   bool // nobody is answered by the word of the only reporter
 }
 
 func newRoom() room { return room{phi: 1} }

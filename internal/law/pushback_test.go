@@ -14,7 +14,7 @@ import (
 
 // hearing is a steward whose reporters have no traffic except what a test adds.
 type hearing struct {
-	*Steward
+	*tested
 	now time.Duration
 	seq uint64
 }
@@ -79,13 +79,13 @@ func TestPushbackTimeline(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := &hearing{New("self", time.Hour), time.Hour, 0}
+			h := &hearing{newTested(time.Hour), time.Hour, 0}
 			for _, x := range steps {
 				h.now = time.Hour + x.at
 				if x.member != "" {
 					h.told(x.member, x.left, x.ago)
 				}
-				d := h.Step(h.now)
+				d := h.step(h.now)
 				if d.Pushback != x.want {
 					t.Errorf("after %v, %q saying %v: %v, want %v", x.at, x.member, x.left, d.Pushback, x.want)
 				}
@@ -108,7 +108,7 @@ type saying struct {
 // at every tick, looks at the last one of each member.
 func TestPushbackAgainstDumb(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h := &hearing{New("self", time.Hour), time.Hour, 0}
+		h := &hearing{newTested(time.Hour), time.Hour, 0}
 		span := rapid.Map(rapid.IntRange(0, 40_000), func(ms int) time.Duration { return time.Duration(ms) * time.Millisecond })
 		var all []saying
 		var until time.Duration
@@ -134,7 +134,7 @@ func TestPushbackAgainstDumb(t *testing.T) {
 			if slices.Sort(ends); len(ends) >= 2 {
 				until = max(until, min(ends[len(ends)-2], h.now+30*time.Second))
 			}
-			if got, want := h.Step(h.now).Pushback, max(until-h.now, 0); got != want {
+			if got, want := h.step(h.now).Pushback, max(until-h.now, 0); got != want {
 				t.Fatalf("at %v: %v, want %v", h.now, got, want)
 			}
 		}
@@ -145,7 +145,7 @@ func TestPushbackAgainstDumb(t *testing.T) {
 // retries no longer than a second member confirms.
 func TestPushbackNeedsTwo(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h := &hearing{New("self", time.Hour), time.Hour, 0}
+		h := &hearing{newTested(time.Hour), time.Hour, 0}
 		span := rapid.Map(rapid.IntRange(0, 40_000), func(ms int) time.Duration { return time.Duration(ms) * time.Millisecond })
 		var honest time.Duration
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
@@ -158,7 +158,7 @@ func TestPushbackNeedsTwo(t *testing.T) {
 				honest = max(honest, h.now+d)
 				h.told(rapid.SampledFrom(names).Draw(t, "member"), d, 0)
 			}
-			if got := h.Step(h.now).Pushback; h.now+got > max(honest, h.now) {
+			if got := h.step(h.now).Pushback; h.now+got > max(honest, h.now) {
 				t.Fatalf("at %v: %v, while the honest say %v", h.now, got, honest-h.now)
 			}
 		}
@@ -168,7 +168,7 @@ func TestPushbackNeedsTwo(t *testing.T) {
 // TestFailing checks that the count is of members, not of failures, and covers only the last
 // half second.
 func TestFailing(t *testing.T) {
-	s := New("self", time.Hour)
+	s := newTested(time.Hour)
 	rows := map[string]*wire.ReportRow{}
 	var seq uint64
 	tick := func(failing ...string) int {
@@ -184,7 +184,7 @@ func TestFailing(t *testing.T) {
 			}
 			s.Report(time.Hour, wire.Origin{Member: name, Seq: seq}, rows[name])
 		}
-		return s.Step(time.Hour + time.Duration(seq)*Tick).Failing
+		return s.step(time.Hour + time.Duration(seq)*Tick).Failing
 	}
 	for i, x := range []struct {
 		failing []string

@@ -18,8 +18,8 @@ const (
 type refusal struct {
 	back     float64 // share of the calls that it does not answer; 0: it refuses none for load
 	ok, fast float64 // attempts that were answered, and refused, in a tick; averages over some
-	off      int     // ticks for which retries stay off after the refusals
-	on       int     // ticks until these are forgotten
+	off      int32   // ticks for which retries stay off after the refusals
+	on       int32   // ticks until these are forgotten
 
 	ticks          float64 // since some are refused
 	sent, answered float64 // the averages since then

@@ -17,7 +17,7 @@ func TestRelief(t *testing.T) {
 	}{{.1, late, true}, {.5, late, false}, {.5, none, true}} {
 		b := newBench(t, 4)
 		b.ticks(40, well)
-		b.s.Relieved(facts.ShareOf(tc.relief))
+		b.relief = facts.ShareOf(tc.relief)
 		if b.ticks(8, tc.load); (b.d.Phi < facts.PhiFull) != tc.dims {
 			t.Errorf("%+v: phi is %.2f", tc, b.d.Phi.Float())
 		}

@@ -1,6 +1,7 @@
 package law
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -49,22 +50,12 @@ func (m mean) value() float64 {
 	return m.sum / m.n
 }
 
-// pool adds up means. With five or more it leaves out the highest and the lowest tenth, at
+// trimmed adds up means. With five or more it leaves out the highest and the lowest tenth, at
 // least one each. It sorts v.
-func pool(v []mean) (m mean) {
+func trimmed(v []mean) (m mean) {
 	if len(v) >= 5 {
-		slices.SortFunc(v, func(a, b mean) int {
-			switch av, bv := a.value(), b.value(); {
-			case av < bv:
-				return -1
-			case av > bv:
-				return 1
-			case a.n < b.n: // a total order makes the trace independent of the input order
-				return -1
-			case a.n > b.n:
-				return 1
-			}
-			return 0
+		slices.SortFunc(v, func(a, b mean) int { // a total order makes the trace independent of the input order
+			return cmp.Or(cmp.Compare(a.value(), b.value()), cmp.Compare(a.n, b.n))
 		})
 		cut := max(1, len(v)/10)
 		v = v[cut : len(v)-cut]

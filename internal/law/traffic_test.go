@@ -29,7 +29,7 @@ func TestTraffic(t *testing.T) {
 		m.row.Flow.Strained += n / 5
 	}
 	b.tick()
-	got := *b.s.Traffic()
+	got := b.pool.Traffic
 	if got.OK < 60 || got.OK > 120 || got.Strained < 12 || got.Strained > 30 || got.Capacity != 100 {
 		t.Errorf("%+v", got)
 	}
@@ -58,8 +58,8 @@ func TestReportsThatWereLost(t *testing.T) {
 				b.report(m)
 			}
 		}
-		b.d = b.s.Step(b.now)
-		x := b.s.Traffic()
+		b.step()
+		x := b.pool.Traffic
 		if z := x.Zones[0]; i >= 180 && (z.Demand > 90 || x.OK > 90) {
 			t.Fatalf("%d ticks after the split: demand %v, successes %v; 60 is usual", i-180, z.Demand, x.OK)
 		}
@@ -74,8 +74,8 @@ func TestReportsThatWereLost(t *testing.T) {
 				seldom.report(m)
 			}
 		}
-		seldom.s.Step(seldom.now)
-		n += seldom.s.Traffic().OK
+		seldom.step()
+		n += seldom.pool.Traffic.OK
 	}
 	if n != 3*20*2 {
 		t.Errorf("%v calls of members that call rarely are counted", n)
@@ -94,7 +94,7 @@ func TestHomeByVoices(t *testing.T) {
 			m.row.Place = facts.Place{Zone: "z", Away: i >= c.home}
 		}
 		b.ticks(2, well)
-		z := b.s.Traffic().Zones
+		z := b.pool.Traffic.Zones
 		if len(z) != 1 || z[0].Home != c.want || (z[0].Demand > 0) != c.want {
 			t.Errorf("%d reporters at home, %d not: %+v", c.home, c.away, z)
 		}
@@ -108,7 +108,7 @@ func TestZonesAreFew(t *testing.T) {
 		m.row.Place.Zone = fmt.Sprint("zone ", i)
 	}
 	b.ticks(2, well)
-	if got := len(b.s.Traffic().Zones); got != wire.MaxZones {
+	if got := len(b.pool.Traffic.Zones); got != wire.MaxZones {
 		t.Errorf("%d zones", got)
 	}
 }

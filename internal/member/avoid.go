@@ -18,11 +18,10 @@ func (s *crew) compare(now time.Duration) {
 	sets, joined := map[string][]avoid.Endpoint{}, joinZones(s.duties.All())
 	var order []string // the keys of sets
 	for _, d := range s.duties.All() {
-		d.avoid, d.fault, d.relief = 0, 0, 0
-		x, c := d.law.Traffic(), d.law.Compared()
+		x, c := &d.traffic, &d.traffic.Compared
 		e := avoid.Endpoint{
 			Name: d.endpoint, OK: c.OK, Failed: c.Failed, Slow: c.Slow, Long: c.Long, Waiting: c.Waiting, Capacity: x.Capacity,
-			Dimmed: d.law.Decision().State == wire.Dim, Strained: 2*x.Strained > x.OK,
+			Dimmed: d.row.State == wire.Dim, Strained: 2*x.Strained > x.OK,
 		}
 		first, home := "", false
 		for _, z := range x.Zones {
@@ -52,8 +51,8 @@ func (s *crew) compare(now time.Duration) {
 		s.tiers = append(s.tiers, t)
 		for i := range endpoints {
 			d := s.duties.Get(endpoints[i].Name)
-			d.avoid, d.fault = t.Avoid(d.endpoint)
-			d.relief = t.Relief(d.endpoint)
+			d.row.Avoid, d.row.Fault = t.Avoid(d.endpoint)
+			d.row.Relief = t.Relief(d.endpoint)
 		}
 	}
 }
@@ -63,7 +62,7 @@ func (s *crew) compare(now time.Duration) {
 func joinZones(duties []*duty) map[string]string {
 	joined := map[string]string{}
 	each := func(d *duty, f func(zone string)) {
-		for _, z := range d.law.Traffic().Zones {
+		for _, z := range d.traffic.Zones {
 			if z.Home {
 				f(z.Zone)
 			}

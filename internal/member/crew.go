@@ -24,9 +24,9 @@ type crew struct {
 	callOrder []*caller      // the same, in the order in which they came
 	tiers     []*relief.Tier // sets of siblings
 
-	policy  uint32   // hash that most replicas have; 0 if none has told its own
-	odd     []string // replicas that have another one, sorted
-	recount bool     // these may have changed
+	policy  uint32 // hash that most replicas have; 0 if none has told its own
+	odd     uint16 // how many replicas have another one
+	recount bool   // these may have changed
 
 	toldFellows time.Duration // when the other stewards last got an update
 }
@@ -63,18 +63,13 @@ func (n *Member) follows(s *service, row *wire.VerdictRow) bool {
 	return !s.used || row.Concerns(n.roster.Program(n.self))
 }
 
-// step lets the law take its step for every endpoint.
-func (s *crew) step(now time.Duration) {
+// retire forgets the endpoints about which nobody reports any more.
+func (s *crew) retire(now time.Duration) {
 	for _, d := range slices.Backward(s.duties.All()) { // so that forgetting one moves none that is still to come
 		if d.law.Idle(now) {
-			s.forget(d.endpoint)
-			continue
+			s.forget(d)
 		}
-		d.law.Relieved(d.relief)
-		d.law.Step(now)
 	}
-	s.compare(now)
-	s.count()
 }
 
 // release forgets callers that are gone.
@@ -90,10 +85,10 @@ func (s *crew) release(now time.Duration, r *Roster) {
 }
 
 // forget drops the steward's state for an endpoint.
-func (s *crew) forget(endpoint string) {
-	s.duties.Drop(endpoint)
+func (s *crew) forget(d *duty) {
+	s.duties.Drop(d.endpoint)
 	for _, c := range s.callers.All() {
-		if at, ok := slices.BinarySearch(c.endpoints, endpoint); ok {
+		if at, ok := c.find(d); ok {
 			c.endpoints = slices.Delete(c.endpoints, at, at+1)
 		}
 	}

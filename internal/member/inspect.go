@@ -4,7 +4,6 @@ import (
 	"iter"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/law"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -32,7 +31,7 @@ func (n *Member) Verdicts(now time.Duration, service, endpoint string) iter.Seq[
 			return
 		}
 		for i := range v.held {
-			if h := &v.held[i]; !yield(Verdict{h.origin, &h.row, now - h.asOf, h.fresh(now), h.elsewhere(v.place.Target)}) {
+			if h := &v.held[i]; !yield(Verdict{h.origin, &h.row, now - h.asOf, h.fresh(now), h.elsewhere(v.target)}) {
 				return
 			}
 		}
@@ -50,26 +49,6 @@ type Heard struct {
 func (n *Member) Heard(member string) (Heard, bool) {
 	h, ok := n.heard[member]
 	return h, ok
-}
-
-// Decided returns the member's own decision about an endpoint as a steward of the service: that for its own program, if
-// replicas of that report about it. It returns false if the member is not a steward, or nobody has reported about the endpoint.
-func (n *Member) Decided(service, endpoint string) (law.Decision, bool) {
-	s := n.services.Get(service)
-	if s == nil {
-		return law.Decision{}, false
-	}
-	own := n.roster.Program(n.self)
-	var is *duty
-	for _, c := range s.crews {
-		if d := c.duties.Get(endpoint); d != nil && (is == nil || c.program == own) {
-			is = d
-		}
-	}
-	if is == nil {
-		return law.Decision{}, false
-	}
-	return is.law.Decision(), true
 }
 
 // Sizes counts what a member keeps. Every number has a bound, so messages cannot make a member grow

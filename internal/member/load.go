@@ -35,7 +35,6 @@ func (n *Member) measure(now time.Duration, samples []Samples) {
 			}
 		}
 		rate := float64(demand)/elapsed.Seconds() + .5
-		s.rate = uint64(rate)
-		n.out.Loads = append(n.out.Loads, Load{s.name, s.rate, max(n.replicas, 1)})
+		n.out.Loads = append(n.out.Loads, Load{s.name, uint64(rate), max(n.replicas, 1)})
 	}
 }

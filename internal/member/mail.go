@@ -109,3 +109,24 @@ func (n *Member) send(to string, parts [][]byte, err error) {
 		n.out.Sends = append(n.out.Sends, Send{to, data})
 	}
 }
+
+// outbox collects the rows of a steward's answers, so that all for one member go together.
+type outbox[Row any] struct {
+	order []string // the members, as they came
+	rows  map[string][]Row
+}
+
+func (o *outbox[Row]) add(member string, row Row) {
+	if o.rows == nil {
+		o.rows = map[string][]Row{}
+	}
+	if o.rows[member] == nil {
+		o.order = append(o.order, member)
+	}
+	o.rows[member] = append(o.rows[member], row)
+}
+
+func (n *Member) sendVerdicts(to string, v *wire.Verdicts) {
+	parts, err := n.encoder.SplitVerdicts(v, n.nextSeq, n.messageSize)
+	n.send(to, parts, err)
+}

@@ -44,10 +44,13 @@ type Member struct {
 	stats Stats
 	out   Output
 	hears Listener // nil: nobody
+	lists bool     // see ListDecisions
 
 	// These hold nothing between calls but memory, which saves allocating it on every tick and for every message.
 	mail    mail
 	picked  []bool
+	tally   law.Pool
+	rulings []ruling
 	encoder wire.Encoder
 	decoder wire.Decoder
 }
@@ -55,17 +58,16 @@ type Member struct {
 // service is what a member knows about one service, as a member and as a steward.
 type service struct {
 	name     string
-	used     bool
-	sampled  uint64   // the last tick with samples of it
-	idle     int      // ticks in which this member has called none of its endpoints
 	stewards []string // the three stewards, best first
-	mine     bool     // this member is one of them
-	policy   uint32   // hash of this member's policy, if it uses the service
 	voices   voices   // members that report about it if this member is a steward, and its other stewards
+	mine     bool     // this member is one of the stewards
 
-	views byname.Table[*view]
-	own   int    // number of views of endpoints that this member uses
-	rate  uint64 // this member's first attempts in the last second
+	used    bool
+	policy  uint32 // hash of this member's policy, if it uses the service
+	sampled uint64 // the last tick with samples of it
+	idle    ticks  // in which this member has called none of its endpoints
+	own     int    // number of views of endpoints that this member uses
+	views   byname.Table[*view]
 
 	crews  []*crew // if this member is a steward, by program
 	claims []claim // the newest of each other steward
@@ -91,7 +93,7 @@ type Output struct {
 	Casts  []Cast   // messages to all members
 	Advice []Advice // to be published in this process
 
-	Decisions []Decision // changes that this member has decided as a steward
+	Decisions []Decision // all that this member has decided as a steward in a tick; see ListDecisions
 	Loads     []Load     // for the services in use, once a second
 
 	Levels []Level // for the quotas of this process
@@ -101,15 +103,17 @@ type Output struct {
 func (o *Output) reset() {
 	clear(o.Sends)
 	clear(o.Advice)
-	*o = Output{Sends: o.Sends[:0], Advice: o.Advice[:0]}
+	*o = Output{Sends: o.Sends[:0], Advice: o.Advice[:0], Decisions: o.Decisions[:0]}
 }
 
-// Decision is a change of what this member, as a steward, decides about an endpoint.
+// Decision is what this member, as a steward, decides about an endpoint for the replicas of a program.
 type Decision struct {
-	Service, Endpoint string
-	Was               law.Decision // its Phi and State only
-	Is                law.Decision
+	Service, Endpoint, Program string
+	Is                         law.Decision
 }
+
+// ListDecisions makes the member fill in Output.Decisions, which only those need who study it.
+func (n *Member) ListDecisions() { n.lists = true }
 
 // Send is a message to one member.
 type Send struct {
@@ -142,6 +146,7 @@ type Listener interface {
 // Listen sets who hears of all further calls, or nobody if that is nil. Call it before the first Tick or Deliver.
 func (n *Member) Listen(l Listener) {
 	if n.hears = l; l != nil {
+		n.ListDecisions()
 		l.Began(n.self, n.incarnation)
 		l.Met(n.roster)
 	}
@@ -190,10 +195,10 @@ func (n *Member) appoint(s *service) {
 // resign forgets what the member knows as a steward of the service.
 func (s *service) resign() { s.crews = nil }
 
-// overslept is how long a member may be suspended, with its process or the whole machine, and
+// Overslept is how long a member may be suspended, with its process or the whole machine, and
 // still continue as a steward with what it knew. After a longer pause it starts afresh.
 // Otherwise it could announce an incident that is over.
-const overslept = 5 * time.Second
+const Overslept = 5 * time.Second
 
 // Samples holds the counters of one service, read by the caller.
 type Samples struct {
@@ -210,7 +215,7 @@ func (n *Member) Tick(now time.Duration, samples []Samples, health uint8, quotas
 	n.out.reset()
 	if !n.ticked { // the first tick: load is measured from here
 		n.ticked, n.measured = true, now
-	} else if now-n.tickedAt > overslept {
+	} else if now-n.tickedAt > Overslept {
 		for _, s := range n.services.All() {
 			s.resign()
 		}

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -16,32 +17,34 @@ import (
 // spokenFor is how long a mention of a name counts.
 const spokenFor = time.Minute
 
-// voices holds the last two different members that have mentioned a name.
-type voices [2]voice
-
-type voice struct {
-	member string
-	at     time.Duration
+// voices says who has mentioned a name last, and whether that member is the only one.
+type voices struct {
+	last  string
+	at    time.Duration // when it did
+	other time.Duration // when another member did before
 }
 
 func (v *voices) hear(now time.Duration, member string) {
-	if v[0].member != member {
-		v[1] = v[0]
+	switch v.last {
+	case "":
+		v.other = now - spokenFor
+	case member:
+	default:
+		v.other = v.at
 	}
-	v[0] = voice{member, now}
+	v.last, v.at = member, now
 }
 
 // sole returns the only member that has mentioned the name lately, or "" if none has. ok is
 // false if two have.
 func (v *voices) sole(now time.Duration) (member string, ok bool) {
-	recent := func(x voice) bool { return x.member != "" && now-x.at < spokenFor }
 	switch {
-	case !recent(v[0]):
+	case v.last == "" || now-v.at >= spokenFor:
 		return "", true
-	case recent(v[1]):
+	case now-v.other < spokenFor:
 		return "", false
 	}
-	return v[0].member, true
+	return v.last, true
 }
 
 // yields picks the name that makes room for a new one from member by. It picks a name that
@@ -70,8 +73,8 @@ func yields[N any](now time.Duration, by string, names []N, heard func(name N) *
 	var since time.Duration
 	for _, name := range names {
 		v := heard(name)
-		if member, sole := v.sole(now); sole && member == most && (!ok || v[0].at < since) {
-			victim, since, ok = name, v[0].at, true
+		if member, sole := v.sole(now); sole && member == most && (!ok || v.at < since) {
+			victim, since, ok = name, v.at, true
 		}
 	}
 	return victim, ok
@@ -167,17 +170,10 @@ func (n *Member) heardView(now time.Duration, s *service, endpoint, steward stri
 // set it forgets any such endpoint if no other rule finds one; there are at least
 // facts.MaxEndpoints of them.
 func (n *Member) makeRoom(now time.Duration, s *service, by string, need bool) bool {
-	var others []string
-	for _, v := range s.views.All() {
-		if !v.own && !s.judges(v.endpoint) {
-			others = append(others, v.endpoint)
-		}
-	}
-	victim, ok := yields(now, by, others, func(name string) *voices { return &s.views.Get(name).voices })
+	others := slices.DeleteFunc(slices.Clone(s.views.All()), func(v *view) bool { return v.own || s.judges(v.endpoint) })
+	victim, ok := yields(now, by, others, func(v *view) *voices { return &v.voices })
 	if !ok && need && len(others) > 0 {
-		victim, ok = slices.MinFunc(others, func(a, b string) int {
-			return int(s.views.Get(a).voices[0].at - s.views.Get(b).voices[0].at)
-		}), true
+		victim, ok = slices.MinFunc(others, func(a, b *view) int { return cmp.Compare(a.voices.at, b.voices.at) }), true
 	}
 	if ok {
 		n.forgetView(s, victim)
@@ -186,16 +182,15 @@ func (n *Member) makeRoom(now time.Duration, s *service, by string, need bool) b
 }
 
 func (s *service) addView(endpoint string) *view {
-	v := newView(endpoint)
+	v := &view{endpoint: endpoint, advice: usual}
 	s.views.Set(v)
 	return v
 }
 
 // forgetView drops the view of an endpoint and withdraws the advice.
-func (n *Member) forgetView(s *service, endpoint string) {
-	v := s.views.Get(endpoint)
-	s.views.Drop(endpoint)
+func (n *Member) forgetView(s *service, v *view) {
+	s.views.Drop(v.endpoint)
 	if s.used && v.advice.InForce() {
-		n.out.Advice = append(n.out.Advice, Advice{s.name, endpoint, usual})
+		n.out.Advice = append(n.out.Advice, Advice{s.name, v.endpoint, usual})
 	}
 }

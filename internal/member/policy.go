@@ -22,11 +22,12 @@ func (s *crew) count() {
 	if !s.recount {
 		return
 	}
-	s.recount, s.policy, s.odd = false, 0, nil
-	replicas, most := map[uint32]int{}, uint32(0)
+	s.recount = false
+	replicas, told, most := map[uint32]int{}, 0, uint32(0)
 	for _, c := range s.callers.All() {
 		if c.policy != 0 {
 			replicas[c.policy]++
+			told++
 		}
 	}
 	for policy, n := range replicas {
@@ -34,12 +35,7 @@ func (s *crew) count() {
 			most = policy
 		}
 	}
-	s.policy = most
-	for _, c := range s.callers.All() {
-		if c.policy != 0 && c.policy != most {
-			s.odd = append(s.odd, c.member)
-		}
-	}
+	s.policy, s.odd = most, uint16(min(told-replicas[most], math.MaxUint16))
 }
 
 // claim is what a steward has said about the policies of the replicas of this member's program.
@@ -91,7 +87,7 @@ func (n *Member) Drifts(now time.Duration) iter.Seq[Drift] {
 				return
 			}
 			for _, c := range s.crews {
-				if c.program != own && len(c.odd) > 0 && !yield(c.drift(s.name)) {
+				if c.program != own && c.odd > 0 && !yield(c.drift(s.name)) {
 					return
 				}
 			}
@@ -101,8 +97,14 @@ func (n *Member) Drifts(now time.Duration) iter.Seq[Drift] {
 
 func (s *crew) drift(service string) Drift {
 	d := Drift{Service: service, Program: s.program}
-	if len(s.odd) > 0 {
-		d.Policy, d.Members, d.Odd = s.policy, len(s.odd), slices.Clone(s.odd[:min(len(s.odd), maxOdd)])
+	if s.odd == 0 {
+		return d
+	}
+	d.Policy, d.Members = s.policy, int(s.odd)
+	for _, c := range s.callers.All() {
+		if c.policy != 0 && c.policy != s.policy && len(d.Odd) < maxOdd {
+			d.Odd = append(d.Odd, c.member)
+		}
 	}
 	return d
 }
@@ -135,7 +137,7 @@ func (s *service) agreed(now time.Duration, own *crew) (policy uint32, members i
 		}
 	}
 	if len(s.crews) > 0 {
-		fresh = append(fresh, claim{policy: own.policy, drift: uint64(len(own.odd))})
+		fresh = append(fresh, claim{policy: own.policy, drift: uint64(own.odd)})
 	}
 	for _, c := range fresh {
 		var drifts []uint64

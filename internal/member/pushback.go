@@ -35,16 +35,22 @@ func (h *held) prolongs(was *held) bool {
 	return h.ends-was.ends > pushNews
 }
 
+// pushback is when the pushback of an endpoint ends: as a steward has decided last, and as it has last sent to all members.
+type pushback struct{ until, cast time.Duration }
+
 // pushed records the pushback that was decided. It reports whether reporters must learn of it
 // at once, and whether all other members must.
 func (d *duty) pushed(now, left time.Duration) (reporters, all bool) {
 	if left == 0 {
 		return false, false
 	}
-	until := now + left
-	reporters = d.until <= now || until-d.until > pushJump
-	d.until = until
-	return reporters, until-d.cast > pushNews
+	if d.pushback == nil {
+		d.pushback = &pushback{now, now - pushNews}
+	}
+	p, until := d.pushback, now+left
+	reporters = p.until <= now || until-p.until > pushJump
+	p.until = until
+	return reporters, until-p.cast > pushNews
 }
 
 // until returns until when retries wait: the second latest end in the fresh verdicts. If the

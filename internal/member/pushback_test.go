@@ -128,8 +128,9 @@ func TestPushbackIsTold(t *testing.T) {
 	for range 30 {
 		step(0, 0)
 	}
+	s.node.ListDecisions()
 	step(10*time.Second, 0)
-	if d, _ := s.node.Decided("svc", "e"); d.Pushback != 0 || len(s.out.Casts) > 0 {
+	if d := s.out.Decisions[0].Is; d.Pushback != 0 || len(s.out.Casts) > 0 {
 		t.Fatalf("%v by one report, %d casts", d.Pushback, len(s.out.Casts))
 	}
 	var casts, answers int

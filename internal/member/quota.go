@@ -102,9 +102,13 @@ func (n *Member) pool(now time.Duration, name, by string) *pool {
 			n.stats.Drop(DropNotMine)
 			return nil
 		}
-		if n.pools.Len() >= maxQuotas && !n.makeRoomForQuota(now, by) {
-			n.stats.Drop(DropFull)
-			return nil
+		if n.pools.Len() >= maxQuotas {
+			victim, ok := yields(now, by, n.pools.All(), func(p *pool) *voices { return &p.voices })
+			if !ok {
+				n.stats.Drop(DropFull)
+				return nil
+			}
+			n.pools.Drop(victim.name)
 		}
 		p = &pool{name: name, law: quota.NewSteward(now)}
 		p.law.Meet(live, missing, n.roster.Has)
@@ -114,44 +118,20 @@ func (n *Member) pool(now time.Duration, name, by string) *pool {
 	return p
 }
 
-func (n *Member) makeRoomForQuota(now time.Duration, by string) bool {
-	names := make([]string, 0, n.pools.Len())
-	for _, p := range n.pools.All() {
-		names = append(names, p.name)
-	}
-	victim, ok := yields(now, by, names, func(name string) *voices { return &n.pools.Get(name).voices })
-	if ok {
-		n.pools.Drop(victim)
-	}
-	return ok
-}
-
 // level tells members what has changed about the quotas for which this member is a steward.
 func (n *Member) level(now time.Duration) {
-	if n.pools.Len() == 0 {
-		return
-	}
-	n.pools.DropFunc(func(p *pool) bool { return now-p.voices[0].at >= spokenFor })
+	n.pools.DropFunc(func(p *pool) bool { return now-p.voices.at >= spokenFor })
 	n.tellChanges(now, n.pools.All())
 }
 
 // tellChanges does that for some of these quotas.
 func (n *Member) tellChanges(now time.Duration, pools []*pool) {
-	if len(pools) == 0 {
-		return
-	}
-	var order []string
-	rows := map[string][]wire.LevelRow{}
+	var post outbox[wire.LevelRow]
 	for _, p := range pools {
-		p.law.Tick(now, func(member string, a quota.Answer) {
-			if rows[member] == nil {
-				order = append(order, member)
-			}
-			rows[member] = append(rows[member], wire.LevelRow{Name: p.name, Answer: a})
-		})
+		p.law.Tick(now, func(member string, a quota.Answer) { post.add(member, wire.LevelRow{Name: p.name, Answer: a}) })
 	}
-	for _, member := range order {
-		n.tellLevels(member, rows[member])
+	for _, member := range post.order {
+		n.tellLevels(member, post.rows[member])
 	}
 }
 
@@ -164,8 +144,7 @@ func (n *Member) tellLevels(to string, rows []wire.LevelRow) {
 		n.heardLevels(v)
 		return
 	}
-	parts, err := n.encoder.SplitVerdicts(v, n.nextSeq, n.messageSize)
-	n.send(to, parts, err)
+	n.sendVerdicts(to, v)
 }
 
 // heardLevels passes on what a steward has answered, unless it was overtaken. Whoever uses the quota knows its stewards.

@@ -9,9 +9,52 @@ import (
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
+// ticks is a number of ticks.
+type ticks int32
+
+// usage is how this member uses an endpoint, and what it has reported of that.
+type usage struct {
+	sampled      uint64 // the last tick with a sample of it
+	lastTotals   facts.Totals
+	demand       uint64        // first attempts when the load was last measured
+	calls        float64       // first attempts a second, over about knowsOver
+	timeout      time.Duration // the shortest one lately of this member's attempts
+	timeoutAt    time.Duration
+	trafficSince time.Duration
+	turn         *turn // nil unless endpoints take turns
+	silent       ticks // without traffic
+	untold       ticks // until the endpoint is reported even without traffic
+
+	target      uint16 // of facts.Place
+	own         bool   // this member uses the endpoint
+	knows       bool   // it makes enough calls to know by itself how many may be under way
+	seenTraffic bool
+	news        bool // the totals have changed since they were reported
+}
+
+// turn is what amiss keeps of the last tick.
+type turn struct {
+	calm                    ticks // without anything amiss
+	failed, denied, waiting uint64
+}
+
+// A member that makes at least so many calls a second to an endpoint knows sooner and better than the cluster how many of
+// them may be under way. It ceases to if it makes clearly fewer.
+const (
+	knowsFrom  = 2.5
+	knowsUntil = 2.
+	knowsOver  = 5. // seconds over which they are counted
+)
+
+// count takes in a tick with so many first attempts.
+func (v *view) count(wanted uint64) {
+	v.calls += (float64(wanted)/law.Tick.Seconds() - v.calls) * law.Tick.Seconds() / knowsOver
+	v.knows = v.calls >= knowsFrom || v.knows && v.calls > knowsUntil
+}
+
 // silentTicks is the number of ticks without traffic that are still reported, so that stewards
 // hear the last outcomes and see that no more follow.
-const silentTicks = int(2 * time.Second / law.Tick)
+const silentTicks = ticks(2 * time.Second / law.Tick)
 
 // report sends this member's counters to the stewards of every service in use, and what it has to say about quotas.
 func (n *Member) report(now time.Duration, samples []Samples, health uint8, quotas []wire.QuotaRow) {
@@ -39,7 +82,7 @@ func (n *Member) report(now time.Duration, samples []Samples, health uint8, quot
 // idleTicks is how often a member reports an endpoint that it does not call but may divert
 // calls to, while it calls other endpoints of the service. Stewards must know which members are
 // at home elsewhere before anything fails.
-const idleTicks = int(10 * time.Second / law.Tick)
+const idleTicks = ticks(10 * time.Second / law.Tick)
 
 // A member reports endpoints with traffic every tick. If a service has more than fewEndpoints, it reports
 // those where nothing is amiss in turn, inTurn of them each tick. Otherwise gossip would grow with the
@@ -64,7 +107,7 @@ func (n *Member) worthTelling(now time.Duration, s *service, samples []facts.Sam
 	for i := range samples {
 		e := &samples[i]
 		if v := n.ownView(s, e.Endpoint); v != nil {
-			v.place = e.Place
+			v.target = e.Place.Target
 			if v.timeout == 0 || e.Timeout <= v.timeout || now-v.timeoutAt > timeoutFor { // it may be what a deadline left, which varies
 				v.timeout, v.timeoutAt = e.Timeout, now
 			}
@@ -72,11 +115,9 @@ func (n *Member) worthTelling(now time.Duration, s *service, samples []facts.Sam
 			told[i] = v.traffic(now, e)
 			if turns > 1 {
 				turn := (n.ticks+uint64(i))%turns == 0
-				told[i] = v.amiss(e) && told[i] || turn && (told[i] || e.Totals != v.told)
+				told[i] = v.amiss(e) && told[i] || turn && (told[i] || v.news)
 			}
-			if told[i] {
-				v.told = e.Totals
-			}
+			v.news = v.news && !told[i]
 			active = active || v.seenTraffic && v.silent <= silentTicks
 		}
 	}
@@ -92,7 +133,7 @@ func (n *Member) worthTelling(now time.Duration, s *service, samples []facts.Sam
 		if avoided {
 			v.untold = min(v.untold, avoidedTicks)
 		}
-		if told[i] || v.untold <= 0 && (avoided || active && v.place.Away) {
+		if told[i] || v.untold <= 0 && (avoided || active && samples[i].Place.Away) {
 			told[i], v.untold = true, idleTicks
 		}
 		v.untold--
@@ -168,44 +209,45 @@ func (n *Member) releaseEndpoints(s *service, samples []facts.Sample) {
 		if v.own && v.sampled != n.ticks {
 			v.release()
 			if s.own--; s.views.Len()-s.own > s.maxHeard() {
-				n.forgetView(s, v.endpoint)
+				n.forgetView(s, v)
 			}
 		}
 	}
 }
 
 func (v *view) release() {
-	is := newView(v.endpoint)
-	is.held, is.voices = v.held, v.voices
-	*v = *is
+	*v = view{endpoint: v.endpoint, held: v.held, voices: v.voices, advice: usual}
 }
 
 // amiss reports whether the sample must be reported without waiting for its turn: attempts have failed
 // or pile up, or something is in force at the endpoint. That goes on for a while, so that stewards also
 // hear how it gets better.
 func (v *view) amiss(e *facts.Sample) bool {
-	failed := e.Totals.FailSlow + e.Totals.FailFast
-	news := failed != v.failed || e.Flow.Denied != v.denied || e.Pushback.Left > 0 || !v.seenTraffic
-	moves := e.Flow.Waiting != v.waiting // stewards go by the last number that they have heard
-	v.failed, v.denied, v.waiting = failed, e.Flow.Denied, e.Flow.Waiting
-	if v.calm++; news || v.advice.InForce() || v.advice.Avoid > 0 {
-		v.calm = 0
+	if v.turn == nil {
+		v.turn = new(turn)
 	}
-	return moves || v.calm <= silentTicks
+	t, failed := v.turn, e.Totals.FailSlow+e.Totals.FailFast
+	news := failed != t.failed || e.Flow.Denied != t.denied || e.Pushback.Left > 0 || !v.seenTraffic
+	moves := e.Flow.Waiting != t.waiting // stewards go by the last number that they have heard
+	t.failed, t.denied, t.waiting = failed, e.Flow.Denied, e.Flow.Waiting
+	if t.calm++; news || v.advice.InForce() || v.advice.Avoid > 0 {
+		t.calm = 0
+	}
+	return moves || t.calm <= silentTicks
 }
 
 // A member without calls still reports while its endpoint is restricted, once a second for a
 // minute, to get the stewards' answers. Its next call may come at any time. Without answers it
 // would keep the last restriction for ten seconds and then relax it.
 const (
-	askTicks   = int(time.Second / law.Tick)
-	askedTicks = int(time.Minute / law.Tick) // ticks without traffic
+	askTicks   = ticks(time.Second / law.Tick)
+	askedTicks = ticks(time.Minute / law.Tick) // ticks without traffic
 )
 
 // A member also reports an endpoint that its next first attempt should avoid, although it does not call it:
 // stewards answer about the endpoints that a member reports, and what it has heard by gossip counts for a few
 // seconds only. It does so for a minute after its last call to any endpoint of the service.
-const avoidedTicks = int(4 * time.Second / law.Tick)
+const avoidedTicks = ticks(4 * time.Second / law.Tick)
 
 // traffic reports whether the sample must be reported: there was traffic lately, or this member
 // needs an answer from the stewards.
@@ -218,13 +260,13 @@ func (v *view) traffic(now time.Duration, e *facts.Sample) bool {
 	if !v.seenTraffic || v.silent > presentTicks {
 		v.trafficSince = now
 	}
-	v.lastTotals, v.silent, v.seenTraffic = e.Totals, 0, true
+	v.lastTotals, v.silent, v.seenTraffic, v.news = e.Totals, 0, true, true
 	return true
 }
 
 // presentTicks is how long after its last traffic a member still counts as a reporter: 5 s
 // after its last report.
-const presentTicks = silentTicks + int(5*time.Second/law.Tick)
+const presentTicks = silentTicks + ticks(5*time.Second/law.Tick)
 
 // reporting reports whether this member's reports influence the stewards, and have done so for
 // at least a second.

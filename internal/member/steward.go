@@ -34,43 +34,43 @@ type duty struct {
 	endpoint string
 	voices   voices // members that report about it
 	law      law.Steward
-	told     gist      // of the last decision that was sent at once
-	was      brief     // of the last one
-	avoid    facts.Phi // see package avoid
-	fault    facts.Fault
-	relief   facts.Share
+	told     gist          // of the last decision that was sent at once
 	toldBack facts.Share   // as it was last sent at once
-	changed  bool          // the verdict has changed and has not been sent yet
+	relief   facts.Share   // as it was last decided
 	toldAll  time.Duration // when a change was last sent
+	pushback *pushback     // nil until there is one
 
-	until, cast time.Duration // end of the pushback as last decided, and as last sent to all members
+	*ruling // nil except while the member decides about the service
 }
 
-// brief is what the next decision is compared with.
-type brief struct {
-	phi   facts.Phi
-	mode  joint.Mode
-	state wire.State
+// ruling is what a steward works out about an endpoint in a tick. It has sent all that it has to by the end of the tick, and keeps none.
+type ruling struct {
+	row     wire.VerdictRow
+	traffic law.Traffic
+	changed bool // reporters must hear of it at once
 }
 
-// row returns the last decision as a verdict for a program's replicas.
-func (d *duty) row(service, program string) wire.VerdictRow {
-	is := d.law.Decision()
+// rule lets the law take its step for an endpoint, and puts the result into r.
+func (n *Member) rule(now time.Duration, service, program string, d *duty, r *ruling) {
+	is := d.law.Step(now, d.relief, &n.tally)
+	if n.lists {
+		n.out.Decisions = append(n.out.Decisions, Decision{service, d.endpoint, program, is})
+	}
 	row := wire.VerdictRow{
-		Service: service, Endpoint: d.endpoint, Program: wire.ProgramOf(program),
-		Phi: is.Phi, Mode: is.Mode, State: is.State, Avoid: d.avoid, Fault: d.fault, Relief: d.relief,
+		Service: service, Endpoint: d.endpoint, Program: wire.ProgramOf(program), Phi: is.Phi, Mode: is.Mode, State: is.State,
 		L0: micro(is.L0), SlowFrom: micro(is.SlowFrom), Latency: micro(is.Latency), Window: micro(is.Window),
 		Demand:    uint64(min(is.Demand*1000+.5, wire.MaxCount)),
 		Reporters: uint64(is.Reporters), Failures: is.Failures, Outcomes: is.Outcomes, Silent: is.Silent,
 		Failing: uint64(is.Failing), Pushback: micro(is.Pushback), Grant: is.Grant, Target: is.Target,
 		Patience: micro(is.Patience), Mix: is.Mix, Back: is.Back,
 	}
-	for _, z := range d.law.Traffic().Zones {
+	r.traffic, n.tally.Traffic = n.tally.Traffic, r.traffic // the next step may use the memory of the old one
+	for _, z := range r.traffic.Zones {
 		if !z.Home && is.State != wire.Dim {
 			row.Zones = append(row.Zones, wire.ZoneShare{Name: z.Zone, Sigma: facts.ShareOf(guestShare)})
 		}
 	}
-	return row
+	r.row, d.ruling = row, r
 }
 
 // Name returns the endpoint's name.
@@ -79,12 +79,22 @@ func (d *duty) Name() string { return d.endpoint }
 // caller is a member that reports about a service.
 type caller struct {
 	member    string
-	asked     bool // it has reported since the last answer
 	heard     time.Duration
 	answered  time.Duration
-	endpoints []string // those that it reports about, sorted
-	first     []string // those among them that it has heard nothing about yet
-	policy    uint32   // hash that it reported last; 0 if none
+	endpoints []interest // those that it reports about, by name
+	policy    uint32     // hash that it reported last; 0 if none
+	asked     bool       // it has reported since the last answer
+}
+
+// interest is an endpoint that a caller reports about.
+type interest struct {
+	*duty
+	known bool // the caller has heard of it
+}
+
+// find returns the place of an endpoint among those of the caller.
+func (c *caller) find(d *duty) (at int, found bool) {
+	return slices.BinarySearchFunc(c.endpoints, d, func(x interest, d *duty) int { return cmp.Compare(x.endpoint, d.endpoint) })
 }
 
 // Name returns the member's name.
@@ -154,9 +164,9 @@ func (s *crew) called(now time.Duration, member string, row *wire.ReportRow) {
 	if row.Policy != 0 && row.Policy != c.policy {
 		c.policy, s.recount = row.Policy, true
 	}
-	if at, ok := slices.BinarySearch(c.endpoints, row.Endpoint); !ok {
-		c.endpoints = slices.Insert(c.endpoints, at, row.Endpoint)
-		c.first = append(c.first, row.Endpoint)
+	d := s.duties.Get(row.Endpoint)
+	if at, ok := c.find(d); !ok {
+		c.endpoints = slices.Insert(c.endpoints, at, interest{duty: d})
 	}
 }
 
@@ -171,11 +181,10 @@ func (n *Member) duty(now time.Duration, s *service, c *crew, endpoint, reporter
 	if n.full(s) && !s.dropDuty(now, reporter) {
 		return nil
 	}
-	d = &duty{endpoint: endpoint, law: *law.New(n.self, now), told: gist{phi: facts.PhiFull}, was: brief{phi: facts.PhiFull}, until: now, cast: now - pushNews}
-	d.law.Appoint(s.stewards)
+	d = &duty{endpoint: endpoint, law: law.New(now), told: gist{phi: facts.PhiFull}}
 	if v := s.views.Get(endpoint); v != nil {
 		for _, h := range v.held {
-			if h.row.Concerns(c.program) {
+			if h.origin.Member != n.self && h.row.Concerns(c.program) {
 				d.law.Heard(h.asOf, h.origin, h.row.Phi)
 			}
 		}
@@ -220,142 +229,129 @@ func (s *service) dropDuty(now time.Duration, reporter string) bool {
 			all = append(all, post{c, d})
 		}
 	}
-	victim := slices.MinFunc(all, func(a, b post) int { return cmp.Compare(a.voices[0].at, b.voices[0].at) })
-	if now-victim.voices[0].at < unheard {
+	victim := slices.MinFunc(all, func(a, b post) int { return cmp.Compare(a.voices.at, b.voices.at) })
+	if now-victim.voices.at < unheard {
 		var ok bool
 		if victim, ok = yields(now, reporter, all, func(p post) *voices { return &p.voices }); !ok {
 			return false
 		}
 	}
-	victim.forget(victim.endpoint)
+	victim.forget(victim.duty)
 	return true
 }
 
 // decide lets the law take its step for every endpoint, sends changes to all members, works out advice, and
 // answers the reporters whose turn it is.
 func (n *Member) decide(now time.Duration) {
+	var post outbox[wire.VerdictRow]
 	for _, s := range n.services.All() {
+		n.rulings = slices.Grow(n.rulings[:0], s.judged())
+		free := n.rulings[:s.judged()]
 		for _, c := range s.crews {
-			c.step(now)
+			c.retire(now)
 			for _, d := range c.duties.All() {
-				n.decided(now, s, c, d)
+				n.rule(now, s.name, c.program, d, &free[0])
+				free = free[1:]
+			}
+			c.compare(now)
+			c.count()
+			for _, d := range c.duties.All() {
+				n.decided(now, s, d)
 			}
 			c.release(now, n.roster)
 		}
 		s.crews = slices.DeleteFunc(s.crews, func(c *crew) bool { return c.duties.Len() == 0 && c.callers.Len() == 0 })
 		n.advise(now, s)
+		s.answer(now, &post)
 	}
-	n.answer(now, n.services.All())
+	for _, member := range post.order {
+		if member != n.self {
+			n.sendVerdicts(member, &wire.Verdicts{Origin: n.origin(), Rows: post.rows[member]})
+		}
+	}
 }
 
 // decided records a decision and, if it is a change, sends it to all members. See pushback.go
 // for changes of a pushback.
-func (n *Member) decided(now time.Duration, s *service, c *crew, d *duty) {
-	row := d.row(s.name, c.program)
+func (n *Member) decided(now time.Duration, s *service, d *duty) {
+	row := &d.row
 	tell, news := d.pushed(now, row.Pushback)
-	changed := gistOf(&row).differs(d.told)
+	changed := gistOf(row).differs(d.told)
 	if changed {
-		d.told = gistOf(&row)
-	}
-	if is := (brief{row.Phi, row.Mode, row.State}); is != d.was {
-		n.out.Decisions = append(n.out.Decisions, Decision{s.name, d.endpoint, law.Decision{Phi: d.was.phi, State: d.was.state}, d.law.Decision()})
-		d.was = is
+		d.told = gistOf(row)
 	}
 	if was := d.toldBack.Float(); row.Back.Float() > was+backNews || row.Back.Float() < was-backNews || row.Back == 0 && was > 0 {
 		d.toldBack, tell = row.Back, true
 	}
-	tell = tell || row.Relief != d.law.Relief() // reporters only: without gossip, and the others make no calls
-	origin := n.origin()
-	if v := s.views.Get(d.endpoint); v != nil && n.follows(s, &row) {
-		v.take(origin, now, row)
+	if row.Relief != d.relief { // reporters only: without gossip, and the others make no calls
+		d.relief, tell = row.Relief, true
 	}
-	d.changed = d.changed || changed || tell
+	origin := n.origin()
+	if v := s.views.Get(d.endpoint); v != nil && n.follows(s, row) {
+		v.take(origin, now, *row)
+	}
+	d.changed = changed || tell
 	if !changed && !news {
 		return
 	}
 	if row.Pushback > 0 {
-		d.cast = d.until
+		d.pushback.cast = d.pushback.until
 	}
-	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{Origin: origin, Rows: []wire.VerdictRow{row}})
-	if err != nil {
+	if err := n.cast(origin, 0, row); err != nil {
 		n.stats.malformed(err)
-		return
 	}
-	n.cast(n.self, &row, data)
 }
 
 // answer sends reporters the verdicts about the endpoints that they report about: changed ones
 // at once, since gossip takes some tenths of a second, and all of them when it is their turn.
 // The other stewards get what has changed and what is not CLOSED. Rows for one member go
 // together, those for its own program first: members of earlier releases follow the first one about an endpoint.
-func (n *Member) answer(now time.Duration, services []*service) {
-	answers := map[string][]wire.VerdictRow{}
-	var to []string
-	tell := func(member string, row wire.VerdictRow) {
-		if answers[member] == nil {
-			to = append(to, member)
+func (s *service) answer(now time.Duration, post *outbox[wire.VerdictRow]) {
+	every, trouble := s.refresh()
+	for _, c := range s.crews {
+		for _, caller := range c.callOrder {
+			c.answer(now, caller, every, trouble, post)
 		}
-		answers[member] = append(answers[member], row)
 	}
-	for _, s := range services {
-		every, trouble := s.refresh()
-		for _, c := range s.crews {
-			for _, caller := range c.callOrder {
-				c.answer(now, s.name, caller, every, trouble, tell)
-			}
+	for _, c := range s.crews {
+		fellows := trouble && now-c.toldFellows >= every
+		if fellows {
+			c.toldFellows = now
 		}
-		for _, c := range s.crews {
-			fellows := trouble && now-c.toldFellows >= every
-			if fellows {
-				c.toldFellows = now
-			}
-			for _, d := range c.duties.All() {
-				if d.changed || fellows && d.was.state != wire.Closed {
-					is := d.row(s.name, c.program)
-					for _, steward := range s.stewards {
-						if !slices.ContainsFunc(answers[steward], func(row wire.VerdictRow) bool {
-							return row.Service == s.name && row.Endpoint == d.endpoint && row.Program == is.Program
-						}) {
-							tell(steward, is)
-						}
+		for _, d := range c.duties.All() {
+			if d.changed || fellows && d.row.State != wire.Closed {
+				for _, steward := range s.stewards {
+					if !slices.ContainsFunc(post.rows[steward], func(row wire.VerdictRow) bool {
+						return row.Service == s.name && row.Endpoint == d.endpoint && row.Program == d.row.Program
+					}) {
+						post.add(steward, d.row)
 					}
 				}
-				if d.changed {
-					d.changed, d.toldAll = false, now
-				}
 			}
+			if d.changed {
+				d.toldAll = now
+			}
+			d.ruling = nil
 		}
 	}
-	n.sendAnswers(to, answers)
 }
 
 // answer tells a member what it has to hear now.
-func (s *crew) answer(now time.Duration, service string, c *caller, every time.Duration, trouble bool, tell func(member string, row wire.VerdictRow)) {
+func (s *crew) answer(now time.Duration, c *caller, every time.Duration, trouble bool, post *outbox[wire.VerdictRow]) {
 	due := c.asked && now-c.answered >= every
 	if due {
 		c.asked, c.answered = false, now
 	}
-	policy, drift := s.policy, uint64(len(s.odd)) // one row carries them
-	for _, d := range s.duties.All() {
+	policy, drift := s.policy, uint64(s.odd) // one row carries them
+	for i := range c.endpoints {
+		d := &c.endpoints[i]
 		again := due && (!trouble || now-d.toldAll >= every || s.duties.Len() <= manyEndpoints)
-		if (again || d.changed || slices.Contains(c.first, d.endpoint)) && c.about(d.endpoint) {
-			row := d.row(service, s.program)
+		if again || d.changed || !d.known {
+			row := d.row
 			row.Policy, row.Drift = policy, drift
-			tell(c.member, row)
-			policy, drift = 0, 0
+			post.add(c.member, row)
+			policy, drift, d.known = 0, 0, true
 		}
-	}
-	c.first = nil
-}
-
-func (n *Member) sendAnswers(to []string, answers map[string][]wire.VerdictRow) {
-	for _, member := range to {
-		if member == n.self {
-			continue
-		}
-		v := &wire.Verdicts{Origin: n.origin(), Rows: answers[member]}
-		parts, err := n.encoder.SplitVerdicts(v, n.nextSeq, n.messageSize)
-		n.send(member, parts, err)
 	}
 }
 
@@ -364,7 +360,7 @@ func (s *service) refresh() (every time.Duration, trouble bool) {
 	every = refreshClosed
 	for _, c := range s.crews {
 		if slices.ContainsFunc(c.duties.All(), func(d *duty) bool {
-			return d.was.state != wire.Closed || micro(d.law.Decision().Pushback) > 0 || d.avoid > 0
+			return d.row.State != wire.Closed || d.row.Pushback > 0 || d.row.Avoid > 0
 		}) {
 			every, trouble = refreshTrouble, true
 		}
@@ -373,11 +369,6 @@ func (s *service) refresh() (every time.Duration, trouble bool) {
 		every *= 2
 	}
 	return every, trouble
-}
-
-func (c *caller) about(endpoint string) bool {
-	_, ok := slices.BinarySearch(c.endpoints, endpoint)
-	return ok
 }
 
 // phiNews is by which part phi must change for members to hear of it at once. Where it moves all the time, they hear it with the
@@ -402,10 +393,16 @@ func (a gist) differs(b gist) bool {
 	return max(phi, was) > (1+phiNews)*min(phi, was) || (a.phi == facts.PhiFull) != (b.phi == facts.PhiFull) || a.mode != b.mode || a.dim != b.dim || a.avoid != b.avoid
 }
 
-func (n *Member) cast(steward string, row *wire.VerdictRow, data []byte) {
+// cast sends a steward's verdict of some age to all members.
+func (n *Member) cast(by wire.Origin, age time.Duration, row *wire.VerdictRow) error {
+	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{Origin: by, Age: age, Rows: []wire.VerdictRow{*row}})
+	if err != nil {
+		return err
+	}
 	// Names may contain any byte. With the lengths in front the key is unambiguous.
-	key := string(binary.LittleEndian.AppendUint32([]byte{byte(len(steward)), byte(len(row.Service))}, row.Program)) + steward + row.Service + row.Endpoint
+	key := string(binary.LittleEndian.AppendUint32([]byte{byte(len(by.Member)), byte(len(row.Service))}, row.Program)) + by.Member + row.Service + row.Endpoint
 	n.out.Casts = append(n.out.Casts, Cast{key, data})
+	return nil
 }
 
 func micro(d time.Duration) time.Duration { return d.Truncate(time.Microsecond) }

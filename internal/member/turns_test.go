@@ -38,7 +38,7 @@ func TestManyEndpointsTakeTurns(t *testing.T) {
 	}
 	for i := range 100 {
 		rows := tick(i)
-		if i > silentTicks && len(rows) > inTurn {
+		if i > int(silentTicks) && len(rows) > inTurn {
 			t.Fatalf("tick %d: %d endpoints are reported, want %d", i, len(rows), inTurn)
 		}
 		for j := range facts.MaxEndpoints {

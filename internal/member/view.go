@@ -11,6 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/law"
 	"github.com/murmuration-go/murmuration/internal/quorum"
+	"github.com/murmuration-go/murmuration/internal/rare"
 	"github.com/murmuration-go/murmuration/internal/rendezvous"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -27,20 +28,6 @@ const (
 	wellGap      = 13 * time.Second // longest gap that Advice.WellFrom ignores: twice refreshClosed, and some time to spare
 )
 
-// A member that makes at least so many calls a second to an endpoint knows sooner and better than the cluster how many of
-// them may be under way. It ceases to if it makes clearly fewer.
-const (
-	knowsFrom  = 2.5
-	knowsUntil = 2.
-	knowsOver  = 5. // seconds over which they are counted
-)
-
-// count takes in a tick with so many first attempts.
-func (v *view) count(wanted uint64) {
-	v.calls += (float64(wanted)/law.Tick.Seconds() - v.calls) * law.Tick.Seconds() / knowsOver
-	v.knows = v.calls >= knowsFrom || v.knows && v.calls > knowsUntil
-}
-
 // view is what a member knows about one endpoint: the newest verdict of each steward, and the
 // advice that follows from them.
 type view struct {
@@ -48,38 +35,22 @@ type view struct {
 	held     []held // at most one per steward
 	voices   voices // stewards that mention the endpoint
 
-	calls   float64 // this member's first attempts a second, over about knowsOver
-	sampled uint64  // the last tick with a sample of it
-	demand  uint64  // first attempts when the load was last measured
-	place   facts.Place
-
 	advice        *facts.Advice // never changed, only replaced, since others keep it
 	l0            time.Duration
 	coordinatedAt time.Duration
+	coordinated   bool // two verdicts have been fresh at some time
+	illSince      bool // two stewards have seen most attempts fail since Advice.Well
+	lost          rare.Value[loss]
 
-	own         bool // this member uses the endpoint
-	knows       bool // it makes enough calls to know by itself how many may be under way
-	coordinated bool // two verdicts have been fresh at some time
-	illSince    bool // two stewards have seen most attempts fail since Advice.Well
-	seenTraffic bool
+	usage // zero unless this member uses the endpoint
+}
 
-	// While fewer than two verdicts are fresh, phi is kept for a while and then relaxed. The others are as of when the verdicts were lost.
-	lost               bool
-	heldAt             facts.Phi
-	lostAt             time.Duration
-	lostOK, lostFailed uint64 // this member's counters
-
-	lastTotals   facts.Totals
-	told         facts.Totals // as last reported
-	calm         int          // ticks without anything amiss; see amiss
-	failed       uint64       // these are as of the last tick
-	denied       uint64
-	waiting      uint64
-	timeout      time.Duration // the shortest one lately of this member's attempts
-	timeoutAt    time.Duration
-	silent       int // ticks without traffic
-	untold       int // ticks until the endpoint is reported even without traffic
-	trafficSince time.Duration
+// loss is how things stood when fewer than two verdicts were fresh any more. Phi is kept for a while, and then relaxed.
+type loss struct {
+	is         bool
+	phi        facts.Phi
+	at         time.Duration
+	ok, failed uint64 // this member's counters
 }
 
 type held struct {
@@ -110,10 +81,6 @@ func (h *held) elsewhere(target uint16) bool {
 
 // usual is the advice about an endpoint of which nothing is known.
 var usual = &facts.Advice{Phi: facts.PhiFull}
-
-func newView(endpoint string) *view {
-	return &view{endpoint: endpoint, advice: usual}
-}
 
 // Name returns the endpoint's name.
 func (v *view) Name() string { return v.endpoint }
@@ -193,10 +160,7 @@ func (n *Member) heardVerdicts(now time.Duration, m *wire.Verdicts) {
 		}
 		n.stats.Verdicts++
 		if changed {
-			relay := &wire.Verdicts{Origin: m.Origin, Age: m.Age, Rows: []wire.VerdictRow{row}}
-			if data, err := wire.AppendVerdicts(nil, relay); err == nil {
-				n.cast(from, &row, data)
-			}
+			_ = n.cast(m.Origin, m.Age, &row) // a row that came by a message fits into one
 		}
 		if s.used {
 			n.adviseOn(now, s, v)
@@ -237,7 +201,7 @@ func (s *service) next(now time.Duration, v *view, members int) facts.Advice {
 	n := 0
 	for i := range v.held {
 		h := &v.held[i]
-		if !h.fresh(now) || n == len(fresh) || h.elsewhere(v.place.Target) {
+		if !h.fresh(now) || n == len(fresh) || h.elsewhere(v.target) {
 			continue
 		}
 		if alone, spares := h.row.Reporters == 1 && !v.reporting(now), law.Spares(h.row.Patience, v.timeout); !h.usual() && (alone || spares) {
@@ -255,7 +219,7 @@ func (s *service) next(now time.Duration, v *view, members int) facts.Advice {
 	if n < 2 {
 		return v.fade(now, n, false)
 	}
-	v.lost = false
+	v.lost.Set(loss{})
 	// The second value in any order is one that no single steward can decide.
 	f := fresh[:n]
 	second := func(less func(a, b *wire.VerdictRow) int) *held {
@@ -401,22 +365,23 @@ func (v *view) fade(now time.Duration, fresh int, alone bool) facts.Advice {
 		a.Avoid, a.Fault, a.Avoiding = was.Avoid, was.Fault, was.Avoiding
 	}
 	ok, failed := v.lastTotals.OK, v.lastTotals.FailSlow+v.lastTotals.FailFast
-	if !v.lost {
-		v.lost, v.lostAt, v.heldAt, v.lostOK, v.lostFailed = true, now, v.advice.Phi, ok, failed
+	lost := v.lost.Get()
+	if !lost.is {
+		lost = loss{true, v.advice.Phi, now, ok, failed}
 		if v.advice.Told {
-			v.heldAt = facts.PhiFull
+			lost.phi = facts.PhiFull
 		}
 	}
-	if alone && ok >= v.lostOK+provenWell && failed == v.lostFailed {
-		v.lostAt = min(v.lostAt, now-holdFor)
+	if alone && ok >= lost.ok+provenWell && failed == lost.failed {
+		lost.at = min(lost.at, now-holdFor)
 	}
-	phi := v.heldAt
-	if gone := now - v.lostAt; gone > holdFor {
+	v.lost.Set(lost)
+	phi := lost.phi
+	if gone := now - lost.at; gone > holdFor {
 		doublings := min(int((gone-holdFor)/time.Second)+1, 17)
 		phi = facts.PhiOf(min(phi.Float()*float64(uint32(1)<<doublings), 1))
 	}
 	if phi == facts.PhiFull {
-		v.heldAt = phi
 		if !a.Lately {
 			a.Told, a.Lately = true, true
 		}

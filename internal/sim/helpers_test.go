@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/racedetector"
 	"github.com/murmuration-go/murmuration/internal/sim"
 	"github.com/murmuration-go/murmuration/internal/slow"
@@ -53,7 +52,7 @@ func (blind) After(*sim.World)                                        {}
 func (blind) Sent(*sim.World, *sim.Member, int, *sim.Attempt)         {}
 func (blind) Delivered(*sim.World, *sim.Member, []byte)               {}
 func (blind) Published(*sim.World, *sim.Member, int, int, sim.Advice) {}
-func (blind) Decided(*sim.World, *sim.Member, *member.Decision)       {}
+func (blind) Decided(*sim.World, *sim.Member, *sim.Decision)          {}
 func (blind) Ticked(*sim.World, *sim.Member)                          {}
 func (blind) Told(*sim.World, *sim.Member)                            {}
 

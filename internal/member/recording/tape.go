@@ -139,6 +139,7 @@ func (t *Tape) room(c *Call) bool {
 // tape. It returns an error for the first difference.
 func (t *Tape) Replay() error {
 	n := member.New(t.Name, t.Incarnation)
+	n.ListDecisions()
 	for i := range t.Calls {
 		c := &t.Calls[i]
 		var out *member.Output

@@ -160,7 +160,7 @@ func (b *book) own(m *sim.Member, w *sim.World, now time.Duration, p place) {
 		return
 	}
 	s := w.Service(p.service)
-	if d, ok := m.Node().Decided(s.Name, s.Servers[p.endpoint].Name); ok {
+	if d, ok := m.Decided(s.Name, s.Servers[p.endpoint].Name); ok {
 		e := entry{asOf: now, phi: d.Phi, mode: d.Mode, back: d.Back, state: d.State, reporters: uint64(d.Reporters), until: ends(now, d.Pushback), spares: spares(w, p, d.Patience)}
 		for v := range m.Node().Verdicts(0, s.Name, s.Servers[p.endpoint].Name) {
 			if v.Origin.Member == b.self {

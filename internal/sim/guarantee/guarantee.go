@@ -30,7 +30,6 @@ import (
 	"maps"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
@@ -226,7 +225,7 @@ func (c *Checker) Delivered(w *sim.World, m *sim.Member, data []byte) {
 }
 
 // Decided checks a steward's new decision.
-func (c *Checker) Decided(w *sim.World, m *sim.Member, d *member.Decision) {
+func (c *Checker) Decided(w *sim.World, m *sim.Member, d *sim.Decision) {
 	c.gradual(w, m, d)
 	if p, ok := find(w, d.Service, d.Endpoint); ok {
 		c.books[m].own(m, w, m.Local(w.Now()), p)

@@ -10,7 +10,6 @@ import (
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/law"
 	"github.com/murmuration-go/murmuration/internal/ledger"
-	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/racedetector"
 	"github.com/murmuration-go/murmuration/internal/sim"
 	"github.com/murmuration-go/murmuration/internal/sim/guarantee"
@@ -187,7 +186,7 @@ func rises(t *testing.T, w *sim.World, x *rigged, from, to float64, why law.Why)
 	for _, other := range w.Stewards(0)[1:] {
 		says(t, w, x, steward, other, facts.PhiOf(from))
 	}
-	x.Decided(w, steward, &member.Decision{
+	x.Decided(w, steward, &sim.Decision{
 		Service: "svc", Endpoint: "a",
 		Was: law.Decision{Phi: facts.PhiOf(from), State: wire.Dim},
 		Is:  law.Decision{Phi: facts.PhiOf(to), State: wire.Dim, Demand: 800, Why: why},

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
@@ -54,7 +53,7 @@ func (l *lookout) Sent(_ *sim.World, m *sim.Member, service int, a *sim.Attempt)
 func (*lookout) After(*sim.World)                                        {}
 func (*lookout) Delivered(*sim.World, *sim.Member, []byte)               {}
 func (*lookout) Published(*sim.World, *sim.Member, int, int, sim.Advice) {}
-func (*lookout) Decided(*sim.World, *sim.Member, *member.Decision)       {}
+func (*lookout) Decided(*sim.World, *sim.Member, *sim.Decision)          {}
 func (*lookout) Ticked(*sim.World, *sim.Member)                          {}
 func (*lookout) Told(*sim.World, *sim.Member)                            {}
 

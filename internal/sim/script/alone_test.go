@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/ledger"
-	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/sim"
 	"github.com/murmuration-go/murmuration/internal/sim/script"
 	"github.com/murmuration-go/murmuration/internal/slow"
@@ -22,7 +21,7 @@ func (still) After(*sim.World)                                        {}
 func (still) Sent(*sim.World, *sim.Member, int, *sim.Attempt)         {}
 func (still) Delivered(*sim.World, *sim.Member, []byte)               {}
 func (still) Published(*sim.World, *sim.Member, int, int, sim.Advice) {}
-func (still) Decided(*sim.World, *sim.Member, *member.Decision)       {}
+func (still) Decided(*sim.World, *sim.Member, *sim.Decision)          {}
 func (still) Ticked(*sim.World, *sim.Member)                          {}
 func (still) Told(*sim.World, *sim.Member)                            {}
 

@@ -245,7 +245,7 @@ func (r *run) show() {
 		o.Messages.Packets-was.messages.Packets, o.Messages.Lost-was.messages.Lost)
 	for i, m := range r.deciders() {
 		for _, e := range s.Servers {
-			if d, ok := m.Node().Decided(s.Name, e.Name); ok {
+			if d, ok := m.Decided(s.Name, e.Name); ok {
 				say("%s of %s: %v, phi %.4f, retries %v%s (%v)", m.Name, e.Name, d.State, d.Phi.Float(), d.Mode, wait(d.Pushback), d.Why)
 			} else if i < rendezvous.Stewards {
 				say("%s of %s: has heard nothing", m.Name, e.Name)
@@ -287,7 +287,7 @@ func (r *run) deciders() []*sim.Member {
 			continue
 		}
 		for _, e := range s.Servers {
-			if _, ok := m.Node().Decided(s.Name, e.Name); ok {
+			if _, ok := m.Decided(s.Name, e.Name); ok {
 				l = append(l, m)
 				break
 			}
