@@ -46,7 +46,8 @@ func (b *hearing) hear(services int, policy uint32, drift uint64) {
 		v.Rows = append(v.Rows, wire.VerdictRow{Service: s.Service, Endpoint: "e", Phi: facts.PhiFull, Policy: policy, Drift: drift})
 	}
 	for _, v.Origin.Member = range []string{"b", "c"} {
-		parts, err := wire.SplitVerdicts(v, func() uint64 { b.seq++; return b.seq }, wire.MaxMessage)
+		e := wire.Encoder{Size: wire.MaxMessage, NextSeq: func() uint64 { b.seq++; return b.seq }}
+		parts, err := e.Verdicts(v)
 		if err != nil {
 			b.t.Fatal(err)
 		}

@@ -33,7 +33,6 @@ type driver struct {
 	watcher *watcher
 
 	sharers *member.Roster // the members, as quotas were last told
-	missing int            // members that have not left
 	told    time.Duration  // when the others last heard for which service the calls of this process fail
 	ticks   int
 	echoes  *rate.Limiter // of this member's answers to an Echo
@@ -90,7 +89,7 @@ func newDriver(c *cluster, incarnation uint64) *driver {
 	n.FitInto(c.maxCast)
 	return &driver{
 		c: c, known: known{node: n, addrs: map[string]string{}},
-		watcher: newWatcher(c), echoes: rate.NewLimiter(echoesMost, echoesMost),
+		sharers: new(member.Roster), watcher: newWatcher(c), echoes: rate.NewLimiter(echoesMost, echoesMost),
 	}
 }
 
@@ -209,8 +208,7 @@ func (d *driver) meet(now time.Duration) {
 		}
 	}
 	d.strangers.judge(live, d.c.cfg.Program)
-	d.missing = d.c.roster.Missing(now)
-	d.sharers = d.c.rosterOf(live, d.missing)
+	d.sharers = d.c.rosterOf(live, d.c.roster.Missing(now))
 	d.node.SetMembers(d.sharers)
 	for _, q := range d.c.allShares() {
 		meet(now, q, d.sharers)
@@ -221,22 +219,21 @@ func (d *driver) meet(now time.Duration) {
 
 // rosterOf returns the list of members as the node and the quotas need it.
 func (c *cluster) rosterOf(live []roster.Member, missing int) *member.Roster {
-	names, programs := []string{c.name}, map[string]string{c.name: c.cfg.Program}
-	var unable []string // their release knows nothing of quotas
+	l := member.List{Names: []string{c.name}, Programs: map[string]string{c.name: c.cfg.Program}, Missing: missing}
 	for _, m := range live {
-		names = append(names, m.Name)
+		l.Names = append(l.Names, m.Name)
 		if m.Program != "" {
-			programs[m.Name] = m.Program
+			l.Programs[m.Name] = m.Program
 		}
 		if !m.Shares && !m.Self {
-			unable = append(unable, m.Name)
+			l.Unable = append(l.Unable, m.Name)
 		}
 	}
-	return member.NewRoster(names).WithPrograms(programs).Lack(missing).WithUnable(unable)
+	return l.Roster()
 }
 
 func (d *driver) tick(now time.Duration) {
-	if d.missing > 0 && d.c.roster.Missing(now) != d.missing {
+	if was := d.sharers.Missing; was > 0 && d.c.roster.Missing(now) != was {
 		d.meet(now)
 	}
 	d.chooseKey(now)

@@ -99,11 +99,11 @@ func lies(t testing.TB, member string, seq uint64) [][]byte {
 	worse := bad
 	worse.Service, worse.Endpoint = "elsewhere", "us"
 	loan := &wire.Loan{Origin: wire.Origin{Member: member, Incarnation: 1, Seq: seq}, Service: "payments", Nonce: seq, Amount: wire.MaxLoan}
-	ask, err := wire.AppendAsk(nil, loan)
+	ask, err := wire.AppendLoan(nil, wire.KindAsk, loan)
 	if err != nil {
 		t.Fatal(err)
 	}
-	unasked, err := wire.AppendLoan(nil, loan)
+	unasked, err := wire.AppendLoan(nil, wire.KindLoan, loan)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -65,7 +65,7 @@ func (d *driver) reports(now time.Duration, report func(share, time.Duration) (q
 // askStewards reports about the quotas for which a call waits.
 func (d *driver) askStewards(now time.Duration) {
 	if rows := d.reports(now, share.Urgent); len(rows) > 0 {
-		d.carryOut(now, d.node.Ask(now, d.trust(), rows...))
+		d.carryOut(now, d.node.Ask(now, rows...))
 	}
 }
 

@@ -5,43 +5,20 @@ import (
 	"strings"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
 // mail is what stewards are to be told. All for one steward goes together. A member has one, and fills it anew every tick.
 type mail struct {
-	health  uint8
-	rows    []mailed
-	letters []letter // in the order of the stewards' names
-}
-
-// mailed is a row of a report. It points to its sample, which is large.
-type mailed struct {
-	service *service
-	sample  *facts.Sample
-	l0      time.Duration
-	policy  uint32
+	letters []letter    // in the order of the stewards' names
+	own     wire.Origin // of the member's report to itself; zero until it has one
 }
 
 // letter is the report to one steward.
 type letter struct {
 	to     string
-	rows   []int // places in mail.rows
+	rows   []int // their numbers in the encoder
 	quotas []wire.QuotaRow
-}
-
-func (l *letter) empty() bool { return len(l.rows) == 0 && len(l.quotas) == 0 }
-
-// begin empties the mail. Stewards that got a letter last time keep its memory.
-func (m *mail) begin(health uint8) *mail {
-	m.health, m.rows = health, m.rows[:0]
-	m.letters = slices.DeleteFunc(m.letters, func(l letter) bool { return l.empty() })
-	for i := range m.letters {
-		l := &m.letters[i]
-		l.rows, l.quotas = l.rows[:0], l.quotas[:0]
-	}
-	return m
 }
 
 // to returns the letter to a steward, which is valid until the next call.
@@ -53,51 +30,54 @@ func (m *mail) to(steward string) *letter {
 	return &m.letters[at]
 }
 
-func (m *mail) add(s *service, v *view, e *facts.Sample, policy uint32) {
+// toSelf returns the origin of the member's report to itself.
+func (n *Member) toSelf() wire.Origin {
+	if n.mail.own.Member == "" {
+		n.mail.own = n.origin()
+	}
+	return n.mail.own
+}
+
+// mailRow adds a row to the letters to the stewards of its service. It is encoded once for all of them. If this member is one, it takes
+// the row in at once.
+func (n *Member) mailRow(now time.Duration, s *service, row *wire.ReportRow) {
+	number, err := n.encoder.Share(row)
+	if err != nil {
+		n.stats.malformed(err)
+	}
 	for _, steward := range s.stewards {
-		l := m.to(steward)
-		l.rows = append(l.rows, len(m.rows))
-	}
-	m.rows = append(m.rows, mailed{s, e, v.l0, policy})
-}
-
-func (m *mail) row(at int) wire.ReportRow {
-	r := &m.rows[at]
-	return wire.ReportRow{Service: r.service.name, Health: m.health, L0: r.l0, Policy: r.policy, Sample: *r.sample}
-}
-
-// post sends the reports. Each row is encoded once for all of its stewards.
-func (n *Member) post(now time.Duration, m *mail) {
-	n.encoder.Reset()
-	for at := range m.rows {
-		row := m.row(at)
-		n.encoder.Add(&row)
-	}
-	for i := range m.letters {
-		switch l := &m.letters[i]; {
-		case l.empty():
-		case l.to == n.self:
-			n.postToSelf(now, m, l)
-		default:
-			parts, err := n.encoder.SplitReport(n.origin(), l.rows, l.quotas, n.nextSeq, n.messageSize)
-			n.send(l.to, parts, err)
+		if steward == n.self {
+			n.heardRow(now, n.toSelf(), row)
+		} else if err == nil {
+			l := n.mail.to(steward)
+			l.rows = append(l.rows, number)
 		}
 	}
-	clear(m.rows) // the samples are the caller's
 }
 
-// postToSelf takes in the member's report to itself, as heardReport does with those of others.
-func (n *Member) postToSelf(now time.Duration, m *mail, l *letter) {
-	from := n.origin()
-	if !n.roster.Has(n.self) {
-		n.stats.Drop(DropStranger)
-		return
+// post adds reports about quotas to the letters, and sends these. Stewards that get one keep its memory for the next time.
+func (n *Member) post(now time.Duration, quotas []wire.QuotaRow) {
+	m := &n.mail
+	for _, row := range quotas {
+		_, _, stewards := n.roster.Sharers(row.Name)
+		for _, steward := range stewards {
+			l := m.to(steward)
+			l.quotas = append(l.quotas, row)
+		}
 	}
-	for _, at := range l.rows {
-		row := m.row(at)
-		n.heardRow(now, from, &row)
+	m.letters = slices.DeleteFunc(m.letters, func(l letter) bool { return len(l.rows) == 0 && len(l.quotas) == 0 })
+	for i := range m.letters {
+		l := &m.letters[i]
+		if l.to == n.self {
+			n.heardQuotas(now, n.toSelf(), l.quotas)
+		} else {
+			parts, err := n.encoder.Report(n.origin(), l.rows, l.quotas)
+			n.send(l.to, parts, err)
+		}
+		l.rows, l.quotas = l.rows[:0], l.quotas[:0]
 	}
-	n.heardQuotas(now, &wire.Report{Origin: from, Quotas: l.quotas})
+	m.own = wire.Origin{}
+	n.encoder.Reset()
 }
 
 // send sends the parts of a message, or counts the error with which they could not be encoded.
@@ -127,6 +107,6 @@ func (o *outbox[Row]) add(member string, row Row) {
 }
 
 func (n *Member) sendVerdicts(to string, v *wire.Verdicts) {
-	parts, err := n.encoder.SplitVerdicts(v, n.nextSeq, n.messageSize)
+	parts, err := n.encoder.Verdicts(v)
 	n.send(to, parts, err)
 }

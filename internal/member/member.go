@@ -18,8 +18,6 @@ const (
 
 // Member is one member of the cluster. It is not safe for concurrent use.
 type Member struct {
-	messageSize int // how many bytes a message may have if it can be split
-
 	self        string
 	incarnation uint64
 	seq         uint64
@@ -79,13 +77,14 @@ func (s *service) Name() string { return s.name }
 // New returns a member that knows only itself. incarnation orders processes that share a name,
 // but a name should be used for one process only.
 func New(self string, incarnation uint64) *Member {
-	n := &Member{messageSize: wire.MaxMessage, self: self, incarnation: incarnation, heard: map[string]Heard{}, sole: map[string]int{}, levels: map[string]wire.Origin{}}
+	n := &Member{self: self, incarnation: incarnation, heard: map[string]Heard{}, sole: map[string]int{}, levels: map[string]wire.Origin{}}
+	n.encoder = wire.Encoder{Size: wire.MaxMessage, NextSeq: n.nextSeq}
 	n.SetMembers(NewRoster([]string{self}))
 	return n
 }
 
 // FitInto makes the member split messages that have more bytes than this.
-func (n *Member) FitInto(bytes int) { n.messageSize = bytes }
+func (n *Member) FitInto(bytes int) { n.encoder.Size = bytes }
 
 // Output is what the member's caller must do. It is valid until the member's next call.
 type Output struct {
@@ -139,7 +138,7 @@ type Listener interface {
 	Began(self string, incarnation uint64)
 	Met(*Roster)
 	Ticked(now time.Duration, samples []Samples, health uint8, quotas []wire.QuotaRow, out *Output)
-	Asked(now time.Duration, health uint8, quotas []wire.QuotaRow, out *Output)
+	Asked(now time.Duration, quotas []wire.QuotaRow, out *Output)
 	Delivered(now time.Duration, data []byte, out *Output)
 }
 
@@ -155,7 +154,7 @@ func (n *Member) Listen(l Listener) {
 // SetMembers sets the list of live members, self included. The member keeps the roster itself,
 // not a copy.
 func (n *Member) SetMembers(r *Roster) {
-	n.roster, n.replicas = r, r.Replicas(n.self)
+	n.roster, n.replicas = r, r.replicas(n.self)
 	if n.hears != nil {
 		n.hears.Met(r)
 	}
@@ -169,9 +168,6 @@ func (n *Member) SetMembers(r *Roster) {
 	}
 	n.share()
 }
-
-// Members returns the number of live members.
-func (n *Member) Members() int { return n.roster.Len() }
 
 // appoint works out the stewards of a service. If this member is not one of them, it forgets what
 // it knew as a steward.

@@ -215,7 +215,7 @@ func (s *single) hires(all []string, programs ...string) (runs map[string]string
 			runs[name] = program
 		}
 	}
-	s.node.SetMembers(member.NewRoster(all).WithPrograms(runs))
+	s.node.SetMembers(member.List{Names: all, Programs: runs}.Roster())
 	return runs
 }
 

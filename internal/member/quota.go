@@ -45,50 +45,37 @@ func (n *Member) share() {
 }
 
 // Ask reports about quotas for which a call waits, without waiting for the next tick.
-func (n *Member) Ask(now time.Duration, health uint8, quotas ...wire.QuotaRow) *Output {
+func (n *Member) Ask(now time.Duration, quotas ...wire.QuotaRow) *Output {
 	n.out.reset()
-	m := n.mail.begin(health)
-	n.addQuotas(m, quotas)
-	n.post(now, m)
+	n.post(now, quotas)
 	if n.hears != nil {
-		n.hears.Asked(now, health, quotas, &n.out)
+		n.hears.Asked(now, quotas, &n.out)
 	}
 	return &n.out
 }
 
-// addQuotas adds reports about quotas to the mail.
-func (n *Member) addQuotas(m *mail, rows []wire.QuotaRow) {
-	for _, row := range rows {
-		_, _, stewards := n.roster.Sharers(row.Name)
-		for _, steward := range stewards {
-			l := m.to(steward)
-			l.quotas = append(l.quotas, row)
-		}
-	}
-}
-
 // heardQuotas takes in another member's reports about quotas, or this one's, and answers what is urgent.
-func (n *Member) heardQuotas(now time.Duration, r *wire.Report) {
+func (n *Member) heardQuotas(now time.Duration, from wire.Origin, rows []wire.QuotaRow) {
 	var answers []wire.LevelRow
 	var places []*pool
-	for i := range r.Quotas {
-		row := &r.Quotas[i]
-		p := n.pool(now, row.Name, r.Origin.Member)
+	for i := range rows {
+		row := &rows[i]
+		p := n.pool(now, row.Name, from.Member)
 		if p == nil {
 			continue
 		}
-		p.law.Report(now, r.Origin.Member, r.Origin.Incarnation, r.Origin.Seq, row.Report)
+		p.law.Report(now, from.Member, from.Incarnation, from.Seq, row.Report)
 		if !row.Urgent {
 			continue
 		}
-		if a, ok := p.law.Answer(now, r.Origin.Member); ok {
+		if a, ok := p.law.Answer(now, from.Member); ok {
 			answers = append(answers, wire.LevelRow{Name: p.name, Answer: a})
 		}
 		if row.Held { // others may wait for a place that is free now
 			places = append(places, p)
 		}
 	}
-	n.tellLevels(r.Origin.Member, answers)
+	n.tellLevels(from.Member, answers)
 	n.tellChanges(now, places)
 }
 

@@ -84,8 +84,8 @@ func TestQuotaReports(t *testing.T) {
 func TestUnableMembers(t *testing.T) {
 	s := newMember(t)
 	all := append([]string{s.self}, append(s.others, s.stewards...)...)
-	s.node.SetMembers(member.NewRoster(all).WithUnable(s.stewards))
-	got := reported(t, s.take(s.node.Ask(s.now, 255, wants("svc", true))))
+	s.node.SetMembers(member.List{Names: all, Unable: s.stewards}.Roster())
+	got := reported(t, s.take(s.node.Ask(s.now, wants("svc", true))))
 	for _, steward := range s.stewards {
 		if got[steward] != nil {
 			t.Errorf("%s heard of %v", steward, got[steward])
@@ -176,10 +176,10 @@ func TestTapeHasQuotas(t *testing.T) {
 	var tape recording.Tape
 	n := member.New("a", 1)
 	n.Listen(&tape)
-	n.SetMembers(member.NewRoster([]string{"a", "b", "c", "old"}).Lack(2).WithUnable([]string{"old"}))
+	n.SetMembers(member.List{Names: []string{"a", "b", "c", "old"}, Missing: 2, Unable: []string{"old"}}.Roster())
 	for i := range 8 {
 		n.Tick(time.Duration(i)*law.Tick, []member.Samples{{Service: "svc", Endpoints: []facts.Sample{{Endpoint: "e"}}}}, 255, wants("q", i%2 == 0))
-		n.Ask(time.Duration(i)*law.Tick, 255, wants("q", true))
+		n.Ask(time.Duration(i)*law.Tick, wants("q", true))
 	}
 	if err := tape.Replay(); err != nil {
 		t.Error(err)

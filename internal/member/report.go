@@ -58,7 +58,6 @@ const silentTicks = ticks(2 * time.Second / law.Tick)
 
 // report sends this member's counters to the stewards of every service in use, and what it has to say about quotas.
 func (n *Member) report(now time.Duration, samples []Samples, health uint8, quotas []wire.QuotaRow) {
-	m := n.mail.begin(health)
 	for _, u := range samples {
 		s := n.use(u.Service)
 		if s == nil {
@@ -71,12 +70,12 @@ func (n *Member) report(now time.Duration, samples []Samples, health uint8, quot
 				continue
 			}
 			e := &u.Endpoints[i]
-			m.add(s, s.views.Get(e.Endpoint), e, policy)
+			row := wire.ReportRow{Service: s.name, Health: health, L0: s.views.Get(e.Endpoint).l0, Policy: policy, Sample: *e}
+			n.mailRow(now, s, &row)
 			policy = 0 // the same for all rows, so one carries it and saves five bytes in the others
 		}
 	}
-	n.addQuotas(m, quotas)
-	n.post(now, m)
+	n.post(now, quotas)
 }
 
 // idleTicks is how often a member reports an endpoint that it does not call but may divert

@@ -109,7 +109,7 @@ func (n *Member) heardReport(now time.Duration, r *wire.Report) {
 	for i := range r.Rows {
 		n.heardRow(now, r.Origin, &r.Rows[i])
 	}
-	n.heardQuotas(now, r)
+	n.heardQuotas(now, r.Origin, r.Quotas)
 }
 
 func (n *Member) heardRow(now time.Duration, from wire.Origin, row *wire.ReportRow) {

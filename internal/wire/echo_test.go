@@ -63,7 +63,7 @@ func TestEchoIsALoan(t *testing.T) {
 		}
 	}
 	question := Loan{Origin: Origin{Member: "m"}, Service: echoService, Nonce: 7}
-	b, err := AppendLoan(nil, &question)
+	b, err := AppendLoan(nil, KindLoan, &question)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func TestEchoIsALoan(t *testing.T) {
 		t.Errorf("%+v, %v", e, ok)
 	}
 	question.Service = "payments"
-	if b, err = AppendAsk(nil, &question); err != nil {
+	if b, err = AppendLoan(nil, KindAsk, &question); err != nil {
 		t.Fatal(err)
 	}
 	if e, ok := DecodeEcho(b); ok {

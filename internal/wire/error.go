@@ -43,27 +43,7 @@ type Error struct {
 	Detail string
 }
 
-func (e *Error) Error() string {
-	if e.Detail == "" {
-		return "wire: " + e.Kind.String()
-	}
-	return "wire: " + e.Kind.String() + ": " + e.Detail
-}
-
-// Is reports whether target is an Error of the same kind without a detail, like the sentinel
-// errors below.
-func (e *Error) Is(target error) bool {
-	t, ok := target.(*Error)
-	return ok && t.Kind == e.Kind && t.Detail == ""
-}
-
-// These errors say why a value cannot be encoded. Use them with errors.Is.
-var (
-	ErrTooLarge    error = &Error{Kind: TooLarge}
-	ErrTooManyRows error = &Error{Kind: TooManyRows}
-	ErrBadName     error = &Error{Kind: BadName}
-	ErrBadValue    error = &Error{Kind: BadValue}
-)
+func (e *Error) Error() string { return "wire: " + e.Kind.String() + ": " + e.Detail }
 
 func errorf(kind ErrorKind, format string, args ...any) *Error {
 	return &Error{Kind: kind, Detail: fmt.Sprintf(format, args...)}

@@ -194,10 +194,10 @@ func TestEncodeErrors(t *testing.T) {
 			var err, splitErr error
 			if tt.in.Kind == KindReport {
 				dst, err = AppendReport(dst, tt.in.Report)
-				_, splitErr = SplitReport(tt.in.Report, next, MaxMessage)
+				_, splitErr = splitReport(tt.in.Report, next, MaxMessage)
 			} else {
 				dst, err = AppendVerdicts(dst, tt.in.Verdicts)
-				_, splitErr = SplitVerdicts(tt.in.Verdicts, next, MaxMessage)
+				_, splitErr = splitVerdicts(tt.in.Verdicts, next, MaxMessage)
 			}
 			if !errors.Is(err, tt.want) {
 				t.Errorf("Append: %v, want %v", err, tt.want)
@@ -216,9 +216,6 @@ func TestEncodeErrors(t *testing.T) {
 }
 
 func TestErrorText(t *testing.T) {
-	if got, want := ErrTooLarge.Error(), "wire: too-large"; got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
 	_, err := AppendReport(nil, &Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{{Service: "s"}}})
 	if got, want := err.Error(), "wire: bad-name: row 0: endpoint is empty"; got != want {
 		t.Errorf("got %q, want %q", got, want)

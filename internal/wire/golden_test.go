@@ -261,9 +261,9 @@ func appendMessage(dst []byte, m Message) ([]byte, error) {
 	case KindReport:
 		return AppendReport(dst, m.Report)
 	case KindAsk:
-		return AppendAsk(dst, m.Loan)
+		return AppendLoan(dst, KindAsk, m.Loan)
 	case KindLoan:
-		return AppendLoan(dst, m.Loan)
+		return AppendLoan(dst, KindLoan, m.Loan)
 	}
 	return AppendVerdicts(dst, m.Verdicts)
 }

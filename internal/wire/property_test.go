@@ -265,9 +265,9 @@ func TestSplit(t *testing.T) {
 		var parts [][]byte
 		var err error
 		if m.Kind == KindReport {
-			parts, err = SplitReport(m.Report, next, MaxMessage)
+			parts, err = splitReport(m.Report, next, MaxMessage)
 		} else {
-			parts, err = SplitVerdicts(m.Verdicts, next, MaxMessage)
+			parts, err = splitVerdicts(m.Verdicts, next, MaxMessage)
 		}
 		if err != nil {
 			t.Fatal(err)

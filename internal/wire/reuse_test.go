@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"testing"
 )
 
@@ -32,30 +31,34 @@ func TestDecoderForgets(t *testing.T) {
 	}
 }
 
-// TestEncoderSharesRows checks that reports which share rows come out as each would alone, and that a bad row spoils only
-// those that have it.
+// TestEncoderSharesRows checks that reports which share rows come out as each would alone, and that a bad row spoils
+// none.
 func TestEncoderSharesRows(t *testing.T) {
 	all := typicalReport(4)
 	all.Rows[1].L0 = -1
 	seq := func() uint64 { return 7 }
-	var e Encoder
+	e := Encoder{Size: 150, NextSeq: seq}
 	for range 2 {
 		e.Reset()
+		numbers := make([]int, len(all.Rows))
 		for i := range all.Rows {
-			e.Add(&all.Rows[i])
+			var err error
+			if numbers[i], err = e.Share(&all.Rows[i]); errors.Is(err, ErrBadValue) != (i == 1) {
+				t.Errorf("row %d: %v", i, err)
+			}
 		}
 		var got, want [][]byte
-		for _, rows := range [][]int{{0, 2, 3}, {0, 1}, {3}, nil, {2, 0}} {
-			alone := Report{Origin: all.Origin}
+		for _, rows := range [][]int{{0, 2, 3}, {0}, {3}, nil, {2, 0}} {
+			alone, shared := Report{Origin: all.Origin}, []int{}
 			for _, i := range rows {
-				alone.Rows = append(alone.Rows, all.Rows[i])
+				alone.Rows, shared = append(alone.Rows, all.Rows[i]), append(shared, numbers[i])
 			}
-			parts, err := e.SplitReport(all.Origin, rows, nil, seq, 150)
-			if errors.Is(err, ErrBadValue) != slices.Contains(rows, 1) {
+			parts, err := e.Report(all.Origin, shared, nil)
+			if err != nil {
 				t.Errorf("rows %v: %v", rows, err)
 			}
 			got = append(got, parts...)
-			parts, _ = SplitReport(&alone, seq, 150)
+			parts, _ = splitReport(&alone, seq, 150)
 			want = append(want, parts...)
 		}
 		if len(got) < 4 || !reflect.DeepEqual(got, want) {

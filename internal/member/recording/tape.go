@@ -38,7 +38,6 @@ type Call struct {
 	Now time.Duration `json:"now,omitempty"`
 
 	Names    []string          `json:"names,omitempty"`
-	Lacking  bool              `json:"lacking,omitempty"` // some are missing; Missing has their number, but not on older tapes
 	Missing  int               `json:"missing,omitempty"`
 	Unable   []string          `json:"unable,omitempty"`
 	Programs map[string]string `json:"programs,omitempty"`
@@ -71,7 +70,7 @@ func (t *Tape) Began(self string, incarnation uint64) { t.Name, t.Incarnation = 
 
 // Met implements member.Listener.
 func (t *Tape) Met(r *member.Roster) {
-	t.add(Call{Do: doMembers, Names: r.Names(), Lacking: r.Missing() > 0, Missing: r.Missing(), Unable: r.Unable(), Programs: r.Programs()}, nil)
+	t.add(Call{Do: doMembers, Names: r.Names, Missing: r.Missing, Unable: r.Unable, Programs: r.Programs}, nil)
 }
 
 // Ticked implements member.Listener.
@@ -80,8 +79,8 @@ func (t *Tape) Ticked(now time.Duration, samples []member.Samples, health uint8,
 }
 
 // Asked implements member.Listener.
-func (t *Tape) Asked(now time.Duration, health uint8, quotas []wire.QuotaRow, out *member.Output) {
-	t.add(Call{Do: doAsk, Now: now, Health: health, Quotas: quotas}, out)
+func (t *Tape) Asked(now time.Duration, quotas []wire.QuotaRow, out *member.Output) {
+	t.add(Call{Do: doAsk, Now: now, Quotas: quotas}, out)
 }
 
 // Delivered implements member.Listener.
@@ -145,16 +144,12 @@ func (t *Tape) Replay() error {
 		var out *member.Output
 		switch c.Do {
 		case doMembers:
-			r := member.NewRoster(c.Names)
-			if c.Lacking {
-				r = r.Lack(max(c.Missing, 1))
-			}
-			n.SetMembers(r.WithUnable(c.Unable).WithPrograms(c.Programs))
+			n.SetMembers(member.List{Names: c.Names, Programs: c.Programs, Unable: c.Unable, Missing: c.Missing}.Roster())
 			out = &member.Output{}
 		case doTick:
 			out = n.Tick(c.Now, c.Samples, c.Health, c.Quotas...)
 		case doAsk:
-			out = n.Ask(c.Now, c.Health, c.Quotas...)
+			out = n.Ask(c.Now, c.Quotas...)
 		case doDeliver:
 			out = n.Deliver(c.Now, c.Data)
 		default:

@@ -69,11 +69,11 @@ func (v venom) loan(self string) []byte {
 	l := &wire.Loan{Origin: wire.Origin{Member: self, Incarnation: v.count(), Seq: v.count()}, Service: "svc", Nonce: v.count()}
 	v.names(&l.Service)
 	if v.IntN(2) == 0 {
-		data, _ := wire.AppendAsk(nil, l)
+		data, _ := wire.AppendLoan(nil, wire.KindAsk, l)
 		return data
 	}
 	l.Amount = v.count() % (wire.MaxLoan + 1)
-	data, _ := wire.AppendLoan(nil, l)
+	data, _ := wire.AppendLoan(nil, wire.KindLoan, l)
 	return data
 }
 
