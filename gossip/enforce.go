@@ -54,6 +54,9 @@ func (d *driver) enforce(now time.Duration, u *usedEndpoint) {
 	if u.orders == nil {
 		if orders == (facts.Orders{}) {
 			u.ep.Publish(*u.advice)
+			if !u.advice.InForce() {
+				u.advice = u.ep.Advice().Given() // it says the same, and so there is one copy while all is well
+			}
 			return
 		}
 		u.orders = new(override.Enforcer)

@@ -72,15 +72,15 @@ func (c *cluster) newService(name string) *board.Service {
 		s.Company().BeginAlone()
 	}
 	c.applyShadow(s)
-	s.WhenFull(func(endpoint string) { c.refuse(name, endpoint) })
+	s.WhenFull(func(endpoint string) { c.refuse(s.Name(), endpoint) })
 	s.BeginWith(func(ep *board.Endpoint) facts.Advice {
 		is := *ep.Advice()
-		if standing, ok := c.standingOn(name, ep.Name()); ok {
+		if standing, ok := c.standingOn(s.Name(), ep.Name()); ok {
 			is = standing
 		}
 		is.Tag = (c.made.Add(1) - 1) << 16
 		var o override.Enforcer
-		a := o.Enforce(clock.Now(), is, c.orders.on(name, ep.Name()))
+		a := o.Enforce(clock.Now(), is, c.orders.on(s.Name(), ep.Name()))
 		a.Tag = is.Tag
 		return a
 	})

@@ -92,7 +92,6 @@ type seen struct {
 	waiting  int     // reporters that wait in vain
 	present  int     // reporters
 	timeout  float64 // seconds that callers wait
-	usual    float64 // seconds that answers take when all is well
 	relief   float64 // share of its calls that its siblings take; see package avoid
 	inForce  float64 // the share in force, on which at least two stewards agree
 }

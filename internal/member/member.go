@@ -7,6 +7,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/byname"
 	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/law"
+	"github.com/murmuration-go/murmuration/internal/quorum"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -56,9 +57,9 @@ type Member struct {
 // service is what a member knows about one service, as a member and as a steward.
 type service struct {
 	name     string
-	stewards []string // the three stewards, best first
-	voices   voices   // members that report about it if this member is a steward, and its other stewards
-	mine     bool     // this member is one of the stewards
+	stewards []string      // the three stewards, best first
+	voices   quorum.Voices // members that report about it if this member is a steward, and its other stewards
+	mine     bool          // this member is one of the stewards
 
 	used    bool
 	policy  uint32 // hash of this member's policy, if it uses the service

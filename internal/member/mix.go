@@ -40,7 +40,7 @@ func mixOf(fresh []*held, phi facts.Phi) facts.Mix {
 
 // heldBack returns which share of the first attempts is held back from an endpoint that refuses some for load, if calls have
 // classes.
-func (v *view) heldBack(fresh []*held) facts.Phi {
+func heldBack(fresh []*held) facts.Phi {
 	var back quorum.Largest[facts.Share]
 	for _, h := range fresh {
 		back.Add(h.row.Back)

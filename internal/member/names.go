@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/quorum"
 )
 
 // The names of services and endpoints come from other members, and one member could make up any
@@ -17,54 +18,21 @@ import (
 // spokenFor is how long a mention of a name counts.
 const spokenFor = time.Minute
 
-// voices says who has mentioned a name last, and whether that member is the only one.
-type voices struct {
-	last  string
-	at    time.Duration // when it did
-	other time.Duration // when another member did before
-}
-
-func (v *voices) hear(now time.Duration, member string) {
-	switch v.last {
-	case "":
-		v.other = now - spokenFor
-	case member:
-	default:
-		v.other = v.at
-	}
-	v.last, v.at = member, now
-}
-
-// sole returns the only member that has mentioned the name lately, or "" if none has. ok is
-// false if two have.
-func (v *voices) sole(now time.Duration) (member string, ok bool) {
-	switch {
-	case v.last == "" || now-v.at >= spokenFor:
-		return "", true
-	case now-v.other < spokenFor:
-		return "", false
-	}
-	return v.last, true
-}
-
 // yields picks the name that makes room for a new one from member by. It picks a name that
 // nobody has mentioned lately. If there is none, it finds the member with the most names that
 // only it mentions, and picks the one mentioned longest ago. It picks nothing if by would then
 // have as many such names as that member.
-func yields[N any](now time.Duration, by string, names []N, heard func(name N) *voices) (victim N, ok bool) {
+func yields[N any](now time.Duration, by string, names []N, heard func(name N) *quorum.Voices) (victim N, ok bool) {
 	count := map[string]int{}
 	most := by
 	for _, name := range names {
-		member, sole := heard(name).sole(now)
-		switch {
-		case !sole:
-			continue
-		case member == "":
+		switch v := heard(name); v.Since(now - spokenFor) {
+		case 0:
 			return name, true
-		}
-		count[member]++
-		if count[member] > count[most] {
-			most = member
+		case 1:
+			if count[v.Last]++; count[v.Last] > count[most] {
+				most = v.Last
+			}
 		}
 	}
 	if count[most] <= count[by]+1 {
@@ -72,9 +40,8 @@ func yields[N any](now time.Duration, by string, names []N, heard func(name N) *
 	}
 	var since time.Duration
 	for _, name := range names {
-		v := heard(name)
-		if member, sole := v.sole(now); sole && member == most && (!ok || v.at < since) {
-			victim, since, ok = name, v.at, true
+		if v := heard(name); v.Since(now-spokenFor) == 1 && v.Last == most && (!ok || v.At < since) {
+			victim, since, ok = name, v.At, true
 		}
 	}
 	return victim, ok
@@ -99,7 +66,7 @@ func (n *Member) known(now time.Duration, name, by, steward string, otherwise Dr
 		n.stats.Drop(otherwise)
 		return nil
 	}
-	s.voices.hear(now, by)
+	s.voices.Hear(now, by)
 	return s
 }
 
@@ -118,14 +85,11 @@ func (n *Member) expire(now time.Duration) {
 		if s.used {
 			return false
 		}
-		member, sole := s.voices.sole(now)
-		if sole && member == "" {
-			return true
+		heard := s.voices.Since(now - spokenFor)
+		if heard == 1 {
+			n.sole[s.voices.Last]++
 		}
-		if sole {
-			n.sole[member]++
-		}
-		return false
+		return heard == 0
 	})
 }
 
@@ -162,7 +126,7 @@ func (n *Member) heardView(now time.Duration, s *service, endpoint, steward stri
 		}
 		v = s.addView(endpoint)
 	}
-	v.voices.hear(now, steward)
+	v.voices.Hear(now, steward)
 	return v
 }
 
@@ -171,9 +135,9 @@ func (n *Member) heardView(now time.Duration, s *service, endpoint, steward stri
 // facts.MaxEndpoints of them.
 func (n *Member) makeRoom(now time.Duration, s *service, by string, need bool) bool {
 	others := slices.DeleteFunc(slices.Clone(s.views.All()), func(v *view) bool { return v.own || s.judges(v.endpoint) })
-	victim, ok := yields(now, by, others, func(v *view) *voices { return &v.voices })
+	victim, ok := yields(now, by, others, func(v *view) *quorum.Voices { return &v.voices })
 	if !ok && need && len(others) > 0 {
-		victim, ok = slices.MinFunc(others, func(a, b *view) int { return cmp.Compare(a.voices.at, b.voices.at) }), true
+		victim, ok = slices.MinFunc(others, func(a, b *view) int { return cmp.Compare(a.voices.At, b.voices.At) }), true
 	}
 	if ok {
 		n.forgetView(s, victim)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/quorum"
+	"github.com/murmuration-go/murmuration/internal/rendezvous"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -43,12 +45,12 @@ type claim struct {
 	origin wire.Origin
 	asOf   time.Duration
 	policy uint32
-	drift  uint64
+	drift  int32
 }
 
 // claimed takes in what another steward says, if it is news.
 func (s *service) claimed(o wire.Origin, asOf time.Duration, row *wire.VerdictRow) {
-	is := claim{o, asOf, row.Policy, row.Drift}
+	is := claim{o, asOf, row.Policy, int32(min(row.Drift, math.MaxInt32))}
 	i := slices.IndexFunc(s.claims, func(c claim) bool { return c.origin.Member == o.Member })
 	switch {
 	case i < 0:
@@ -130,27 +132,24 @@ func (s *service) drift(now time.Duration, program string) (d Drift, ok bool) {
 // have, and how many have another. It returns false if fewer than two are heard. own is what this
 // member has counted, if it is a steward.
 func (s *service) agreed(now time.Duration, own *crew) (policy uint32, members int, ok bool) {
-	var fresh []claim
+	fresh := make([]claim, 0, rendezvous.Stewards)
 	for _, c := range s.claims {
 		if now-c.asOf < validClosed {
 			fresh = append(fresh, c)
 		}
 	}
 	if len(s.crews) > 0 {
-		fresh = append(fresh, claim{policy: own.policy, drift: uint64(own.odd)})
+		fresh = append(fresh, claim{policy: own.policy, drift: int32(own.odd)})
 	}
 	for _, c := range fresh {
-		var drifts []uint64
+		var drift quorum.Largest[int32]
 		for _, other := range fresh {
 			if c.policy != 0 && other.policy == c.policy {
-				drifts = append(drifts, other.drift)
+				drift.Add(other.drift)
 			}
 		}
-		if len(drifts) > 1 { // the second largest, so that no single steward decides
-			slices.Sort(drifts)
-			if second := drifts[len(drifts)-2]; second > 0 {
-				return c.policy, int(min(second, math.MaxInt32)), true
-			}
+		if drift.Second > 0 {
+			return c.policy, int(drift.Second), true
 		}
 	}
 	return 0, 0, len(fresh) > 1

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/quorum"
 	"github.com/murmuration-go/murmuration/internal/quota"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -24,7 +25,7 @@ type Level struct {
 type pool struct {
 	name   string
 	law    *quota.Steward
-	voices voices // members that report about it
+	voices quorum.Voices // members that report about it
 }
 
 // Name returns the quota's name.
@@ -90,7 +91,7 @@ func (n *Member) pool(now time.Duration, name, by string) *pool {
 			return nil
 		}
 		if n.pools.Len() >= maxQuotas {
-			victim, ok := yields(now, by, n.pools.All(), func(p *pool) *voices { return &p.voices })
+			victim, ok := yields(now, by, n.pools.All(), func(p *pool) *quorum.Voices { return &p.voices })
 			if !ok {
 				n.stats.Drop(DropFull)
 				return nil
@@ -101,13 +102,13 @@ func (n *Member) pool(now time.Duration, name, by string) *pool {
 		p.law.Meet(live, missing, n.roster.Has)
 		n.pools.Set(p)
 	}
-	p.voices.hear(now, by)
+	p.voices.Hear(now, by)
 	return p
 }
 
 // level tells members what has changed about the quotas for which this member is a steward.
 func (n *Member) level(now time.Duration) {
-	n.pools.DropFunc(func(p *pool) bool { return now-p.voices.at >= spokenFor })
+	n.pools.DropFunc(func(p *pool) bool { return now-p.voices.At >= spokenFor })
 	n.tellChanges(now, n.pools.All())
 }
 

@@ -70,7 +70,7 @@ func (n *Member) report(now time.Duration, samples []Samples, health uint8, quot
 				continue
 			}
 			e := &u.Endpoints[i]
-			row := wire.ReportRow{Service: s.name, Health: health, L0: s.views.Get(e.Endpoint).l0, Policy: policy, Sample: *e}
+			row := wire.ReportRow{Service: s.name, Health: health, L0: s.views.Get(e.Endpoint).plain.speed.Usually, Policy: policy, Sample: *e}
 			n.mailRow(now, s, &row)
 			policy = 0 // the same for all rows, so one carries it and saves five bytes in the others
 		}

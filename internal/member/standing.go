@@ -54,7 +54,7 @@ func (n *Member) Advised(now time.Duration, service, endpoint string) *facts.Adv
 		return usual
 	}
 	if s.used {
-		return v.advice
+		return new(v.last())
 	}
 	first := *v // the view itself is for members that use the service
 	a := s.next(now, &first, n.roster.Len())

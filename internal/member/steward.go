@@ -9,6 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/law"
+	"github.com/murmuration-go/murmuration/internal/quorum"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -32,7 +33,7 @@ const guestShare = .25
 // duty is a steward's state for one endpoint.
 type duty struct {
 	endpoint string
-	voices   voices // members that report about it
+	voices   quorum.Voices // members that report about it
 	law      law.Steward
 	told     gist          // of the last decision that was sent at once
 	toldBack facts.Share   // as it was last sent at once
@@ -148,7 +149,7 @@ func (n *Member) reported(now time.Duration, s *service, c *crew, from wire.Orig
 	row.Service, row.Endpoint = s.name, d.endpoint // the same names, without the copies that came with the message
 	taken := d.law.Report(now, from, row)
 	if taken == law.Taken {
-		d.voices.hear(now, from.Member)
+		d.voices.Hear(now, from.Member)
 	}
 	return taken
 }
@@ -229,10 +230,10 @@ func (s *service) dropDuty(now time.Duration, reporter string) bool {
 			all = append(all, post{c, d})
 		}
 	}
-	victim := slices.MinFunc(all, func(a, b post) int { return cmp.Compare(a.voices.at, b.voices.at) })
-	if now-victim.voices.at < unheard {
+	victim := slices.MinFunc(all, func(a, b post) int { return cmp.Compare(a.voices.At, b.voices.At) })
+	if now-victim.voices.At < unheard {
 		var ok bool
-		if victim, ok = yields(now, reporter, all, func(p post) *voices { return &p.voices }); !ok {
+		if victim, ok = yields(now, reporter, all, func(p post) *quorum.Voices { return &p.voices }); !ok {
 			return false
 		}
 	}

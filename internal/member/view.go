@@ -32,17 +32,48 @@ const (
 // advice that follows from them.
 type view struct {
 	endpoint string
-	held     []held // at most one per steward
-	voices   voices // stewards that mention the endpoint
+	held     []held        // at most one per steward
+	voices   quorum.Voices // stewards that mention the endpoint
 
-	advice        *facts.Advice // never changed, only replaced, since others keep it
-	l0            time.Duration
+	plain         plain         // of the last advice
+	advice        *facts.Advice // all of it if it had more than that, else usual; never changed, only replaced, since others keep it
 	coordinatedAt time.Duration
 	coordinated   bool // two verdicts have been fresh at some time
 	illSince      bool // two stewards have seen most attempts fail since Advice.Well
 	lost          rare.Value[loss]
 
 	usage // zero unless this member uses the endpoint
+}
+
+// plain is all that advice says while nothing is wrong. Mostly a view keeps no more of it, since it is a fifth of the whole.
+type plain struct {
+	well, wellFrom, slowFrom time.Duration
+	speed                    facts.Speed
+	usual                    float64
+	fleet, failing           int32
+	fresh                    uint8
+	relief                   facts.Share
+	told, answers, lately    bool
+}
+
+func plainOf(a *facts.Advice) plain {
+	return plain{a.Well, a.WellFrom, a.SlowFrom, a.Speed, a.Usual, int32(a.Fleet), int32(a.Failing), uint8(a.Fresh), a.Relief, a.Told, a.Answers, a.Lately}
+}
+
+// advice returns advice that says no more.
+func (p *plain) advice() facts.Advice {
+	return facts.Advice{
+		Phi: facts.PhiFull, Well: p.well, WellFrom: p.wellFrom, SlowFrom: p.slowFrom, Speed: p.speed, Usual: p.usual, Fleet: int(p.fleet),
+		Failing: int(p.failing), Fresh: int(p.fresh), Relief: p.relief, Told: p.told, Answers: p.answers, Lately: p.lately,
+	}
+}
+
+// last returns the last advice.
+func (v *view) last() facts.Advice {
+	if v.advice == usual {
+		return v.plain.advice()
+	}
+	return *v.advice
 }
 
 // loss is how things stood when fewer than two verdicts were fresh any more. Phi is kept for a while, and then relaxed.
@@ -182,10 +213,13 @@ func (n *Member) adviseOn(now time.Duration, s *service, v *view) {
 	next := s.next(now, v, n.roster.Len())
 	// While a restriction is in force it is published every tick, because errors tell the age
 	// of its evidence. Otherwise only changes are.
-	if next.InForce() || next != *v.advice {
-		kept := next // a copy, so that only what is published is allocated
-		v.advice = &kept
-		n.out.Advice = append(n.out.Advice, Advice{s.name, v.endpoint, v.advice})
+	if !next.InForce() && next == v.last() {
+		return
+	}
+	v.plain, v.advice = plainOf(&next), new(next) // a copy, so that only what is published is allocated
+	n.out.Advice = append(n.out.Advice, Advice{s.name, v.endpoint, v.advice})
+	if next == v.plain.advice() {
+		v.advice = usual
 	}
 }
 
@@ -230,17 +264,17 @@ func (s *service) next(now time.Duration, v *view, members int) facts.Advice {
 		}
 		return f[1]
 	}
-	v.l0 = second(func(a, b *wire.VerdictRow) int { return cmp.Compare(a.L0, b.L0) }).row.L0
+	l0 := second(func(a, b *wire.VerdictRow) int { return cmp.Compare(a.L0, b.L0) }).row.L0
 	a := facts.Advice{Fresh: n, Lately: true}
 	a.Well, a.WellFrom = v.well(f)
 	a.Answers, a.Told = answers(f, v.knows), v.knows
 	v.coordinated, v.coordinatedAt = true, now
-	a.Speed = facts.Speed{Lately: second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Latency, a.Latency) }).row.Latency, Usually: v.l0}
+	a.Speed = facts.Speed{Lately: second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Latency, a.Latency) }).row.Latency, Usually: l0}
 	a.SlowFrom = second(func(a, b *wire.VerdictRow) int { return cmp.Compare(a.SlowFrom, b.SlowFrom) }).row.SlowFrom
 	a.Mode = second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Mode, a.Mode) }).row.Mode
 	a.Failing = scale(second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Failing, a.Failing) }).row.Failing)
 	a.Phi = second(func(a, b *wire.VerdictRow) int { return cmp.Compare(a.Phi, b.Phi) }).row.Phi
-	back := v.heldBack(f)
+	back := heldBack(f)
 	if back > 0 && a.Phi == facts.PhiFull && mixOf(f, facts.PhiFull-back) != (facts.Mix{}) {
 		a.Phi, a.Told = facts.PhiFull-back, false // no member can see by itself how many calls of higher classes there are
 	}
@@ -339,15 +373,15 @@ func (v *view) well(fresh []*held) (at, from time.Duration) {
 	}
 	second := seen.Second
 	v.illSince = v.illSince || ill > 1
-	was := v.advice
+	was := &v.plain
 	switch {
-	case second-was.Well < wellStep:
-		return was.Well, was.WellFrom
-	case v.illSince || second-was.Well > wellGap:
+	case second-was.well < wellStep:
+		return was.well, was.wellFrom
+	case v.illSince || second-was.well > wellGap:
 		v.illSince = false
 		return second, second
 	}
-	return second, was.WellFrom
+	return second, was.wellFrom
 }
 
 // fade returns the advice while the cluster is silent. The last phi is kept for ten seconds and
@@ -358,7 +392,7 @@ func (v *view) well(fresh []*held) (at, from time.Duration) {
 // cluster.
 func (v *view) fade(now time.Duration, fresh int, alone bool) facts.Advice {
 	a := facts.Advice{
-		Phi: facts.PhiFull, Fresh: fresh, SlowFrom: v.advice.SlowFrom, Speed: v.advice.Speed, Well: v.advice.Well, WellFrom: v.advice.WellFrom, Until: notYet(now, v.advice.Until),
+		Phi: facts.PhiFull, Fresh: fresh, SlowFrom: v.plain.slowFrom, Speed: v.plain.speed, Well: v.plain.well, WellFrom: v.plain.wellFrom, Until: notYet(now, v.advice.Until),
 		Lately: v.coordinated && now-v.coordinatedAt < lately,
 	}
 	if was := v.advice; a.Lately && !alone {
@@ -368,7 +402,7 @@ func (v *view) fade(now time.Duration, fresh int, alone bool) facts.Advice {
 	lost := v.lost.Get()
 	if !lost.is {
 		lost = loss{true, v.advice.Phi, now, ok, failed}
-		if v.advice.Told {
+		if v.plain.told {
 			lost.phi = facts.PhiFull
 		}
 	}

@@ -33,7 +33,7 @@ var mutants = []struct {
 	{"G3", "one reporter delays retries", "law/pushback.go", "max(s.until, ends.Second)", "max(s.until, ends.First)", 0},
 	{"G4", "lost verdicts delay retries for longer", "member/view.go", "Until: notYet(now, v.advice.Until)", "Until: notYet(now, v.advice.Until) + time.Millisecond", 0},
 	{"G4", "what has faded is held on to", "member/view.go", "gone > holdFor {", "gone > 6*holdFor {", 0},
-	{"G4", "who was only told phi follows it once it is lost", "member/view.go", "if v.advice.Told {", "if false {", 0},
+	{"G4", "who was only told phi follows it once it is lost", "member/view.go", "if v.plain.told {", "if false {", 0},
 	{"G4", "retries go on while advice fades", "member/view.go", "a.Mix = phi, joint.RetryNone", "a.Mix = phi, joint.RetryAll", 0},
 	{"G6", "a hundred times as many probes", "law/law.go", "r.phi, why = least, Silent", "r.phi, why = 100*least, Silent", 0},
 	{"G6", "phi rises by leaps", "law/law.go", "grows     = 3.", "grows     = 30.", 0},
