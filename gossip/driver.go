@@ -172,7 +172,7 @@ func (d *driver) deliver(m *inbound) {
 		return
 	}
 	if signed, ok := wire.Override(m.data); ok {
-		_, _ = d.c.orders.take(time.Now(), signed) // the book counts refused orders
+		_, _ = d.c.orders.take(time.Now(), signed, override.Gossiped) // the book counts refused orders
 		return
 	}
 	if e, ok := wire.DecodeEcho(m.data); ok {

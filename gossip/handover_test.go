@@ -16,6 +16,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/network"
+	"github.com/murmuration-go/murmuration/internal/override"
 	"github.com/murmuration-go/murmuration/internal/racedetector"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -78,7 +79,7 @@ func TestStandingInState(t *testing.T) {
 	var from cluster
 	from.queue.NumNodes = func() int { return 1 }
 	from.orders = newOrders(c, &from.queue)
-	if _, err := from.orders.take(time.Now(), signed(t, k, anOrder(ForceOpen))); err != nil {
+	if _, err := from.orders.take(time.Now(), signed(t, k, anOrder(ForceOpen)), override.Gossiped); err != nil {
 		t.Fatal(err)
 	}
 	verdicts := [][]byte{

@@ -70,15 +70,15 @@ func (o *orders) on(service, endpoint string) facts.Orders {
 	return facts.OrdersOn(o.active(), service, endpoint)
 }
 
-// take takes a signed override that was gossiped, and passes it on if it is new.
-func (o *orders) take(now time.Time, signed []byte) (Override, error) {
-	return o.takeAndCast(now, signed, o.book.Take, &o.news)
-}
-
-func (o *orders) takeAndCast(now time.Time, signed []byte, take func(time.Time, []byte) (*facts.Override, bool, error), to *memberlist.TransmitLimitedQueue) (Override, error) {
+// take takes a signed override, and passes it on if it is new.
+func (o *orders) take(now time.Time, signed []byte, came override.Way) (Override, error) {
+	to := &o.news
+	if came == override.Exchanged { // see merge
+		to = o.casts
+	}
 	o.mu.Lock()
 	var ended []*facts.Override
-	order, news, err := take(now, signed)
+	order, news, err := o.book.Accept(now, signed, came)
 	if err == nil && news {
 		to.QueueBroadcast(newCast("override/"+order.ID, wire.AppendOverride(nil, signed), clock.Now()))
 		ended = o.renew(now)
@@ -247,7 +247,7 @@ func (o *orders) merge(now time.Time, b []byte) (rest []byte) {
 		if !ok || held == 2*override.MaxHeld {
 			return nil
 		}
-		if _, err := o.takeAndCast(now, signed, o.book.Exchange, o.casts); isRefusal(err, override.BadSignature) { // the book counts refused orders
+		if _, err := o.take(now, signed, override.Exchanged); isRefusal(err, override.BadSignature) { // the book counts refused orders
 			return nil
 		}
 	}

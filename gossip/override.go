@@ -58,7 +58,7 @@ func SignOverride(key ed25519.PrivateKey, cluster string, o Override) ([]byte, e
 }
 
 func (c *cluster) PlaceOverride(signed []byte) (Override, error) {
-	return c.orders.takeAndCast(time.Now(), signed, c.orders.book.Place, &c.orders.news)
+	return c.orders.take(time.Now(), signed, override.Placed)
 }
 
 func (c *cluster) Overrides() []Override {

@@ -253,7 +253,7 @@ func TestState(t *testing.T) {
 	from := newOrders(Config{Cluster: "test", Operators: operators, Logger: d.c.cfg.Logger}, &d.c.queue)
 	now := time.Now()
 	for range 3 {
-		if _, err := from.take(now, signed(t, k, anOrder(Freeze))); err != nil {
+		if _, err := from.take(now, signed(t, k, anOrder(Freeze)), override.Gossiped); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -354,7 +354,7 @@ func TestFreeze(t *testing.T) {
 	said := func(phi float64) {
 		d.advise(now, u, &facts.Advice{Phi: facts.PhiOf(phi), Fresh: 3, Source: facts.SourceCluster, Mode: joint.RetryNone})
 	}
-	if _, err := d.c.orders.take(time.Now(), signed(t, k, anOrder(Freeze))); err != nil {
+	if _, err := d.c.orders.take(time.Now(), signed(t, k, anOrder(Freeze)), override.Gossiped); err != nil {
 		t.Fatal(err)
 	}
 	d.enforceAll(now)
@@ -370,7 +370,7 @@ func TestFreeze(t *testing.T) {
 	}
 	later := anOrder(ForceClosed)
 	later.Issued = later.Issued.Add(time.Second)
-	if _, err := d.c.orders.take(time.Now(), signed(t, k, later)); err != nil {
+	if _, err := d.c.orders.take(time.Now(), signed(t, k, later), override.Gossiped); err != nil {
 		t.Fatal(err)
 	}
 	d.enforceAll(now)

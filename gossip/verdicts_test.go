@@ -37,7 +37,7 @@ func TestDisagreements(t *testing.T) {
 		{"nothing in force", facts.Advice{Phi: facts.PhiFull, Fresh: 1}, .1, joint.RetryNone, false, 0},
 	} {
 		var s verdictSummary
-		v := member.Verdict{Origin: wire.Origin{Member: "m"}, Row: &wire.VerdictRow{Phi: facts.PhiOf(test.phi), Mode: test.mode}, Fresh: !test.stale}
+		v := member.Verdict{Origin: wire.Origin{Member: "m"}, Row: &member.Said{Phi: facts.PhiOf(test.phi), Mode: test.mode}, Fresh: !test.stale}
 		s.add("svc", "a", &test.advice, &v)
 		var h Health
 		s.tell(&h)
@@ -62,7 +62,7 @@ func TestStanding(t *testing.T) {
 	advice := facts.Advice{Phi: facts.PhiFull, Fresh: 2}
 	for i := 200; i > 0; i-- {
 		v := member.Verdict{
-			Origin: wire.Origin{Member: fmt.Sprintf("m%03d", i)}, Row: &wire.VerdictRow{Phi: 1},
+			Origin: wire.Origin{Member: fmt.Sprintf("m%03d", i)}, Row: &member.Said{Phi: 1},
 			Age: time.Duration(i) * time.Millisecond, Fresh: true,
 		}
 		s.add("svc", "a", &advice, &v)

@@ -10,9 +10,9 @@ import (
 // Verdict is a steward's verdict as this member holds it.
 type Verdict struct {
 	Origin wire.Origin
-	Row    *wire.VerdictRow // valid until the member's next call
-	Age    time.Duration    // since the verdict was decided
-	Fresh  bool             // it has not expired
+	Row    *Said         // valid until the member's next call
+	Age    time.Duration // since the verdict was decided
+	Fresh  bool          // it has not expired
 	// Elsewhere says that it is about another server than the one that this member calls under the
 	// endpoint's name.
 	Elsewhere bool

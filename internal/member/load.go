@@ -15,26 +15,16 @@ type Load struct {
 }
 
 // measure reports once a second the demand for the services in use since the last time.
-func (n *Member) measure(now time.Duration, samples []Samples) {
+func (n *Member) measure(now time.Duration) {
 	elapsed := now - n.measured
 	if elapsed < time.Second-law.Tick/2 {
 		return
 	}
 	n.measured = now
-	for _, u := range samples {
-		s := n.use(u.Service)
-		if s == nil {
-			continue
+	for _, s := range n.services.All() {
+		if s.used {
+			n.out.Loads = append(n.out.Loads, Load{s.name, uint64(float64(s.wanted)/elapsed.Seconds() + .5), max(n.replicas, 1)})
+			s.wanted = 0
 		}
-		var demand uint64
-		for i := range u.Endpoints {
-			e := &u.Endpoints[i]
-			if v := s.views.Get(e.Endpoint); v != nil {
-				demand += e.Totals.Demand - v.demand
-				v.demand = e.Totals.Demand
-			}
-		}
-		rate := float64(demand)/elapsed.Seconds() + .5
-		n.out.Loads = append(n.out.Loads, Load{s.name, uint64(rate), max(n.replicas, 1)})
 	}
 }

@@ -63,9 +63,10 @@ type service struct {
 
 	used    bool
 	policy  uint32 // hash of this member's policy, if it uses the service
-	sampled uint64 // the last tick with samples of it
 	idle    ticks  // in which this member has called none of its endpoints
-	own     int    // number of views of endpoints that this member uses
+	own     int32  // number of views of endpoints that this member uses
+	sampled uint64 // the last tick with samples of it
+	wanted  uint64 // first attempts since the load was measured
 	views   byname.Table[*view]
 
 	crews  []*crew // if this member is a steward, by program
@@ -221,7 +222,7 @@ func (n *Member) Tick(now time.Duration, samples []Samples, health uint8, quotas
 	n.tickedAt = now
 	n.release(samples)
 	n.report(now, samples, health, quotas)
-	n.measure(now, samples)
+	n.measure(now)
 	n.decide(now)
 	n.level(now)
 	n.expire(now)

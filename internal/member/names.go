@@ -111,16 +111,18 @@ func (n *Member) ownView(s *service, endpoint string) *view {
 	return v
 }
 
-// maxHeard returns the number of endpoints of a service that a member keeps without using them: those
+// heardRoom returns for how many more endpoints of a service there is room that this member does not use. It keeps those
 // for which it is a steward, and facts.MaxEndpoints for other stewards.
-func (s *service) maxHeard() int { return max(s.judged(), facts.MaxEndpoints) + facts.MaxEndpoints }
+func (s *service) heardRoom() int {
+	return max(s.judged(), facts.MaxEndpoints) + facts.MaxEndpoints - (s.views.Len() - int(s.own))
+}
 
 // heardView returns the view of an endpoint that a steward mentions, and creates it if there is
 // room.
 func (n *Member) heardView(now time.Duration, s *service, endpoint, steward string) *view {
 	v := s.views.Get(endpoint)
 	if v == nil {
-		if s.views.Len()-s.own >= s.maxHeard() && !n.makeRoom(now, s, steward, s.judges(endpoint)) {
+		if s.heardRoom() <= 0 && !n.makeRoom(now, s, steward, s.judges(endpoint)) {
 			n.stats.Drop(DropFull)
 			return nil
 		}

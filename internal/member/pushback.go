@@ -25,14 +25,14 @@ const (
 // that is the time of the verdict.
 func (h *held) until() time.Duration { return h.asOf + min(h.row.Pushback, facts.MaxPushback) }
 
-// prolongs reports whether a verdict extends a pushback far beyond what the same steward said
-// before. It records the latest end in h.
-func (h *held) prolongs(was *held) bool {
-	h.ends = was.ends
+// prolongs reports whether a verdict extends a pushback far beyond the latest end that the same steward
+// has mentioned before. It records the latest end in h.
+func (h *held) prolongs(was time.Duration) bool {
+	h.ends = was
 	if h.row.Pushback > 0 {
 		h.ends = max(h.ends, h.until())
 	}
-	return h.ends-was.ends > pushNews
+	return h.ends-was > pushNews
 }
 
 // pushback is when the pushback of an endpoint ends: as a steward has decided last, and as it has last sent to all members.

@@ -16,7 +16,6 @@ type ticks int32
 type usage struct {
 	sampled      uint64 // the last tick with a sample of it
 	lastTotals   facts.Totals
-	demand       uint64        // first attempts when the load was last measured
 	calls        float64       // first attempts a second, over about knowsOver
 	timeout      time.Duration // the shortest one lately of this member's attempts
 	timeoutAt    time.Duration
@@ -110,7 +109,9 @@ func (n *Member) worthTelling(now time.Duration, s *service, samples []facts.Sam
 			if v.timeout == 0 || e.Timeout <= v.timeout || now-v.timeoutAt > timeoutFor { // it may be what a deadline left, which varies
 				v.timeout, v.timeoutAt = e.Timeout, now
 			}
-			v.count(e.Totals.Demand - min(v.lastTotals.Demand, e.Totals.Demand))
+			wanted := e.Totals.Demand - min(v.lastTotals.Demand, e.Totals.Demand)
+			v.count(wanted)
+			s.wanted += wanted
 			told[i] = v.traffic(now, e)
 			if turns > 1 {
 				turn := (n.ticks+uint64(i))%turns == 0
@@ -181,7 +182,7 @@ func (n *Member) release(samples []Samples) {
 			return false
 		}
 		n.used--
-		s.used, s.own, s.policy = false, 0, 0
+		s.used, s.own, s.policy, s.wanted = false, 0, 0, 0
 		for _, v := range s.views.All() {
 			v.release()
 		}
@@ -194,7 +195,7 @@ func (n *Member) release(samples []Samples) {
 }
 
 func (n *Member) releaseEndpoints(s *service, samples []facts.Sample) {
-	still := 0
+	still := int32(0)
 	for i := range samples {
 		if v := s.views.Get(samples[i].Endpoint); v != nil && v.own && v.sampled != n.ticks {
 			v.sampled = n.ticks
@@ -207,7 +208,7 @@ func (n *Member) releaseEndpoints(s *service, samples []facts.Sample) {
 	for _, v := range slices.Clone(s.views.All()) {
 		if v.own && v.sampled != n.ticks {
 			v.release()
-			if s.own--; s.views.Len()-s.own > s.maxHeard() {
+			if s.own--; s.heardRoom() < 0 {
 				n.forgetView(s, v)
 			}
 		}

@@ -21,7 +21,7 @@ func (n *Member) Standing(now time.Duration) (all []Standing) {
 	for _, s := range n.services.All() {
 		for _, v := range s.views.All() {
 			if slices.ContainsFunc(v.held, func(h held) bool { return h.fresh(now) && (!h.usual() || h.ends > now) }) {
-				all = append(all, Standing{s.name, v.endpoint, n.Advised(now, s.name, v.endpoint), v.messages(now)})
+				all = append(all, Standing{s.name, v.endpoint, n.Advised(now, s.name, v.endpoint), v.messages(now, s.name)})
 			}
 		}
 	}
@@ -29,13 +29,13 @@ func (n *Member) Standing(now time.Duration) (all []Standing) {
 }
 
 // messages returns the fresh verdicts as their stewards would send them now.
-func (v *view) messages(now time.Duration) (all [][]byte) {
+func (v *view) messages(now time.Duration, service string) (all [][]byte) {
 	for i := range v.held {
 		h := &v.held[i]
 		if !h.fresh(now) {
 			continue
 		}
-		m := &wire.Verdicts{Origin: h.origin, Age: max(now-h.asOf, 0), Rows: []wire.VerdictRow{h.row}}
+		m := &wire.Verdicts{Origin: h.origin, Age: max(now-h.asOf, 0), Rows: []wire.VerdictRow{h.verdict(service, v.endpoint)}}
 		if data, err := wire.AppendVerdicts(nil, m); err == nil { // a row that came by a message fits into one
 			all = append(all, data)
 		}

@@ -185,7 +185,7 @@ func (n *Member) duty(now time.Duration, s *service, c *crew, endpoint, reporter
 	d = &duty{endpoint: endpoint, law: law.New(now), told: gist{phi: facts.PhiFull}}
 	if v := s.views.Get(endpoint); v != nil {
 		for _, h := range v.held {
-			if h.origin.Member != n.self && h.row.Concerns(c.program) {
+			if row := h.verdict(s.name, endpoint); h.origin.Member != n.self && row.Concerns(c.program) {
 				d.law.Heard(h.asOf, h.origin, h.row.Phi)
 			}
 		}
@@ -277,9 +277,10 @@ func (n *Member) decide(now time.Duration) {
 func (n *Member) decided(now time.Duration, s *service, d *duty) {
 	row := &d.row
 	tell, news := d.pushed(now, row.Pushback)
-	changed := gistOf(row).differs(d.told)
+	is := gist{row.Phi, row.Avoid, row.Mode, row.State == wire.Dim}
+	changed := is.differs(d.told)
 	if changed {
-		d.told = gistOf(row)
+		d.told = is
 	}
 	if was := d.toldBack.Float(); row.Back.Float() > was+backNews || row.Back.Float() < was-backNews || row.Back == 0 && was > 0 {
 		d.toldBack, tell = row.Back, true
@@ -289,7 +290,7 @@ func (n *Member) decided(now time.Duration, s *service, d *duty) {
 	}
 	origin := n.origin()
 	if v := s.views.Get(d.endpoint); v != nil && n.follows(s, row) {
-		v.take(origin, now, *row)
+		v.take(origin, now, row)
 	}
 	d.changed = changed || tell
 	if !changed && !news {
@@ -383,9 +384,7 @@ type gist struct {
 	dim        bool
 }
 
-func gistOf(row *wire.VerdictRow) gist {
-	return gist{row.Phi, row.Avoid, row.Mode, row.State == wire.Dim}
-}
+func (r *Said) gist() gist { return gist{r.Phi, r.Avoid, r.Mode, r.State == wire.Dim} }
 
 // differs reports whether two verdicts of a steward lead members to do clearly different things, apart from pushbacks. What only
 // members of earlier releases follow can wait until it is their turn.

@@ -84,32 +84,6 @@ type loss struct {
 	ok, failed uint64 // this member's counters
 }
 
-type held struct {
-	origin wire.Origin
-	asOf   time.Duration // local time at which the verdict was decided
-	row    wire.VerdictRow
-	ends   time.Duration // the latest end of a pushback that this steward has mentioned
-}
-
-func (h *held) fresh(now time.Duration) bool {
-	valid := validTrouble
-	if h.usual() {
-		valid = validClosed
-	}
-	return now-h.asOf < valid
-}
-
-// usual reports whether the verdict restricts nothing and grants nothing.
-func (h *held) usual() bool {
-	return h.row.State == wire.Closed && h.row.Phi == facts.PhiFull && h.row.Mode == joint.RetryAll && h.row.Avoid == 0
-}
-
-// elsewhere reports whether a verdict is about another server than the one that this member
-// calls under the endpoint's name.
-func (h *held) elsewhere(target uint16) bool {
-	return h.row.Target != 0 && target != 0 && h.row.Target != target
-}
-
 // usual is the advice about an endpoint of which nothing is known.
 var usual = &facts.Advice{Phi: facts.PhiFull}
 
@@ -123,23 +97,20 @@ func (v *view) keep(stewards []string) {
 
 // take keeps a verdict if it is newer than the last one from the same steward. It reports
 // whether it is, and whether the decision in it differs.
-func (v *view) take(o wire.Origin, asOf time.Duration, row wire.VerdictRow) (newer, changed bool) {
-	for i := range v.held {
-		h := &v.held[i]
-		if h.origin.Member != o.Member {
-			continue
-		}
-		if !o.Newer(h.origin) {
-			return false, false
-		}
-		next := held{origin: o, asOf: asOf, row: row}
-		changed = next.prolongs(h) || gistOf(&row).differs(gistOf(&h.row))
-		*h = next
+func (v *view) take(o wire.Origin, asOf time.Duration, row *wire.VerdictRow) (newer, changed bool) {
+	at := slices.IndexFunc(v.held, func(h held) bool { return h.origin.Member == o.Member })
+	next := hold(o, asOf, row)
+	if at < 0 {
+		changed = next.prolongs(asOf-pushNews) || row.State != wire.Closed || row.Avoid > 0
+		v.held = append(append(make([]held, 0, len(v.held)+1), v.held...), next) // append alone would make room for four
 		return true, changed
 	}
-	next := held{origin: o, asOf: asOf, row: row}
-	changed = next.prolongs(&held{ends: asOf - pushNews}) || row.State != wire.Closed || row.Avoid > 0
-	v.held = append(append(make([]held, 0, len(v.held)+1), v.held...), next) // append alone would make room for four
+	h := &v.held[at]
+	if !o.Newer(h.origin) {
+		return false, false
+	}
+	changed = next.prolongs(h.ends) || next.row.gist().differs(h.row.gist())
+	*h = next
 	return true, changed
 }
 
@@ -184,7 +155,7 @@ func (n *Member) heardVerdicts(now time.Duration, m *wire.Verdicts) {
 			s.claimed(m.Origin, asOf, &row)
 		}
 		row.Policy, row.Drift = 0, 0 // whoever hears it from this member may run another program
-		newer, changed := v.take(m.Origin, asOf, row)
+		newer, changed := v.take(m.Origin, asOf, &row)
 		if !newer {
 			n.stats.Repeated++
 			continue
@@ -256,7 +227,7 @@ func (s *service) next(now time.Duration, v *view, members int) facts.Advice {
 	v.lost.Set(loss{})
 	// The second value in any order is one that no single steward can decide.
 	f := fresh[:n]
-	second := func(less func(a, b *wire.VerdictRow) int) *held {
+	second := func(less func(a, b *Said) int) *held {
 		for i := 1; i < len(f); i++ { // a stable sort, which for three costs a fraction of that of package slices
 			for j := i; j > 0 && less(&f[j].row, &f[j-1].row) < 0; j-- {
 				f[j], f[j-1] = f[j-1], f[j]
@@ -264,16 +235,16 @@ func (s *service) next(now time.Duration, v *view, members int) facts.Advice {
 		}
 		return f[1]
 	}
-	l0 := second(func(a, b *wire.VerdictRow) int { return cmp.Compare(a.L0, b.L0) }).row.L0
+	l0 := second(func(a, b *Said) int { return cmp.Compare(a.L0, b.L0) }).row.L0
 	a := facts.Advice{Fresh: n, Lately: true}
 	a.Well, a.WellFrom = v.well(f)
 	a.Answers, a.Told = answers(f, v.knows), v.knows
 	v.coordinated, v.coordinatedAt = true, now
-	a.Speed = facts.Speed{Lately: second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Latency, a.Latency) }).row.Latency, Usually: l0}
-	a.SlowFrom = second(func(a, b *wire.VerdictRow) int { return cmp.Compare(a.SlowFrom, b.SlowFrom) }).row.SlowFrom
-	a.Mode = second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Mode, a.Mode) }).row.Mode
-	a.Failing = scale(second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Failing, a.Failing) }).row.Failing)
-	a.Phi = second(func(a, b *wire.VerdictRow) int { return cmp.Compare(a.Phi, b.Phi) }).row.Phi
+	a.Speed = facts.Speed{Lately: second(func(a, b *Said) int { return cmp.Compare(b.Latency, a.Latency) }).row.Latency, Usually: l0}
+	a.SlowFrom = second(func(a, b *Said) int { return cmp.Compare(a.SlowFrom, b.SlowFrom) }).row.SlowFrom
+	a.Mode = second(func(a, b *Said) int { return cmp.Compare(b.Mode, a.Mode) }).row.Mode
+	a.Failing = scale(second(func(a, b *Said) int { return cmp.Compare(b.Failing, a.Failing) }).row.Failing)
+	a.Phi = second(func(a, b *Said) int { return cmp.Compare(a.Phi, b.Phi) }).row.Phi
 	back := heldBack(f)
 	if back > 0 && a.Phi == facts.PhiFull && mixOf(f, facts.PhiFull-back) != (facts.Mix{}) {
 		a.Phi, a.Told = facts.PhiFull-back, false // no member can see by itself how many calls of higher classes there are
@@ -284,15 +255,15 @@ func (s *service) next(now time.Duration, v *view, members int) facts.Advice {
 	if a.InForce() {
 		a.Mix = mixOf(f, a.Phi)
 	}
-	avoid := second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Avoid, a.Avoid) })
+	avoid := second(func(a, b *Said) int { return cmp.Compare(b.Avoid, a.Avoid) })
 	if was := v.advice; avoid.row.Avoid > 0 {
 		a.Avoid, a.Fault, a.Avoiding = avoid.row.Avoid, avoid.row.Fault, was.Avoiding
 		if was.Avoid == 0 {
 			a.Avoiding = &facts.Avoiding{AvoidedOn: avoid.evidence(), AvoidedAt: now}
 		}
 	}
-	a.Usual = usualOf(&second(func(a, b *wire.VerdictRow) int { return cmp.Compare(a.Demand, b.Demand) }).row)
-	a.Fleet = fleetOf(&second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Reporters, a.Reporters) }).row)
+	a.Usual = usualOf(&second(func(a, b *Said) int { return cmp.Compare(a.Demand, b.Demand) }).row)
+	a.Fleet = fleetOf(&second(func(a, b *Said) int { return cmp.Compare(b.Reporters, a.Reporters) }).row)
 	a.Relief = v.relief(now, f)
 	a.Until = v.until(now, f)
 	if a.InForce() {
@@ -315,7 +286,7 @@ func (v *view) shaky(now time.Duration) *facts.Advice {
 }
 
 // usualOf returns how many calls a second a member makes on average, rounded so that it changes seldom.
-func usualOf(row *wire.VerdictRow) float64 {
+func usualOf(row *Said) float64 {
 	if row.Demand == 0 || row.Reporters == 0 {
 		return 0
 	}
@@ -323,7 +294,7 @@ func usualOf(row *wire.VerdictRow) float64 {
 }
 
 // fleetOf returns how many members call the endpoint, rounded so that it changes seldom.
-func fleetOf(row *wire.VerdictRow) int {
+func fleetOf(row *Said) int {
 	if row.Reporters == 0 {
 		return 0
 	}

@@ -60,7 +60,7 @@ var refusals = [NumRefusals]struct{ name, text string }{
 // String returns the refusal's name, which is fit for a metric attribute.
 func (r Refusal) String() string { return refusals[r].name }
 
-// Error is the type of every error of Take.
+// Error is the type of every error of Accept.
 type Error struct {
 	Refusal Refusal // why
 }
@@ -108,38 +108,28 @@ func (b *Book) SetOperators(operators []ed25519.PublicKey) {
 	})
 }
 
-// Take checks a signed override that was gossiped, and keeps it. If news is true the override must be
-// passed on to other members; otherwise the book held it already. Every error is an *Error.
-//
-// Nobody knows who has sent a gossiped override. So while somebody floods the members with forged ones,
-// most are refused as Paced without a look, and a genuine one has to come by Place or Exchange.
-func (b *Book) Take(now time.Time, signed []byte) (o *facts.Override, news bool, err error) {
-	return b.take(now, signed, gossiped)
-}
-
-// Place is Take for an override that comes from its operator and not from another member. If it has expired, it is not kept: the
-// operator is told that it was refused, so members whose clocks are behind must not get it from here and obey it.
-//
-// It is never Paced: to receive the operator's request costs as much as to check its signature.
-func (b *Book) Place(now time.Time, signed []byte) (o *facts.Override, news bool, err error) {
-	return b.take(now, signed, placed)
-}
-
-// Exchange is Take for an override out of another member's full state. It is never Paced. The caller must not read on in
-// a state in which one has a BadSignature: members hold only what they have checked, so the sender is none. Then each forged
-// state costs one check, which is less than to receive it.
-func (b *Book) Exchange(now time.Time, signed []byte) (o *facts.Override, news bool, err error) {
-	return b.take(now, signed, exchanged)
-}
-
-// way is how an override has come.
-type way uint8
+// Way is how an override has come.
+type Way uint8
 
 const (
-	gossiped way = iota
-	exchanged
-	placed
+	// Gossiped overrides come from anybody. So while somebody floods the members with forged ones, most are refused as Paced without a
+	// look, and a genuine one has to come another way.
+	Gossiped Way = iota
+
+	// Exchanged overrides are out of another member's full state. The caller must not read on in a state in which one has a
+	// BadSignature: members hold only what they have checked, so the sender is none. Then each forged state costs one check, which is
+	// less than to receive it.
+	Exchanged
+
+	// Placed overrides come from their operator, whose request costs as much to receive as the signature to check. One that has expired
+	// is not kept: the operator is told that it was refused, so members whose clocks are behind must not get it from here and obey it.
+	Placed
 )
+
+// Take is Accept for an override that was Gossiped.
+func (b *Book) Take(now time.Time, signed []byte) (o *facts.Override, news bool, err error) {
+	return b.Accept(now, signed, Gossiped)
+}
 
 // refuse counts a refusal, and returns its error.
 func (b *Book) refuse(r Refusal) error {
@@ -147,7 +137,9 @@ func (b *Book) refuse(r Refusal) error {
 	return &Error{r}
 }
 
-func (b *Book) take(now time.Time, signed []byte, came way) (o *facts.Override, news bool, err error) {
+// Accept checks a signed override, and keeps it. If news is true the override must be passed on to other members; otherwise the book
+// held it already. Every error is an *Error.
+func (b *Book) Accept(now time.Time, signed []byte, came Way) (o *facts.Override, news bool, err error) {
 	if len(signed) <= overhead || len(signed) > MaxSigned {
 		return nil, false, b.refuse(Malformed)
 	}
@@ -175,7 +167,7 @@ func (b *Book) take(now time.Time, signed []byte, came way) (o *facts.Override, 
 		return nil, false, b.refuse(Superseded)
 	case now.After(o.Issued.Add(MaxLife + Skew)): // expired, whatever its signature
 		return nil, false, b.refuse(Expired)
-	case came == gossiped && !b.looks.AllowN(now, 1):
+	case came == Gossiped && !b.looks.AllowN(now, 1):
 		return nil, false, b.refuse(Paced)
 	case !ed25519.Verify(key, text(b.cluster, signed[overhead:]), signed[keyIDSize:overhead]):
 		return nil, false, b.refuse(BadSignature)
@@ -186,7 +178,7 @@ func (b *Book) take(now time.Time, signed []byte, came way) (o *facts.Override, 
 		e.until = was.until
 	}
 	over := e.ended(now)
-	if over && !o.Revoked && came == placed {
+	if over && !o.Revoked && came == Placed {
 		return nil, false, b.refuse(Expired)
 	}
 	if !known && !b.room(now, over) {

@@ -56,13 +56,13 @@ func TestPlacedLate(t *testing.T) {
 	short := order()
 	short.Expires = now.Add(time.Minute)
 	signed, late := sign(t, key(1), short), now.Add(90*time.Second)
-	if _, _, err := b.Place(late, signed); !is(err, Expired) || len(b.Signed()) != 0 {
+	if _, _, err := b.Accept(late, signed, Placed); !is(err, Expired) || len(b.Signed()) != 0 {
 		t.Errorf("%v, and it holds %d orders", err, len(b.Signed()))
 	}
 	if _, _, err := b.Take(late, signed); !is(err, Expired) || len(b.Signed()) != 1 {
 		t.Errorf("from a member: %v, and it holds %d orders", err, len(b.Signed()))
 	}
-	if _, _, err := b.Place(now, sign(t, key(1), order())); err != nil {
+	if _, _, err := b.Accept(now, sign(t, key(1), order()), Placed); err != nil {
 		t.Error(err)
 	}
 	if n := b.Refused()[Expired]; n != 2 {
@@ -344,10 +344,10 @@ func TestPaced(t *testing.T) {
 	if _, _, err := b.Take(now, forged); !is(err, Paced) {
 		t.Errorf("gossiped meanwhile: %v", err)
 	}
-	if _, news, err := b.Place(now, sign(t, key(1), order())); !news || err != nil {
+	if _, news, err := b.Accept(now, sign(t, key(1), order()), Placed); !news || err != nil {
 		t.Errorf("placed meanwhile: %v", err)
 	}
-	if _, news, err := b.Exchange(now, sign(t, key(1), order())); !news || err != nil {
+	if _, news, err := b.Accept(now, sign(t, key(1), order()), Exchanged); !news || err != nil {
 		t.Errorf("out of another member's state: %v", err)
 	}
 	if _, _, err := b.Take(now.Add(time.Second), forged); err != nil {

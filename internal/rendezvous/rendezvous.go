@@ -7,12 +7,6 @@ package rendezvous
 // Stewards is the number of stewards of each service.
 const Stewards = 3
 
-// Score returns a member's rank for a service: mix64(FNV-1a(member) xor FNV-1a(service)). mix64
-// is the output function of SplitMix64 (Steele, Lea and Flood, 2014) without its increment.
-func Score(member, service string) uint64 {
-	return Mix(Hash(member) ^ Hash(service))
-}
-
 // Hash is the 64-bit FNV-1a hash.
 func Hash(s string) uint64 {
 	h := uint64(14695981039346656037)
@@ -23,8 +17,8 @@ func Hash(s string) uint64 {
 	return h
 }
 
-// Mix is the output function of SplitMix64. It maps numbers one to one and sends neighbours far
-// apart.
+// Mix is the output function of SplitMix64 (Steele, Lea and Flood, 2014) without its increment. It maps numbers one to one and sends
+// neighbours far apart.
 func Mix(z uint64) uint64 {
 	z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9
 	z = (z ^ (z >> 27)) * 0x94d049bb133111eb
@@ -47,7 +41,7 @@ func List(names []string) []Member {
 }
 
 // Top returns the names of the highest-ranking members for the service, best first and at most
-// Stewards. Equal scores are ordered by name.
+// Stewards. A member's score is Mix(Hash(member) xor Hash(service)), and equal scores are ordered by name.
 func Top(members []Member, service string) []string {
 	type ranked struct {
 		name  string

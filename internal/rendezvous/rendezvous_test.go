@@ -168,3 +168,6 @@ func BenchmarkTop(b *testing.B) {
 		Top(list, "payments")
 	}
 }
+
+// Score is the score that Top goes by.
+func Score(member, service string) uint64 { return Mix(Hash(member) ^ Hash(service)) }

@@ -27,7 +27,7 @@ var mutants = []struct {
 	{"G1", "more retries are saved up", "ledger/account.go", "return paidBurst", "return 2 * paidBurst", 0},
 	{"G3", "the most restrictive steward decides", "member/view.go", "return f[1]\n", "return f[0]\n", 0},
 	{"G3", "one fresh verdict will do", "member/view.go", "if n < 2 {", "if f := fresh[:n]; n == 1 { fresh[1], n = f[0], 2 }\n\tif n < 2 {", 0},
-	{"G3", "a stale verdict seconds a fresh one", "member/view.go", "return now-h.asOf < valid\n", "return now-h.asOf < 9*valid\n", 0},
+	{"G3", "a stale verdict seconds a fresh one", "member/held.go", "return now-h.asOf < valid\n", "return now-h.asOf < 9*valid\n", 0},
 	{"G3", "who calls often follows phi", "member/view.go", "v.knows), v.knows", "v.knows), false", 0},
 	{"G3", "one steward delays retries", "member/pushback.go", "second := ends.Second", "second := ends.First", 0},
 	{"G3", "one reporter delays retries", "law/pushback.go", "max(s.until, ends.Second)", "max(s.until, ends.First)", 0},
@@ -40,7 +40,7 @@ var mutants = []struct {
 	{"G6", "phi rises though nobody is answered", "law/law.go", "if r.phi < 1 {\n\t\t\twhy = Silent", "if r.phi < 1 {\n\t\t\tr.phi *= 3\n\t\t\twhy = Silent", 0},
 	{"end", "no window grows", "window/window.go", "fits := 2 * w.limit", "fits := w.limit", 0},
 	{"end", "phi stays below what an endpoint has borne", "law/law.go", "eases     = 1.2", "eases     = 1.0", 1570},
-	{"why", "a steward is named that has said something else", "member/evidence.go", "same = h.row.Mode == a.Mode", "", 80},
+	{"why", "a steward is named that has said something else", "member/held.go", "same = h.row.Mode == a.Mode", "", 80},
 	{"G8", "the last verdict heard counts, not the newest", "member/view.go", "if !o.Newer(h.origin) {", "if o == h.origin {", 0},
 }
 
