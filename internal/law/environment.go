@@ -1,5 +1,7 @@
 package law
 
+import "slices"
+
 // Members of one cluster may call different servers under the same name of an endpoint: staging
 // and production that share a cluster's name and key, for example. What one of them meets says
 // nothing about the other's server, so only the reports about the server that most reporters
@@ -11,6 +13,10 @@ package law
 
 // usualTarget returns the server whose reports are pooled while others are left out. It returns 0 if all are pooled, which is the rule.
 func usualTarget(all []*reporter) (most uint16) {
+	first := slices.IndexFunc(all, func(r *reporter) bool { return r.target != 0 })
+	if !slices.ContainsFunc(all[first+1:], func(r *reporter) bool { return r.target != 0 && r.target != all[first].target }) {
+		return 0
+	}
 	count, named := map[uint16]int{}, 0
 	for _, r := range all {
 		if r.target != 0 {
@@ -18,7 +24,7 @@ func usualTarget(all []*reporter) (most uint16) {
 			named++
 		}
 	}
-	if own := len(count) > 2 && 2*len(count) > named; own || len(count) < 2 {
+	if len(count) > 2 && 2*len(count) > named { // most have a server of their own
 		return 0
 	}
 	for t, n := range count {
