@@ -124,7 +124,13 @@ func (n *Member) heardRow(now time.Duration, from wire.Origin, row *wire.ReportR
 		if c != own && program != "" {
 			continue
 		}
-		taken := n.reported(now, s, c, from, row)
+		d, taken := n.duty(now, s, c, row.Endpoint, from.Member), law.Full
+		if d != nil {
+			taken = d.law.Report(now, from, row)
+		}
+		if taken == law.Taken {
+			d.voices.Hear(now, from.Member)
+		}
 		if c != own {
 			continue
 		}
@@ -135,26 +141,13 @@ func (n *Member) heardRow(now time.Duration, from wire.Origin, row *wire.ReportR
 			n.stats.Drop(DropFull)
 		case law.Taken:
 			n.stats.Reports++
-			c.called(now, from.Member, row)
+			c.called(now, from.Member, d, row.Policy)
 		}
 	}
 }
 
-// reported takes in a row for one crew.
-func (n *Member) reported(now time.Duration, s *service, c *crew, from wire.Origin, row *wire.ReportRow) law.Intake {
-	d := n.duty(now, s, c, row.Endpoint, from.Member)
-	if d == nil {
-		return law.Full
-	}
-	row.Service, row.Endpoint = s.name, d.endpoint // the same names, without the copies that came with the message
-	taken := d.law.Report(now, from, row)
-	if taken == law.Taken {
-		d.voices.Hear(now, from.Member)
-	}
-	return taken
-}
-
-func (s *crew) called(now time.Duration, member string, row *wire.ReportRow) {
+// called notes that a member has reported about an endpoint. policy is 0 if the row does not carry it.
+func (s *crew) called(now time.Duration, member string, d *duty, policy uint32) {
 	c := s.callers.Get(member)
 	if c == nil {
 		c = &caller{member: member, answered: now - 2*refreshClosed} // gets an answer at once
@@ -162,10 +155,9 @@ func (s *crew) called(now time.Duration, member string, row *wire.ReportRow) {
 		s.callOrder = append(s.callOrder, c)
 	}
 	c.asked, c.heard = true, now
-	if row.Policy != 0 && row.Policy != c.policy {
-		c.policy, s.recount = row.Policy, true
+	if policy != 0 && policy != c.policy {
+		c.policy, s.recount = policy, true
 	}
-	d := s.duties.Get(row.Endpoint)
 	if at, ok := c.find(d); !ok {
 		c.endpoints = slices.Insert(c.endpoints, at, interest{duty: d})
 	}
