@@ -14,7 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/watch"
 )
 
-const outOfUse = uint8(2 * time.Second / tick) // ticks without traffic after which an endpoint is no longer in use
+const outOfUse = int(2 * time.Second / tick) // ticks without traffic after which an endpoint is no longer in use
 
 // watcher tells people what happens: by Health, the log, hooks, records of incidents, and the history.
 //
@@ -48,9 +48,9 @@ type watcher struct {
 // notes are what the watcher keeps about an endpoint.
 type notes struct {
 	watch.Endpoint
+	busy   int           // ticks for which the endpoint stays in use without further traffic
 	from   time.Duration // when the traffic began
 	last   time.Duration // when there was last any
-	busy   uint8         // ticks for which the endpoint stays in use without further traffic
 	inUse  bool
 	series *series // nil if no history is kept
 }
