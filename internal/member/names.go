@@ -1,10 +1,12 @@
 package member
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/quorum"
 )
 
 // The names of services and endpoints come from other members, and one member could make up any
@@ -16,52 +18,21 @@ import (
 // spokenFor is how long a mention of a name counts.
 const spokenFor = time.Minute
 
-// voices holds the last two different members that have mentioned a name.
-type voices [2]voice
-
-type voice struct {
-	member string
-	at     time.Duration
-}
-
-func (v *voices) hear(now time.Duration, member string) {
-	if v[0].member != member {
-		v[1] = v[0]
-	}
-	v[0] = voice{member, now}
-}
-
-// sole returns the only member that has mentioned the name lately, or "" if none has. ok is
-// false if two have.
-func (v *voices) sole(now time.Duration) (member string, ok bool) {
-	recent := func(x voice) bool { return x.member != "" && now-x.at < spokenFor }
-	switch {
-	case !recent(v[0]):
-		return "", true
-	case recent(v[1]):
-		return "", false
-	}
-	return v[0].member, true
-}
-
 // yields picks the name that makes room for a new one from member by. It picks a name that
 // nobody has mentioned lately. If there is none, it finds the member with the most names that
 // only it mentions, and picks the one mentioned longest ago. It picks nothing if by would then
 // have as many such names as that member.
-func yields[N any](now time.Duration, by string, names []N, heard func(name N) *voices) (victim N, ok bool) {
+func yields[N any](now time.Duration, by string, names []N, heard func(name N) *quorum.Voices) (victim N, ok bool) {
 	count := map[string]int{}
 	most := by
 	for _, name := range names {
-		member, sole := heard(name).sole(now)
-		switch {
-		case !sole:
-			continue
-		case member == "":
+		switch v := heard(name); v.Since(now - spokenFor) {
+		case 0:
 			return name, true
-		}
-		count[member]++
-		if count[member] > count[most] {
-			most = member
+		case 1:
+			if count[v.Last]++; count[v.Last] > count[most] {
+				most = v.Last
+			}
 		}
 	}
 	if count[most] <= count[by]+1 {
@@ -69,9 +40,8 @@ func yields[N any](now time.Duration, by string, names []N, heard func(name N) *
 	}
 	var since time.Duration
 	for _, name := range names {
-		v := heard(name)
-		if member, sole := v.sole(now); sole && member == most && (!ok || v[0].at < since) {
-			victim, since, ok = name, v[0].at, true
+		if v := heard(name); v.Since(now-spokenFor) == 1 && v.Last == most && (!ok || v.At < since) {
+			victim, since, ok = name, v.At, true
 		}
 	}
 	return victim, ok
@@ -96,7 +66,7 @@ func (n *Member) known(now time.Duration, name, by, steward string, otherwise Dr
 		n.stats.Drop(otherwise)
 		return nil
 	}
-	s.voices.hear(now, by)
+	s.voices.Hear(now, by)
 	return s
 }
 
@@ -115,14 +85,11 @@ func (n *Member) expire(now time.Duration) {
 		if s.used {
 			return false
 		}
-		member, sole := s.voices.sole(now)
-		if sole && member == "" {
-			return true
+		heard := s.voices.Since(now - spokenFor)
+		if heard == 1 {
+			n.sole[s.voices.Last]++
 		}
-		if sole {
-			n.sole[member]++
-		}
-		return false
+		return heard == 0
 	})
 }
 
@@ -144,22 +111,24 @@ func (n *Member) ownView(s *service, endpoint string) *view {
 	return v
 }
 
-// maxHeard returns the number of endpoints of a service that a member keeps without using them: those
+// heardRoom returns for how many more endpoints of a service there is room that this member does not use. It keeps those
 // for which it is a steward, and facts.MaxEndpoints for other stewards.
-func (s *service) maxHeard() int { return max(s.judged(), facts.MaxEndpoints) + facts.MaxEndpoints }
+func (s *service) heardRoom() int {
+	return max(s.judged(), facts.MaxEndpoints) + facts.MaxEndpoints - (s.views.Len() - int(s.own))
+}
 
 // heardView returns the view of an endpoint that a steward mentions, and creates it if there is
 // room.
 func (n *Member) heardView(now time.Duration, s *service, endpoint, steward string) *view {
 	v := s.views.Get(endpoint)
 	if v == nil {
-		if s.views.Len()-s.own >= s.maxHeard() && !n.makeRoom(now, s, steward, s.judges(endpoint)) {
+		if s.heardRoom() <= 0 && !n.makeRoom(now, s, steward, s.judges(endpoint)) {
 			n.stats.Drop(DropFull)
 			return nil
 		}
 		v = s.addView(endpoint)
 	}
-	v.voices.hear(now, steward)
+	v.voices.Hear(now, steward)
 	return v
 }
 
@@ -167,17 +136,10 @@ func (n *Member) heardView(now time.Duration, s *service, endpoint, steward stri
 // set it forgets any such endpoint if no other rule finds one; there are at least
 // facts.MaxEndpoints of them.
 func (n *Member) makeRoom(now time.Duration, s *service, by string, need bool) bool {
-	var others []string
-	for _, v := range s.views.All() {
-		if !v.own && !s.judges(v.endpoint) {
-			others = append(others, v.endpoint)
-		}
-	}
-	victim, ok := yields(now, by, others, func(name string) *voices { return &s.views.Get(name).voices })
+	others := slices.DeleteFunc(slices.Clone(s.views.All()), func(v *view) bool { return v.own || s.judges(v.endpoint) })
+	victim, ok := yields(now, by, others, func(v *view) *quorum.Voices { return &v.voices })
 	if !ok && need && len(others) > 0 {
-		victim, ok = slices.MinFunc(others, func(a, b string) int {
-			return int(s.views.Get(a).voices[0].at - s.views.Get(b).voices[0].at)
-		}), true
+		victim, ok = slices.MinFunc(others, func(a, b *view) int { return cmp.Compare(a.voices.At, b.voices.At) }), true
 	}
 	if ok {
 		n.forgetView(s, victim)
@@ -186,16 +148,15 @@ func (n *Member) makeRoom(now time.Duration, s *service, by string, need bool) b
 }
 
 func (s *service) addView(endpoint string) *view {
-	v := newView(endpoint)
+	v := &view{endpoint: endpoint, advice: usual}
 	s.views.Set(v)
 	return v
 }
 
 // forgetView drops the view of an endpoint and withdraws the advice.
-func (n *Member) forgetView(s *service, endpoint string) {
-	v := s.views.Get(endpoint)
-	s.views.Drop(endpoint)
+func (n *Member) forgetView(s *service, v *view) {
+	s.views.Drop(v.endpoint)
 	if s.used && v.advice.InForce() {
-		n.out.Advice = append(n.out.Advice, Advice{s.name, endpoint, usual})
+		n.out.Advice = append(n.out.Advice, Advice{s.name, v.endpoint, usual})
 	}
 }

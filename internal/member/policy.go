@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/quorum"
+	"github.com/murmuration-go/murmuration/internal/rendezvous"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -22,11 +24,12 @@ func (s *crew) count() {
 	if !s.recount {
 		return
 	}
-	s.recount, s.policy, s.odd = false, 0, nil
-	replicas, most := map[uint32]int{}, uint32(0)
+	s.recount = false
+	replicas, told, most := map[uint32]int{}, 0, uint32(0)
 	for _, c := range s.callers.All() {
 		if c.policy != 0 {
 			replicas[c.policy]++
+			told++
 		}
 	}
 	for policy, n := range replicas {
@@ -34,12 +37,7 @@ func (s *crew) count() {
 			most = policy
 		}
 	}
-	s.policy = most
-	for _, c := range s.callers.All() {
-		if c.policy != 0 && c.policy != most {
-			s.odd = append(s.odd, c.member)
-		}
-	}
+	s.policy, s.odd = most, uint16(min(told-replicas[most], math.MaxUint16))
 }
 
 // claim is what a steward has said about the policies of the replicas of this member's program.
@@ -47,12 +45,12 @@ type claim struct {
 	origin wire.Origin
 	asOf   time.Duration
 	policy uint32
-	drift  uint64
+	drift  int32
 }
 
 // claimed takes in what another steward says, if it is news.
 func (s *service) claimed(o wire.Origin, asOf time.Duration, row *wire.VerdictRow) {
-	is := claim{o, asOf, row.Policy, row.Drift}
+	is := claim{o, asOf, row.Policy, int32(min(row.Drift, math.MaxInt32))}
 	i := slices.IndexFunc(s.claims, func(c claim) bool { return c.origin.Member == o.Member })
 	switch {
 	case i < 0:
@@ -91,7 +89,7 @@ func (n *Member) Drifts(now time.Duration) iter.Seq[Drift] {
 				return
 			}
 			for _, c := range s.crews {
-				if c.program != own && len(c.odd) > 0 && !yield(c.drift(s.name)) {
+				if c.program != own && c.odd > 0 && !yield(c.drift(s.name)) {
 					return
 				}
 			}
@@ -101,8 +99,14 @@ func (n *Member) Drifts(now time.Duration) iter.Seq[Drift] {
 
 func (s *crew) drift(service string) Drift {
 	d := Drift{Service: service, Program: s.program}
-	if len(s.odd) > 0 {
-		d.Policy, d.Members, d.Odd = s.policy, len(s.odd), slices.Clone(s.odd[:min(len(s.odd), maxOdd)])
+	if s.odd == 0 {
+		return d
+	}
+	d.Policy, d.Members = s.policy, int(s.odd)
+	for _, c := range s.callers.All() {
+		if c.policy != 0 && c.policy != s.policy && len(d.Odd) < maxOdd {
+			d.Odd = append(d.Odd, c.member)
+		}
 	}
 	return d
 }
@@ -128,27 +132,24 @@ func (s *service) drift(now time.Duration, program string) (d Drift, ok bool) {
 // have, and how many have another. It returns false if fewer than two are heard. own is what this
 // member has counted, if it is a steward.
 func (s *service) agreed(now time.Duration, own *crew) (policy uint32, members int, ok bool) {
-	var fresh []claim
+	fresh := make([]claim, 0, rendezvous.Stewards)
 	for _, c := range s.claims {
 		if now-c.asOf < validClosed {
 			fresh = append(fresh, c)
 		}
 	}
 	if len(s.crews) > 0 {
-		fresh = append(fresh, claim{policy: own.policy, drift: uint64(len(own.odd))})
+		fresh = append(fresh, claim{policy: own.policy, drift: int32(own.odd)})
 	}
 	for _, c := range fresh {
-		var drifts []uint64
+		var drift quorum.Largest[int32]
 		for _, other := range fresh {
 			if c.policy != 0 && other.policy == c.policy {
-				drifts = append(drifts, other.drift)
+				drift.Add(other.drift)
 			}
 		}
-		if len(drifts) > 1 { // the second largest, so that no single steward decides
-			slices.Sort(drifts)
-			if second := drifts[len(drifts)-2]; second > 0 {
-				return c.policy, int(min(second, math.MaxInt32)), true
-			}
+		if drift.Second > 0 {
+			return c.policy, int(drift.Second), true
 		}
 	}
 	return 0, 0, len(fresh) > 1

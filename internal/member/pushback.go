@@ -25,15 +25,18 @@ const (
 // that is the time of the verdict.
 func (h *held) until() time.Duration { return h.asOf + min(h.row.Pushback, facts.MaxPushback) }
 
-// prolongs reports whether a verdict extends a pushback far beyond what the same steward said
-// before. It records the latest end in h.
-func (h *held) prolongs(was *held) bool {
-	h.ends = was.ends
+// prolongs reports whether a verdict extends a pushback far beyond the latest end that the same steward
+// has mentioned before. It records the latest end in h.
+func (h *held) prolongs(was time.Duration) bool {
+	h.ends = was
 	if h.row.Pushback > 0 {
 		h.ends = max(h.ends, h.until())
 	}
-	return h.ends-was.ends > pushNews
+	return h.ends-was > pushNews
 }
+
+// pushback is when the pushback of an endpoint ends: as a steward has decided last, and as it has last sent to all members.
+type pushback struct{ until, cast time.Duration }
 
 // pushed records the pushback that was decided. It reports whether reporters must learn of it
 // at once, and whether all other members must.
@@ -41,10 +44,13 @@ func (d *duty) pushed(now, left time.Duration) (reporters, all bool) {
 	if left == 0 {
 		return false, false
 	}
-	until := now + left
-	reporters = d.until <= now || until-d.until > pushJump
-	d.until = until
-	return reporters, until-d.cast > pushNews
+	if d.pushback == nil {
+		d.pushback = &pushback{now, now - pushNews}
+	}
+	p, until := d.pushback, now+left
+	reporters = p.until <= now || until-p.until > pushJump
+	p.until = until
+	return reporters, until-p.cast > pushNews
 }
 
 // until returns until when retries wait: the second latest end in the fresh verdicts. If the

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/quorum"
 	"github.com/murmuration-go/murmuration/internal/quota"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -24,7 +25,7 @@ type Level struct {
 type pool struct {
 	name   string
 	law    *quota.Steward
-	voices voices // members that report about it
+	voices quorum.Voices // members that report about it
 }
 
 // Name returns the quota's name.
@@ -45,50 +46,37 @@ func (n *Member) share() {
 }
 
 // Ask reports about quotas for which a call waits, without waiting for the next tick.
-func (n *Member) Ask(now time.Duration, health uint8, quotas ...wire.QuotaRow) *Output {
+func (n *Member) Ask(now time.Duration, quotas ...wire.QuotaRow) *Output {
 	n.out.reset()
-	m := n.mail.begin(health)
-	n.addQuotas(m, quotas)
-	n.post(now, m)
+	n.post(now, quotas)
 	if n.hears != nil {
-		n.hears.Asked(now, health, quotas, &n.out)
+		n.hears.Asked(now, quotas, &n.out)
 	}
 	return &n.out
 }
 
-// addQuotas adds reports about quotas to the mail.
-func (n *Member) addQuotas(m *mail, rows []wire.QuotaRow) {
-	for _, row := range rows {
-		_, _, stewards := n.roster.Sharers(row.Name)
-		for _, steward := range stewards {
-			l := m.to(steward)
-			l.quotas = append(l.quotas, row)
-		}
-	}
-}
-
 // heardQuotas takes in another member's reports about quotas, or this one's, and answers what is urgent.
-func (n *Member) heardQuotas(now time.Duration, r *wire.Report) {
+func (n *Member) heardQuotas(now time.Duration, from wire.Origin, rows []wire.QuotaRow) {
 	var answers []wire.LevelRow
 	var places []*pool
-	for i := range r.Quotas {
-		row := &r.Quotas[i]
-		p := n.pool(now, row.Name, r.Origin.Member)
+	for i := range rows {
+		row := &rows[i]
+		p := n.pool(now, row.Name, from.Member)
 		if p == nil {
 			continue
 		}
-		p.law.Report(now, r.Origin.Member, r.Origin.Incarnation, r.Origin.Seq, row.Report)
+		p.law.Report(now, from.Member, from.Incarnation, from.Seq, row.Report)
 		if !row.Urgent {
 			continue
 		}
-		if a, ok := p.law.Answer(now, r.Origin.Member); ok {
+		if a, ok := p.law.Answer(now, from.Member); ok {
 			answers = append(answers, wire.LevelRow{Name: p.name, Answer: a})
 		}
 		if row.Held { // others may wait for a place that is free now
 			places = append(places, p)
 		}
 	}
-	n.tellLevels(r.Origin.Member, answers)
+	n.tellLevels(from.Member, answers)
 	n.tellChanges(now, places)
 }
 
@@ -102,56 +90,36 @@ func (n *Member) pool(now time.Duration, name, by string) *pool {
 			n.stats.Drop(DropNotMine)
 			return nil
 		}
-		if n.pools.Len() >= maxQuotas && !n.makeRoomForQuota(now, by) {
-			n.stats.Drop(DropFull)
-			return nil
+		if n.pools.Len() >= maxQuotas {
+			victim, ok := yields(now, by, n.pools.All(), func(p *pool) *quorum.Voices { return &p.voices })
+			if !ok {
+				n.stats.Drop(DropFull)
+				return nil
+			}
+			n.pools.Drop(victim.name)
 		}
 		p = &pool{name: name, law: quota.NewSteward(now)}
 		p.law.Meet(live, missing, n.roster.Has)
 		n.pools.Set(p)
 	}
-	p.voices.hear(now, by)
+	p.voices.Hear(now, by)
 	return p
-}
-
-func (n *Member) makeRoomForQuota(now time.Duration, by string) bool {
-	names := make([]string, 0, n.pools.Len())
-	for _, p := range n.pools.All() {
-		names = append(names, p.name)
-	}
-	victim, ok := yields(now, by, names, func(name string) *voices { return &n.pools.Get(name).voices })
-	if ok {
-		n.pools.Drop(victim)
-	}
-	return ok
 }
 
 // level tells members what has changed about the quotas for which this member is a steward.
 func (n *Member) level(now time.Duration) {
-	if n.pools.Len() == 0 {
-		return
-	}
-	n.pools.DropFunc(func(p *pool) bool { return now-p.voices[0].at >= spokenFor })
+	n.pools.DropFunc(func(p *pool) bool { return now-p.voices.At >= spokenFor })
 	n.tellChanges(now, n.pools.All())
 }
 
 // tellChanges does that for some of these quotas.
 func (n *Member) tellChanges(now time.Duration, pools []*pool) {
-	if len(pools) == 0 {
-		return
-	}
-	var order []string
-	rows := map[string][]wire.LevelRow{}
+	var post outbox[wire.LevelRow]
 	for _, p := range pools {
-		p.law.Tick(now, func(member string, a quota.Answer) {
-			if rows[member] == nil {
-				order = append(order, member)
-			}
-			rows[member] = append(rows[member], wire.LevelRow{Name: p.name, Answer: a})
-		})
+		p.law.Tick(now, func(member string, a quota.Answer) { post.add(member, wire.LevelRow{Name: p.name, Answer: a}) })
 	}
-	for _, member := range order {
-		n.tellLevels(member, rows[member])
+	for _, member := range post.order {
+		n.tellLevels(member, post.rows[member])
 	}
 }
 
@@ -164,8 +132,7 @@ func (n *Member) tellLevels(to string, rows []wire.LevelRow) {
 		n.heardLevels(v)
 		return
 	}
-	parts, err := n.encoder.SplitVerdicts(v, n.nextSeq, n.messageSize)
-	n.send(to, parts, err)
+	n.sendVerdicts(to, v)
 }
 
 // heardLevels passes on what a steward has answered, unless it was overtaken. Whoever uses the quota knows its stewards.

@@ -11,6 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/law"
 	"github.com/murmuration-go/murmuration/internal/quorum"
+	"github.com/murmuration-go/murmuration/internal/rare"
 	"github.com/murmuration-go/murmuration/internal/rendezvous"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -27,93 +28,64 @@ const (
 	wellGap      = 13 * time.Second // longest gap that Advice.WellFrom ignores: twice refreshClosed, and some time to spare
 )
 
-// A member that makes at least so many calls a second to an endpoint knows sooner and better than the cluster how many of
-// them may be under way. It ceases to if it makes clearly fewer.
-const (
-	knowsFrom  = 2.5
-	knowsUntil = 2.
-	knowsOver  = 5. // seconds over which they are counted
-)
-
-// count takes in a tick with so many first attempts.
-func (v *view) count(wanted uint64) {
-	v.calls += (float64(wanted)/law.Tick.Seconds() - v.calls) * law.Tick.Seconds() / knowsOver
-	v.knows = v.calls >= knowsFrom || v.knows && v.calls > knowsUntil
-}
-
 // view is what a member knows about one endpoint: the newest verdict of each steward, and the
 // advice that follows from them.
 type view struct {
 	endpoint string
-	held     []held // at most one per steward
-	voices   voices // stewards that mention the endpoint
+	held     []held        // at most one per steward
+	voices   quorum.Voices // stewards that mention the endpoint
 
-	calls   float64 // this member's first attempts a second, over about knowsOver
-	sampled uint64  // the last tick with a sample of it
-	demand  uint64  // first attempts when the load was last measured
-	place   facts.Place
-
-	advice        *facts.Advice // never changed, only replaced, since others keep it
-	l0            time.Duration
+	plain         plain         // of the last advice
+	advice        *facts.Advice // all of it if it had more than that, else usual; never changed, only replaced, since others keep it
 	coordinatedAt time.Duration
+	coordinated   bool // two verdicts have been fresh at some time
+	illSince      bool // two stewards have seen most attempts fail since Advice.Well
+	lost          rare.Value[loss]
 
-	own         bool // this member uses the endpoint
-	knows       bool // it makes enough calls to know by itself how many may be under way
-	coordinated bool // two verdicts have been fresh at some time
-	illSince    bool // two stewards have seen most attempts fail since Advice.Well
-	seenTraffic bool
-
-	// While fewer than two verdicts are fresh, phi is kept for a while and then relaxed. The others are as of when the verdicts were lost.
-	lost               bool
-	heldAt             facts.Phi
-	lostAt             time.Duration
-	lostOK, lostFailed uint64 // this member's counters
-
-	lastTotals   facts.Totals
-	told         facts.Totals // as last reported
-	calm         int          // ticks without anything amiss; see amiss
-	failed       uint64       // these are as of the last tick
-	denied       uint64
-	waiting      uint64
-	timeout      time.Duration // the shortest one lately of this member's attempts
-	timeoutAt    time.Duration
-	silent       int // ticks without traffic
-	untold       int // ticks until the endpoint is reported even without traffic
-	trafficSince time.Duration
+	usage // zero unless this member uses the endpoint
 }
 
-type held struct {
-	origin wire.Origin
-	asOf   time.Duration // local time at which the verdict was decided
-	row    wire.VerdictRow
-	ends   time.Duration // the latest end of a pushback that this steward has mentioned
+// plain is all that advice says while nothing is wrong. Mostly a view keeps no more of it, since it is a fifth of the whole.
+type plain struct {
+	well, wellFrom, slowFrom time.Duration
+	speed                    facts.Speed
+	usual                    float64
+	fleet, failing           int32
+	fresh                    uint8
+	relief                   facts.Share
+	told, answers, lately    bool
 }
 
-func (h *held) fresh(now time.Duration) bool {
-	valid := validTrouble
-	if h.usual() {
-		valid = validClosed
+func plainOf(a *facts.Advice) plain {
+	return plain{a.Well, a.WellFrom, a.SlowFrom, a.Speed, a.Usual, int32(a.Fleet), int32(a.Failing), uint8(a.Fresh), a.Relief, a.Told, a.Answers, a.Lately}
+}
+
+// advice returns advice that says no more.
+func (p *plain) advice() facts.Advice {
+	return facts.Advice{
+		Phi: facts.PhiFull, Well: p.well, WellFrom: p.wellFrom, SlowFrom: p.slowFrom, Speed: p.speed, Usual: p.usual, Fleet: int(p.fleet),
+		Failing: int(p.failing), Fresh: int(p.fresh), Relief: p.relief, Told: p.told, Answers: p.answers, Lately: p.lately,
 	}
-	return now-h.asOf < valid
 }
 
-// usual reports whether the verdict restricts nothing and grants nothing.
-func (h *held) usual() bool {
-	return h.row.State == wire.Closed && h.row.Phi == facts.PhiFull && h.row.Mode == joint.RetryAll && h.row.Avoid == 0
+// last returns the last advice.
+func (v *view) last() facts.Advice {
+	if v.advice == usual {
+		return v.plain.advice()
+	}
+	return *v.advice
 }
 
-// elsewhere reports whether a verdict is about another server than the one that this member
-// calls under the endpoint's name.
-func (h *held) elsewhere(target uint16) bool {
-	return h.row.Target != 0 && target != 0 && h.row.Target != target
+// loss is how things stood when fewer than two verdicts were fresh any more. Phi is kept for a while, and then relaxed.
+type loss struct {
+	is         bool
+	phi        facts.Phi
+	at         time.Duration
+	ok, failed uint64 // this member's counters
 }
 
 // usual is the advice about an endpoint of which nothing is known.
 var usual = &facts.Advice{Phi: facts.PhiFull}
-
-func newView(endpoint string) *view {
-	return &view{endpoint: endpoint, advice: usual}
-}
 
 // Name returns the endpoint's name.
 func (v *view) Name() string { return v.endpoint }
@@ -125,23 +97,20 @@ func (v *view) keep(stewards []string) {
 
 // take keeps a verdict if it is newer than the last one from the same steward. It reports
 // whether it is, and whether the decision in it differs.
-func (v *view) take(o wire.Origin, asOf time.Duration, row wire.VerdictRow) (newer, changed bool) {
-	for i := range v.held {
-		h := &v.held[i]
-		if h.origin.Member != o.Member {
-			continue
-		}
-		if !o.Newer(h.origin) {
-			return false, false
-		}
-		next := held{origin: o, asOf: asOf, row: row}
-		changed = next.prolongs(h) || gistOf(&row).differs(gistOf(&h.row))
-		*h = next
+func (v *view) take(o wire.Origin, asOf time.Duration, row *wire.VerdictRow) (newer, changed bool) {
+	at := slices.IndexFunc(v.held, func(h held) bool { return h.origin.Member == o.Member })
+	next := hold(o, asOf, row)
+	if at < 0 {
+		changed = next.prolongs(asOf-pushNews) || row.State != wire.Closed || row.Avoid > 0
+		v.held = append(append(make([]held, 0, len(v.held)+1), v.held...), next) // append alone would make room for four
 		return true, changed
 	}
-	next := held{origin: o, asOf: asOf, row: row}
-	changed = next.prolongs(&held{ends: asOf - pushNews}) || row.State != wire.Closed || row.Avoid > 0
-	v.held = append(append(make([]held, 0, len(v.held)+1), v.held...), next) // append alone would make room for four
+	h := &v.held[at]
+	if !o.Newer(h.origin) {
+		return false, false
+	}
+	changed = next.prolongs(h.ends) || next.row.gist().differs(h.row.gist())
+	*h = next
 	return true, changed
 }
 
@@ -186,17 +155,14 @@ func (n *Member) heardVerdicts(now time.Duration, m *wire.Verdicts) {
 			s.claimed(m.Origin, asOf, &row)
 		}
 		row.Policy, row.Drift = 0, 0 // whoever hears it from this member may run another program
-		newer, changed := v.take(m.Origin, asOf, row)
+		newer, changed := v.take(m.Origin, asOf, &row)
 		if !newer {
 			n.stats.Repeated++
 			continue
 		}
 		n.stats.Verdicts++
 		if changed {
-			relay := &wire.Verdicts{Origin: m.Origin, Age: m.Age, Rows: []wire.VerdictRow{row}}
-			if data, err := wire.AppendVerdicts(nil, relay); err == nil {
-				n.cast(from, &row, data)
-			}
+			_ = n.cast(m.Origin, m.Age, &row) // a row that came by a message fits into one
 		}
 		if s.used {
 			n.adviseOn(now, s, v)
@@ -218,10 +184,13 @@ func (n *Member) adviseOn(now time.Duration, s *service, v *view) {
 	next := s.next(now, v, n.roster.Len())
 	// While a restriction is in force it is published every tick, because errors tell the age
 	// of its evidence. Otherwise only changes are.
-	if next.InForce() || next != *v.advice {
-		kept := next // a copy, so that only what is published is allocated
-		v.advice = &kept
-		n.out.Advice = append(n.out.Advice, Advice{s.name, v.endpoint, v.advice})
+	if !next.InForce() && next == v.last() {
+		return
+	}
+	v.plain, v.advice = plainOf(&next), new(next) // a copy, so that only what is published is allocated
+	n.out.Advice = append(n.out.Advice, Advice{s.name, v.endpoint, v.advice})
+	if next == v.plain.advice() {
+		v.advice = usual
 	}
 }
 
@@ -237,7 +206,7 @@ func (s *service) next(now time.Duration, v *view, members int) facts.Advice {
 	n := 0
 	for i := range v.held {
 		h := &v.held[i]
-		if !h.fresh(now) || n == len(fresh) || h.elsewhere(v.place.Target) {
+		if !h.fresh(now) || n == len(fresh) || h.elsewhere(v.target) {
 			continue
 		}
 		if alone, spares := h.row.Reporters == 1 && !v.reporting(now), law.Spares(h.row.Patience, v.timeout); !h.usual() && (alone || spares) {
@@ -255,10 +224,10 @@ func (s *service) next(now time.Duration, v *view, members int) facts.Advice {
 	if n < 2 {
 		return v.fade(now, n, false)
 	}
-	v.lost = false
+	v.lost.Set(loss{})
 	// The second value in any order is one that no single steward can decide.
 	f := fresh[:n]
-	second := func(less func(a, b *wire.VerdictRow) int) *held {
+	second := func(less func(a, b *Said) int) *held {
 		for i := 1; i < len(f); i++ { // a stable sort, which for three costs a fraction of that of package slices
 			for j := i; j > 0 && less(&f[j].row, &f[j-1].row) < 0; j-- {
 				f[j], f[j-1] = f[j-1], f[j]
@@ -266,17 +235,17 @@ func (s *service) next(now time.Duration, v *view, members int) facts.Advice {
 		}
 		return f[1]
 	}
-	v.l0 = second(func(a, b *wire.VerdictRow) int { return cmp.Compare(a.L0, b.L0) }).row.L0
+	l0 := second(func(a, b *Said) int { return cmp.Compare(a.L0, b.L0) }).row.L0
 	a := facts.Advice{Fresh: n, Lately: true}
 	a.Well, a.WellFrom = v.well(f)
 	a.Answers, a.Told = answers(f, v.knows), v.knows
 	v.coordinated, v.coordinatedAt = true, now
-	a.Speed = facts.Speed{Lately: second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Latency, a.Latency) }).row.Latency, Usually: v.l0}
-	a.SlowFrom = second(func(a, b *wire.VerdictRow) int { return cmp.Compare(a.SlowFrom, b.SlowFrom) }).row.SlowFrom
-	a.Mode = second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Mode, a.Mode) }).row.Mode
-	a.Failing = scale(second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Failing, a.Failing) }).row.Failing)
-	a.Phi = second(func(a, b *wire.VerdictRow) int { return cmp.Compare(a.Phi, b.Phi) }).row.Phi
-	back := v.heldBack(f)
+	a.Speed = facts.Speed{Lately: second(func(a, b *Said) int { return cmp.Compare(b.Latency, a.Latency) }).row.Latency, Usually: l0}
+	a.SlowFrom = second(func(a, b *Said) int { return cmp.Compare(a.SlowFrom, b.SlowFrom) }).row.SlowFrom
+	a.Mode = second(func(a, b *Said) int { return cmp.Compare(b.Mode, a.Mode) }).row.Mode
+	a.Failing = scale(second(func(a, b *Said) int { return cmp.Compare(b.Failing, a.Failing) }).row.Failing)
+	a.Phi = second(func(a, b *Said) int { return cmp.Compare(a.Phi, b.Phi) }).row.Phi
+	back := heldBack(f)
 	if back > 0 && a.Phi == facts.PhiFull && mixOf(f, facts.PhiFull-back) != (facts.Mix{}) {
 		a.Phi, a.Told = facts.PhiFull-back, false // no member can see by itself how many calls of higher classes there are
 	}
@@ -286,15 +255,15 @@ func (s *service) next(now time.Duration, v *view, members int) facts.Advice {
 	if a.InForce() {
 		a.Mix = mixOf(f, a.Phi)
 	}
-	avoid := second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Avoid, a.Avoid) })
+	avoid := second(func(a, b *Said) int { return cmp.Compare(b.Avoid, a.Avoid) })
 	if was := v.advice; avoid.row.Avoid > 0 {
 		a.Avoid, a.Fault, a.Avoiding = avoid.row.Avoid, avoid.row.Fault, was.Avoiding
 		if was.Avoid == 0 {
 			a.Avoiding = &facts.Avoiding{AvoidedOn: avoid.evidence(), AvoidedAt: now}
 		}
 	}
-	a.Usual = usualOf(&second(func(a, b *wire.VerdictRow) int { return cmp.Compare(a.Demand, b.Demand) }).row)
-	a.Fleet = fleetOf(&second(func(a, b *wire.VerdictRow) int { return cmp.Compare(b.Reporters, a.Reporters) }).row)
+	a.Usual = usualOf(&second(func(a, b *Said) int { return cmp.Compare(a.Demand, b.Demand) }).row)
+	a.Fleet = fleetOf(&second(func(a, b *Said) int { return cmp.Compare(b.Reporters, a.Reporters) }).row)
 	a.Relief = v.relief(now, f)
 	a.Until = v.until(now, f)
 	if a.InForce() {
@@ -317,7 +286,7 @@ func (v *view) shaky(now time.Duration) *facts.Advice {
 }
 
 // usualOf returns how many calls a second a member makes on average, rounded so that it changes seldom.
-func usualOf(row *wire.VerdictRow) float64 {
+func usualOf(row *Said) float64 {
 	if row.Demand == 0 || row.Reporters == 0 {
 		return 0
 	}
@@ -325,7 +294,7 @@ func usualOf(row *wire.VerdictRow) float64 {
 }
 
 // fleetOf returns how many members call the endpoint, rounded so that it changes seldom.
-func fleetOf(row *wire.VerdictRow) int {
+func fleetOf(row *Said) int {
 	if row.Reporters == 0 {
 		return 0
 	}
@@ -375,15 +344,15 @@ func (v *view) well(fresh []*held) (at, from time.Duration) {
 	}
 	second := seen.Second
 	v.illSince = v.illSince || ill > 1
-	was := v.advice
+	was := &v.plain
 	switch {
-	case second-was.Well < wellStep:
-		return was.Well, was.WellFrom
-	case v.illSince || second-was.Well > wellGap:
+	case second-was.well < wellStep:
+		return was.well, was.wellFrom
+	case v.illSince || second-was.well > wellGap:
 		v.illSince = false
 		return second, second
 	}
-	return second, was.WellFrom
+	return second, was.wellFrom
 }
 
 // fade returns the advice while the cluster is silent. The last phi is kept for ten seconds and
@@ -394,29 +363,30 @@ func (v *view) well(fresh []*held) (at, from time.Duration) {
 // cluster.
 func (v *view) fade(now time.Duration, fresh int, alone bool) facts.Advice {
 	a := facts.Advice{
-		Phi: facts.PhiFull, Fresh: fresh, SlowFrom: v.advice.SlowFrom, Speed: v.advice.Speed, Well: v.advice.Well, WellFrom: v.advice.WellFrom, Until: notYet(now, v.advice.Until),
+		Phi: facts.PhiFull, Fresh: fresh, SlowFrom: v.plain.slowFrom, Speed: v.plain.speed, Well: v.plain.well, WellFrom: v.plain.wellFrom, Until: notYet(now, v.advice.Until),
 		Lately: v.coordinated && now-v.coordinatedAt < lately,
 	}
 	if was := v.advice; a.Lately && !alone {
 		a.Avoid, a.Fault, a.Avoiding = was.Avoid, was.Fault, was.Avoiding
 	}
 	ok, failed := v.lastTotals.OK, v.lastTotals.FailSlow+v.lastTotals.FailFast
-	if !v.lost {
-		v.lost, v.lostAt, v.heldAt, v.lostOK, v.lostFailed = true, now, v.advice.Phi, ok, failed
-		if v.advice.Told {
-			v.heldAt = facts.PhiFull
+	lost := v.lost.Get()
+	if !lost.is {
+		lost = loss{true, v.advice.Phi, now, ok, failed}
+		if v.plain.told {
+			lost.phi = facts.PhiFull
 		}
 	}
-	if alone && ok >= v.lostOK+provenWell && failed == v.lostFailed {
-		v.lostAt = min(v.lostAt, now-holdFor)
+	if alone && ok >= lost.ok+provenWell && failed == lost.failed {
+		lost.at = min(lost.at, now-holdFor)
 	}
-	phi := v.heldAt
-	if gone := now - v.lostAt; gone > holdFor {
+	v.lost.Set(lost)
+	phi := lost.phi
+	if gone := now - lost.at; gone > holdFor {
 		doublings := min(int((gone-holdFor)/time.Second)+1, 17)
 		phi = facts.PhiOf(min(phi.Float()*float64(uint32(1)<<doublings), 1))
 	}
 	if phi == facts.PhiFull {
-		v.heldAt = phi
 		if !a.Lately {
 			a.Told, a.Lately = true, true
 		}
