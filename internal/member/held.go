@@ -15,7 +15,7 @@ type held struct {
 	asOf   time.Duration // local time at which the verdict was decided
 	ends   time.Duration // the latest end of a pushback that this steward has mentioned
 	row    Said
-	whole  *wire.VerdictRow // nil if it is usual; a member of an earlier release that joins needs more of it than this one
+	whole  *wire.VerdictRow // nil if it is no news to anybody. A member that joins passes news on, and those of earlier releases need all of it
 }
 
 // Said is what a member needs of a wire.VerdictRow, which explains the fields. It keeps three for each endpoint.
@@ -38,7 +38,7 @@ func hold(by wire.Origin, asOf time.Duration, r *wire.VerdictRow) held {
 		r.L0, r.SlowFrom, r.Latency, r.Window, r.Pushback, r.Patience, r.Demand, r.Reporters, r.Failures, r.Outcomes, r.Failing, r.Silent,
 		r.Program, r.Target, r.Phi, r.Avoid, r.Mode, r.State, r.Fault, r.Relief, r.Back, r.Mix,
 	}}
-	if !h.usual() {
+	if !h.usual() || r.Pushback > 0 {
 		h.whole = new(*r)
 	}
 	return h

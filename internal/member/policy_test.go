@@ -443,3 +443,28 @@ func TestReportsTellThePolicy(t *testing.T) {
 		}
 	}
 }
+
+// TestDriftNamesWhomItCounts checks that a steward names the replicas that differ, also in the tick in which it forgets one.
+func TestDriftNamesWhomItCounts(t *testing.T) {
+	s, drifts := newSteward(t), 0
+	for i := range 140 {
+		for j, from := range s.others {
+			row := wire.ReportRow{Service: "svc", Policy: 7, Sample: facts.Sample{Endpoint: "e", Phi: facts.PhiFull}}
+			if j == 0 {
+				if row.Policy = 8; i > 0 { // it reports once, and falls silent
+					continue
+				}
+			}
+			s.report(from, row)
+		}
+		s.tick()
+		for d := range s.node.Drifts(s.now) {
+			if drifts++; d.Members != len(d.Odd) {
+				t.Errorf("tick %d: %+v", i, d)
+			}
+		}
+	}
+	if drifts == 0 {
+		t.Error("the steward has found no drift")
+	}
+}

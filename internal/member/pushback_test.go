@@ -260,3 +260,23 @@ func TestNoSinglePushback(t *testing.T) {
 		}
 	})
 }
+
+// TestPushbackIsHandedOverWhole checks that a member that joins gets all of a verdict with a pushback. It passes that on, and members of
+// earlier releases put it in the place of the one they have.
+func TestPushbackIsHandedOverWhole(t *testing.T) {
+	m := newMember(t)
+	row := closed
+	row.Pushback, row.Zones = 2*time.Second, []wire.ZoneShare{{Name: "west", Sigma: facts.ShareOf(.25)}}
+	for _, steward := range m.stewards {
+		m.hearAs(wire.Origin{Member: steward, Incarnation: 1, Seq: 1000}, 0, row)
+	}
+	handed := m.node.Standing(m.now)[0].Verdicts
+	if len(handed) != len(m.stewards) {
+		t.Fatalf("%d verdicts are handed over, want %d", len(handed), len(m.stewards))
+	}
+	for _, data := range handed {
+		if got, err := wire.Decode(data); err != nil || len(got.Verdicts.Rows[0].Zones) != 1 {
+			t.Errorf("a verdict is handed over without its zones: %+v, %v", got.Verdicts, err)
+		}
+	}
+}

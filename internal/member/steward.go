@@ -247,11 +247,11 @@ func (n *Member) decide(now time.Duration) {
 				free = free[1:]
 			}
 			c.compare(now)
-			c.count()
 			for _, d := range c.duties.All() {
 				n.decided(now, s, d)
 			}
 			c.release(now, n.roster)
+			c.count()
 		}
 		s.crews = slices.DeleteFunc(s.crews, func(c *crew) bool { return c.duties.Len() == 0 && c.callers.Len() == 0 })
 		n.advise(now, s)
