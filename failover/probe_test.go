@@ -32,3 +32,31 @@ func TestFailedProbes(t *testing.T) {
 		})
 	}
 }
+
+// TestProbeWhenLeftAlone checks that an open endpoint which becomes the only one gets the next call, if it has been open for long enough.
+func TestProbeWhenLeftAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		endpoints := []failover.Endpoint{{Name: "a"}, {Name: "b", Priority: 1}}
+		g, err := failover.New("payments", failover.Config{Endpoints: endpoints, Retry: retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer g.Close()
+		for range 30 {
+			_ = g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
+				return map[string]error{"a": errDown}[e.Name]
+			})
+		}
+		time.Sleep(3 * time.Second)
+		where := func(_ context.Context, e failover.Endpoint) (string, error) { return e.Name, nil }
+		if at, err := failover.Value(t.Context(), g, where); at != "b" {
+			t.Fatalf("while a is open the call went to %q: %v", at, err)
+		}
+		if err := g.Update(endpoints[:1]); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := failover.Value(t.Context(), g, where); err != nil {
+			t.Error(err)
+		}
+	})
+}

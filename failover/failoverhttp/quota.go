@@ -56,7 +56,7 @@ func (b *quotaContext) Value(key any) any {
 }
 
 // Begin implements limits.Below. A request waits where it is if the group could not make the attempt anew, or does not know what it costs.
-func (b *quotaContext) Begin(ctx context.Context, all []*limits.Limiter, sameCost func(context.Context) bool) (_ limits.Ticket, err error) {
+func (b *quotaContext) Begin(ctx context.Context, all []*limits.Limiter, sameCost func(a, b context.Context, all []*limits.Limiter) bool) (_ limits.Ticket, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	first := !b.asked
@@ -64,7 +64,7 @@ func (b *quotaContext) Begin(ctx context.Context, all []*limits.Limiter, sameCos
 	switch {
 	case first && slices.Equal(all, b.paid):
 		b.call = limits.TicketOf(b.Context)
-	case first && b.paid == nil && b.untouched() && sameCost(b.Context):
+	case first && b.paid == nil && b.untouched() && sameCost(ctx, b.Context, all):
 		if _, b.call, _, err = limits.Try(ctx, all); err != nil {
 			b.full = &limits.FullError{Quotas: slices.Clone(all), Err: err}
 		}

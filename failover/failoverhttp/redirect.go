@@ -5,7 +5,6 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strings"
 
 	"github.com/murmuration-go/murmuration/failover"
@@ -76,19 +75,31 @@ func (x *exchange) translate(resp *http.Response, e *failover.Endpoint, sent *ur
 	}
 }
 
-// linkParts matches the references in a Link header (RFC 8288), and what is in quotes: angle brackets mean nothing there.
-var linkParts = regexp.MustCompile(`(?s)<[^>]*>|"(?:[^"\\]|\\.)*"?`)
-
-// links returns a Link header with its references translated.
+// links returns a Link header (RFC 8288) with its references translated. These are the parts
+// between angle brackets that are not in quotes.
 func (x *exchange) links(l string, e *failover.Endpoint, sent *url.URL, host string) string {
-	end := strings.LastIndexByte(l, '>') + 1 // to search behind the last one again and again would take long
-	return linkParts.ReplaceAllStringFunc(l[:end], func(part string) string {
-		if part[0] == '"' {
-			return part
+	var b strings.Builder
+	quoted, last := false, strings.LastIndexByte(l, '>') // to search behind the last one again and again would take long
+	for i := 0; i < len(l); i++ {
+		end := -1
+		switch {
+		case l[i] == '"':
+			quoted = !quoted
+		case l[i] == '\\' && quoted && i+1 < len(l):
+			b.WriteByte(l[i])
+			i++
+		case l[i] == '<' && !quoted && i < last:
+			end = strings.IndexByte(l[i:], '>')
 		}
-		ref, _ := x.translated(part[1:len(part)-1], e, sent, host)
-		return "<" + ref + ">"
-	}) + l[end:]
+		if end < 0 {
+			b.WriteByte(l[i])
+			continue
+		}
+		ref, _ := x.translated(l[i+1:i+end], e, sent, host)
+		b.WriteString("<" + ref + ">")
+		i += end
+	}
+	return b.String()
 }
 
 // isOpen reports whether the caller keeps cookies by an http URL, so that its client would not send back any that are

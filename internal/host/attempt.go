@@ -269,6 +269,7 @@ func (at *Attempt) End(ctx context.Context, err error) {
 // judge finds the outcome of an attempt that is not simply a quick success, and tells the request for which it was made.
 func (at *Attempt) judge(ctx context.Context, err error) {
 	r, request, now, stood := at.record, at.terms.Request(), at.Ended, false
+	at.Own.End() // before Classify, which may take long
 	if at.Took >= incoming.Long {
 		lost := awake.Lost(at.Took)
 		if at.Took -= lost; at.Took >= incoming.Long {

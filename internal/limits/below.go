@@ -9,8 +9,8 @@ import "context"
 // Below is what the context of an attempt has for BelowKey.
 type Below interface {
 	// Begin is called in place of the function Begin. If it returns neither a Ticket nor an error, the request has to wait where it is.
-	// sameCost reports whether the request is expected to cost as much as one with the context of the attempt.
-	Begin(ctx context.Context, all []*Limiter, sameCost func(attempt context.Context) bool) (Ticket, error)
+	// sameCost reports whether requests with two contexts are expected to cost the same.
+	Begin(ctx context.Context, all []*Limiter, sameCost func(a, b context.Context, all []*Limiter) bool) (Ticket, error)
 }
 
 // BelowKey is the key by which a context has a Below.
