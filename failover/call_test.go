@@ -273,6 +273,7 @@ func TestGroupCallsDoNotAllocate(t *testing.T) {
 		if cluster == nil {
 			continue
 		}
+		c.Await = -1 // or else a call without any timeout waits for room
 		g = group(t, c)
 		service := board.Resolve(cluster, "")
 		clustertest.Crowd(service.Endpoint("a"), 10*time.Second)
@@ -282,6 +283,9 @@ func TestGroupCallsDoNotAllocate(t *testing.T) {
 		clustertest.Crowd(service.Endpoint("b"), 10*time.Second)
 		if n := testing.AllocsPerRun(500, do); n != 0 {
 			t.Errorf("%s: a call for which there is no room allocates %v times", name, n)
+		}
+		if err := g.Do(ctx, fn); !errors.Is(err, breaker.ErrOpen) {
+			t.Errorf("%s: a call for which there is no room ends with %v", name, err)
 		}
 	}
 }
