@@ -167,6 +167,7 @@ func takes(d time.Duration) serves {
 // TestWhoseCallFailed breaks each tier of a chain in turn, and checks that errors at the top name the service whose call
 // failed, or nobody: never one that is well.
 func TestWhoseCallFailed(t *testing.T) {
+	slow.Meanwhile(t)
 	const second = time.Second
 	errBug := errors.New("a bug")
 	named := regexp.MustCompile(`(payments|stock|ledger)-\d+`)

@@ -396,6 +396,7 @@ func (s *evening) unname(pods ...*replica) {
 // TestWhatTheGatewaySays plays an evening of each kind in a shop, over HTTP and gRPC. Somebody who reads the gateway's log alone finds a few
 // lines there, and in them the service that broke.
 func TestWhatTheGatewaySays(t *testing.T) {
+	slow.Meanwhile(t)
 	if racedetector.Enabled {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/evidence"
 	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
 // Once headers have arrived a stream is not opened again, even if the application has not asked for
@@ -52,6 +53,7 @@ func TestStreamWithHeadersIsNotReopened(t *testing.T) {
 
 // A server that sends its headers at once has answered, however long it is silent afterwards.
 func TestSilenceAfterHeaders(t *testing.T) {
+	slow.Punctual(t)
 	a := newServer(t, func(ctx context.Context, _ int) error {
 		_ = grpc.SendHeader(ctx, nil)
 		return hold(ctx, 0)

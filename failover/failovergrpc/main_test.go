@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"net"
 	"testing"
 	"time"
 
@@ -20,11 +19,12 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/internal/evidence"
+	"github.com/murmuration-go/murmuration/internal/clustertest"
 )
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	_ = flag.Set("test.parallel", "16") // most of those that run side by side wait for a timeout, and hardly need a core
+	_ = flag.Set("test.parallel", "32") // most of those that run side by side wait for a timeout, and hardly need a core
 	goleak.VerifyTestMain(m)
 }
 
@@ -88,12 +88,7 @@ func (s *setup) newGroup(tb testing.TB, c failover.Config) *failover.Group {
 // nobody returns an address where nothing listens.
 func nobody(tb testing.TB) string {
 	tb.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		tb.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
+	return clustertest.Nobody(tb)
 }
 
 // says returns an act that fails calls with a code. If n is above 0, the n-th call and all later ones

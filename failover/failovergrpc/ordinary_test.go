@@ -231,6 +231,7 @@ func (w writer) Write(b []byte) (int, error) { return w(b) }
 // TestDeadConnection: a connection that falls silent costs a single attempt if there is an attempt
 // timeout, and otherwise a few calls.
 func TestDeadConnection(t *testing.T) {
+	slow.Punctual(t)
 	for name, tc := range map[string]struct {
 		timeout time.Duration // of an attempt
 		call    time.Duration // what a caller waits at most
@@ -264,7 +265,10 @@ func TestDeadConnection(t *testing.T) {
 
 // TestWaitForReady: a call with WaitForReady waits for its endpoints longer than the attempt timeout,
 // and that is no evidence. If another endpoint can be reached, it turns to that one.
-func TestWaitForReady(t *testing.T) { slow.Timed(t, waitForReady) }
+func TestWaitForReady(t *testing.T) {
+	slow.Punctual(t)
+	slow.Timed(t, waitForReady)
+}
 
 func waitForReady(t testing.TB) {
 	// The service config counts once the name is resolved, for which the first attempts may wait in vain.
@@ -361,6 +365,7 @@ func TestSeveralReadyAtLast(t *testing.T) {
 // TestReadyAtLast: a call and a stream that have waited for longer than the attempt timeout are carried out like
 // any others, and a stream may then be silent for longer than that, too.
 func TestReadyAtLast(t *testing.T) {
+	slow.Punctual(t)
 	const timeout = 200 * time.Millisecond
 	a, ready := newServer(t, nil), make(chan struct{})
 	dial := grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {

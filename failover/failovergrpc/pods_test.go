@@ -19,6 +19,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/internal/nameserver"
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
 // pod answers calls and records whom they were addressed to.
@@ -46,6 +47,7 @@ func (p *pod) EmptyCall(ctx context.Context, _ *testpb.Empty) (*testpb.Empty, er
 // addressed to the name, and their certificate is for that name alone. A pod that DNS does not
 // list any more loses its connection, and no call is lost.
 func TestPods(t *testing.T) {
+	slow.Punctual(t)
 	cert, pool := nameserver.Certificate(t, "payments.test")
 	for _, tc := range []struct {
 		name   string

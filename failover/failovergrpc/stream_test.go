@@ -18,6 +18,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/slow"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -58,6 +59,7 @@ func TestStreamOpensNowhere(t *testing.T) {
 // An endpoint that accepts no connections delays a stream by the attempt timeout at most. The stream
 // itself may last as long as it likes.
 func TestAttemptTimeoutOfAStream(t *testing.T) {
+	slow.Punctual(t)
 	second := newServer(t, nil)
 	const timeout = time.Second // enough to connect on a busy machine
 	c := failover.Config{Retry: retry.Policy{AttemptTimeout: timeout}}
@@ -83,6 +85,7 @@ func TestAttemptTimeoutOfAStream(t *testing.T) {
 // The breaker counts how long the application waited for the server, not how long the server waited
 // for the application.
 func TestTimeOfAStream(t *testing.T) {
+	slow.Punctual(t)
 	const pause = 200 * time.Millisecond
 	a := newServer(t, nil)
 	service := board.NewService("svc")

@@ -17,6 +17,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/slow"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -34,7 +35,7 @@ func (p *pauses) Read(b []byte) (int, error) {
 
 // A caller that is slow to provide the request body does not count against the endpoint.
 func TestSlowUploads(t *testing.T) {
-	t.Parallel()
+	slow.Punctual(t)
 	srv := server(t, func(_ int, w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) })
 	c := failover.Config{Retry: retry.Policy{AttemptTimeout: time.Second}, Breaker: breaker.Config{ConsecutiveFailures: 3}}
 	s := newSetup(t, c, nil, srv.URL)
