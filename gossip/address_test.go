@@ -55,10 +55,17 @@ func inNetwork(t *testing.T) (ip func(args string)) {
 	t.Helper()
 	const inside = "GOSSIP_TEST_INSIDE"
 	if os.Getenv(inside) == "" {
-		t.Parallel()
 		cmd := exec.CommandContext(t.Context(), "unshare", "-n", os.Args[0], "-test.v", "-test.run=^"+t.Name()+"$")
 		cmd.Env = append(os.Environ(), inside+"=1")
-		switch out, err := cmd.CombinedOutput(); {
+		var out []byte
+		ended := make(chan error, 1)
+		go func() { // at once, since the process need not wait for the tests that are not parallel
+			var err error
+			out, err = cmd.CombinedOutput()
+			ended <- err
+		}()
+		t.Parallel()
+		switch err := <-ended; {
 		case !strings.Contains(string(out), "=== RUN"):
 			t.Skipf("needs root, and the tools unshare and ip: %v: %s", err, out)
 		case err != nil:

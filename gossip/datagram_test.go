@@ -13,11 +13,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/network"
 	"github.com/murmuration-go/murmuration/internal/network/virtual"
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
 // TestDatagramsFit checks that no datagram is larger than every path can carry whole, encryption
 // and the cluster's name included, although each member reports on many endpoints in trouble.
 func TestDatagramsFit(t *testing.T) {
+	slow.Meanwhile(t)
 	for _, name := range []string{"shop", strings.Repeat("x", MaxClusterName)} {
 		synctest.Test(t, func(t *testing.T) {
 			net := virtual.New(4)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/network/bubble"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -16,6 +17,10 @@ import (
 // the stewards name it. When it has the same policy as the others, the drift ends.
 func TestPolicyDrift(t *testing.T) {
 	t.Parallel()
+	bubble.Test(t, policyDrift)
+}
+
+func policyDrift(t testing.TB) {
 	a := join(t, Config{})
 	all := []*hooked{a}
 	for range 3 {
@@ -79,6 +84,10 @@ func TestPolicyDrift(t *testing.T) {
 // is no drift. The replicas of one program also call another service, for which they do differ.
 func TestProgramsHaveTheirOwnSettings(t *testing.T) {
 	t.Parallel()
+	bubble.Test(t, programsHaveTheirOwnSettings)
+}
+
+func programsHaveTheirOwnSettings(t testing.TB) {
 	var all []*hooked
 	var groups []*failover.Group
 	use := func(m *hooked, service string, p retry.Policy) {

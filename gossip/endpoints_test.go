@@ -13,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/member"
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
 // pods returns n endpoints whose names differ from those of other rounds.
@@ -27,6 +28,7 @@ func pods(round, n int) (all []failover.Endpoint) {
 // go. The cluster must watch over the latest ones as well as over the first, and keep nothing about
 // the others.
 func TestEndpointsComeAndGo(t *testing.T) {
+	slow.Meanwhile(t)
 	synctest.Test(t, func(t *testing.T) {
 		const members, n, rounds = 3, 2, 300
 		f := launch(t, members, 7)

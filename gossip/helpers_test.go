@@ -20,7 +20,7 @@ import (
 // memberlist's probes of peers that do not answer, because each of them waits until it times out.
 func TestMain(m *testing.M) {
 	flag.Parse()
-	_ = flag.Set("test.parallel", "24") // those that run side by side wait for members, and hardly need a core
+	_ = flag.Set("test.parallel", "64") // those that run side by side wait for members, and hardly need a core
 	goleak.VerifyTestMain(m)
 }
 

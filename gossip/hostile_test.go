@@ -432,6 +432,7 @@ func TestHostileConnections(t *testing.T) {
 // TestCompressedMessages sends a member what memberlist v0.5 did not survive: a compressed message without content ended the process, and one
 // of 50 kB was unpacked to 64 MB.
 func TestCompressedMessages(t *testing.T) {
+	slow.Meanwhile(t)
 	key := bytes.Repeat([]byte{7}, 32)
 	m := join(t, Config{Keys: [][]byte{key}})
 	sizes := []int{0, 64 << 20}

@@ -16,11 +16,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/network"
 	"github.com/murmuration-go/murmuration/internal/rank"
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
 // TestFleetRecordsIncident lets a fleet go through a stall, during which one member only watches. Every
 // member must have one record of it, with the right counts, and a member that joins later must be told.
 func TestFleetRecordsIncident(t *testing.T) {
+	slow.Meanwhile(t)
 	n := min(size(t), 8)
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, n, 6)

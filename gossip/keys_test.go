@@ -14,6 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/internal/keychain"
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
 	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/network/bubble"
 	"github.com/murmuration-go/murmuration/internal/watch"
 )
 
@@ -26,7 +27,7 @@ var (
 )
 
 // keysMeet waits until every member sees every other one and, if a key is given, encrypts with it.
-func keysMeet(t *testing.T, what string, key []byte, all ...*hooked) {
+func keysMeet(t testing.TB, what string, key []byte, all ...*hooked) {
 	t.Helper()
 	clustertest.Poll(t, what, func() bool {
 		for _, m := range all {
@@ -44,7 +45,7 @@ func hexOf(key []byte) string {
 
 // replaceAll restarts the members one by one with other keys. No member may miss another one
 // meanwhile.
-func replaceAll(t *testing.T, fleet []*hooked, keys [][]byte) {
+func replaceAll(t testing.TB, fleet []*hooked, keys [][]byte) {
 	t.Helper()
 	for i, m := range fleet {
 		var seeds []string
@@ -74,6 +75,10 @@ func replaceAll(t *testing.T, fleet []*hooked, keys [][]byte) {
 // leads back, and that the next restart can drop the old key.
 func TestKeyReplaced(t *testing.T) {
 	t.Parallel()
+	bubble.Test(t, keyReplaced)
+}
+
+func keyReplaced(t testing.TB) {
 	first := join(t, Config{Keys: onlyOld})
 	fleet := []*hooked{first, join(t, Config{Keys: onlyOld, Seeds: []string{first.Addr()}}), join(t, Config{Keys: onlyOld, Seeds: []string{first.Addr()}})}
 	keysMeet(t, "a fleet with the old key", oldKey, fleet...)
@@ -181,6 +186,7 @@ func joinReleased(t *testing.T, key []byte) released {
 func TestKeyOfReleasedMember(t *testing.T) {
 	t.Parallel()
 	t.Run("has the first key", func(t *testing.T) {
+		t.Parallel()
 		there := joinReleased(t, newKey)
 		a := join(t, Config{Keys: towardsNew, Seeds: []string{there.LocalNode().Address()}})
 		if n := len(a.Members()); n != 2 {
@@ -189,6 +195,7 @@ func TestKeyOfReleasedMember(t *testing.T) {
 		clustertest.Poll(t, "the new key in use", func() bool { return a.Health().Key == hexOf(newKey) })
 	})
 	t.Run("joined", func(t *testing.T) {
+		t.Parallel()
 		there := joinReleased(t, oldKey)
 		a := join(t, Config{Keys: towardsNew, Seeds: []string{there.LocalNode().Address()}})
 		if n := len(a.Members()); n != 2 {
@@ -198,6 +205,7 @@ func TestKeyOfReleasedMember(t *testing.T) {
 		withReleased(t, there, a, b)
 	})
 	t.Run("joins", func(t *testing.T) {
+		t.Parallel()
 		a := join(t, Config{Keys: towardsNew})
 		b := join(t, Config{Keys: towardsNew, Seeds: []string{a.Addr()}})
 		keysMeet(t, "the new key in use", newKey, a, b)

@@ -10,11 +10,13 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/network"
 	"github.com/murmuration-go/murmuration/internal/network/virtual"
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
 // TestNewcomerSparesLaggard has a member start with the new key alone while another one still lacks that. Those that hold both
 // keys stay with the laggard, and take in the newcomer as soon as everybody has the new key.
 func TestNewcomerSparesLaggard(t *testing.T) {
+	slow.Meanwhile(t)
 	for _, size := range []int{2, 3, 6} {
 		t.Run(fmt.Sprint(size, " members"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -24,7 +24,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/clustertest"
 	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/network/bubble"
 	"github.com/murmuration-go/murmuration/internal/override"
+	"github.com/murmuration-go/murmuration/internal/slow"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -62,6 +64,10 @@ func orderedBy(t testing.TB, who string) [][]byte {
 // including one that joins later, until it is revoked at another member.
 func TestOverrideReachesAll(t *testing.T) {
 	t.Parallel()
+	bubble.Test(t, overrideReachesAll)
+}
+
+func overrideReachesAll(t testing.TB) {
 	k, operators := operator(1)
 	first := join(t, Config{Operators: operators})
 	c := Config{Operators: operators, Seeds: []string{first.Addr()}, RequireSeeds: true}
@@ -117,6 +123,10 @@ func TestOverrideReachesAll(t *testing.T) {
 // those of a former one.
 func TestOperatorsSetAnew(t *testing.T) {
 	t.Parallel()
+	bubble.Test(t, operatorsSetAnew)
+}
+
+func operatorsSetAnew(t testing.TB) {
 	was, formerly := operator(1)
 	is, operators := operator(2)
 	m := join(t, Config{Operators: formerly})
@@ -299,6 +309,7 @@ func TestForgedState(t *testing.T) {
 // TestOrdersDuringFlood lets a holder of the gossip key send all members far more forged orders than they can look at. An
 // operator's order must still be accepted, and reach all of them within seconds.
 func TestOrdersDuringFlood(t *testing.T) {
+	slow.Meanwhile(t)
 	n := min(size(t), 5)
 	synctest.Test(t, func(t *testing.T) {
 		k, operators := operator(1)

@@ -13,6 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/quota/client"
+	"github.com/murmuration-go/murmuration/internal/slow"
 	"github.com/murmuration-go/murmuration/internal/turns"
 )
 
@@ -23,6 +24,7 @@ func aHundred() limits.Quota {
 // TestFleetSharesQuota has one member after the other make most of the calls to a vendor, twice as many as it allows. Then half of
 // the members are cut off.
 func TestFleetSharesQuota(t *testing.T) {
+	slow.Meanwhile(t)
 	n := size(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, n, 3)

@@ -31,6 +31,7 @@ func size(t *testing.T) int {
 // seconds, let about three probes a second through while it is down, and let all calls through
 // again when it has recovered.
 func TestFleetDimsAndRecovers(t *testing.T) {
+	slow.Meanwhile(t)
 	n := size(t)
 	synctest.Test(t, func(t *testing.T) {
 		const seed = 1
@@ -126,6 +127,7 @@ func TestFleetDimsAndRecovers(t *testing.T) {
 // TestSplitHeals checks that the rejoin loop heals a split that lasted so long that both sides have
 // forgotten each other.
 func TestSplitHeals(t *testing.T) {
+	slow.Meanwhile(t)
 	n := size(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, n, 2)
@@ -203,6 +205,7 @@ func TestLostMemberFadesToLocalRules(t *testing.T) {
 // TestStewardsCrash checks that a crashed member is missed within a few seconds, and that other
 // stewards take over without letting go of the endpoint in between.
 func TestStewardsCrash(t *testing.T) {
+	slow.Meanwhile(t)
 	n := size(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, n, 4)

@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 	_, _ = os.Stdout.WriteString(first.String() + " " + then.String() + "\n")
 }
 
-// TestStopped stops a process for two seconds, as while a machine is moved.
+// TestStopped stops a process for a second, as while a machine is moved.
 func TestStopped(t *testing.T) {
 	self, err := os.Executable()
 	if err != nil {
@@ -57,7 +57,7 @@ func TestStopped(t *testing.T) {
 	if s := line(); s != "ready" {
 		t.Fatalf("it said %q", s)
 	}
-	const stood = 2 * time.Second
+	const stood = time.Second
 	if err := cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}

@@ -20,12 +20,14 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/clustertest"
 	"github.com/murmuration-go/murmuration/internal/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/network/bubble"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 // write writes a file for the test and returns its name.
-func write(t *testing.T, content []byte) string {
+func write(t testing.TB, content []byte) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "key")
 	if err := os.WriteFile(file, content, 0o600); err != nil {
@@ -37,15 +39,11 @@ func write(t *testing.T, content []byte) string {
 // TestCheck runs the command against live members: with their settings, and with one that is
 // wrong.
 func TestCheck(t *testing.T) {
+	t.Parallel()
 	key, other := bytes.Repeat([]byte("k"), 32), bytes.Repeat([]byte("o"), 32)
 	members := live.Join(t, 3, gossip.Config{Cluster: "shop", Keys: [][]byte{key}})
 	at := members[0].Addr()
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	nobody := closed.Addr().String()
-	_ = closed.Close()
+	nobody := clustertest.Nobody(t)
 	for name, test := range map[string]struct {
 		cluster, seeds, bind string
 		key                  []byte
@@ -83,7 +81,9 @@ func TestCheck(t *testing.T) {
 }
 
 // TestCheckEnvironment runs the command without flags for settings, as in a pod whose image has no shell.
-func TestCheckEnvironment(t *testing.T) {
+func TestCheckEnvironment(t *testing.T) { bubble.Test(t, checkEnvironment) }
+
+func checkEnvironment(t testing.TB) {
 	key := bytes.Repeat([]byte("k"), 32)
 	members := live.Join(t, 1, gossip.Config{Cluster: "shop", Keys: [][]byte{key}})
 	args := []string{"check", "-bind", "127.0.0.1:0", "-for", "500ms"}
@@ -112,6 +112,10 @@ func TestCheckAsJSON(t *testing.T) {
 // TestCheckIgnoresChecks checks that another check is no member, even while nobody else is found.
 func TestCheckIgnoresChecks(t *testing.T) {
 	t.Parallel()
+	bubble.Test(t, checkIgnoresChecks)
+}
+
+func checkIgnoresChecks(t testing.TB) {
 	other := live.Join(t, 1, gossip.Config{Cluster: "shop", Zone: checkZone})[0]
 	args := []string{"check", "-cluster", "shop", "-seeds", other.Addr(), "-bind", "127.0.0.1:0", "-for", "300ms"}
 	if status, out, errs := ctl(t, args...); status != 1 || !strings.Contains(out, "has found no other member") {
@@ -135,11 +139,13 @@ func TestCheckTriesKeys(t *testing.T) {
 	for how, key := range map[string][]byte{"as it is": digits, "as hex": inHex, "all were tried": bytes.Repeat([]byte("o"), 32)} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
-			members := live.Join(t, 2, gossip.Config{Cluster: "shop", Keys: [][]byte{key}})
-			status, out, errs := ctl(t, "check", "-cluster", "shop", "-seeds", members[0].Addr(), "-bind", "127.0.0.1:0", "-for", "300ms", "-keys", write(t, digits))
-			if (status != 0) != (how == "all were tried") || !strings.Contains(out, how) {
-				t.Errorf("status %d, want %q:\n%s%s", status, how, out, errs)
-			}
+			bubble.Test(t, func(t testing.TB) {
+				members := live.Join(t, 2, gossip.Config{Cluster: "shop", Keys: [][]byte{key}})
+				status, out, errs := ctl(t, "check", "-cluster", "shop", "-seeds", members[0].Addr(), "-bind", "127.0.0.1:0", "-for", "300ms", "-keys", write(t, digits))
+				if (status != 0) != (how == "all were tried") || !strings.Contains(out, how) {
+					t.Errorf("status %d, want %q:\n%s%s", status, how, out, errs)
+				}
+			})
 		})
 	}
 }
@@ -403,7 +409,11 @@ func TestCheckOtherKey(t *testing.T) {
 
 // TestCheckReplacedKey checks a cluster in which a key is being replaced, before and after the last member has the new one.
 func TestCheckReplacedKey(t *testing.T) {
-	t.Parallel() // it waits for members to agree on a key
+	t.Parallel()
+	bubble.Test(t, checkReplacedKey)
+}
+
+func checkReplacedKey(t testing.TB) {
 	old, next := bytes.Repeat([]byte("o"), 32), bytes.Repeat([]byte("n"), 32)
 	oldFile, nextFile := write(t, old), write(t, next)
 	members := live.Join(t, 2, gossip.Config{Cluster: "shop", Keys: [][]byte{old}})

@@ -25,7 +25,7 @@ import (
 )
 
 // ctl runs murmurctl and returns its exit status and what it printed.
-func ctl(t *testing.T, args ...string) (status int, out, errs string) {
+func ctl(t testing.TB, args ...string) (status int, out, errs string) {
 	t.Helper()
 	var o, e bytes.Buffer
 	status = run(t.Context(), args, &o, &e)

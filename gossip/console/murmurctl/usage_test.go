@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 		main()
 	}
 	flag.Parse()
-	_ = flag.Set("test.parallel", "16") // those that run side by side wait for members, and hardly need a core
+	_ = flag.Set("test.parallel", "32") // those that run side by side wait for members, and hardly need a core
 	os.Exit(m.Run())
 }
 
