@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
 func TestParseSeed(t *testing.T) {
@@ -151,6 +152,7 @@ func TestResolveAll(t *testing.T) {
 // TestSeedsAreLookedUpAgain checks that seeds are looked up in DNS on every round, so that a member
 // finds peers that were not there when it started.
 func TestSeedsAreLookedUpAgain(t *testing.T) {
+	slow.Punctual(t)
 	a := join(t, Config{})
 	host, port, err := net.SplitHostPort(a.Addr())
 	if err != nil {

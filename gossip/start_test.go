@@ -19,6 +19,7 @@ import (
 // TestRequiredSeedsAreWaitedFor checks that a member with RequireSeeds waits until DNS knows the
 // seeds and until they listen.
 func TestRequiredSeedsAreWaitedFor(t *testing.T) {
+	t.Parallel()
 	a := join(t, Config{})
 	host, port, err := net.SplitHostPort(a.Addr())
 	if err != nil {

@@ -24,7 +24,7 @@ import (
 
 func TestMain(m *testing.M) {
 	flag.Parse()
-	_ = flag.Set("test.parallel", "8") // those that run side by side wait for members or for Node.js
+	_ = flag.Set("test.parallel", "16") // those that run side by side wait for members or for Node.js
 	goleak.VerifyTestMain(m)
 }
 

@@ -175,6 +175,7 @@ func TestBadPodInWords(t *testing.T) {
 
 // TestSpeedInWords checks that the page does not say that an endpoint answers within 0 ms at which nothing succeeds.
 func TestSpeedInWords(t *testing.T) {
+	t.Parallel()
 	got := inWords(t, `Object.fromEntries(input.map((e) => [e.name, say.speed(e)]))`, []gossip.Endpoint{
 		{Name: "new"}, {Name: "well", Speed: gossip.Speed{Lately: 13 * time.Millisecond, Usually: 12 * time.Millisecond}},
 		{Name: "hangs", Speed: gossip.Speed{Usually: 12 * time.Millisecond}},
@@ -252,6 +253,7 @@ func TestShortSpans(t *testing.T) {
 
 // TestClocksInWords checks that the page says when this member's clock is off.
 func TestClocksInWords(t *testing.T) {
+	t.Parallel()
 	got := inWords(t, `Object.fromEntries(Object.entries(input).map(([k, h]) => [k, say.clocks(h)]))`, map[string]gossip.Health{
 		"none": {}, "slow": {ClockBehind: 150 * time.Second}, "fast": {ClockBehind: -time.Minute}, "fine": {ClockBehind: -20 * time.Second},
 	})
@@ -265,6 +267,7 @@ func TestClocksInWords(t *testing.T) {
 
 // TestTroubleInWords checks that the page says what the log says.
 func TestTroubleInWords(t *testing.T) {
+	t.Parallel()
 	got := inWords(t, `{"": say.trouble(input).join(": ")}`, gossip.Trouble{Service: "orders", Says: "orders hangs on all 3 pods since 16:06:08. 9 of 9 calls failed"})
 	if want := "orders: ✕ hangs on all 3 pods since 16:06:08. 9 of 9 calls failed"; got[""] != want {
 		t.Errorf("the page says %q, want %q", got[""], want)
@@ -274,6 +277,7 @@ func TestTroubleInWords(t *testing.T) {
 // TestTurningMarks checks that a name or a reason cannot turn the direction of what the page writes behind it, and that all of the page's text
 // goes that way.
 func TestTurningMarks(t *testing.T) {
+	t.Parallel()
 	got := inWords(t, `({name: say.plain(input)})`, "pay\u202estnem\u2066 \u200f<b>")
 	if want := "pay\uFFFDstnem\uFFFD \uFFFD<b>"; got["name"] != want {
 		t.Errorf("the page says %q, want %q", got["name"], want)
