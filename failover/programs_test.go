@@ -76,6 +76,7 @@ func TestProgramsInOneCluster(t *testing.T) {
 	for _, pair := range pairs {
 		for _, gap := range []time.Duration{40 * time.Millisecond, 600 * time.Millisecond} {
 			t.Run(fmt.Sprintf("%s beside one that %s, a call every %v", pair[0].what, pair[1].what, gap), func(t *testing.T) {
+				slow.Sample(t, gap == 40*time.Millisecond)
 				t.Parallel()
 				var together, apart [2]float64
 				synctest.Test(t, func(t *testing.T) { copy(together[:], answered(t, gap, pair[:]...)) })

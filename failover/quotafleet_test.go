@@ -151,7 +151,7 @@ func TestReplicasShareQuota(t *testing.T) {
 		{"a cut network of many", many, second, bucket, (*customer).cut, .01},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			slow.Sample(t, tc.replicas < many)
+			slow.Sample(t, tc.replicas < many && tc.name != "a minute's limit held by a bucket" && tc.name != "a cut network")
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				defer time.Sleep(time.Minute) // memberlist's goroutines end when they time out

@@ -124,6 +124,7 @@ func TestStrangers(t *testing.T) {
 		for _, s := range tc.says {
 			for _, timeout := range []time.Duration{0, time.Second} {
 				t.Run(fmt.Sprintf("%s, AttemptTimeout %v, %v", name, timeout, s), func(t *testing.T) {
+					slow.Sample(t, timeout > 0)
 					synctest.Test(t, func(t *testing.T) {
 						if failed := besideAStranger(t, tc.serve, s, timeout, 5*time.Millisecond); failed > 10 {
 							t.Errorf("%d of 2700 requests of others fail", failed)

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
 var programs = []string{"llm", "hourly"}
@@ -16,6 +18,7 @@ var address = regexp.MustCompile(`replica at (\S+): .*\d a second`)
 
 // TestReplicas checks that a replica learns the limit alone, and that it shares it with a second one.
 func TestReplicas(t *testing.T) {
+	slow.Only(t, "builds two programs and runs them for some seconds")
 	for _, name := range programs {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

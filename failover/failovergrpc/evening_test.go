@@ -439,7 +439,7 @@ func TestWhatTheGatewaySays(t *testing.T) {
 	} {
 		for _, grpc := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, gRPC %v", tc.name, grpc), func(t *testing.T) {
-				slow.Sample(t, tc.name == "the bank hangs" || !grpc && tc.name == "payments restart")
+				slow.Sample(t, grpc && tc.name == "the bank hangs" || !grpc && tc.name == "payments restart")
 				t.Parallel()
 				synctest.Test(t, func(t *testing.T) { play(t, newEvening(t, grpc), tc.fault, tc.says) })
 			})

@@ -141,6 +141,7 @@ func TestDissemination(t *testing.T) {
 // on, so the share x that misses it solves x = exp(-r (1 - loss) (1 - x)). And with the same
 // probability x the message does not get beyond the first members, and nearly all miss it.
 func TestMissed(t *testing.T) {
+	slow.Only(t, "checks the simulator itself, with millions of events")
 	if racedetector.Enabled {
 		t.Skip("millions of events")
 	}
@@ -151,7 +152,6 @@ func TestMissed(t *testing.T) {
 		casts int
 	}{{60, 0, 300}, {90, .1, 300}, {100, .5, 300}, {100, .7, 200}, {300, .6, 100}} {
 		t.Run(fmt.Sprintf("%d members, loss %.1f", c.n, c.loss), func(t *testing.T) {
-			slow.Sample(t, c.loss == .5)
 			t.Parallel()
 			f := newFleet(2, c.n, sim.Network{Loss: c.loss})
 			missed, stuck := 0., 0.
@@ -236,6 +236,7 @@ func TestMembership(t *testing.T) {
 // TestSplitIsNoticed checks that the sides of a split take as long to give each other up as with
 // memberlist, measured in virtual time.
 func TestSplitIsNoticed(t *testing.T) {
+	slow.Only(t, "checks the simulator itself, with millions of events")
 	t.Parallel()
 	for _, c := range []struct {
 		n               int

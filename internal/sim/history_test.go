@@ -75,10 +75,14 @@ func eventful(seed uint64, strategy sim.Strategy) (trace []byte, sum string, w *
 func TestSameSeedSameHistory(t *testing.T) {
 	was := runtime.GOMAXPROCS(0)
 	defer runtime.GOMAXPROCS(was)
+	repeats := 2
+	if brief() {
+		repeats = 1
+	}
 	for _, strategy := range []sim.Strategy{sim.Ours(sim.Options{}), sim.Ours(sim.Options{Alone: true}), sim.NoRetries()} {
 		runtime.GOMAXPROCS(1)
 		trace, sum, w := eventful(7, strategy)
-		for range 2 {
+		for range repeats {
 			runtime.GOMAXPROCS(4)
 			again, sumAgain, x := eventful(7, strategy)
 			if !bytes.Equal(trace, again) || sum != sumAgain || w.Events() != x.Events() || w.Messages() != x.Messages() {

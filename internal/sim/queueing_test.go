@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/racedetector"
 	"github.com/murmuration-go/murmuration/internal/sim"
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
 // erlangC returns the probability that a request has to wait, with c servers and a Erlang of
@@ -70,6 +71,7 @@ func (g *gauge) After(w *sim.World) {
 // TestQueues compares the mean wait with the formulas of Pollaczek and Khinchine and of Erlang,
 // the share of busy workers with the load, and the length of the queue with Little's law.
 func TestQueues(t *testing.T) {
+	slow.Only(t, "checks the simulator itself, with millions of events")
 	if racedetector.Enabled {
 		t.Skip("millions of events")
 	}

@@ -105,12 +105,16 @@ func TestOneBusyOneBroken(t *testing.T) {
 // long it takes until the old ones are missed.
 func TestNewStewards(t *testing.T) {
 	t.Parallel()
+	seeds := uint64(3)
+	if brief() {
+		seeds = 1
+	}
 	for name, gone := range map[string]func(*sim.World, *sim.Member){
 		"noticed after 2 s": func(w *sim.World, m *sim.Member) { w.CrashNoticed(m, 2*time.Second) },
 		"crash":             (*sim.World).Crash,
 		"departure":         (*sim.World).Leave,
 	} {
-		for seed := range uint64(3) {
+		for seed := range seeds {
 			c := newCluster(seed, 12, 500, 400, sim.Network{})
 			c.Run(15 * time.Second)
 			from := c.Second()

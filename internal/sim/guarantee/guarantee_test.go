@@ -27,7 +27,7 @@ func TestStall(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{1, 2, 3, 5, 12, 50} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			slow.Sample(t, n <= 12)
+			slow.Sample(t, n <= 5)
 			t.Parallel()
 			seeds := uint64(20)
 			switch {

@@ -30,7 +30,7 @@ func TestClasses(t *testing.T) {
 			if brief() && c.members > 12 {
 				t.Skip("takes seconds")
 			}
-			slow.Sample(t, c.scenario == "S3" || c.scenario == "F1r")
+			slow.Sample(t, c.scenario == "S3")
 			t.Parallel()
 			found, err := Find(c.scenario)
 			if err != nil {

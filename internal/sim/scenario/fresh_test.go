@@ -2,10 +2,12 @@ package scenario
 
 import (
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
 // TestTroubleFromTheStart begins with the trouble, as if all clients had been restarted in an incident.
@@ -42,6 +44,7 @@ func TestTroubleFromTheStart(t *testing.T) {
 		}, .28}, // not good, but no worse than if the endpoint had been healthy before
 	} {
 		t.Run(tc.name, func(t *testing.T) {
+			slow.Sample(t, !strings.HasPrefix(tc.name, "half as much again"))
 			t.Parallel()
 			for _, n := range few(6, 60) {
 				s := Scenario{ID: "start", Title: tc.name, Lasts: 30 * time.Second, begin: tc.begin, configure: tc.configure}

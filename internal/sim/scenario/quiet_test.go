@@ -13,7 +13,7 @@ import (
 func TestNobodyIsAccused(t *testing.T) {
 	for _, s := range Quiet {
 		t.Run(s.ID, func(t *testing.T) {
-			slow.Sample(t, s.ID == "Q-spells" || s.ID == "Q-tails")
+			slow.Sample(t, s.ID == "Q-spells")
 			t.Parallel()
 			for _, alone := range []bool{false, true} {
 				f := s.Run(Params{N: 10, Seed: 7, Rho: .8, Strategy: sim.Ours(sim.Options{Alone: alone, MaxAttempts: 1})}).Quiet

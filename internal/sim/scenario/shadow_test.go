@@ -3,7 +3,7 @@ package scenario
 import (
 	"fmt"
 	"math"
-	"strings"
+	"os"
 	"testing"
 	"time"
 
@@ -21,7 +21,7 @@ func TestShadowAdvice(t *testing.T) {
 	}
 	for _, s := range list {
 		t.Run(s.ID, func(t *testing.T) {
-			slow.Sample(t, !strings.HasPrefix(s.ID, "S4-"))
+			slow.Sample(t, s.ID == "S3")
 			t.Parallel()
 			for _, seed := range few(1, 2) {
 				follows, watches := mixed(s, 0, false, uint64(seed)), mixed(s, 12, false, uint64(seed))
@@ -43,6 +43,9 @@ func TestShadowAdvice(t *testing.T) {
 // to a service with 5 % errors, with one zone or two.
 func TestShadowRefusesNothingFalsely(t *testing.T) {
 	n := requests(t, 5_000_000)
+	if brief() && os.Getenv("REQUESTS") == "" {
+		n /= 4
+	}
 	for id, load := range map[string]float64{"S7": 800, "F0": 680} {
 		t.Run(id, func(t *testing.T) {
 			slow.Sample(t, id == "S7")
@@ -81,7 +84,7 @@ func TestMixedFleet(t *testing.T) {
 	for _, s := range list {
 		for _, shadow := range []int{1, 6, 11} {
 			t.Run(fmt.Sprintf("%s, %d of 12", s.ID, shadow), func(t *testing.T) {
-				slow.Sample(t, shadow == 6)
+				slow.Sample(t, shadow == 6 && s.ID == "S1")
 				t.Parallel()
 				s := s                    // changed below
 				var with, without mixture // the others' reports

@@ -17,7 +17,7 @@ func TestMerelySlow(t *testing.T) {
 		for _, members := range []int{4, 12} {
 			for _, alone := range []bool{true, false} {
 				t.Run(fmt.Sprintf("%d members, alone %v, the server notices who has gone %v", members, alone, cancels), func(t *testing.T) {
-					slow.Sample(t, members == 4)
+					slow.Sample(t, members == 4 && cancels == alone)
 					t.Parallel()
 					s := Scenario{
 						ID: "merely-slow", Title: "all pods are slow, and have room for all", Lasts: time.Minute,

@@ -51,7 +51,7 @@ func spareZones(t *testing.T, s Scenario, extras []Extra) {
 		}
 		for seed := range seeds {
 			t.Run(fmt.Sprintf("%s %d members seed %d", name, members, seed+1), func(t *testing.T) {
-				slow.Sample(t, slices.Contains([]string{"F1r", "F1b", "F7x", "F1r with crash-steward", "F1r with split"}, name))
+				slow.Sample(t, slices.Contains([]string{"F1r", "F1r with split"}, name))
 				t.Parallel()
 				x := s.Run(Params{N: members, Seed: seed + 1, Strategy: sim.Ours(sim.Options{}), Extras: extras}).Spare
 				t.Logf("in the fault %.3f, of their own users %.3f; load over capacity %.2f in 5 s, %.2f in 1 s", x.InFault, x.Own, x.Mean, x.Peak)
@@ -194,6 +194,7 @@ func TestStrangers(t *testing.T) {
 	}
 	for _, s := range scenarios {
 		t.Run(s.ID, func(t *testing.T) {
+			slow.Sample(t, s.ID == "F1r")
 			t.Parallel()
 			x := s.Run(Params{N: 100, Seed: 1, Strategy: sim.Ours(sim.Options{Alone: true})}).Spare
 			t.Logf("in the fault %.3f, of their own users %.3f; load over capacity %.2f in 5 s", x.InFault, x.Own, x.Mean)
