@@ -134,7 +134,8 @@ func TestBlocksCompile(t *testing.T) {
 			if home != root {
 				slow.Only(t, "builds other libraries")
 			}
-			build := exec.CommandContext(t.Context(), "go", append([]string{"build", "-overlay", replace}, names...)...)
+			const quickly = "-gcflags=-N -l -dwarf=false" // holds for the blocks alone, which never run
+			build := exec.CommandContext(t.Context(), "go", append([]string{"build", quickly, "-overlay", replace}, names...)...)
 			build.Dir = home
 			if out, err := build.CombinedOutput(); err != nil {
 				t.Errorf("%v\n%s", err, strings.ReplaceAll(string(out), root+string(filepath.Separator), ""))
