@@ -16,14 +16,12 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/slow"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 // TestSilentConnections checks that after two attempts have timed out on old connections, no other connection of that age is
 // used for the same endpoint, and that no call fails. Connections to other endpoints are kept.
 func TestSilentConnections(t *testing.T) {
-	slow.Punctual(t)
 	const idle = 10
 	var silent atomic.Bool
 	var old sync.Map // the connections that fall silent
@@ -66,7 +64,6 @@ func TestSilentConnections(t *testing.T) {
 
 // TestOneSlowRequest checks that a request which takes too long costs one connection, and not all that are idle.
 func TestOneSlowRequest(t *testing.T) {
-	slow.Punctual(t)
 	const idle = 10
 	meet := meeting(idle)
 	srv, conns := counting(t, func(_ int, _ http.ResponseWriter, r *http.Request) {
@@ -139,7 +136,6 @@ func muted(t *testing.T) (url string, silent *atomic.Pointer[string], base *http
 // even if the base is no *http.Transport, such as one that makes spans. The attempt that asks for a new
 // connection still uses the old one.
 func TestSilentConnectionOfAnotherBase(t *testing.T) {
-	slow.Punctual(t)
 	url, silent, base := muted(t)
 	s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: 200 * ms}}, stub(base.RoundTrip), url)
 	for range 2 {
@@ -157,7 +153,6 @@ func TestSilentConnectionOfAnotherBase(t *testing.T) {
 // TestConfiguredHTTP2 checks that a base which golang.org/x/net/http2 has configured does not share its
 // connections with its copies. A silent one is given up, and each name has one that was made for it.
 func TestConfiguredHTTP2(t *testing.T) {
-	slow.Punctual(t)
 	url, silent, known := muted(t)
 	base := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: known.TLSClientConfig.RootCAs}}
 	if err := xhttp2.ConfigureTransport(base); err != nil {

@@ -25,9 +25,13 @@ func Meanwhile(t *testing.T) {
 	t.Cleanup(processors.Unlock)
 }
 
-// Punctual is t.Parallel for a test with short timeouts. No test that has called Meanwhile runs beside it.
+// Punctual is t.Parallel for a test with short timeouts. No test that has called Meanwhile runs beside it. With SLOW=1 or the race
+// detector, where the others could delay it for longer, it is not parallel.
 func Punctual(t *testing.T) {
 	t.Helper()
+	if Tests() || racedetector.Enabled {
+		return
+	}
 	t.Parallel()
 	processors.RLock()
 	t.Cleanup(processors.RUnlock)
