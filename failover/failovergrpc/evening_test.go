@@ -396,6 +396,7 @@ func (s *evening) unname(pods ...*replica) {
 // TestWhatTheGatewaySays plays an evening of each kind in a shop, over HTTP and gRPC. Somebody who reads the gateway's log alone finds a few
 // lines there, and in them the service that broke.
 func TestWhatTheGatewaySays(t *testing.T) {
+	slow.Meanwhile(t)
 	if racedetector.Enabled {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
@@ -438,7 +439,7 @@ func TestWhatTheGatewaySays(t *testing.T) {
 	} {
 		for _, grpc := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, gRPC %v", tc.name, grpc), func(t *testing.T) {
-				slow.Sample(t, tc.name == "the bank hangs" || !grpc && tc.name == "payments restart")
+				slow.Sample(t, grpc && tc.name == "the bank hangs" || !grpc && tc.name == "payments restart")
 				t.Parallel()
 				synctest.Test(t, func(t *testing.T) { play(t, newEvening(t, grpc), tc.fault, tc.says) })
 			})
