@@ -1,4 +1,4 @@
-package breaker_test
+package failover_test
 
 import (
 	"context"
