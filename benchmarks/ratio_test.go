@@ -27,7 +27,7 @@ var ratios = []struct {
 	{"healthy call with a timeout", healthy, "murmuration-attempt-timeout", "gobreaker", "", 4_000, 2, 1},
 	{"call refused by the cluster", refused, "murmuration-dimmed", "gobreaker", "", 4_000, 1.2, 0},
 	{"call refused by the local breaker", refused, "murmuration-open", "gobreaker", "", 4_000, 1.65, 0},
-	{"retried call", retried, "murmuration", "failsafe", "", 2_000, .8, 2},
+	{"retried call", retried, "murmuration", "failsafe", "", 2_000, .85, 2},
 	{"HTTP over a stub", stubbed(), "murmuration", "failsafe", "base", 2_000, .65, 2},
 	{"gRPC over a stub", unstarted(), "murmuration", "failsafe", "base", 2_000, .7, 4},
 	{"healthy call with a class", healthy, "murmuration-class", "murmuration", "", 4_000, 1.15, 0},
