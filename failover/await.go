@@ -15,8 +15,8 @@ import (
 // notice remembers whether the last attempt of the group has reached anybody. It is for refusals: a breaker does not
 // say why it has opened.
 func (g *Group) notice(err error) {
-	if lost := err != nil && attempts.Unreached(err); g.lost.Load() != lost { // to write seldom
-		g.lost.Store(lost)
+	if lost := err != nil && attempts.Unreached(err); g.nobody.Load() != lost { // to write seldom
+		g.nobody.Store(lost)
 	}
 }
 
@@ -27,7 +27,7 @@ func (w *way) awaits(ctx context.Context, err error, ran bool) bool {
 	switch {
 	case !ran:
 		e, ok := err.(*breaker.OpenError)
-		if !ok || e.Source != breaker.SourceLocal || e.Phi > 0 || e.Surge || !g.lost.Load() {
+		if !ok || e.Source != breaker.SourceLocal || e.Phi > 0 || e.Surge || !g.nobody.Load() {
 			return false
 		}
 	case !attempts.Unreached(err) || !w.call.MayDivert(ctx, err):
@@ -54,6 +54,6 @@ func (w *way) awaits(ctx context.Context, err error, ran bool) bool {
 
 // anew chooses the endpoint as for a new call, after a wait in which much may have changed.
 func (w *way) anew() {
-	w.course, w.refusal, w.left, w.crowded = route.Course{}, nil, diversion{}, nil
-	w.begin()
+	w.routes, w.step = w.group.first()
+	w.course, w.refusal, w.left, w.crowded = route.From(w.step), nil, diversion{}, nil
 }

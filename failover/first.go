@@ -20,6 +20,9 @@ func (t *target) unknown() bool {
 	return t.itself && t.pod.source.named() && (t.first != nil || t.pod.source.blind)
 }
 
+// isKnown reports whether the first attempt of a call can go to a pod without waiting for a lookup.
+func (t *target) isKnown() bool { return !t.itself && !t.Away() }
+
 // waits reports whether the call waits for an answer before it goes to t. That is so for a name of which there was none.
 // Other endpoints are worth a try: those that are given for the time until Config.Discover answers, and those of one IP
 // family. Only if they are not reached, and never were, the call waits for the answer that may have better ones.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/lazy"
 	"github.com/murmuration-go/murmuration/internal/rank"
@@ -19,14 +20,15 @@ import (
 // queueFor is how long a call waits at most. Most failovers of a database take less.
 const queueFor = 30 * time.Second
 
-// mayQueue reports whether the call is one that waits for room.
-func (w *way) mayQueue(ctx context.Context) bool {
-	c := &w.group.config
-	if w.terms.Limit(c.Retry.AttemptTimeout) > 0 || c.Await < 0 || w.terms.Priority.Class > rank.Critical {
+// queues reports whether a call that the endpoint has refused with err may wait for room there.
+func (t *target) queues(ctx context.Context, terms *attempts.Terms, err error) bool {
+	c := &t.group.config
+	e, open := err.(*breaker.OpenError)
+	if !open || terms.Limit(c.Retry.AttemptTimeout) > 0 || c.Await < 0 || terms.Priority.Class > rank.Critical || !t.isCrowded(e) {
 		return false
 	}
 	_, limited := ctx.Deadline()
-	return !limited
+	return !limited && t.Hangs() > 0
 }
 
 // isCrowded reports whether the endpoint has refused a call because answers are late or missing.
@@ -40,8 +42,8 @@ func (t *target) isCrowded(e *breaker.OpenError) bool {
 	return e.Window > 0 || t.Silent()
 }
 
-// queues reports whether a call that would end with a refusal tries again. It has then waited in line, and chosen the endpoint.
-func (w *way) queues(ctx context.Context) bool {
+// waited reports whether a call that would end with a refusal tries again. It has then waited in line, and chosen the endpoint.
+func (w *way) waited(ctx context.Context) bool {
 	g, at := w.group, w.crowded
 	if at == nil || w.call.Sent() > 0 {
 		if w.queued != 0 { // its reason to leave is that of the others, too

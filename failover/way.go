@@ -14,12 +14,12 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// way is the state of one call: where it has been, and what came of that. Package route decides where it goes, and
-// package retry whether it may.
+// way is the state of a call that needs more than one plain attempt: where it has been, and what came of that. Package route decides
+// where it goes, and package retry whether it may.
 //
-//	begin ──> clear ──> an attempt ──> success
-//	            ↑           │
-//	            └── next <──┘──> the call's error
+//	clear ──> an attempt ──> success
+//	  ↑           │
+//	  └── next <──┘──> the call's error
 type way struct {
 	*routes
 	group  *Group
@@ -43,19 +43,44 @@ type way struct {
 	turned  bool      // a first attempt was refused, and there has been none since
 }
 
-// begin chooses the endpoint of a first attempt.
-func (w *way) begin() {
-	if w.routes = w.group.routes.Load(); w.before != nil {
-		w.routes = w.group.present(w.routes)
+// goOn makes one attempt after the other, for as long as the way of a call goes on. got, ran and err are what has come of its first
+// attempt; err is nil if that is still to be made.
+func goOn[T any](ctx context.Context, w *way, call *retry.Call, got T, ran bool, err error, fn func(context.Context, *Endpoint) (T, error), race racer[T]) (v T, _ error) {
+	w.call = *call
+	defer func() { // also if fn panics
+		end(w.taken)
+		*call = w.call
+	}()
+	for t := w.targets[w.step.At]; ; {
+		if err != nil && !(ran && w.full(t, err)) {
+			if ran && (w.call.Sent() == 0 || !attempts.NotSent(err)) {
+				v = got
+			}
+			if err = w.next(ctx, t, ran, err); w.step.Do != route.Send {
+				return v, err
+			}
+		}
+		var own context.Context
+		if own, err = w.clear(ctx); err != nil {
+			return v, err
+		}
+		switch t = w.targets[w.step.At]; {
+		case w.step.For == route.Diverted:
+			got, ran, err = divert(own, w, t, fn)
+		case race != nil && w.queued == 0 && w.call.MayHedge(ctx):
+			p := race(own, w.terms, w.routes, w.step.At, w.call)
+			if p.hedge {
+				w.course.Hedged(p.other, p.at)
+			}
+			t, w.call, got, ran, err = w.targets[p.at], p.call, p.v, p.ran, p.err
+		default:
+			got, ran, err = attempt(own, w.terms, t, &w.call, manner{limit: w.limit(), queued: w.queued != 0}, fn)
+		}
+		if give(w.taken, ran, err); err == nil {
+			w.recovered()
+			return got, nil
+		}
 	}
-	if w.step = (route.Step{Do: route.Send}); len(w.targets) > 1 { // else the zero Course has begun
-		w.step = w.course.Begin(&w.Table, w.routes)
-	}
-}
-
-// isHindered reports whether clear may have anything to do for an attempt at t. Most attempts need nothing of it.
-func (w *way) isHindered(t *target) bool {
-	return w.turned || t.pod != nil || w.below != nil || w.group.HasQuotas()
 }
 
 // clear waits for what the present attempt needs: the answer of a lookup, and its turn in quotas. Either may move it to another
@@ -113,8 +138,8 @@ func (w *way) next(ctx context.Context, t *target, ran bool, err error) error {
 	awaits := g.config.Await > 0
 	if ran {
 		w.after(ctx, t, err)
-	} else if w.refused(ctx, t, err) {
-		return w.lost(ctx, w.turnedAway(ctx, err))
+	} else {
+		w.refused(ctx, t, err)
 	}
 	if awaits && ran {
 		g.notice(err)
@@ -130,19 +155,20 @@ func (w *way) next(ctx context.Context, t *target, ran bool, err error) error {
 	if w.step.Do == route.Retry {
 		w.retry(ctx)
 	}
-	if w.step.Do == route.Send || !ran && (awaits && w.awaits(ctx, err, ran) || w.queues(ctx)) {
+	if w.step.Do == route.Send || !ran && (awaits && w.awaits(ctx, err, ran) || w.waited(ctx)) {
 		return nil
 	}
 	if w.vain > 1 {
 		g.shared.Again(w.vain - 1)
 	}
-	return w.lost(ctx, w.ended(ctx, ran))
+	return g.lost(ctx, w.terms, w.last, w.ended(ctx, ran))
 }
 
-// lost tells the request that is being served, if there is one, that the call has ended with err. It returns err.
-func (w *way) lost(ctx context.Context, err error) error {
-	if r := w.terms.Request(); r != nil && ctx.Err() == nil && isLost(w.last) {
-		r.Lost(w.group.service)
+// lost tells the request that is being served, if there is one, of a call whose last attempt has ended with last. It returns err, the error
+// of the call.
+func (g *Group) lost(ctx context.Context, terms *attempts.Terms, last, err error) error {
+	if r := terms.Request(); r != nil && ctx.Err() == nil && isLost(last) {
+		r.Lost(g.service)
 	}
 	return err
 }
@@ -167,29 +193,22 @@ func (w *way) after(ctx context.Context, t *target, err error) {
 	}
 }
 
-// refused takes in that the breaker of t has refused an attempt. It reports whether that is all of the call, as it is for most calls in
-// an incident: nothing was sent, there is no other endpoint, and nothing to wait for.
-func (w *way) refused(ctx context.Context, t *target, err error) (all bool) {
-	e, open := err.(*breaker.OpenError)
+// refused takes in that the breaker of t has refused an attempt.
+func (w *way) refused(ctx context.Context, t *target, err error) {
 	if w.step.For != route.Diverted {
-		if w.last = err; open && w.crowded == nil && t.isCrowded(e) && w.mayQueue(ctx) && t.Hangs() > 0 {
-			w.crowded = t
-		}
-		if len(w.targets) == 1 && w.vain == 0 && w.crowded == nil && w.queued == 0 && w.group.config.Await <= 0 {
-			w.step = route.Step{}
-			return true
-		}
-		w.home, w.turned = err, w.call.Try() == 1 && w.queued == 0
+		w.home, w.last, w.turned = err, err, w.call.Try() == 1 && w.queued == 0
 		if w.refusal == nil {
 			w.refusal = err
 		}
+		if w.crowded == nil && t.queues(ctx, w.terms, err) {
+			w.crowded = t
+		}
 	}
 	var by route.Refusal
-	if open {
+	if e, ok := err.(*breaker.OpenError); ok {
 		by = route.Refusal{By: e.Source, Some: e.Phi > 0, Retry: e.Retry, Surge: e.Surge}
 	}
 	w.step = w.course.Refused(&w.Table, w.routes, by)
-	return false
 }
 
 // retry waits for a retry, if there is to be one.
@@ -218,7 +237,7 @@ func (w *way) ended(ctx context.Context, ran bool) error {
 	if ran || w.left.from != nil {
 		err = w.last
 	} else if w.call.Sent() == 0 {
-		return w.turnedAway(ctx, err)
+		return w.group.turnedAway(ctx, w.terms, err)
 	}
 	if !w.over {
 		w.call.Failed(ctx, err)
@@ -236,14 +255,14 @@ func (w *way) ended(ctx context.Context, ran bool) error {
 }
 
 // turnedAway ends a call of which nothing was sent with its refusal, and returns that.
-func (w *way) turnedAway(ctx context.Context, refusal error) error {
-	if r := w.terms.Request(); r != nil {
+func (g *Group) turnedAway(ctx context.Context, terms *attempts.Terms, refusal error) error {
+	if r := terms.Request(); r != nil {
 		if e, ok := refusal.(*breaker.OpenError); ok && e.ByVerdict() {
 			r.Discourage()
 		}
 	}
-	if h := w.group.config.Hooks.Refused; h != nil {
-		h(ctx, w.group.service, refusal)
+	if h := g.config.Hooks.Refused; h != nil {
+		h(ctx, g.service, refusal)
 	}
 	return refusal
 }

@@ -17,9 +17,6 @@ type way struct {
 	asked  bool   // leave has been called
 }
 
-// begin chooses the endpoint for the first attempt.
-func (w *way) begin(t *Table, v View) { *w = way{at: t.first(v)} }
-
 // mayLeave reports whether the call may be diverted if its present attempt fails or is refused.
 // To divert it, call leave.
 func (w *way) mayLeave(t *Table) bool { return t.len() > 1 && !w.asked }

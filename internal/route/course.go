@@ -16,7 +16,7 @@ import (
 //	                                           │
 //	                      Next, a wait, Waited ┘──> Send
 //
-// Call Begin first.
+// Call Begin first, or make it with From.
 type Course struct {
 	way
 	others   elsewhere // where else the call may go while it is diverted
@@ -88,16 +88,26 @@ type Refusal struct {
 // counts like one by the own breaker, and the call may move on.
 func (r *Refusal) Dims() bool { return !r.Retry && (r.Some || r.By == facts.SourceCluster) }
 
-// Begin chooses the endpoint for the first attempt.
-func (c *Course) Begin(t *Table, v View) Step {
+// First chooses the endpoint for the first attempt of a call.
+func (t *Table) First(v View) Step {
 	if t.len() == 1 {
-		c.way = way{}
 		return Step{Do: Send}
 	}
-	if c.begin(t, v); v.Avoid(c.at) >= mostlyAvoided {
-		return Step{Do: Send, At: c.at, For: Trial}
+	s := Step{Do: Send, At: t.first(v)}
+	if v.Avoid(s.At) >= mostlyAvoided {
+		s.For = Trial
 	}
-	return Step{Do: Send, At: c.at}
+	return s
+}
+
+// From returns the Course of a call that begins with a Step of First.
+func From(first Step) Course { return Course{way: way{at: first.At}} }
+
+// Begin chooses the endpoint for the first attempt, or chooses it anew in another Table.
+func (c *Course) Begin(t *Table, v View) Step {
+	s := t.First(v)
+	c.way = way{at: s.At}
+	return s
 }
 
 // At returns the endpoint of the present attempt, or the one that the call leaves if that is diverted.
