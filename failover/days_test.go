@@ -193,7 +193,7 @@ func TestSomeRequestsNeverMakeIt(t *testing.T) {
 	for _, n := range sent {
 		all += n
 	}
-	if each := float64(all) / float64(len(sent)); each > 1.4 {
+	if each := float64(all) / float64(len(sent)); each > 1.7 { // mostly 1.2, and up to 1.5 by chance; a call may make five attempts
 		t.Errorf("each of them is sent %.1f times", each)
 	}
 }
