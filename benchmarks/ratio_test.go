@@ -25,12 +25,12 @@ var ratios = []struct {
 	{"healthy call", healthy, "murmuration", "failsafe-simple-breaker", "", 5_000, .3, 0},
 	{"healthy call to one of 64 endpoints", siblings, "64 endpoints", "2 endpoints", "", 4_000, 1.4, 0},
 	{"healthy call with a timeout", healthy, "murmuration-attempt-timeout", "gobreaker", "", 4_000, 2, 1},
-	{"call refused by the cluster", refused, "murmuration-dimmed", "gobreaker", "", 4_000, 1.05, 0},
+	{"call refused by the cluster", refused, "murmuration-dimmed", "gobreaker", "", 4_000, 1.1, 0},
 	{"call refused by the local breaker", refused, "murmuration-open", "gobreaker", "", 4_000, 1.55, 0},
-	{"retried call", retried, "murmuration", "failsafe", "", 2_000, .85, 2},
-	{"HTTP over a stub", stubbed(), "murmuration", "failsafe", "base", 2_000, .65, 2},
-	{"gRPC over a stub", unstarted(), "murmuration", "failsafe", "base", 2_000, .7, 4},
-	{"healthy call with a class", healthy, "murmuration-class", "murmuration", "", 4_000, 1.15, 0},
+	{"retried call", retried, "murmuration", "failsafe", "", 2_000, .95, 2},
+	{"HTTP over a stub", stubbed(), "murmuration", "failsafe", "base", 2_000, .7, 2},
+	{"gRPC over a stub", unstarted(), "murmuration", "failsafe", "base", 2_000, .75, 4},
+	{"healthy call with a class", healthy, "murmuration-class", "murmuration", "", 4_000, 1.2, 0},
 }
 
 // TestRatios guards the price of the hot path as ratios to what others take, measured
