@@ -251,7 +251,7 @@ func (at *Attempt) End(ctx context.Context, err error) {
 		at.count(err)
 		return
 	}
-	at.over = true
+	at.over = true // what count does, for a success; to call that would add 4 % to a healthy call
 	at.record.Streak.Add(facts.Success)
 	at.counts.End(facts.Success, at.Took)
 	if shared := at.record.Shared; !shared.EndedWell(at.room, at.Took) {
