@@ -80,7 +80,7 @@ func (s *stalling) load(ctx context.Context, b *breaker.Breaker) {
 	}
 }
 
-// record runs members on loopback. Their server stalls until all of them dim it, and then works
+// record runs members on loopback. Their server stalls until the cluster has told all of them to dim it, and then works
 // until they let all calls through again. record returns what their nodes received and sent.
 func record(t *testing.T) []*recording.Tape {
 	srv := newStalling(t)
@@ -130,10 +130,11 @@ func record(t *testing.T) []*recording.Tape {
 	began := time.Now()
 	clustertest.Poll(t, "verdicts that all is well", all(func(i int) bool { return advice(i).Coordinated() && !advice(i).InForce() }))
 	srv.stalled.Store(true)
-	clustertest.Poll(t, "all members to dim", all(func(i int) bool { return breakers[i].Status().Phi < 1 }))
+	// Not the breakers' status: a member's own window dims it before any steward has seen enough.
+	clustertest.Poll(t, "verdicts that dim", all(func(i int) bool { return advice(i).Coordinated() && advice(i).Phi < facts.PhiFull }))
 	dimmed := time.Since(began)
 	srv.stalled.Store(false)
-	clustertest.Poll(t, "all members to recover", all(func(i int) bool { return breakers[i].Status().Phi == 1 }))
+	clustertest.Poll(t, "all members to recover", all(func(i int) bool { return advice(i).Phi == facts.PhiFull && breakers[i].Status().Phi == 1 }))
 	t.Logf("all dimmed after %v and back after %v", dimmed, time.Since(began))
 
 	stop()
