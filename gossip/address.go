@@ -81,9 +81,9 @@ func (c *cluster) chooser() func(ctx context.Context, seeds []netip.AddrPort) {
 // The old one leaves first, because the others accept another address at once only if the member has left, and
 // else when it has been dead for half a minute.
 func (c *cluster) move(ctx context.Context, to netip.AddrPort, chosen string) {
-	c.moving.Lock()
+	c.changing.Lock()
 	if ctx.Err() != nil { // Leave or Close has begun
-		c.moving.Unlock()
+		c.changing.Unlock()
 		return
 	}
 	others, old, from := c.roster.Members(), c.ml.Load(), c.at()
@@ -95,7 +95,7 @@ func (c *cluster) move(ctx context.Context, to netip.AddrPort, chosen string) {
 		_ = old.Shutdown()
 		c.stranded.Store(false)
 	}
-	c.moving.Unlock()
+	c.changing.Unlock()
 	if err != nil { // unlikely, since the old one could be made
 		c.cfg.Logger.Error("gossip: cannot take this host's new address; restart this process", "address", to.String(), "error", err)
 		return

@@ -88,7 +88,7 @@ type cluster struct {
 	seeds     []seed
 	maxCast   int
 	ml        atomic.Pointer[memberlist.Memberlist]
-	moving    sync.Mutex // keeps move apart from Leave and Close
+	changing  turn // held for each change of this member's entry in ml: two at once are a data race, and the older one may win
 	transport *transport.Transport
 	bridge    *mlog.Bridge
 	roster    *roster.Roster
@@ -98,6 +98,7 @@ type cluster struct {
 	queue     memberlist.TransmitLimitedQueue
 	standing  atomic.Pointer[inForce]
 
+	described  signal.Signal // the metadata have changed; see announce
 	asks       signal.Signal // a call waits for what the stewards of a quota say
 	clocks     clocks.Book
 	echoes     echoes
@@ -187,8 +188,8 @@ func (c *cluster) Leave(ctx context.Context) error {
 func (c *cluster) leave(deadline time.Time) error {
 	c.delegate.describe(func(m *roster.Meta) { m.Leaving = true })
 	left := func() time.Duration { return max(time.Until(deadline), time.Millisecond) }
-	c.moving.Lock()
-	defer c.moving.Unlock()
+	c.changing.Lock()
+	defer c.changing.Unlock()
 	ml := c.ml.Load()
 	_ = ml.UpdateNode(min(left()/2, sentWithin(ml.NumMembers())))
 	err := ml.Leave(min(left(), sentWithin(ml.NumMembers())))
@@ -230,8 +231,8 @@ func (c *cluster) Close() error {
 
 // shutdown ends memberlist and closes the sockets.
 func (c *cluster) shutdown() error {
-	c.moving.Lock()
-	defer c.moving.Unlock()
+	c.changing.Lock()
+	defer c.changing.Unlock()
 	return errors.Join(c.transport.Shutdown(), c.ml.Load().Shutdown())
 }
 

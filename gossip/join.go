@@ -102,6 +102,7 @@ func enter(ctx context.Context, c Config) (*cluster, error) {
 		defer once()
 		j.run(jctx)
 	})
+	cl.background.Go(func() { cl.announce(jctx) })
 	cl.background.Go(func() { cl.rejoin(jctx) })
 	cl.background.Go(func() { cl.tryAgain(jctx) })
 	cl.background.Go(func() { cl.trySizes(jctx) })
@@ -154,6 +155,8 @@ func start(ctx context.Context, c Config) (*cluster, *joiner, error) {
 		maxCast:    udpBuffer - castOverhead - len(c.Cluster),
 		bridge:     mlog.New(c.Logger),
 		doubtful:   make(chan netip.AddrPort),
+		changing:   make(turn, 1),
+		described:  signal.New(),
 		asks:       signal.New(),
 		stopDriver: make(chan struct{}),
 		driverDone: make(chan struct{}),

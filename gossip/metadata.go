@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"time"
@@ -94,12 +95,25 @@ func (d *driver) tellBelow(now time.Duration) {
 	}
 }
 
-// tellAboutSelf sends this member's changed metadata to the others.
-func (c *cluster) tellAboutSelf() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.left || c.closed {
-		return
+// tellAboutSelf has this member's changed metadata sent to the others. It does not wait.
+func (c *cluster) tellAboutSelf() { c.described.Give() }
+
+// announce gives memberlist this member's metadata whenever they have changed, until ctx ends.
+func (c *cluster) announce(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.described:
+		}
+		c.changing.Lock()
+		_ = c.ml.Load().UpdateNode(time.Nanosecond) // it is gossiped in any case; with 0 this would wait until then
+		c.changing.Unlock()
 	}
-	c.background.Go(func() { _ = c.ml.Load().UpdateNode(leaveAtMost) }) // it is gossiped in any case; the error says that this takes longer
 }
+
+// turn is a lock that is held while time passes. Unlike a sync.Mutex it lets the clock of a synctest bubble go on.
+type turn chan struct{}
+
+func (t turn) Lock()   { t <- struct{}{} }
+func (t turn) Unlock() { <-t }

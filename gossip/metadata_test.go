@@ -1,0 +1,78 @@
+package gossip
+
+import (
+	"log/slog"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/murmuration-go/murmuration/gossip/internal/roster"
+	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/network"
+	"github.com/murmuration-go/murmuration/internal/network/virtual"
+	"github.com/murmuration-go/murmuration/internal/racedetector"
+)
+
+// TestLastDescriptionCounts changes what a member says about itself faster than memberlist takes it in, up to the moment when
+// the member leaves. The others must end up with the last of it, and the race detector must find nothing.
+func TestLastDescriptionCounts(t *testing.T) {
+	t.Parallel()
+	a := join(t, Config{})
+	b := join(t, Config{Seeds: []string{a.Addr()}})
+	a.waitMembers(t, 2)
+	change := func(zones int) {
+		for i := range zones {
+			b.delegate.describe(func(m *roster.Meta) { m.Zone = strconv.Itoa(i + 1) })
+			b.tellAboutSelf()
+		}
+	}
+	change(500)
+	clustertest.Poll(t, "the last zone", func() bool {
+		for _, m := range a.Members() {
+			if m.Name == b.name {
+				return m.Zone == "500"
+			}
+		}
+		return false
+	})
+	change(100)
+	if err := b.Leave(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestCloseAfterNews checks that Close does not wait for news that can no longer be sent.
+func TestCloseAfterNews(t *testing.T) {
+	if racedetector.Enabled {
+		t.Skip("many timers in one bubble trouble the race detector")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		f := &fleet{net: virtual.New(1)}
+		defer f.close(t)
+		for _, addr := range []string{"10.0.0.1:7960", "10.0.0.2:7960"} {
+			m, err := joinOpen(network.With(t.Context(), f.net.Open), Config{
+				Cluster: "test", Bind: addr, Keys: onlyOld, Seeds: []string{"10.0.0.1:7960"}, Logger: slog.New(slog.DiscardHandler),
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+			f.members = append(f.members, m)
+		}
+		m := f.members[1]
+		if n := len(m.Members()); n != 2 {
+			t.Fatalf("%d members", n)
+		}
+		if err := m.SetKeys(towardsNew); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		began := time.Now()
+		if err := m.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("Close took %v", took)
+		}
+	})
+}
