@@ -186,7 +186,10 @@ func TestWhoWaitsForRoom(t *testing.T) {
 				if c.closes {
 					time.AfterFunc(time.Second, func() { _ = g.Close() })
 				}
-				time.Sleep(time.Millisecond) // the last of the others has had its chance to be the probe
+				for range 10 { // they take what room there is at this instant, and one may be the probe
+					all.Go(other)
+				}
+				synctest.Wait()
 				start := time.Now()
 				err := do(t.Context(), c.it, func(context.Context, failover.Endpoint) error { return retry.Permanent(errSent) })
 				if want := cmp.Or(c.ends, breaker.ErrOpen); !errors.Is(err, want) || time.Since(start).Round(100*time.Millisecond) != c.waits {
