@@ -3,9 +3,9 @@ package clock
 
 import "time"
 
-// epoch is long before the process began, since a time of 0 often stands for never, and all others must be later. That holds
-// in a test's virtual time, too, which begins in the year 2000.
-var epoch = time.Now().Add(-Real)
+// epoch is long before the process began, since a time of 0 often stands for never. That holds in a test's virtual time, too, which begins
+// in the year 2000. To have that read the same in each run it is a fixed date, and no round one, so that tests' steps end amid intervals.
+var epoch = func(now time.Time) time.Time { return now.Add(-max(now.Sub(time.Unix(0, 123456789)), Real)) }(time.Now())
 
 // Real is what Now returns at least, but in a test's virtual time.
 const Real = 50 * 365 * 24 * time.Hour

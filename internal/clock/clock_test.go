@@ -16,3 +16,16 @@ func TestNow(t *testing.T) {
 	check(t)
 	synctest.Test(t, check)
 }
+
+// TestVirtualTimeRepeats: buckets and samples go by the reading. If that depended on when the process began, a test could pass a thousand
+// times in one process, and fail each time in the next.
+func TestVirtualTimeRepeats(t *testing.T) {
+	if now := Now(); now < Real {
+		t.Errorf("real time reads %v, like virtual time", now)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		if now, want := Now(), 946684800*time.Second-123456789; now != want || now >= Real {
+			t.Errorf("virtual time begins at %d, want %d", now, want)
+		}
+	})
+}
