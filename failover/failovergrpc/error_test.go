@@ -111,3 +111,26 @@ func TestNobodyReady(t *testing.T) {
 		}
 	}
 }
+
+// TestStatusAfterAnAnswer: the context that a Conn makes for a stream ends with the stream. That is not the caller's doing.
+func TestStatusAfterAnAnswer(t *testing.T) {
+	for _, code := range []codes.Code{codes.Canceled, codes.DeadlineExceeded} {
+		t.Run(code.String(), func(t *testing.T) {
+			s := newSetup(t, failover.Config{}, nil, newServer(t, nil).addr)
+			st, err := s.client.FullDuplexCall(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			_ = st.Send(asks(1))
+			if _, err := st.Recv(); err != nil {
+				t.Fatal(err)
+			}
+			_ = st.Send(&testpb.StreamingOutputCallRequest{ResponseStatus: &testpb.EchoStatus{Code: int32(code), Message: "the server's"}})
+			_, err = st.Recv()
+			cancelled, late := errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded)
+			if wantCode(t, err, code); cancelled || late != (code == codes.DeadlineExceeded) || status.Convert(err).Message() != "the server's" {
+				t.Errorf("%v is context.Canceled: %t, context.DeadlineExceeded: %t", err, cancelled, late)
+			}
+		})
+	}
+}
