@@ -183,18 +183,11 @@ func TestAlone(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			if !test.nobody { // or another member might take the port
-				t.Parallel()
-			}
+			t.Parallel()
 			peer := join(t, test.peer)
 			seed := peer.Addr()
 			if test.nobody {
-				l, err := net.Listen("tcp", "127.0.0.1:0")
-				if err != nil {
-					t.Fatal(err)
-				}
-				seed = l.Addr().String()
-				l.Close()
+				seed = clustertest.Nobody(t)
 			}
 			if test.http {
 				server := httptest.NewServer(http.NotFoundHandler())

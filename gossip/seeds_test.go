@@ -296,12 +296,7 @@ func TestSeedsAsPeopleWriteThem(t *testing.T) {
 
 // TestOwnAddressIsNoSeed checks that a member does not take itself for a peer.
 func TestOwnAddressIsNoSeed(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := l.Addr().String()
-	l.Close()
+	addr := clustertest.Nobody(t)
 	m := join(t, Config{Bind: addr, Seeds: []string{addr}})
 	clustertest.Poll(t, "a reason", func() bool { return strings.Contains(m.Health().Reason, "lead to nobody but this member") })
 	if h := m.Health(); h.Seeds[0].Addresses != 0 || h.Seeds[0].Error != "" {
@@ -329,15 +324,11 @@ func TestSeedLeadsBack(t *testing.T) {
 // balanced returns an address for a member to listen on, and that of a load balancer which leads there.
 func balanced(t *testing.T) (addr, balancer string) {
 	t.Helper()
-	listen := func() net.Listener {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		return l
+	addr = clustertest.Nobody(t)
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
 	}
-	member, l := listen(), listen()
-	member.Close()
 	var done sync.WaitGroup
 	t.Cleanup(func() {
 		l.Close()
@@ -354,7 +345,7 @@ func balanced(t *testing.T) (addr, balancer string) {
 			if err != nil {
 				return
 			}
-			to, err := net.Dial("tcp", member.Addr().String())
+			to, err := net.Dial("tcp", addr)
 			if err != nil {
 				from.Close()
 				continue
@@ -363,7 +354,7 @@ func balanced(t *testing.T) (addr, balancer string) {
 			done.Go(func() { pass(from, to) })
 		}
 	})
-	return member.Addr().String(), l.Addr().String()
+	return addr, l.Addr().String()
 }
 
 // TestCommonFamilyFirst checks that a member advertises an address of the IP family that most

@@ -12,6 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/clustertest"
 )
 
 // The usual network failures, as a real client meets them, have an error.type of their own.
@@ -45,7 +46,7 @@ func TestErrorTypesOfTheNetwork(t *testing.T) {
 		client *tls.Config
 		want   string
 	}{
-		"nobody listens":         {"http://" + nobody(t), nil, "connection_refused"},
+		"nobody listens":         {"http://" + clustertest.Nobody(t), nil, "connection_refused"},
 		"a reset":                {resets.URL, nil, "connection_reset"},
 		"an end without answer":  {closes.URL, nil, "connection_reset"},
 		"an unknown certificate": {secure.URL, nil, "secure_connection_error"},

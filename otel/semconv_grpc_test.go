@@ -20,6 +20,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
+	"github.com/murmuration-go/murmuration/internal/clustertest"
 )
 
 // spansGRPC makes a CLIENT span for each request according to the conventions, like otelgrpc.
@@ -119,7 +120,7 @@ func TestGRPCSpansFollowTheConventions(t *testing.T) {
 			cancel()
 		}
 	}
-	gone := client(func(c *failover.Config) { c.Endpoints[0].URL, c.Endpoints = nobody(t), c.Endpoints[:1] })
+	gone := client(func(c *failover.Config) { c.Endpoints[0].URL, c.Endpoints = clustertest.Nobody(t), c.Endpoints[:1] })
 	_, _ = gone.UnaryCall(t.Context(), &testpb.SimpleRequest{})
 
 	l.wantConventions(t,

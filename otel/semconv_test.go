@@ -3,7 +3,6 @@ package otel_test
 import (
 	"context"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -195,7 +194,9 @@ func TestHTTPSpansFollowTheConventions(t *testing.T) {
 	h.get(t.Context(), between, "/")
 
 	// Nothing listens.
-	gone := h.client(func(c *failover.Config) { c.Endpoints[0].URL, c.Endpoints = "http://"+nobody(t), c.Endpoints[:1] })
+	gone := h.client(func(c *failover.Config) {
+		c.Endpoints[0].URL, c.Endpoints = "http://"+clustertest.Nobody(t), c.Endpoints[:1]
+	})
 	h.get(t.Context(), gone, "/")
 
 	h.wantConventions(t,
@@ -204,15 +205,6 @@ func TestHTTPSpansFollowTheConventions(t *testing.T) {
 		"murmuration.endpoint", "murmuration.evidence.age", "murmuration.hedged_after", "murmuration.refused_endpoint",
 		"murmuration.service", "murmuration.stop", "murmuration.wait")
 	h.wantResends(t)
-}
-
-func nobody(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // wantConventions checks all spans, that each is a child of the span that caused it, and that the keys

@@ -5,7 +5,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/failover/internal/evidence"
+	"github.com/murmuration-go/murmuration/internal/clustertest"
 )
 
 func TestMain(m *testing.M) {
@@ -101,12 +101,7 @@ func statuses(codes ...int) func(int, http.ResponseWriter, *http.Request) {
 // nobody returns a URL at which nobody listens.
 func nobody(tb testing.TB) string {
 	tb.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		tb.Fatal(err)
-	}
-	defer l.Close()
-	return "http://" + l.Addr().String()
+	return "http://" + clustertest.Nobody(tb)
 }
 
 func request(tb testing.TB, method, url, body string) *http.Request {

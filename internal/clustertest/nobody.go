@@ -5,21 +5,22 @@ import (
 	"testing"
 )
 
-// Nobody returns an address on loopback that refuses connections until the test ends. The port of a listener that has been closed could
-// be given to a test that runs in parallel, so this is the port from which an open connection comes.
+// Nobody returns an address on loopback that refuses connections until the test ends, or listens there itself. The port of a listener
+// that has merely been closed could be given to a test that runs in parallel, so a connection that it has accepted stays open.
 func Nobody(t testing.TB) string {
 	t.Helper()
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = l.Close() })
-	// Without a local address the system would let other connections come from the same port.
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}}
-	c, err := dialer.DialContext(t.Context(), "tcp", l.Addr().String())
-	if err != nil {
-		t.Fatal(err)
+	defer func() { _ = l.Close() }()
+	keep := func(c net.Conn, err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = c.Close() })
 	}
-	t.Cleanup(func() { _ = c.Close() })
-	return c.LocalAddr().String()
+	keep(new(net.Dialer).DialContext(t.Context(), "tcp", l.Addr().String()))
+	keep(l.Accept())
+	return l.Addr().String()
 }

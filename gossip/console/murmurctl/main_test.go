@@ -20,6 +20,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
+	"github.com/murmuration-go/murmuration/internal/clustertest"
 	"github.com/murmuration-go/murmuration/internal/override"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -187,8 +188,6 @@ func TestRevokeOneOfTwo(t *testing.T) {
 }
 
 func TestWrongUsage(t *testing.T) {
-	gone := httptest.NewServer(nil)
-	gone.Close()
 	for _, tc := range []struct {
 		args   string
 		status int
@@ -199,7 +198,7 @@ func TestWrongUsage(t *testing.T) {
 		{"place", 2, "-console, -key, -cluster, -kind, -service, -reason"},
 		{"list -console", 2, "-console"},
 		{"list -console x", 1, "not a URL"},
-		{"list -console " + gone.URL, 1, "refused"},
+		{"list -console http://" + clustertest.Nobody(t), 1, "refused"},
 		{"list extra -console", 2, "-console"},
 		{"public -key /nonexistent", 1, "no such file"},
 		{"list -h", 0, "-console"},

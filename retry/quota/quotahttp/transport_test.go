@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/clustertest"
 	"github.com/murmuration-go/murmuration/retry/quota"
 	"github.com/murmuration-go/murmuration/retry/quota/quotahttp"
 )
@@ -114,9 +115,7 @@ func TestAtTheSameTime(t *testing.T) {
 func TestNotSent(t *testing.T) {
 	l := limiter(t, quota.Config{Limit: quota.Limit{Count: 1, Per: time.Hour}})
 	c, url := client(t, l, func(http.ResponseWriter, *http.Request) {})
-	closed := httptest.NewServer(http.NotFoundHandler())
-	closed.Close()
-	if resp, err := get(t, c, closed.URL+"/api"); err == nil {
+	if resp, err := get(t, c, "http://"+clustertest.Nobody(t)+"/api"); err == nil {
 		resp.Body.Close()
 		t.Fatal("somebody answers")
 	}
