@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -116,7 +117,10 @@ func TestInterrupt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := ctl.Start(); err != nil {
+	// A shell has its jobs in the background ignore interrupts, and their children inherit that unless they listen for them.
+	_, stop := signal.NotifyContext(t.Context(), os.Interrupt)
+	err = ctl.Start()
+	if stop(); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.WriteString(pipe, strings.Repeat("\n", 1<<20)); err != nil { // more than a pipe holds, so it reads
