@@ -1,7 +1,12 @@
 package benchmarks
 
 import (
+	"fmt"
 	"math"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -35,7 +40,8 @@ var ratios = []struct {
 
 // TestRatios guards the price of the hot path as ratios to what others take, measured
 // in turn in one run; of each side the best of many short rounds counts, for noise
-// only ever adds. Where a ratio is too high it is measured for longer.
+// only ever adds. Where a ratio is too high it is measured for longer, and then in new processes:
+// now and then a call takes a fifth longer in all rounds of one.
 func TestRatios(t *testing.T) {
 	if testing.Short() || racedetector.Enabled {
 		t.Skip("measures for some seconds, and not with the race detector")
@@ -51,12 +57,24 @@ func TestRatios(t *testing.T) {
 			}
 			ns := []float64{math.Inf(1), math.Inf(1), math.Inf(1)}
 			var ours, theirs float64
-			for n := 0; n < 200 || n < 5000 && ours > r.limit*theirs; n++ {
-				for i, call := range sides {
-					ns[i] = min(ns[i], round(r.calls, call))
-				}
+			take := func(side int, took float64) {
+				ns[side] = min(ns[side], took)
 				if ours, theirs = ns[0], ns[1]; r.base != "" {
 					ours, theirs = ours-ns[2], theirs-ns[2]
+				}
+			}
+			for n := 0; n < 200 || n < 5000 && ours > r.limit*theirs; n++ {
+				for i, call := range sides {
+					take(i, round(r.calls, call))
+				}
+			}
+			if os.Getenv(asked) != "" {
+				fmt.Println(asked, ns[0], ns[1], ns[2])
+				return
+			}
+			for n := 0; n < 3 && ours > r.limit*theirs; n++ {
+				for i, took := range elsewhere(t) {
+					take(i, took)
 				}
 			}
 			allocations := testing.AllocsPerRun(1000, sides[0])
@@ -73,6 +91,30 @@ func TestRatios(t *testing.T) {
 			}
 		})
 	}
+}
+
+// asked is set in a process that only measures for another one, and begins the line with its answer.
+const asked = "TEST_BEST_ROUNDS"
+
+// elsewhere runs a test of a ratio in a new process, and returns the best round of each side.
+func elsewhere(t *testing.T) (ns [3]float64) {
+	t.Helper()
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	only := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
+	other := exec.CommandContext(t.Context(), self, "-test.run", only)
+	other.Env = append(os.Environ(), asked+"=1")
+	out, err := other.CombinedOutput()
+	if err == nil {
+		_, answer, _ := strings.Cut(string(out), asked)
+		_, err = fmt.Sscan(answer, &ns[0], &ns[1], &ns[2])
+	}
+	if err != nil {
+		t.Fatalf("in a new process: %v\n%s", err, out)
+	}
+	return ns
 }
 
 func ready(t *testing.T, subjects []subject, name string) func() {
