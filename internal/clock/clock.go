@@ -3,8 +3,8 @@ package clock
 
 import "time"
 
-// epoch is long before the process began, since a time of 0 often stands for never. That holds in a test's virtual time, too, which begins
-// in the year 2000. To have that read the same in each run it is a fixed date, and no round one, so that tests' steps end amid intervals.
+// epoch is long before the process began, and before a test's virtual time does, since a time of 0 often stands for never. It is a fixed
+// date, so that virtual time reads the same in each run. The odd nanoseconds keep a test's steps from ending just when an interval does.
 var epoch = func(now time.Time) time.Time { return now.Add(-max(now.Sub(time.Unix(0, 123456789)), Real)) }(time.Now())
 
 // Real is what Now returns at least, but in a test's virtual time.

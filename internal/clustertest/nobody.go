@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// Nobody returns an address on loopback that refuses connections until the test ends, or listens there itself. The port of a listener
-// that has merely been closed could be given to a test that runs in parallel, so a connection that it has accepted stays open.
+// Nobody returns an address on loopback that refuses connections until the test ends. The test may listen there itself.
+// The system gives the port to nobody else, since a connection that was accepted at it stays open.
 func Nobody(t testing.TB) string {
 	t.Helper()
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
