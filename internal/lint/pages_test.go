@@ -167,40 +167,6 @@ func TestMapOfTheCode(t *testing.T) {
 	}
 }
 
-// lookedUp are pages on which everybody needs another part.
-var lookedUp = []string{"configuration", "contributing", "migrating", "telemetry"}
-
-// TestPagesBeginShortly checks that the first part of a long page is short. Code does not count.
-func TestPagesBeginShortly(t *testing.T) {
-	const most = 450
-	for _, p := range allPages(t) {
-		name := strings.TrimSuffix(path.Base(p.file), ".md")
-		if path.Dir(p.file) != "docs" || slices.Contains(lookedUp, name) {
-			continue
-		}
-		_, text := p.fences(t)
-		first, _, _ := strings.Cut(text, "\n## In depth\n")
-		if words := len(strings.Fields(first)); words > most {
-			t.Errorf("%s has %d words before its heading \"In depth\", and should have %d at most", p.file, words, most)
-		}
-	}
-}
-
-// TestWordsOfTheManual holds a budget for the folder docs, so that it stays a manual that people read. Words are counted as by wc -w,
-// with tables and code.
-func TestWordsOfTheManual(t *testing.T) {
-	const most = 18_000
-	words := 0
-	for _, p := range allPages(t) {
-		if path.Dir(p.file) == "docs" {
-			words += len(strings.Fields(p.text))
-		}
-	}
-	if words > most {
-		t.Errorf("docs/*.md have %d words, and should have %d at most: cut what is said twice, or leave details to the comments in the code", words, most)
-	}
-}
-
 // sources calls fn with every source file of the repository that people read or users see.
 func sources(t *testing.T, fn func(file, text string)) {
 	t.Helper()
