@@ -1,7 +1,8 @@
 package lint
 
 import (
-	"bytes"
+	"go/scanner"
+	"go/token"
 	"os"
 	"os/exec"
 	"regexp"
@@ -12,8 +13,9 @@ import (
 
 var linkedRow = regexp.MustCompile("(?m)^\\| `([a-z/`, ]+)` \\| at most ([0-9,]+) \\|.*\\|$")
 
-// TestLinkedLines holds a budget: how many lines of this module a program has in it by each of its packages. The table in
-// benchmarks/README.md says how many there are. It may only fall, by hundreds; who raises it says in the row why.
+// TestLinkedLines limits the lines of code that a program links from this module for each import.
+// The limits are in a table in benchmarks/README.md. Because that table is also documentation, each
+// limit must be the actual count rounded up to a multiple of 100.
 func TestLinkedLines(t *testing.T) {
 	page := read(t, "benchmarks/README.md")
 	_, table, found := strings.Cut(page, "## What a program links\n")
@@ -22,18 +24,22 @@ func TestLinkedLines(t *testing.T) {
 		t.Fatalf("benchmarks/README.md has %d packages below \"What a program links\"", len(rows))
 	}
 	for _, row := range rows {
-		most, err := strconv.Atoi(strings.ReplaceAll(row[2], ",", ""))
+		limit, err := strconv.Atoi(strings.ReplaceAll(row[2], ",", ""))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n := linked(t, strings.Split(row[1], "`, `")...); n > most || n <= most-100 {
-			t.Errorf("%s links %d lines; benchmarks/README.md has %d", row[1], n, most)
+		lines := linkedLines(t, strings.Split(row[1], "`, `")...)
+		t.Logf("`%s` links %d lines of code", row[1], lines)
+		if want := (lines + 99) / 100 * 100; limit != want {
+			t.Errorf("`%s`: benchmarks/README.md says at most %d lines; the count rounds up to %d", row[1], limit, want)
 		}
 	}
 }
 
-// linked returns how many lines of this module a program has in it that imports some packages, with comments, without tests.
-func linked(t *testing.T, packages ...string) (lines int) {
+// linkedLines returns the lines of code in the given packages and in their dependencies within this
+// module. Test files are not counted.
+func linkedLines(t *testing.T, packages ...string) (lines int) {
+	t.Helper()
 	files := `{{if and .Module (eq .Module.Path "` + module + `")}}{{$dir := .Dir}}{{range .GoFiles}}{{$dir}}/{{.}}{{"\n"}}{{end}}{{end}}`
 	args := []string{"list", "-deps", "-f", files}
 	for _, p := range packages {
@@ -51,7 +57,51 @@ func linked(t *testing.T, packages ...string) (lines int) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		lines += bytes.Count(source, []byte("\n"))
+		lines += codeLines(t, name, source)
 	}
 	return lines
+}
+
+// codeLines returns the number of lines of Go source that contain at least part of a token.
+// Comments and blank lines are not counted, but every line of a raw string literal is.
+func codeLines(t *testing.T, name string, source []byte) int {
+	t.Helper()
+	file := token.NewFileSet().AddFile(name, -1, len(source))
+	var s scanner.Scanner
+	s.Init(file, source, func(pos token.Position, message string) { t.Errorf("%s: %s", pos, message) }, 0)
+	lines := map[int]bool{}
+	for {
+		pos, tok, literal := s.Scan()
+		if tok == token.EOF {
+			return len(lines)
+		}
+		if tok == token.SEMICOLON && literal == "\n" {
+			continue // inserted by the scanner
+		}
+		first := file.PositionFor(pos, false).Line // ignores line directives
+		for i := range 1 + strings.Count(literal, "\n") {
+			lines[first+i] = true
+		}
+	}
+}
+
+func TestCodeLines(t *testing.T) {
+	for _, tc := range []struct {
+		name, source string
+		want         int
+	}{
+		{"empty file", "", 0},
+		{"blank lines", "package p\n\n\t\nvar x int\n", 2},
+		{"no final newline", "package p", 1},
+		{"line comments", "// Package p.\npackage p // comment\n// comment\n", 1},
+		{"block comment between code", "var x int /* one\ntwo\nthree */ var y int\n", 2},
+		{"comment markers in a string", "var x = \"/*\"\nvar y int\nvar z = \"*/\"\n", 3},
+		{"raw string", "var x = `one\n\n// three\n`\n", 4},
+		{"closing brace", "func f() {\n\t// comment\n}\n", 2},
+		{"line directive", "var x int\n//line p.go:1\nvar y int\n", 2},
+	} {
+		if got := codeLines(t, tc.name, []byte(tc.source)); got != tc.want {
+			t.Errorf("%s: got %d lines, want %d", tc.name, got, tc.want)
+		}
+	}
 }
