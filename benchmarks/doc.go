@@ -4,6 +4,6 @@
 //
 //	cd benchmarks && go test -bench . -benchmem
 //
-// Absolute times depend on the machine; the ratios within one run are what
-// counts, and TestRatios guards them.
+// Absolute times depend on the machine, so compare the ratios that BenchmarkRatios
+// reports. Tests limit allocations and memory, but not times.
 package benchmarks

@@ -73,6 +73,18 @@ type subject struct {
 	make func(testing.TB) func()
 }
 
+// prepare sets up the named subject and returns its call.
+func prepare(tb testing.TB, subjects []subject, name string) func() {
+	tb.Helper()
+	for _, s := range subjects {
+		if s.name == name {
+			return s.make(tb)
+		}
+	}
+	tb.Fatalf("no subject %q", name)
+	return nil
+}
+
 // benchmark measures each subject on one goroutine, and on as many as there are
 // processors.
 func benchmark(b *testing.B, subjects []subject) {
