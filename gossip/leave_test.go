@@ -5,12 +5,19 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
-// TestLeaveWithoutTime checks that the others hear of a member that leaves although no time is left for that, as behind a server
-// whose shutdown has taken all of it. They must not take it for crashed.
+// TestLeaveWithoutTime checks that a member announces its departure even if its context has already
+// expired, as after a slow server shutdown. The other members must not suspect a crash. The
+// announcement gets only leaveAtLeast of real time, which a busy machine can miss.
 func TestLeaveWithoutTime(t *testing.T) {
 	t.Parallel()
+	slow.Timed(t, testLeaveWithoutTime)
+}
+
+func testLeaveWithoutTime(t testing.TB) {
 	a := join(t, Config{})
 	b := join(t, Config{Seeds: []string{a.Addr()}})
 	a.waitMembers(t, 2)
