@@ -4,7 +4,7 @@
 //	SLOW=1 go test -timeout 30m ./...    # all tests
 //
 // SLOW=1 adds clusters in real time, long histories of the simulator, mutants, and all cases of the
-// tables of which a sample runs by default. The script .ci/run sets it.
+// tables of which a sample runs by default. The script .ci/soak sets it.
 package slow
 
 import (
