@@ -1,0 +1,153 @@
+package main
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	deadline = 10 * time.Second // of each call, from its arrival
+	warmUp   = 5 * time.Second  // healthy traffic before the fault
+	coolDown = 15 * time.Second // healthy traffic after the fault
+)
+
+// A fault is a period in which the server misbehaves.
+type fault struct {
+	name     string
+	duration time.Duration
+	inject   func(*server)
+}
+
+// faults are the columns of the tables. The last one is the long outage.
+var faults = []fault{
+	{"restart, 2 s", 2 * time.Second, (*server).stop},
+	{"restart, 5 s", 5 * time.Second, (*server).stop},
+	{"502 or UNAVAILABLE, 3 s", 3 * time.Second, (*server).reject},
+	{"pause, 3 s", 3 * time.Second, (*server).pause},
+	{"outage, 30 s", 30 * time.Second, (*server).stop},
+}
+
+func (f fault) trialLength() time.Duration { return warmUp + f.duration + coolDown }
+
+// A phase says when a call arrived, relative to the fault. Requests carry their call's phase, so
+// that the server can attribute retries to it.
+type phase string
+
+const (
+	before phase = "before"
+	during phase = "during"
+	after  phase = "after"
+)
+
+// An outcome records one call. Its lag and latency both count from the scheduled arrival.
+type outcome struct {
+	phase        phase
+	lag, latency time.Duration
+	failed       bool
+}
+
+// arrivals returns the times of a Poisson process with the given rate per second, up to length.
+func arrivals(seed uint64, rate float64, length time.Duration) []time.Duration {
+	random := rand.New(rand.NewPCG(seed, 0))
+	var times []time.Duration
+	for at := time.Duration(0); ; {
+		at += time.Duration(random.ExpFloat64() / rate * float64(time.Second))
+		if at >= length {
+			return times
+		}
+		times = append(times, at)
+	}
+}
+
+// runTrial makes a call at each of the given times, whether or not earlier calls have returned,
+// against a new server that suffers the fault.
+func runTrial(ctx context.Context, c client, f fault, times []time.Duration) (result, error) {
+	s, err := newServer(ctx, c.protocol)
+	if err != nil {
+		return result{}, err
+	}
+	defer s.close()
+	call, closeClient, err := c.open(s)
+	if err != nil {
+		return result{}, err
+	}
+	defer closeClient()
+
+	// One goroutine starts the calls and switches the fault, so their order holds on a busy machine.
+	var calls sync.WaitGroup
+	outcomes := make([]outcome, len(times))
+	start, next := time.Now(), 0
+	play := func(p phase, until time.Duration) {
+		for ; next < len(times) && times[next] < until; next++ {
+			arrival, o := start.Add(times[next]), &outcomes[next]
+			sleep(ctx, time.Until(arrival))
+			calls.Go(func() {
+				ctx, cancel := context.WithDeadline(ctx, arrival.Add(deadline))
+				defer cancel()
+				o.phase, o.lag = p, time.Since(arrival)
+				o.failed = call(ctx, p) != nil
+				o.latency = time.Since(arrival)
+			})
+		}
+		sleep(ctx, time.Until(start.Add(until)))
+	}
+	play(before, warmUp)
+	f.inject(s)
+	play(during, warmUp+f.duration)
+	if err = s.restore(ctx); err == nil {
+		play(after, f.trialLength())
+	}
+	calls.Wait()
+	return tally(outcomes, int(s.requests.Load())), err
+}
+
+// sleep returns after d, or as soon as ctx ends.
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
+
+// A result summarizes one trial.
+type result struct {
+	failed      int           // calls that failed, in any phase
+	failedAfter int           // calls that arrived after the fault and failed
+	maxLag      time.Duration // longest delay between a call's arrival and its start
+
+	// The remaining fields cover only the calls that arrived during the fault.
+	calls, requests, failedDuring int
+	p99                           time.Duration // by nearest rank, including failed calls
+	timeToFailure                 time.Duration // sum over the failed calls
+}
+
+func tally(outcomes []outcome, requests int) result {
+	r := result{requests: requests}
+	var latencies []time.Duration
+	for _, o := range outcomes {
+		r.maxLag = max(r.maxLag, o.lag)
+		if o.phase == during {
+			latencies = append(latencies, o.latency)
+		}
+		if !o.failed {
+			continue
+		}
+		r.failed++
+		switch o.phase {
+		case before:
+		case during:
+			r.failedDuring++
+			r.timeToFailure += o.latency
+		case after:
+			r.failedAfter++
+		}
+	}
+	if r.calls = len(latencies); r.calls > 0 {
+		slices.Sort(latencies)
+		r.p99 = latencies[(99*r.calls+99)/100-1]
+	}
+	return r
+}
