@@ -24,7 +24,7 @@ var arrows = []struct {
 	reason      string
 }{
 	{
-		from:   []string{"internal/facts", "internal/board", "internal/law", "internal/window", "internal/route", "internal/member", "internal/wire", "internal/byname", "internal/rare", "internal/rendezvous", "internal/ledger", "internal/limits", "internal/quota", "internal/ratelimit", "internal/quantile", "internal/lifetime", "internal/subset", "failover/internal/discovery"},
+		from:   []string{"internal/facts", "internal/board", "internal/law", "internal/window", "internal/route", "internal/member", "internal/wire", "internal/byname", "internal/rare", "internal/rendezvous", "internal/ledger", "internal/limits", "internal/quota", "internal/ratelimit", "internal/quantile", "internal/lifetime", "internal/subset", "internal/waitqueue", "failover/internal/discovery"},
 		never:  []string{"retry", "breaker", "failover", "gossip", "otel", "net", "net/http", "os", "log", "log/slog"},
 		reason: "the core decides and knows no network; the arrows point at it",
 	},

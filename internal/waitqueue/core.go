@@ -1,0 +1,290 @@
+package waitqueue
+
+import (
+	"slices"
+	"time"
+)
+
+// The defaults of Config.
+const (
+	DefaultMaxCalls      = 10_000
+	DefaultMaxOutage     = 10 * time.Second
+	DefaultProbeInterval = 250 * time.Millisecond
+)
+
+// Config has the limits of a queue. All must be positive.
+type Config struct {
+	MaxCalls      int           // calls that may wait at the same time
+	MaxOutage     time.Duration // age from which an outage is long, or an overload lasting
+	ProbeInterval time.Duration // least time between two probes
+}
+
+// Failure describes an attempt that was sent and failed for a Reason.
+type Failure struct {
+	Reason     Reason
+	TimedOut   bool
+	Everywhere bool          // a new call would fail too: no endpoint is known to be healthy
+	Pause      time.Duration // for how long the server has asked to be left alone
+	Median     time.Duration // the endpoint's median latency; 0 if unknown
+}
+
+// Diagnosis is what the queue concludes from a Failure.
+type Diagnosis struct {
+	Outage    bool // nothing has succeeded since the call's previous failure, or many calls fail
+	Blameless bool // that has lasted so long that the request itself is unlikely to be the cause
+	Saturated bool // the server is working, and rejects what it has no capacity for
+}
+
+// Success describes an attempt that has succeeded.
+type Success struct {
+	Latency time.Duration
+	Median  time.Duration // the endpoint's median latency; 0 if unknown
+}
+
+// core makes all decisions of a queue. Its methods take the time, and append the calls that must be
+// woken to woken, each with its outcome set. It is not safe for concurrent use.
+//
+// Calls wait in one of two lanes. Any success shows that calls in the main lane can be sent. It
+// says little about calls in the backoff lane, which failed while others succeeded, so mainly their
+// own successes release them. With a single lane, they would block the others or retry in a loop.
+type core struct {
+	Config
+	health
+	main, backoff lane
+	paused        map[*Call]struct{} // calls that wait for their Request.NotBefore
+
+	arrivals  uint64
+	limited   bool          // the concurrency limit has rejected the latest call in the main lane
+	probe     *Call         // the probe in flight, or nil
+	lastProbe time.Duration // when the last probe was released
+	nextProbe time.Duration // the earliest time for the next one
+	pausedTo  time.Duration // the end of a pause that the server has asked for during an outage
+
+	pending      *Call // the oldest probe that is in flight, if no attempt has failed since it was released
+	pendingSince time.Duration
+	ramp         int // calls that the next tick releases; see rampUp
+	nextRamp     time.Duration
+
+	elsewhere int // calls in other queues that count towards MaxCalls
+	woken     []*Call
+}
+
+func (q *core) len() int { return len(q.main.calls) + len(q.backoff.calls) + len(q.paused) }
+
+func (q *core) laneFor(r Reason) *lane {
+	if r == Unavailable || r == Limited {
+		return &q.main
+	}
+	return &q.backoff
+}
+
+// outageLimit returns the age from which the present outage is a long one. A stalled server gets half
+// as long again, because it first has to work off the requests that it has accepted meanwhile.
+func (q *core) outageLimit() time.Duration {
+	if q.timedOut {
+		return q.MaxOutage + q.MaxOutage/2
+	}
+	return q.MaxOutage
+}
+
+// longOutage reports whether nothing has succeeded for so long that calls fail fast.
+func (q *core) longOutage(now time.Duration) bool {
+	switch {
+	case now-q.lastTrouble > q.MaxOutage, q.reachable(now):
+		return false
+	case q.down:
+		return now-q.downSince >= q.outageLimit()
+	}
+	return q.failingSince != 0 && !q.timedOut && now-q.failingSince >= q.MaxOutage // as with nothing but 429
+}
+
+// holds reports whether new calls should wait without being sent first.
+func (q *core) holds(now time.Duration) bool {
+	return q.confirmed() && !q.saturated(now) && !q.reachable(now) && now-q.downSince < q.outageLimit()
+}
+
+// idle reports whether the queue has no use for reports of successes.
+func (q *core) idle(now time.Duration) bool {
+	return q.len() == 0 && !q.down && q.failingSince == 0 && now-q.lastTrouble > DefaultMaxOutage
+}
+
+// failed records a failed attempt of a call.
+func (q *core) failed(now time.Duration, c *Call, f Failure) Diagnosis {
+	again := c.failures > 0 && c.successes == q.successes
+	wasDown := q.down && now-q.lastTrouble <= q.MaxOutage && (f.TimedOut || now-q.lastSuccess >= DefaultProbeInterval)
+	c.failures, c.successes = c.failures+1, q.successes
+	probed := q.probe == c
+	q.endProbe(c)
+	q.pending, q.ramp = nil, 0
+	if q.failingSince == 0 || now-q.lastTrouble > q.MaxOutage {
+		q.failingSince = now
+	}
+	if f.Reason == Unavailable {
+		q.markDown(now, q.MaxOutage)
+		if f.Everywhere && c.countedAt != q.successes+1 {
+			q.failedCalls, c.countedAt = q.failedCalls+1, q.successes+1
+		}
+		if q.confirmed() && probed { // otherwise the pause may concern only some requests
+			q.pausedTo = now + f.Pause
+		}
+	}
+	q.recordFailure(now, f.Median, f.TimedOut)
+	return Diagnosis{
+		Outage:    again || q.confirmed() || wasDown,
+		Blameless: q.confirmed() || again && now-q.lastSuccess >= DefaultProbeInterval,
+		Saturated: q.saturated(now),
+	}
+}
+
+// join adds a call to the queue. It returns 0 if the call waits, and otherwise Declined or Full.
+func (q *core) join(now time.Duration, c *Call, r Request, rejected bool) Outcome {
+	q.endProbe(c)
+	if rejected {
+		q.ramp = 0
+	}
+	if rejected && r.Reason == Unavailable {
+		q.markDown(now, q.MaxOutage)
+	}
+	q.lastTrouble = max(q.lastTrouble, now)
+	l := q.laneFor(r.Reason)
+	switch overloaded := l.declines(now); {
+	case !r.Exempt && (overloaded || q.longOutage(now)):
+		return Declined
+	case r.Until <= max(now, r.NotBefore):
+		return Expired
+	case q.len()+q.elsewhere >= q.MaxCalls:
+		return Full
+	}
+	if q.len() == 0 && now-l.periodStart > 2*growthPeriod {
+		l.restartGrowth(now)
+	}
+	if q.len() == 0 && c.arrival == 0 { // no tick has run meanwhile
+		q.main.standingSince, q.backoff.standingSince = now, now
+	}
+	if c.lane != l {
+		l.arrived++
+	}
+	// A new call may have been rejected only because waiting calls have precedence. While nothing
+	// succeeds, the probes alone take the free slots.
+	swap := r.Swap || c.arrival == 0 && r.Reason == Limited && q.ahead() > 0 && now-q.lastSuccess < probeLease
+	if c.arrival == 0 {
+		q.arrivals++
+		c.arrival, c.since = q.arrivals, now
+	}
+	if l == &q.main {
+		q.limited = r.Reason == Limited
+	}
+	c.request, c.lane, c.waiting = r, l, true
+	if r.NotBefore <= now {
+		l.add(c)
+		if swap {
+			q.swap(now)
+		}
+		return 0
+	}
+	if q.paused == nil {
+		q.paused = map[*Call]struct{}{}
+	}
+	q.paused[c] = struct{}{}
+	return 0
+}
+
+// resume moves a call whose pause has ended into its lane.
+func (q *core) resume(c *Call) {
+	if _, ok := q.paused[c]; ok {
+		delete(q.paused, c)
+		c.lane.add(c)
+	}
+}
+
+// expire ends the wait of a call at its Request.Until.
+func (q *core) expire(now time.Duration, c *Call) {
+	switch lastChance := c.request.LastChance && (!c.request.Late || q.len() <= fewCalls); {
+	case !c.waiting:
+	case lastChance && !q.down && !q.loaded(q.latency) && c.failures == 0:
+		c.lane.miss(now)
+		q.wake(c, Released)
+	case lastChance && q.mayProbeEarly(now):
+		q.startProbe(now, c)
+	default:
+		c.lane.miss(now)
+		q.wake(c, Expired)
+	}
+}
+
+// cancel ends the wait of a call whose caller has given up.
+func (q *core) cancel(now time.Duration, c *Call) {
+	if c.waiting {
+		c.lane.miss(now)
+		q.wake(c, Cancelled)
+	}
+	q.endProbe(c)
+}
+
+// flush releases all calls, because the endpoints or an operator's override have changed.
+func (q *core) flush() {
+	q.failedCalls = 0
+	for _, c := range q.all() {
+		if c.index > 0 {
+			q.wake(c, Released)
+		}
+	}
+}
+
+// close ends the wait of all calls.
+func (q *core) close() {
+	for _, c := range q.all() {
+		q.wake(c, Cancelled)
+	}
+}
+
+// tick applies the rules that depend on time alone, and returns when it is due again. That is
+// meaningless if no call waits.
+func (q *core) tick(now time.Duration) (next time.Duration) {
+	q.lastTrouble = now // calls are waiting
+	if q.longOutage(now) {
+		q.evict(&q.main)
+		q.evict(&q.backoff)
+	}
+	for _, l := range []*lane{&q.main, &q.backoff} {
+		if q.down && now-q.downSince >= growthPeriod/2 {
+			l.restartGrowth(now)
+		}
+		if l.standing(now, 2*q.MaxOutage) || l.endPeriod(now, q.MaxOutage) {
+			l.overloaded, l.overloadedSince, l.standingSince = true, now, now
+			l.restartGrowth(now)
+			q.evict(l)
+		}
+	}
+	q.rampUp(now)
+	return q.sendProbe(now)
+}
+
+// evict ends the wait of the calls in a lane that are not exempt.
+func (q *core) evict(l *lane) {
+	for _, c := range q.all() {
+		if c.lane == l && c.index > 0 && !c.request.Exempt {
+			q.wake(c, Evicted)
+		}
+	}
+}
+
+// all returns a copy of the list of waiting calls.
+func (q *core) all() []*Call {
+	all := slices.Concat(q.main.calls, q.backoff.calls)
+	for c := range q.paused {
+		all = append(all, c)
+	}
+	return all
+}
+
+// wake takes a waiting call out of the queue.
+func (q *core) wake(c *Call, o Outcome) {
+	if c.index > 0 {
+		c.lane.remove(c)
+	} else {
+		delete(q.paused, c)
+	}
+	c.waiting, c.outcome, c.swapped = false, o, false
+	q.woken = append(q.woken, c)
+}

@@ -1,0 +1,352 @@
+package waitqueue
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+const (
+	ms    = time.Millisecond
+	start = time.Hour
+	usual = 20 * ms // the median latency
+)
+
+// rig drives a core as the shell does, on a clock of its own.
+type rig struct {
+	core
+	now time.Duration
+}
+
+func newRig() *rig {
+	return &rig{core: core{Config: Config{MaxCalls: 1000, MaxOutage: DefaultMaxOutage, ProbeInterval: DefaultProbeInterval}}, now: start}
+}
+
+// add queues a new call that the process has rejected. It may wait for a minute unless r says otherwise.
+func (r *rig) add(request Request) (*Call, Outcome) {
+	c := new(Call)
+	if request.Until == 0 {
+		request.Until = r.now + time.Minute
+	}
+	return c, r.join(r.now, c, request, true)
+}
+
+func (r *rig) fill(n int, request Request) (calls []*Call) {
+	for range n {
+		c, _ := r.add(request)
+		calls = append(calls, c)
+	}
+	return calls
+}
+
+// take returns the calls that have been woken since it was last called.
+func (r *rig) take() []*Call {
+	woken := r.woken
+	r.woken = nil
+	return woken
+}
+
+func (r *rig) advance(d time.Duration) []*Call {
+	for end := r.now + d; r.now < end; {
+		r.now = min(r.now+10*ms, end)
+		r.tick(r.now)
+	}
+	return r.take()
+}
+
+func (r *rig) succeed(c *Call, latency time.Duration) []*Call {
+	r.succeeded(r.now, c, Success{Latency: latency, Median: usual})
+	return r.take()
+}
+
+func (r *rig) fail(c *Call) Diagnosis {
+	return r.failed(r.now, c, Failure{Reason: Unavailable, Everywhere: true, Median: usual})
+}
+
+func TestOneProbeAtATime(t *testing.T) {
+	r := newRig()
+	r.fill(10, Request{Reason: Unavailable})
+	probes := r.advance(probeLease - 10*ms)
+	if len(probes) != 1 || probes[0].outcome != Probe {
+		t.Fatalf("%d calls were woken while the first probe was in flight", len(probes))
+	}
+	if n := len(r.advance(50 * ms)); n != 1 {
+		t.Errorf("%d probes follow one that hangs, want 1", n)
+	}
+}
+
+func TestProbesRotate(t *testing.T) {
+	r := newRig()
+	post, _ := r.add(Request{Reason: Unavailable, Unrepeatable: true})
+	gets := r.fill(2, Request{Reason: Unavailable})
+	var order []*Call
+	for range 2*unrepeatableHandicap + 1 {
+		c := r.advance(DefaultProbeInterval)[0]
+		order = append(order, c)
+		r.fail(c)
+		r.join(r.now, c, c.request, false)
+	}
+	if !slices.Equal(order[:4], slices.Concat(gets, gets)) {
+		t.Error("the repeatable calls do not take turns")
+	}
+	if i := slices.Index(order, post); i != 2*unrepeatableHandicap {
+		t.Errorf("the unrepeatable call is probe %d", i)
+	}
+}
+
+func TestSlowStart(t *testing.T) {
+	for _, tc := range []struct {
+		name    string
+		latency time.Duration
+		want    []int // calls in flight in each round trip, after a first one with 8
+	}{
+		{"near the baseline it doubles", usual, []int{16, 32}},
+		{"with a short queue at the server it holds", 3 * usual, []int{8, 8}},
+		{"with a long one it halves", 8 * usual, []int{4, 2}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			r := newRig()
+			r.fill(500, Request{Reason: Unavailable})
+			round := func(flying []*Call, latency time.Duration) (next []*Call) {
+				for _, c := range flying {
+					next = append(next, r.succeed(c, latency)...)
+				}
+				return next
+			}
+			flying := r.advance(10 * ms)
+			for range 3 {
+				flying = round(flying, usual)
+			}
+			r.latency = tc.latency
+			for _, want := range tc.want {
+				if flying = round(flying, tc.latency); len(flying) != want {
+					t.Fatalf("%d calls are in flight, want %d", len(flying), want)
+				}
+			}
+		})
+	}
+}
+
+func TestReleaseOrder(t *testing.T) {
+	r := newRig()
+	untimed := r.fill(2, Request{Reason: Limited, NewestFirst: true})
+	usualClass := r.fill(2, Request{Reason: Unavailable})
+	high := r.fill(2, Request{Reason: Unavailable, Class: -1})
+	r.release(r.now, &r.main, 6)
+	if got := r.take(); !slices.Equal(got, slices.Concat(high, usualClass, []*Call{untimed[1], untimed[0]})) {
+		t.Error("want the higher class first, then the oldest call, then calls without a timeout newest first")
+	}
+}
+
+func TestOutageIsConfirmedByDistinctCalls(t *testing.T) {
+	r, bad := newRig(), new(Call)
+	for range 20 {
+		r.fail(bad)
+	}
+	if r.holds(r.now) {
+		t.Error("one bad request holds back all other calls")
+	}
+	r.fail(new(Call))
+	if r.fail(new(Call)); !r.holds(r.now) {
+		t.Error("three calls have failed, and new ones are still sent")
+	}
+
+	r = newRig()
+	for range 100 {
+		r.fail(new(Call))
+		r.succeed(nil, usual)
+	}
+	for range 6 {
+		r.fail(new(Call))
+	}
+	if r.holds(r.now) {
+		t.Error("six failures in a row count as an outage, although half of all attempts fail")
+	}
+}
+
+func TestLongOutage(t *testing.T) {
+	r := newRig()
+	calls := r.fill(50, Request{Reason: Unavailable})
+	exempt, _ := r.add(Request{Reason: Unavailable, Exempt: true, ProbeAt: r.now + time.Hour})
+	r.advance(DefaultMaxOutage - time.Second)
+	late, outcome := r.add(Request{Reason: Unavailable})
+	if outcome != 0 {
+		t.Fatalf("a call is turned away with %v while the outage is short", outcome)
+	}
+	r.advance(time.Second)
+	if calls[49].outcome != Evicted || late.outcome != Evicted || !exempt.waiting {
+		t.Error("want all calls evicted but the exempt one")
+	}
+	if _, outcome := r.add(Request{Reason: Unavailable}); outcome != Declined {
+		t.Errorf("a call in a long outage gets %v", outcome)
+	}
+	r.succeed(nil, usual)
+	if _, outcome := r.add(Request{Reason: Unavailable}); outcome != 0 {
+		t.Errorf("a call in the next outage gets %v", outcome)
+	}
+}
+
+func TestLastingOverload(t *testing.T) {
+	for _, tc := range []struct {
+		name       string
+		backlog    int
+		arrivals   int // for each call that is served
+		notBefore  time.Duration
+		overloaded bool
+	}{
+		{name: "twice the capacity", arrivals: 2, overloaded: true, notBefore: DefaultMaxOutage},
+		{name: "a pool of workers", backlog: 500, arrivals: 1},
+		{name: "a burst", backlog: 900},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			r := newRig()
+			limited := Request{Reason: Limited, NewestFirst: true, ProbeAt: r.now + time.Hour} // which keeps swaps and probes out
+			r.fill(tc.backlog, limited)
+			for r.now < start+20*time.Second && !r.main.overloaded {
+				r.fill(tc.arrivals, limited)
+				r.release(r.now, &r.main, 1)
+				r.main.served++
+				r.advance(40 * ms)
+			}
+			if r.main.overloaded != tc.overloaded || r.now-start < tc.notBefore {
+				t.Fatalf("overloaded is %v after %v", r.main.overloaded, r.now-start)
+			}
+			if !tc.overloaded {
+				return
+			}
+			if _, outcome := r.add(limited); outcome != Declined || r.len() > 0 {
+				t.Errorf("a call gets %v, and %d still wait", outcome, r.len())
+			}
+			r.advance(overloadCalm + ms)
+			if _, outcome := r.add(limited); outcome != 0 {
+				t.Errorf("after the overload a call gets %v", outcome)
+			}
+		})
+	}
+}
+
+func TestUnrelatedSuccessesReleaseNoBackoff(t *testing.T) {
+	r := newRig()
+	r.fill(10, Request{Reason: Dependency})
+	for range 100 {
+		r.now += usual
+		if woken := r.succeed(nil, usual); len(woken) > 0 {
+			t.Fatal("a call that does not need the dependency has released one that does")
+		}
+	}
+	if woken := r.succeed(r.advance(10 * ms)[0], usual); len(woken) != 2 {
+		t.Errorf("the probe's success has released %d calls, want 2", len(woken))
+	}
+}
+
+func TestSaturatedServerGetsFewRetries(t *testing.T) {
+	r := newRig()
+	released := 0
+	for i := range 200 { // one attempt in two is rejected, and the others take long
+		r.now += 5 * usual
+		c := new(Call)
+		d := r.fail(c)
+		if i < 12 {
+			r.now += 5 * usual
+			r.succeed(nil, 4*usual)
+			continue
+		}
+		if !d.Saturated {
+			t.Fatalf("rejection %d is not taken for saturation", i)
+		}
+		r.join(r.now, c, Request{Reason: Unavailable, Until: r.now + time.Minute, Exempt: true}, false)
+		released += len(r.advance(10*ms)) + len(r.succeed(nil, 4*usual))
+	}
+	if released > 0 {
+		t.Errorf("%d calls were sent again", released)
+	}
+}
+
+// TestInvariants checks the bounds of the package comment in random histories.
+func TestInvariants(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		r := newRig()
+		r.MaxCalls = rapid.IntRange(1, 20).Draw(t, "most")
+		var waiting, flying []*Call
+		resent, allowed := 0, 1
+		pick := func(t *rapid.T, from *[]*Call) *Call {
+			if len(*from) == 0 {
+				t.Skip()
+			}
+			i := rapid.IntRange(0, len(*from)-1).Draw(t, "call")
+			c := (*from)[i]
+			*from = slices.Delete(*from, i, i+1)
+			return c
+		}
+		join := func(t *rapid.T, c *Call, swap bool) {
+			some := func(name string) time.Duration { return time.Duration(rapid.IntRange(0, 3000).Draw(t, name)) * ms }
+			request := Request{
+				Reason: Reason(rapid.IntRange(1, int(Dependency)).Draw(t, "reason")), Class: rapid.IntRange(-1, 0).Draw(t, "class"),
+				NotBefore: r.now + some("pause") - 2*time.Second, ProbeAt: r.now + some("backoff")/4, Until: r.now + some("wait"),
+				LastChance: rapid.Bool().Draw(t, "last"), Exempt: rapid.Bool().Draw(t, "exempt"), Swap: swap,
+			}
+			if c.arrival == 0 {
+				allowed++
+			}
+			if r.join(r.now, c, request, c.failures == 0) == 0 {
+				waiting = append(waiting, c)
+			}
+		}
+		t.Repeat(map[string]func(*rapid.T){
+			"arrive": func(t *rapid.T) { join(t, new(Call), rapid.Bool().Draw(t, "swap")) },
+			"fail": func(t *rapid.T) {
+				c := pick(t, &flying)
+				r.fail(c)
+				join(t, c, false)
+			},
+			"succeed": func(t *rapid.T) {
+				r.succeeded(r.now, pick(t, &flying), Success{Latency: usual * time.Duration(rapid.IntRange(1, 9).Draw(t, "load")), Median: usual})
+				allowed += 2
+			},
+			"cancel": func(t *rapid.T) {
+				c := pick(t, &waiting)
+				waiting = append(waiting, c)
+				r.cancel(r.now, c)
+			},
+			"wait": func(t *rapid.T) {
+				r.now += time.Duration(rapid.IntRange(1, 400).Draw(t, "ms")) * ms
+				for _, c := range waiting {
+					if r.now >= c.request.NotBefore {
+						r.resume(c)
+					}
+					if r.now >= c.request.Until {
+						r.expire(r.now, c)
+					}
+				}
+				if next := r.tick(r.now); next <= r.now {
+					t.Fatal("the next tick is not in the future")
+				}
+			},
+			"": func(t *rapid.T) {
+				for _, c := range r.take() {
+					i := slices.Index(waiting, c)
+					if i < 0 {
+						t.Fatal("a call was woken that did not wait")
+					}
+					waiting = slices.Delete(waiting, i, i+1)
+					if !c.outcome.Proceeds() {
+						continue
+					}
+					if r.now < c.request.NotBefore {
+						t.Fatal("a call was released within its pause")
+					}
+					flying = append(flying, c)
+					resent += min(c.failures, 1)
+				}
+				if r.len() != len(waiting) || r.len() > r.MaxCalls {
+					t.Fatalf("the queue has %d calls, %d wait, and the limit is %d", r.len(), len(waiting), r.MaxCalls)
+				}
+				if most := allowed + int((r.now-start)/MinProbeInterval); resent > most {
+					t.Fatalf("%d calls were sent again, and the bound is %d", resent, most)
+				}
+			},
+		})
+	})
+}

@@ -1,0 +1,32 @@
+// Package waitqueue holds calls in the client while they cannot be sent, and releases them when
+// they can. A waiting call costs the server nothing.
+//
+// The package has a deterministic core (all files but queue.go), which takes events
+// and the time and returns the calls to wake. The type Queue is the shell around it, and owns the
+// lock, the timer and the channels.
+//
+// # Rules
+//
+//  1. Probes. The timer releases at most one call per Config.ProbeInterval. A call that is about to
+//     expire may go after MinProbeInterval. During an outage none goes while the previous probe is
+//     in flight, for up to probeLease.
+//  2. Slow start. A successful attempt releases at most two calls. Two are released only while
+//     latency is near its baseline or the concurrency limit sets the pace, so the backlog grows
+//     into the server's spare capacity and no further. While old calls are short of time, each new
+//     call gives its turn to the oldest.
+//  3. Order. Higher priority classes go first, and within a class the oldest call, which is the
+//     nearest to its deadline. Calls without any timeout follow, newest first, because their
+//     callers are the most likely to be still there.
+//  4. Long outages. When nothing has succeeded for Config.MaxOutage, waiting calls are evicted, and
+//     later ones are declined until an attempt succeeds.
+//  5. Lasting overload. When calls keep arriving faster than they are served although the service
+//     responds, waiting calls are evicted, and later ones are declined until the overload ends.
+//  6. Bound. At most Config.MaxCalls calls wait.
+//
+// Requests that are Exempt are not subject to rules 4 and 5.
+//
+// By rules 1 and 2, the calls that have been sent before and that a queue releases in any period T
+// number at most 1 + T/MinProbeInterval + 2*successes + new calls that give up their turn. The
+// exceptions are Flush, a ProbeInterval that is shorter than MinProbeInterval, and calls that take
+// over a second without failing, for which slow start goes by time.
+package waitqueue

@@ -1,0 +1,132 @@
+package waitqueue
+
+import (
+	"container/heap"
+	"time"
+)
+
+const (
+	growthPeriod  = time.Second      // over which arrivals are compared with calls served
+	growthFactor  = 1.1              // arrivals per call served from which a lane is growing
+	expiryPeriods = 2                // periods of growth after which expired calls prove an overload
+	overloadCalm  = 2 * time.Second  // without a request to wait, after which an overload has ended
+	overloadLimit = 30 * time.Second // after which calls may wait again, to test whether it has
+)
+
+// lane holds calls that are released by the same kind of success, and detects a lasting overload
+// among them.
+type lane struct {
+	calls       []*Call // a heap in release order
+	lastRelease time.Duration
+	skip        bool // the last slow success has released no call
+
+	standingSince time.Duration // since when the lane has not been found empty
+	lastServed    time.Duration // when a call from it last succeeded
+	lastMissed    time.Duration // when a call last expired in it
+
+	periodStart             time.Duration
+	arrived, served, missed int // calls in the current period; missed ones have expired
+	growing                 int // periods for which the lane has been growing
+	runArrived, runServed   int // calls in those periods
+
+	overloaded      bool
+	overloadedSince time.Duration
+	lastRequest     time.Duration
+}
+
+func (l *lane) add(c *Call) { heap.Push((*callHeap)(&l.calls), c) }
+
+func (l *lane) remove(c *Call) {
+	heap.Remove((*callHeap)(&l.calls), c.index-1)
+	if len(l.calls) == 0 {
+		l.calls = nil // a large backlog must not keep its memory
+	}
+}
+
+// restartGrowth forgets how the lane has grown, because an outage explains that.
+func (l *lane) restartGrowth(now time.Duration) {
+	l.periodStart, l.arrived, l.served, l.missed = now, 0, 0, 0
+	l.growing, l.runArrived, l.runServed = 0, 0, 0
+}
+
+// endPeriod reports whether the lane is in a lasting overload: it has been growing for the time
+// limit, or for so long that calls expire while others are served.
+//
+// The length of the lane is no evidence. A pool of workers keeps it constant, and a burst makes it
+// long at once, and in both cases all calls are served in the end.
+func (l *lane) endPeriod(now, limit time.Duration) bool {
+	if now-l.periodStart < growthPeriod {
+		return false
+	}
+	arrived, served, missed := l.arrived, l.served, l.missed
+	l.periodStart, l.arrived, l.served, l.missed = now, 0, 0, 0
+	if l.growing > 0 { // the first period has the burst or the start of the pool
+		l.runArrived, l.runServed = l.runArrived+arrived, l.runServed+served
+	}
+	if len(l.calls) == 0 || l.growing > 0 && float64(l.runArrived) <= growthFactor*float64(l.runServed) {
+		l.restartGrowth(now)
+		return false
+	}
+	l.growing++
+	lasting := time.Duration(l.growing)*growthPeriod > limit || l.growing > expiryPeriods && missed > 0 && served > 0
+	return lasting && arrived > served
+}
+
+// miss records that a call has expired or was cancelled in the lane.
+func (l *lane) miss(now time.Duration) { l.missed, l.lastMissed = l.missed+1, now }
+
+// standing reports whether calls still expire in a lane that has not been empty for the time limit. That
+// shows an overload in which short stalls keep restarting the measurement of growth.
+func (l *lane) standing(now, limit time.Duration) bool {
+	if len(l.calls) == 0 {
+		l.standingSince = now
+	}
+	return now-l.standingSince > limit && now-l.lastMissed < growthPeriod && now-l.lastServed < overloadCalm
+}
+
+// declines records a request to wait, and reports whether a lasting overload rules it out.
+func (l *lane) declines(now time.Duration) bool {
+	if now-l.lastRequest > overloadCalm || now-l.overloadedSince > overloadLimit {
+		l.overloaded = false
+	}
+	l.lastRequest = now
+	return l.overloaded
+}
+
+// before reports whether a is released before b.
+func before(a, b *Call) bool {
+	switch {
+	case a.request.Class != b.request.Class:
+		return a.request.Class < b.request.Class
+	case a.request.NewestFirst != b.request.NewestFirst:
+		return b.request.NewestFirst
+	case a.request.NewestFirst:
+		return a.arrival > b.arrival
+	}
+	return a.arrival < b.arrival
+}
+
+// callHeap implements heap.Interface.
+type callHeap []*Call
+
+func (h *callHeap) Len() int           { return len(*h) }
+func (h *callHeap) Less(i, j int) bool { return before((*h)[i], (*h)[j]) }
+
+func (h *callHeap) Swap(i, j int) {
+	s := *h
+	s[i], s[j] = s[j], s[i]
+	s[i].index, s[j].index = i+1, j+1
+}
+
+func (h *callHeap) Push(x any) {
+	c := x.(*Call)
+	*h = append(*h, c)
+	c.index = len(*h)
+}
+
+func (h *callHeap) Pop() any {
+	last := len(*h) - 1
+	c := (*h)[last]
+	(*h)[last], *h, c.index = nil, (*h)[:last], 0
+	return c
+}

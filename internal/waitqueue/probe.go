@@ -1,0 +1,133 @@
+package waitqueue
+
+import (
+	"slices"
+	"time"
+)
+
+// This file decides when a waiting call probes the service, and which one.
+
+// MinProbeInterval is the least time between a probe and the last attempt of a call that would
+// otherwise expire.
+const MinProbeInterval = 100 * time.Millisecond
+
+const (
+	probeLease      = time.Second      // for how long a probe in flight keeps the next one back
+	maxPendingProbe = 30 * time.Second // for how long a probe in flight shows that the server is reachable
+	saturatedQuiet  = time.Second      // without any attempt, after which a saturated server gets a probe
+
+	// fewCalls is the length of a queue up to which a call gets its last attempt even at a slow server.
+	// So few calls add little load, and no other probe may come in time for them.
+	fewCalls = 3
+
+	// unrepeatableHandicap is how many more failures a repeatable call may have had than one that
+	// cannot be repeated, and still be preferred as the probe. Without a bound, a single bad request
+	// would be the only probe.
+	unrepeatableHandicap = 8
+)
+
+// sendProbe releases a call as the probe if one is due, and returns when to ask again.
+func (q *core) sendProbe(now time.Duration) (next time.Duration) {
+	next = now + q.ProbeInterval
+	if due := max(q.probeTime(now), q.pausedTo); now < due {
+		return min(next, due)
+	}
+	// The lanes take turns, so that neither can starve the other of probes.
+	lanes := []*lane{&q.main, &q.backoff}
+	if q.backoff.lastRelease < q.main.lastRelease {
+		slices.Reverse(lanes)
+	}
+	for _, l := range lanes {
+		c, due := chooseProbe(now, l.calls, q.stalled(now))
+		if c != nil {
+			q.startProbe(now, c)
+			return now + q.ProbeInterval
+		}
+		if due > 0 {
+			next = min(next, due)
+		}
+	}
+	return next
+}
+
+// probeTime returns the earliest time for the next probe.
+func (q *core) probeTime(now time.Duration) time.Duration {
+	switch {
+	case q.probe != nil && q.down:
+		return max(q.nextProbe, q.lastProbe+probeLease)
+	case q.saturated(now):
+		return max(q.nextProbe, max(q.lastFailed, q.lastSuccess)+saturatedQuiet)
+	case q.loaded(q.latency) && !q.limited:
+		return max(q.nextProbe, q.lastProbe+min(2*q.latency, probeLease))
+	}
+	return q.nextProbe
+}
+
+// reachable reports whether a probe has been in flight for long, in an outage in which attempts had been
+// failing fast. The server is then probably back, and the call takes long by its nature.
+func (q *core) reachable(now time.Duration) bool {
+	age := now - q.pendingSince
+	failedFast := q.lastFailed != 0 && !q.timedOut
+	return q.down && failedFast && q.pending != nil && !q.pending.request.Late && age >= probeLease && age < maxPendingProbe
+}
+
+// mayProbeEarly reports whether a call that is about to expire may be a probe before the next one is due.
+func (q *core) mayProbeEarly(now time.Duration) bool {
+	if q.stalled(now) && q.len() > fewCalls { // more requests would only lengthen the server's queue
+		return false
+	}
+	if q.saturated(now) || q.probe != nil && q.down {
+		return now >= q.probeTime(now)
+	}
+	return now >= min(q.nextProbe, q.lastProbe+MinProbeInterval)
+}
+
+// chooseProbe returns the call that is best suited as a probe: of those whose backoff has ended,
+// the one that has failed least. If there is none, it returns when there will be one, or 0.
+//
+// stalled says that attempts have just timed out. The server may have them all in its queue, so a call
+// that has been sent is not sent again while new calls test the server anyway.
+func chooseProbe(now time.Duration, calls []*Call, stalled bool) (best *Call, due time.Duration) {
+	cost := func(c *Call) int {
+		if c.request.Unrepeatable {
+			return c.failures + unrepeatableHandicap
+		}
+		return c.failures
+	}
+	for _, c := range calls {
+		switch {
+		case stalled && c.failures > 0, c.hurried(now):
+		case c.request.ProbeAt > now:
+			if due == 0 || c.request.ProbeAt < due {
+				due = c.request.ProbeAt
+			}
+		case best == nil, cost(c) < cost(best), cost(c) == cost(best) && before(c, best):
+			best = c
+		}
+	}
+	return best, due
+}
+
+func (q *core) startProbe(now time.Duration, c *Call) {
+	q.probe, q.lastProbe, q.nextProbe, c.lane.lastRelease = c, now, now+q.ProbeInterval, now
+	if q.pending == nil {
+		q.pending, q.pendingSince = c, now
+	}
+	q.wake(c, Probe)
+}
+
+func (q *core) endProbe(c *Call) {
+	if q.probe == c {
+		q.probe = nil
+	}
+	if q.pending == c {
+		q.pending = nil
+	}
+}
+
+// hurried reports whether the call has too little time left to be a probe of a slow server. It would
+// leave work behind, and its early timeout would tell the concurrency limit nothing.
+func (c *Call) hurried(now time.Duration) bool {
+	r := &c.request
+	return r.Late && r.Deadline != 0 && r.Deadline-now < min(probeLease, (r.Deadline-c.since)*3/4)
+}
