@@ -46,6 +46,8 @@ type Error struct {
 	// Endpoint is the name of the endpoint that Err comes from. It is set if a failover.Group made
 	// the call, and empty otherwise.
 	Endpoint string
+	// Waited says how long the call waited in the queue of a failover.Group, and why.
+	Waited QueueWait
 }
 
 // Because returns the services for which the last attempt failed, as its answer said: the one that the endpoint called,
@@ -65,10 +67,14 @@ func (e *Error) Error() string {
 	default:
 		times += ", the last one at " + e.Endpoint
 	}
-	if e.Stop == nil {
-		return fmt.Sprintf("failed after %s: %v", times, e.Err)
+	text := fmt.Sprintf("failed after %s: %v", times, e.Err)
+	if e.Stop != nil {
+		text += fmt.Sprintf(" (%v)", e.Stop)
 	}
-	return fmt.Sprintf("failed after %s: %v (%v)", times, e.Err, e.Stop)
+	if e.Waited.Reason != 0 {
+		text += "; " + e.Waited.String()
+	}
+	return text
 }
 
 // Unwrap returns Err and Stop.

@@ -30,8 +30,12 @@ type Hooks struct {
 	// refused and not sent.
 	AttemptEnd func(ctx context.Context, a Attempt, err error)
 	// Wait is called before the wait that precedes a retry. a is the attempt that failed
-	// with err.
+	// with err. If the retry waits in the queue of a failover.Group, wait is only the least
+	// time that it will spend there.
 	Wait func(ctx context.Context, a Attempt, err error, wait time.Duration)
+	// Queued is called each time that a call leaves the wait queue of a failover.Group, with
+	// the reason for that wait and its duration. CallInfo has the total.
+	Queued func(ctx context.Context, service string, w QueueWait)
 }
 
 // Attempt identifies an attempt of a call.
@@ -85,6 +89,7 @@ type CallInfo struct {
 	Attempts int // how many were sent
 	Err      error
 	Took     time.Duration
+	Waited   QueueWait // the part of Took that the call spent in a wait queue
 }
 
 // Calls reports whether there is a hook for calls.

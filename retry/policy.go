@@ -18,6 +18,17 @@ type Policy struct {
 	// a negative value means no retries.
 	MaxAttempts int
 
+	// KeepTrying makes Do and Value go on until the context ends, where they would otherwise give up
+	// because the default number of attempts is used up, the Budget is empty, or a breaker rejects
+	// the attempt. From then on they make one attempt after each backoff, which grows from 250 ms
+	// (or BaseDelay, if that is longer) to MaxDelay. Such an attempt costs no token, and may probe an
+	// open breaker early unless that has an OpenTimeout.
+	//
+	// While the cluster or an operator has turned retries off for the Budget, the call only waits.
+	// Errors that are not worth a retry still end the call, and so does a MaxAttempts that you set.
+	// A failover.Group does not accept KeepTrying; it has a wait queue instead.
+	KeepTrying bool
+
 	// BaseDelay and MaxDelay determine the wait before the n-th retry: a random duration
 	// between 0 and min(MaxDelay, BaseDelay * 2^(n-1)). This is full jitter (Brooker,
 	// "Exponential backoff and jitter", 2015). BaseDelay defaults to 10 ms; a negative

@@ -31,8 +31,10 @@ type Lasting struct {
 	Priority Priority
 	LongPoll bool // calls wait for news, and may well end without any
 	Unhedged bool
+	FailFast bool // calls never wait in a queue
 
 	// What adapters, servers and breakers say.
+	Insists   bool       // the call has backed off by retry.Policy.KeepTrying, and may probe an open breaker early
 	Stopwatch *Stopwatch // nil: all of an attempt's time counts
 	until     *Until
 	serving   *serving
@@ -92,6 +94,9 @@ func (t *Terms) Max(configured int) int {
 	}
 	return cmp.Or(t.Attempts, configured)
 }
+
+// Sheddable reports whether the calls are of a class that is shed first, and never waits.
+func (t *Terms) Sheddable() bool { return t.Priority.Class > rank.Critical }
 
 // Limit returns the timeout of each attempt, or 0 if there is none.
 func (t *Terms) Limit(configured time.Duration) time.Duration {

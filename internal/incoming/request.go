@@ -16,6 +16,8 @@ import (
 // Request stands for none, and keeps nothing.
 type Request struct {
 	inVain atomic.Int64              // until when another try would be useless, by clock.Now; 0: it would not
+	later  atomic.Bool               // see Postpone
+	final  atomic.Bool               // see Forbid
 	unsure atomic.Bool               // see Unsure
 	failed atomic.Pointer[[]Failure] // the last calls to services if they have failed; nil if there are none
 
@@ -30,6 +32,31 @@ func (r *Request) Discourage() {
 		r.inVain.Store(int64(clock.Now() + inVainFor))
 	}
 }
+
+// Forbid is Discourage on behalf of the program, which Postpone does not overrule.
+func (r *Request) Forbid() {
+	if r != nil {
+		r.final.Store(true)
+		r.Discourage()
+	}
+}
+
+// Postpone notes that a call made for the request has failed in an outage that is still short. An
+// immediate retry of the request would be useless, but one from a wait queue may succeed.
+func (r *Request) Postpone() {
+	if r != nil {
+		r.later.Store(true)
+	}
+}
+
+// The key and the value of the gRPC trailer by which a server says that a request is Postponed.
+const (
+	RetryTrailer = "murmuration-retry"
+	RetryLater   = "later"
+)
+
+// Postponed reports whether Postpone was called, and Forbid was not.
+func (r *Request) Postponed() bool { return r != nil && r.later.Load() && !r.final.Load() }
 
 // inVainFor is how long that holds. A stream may last for days after one of the calls made for it had no retry.
 const inVainFor = time.Minute

@@ -49,10 +49,10 @@ func (b Backoff) top() time.Duration {
 	return b.Max
 }
 
-// leastWait returns the least wait for an endpoint that has asked for one, and whether
+// LeastWait returns the least wait for an endpoint that has asked for one, and whether
 // there is to be a retry at all. Waiting for only part of the time would be useless: the
 // retry would still be unwelcome, and the caller would have waited in vain.
-func (b Backoff) leastWait(asked time.Duration) (wait time.Duration, ok bool) {
+func (b Backoff) LeastWait(asked time.Duration) (wait time.Duration, ok bool) {
 	most := b.maxAsked()
 	if most < 0 {
 		return 0, true

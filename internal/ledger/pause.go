@@ -46,7 +46,7 @@ func (p Pause) Draw(u, v float64) (wait time.Duration, ok bool) {
 	if p.Shared > 0 {
 		wait = p.Shared + max(min(max(wait, p.spread(v)), room-p.Shared), 0)
 	}
-	asked, ok := p.Backoff.leastWait(p.Floor)
+	asked, ok := p.Backoff.LeastWait(p.Floor)
 	wait = max(wait, asked)
 	return wait, ok && wait < p.Room
 }

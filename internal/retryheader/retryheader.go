@@ -29,6 +29,7 @@ const (
 // The values of Retry and Fault.
 const (
 	No    = "no"
+	Later = "later"
 	Below = "below"
 )
 
@@ -82,6 +83,9 @@ func ReadTime(values []string) (shortest time.Duration, ok bool) {
 
 // Refused implements retryhttp.Refused.
 func Refused(h http.Header) bool { return has(h[Retry], No) }
+
+// Postponed reports whether a response allows its request to be sent again from a wait queue.
+func Postponed(h http.Header) bool { return has(h[Retry], Later) && FaultBelow(h) }
 
 // FaultBelow implements retryhttp.FaultBelow.
 func FaultBelow(h http.Header) bool { return has(h[Fault], Below) }

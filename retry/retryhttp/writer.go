@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/because"
 	"github.com/murmuration-go/murmuration/internal/middleware/blame"
 	"github.com/murmuration-go/murmuration/internal/retryheader"
@@ -41,6 +42,9 @@ func (w *writer) fails(status int) {
 	lies, word := blame.End(w.ctx, true)
 	if lies && status >= 500 {
 		h.Set(Fault, retryheader.Below)
+		if attempts.Of(w.ctx).Request().Postponed() {
+			h.Add(Retry, retryheader.Later)
+		}
 	}
 	delete(h, Because)                                                           // a proxy may have copied it
 	if w.internal && word != "" && (word != because.Own || w.ctx.Err() == nil) { // a call may still be under way

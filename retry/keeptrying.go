@@ -1,0 +1,89 @@
+package retry
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/clock"
+)
+
+// keepTryingDelay is the base of the backoff once a call with Policy.KeepTrying has used up its usual
+// attempts, unless BaseDelay is longer. These attempts cost no token, so their pace limits the load.
+const keepTryingDelay = 250 * time.Millisecond
+
+// minKeepTryingDelay is the least MaxDelay for these attempts.
+const minKeepTryingDelay = 50 * time.Millisecond
+
+// rejection is the error of an attempt that a breaker has not let through.
+type rejection interface {
+	error
+	NotSent() bool
+	Temporary() bool
+}
+
+// keepTrying continues a call that Next has ended after an attempt with err, if only the number of
+// attempts, the budget or a breaker has ended it. It waits for the backoff, and reports whether there
+// is another attempt. To the budget and the breaker that is the first attempt of a new call, so it
+// can be the probe of an open breaker.
+func (c *Call) keepTrying(ctx context.Context, err error) bool {
+	p, t := c.policy, attempts.Of(ctx)
+	least, ok := c.resumable(err)
+	if most := t.Max(p.MaxAttempts); !ok || t.FailFast || ctx.Err() != nil || most != 0 && c.Sent() >= max(most, 1) {
+		return false
+	}
+	to, backoff := p.Budget.route(), p.backoff()
+	backoff.Base = max(backoff.Base, keepTryingDelay)
+	if backoff.Max > 0 {
+		backoff.Max = max(backoff.Max, minKeepTryingDelay)
+	}
+	c.rounds++
+	longest := backoff.Longest(int(c.rounds), to.Latency)
+	least = max(least, to.Pushback)
+	wait := least + longest/2 + rand.N(longest/2+1)
+	if left := room(ctx, to.Latency); wait >= left {
+		// One last attempt fits if it comes sooner than usual.
+		if wait = left / 2; wait < max(least, keepTryingDelay/2) {
+			if c.Sent() > 0 && c.stop == nil {
+				c.stop = errNoTime
+			}
+			return false
+		}
+	}
+	if h := p.Hooks.Wait; h != nil {
+		h(ctx, Attempt{Service: p.Budget.Service(), Number: c.Number()}, err, wait)
+	}
+	began := clock.Now()
+	waited := attempts.Sleep(ctx, wait)
+	for waited && c.Sent() > 0 && p.Budget.mode() == ModeNone { // retries are turned off
+		waited = attempts.Sleep(ctx, keepTryingDelay)
+	}
+	t.Request().Waited(began, clock.Now())
+	switch {
+	case waited:
+		c.stop = nil
+		c.tries.Restart()
+	case c.Sent() == 0:
+		c.stop = errors.Join(gone(ctx), c.stop)
+	default:
+		c.stop = gone(ctx)
+	}
+	return waited
+}
+
+// resumable reports whether a later attempt may succeed where one has ended with err, and for how long
+// the server has asked the call to wait.
+func (c *Call) resumable(err error) (least time.Duration, ok bool) {
+	if attempts.NotSent(err) {
+		r, is := errors.AsType[rejection](err)
+		_, worth := c.policy.marked(err)
+		return 0, is && r.Temporary() && worth
+	}
+	asked, ok := c.policy.worth(err)
+	if !ok {
+		return 0, false
+	}
+	return c.policy.backoff().LeastWait(asked)
+}
