@@ -10,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/priority"
 )
 
@@ -18,7 +19,7 @@ func TestCallsDoNotAllocate(t *testing.T) {
 	if racedetector.Enabled {
 		t.Skip("the race detector allocates")
 	}
-	ctx := t.Context()
+	ctx := retry.WithFailFast(t.Context()) // otherwise calls would wait at the concurrency limit
 	dimmed, full := newAdvisor(), newAdvisor()
 	clustertest.Crowd(full.endpoint(), time.Second)
 	for name, b := range map[string]*breaker.Breaker{

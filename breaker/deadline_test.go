@@ -81,7 +81,7 @@ func TestBlackHoleIsSeenByDeadlinesAlone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := breaker.Config{}
+				c := breaker.Config{ConsecutiveFailures: row} // so that it has no concurrency limit
 				if tc.thr > 0 {
 					cl := newCluster()
 					cl.endpoint().Publish(facts.Advice{Phi: facts.PhiFull, SlowFrom: tc.thr})

@@ -9,6 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/rank"
+	"github.com/murmuration-go/murmuration/internal/waitqueue"
 )
 
 // ErrOpen matches every refusal by a breaker, by errors.Is.
@@ -158,10 +159,27 @@ type OpenError struct {
 	Began Evidence
 	For   time.Duration
 
+	// Waited says how long the call waited in a queue before it gave up, and why; see retry.QueueWait.
+	// QueueFull says that it could not wait, because too many calls did.
+	Waited    waitqueue.Wait
+	QueueFull bool
+
 	look string // ends the text; see board.Endpoint.Look
 }
 
 func (e *OpenError) Error() string {
+	text := e.decision()
+	if e.Waited.Reason != 0 {
+		text += "; " + e.Waited.String()
+	}
+	if e.QueueFull {
+		text += "; the wait queue is full"
+	}
+	return text
+}
+
+// decision says who has rejected the call, and why.
+func (e *OpenError) decision() string {
 	what, by := "call", "the cluster"
 	if e.Retry {
 		what = "retry"

@@ -65,7 +65,13 @@ func (m *machine) Deserted() bool {
 	return l.away.Load() && l.hastened.Load() == 0
 }
 
-func (m *machine) Hasten() bool {
+func (m *machine) Hasten() bool { return m.hasten(false) }
+
+func (m *machine) Expedite() bool { return m.hasten(true) }
+
+// hasten lets the next call through as the probe. With atOnce it does so however briefly the breaker
+// has been open, unless the last probe has timed out.
+func (m *machine) hasten(atOnce bool) bool {
 	b := (*Breaker)(m)
 	a := b.shared.Advice()
 	if a.Binds() || a.Frozen {
@@ -74,6 +80,9 @@ func (m *machine) Hasten() bool {
 	now := clock.Now()
 	l := b.machine(a, now)
 	wait := min(l.soon(), l.openFor)
+	if atOnce && l.hastened.Load() == 0 {
+		wait = 0
+	}
 	if State(l.state.Load()) != Open || now-time.Duration(l.openedAt.Load()) <= wait || l.hasty.Swap(true) {
 		return false
 	}

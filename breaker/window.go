@@ -67,10 +67,48 @@ func (b *Breaker) judged(o facts.Outcome, err error, now time.Duration) facts.Ou
 	elsewhere := b.record.Service != nil && !b.record.OnlyOne.Load()
 	switch {
 	case o == facts.Failure && !b.config.ruled && !elsewhere && attempts.Broke(err) && b.record.GivenUp.AnsweredWithin(oldConnections, now),
-		o == facts.Slow && b.shared != nil && b.leavesLoad(b.shared.Advice()) && (b.record.OnlyOne.Load() || !b.oneByOne(now)):
+		o == facts.Failure && !b.config.ruled && b.fullButWorking(err, now),
+		o == facts.Slow && b.shared != nil && b.leavesLoad(b.shared.Advice()) && (b.record.OnlyOne.Load() || !b.oneByOne(now) && !b.hangs(now)):
 		return facts.Neutral
 	}
 	return o
+}
+
+// responseGaps is for how many usual gaps between two successes a server still counts as working.
+const responseGaps = 4
+
+// fullButWorking reports whether an attempt was rejected by a server that goes on serving others: one
+// is in flight, or one has succeeded since the rejections began. Such a server may reject dozens of
+// requests in a row while all its slots are taken, and opening the breaker would leave them idle.
+func (b *Breaker) fullButWorking(err error, now time.Duration) bool {
+	if !attempts.MarkOf(err).Unavailable || attempts.Unreached(err) || State(b.life.Load().state.Load()) != Closed {
+		return false
+	}
+	r := b.record
+	rejectingFor := lazy.Get(&b.rejections).add(now)
+	return r.GivenUp.AnsweredWithin(min(responseGaps*(r.Latency.Value()+r.GivenUp.Gap()), oldConnections), now) &&
+		(r.GivenUp.AnsweredWithin(rejectingFor, now) || b.shared.Window(now).UnderWay > 0)
+}
+
+// rejections has the times of the first and the last rejection by a server, in a run without long gaps.
+type rejections struct{ first, last atomic.Int64 }
+
+// add records a rejection, and returns how long the run has lasted.
+func (r *rejections) add(now time.Duration) time.Duration {
+	if now-time.Duration(r.last.Swap(int64(now))) > oldConnections {
+		r.first.Store(int64(now))
+	}
+	return now - time.Duration(r.first.Load())
+}
+
+// hangs reports whether the concurrency limit of a standalone breaker has found the endpoint unresponsive,
+// and has been lowered for that. Timeouts then open the breaker, so that its state and hooks report them.
+func (b *Breaker) hangs(now time.Duration) bool {
+	if !b.record.Standalone {
+		return false
+	}
+	w := b.shared.Window(now)
+	return w.NoRetry && w.Limit > 0
 }
 
 // oneByOne reports whether this process makes one call after the other. Its window always has room for that, so if each of them

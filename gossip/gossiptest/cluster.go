@@ -60,6 +60,7 @@ func (c *Cluster) Well(service, endpoint string) { c.say(service, endpoint, well
 
 // Dim lets only a share of the first attempts through, from 0 to 1, as while an endpoint is overloaded. With 0 the endpoint is down.
 // Retries are off. Calls that may not go end with a *breaker.OpenError, or go to another endpoint that is well.
+// They do not wait in the queue of a group, so the test sees at once what callers get when waiting has not helped.
 //
 // If calls have classes (see package retry/priority), those above critical all go, and those below it are all refused, unless the
 // share is 0 or 1.
@@ -109,7 +110,7 @@ func well() facts.Advice {
 
 func restricted() facts.Advice {
 	return facts.Advice{
-		Phi: facts.PhiFull, Mode: joint.RetryNone, Fresh: 3, Lately: true,
+		Phi: facts.PhiFull, Mode: joint.RetryNone, Fresh: 3, Lately: true, Scripted: true,
 		Source: facts.SourceCluster, AsOf: clock.Now(), Evidence: evidence(),
 	}
 }

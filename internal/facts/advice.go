@@ -29,6 +29,9 @@ type Advice struct {
 	// does not stand still. With Told it is set only where calls vanish.
 	Answers bool
 
+	// Scripted says that a test has set the advice. Calls do not wait for it to change.
+	Scripted bool
+
 	// Frozen says that an operator has frozen the endpoint while the cluster restricted
 	// nothing. The local breaker then keeps its state.
 	Frozen bool

@@ -34,12 +34,15 @@ type Attempt struct {
 	Ended   time.Duration
 	Outcome facts.Outcome
 
-	Queued bool // its call was refused before, and has been counted then
+	// A wait queue sets these before Begin.
+	Ahead  int32 // waiting calls that have precedence at the concurrency limit
+	Queued bool  // the queue has released its call, which has been counted as demand before
+	Resent bool  // it counts as a retry, although it is admitted like a first attempt
+	Probe  bool  // it tests whether the endpoint has recovered; Begin also sets it for the breaker's probe
 
 	n      uint8 // 0: it is diverted; 1: a first attempt; 2: a retry
-	probe  bool
-	marks  bool // its context may have something to say; see Context
-	over   bool // it has been counted
+	marks  bool  // its context may have something to say; see Context
+	over   bool  // it has been counted
 	record *Record
 	terms  *attempts.Terms
 	advice *facts.Advice // under which it was sent
@@ -53,7 +56,7 @@ type Attempt struct {
 func patient(t *attempts.Terms) bool { return t.Stopwatch != nil || t.LongPoll }
 
 // Begin begins the n-th attempt of a call (see breaker.DoAttempt), unless the cluster, the window or the state machine refuses it.
-// at must be the zero Attempt but for Queued, and t the Terms of ctx.
+// at must be the zero Attempt but for what a wait queue sets, and t the Terms of ctx.
 func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n int) (refusal error) {
 	a := r.Shared.Advice()
 	at.record, at.terms, at.advice, at.n = r, t, a, uint8(min(uint(n), 2))
@@ -70,14 +73,18 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 			return at.refused(ctx, refusal)
 		}
 	}
-	if at.pass, at.probe, refusal = at.record.Enter(at.advice, at.terms, at.Start); refusal != nil {
+	var probe bool
+	if at.pass, probe, refusal = at.record.Enter(at.advice, at.terms, at.Start); refusal != nil {
 		return at.refused(ctx, at.barred(refusal))
 	}
 	awake.Calling(at.Start)
 	shared := at.record.Shared
-	at.marks = at.probe || !shared.Calm()
+	at.Probe = at.Probe || probe
+	at.marks = at.Probe || !shared.Calm()
 	shared.Untimed(!at.wait.Own)
-	if n = int(at.n); at.Queued {
+	if n = int(at.n); at.Resent {
+		n = 2
+	} else if at.Queued {
 		n = 0
 	}
 	at.counts = shared.SendClassed(at.advice, at.class(), at.wait.telling(), n, Spread(at.Start))
@@ -153,7 +160,7 @@ func (at *Attempt) admit() error {
 // findRoom counts the attempt in the window of this process, or returns the refusal if there is no room for it.
 func (at *Attempt) findRoom() error {
 	r, n, now := at.record, at.n, at.Start
-	as := board.Asker{Turn: at.terms.Turn(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Only: r.OnlyOne.Load(), Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Unsaid: at.wait.Unsaid, Spread: Spread(now)}
+	as := board.Asker{Turn: at.terms.Turn(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Ahead: int(at.Ahead), Only: r.OnlyOne.Load() || r.Standalone, Lenient: r.Standalone, Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Unsaid: at.wait.Unsaid, Spread: Spread(now)}
 	if n <= 1 {
 		as.Class = at.terms.Priority.Class
 	}
@@ -167,6 +174,13 @@ func (at *Attempt) findRoom() error {
 		r.Shared.Held()
 	}
 	return r.Crowded(now, refusal == window.Surge, n > 1)
+}
+
+// Reject counts a first attempt that a wait queue holds back with err, as if the breaker had rejected
+// it. t are the Terms of ctx.
+func (r *Record) Reject(ctx context.Context, t *attempts.Terms, err error) {
+	at := Attempt{record: r, terms: t, n: 1, Start: clock.Now()}
+	_ = at.refused(ctx, at.barred(err))
 }
 
 // barred takes back an attempt that the state machine has refused with err, and returns that.
@@ -213,13 +227,13 @@ func (at *Attempt) Context(ctx context.Context) context.Context {
 const renewsEvery = time.Second
 
 func (at *Attempt) marked(ctx context.Context) context.Context {
-	if r := at.record; at.probe || r.Shared.Window(at.Start).Silent {
+	if r := at.record; at.Probe || r.Shared.Window(at.Start).Silent {
 		last := r.renewedAt.Load()
 		if (last == 0 || at.Start-time.Duration(last) >= renewsEvery) && r.renewedAt.CompareAndSwap(last, int64(at.Start)) {
 			ctx = attempts.WithRenew(ctx)
 		}
 	}
-	if at.probe {
+	if at.Probe {
 		ctx = attempts.WithProbe(ctx)
 	}
 	return ctx

@@ -29,6 +29,7 @@ type Record struct {
 	Owner      string        // the name of what the endpoint belongs to
 	Timeout    time.Duration // of attempts
 	Classifies bool          // even a success has to be judged
+	Standalone bool          // it belongs to no group and no cluster, and has a concurrency limit of its own
 	Hooked     bool          // a hook wants to know of refusals
 
 	Shared *board.Endpoint // what all users in this process count, and the advice; nil: local only
@@ -79,6 +80,10 @@ type Breaker interface {
 	// rather than by advice. That time doubles with each hastened probe that times out, up to
 	// OpenTimeout.
 	Hasten() bool
+
+	// Expedite is Hasten for the probes of a wait queue, which sets their pace itself. It does not
+	// need the half second, unless the last probe has timed out.
+	Expedite() bool
 }
 
 // Pass is the permission of a state machine for an attempt.
