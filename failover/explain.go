@@ -10,6 +10,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/limits"
+	"github.com/murmuration-go/murmuration/internal/waitqueue"
+	"github.com/murmuration-go/murmuration/retry"
 )
 
 // Explanation is the present state of a Group, with the reasons for it.
@@ -19,11 +21,15 @@ type Explanation struct {
 	Shadow       bool    // in shadow mode; see EndpointState.Would
 	BudgetTokens float64 // tokens in the retry budget
 	BudgetEarns  float64 // tokens that the next first attempt earns; its success may pay for more, see retry.BudgetConfig
-	Waiting      int     // calls without any timeout that wait for room; see Config.Await
-	Endpoints    []EndpointState
-	Decisions    []Decision // the last 256 about this service in this process, oldest first
-	Lookups      []Lookup   // where endpoints come from that are looked up
-	Quotas       []limits.State
+
+	Waiting     int              // calls in the wait queue; see QueueConfig
+	WaitReason  retry.WaitReason // why most of them wait; 0 if no call waits
+	LongestWait time.Duration    // time since the oldest of them first joined the queue
+
+	Endpoints []EndpointState
+	Decisions []Decision // the last 256 about this service in this process, oldest first
+	Lookups   []Lookup   // where endpoints come from that are looked up
+	Quotas    []limits.State
 }
 
 // Decision records a change in how many calls an endpoint gets, who decided it, and why.
@@ -56,7 +62,8 @@ type EndpointState struct {
 // and how old that evidence is. It also returns the latest decisions that led there.
 func (g *Group) Explain() Explanation {
 	x := Explanation{Service: g.service, Zone: g.config.Zone, Shadow: g.shared.InShadow() != 0, BudgetTokens: g.config.Retry.Budget.Tokens(), BudgetEarns: g.config.Retry.Budget.Stats().Earns, Decisions: g.shared.Log().Decisions()}
-	x.Waiting = g.line.Load().waiting()
+	queue := g.queue.Load().Status()
+	x.Waiting, x.WaitReason, x.LongestWait = queue.Waiting, queue.Reason(), queue.Longest
 	r := g.routes.Load()
 	for _, t := range r.targets {
 		st := t.breaker.Status()
@@ -98,7 +105,8 @@ func (x Explanation) String() string {
 		b.WriteString("; it is in shadow mode")
 	}
 	if x.Waiting > 0 {
-		fmt.Fprintf(&b, "; calls without any timeout that wait for room: %d", x.Waiting)
+		fmt.Fprintf(&b, "; calls in the wait queue: %d, for up to %s, %s",
+			x.Waiting, clock.Span(x.LongestWait), waitqueue.Because(x.WaitReason))
 	}
 	for i := range x.Endpoints {
 		e := &x.Endpoints[i]

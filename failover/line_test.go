@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -76,7 +75,7 @@ func TestCallsWaitOutAStall(t *testing.T) {
 					}
 				}
 				steadily(&all, 45*time.Second, call)
-				if x := g.Explain(); x.Waiting < 150 || !strings.Contains(x.String(), "wait for room") {
+				if x := g.Explain(); x.Waiting < 150 || !strings.Contains(x.String(), "wait queue") {
 					t.Errorf("%d calls wait: %v", x.Waiting, x)
 				}
 				steadily(&all, 25*time.Second, call)
@@ -123,8 +122,9 @@ func TestAllCallersWait(t *testing.T) {
 	})
 }
 
-// TestWhoWaitsForRoom makes a call ten seconds into a stall that does not end.
-func TestWhoWaitsForRoom(t *testing.T) {
+// TestWhoWaitsWithExplicitSettings makes a call ten seconds into a stall that does not end. The group
+// has a MaxAttempts, so only calls without any timeout wait.
+func TestWhoWaitsWithExplicitSettings(t *testing.T) {
 	type with = func(context.Context) (context.Context, context.CancelFunc)
 	marked := func(mark func(context.Context) context.Context) with {
 		return func(ctx context.Context) (context.Context, context.CancelFunc) { return context.WithCancel(mark(ctx)) }
@@ -157,7 +157,7 @@ func TestWhoWaitsForRoom(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
-				g, s := group(t, failover.Config{Await: c.await}), stalls(never)
+				g, s := group(t, failover.Config{Await: c.await, Retry: retry.Policy{MaxAttempts: 5}}), stalls(never)
 				errSent := errors.New("sent")
 				var all sync.WaitGroup
 				others, end := context.WithCancel(t.Context())
@@ -226,29 +226,4 @@ func TestLineHasAnEnd(t *testing.T) {
 			t.Errorf("%d calls wait whose callers have gone", n)
 		}
 	})
-}
-
-// TestLineOnRealTime has calls join, leave and be woken at the same time, for the race detector.
-func TestLineOnRealTime(t *testing.T) {
-	var l failover.Line
-	var all sync.WaitGroup
-	var left atomic.Int64
-	for i := range 200 {
-		all.Go(func() {
-			ctx, cancel := context.WithCancel(t.Context())
-			defer cancel()
-			if i%2 == 0 {
-				go cancel()
-			}
-			if !l.Wait(ctx) && i%2 == 1 {
-				t.Error("a call has left the line whose caller still waits")
-			}
-			left.Add(1)
-		})
-	}
-	for left.Load() < 200 {
-		l.Answer()
-		runtime.Gosched()
-	}
-	all.Wait()
 }

@@ -3,69 +3,281 @@ package failover
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/lazy"
-	"github.com/murmuration-go/murmuration/internal/rank"
+	"github.com/murmuration-go/murmuration/internal/host"
+	"github.com/murmuration-go/murmuration/internal/route"
+	"github.com/murmuration-go/murmuration/internal/waitqueue"
+	"github.com/murmuration-go/murmuration/retry"
 )
 
-// Without this library a call without any timeout would wait for a server whose answers are late or missing, and get its own once
-// that has caught up. So it is not refused for that. It waits in its group's line, where it is no work for the server if its caller
-// goes away.
+// This file takes a call into the group's wait queue and out of it. Package waitqueue decides when
+// the call is released.
 
-// queueFor is how long a call waits at most. Most failovers of a database take less.
-const queueFor = 30 * time.Second
+var errQueueFull = errors.New("failover: the wait queue is full (see Config.Queue.MaxCalls)")
 
-// queues reports whether a call that the endpoint has refused with err may wait for room there.
-func (t *target) queues(ctx context.Context, terms *attempts.Terms, err error) bool {
-	c := &t.group.config
-	e, open := err.(*breaker.OpenError)
-	if !open || terms.Limit(c.Retry.AttemptTimeout) > 0 || c.Await < 0 || terms.Priority.Class > rank.Critical || !t.isCrowded(e) {
-		return false
-	}
-	_, limited := ctx.Deadline()
-	return !limited && t.Hangs() > 0
+// waiter is the state of a call that has had a reason to wait.
+type waiter struct {
+	waitqueue.Call
+	waitqueue.Diagnosis // of its last attempt that was sent
+
+	reason  waitqueue.Reason // to wait after the latest failure or rejection; 0 if there is none
+	at      *target          // where that happened
+	awaited bool             // Config.Await applies to it
+	late    bool             // responses are late or missing; see waitqueue.Request
+	untimed time.Duration    // see target.untimedWait
+
+	since    time.Duration  // when the call first waited; 0 if it has not
+	total    waitqueue.Wait // all its waits, with the reason for the last one
+	backoffs int            // failures that lengthen its backoff as a probe
+	excused  int            // attempts that reached a server during an outage, and so say nothing about the request
+
+	outcome  waitqueue.Outcome // of the last request to wait
+	held     error             // what it ends with if it was held back before its first attempt and is never released
+	swap     bool              // it gives its turn to a waiting call; see waitqueue.Request
+	released bool              // the queue has released it, and it has not been sent since
+	stop     error             // why the wait has ended, if its reason does not say so
 }
 
-// isCrowded reports whether the endpoint has refused a call because answers are late or missing.
-func (t *target) isCrowded(e *breaker.OpenError) bool {
-	switch {
-	case e.Source == breaker.SourceOperator, e.Surge:
-		return false
-	case e.Source == breaker.SourceCluster:
-		return e.Evidence.Late()
+// waitQueue returns the group's queue, and creates it if no call has needed it yet.
+func (g *Group) waitQueue() *waitqueue.Queue {
+	if q := g.queue.Load(); q != nil {
+		return q
 	}
-	return e.Window > 0 || t.Silent()
+	if q := waitqueue.New(g.config.queueLimits(), &cmp.Or(g.whole, g).waiting); g.queue.CompareAndSwap(nil, q) {
+		g.shared.AddQueue(q)
+	}
+	q := g.queue.Load()
+	if g.closed.Load() {
+		q.Close()
+	}
+	return q
 }
 
-// waited reports whether a call that would end with a refusal tries again. It has then waited in line, and chosen the endpoint.
-func (w *way) waited(ctx context.Context) bool {
-	g, at := w.group, w.crowded
-	if at == nil || w.call.Sent() > 0 {
-		if w.queued != 0 { // its reason to leave is that of the others, too
-			g.line.Load().wake(lineWakes)
+// reportSuccess tells the queue of a successful attempt at t. released is nil unless the queue has
+// released the attempt's call.
+func (g *Group) reportSuccess(t *target, at *host.Attempt, released *waiter) {
+	q := g.queue.Load()
+	if !q.Watching() && released == nil {
+		return
+	}
+	var c *waitqueue.Call
+	if released != nil {
+		c = &released.Call
+	}
+	if q.Succeeded(c, waitqueue.Success{Latency: at.Took, Median: t.Latency.Value()}) && !g.waits.ownBreaker {
+		// Otherwise the first endpoint that is back would get the backlog of all.
+		for _, other := range g.routes.Load().targets {
+			other.Expedite()
+		}
+	}
+}
+
+func (w *way) state() *waiter {
+	if w.waiter == nil {
+		w.waiter = new(waiter)
+	}
+	return w.waiter
+}
+
+// hold makes a new call wait without being sent while an outage is confirmed. It returns the error of
+// the call, or nil if the call goes on.
+func (w *way) hold(ctx context.Context) error {
+	g, t := w.group, w.targets[w.step.At]
+	if !g.mayWait(w.terms) || t.Advice().Ordered() {
+		return nil
+	}
+	failed, age, holds := g.queue.Load().Holds()
+	swap := !holds && g.queue.Load().Urgent()
+	if !holds && !swap {
+		return nil
+	}
+	rejection := &breaker.OpenError{
+		Service: g.service, Endpoint: t.Name, Source: breaker.SourceLocal, Age: age,
+		Evidence: breaker.Evidence{Reporters: 1, Failures: uint64(failed), Outcomes: uint64(failed)},
+	}
+	w.waiter = &waiter{reason: waitqueue.Unavailable, at: t, held: rejection, swap: swap}
+	if w.wait(ctx, false) {
+		return nil
+	}
+	if !w.waiter.hasWaited() { // a call that cannot wait is sent, or else nothing might probe the service
+		w.waiter = nil
+		return nil
+	}
+	return w.fail(ctx, false)
+}
+
+// wait queues a call that cannot go on now, and reports whether it was released. The endpoint of the
+// next attempt has then been chosen. ran says that the last attempt was sent, and not rejected.
+func (w *way) wait(ctx context.Context, ran bool) bool {
+	g, k, now := w.group, w.waiter, clock.Now()
+	if k == nil {
+		return false
+	}
+	request, ok := w.request(ctx, now, ran)
+	if !ok {
+		if k.released && k.reason == 0 { // an operator's override, which applies to the others too
+			g.queue.Load().Flush()
 		}
 		return false
 	}
-	now := clock.Now()
-	if w.queued == 0 {
-		w.queued = now
-		g.shared.Queue()
+	joined := false
+	k.outcome = g.waitQueue().Wait(ctx, w.terms.End(), &k.Call, request, !ran && !request.Swap, func() {
+		joined = true
+		w.beginWait(ctx, now, ran, max(request.NotBefore-now, 0))
+	})
+	if joined {
+		w.endWait(ctx, now, ran)
 	}
-	woken := !g.closed.Load() && lazy.Get(&g.line).wait(ctx, w.queued+min(queueFor, at.Hangs())-now)
-	w.terms.Request().Waited(now, clock.Now())
 	switch {
 	case g.closed.Load():
-		w.refusal = ErrClosed
-	case ctx.Err() != nil || w.terms.HasEnded():
-		w.refusal = fmt.Errorf("%w while the call waited for room: %w", cmp.Or(ctx.Err(), context.Canceled), w.refusal)
-	case woken:
-		w.anew()
-		return true
+		k.stop = ErrClosed
+	case k.outcome == waitqueue.Cancelled:
+		k.stop = cmp.Or(ctx.Err(), context.Canceled)
+	case k.outcome == waitqueue.Full:
+		k.stop = errQueueFull
+	case k.outcome.Proceeds():
+		return w.release(ctx)
+	}
+	if joined {
+		w.step = route.Step{}
 	}
 	return false
+}
+
+// beginWait runs when the call has got a place in the queue. least is the pause that it must keep.
+func (w *way) beginWait(ctx context.Context, now time.Duration, ran bool, least time.Duration) {
+	g, k := w.group, w.waiter
+	if k.since == 0 {
+		if k.held != nil {
+			k.at.Reject(ctx, w.terms, k.held)
+			w.home, w.last, w.refusal = k.held, k.held, k.held
+		}
+		if w.sentErr == nil || w.turned { // its rejection is no longer a failed call
+			g.shared.Pass()
+		}
+		k.since, w.turned = now, false
+		g.shared.Queue()
+	}
+	g.shared.Again(w.vain) // nor are its failed attempts
+	w.vain = 0
+	if holder := attempts.MarkOf(w.sentErr).Holder; holder != nil {
+		holder.Release()
+	}
+	if h := g.config.Retry.Hooks.Wait; h != nil && ran && !k.awaited {
+		h(ctx, retry.Attempt{Service: g.service, Number: w.call.Number()}, w.sentErr, least)
+	}
+}
+
+// endWait runs when the call has left the queue, which it joined at the given time.
+func (w *way) endWait(ctx context.Context, joined time.Duration, ran bool) {
+	g, k, now := w.group, w.waiter, clock.Now()
+	k.total = waitqueue.Wait{Reason: k.reason, Duration: k.total.Duration + now - joined}
+	w.terms.Request().Waited(joined, now)
+	if h := g.config.Retry.Hooks.Queued; h != nil {
+		h(ctx, g.service, waitqueue.Wait{Reason: k.reason, Duration: now - joined})
+	}
+	if w.sentErr == nil {
+		return
+	}
+	if !ran && !w.over && w.refusal != nil { // a retry that was rejected gets its token back
+		w.call.Failed(ctx, w.refusal)
+	}
+	w.call, w.over = w.unsettled, false
+}
+
+// release prepares the attempt of a call that the queue has released. It chooses the endpoint as for a
+// new call, because much may have changed. It returns false if the budget cannot pay for the attempt.
+func (w *way) release(ctx context.Context) bool {
+	g, k := w.group, w.waiter
+	switch err := w.sentErr; {
+	case err == nil:
+	case attempts.Unreached(err):
+		w.call.Unreached(err)
+	case !g.waits.ownBudget:
+		w.call.Divert(ctx, err, 0)
+	case !w.call.Next(ctx, err, retry.Route{Endpoint: k.at.Name, Elsewhere: true}):
+		w.over, w.step, k.released = true, route.Step{}, false
+		return false
+	}
+	w.routes, w.step = g.first()
+	w.course, w.refusal, w.left = route.From(w.step), nil, diversion{}
+	k.released, k.untimed, k.stop = true, 0, nil
+	if len(w.targets) == 1 {
+		w.expedite(w.targets[0])
+	}
+	return true
+}
+
+// expedite lets a call that the queue has chosen as its probe pass the open breaker of t. The queue
+// sets the pace of probes, unless the program has set an OpenTimeout.
+func (w *way) expedite(t *target) bool {
+	k := w.waiter
+	if k == nil || !k.released || k.outcome != waitqueue.Probe {
+		return false
+	}
+	if w.group.waits.ownBreaker {
+		return k.awaited && w.group.probesEarly(t)
+	}
+	return t.Expedite()
+}
+
+// hasWaited reports whether the call has been in the queue.
+func (k *waiter) hasWaited() bool { return k != nil && k.since != 0 }
+
+// ifReleased returns k if the queue has released the call for its present attempt, and otherwise nil.
+func (k *waiter) ifReleased() *waiter {
+	if k != nil && k.released {
+		return k
+	}
+	return nil
+}
+
+// waited returns how long the call has waited, and why.
+func (k *waiter) waited() waitqueue.Wait {
+	if k == nil {
+		return waitqueue.Wait{}
+	}
+	return k.total
+}
+
+// postpone tells the request that is being served that it may succeed later, if the call has failed in
+// an outage that is still short. The client of the request can then wait in a queue of its own.
+func (w *way) postpone() {
+	k, r := w.waiter, w.terms.Request()
+	if k == nil || r == nil || !w.group.mayWait(w.terms) || k.outcome == waitqueue.Evicted || k.outcome == waitqueue.Declined {
+		return
+	}
+	if k.reason == waitqueue.Dependency || k.reason == waitqueue.Unavailable && w.group.queue.Load().InShortOutage() && !k.at.Window().Slow {
+		r.Postpone()
+	}
+}
+
+// annotate adds to the error of a call how long the call has waited, and what has ended the wait.
+func (k *waiter) annotate(err error) error {
+	if k == nil || k.since == 0 && k.stop == nil {
+		return err
+	}
+	switch e := err.(type) {
+	case *retry.Error:
+		if e.Waited = k.total; k.stop != nil && !errors.Is(e, k.stop) {
+			alsoBecause(e, k.stop)
+		}
+	case *breaker.OpenError:
+		own := *e // many calls share the original
+		own.Waited, own.QueueFull = k.total, k.stop == errQueueFull
+		switch {
+		case k.stop == ErrClosed:
+			return ErrClosed
+		case k.stop != nil && !own.QueueFull:
+			return fmt.Errorf("%w: %w", k.stop, &own)
+		}
+		return &own
+	}
+	return err
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/ledger"
 	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/route"
 	"github.com/murmuration-go/murmuration/retry"
@@ -27,8 +26,7 @@ type way struct {
 	step   route.Step    // the present attempt; its Do is End once the call has failed
 	course route.Course  // where it goes
 	call   retry.Call    // whether it may
-	await  ledger.Await  // how long it has waited for somebody who can be reached
-	queued time.Duration // since when it has waited for room; 0: it has not
+	waiter *waiter       // nil until the call has a reason to wait
 	taken  limits.Ticket // what the present attempt has taken from quotas; nil if it needs none
 	below  *below        // nil until an attempt has found no room below the group
 
@@ -37,10 +35,15 @@ type way struct {
 	last    error     // with which the last attempt ended
 	left    diversion // of the last attempt
 	failed  *target   // of the last attempt that was sent and failed
-	crowded *target   // that has refused the call, and at which it may wait for room; nil if there is none
 	vain    uint64    // attempts that were sent and have failed
 	over    bool      // retry.Call has ended, and knows why
 	turned  bool      // a first attempt was refused, and there has been none since
+
+	// The last attempt that was sent and failed, and the state of the call just after it. A call
+	// that has waited goes on from there.
+	sentErr   error
+	unsettled retry.Call
+	reached   int // failed attempts that have reached a server
 }
 
 // goOn makes one attempt after the other, for as long as the way of a call goes on. got, ran and err are what has come of its first
@@ -51,6 +54,11 @@ func goOn[T any](ctx context.Context, w *way, call *retry.Call, got T, ran bool,
 		end(w.taken)
 		*call = w.call
 	}()
+	if err == nil {
+		if err := w.hold(ctx); err != nil {
+			return v, err
+		}
+	}
 	for t := w.targets[w.step.At]; ; {
 		if err != nil && !(ran && w.full(t, err)) {
 			if ran && (w.call.Sent() == 0 || !attempts.NotSent(err)) {
@@ -67,14 +75,14 @@ func goOn[T any](ctx context.Context, w *way, call *retry.Call, got T, ran bool,
 		switch t = w.targets[w.step.At]; {
 		case w.step.For == route.Diverted:
 			got, ran, err = divert(own, w, t, fn)
-		case race != nil && w.queued == 0 && w.call.MayHedge(ctx):
+		case race != nil && !w.waiter.hasWaited() && w.call.MayHedge(ctx):
 			p := race(own, w.terms, w.routes, w.step.At, w.call)
 			if p.hedge {
 				w.course.Hedged(p.other, p.at)
 			}
 			t, w.call, got, ran, err = w.targets[p.at], p.call, p.v, p.ran, p.err
 		default:
-			got, ran, err = attempt(own, w.terms, t, &w.call, manner{limit: w.limit(), queued: w.queued != 0}, fn)
+			got, ran, err = attempt(own, w.terms, t, &w.call, w.manner(w.limit()), fn)
 		}
 		if give(w.taken, ran, err); err == nil {
 			w.recovered()
@@ -105,6 +113,15 @@ func (w *way) clear(ctx context.Context) (context.Context, error) {
 	return own, nil
 }
 
+// manner returns how the present attempt is made.
+func (w *way) manner(limit time.Duration) manner {
+	how := manner{limit: limit, released: w.waiter.ifReleased()}
+	if how.released == nil && w.group.mayWait(w.terms) {
+		how.ahead = w.group.queue.Load().Ahead()
+	}
+	return how
+}
+
 // limit returns the AttemptTimeout of the present attempt.
 func (w *way) limit() time.Duration {
 	if w.step.For == route.Trial {
@@ -123,9 +140,6 @@ func (w *way) trial() time.Duration {
 
 // recovered notes that the call has succeeded, where earlier attempts or calls may have failed.
 func (w *way) recovered() {
-	if w.group.config.Await > 0 {
-		w.group.notice(nil)
-	}
 	if w.vain > 0 {
 		w.group.shared.Again(w.vain)
 	}
@@ -134,34 +148,40 @@ func (w *way) recovered() {
 // next takes in an attempt at t that has failed with err, or was refused unless it ran. It does what has to be done before the
 // next one, and returns nil. If there is none, it returns the error of the call.
 func (w *way) next(ctx context.Context, t *target, ran bool, err error) error {
-	g := w.group
-	awaits := g.config.Await > 0
 	if ran {
 		w.after(ctx, t, err)
 	} else {
 		w.refused(ctx, t, err)
 	}
-	if awaits && ran {
-		g.notice(err)
-		if (w.step.Do == route.Retry || w.step.Do == route.End) && w.awaits(ctx, err, ran) {
-			return nil
-		}
-	}
 	if w.step.Do == route.Probe {
-		if w.step.Do = route.Send; !g.probesEarly(w.targets[w.step.At]) {
+		to := w.targets[w.step.At]
+		if w.step.Do = route.Send; !w.expedite(to) && !w.group.probesEarly(to) {
 			w.step = w.course.Unprobed()
 		}
 	}
-	if w.step.Do == route.Retry {
-		w.retry(ctx)
-	}
-	if w.step.Do == route.Send || !ran && (awaits && w.awaits(ctx, err, ran) || w.waited(ctx)) {
+	asked := w.step.Do == route.Retry && w.retriesInQueue()
+	if asked && w.wait(ctx, ran) {
 		return nil
 	}
-	if w.vain > 1 {
-		g.shared.Again(w.vain - 1)
+	if w.step.Do == route.Retry && !(asked && w.waiter.retryIsFutile()) {
+		w.retry(ctx)
 	}
-	return g.lost(ctx, w.terms, w.last, w.ended(ctx, ran))
+	if w.step.Do == route.Send || !asked && w.wait(ctx, ran) {
+		return nil
+	}
+	return w.fail(ctx, ran)
+}
+
+// fail ends a call that makes no further attempt, and returns its error. ran is false if its last
+// attempt was rejected.
+func (w *way) fail(ctx context.Context, ran bool) error {
+	if w.vain > 1 {
+		w.group.shared.Again(w.vain - 1)
+	} else if w.vain == 0 && w.waiter.hasWaited() {
+		w.group.shared.GiveUp(w.sentErr != nil)
+	}
+	w.postpone()
+	return w.group.lost(ctx, w.terms, w.last, w.ended(ctx, ran))
 }
 
 // lost tells the request that is being served, if there is one, of a call whose last attempt has ended with last. It returns err, the error
@@ -179,6 +199,7 @@ func (w *way) after(ctx context.Context, t *target, err error) {
 	if !attempts.NotSent(err) {
 		w.failed = t
 	}
+	w.noteFailure(ctx, t, err)
 	w.vain++
 	if w.last = err; !diverted {
 		w.home = err
@@ -196,12 +217,10 @@ func (w *way) after(ctx context.Context, t *target, err error) {
 // refused takes in that the breaker of t has refused an attempt.
 func (w *way) refused(ctx context.Context, t *target, err error) {
 	if w.step.For != route.Diverted {
-		w.home, w.last, w.turned = err, err, w.call.Try() == 1 && w.queued == 0
+		w.home, w.last, w.turned = err, err, w.call.Try() == 1 && !w.waiter.hasWaited()
+		w.noteRejection(ctx, t, err)
 		if w.refusal == nil {
 			w.refusal = err
-		}
-		if w.crowded == nil && t.queues(ctx, w.terms, err) {
-			w.crowded = t
 		}
 	}
 	var by route.Refusal
@@ -225,6 +244,9 @@ func (w *way) retry(ctx context.Context) {
 	}
 	if !w.call.Next(ctx, err, to) {
 		w.over, w.step = true, route.Step{}
+		if to.Off != nil && next.At >= 0 && (w.waiter == nil || w.waiter.reason == 0) {
+			w.noteRejection(ctx, w.targets[next.At], to.Off)
+		}
 		return
 	}
 	w.refusal, w.left = nil, diversion{}
@@ -236,17 +258,20 @@ func (w *way) ended(ctx context.Context, ran bool) error {
 	err := w.refusal
 	if ran || w.left.from != nil {
 		err = w.last
-	} else if w.call.Sent() == 0 {
-		return w.group.turnedAway(ctx, w.terms, err)
+	} else if w.sentErr == nil && w.call.Sent() == 0 {
+		return w.group.turnedAway(ctx, w.terms, w.waiter.annotate(err))
 	}
-	if !w.over {
+	if !w.over && !ran && w.left.from == nil && w.sentErr != nil && w.call.Sent() == w.unsettled.Sent() {
+		w.call.Failed(ctx, w.sentErr) // only rejections or a wait have followed that attempt
+	}
+	if !w.over && err != nil {
 		w.call.Failed(ctx, err)
 	}
-	if w.failed != nil && w.failed.burdened(w.last) { // a retry of the tier above would be one there, too
-		w.terms.Request().Discourage()
+	if w.failed != nil && w.failed.burdened(w.last) || w.waiter.hasWaited() && timedOut(w.sentErr) {
+		w.terms.Request().Discourage() // a retry by the client of the request would time out too
 	}
 	if err = w.call.Err(); w.call.Sent() > 0 {
-		return w.explained(err)
+		return w.waiter.annotate(w.explained(err))
 	}
 	if h := w.group.config.Hooks.Refused; h != nil && w.left.from != nil {
 		h(ctx, w.group.service, err)

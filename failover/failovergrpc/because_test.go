@@ -40,12 +40,23 @@ type serves func(ctx context.Context) error
 
 // link starts a service in memory that speaks a protocol, and returns how the tier above calls it.
 func link(t *testing.T, protocol, service string, timeout time.Duration, serve serves) serves {
+	return linkWith(t, protocol, service, failover.Config{Retry: retry.Policy{AttemptTimeout: timeout, MaxAttempts: 2}}, serve)
+}
+
+// withPath returns a context whose calls through a link tell the server a path, which pathOf returns there.
+func withPath(ctx context.Context, path string) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, "path", path)
+}
+
+func pathOf(ctx context.Context) string {
+	return strings.Join(metadata.ValueFromIncomingContext(ctx, "path"), "")
+}
+
+// linkWith is link with a configuration, whose endpoints it sets.
+func linkWith(t *testing.T, protocol, service string, c failover.Config, serve serves) serves {
 	l := bufconn.Listen(1 << 16)
 	dial := func(ctx context.Context) (net.Conn, error) { return l.DialContext(ctx) }
-	c := failover.Config{
-		Endpoints: []failover.Endpoint{{URL: "http://" + service, Internal: true}},
-		Retry:     retry.Policy{AttemptTimeout: timeout, MaxAttempts: 2},
-	}
+	c.Endpoints = []failover.Endpoint{{URL: "http://" + service, Internal: true}}
 	if protocol == "gRPC" {
 		c.Endpoints[0].URL = "passthrough:///a"
 	}
@@ -78,7 +89,7 @@ func link(t *testing.T, protocol, service string, timeout time.Duration, serve s
 		}
 	}
 	s := &http.Server{Handler: retryhttp.Internal(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if serve(r.Context()) != nil {
+		if serve(metadata.NewIncomingContext(r.Context(), metadata.Pairs("path", r.URL.Path[1:]))) != nil {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	}))}
@@ -88,7 +99,8 @@ func link(t *testing.T, protocol, service string, timeout time.Duration, serve s
 	t.Cleanup(base.CloseIdleConnections)
 	client := &http.Client{Transport: failoverhttp.NewTransport(g, base)}
 	return func(ctx context.Context) error {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://any/", nil)
+		md, _ := metadata.FromOutgoingContext(ctx)
+		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://any/"+strings.Join(md["path"], ""), nil)
 		if err != nil {
 			return err
 		}

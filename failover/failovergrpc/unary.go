@@ -171,7 +171,7 @@ func unaryInterceptor(g *failover.Group, seen bool) grpc.UnaryClientInterceptor 
 	return func(ctx context.Context, method string, args, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		u := unaryCall{call: newCall(ctx, g, method, nil, opts), args: args, reply: reply}
 		u.invoker = func(a *attempt, _ failover.Endpoint, method string, args, reply any, opts []grpc.CallOption) error {
-			a.conn = cc
+			a.use(cc)
 			return next(a, method, args, reply, cc, opts...)
 		}
 		if seen {

@@ -21,7 +21,7 @@ func TestRouteByRequest(t *testing.T) {
 			w.WriteHeader(http.StatusInternalServerError)
 		}
 	})
-	g, err := failover.New("payments", failover.Config{Endpoints: []failover.Endpoint{{URL: s.URL}}})
+	g, err := failover.New("payments", failover.Config{Endpoints: []failover.Endpoint{{URL: s.URL}}, Await: -1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -69,6 +69,7 @@ func (w *Watcher) begin(s *Service) {
 	} else if is != was {
 		x := s.ails()
 		x.again, x.tick.passed, x.tick.queued = is.Again-was.Again, is.Passed-was.Passed, is.Queued-was.Queued
+		x.tick.expired, x.tick.dropped = is.Expired-was.Expired, is.Dropped-was.Dropped
 	}
 	s.listed, s.heard, s.repeats = true, true, is
 }

@@ -136,7 +136,7 @@ func lostCalls(c *counts) string {
 	if n := c.refused(); n > 0 {
 		text += fmt.Sprintf(", %d of them not sent", n)
 	}
-	switch waited := fmt.Sprintf("%d calls without any timeout had to wait for room", c.queued); {
+	switch waited := fmt.Sprintf("%d calls had to wait in the queue", c.queued); {
 	case c.queued == 0:
 		return text
 	case lost == 0:

@@ -37,11 +37,13 @@ type counts struct {
 	ok, silent, failed, unsent, below uint64
 	again                             uint64 // failed ones after which their calls went on
 	passed                            uint64 // the same for those that were not sent
-	queued                            uint64 // those that were not sent, after which their calls waited for room
+	queued                            uint64 // calls that began to wait in the queue
+	expired, dropped                  uint64 // calls that gave up there, after an attempt and without one
 }
 
 func (c *counts) add(d counts) {
-	*c = counts{c.ok + d.ok, c.silent + d.silent, c.failed + d.failed, c.unsent + d.unsent, c.below + d.below, c.again + d.again, c.passed + d.passed, c.queued + d.queued}
+	*c = counts{c.ok + d.ok, c.silent + d.silent, c.failed + d.failed, c.unsent + d.unsent, c.below + d.below, c.again + d.again, c.passed + d.passed, c.queued + d.queued,
+		c.expired + d.expired, c.dropped + d.dropped}
 }
 
 // unsuccessful returns how many attempts have failed or were refused.
@@ -49,11 +51,11 @@ func (c *counts) unsuccessful() uint64 { return c.silent + c.failed + c.unsent }
 
 // lost returns how many calls have failed for good.
 func (c *counts) lost() uint64 {
-	return c.silent + c.failed - min(c.again, c.silent+c.failed) + c.refused()
+	return c.silent + c.failed - min(c.again, c.silent+c.failed) + c.expired + c.refused()
 }
 
 // refused returns how many calls were not sent anywhere.
-func (c *counts) refused() uint64 { return c.unsent - min(c.passed+c.queued, c.unsent) }
+func (c *counts) refused() uint64 { return c.unsent - min(c.passed, c.unsent) + c.dropped }
 
 // many reports whether n of the attempts or calls that did not succeed are so many that somebody should look.
 func (c *counts) many(n uint64) bool { return n > 0 && float64(n) >= someLost*float64(c.ok+n) }
@@ -197,7 +199,7 @@ func (s *Service) next(w *Watcher) {
 	if w.at.Sub(s.ended) < soon {
 		calm = flaps
 	}
-	fails := s.tick.many(s.tick.silent + s.tick.failed + s.tick.refused() + s.tick.queued)
+	fails := s.tick.many(s.tick.silent + s.tick.failed + s.tick.refused() + s.tick.expired + s.tick.queued)
 	switch bad := fails || s.avoided && (s.run == 0 || !s.whole); {
 	case bad && s.run == 0:
 		if !fails && w.at.Sub(s.ended) < soon { // pods that come back step by step

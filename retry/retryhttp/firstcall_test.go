@@ -15,14 +15,17 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-// TestFirstCalls checks that only orders retries while payments hangs, also for the first calls, when hardly anybody knows of that yet.
+// TestFirstCalls checks that retries do not multiply while payments hangs, also for the first calls,
+// when little is known yet. A gateway that does not wait makes no retry at all. One that waits sends the
+// request again at the pace of its queue, and orders then makes a single attempt.
 func TestFirstCalls(t *testing.T) {
 	for range 50 {
-		synctest.Test(t, firstCalls)
+		synctest.Test(t, func(t *testing.T) { firstCalls(t, false) })
+		synctest.Test(t, func(t *testing.T) { firstCalls(t, true) })
 	}
 }
 
-func firstCalls(t *testing.T) {
+func firstCalls(t *testing.T, gatewayWaits bool) {
 	var atOrders, atPayments atomic.Int64
 	client := func(name string, timeout time.Duration, h http.HandlerFunc) *http.Client {
 		l := make(pipes)
@@ -54,13 +57,19 @@ func firstCalls(t *testing.T) {
 		w.WriteHeader(resp.StatusCode)
 	})
 	for n := range int64(5) {
-		resp, err := orders.Get("http://orders/")
+		ctx := t.Context()
+		if !gatewayWaits {
+			ctx = retry.WithFailFast(ctx)
+		}
+		req, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://orders/", nil)
+		resp, err := orders.Do(req)
 		if err != nil {
 			t.Fatal(err)
 		}
 		_ = resp.Body.Close()
-		if resp.StatusCode < 500 || atOrders.Load() != n+1 || atPayments.Load() > 5*(n+1) {
-			t.Fatalf("%s after %d attempts at orders and %d at payments; want %d, and 5 a call at most", resp.Status, atOrders.Load(), atPayments.Load(), n+1)
+		resent := atOrders.Load() - (n + 1)
+		if resp.StatusCode < 500 || resent > 0 && !gatewayWaits || resent > 12 || atPayments.Load() > 5*(n+1)+resent {
+			t.Fatalf("%s after %d calls, %d attempts at orders and %d at payments", resp.Status, n+1, atOrders.Load(), atPayments.Load())
 		}
 	}
 }

@@ -57,6 +57,7 @@ func main() {
 			MaxAttempts:    3,           // RetryMax 2
 			AttemptTimeout: time.Second, // HTTPClient.Timeout, which is for each attempt there
 		},
+		Queue: failover.QueueConfig{MaxWait: 10 * time.Second}, // RetryWaitMin and RetryWaitMax outlasted a restart
 		// Breaker.OpenTimeout is Timeout. Without it a service with a single endpoint is back sooner.
 	}
 	config.Breaker.Hooks.StateChange = func(service, endpoint string, from, to breaker.State) { // OnStateChange

@@ -87,3 +87,11 @@ func Within(dial Dial) Dial {
 		return c, err
 	}
 }
+
+// MayWait reports whether a *failover.Group lets the calls of a context wait in its queue. Package
+// failover sets it.
+var MayWait func(ctx context.Context, group any) bool
+
+// Queues reports whether calls of a *failover.Group have recently had a reason to wait. Package
+// failover sets it.
+var Queues func(group any) bool

@@ -69,7 +69,7 @@ const fileSign = `{"version":1,"id":`
 // at level Debug where the log is for people.
 var warnings = [][]byte{
 	[]byte(" calls failed"), []byte(" calls got no good answer"), []byte("lets only part of the calls to an endpoint through"), []byte("allows no retries to an endpoint"),
-	[]byte("first attempts avoid an endpoint"),
+	[]byte("first attempts avoid an endpoint"), []byte(" had to wait in the queue"), []byte(" had to wait for room"),
 }
 
 // without returns what there is to say of a text without a record.

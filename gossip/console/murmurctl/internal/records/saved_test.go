@@ -369,6 +369,31 @@ func TestWithoutInfo(t *testing.T) {
 	}
 }
 
+// TestLinesAboutWaitingCalls checks that both the present wording and that of earlier releases are
+// read, whether or not calls have failed too.
+func TestLinesAboutWaitingCalls(t *testing.T) {
+	const (
+		begins = "WARN gossip: orders hangs since 16:06:08, and no cause behind it is known. "
+		ends   = "INFO gossip: orders answers again. From 16:06:08 to 16:06:28 "
+		failed = "3 of 50 calls failed, 2 of them not sent; "
+		waited = "40 calls had to wait in the queue"
+	)
+	for _, wording := range []string{waited, "40 calls without any timeout had to wait for room"} {
+		for text, want := range map[string]string{
+			begins + wording:          "No call failed; " + waited,
+			ends + wording:            "No call failed; " + waited,
+			begins + failed + wording: failed + waited,
+			ends + failed + wording:   failed + waited,
+		} {
+			var s Set
+			err := s.Read("log", strings.NewReader(text+" service=orders\n"))
+			if all := told.Merge(s.Says); err != nil || len(all) != 1 || !strings.HasSuffix(all[0].String(), ". "+want) {
+				t.Errorf("%q is read as %v, with error %v", text, all, err)
+			}
+		}
+	}
+}
+
 // TestWhatLogsSay checks that the sentences about services are found in a log that has no records.
 func TestWhatLogsSay(t *testing.T) {
 	const first, last = `orders fails since 16:06:08, because its calls to payments fail: look at payments. 11 of 12 calls failed, 2 of them not sent`, `orders hangs on 1 of 3 pods since 16:06:08: look at 10.0.0.1:80. 0 of 40 calls failed`

@@ -14,6 +14,7 @@ type Line struct {
 	Began, Ended time.Time // Ended is zero unless it is over. Without a date in the log they are of the year 0. The zone is that of the log.
 
 	Failed, Calls, Refused uint64 // Refused are among Failed
+	Waited                 uint64 // calls that had to wait in the queue
 
 	logged string // when
 }
@@ -21,7 +22,13 @@ type Line struct {
 const (
 	timeOfDay = `(\d\d:\d\d:\d\d)`
 	from      = `(?:gossip|failover): ([^"]+?) `
-	fate      = `(\d+) of (\d+) calls failed(?:, (\d+) of them not sent)?`
+	failed    = `(\d+) of (\d+) calls failed(?:, (\d+) of them not sent)?`
+
+	// waited also matches the wording in the logs of earlier releases.
+	waited = `(\d+) calls (?:had to wait in the queue|without any timeout had to wait for room)`
+
+	// fate has five groups: three for the calls that failed, and one for each place of waited.
+	fate = `(?:` + failed + `(?:; ` + waited + `)?|` + waited + `)`
 )
 
 var (
@@ -54,7 +61,9 @@ func Read(text []byte) (l Line, found bool) {
 		l.logged = string(all[len(all)-1])
 		logged, _ = time.Parse("2006-01-02 15:04:05", l.logged[:4]+"-"+l.logged[5:7]+"-"+l.logged[8:10]+" "+l.logged[11:19])
 	}
-	l.Service, l.Failed, l.Calls, l.Refused = part(1), count(len(m)/2-3), count(len(m)/2-2), count(len(m)/2-1)
+	n := len(m)/2 - 5 // the first group of fate
+	l.Service, l.Failed, l.Calls, l.Refused = part(1), count(n), count(n+1), count(n+2)
+	l.Waited = count(n+3) + count(n+4)
 	if !over {
 		l.Does, l.Began, l.Why = part(2), at(part(3), logged), part(4)
 		return l, true

@@ -26,10 +26,12 @@ type sentence struct{ does, why string }
 type sum struct {
 	lines                  int
 	failed, calls, refused uint64
+	waited                 uint64
 }
 
 func (s *sum) add(l *Line) {
 	s.lines, s.failed, s.calls, s.refused = s.lines+1, s.failed+l.Failed, s.calls+l.Calls, s.refused+l.Refused
+	s.waited += l.Waited
 }
 
 // apart is how far the times may be apart at which replicas notice the same.
@@ -90,6 +92,9 @@ func (t *Trouble) String() string {
 		cost = "No call failed"
 	case calls.refused > 0:
 		cost += fmt.Sprintf(", %d of them not sent", calls.refused)
+	}
+	if calls.waited > 0 {
+		cost += fmt.Sprintf("; %d calls had to wait in the queue", calls.waited)
 	}
 	return printable.Of(t.Service + " " + is.does + lasts + is.why + ". " + cost)
 }

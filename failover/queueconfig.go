@@ -1,0 +1,105 @@
+package failover
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/waitqueue"
+)
+
+// QueueConfig configures the wait queue of a Group.
+//
+// A call that cannot be sent waits in the queue as far as its deadline allows: while the service is
+// unavailable, the concurrency limit is reached, a traffic spike is throttled, or the server asks
+// for a pause. One waiting call at a time probes the service, and successes release the others
+// gradually. In a long outage and in a lasting overload calls fail fast again.
+//
+// Calls of a sheddable priority class never wait, and retry.WithFailFast exempts a single call.
+// Each Route waits for its own outages, and MaxCalls limits the calls of all routes together.
+type QueueConfig struct {
+	// MaxWait is how long a call may wait, and how long an outage may last before calls fail fast.
+	// The default is 10 s for an outage, and 30 s for a call while the queue is being served. An
+	// outage in which attempts time out may last half as long again.
+	//
+	// The default does not apply if the program has said how calls are retried or rejected: by
+	// MaxAttempts, BaseDelay, MaxDelay, Config.Await, a setting of the retry budget, or the breaker's
+	// OpenTimeout or its rule for opening. Calls then wait only as Config.Await describes.
+	//
+	// A positive value turns waiting on for such programs too. Their settings still hold: for
+	// example, MaxAttempts limits the attempts that reach a server, and the budget pays for them.
+	//
+	// A negative value means that no call waits, except for a positive Config.Await.
+	MaxWait time.Duration
+
+	// MaxCalls is how many calls may wait at the same time. Further calls fail fast. The default is
+	// 10,000. A server with a fixed number of handlers should set it well below that number, so
+	// that handlers remain for requests that do not need this service.
+	MaxCalls int
+}
+
+const (
+	// defaultMaxWait is how long a call waits at most by default. Most failovers of a database and
+	// most bursts take less.
+	defaultMaxWait = 30 * time.Second
+
+	// minAwaitDelay is the least BaseDelay and MaxDelay for attempts that cost no token.
+	minAwaitDelay = 50 * time.Millisecond
+)
+
+func (c *Config) checkQueue() error {
+	var faults []error
+	bad := func(field, format string, args ...any) {
+		faults = append(faults, &ConfigError{Field: field, Problem: fmt.Sprintf(format, args...)})
+	}
+	if c.Queue.MaxCalls < 0 {
+		bad("Queue.MaxCalls", "is %d; it cannot be negative (0 means 10,000; to turn waiting off, set Queue.MaxWait to -1)", c.Queue.MaxCalls)
+	}
+	if c.Queue.MaxWait > 0 && c.Await < 0 {
+		bad("Queue.MaxWait", "is %v, but a negative Await turns all waiting off; remove one of them", c.Queue.MaxWait)
+	}
+	if c.Retry.KeepTrying {
+		bad("Retry.KeepTrying", "applies only to retry.Do; to make the calls of a group wait longer, set Queue.MaxWait")
+	}
+	return errors.Join(faults...)
+}
+
+// waitRules is what the configuration says about waiting.
+type waitRules struct {
+	enabled    bool // calls may wait for any reason; otherwise only as Config.Await describes
+	ownBudget  bool // the program has configured the retry budget, so it pays for released calls too
+	ownBreaker bool // the program has set the breaker's OpenTimeout, so probes wait for it
+}
+
+// waitRules returns the rules of a group. It must be called before the group has made its budget.
+// whole is the group to which a Route belongs, or nil.
+func (c *Config) waitRules(whole *Group) waitRules {
+	p, b, k := &c.Retry, &c.Budget, &c.Breaker
+	r := waitRules{ownBreaker: k.OpenTimeout != 0}
+	if whole != nil {
+		r.ownBudget = whole.waits.ownBudget
+	} else {
+		r.ownBudget = p.Budget != nil || b.Ratio != 0 || b.MaxRatio != 0 || b.Burst != 0 || b.Stipend != 0 || b.MaxMembers != 0
+	}
+	explicit := r.ownBudget || r.ownBreaker || p.MaxAttempts != 0 || p.BaseDelay != 0 || p.MaxDelay != 0 ||
+		k.MinRequests != 0 || k.FailureRatio != 0 || k.ConsecutiveFailures != 0
+	r.enabled = c.Queue.MaxWait > 0 || c.Queue.MaxWait == 0 && c.Await == 0 && !explicit
+	return r
+}
+
+// maxWait returns how long a call may wait, unless it waits by Config.Await.
+func (c *Config) maxWait() time.Duration { return cmp.Or(c.Queue.MaxWait, defaultMaxWait) }
+
+// queueLimits returns the limits of the group's queue.
+func (c *Config) queueLimits() waitqueue.Config {
+	limits := waitqueue.Config{
+		MaxCalls:      cmp.Or(c.Queue.MaxCalls, waitqueue.DefaultMaxCalls),
+		MaxOutage:     cmp.Or(min(max(c.Queue.MaxWait, 0), maxDuration), waitqueue.DefaultMaxOutage),
+		ProbeInterval: waitqueue.DefaultProbeInterval,
+	}
+	if c.Retry.MaxDelay > 0 {
+		limits.ProbeInterval = min(limits.ProbeInterval, max(c.Retry.MaxDelay, minAwaitDelay))
+	}
+	return limits
+}

@@ -1,0 +1,179 @@
+package failover
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/waitqueue"
+)
+
+// This file decides on which terms a call waits: for how long, and how often it may be sent again.
+
+const (
+	// maxThrottledAttempts is how often a call is sent while the server throttles it and serves
+	// others. For other failures the usual number of attempts applies.
+	maxThrottledAttempts = 10
+
+	// maxSlowAttempts is the same for a call that times out at an endpoint whose usual latency is
+	// close to the timeout. Further attempts would mostly add load.
+	maxSlowAttempts = 3
+
+	// maxTimedOutAttempts is the same for a call that times out while other requests succeed in their
+	// usual time. It may be one that never finishes in time, and each attempt occupies the server.
+	maxTimedOutAttempts = 2
+
+	// latencyMargin is the multiple of the latency that a wait leaves before the deadline, so that
+	// a last attempt can succeed.
+	latencyMargin = 2
+
+	// deadlineMargin is added to that, so that the call ends with its own error and not the context's.
+	deadlineMargin = 25 * time.Millisecond
+
+	// firstProbeDelay is the base of a call's exponential backoff as a probe, unless the program has
+	// set a longer one.
+	firstProbeDelay = 500 * time.Millisecond
+
+	// maxProbeDelay is where that backoff ends. It spreads the return of replicas that each have
+	// only one or two waiting calls, which no single queue can pace.
+	maxProbeDelay = 4 * time.Second
+
+	// saturatedProbeDelay replaces the base at a server that is full, where each rejection costs capacity.
+	saturatedProbeDelay = 4 * time.Second
+)
+
+// maxDuration keeps the sum of a clock reading and a configured duration from overflowing.
+const maxDuration = 100 * 365 * 24 * time.Hour
+
+// request returns what the call asks of the queue, and false if it may not wait.
+func (w *way) request(ctx context.Context, now time.Duration, ran bool) (r waitqueue.Request, ok bool) {
+	g, k := w.group, w.waiter
+	if k.reason == 0 || w.terms.FailFast || ctx.Err() != nil || !w.mayResend(ctx) {
+		return r, false
+	}
+	r = waitqueue.Request{Reason: k.reason, Class: int(w.terms.Priority.Class), Unrepeatable: !w.terms.MayRepeat() || w.terms.Max(2) == 1}
+	r.Late = k.late
+	r.Swap, k.swap = k.swap, false
+	since := cmp.Or(k.since, now)
+	switch {
+	case k.awaited:
+		r.Until, r.Exempt = since+min(g.config.Await, maxDuration), true
+	case k.untimed > 0:
+		r.Until, r.Exempt, r.NewestFirst = since+min(k.untimed, maxDuration), true, true
+	case g.mayWait(w.terms):
+		r.Until = since + min(g.config.maxWait(), maxDuration)
+	default:
+		return r, false
+	}
+	if deadline, limited := ctx.Deadline(); limited {
+		left := min(time.Until(deadline), maxDuration)
+		last := now + left - latencyMargin*k.at.Latency.Value() - deadlineMargin
+		if last <= now && ran { // the last attempt has failed fast, so there is time for a riskier one
+			last += k.at.Latency.Value()
+		}
+		if !k.awaited && w.terms.ByClient(deadline) {
+			// The client that has set the deadline must get the answer before it seems late, or it
+			// would take this process for the slow one.
+			last = min(last, since+(now+left-since)/2)
+		}
+		r.Until, r.LastChance, r.Deadline = min(r.Until, last), last <= r.Until, now+left
+	}
+	if ran {
+		pause, ok := w.pause()
+		if !ok {
+			return r, false
+		}
+		pause = max(pause, w.loadPause(r.Until-now))
+		if pause = max(pause, k.at.breaker.Pushback()); pause > 0 {
+			// The jitter keeps the replicas from returning in the same instant.
+			r.NotBefore = now + pause + rand.N(max(min(pause/4, (r.Until-now-pause)/2), 0)+1)
+		}
+	}
+	r.ProbeAt = now + w.probeDelay(ran, r.Until-now)
+	return r, true
+}
+
+// loadPause returns how long a call pauses after a timeout that load has caused, because the server
+// still works on the abandoned attempt. left is how long the call may wait.
+func (w *way) loadPause(left time.Duration) time.Duration {
+	k, timeout := w.waiter, w.terms.Limit(w.group.config.Retry.AttemptTimeout)
+	switch n := min(w.reached-k.excused, ledger.GrantedAttempts); {
+	case k.at.burdened(w.sentErr): // only the end of the slowness helps, so a shorter pause is of no use
+		return 2 * min(timeout, maxDuration/2)
+	case k.reason == waitqueue.Limited && n > 1:
+		return min(min(timeout, left)<<(n-2), left/2)
+	}
+	return 0
+}
+
+// mayResend reports whether the call may be sent again after a wait, if it has been sent at all.
+func (w *way) mayResend(ctx context.Context) bool {
+	k, err := w.waiter, w.sentErr
+	if err == nil {
+		return true
+	}
+	if !w.unsettled.MayDivert(ctx, err) {
+		return false
+	}
+	if most := w.maxAttempts(); most != 0 && w.reached >= max(most, 1) {
+		return false
+	}
+	if w.reached == 0 {
+		return true
+	}
+	most := ledger.GrantedAttempts
+	switch {
+	case k.reason == waitqueue.Throttled:
+		most = maxThrottledAttempts
+	case k.at.burdened(err):
+		most = maxSlowAttempts
+	case k.reason == waitqueue.Limited && timedOut(err) && !k.at.clusterSeesOverload():
+		most = maxTimedOutAttempts
+	}
+	return w.reached-k.excused < most && k.at.Advice().RetriesOff == nil
+}
+
+// maxAttempts returns the limit on attempts that the program has set, or 0 if there is none.
+func (w *way) maxAttempts() int { return w.terms.Max(w.group.config.Retry.MaxAttempts) }
+
+// pause returns the pause for which the server has asked the call, and false if that is longer than
+// Policy.MaxRetryAfter.
+func (w *way) pause() (time.Duration, bool) {
+	asked, _ := attempts.Pushback(w.sentErr)
+	p := &w.group.config.Retry
+	pause, ok := ledger.Backoff{Base: p.BaseDelay, Max: p.MaxDelay, MaxAsked: p.MaxRetryAfter}.LeastWait(max(asked, 0))
+	if !ok {
+		return 0, false
+	}
+	return pause, true
+}
+
+// probeDelay returns how long the call backs off before it may be a probe. left is how long it may wait.
+func (w *way) probeDelay(ran bool, left time.Duration) time.Duration {
+	k, p := w.waiter, &w.group.config.Retry
+	backoff := ledger.Backoff{Base: max(p.BaseDelay, firstProbeDelay), Max: p.MaxDelay}
+	n := k.backoffs - 1
+	if k.awaited {
+		backoff.Base, n = max(p.BaseDelay, minAwaitDelay), k.backoffs
+	} else if !ran && !k.released || k.backoffs == 0 {
+		return 0
+	}
+	if ran && timedOut(w.sentErr) && !k.awaited { // the server may still have that attempt in its queue
+		backoff.Base = max(backoff.Base, 2*w.terms.Limit(p.AttemptTimeout))
+	} else if k.Saturated {
+		backoff.Base = max(backoff.Base, saturatedProbeDelay)
+	}
+	if backoff.Max > 0 {
+		backoff.Max = max(backoff.Max, minAwaitDelay)
+	} else if !k.awaited {
+		backoff.Max = max(2*backoff.Base, maxProbeDelay)
+	}
+	longest := backoff.Longest(n, 0)
+	if most := w.maxAttempts(); most > 0 && !attempts.Unreached(w.sentErr) {
+		longest = max(longest, left/time.Duration(max(most-w.reached, 1))) // its attempts must last
+	}
+	return longest/2 + rand.N(longest/2+1)
+}
