@@ -32,6 +32,18 @@ func (c *cluster) Budgets() []Budget {
 	return all
 }
 
+func (c *cluster) Queues() []Queue {
+	var all []Queue
+	for _, s := range c.using() {
+		if q := s.QueueStatus(); q.Waiting > 0 {
+			all = append(all, Queue{
+				Service: s.Name(), Waiting: q.Waiting, Reason: q.Reason().String(), LongestWait: q.Longest,
+			})
+		}
+	}
+	return all
+}
+
 // using returns the services of this process by name, or none if the cluster is closed.
 func (c *cluster) using() []*board.Service {
 	if c.Closed() {

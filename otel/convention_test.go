@@ -79,6 +79,8 @@ var values = map[string]check{
 	"murmuration.outcome":            oneOf("ok", "failed"),
 	"murmuration.phi":                within(0, 1),
 	"murmuration.quantile":           within(0, 1),
+	"murmuration.queue.reason":       oneOf("unavailable", "concurrency_limit", "traffic_spike", "throttled", "dependency"),
+	"murmuration.queue.wait":         within(0, 3600),
 	"murmuration.reason":             matches(`^[a-z]+(-[a-z]+)*$`),
 	"murmuration.refused_endpoint":   name,
 	"murmuration.window":             whole(1, 1e6),
@@ -142,6 +144,7 @@ var spanRules = map[string]spanRule{
 		may: append([]string{
 			"error.type", "http.response.status_code", "rpc.response.status_code", "murmuration.endpoint",
 			"murmuration.stop", "murmuration.refused_endpoint", "murmuration.window", "murmuration.diverted_from",
+			"murmuration.queue.wait", "murmuration.queue.reason",
 		}, why...), failed: 500,
 	},
 	"murmuration.attempt": {
@@ -230,7 +233,8 @@ func faults(s sdktrace.ReadOnlySpan) (all []string) {
 func ownFaults(s sdktrace.ReadOnlySpan, told map[string]attribute.Value, failed string) (all []string) {
 	bad := func(format string, args ...any) { all = append(all, s.Name()+": "+fmt.Sprintf(format, args...)) }
 	has := func(key string) bool { _, ok := told[key]; return ok }
-	if s.Status().Description != "" || len(s.Events()) > 0 {
+	otherEvent := func(e sdktrace.Event) bool { return e.Name != "murmuration.queued" }
+	if s.Status().Description != "" || slices.ContainsFunc(s.Events(), otherEvent) {
 		bad("messages of errors are told: %q, %v", s.Status().Description, s.Events())
 	}
 	explained := 0
@@ -257,8 +261,8 @@ func ownFaults(s sdktrace.ReadOnlySpan, told map[string]attribute.Value, failed 
 	if has("murmuration.diverted_from") && told["murmuration.diverted_from"] == told["murmuration.endpoint"] {
 		bad("diverted from %s to where it was", told["murmuration.endpoint"].AsString())
 	}
-	if n := told["murmuration.attempt"].AsInt64(); n == 1 && (has("murmuration.wait") || has("murmuration.hedged_after") || has("murmuration.token")) {
-		bad("a first attempt that has waited")
+	if n := told["murmuration.attempt"].AsInt64(); n == 1 && (has("murmuration.hedged_after") || has("murmuration.token")) {
+		bad("a first attempt that is a hedge or has cost a token")
 	}
 	return all
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // refused is called for each attempt that a breaker refused. The call may still go to another
-// endpoint, or wait for room, which is told only once. Its span describes the first refusal, or the one that the call ends with.
+// endpoint, or wait in the queue, which is told only once. Its span describes the first refusal, or the one that the call ends with.
 func (t *Telemetry) refused(ctx context.Context, e *breaker.OpenError) {
 	if t.inst.breakerRefusal.Enabled(ctx) {
 		o := t.targets.get(e.Service, e.Endpoint).with(refusedBy(e))

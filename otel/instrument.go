@@ -16,6 +16,7 @@ func (t *Telemetry) Instrument(c *failover.Config) {
 	calls.AttemptStart = within(calls.AttemptStart, ours.AttemptStart)
 	calls.AttemptEnd = both3(calls.AttemptEnd, ours.AttemptEnd)
 	calls.Wait = both4(calls.Wait, ours.Wait)
+	calls.Queued = both3(calls.Queued, ours.Queued)
 
 	budget, tokens := &c.Budget.Hooks, t.Budget()
 	budget.Made = both2(budget.Made, tokens.Made)

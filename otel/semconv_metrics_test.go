@@ -41,6 +41,8 @@ var metricRules = map[string]metricRule{
 	"murmuration.client.call.duration":    {"s", histogram, service, []string{"error.type"}},
 	"murmuration.client.call.refusal":     {"{call}", counter, append(service, "murmuration.decided_by"), []string{"murmuration.class"}},
 	"murmuration.client.attempt.duration": {"s", histogram, endpoint, []string{"error.type"}},
+	"murmuration.client.queue.wait":       {"s", histogram, append(service, "murmuration.queue.reason"), nil},
+	"murmuration.client.queue.length":     {"{call}", gaugeInt, service, nil},
 	"murmuration.client.retry":            {"{retry}", counter, endpoint, nil},
 	"murmuration.client.hedge":            {"{hedge}", counter, endpoint, nil},
 	"murmuration.breaker.refusal":         {"{refusal}", counter, append(endpoint, "murmuration.decided_by"), []string{"murmuration.class"}},
@@ -101,6 +103,7 @@ func TestMetricsFollowTheConventions(t *testing.T) {
 	h.Gossip().Incident(gossip.Incident{Service: "svc", Endpoint: "a", Shadow: true})
 	budget := retry.NewBudget(retry.BudgetConfig{Service: "svc", Hooks: h.Budget()})
 	h.Budget().Lent("svc", 1)
+	h.Retry().CallEnd(t.Context(), retry.CallInfo{Service: "svc", Waited: retry.QueueWait{Reason: retry.WaitUnavailable, Duration: 1}})
 	breaker.New("a", breaker.Config{Service: "svc", Hooks: h.Breaker()})
 
 	seen := map[string]bool{}

@@ -68,10 +68,11 @@ type scope struct {
 
 	// These fields are for calls. They are atomic because the hooks of one call may run on several
 	// goroutines.
-	wait    atomic.Int64 // how long the call waits before its next attempt, in nanoseconds
-	refused atomic.Bool  // the span has the reason of a refusal or a diversion
-	hedged  atomic.Bool  // a hedge was sent, and no attempt has succeeded since
-	left    atomic.Pointer[failover.DivertedError]
+	wait     atomic.Int64 // how long the call waits before its next attempt, in nanoseconds
+	waitFrom atomic.Int64 // the clock reading at which that wait began
+	refused  atomic.Bool  // the span has the reason of a refusal or a diversion
+	hedged   atomic.Bool  // a hedge was sent, and no attempt has succeeded since
+	left     atomic.Pointer[failover.DivertedError]
 }
 
 // The keys of scopes contain their Telemetry, so that two of them can record the same call.

@@ -193,7 +193,7 @@ func everyMetric(t *testing.T) map[string][]string {
 	ctx := calls.CallStart(t.Context(), "svc")
 	hedge := retry.Attempt{Service: "svc", Endpoint: "a", Number: 2, HedgedAfter: 1}
 	calls.AttemptEnd(calls.AttemptStart(ctx, hedge), hedge, down)
-	calls.CallEnd(ctx, retry.CallInfo{Service: "svc", Err: down})
+	calls.CallEnd(ctx, retry.CallInfo{Service: "svc", Err: down, Waited: retry.QueueWait{Reason: retry.WaitUnavailable, Duration: time.Second}})
 	tel.Breaker().Refused(ctx, refusal)
 	tel.Breaker().StateChange("svc", "a", breaker.Closed, breaker.Open)
 	tel.Failover().Refused(ctx, "svc", refusal)

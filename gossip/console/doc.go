@@ -28,6 +28,9 @@
 //	                   others. If any are left out, those in trouble come first
 //	    decisions      the last 200 of gossip.Decision, the newest first
 //	    budgets        a list of gossip.Budget
+//	    queues         a list of gossip.Queue, {service, waiting, reason, longest_wait}, for each
+//	                   service with calls that are waiting in this member. It does not include the
+//	                   calls of other members
 //	    quotas         what vendors allow, as this member knows it: a list of {name, limit, learned,
 //	                   held, level, decided_by, wanted, needed, others, paused, waiting, used, refused,
 //	                   waited, denied}. The limit is what all may use a second, or 0 if it is not known

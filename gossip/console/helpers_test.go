@@ -45,6 +45,7 @@ type snapshot struct {
 	EndpointsLeftOut int               `json:"endpoints_left_out"`
 	Decisions        []gossip.Decision `json:"decisions"`
 	Budgets          []gossip.Budget   `json:"budgets"`
+	Queues           []gossip.Queue    `json:"queues"`
 	Quotas           []quotaRow        `json:"quotas"`
 	Overrides        []gossip.Override `json:"overrides"`
 	Later            []laterOverride   `json:"later_overrides"`

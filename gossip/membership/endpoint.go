@@ -141,6 +141,20 @@ type Budget struct {
 	Burns uint64 `json:"burns"` // how often the cluster has asked for the budget to be emptied
 }
 
+// Queue describes the calls to a service that are waiting in this process; see
+// failover.QueueConfig. If several groups call the service, it covers the queues of all of them.
+type Queue struct {
+	Service string `json:"service"`
+	Waiting int    `json:"waiting"` // how many calls wait
+
+	// Reason says why most of them wait: unavailable, concurrency_limit, traffic_spike, throttled
+	// or dependency. See retry.WaitReason.
+	Reason string `json:"reason"`
+
+	// LongestWait is the time since the oldest of them first joined the queue.
+	LongestWait time.Duration `json:"longest_wait"`
+}
+
 // Evidence says what a decision of the cluster is based on. See breaker.Evidence for its fields.
 type Evidence = facts.Evidence
 

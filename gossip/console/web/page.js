@@ -140,6 +140,9 @@ function now(s, extra) {
     found.push([k, cls, who, words, cause(members[0][0], s, extra), members.slice(members.length > 1 ? 0 : 1)])
   }
   if (shared.length > 12) found.push(["more", "warn", `and ${shared.length - 12} more`, "see below"])
+  for (const q of s.queues.slice(0, 12)) {
+    found.push([`queue ${q.service}`, "warn", q.service, "▲ calls are waiting", `${say.waiting(q)} Other members have their own queues.`])
+  }
   for (const q of s.quotas.filter((q) => q.paused > extra).slice(0, 12)) {
     found.push([`quota ${q.name}`, "warn", q.name, `▲ the vendor wants no calls for ${say.span(q.paused - extra)}`])
   }
@@ -226,17 +229,20 @@ function services(s, extra) {
     return
   }
   const budgets = new Map(s.budgets.map((b) => [b.service, b]))
+  const queues = new Map(s.queues.map((q) => [q.service, q]))
   const open = by.size <= 12
   sync($("services"), [...by], (item) => {
     const d = make("details", "service")
     d.open = open
-    d.append(make("summary"), make("div", "cards"))
+    d.append(make("summary"), make("p", "queue"), make("div", "cards"))
     d.firstChild.append(make("b", "", item[0]), make("span", "quiet"))
     return d
   }, (d, [name, list]) => {
     const bad = list.filter((e) => say.state(e)[0] !== "good").length
     const b = budgets.get(name)
-    set(d.firstChild.lastChild, [say.many(list.length, "endpoint"), bad > 0 ? `${bad} not as usual` : "", b ? `${b.tokens.toFixed(1)} retry tokens` : ""].filter(Boolean).join(", "))
+    const q = queues.get(name)
+    set(d.children[1], q ? say.waiting(q) : "").hidden = !q
+    set(d.firstChild.lastChild, [say.many(list.length, "endpoint"), bad > 0 ? `${bad} not as usual` : "", q ? `${say.many(q.waiting, "call")} waiting` : "", b ? `${b.tokens.toFixed(1)} retry tokens` : ""].filter(Boolean).join(", "))
     const many = list.length > mostCards
     d.lastChild.className = many ? "cards many" : "cards"
     sync(d.lastChild, many ? sorted(list, s) : list.map((e) => [e.name, e, card, update]), ([, e, create]) => create(e), (el, [, e, , renew]) => renew(el, e, s, extra))

@@ -65,6 +65,21 @@ export function quota(q, extra) {
   ]
 }
 
+const waitReasons = {
+  unavailable: "the service is unavailable",
+  concurrency_limit: "the concurrency limit is reached",
+  traffic_spike: "this member is throttling a traffic spike",
+  throttled: "the server is rejecting requests",
+  dependency: "a dependency of the service is unavailable",
+}
+
+// waiting says how many calls are in this member's queue for a service, why, and for how long.
+export function waiting(q) {
+  const reason = waitReasons[q.reason] ? ` because ${waitReasons[q.reason]}` : ""
+  const [calls, oldest] = q.waiting === 1 ? ["1 call is", "It"] : [`${q.waiting.toLocaleString("en")} calls are`, "The oldest"]
+  return `${calls} waiting in this member's queue${reason}. ${oldest} has waited ${span(q.longest_wait)}.`
+}
+
 const retryWords = { all: "", ratio: "only earned retries", none: "no retries" }
 
 // order says what an opinion has done about an endpoint.
