@@ -22,6 +22,9 @@ var options = []struct {
 		"DrainOver": {"failover defaultDrainOver"},
 		"Subset":    {"failover defaultSubset"},
 	}},
+	{"failover.QueueConfig", map[string][]string{
+		"MaxWait": {"internal/waitqueue DefaultMaxOutage", "failover defaultMaxWait"},
+	}},
 	{"failover.Endpoint", map[string][]string{"Weight": {"failover defaultWeight"}}},
 	{"retry.Policy", map[string][]string{
 		"MaxAttempts":   {"internal/ledger DefaultMaxAttempts", "internal/ledger GrantedAttempts"},
