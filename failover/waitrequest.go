@@ -76,8 +76,8 @@ func (w *way) request(ctx context.Context, now time.Duration, ran bool) (r waitq
 		}
 		if !k.awaited && w.terms.ByClient(deadline) {
 			// The client that has set the deadline must get the answer before it seems late, or it
-			// would take this process for the slow one.
-			last = min(last, since+(now+left-since)/2)
+			// would take this process for the slow one. It seems late after half of the time.
+			last = min(last, since+(now+left-since)/5*2)
 		}
 		r.Until, r.LastChance, r.Deadline = min(r.Until, last), last <= r.Until, now+left
 	}

@@ -31,7 +31,7 @@ func TestTiersAbove(t *testing.T) {
 		most  float64          // attempts at the last tier for each of them
 		phi   float64          // share of the calls that the tiers above let through at least; they hold back what would not be answered in time
 	}{
-		{"refuses", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }, 0, .5, 1},
+		{"refuses", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }, 0, 0.6, 1}, // with the probes of four wait queues
 		{"refuses half", func(w http.ResponseWriter, _ *http.Request) {
 			if rand.IntN(2) == 0 {
 				w.WriteHeader(http.StatusServiceUnavailable)
