@@ -17,7 +17,9 @@ var parts = [rank.Classes]float64{1.5, 1, .6, .3}
 // turnPart is by how much a user's turn changes that, so that some users have all of their calls and not all of them some.
 const turnPart = .25
 
-// queuedPart is how much of that calls may fill which have waited for room. They hear of it first, and would leave none for those that cannot wait.
+// queuedPart is how much of that a call without any timeout may fill after a wait. Such calls go on waiting
+// in a lasting overload, and would leave no slot for the others. Other waiting calls may fill all of it, or
+// new calls would starve them.
 const queuedPart = .9
 
 // Asker is an attempt that asks for room.
@@ -84,7 +86,7 @@ func (e *Endpoint) caller(now time.Duration, a *facts.Advice, as Asker) window.C
 	if as.Turn != 0 {
 		part -= turnPart * as.Turn.Unit(0)
 	}
-	if as.Queued || as.Ahead > 0 {
+	if as.Queued && as.Unsaid {
 		part *= queuedPart
 	}
 	probes := a.Probes()
