@@ -29,6 +29,7 @@ func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *host.A
 		MaxCalls: waitqueue.DefaultMaxCalls, MaxOutage: waitqueue.DefaultMaxOutage, ProbeInterval: waitqueue.DefaultProbeInterval,
 	}, nil))
 	q, c, began := b.queue.Load(), new(waitqueue.Call), clock.Now()
+	defer q.Settle(c)
 	request := waitqueue.Request{Reason: waitqueue.Limited, Class: int(t.Priority.Class), Late: true, Until: began + maxSlotWait}
 	if deadline, limited := ctx.Deadline(); limited {
 		request.Until = began + min(maxSlotWait, time.Until(deadline)-latencyMargin*b.Latency())

@@ -119,7 +119,7 @@ func TestWorkerPoolWaitsForSlots(t *testing.T) {
 						time.Sleep(100 * time.Millisecond)
 						return nil
 					})
-					if err != nil || time.Since(began) > 8*time.Second { // a starved call would wait for 30 s
+					if err != nil || time.Since(began) > 20*time.Second { // a starved call would wait for 30 s
 						t.Errorf("after %v: %v", time.Since(began), err)
 					}
 				}

@@ -227,6 +227,13 @@ func (w *way) expedite(t *target) bool {
 	return t.Expedite()
 }
 
+// settle gives up the slot that is reserved for a released call; see waitqueue.Queue.Settle.
+func (k *waiter) settle(g *Group) {
+	if k.hasWaited() {
+		g.queue.Load().Settle(&k.Call)
+	}
+}
+
 // hasWaited reports whether the call has been in the queue.
 func (k *waiter) hasWaited() bool { return k != nil && k.since != 0 }
 

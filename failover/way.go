@@ -52,6 +52,7 @@ func goOn[T any](ctx context.Context, w *way, call *retry.Call, got T, ran bool,
 	w.call = *call
 	defer func() { // also if fn panics
 		end(w.taken)
+		w.waiter.settle(w.group)
 		*call = w.call
 	}()
 	if err == nil {

@@ -68,7 +68,10 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	at.wait.set(ctx, at.terms, at.record.Timeout)
 	at.Start = clock.Now()
 	var counted bool
-	if at.room, counted = at.record.Shared.Counted(at.Start); !counted && !patient(at.terms) {
+	if at.Ahead == 0 { // the fast path checks no limit, so it would overtake waiting calls
+		at.room, counted = at.record.Shared.Counted(at.Start)
+	}
+	if !counted && !patient(at.terms) {
 		if refusal = at.findRoom(); refusal != nil {
 			return at.refused(ctx, refusal)
 		}

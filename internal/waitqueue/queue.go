@@ -16,6 +16,7 @@ type Queue struct {
 	// These are copies of the core's state, which calls read without the lock.
 	length   atomic.Int32
 	ahead    atomic.Int32
+	reserved atomic.Int32 // released calls that are on their way to a slot; see Settle
 	holding  atomic.Bool
 	watching atomic.Bool
 	total    *atomic.Int32 // see New
@@ -49,11 +50,11 @@ func (q *Queue) Ahead() int {
 	if q == nil {
 		return 0
 	}
-	return int(q.ahead.Load())
+	return int(q.ahead.Load() + q.reserved.Load())
 }
 
 // Busy reports whether a new call must consult Holds, Urgent and Ahead before it is sent.
-func (q *Queue) Busy() bool { return q.holding.Load() || q.ahead.Load() > 0 }
+func (q *Queue) Busy() bool { return q.holding.Load() || q.Ahead() > 0 }
 
 // Watching reports whether the queue needs to be told of successes. That is so while calls wait, and
 // for some seconds after a failure.
@@ -111,9 +112,9 @@ func (q *Queue) Succeeded(c *Call, s Success) (recovered bool) {
 // Wait blocks until the call is released, its time is over, ctx ends, or end is closed. rejected says
 // that the call comes here because its attempt was rejected by this process and not sent. onJoin is
 // called without the lock once the call has a place in the queue.
-func (q *Queue) Wait(ctx context.Context, end <-chan struct{}, c *Call, r Request, rejected bool, onJoin func()) Outcome {
+func (q *Queue) Wait(ctx context.Context, end <-chan struct{}, c *Call, r Request, rejected bool, onJoin func()) (outcome Outcome) {
 	now := q.lock()
-	outcome := Cancelled
+	outcome = Cancelled
 	if !q.closed {
 		q.core.elsewhere = int(q.total.Load()) - q.core.len()
 		outcome = q.core.join(now, c, r, rejected)
@@ -122,11 +123,16 @@ func (q *Queue) Wait(ctx context.Context, end <-chan struct{}, c *Call, r Reques
 		c.wake = make(chan struct{})
 		q.schedule(now, max(r.ProbeAt, r.NotBefore, q.core.probeTime(now)))
 	}
+	q.Settle(c)
 	q.unlock(now)
 	if outcome != 0 {
 		return outcome
 	}
-	defer q.leave(c) // also if onJoin panics
+	defer func() { // also if onJoin panics
+		if q.leave(c); !outcome.Proceeds() {
+			q.Settle(c)
+		}
+	}()
 	onJoin()
 
 	paused, until := r.NotBefore > now, r.Until
@@ -155,6 +161,16 @@ func (q *Queue) Wait(ctx context.Context, end <-chan struct{}, c *Call, r Reques
 			q.core.expire(now, c)
 		}
 		q.unlock(now)
+	}
+}
+
+// Settle ends the reservation of a call that was released from a wait at the concurrency limit. Until
+// then the call counts as Ahead, or else new calls could take its slot again and again. The call's own
+// goroutine must call Settle once its attempt has begun, or when it ends. Wait also settles.
+func (q *Queue) Settle(c *Call) {
+	if c.reserved {
+		c.reserved = false
+		q.reserved.Add(-1)
 	}
 }
 
@@ -197,6 +213,10 @@ func (q *Queue) lock() (now time.Duration) {
 func (q *Queue) unlock(now time.Duration) {
 	k := &q.core
 	for _, c := range k.woken {
+		if c.outcome.Proceeds() && c.request.Reason == Limited && !c.request.NewestFirst {
+			c.reserved = true
+			q.reserved.Add(1)
+		}
 		close(c.wake)
 	}
 	k.woken = nil

@@ -117,5 +117,7 @@ type Call struct {
 	successes uint64 // of the whole queue, as of the last of these failures
 	countedAt uint64 // that number plus one, as of when the call was last counted in failedCalls
 
-	wake chan struct{} // belongs to the shell
+	// These belong to the shell.
+	wake     chan struct{}
+	reserved bool // see Queue.Settle
 }
