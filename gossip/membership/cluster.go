@@ -56,7 +56,6 @@ type member interface {
 	Endpoints() []Endpoint
 	Decisions(n int) []Decision
 	Budgets() []Budget
-	Queues() []Queue
 	History(service string, since time.Time) History
 	Verdicts() []Verdict
 	Incidents() []Incident
@@ -163,7 +162,12 @@ func (c *Cluster) Budgets() []Budget { return c.self().Budgets() }
 // Queues describes the calls that are waiting in the queues of this process, sorted by service.
 // Services without a waiting call are left out. Members do not exchange this information, so it
 // says nothing about other members. There are none if the cluster is closed or nil.
-func (c *Cluster) Queues() []Queue { return c.self().Queues() }
+func (c *Cluster) Queues() []Queue {
+	if m, ok := c.self().(interface{ Queues() []Queue }); ok {
+		return m.Queues()
+	}
+	return nil
+}
 
 // History returns what has happened after since at the endpoints of a service, or at all endpoints
 // if service is empty. Recording begins with the first call of History. It covers at most 256
@@ -277,7 +281,6 @@ func (none) Probe(context.Context) Probed                { return Probed{} }
 func (none) Endpoints() []Endpoint                       { return nil }
 func (none) Decisions(int) []Decision                    { return nil }
 func (none) Budgets() []Budget                           { return nil }
-func (none) Queues() []Queue                             { return nil }
 func (none) History(string, time.Time) History           { return History{} }
 func (none) Verdicts() []Verdict                         { return nil }
 func (none) Incidents() []Incident                       { return nil }
