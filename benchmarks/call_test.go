@@ -80,7 +80,8 @@ var refused = []subject{
 		s := clustertest.Of(board.NewService("svc"))
 		g := group(tb, failover.Config{Cluster: s})
 		s.Service.Endpoint("primary").Publish(facts.Advice{Mode: joint.RetryNone, Tag: 1, Source: facts.SourceCluster})
-		ctx, fn := context.Background(), func(context.Context, failover.Endpoint) error { return nil }
+		// By default the call would wait in the queue. This case measures the rejection itself.
+		ctx, fn := retry.WithFailFast(context.Background()), func(context.Context, failover.Endpoint) error { return nil }
 		return mustRefuse(tb, func() error { return g.Do(ctx, fn) })
 	}},
 	{"murmuration-open", func(tb testing.TB) func() {

@@ -221,7 +221,7 @@ func TestRandomErrorsAreRetriedQuickly(t *testing.T) {
 			if random.IntN(20) == 0 {
 				return respond(http.StatusServiceUnavailable), nil
 			}
-			time.Sleep([]time.Duration{10, 10, 10, 100}[random.IntN(4)] * time.Millisecond)
+			time.Sleep(time.Duration([]int{10, 10, 10, 100}[random.IntN(4)]) * time.Millisecond)
 			return respond(http.StatusOK), nil
 		})
 		began := time.Now()
