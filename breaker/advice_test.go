@@ -109,42 +109,18 @@ func TestLocalMachineRestsUnderAdvice(t *testing.T) {
 	}
 }
 
-// TestLocalTripWaitsForTheCluster checks that, in a cluster that is coordinated or was so a
-// moment ago, the breaker opens only after the condition has held for two seconds, so that
-// the cluster gets to see the evidence. Otherwise all breakers would open at once whenever
-// the stewards change.
-func TestLocalTripWaitsForTheCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for _, tc := range []struct {
-			lately bool
-			opens  time.Duration
-			broken bool // a success at one second
-		}{
-			{lately: false},
-			{lately: true, opens: 2 * time.Second},
-			{lately: true, opens: 3900 * time.Millisecond, broken: true},
-		} {
-			c := newAdvisor()
-			rules := in(c)
-			rules.ConsecutiveFailures = 10
-			b := breaker.New("a", rules)
-			c.publish(facts.Advice{Phi: facts.PhiFull, Lately: tc.lately})
-			times(9, b, errDown)
-			start := time.Now()
-			for b.State() == breaker.Closed && time.Since(start) < 10*time.Second {
-				if tc.broken && time.Since(start) == time.Second {
-					times(300, b, nil)
-				}
-				times(1, b, errDown)
-				if b.State() == breaker.Closed {
-					time.Sleep(100 * time.Millisecond)
-				}
-			}
-			if got := time.Since(start); got != tc.opens {
-				t.Errorf("stewards lately %v: it opened after %v, want %v", tc.lately, got, tc.opens)
-			}
+// TestClusterDoesNotDelayLocalTrip checks that the breaker opens as soon in a coordinated cluster as without one.
+func TestClusterDoesNotDelayLocalTrip(t *testing.T) {
+	for _, lately := range []bool{false, true} {
+		c := newAdvisor()
+		rules := in(c)
+		rules.ConsecutiveFailures = 10
+		b := breaker.New("a", rules)
+		c.publish(facts.Advice{Phi: facts.PhiFull, Lately: lately})
+		if ran := times(20, b, errDown); ran != 10 || b.State() != breaker.Open {
+			t.Errorf("stewards lately %v: %d calls ran and the breaker is %v, want 10 and open", lately, ran, b.State())
 		}
-	})
+	}
 }
 
 // TestPartialFailuresAreTheClusters checks that a coordinated cluster judges partial
@@ -171,31 +147,6 @@ func TestPartialFailuresAreTheClusters(t *testing.T) {
 			if got := b.State(); got != tc.want {
 				t.Errorf("stewards lately %v, %d of 10 calls failing: it is %v, want %v", tc.lately, tc.failures, got, tc.want)
 			}
-		}
-	})
-}
-
-// TestEachLocalTripWaitsAnew checks that the two seconds start afresh after the breaker has
-// opened.
-func TestEachLocalTripWaitsAnew(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newAdvisor()
-		config := in(c)
-		config.ConsecutiveFailures = 1
-		b := breaker.New("a", config)
-		c.publish(facts.Advice{Phi: facts.PhiFull, Lately: true})
-		for range 3 {
-			times(5, b, errDown)
-			time.Sleep(2*time.Second - 1)
-			if got := times(1, b, errDown); got != 1 || b.State() != breaker.Closed {
-				t.Errorf("before two seconds: %d ran, %v", got, b.State())
-			}
-			time.Sleep(1)
-			if times(1, b, errDown); b.State() != breaker.Open {
-				t.Errorf("after two seconds: %v", b.State())
-			}
-			time.Sleep(11*time.Second + 1)
-			times(1, b, nil)
 		}
 	})
 }

@@ -32,13 +32,6 @@ func (b *Breaker) write(c change) {
 	b.log.Add(facts.Decision{At: time.Now(), Endpoint: b.endpoint, Source: SourceLocal, State: c.to.String(), Phi: phi, Retries: RetryAll, Evidence: c.evidence})
 }
 
-// note calls the hook for a state change of the local machine.
-func (b *Breaker) note(c change) {
-	if f := b.config.Hooks.StateChange; f != nil {
-		f(b.config.Service, b.endpoint, c.from, c.to)
-	}
-}
-
 // Pushback returns how long all members pause their retries to the endpoint because it has
 // asked for that, or 0 if it has not. It takes two members that have been asked within 5 s.
 // Answers that blame the caller (429) may be about the quota of one customer, so they count

@@ -116,13 +116,17 @@ type OpenError struct {
 	Age    time.Duration
 
 	// Phi is the fraction of first attempts that may go. It is 0 if the local breaker is
-	// open.
+	// open, or the shared one because attempts fail fast.
 	Phi float64
 
 	// Class is the class of the call, and Classes the fraction of the first attempts of each class that may go. They are
 	// zero unless that differs from class to class.
 	Class   Class
 	Classes ClassShares
+
+	// Outage says that the circuit breaker which all members share is open, or has only just closed.
+	// Source is then SourceCluster.
+	Outage bool
 
 	// Retry says that the call was a retry and was refused because retries are off.
 	Retry bool
@@ -201,6 +205,10 @@ func (e *OpenError) decision() string {
 		return s
 	case e.Retry:
 		s += by + ": retries are off"
+	case e.Phi == 0 && e.Outage && e.Evidence.Outcomes == 0:
+		s += by + ": the shared circuit breaker has just closed, and waiting calls are released gradually"
+	case e.Phi == 0 && e.Outage:
+		s += by + ": the shared circuit breaker is open"
 	case e.Phi == 0:
 		s += by
 	default:
@@ -271,6 +279,9 @@ func dimmed(service, endpoint string, a *facts.Advice, c Class) error {
 		Age: max(clock.Now()-a.AsOf, 0), Phi: a.Phi.Float(), Evidence: a.Evidence, Override: a.Override, look: a.Look,
 	}
 	e.Began, e.For = a.Began(clock.Now())
+	if a.Outage.Down() || a.Outage.State == facts.Recovering && !a.Binds() {
+		e.Source, e.Outage, e.Phi = SourceCluster, true, a.Admitted().Float()
+	}
 	if a.Cut != (facts.Cut{}) {
 		e.Class, e.Classes = c, a.Cut.Told()
 	}

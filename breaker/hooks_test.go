@@ -85,6 +85,7 @@ func TestOwnStateIsToldToTheCluster(t *testing.T) {
 		b := breaker.New("a", config)
 		want := func(when, state string, through float64, told int) {
 			t.Helper()
+			synctest.Wait() // for the hook
 			if e := c.endpoint(); e.Breaker() != state || e.Through() != through || changes != told {
 				t.Errorf("%s: %s, lets %v through, %d changes; want %s, %v, %d", when, e.Breaker(), e.Through(), changes, state, through, told)
 			}
@@ -97,12 +98,12 @@ func TestOwnStateIsToldToTheCluster(t *testing.T) {
 		c.endpoint().Publish(facts.Advice{Phi: facts.PhiFull, Frozen: true})
 		want("frozen by an operator", "open", 0, 1)
 		c.endpoint().Publish(facts.Advice{Phi: facts.PhiOf(.5), Tag: 1, Source: facts.SourceCluster})
-		want("while the cluster decides", "closed", facts.PhiOf(.5).Float(), 1)
+		want("while the cluster decides", "closed", facts.PhiOf(.5).Float(), 2)
 		times(20, b, nil)
 		want("after the first call that the cluster lets through", "closed", facts.PhiOf(.5).Float(), 2)
 		c.endpoint().Publish(facts.Advice{Phi: facts.PhiFull, Tag: 2, Era: 1})
 		times(1, b, nil)
-		want("afterwards", "closed", 1, 2)
+		want("afterwards", "closed", 1, 3)
 	})
 }
 

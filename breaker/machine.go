@@ -54,6 +54,9 @@ func (m *machine) Accepts() bool {
 	if a.Frozen {
 		return b.frozen(b.machine(a, now), a) == nil
 	}
+	if a.Outage.Down() {
+		return false
+	}
 	if a.Binds() {
 		return a.Phi == facts.PhiFull && a.Mode != joint.RetryNone
 	}
@@ -74,7 +77,7 @@ func (m *machine) Expedite() bool { return m.hasten(true) }
 func (m *machine) hasten(atOnce bool) bool {
 	b := (*Breaker)(m)
 	a := b.shared.Advice()
-	if a.Binds() || a.Frozen {
+	if a.Binds() || a.Frozen || a.Outage.Down() {
 		return false
 	}
 	now := clock.Now()
@@ -115,6 +118,8 @@ func (m *machine) Enter(a *facts.Advice, t *attempts.Terms, now time.Duration) (
 	}
 	if probe = p.closed == nil; probe {
 		p.attend(t)
+	} else {
+		b.notify() // the concurrency limit may have ceased to reject calls
 	}
 	return p, probe, nil
 }

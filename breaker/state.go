@@ -17,7 +17,7 @@ type State uint8
 const (
 	Closed   State = iota // lets every call through
 	HalfOpen              // lets one probe at a time through
-	Open                  // refuses every call
+	Open                  // refuses every call, except for the few probes of a breaker that the cluster has opened
 	Dimmed                // lets through the fraction of first attempts that the cluster allows
 )
 
@@ -73,7 +73,7 @@ type Status struct {
 	Avoided    Avoidance     // whether first attempts go to other endpoints, because these do much better
 }
 
-// State returns what the breaker does with calls now.
+// State returns what the breaker does with calls now. Reading the state never changes it.
 func (b *Breaker) State() State { return b.Status().State }
 
 // Status returns the state, who decided it, on what evidence, and how old that is.
@@ -102,26 +102,14 @@ func (b *Breaker) status(a *facts.Advice) Status {
 	return st
 }
 
-// decided returns the part of the status that says what happens to calls.
+// decided returns the part of the status that says what happens to calls. It changes nothing.
 func (b *Breaker) decided(a *facts.Advice, w window.State, now time.Duration) Status {
-	if a.Binds() {
-		st := Status{Source: a.Source, Phi: a.Phi.Float(), Classes: a.Cut.Told(), Retries: a.Mode, Evidence: a.Evidence, Override: a.Override}
-		st.Age = max(now-a.AsOf, 0)
-		st.Began, st.For = a.Began(now)
-		switch {
-		case a.Phi == 0:
-			st.State = Open
-		case a.Phi < facts.PhiFull:
-			st.State = Dimmed
-		}
+	l := b.life.Load()
+	own := l.stateAt(a, now)
+	if st, ok := b.overruled(a, own, now); ok {
 		return st
 	}
-	l := b.machine(a, now)
-	st := Status{State: State(l.state.Load()), Source: SourceLocal, Phi: 1, Override: a.Override}
-	if !a.Frozen {
-		st.State = l.current(now)
-		l.tell()
-	}
+	st := Status{State: own, Source: SourceLocal, Phi: 1, Override: a.Override}
 	if st.State != Closed {
 		st.Evidence, st.Age = l.evidence(), max(now-time.Duration(l.openedAt.Load()), 0)
 	}
@@ -134,11 +122,40 @@ func (b *Breaker) decided(a *facts.Advice, w window.State, now time.Duration) St
 	return st
 }
 
-// own returns the state in which the next call would find the local machine. Unlike Status
-// it changes nothing, so merely looking causes no state change. A machine that rests while
-// others decide is closed: it refuses nobody, and starts afresh afterwards.
+// overruled returns the status if the cluster or an operator decides it. own is the state of the local machine.
+func (b *Breaker) overruled(a *facts.Advice, own State, now time.Duration) (Status, bool) {
+	outage := b.shared.InOutage(now, a) && (a.Outage.State == facts.Failing || own == Closed)
+	if !outage && !a.Binds() {
+		return Status{}, false
+	}
+	st := Status{Source: a.Source, Phi: a.Phi.Float(), Classes: a.Cut.Told(), Retries: a.Mode, Evidence: a.Evidence, Override: a.Override}
+	st.Age = max(now-a.AsOf, 0)
+	st.Began, st.For = a.Began(now)
+	if outage {
+		st.Phi, st.Retries = a.Admitted().Float(), RetryNone
+	}
+	switch {
+	case st.Phi == 0:
+		st.State = Open
+	case st.Phi < 1:
+		st.State = Dimmed
+	}
+	return st, true
+}
+
+// own returns the state in which the next call would find the breaker, apart from throttling.
 func (b *Breaker) own() State {
-	a, l, now := b.shared.Advice(), b.life.Load(), clock.Now()
+	a, now := b.shared.Advice(), clock.Now()
+	if a.Outage.State == facts.Failing && b.shared.InOutage(now, a) {
+		return Open
+	}
+	return b.life.Load().stateAt(a, now)
+}
+
+// stateAt returns the state in which a call would find the local machine. It does not ask gobreaker,
+// whose State method turns an open breaker half-open. A machine that others overrule is closed: it
+// rejects nothing, and starts afresh afterwards.
+func (l *local) stateAt(a *facts.Advice, now time.Duration) State {
 	if a.Binds() || l.era < a.Era || l.stuck(now) {
 		return Closed
 	}

@@ -175,8 +175,8 @@ func TestSuspicionEndsWithASuccess(t *testing.T) {
 	})
 }
 
-// TestIdleHalfOpenIsNotStuck checks that a half-open breaker without a probe is not
-// replaced, however long that lasts.
+// TestIdleHalfOpenIsNotStuck checks that a half-open breaker without a probe is not replaced before it
+// expires, although that takes longer than a probe may.
 func TestIdleHalfOpenIsNotStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var changes []string
@@ -184,14 +184,14 @@ func TestIdleHalfOpenIsNotStuck(t *testing.T) {
 			changes = append(changes, fmt.Sprint(from, "-", to))
 		}}}
 		b := opened(t, c)
-		for range row {
+		for range 2 {
 			if b.State() != breaker.HalfOpen {
 				t.Fatalf("the state is %v", b.State())
 			}
-			time.Sleep(time.Minute)
+			time.Sleep(15 * time.Second)
 		}
 		times(1, b, breaker.Neutral(errDown)) // a probe that says nothing
-		time.Sleep(time.Minute)
+		time.Sleep(15 * time.Second)
 		if b.State() != breaker.HalfOpen {
 			t.Errorf("after a neutral probe the state is %v", b.State())
 		}

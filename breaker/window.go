@@ -30,6 +30,7 @@ func (m *machine) Crowded(now time.Duration, surge, retry bool) error {
 		r.err.Window = 0 // it is not why
 	}
 	at.Store(r)
+	b.notify()
 	return &r.err
 }
 

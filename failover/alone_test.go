@@ -43,7 +43,7 @@ func TestHearingNobodyIsLikeBeingAlone(t *testing.T) {
 			silent := group(t, c)
 			for i := range rapid.IntRange(1, 60).Draw(r, "steps") {
 				if rapid.IntRange(0, 5).Draw(r, "action") == 0 {
-					time.Sleep(rapid.SampledFrom([]time.Duration{100 * time.Millisecond, 15 * time.Second}).Draw(r, "step"))
+					time.Sleep(rapid.SampledFrom([]time.Duration{100 * time.Millisecond, 16 * time.Second}).Draw(r, "step"))
 				}
 				// How each endpoint answers this call: with a success, an error, an error
 				// that is not worth a retry, or not at all.

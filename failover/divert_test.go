@@ -202,8 +202,7 @@ func TestOwnPath(t *testing.T) {
 		well.WellFrom = well.Well
 		advise(s, "a", well)
 		advise(s, "b", allWell)
-		trip(g, "a")
-		time.Sleep(3 * time.Second) // the condition must hold for a while
+		time.Sleep(3 * time.Second)
 		trip(g, "a")
 		if !opened(t, g, "a") {
 			t.Fatal("the breaker is not open")

@@ -89,11 +89,14 @@ func would(a *facts.Advice) string {
 		return ""
 	}
 	state := breaker.Closed
-	if a.Phi < facts.PhiFull {
+	phi := a.Phi.Float()
+	if a.Outage.State == facts.Failing {
+		state, phi = breaker.Open, 0
+	} else if a.Phi < facts.PhiFull {
 		state = breaker.Dimmed
 	}
 	return restriction{
-		by: a.Source, state: state.String(), phi: a.Phi.Float(), classes: a.Cut.Told(), retries: a.RetryMode(), age: max(clock.Now()-a.AsOf, 0), evidence: &a.Evidence, order: cmp.Or(a.Override, a.RetriesOff),
+		by: a.Source, state: state.String(), phi: phi, classes: a.Cut.Told(), retries: a.RetryMode(), age: max(clock.Now()-a.AsOf, 0), evidence: &a.Evidence, order: cmp.Or(a.Override, a.RetriesOff),
 	}.String()
 }
 
@@ -181,6 +184,8 @@ func (r restriction) String() string {
 	switch {
 	case own:
 		may = "its breaker is " + r.state
+	case r.by == breaker.SourceCluster && r.state == breaker.Open.String():
+		may = "its shared circuit breaker is open"
 	case r.phi == 1 && r.retries == breaker.RetryAll && r.order == nil:
 		return "all calls may go"
 	case r.phi == 1:

@@ -3,6 +3,7 @@ package failover
 import (
 	"context"
 
+	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/lifetime"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -44,4 +45,14 @@ func outlived[T any](v T) error {
 		return l.Outlive()
 	}
 	return nil
+}
+
+// reportEjection tells the hook of a call that avoids t, if the cluster has decided that.
+func (g *Group) reportEjection(ctx context.Context, t *target) {
+	if a := t.Advice().Avoided(clock.Now()); a.Share > 0 {
+		g.config.Retry.Hooks.Decided(ctx, retry.Decision{
+			Kind: retry.DecisionEjected, Service: g.service, Endpoint: t.Name,
+			Age: a.Age, Reporters: a.Evidence.Reporters, Failures: a.Evidence.Failures, Outcomes: a.Evidence.Outcomes,
+		})
+	}
 }

@@ -30,6 +30,7 @@ type waiter struct {
 	at      *target          // where that happened
 	awaited bool             // Config.Await applies to it
 	late    bool             // responses are late or missing; see waitqueue.Request
+	gated   bool             // the shared circuit breaker has rejected it
 	untimed time.Duration    // see target.untimedWait
 
 	since    time.Duration  // when the call first waited; 0 if it has not

@@ -24,7 +24,7 @@ type QueueConfig struct {
 	// outage in which attempts time out may last half as long again.
 	//
 	// The default does not apply if the program has said how calls are retried or rejected: by
-	// MaxAttempts, BaseDelay, MaxDelay, Config.Await, a setting of the retry budget, or the breaker's
+	// MaxAttempts, BaseDelay, MaxDelay, Config.Await, a setting of the retry budget other than PerSecond, or the breaker's
 	// OpenTimeout or its rule for opening. Calls then wait only as Config.Await describes.
 	//
 	// A positive value turns waiting on for such programs too. Their settings still hold: for
@@ -67,9 +67,10 @@ func (c *Config) checkQueue() error {
 
 // waitRules is what the configuration says about waiting.
 type waitRules struct {
-	enabled    bool // calls may wait for any reason; otherwise only as Config.Await describes
-	ownBudget  bool // the program has configured the retry budget, so it pays for released calls too
-	ownBreaker bool // the program has set the breaker's OpenTimeout, so probes wait for it
+	enabled        bool // calls may wait for any reason; otherwise only as Config.Await describes
+	ownBudget      bool // the program has configured the retry budget, so it pays for released calls too
+	explicitBudget bool // it has done so by a setting that turns the default for waiting off; PerSecond does not
+	ownBreaker     bool // the program has set the breaker's OpenTimeout, so probes wait for it
 }
 
 // waitRules returns the rules of a group. It must be called before the group has made its budget.
@@ -78,12 +79,13 @@ func (c *Config) waitRules(whole *Group) waitRules {
 	p, b, k := &c.Retry, &c.Budget, &c.Breaker
 	r := waitRules{ownBreaker: k.OpenTimeout != 0}
 	if whole != nil {
-		r.ownBudget = whole.waits.ownBudget
+		r.explicitBudget = whole.waits.explicitBudget
 	} else {
-		r.ownBudget = p.Budget != nil || b.Ratio != 0 || b.MaxRatio != 0 || b.Burst != 0 || b.Stipend != 0 || b.MaxMembers != 0
+		r.explicitBudget = p.Budget != nil || b.Ratio != 0 || b.MaxRatio != 0 || b.Burst != 0 || b.Stipend != 0 || b.MaxMembers != 0
 	}
-	explicit := r.ownBudget || r.ownBreaker || p.MaxAttempts != 0 || p.BaseDelay != 0 || p.MaxDelay != 0 ||
+	explicit := r.explicitBudget || r.ownBreaker || p.MaxAttempts != 0 || p.BaseDelay != 0 || p.MaxDelay != 0 ||
 		k.MinRequests != 0 || k.FailureRatio != 0 || k.ConsecutiveFailures != 0
+	r.ownBudget = r.explicitBudget || b.PerSecond > 0 || whole != nil && whole.waits.ownBudget
 	r.enabled = c.Queue.MaxWait > 0 || c.Queue.MaxWait == 0 && c.Await == 0 && !explicit
 	return r
 }

@@ -91,6 +91,7 @@ func (t *target) rejectionReason(err error) waitqueue.Reason {
 	switch {
 	case !ok || e.Source == breaker.SourceOperator || t.Advice().Scripted:
 		return 0
+	case e.Outage:
 	case e.Surge:
 		return waitqueue.Spike
 	case e.Source == breaker.SourceCluster && !e.Evidence.Stalled(), e.Window > 0 && (!t.Silent() || t.GivenUp.AnsweredWithin(respondingWithin, clock.Now())):
@@ -106,6 +107,9 @@ func (t *target) awaited(err error) bool {
 		return false
 	}
 	if e, rejected := err.(*breaker.OpenError); rejected {
+		if e.Outage { // this process may not have made an attempt yet
+			return e.Phi == 0 && (t.Unreached() || t.Streak.Clean())
+		}
 		return e.Source == breaker.SourceLocal && e.Phi == 0 && !e.Surge && t.Unreached()
 	}
 	return attempts.Unreached(err)
@@ -196,6 +200,7 @@ func (w *way) noteRejection(ctx context.Context, t *target, err error) {
 		e, _ := err.(*breaker.OpenError)
 		// A probe may have just reached the endpoint, and be about to close the breaker.
 		closing := k.awaited && reason == waitqueue.Unavailable && t.Accepts()
+		k.gated = e != nil && e.Outage
 		k.reason, k.at, k.awaited, k.late = reason, t, closing || t.awaited(err), e != nil && e.Window > 0
 	}
 	if w.sentErr == nil {

@@ -55,7 +55,7 @@ func (w *way) request(ctx context.Context, now time.Duration, ran bool) (r waitq
 		return r, false
 	}
 	r = waitqueue.Request{Reason: k.reason, Class: int(w.terms.Priority.Class), Unrepeatable: !w.terms.MayRepeat() || w.terms.Max(2) == 1}
-	r.Late = k.late
+	r.Late, r.Resent = k.late, w.sentErr != nil
 	r.Swap, k.swap = k.swap, false
 	since := cmp.Or(k.since, now)
 	switch {
@@ -156,6 +156,9 @@ func (w *way) probeDelay(ran bool, left time.Duration) time.Duration {
 	k, p := w.waiter, &w.group.config.Retry
 	backoff := ledger.Backoff{Base: max(p.BaseDelay, firstProbeDelay), Max: p.MaxDelay}
 	n := k.backoffs - 1
+	if !ran && k.gated { // the cluster paces the probes
+		return 0
+	}
 	if k.awaited {
 		backoff.Base, n = max(p.BaseDelay, minAwaitDelay), k.backoffs
 	} else if !ran && !k.released || k.backoffs == 0 {

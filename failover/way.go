@@ -170,6 +170,11 @@ func (w *way) next(ctx context.Context, t *target, ran bool, err error) error {
 	if w.step.Do == route.Send || !asked && w.wait(ctx, ran) {
 		return nil
 	}
+	if !ran && !w.waiter.hasWaited() && w.call.Outlast(ctx, err) {
+		w.routes, w.step = w.group.first()
+		w.course, w.refusal = route.From(w.step), nil
+		return nil
+	}
 	return w.fail(ctx, ran)
 }
 
@@ -205,7 +210,7 @@ func (w *way) after(ctx context.Context, t *target, err error) {
 	if w.last = err; !diverted {
 		w.home = err
 	}
-	f := route.Failure{Again: w.call.MayDivert(ctx, err), Below: attempts.MarkOf(err).Below}
+	f := route.Failure{Again: w.call.MayDivert(ctx, err), Below: attempts.MarkOf(err).Below, Paid: w.group.config.Retry.Budget.Hard()}
 	f.Unreached = f.Again && attempts.Unreached(err)
 	switch w.step = w.course.Failed(&w.Table, w.routes, f); {
 	case w.step.For == route.TakeOver:
@@ -225,7 +230,7 @@ func (w *way) refused(ctx context.Context, t *target, err error) {
 		}
 	}
 	var by route.Refusal
-	if e, ok := err.(*breaker.OpenError); ok {
+	if e, ok := err.(*breaker.OpenError); ok && !(e.Outage && e.Phi == 0) { // an open shared breaker counts like the local one
 		by = route.Refusal{By: e.Source, Some: e.Phi > 0, Retry: e.Retry, Surge: e.Surge}
 	}
 	w.step = w.course.Refused(&w.Table, w.routes, by)

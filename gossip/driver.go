@@ -17,6 +17,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/law"
 	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/override"
+	"github.com/murmuration-go/murmuration/internal/retryshare"
 	"github.com/murmuration-go/murmuration/internal/watch"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
@@ -59,6 +60,7 @@ type usedService struct {
 	name      string
 	svc       *board.Service
 	endpoints byname.Table[*usedEndpoint]
+	budget    *budgetShare // nil while the service has no retry budget
 
 	// The watcher's notes.
 	notes watch.Service
@@ -215,6 +217,9 @@ func (d *driver) meet(now time.Duration) {
 	for _, q := range d.c.allShares() {
 		meet(now, q, d.sharers)
 	}
+	for _, s := range d.used.All() {
+		d.meetBudget(now, s)
+	}
 	d.chooseKey(now)
 	d.watcher.observe(now, &d.known)
 }
@@ -230,6 +235,9 @@ func (c *cluster) rosterOf(live []roster.Member, missing int) *member.Roster {
 		if !m.Shares && !m.Self {
 			l.Unable = append(l.Unable, m.Name)
 		}
+		if !m.Pools && !m.Self {
+			l.Unpooled = append(l.Unpooled, m.Name)
+		}
 	}
 	return l.Roster()
 }
@@ -243,7 +251,7 @@ func (d *driver) tick(now time.Duration) {
 	d.tellUses(now)
 	d.c.orders.expire(time.Now())
 	d.enforceOrders(now)
-	out := d.node.Tick(now, samples, d.trust(), d.reports(now, share.Tick)...)
+	out := d.node.Tick(now, samples, d.trust(), d.reports(now, share.Tick, (*retryshare.Share).Tick)...)
 	d.noteAdvice(out.Advice)
 	d.watcher.observe(now, &d.known)
 	d.tellBelow(now)
@@ -326,6 +334,7 @@ func (d *driver) resign() {
 			d.watcher.endpoint.Track(&u.notes.Endpoint, &sample)
 			d.watcher.endpoint.Gone(&u.notes.Endpoint)
 		}
+		leaveBudget(clock.Now(), s)
 		s.svc.Release()
 	}
 	for _, s := range held(d.c, &d.c.services) {

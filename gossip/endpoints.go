@@ -60,11 +60,13 @@ func reason(a *facts.Advice, w *window.State) string {
 	switch {
 	case a.Ordered():
 		return "an operator decides"
+	case a.Outage.State == facts.Failing:
+		return "all attempts fail"
 	case a.Source == facts.SourceCluster && a.Phi == facts.PhiFull && a.Mode == joint.RetryNone:
 		return "refused for load"
 	case w.Surge > 0:
 		return "many calls at once"
-	case w.Silent && w.Limit > 0, held && a.Evidence.Stalled():
+	case a.Outage.Down(), w.Silent && w.Limit > 0, held && a.Evidence.Stalled():
 		return "nobody is answered"
 	case w.Through < 1, held:
 		return "answers are late"

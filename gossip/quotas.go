@@ -1,12 +1,15 @@
 package gossip
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/member"
 	"github.com/murmuration-go/murmuration/internal/quota"
+	"github.com/murmuration-go/murmuration/internal/retryshare"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -52,19 +55,22 @@ func meet(now time.Duration, q share, r *member.Roster) {
 	q.Meet(now, live, missing, stewards)
 }
 
-// reports returns what this process has to say about its quotas: in a tick, or since a call waits.
-func (d *driver) reports(now time.Duration, report func(share, time.Duration) (quota.Report, bool)) (rows []wire.QuotaRow) {
+// reports returns what this process has to say about its quotas and retry budgets, by name: in a tick, or
+// since a call waits.
+func (d *driver) reports(now time.Duration, report func(share, time.Duration) (quota.Report, bool), budget budgetReport) []wire.QuotaRow {
+	rows := d.budgetReports(now, budget)
 	for _, q := range d.c.allShares() {
 		if r, ok := report(q, now); ok {
 			rows = append(rows, wire.QuotaRow{Name: q.Name(), Report: r})
 		}
 	}
-	return rows
+	slices.SortStableFunc(rows, func(a, b wire.QuotaRow) int { return strings.Compare(a.Name, b.Name) })
+	return slices.CompactFunc(rows, func(a, b wire.QuotaRow) bool { return a.Name == b.Name }) // a message cannot repeat a name
 }
 
 // askStewards reports about the quotas for which a call waits.
 func (d *driver) askStewards(now time.Duration) {
-	if rows := d.reports(now, share.Urgent); len(rows) > 0 {
+	if rows := d.reports(now, share.Urgent, (*retryshare.Share).Urgent); len(rows) > 0 {
 		d.carryOut(now, d.node.Ask(now, rows...))
 	}
 }
@@ -74,6 +80,7 @@ func (d *driver) passLevels(now time.Duration, out *member.Output) {
 	if len(out.Levels) == 0 {
 		return
 	}
+	d.passBudgetLevels(now, out.Levels)
 	for _, q := range d.c.allShares() {
 		for _, l := range out.Levels {
 			if l.Quota == q.Name() {

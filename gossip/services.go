@@ -72,6 +72,7 @@ func (c *cluster) newService(name string) *board.Service {
 		s.Company().BeginAlone()
 	}
 	c.applyShadow(s)
+	s.ReportAttempts()
 	s.WhenFull(func(endpoint string) { c.refuse(s.Name(), endpoint) })
 	s.BeginWith(func(ep *board.Endpoint) facts.Advice {
 		is := *ep.Advice()
@@ -110,6 +111,7 @@ func (d *driver) syncServices(now time.Duration) {
 		for _, u := range s.endpoints.All() {
 			d.watcher.gone(u)
 		}
+		leaveBudget(now, s)
 		s.svc.Release()
 	}
 }

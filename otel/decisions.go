@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
+	"go.opentelemetry.io/otel/trace"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip/membership"
+	"github.com/murmuration-go/murmuration/retry"
 )
 
 // refused is called for each attempt that a breaker refused. The call may still go to another
@@ -18,12 +21,45 @@ func (t *Telemetry) refused(ctx context.Context, e *breaker.OpenError) {
 		o := t.targets.get(e.Service, e.Endpoint).with(refusedBy(e))
 		t.inst.breakerRefusal.Add(ctx, 1, o.add...)
 	}
-	if c := t.call(ctx); c != nil && !c.refused.Swap(true) {
+	c := t.call(ctx)
+	if c != nil && !c.refused.Swap(true) {
 		c.span.SetAttributes(refusalAttributes(e)...)
+	}
+	if span := trace.SpanFromContext(ctx); c == nil && !t.spans.idle() && span.IsRecording() { // a breaker outside retry.Do and a group
+		span.AddEvent(decisionEvent, trace.WithAttributes(append(refusalAttributes(e), decisionKey.String("rejected"), serviceKey.String(e.Service))...))
 	}
 }
 
-// stateChange is called when a local breaker changes its state.
+// decided adds an event for a decision of the cluster or an operator to the span of the call.
+func (t *Telemetry) decided(ctx context.Context, d retry.Decision) {
+	c := t.call(ctx)
+	if c == nil {
+		return
+	}
+	by := breaker.SourceCluster
+	if d.Operator {
+		by = breaker.SourceOperator
+	}
+	attrs := []attribute.KeyValue{decisionKey.String(string(d.Kind)), decidedByKey.String(by.String()), evidenceAgeKey.Float64(d.Age.Seconds())}
+	if d.Endpoint != "" {
+		attrs = append(attrs, endpointKey.String(endpointName(d.Endpoint)))
+	}
+	if d.Wait > 0 {
+		attrs = append(attrs, waitKey.Float64(d.Wait.Seconds()))
+	}
+	if d.Reporters > 0 {
+		attrs = append(attrs, reportersKey.Int(d.Reporters))
+	}
+	if d.Outcomes > 0 {
+		attrs = append(attrs, failuresKey.Int64(total(d.Failures)), outcomesKey.Int64(total(d.Outcomes)))
+	}
+	if d.Fleet.Members > 0 {
+		attrs = append(attrs, fleetTokensKey.Float64(d.Fleet.Tokens), fleetRetryKey.Float64(d.Fleet.RetryRate))
+	}
+	c.span.AddEvent(decisionEvent, trace.WithAttributes(attrs...))
+}
+
+// stateChange is called when a breaker changes its state.
 func (t *Telemetry) stateChange(service, endpoint string, from, to breaker.State) {
 	ctx := context.Background() // a breaker's state belongs to no call
 	if t.inst.breakerTransition.Enabled(ctx) {

@@ -17,6 +17,7 @@ func (t *Telemetry) Instrument(c *failover.Config) {
 	calls.AttemptEnd = both3(calls.AttemptEnd, ours.AttemptEnd)
 	calls.Wait = both4(calls.Wait, ours.Wait)
 	calls.Queued = both3(calls.Queued, ours.Queued)
+	calls.Decided = both2(calls.Decided, ours.Decided)
 
 	budget, tokens := &c.Budget.Hooks, t.Budget()
 	budget.Made = both2(budget.Made, tokens.Made)

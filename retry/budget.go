@@ -19,21 +19,26 @@ type Cluster = joint.Cluster
 
 // BudgetConfig configures a Budget. If a field has a default, zero means the default and a
 // negative number means none.
+//
+// Two settings state a hard limit for the whole fleet, which also covers failover to other endpoints:
+//
+//	BudgetConfig{Ratio: 0.1, Stipend: -1} // at most 10 % of the calls
+//	BudgetConfig{PerSecond: 50}           // at most 50 retries a second
 type BudgetConfig struct {
 	// Service is the name of the service that the calls go to, at most 64 bytes. It is
 	// required only with a Cluster. A process has one budget per service and cluster: the
 	// first BudgetConfig configures it, and later ones share it.
 	Service string
 
-	// Cluster is the cluster whose advice the budget follows. The cluster empties the
-	// budget when it restricts calls to the service.
+	// Cluster makes this a part of one budget for all replicas of the program; see Budget. The
+	// cluster also empties it when it restricts calls to the service.
 	Cluster Cluster
 
 	// Ratio is how many retries each first attempt earns. The default is 0.1.
 	//
 	// With a Cluster, and in a failover.Group, each call that succeeds pays for one and a half
 	// retries more. That is not so if you set Ratio, Burst or MaxMembers, because what you set
-	// is a hard limit.
+	// is a limit. The Stipend still comes in addition, unless it is negative.
 	Ratio float64
 
 	// MaxRatio is the most that a call can earn, what its success pays included. The default is
@@ -50,6 +55,8 @@ type BudgetConfig struct {
 	// Among more than 100 members the maximum is the number of first attempts per second,
 	// but at least 1 and at most 2. Until this member has met another one, it has
 	// the default without a Cluster, unless MaxMembers is set.
+	//
+	// A Burst that you set applies to each member, so the fleet's burst then grows with its size.
 	Burst float64
 
 	// Stipend is the number of tokens per second that all members together receive in
@@ -70,7 +77,12 @@ type BudgetConfig struct {
 	// unknown. If it is set, the limit on the stipend holds in any partition.
 	MaxMembers int
 
-	// Hooks are called when the budget is made, and when the cluster empties it.
+	// PerSecond is the most retries a second that all members together make, however many
+	// tokens they have earned. A fifth of it may be spent at once. The default is no such limit.
+	// A member that cannot reach the stewards keeps to an equal part of it.
+	PerSecond float64
+
+	// Hooks are called when the budget is made, and when tokens move.
 	Hooks BudgetHooks
 }
 
@@ -90,7 +102,7 @@ func (c BudgetConfig) Validate() error {
 		name string
 		v    float64
 		most float64
-	}{{"Ratio", c.Ratio, 10}, {"MaxRatio", c.MaxRatio, 10}, {"Burst", c.Burst, 1e6}, {"Stipend", c.Stipend, 1e6}} {
+	}{{"Ratio", c.Ratio, 10}, {"MaxRatio", c.MaxRatio, 10}, {"Burst", c.Burst, 1e6}, {"Stipend", c.Stipend, 1e6}, {"PerSecond", c.PerSecond, 1e6}} {
 		if math.IsNaN(f.v) || f.v > f.most {
 			bad(f.name, "is %v; it must be a number no greater than %v", f.v, f.most)
 		}
@@ -115,14 +127,20 @@ func (c BudgetConfig) Validate() error {
 // hardly anything succeeds there are hardly any retries.
 //
 // A retry within another retry of the same process costs two tokens, and the first attempt there one.
-// There is no guaranteed minimum of retries, because such minimums would add up over the
-// members of a fleet.
+//
+// In a cluster the replicas of a program pool their tokens, so the formula holds for their sum with
+// one burst of about 16, and a member can spend what others have earned. A retry for which its
+// process has no token asks the stewards after its backoff, which takes one round trip. If they do
+// not answer within 250 ms, the process falls back to its own bucket. No retry is paid for while the
+// shared circuit breakers of all endpoints are open.
 type Budget struct {
-	service string
-	shared  joint.Service
-	account *ledger.Account
-	latency quantile.Median
-	tail    Tail // latency of first attempts that may be hedged
+	service     string
+	shared      joint.Service
+	account     *ledger.Account
+	coordinator joint.Coordinator
+	reports     bool // it has a cluster, to which Do and Value report their attempts
+	latency     quantile.Median
+	tail        Tail // latency of first attempts that may be hedged
 }
 
 type budgetKey struct{}
@@ -139,6 +157,7 @@ func NewBudget(c BudgetConfig) *Budget {
 		made = true
 		return newBudget(c, shared)
 	}).(*Budget)
+	b.shared.Attach(ledger.AccountKey{}, func() any { return b.account }) // for the cluster's driver
 	if f := c.Hooks.Made; f != nil && made {
 		f(c.Service, b)
 	}
@@ -146,11 +165,16 @@ func NewBudget(c BudgetConfig) *Budget {
 }
 
 func newBudget(c BudgetConfig, shared joint.Service) *Budget {
-	rules := ledger.Rules{Ratio: c.Ratio, MaxRatio: c.MaxRatio, Burst: c.Burst, Stipend: c.Stipend, MaxMembers: c.MaxMembers}
+	rules := ledger.Rules{Ratio: c.Ratio, MaxRatio: c.MaxRatio, Burst: c.Burst, Stipend: c.Stipend, MaxMembers: c.MaxMembers, PerSecond: max(c.PerSecond, 0)}
 	b := &Budget{service: c.Service, shared: cmp.Or[joint.Service](shared, joint.Nobody), account: ledger.NewAccount(clock.Now(), rules, shared)}
-	if burned := c.Hooks.Burned; burned != nil {
-		b.account.Burned = func(t ledger.Tokens) { burned(b.service, t.Float()) }
+	b.coordinator, b.reports = joint.CoordinatorOf(b.shared), shared != nil
+	hook := func(f func(string, float64)) func(ledger.Tokens) {
+		if f == nil {
+			return nil
+		}
+		return func(t ledger.Tokens) { f(b.service, t.Float()) }
 	}
+	b.account.Burned, b.account.Lent, b.account.Borrowed = hook(c.Hooks.Burned), hook(c.Hooks.Lent), hook(c.Hooks.Borrowed)
 	b.shared.TellBudget(rules.Values(joint.ValuesOf("budget")), b.Stats)
 	return b
 }
@@ -203,6 +227,10 @@ func (b *Budget) Tokens() float64 {
 	}
 	return b.account.Tokens(clock.Now())
 }
+
+// Hard reports whether the budget states an upper limit for all retries; see BudgetConfig. An attempt
+// at another endpoint then needs a token too, if the attempt before it has reached a server.
+func (b *Budget) Hard() bool { return b != nil && b.account.Hard() }
 
 // Service returns the name of the service that the budget was made for.
 func (b *Budget) Service() string {

@@ -36,6 +36,9 @@ type Hooks struct {
 	// Queued is called each time that a call leaves the wait queue of a failover.Group, with
 	// the reason for that wait and its duration. CallInfo has the total.
 	Queued func(ctx context.Context, service string, w QueueWait)
+	// Decided is called when the cluster or an operator delays, redirects, permits or prevents an
+	// attempt. Rejections by a breaker go to the breaker's own hook instead.
+	Decided func(ctx context.Context, d Decision)
 }
 
 // Attempt identifies an attempt of a call.
@@ -58,10 +61,10 @@ type TokenSource uint8
 
 // The sources of a token.
 const (
-	TokenFree    = TokenSource(ledger.Free) // the attempt cost nothing
-	TokenHeld    = TokenSource(ledger.Held) // the budget had a token
-	TokenAwaited = TokenHeld + 1            // not used any more: the token came during the wait
-	TokenDebt    = TokenSource(ledger.Debt) // the budget had part of a token, and went into debt for the rest
+	TokenFree    = TokenSource(ledger.Free)     // the attempt cost nothing
+	TokenHeld    = TokenSource(ledger.Held)     // the budget had a token
+	TokenAwaited = TokenSource(ledger.Borrowed) // the fleet's pool paid for it
+	TokenDebt    = TokenSource(ledger.Debt)     // the budget had part of a token, and went into debt for the rest
 )
 
 func (s TokenSource) String() string {

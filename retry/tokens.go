@@ -3,6 +3,7 @@ package retry
 import (
 	"math"
 
+	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/ledger"
 )
@@ -14,7 +15,8 @@ type BudgetHooks struct {
 	// Made is called for each new budget, before NewBudget returns it. It must not keep the
 	// Budget alive, or the budgets of closed groups would stay in memory.
 	Made func(service string, b *Budget)
-	// Lent and Borrowed are not called any more: members do not lend each other tokens.
+	// Lent is called with the tokens that the budget gives to the fleet's pool, up to four times a
+	// second on the cluster's goroutine. Borrowed is called when the pool pays for a retry.
 	Lent, Borrowed func(service string, tokens float64)
 	// Burned is called after a verdict of the cluster has emptied the budget, on the
 	// goroutine of the first call after the verdict.
@@ -25,21 +27,36 @@ type BudgetHooks struct {
 //
 //	Tokens   float64 // held now; negative is a debt
 //	Start    float64 // held when it was made
-//	Earned   float64 // by first tries, and by calls that succeeded
+//	Earned   float64 // by first attempts, and by calls that succeeded
 //	Minted   float64 // of the stipend
-//	Borrowed float64 // always 0: members do not lend each other tokens
+//	Borrowed float64 // from the fleet's pool
 //	Spent    float64 // on retries that were sent, or are about to be
-//	Lent     float64 // always 0
+//	Lent     float64 // to the fleet's pool
 //	Burned   float64 // by the cluster's verdicts
-//	Cut      float64 // given back beyond what the budget may hold
-//	Asked    uint64  // always 0
-//	Short    uint64  // always 0
-//	Earns    float64 // by the next first try, without what its success pays; 0 while there are no retries
+//	Cut      float64 // beyond what the budget may hold, and not lent
+//	Asked    uint64  // requests to the stewards for tokens
+//	Short    uint64  // those of them that were not granted in full
+//	Earns    float64 // by the next first attempt, without what its success pays; 0 while there are no retries
+//	Reserve  float64 // the part of Tokens that is spent only if the stewards cannot be reached
+//	Fleet    FleetBudget
 //
 // The numbers add up, except for changes while they are read:
 //
-//	Tokens = Start + Earned + Minted - Spent - Burned - Cut
+//	Tokens = Start + Earned + Minted + Borrowed - Spent - Lent - Burned - Cut
 type BudgetStats = joint.BudgetStats
+
+// FleetBudget describes the retry budget that the replicas of a program share, as a steward last
+// reported it. It is zero without a cluster, and while this process makes no calls. The rates are
+// averages over about a second.
+//
+//	Members   int           // replicas that have reported within the last minute
+//	Tokens    float64       // in the pool, without those that members may spend by themselves
+//	PerSecond float64       // BudgetConfig.PerSecond of most replicas; 0 if there is none
+//	LendRate  float64       // tokens a second that the replicas have to spare
+//	RetryRate float64       // tokens a second that they spend on retries
+//	DenyRate  float64       // retries a second that could not be paid for
+//	Age       time.Duration // of these figures
+type FleetBudget = joint.FleetBudget
 
 // decimal removes the error that a binary fraction adds to a ratio.
 func decimal(t ledger.Tokens) float64 { return math.Round(t.Float()*1e5) / 1e5 }
@@ -51,7 +68,13 @@ func (b *Budget) Stats() BudgetStats {
 	}
 	tokens := b.Tokens() // also brings the budget up to date
 	k := b.account.Books()
+	fleet, asked, short := b.account.Figures(clock.Now())
+	if excess := k.Balance() - ledger.Of(tokens); excess > 0 && b.account.Pooled() { // the next tick lends it
+		k.Lent += excess
+	}
 	return BudgetStats{
+		Lent: k.Lent.Float(), Borrowed: k.Borrowed.Float(), Asked: asked, Short: short,
+		Reserve: min(b.account.Reserve().Float(), max(tokens, 0)), Fleet: fleet,
 		Earns:  decimal(b.account.Earns()),
 		Tokens: tokens, Start: k.Start.Float(), Earned: k.Earned.Float(), Minted: k.Minted.Float(),
 		Spent: k.Spent.Float(), Burned: k.Burned.Float(), Cut: k.Cut.Float(),

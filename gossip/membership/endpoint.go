@@ -21,7 +21,8 @@ type Endpoint struct {
 	// no limit: until answers are late. UnderWay is how many there are, without those that wait by their nature, like streams.
 	Window   int `json:"window"`
 	UnderWay int `json:"under_way"`
-	// Reason says why calls are held back: "answers are late", "nobody is answered", "many calls at once" (this process
+	// Reason says why calls are held back: "answers are late", "nobody is answered", "all attempts fail",
+	// "many calls at once" (this process
 	// suddenly makes several times as many as usual), "refused for load" or "an operator decides". It is "well" if they are not.
 	Reason string `json:"reason"`
 
@@ -120,21 +121,24 @@ type Decision struct {
 	facts.Decision
 }
 
-// Budget is the retry budget of a service in this process. Its embedded BudgetStats say what
-// became of all tokens since the budget was made; see retry.BudgetStats:
+// Budget is the retry budget of a service. Its embedded BudgetStats say what became of this process's
+// tokens since the budget was made, and their field Fleet describes the budget of all replicas. See
+// retry.BudgetStats and retry.FleetBudget.
 //
 //	Tokens   float64 // held now; negative is a debt
 //	Start    float64 // held when it was made
-//	Earned   float64 // by first tries, and by calls that succeeded
+//	Earned   float64 // by first attempts, and by calls that succeeded
 //	Minted   float64 // of the stipend
-//	Borrowed float64 // always 0: members do not lend each other tokens
+//	Borrowed float64 // from the fleet's pool
 //	Spent    float64 // on retries that were sent, or are about to be
-//	Lent     float64 // always 0
+//	Lent     float64 // to the fleet's pool
 //	Burned   float64 // by the cluster's verdicts
-//	Cut      float64 // given back beyond what the budget may hold
-//	Asked    uint64  // always 0
-//	Short    uint64  // always 0
-//	Earns    float64 // by the next first try, without what its success pays; 0 while there are no retries
+//	Cut      float64 // beyond what the budget may hold, and not lent
+//	Asked    uint64  // requests to the stewards for tokens
+//	Short    uint64  // those of them that were not granted in full
+//	Earns    float64 // by the next first attempt, without what its success pays; 0 while there are no retries
+//	Reserve  float64 // the part of Tokens that is spent only if the stewards cannot be reached
+//	Fleet    retry.FleetBudget
 type Budget struct {
 	Service string `json:"service"`
 	joint.BudgetStats

@@ -49,6 +49,9 @@ func (t *Terms) MayRepeat() bool {
 	return t.until == nil || t.until.call == nil || t.until.call.MayRepeat()
 }
 
+// ByTransport reports whether an adapter has described the call. The gRPC transport does so for every call.
+func (t *Terms) ByTransport() bool { return t.until != nil && t.until.call != nil }
+
 // HasEnded reports whether the call must make no further attempt.
 func (t *Terms) HasEnded() bool {
 	return t.until != nil && t.until.end != nil && t.until.end.Err() != nil

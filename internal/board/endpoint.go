@@ -17,19 +17,20 @@ import (
 // and the advice that it follows. All methods are safe for concurrent use. A nil Endpoint
 // stands for "no cluster"; its methods count nothing and restrict nothing.
 type Endpoint struct {
-	service *Service
-	name    string
-	advice  atomic.Pointer[facts.Advice]
-	timeout atomic.Int64 // last attempt timeout in ns
-	untimed atomic.Bool  // that was only what a deadline left, or a guess
-	patient atomic.Int32 // attempts under way that wait by their nature; see Attempt.Patient
-	pushed  atomic.Int64 // see PushedBack
-	users   atomic.Pointer[[]*User]
-	classed atomic.Pointer[classed]
-	tallied atomic.Pointer[tally] // nil until there is something to count
-	named   atomic.Pointer[named] // likewise
-	window  *window.Window        // of the calls under way
-	first   *counters             // of the first tag. Its advice has no Counts, so that endpoints can share it
+	service  *Service
+	name     string
+	advice   atomic.Pointer[facts.Advice]
+	timeout  atomic.Int64 // last attempt timeout in ns
+	untimed  atomic.Bool  // that was only what a deadline left, or a guess
+	implicit atomic.Bool  // it stands for a service without breakers; see Service.Attempted
+	patient  atomic.Int32 // attempts under way that wait by their nature; see Attempt.Patient
+	pushed   atomic.Int64 // see PushedBack
+	users    atomic.Pointer[[]*User]
+	classed  atomic.Pointer[classed]
+	tallied  atomic.Pointer[tally] // nil until there is something to count
+	named    atomic.Pointer[named] // likewise
+	window   *window.Window        // of the calls under way
+	first    *counters             // of the first tag. Its advice has no Counts, so that endpoints can share it
 
 	mu     sync.Mutex // guards the fields below, publishing and changes of users
 	sums   sums
@@ -85,16 +86,29 @@ func (e *Endpoint) Advice() *facts.Advice {
 // Publish puts a in force and sets its numbers, or keeps it aside in shadow mode. Tagged counters
 // start from zero when Phi changes. Only the cluster's driver calls it.
 func (e *Endpoint) Publish(a facts.Advice) {
-	if e != nil && e.change(func(*facts.Advice) facts.Advice { return a }) {
-		e.service.rerouted()
+	if e != nil {
+		e.update(func(*facts.Advice) facts.Advice { return a })
 	}
 }
 
 // renew puts in force what follows from the advice that was given last, because something else has changed.
 func (e *Endpoint) renew() {
-	if e.change(func(was *facts.Advice) facts.Advice { return *was.Given() }) {
+	e.update(func(was *facts.Advice) facts.Advice { return *was.Given() })
+}
+
+// update changes the advice, and then tells those who must act on the change.
+func (e *Endpoint) update(next func(was *facts.Advice) facts.Advice) {
+	was, is := e.change(next)
+	if is.Routing != was.Routing {
 		e.service.rerouted()
 	}
+	if is.Outage.EndsOutage(was.Outage) {
+		e.window.Recovered()
+		for _, q := range e.service.queues() {
+			q.Recovered()
+		}
+	}
+	e.observe()
 }
 
 // begin is Publish for a new endpoint that nobody has seen yet. Its tags continue from a's.
@@ -107,18 +121,17 @@ func (e *Endpoint) begin(a facts.Advice) {
 	e.change(func(*facts.Advice) facts.Advice { return a })
 }
 
-// change replaces the advice by what next returns for it. It reports whether the operator's order on
-// routing has changed.
-func (e *Endpoint) change(next func(was *facts.Advice) facts.Advice) (rerouted bool) {
+// change replaces the advice by what next returns for it. It returns the advice that was in force
+// before, and that is now.
+func (e *Endpoint) change(next func(was *facts.Advice) facts.Advice) (was, is *facts.Advice) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.ended {
-		return false
+	was = e.advice.Load()
+	if !e.ended {
+		given := next(was)
+		e.follow(was, &given)
 	}
-	was := e.advice.Load()
-	given := next(was)
-	e.follow(was, &given)
-	return e.advice.Load().Routing != was.Routing
+	return was, e.advice.Load()
 }
 
 // follow replaces the advice old by what is given now, or in shadow mode by what this process decides by itself.
@@ -136,12 +149,15 @@ func (e *Endpoint) follow(old, given *facts.Advice) {
 	if e.service.InShadow() != 0 {
 		a = alone(given)
 	}
-	if a.Era = old.Era; old.Binds() && !a.Binds() {
+	if a.Era = old.Era; old.Binds() && !a.Binds() || a.Outage.EndsOutage(old.Outage) {
 		a.Era++
+	}
+	if a.Outage.Down() && !old.Outage.Down() {
+		e.tally().gate.reset()
 	}
 	e.refuse(a)
 	burn := func(a *facts.Advice) bool {
-		return !a.Told && (a.Phi < facts.PhiFull || a.RetryMode() == joint.RetryNone)
+		return a.Outage.Down() || !a.Told && (a.Phi < facts.PhiFull || a.RetryMode() == joint.RetryNone)
 	}
 	if was := cmp.Or(e.listed, old); !aside(was, a) {
 		if d, ok := decision(e.name, was, a); ok { // before the advice, so that a caller refused by it finds the decision in the log
@@ -161,7 +177,7 @@ func (e *Endpoint) follow(old, given *facts.Advice) {
 // refuse prepares the errors for the first attempts that the advice refuses.
 func (e *Endpoint) refuse(a *facts.Advice) {
 	f := e.service.refusal.Load()
-	if f == nil || a.Told || a.Phi == facts.PhiFull {
+	if f == nil || (a.Told || a.Phi == facts.PhiFull) && !a.Outage.Down() {
 		return
 	}
 	a.Look = e.Look(clock.Now())
@@ -315,11 +331,14 @@ func (at Attempt) End(o facts.Outcome, took time.Duration) {
 	if at.as.patient {
 		e.patient.Add(-1)
 	}
-	c := at.counts
+	c, a := at.counts, e.advice.Load()
+	if a.Outage.State != facts.NoOutage && o != facts.Neutral {
+		e.tally().gate.working.Store(o == facts.Success)
+	}
 	switch {
 	case o == facts.Success:
 		c.ok.Add(okWord(took))
-		if a := e.advice.Load().Given(); took > a.SlowFrom && a.SlowFrom > 0 {
+		if a = a.Given(); took > a.SlowFrom && a.SlowFrom > 0 {
 			c.strained.Add(1)
 		}
 	case o == facts.Neutral:
@@ -348,6 +367,7 @@ func (e *Endpoint) SampleAt(now time.Duration) facts.Sample {
 	if e == nil {
 		return facts.Sample{Phi: facts.PhiFull}
 	}
+	defer e.observe()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.judgeQuota(now)
@@ -377,7 +397,7 @@ const longestTold = 5 * time.Minute
 // read reads the counters. The caller must hold mu.
 func (e *Endpoint) read(now time.Duration) facts.Sample {
 	a := e.advice.Load().Given()
-	s := facts.Sample{Endpoint: e.name, Phi: a.Phi, Tag: a.Tag, Timeout: time.Duration(e.timeout.Load()), Ordered: a.Ordered()}
+	s := facts.Sample{Endpoint: e.name, Phi: a.Phi, Tag: a.Tag, Timeout: time.Duration(e.timeout.Load()), Ordered: a.Ordered(), Implicit: e.implicit.Load()}
 	if p := e.window.Patience(); p > 0 && e.untimed.Load() { // stewards go by the same time as the window
 		s.Timeout = min(p, longestTold)
 	}
@@ -388,6 +408,7 @@ func (e *Endpoint) read(now time.Duration) facts.Sample {
 	t, all := cmp.Or(e.tallied.Load(), &noTally), &e.sums.attempts
 	s.Totals.RetriesOK = t.retriesOK.Load() // before those of which they are a part
 	s.Totals.Retries = t.retries.Load()
+	s.Totals.ProbeDemand = t.gate.probeDemand()
 	e.collectPresent()
 	s.Totals.Demand = e.sums.wanted + t.refused.Load() + t.byBreaker.Load()
 	s.Totals.OK, s.Totals.OKLatency, s.Totals.FailSlow, s.Totals.FailFast = all.OK, all.OKLatency, all.FailSlow, all.FailFast

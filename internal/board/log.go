@@ -68,10 +68,13 @@ func (l *Log) Decisions() []facts.Decision {
 // inForce returns a Decision with what is in force under the advice.
 func inForce(endpoint string, is *facts.Advice) facts.Decision {
 	d := facts.Decision{At: time.Now(), Endpoint: endpoint, Source: is.Source, State: "closed", Phi: is.Phi.Float(), Retries: is.RetryMode()}
+	if is.Outage.Down() {
+		d.Phi, d.Retries = is.Admitted().Float(), joint.RetryNone
+	}
 	switch {
-	case is.Phi == 0:
+	case d.Phi == 0:
 		d.State = "open"
-	case is.Phi < facts.PhiFull:
+	case d.Phi < 1:
 		d.State = "dimmed"
 	}
 	return d
@@ -107,6 +110,9 @@ func aside(was, is *facts.Advice) bool {
 // nothing for callers.
 func decision(endpoint string, was, is *facts.Advice) (facts.Decision, bool) {
 	same := is.Phi == was.Phi || is.Told && was.Told && max(is.Phi, was.Phi) < facts.PhiFull // the window of this process moves all the time
+	if is.Outage.Down() || was.Outage.Down() {
+		same = is.Outage.State == was.Outage.State && is.Admitted() == was.Admitted()
+	}
 	if same && is.Mode == was.Mode && is.Source == was.Source && is.Override == was.Override && is.RetriesOff == was.RetriesOff && is.Routing == was.Routing {
 		return facts.Decision{}, false
 	}

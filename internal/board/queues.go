@@ -31,12 +31,11 @@ func (s *Service) QueueStatus() waitqueue.Status {
 
 // queues returns a copy of the list of registered queues.
 func (s *Service) queues() []*waitqueue.Queue {
+	list, ok := s.Attached(queuesKey{}).(*[]*waitqueue.Queue)
+	if !ok {
+		return nil
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, a := range s.attached {
-		if a.key == (queuesKey{}) {
-			return slices.Clone(*a.value.(*[]*waitqueue.Queue))
-		}
-	}
-	return nil
+	return slices.Clone(*list)
 }

@@ -29,6 +29,9 @@ type Asker struct {
 	Retry    bool
 	Diverted bool // from another endpoint
 	Queued   bool // its call has asked before
+	Resent   bool // its call has been sent before, and has waited since
+	Renews   bool // its transport replaces stale connections by itself
+	Probe    bool // Gate has admitted it as one of the fleet's probes
 	Ahead    int  // waiting calls that have precedence over it
 	Only     bool // no other endpoint could take it
 	Lenient  bool // see window.Caller
@@ -89,13 +92,9 @@ func (e *Endpoint) caller(now time.Duration, a *facts.Advice, as Asker) window.C
 	if as.Queued && as.Unsaid {
 		part *= queuedPart
 	}
-	probes := a.Probes()
-	if as.Queued && a.Alone() { // the wait queue paces the probes, and there is no fleet to share them with
-		probes = 0
-	}
 	return window.Caller{Strained: a.Phi < facts.PhiFull && a.Coordinated() && a.Evidence.Strained(),
-		Patience: as.Timeout, Chosen: as.Chosen, Unsaid: as.Unsaid, Retry: as.Retry, Queued: as.Queued, Ahead: as.Ahead, Diverted: as.Diverted, Part: part, Answered: a.Answers, Follows: a.Coordinated() && !a.Told, Fewer: a.Phi < facts.PhiFull,
-		Usual: a.Usual, Fleet: a.Fleet, Only: as.Only, Lenient: as.Lenient, Probes: probes, Chance: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), Awake: awake.Since(now),
+		Patience: as.Timeout, Chosen: as.Chosen, Unsaid: as.Unsaid, Retry: as.Retry, Queued: as.Queued, Ahead: as.Ahead, Part: part, Answered: a.Answers, Follows: a.Coordinated() && !a.Told, Fewer: a.Phi < facts.PhiFull,
+		Usual: a.Usual, Fleet: a.Fleet, Only: as.Only, Lenient: as.Lenient, Probe: as.Probe, Chance: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), Awake: awake.Since(now),
 	}
 }
 

@@ -26,7 +26,8 @@ type Service struct {
 	timing           Timing
 	log              Log
 
-	routing watchers
+	routing  watchers
+	implicit *implicitEndpoint // nil unless ReportAttempts was called
 
 	initial atomic.Pointer[func(e *Endpoint) facts.Advice]
 	full    atomic.Pointer[func(endpoint string)]
@@ -161,6 +162,18 @@ func (s *Service) Attach(key any, create func() any) any {
 	v := create()
 	s.attached = append(s.attached, attachment{key, v})
 	return v
+}
+
+// Attached returns the value kept under key, or nil.
+func (s *Service) Attached(key any) any {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, a := range s.attached {
+		if a.key == key {
+			return a.value
+		}
+	}
+	return nil
 }
 
 // Burns returns how often advice has asked for the retry budget to be emptied.

@@ -1,6 +1,8 @@
 package board
 
 import (
+	"cmp"
+
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
@@ -63,6 +65,9 @@ func (e *Endpoint) spares(given *facts.Advice, c rank.Class, retry bool, spread 
 	if retry {
 		return !given.Retries()
 	}
+	if given.Outage.State == facts.Failing { // close to the share of a member with a call in each tick
+		return !e.Admit(given.Outage.ProbeChance, e.tally().draw(spread))
+	}
 	would := given.Lets(c)
 	return !given.Told && would < facts.PhiFull && !e.Admit(would, e.tally().draw(spread))
 }
@@ -122,7 +127,9 @@ func (s *Service) wouldTake(home *Endpoint) bool {
 // takes reports whether another endpoint than home has room for a call. by returns the advice by which it takes calls that were refused
 // at home, or nil if it takes none.
 func (s *Service) takes(home *Endpoint, by func(*Endpoint) *facts.Advice) bool {
-	now := clock.Now()
+	home.mu.Lock()
+	now := cmp.Or(home.own.seen[0].at, clock.Now()) // the time of the last tick, which is right in the simulator too
+	home.mu.Unlock()
 	for _, e := range s.Endpoints() {
 		if e == home {
 			continue

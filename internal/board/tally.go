@@ -17,6 +17,7 @@ type tally struct {
 	wouldRefuse, wouldHold             spared
 	wouldDivert, wouldSend, wouldLose  atomic.Uint64
 	drawn                              atomic.Uint32
+	gate                               probeGate
 }
 
 var noTally tally

@@ -24,6 +24,17 @@ type Own interface {
 	State() string // closed, half-open or open
 }
 
+// Observer is an Own that wants to check its state with each tick and after each change of advice.
+type Observer interface{ Observe() }
+
+func (e *Endpoint) observe() {
+	for _, u := range e.joined() {
+		if o, ok := u.own.(Observer); ok {
+			o.Observe()
+		}
+	}
+}
+
 // Join adds a user with its breaker, which is nil if it has none. The user calls Leave in the end.
 func (e *Endpoint) Join(own Own) *User {
 	u := &User{endpoint: e, own: own}

@@ -18,6 +18,9 @@ type Advice struct {
 	Mix Mix
 	Cut Cut
 
+	// Outage is the state of the circuit breaker that the members share. It applies whatever Told says.
+	Outage Outage
+
 	// Source is who decided. It is SourceLocal when only local rules are in force.
 	Source Source
 
@@ -64,7 +67,7 @@ type Advice struct {
 	Shaky *Advice
 
 	// Tag numbers the periods in which Phi did not change; it grows by one with every change of
-	// Phi. Era grows by one whenever a restriction ends, which is when local breakers start
+	// Phi. Era grows by one whenever a restriction or an outage ends, which is when local breakers start
 	// afresh. Both are set when the advice is published.
 	Tag, Era uint64
 
@@ -125,21 +128,23 @@ type Avoiding struct {
 	AvoidedAt time.Duration // the local time since when they do, and at which the evidence was current
 }
 
-// InForce reports whether the advice overrules the local breaker. It does if it restricts
-// something or is an operator's order, which may also be to let everything through. Advice that
-// only delays or spreads retries overrules nothing.
-func (a *Advice) InForce() bool {
+// InForce reports whether the advice restricts something or is an operator's override, which may also
+// let everything through. Advice that only delays or spreads retries is not in force.
+func (a *Advice) InForce() bool { return a.limits() || a.Outage.Down() }
+
+// Binds reports whether the advice replaces the local breaker. Advice that only informs this member does
+// not, and neither does the shared circuit breaker, which applies in addition.
+func (a *Advice) Binds() bool { return !a.Told && a.limits() }
+
+func (a *Advice) limits() bool {
 	return a.Phi < PhiFull || a.Mode != joint.RetryAll || a.Source == SourceOperator
 }
 
-// Binds reports whether the advice overrules the local breaker, and does not only say what others see.
-func (a *Advice) Binds() bool { return !a.Told && a.InForce() }
-
-// Probes returns which share of the calls may go once a process that decides by itself finds that it gets no answers either: a call at a
-// time from each would be too many. It is 0 if others get some.
-func (a *Advice) Probes() float64 {
-	if e := &a.Evidence; a.Told && a.Phi <= Probed && e.Stalled() && 2*e.Silent > e.Failures {
-		return a.Phi.Float()
+// Admitted returns the fraction of first attempts that errors, states and the log give while the shared
+// circuit breaker is not closed. Probes of an endpoint that fails fast do not count, as with a local breaker.
+func (a *Advice) Admitted() Phi {
+	if a.Outage.State == Unresponsive {
+		return min(a.Phi, Probed)
 	}
 	return 0
 }
@@ -154,7 +159,7 @@ func (a *Advice) RetryMode() joint.Mode {
 
 // Retries reports whether the endpoint gets any retries.
 func (a *Advice) Retries() bool {
-	return a.RetryMode() != joint.RetryNone && (a.Phi == PhiFull || a.Told) && (a.Shaky == nil || a.Ordered())
+	return a.RetryMode() != joint.RetryNone && (a.Phi == PhiFull || a.Told) && (a.Shaky == nil || a.Ordered()) && !a.Outage.Down()
 }
 
 // Troubled reports whether anything is in force at the endpoint, or calls were held back a moment ago. Then it gets neither retries nor
@@ -185,9 +190,6 @@ func (a *Advice) RefusalOf(c rank.Class) error {
 // the given local time until after it. If so, a member whose attempts failed at that time was
 // the only one.
 func (a *Advice) WellSince(at time.Duration) bool { return a.WellFrom < at && at < a.Well }
-
-// Waits reports whether a local breaker waits before it opens, so that the cluster gets to see the evidence.
-func (a *Advice) Waits() bool { return a.Lately && !a.Alone() }
 
 // Alone reports whether the member decides by itself, since it hears no cluster.
 func (a *Advice) Alone() bool { return a.Told && !a.Coordinated() }

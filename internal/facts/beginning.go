@@ -23,7 +23,7 @@ func (a *Advice) BeginFrom(was *Advice) {
 	switch {
 	case !a.InForce() || a.Source == SourceOperator:
 		a.Begun = nil
-	case b == nil, a.Phi < PhiFull && was.Phi == PhiFull, b.Evidence.Outcomes == 0:
+	case b == nil, a.Phi < PhiFull && was.Phi == PhiFull && !was.Outage.Down(), a.Outage.Down() && !was.Outage.Down() && was.Phi == PhiFull, b.Evidence.Outcomes == 0:
 		a.Begun = &Beginning{a.Evidence, a.AsOf}
 	case a.AsOf-b.At < gathering && a.Evidence.Failures > b.Evidence.Failures:
 		a.Begun = &Beginning{a.Evidence, b.At}

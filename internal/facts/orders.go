@@ -80,6 +80,7 @@ func (o *Override) outranks(p *Override) bool {
 func (o *Orders) Apply(a, was Advice, asOf time.Duration) Advice {
 	if x := o.Admission; x != nil {
 		overrideKinds[x.Kind].admit(&a, &was)
+		a.Outage = Outage{}
 		a.Override, a.AsOf, a.Evidence, a.Told = x, asOf, Evidence{}, false
 		if !a.Frozen || a.InForce() {
 			a.Source, a.Frozen = SourceOperator, false

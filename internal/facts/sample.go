@@ -7,6 +7,7 @@ type Sample struct {
 	Endpoint string
 	Phi      Phi  // the dimmer now applied
 	Ordered  bool // Phi is an operator's
+	Implicit bool `json:",omitempty"` // the attempts are those of retry.Do without a breaker; not sent to stewards
 	Sorts    bool // not all first attempts may go, and those of higher classes go first
 	Mix      Mix  // of the first attempts since the last reading that found any
 	Tag      uint64
@@ -36,6 +37,10 @@ type Totals struct {
 	FailFast  uint64        // failed in any other way
 	Retries   uint64        // retries finished
 	RetriesOK uint64        // retries that succeeded
+
+	// ProbeDemand measures for how long the member has wanted to send while the shared circuit breaker
+	// was not closed, in ProbeDemandUnit per tick. Unlike Demand, it includes calls that wait.
+	ProbeDemand uint64
 }
 
 // Flow holds further counters, which packages plan and avoid use in addition to the Totals.

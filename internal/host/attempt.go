@@ -43,6 +43,7 @@ type Attempt struct {
 	n      uint8 // 0: it is diverted; 1: a first attempt; 2: a retry
 	marks  bool  // its context may have something to say; see Context
 	over   bool  // it has been counted
+	shared bool  // it is one of the probes of the shared circuit breaker
 	record *Record
 	terms  *attempts.Terms
 	advice *facts.Advice // under which it was sent
@@ -60,7 +61,7 @@ func patient(t *attempts.Terms) bool { return t.Stopwatch != nil || t.LongPoll }
 func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n int) (refusal error) {
 	a := r.Shared.Advice()
 	at.record, at.terms, at.advice, at.n = r, t, a, uint8(min(uint(n), 2))
-	if n != 1 || !a.Told && a.Phi < facts.PhiFull {
+	if n != 1 || !a.Told && a.Phi < facts.PhiFull || a.Outage.State != facts.NoOutage {
 		if refusal = at.admit(); refusal != nil {
 			return at.refused(ctx, refusal)
 		}
@@ -77,12 +78,12 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 		}
 	}
 	var probe bool
-	if at.pass, probe, refusal = at.record.Enter(at.advice, at.terms, at.Start); refusal != nil {
+	if at.pass, probe, refusal = at.record.Enter(at.advice, at.terms, at.Start); refusal != nil && !(at.shared && r.probesEarly(t)) {
 		return at.refused(ctx, at.barred(refusal))
 	}
 	awake.Calling(at.Start)
 	shared := at.record.Shared
-	at.Probe = at.Probe || probe
+	at.Probe = at.Probe || probe || at.shared && a.Outage.Down()
 	at.marks = at.Probe || !shared.Calm()
 	shared.Untimed(!at.wait.Own)
 	if n = int(at.n); at.Resent {
@@ -141,8 +142,15 @@ func (w *Wait) telling() time.Duration {
 // admit applies the cluster's advice to a first attempt that it restricts, or to any other. It counts those that it refuses.
 func (at *Attempt) admit() error {
 	r, a, n, class := at.record, at.advice, at.n, at.class()
-	switch {
-	case n == 0 && a.Mode != joint.RetryNone && (a.Told || a.Phi == facts.PhiFull):
+	random := rand.Uint32()
+	gate := board.Unaffected
+	if a.Outage.State != facts.NoOutage {
+		gate = r.Shared.Gate(clock.Now(), a, board.Asker{Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Resent: at.Resent, Renews: at.terms.ByTransport() || r.stalled.Load(), Spread: random})
+	}
+	switch at.shared = gate == board.AsProbe; {
+	case at.shared:
+		return nil
+	case n == 0 && gate == board.Unaffected && a.Mode != joint.RetryNone && (a.Told || a.Phi == facts.PhiFull):
 		return nil // a diverted attempt is no retry, so it may go even if an operator has turned retries off
 	case n != 1 && a.Retries():
 		return nil
@@ -150,8 +158,7 @@ func (at *Attempt) admit() error {
 		r.Shared.Held()
 		return r.Dimmed(a, class, true)
 	}
-	random := rand.Uint32()
-	if r.Shared.Lets(a, class, at.terms.Turn(), random) {
+	if gate == board.Unaffected && (a.Told || a.Phi == facts.PhiFull || r.Shared.Lets(a, class, at.terms.Turn(), random)) {
 		return nil
 	}
 	if !at.Queued {
@@ -163,7 +170,7 @@ func (at *Attempt) admit() error {
 // findRoom counts the attempt in the window of this process, or returns the refusal if there is no room for it.
 func (at *Attempt) findRoom() error {
 	r, n, now := at.record, at.n, at.Start
-	as := board.Asker{Turn: at.terms.Turn(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Ahead: int(at.Ahead), Only: r.OnlyOne.Load() || r.Standalone, Lenient: r.Standalone, Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Unsaid: at.wait.Unsaid, Spread: Spread(now)}
+	as := board.Asker{Turn: at.terms.Turn(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Probe: at.shared, Ahead: int(at.Ahead), Only: r.OnlyOne.Load() || r.Standalone, Lenient: r.Standalone, Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Unsaid: at.wait.Unsaid, Spread: Spread(now)}
 	if n <= 1 {
 		as.Class = at.terms.Priority.Class
 	}
@@ -332,6 +339,11 @@ func (at *Attempt) count(err error) {
 	r, o, took := at.record, at.Outcome, at.Took
 	at.over = true
 	r.Streak.Add(o)
+	if o != facts.Neutral {
+		pause, _ := attempts.Pushback(err)
+		r.costlyFailure.Store(o == facts.Slow || pause < 0)
+		r.stalled.Store(attempts.MarkOf(err).Stalled)
+	}
 	at.counts.End(o, took)
 	if !r.Shared.EndedWell(at.room, took) {
 		r.Shared.Over(at.Ended, at.room, o, took, at.wait.Known())

@@ -42,6 +42,12 @@ type Record struct {
 	GivenUp GivenUp
 	Losses  Losses
 
+	OwnOpenTimeout bool // the program has set how long the breaker stays open
+	SingleAttempt  bool // the program allows calls only one attempt
+
+	costlyFailure atomic.Bool // the last failure was a timeout, or an error that ends its call
+	stalled       atomic.Bool // it was a timeout that a stale connection does not explain
+
 	hangs atomic.Pointer[hangs] // nil until an attempt without any timeout has failed
 
 	awayAt    atomic.Int64 // when the last attempt did not reach the endpoint; 0 if it did
@@ -122,6 +128,13 @@ func (r *Record) Takes() bool { return r.HasRoom(false) && r.Accepts() }
 
 // NoRetry returns the refusal of a retry for which the window has no room.
 func (r *Record) NoRetry() error { return r.Crowded(clock.Now(), false, true) }
+
+// probesEarly reports whether a probe of the shared circuit breaker may pass this process's open
+// breaker. It may not if that risks a call that another endpoint would have served.
+func (r *Record) probesEarly(t *attempts.Terms) bool {
+	harmless := r.Unreached() || !r.costlyFailure.Load() && !r.SingleAttempt && t.Attempts != 1
+	return !r.OwnOpenTimeout && (r.Service == nil || r.OnlyOne.Load() || harmless)
+}
 
 // Reached notes whether an attempt has reached the endpoint. It has not if its name does not resolve, or nothing listens there.
 func (r *Record) Reached(is bool) {

@@ -42,7 +42,7 @@ func (s *Seen) Quiet() bool {
 // lately: a breaker that nobody calls stays half-open for ever and restricts nobody.
 func (s *Seen) by(called bool) (who facts.Source, restricted bool) {
 	switch a := s.Advice; {
-	case a.Phi < facts.PhiFull || a.Mode != joint.RetryAll:
+	case a.Phi < facts.PhiFull || a.Mode != joint.RetryAll || a.Outage.Down():
 		return a.Source, true
 	case a.RetriesOff != nil:
 		return facts.SourceOperator, true

@@ -21,6 +21,8 @@
 // there are no retries, which would only bring refusals, and for longer each time that they bring them back. If calls have classes,
 // those of the lowest ones are held back that it does not answer anyway, so that it refuses none of the others.
 //
+// If all attempts fail, the shared circuit breaker applies in addition; see outage.go.
+//
 // # Invariants
 //
 //  1. The share is never 0: probes always go.

@@ -45,6 +45,7 @@ type reporter struct {
 // totals are the counters of a row that the law goes by. They only grow.
 type totals struct {
 	demand, ok, slow, fast, strained uint64
+	failedRetries, probeDemand       uint64
 	latency                          time.Duration
 }
 
@@ -59,6 +60,8 @@ type trouble struct {
 type inVain struct {
 	misses float64       // attempts without an answer since the last one that anybody got
 	at     time.Duration // when it last waited in vain; 0 if not lately
+
+	failedCalls float64 // its part of the row that may open the shared circuit breaker
 }
 
 // Name returns the member's name.
@@ -70,7 +73,7 @@ func (r *reporter) present(now time.Duration) bool { return now-r.at < freshRepo
 // take takes in a newer row. first says that the counters begin with it.
 func (r *reporter) take(now time.Duration, from wire.Origin, row *wire.ReportRow, first bool) {
 	t, p := &row.Totals, &row.Place
-	said := totals{t.Demand, t.OK, t.FailSlow, t.FailFast, row.Flow.Strained, t.OKLatency}
+	said := totals{t.Demand, t.OK, t.FailSlow, t.FailFast, row.Flow.Strained, t.Retries - min(t.RetriesOK, t.Retries), t.ProbeDemand, t.OKLatency}
 	if first {
 		r.seen, r.counted = said, now
 	}
@@ -91,6 +94,8 @@ func (r *reporter) take(now time.Duration, from wire.Origin, row *wire.ReportRow
 type part struct {
 	*reporter
 	demand, ok, slow, fast, strained float64
+	failedRetries                    float64
+	probeDemand                      float64 // in ticks
 	latency                          float64 // seconds, summed over ok
 }
 
@@ -99,6 +104,7 @@ func (p *part) outcomes() float64 { return p.ok + p.slow + p.fast }
 // shrink multiplies the counts of the outcomes.
 func (p *part) shrink(f float64) {
 	p.ok, p.latency, p.slow, p.fast, p.strained = p.ok*f, p.latency*f, p.slow*f, p.fast*f, p.strained*f
+	p.failedRetries *= f
 }
 
 func sub(a, b uint64) float64 {
@@ -117,7 +123,8 @@ func (p *part) difference(timeout float64) {
 	is, was := p.said, p.seen
 	p.seen, p.news = is, false
 	p.demand, p.ok, p.slow, p.fast = sub(is.demand, was.demand), sub(is.ok, was.ok), sub(is.slow, was.slow), sub(is.fast, was.fast)
-	p.strained = sub(is.strained, was.strained)
+	p.strained, p.failedRetries = sub(is.strained, was.strained), sub(is.failedRetries, was.failedRetries)
+	p.probeDemand = sub(is.probeDemand, was.probeDemand) / facts.ProbeDemandUnit
 	p.latency = min(max(facts.LatencySince(is.latency, was.latency).Seconds(), 0), p.ok*timeout)
 	gap := p.heard - p.counted
 	if gap > p.gap*3/2 && gap > time.Second { // members report some endpoints only every few ticks

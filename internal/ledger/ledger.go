@@ -13,8 +13,8 @@
 //
 //	retries <= ratio * first attempts + 1.5 * successes + stipend minted + cap + 1
 //
-// where the 1 is the largest debt. Over all members the same limit holds with one cap and one
-// debt per member. Books shows where every token went.
+// where the 1 is the largest debt. Books shows where every token went. In a cluster the members pool
+// their tokens, so that the cap applies once to all of them; see Fleet.
 package ledger
 
 import (
@@ -44,6 +44,7 @@ type Ledger struct {
 
 	start                               Tokens
 	earned, stipend, spent, burned, cut atomic.Int64 // Tokens
+	lent, borrowed                      atomic.Int64 // Tokens
 }
 
 // open gives a new ledger its balance.
@@ -55,7 +56,7 @@ func (l *Ledger) open(now time.Duration, balance Tokens) {
 
 // Books accounts for all tokens of a ledger since it was opened:
 //
-//	balance = Start + Earned + Minted - Spent - Burned - Cut
+//	balance = Start + Earned + Minted + Borrowed - Spent - Lent - Burned - Cut
 //
 // If other goroutines change the ledger while it is read, each number is right by itself,
 // but they may not add up.
@@ -66,6 +67,8 @@ type Books struct {
 	Spent  Tokens // for retries, without what was given back
 	Burned Tokens // by verdicts
 	Cut    Tokens // given back but did not fit, or lost when the limit fell
+
+	Lent, Borrowed Tokens // to and from the fleet
 }
 
 // Books returns the totals so far.
@@ -73,12 +76,13 @@ func (l *Ledger) Books() Books {
 	return Books{
 		Start: l.start, Earned: Tokens(l.earned.Load()), Minted: Tokens(l.stipend.Load()),
 		Spent: Tokens(l.spent.Load()), Burned: Tokens(l.burned.Load()), Cut: Tokens(l.cut.Load()),
+		Lent: Tokens(l.lent.Load()), Borrowed: Tokens(l.borrowed.Load()),
 	}
 }
 
 // Balance returns what is left according to the books.
 func (b *Books) Balance() Tokens {
-	return b.Start + b.Earned + b.Minted - b.Spent - b.Burned - b.Cut
+	return b.Start + b.Earned + b.Minted + b.Borrowed - b.Spent - b.Lent - b.Burned - b.Cut
 }
 
 // add puts tokens into the bucket, up to a balance of limit, and returns how many fitted.
@@ -151,6 +155,51 @@ func (l *Ledger) Take(price Tokens, coin float64) bool {
 	}
 }
 
+// TakeAbove spends price if that leaves at least floor in the bucket.
+func (l *Ledger) TakeAbove(price, floor Tokens) bool {
+	for {
+		have := l.balance.Load()
+		if have-int64(price) < int64(floor) {
+			return false
+		}
+		if l.balance.CompareAndSwap(have, have-int64(price)) {
+			l.spent.Add(int64(price))
+			return true
+		}
+	}
+}
+
+// Borrow records that the fleet has paid price for a retry.
+func (l *Ledger) Borrow(price Tokens) {
+	l.borrowed.Add(int64(price))
+	l.spent.Add(int64(price))
+}
+
+// Lend takes what exceeds keep out of the bucket. It returns that as lent if wanted is set, and
+// otherwise discards it.
+func (l *Ledger) Lend(keep Tokens, wanted bool) Tokens {
+	excess := l.trim(keep)
+	if !wanted {
+		l.cut.Add(int64(excess))
+		return 0
+	}
+	l.lent.Add(int64(excess))
+	return excess
+}
+
+// trim lowers the balance to floor, and returns by how much.
+func (l *Ledger) trim(floor Tokens) Tokens {
+	for {
+		have := l.balance.Load()
+		if have <= int64(floor) {
+			return 0
+		}
+		if l.balance.CompareAndSwap(have, int64(floor)) {
+			return Tokens(have) - floor
+		}
+	}
+}
+
 // Charge takes price out of the bucket for something that has been done anyway. It makes no debt of more than one token.
 func (l *Ledger) Charge(price Tokens) {
 	for {
@@ -174,22 +223,15 @@ func (l *Ledger) GiveBack(price Tokens, burns uint64, limit Tokens) {
 }
 
 // Burn empties the bucket if burns has grown since the last call, and reports whether it
-// had. burns counts how often the bucket had to be emptied. A debt remains.
-func (l *Ledger) Burn(burns uint64) (burned Tokens, ok bool) {
+// had. burns counts how often the bucket had to be emptied. A debt remains, and so do up to keep tokens.
+func (l *Ledger) Burn(burns uint64, keep Tokens) (burned Tokens, ok bool) {
 	was := l.burns.Load()
 	if burns <= was || !l.burns.CompareAndSwap(was, burns) {
 		return 0, false
 	}
-	for {
-		have := l.balance.Load()
-		if have <= 0 {
-			return 0, true
-		}
-		if l.balance.CompareAndSwap(have, 0) {
-			l.burned.Add(have)
-			return Tokens(have), true
-		}
-	}
+	burned = l.trim(keep)
+	l.burned.Add(int64(burned))
+	return burned, true
 }
 
 // Burns returns the counter with which Burn last emptied the bucket.

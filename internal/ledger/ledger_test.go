@@ -104,20 +104,20 @@ func TestMintRounding(t *testing.T) {
 
 func TestBurn(t *testing.T) {
 	l := New(0, 3*One)
-	if _, ok := l.Burn(0); ok || l.Balance() != 3*One {
+	if _, ok := l.Burn(0, 0); ok || l.Balance() != 3*One {
 		t.Fatal("burned without an occasion")
 	}
-	if burned, ok := l.Burn(2); !ok || burned != 3*One || l.Balance() != 0 {
+	if burned, ok := l.Burn(2, 0); !ok || burned != 3*One || l.Balance() != 0 {
 		t.Fatal("did not burn")
 	}
 	l.Earn(One, 3*One)
 	for _, past := range []uint64{2, 1} {
-		if _, ok := l.Burn(past); ok || l.Balance() != One {
+		if _, ok := l.Burn(past, 0); ok || l.Balance() != One {
 			t.Error("burned again for an occasion long past")
 		}
 	}
 	debt := New(0, -One/2)
-	debt.Burn(1)
+	debt.Burn(1, 0)
 	if debt.Balance() != -One/2 {
 		t.Error("burning forgave a debt")
 	}
@@ -140,7 +140,7 @@ func TestGiveBack(t *testing.T) {
 	}
 	burned := New(0, 2*One)
 	burned.Take(One, 0)
-	burned.Burn(1)
+	burned.Burn(1, 0)
 	burned.GiveBack(One, 0, 2*One)
 	if burned.Balance() != 0 || burned.Books().Spent != One {
 		t.Errorf("a token of a bucket emptied since came back: %v", burned.Balance().Float())

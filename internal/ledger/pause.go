@@ -26,6 +26,10 @@ type Pause struct {
 	// to the deadline, less the time for an answer. It is NoDeadline if there is no
 	// deadline.
 	Room time.Duration
+
+	// Jitter adds up to a quarter to Floor, so that the replicas of a fleet that were all told the
+	// same time do not return in the same instant.
+	Jitter bool
 }
 
 // NoDeadline is the Room of a call that has no deadline.
@@ -47,7 +51,9 @@ func (p Pause) Draw(u, v float64) (wait time.Duration, ok bool) {
 		wait = p.Shared + max(min(max(wait, p.spread(v)), room-p.Shared), 0)
 	}
 	asked, ok := p.Backoff.LeastWait(p.Floor)
-	wait = max(wait, asked)
+	if wait = max(wait, asked); p.Jitter && wait == asked {
+		wait = asked + draw(max(min(asked/4, (room-asked)/2), 0), u)
+	}
 	return wait, ok && wait < p.Room
 }
 

@@ -50,7 +50,7 @@ func TestBoundHoldsInEveryWindow(t *testing.T) {
 					out = out[:n-1]
 					m.in += float64(One)
 				} else {
-					l.Burn(rapid.Uint64Range(0, 3).Draw(t, "burns"))
+					l.Burn(rapid.Uint64Range(0, 3).Draw(t, "burns"), 0)
 				}
 			}
 			if b := l.Balance(); b < -One || b > top {

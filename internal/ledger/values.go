@@ -15,6 +15,7 @@ func (r Rules) Values(v joint.Values) joint.Values {
 		v = v.Number("most", max(r.MaxRatio, 0))
 	}
 	return v.
+		Number("per second", r.PerSecond).
 		Number("ratio", orDefault(r.Ratio, DefaultRatio)).
 		Number("burst", burst).
 		Number("stipend", orDefault(r.Stipend, DefaultStipend)).

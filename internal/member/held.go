@@ -6,6 +6,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/law"
 	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
@@ -31,13 +32,17 @@ type Said struct {
 	Fault        facts.Fault
 	Relief, Back facts.Share
 	Mix          facts.Mix
+	Outage       facts.Outage
 }
 
 func hold(by wire.Origin, asOf time.Duration, r *wire.VerdictRow) held {
 	h := held{origin: by, asOf: asOf, row: Said{
 		r.L0, r.SlowFrom, r.Latency, r.Window, r.Pushback, r.Patience, r.Demand, r.Reporters, r.Failures, r.Outcomes, r.Failing, r.Silent,
-		r.Program, r.Target, r.Phi, r.Avoid, r.Mode, r.State, r.Fault, r.Relief, r.Back, r.Mix,
+		r.Program, r.Target, r.Phi, r.Avoid, r.Mode, r.State, r.Fault, r.Relief, r.Back, r.Mix, r.Outage,
 	}}
+	if h.row.Outage.State > facts.Failing { // a later release has added it
+		h.row.Outage = facts.Outage{}
+	}
 	if !h.usual() || r.Pushback > 0 {
 		h.whole = new(*r)
 	}
@@ -67,7 +72,8 @@ func (h *held) fresh(now time.Duration) bool {
 
 // usual reports whether the verdict restricts nothing and grants nothing.
 func (h *held) usual() bool {
-	return h.row.State == wire.Closed && h.row.Phi == facts.PhiFull && h.row.Mode == joint.RetryAll && h.row.Avoid == 0
+	return h.row.State == wire.Closed && h.row.Phi == facts.PhiFull && h.row.Mode == joint.RetryAll && h.row.Avoid == 0 &&
+		h.row.Outage.State == facts.NoOutage
 }
 
 // elsewhere reports whether a verdict is about another server than the one that this member
@@ -83,7 +89,7 @@ func decisive(fresh []*held, a *facts.Advice) (by *held) {
 	for _, h := range fresh {
 		same := h.row.Phi == a.Phi || h.row.Back > 0 && a.Mode == joint.RetryNone
 		if a.Phi == facts.PhiFull {
-			same = h.row.Mode == a.Mode
+			same = h.row.Mode == a.Mode && h.row.Outage.Down() == a.Outage.Down() || a.Outage.Down() && h.row.Outage.Down()
 		}
 		if same && (by == nil || by.row.Outcomes == 0) {
 			by = h
@@ -105,4 +111,15 @@ func (h *held) evidence() facts.Evidence {
 		Failures: r.Failures, Silent: r.Silent, Outcomes: r.Outcomes, Window: r.Window,
 		Latency: r.Latency, Baseline: r.L0, Demand: float64(r.Demand) / 1000,
 	}
+}
+
+// outage returns the state of the shared circuit breaker in the verdict. Stewards of earlier releases
+// have no such state, and show an unresponsive endpoint by a low phi and their evidence.
+func (r *Said) outage() facts.Outage {
+	stalled := r.Outcomes > 0 && 10*r.Failures > 9*r.Outcomes && 2*r.Silent > r.Failures
+	if r.Outage.State != facts.NoOutage || r.Phi > facts.Probed || !stalled {
+		return r.Outage
+	}
+	probesPerTick := r.Phi.Float() * float64(r.Demand) / 1000 * law.Tick.Seconds()
+	return facts.Outage{State: facts.Unresponsive, ProbeChance: max(facts.PhiOf(probesPerTick/float64(max(r.Reporters, 1))), 1)}
 }

@@ -59,7 +59,12 @@ func (n *Member) mailRow(now time.Duration, s *service, row *wire.ReportRow) {
 func (n *Member) post(now time.Duration, quotas []wire.QuotaRow) {
 	m := &n.mail
 	for _, row := range quotas {
-		_, _, stewards := n.roster.Sharers(row.Name)
+		var stewards []string
+		if isBudget(&row) {
+			stewards = n.roster.BudgetStewards(row.Name)
+		} else {
+			_, _, stewards = n.roster.Sharers(row.Name)
+		}
 		for _, steward := range stewards {
 			l := m.to(steward)
 			l.quotas = append(l.quotas, row)

@@ -40,6 +40,8 @@ type Member struct {
 	pools  byname.Table[*pool]    // the quotas for which this member is a steward
 	levels map[string]wire.Origin // of the newest answer about quotas, by steward
 
+	retryPools byname.Table[*retryPool] // the retry budgets for which this member is a steward
+
 	stats Stats
 	out   Output
 	hears Listener // nil: nobody

@@ -38,6 +38,7 @@ func (n *Member) share() {
 		p.law.Meet(live, missing, n.roster.Has)
 		return !slices.Contains(stewards, n.self)
 	})
+	n.retryPools.DropFunc(func(p *retryPool) bool { return !slices.Contains(n.roster.BudgetStewards(p.quota), n.self) })
 	for from := range n.levels {
 		if !n.roster.Has(from) {
 			delete(n.levels, from)
@@ -61,6 +62,12 @@ func (n *Member) heardQuotas(now time.Duration, from wire.Origin, rows []wire.Qu
 	var places []*pool
 	for i := range rows {
 		row := &rows[i]
+		if isBudget(row) {
+			if a, ok := n.heardBudget(now, from, row); ok {
+				answers = append(answers, wire.LevelRow{Name: row.Name, Answer: a})
+			}
+			continue
+		}
 		p := n.pool(now, row.Name, from.Member)
 		if p == nil {
 			continue
@@ -110,6 +117,7 @@ func (n *Member) pool(now time.Duration, name, by string) *pool {
 func (n *Member) level(now time.Duration) {
 	n.pools.DropFunc(func(p *pool) bool { return now-p.voices.At >= spokenFor })
 	n.tellChanges(now, n.pools.All())
+	n.shareBudgets(now)
 }
 
 // tellChanges does that for some of these quotas.

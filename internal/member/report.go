@@ -111,6 +111,7 @@ func (n *Member) worthTelling(now time.Duration, s *service, samples []facts.Sam
 			}
 			wanted := e.Totals.Demand - min(v.lastTotals.Demand, e.Totals.Demand)
 			v.count(wanted)
+			v.knows = v.knows || e.Implicit // nothing there could apply phi
 			s.wanted += wanted
 			told[i] = v.traffic(now, e)
 			if turns > 1 {
@@ -238,7 +239,8 @@ func (v *view) amiss(e *facts.Sample) bool {
 
 // A member without calls still reports while its endpoint is restricted, once a second for a
 // minute, to get the stewards' answers. Its next call may come at any time. Without answers it
-// would keep the last restriction for ten seconds and then relax it.
+// would keep the last restriction for ten seconds and then relax it. While the shared circuit breaker
+// is open, it asks for as long as the outage lasts.
 const (
 	askTicks   = ticks(time.Second / law.Tick)
 	askedTicks = ticks(time.Minute / law.Tick) // ticks without traffic
@@ -255,7 +257,7 @@ func (v *view) traffic(now time.Duration, e *facts.Sample) bool {
 	if e.Totals == v.lastTotals {
 		v.silent++
 		return v.seenTraffic && v.silent <= silentTicks ||
-			v.advice.InForce() && v.silent <= askedTicks && v.silent%askTicks == 0
+			v.advice.InForce() && (v.silent <= askedTicks || v.advice.Outage.Down()) && v.silent%askTicks == 0
 	}
 	if !v.seenTraffic || v.silent > presentTicks {
 		v.trafficSince = now

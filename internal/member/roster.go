@@ -2,6 +2,7 @@ package member
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/murmuration-go/murmuration/internal/rendezvous"
 )
@@ -11,6 +12,7 @@ type List struct {
 	Names    []string          // of the live members, in any order
 	Programs map[string]string // by member, for those that tell theirs
 	Unable   []string          // the members that know nothing of quotas, because of their release
+	Unpooled []string          // the members whose release has no shared retry budget
 	Missing  int               // how many members crashed lately or were cut off, and did not leave
 }
 
@@ -22,6 +24,7 @@ type Roster struct {
 	List                        // with the names sorted, and each once
 	members []rendezvous.Member // in the same order
 	sharers []rendezvous.Member // those that share quotas
+	poolers []rendezvous.Member // those that share retry budgets
 	has     map[string]bool     // the names of members, since every message is checked against them
 }
 
@@ -38,7 +41,26 @@ func (l List) Roster() *Roster {
 	if r.sharers = r.members; len(l.Unable) > 0 {
 		r.sharers = slices.DeleteFunc(slices.Clone(r.members), func(m rendezvous.Member) bool { return slices.Contains(l.Unable, m.Name) })
 	}
+	if r.poolers = r.members; len(l.Unpooled) > 0 {
+		r.poolers = slices.DeleteFunc(slices.Clone(r.members), func(m rendezvous.Member) bool { return slices.Contains(l.Unpooled, m.Name) })
+	}
 	return r
+}
+
+// BudgetStewards returns the stewards of a retry budget, given its BudgetName. Unless releases are
+// mixed they are those of its service, so one message carries the reports about both.
+func (r *Roster) BudgetStewards(name string) []string {
+	return rendezvous.Top(r.poolers, strings.TrimPrefix(name, budgetPrefix))
+}
+
+// BudgetSharers returns how many members share their retry budgets with one of them, itself included.
+func (r *Roster) BudgetSharers(with string) (n int) {
+	for _, m := range r.poolers {
+		if r.Programs[m.Name] == r.Programs[with] {
+			n++
+		}
+	}
+	return n
 }
 
 // Sharers returns how many live members share quotas, how many members are missing that did not leave, and the stewards of

@@ -26,6 +26,9 @@ const (
 // backNews is by how much the share that is held back must change to be sent at once.
 const backNews = .03
 
+// probeChanceNews is by which fraction the probe chance must change to be sent to reporters at once.
+const probeChanceNews = 0.2
+
 // guestShare is which share of their calls members of earlier releases may send to an endpoint where they are not at home, while it
 // is well. Those of today find out by themselves how many it takes.
 const guestShare = .25
@@ -37,6 +40,7 @@ type duty struct {
 	law      law.Steward
 	told     gist          // of the last decision that was sent at once
 	toldBack facts.Share   // as it was last sent at once
+	toldGate facts.Phi     // the probe chance, likewise
 	relief   facts.Share   // as it was last decided
 	toldAll  time.Duration // when a change was last sent
 	pushback *pushback     // nil until there is one
@@ -63,7 +67,7 @@ func (n *Member) rule(now time.Duration, service, program string, d *duty, r *ru
 		Demand:    uint64(min(is.Demand*1000+.5, wire.MaxCount)),
 		Reporters: uint64(is.Reporters), Failures: is.Failures, Outcomes: is.Outcomes, Silent: is.Silent,
 		Failing: uint64(is.Failing), Pushback: micro(is.Pushback), Grant: is.Grant, Target: is.Target,
-		Patience: micro(is.Patience), Mix: is.Mix, Back: is.Back,
+		Patience: micro(is.Patience), Mix: is.Mix, Back: is.Back, Outage: is.Outage,
 	}
 	r.traffic, n.tally.Traffic = n.tally.Traffic, r.traffic // the next step may use the memory of the old one
 	for _, z := range r.traffic.Zones {
@@ -269,13 +273,16 @@ func (n *Member) decide(now time.Duration) {
 func (n *Member) decided(now time.Duration, s *service, d *duty) {
 	row := &d.row
 	tell, news := d.pushed(now, row.Pushback)
-	is := gist{row.Phi, row.Avoid, row.Mode, row.State == wire.Dim}
+	is := gist{row.Phi, row.Avoid, row.Mode, row.State == wire.Dim, row.Outage.State}
 	changed := is.differs(d.told)
 	if changed {
 		d.told = is
 	}
 	if was := d.toldBack.Float(); row.Back.Float() > was+backNews || row.Back.Float() < was-backNews || row.Back == 0 && was > 0 {
 		d.toldBack, tell = row.Back, true
+	}
+	if is, was := row.Outage.ProbeChance.Float(), d.toldGate.Float(); max(is, was) > (1+probeChanceNews)*min(is, was) {
+		d.toldGate, tell = row.Outage.ProbeChance, true
 	}
 	if row.Relief != d.relief { // reporters only: without gossip, and the others make no calls
 		d.relief, tell = row.Relief, true
@@ -374,15 +381,17 @@ type gist struct {
 	phi, avoid facts.Phi
 	mode       joint.Mode
 	dim        bool
+	outage     facts.OutageState
 }
 
-func (r *Said) gist() gist { return gist{r.Phi, r.Avoid, r.Mode, r.State == wire.Dim} }
+func (r *Said) gist() gist { return gist{r.Phi, r.Avoid, r.Mode, r.State == wire.Dim, r.Outage.State} }
 
 // differs reports whether two verdicts of a steward lead members to do clearly different things, apart from pushbacks. What only
 // members of earlier releases follow can wait until it is their turn.
 func (a gist) differs(b gist) bool {
 	phi, was := a.phi.Float(), b.phi.Float()
-	return max(phi, was) > (1+phiNews)*min(phi, was) || (a.phi == facts.PhiFull) != (b.phi == facts.PhiFull) || a.mode != b.mode || a.dim != b.dim || a.avoid != b.avoid
+	return max(phi, was) > (1+phiNews)*min(phi, was) || (a.phi == facts.PhiFull) != (b.phi == facts.PhiFull) || a.mode != b.mode || a.dim != b.dim || a.avoid != b.avoid ||
+		a.outage != b.outage
 }
 
 // cast sends a steward's verdict of some age to all members.

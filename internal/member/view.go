@@ -212,7 +212,7 @@ func (s *service) next(now time.Duration, v *view, members int) facts.Advice {
 		if alone, spares := h.row.Reporters == 1 && !v.reporting(now), law.Spares(h.row.Patience, v.timeout); !h.usual() && (alone || spares) {
 			other := &eased[n]
 			*other = *h
-			other.row.Phi, other.row.Mode = facts.PhiFull, joint.RetryAll
+			other.row.Phi, other.row.Mode, other.row.Outage = facts.PhiFull, joint.RetryAll, facts.Outage{}
 			if alone && v.advice.Avoid == 0 { // otherwise there are few reporters because members avoid the endpoint
 				other.row.Avoid = 0
 			}
@@ -245,6 +245,7 @@ func (s *service) next(now time.Duration, v *view, members int) facts.Advice {
 	a.Mode = second(func(a, b *Said) int { return cmp.Compare(b.Mode, a.Mode) }).row.Mode
 	a.Failing = scale(second(func(a, b *Said) int { return cmp.Compare(b.Failing, a.Failing) }).row.Failing)
 	a.Phi = second(func(a, b *Said) int { return cmp.Compare(a.Phi, b.Phi) }).row.Phi
+	a.Outage = second(func(a, b *Said) int { return b.outage().Compare(a.outage()) }).row.outage()
 	back := heldBack(f)
 	if back > 0 && a.Phi == facts.PhiFull && mixOf(f, facts.PhiFull-back) != (facts.Mix{}) {
 		a.Phi, a.Told = facts.PhiFull-back, false // no member can see by itself how many calls of higher classes there are

@@ -43,7 +43,12 @@ const (
 type Step struct {
 	Do  Action
 	For Reason
-	At  int // the endpoint, for Send and Probe
+
+	// Ejected is 1 more than the index of an outlier whose turn it was, if a first attempt goes to At in
+	// its place. Otherwise it is 0.
+	Ejected uint8
+
+	At int // the endpoint, for Send and Probe
 }
 
 // Reason says what is special about an attempt.
@@ -74,6 +79,7 @@ type Failure struct {
 	Unreached bool // it did not reach its endpoint
 	Again     bool // another attempt may have more success
 	Below     bool // the endpoint is well, but a service that it calls is not
+	Paid      bool // a further attempt needs a token wherever it goes, so the call is retried and not diverted
 }
 
 // Refusal says who has refused an attempt, so that it was not sent. The zero Refusal is one by the own breaker.
@@ -93,7 +99,11 @@ func (t *Table) First(v View) Step {
 	if t.len() == 1 {
 		return Step{Do: Send}
 	}
-	s := Step{Do: Send, At: t.first(v)}
+	drawn, at := t.first(v)
+	s := Step{Do: Send, At: at}
+	if drawn != at && v.Avoid(drawn) > 0 {
+		s.Ejected = uint8(drawn + 1)
+	}
 	if v.Avoid(s.At) >= mostlyAvoided {
 		s.For = Trial
 	}
@@ -181,7 +191,7 @@ func (c *Course) Failed(t *Table, v View, f Failure) Step {
 	case f.Unreached && c.unreached(t, v):
 		return Step{Do: Send, At: c.at, For: TakeOver}
 	}
-	if c.home = failed; t.IsHome(c.at) && c.mayLeave(t) && !c.hasSibling(t, v) && c.leaves(t, v) {
+	if c.home = failed; (!f.Paid || f.Unreached) && t.IsHome(c.at) && c.mayLeave(t) && !c.hasSibling(t, v) && c.leaves(t, v) {
 		return c.elsewhere(t, v)
 	}
 	return c.stays(t, v)

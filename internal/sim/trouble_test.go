@@ -53,8 +53,8 @@ func TestShortPause(t *testing.T) {
 }
 
 // TestHardDown checks that an endpoint which refuses everything at once is not dimmed, since
-// refusals cost no time. Nothing succeeds, so nothing pays for retries. Calls succeed again as
-// soon as the server is healthy.
+// the shared circuit breaker handles it. Nothing succeeds, so nothing pays for retries. Calls succeed
+// again within a second of the server's return.
 func TestHardDown(t *testing.T) {
 	t.Parallel()
 	c := newCluster(1, 12, 1000, 400, sim.Network{})
@@ -70,8 +70,8 @@ func TestHardDown(t *testing.T) {
 	c.server().Fate = nil
 	from := c.Second()
 	c.Run(20 * time.Second)
-	if r := c.recovered(from); r != 0 {
-		t.Errorf("recovered after %d s, want at once", r)
+	if r := c.recovered(from); r < 0 || r > 1 {
+		t.Errorf("recovered after %d s, want at most 1", r)
 	}
 	if n := c.count().Restricted; n > 0 {
 		t.Errorf("%d members still restricted 20 s later", n)

@@ -92,6 +92,9 @@ func chooseProbe(now time.Duration, calls []*Call, stalled bool) (best *Call, du
 		if c.request.Unrepeatable {
 			return c.failures + unrepeatableHandicap
 		}
+		if c.request.Resent {
+			return max(c.failures, 1)
+		}
 		return c.failures
 	}
 	for _, c := range calls {

@@ -194,6 +194,16 @@ func (q *Queue) Flush() {
 	}
 }
 
+// Recovered tells the queue that another process has reached the service after an outage. A waiting
+// call then probes it at once, and new calls are no longer held back.
+func (q *Queue) Recovered() {
+	now := q.lock()
+	defer q.unlock(now)
+	if q.core.recovered(now); q.core.len() > 0 {
+		q.schedule(now, now)
+	}
+}
+
 // Close ends all waits, and all later ones, with Cancelled.
 func (q *Queue) Close() {
 	if q != nil {

@@ -58,6 +58,21 @@ func (q *core) succeeded(now time.Duration, c *Call, s Success) {
 	}
 }
 
+// recovered ends an outage on the evidence of another process. It releases no call itself: slow start
+// begins with this queue's own next success.
+func (q *core) recovered(now time.Duration) {
+	if !q.down {
+		return
+	}
+	q.main.restartGrowth(now)
+	q.backoff.restartGrowth(now)
+	q.down, q.failedCalls, q.failingSince, q.upSince, q.expected = false, 0, 0, now, 0
+	q.probe, q.pending, q.nextProbe = nil, nil, now
+	for _, c := range q.main.calls {
+		c.request.ProbeAt = now
+	}
+}
+
 // rampUp is the slow start for calls that take seconds by their nature, whose round trips would take
 // too long for it. It doubles the calls that it releases with each probe interval, until an attempt
 // fails or is rejected.

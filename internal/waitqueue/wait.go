@@ -98,6 +98,7 @@ type Request struct {
 	Late         bool // responses are late or missing, so the concurrency limit has rejected the call
 	Exempt       bool // it keeps waiting in a long outage and in a lasting overload
 	NewestFirst  bool // it has no timeout at all
+	Resent       bool // it has been sent before, so a call that has not is preferred as a probe
 	Unrepeatable bool // it is lost if it fails as a probe, so other calls are preferred for that
 }
 

@@ -118,17 +118,3 @@ func TestFollowerFindsSilenceFirst(t *testing.T) {
 		}
 	}
 }
-
-// TestDivertedCallIsNoProbe: the probes of a fleet are a share of the calls. One that has had its chance at another endpoint gets no second.
-func TestDivertedCallIsNoProbe(t *testing.T) {
-	w, now := silent(window.Caller{})
-	now += 2 * time.Second
-	c := window.Caller{Patience: time.Second, Probes: .05, Chance: .01, Diverted: true}
-	if _, no := w.Enter(now, c); no == window.None {
-		t.Error("a diverted call was sent")
-	}
-	c.Diverted = false
-	if _, no := w.Enter(now, c); no != window.None {
-		t.Error("a call at home was not sent")
-	}
-}

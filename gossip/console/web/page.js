@@ -394,7 +394,8 @@ function rest(s, extra) {
   rows($("apart"), apart.map((d) => [JSON.stringify([d.service, d.endpoint, d.steward]), [`${d.service} / ${d.endpoint}`, say.short(d.steward), say.order(d.says), say.order(d.in_force)], "warn"]), "Nobody.")
   rows($("drift"), (h.policy_drift ?? []).map((d) => [JSON.stringify([d.service, d.program]), [d.service, d.program ?? "", d.own ? "this member" : say.others(d), d.policy, d.own_policy ?? ""], "warn"]), "None.")
   const n = (x) => x.toFixed(1)
-  rows($("budgets"), s.budgets.map((b) => [b.service, [b.service, n(b.tokens), n(b.earned), n(b.minted), n(b.spent), n(b.burned), String(b.burns)], b.tokens < 0 ? "warn" : ""]), "No budget takes part in the cluster.")
+  const fleet = (f) => f ? [f.retry_rate, f.deny_rate, f.lend_rate, f.tokens].map(n) : Array(4).fill("–")
+  rows($("budgets"), s.budgets.map((b) => [b.service, [b.service, ...fleet(b.fleet), n(b.tokens), n(b.earned), n(b.minted), n(b.lent), n(b.borrowed), n(b.spent), n(b.burned), String(b.burns)], b.tokens < 0 || b.fleet?.deny_rate >= 1 ? "warn" : ""]), "No budget takes part in the cluster.")
   set($("members-note"), `${h.members}${s.members_left_out > 0 ? `, ${s.members_left_out} left out` : ""}`)
   rows($("members"), s.members.map((m) => [m.name, [m.name, m.program ?? "", m.addr, m.zone ?? "", m.self ? "this member" : say.heard(m, s.at, extra), m.self ? say.share(h.trust) : m.trust === undefined ? "–" : say.share(m.trust)], m.self ? "self" : ""]), "None.")
   const counts = {

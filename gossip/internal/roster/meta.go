@@ -23,6 +23,7 @@ type Meta struct {
 	Version string // of this module in its program; empty if unknown
 	Program string // the name of its program; empty if its release does not tell it
 	Shares  bool   // it shares quotas, and can be a steward of them; members of earlier releases cannot
+	Pools   bool   // it shares retry budgets, and can be a steward of them; members of earlier releases cannot
 	Below   string // the service for which its own calls fail now, as package because writes it; mostly empty
 	Uses    string // marks of the services and quotas that it uses; empty if it uses none or too many, or its release does not tell
 }
@@ -46,6 +47,7 @@ const (
 	metaShares    = 6
 	metaUses      = 7
 	metaBelow     = 8
+	metaPools     = 9
 
 	maxVersion = 64 // bytes
 	maxBelow   = 96
@@ -67,6 +69,7 @@ func (m Meta) Encode() []byte {
 	section(metaShares, m.Shares, "")
 	section(metaUses, m.Uses != "", m.Uses)
 	section(metaBelow, m.Below != "" && len(m.Below) <= maxBelow, m.Below)
+	section(metaPools, m.Pools, "")
 	return b
 }
 
@@ -89,6 +92,8 @@ func decodeMeta(b []byte) (m Meta) {
 			m.Leaving = true
 		case metaShares:
 			m.Shares = true
+		case metaPools:
+			m.Pools = true
 		case metaVersionOf:
 			if v := string(b[2 : 2+n]); n <= maxVersion && utf8.ValidString(v) {
 				m.Version = v

@@ -9,7 +9,9 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 )
 
-// Join starts n members on loopback, each with the earlier ones as seeds. It closes them at the end
+const maxSeeds = 8
+
+// Join starts n members on loopback, each with the first ones as seeds. It closes them at the end
 // of the test.
 func Join(t testing.TB, n int, c gossip.Config) (members []*gossip.Cluster) {
 	t.Helper()
@@ -26,7 +28,9 @@ func Join(t testing.TB, n int, c gossip.Config) (members []*gossip.Cluster) {
 			}
 		})
 		members = append(members, m)
-		c.Seeds = append(c.Seeds, m.Addr())
+		if len(c.Seeds) < maxSeeds {
+			c.Seeds = append(c.Seeds, m.Addr())
+		}
 	}
 	return members
 }

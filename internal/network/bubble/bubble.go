@@ -25,6 +25,12 @@ func Test(t *testing.T, test func(t testing.TB)) {
 		test(t)
 		return
 	}
+	Virtual(t, test)
+}
+
+// Virtual is Test for a test that must always run in virtual time.
+func Virtual(t *testing.T, test func(t testing.TB)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's goroutines end when they time out
 		net := virtual.New(1)

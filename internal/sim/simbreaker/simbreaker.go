@@ -20,9 +20,7 @@
 //     counted, and end a probe as if it had not been made.
 //  3. The trip condition is checked only after failures. While others judge what may be load, the window of the process and
 //     the cluster, attempts that took too long are not counted, unless the process makes one after the other and has somewhere
-//     else to go, and at least nine of ten must have failed. With a
-//     cluster the condition must then have held for two seconds: at this failure, at one at least two seconds earlier, and
-//     at every failure in between.
+//     else to go, and at least nine of ten must have failed.
 //  4. While advice binds the member, every attempt is allowed and none is counted. When the Era of
 //     the advice has changed, a new life begins: closed, with empty counters.
 //  5. A new life also begins if a probe has taken longer than both the open time and ten seconds,
@@ -50,7 +48,6 @@ const (
 	stuckAfter     = 10 * time.Second
 	expires        = time.Minute
 	expiresInGroup = 20 * time.Second
-	settle         = 2 * time.Second
 	ownPath        = .9
 	ownPathIn      = time.Second
 	hastyIn        = 500 * time.Millisecond
@@ -124,12 +121,11 @@ type Breaker struct {
 	state      State
 	since      time.Duration
 	broken     time.Duration // when it last changed from closed to open
+	opened     time.Duration // when it last opened
 	hasty      bool          // it was hastened
 	hastened   int           // how often it was hastened since it was last closed
 	window     window
 	rows       facts.Rows
-	bad        bool          // the trip condition holds
-	badSince   time.Duration // since when
 	probing    bool          // a probe is under way
 	probeAt    time.Duration // since when
 }
@@ -207,7 +203,7 @@ func (b *Breaker) Done(now time.Duration, t Ticket, o facts.Outcome, a *facts.Ad
 		b.window.success(t.age)
 	case o != facts.Neutral:
 		b.window.failure(t.age)
-		if b.trips(now, heard(a)) {
+		if b.trips(heard(a)) {
 			b.turn(now, Open)
 		}
 	}
@@ -217,11 +213,14 @@ func (b *Breaker) Done(now time.Duration, t Ticket, o facts.Outcome, a *facts.Ad
 // look at the Era of a: if the end of advice should begin a new life, State returns the old state until
 // the next Allow.
 //
-// As with gobreaker, asking for the state may change it: if a probe has taken too long, a new life begins,
-// whose buckets begin now.
+// It changes nothing.
 func (b *Breaker) State(now time.Duration, a *facts.Advice) State {
-	b.renew(now, b.era)
-	b.advance(now, a)
+	switch {
+	case b.stuck(now):
+		return Closed
+	case b.state == Open && now-b.since > b.openTime(a):
+		return HalfOpen
+	}
 	return b.state
 }
 
@@ -238,7 +237,7 @@ func (b *Breaker) OpenFor(now time.Duration, a *facts.Advice) time.Duration {
 // breaker.Hasten.
 func (b *Breaker) Hasten(now time.Duration, a *facts.Advice) bool {
 	a = heard(a)
-	if a.Binds() {
+	if a.Binds() || a.Outage.Down() {
 		return false
 	}
 	b.renew(now, a.Era)
@@ -275,24 +274,13 @@ func (b *Breaker) probed(now time.Duration, o facts.Outcome) {
 }
 
 // trips reports whether a failure opens the machine.
-func (b *Breaker) trips(now time.Duration, a *facts.Advice) bool {
+func (b *Breaker) trips(a *facts.Advice) bool {
 	b.rows.Add(b.window.sum.inRow, b.window.sum.ok)
-	ratio, leaves := b.config.FailureRatio, b.leavesLoad(a)
-	if leaves {
+	ratio := b.config.FailureRatio
+	if b.leavesLoad(a) {
 		ratio = max(ratio, ownPath)
 	}
-	switch {
-	case b.wary:
-		return true
-	case !b.config.tripped(ratio, b.window.sum, &b.rows):
-		b.bad = false
-		return false
-	case !leaves || !a.Waits():
-		return true
-	case !b.bad:
-		b.bad, b.badSince = true, now
-	}
-	return now-b.badSince >= settle
+	return b.wary || b.config.tripped(ratio, b.window.sum, &b.rows)
 }
 
 // leavesLoad reports whether others judge what may be load. Who has set the rule for opening means it, and only a cluster
@@ -313,11 +301,17 @@ func (c *Config) tripped(ratio float64, n counts, r *facts.Rows) bool {
 // renew begins a new life if advice has ended since this one began, if a probe has taken too long, or if
 // the machine has been open and nobody has asked it for too long. See rules 4 and 5.
 func (b *Breaker) renew(now time.Duration, era uint64) {
-	stuck := b.state == HalfOpen && b.probing && now-b.probeAt > max(b.openFor, stuckAfter) ||
-		b.state == Open && (now-b.since > b.openFor+expires || b.config.InGroup && now-b.since > b.openFor+expiresInGroup)
-	if era > b.era || stuck {
+	if era > b.era || b.stuck(now) {
 		b.begin(now, max(b.era, era), era <= b.era)
 	}
+}
+
+func (b *Breaker) stuck(now time.Duration) bool {
+	if b.state == HalfOpen && b.probing {
+		return now-b.probeAt > max(b.openFor, stuckAfter)
+	}
+	age := now - b.opened
+	return b.state != Closed && (age > b.openFor+expires || b.config.InGroup && age > b.openFor+expiresInGroup)
 }
 
 func (b *Breaker) begin(now time.Duration, era uint64, wary bool) {
@@ -363,10 +357,13 @@ func (b *Breaker) turn(now time.Duration, s State) {
 	if s == Open && b.state == Closed {
 		b.broken = now
 	}
+	if s == Open {
+		b.opened = now
+	}
 	b.state, b.since = s, now
 	b.window.clear()
 	b.rows = facts.Rows{}
-	b.bad, b.probing, b.hasty = false, false, false
+	b.probing, b.hasty = false, false
 	if s == Closed {
 		b.hastened = 0
 	}

@@ -33,8 +33,10 @@ func (w *twins) now() time.Duration { return w.born + time.Since(w.began) }
 // run returns the first difference, unless the original's window has closed by then: the stand-in has none.
 func (w *twins) run(tr trace) (difference error) {
 	defer func() { // no attempt may be left waiting after a difference
-		if w.cluster != nil && w.cluster.endpoint().Window(clock.Now()).NoRetry {
-			difference = nil
+		if w.cluster != nil {
+			if limit := w.cluster.endpoint().Window(clock.Now()); limit.NoRetry || limit.Through < 1 {
+				difference = nil
+			}
 		}
 		for _, f := range w.flying {
 			f.end(success)
@@ -179,8 +181,6 @@ func (w *twins) due(which int) time.Duration {
 		return b.since + b.openTime(w.advice)
 	case b.probing:
 		return b.probeAt + max(b.openFor, stuckAfter)
-	case b.bad && which == 0:
-		return b.badSince + settle
 	case b.state == Closed && len(w.flying) > 0 && which == 1: // when the outcome comes too late to be counted
 		return b.since + time.Duration(w.flying[0].ticket.age+b.window.n)*b.period
 	}

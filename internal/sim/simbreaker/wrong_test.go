@@ -123,20 +123,14 @@ func TestFaultsAreFound(t *testing.T) {
 			}
 			return tk, o
 		}}},
-		{"no settling", byDo, wrong{hear: func(_ *Breaker, a facts.Advice) facts.Advice { a.Lately = false; return a }}},
+		{"the ratio of a lone breaker in a cluster", byDo, wrong{hear: func(_ *Breaker, a facts.Advice) facts.Advice { a.Lately = false; return a }}},
 		{"half is enough in company", byDo, wrong{hear: func(b *Breaker, a facts.Advice) facts.Advice {
 			if a.Lately && b.config.MinRequests > 0 && float64(b.window.sum.failed) >= .5*float64(b.window.sum.ok+b.window.sum.failed) {
 				a.Lately = false
 			}
 			return a
 		}}},
-		{"settling alone", byDo, wrong{hear: func(_ *Breaker, a facts.Advice) facts.Advice { a.Lately = true; return a }}},
-		{"settling for a nanosecond more", byDo, wrong{after: func(b *Breaker, _ facts.Outcome, was Breaker) {
-			if b.bad && !was.bad {
-				b.badSince++
-			}
-		}}},
-		{"a success ends the settling", byDo, wrong{after: func(b *Breaker, o facts.Outcome, _ Breaker) { b.bad = b.bad && o != facts.Success }}},
+		{"the ratio of a cluster without one", byDo, wrong{hear: func(_ *Breaker, a facts.Advice) facts.Advice { a.Lately = true; return a }}},
 		{"not wary", byDo, wrong{before: func(b *Breaker, _ time.Duration) { b.wary = false }}},
 		{"wary for ever", byDo, wrong{after: func(b *Breaker, _ facts.Outcome, was Breaker) { b.wary = was.wary }}},
 		{"probes are never given up", byDo, wrong{before: func(b *Breaker, now time.Duration) { b.probeAt = now }}},

@@ -78,7 +78,9 @@ func restricts(now time.Duration, a *facts.Advice) string {
 		who = "this process"
 	}
 	switch {
-	case a.Phi < facts.PhiFull:
+	case a.Outage.State == facts.Failing:
+		return "the cluster has opened the circuit breaker of an endpoint"
+	case a.Phi < facts.PhiFull, a.Outage.Down():
 		return who + " lets only part of the calls to an endpoint through"
 	case a.Begun != nil && now-a.Begun.At < retriesFor:
 	case a.Mode == joint.RetryRatio: // by verdicts of earlier releases

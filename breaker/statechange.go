@@ -1,0 +1,96 @@
+package breaker
+
+import (
+	"sync"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/clock"
+)
+
+// This file makes Hooks.StateChange follow Breaker.State, whoever has caused the change.
+
+// notifier delivers state changes to the hook one at a time and in order, so that each change begins
+// with the state in which the previous one ended.
+type notifier struct {
+	mu         sync.Mutex
+	last       State // the end of the last change in pending, or that was delivered
+	pending    []change
+	delivering bool
+}
+
+// record notes that the breaker is in a state, and reports whether that is a change.
+func (n *notifier) record(to State) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if to == n.last {
+		return false
+	}
+	n.pending, n.last = append(n.pending, change{from: n.last, to: to}), to
+	return true
+}
+
+func (n *notifier) state() State {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.last
+}
+
+// deliver calls the hook for the pending changes, unless another goroutine is doing that.
+func (b *Breaker) deliver() {
+	n := b.notifier
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.delivering {
+		return
+	}
+	n.delivering = true
+	defer func() { n.delivering = false }() // also if the hook panics
+	for len(n.pending) > 0 {
+		c := n.pending[0]
+		n.pending = n.pending[1:]
+		func() {
+			n.mu.Unlock()
+			defer n.mu.Lock()
+			b.config.Hooks.StateChange(b.config.Service, b.endpoint, c.from, c.to)
+		}()
+	}
+}
+
+// note reports a change of the local state machine, unless the cluster or an operator hides it.
+func (b *Breaker) note(c change) {
+	if b.notifier == nil {
+		return
+	}
+	if st, overruled := b.overruled(b.shared.Advice(), c.to, clock.Now()); overruled {
+		c.to = st.State
+	}
+	if b.notifier.record(c.to) {
+		b.deliver()
+	}
+}
+
+// observe records the present state for the hook, and reports whether it has changed.
+func (b *Breaker) observe() bool {
+	if b.notifier == nil {
+		return false
+	}
+	st := b.status(b.shared.Advice())
+	if st.Source == SourceLocal && st.State == HalfOpen && b.notifier.state() == Open {
+		return false // an early probe may come twice a second, so the machine reports only one that succeeds
+	}
+	return b.notifier.record(st.State)
+}
+
+// notify reports a change that the calling goroutine's own call has caused or found.
+func (b *Breaker) notify() {
+	if b.observe() {
+		b.deliver()
+	}
+}
+
+// Observe implements board.Observer. The hook runs on a goroutine of its own, since it must not block gossip.
+func (m *machine) Observe() {
+	if b := (*Breaker)(m); b.observe() {
+		time.AfterFunc(0, b.deliver)
+	}
+}

@@ -1,0 +1,240 @@
+package quota
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/byname"
+)
+
+// The fleet's retry budget is a quota whose limit the members earn. Each member lends the tokens that
+// its own bucket has no room for, and stewards share them by demand: as a level for members that keep
+// needing them, and at once for retries that wait. It uses the same reports and answers as other quotas.
+
+const (
+	// MaxLentPerTick is how many tokens a member lends in a tick at most, unless a limit per second needs
+	// more. A member that earns more is busy enough to pay for its own retries.
+	MaxLentPerTick = 100
+
+	poolSeconds    = 0.1              // of the tokens that members lend, which the pool holds if that is more than they ask for
+	limitSeconds   = 0.2              // of a limit per second, which the pool holds at most
+	rateSeconds    = 1.0              // time constant of the averages
+	minLeasedWant  = 2.0              // tokens a second from which a member gets a level instead of asking each time
+	wantHeadroom   = 1.5              // multiple of its demand that a member's level may be
+	grantExpiry    = time.Second      // after which tokens that were granted and not used return to the pool
+	scarcityMemory = time.Second      // for how long after a refusal members are held to their fair shares
+	idleRefresh    = 5 * time.Second  // between answers while the fleet makes no retries
+	callerExpiry   = 10 * time.Second // after which a member that does not report no longer counts as a caller
+	negligibleRate = 0.05             // retries a second below which the fleet counts as making none
+)
+
+// RetryReport is the part of a Report that only retry budgets have. The first four fields are sums since
+// the budget was made.
+type RetryReport struct {
+	Lent, Borrowed float64 // tokens
+	Spent, Denied  float64 // retries that the member has paid for in any way, and that it could not pay for
+	Capacity       float64 // tokens that the pool should hold at least
+	Waiting        float64 // tokens for which retries are waiting
+	Request        uint64  // number of the latest urgent report
+}
+
+// RetryAnswer is the part of an Answer that only retry budgets have.
+type RetryAnswer struct {
+	Allowance float64 // what RetryReport.Borrowed may grow to at once
+	Request   uint64  // the latest one that the steward has heard from this member
+
+	// These describe the fleet. The last three are per second.
+	Members, Tokens     float64
+	Lent, Spent, Denied float64
+}
+
+// RetryPool is what a steward knows about the retry budget of one program for one service. It is not
+// safe for concurrent use.
+type RetryPool struct {
+	members byname.Table[*borrower]
+	begun   bool
+	tokens  float64 // negative after members have used their levels for longer than it could pay
+	least   float64 // the median of the members' Capacity
+	limit   float64 // the median of their limits per second; 0 means none
+	credit  float64 // what limit allows to be added to tokens now
+
+	lent, spent, denied average
+	at, refusedAt       time.Duration
+	fairShare           float64 // tokens a second for each member if all demand cannot be met
+	numbers             []float64
+}
+
+// borrower is what a member has reported to the pool, and what it has been told.
+type borrower struct {
+	name      string
+	life, seq uint64
+	Report
+	heard time.Duration
+	rate  average // of the tokens that it borrows
+
+	allowance float64
+	grantedAt time.Duration
+	level     float64
+	toldAt    time.Duration
+}
+
+// Name returns the member's name.
+func (b *borrower) Name() string { return b.name }
+
+// granted returns how many tokens the member has been given, and has not reported as used.
+func (b *borrower) granted(now time.Duration) float64 {
+	if now-b.grantedAt > grantExpiry {
+		return 0
+	}
+	return max(b.allowance-b.Retries.Borrowed, 0)
+}
+
+// average is an exponentially weighted rate of events.
+type average struct {
+	rate float64
+	at   time.Duration
+}
+
+func (a *average) add(now time.Duration, n float64) {
+	a.rate, a.at = a.value(now)+n/rateSeconds, now
+}
+
+func (a *average) value(now time.Duration) float64 {
+	return a.rate * Fade(max(Since(now, a.at), 0), rateSeconds)
+}
+
+// NewRetryPool returns a pool that has heard no member. It is full from the first report on.
+func NewRetryPool(now time.Duration) *RetryPool { return &RetryPool{at: now, refusedAt: now - LongAgo} }
+
+// Report takes in a member's report. life orders processes with the same name, and seq the reports of one.
+func (p *RetryPool) Report(now time.Duration, member string, life, seq uint64, r Report) {
+	b := p.members.Get(member)
+	switch {
+	case b != nil && (life < b.life || life == b.life && seq <= b.seq):
+		return
+	case b == nil || life != b.life || r.Retries.Lent < b.Retries.Lent: // its sums start here
+		b = &borrower{name: member, Report: r, heard: now, toldAt: now - idleRefresh, grantedAt: now - LongAgo}
+		p.members.Set(b)
+	}
+	is, was := &r.Retries, &b.Retries
+	elapsed := min(max(Since(now, b.heard), Tick.Seconds()), Lease.Seconds())
+	lent := min(is.Lent-was.Lent, 2*max(MaxLentPerTick, p.limit))
+	// A member cannot empty the pool by claiming to have used what it was never given. The other two
+	// stewards may have given it a little more than this one.
+	borrowed := min(max(is.Borrowed-was.Borrowed, 0), b.granted(now)+2*b.level*elapsed+2)
+	p.spent.add(now, max(is.Spent-was.Spent, 0))
+	p.denied.add(now, max(is.Denied-was.Denied, 0))
+	p.lent.add(now, lent)
+	b.rate.add(now, borrowed)
+	b.Report, b.life, b.seq, b.heard = r, life, seq, now
+	if !p.begun {
+		p.elect(now)
+		p.begun, p.tokens = true, p.capacity(now)
+	}
+	p.tokens -= borrowed
+	p.deposit(now, lent)
+}
+
+// deposit adds tokens to the pool, as far as its capacity and the limit per second allow.
+func (p *RetryPool) deposit(now time.Duration, tokens float64) {
+	tokens = min(tokens, max(p.capacity(now)-p.tokens, 0))
+	if p.limit > 0 {
+		p.credit = min(p.credit+p.limit*max(Since(now, p.at), 0), max(p.limit*Tick.Seconds(), 1))
+		tokens = min(tokens, p.credit)
+		p.credit -= tokens
+	}
+	p.tokens, p.at = p.tokens+tokens, now
+}
+
+func (p *RetryPool) capacity(now time.Duration) float64 {
+	if p.limit > 0 {
+		return max(limitSeconds*p.limit, 1)
+	}
+	return max(p.least, poolSeconds*p.lent.value(now), 1)
+}
+
+// elect takes the settings of the member in the middle, so that no single one decides them.
+func (p *RetryPool) elect(now time.Duration) {
+	median := func(of func(*borrower) float64) float64 {
+		p.numbers = p.numbers[:0]
+		for _, b := range p.members.All() {
+			p.numbers = append(p.numbers, of(b))
+		}
+		slices.Sort(p.numbers)
+		return p.numbers[(len(p.numbers)-1)/2]
+	}
+	if p.members.Len() > 0 {
+		p.least = median(func(b *borrower) float64 { return b.Retries.Capacity })
+		p.limit = median(func(b *borrower) float64 { return b.Limit })
+		p.tokens = min(p.tokens, p.capacity(now))
+	}
+}
+
+// free returns the tokens that no member has been given.
+func (p *RetryPool) free(now time.Duration) float64 {
+	free := p.tokens
+	for _, b := range p.members.All() {
+		free -= b.granted(now)
+	}
+	return free
+}
+
+// Answer gives a member whose report was urgent the tokens that its retries wait for, as far as there are any.
+func (p *RetryPool) Answer(now time.Duration, member string) (Answer, bool) {
+	b := p.members.Get(member)
+	if b == nil {
+		return Answer{}, false
+	}
+	free := p.free(now) + b.granted(now)
+	if now-p.refusedAt < scarcityMemory && b.rate.value(now) > p.fairShare {
+		free -= p.capacity(now) / 2 // the rest is for members that have had less than their share
+	}
+	grant := min(b.Retries.Waiting, max(math.Floor(free), 0))
+	if grant < b.Retries.Waiting {
+		p.refusedAt = now
+	}
+	b.allowance, b.grantedAt = b.Retries.Borrowed+grant, now
+	return p.answer(now, b), true
+}
+
+func (p *RetryPool) answer(now time.Duration, b *borrower) Answer {
+	b.toldAt = now
+	return Answer{Level: b.level, Limit: p.limit, Retries: RetryAnswer{
+		Allowance: b.Retries.Borrowed + b.granted(now), Request: b.Retries.Request,
+		Members: float64(p.members.Len()), Tokens: max(p.tokens, 0),
+		Lent: p.lent.value(now), Spent: p.spent.value(now), Denied: p.denied.value(now),
+	}}
+}
+
+// Tick is to be called once a tick. It shares the free tokens by max-min fairness, and calls tell for
+// each member that needs to hear its level or the fleet's figures.
+func (p *RetryPool) Tick(now time.Duration, tell func(member string, a Answer)) {
+	p.members.DropFunc(func(b *borrower) bool { return now-b.heard > callerExpiry+Missed })
+	p.elect(now)
+	want := func(b *borrower) float64 {
+		if now-b.heard > Late || b.Want < minLeasedWant {
+			return 0
+		}
+		return wantHeadroom * b.Want
+	}
+	p.numbers = p.numbers[:0]
+	for _, b := range p.members.All() {
+		p.numbers = append(p.numbers, want(b))
+	}
+	p.fairShare = fill(p.numbers, p.lent.value(now))
+	// Levels come from tokens that the pool has, not from what it may get: when an outage begins, demand
+	// rises in the same moment in which the members cease to earn.
+	level := fill(p.numbers, max(p.free(now), 0)/(2*Tick.Seconds()))
+	every := idleRefresh
+	if p.spent.value(now)+p.denied.value(now) > negligibleRate {
+		every = refresh
+	}
+	for _, b := range p.members.All() {
+		was := b.level
+		b.level = min(want(b), level)
+		if b.level > 0 || was > 0 || now-b.toldAt >= every && now-b.heard <= callerExpiry {
+			tell(b.name, p.answer(now, b))
+		}
+	}
+}

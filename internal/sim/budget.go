@@ -1,0 +1,108 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/member"
+	"github.com/murmuration-go/murmuration/internal/quota"
+	"github.com/murmuration-go/murmuration/internal/retryshare"
+	"github.com/murmuration-go/murmuration/internal/wire"
+)
+
+// This file connects the members' retry budgets to the fleet's, as package gossip does.
+
+// tokenWait is how long a simulated retry waits for the stewards' answer. A real one goes on as soon as
+// the answer comes, and waits for longer if it does not.
+const tokenWait = 10 * time.Millisecond
+
+// Account returns the member's retry budget for the i-th service, or nil if it has none.
+func (m *Member) Account(i int) *ledger.Account {
+	if i < len(m.clients) {
+		if c, ok := m.clients[i].(*ours); ok {
+			return c.account
+		}
+	}
+	return nil
+}
+
+// budgetShare is a member's share of the retry budget for a service.
+type budgetShare struct {
+	*retryshare.Share
+	quota string
+}
+
+// joinBudget makes an account a part of the fleet's budget for a service.
+func (m *Member) joinBudget(service string, a *ledger.Account) {
+	w, node := m.w, m.node
+	share := retryshare.New(m.local(w.now), a, func() {
+		w.After(0, func() {
+			if m.alive && m.node == node && !m.paused(w) {
+				m.apply(w, node.Ask(m.local(w.now), m.budgetReports((*retryshare.Share).Urgent)...))
+			}
+		})
+	})
+	m.budgets = append(m.budgets, budgetShare{share, member.BudgetName(service)})
+	slices.SortFunc(m.budgets, func(a, b budgetShare) int { return strings.Compare(a.quota, b.quota) })
+}
+
+func (m *Member) meetBudgets(r *member.Roster) {
+	for _, b := range m.budgets {
+		b.Meet(m.local(m.w.now), r.Len(), r.BudgetStewards(b.quota))
+	}
+}
+
+func (m *Member) budgetReports(report func(*retryshare.Share, time.Duration) (quota.Report, bool)) (rows []wire.QuotaRow) {
+	for _, b := range m.budgets {
+		if r, ok := report(b.Share, m.local(m.w.now)); ok {
+			rows = append(rows, wire.QuotaRow{Name: b.quota, Report: r})
+		}
+	}
+	return rows
+}
+
+func (m *Member) passLevels(levels []member.Level) {
+	for _, l := range levels {
+		for _, b := range m.budgets {
+			if b.quota == l.Quota {
+				b.Told(m.local(m.w.now), l.Steward, l.Answer)
+			}
+		}
+	}
+}
+
+// unpaid is a retry for which the fleet is to pay after its backoff.
+type unpaid struct {
+	want     ledger.Want
+	answered <-chan struct{}
+}
+
+// requestAfter asks the fleet for the price of a retry when its backoff has ended.
+func (c *ours) requestAfter(backoff time.Duration, want ledger.Want) *unpaid {
+	u := &unpaid{want: want}
+	c.m.w.After(backoff, func() { u.answered = c.account.Request(c.m.local(c.m.w.now), want) })
+	return u
+}
+
+// payLate pays for such a retry, as package retry does.
+func (c *ours) payLate(now time.Duration, t *ticket) bool {
+	u := t.unpaid
+	t.unpaid = nil
+	token, ok := c.account.Take(now, u.want, c.random())
+	if !ok && u.answered != nil {
+		select {
+		case <-u.answered:
+		default:
+			token, ok = c.account.TakeReserve(now, u.want)
+		}
+	}
+	if !ok {
+		c.account.Deny(u.want)
+		c.eps[t.to].Denied()
+		return false
+	}
+	t.tries.Paid(token)
+	return true
+}

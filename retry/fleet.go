@@ -1,0 +1,178 @@
+package retry
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/ledger"
+)
+
+// This file has what a call does only in a cluster.
+
+const (
+	// maxTokenWait is how long a retry waits for the stewards to grant it a token. After that it uses
+	// the budget's own reserve. maxHedgeTokenWait is the same for a hedge, which is then not sent.
+	maxTokenWait      = 250 * time.Millisecond
+	maxHedgeTokenWait = 20 * time.Millisecond
+
+	// maxOutlastedOutage is the age of an outage from which calls no longer back off through it.
+	maxOutlastedOutage = 10 * time.Second
+
+	// pauseRecheckDelay is the least base of that backoff if the server has asked for a pause.
+	pauseRecheckDelay = 250 * time.Millisecond
+)
+
+// Decision describes how the cluster or an operator has affected a call, where its error does not say so.
+//
+//	Kind      DecisionKind
+//	Service   string
+//	Endpoint  string        // empty if the decision is about the whole service
+//	Operator  bool          // an operator's override has decided, and not the cluster
+//	Wait      time.Duration // for which the call is delayed
+//	Age       time.Duration // of the evidence
+//	Reporters int           // members that have reported the evidence; 0 if unknown
+//	Failures  uint64        // attempts that have failed
+//	Outcomes  uint64        // attempts that have ended in any way
+//	Fleet     FleetBudget   // for decisions about tokens
+type Decision = joint.Decision
+
+// DecisionKind says what a Decision is about.
+type DecisionKind = joint.DecisionKind
+
+// The kinds of decision.
+const (
+	DecisionRetriesOff   DecisionKind = "retries_off"   // the call gets no retry
+	DecisionSharedPause  DecisionKind = "shared_pause"  // its retry waits, because the server has asked other members for a pause
+	DecisionOutageWait   DecisionKind = "outage_wait"   // it backs off without being sent, because the shared circuit breaker is open
+	DecisionTokenGranted DecisionKind = "token_granted" // the fleet's budget pays for its retry
+	DecisionTokenDenied  DecisionKind = "token_denied"  // the fleet's budget cannot
+	DecisionEjected      DecisionKind = "ejected"       // it goes to another endpoint, because its own is an outlier
+)
+
+// decided calls the hook for a decision about the endpoint.
+func (c *Call) decided(ctx context.Context, kind DecisionKind, endpoint string, wait time.Duration) {
+	h, b := c.policy.Hooks.Decided, c.policy.Budget
+	if h == nil || b == nil {
+		return
+	}
+	var d Decision
+	if kind == DecisionTokenGranted || kind == DecisionTokenDenied {
+		d.Fleet, _, _ = b.account.Figures(clock.Now())
+		d.Age, d.Reporters = d.Fleet.Age, d.Fleet.Members
+	} else if d = b.coordinator.Grounds(endpoint); d.Endpoint == "" && kind == DecisionRetriesOff {
+		return // this process has decided
+	}
+	d.Kind, d.Service, d.Wait = kind, b.service, wait
+	h(ctx, d)
+}
+
+// borrow gets the price of a retry from the fleet. It waits for the stewards' answer for up to limit,
+// and reports whether that has run out.
+func (b *Budget) borrow(ctx context.Context, want ledger.Want, limit time.Duration) (t ledger.Token, ok, late bool) {
+	var timeout <-chan time.Time
+	for {
+		if t, ok = b.account.Take(clock.Now(), want, rand.Float64()); ok {
+			return t, true, false
+		}
+		answered := b.account.Request(clock.Now(), want)
+		if answered == nil {
+			return t, false, false
+		}
+		if timeout == nil {
+			timeout = time.After(limit)
+		}
+		select {
+		case <-answered:
+		case <-timeout:
+			return t, false, true
+		case <-ctx.Done():
+			return t, false, false
+		}
+	}
+}
+
+// payLate pays for a retry whose backoff has ended, and for which the budget had no token before.
+func (c *Call) payLate(ctx context.Context, want ledger.Want, to Route) bool {
+	b := c.policy.Budget
+	t, ok, late := b.borrow(ctx, want, min(maxTokenWait, room(ctx, to.Latency)/2))
+	if late {
+		t, ok = b.account.TakeReserve(clock.Now(), want)
+	}
+	switch {
+	case ok:
+		c.tries.Paid(t)
+		return true
+	case ctx.Err() != nil:
+		c.stop = gone(ctx)
+	case b.account.InOutage():
+		c.stop = ErrRetriesOff
+		c.decided(ctx, DecisionRetriesOff, to.Endpoint, 0)
+	default:
+		b.account.Deny(want)
+		c.decided(ctx, DecisionTokenDenied, to.Endpoint, 0)
+		c.exhausted(to)
+	}
+	return false
+}
+
+// outlast backs off without sending anything while the shared circuit breakers of all endpoints are
+// open, and reports whether one has closed. Each backoff uses up one of the call's attempts, so the call
+// lasts as long as it would if the server itself had failed them.
+//
+// Without this, a program whose BaseDelay carries its calls through a short outage would lose them
+// by joining a cluster. The default backoff is too short for that, so such calls fail at once.
+func (c *Call) outlast(ctx context.Context, t *attempts.Terms, err error, paused bool) bool {
+	b, backoff := c.policy.Budget, c.policy.backoff()
+	if paused {
+		backoff.Base = max(backoff.Base, pauseRecheckDelay)
+	}
+	if b == nil || backoff.Base <= 0 || t.FailFast {
+		return false
+	}
+	most := t.Max(c.policy.attemptsNow())
+	if c.Sent() > 0 {
+		most-- // the retry that is due must remain
+	}
+	for waited := false; ; waited = true {
+		since, down := b.coordinator.Outage()
+		if !down {
+			return waited
+		}
+		longest := backoff.Longest(c.Try()+c.tries.Skipped(), 0)
+		wait := longest/2 + rand.N(longest/2+1)
+		if clock.Now()-since > maxOutlastedOutage || !c.tries.More(most) || wait >= room(ctx, b.Latency()) {
+			return false
+		}
+		c.decided(ctx, DecisionOutageWait, "", wait)
+		if !c.sleep(ctx, t, err, wait) {
+			return false
+		}
+		c.tries.Skip()
+	}
+}
+
+// Outlast is for a call whose attempt a breaker has rejected with err. If the cluster has opened that
+// breaker and the Policy sets a BaseDelay, the call backs off as if its attempts were failing. Outlast
+// reports whether the outage has ended meanwhile, so that the attempt can be made after all.
+func (c *Call) Outlast(ctx context.Context, err error) bool {
+	return attempts.NotSent(err) && c.Sent() == 0 && c.outlast(ctx, attempts.Of(ctx), err, false)
+}
+
+// report tells the cluster how an attempt of Do or Value has ended. ctx is the caller's context.
+func (c *Call) report(ctx context.Context, err error, took time.Duration) {
+	b, p := c.policy.Budget, c.policy
+	if b == nil || !b.reports || err != nil && (ctx.Err() != nil || attempts.NotSent(err) || errors.Is(err, context.Canceled)) {
+		return
+	}
+	at := joint.Attempt{Number: c.Try(), Took: took, Timeout: p.AttemptTimeout}
+	if err != nil {
+		at.Pause, at.Failed = p.marked(err) // an error that no retry would change shows a working server
+		at.TimedOut = errors.Is(err, context.DeadlineExceeded)
+	}
+	b.coordinator.Attempted(at)
+}
