@@ -1,0 +1,85 @@
+// Command fleet measures what a fleet of replicas sends to one server during an outage.
+//
+//	go run ./fleet [-n 3,10,30,100] [-fault 503] [-protocol http] [-client all]
+//	               [-rate 60] [-seed 1] [-parallel 8] [-svg FILE]
+//
+// It runs one trial for each combination of fleet size, protocol, fault and client, and prints one
+// Markdown table for each protocol and fault. A trial has its own server on loopback and takes
+// about 35 s: 8 s of warm-up, a fault of 20 s, and 6 s of healthy traffic. Calls arrive as a
+// Poisson process, and each goes to a random replica, with a deadline of 10 s and an attempt
+// timeout of 1 s. All replicas run in this process, and each has its own connections.
+//
+// # Clients
+//
+//   - cluster is a failover.Group with the README's configuration and a real gossip member.
+//   - alone is the same group without a cluster.
+//   - gobreaker is an independent sony/gobreaker in each replica, inside a loop of three attempts.
+//   - distributed is the same with gobreaker's DistributedCircuitBreaker and an in-memory store.
+//
+// # Faults
+//
+//   - 500 fails every request with status 500 or INTERNAL, which no client retries.
+//   - 503 fails every request with status 503 or UNAVAILABLE.
+//   - refused closes the listener and all connections.
+//   - hang holds every request until the client cancels it or the fault ends.
+//   - flaky fails a random half of the requests with status 503 or UNAVAILABLE.
+//
+// # Columns
+//
+// Each request carries the ID of its call. A retry is any request of a call after the first one
+// that reached the server. A refused dial counts as a request. An HTTP transport dials on behalf of
+// a request, so its refused dials can also be retries. A gRPC connection dials on its own schedule,
+// so its refused dials are never retries, and attempts that fail inside the client are not counted.
+//
+// The recovery time covers the calls that start after the fault. It runs from the end of the fault
+// to the start of the last call that fails or takes over 0.5 s. It is "not yet" if that call is the
+// last of the trial or starts in its last second. The share of successful calls covers all calls
+// from the start of the fault on.
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"runtime"
+	"time"
+
+	"github.com/murmuration-go/murmuration/benchmarks/internal/command"
+)
+
+func main() { command.Main("fleet", run) }
+
+func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
+	o, err := parseFlags(args, stderr)
+	if err != nil {
+		return err
+	}
+
+	var rows []row
+	var lag time.Duration
+	plan := batches(o.trials(), o.parallel, membersPerCore*runtime.GOMAXPROCS(0))
+	for i, batch := range plan {
+		fmt.Fprintf(stderr, "Running batch %d of %d, with -n %d.\n", i+1, len(plan), batch[0].replicas)
+		finished, err := runBatch(ctx, batch)
+		if err != nil {
+			return err
+		}
+		rows = append(rows, finished...)
+	}
+	for _, r := range rows {
+		lag = max(lag, r.maxLag)
+	}
+	fmt.Fprintf(stderr, "Calls started at most %v behind schedule.\n", lag.Round(time.Millisecond))
+
+	all := sections(o, rows)
+	if _, err := io.WriteString(stdout, tables(all)); err != nil {
+		return err
+	}
+	if o.svg != "" {
+		if err := os.WriteFile(o.svg, []byte(chart(all[0])), 0o644); err != nil {
+			return fmt.Errorf("-svg: %w", err)
+		}
+	}
+	return nil
+}
