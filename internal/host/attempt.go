@@ -342,7 +342,9 @@ func (at *Attempt) count(err error) {
 	if o != facts.Neutral {
 		pause, _ := attempts.Pushback(err)
 		r.costlyFailure.Store(o == facts.Slow || pause < 0)
-		r.stalled.Store(attempts.MarkOf(err).Stalled)
+		if attempts.MarkOf(err).Stalled {
+			r.stalled.Store(true)
+		}
 	}
 	at.counts.End(o, took)
 	if !r.Shared.EndedWell(at.room, took) {

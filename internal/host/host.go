@@ -46,7 +46,7 @@ type Record struct {
 	SingleAttempt  bool // the program allows calls only one attempt
 
 	costlyFailure atomic.Bool // the last failure was a timeout, or an error that ends its call
-	stalled       atomic.Bool // it was a timeout that a stale connection does not explain
+	stalled       atomic.Bool // an attempt has timed out on a new connection, as only the HTTP transport can tell
 
 	hangs atomic.Pointer[hangs] // nil until an attempt without any timeout has failed
 

@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
@@ -152,7 +153,7 @@ func TestFaultsAreFound(t *testing.T) {
 		}}},
 		{"what has opened it is never forgotten", byDo, wrong{before: func(b *Breaker, now time.Duration) {
 			if b.state == Open {
-				b.since = max(b.since, now-b.openFor-expires)
+				b.opened = max(b.opened, now-b.openFor-expires)
 			}
 		}}},
 		{"hastened once a second", byDo, wrong{before: func(b *Breaker, _ time.Duration) { b.hastened = 0 }}},
@@ -184,6 +185,7 @@ func TestRareTraces(t *testing.T) {
 	fails := step{Do: call, Times: 1, Attempt: 1, Result: failure}
 	waits := func(d time.Duration) step { return step{Do: wait, Wait: d} }
 	looks := step{Do: look}
+	advances := step{Do: call, Times: 1, Attempt: 1, Result: result{Err: breaker.Neutral(errDown), Outcome: facts.Neutral}} // moves the window on, and counts nothing
 	// Two failures in the second bucket, then a success and a failure of attempts that began in the
 	// first one. That gives a row of one consecutive failure. When either bucket leaves the window, the
 	// row is not all the failures in the window, and so it stays.
@@ -201,7 +203,7 @@ func TestRareTraces(t *testing.T) {
 		{
 			name: "a row outlives the window",
 			trace: trace{Config: inRow, Steps: append(slices.Clip(crossed),
-				waits(9*second), looks, waits(second), looks, waits(8*second), looks, fails, fails, looks)},
+				waits(9*second), advances, waits(second), advances, waits(8*second), advances, fails, fails, looks)},
 			wrong: wrong{before: func(b *Breaker, now time.Duration) {
 				b.advance(now, nil)
 				b.window.sum.inRow = min(b.window.sum.inRow, b.window.sum.failed)
