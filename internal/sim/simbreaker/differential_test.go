@@ -35,7 +35,7 @@ const (
 	// be so short that a probe is given up after 10 s in any case.
 	jitterSkipped
 	// The original has no jitter, and never begins a new life because of a slow probe or because nobody
-	// has asked it. So each probe ends in time, and an open machine is asked now and then.
+	// has asked it. So each probe ends in time, and the stand-in is kept from expiring.
 	jitterNone
 )
 

@@ -33,10 +33,8 @@ func (w *twins) now() time.Duration { return w.born + time.Since(w.began) }
 // run returns the first difference, unless the original's window has closed by then: the stand-in has none.
 func (w *twins) run(tr trace) (difference error) {
 	defer func() { // no attempt may be left waiting after a difference
-		if w.cluster != nil {
-			if limit := w.cluster.endpoint().Window(clock.Now()); limit.NoRetry || limit.Through < 1 {
-				difference = nil
-			}
+		if w.cluster != nil && w.cluster.endpoint().Window(clock.Now()).NoRetry {
+			difference = nil
 		}
 		for _, f := range w.flying {
 			f.end(success)
@@ -207,12 +205,9 @@ func (w *twins) sleep(d time.Duration) error {
 			}
 		}
 	}
-	if last := b.since + b.openFor + expires; w.jitter == jitterNone && b.state == Open && until > last { // gobreaker itself never begins a new life
-		time.Sleep(last - w.now())
-		if err := w.look(); err != nil {
-			return err
-		}
-	}
 	time.Sleep(until - w.now())
+	if w.jitter == jitterNone { // gobreaker itself never expires
+		b.opened = w.now()
+	}
 	return nil
 }
