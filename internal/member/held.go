@@ -89,7 +89,10 @@ func decisive(fresh []*held, a *facts.Advice) (by *held) {
 	for _, h := range fresh {
 		same := h.row.Phi == a.Phi || h.row.Back > 0 && a.Mode == joint.RetryNone
 		if a.Phi == facts.PhiFull {
-			same = h.row.Mode == a.Mode && h.row.Outage.Down() == a.Outage.Down() || a.Outage.Down() && h.row.Outage.Down()
+			same = h.row.Mode == a.Mode
+		}
+		if a.Phi == facts.PhiFull && a.Outage.Down() {
+			same = h.row.outage().Down()
 		}
 		if same && (by == nil || by.row.Outcomes == 0) {
 			by = h
