@@ -43,6 +43,8 @@ type waiter struct {
 	swap     bool              // it gives its turn to a waiting call; see waitqueue.Request
 	released bool              // the queue has released it, and it has not been sent since
 	stop     error             // why the wait has ended, if its reason does not say so
+
+	stalledUntil time.Duration // see target.stalledUntil
 }
 
 // waitQueue returns the group's queue, and creates it if no call has needed it yet.
@@ -86,23 +88,24 @@ func (w *way) state() *waiter {
 	return w.waiter
 }
 
-// hold makes a new call wait without being sent while an outage is confirmed. It returns the error of
-// the call, or nil if the call goes on.
+// hold makes a new call wait without being sent while an outage is confirmed, or while a stall would
+// cost it its only attempt. It returns the error of the call, or nil if the call goes on.
 func (w *way) hold(ctx context.Context) error {
 	g, t := w.group, w.targets[w.step.At]
 	if !g.mayWait(w.terms) || t.Advice().Ordered() {
 		return nil
 	}
 	failed, age, holds := g.queue.Load().Holds()
-	swap := !holds && g.queue.Load().Urgent()
-	if !holds && !swap {
+	stalledUntil := t.stalledUntil(ctx, w.terms)
+	swap := !holds && stalledUntil == 0 && g.queue.Load().Urgent()
+	if !holds && !swap && stalledUntil == 0 {
 		return nil
 	}
 	rejection := &breaker.OpenError{
 		Service: g.service, Endpoint: t.Name, Source: breaker.SourceLocal, Age: age,
 		Evidence: breaker.Evidence{Reporters: 1, Failures: uint64(failed), Outcomes: uint64(failed)},
 	}
-	w.waiter = &waiter{reason: waitqueue.Unavailable, at: t, held: rejection, swap: swap}
+	w.waiter = &waiter{reason: waitqueue.Unavailable, at: t, held: rejection, swap: swap, stalledUntil: stalledUntil}
 	if w.wait(ctx, false) {
 		return nil
 	}

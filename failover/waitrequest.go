@@ -92,7 +92,7 @@ func (w *way) request(ctx context.Context, now time.Duration, ran bool) (r waitq
 			r.NotBefore = now + pause + rand.N(max(min(pause/4, (r.Until-now-pause)/2), 0)+1)
 		}
 	}
-	r.ProbeAt = now + w.probeDelay(ran, r.Until-now)
+	r.ProbeAt = max(now+w.probeDelay(ran, r.Until-now), k.stalledUntil)
 	return r, true
 }
 

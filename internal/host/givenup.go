@@ -40,6 +40,9 @@ func (g *GivenUp) Succeeded(now time.Duration) {
 	}
 }
 
+// Tail returns the 95th percentile of the latency of successful attempts, or 0 if that is unknown.
+func (g *GivenUp) Tail() time.Duration { return g.tail.Value() }
+
 // Gap returns how much time usually lies between two answers, or often if that is less or unknown.
 func (g *GivenUp) Gap() time.Duration { return max(g.gap.Value(), often) }
 

@@ -1,0 +1,61 @@
+package failover
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/clock"
+)
+
+const (
+	stalledAttempts = 2                     // overdue attempts in a row that show a stall; one may be a slow request
+	stallLatencies  = 3                     // multiple of the 95th percentile of latency from which an attempt is overdue
+	minStall        = 30 * time.Millisecond // the least of that, since short latencies vary by more
+)
+
+// stallDetector notices that a service has stopped responding before any attempt has timed out. Only
+// calls that cannot be repeated need that: each one that is sent into a pause or a leader election
+// is lost at its AttemptTimeout, whereas it would have succeeded after waiting.
+type stallDetector struct {
+	unanswered atomic.Uint32 // such attempts that have begun since the last response
+	since      atomic.Int64  // when the number reached stalledAttempts; 0 if it has not
+}
+
+// sent records an attempt that cannot be repeated.
+func (d *stallDetector) sent(now time.Duration) {
+	if d.unanswered.Add(1) == stalledAttempts {
+		d.since.Store(int64(now))
+	}
+}
+
+// reset records that an attempt has ended in any other way than by a timeout.
+func (d *stallDetector) reset() {
+	if d.unanswered.Load() != 0 || d.since.Load() != 0 { // the check spares most calls the writes
+		d.unanswered.Store(0)
+		d.since.Store(0)
+	}
+}
+
+// stalledUntil returns until when a new call to t should wait because of a stall, or 0 if it should be
+// sent. That is when the overdue attempts time out, after which the wait queue has evidence of its own.
+func (t *target) stalledUntil(ctx context.Context, terms *attempts.Terms) time.Duration {
+	g := t.group
+	since, timeout := time.Duration(g.stall.since.Load()), terms.Limit(g.config.Retry.AttemptTimeout)
+	if since == 0 || timeout <= 0 || terms.MayRepeat() || !g.mayWait(terms) {
+		return 0
+	}
+	age, tail := clock.Now()-since, t.GivenUp.Tail()
+	if age/2 > timeout {
+		g.stall.reset()
+		return 0
+	}
+	if tail == 0 || age < max(stallLatencies*tail, minStall) {
+		return 0
+	}
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline)/2 < timeout {
+		return 0 // its deadline would end the attempt about as soon as the timeout does
+	}
+	return since + min(timeout, maxDuration)
+}
