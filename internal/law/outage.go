@@ -45,6 +45,10 @@ type breaker struct {
 	fast, slow  float64 // failed attempts in the row
 	failureRate float64 // before the row
 
+	// last is the latest tick with a success. It counts in failureRate only after the next success,
+	// because its failures may be the beginning of an outage.
+	last struct{ ok, failed float64 }
+
 	contenders float64 // members that want to send in a tick, on average
 	releases   float64 // members that may begin to release their calls in this tick
 
@@ -72,7 +76,7 @@ func (s *Steward) stepBreaker(t *Pool, x *seen) facts.Outage {
 		b.succeeded(t, x)
 	case t.now-b.lastFailure > evidenceExpiry:
 		b.endRow(t)
-		b.state = facts.NoOutage
+		b.state, b.last.failed = facts.NoOutage, 0
 	default:
 		b.fast, b.slow = b.fast+t.fast, b.slow+t.slow
 		b.judgeRow(t, x, stalled, seconds(s.room.mean))
@@ -80,10 +84,29 @@ func (s *Steward) stepBreaker(t *Pool, x *seen) facts.Outage {
 	if b.state == facts.Recovering {
 		b.recover(t.now, x, s.thr())
 	}
-	if b.state == facts.NoOutage && b.fast+b.slow == 0 && b.failureRate < negligibleRate && t.now >= b.distrustedUntil {
+	if b.state == facts.NoOutage && b.fast+b.slow+b.last.failed == 0 && b.failureRate < negligibleRate && t.now >= b.distrustedUntil {
 		s.breaker = nil
 	}
 	return b.outage(t.now, x.wanted)
+}
+
+// MayInherit reports whether the steward has no evidence of its own against an outage that began before
+// it was appointed.
+func (s *Steward) MayInherit() bool {
+	return s.room.heard == 0 && (s.breaker == nil || s.breaker.since == 0)
+}
+
+// Inherit opens the breaker because the other two stewards have. The fleet sends only a few probes then,
+// so a row of its own would take seconds, and a rolling restart would close the breaker meanwhile.
+func (s *Steward) Inherit(now time.Duration, o facts.Outage) {
+	contenders := probeRate * Tick.Seconds() / max(o.ProbeChance, 1).Float()
+	b := &breaker{state: o.State, since: now, rowBegan: now, lastFailure: now, contenders: contenders}
+	if o.State == facts.Unresponsive {
+		b.slow = minFailedCalls
+	} else {
+		b.fast = minFailedCalls
+	}
+	s.breaker = b
 }
 
 // confirmed adds up a number over the reporters, of which none counts for more than the second largest.
@@ -140,10 +163,11 @@ func (b *breaker) acceptsLoneSuccess(t *Pool) bool {
 
 // succeeded takes in a tick with a success.
 func (b *breaker) succeeded(t *Pool, x *seen) {
-	b.addOutcomes(min(b.fast+b.slow, maxRowWeight), 1)
-	if n := t.outcomes(); n > 0 {
-		b.addOutcomes(n, (t.fast+t.slow)/n)
+	if n := b.last.ok + b.last.failed; n > 0 {
+		b.addOutcomes(n, b.last.failed/n)
 	}
+	b.addOutcomes(min(b.fast+b.slow, maxRowWeight), 1)
+	b.last.ok, b.last.failed = t.ok, t.fast+t.slow
 	b.endRow(t)
 	if (facts.Outage{State: b.state}).Down() {
 		b.state, b.since, b.releases = facts.Recovering, t.now, max(minReleases, x.wanted*Tick.Seconds())

@@ -78,6 +78,24 @@ func (n *Member) rule(now time.Duration, service, program string, d *duty, r *ru
 	r.row, d.ruling = row, r
 }
 
+// inherit lets a new steward take over an outage on which the other two agree.
+func (n *Member) inherit(now time.Duration, s *service, c *crew, d *duty) {
+	v := s.views.Get(d.endpoint)
+	if v == nil || !d.law.MayInherit() {
+		return
+	}
+	agreeing := 0
+	for i := range v.held {
+		h := &v.held[i]
+		if h.origin.Member == n.self || !h.fresh(now) || !h.row.Outage.Down() || !h.whole.Concerns(c.program) {
+			continue
+		}
+		if agreeing++; agreeing == 2 {
+			d.law.Inherit(now, h.row.Outage)
+		}
+	}
+}
+
 // Name returns the endpoint's name.
 func (d *duty) Name() string { return d.endpoint }
 
@@ -247,6 +265,7 @@ func (n *Member) decide(now time.Duration) {
 		for _, c := range s.crews {
 			c.retire(now)
 			for _, d := range c.duties.All() {
+				n.inherit(now, s, c, d)
 				n.rule(now, s.name, c.program, d, &free[0])
 				free = free[1:]
 			}
