@@ -136,6 +136,9 @@ func (e *Endpoint) change(next func(was *facts.Advice) facts.Advice) (was, is *f
 
 // follow replaces the advice old by what is given now, or in shadow mode by what this process decides by itself.
 func (e *Endpoint) follow(old, given *facts.Advice) {
+	if given.Outage.State == facts.Failing && e.tolerant() {
+		given.Outage = facts.Outage{}
+	}
 	if was := old.Given(); given.Phi == was.Phi {
 		given.Tag, given.Counts = was.Tag, was.Counts
 	} else {
@@ -332,7 +335,7 @@ func (at Attempt) End(o facts.Outcome, took time.Duration) {
 		e.patient.Add(-1)
 	}
 	c, a := at.counts, e.advice.Load()
-	if a.Outage.State != facts.NoOutage && o != facts.Neutral {
+	if a.Outage.State != facts.NoOutage && o != facts.Neutral && !a.Ordered() {
 		e.tally().gate.working.Store(o == facts.Success)
 	}
 	switch {

@@ -16,6 +16,7 @@ type User struct {
 	place    atomic.Pointer[facts.Place]
 	avoided  atomic.Pointer[func(now time.Duration) facts.Avoidance]
 	part     atomic.Pointer[func() facts.Part]
+	tolerant atomic.Bool
 }
 
 // Own is what a breaker knows of its endpoint by itself.
@@ -88,6 +89,20 @@ func (u *User) Locate(p facts.Place) {
 	if u.endpoint != nil {
 		u.endpoint.window.Guest(p.Away)
 	}
+}
+
+// Tolerate records that the program has configured its breaker to stay closed through more failures than
+// the default. The shared circuit breaker then does not reject its calls because of fast failures.
+func (u *User) Tolerate() {
+	u.tolerant.Store(true)
+	if e := u.endpoint; e != nil && e.Advice().Outage.State == facts.Failing {
+		e.renew()
+	}
+}
+
+func (e *Endpoint) tolerant() bool {
+	all := e.joined()
+	return len(all) > 0 && all[len(all)-1].tolerant.Load()
 }
 
 // TellAvoided sets the function that returns whether this member alone avoids the endpoint.

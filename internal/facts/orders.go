@@ -79,8 +79,8 @@ func (o *Override) outranks(p *Override) bool {
 // the retry budget: every retry still needs a token.
 func (o *Orders) Apply(a, was Advice, asOf time.Duration) Advice {
 	if x := o.Admission; x != nil {
-		overrideKinds[x.Kind].admit(&a, &was)
 		a.Outage = Outage{}
+		overrideKinds[x.Kind].admit(&a, &was)
 		a.Override, a.AsOf, a.Evidence, a.Told = x, asOf, Evidence{}, false
 		if !a.Frozen || a.InForce() {
 			a.Source, a.Frozen = SourceOperator, false

@@ -61,6 +61,9 @@ var overrideKinds = [...]struct {
 func freeze(a, was *Advice) {
 	a.Phi, a.Mode, a.Source, a.Frozen = was.Phi, was.Mode, SourceLocal, true
 	a.Avoid, a.Fault, a.Avoiding = was.Avoid, was.Fault, was.Avoiding
+	if was.Outage.Down() {
+		a.Outage = was.Outage
+	}
 }
 
 // Route says where an operator wants an endpoint's first attempts to go.
