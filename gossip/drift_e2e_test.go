@@ -141,8 +141,16 @@ func programsHaveTheirOwnSettings(t testing.TB) {
 		t.Errorf("%d lines:\n%s\n%s", n, checkout[0].log, checkout[1].log)
 	}
 	for _, m := range nightly {
-		p := m.Probe(t.Context())
-		if len(p.Ahead) != len(all)-1 || len(p.PolicyDrift) != 1 {
+		// Probe uses UDP and waits only briefly, so a member on a busy machine may answer too late.
+		var p Probed
+		clustertest.Poll(t, "a probe that all other members answer", func() bool {
+			if p = m.Probe(t.Context()); len(p.Ahead) != len(all)-1 {
+				t.Logf("an incomplete probe found %+v", p)
+				return false
+			}
+			return true
+		})
+		if len(p.PolicyDrift) != 1 {
 			t.Fatalf("found %+v", p)
 		}
 		d := p.PolicyDrift[0]
