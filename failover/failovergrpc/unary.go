@@ -64,7 +64,7 @@ func (c *call) begin(loop context.Context, e failover.Endpoint) *attempt {
 	if e.Internal {
 		loop = retrygrpc.Outgoing(loop)
 	}
-	a := &attempt{Context: loop, endpoint: e.Name, internal: e.Internal, clock: c.clock, probe: attempts.IsProbe(loop, c.ctx)}
+	a := &attempt{Context: loop, endpoint: e.Name, group: c.group, internal: e.Internal, clock: c.clock, probe: attempts.IsProbe(loop, c.ctx)}
 	if a.clock != nil {
 		a.clock.Stop()
 	}
@@ -84,6 +84,9 @@ func (c *Conn) invoke(a *attempt, e failover.Endpoint, method string, args, repl
 	a.turn = l.began.Add(1)
 	err = l.Invoke(a, method, args, reply, opts...)
 	l.heard(a, err)
+	if err != nil {
+		c.suspect(l, a.group)
+	}
 	return err
 }
 

@@ -67,7 +67,7 @@ func (c *call) inVain() bool {
 		return false
 	}
 	for _, l := range c.awaits.links.load() {
-		if st := l.GetState(); st == connectivity.Ready || st == connectivity.Idle {
+		if st := l.state(); st == connectivity.Ready || st == connectivity.Idle {
 			return false
 		}
 	}
