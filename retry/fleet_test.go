@@ -1,0 +1,128 @@
+package retry_test
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/network/bubble"
+	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+// These tests run retry.Do, without a breaker or a failover.Group, on real members in virtual time.
+
+var errFleetServer = errors.New("server error")
+
+// budgetFleet has a policy with a clustered Budget for each member.
+type budgetFleet struct {
+	busy []retry.Policy
+	idle retry.Policy // makes no calls in run
+
+	pending               sync.WaitGroup
+	calls, first, retries atomic.Int64
+}
+
+// inBudgetFleet runs a test with five busy members and an idle one, after 10 s of successful calls.
+func inBudgetFleet(t *testing.T, test func(testing.TB, *budgetFleet)) {
+	if racedetector.Enabled {
+		t.Skip("the counts hold only in virtual time, which the race detector does not cope with")
+	}
+	const busy = 5
+	bubble.Virtual(t, func(t testing.TB) {
+		var policies []retry.Policy
+		for _, m := range live.Join(t, busy+1, gossip.Config{Cluster: "fleet"}) {
+			clustertest.Poll(t, "complete lists", func() bool { return len(m.Members()) == busy+1 })
+			policies = append(policies, retry.Policy{Budget: retry.NewBudget(retry.BudgetConfig{Service: "payments", Cluster: m})})
+		}
+		f := &budgetFleet{busy: policies[:busy], idle: policies[busy]}
+		defer f.pending.Wait()
+		f.run(10*time.Second, func() error { return nil })
+		test(t, f)
+	})
+}
+
+// run starts 50 calls a second in all for d, whose attempts end with answer. It first resets the counts.
+func (f *budgetFleet) run(d time.Duration, answer func() error) {
+	const gap = 20 * time.Millisecond
+	for _, n := range []*atomic.Int64{&f.calls, &f.first, &f.retries} {
+		n.Store(0)
+	}
+	for i := range int(d / gap) {
+		f.calls.Add(1)
+		f.pending.Go(func() {
+			count := &f.first
+			_ = retry.Do(context.Background(), f.busy[i%len(f.busy)], func(context.Context) error {
+				count.Add(1)
+				count = &f.retries
+				time.Sleep(10 * time.Millisecond)
+				return answer()
+			})
+		})
+		time.Sleep(gap)
+	}
+}
+
+// failOnce makes a call of the idle member whose first attempt fails, and returns when each attempt began.
+func (f *budgetFleet) failOnce(ctx context.Context) (began []time.Time, err error) {
+	err = retry.Do(ctx, f.idle, func(context.Context) error {
+		if began = append(began, time.Now()); len(began) == 1 {
+			return errFleetServer
+		}
+		return nil
+	})
+	return began, err
+}
+
+func TestSharedOutageStopsRetriesOfDo(t *testing.T) {
+	inBudgetFleet(t, func(t testing.TB, f *budgetFleet) {
+		// A Budget learns of an outage only once it has been used, because its first attempt creates the endpoint.
+		if err := retry.Do(t.Context(), f.idle, func(context.Context) error { return nil }); err != nil {
+			t.Fatal(err)
+		}
+		down := func() error { return errFleetServer }
+		f.run(3*time.Second, down)
+		f.run(10*time.Second, down)
+		if calls, first, retries := f.calls.Load(), f.first.Load(), f.retries.Load(); first != calls || retries != 0 {
+			t.Errorf("%d calls made %d first attempts and %d retries, want all first attempts and no retry", calls, first, retries)
+		}
+		if began, err := f.failOnce(t.Context()); len(began) != 1 || !errors.Is(err, retry.ErrRetriesOff) || !errors.Is(err, errFleetServer) {
+			t.Errorf("during the outage the idle member made %d attempts: %v", len(began), err)
+		}
+
+		f.run(2*time.Second, func() error { return nil })
+		if began, err := f.failOnce(t.Context()); len(began) != 2 || err != nil {
+			t.Errorf("after the recovery the idle member made %d attempts: %v", len(began), err)
+		}
+	})
+}
+
+func TestDoSharesRetryAfter(t *testing.T) {
+	inBudgetFleet(t, func(t testing.TB, f *budgetFleet) {
+		end := time.Now().Add(6 * time.Second)
+		var answers atomic.Int64
+		f.run(2*time.Second, func() error {
+			if left := time.Until(end); left > 0 && answers.Add(1)%4 == 0 { // Most calls succeed, so there is no outage.
+				return retry.After(errFleetServer, left)
+			}
+			return nil
+		})
+		called := time.Now()
+		began, err := f.failOnce(t.Context())
+		if len(began) != 2 || err != nil {
+			t.Fatalf("the member that was not told made %d attempts: %v", len(began), err)
+		}
+		if !began[0].Equal(called) {
+			t.Errorf("its first attempt waited for %v", began[0].Sub(called))
+		}
+		if late := began[1].Sub(end); late < -time.Second/2 || late > 4*time.Second {
+			t.Errorf("its retry began %v after the end of the pause", late)
+		}
+	})
+}
