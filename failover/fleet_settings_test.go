@@ -52,7 +52,7 @@ func TestTolerantBreakerKeepsItsOwnRules(t *testing.T) {
 func TestReplicaThatStartsKnowsOfTheOutage(t *testing.T) {
 	duringOutage(t, func(t testing.TB, members []*gossip.Cluster) {
 		for i := range 20 {
-			m := live.Join(t, 1, gossip.Config{Cluster: "fleet", Seeds: []string{members[0].Addr()}})[0]
+			m := live.Join(t, 1, gossip.Config{Cluster: "fleet", Seeds: []string{members[1].Addr()}})[0]
 			if sent := sentOf(breaker.Config{Service: "payments", Cluster: m}); sent > 3 {
 				t.Errorf("replica %d has sent %d of its first 20 calls", i, sent)
 			}
