@@ -6,7 +6,8 @@ type Outage struct {
 	State OutageState
 
 	// ProbeChance is the probability that a member with a call to send may send it as a probe in one
-	// tick. Stewards set it so that the probes of all members add up to the fleet's probe rate.
+	// tick. Stewards set it so that the probes of all members add up to the fleet's probe rate. With a
+	// closed breaker it only shows that the steward's release has one.
 	ProbeChance Phi
 }
 

@@ -70,6 +70,7 @@ type room struct {
 	lost    float64       // attempts a second that get no answer
 	silent  time.Duration // since when nobody is answered; 0: some are
 	heard   time.Duration // when anybody last got an answer
+	queued  time.Duration // when successes last had a latency that shows a queue
 	back    time.Duration // when answers were last quick again
 	free    time.Duration // until when all calls go, since another one has got an answer
 	probing time.Duration // since when only probes go; 0: more do
@@ -111,6 +112,9 @@ func (r *room) step(now time.Duration, t *seen) Why {
 		r.base = t.latency
 	}
 	quick, queue := r.base+quickPart*(t.timeout-r.base), r.base+queuePart*(t.timeout-r.base)
+	if t.ok > 0 && t.latency > queue {
+		r.queued = now
+	}
 	under := min(t.under, 2*t.latency*x+1)                       // where answers are quick, the others are streams and the like
 	if r.lost += (t.slow/dt - r.lost) * .1; t.latency <= quick { // who gets no answer where others get theirs waits in no queue
 		under = max(under-r.lost*t.timeout, 0)

@@ -24,6 +24,7 @@ const (
 	negligibleRate  = 0.01             // failure rate below which the breaker keeps no state
 	evidenceExpiry  = 10 * time.Second // without a failure, after which a row or an outage is forgotten
 	busyLatencies   = 2                // usual latencies for which in-flight requests may still disprove a row of rejections
+	queuedTimeouts  = 5                // timeouts without a success for which a queue at the server explains a row
 	distrustFor     = time.Minute      // how long a reporter cannot close the breaker alone after it has done so
 	probeRate       = 3.2              // probes a second from the whole fleet
 	minStalledRate  = 1.0              // the least of that at an unresponsive endpoint, which may queue the probes
@@ -79,13 +80,16 @@ func (s *Steward) stepBreaker(t *Pool, x *seen) facts.Outage {
 		b.state, b.last.failed = facts.NoOutage, 0
 	default:
 		b.fast, b.slow = b.fast+t.fast, b.slow+t.slow
-		b.judgeRow(t, x, stalled, seconds(s.room.mean))
+		b.judgeRow(t, x, stalled, &s.room)
 	}
 	if b.state == facts.Recovering {
 		b.recover(t.now, x, s.thr())
 	}
 	if b.state == facts.NoOutage && b.fast+b.slow+b.last.failed == 0 && b.failureRate < negligibleRate && t.now >= b.distrustedUntil {
 		s.breaker = nil
+	}
+	if b.state == facts.NoOutage && b.slow > 0 {
+		return facts.Outage{ProbeChance: facts.PhiFull} // so that members infer no outage from the timeouts
 	}
 	return b.outage(t.now, x.wanted)
 }
@@ -120,22 +124,25 @@ func confirmed(t *Pool, of func(*part) float64) (sum float64) {
 }
 
 // judgeRow adds a tick without a success to the row, and opens the breaker if the row is long enough.
-func (b *breaker) judgeRow(t *Pool, x *seen, stalled bool, latency time.Duration) {
-	for r := range t.all {
-		v := r.inVain.Get()
-		v.failedCalls += max(r.fast+r.slow-r.failedRetries, 0) // the retries of one bad request are no further evidence
-		r.inVain.Set(v)
+func (b *breaker) judgeRow(t *Pool, x *seen, stalled bool, r *room) {
+	for p := range t.all {
+		v := p.inVain.Get()
+		v.failedCalls += max(p.fast+p.slow-p.failedRetries, 0) // the retries of one bad request are no further evidence
+		p.inVain.Set(v)
 	}
-	row := confirmed(t, func(r *part) float64 { return r.inVain.Get().failedCalls })
+	row := confirmed(t, func(p *part) float64 { return p.inVain.Get().failedCalls })
 	kind := facts.Failing
 	if b.slow > b.fast || stalled {
 		kind = facts.Unresponsive
 	}
 	// A full server rejects requests while it works on others, and may complete none for a while.
-	busy := kind == facts.Failing && x.under >= 1 && t.now-b.rowBegan < busyLatencies*latency
+	busy := kind == facts.Failing && x.under >= 1 && t.now-b.rowBegan < busyLatencies*seconds(r.mean)
+	// An overloaded server misses all timeouts until its queue is shorter, which the concurrency limits see to.
+	queued := kind == facts.Unresponsive && r.queued > 0 && r.queued == r.heard && t.now-r.queued < queuedTimeouts*seconds(x.timeout)
 	switch {
 	case (facts.Outage{State: b.state}).Down():
 		b.state = kind
+	case queued:
 	case stalled || row >= unlikelyRow(b.failureRate) && !busy:
 		b.state, b.since = kind, t.now
 	}

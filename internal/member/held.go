@@ -120,8 +120,11 @@ func (h *held) evidence() facts.Evidence {
 // have no such state, and show an unresponsive endpoint by a low phi and their evidence.
 func (r *Said) outage() facts.Outage {
 	stalled := r.Outcomes > 0 && 10*r.Failures > 9*r.Outcomes && 2*r.Silent > r.Failures
-	if r.Outage.State != facts.NoOutage || r.Phi > facts.Probed || !stalled {
+	switch {
+	case r.Outage.State != facts.NoOutage:
 		return r.Outage
+	case r.Outage.ProbeChance > 0, r.Phi > facts.Probed, !stalled:
+		return facts.Outage{}
 	}
 	probesPerTick := r.Phi.Float() * float64(r.Demand) / 1000 * law.Tick.Seconds()
 	return facts.Outage{State: facts.Unresponsive, ProbeChance: max(facts.PhiOf(probesPerTick/float64(max(r.Reporters, 1))), 1)}

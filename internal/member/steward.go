@@ -300,7 +300,7 @@ func (n *Member) decided(now time.Duration, s *service, d *duty) {
 	if was := d.toldBack.Float(); row.Back.Float() > was+backNews || row.Back.Float() < was-backNews || row.Back == 0 && was > 0 {
 		d.toldBack, tell = row.Back, true
 	}
-	if is, was := row.Outage.ProbeChance.Float(), d.toldGate.Float(); max(is, was) > (1+probeChanceNews)*min(is, was) {
+	if is, was := row.Outage.ProbeChance.Float(), d.toldGate.Float(); row.Outage.State != facts.NoOutage && max(is, was) > (1+probeChanceNews)*min(is, was) {
 		d.toldGate, tell = row.Outage.ProbeChance, true
 	}
 	if row.Relief != d.relief { // reporters only: without gossip, and the others make no calls
