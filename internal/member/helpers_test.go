@@ -141,7 +141,7 @@ func (s *single) wait(d time.Duration) {
 // verdict returns a verdict that rests on several reporters.
 func verdict(phi float64, mode joint.Mode, state wire.State) wire.VerdictRow {
 	return wire.VerdictRow{
-		Service: "svc", Endpoint: "e", Phi: facts.PhiOf(phi), Mode: mode, State: state, Reporters: 12,
+		Service: "svc", Endpoint: "e", Phi: facts.PhiOf(phi), Mode: mode, State: state, Reporters: 5,
 		L0: 10 * time.Millisecond, SlowFrom: 110 * time.Millisecond,
 	}
 }

@@ -43,21 +43,12 @@ const (
 	knowsFrom  = 2.5
 	knowsUntil = 2.
 	knowsOver  = 5. // seconds over which they are counted
-
-	// In a fleet of up to smallFleet members, smallFleetPart of that rate is enough. Their concurrency limits
-	// add up to few requests, whereas a share that is derived from so few responses swings widely.
-	smallFleet     = 8
-	smallFleetPart = .25
 )
 
 // count takes in a tick with so many first attempts.
 func (v *view) count(wanted uint64) {
 	v.calls += (float64(wanted)/law.Tick.Seconds() - v.calls) * law.Tick.Seconds() / knowsOver
-	part := 1.
-	if fleet := v.plain.fleet; fleet > 0 && fleet <= smallFleet {
-		part = smallFleetPart
-	}
-	v.knows = v.calls >= part*knowsFrom || v.knows && v.calls > part*knowsUntil
+	v.knows = v.calls >= knowsFrom || v.knows && v.calls > knowsUntil
 }
 
 // silentTicks is the number of ticks without traffic that are still reported, so that stewards
