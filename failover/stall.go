@@ -13,6 +13,7 @@ const (
 	stalledAttempts = 2                     // overdue attempts in a row that show a stall; one may be a slow request
 	stallLatencies  = 3                     // multiple of the 95th percentile of latency from which an attempt is overdue
 	minStall        = 30 * time.Millisecond // the least of that, since short latencies vary by more
+	maxStallHold    = time.Second           // after which a call probes the service, since the overdue requests may just be slow
 )
 
 // stallDetector notices that a service has stopped responding before any attempt has timed out. Only
@@ -39,7 +40,8 @@ func (d *stallDetector) reset() {
 }
 
 // stalledUntil returns until when a new call to t should wait because of a stall, or 0 if it should be
-// sent. That is when the overdue attempts time out, after which the wait queue has evidence of its own.
+// sent. At that time the wait queue may send the call as a probe. That is never later than the timeout
+// of the overdue attempts, and early enough that the call does not expire in the queue.
 func (t *target) stalledUntil(ctx context.Context, terms *attempts.Terms) time.Duration {
 	g := t.group
 	since, timeout := time.Duration(g.stall.since.Load()), terms.Limit(g.config.Retry.AttemptTimeout)
@@ -57,5 +59,5 @@ func (t *target) stalledUntil(ctx context.Context, terms *attempts.Terms) time.D
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline)/2 < timeout {
 		return 0 // its deadline would end the attempt about as soon as the timeout does
 	}
-	return since + min(timeout, maxDuration)
+	return since + min(timeout, maxStallHold, g.config.maxWait()/2)
 }
