@@ -6,8 +6,9 @@ type Outage struct {
 	State OutageState
 
 	// ProbeChance is the probability that a member with a call to send may send it as a probe in one
-	// tick. Stewards set it so that the probes of all members add up to the fleet's probe rate. With a
-	// closed breaker it only shows that the steward's release has one.
+	// tick. Stewards set it so that the probes of all members add up to the fleet's probe rate. If the
+	// breaker is closed, a value above 0 tells members not to infer an outage from timeouts, as they do
+	// for verdicts of earlier releases.
 	ProbeChance Phi
 }
 
