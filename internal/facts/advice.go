@@ -43,6 +43,10 @@ type Advice struct {
 	// siblings have less to do.
 	Relief Share
 
+	// Spillover is how many attempts a second this member may send here in place of a nearer endpoint,
+	// by the endpoint's capacity. It is 0 if the cluster has set no limit.
+	Spillover float32
+
 	// Avoid is the share of the first attempts drawn for this endpoint that go to its siblings instead,
 	// because these do much better, and Fault is the reason; see package avoid. Avoiding says why
 	// this is so, and may be nil while it is not.
@@ -205,3 +209,6 @@ func (a *Advice) Given() *Advice {
 	}
 	return a
 }
+
+// SpilloverShare is how much of its capacity an endpoint may reach through spillover.
+const SpilloverShare = 0.75
