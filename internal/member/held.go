@@ -33,12 +33,13 @@ type Said struct {
 	Relief, Back facts.Share
 	Mix          facts.Mix
 	Outage       facts.Outage
+	Spillover    float32
 }
 
 func hold(by wire.Origin, asOf time.Duration, r *wire.VerdictRow) held {
 	h := held{origin: by, asOf: asOf, row: Said{
 		r.L0, r.SlowFrom, r.Latency, r.Window, r.Pushback, r.Patience, r.Demand, r.Reporters, r.Failures, r.Outcomes, r.Failing, r.Silent,
-		r.Program, r.Target, r.Phi, r.Avoid, r.Mode, r.State, r.Fault, r.Relief, r.Back, r.Mix, r.Outage,
+		r.Program, r.Target, r.Phi, r.Avoid, r.Mode, r.State, r.Fault, r.Relief, r.Back, r.Mix, r.Outage, float32(r.Spillover),
 	}}
 	if h.row.Outage.State > facts.Failing { // a later release has added it
 		h.row.Outage = facts.Outage{}
@@ -59,6 +60,7 @@ func (h *held) verdict(service, endpoint string) wire.VerdictRow {
 		Service: service, Endpoint: endpoint, Program: r.Program, Target: r.Target, Phi: r.Phi, Relief: r.Relief, Back: r.Back, Mix: r.Mix,
 		L0: r.L0, SlowFrom: r.SlowFrom, Latency: r.Latency, Window: r.Window, Pushback: r.Pushback,
 		Demand: r.Demand, Reporters: r.Reporters, Failures: r.Failures, Outcomes: r.Outcomes, Failing: r.Failing, Silent: r.Silent,
+		Spillover: float64(r.Spillover),
 	}
 }
 

@@ -41,6 +41,7 @@ type duty struct {
 	told     gist          // of the last decision that was sent at once
 	toldBack facts.Share   // as it was last sent at once
 	toldGate facts.Phi     // the probe chance, likewise
+	spill    float32       // the limit on spillover, likewise
 	relief   facts.Share   // as it was last decided
 	toldAll  time.Duration // when a change was last sent
 	pushback *pushback     // nil until there is one
@@ -67,7 +68,7 @@ func (n *Member) rule(now time.Duration, service, program string, d *duty, r *ru
 		Demand:    uint64(min(is.Demand*1000+.5, wire.MaxCount)),
 		Reporters: uint64(is.Reporters), Failures: is.Failures, Outcomes: is.Outcomes, Silent: is.Silent,
 		Failing: uint64(is.Failing), Pushback: micro(is.Pushback), Grant: is.Grant, Target: is.Target,
-		Patience: micro(is.Patience), Mix: is.Mix, Back: is.Back, Outage: is.Outage,
+		Patience: micro(is.Patience), Mix: is.Mix, Back: is.Back, Outage: is.Outage, Spillover: d.law.Spillover(&n.tally),
 	}
 	r.traffic, n.tally.Traffic = n.tally.Traffic, r.traffic // the next step may use the memory of the old one
 	for _, z := range r.traffic.Zones {
@@ -302,6 +303,9 @@ func (n *Member) decided(now time.Duration, s *service, d *duty) {
 	}
 	if is, was := row.Outage.ProbeChance.Float(), d.toldGate.Float(); row.Outage.State != facts.NoOutage && max(is, was) > (1+probeChanceNews)*min(is, was) {
 		d.toldGate, tell = row.Outage.ProbeChance, true
+	}
+	if is := float32(row.Spillover); is != d.spill {
+		d.spill, tell = is, true
 	}
 	if row.Relief != d.relief { // reporters only: without gossip, and the others make no calls
 		d.relief, tell = row.Relief, true

@@ -51,20 +51,21 @@ type plain struct {
 	speed                    facts.Speed
 	usual                    float64
 	fleet, failing           int32
+	spillover                float32
 	fresh                    uint8
 	relief                   facts.Share
 	told, answers, lately    bool
 }
 
 func plainOf(a *facts.Advice) plain {
-	return plain{a.Well, a.WellFrom, a.SlowFrom, a.Speed, a.Usual, int32(a.Fleet), int32(a.Failing), uint8(a.Fresh), a.Relief, a.Told, a.Answers, a.Lately}
+	return plain{a.Well, a.WellFrom, a.SlowFrom, a.Speed, a.Usual, int32(a.Fleet), int32(a.Failing), a.Spillover, uint8(a.Fresh), a.Relief, a.Told, a.Answers, a.Lately}
 }
 
 // advice returns advice that says no more.
 func (p *plain) advice() facts.Advice {
 	return facts.Advice{
 		Phi: facts.PhiFull, Well: p.well, WellFrom: p.wellFrom, SlowFrom: p.slowFrom, Speed: p.speed, Usual: p.usual, Fleet: int(p.fleet),
-		Failing: int(p.failing), Fresh: int(p.fresh), Relief: p.relief, Told: p.told, Answers: p.answers, Lately: p.lately,
+		Failing: int(p.failing), Fresh: int(p.fresh), Relief: p.relief, Spillover: p.spillover, Told: p.told, Answers: p.answers, Lately: p.lately,
 	}
 }
 
@@ -265,6 +266,7 @@ func (s *service) next(now time.Duration, v *view, members int) facts.Advice {
 	}
 	a.Usual = usualOf(&second(func(a, b *Said) int { return cmp.Compare(a.Demand, b.Demand) }).row)
 	a.Fleet = fleetOf(&second(func(a, b *Said) int { return cmp.Compare(b.Reporters, a.Reporters) }).row)
+	a.Spillover = second(func(a, b *Said) int { return cmp.Compare(b.Spillover, a.Spillover) }).row.Spillover
 	a.Relief = v.relief(now, f)
 	a.Until = v.until(now, f)
 	if a.InForce() {
