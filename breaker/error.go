@@ -124,6 +124,10 @@ type OpenError struct {
 	Class   Class
 	Classes ClassShares
 
+	// Spillover is set if the attempt would have exceeded this process's part of failover.Endpoint.Capacity.
+	// It is that part, in attempts a second.
+	Spillover float64
+
 	// Outage says that the circuit breaker which all members share is open, or has only just closed.
 	// Source is then SourceCluster.
 	Outage bool
@@ -195,6 +199,8 @@ func (e *OpenError) decision() string {
 	switch {
 	case e.Surge:
 		return s + fmt.Sprintf("this process: it makes several times as many calls as usual while the service is strained, so only %.3g%% of them may go%s", 100*e.Phi, e.ofClass())
+	case e.Spillover > 0:
+		return s + fmt.Sprintf("this process: the endpoint's Capacity leaves it %.3g attempts a second for spillover", e.Spillover)
 	case e.Source == SourceLocal && e.Window > 0:
 		return s + fmt.Sprintf("this process: more than %d at a time would not be answered in time (%v)%s", e.Window, e.Evidence, e.look)
 	case e.Source == SourceLocal:

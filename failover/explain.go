@@ -26,6 +26,8 @@ type Explanation struct {
 	WaitReason  retry.WaitReason // why most of them wait; 0 if no call waits
 	LongestWait time.Duration    // time since the oldest of them first joined the queue
 
+	Active *Active // nil unless the group is active/passive
+
 	Endpoints []EndpointState
 	Decisions []Decision // the last 256 about this service in this process, oldest first
 	Lookups   []Lookup   // where endpoints come from that are looked up
@@ -64,6 +66,9 @@ func (g *Group) Explain() Explanation {
 	x := Explanation{Service: g.service, Zone: g.config.Zone, Shadow: g.shared.InShadow() != 0, BudgetTokens: g.config.Retry.Budget.Tokens(), BudgetEarns: g.config.Retry.Budget.Stats().Earns, Decisions: g.shared.Log().Decisions()}
 	queue := g.queue.Load().Status()
 	x.Waiting, x.WaitReason, x.LongestWait = queue.Waiting, queue.Reason(), queue.Longest
+	if a, ok := g.Active(); ok {
+		x.Active = &a
+	}
 	r := g.routes.Load()
 	for _, t := range r.targets {
 		st := t.breaker.Status()
@@ -110,6 +115,9 @@ func (x Explanation) String() string {
 	if x.Waiting > 0 {
 		fmt.Fprintf(&b, "; calls in the wait queue: %d, for up to %s, %s",
 			x.Waiting, clock.Span(x.LongestWait), waitqueue.Because(x.WaitReason))
+	}
+	if a := x.Active; a != nil {
+		fmt.Fprintf(&b, "\nsince %s %v", a.Since.Format(time.DateTime), a)
 	}
 	for i := range x.Endpoints {
 		e := &x.Endpoints[i]

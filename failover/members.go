@@ -54,6 +54,9 @@ func (g *Group) configure(list []Endpoint) {
 			e.source.begin(g)
 		}
 	}
+	if g.switcher != nil {
+		g.switcher.configure(g.entries)
+	}
 	g.shared.Policy().Tell(board.PartGroup, g.config.policy(told))
 }
 
@@ -87,7 +90,8 @@ func (g *Group) listed(now time.Duration) []*member {
 			*to = append(*to, m)
 		}
 	}
-	for _, e := range g.entries {
+	inUse := g.switcher.filter(g.entries)
+	for _, e := range inUse {
 		switch {
 		case e.source == nil:
 			add(&list, e.member)
@@ -97,7 +101,7 @@ func (g *Group) listed(now time.Duration) []*member {
 			}
 		}
 	}
-	for _, e := range g.entries {
+	for _, e := range inUse {
 		if s := e.source; s != nil && len(s.known) > 0 {
 			for _, p := range s.pods.InUse(now) {
 				add(&found, &member{Endpoint: s.known[p.Name].Endpoint, share: p.Share, missing: p.Missing, pod: s.known[p.Name], first: s.first})

@@ -108,7 +108,7 @@ func (g *Group) newPart(name string) *Group {
 	}
 	c := g.config
 	c.Retry = c.Routes[name].policy(c.Retry)
-	p := &Group{service: g.routeName(name), config: c, whole: g}
+	p := &Group{service: g.routeName(name), config: c, whole: g, switcher: g.switcher}
 	p.begin()
 	all = maps.Clone(all)
 	if all == nil {

@@ -40,6 +40,10 @@ func (c Config) policy(list []Endpoint) joint.Values {
 	if c.GiveWay { // for the same reason
 		v = v.Flag("give way", true)
 	}
+	if c.ActivePassive != nil {
+		p := c.ActivePassive.withDefaults()
+		v = v.Number("grace", float64(p.Grace)).Number("failback", float64(p.FailbackAfter)).Number("fleet", float64(p.FleetSize))
+	}
 	return v.Flag("discover", c.Discover != nil)
 }
 

@@ -209,8 +209,7 @@ func (w *way) release(ctx context.Context) bool {
 		w.over, w.step, k.released = true, route.Step{}, false
 		return false
 	}
-	w.routes, w.step = g.first()
-	w.course, w.refusal, w.left = route.From(w.step), nil, diversion{}
+	w.reroute()
 	k.released, k.untimed, k.stop = true, 0, nil
 	if len(w.targets) == 1 {
 		w.expedite(w.targets[0])

@@ -20,7 +20,8 @@ import (
 const respondingWithin = 500 * time.Millisecond
 
 // failureReason returns why an attempt that was sent to t and failed with err is a reason to wait,
-// or 0 if it is none. An unknown error is none, because it may be the application's own.
+// or 0 if it is none. An unknown error is none, because it may be the application's own. In an
+// active/passive group it is one, because it may lead to a switch.
 func (t *target) failureReason(terms *attempts.Terms, err error) waitqueue.Reason {
 	mark := attempts.MarkOf(err)
 	pause, _ := attempts.Pushback(err)
@@ -45,7 +46,7 @@ func (t *target) failureReason(terms *attempts.Terms, err error) waitqueue.Reaso
 		case t.clusterSeesOverload():
 			return waitqueue.Limited
 		}
-	case mark.Unavailable || attempts.Broke(err):
+	case mark.Unavailable || attempts.Broke(err), t.group.switcher != nil && pause == 0:
 		return waitqueue.Unavailable
 	}
 	if pause > 0 {
@@ -92,6 +93,8 @@ func (t *target) rejectionReason(err error) waitqueue.Reason {
 	case !ok || e.Source == breaker.SourceOperator || t.Advice().Scripted:
 		return 0
 	case e.Outage:
+	case e.Spillover > 0:
+		return waitqueue.Limited
 	case e.Surge:
 		return waitqueue.Spike
 	case e.Source == breaker.SourceCluster && !e.Evidence.Stalled(), e.Window > 0 && (!t.Silent() || t.GivenUp.AnsweredWithin(respondingWithin, clock.Now())):

@@ -95,6 +95,9 @@ func goOn[T any](ctx context.Context, w *way, call *retry.Call, got T, ran bool,
 // clear waits for what the present attempt needs: the answer of a lookup, and its turn in quotas. Either may move it to another
 // endpoint. clear returns the context for the attempt, or the error of the call.
 func (w *way) clear(ctx context.Context) (context.Context, error) {
+	if w.group.hasLeft(w.targets[w.step.At]) {
+		w.reroute()
+	}
 	if t := w.targets[w.step.At]; w.step.For != route.Diverted {
 		if w.turned {
 			w.turned = false
@@ -112,6 +115,12 @@ func (w *way) clear(ctx context.Context) (context.Context, error) {
 		return nil, w.unaffordable(ctx, err)
 	}
 	return own, nil
+}
+
+// reroute chooses the endpoint of the next attempt as for a new call.
+func (w *way) reroute() {
+	w.routes, w.step = w.group.first()
+	w.course, w.refusal, w.left = route.From(w.step), nil, diversion{}
 }
 
 // manner returns how the present attempt is made.
@@ -149,6 +158,9 @@ func (w *way) recovered() {
 // next takes in an attempt at t that has failed with err, or was refused unless it ran. It does what has to be done before the
 // next one, and returns nil. If there is none, it returns the error of the call.
 func (w *way) next(ctx context.Context, t *target, ran bool, err error) error {
+	if w.group.hasLeft(t) && w.followSwitch(ctx, t, ran, err) {
+		return nil
+	}
 	if ran {
 		w.after(ctx, t, err)
 	} else {
@@ -171,8 +183,7 @@ func (w *way) next(ctx context.Context, t *target, ran bool, err error) error {
 		return nil
 	}
 	if !ran && !w.waiter.hasWaited() && w.call.Outlast(ctx, err) {
-		w.routes, w.step = w.group.first()
-		w.course, w.refusal = route.From(w.step), nil
+		w.reroute()
 		return nil
 	}
 	return w.fail(ctx, ran)
@@ -228,6 +239,8 @@ func (w *way) refused(ctx context.Context, t *target, err error) {
 		if w.refusal == nil {
 			w.refusal = err
 		}
+	} else if e, ok := err.(*breaker.OpenError); ok && e.Spillover > 0 {
+		w.noteRejection(ctx, t, err)
 	}
 	var by route.Refusal
 	if e, ok := err.(*breaker.OpenError); ok && !(e.Outage && e.Phi == 0) { // an open shared breaker counts like the local one

@@ -1,0 +1,144 @@
+package failover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
+)
+
+// ActivePassive configures a group that uses one entry of Config.Endpoints at a time, such as a
+// primary database or its standby. All calls, retries and hedges go to the active entry, or to all
+// its servers if it is a DNS name. In a Cluster, all replicas switch together.
+//
+// Entries rank by their Priority, and then by their order; zones do not matter. All replicas must
+// give them the same names. Calls wait during a switch, whatever the retry settings are, unless
+// Queue.MaxWait is negative or Await is set without it.
+//
+// This is not consensus. The sides of a network partition may use different endpoints, and the group
+// neither fences nor promotes a database.
+//
+// New waits for up to a second for the choice of the other replicas. The group runs a goroutine until
+// Close. Watch, Drain and Explanation.Endpoints cover only the endpoints of the active entry.
+type ActivePassive struct {
+	// Grace is how long no replica must have had a success, counted from the first failure, before
+	// the fleet fails over. The default is 1 s. If you set more than 8 s, raise Queue.MaxWait too.
+	Grace time.Duration
+
+	// HealthCheck tests an endpoint that gets no calls, and returns nil if it could take them. Three
+	// replicas run it for the fleet. It must be safe for concurrent use, and return when ctx ends. An
+	// entry that is a DNS name is healthy if one of three of its servers is.
+	//
+	// Without it, the fleet fails over to the next entry untested, and never fails back by itself.
+	HealthCheck func(ctx context.Context, e Endpoint) error
+
+	// CheckInterval is the time between two health checks of an entry, and CheckTimeout limits each.
+	// Both defaults are 1 s.
+	CheckInterval, CheckTimeout time.Duration
+
+	// FailbackAfter is how long a higher-ranking entry must pass all health checks before the fleet
+	// returns to it. It needs a HealthCheck. Zero means that only an operator fails back. If the entry
+	// fails again within five minutes, the next failback takes at least a minute, and twice as long
+	// after each further relapse, up to 32 minutes.
+	FailbackAfter time.Duration
+
+	// FleetSize is the number of replicas, if it is fixed. A failover or failback then needs replies
+	// from more than half of them, so at most one side of a partition switches. Zero means that no
+	// majority is needed.
+	FleetSize int
+}
+
+// Active says which entry of an active/passive group is in use, since when, and why.
+//
+//	Service   string
+//	Endpoint  string         // the entry of the configuration that gets all calls
+//	Previous  string         // the one before the last switch
+//	Endpoints []string       // all entries, in the order of preference
+//	Epoch     uint64         // grows with each switch
+//	Since     time.Time      // when the switch was decided
+//	Reason    SwitchReason   // for the switch
+//	Source    breaker.Source // who has decided it
+//	Pinned    bool           // an operator's override forbids a switch
+//	Blocked   SwitchBlock    // why there is no switch although this process's calls fail
+type Active = facts.Active
+
+// SwitchReason says why an endpoint has become active.
+type SwitchReason = facts.SwitchReason
+
+// The reasons for a switch.
+const (
+	SwitchInitial         = facts.SwitchInitial         // there has been no switch
+	SwitchFailure         = facts.SwitchFailure         // the previous endpoint was down
+	SwitchFailback        = facts.SwitchFailback        // see ActivePassive.FailbackAfter
+	SwitchOverride        = facts.SwitchOverride        // an operator has placed a prefer or drain override
+	SwitchUnknownEndpoint = facts.SwitchUnknownEndpoint // the chosen entry is not in Config.Endpoints, so the first one is used
+)
+
+// SwitchBlock says why there is no switch although the calls of this process fail.
+type SwitchBlock = facts.SwitchBlock
+
+// The things that block a switch.
+const (
+	BlockedByOwnPath   = facts.BlockedByOwnPath   // other replicas reach the endpoint
+	BlockedUnconfirmed = facts.BlockedUnconfirmed // no other replica has seen a failure yet
+	BlockedNoStandby   = facts.BlockedNoStandby   // the other entries are down, drained, or have just failed
+	BlockedByMajority  = facts.BlockedByMajority  // see ActivePassive.FleetSize
+	BlockedByOverride  = facts.BlockedByOverride  // an operator has pinned the endpoint
+)
+
+// Active returns which entry is in use. It returns false if the group has no Config.ActivePassive.
+func (g *Group) Active() (Active, bool) {
+	if g.switcher == nil {
+		return Active{}, false
+	}
+	return g.switcher.status(), true
+}
+
+const (
+	defaultGrace         = time.Second
+	defaultCheckInterval = time.Second
+	defaultCheckTimeout  = time.Second
+)
+
+func (p ActivePassive) withDefaults() ActivePassive {
+	p.Grace = min(cmp.Or(p.Grace, defaultGrace), maxDuration)
+	p.CheckInterval = min(cmp.Or(p.CheckInterval, defaultCheckInterval), maxDuration)
+	p.CheckTimeout = min(cmp.Or(p.CheckTimeout, defaultCheckTimeout), maxDuration/checkedServers)
+	return p
+}
+
+func (c *Config) checkActivePassive() error {
+	p := c.ActivePassive
+	if p == nil {
+		return nil
+	}
+	var faults []error
+	bad := func(field, format string, args ...any) {
+		faults = append(faults, &ConfigError{Field: "ActivePassive" + field, Problem: fmt.Sprintf(format, args...)})
+	}
+	for _, d := range []struct {
+		field string
+		value time.Duration
+	}{{".Grace", p.Grace}, {".CheckInterval", p.CheckInterval}, {".CheckTimeout", p.CheckTimeout}, {".FailbackAfter", p.FailbackAfter}} {
+		if d.value < 0 || d.value > 0 && d.value < time.Millisecond {
+			bad(d.field, "is %v; it must be 0 for the default, or at least 1ms", d.value)
+		}
+	}
+	if p.FailbackAfter > 0 && p.HealthCheck == nil {
+		bad(".FailbackAfter", "needs a HealthCheck, because a passive endpoint gets no calls that could show its recovery")
+	}
+	switch {
+	case p.FleetSize < 0:
+		bad(".FleetSize", "is %d; it cannot be negative (0 means that a switch needs no majority)", p.FleetSize)
+	case p.FleetSize > 1 && !board.Present(c.Cluster):
+		bad(".FleetSize", "is %d, but without a Cluster this process could never reach a majority", p.FleetSize)
+	}
+	if c.Discover != nil {
+		bad("", "cannot be combined with Discover; list the primary and the standbys in Endpoints, where each may be a DNS name")
+	}
+	return errors.Join(faults...)
+}

@@ -1,0 +1,48 @@
+package failover
+
+import (
+	"cmp"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/facts"
+)
+
+// spilloverBurst is for how long an unused part of Endpoint.Capacity is saved up.
+const spilloverBurst = 250 * time.Millisecond
+
+// checkSpillover enforces this process's part of the Capacity of an endpoint that is not the nearest.
+// It returns the rejection of an attempt that would exceed it. It takes no token, because the breaker or
+// the concurrency limit may still reject the attempt; see chargeSpillover.
+func (t *target) checkSpillover() error {
+	if t.spillover == nil {
+		return nil
+	}
+	limit := float64(t.Advice().Spillover)
+	if limit == 0 { // the cluster has not seen any spillover yet, or there is no cluster
+		r := t.group.routes.Load()
+		limit = facts.SpilloverShare * t.Capacity / float64(cmp.Or(r.targets[r.Nearest()].Advice().Fleet, 1))
+	}
+	now := time.Now()
+	if t.spillover.Limit() != rate.Limit(limit) {
+		t.spillover.SetLimitAt(now, rate.Limit(limit))
+		t.spillover.SetBurstAt(now, int(min(max(limit*spilloverBurst.Seconds(), 2), 1<<30)))
+	}
+	if t.spillover.TokensAt(now) >= 1 {
+		return nil
+	}
+	return &breaker.OpenError{Service: t.group.service, Endpoint: t.Name, Source: breaker.SourceLocal, Spillover: limit}
+}
+
+// chargeSpillover takes the token of an attempt that is sent. Concurrent attempts may overdraw the
+// bucket, which later ones make up for.
+func (t *target) chargeSpillover() {
+	if t.spillover != nil {
+		t.spillover.Reserve()
+	}
+}
+
+// newSpilloverLimiter returns a limiter with a full bucket, whose rate checkSpillover sets.
+func newSpilloverLimiter() *rate.Limiter { return rate.NewLimiter(0, 1<<30) }

@@ -1,0 +1,39 @@
+package failover_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/failover"
+)
+
+// The replicas want 150 calls a second in all, and the standby can take 40.
+func TestCapacityLimitsSpillover(t *testing.T) {
+	endpoints := []failover.Endpoint{{Name: "primary", Capacity: 2000}, {Name: "standby", Priority: 1, Capacity: 40}}
+	for _, n := range []int{1, 3, 12} {
+		for _, fault := range []string{"refused", "hang", "503", "error"} {
+			t.Run(fmt.Sprint(fault, "/", n), func(t *testing.T) {
+				inPairFleet(t, n, &pairFleet{rate: 150 / float64(n), alone: n == 1, spillover: endpoints}, func(t *testing.T, f *pairFleet) {
+					f.fail("primary", serverFaults[fault])
+					for i, period := range []time.Duration{5 * time.Second, 10 * time.Second, 20 * time.Second} {
+						f.locked(func() { clear(f.requests) })
+						time.Sleep(period)
+						f.locked(func() {
+							rate := float64(f.requests["standby"]) / period.Seconds()
+							if t.Logf("the standby gets %.1f calls a second", rate); rate > 40 || i == 2 && (rate < 22 || rate > 31) {
+								t.Error("want about three quarters of its Capacity")
+							}
+						})
+					}
+					f.fail("primary", func(context.Context) error { return nil })
+					time.Sleep(10 * time.Second)
+					f.locked(func() { f.lost = nil })
+					f.onlyCalls("primary", 5*time.Second)
+					f.losesNoCall()
+				})
+			})
+		}
+	}
+}

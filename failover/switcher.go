@@ -1,0 +1,321 @@
+package failover
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/switchover"
+	"github.com/murmuration-go/murmuration/internal/switchover/peerlink"
+)
+
+// maxUntoldSwitches is how many switches may wait for a slow Hooks.Switched. Later ones replace the oldest.
+const maxUntoldSwitches = 16
+
+// switcher is the shell around the switchover.Machine of an active/passive group. The group has only
+// the endpoints of the active entry, so a switch works like Group.Update, and no attempt can spill over.
+type switcher struct {
+	group  *Group
+	config ActivePassive
+	link   peerlink.Link // nil without a cluster
+	log    Logger        // may be nil
+	life   context.Context
+	stop   context.CancelFunc
+	untold chan Active
+	epoch  time.Time // the wall time at which clock.Now was 0
+
+	// Only the goroutine of run uses these.
+	peers    *switchover.Peers
+	siblings bool
+	checks   map[string]*healthCheck
+
+	mu      sync.Mutex // never held together with that of the group, unless that is taken first
+	machine *switchover.Machine
+	inUse   string // the entry whose endpoints the group has; written with the group's mu held too
+	current Active
+}
+
+// newSwitcher returns the switcher of a group that is not in use yet.
+func newSwitcher(g *Group) (*switcher, error) {
+	c := &g.config
+	s := &switcher{
+		group: g, config: c.ActivePassive.withDefaults(), log: c.audience().Log, epoch: time.Now().Add(-clock.Now()),
+		untold: make(chan Active, maxUntoldSwitches), checks: map[string]*healthCheck{},
+	}
+	if cluster, ok := c.Cluster.(peerlink.Cluster); ok && board.Present(c.Cluster) {
+		var err error
+		if s.link, err = cluster.CoordSwitchover(g.service); err != nil {
+			return nil, &ConfigError{Field: "ActivePassive", Problem: "is set, but " + err.Error()}
+		}
+	}
+	s.life, s.stop = context.WithCancel(context.Background())
+	return s, nil
+}
+
+// configure takes in the entries of the group, whose mu is held.
+func (s *switcher) configure(entries []entry) {
+	ranked := slices.Clone(entries)
+	slices.SortStableFunc(ranked, func(a, b entry) int { return cmp.Compare(a.Priority, b.Priority) })
+	names := make([]string, len(ranked))
+	for i, e := range ranked {
+		names[i] = e.Name
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.machine == nil {
+		c := switchover.Config{Service: s.group.service, Grace: s.config.Grace, FailbackAfter: s.config.FailbackAfter, FleetSize: s.config.FleetSize}
+		if s.link != nil {
+			c.Self = s.link.Self()
+		}
+		s.machine = switchover.New(clock.Now(), c, names)
+	}
+	if s.machine.SetEndpoints(names); !slices.Contains(names, s.inUse) {
+		s.inUse = s.machine.Active()
+	}
+}
+
+// filter returns the entries that are in use. The group's mu is held. A nil switcher uses all.
+func (s *switcher) filter(entries []entry) []entry {
+	if s == nil {
+		return entries
+	}
+	i := slices.IndexFunc(entries, func(e entry) bool { return e.Name == s.inUse })
+	return entries[i : i+1]
+}
+
+// start returns once the active entry is known, and keeps it up to date until close.
+func (s *switcher) start() {
+	if s.link != nil {
+		s.log = s.link.Logger()
+	}
+	joined := make(chan struct{})
+	go s.run(joined)
+	<-joined
+	if s.group.config.Hooks.Switched != nil {
+		go s.tellHook()
+	}
+}
+
+func (s *switcher) close() {
+	if s.stop(); s.link != nil {
+		s.link.Close()
+	}
+}
+
+func (s *switcher) run(joined chan<- struct{}) {
+	var inbox <-chan *switchover.Message
+	if s.link != nil {
+		inbox = s.link.Inbox()
+	}
+	ticker := time.NewTicker(switchover.Tick)
+	defer ticker.Stop()
+	for s.step(); ; {
+		if s.carryOut() && joined != nil {
+			close(joined)
+			joined = nil
+		}
+		select {
+		case <-s.life.Done():
+			return
+		case <-ticker.C:
+			s.step()
+		case m := <-inbox:
+			s.mu.Lock()
+			s.machine.Deliver(clock.Now(), m)
+			s.mu.Unlock()
+		}
+	}
+}
+
+// step advances the machine by one tick, and starts the health checks that are due.
+func (s *switcher) step() {
+	now, view := clock.Now(), s.view()
+	s.mu.Lock()
+	if s.link != nil {
+		if peers, siblings := s.link.Peers(), s.link.Siblings(); peers != s.peers || siblings != s.siblings {
+			s.peers, s.siblings = peers, siblings
+			s.machine.SetPeers(peers, siblings)
+		}
+	}
+	s.machine.Step(now, view)
+	due := s.machine.ToCheck(now, s.config.CheckInterval)
+	s.mu.Unlock()
+	if s.config.HealthCheck != nil {
+		s.check(now, due)
+	}
+}
+
+// view returns the state of the breakers, and the overrides that are in force.
+func (s *switcher) view() switchover.View {
+	v := switchover.View{Random: rand.Uint64()}
+	v.Down = !slices.ContainsFunc(s.group.routes.Load().targets, func(t *target) bool {
+		return !t.Advice().Given().Outage.Down() && t.State() == "closed"
+	})
+	if s.link == nil {
+		return v
+	}
+	s.mu.Lock()
+	is, _ := s.machine.Status()
+	s.mu.Unlock()
+	var prefer *facts.Override
+	for _, name := range is.Endpoints {
+		orders := s.link.Orders(name)
+		switch o := orders.Routing; {
+		case o == nil:
+		case o.Kind == facts.Drain:
+			v.Drained = append(v.Drained, name)
+		case prefer == nil || cmp.Or(o.Issued.Compare(prefer.Issued), cmp.Compare(o.ID, prefer.ID)) > 0:
+			prefer, v.Prefer = o, name
+		}
+		v.Frozen = v.Frozen || name == is.Endpoint && orders.Admission != nil && orders.Admission.Kind == facts.Freeze
+	}
+	return v
+}
+
+// carryOut sends the machine's messages, and makes the group use its choice. It reports whether the
+// machine has joined.
+func (s *switcher) carryOut() bool {
+	s.mu.Lock()
+	out, joined, was := s.machine.TakeOutbox(), s.machine.Joined(), s.current
+	is, since := s.machine.Status()
+	moves := is.Endpoint != s.inUse
+	s.mu.Unlock()
+	for _, m := range out {
+		s.link.Send(m)
+	}
+	if moves {
+		s.use()
+	}
+	is.Service, is.Since = s.group.service, s.epoch.Add(since).Round(0)
+	if joined && !sameState(&is, &was) {
+		s.publish(&is, &was)
+	}
+	return joined
+}
+
+func sameState(a, b *Active) bool {
+	return a.Endpoint == b.Endpoint && a.Epoch == b.Epoch && a.Reason == b.Reason && a.Source == b.Source && a.Pinned == b.Pinned &&
+		a.Blocked == b.Blocked && slices.Equal(a.Endpoints, b.Endpoints)
+}
+
+// use gives the group the endpoints of the active entry.
+func (s *switcher) use() {
+	g := s.group
+	g.mu.Lock()
+	s.mu.Lock()
+	s.inUse = s.machine.Active()
+	s.mu.Unlock()
+	g.refresh(clock.Now())
+	g.mu.Unlock()
+	g.tell()
+}
+
+// publish makes a new state visible. was is zero for the first one.
+func (s *switcher) publish(is, was *Active) {
+	s.mu.Lock()
+	s.current = *is
+	s.mu.Unlock()
+	if s.link != nil {
+		s.link.Publish(*is)
+	}
+	switch switched := is.Endpoint != was.Endpoint; {
+	case switched && was.Endpoint == "":
+		s.write(slog.LevelInfo, is)
+	case switched:
+		s.write(slog.LevelWarn, is)
+		if len(s.untold) == cap(s.untold) {
+			select {
+			case <-s.untold:
+			default:
+			}
+		}
+		told := s.status()
+		told.Previous = was.Endpoint // a replica that was cut off may have missed switches
+		s.untold <- told
+	case is.Blocked != was.Blocked && is.Blocked != "":
+		s.write(slog.LevelWarn, is)
+	}
+}
+
+func (s *switcher) write(level slog.Level, a *Active) {
+	if s.log != nil {
+		s.log.LogAttrs(context.Background(), level, "failover: "+a.Service+": "+a.String(),
+			slog.String("service", a.Service), slog.String("active", a.Endpoint), slog.String("previous", a.Previous),
+			slog.String("reason", a.Reason.String()), slog.String("decided_by", a.Source.String()), slog.Uint64("epoch", a.Epoch),
+			slog.Time("since", a.Since), slog.String("blocked", string(a.Blocked)))
+	}
+}
+
+// tellHook runs Hooks.Switched, which may take long without delaying the next switch.
+func (s *switcher) tellHook() {
+	for {
+		select {
+		case <-s.life.Done():
+			return
+		case a := <-s.untold:
+			s.group.config.Hooks.Switched(a)
+		}
+	}
+}
+
+func (s *switcher) status() Active {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a := s.current
+	a.Endpoints = slices.Clone(a.Endpoints)
+	return a
+}
+
+// observe records how an attempt at t has ended, unless t has become passive meanwhile.
+func (s *switcher) observe(t *target, outcome facts.Outcome, err error, now time.Duration) {
+	succeeded := outcome == facts.Success || outcome == facts.Neutral && isAnswer(err)
+	if !succeeded && outcome == facts.Neutral || t.group.hasLeft(t) {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.inUse != s.machine.Active():
+	case succeeded:
+		s.machine.Succeeded(now)
+	default:
+		s.machine.Failed(now, outcome == facts.Slow)
+	}
+}
+
+// hasLeft reports whether an active/passive group has stopped using t.
+func (g *Group) hasLeft(t *target) bool {
+	if g.switcher == nil {
+		return false
+	}
+	now := g.routes.Load().find(t.Name)
+	return now == nil || now.known != t.known
+}
+
+// followSwitch moves a call to the active entry after its attempt at a passive one has failed with err,
+// or was rejected. That failure says nothing about the new endpoint, so the call needs no backoff. It
+// returns false if the call must end or be retried as usual.
+func (w *way) followSwitch(ctx context.Context, t *target, ran bool, err error) bool {
+	if ran {
+		switch unreached := attempts.Unreached(err); {
+		case unreached && w.call.MayDivert(ctx, err):
+			w.call.Unreached(err)
+		case w.group.config.Retry.Budget.Hard() || !w.call.Divert(ctx, err, 0):
+			return false
+		}
+		w.unsettled, w.sentErr, w.home, w.last, w.failed = w.call, err, err, err, t
+		w.vain++
+	} else if w.call.Try() == 1 && !w.waiter.hasWaited() {
+		w.turned = true
+	}
+	w.reroute()
+	return true
+}
