@@ -98,6 +98,8 @@ type cluster struct {
 	queue     memberlist.TransmitLimitedQueue
 	standing  atomic.Pointer[inForce]
 
+	switchovers switchovers
+
 	described  signal.Signal // the metadata have changed; see announce
 	asks       signal.Signal // a call waits for what the stewards of a quota say
 	clocks     clocks.Book

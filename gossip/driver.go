@@ -120,6 +120,7 @@ func (k *known) endpoints(yield func(*usedEndpoint) bool) {
 // different processes are spread over the interval.
 func (d *driver) run(stop <-chan struct{}) {
 	defer d.resign()
+	defer func() { d.c.switchovers.meet(clock.Now(), nil) }() // the groups go on alone
 	d.c.roster.Hear(d.c.transport.Paths.Has)
 	due := clock.Now() + rand.N(tick)
 	timer := time.NewTimer(due - clock.Now())
@@ -183,6 +184,10 @@ func (d *driver) deliver(m *inbound) {
 		d.echoed(&e, len(m.data))
 		return
 	}
+	if s, ok := wire.DecodeSwitchover(m.data); ok {
+		d.c.switchovers.deliver(s, nil)
+		return
+	}
 	if age, ok := wire.Age(m.data); ok {
 		wire.SetAge(m.data, age+now-m.at)
 	}
@@ -211,6 +216,7 @@ func (d *driver) meet(now time.Duration) {
 			d.addrs[m.Name] = m.Addr
 		}
 	}
+	d.c.switchovers.meet(now, live)
 	d.strangers.judge(live, d.c.cfg.Program)
 	d.sharers = d.c.rosterOf(live, d.c.roster.Missing(now))
 	d.node.SetMembers(d.sharers)

@@ -177,7 +177,7 @@ func start(ctx context.Context, c Config) (*cluster, *joiner, error) {
 	cl.queue.QueueBroadcast(anchor{})
 	cl.orders = newOrders(c, &cl.queue)
 	cl.delegate = &delegate{
-		meta: roster.Meta{Zone: c.Zone, Program: c.Program, Version: release.Version(), Shares: true, Pools: true}, keys: cl.keys,
+		meta: roster.Meta{Zone: c.Zone, Program: c.Program, Version: release.Version(), Shares: true, Pools: true, CanSwitch: true}, keys: cl.keys,
 		inbox: make(chan *inbound, inboxSize), orders: cl.orders, incidents: &cl.incidents, handover: cl.appendHandover,
 	}
 

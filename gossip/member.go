@@ -10,7 +10,7 @@ func (c *cluster) members() []Member {
 	live := c.roster.Members()
 	all := make([]Member, len(live))
 	for i, m := range live {
-		all[i] = Member{Name: m.Name, Addr: m.Addr, Zone: m.Zone, Self: m.Self, Version: m.Version, Program: m.Program}
+		all[i] = Member{Name: m.Name, Addr: m.Addr, Zone: m.Zone, Self: m.Self, Version: m.Version, Program: m.Program, ActivePassive: m.CanSwitch}
 	}
 	return all
 }

@@ -38,6 +38,8 @@ type (
 	Decision = membership.Decision
 	// Budget is the retry budget of a service in this process.
 	Budget = membership.Budget
+	// Active says which endpoint of an active/passive group is in use.
+	Active = membership.Active
 	// Queue describes the calls to a service that are waiting in this process.
 	Queue = membership.Queue
 	// Evidence says what a decision of the cluster is based on; see breaker.Evidence.

@@ -31,6 +31,7 @@
 //	    queues         a list of gossip.Queue, {service, waiting, reason, longest_wait}, for each
 //	                   service with calls that are waiting in this member. It does not include the
 //	                   calls of other members
+//	    active         a list of gossip.Active, for each active/passive group of this member
 //	    quotas         what vendors allow, as this member knows it: a list of {name, limit, learned,
 //	                   held, level, decided_by, wanted, needed, others, paused, waiting, used, refused,
 //	                   waited, denied}. The limit is what all may use a second, or 0 if it is not known

@@ -35,6 +35,7 @@ type snapshot struct {
 	Decisions        []gossip.Decision `json:"decisions"`
 	Budgets          []gossip.Budget   `json:"budgets"`
 	Queues           []gossip.Queue    `json:"queues"`
+	Active           []gossip.Active   `json:"active"`
 	Quotas           []quota           `json:"quotas"`
 	overrides
 	Writable       bool   `json:"writable"`
@@ -68,7 +69,7 @@ func look(c *gossip.Cluster, seq uint64, now time.Time) *snapshot {
 		Seq: seq, At: now, Cluster: c.Name(), Zone: c.Zone(), Health: c.Health(),
 		Members: list(c.Members()), Endpoints: list(endpoints(c, decisions)),
 		Decisions: list(decisions[:min(len(decisions), mostDecided)]), Budgets: list(c.Budgets()), Quotas: quotas(c), overrides: toldOverrides(c.Overrides()),
-		Queues: list(c.Queues()), HistoryWithout: c.History("", now).Without,
+		Queues: list(c.Queues()), Active: list(c.Active()), HistoryWithout: c.History("", now).Without,
 	}
 	if all := c.Incidents(); len(all) > 0 {
 		s.Incidents, s.LastIncident = len(all), all[0].ID

@@ -12,9 +12,11 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/facts"
 	"github.com/murmuration-go/murmuration/internal/joint"
 	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/subset"
+	"github.com/murmuration-go/murmuration/internal/switchover/peerlink"
 )
 
 // Cluster is this process's membership of a cluster. Its methods are safe for concurrent use. A
@@ -89,6 +91,10 @@ type Member struct {
 	// Program is the name of the member's program: Config.Program there. It is empty if the member's
 	// release does not tell it.
 	Program string `json:"program,omitempty"`
+
+	// ActivePassive says that the member's release takes part in active/passive failover. Members of
+	// earlier releases choose their endpoints by themselves.
+	ActivePassive bool `json:"active_passive,omitempty"`
 
 	// Heard is when this member last sent a message to the member that was asked, and Trust how
 	// far it trusted its own view then, from 0 to 1.
@@ -165,6 +171,29 @@ func (c *Cluster) Budgets() []Budget { return c.self().Budgets() }
 func (c *Cluster) Queues() []Queue {
 	if m, ok := c.self().(interface{ Queues() []Queue }); ok {
 		return m.Queues()
+	}
+	return nil
+}
+
+// Active says which endpoint of an active/passive group is in use, since when, and why. See
+// failover.Active for its fields.
+//
+//	Service   string
+//	Endpoint  string                // the entry of the configuration that gets all calls
+//	Previous  string                // the one before the last switch
+//	Endpoints []string              // all entries, in the order of preference
+//	Epoch     uint64                // grows with each switch
+//	Since     time.Time             // when the switch was decided
+//	Reason    failover.SwitchReason // for the switch
+//	Source    breaker.Source        // who has decided it
+//	Pinned    bool                  // an operator's override forbids a switch
+//	Blocked   failover.SwitchBlock  // why there is no switch although this process's calls fail
+type Active = facts.Active
+
+// Active returns the state of the active/passive groups of this process, sorted by service.
+func (c *Cluster) Active() []Active {
+	if m, ok := c.self().(interface{ Active() []Active }); ok {
+		return m.Active()
 	}
 	return nil
 }
@@ -262,6 +291,14 @@ func (c *Cluster) CoordSubset() subset.Rule { return c.self().CoordSubset() }
 // or not UTF-8, and if 256 other quotas are in use.
 func (c *Cluster) HoldQuota(name string, create func() limits.Quota) (q limits.Quota, done func()) {
 	return c.self().HoldQuota(name, create)
+}
+
+// CoordSwitchover connects an active/passive group to its peers. It is for package failover.
+func (c *Cluster) CoordSwitchover(service string) (peerlink.Link, error) {
+	if m, ok := c.self().(peerlink.Cluster); ok {
+		return m.CoordSwitchover(service)
+	}
+	return nil, nil
 }
 
 // CoordQuotas returns this process's parts in the quotas that it uses, by name. Package console shows them.

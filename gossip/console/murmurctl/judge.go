@@ -241,6 +241,15 @@ func (r *checked) noteVersions(first []string) {
 	if slices.Sort(versions); len(versions) > 1 {
 		r.Notes = append(r.Notes, "members run different versions, as during a rollout: "+strings.Join(versions, ", "))
 	}
+	var earlier []string
+	for _, m := range r.Members {
+		if !m.ActivePassive && !m.Self {
+			earlier = append(earlier, m.Name)
+		}
+	}
+	if len(earlier) > 0 {
+		r.Notes = append(r.Notes, r.members(earlier)+": an earlier release runs there, which does not take part in active/passive failover; update it before you use that mode")
+	}
 	if len(first) > 0 {
 		r.Notes = append(r.Notes, r.members(first)+": the first release runs there, which works with later ones, but its policies and clock could not be checked; update it")
 	}

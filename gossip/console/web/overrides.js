@@ -29,7 +29,8 @@ export function list(s) {
   set($("order-note"), can ? "" : s.writable
     ? "This console takes orders that are signed elsewhere, as murmurctl does."
     : "This console is read-only.")
-  scopes(s.endpoints)
+  const entries = s.active.flatMap((a) => a.endpoints.map((name) => ({ service: a.service, name }))) // passive ones too
+  scopes([...entries, ...s.endpoints.filter((e) => !entries.some((x) => x.service === e.service && x.name === e.name))])
 }
 
 let known = [] // endpoints

@@ -140,6 +140,9 @@ function now(s, extra) {
     found.push([k, cls, who, words, cause(members[0][0], s, extra), members.slice(members.length > 1 ? 0 : 1)])
   }
   if (shared.length > 12) found.push(["more", "warn", `and ${shared.length - 12} more`, "see below"])
+  for (const a of s.active.filter((a) => a.blocked || a.endpoint !== a.endpoints[0]).slice(0, 12)) {
+    found.push([`active ${a.service}`, a.blocked ? "bad" : "warn", a.service, a.blocked ? "✕ no failover" : `▲ ${a.endpoint} is active`, say.active(a)])
+  }
   for (const q of s.queues.slice(0, 12)) {
     found.push([`queue ${q.service}`, "warn", q.service, "▲ calls are waiting", `${say.waiting(q)} Other members have their own queues.`])
   }
@@ -234,7 +237,7 @@ function services(s, extra) {
   sync($("services"), [...by], (item) => {
     const d = make("details", "service")
     d.open = open
-    d.append(make("summary"), make("p", "queue"), make("div", "cards"))
+    d.append(make("summary"), make("p", "queue"), make("p", "active"), make("div", "cards"))
     d.firstChild.append(make("b", "", item[0]), make("span", "quiet"))
     return d
   }, (d, [name, list]) => {
@@ -242,7 +245,9 @@ function services(s, extra) {
     const b = budgets.get(name)
     const q = queues.get(name)
     set(d.children[1], q ? say.waiting(q) : "").hidden = !q
-    set(d.firstChild.lastChild, [say.many(list.length, "endpoint"), bad > 0 ? `${bad} not as usual` : "", q ? `${say.many(q.waiting, "call")} waiting` : "", b ? `${b.tokens.toFixed(1)} retry tokens` : ""].filter(Boolean).join(", "))
+    const a = s.active.find((a) => a.service === name)
+    set(d.children[2], a ? say.active(a) : "").hidden = !a
+    set(d.firstChild.lastChild, [a ? `${a.endpoint} is active` : say.many(list.length, "endpoint"), bad > 0 ? `${bad} not as usual` : "", q ? `${say.many(q.waiting, "call")} waiting` : "", b ? `${b.tokens.toFixed(1)} retry tokens` : ""].filter(Boolean).join(", "))
     const many = list.length > mostCards
     d.lastChild.className = many ? "cards many" : "cards"
     sync(d.lastChild, many ? sorted(list, s) : list.map((e) => [e.name, e, card, update]), ([, e, create]) => create(e), (el, [, e, , renew]) => renew(el, e, s, extra))

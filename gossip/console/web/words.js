@@ -73,6 +73,27 @@ const waitReasons = {
   dependency: "a dependency of the service is unavailable",
 }
 
+// active says which endpoint of an active/passive group gets the calls, since when, and why.
+export function active(a) {
+  const why = {
+    failure: `${a.previous} was down`, failback: "it has recovered", override: "an override requires it",
+    unknown_endpoint: `${a.previous} is not in this member's configuration`,
+  }[a.reason]
+  const who = { cluster: "the cluster", operator: "an operator" }[a.source] ?? "one process"
+  const blocked = {
+    own_path: "other members reach it, so this member's own network path is broken",
+    unconfirmed: "no other member has confirmed the outage yet",
+    no_standby: "the other endpoints are down, drained, or have just failed",
+    no_majority: "this member does not reach a majority of the fleet",
+    pinned: "an operator has pinned it",
+  }[a.blocked] ?? a.blocked
+  return [
+    why ? `All calls go to ${a.endpoint} since ${clock(a.since)}, because ${why} (decided by ${who}, epoch ${a.epoch}).` : `All calls go to ${a.endpoint}.`,
+    a.endpoints.length > 1 ? `Passive: ${a.endpoints.filter((e) => e !== a.endpoint).join(", ")}.` : "",
+    blocked ? `Calls fail, but there is no switch: ${blocked}.` : a.pinned ? "An operator has pinned it." : "",
+  ].filter(Boolean).join(" ")
+}
+
 // waiting says how many calls are in this member's queue for a service, why, and for how long.
 export function waiting(q) {
   const reason = waitReasons[q.reason] ? ` because ${waitReasons[q.reason]}` : ""

@@ -26,6 +26,9 @@ type Meta struct {
 	Pools   bool   // it shares retry budgets, and can be a steward of them; members of earlier releases cannot
 	Below   string // the service for which its own calls fail now, as package because writes it; mostly empty
 	Uses    string // marks of the services and quotas that it uses; empty if it uses none or too many, or its release does not tell
+
+	CanSwitch   bool   // its release has active/passive groups
+	Switchovers string // marks of the services for which it has such a group
 }
 
 // InProgram reports whether a character may be in the name of a program. Such names end up in logs and on
@@ -48,6 +51,9 @@ const (
 	metaUses      = 7
 	metaBelow     = 8
 	metaPools     = 9
+	metaSwitches  = 10
+
+	maxMeta = 512 // bytes, as memberlist allows
 
 	maxVersion = 64 // bytes
 	maxBelow   = 96
@@ -68,8 +74,10 @@ func (m Meta) Encode() []byte {
 	section(metaProgram, m.Program != "", m.Program)
 	section(metaShares, m.Shares, "")
 	section(metaUses, m.Uses != "", m.Uses)
-	section(metaBelow, m.Below != "" && len(m.Below) <= maxBelow, m.Below)
+	const headers = 6 // of the last three sections, of which only Below can be done without
+	section(metaBelow, m.Below != "" && len(m.Below) <= min(maxBelow, maxMeta-len(b)-len(m.Switchovers)-headers), m.Below)
 	section(metaPools, m.Pools, "")
+	section(metaSwitches, m.CanSwitch, m.Switchovers)
 	return b
 }
 
@@ -94,6 +102,10 @@ func decodeMeta(b []byte) (m Meta) {
 			m.Shares = true
 		case metaPools:
 			m.Pools = true
+		case metaSwitches:
+			if m.CanSwitch = true; n <= MaxSwitchovers*useSize && n%useSize == 0 {
+				m.Switchovers = string(b[2 : 2+n])
+			}
 		case metaVersionOf:
 			if v := string(b[2 : 2+n]); n <= maxVersion && utf8.ValidString(v) {
 				m.Version = v

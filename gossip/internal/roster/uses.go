@@ -11,6 +11,19 @@ const (
 	mostUses = 32 // marks for which metadata have room
 )
 
+// MaxSwitchovers is for how many services a member can have an active/passive group.
+const MaxSwitchovers = mostUses
+
+// HasMark reports whether the result of UsesOf for several names includes that for one name.
+func HasMark(marks, mark string) bool {
+	for ; len(marks) >= useSize; marks = marks[useSize:] {
+		if marks[:useSize] == mark {
+			return true
+		}
+	}
+	return false
+}
+
 // UsesOf returns the marks of the names of services and quotas, or "" if there are too many.
 func UsesOf(names []string) string {
 	all := make([]string, len(names))
