@@ -24,12 +24,13 @@ var arrows = []struct {
 	reason      string
 }{
 	{
-		from:   []string{"internal/facts", "internal/board", "internal/law", "internal/window", "internal/route", "internal/member", "internal/wire", "internal/byname", "internal/rare", "internal/rendezvous", "internal/ledger", "internal/limits", "internal/quota", "internal/ratelimit", "internal/quantile", "internal/lifetime", "internal/subset", "internal/waitqueue", "failover/internal/discovery"},
+		from:   []string{"internal/facts", "internal/board", "internal/law", "internal/window", "internal/route", "internal/member", "internal/wire", "internal/byname", "internal/rare", "internal/rendezvous", "internal/ledger", "internal/limits", "internal/quota", "internal/ratelimit", "internal/quantile", "internal/lifetime", "internal/subset", "internal/waitqueue", "internal/switchover", "failover/internal/discovery"},
 		never:  []string{"retry", "breaker", "failover", "gossip", "otel", "net", "net/http", "os", "log", "log/slog"},
+		except: []string{"internal/switchover/peerlink"},
 		reason: "the core decides and knows no network; the arrows point at it",
 	},
 	{
-		from:   []string{"internal/law", "internal/route", "internal/member", "internal/wire", "internal/byname", "internal/rare", "internal/rendezvous", "internal/ledger", "internal/limits", "internal/quota", "internal/ratelimit", "internal/subset", "failover/internal/discovery"},
+		from:   []string{"internal/law", "internal/route", "internal/member", "internal/wire", "internal/byname", "internal/rare", "internal/rendezvous", "internal/ledger", "internal/limits", "internal/quota", "internal/ratelimit", "internal/subset", "internal/switchover", "failover/internal/discovery"},
 		never:  []string{"math/rand", "math/rand/v2", "sync"},
 		reason: "the core is a deterministic machine: randomness and goroutines come from outside",
 	},
