@@ -46,6 +46,7 @@ type snapshot struct {
 	Decisions        []gossip.Decision `json:"decisions"`
 	Budgets          []gossip.Budget   `json:"budgets"`
 	Queues           []gossip.Queue    `json:"queues"`
+	Active           []gossip.Active   `json:"active"`
 	Quotas           []quotaRow        `json:"quotas"`
 	Overrides        []gossip.Override `json:"overrides"`
 	Later            []laterOverride   `json:"later_overrides"`
