@@ -77,11 +77,12 @@ func TestSpansWithoutAParent(t *testing.T) {
 func TestWaitIsToldByTheNextAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
+		start := time.Now()
 		_ = l.group(nil, "a").Do(t.Context(), answers(retry.After(errDown, 1500*time.Millisecond)))
 		wantLines(t, l.spans(),
 			"murmuration.call attempt_count=2 endpoint=a service=svc",
 			"  murmuration.attempt error.type=_OTHER attempt=1 endpoint=a service=svc Error",
-			"  murmuration.attempt attempt=2 endpoint=a service=svc token=held wait=1.5",
+			fmt.Sprint("  murmuration.attempt attempt=2 endpoint=a service=svc token=held wait=", time.Since(start).Seconds()),
 		)
 	})
 }

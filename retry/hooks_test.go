@@ -20,6 +20,7 @@ func TestHooksInOrder(t *testing.T) {
 		tell := func(format string, args ...any) { told = append(told, fmt.Sprintf(format, args...)) }
 		type key string
 		from := func(ctx context.Context, k key) any { return ctx.Value(k) }
+		var waited time.Duration
 		p := retry.Policy{
 			Budget: retry.NewBudget(retry.BudgetConfig{Service: "svc"}),
 			Hooks: retry.Hooks{
@@ -38,6 +39,7 @@ func TestHooksInOrder(t *testing.T) {
 					tell("attempt end %v %v", from(ctx, "attempt"), err)
 				},
 				Wait: func(ctx context.Context, a retry.Attempt, err error, wait time.Duration) {
+					waited = wait
 					tell("wait %v after %d: %v", wait, a.Number, err)
 				},
 			},
@@ -52,10 +54,10 @@ func TestHooksInOrder(t *testing.T) {
 		if want := []string{
 			"call svc",
 			"attempt 1 of C", "run 1", "attempt end 1 down",
-			"wait 1s after 1: down",
+			fmt.Sprint("wait ", waited, " after 1: down"),
 			"attempt 2 of C", "run 2", "attempt end 2 <nil>",
-			"call end C svc 2 <nil> 1s",
-		}; err != nil || !slices.Equal(told, want) {
+			fmt.Sprint("call end C svc 2 <nil> ", waited),
+		}; err != nil || waited < time.Second || !slices.Equal(told, want) {
 			t.Errorf("%v; told\n%q, want\n%q", err, told, want)
 		}
 

@@ -27,7 +27,7 @@ func TestSharedPushback(t *testing.T) {
 		"none":                      {retry.Route{}, errDown, 0, 0, 10 * ms, false},
 		"shared":                    {retry.Route{Pushback: 4 * s}, errDown, 0, 4 * s, 6 * s, false},
 		"told for less":             {retry.Route{Pushback: 4 * s}, retry.After(errDown, s), 0, 4 * s, 6 * s, false},
-		"told for more":             {retry.Route{Pushback: 4 * s}, retry.After(errDown, 9*s), 0, 9 * s, 9 * s, false},
+		"told for more":             {retry.Route{Pushback: 4 * s}, retry.After(errDown, 9*s), 0, 9 * s, 9*s + 9*s/4, false},
 		"told by another endpoint":  {retry.Route{Pushback: 4 * s, Elsewhere: true}, retry.After(errDown, 9*s), 0, 4 * s, 6 * s, false},
 		"to where nobody asked":     {retry.Route{Elsewhere: true}, retry.After(errDown, 9*s), 0, 0, 10 * ms, false},
 		"spread within a deadline":  {retry.Route{Pushback: 4 * s}, errDown, 4100 * ms, 4 * s, 4100 * ms, false},

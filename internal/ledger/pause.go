@@ -14,7 +14,8 @@ type Pause struct {
 	Typical time.Duration // how long the endpoint usually takes to answer, or 0 if unknown
 
 	// Floor is the least wait, because the endpoint has asked this call for it. If it is
-	// longer than Backoff.MaxAsked, there is no retry.
+	// longer than Backoff.MaxAsked, there is no retry. Up to a quarter is added as jitter,
+	// so that calls which were all told the same time do not return in the same instant.
 	Floor time.Duration
 
 	// Shared is how much longer all members pause their retries to the endpoint. The
@@ -26,10 +27,6 @@ type Pause struct {
 	// to the deadline, less the time for an answer. It is NoDeadline if there is no
 	// deadline.
 	Room time.Duration
-
-	// Jitter adds up to a quarter to Floor, so that the replicas of a fleet that were all told the
-	// same time do not return in the same instant.
-	Jitter bool
 }
 
 // NoDeadline is the Room of a call that has no deadline.
@@ -51,8 +48,11 @@ func (p Pause) Draw(u, v float64) (wait time.Duration, ok bool) {
 		wait = p.Shared + max(min(max(wait, p.spread(v)), room-p.Shared), 0)
 	}
 	asked, ok := p.Backoff.LeastWait(p.Floor)
-	if wait = max(wait, asked); p.Jitter && wait == asked {
-		wait = asked + draw(max(min(asked/4, (room-asked)/2), 0), u)
+	if wait <= asked {
+		if p.Shared == 0 && longest > asked { // u is known to be small here, so it is stretched over its range again
+			u = min(u*float64(longest)/float64(max(asked, 1)), 1)
+		}
+		wait = asked + draw(max(min(asked/4, (room-asked)/2, NoDeadline-asked), 0), u)
 	}
 	return wait, ok && wait < p.Room
 }

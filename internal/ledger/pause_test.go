@@ -56,18 +56,18 @@ func TestPause(t *testing.T) {
 		noFit bool
 	}{
 		"backoff":                          {Pause{Retry: 1}, .5, 0, 5 * ms, false},
-		"told":                             {Pause{Retry: 1, Floor: s}, .5, 0, s, false},
+		"told":                             {Pause{Retry: 1, Floor: s}, .5, 0, s + s/8, false},
 		"told for less than the backoff":   {Pause{Retry: 8, Floor: s}, last, 0, 1280 * ms, false},
 		"shared":                           {Pause{Retry: 1, Shared: 4 * s}, 0, 0, 4 * s, false},
 		"shared, and backoff":              {Pause{Retry: 1, Shared: 4 * s}, .5, 0, 4*s + 5*ms, false},
 		"shared, last":                     {Pause{Retry: 1, Shared: 4 * s}, .5, last, 6 * s, false},
 		"shared, in the middle":            {Pause{Retry: 1, Shared: 4 * s}, .5, .25, 5 * s, false},
 		"shared, about to end":             {Pause{Retry: 1, Shared: 100 * ms}, .5, last, 150 * ms, false},
-		"told for longer than is shared":   {Pause{Backoff: Backoff{MaxAsked: 9 * s}, Retry: 1, Shared: 4 * s, Floor: 9 * s}, .5, last, 9 * s, false},
+		"told for longer than is shared":   {Pause{Backoff: Backoff{MaxAsked: 9 * s}, Retry: 1, Shared: 4 * s, Floor: 9 * s}, .5, last, 9*s + 9*s/8, false},
 		"told for too long":                {Pause{Retry: 1, Floor: DefaultMaxRetryAfter + 1}, .5, 0, DefaultMaxRetryAfter, true},
-		"told for as long as may be":       {Pause{Retry: 1, Floor: DefaultMaxRetryAfter}, .5, 0, DefaultMaxRetryAfter, false},
-		"told for less than the longest":   {Pause{Backoff: Backoff{Max: 60 * s}, Retry: 1, Floor: 60 * s}, .5, 0, 60 * s, false},
-		"told for less than is allowed":    {Pause{Backoff: Backoff{MaxAsked: 60 * s}, Retry: 1, Floor: 60 * s}, .5, 0, 60 * s, false},
+		"told for as long as may be":       {Pause{Retry: 1, Floor: DefaultMaxRetryAfter}, .5, 0, DefaultMaxRetryAfter / 8 * 9, false},
+		"told for less than the longest":   {Pause{Backoff: Backoff{Max: 60 * s}, Retry: 1, Floor: 60 * s}, .5, 0, 60*s + 60*s/8, false},
+		"told for less than is allowed":    {Pause{Backoff: Backoff{MaxAsked: 60 * s}, Retry: 1, Floor: 60 * s}, .5, 0, 60*s + 60*s/8, false},
 		"told for more than is allowed":    {Pause{Backoff: Backoff{MaxAsked: s}, Retry: 1, Floor: 2 * s}, .5, 0, 2 * s, true},
 		"told in vain":                     {Pause{Backoff: Backoff{MaxAsked: -1}, Retry: 1, Floor: 60 * s}, .5, 0, 5 * ms, false},
 		"shared for longer than is told":   {Pause{Retry: 1, Shared: 30 * s}, 0, 0, 30 * s, false},
@@ -118,7 +118,7 @@ func TestPauseProperties(t *testing.T) {
 			t.Fatalf("%v in %v: %v", wait, p.Room, ok)
 		case wait < p.Floor || wait < p.Shared:
 			t.Fatalf("%v, told %v, shared %v", wait, p.Floor, p.Shared)
-		case wait > max(p.Floor, p.Shared+max(2*time.Second, p.Shared/2)):
+		case wait > max(p.Floor+p.Floor/4, p.Shared+max(2*time.Second, p.Shared/2)):
 			t.Fatalf("%v is longer than anything asks for", wait)
 		}
 		alone := p

@@ -185,7 +185,7 @@ func TestPushback(t *testing.T) {
 				n++
 				return retrygrpc.Pushback(errDown, metadata.MD{"grpc-retry-pushback-ms": tc.values})
 			})
-			if took := time.Since(start); (n == 1) != (tc.wait == never) || n == 2 && took != tc.wait {
+			if took := time.Since(start); (n == 1) != (tc.wait == never) || n == 2 && (took < tc.wait || took > tc.wait+tc.wait/4) {
 				t.Errorf("%q: %d attempts in %v, want a wait of %v", tc.values, n, took, tc.wait)
 			}
 		})
