@@ -119,7 +119,7 @@ func TestChainWaitsOutAShortOutage(t *testing.T) {
 					})
 					time.Sleep(50 * time.Millisecond)
 				}
-				if all.Wait(); failed.Load() > 3 || requests.Load() > 45 {
+				if all.Wait(); failed.Load() > 3 || requests.Load() > 55 {
 					t.Errorf("%d of 30 affected calls fail, and payments gets %d requests", failed.Load(), requests.Load())
 				}
 			})

@@ -18,6 +18,12 @@ func Serve(ctx context.Context, told ...string) context.Context {
 	return attempts.Serve(ctx, readPrevious(told...), true)
 }
 
+// ServeInternal is Serve for a server that only the program's own services can reach. What they say is
+// believed, so the request keeps its retries, and its calls pay the budget as those within a retry do.
+func ServeInternal(ctx context.Context, told ...string) context.Context {
+	return attempts.Serve(ctx, readPrevious(told...), false)
+}
+
 // readPrevious reads the number of earlier attempts that another process has sent: decimal
 // digits, however many. It returns at most attempts.MaxPrevious. It returns the largest of several
 // values and ignores invalid ones; without a valid value it returns 0.

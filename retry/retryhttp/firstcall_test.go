@@ -17,7 +17,7 @@ import (
 
 // TestFirstCalls checks that retries do not multiply while payments hangs, also for the first calls,
 // when little is known yet. A gateway that does not wait makes no retry at all. One that waits sends the
-// request again at the pace of its queue, and orders then makes a single attempt.
+// request again at the pace of its queue, and orders then retries only as far as its budget pays double.
 func TestFirstCalls(t *testing.T) {
 	for range 50 {
 		synctest.Test(t, func(t *testing.T) { firstCalls(t, false) })
@@ -68,7 +68,7 @@ func firstCalls(t *testing.T, gatewayWaits bool) {
 		}
 		_ = resp.Body.Close()
 		resent := atOrders.Load() - (n + 1)
-		if resp.StatusCode < 500 || resent > 0 && !gatewayWaits || resent > 12 || atPayments.Load() > 5*(n+1)+resent {
+		if resp.StatusCode < 500 || resent > 0 && !gatewayWaits || resent > 12 || atPayments.Load() > 5*(n+1)+3*resent {
 			t.Fatalf("%s after %d calls, %d attempts at orders and %d at payments", resp.Status, n+1, atOrders.Load(), atPayments.Load())
 		}
 	}
