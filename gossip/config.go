@@ -131,8 +131,8 @@ type Config struct {
 	//   - this member's name and address
 	//   - each change of mode
 	//   - what is wrong with a service whose calls fail, since when and where to look, and when that is over
-	//   - each Incident when it is over, for machines; at level debug if people read the log, because the program has set
-	//     no handler for package slog, unless the member is in shadow mode
+	//   - each Incident when it is over, for machines; at level debug if the program has set neither Logger
+	//     nor a handler for package slog, unless the member is in shadow mode
 	//   - operators' orders
 	//   - when this member encrypts with another one of Keys
 	//   - memberlist's own lines
@@ -171,6 +171,7 @@ type Config struct {
 	resolver resolver        // replaces the system's resolver, for tests
 	hears    member.Listener // what the node does, for tests
 
+	recordLevel   slog.Level    // at which incident records are logged
 	exchangeEvery time.Duration // between two exchanges of full state with another member; default 30 s, negative: never, for tests
 }
 
@@ -289,7 +290,12 @@ func (c Config) private() Config {
 	c.JoinTimeout = cmp.Or(c.JoinTimeout, defaultJoinTimeout)
 	c.RejoinInterval = cmp.Or(c.RejoinInterval, DefaultRejoinInterval)
 	c.exchangeEvery = cmp.Or(c.exchangeEvery, 30*time.Second)
-	c.Logger = cmp.Or(c.Logger, slog.Default())
+	if c.Logger == nil {
+		// Records are for machines, and people read the log of a program that has chosen no logger and no handler.
+		if c.Logger = slog.Default(); fmt.Sprintf("%T", c.Logger.Handler()) == "*slog.defaultHandler" {
+			c.recordLevel = slog.LevelDebug
+		}
+	}
 	if c.resolver == nil {
 		c.resolver = net.DefaultResolver
 	}

@@ -41,7 +41,7 @@ func newReporter(s *board.Service, to Audience) *reporter {
 	r := &reporter{to: to, service: watch.Service{Service: s}}
 	r.Watcher = watch.New(watch.Watcher{Member: member(), Zone: to.Zone, Record: r.record})
 	if to.Log != nil {
-		r.Log, r.Level = r, watch.LevelOfRecords(to.Log)
+		r.Log = r
 	}
 	return r
 }

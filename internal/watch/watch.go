@@ -4,7 +4,6 @@ package watch
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"time"
 
@@ -44,7 +43,7 @@ type Watcher struct {
 	Log     Logger                 // nil: nobody reads
 	Record  func(*incident.Record) // gets the record of each incident that is over; not nil
 	Cluster Cluster                // nil: the process has none, and decides for itself
-	Level   slog.Level             // of the records in the log; see LevelOfRecords
+	Level   slog.Level             // of the records in the log
 
 	// These limit the log lines that begin an endpoint's trouble, or the time in which first attempts avoid an
 	// endpoint. If that line was left out, so is the one that ends it. Each has a limit of its own, so that single
@@ -63,15 +62,6 @@ func New(w Watcher) *Watcher {
 	limit := func() *rate.Limiter { return rate.NewLimiter(rate.Every(3*time.Second), 20) }
 	w.troubles, w.avoided, w.blames, w.at = limit(), limit(), limit(), time.Now()
 	return &w
-}
-
-// LevelOfRecords returns at which level a log has the records of incidents. They are for machines. People read the log of a
-// program that has chosen no handler for it.
-func LevelOfRecords(log Logger) slog.Level {
-	if l, ok := log.(interface{ Handler() slog.Handler }); ok && fmt.Sprintf("%T", l.Handler()) == "*slog.defaultHandler" {
-		return slog.LevelDebug
-	}
-	return slog.LevelInfo
 }
 
 // Next begins a tick, in which the counters of all endpoints are read.
