@@ -279,8 +279,8 @@ func TestIdleConnectionsThatBreak(t *testing.T) {
 			_ = resp.Body.Close()
 			t.Errorf("got %s", resp.Status)
 		}
-		if n := met.Load(); n != 3 {
-			t.Errorf("one attempt was %d requests, want two on idle connections and one on a new one", n)
+		if n := met.Load(); n != 2 {
+			t.Errorf("one attempt was %d requests, want one on an idle connection and one on a new one", n)
 		}
 	}
 }

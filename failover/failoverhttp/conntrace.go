@@ -190,8 +190,11 @@ func (s *connTrace) gotConn(c httptrace.GotConnInfo) {
 
 // again is called when a request is about to be sent again on a connection that has been idle, before anything is written to it. A
 // server may have closed a single connection just as the request came. If two break, the others will, too.
+//
+// Closing conn makes net/http go on until it opens a new connection. A call that may make only one attempt goes there at
+// once, so that it never sends three requests. For other calls the third takes the place of a retry.
 func (s *connTrace) again(conn net.Conn) {
-	if s.broke {
+	if s.broke || accept.SingleAttempt(s.Context, s.conns.group) {
 		_ = conn.Close()
 	}
 	s.broke = true
@@ -224,6 +227,12 @@ func (s *connTrace) seen() (told, asked, got bool) {
 		return p.trace != nil, false, false
 	}
 	return p.trace != nil, p.asked, p.got
+}
+
+// connected reports whether the base has got a connection to the endpoint.
+func (s *connTrace) connected() bool {
+	_, _, got := s.seen()
+	return got
 }
 
 // untraced reports whether the base never reports its connections. If it has done so once, it does so for each

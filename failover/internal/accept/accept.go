@@ -53,6 +53,9 @@ func (u *usual) patience(ctx context.Context) time.Duration {
 // Several reports whether a *failover.Group has several endpoints. Package failover sets it.
 var Several func(group any) bool
 
+// SingleAttempt reports whether a *failover.Group allows the calls of a context only one attempt. Package failover sets it.
+var SingleAttempt func(ctx context.Context, group any) bool
+
 // Dial makes a connection.
 type Dial = func(ctx context.Context, network, addr string) (net.Conn, error)
 
