@@ -49,6 +49,11 @@ func (m *machine) Refused(ctx context.Context, refusal error, r *incoming.Reques
 	}
 }
 
+func (m *machine) Made(rejection error) bool {
+	e, ok := rejection.(*OpenError)
+	return ok && e.Service == m.config.Service && e.Endpoint == m.endpoint
+}
+
 func (m *machine) Accepts() bool {
 	b, a, now := (*Breaker)(m), m.shared.Advice(), clock.Now()
 	if a.Frozen {
@@ -95,7 +100,7 @@ func (m *machine) hasten(atOnce bool) bool {
 
 // Enter returns no pass while the cluster's advice is in force, since the machine then rests. Nor does it while an operator
 // has frozen the machine, which then stays as it is.
-func (m *machine) Enter(a *facts.Advice, t *attempts.Terms, now time.Duration) (_ host.Pass, probe bool, _ error) {
+func (m *machine) Enter(a *facts.Advice, t *attempts.Terms, retry bool, now time.Duration) (_ host.Pass, probe bool, _ error) {
 	b, l := (*Breaker)(m), m.life.Load()
 	if a.Binds() {
 		if State(l.state.Load()) != Closed && !a.Frozen {
@@ -105,6 +110,9 @@ func (m *machine) Enter(a *facts.Advice, t *attempts.Terms, now time.Duration) (
 	}
 	if p := l.pass.Load(); p != nil && now < p.until && l.era == a.Era && !a.Frozen { // it is closed
 		return p, false, nil
+	}
+	if retry && !a.Frozen && l.secondProbe.CompareAndSwap(true, false) {
+		return secondProbe{l}, true, nil
 	}
 	if e := l.stillRefuses(a, now); e != nil {
 		return nil, false, e
@@ -149,12 +157,13 @@ func (b *Breaker) machine(a *facts.Advice, now time.Duration) *local {
 func (b *Breaker) replace(a *facts.Advice, now time.Duration) *local {
 	b.mu.Lock()
 	old := b.life.Load()
-	wary := old.stuck(now)
-	if old.era >= a.Era && !wary {
+	stuck := old.stuck(now)
+	if old.era >= a.Era && !stuck {
 		b.mu.Unlock() // another goroutine has replaced it
 		return old
 	}
-	return b.install(old, newLocal(b, max(old.era, a.Era), wary && old.era >= a.Era))
+	wary := old.era >= a.Era && old.probe.Load() != nil // a breaker that has merely been unused starts like a new one
+	return b.install(old, newLocal(b, max(old.era, a.Era), wary))
 }
 
 // rest replaces a machine that is not closed with one that is, since others decide from now on. So whoever hears of changes

@@ -2,7 +2,6 @@ package breaker
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
@@ -58,7 +57,7 @@ func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *host.A
 	waited.Duration = clock.Now() - began
 	own.Waited, own.QueueFull = waited, outcome == waitqueue.Full
 	if err := ctx.Err(); err != nil {
-		return nil, fmt.Errorf("%w: %w", err, &own)
+		return nil, attempts.Abandoned(err, &own)
 	}
 	return nil, &own
 }

@@ -56,7 +56,7 @@ func (b *Breaker) seen(w *window.State) Evidence {
 // the cluster. It then opens only if hardly anything succeeds. Who has set the rule for opening means it, and only the cluster
 // knows better.
 func (b *Breaker) leavesLoad(a *facts.Advice) bool {
-	return a.Lately && !(b.config.ruled && a.Alone())
+	return a.Lately && !(b.config.ruled && a.Alone()) && !b.shared.WatchOnly()
 }
 
 // oldConnections is how long after an answer broken connections may all be old ones, to a server that has gone. Each call uses one up,

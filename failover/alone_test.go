@@ -36,9 +36,7 @@ func TestHearingNobodyIsLikeBeingAlone(t *testing.T) {
 				Burst: float64(rapid.IntRange(1, 6).Draw(r, "burst")),
 			}
 			c.Breaker.ConsecutiveFailures = rapid.IntRange(1, 4).Draw(r, "in a row")
-			c.Shadow = true
 			alone := group(t, c)
-			c.Shadow = false
 			c.Cluster = clustertest.Of(board.NewService("svc"))
 			silent := group(t, c)
 			for i := range rapid.IntRange(1, 60).Draw(r, "steps") {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
@@ -92,7 +91,7 @@ func (w *way) state() *waiter {
 // cost it its only attempt. It returns the error of the call, or nil if the call goes on.
 func (w *way) hold(ctx context.Context) error {
 	g, t := w.group, w.targets[w.step.At]
-	if !g.mayWait(w.terms) || t.Advice().Ordered() {
+	if !g.mayWait(w.terms) || t.Advice().Ordered() || t.MayNest(w.terms, clock.Now()) {
 		return nil
 	}
 	failed, age, holds := g.queue.Load().Holds()
@@ -285,7 +284,7 @@ func (k *waiter) annotate(err error) error {
 		case k.stop == ErrClosed:
 			return ErrClosed
 		case k.stop != nil && !own.QueueFull:
-			return fmt.Errorf("%w: %w", k.stop, &own)
+			return attempts.Abandoned(k.stop, &own)
 		}
 		return &own
 	}

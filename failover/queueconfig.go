@@ -86,7 +86,7 @@ func (c *Config) waitRules(whole *Group) waitRules {
 	explicit := r.explicitBudget || r.ownBreaker || p.MaxAttempts != 0 || p.BaseDelay != 0 || p.MaxDelay != 0 ||
 		k.MinRequests != 0 || k.FailureRatio != 0 || k.ConsecutiveFailures != 0
 	r.ownBudget = r.explicitBudget || b.PerSecond > 0 || whole != nil && whole.waits.ownBudget
-	r.enabled = c.Queue.MaxWait > 0 || c.Queue.MaxWait == 0 && c.Await == 0 && (!explicit || c.ActivePassive != nil)
+	r.enabled = c.Queue.MaxWait > 0 || c.Queue.MaxWait == 0 && c.Await == 0 && (!explicit && !c.watchOnly() || c.ActivePassive != nil)
 	return r
 }
 

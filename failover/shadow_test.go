@@ -45,7 +45,7 @@ func TestShadowIsAlone(t *testing.T) {
 			s := board.NewService("svc")
 			shadow, lone := config(), config()
 			shadow.Endpoints[1].Priority, lone.Endpoints[1].Priority = 1, 1
-			shadow.Cluster, shadow.Shadow, lone.Shadow = clustertest.Of(s), true, true
+			shadow.Cluster, shadow.Shadow = clustertest.Of(s), true
 			groups := []*failover.Group{group(t, lone), group(t, shadow)}
 			for step := range steps {
 				if rng.IntN(3) == 0 {

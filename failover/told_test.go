@@ -14,6 +14,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/incident"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -71,14 +72,14 @@ func (w *witness) alone(t *testing.T, c failover.Config, hangs *atomic.Bool) (g 
 }
 
 // TestIncidentWithoutCluster checks that a process without a cluster tells of an incident as members of a cluster do: by a
-// log line when it begins, a record, and a line when it is over. Shadow mode is about what a cluster decides, so there it changes
-// nothing.
+// log line when it begins, a record, and a line when it is over. Shadow mode changes nothing about that
+// if the program has failed to join its cluster.
 func TestIncidentWithoutCluster(t *testing.T) {
 	for _, shadow := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			var w witness
 			var hangs atomic.Bool
-			g, run := w.alone(t, failover.Config{Zone: "eu-1a", Shadow: shadow}, &hangs)
+			g, run := w.alone(t, failover.Config{Zone: "eu-1a", Shadow: shadow, Cluster: (*gossip.Cluster)(nil)}, &hangs)
 			run(5 * time.Second)
 			hangs.Store(true)
 			run(5 * time.Second)
@@ -166,6 +167,26 @@ func TestIncidentHookMayUseTheGroup(t *testing.T) {
 		}
 		if err := <-after; !errors.Is(err, failover.ErrClosed) {
 			t.Errorf("after the hook has closed the group a call ends with %v", err)
+		}
+	})
+}
+
+func TestShadowWithoutClusterOnlyWatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var w witness
+		var hangs atomic.Bool
+		g, run := w.alone(t, failover.Config{Shadow: true, Breaker: breaker.Config{MinRequests: 1e6, ConsecutiveFailures: 1e6}}, &hangs)
+		run(5 * time.Second)
+		hangs.Store(true)
+		run(10 * time.Second)
+		hangs.Store(false)
+		run(time.Minute)
+		_, records := w.told()
+		if len(records) != 1 || !g.Explain().Shadow {
+			t.Fatalf("%d records of: %v", len(records), g.Explain())
+		}
+		if r := records[0]; !r.Shadow || r.Calls.Refused > 0 || r.Would.Refuse.Failed < 500 {
+			t.Errorf("want no rejection, and most hanging calls counted as spared: %+v", r)
 		}
 	})
 }

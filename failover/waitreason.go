@@ -61,7 +61,7 @@ func isAnswer(err error) bool {
 	mark := attempts.MarkOf(err)
 	pause, _ := attempts.Pushback(err)
 	return !mark.NoFault && !mark.Throttled && !mark.Unavailable && mark.Lost == 0 && pause <= 0 && !errors.Is(err, context.Canceled) &&
-		!timedOut(err) && !attempts.NotSent(err) && !attempts.Unreached(err) && !attempts.Broke(err)
+		!timedOut(err) && !attempts.Rejected(err) && !attempts.Unreached(err) && !attempts.Broke(err)
 }
 
 // clusterSeesOverload reports whether the cluster restricts calls to t, or has just done so.

@@ -62,7 +62,7 @@ func goOn[T any](ctx context.Context, w *way, call *retry.Call, got T, ran bool,
 	}
 	for t := w.targets[w.step.At]; ; {
 		if err != nil && !(ran && w.full(t, err)) {
-			if ran && (w.call.Sent() == 0 || !attempts.NotSent(err)) {
+			if ran && (w.call.Sent() == 0 || !attempts.Rejected(err)) {
 				v = got
 			}
 			if err = w.next(ctx, t, ran, err); w.step.Do != route.Send {
@@ -222,6 +222,9 @@ func (w *way) after(ctx context.Context, t *target, err error) {
 		w.home = err
 	}
 	f := route.Failure{Again: w.call.MayDivert(ctx, err), Below: attempts.MarkOf(err).Below, Paid: w.group.config.Retry.Budget.Hard()}
+	if most := w.maxAttempts(); most != 0 && w.reached >= most { // each run counts, whatever its error says
+		f.Again = false
+	}
 	f.Unreached = f.Again && attempts.Unreached(err)
 	switch w.step = w.course.Failed(&w.Table, w.routes, f); {
 	case w.step.For == route.TakeOver:

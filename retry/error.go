@@ -31,7 +31,7 @@ var (
 )
 
 // Error is what Do returns if it has made at least one attempt and none succeeded.
-// errors.Is and errors.As look into both Err and Stop.
+// errors.Is and errors.As look into Err, Stop and Earlier, in this order.
 type Error struct {
 	// Attempts is how many attempts were made.
 	Attempts int
@@ -48,6 +48,9 @@ type Error struct {
 	Endpoint string
 	// Waited says how long the call waited in the queue of a failover.Group, and why.
 	Waited QueueWait
+	// Earlier is set if a timeout, a cancellation or the rejection of a call within it has ended the last attempt.
+	// It is the error of the latest attempt that has failed for another reason, or nil if there was none.
+	Earlier error
 }
 
 // Because returns the services for which the last attempt failed, as its answer said: the one that the endpoint called,
@@ -71,18 +74,24 @@ func (e *Error) Error() string {
 	if e.Stop != nil {
 		text += fmt.Sprintf(" (%v)", e.Stop)
 	}
+	if e.Earlier != nil {
+		text += fmt.Sprintf("; before that: %v", e.Earlier)
+	}
 	if e.Waited.Reason != 0 {
 		text += "; " + e.Waited.String()
 	}
 	return text
 }
 
-// Unwrap returns Err and Stop.
+// Unwrap returns Err, and Stop and Earlier if they are set.
 func (e *Error) Unwrap() []error {
-	if e.Stop == nil {
-		return []error{e.Err}
+	all := []error{e.Err}
+	for _, err := range [...]error{e.Stop, e.Earlier} {
+		if err != nil {
+			all = append(all, err)
+		}
 	}
-	return []error{e.Err, e.Stop}
+	return all
 }
 
 // NotSent returns false, because the call has sent something, even if its last attempt was
@@ -114,6 +123,9 @@ func (e *Error) Temporary() bool {
 
 // NotSent reports whether a call that ended with err has sent nothing, because a breaker, the cluster, a window or a quota refused
 // it, or because net/http found the request invalid. It is false if there was an attempt, and for nil.
+//
+// Once a breaker, a group or a quota has run your function, it is false even if that function returns the rejection of
+// another call. For joined errors it is true only if it is true for all of them.
 func NotSent(err error) bool { return attempts.NotSent(err) }
 
 // Permanent marks an error as not worth a retry. The result unwraps to err; Permanent(nil)

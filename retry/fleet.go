@@ -166,7 +166,7 @@ func (c *Call) Outlast(ctx context.Context, err error) bool {
 // report tells the cluster how an attempt of Do or Value has ended. ctx is the caller's context.
 func (c *Call) report(ctx context.Context, err error, took time.Duration) {
 	b, p := c.policy.Budget, c.policy
-	if b == nil || !b.reports || err != nil && (ctx.Err() != nil || attempts.NotSent(err) || errors.Is(err, context.Canceled)) {
+	if b == nil || !b.reports || err != nil && (ctx.Err() != nil || attempts.Rejected(err) || errors.Is(err, context.Canceled)) {
 		return
 	}
 	at := joint.Attempt{Number: c.Try(), Took: took, Timeout: p.AttemptTimeout}

@@ -17,13 +17,6 @@ const keepTryingDelay = 250 * time.Millisecond
 // minKeepTryingDelay is the least MaxDelay for these attempts.
 const minKeepTryingDelay = 50 * time.Millisecond
 
-// rejection is the error of an attempt that a breaker has not let through.
-type rejection interface {
-	error
-	NotSent() bool
-	Temporary() bool
-}
-
 // keepTrying continues a call that Next has ended after an attempt with err, if only the number of
 // attempts, the budget or a breaker has ended it. It waits for the backoff, and reports whether there
 // is another attempt. To the budget and the breaker that is the first attempt of a new call, so it
@@ -31,7 +24,7 @@ type rejection interface {
 func (c *Call) keepTrying(ctx context.Context, err error) bool {
 	p, t := c.policy, attempts.Of(ctx)
 	least, ok := c.resumable(err)
-	if most := t.Max(p.MaxAttempts); !ok || t.FailFast || ctx.Err() != nil || most != 0 && c.Sent() >= max(most, 1) {
+	if most := t.Max(p.MaxAttempts); !ok || t.FailFast || ctx.Err() != nil || most != 0 && max(c.Sent(), 1) >= most {
 		return false
 	}
 	to, backoff := p.Budget.route(), p.backoff()
@@ -66,7 +59,7 @@ func (c *Call) keepTrying(ctx context.Context, err error) bool {
 		c.stop = nil
 		c.tries.Restart()
 	case c.Sent() == 0:
-		c.stop = errors.Join(gone(ctx), c.stop)
+		c.stop = attempts.Abandoned(gone(ctx), c.stop)
 	default:
 		c.stop = gone(ctx)
 	}
@@ -76,8 +69,8 @@ func (c *Call) keepTrying(ctx context.Context, err error) bool {
 // resumable reports whether a later attempt may succeed where one has ended with err, and for how long
 // the server has asked the call to wait.
 func (c *Call) resumable(err error) (least time.Duration, ok bool) {
-	if attempts.NotSent(err) {
-		r, is := errors.AsType[rejection](err)
+	if attempts.Rejected(err) {
+		r, is := errors.AsType[attempts.Rejection](err)
 		_, worth := c.policy.marked(err)
 		return 0, is && r.Temporary() && worth
 	}

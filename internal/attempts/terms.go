@@ -21,6 +21,7 @@ type Terms struct {
 	// Of which attempt the context is. Calls made within that inherit all of it.
 	tier    tier     // which one it is, and what came before
 	bounded *Context // the attempt, if it has a timeout; nil again for a request that is served within it
+	permit  *Permit  // nil unless it was admitted under a restriction
 }
 
 // Lasting is the part of the Terms that seldom changes from one attempt to the next.

@@ -70,7 +70,7 @@ func (e *Endpoint) hasMoved() bool {
 
 // HasRoom reports whether Enter would find room.
 func (e *Endpoint) HasRoom(now time.Duration, a *facts.Advice, as Asker) bool {
-	return e == nil || a.Ordered() || e.window.Room(now, e.caller(now, a, as))
+	return e == nil || a.Ordered() || e.WatchOnly() || e.window.Room(now, e.caller(now, a, as))
 }
 
 // Counted is the part of Enter that is enough for most calls while all is well. It returns false if Enter must be asked.
@@ -130,11 +130,11 @@ func (e *Endpoint) CutOff(now, took time.Duration) {
 }
 
 // Calm reports whether all is well, so that there is no need to ask for the state of the window.
-func (e *Endpoint) Calm() bool { return e == nil || e.window.Calm() }
+func (e *Endpoint) Calm() bool { return e == nil || e.window.Calm() || e.WatchOnly() }
 
 // Window returns the state of the window. On a nil Endpoint there is no limit.
 func (e *Endpoint) Window(now time.Duration) window.State {
-	if e == nil {
+	if e == nil || e.WatchOnly() {
 		return window.State{Through: 1}
 	}
 	return e.window.State(now)

@@ -15,6 +15,7 @@ import (
 type Service struct {
 	name             string
 	burns            atomic.Uint64            // how often advice has emptied the retry budget
+	watchOnly        bool                     // see SetWatchOnly
 	shadow           atomic.Uint32            // a ShadowBy
 	again            atomic.Uint64            // see Again
 	passed           atomic.Uint64            // see Pass

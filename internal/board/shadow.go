@@ -2,6 +2,7 @@ package board
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/facts"
@@ -58,6 +59,34 @@ func alone(given *facts.Advice) *facts.Advice {
 
 // InShadow returns who has turned shadow mode on, or 0 if it is off.
 func (s *Service) InShadow() ShadowBy { return ShadowBy(s.shadow.Load()) }
+
+// SetWatchOnly turns on the shadow mode of a process without a cluster. Its concurrency limits then count
+// which attempts they would reject, and restrict nothing. Call it before the service is in use.
+func (s *Service) SetWatchOnly() { s.watchOnly = true }
+
+// WatchOnly reports whether SetWatchOnly has been called.
+func (s *Service) WatchOnly() bool { return s.watchOnly }
+
+// WatchOnly reports whether the service of the endpoint only watches.
+func (e *Endpoint) WatchOnly() bool { return e != nil && e.service.watchOnly }
+
+// WouldReject reports whether the concurrency limit of an endpoint that only watches would have rejected calls lately.
+func (e *Endpoint) WouldReject(now time.Duration) bool {
+	return e != nil && e.window.State(now).Through < 1
+}
+
+// SendSpared is SendClassed for an attempt that the concurrency limit would have rejected.
+func (e *Endpoint) SendSpared(a *facts.Advice, c rank.Class, timeout time.Duration, n int, spread uint32) Attempt {
+	if e == nil {
+		return Attempt{timeout: timeout}
+	}
+	at := Attempt{endpoint: e, counts: e.countsOf(a).shard(spread), timeout: timeout}
+	if at.as.retry, at.as.spared = n > 1, int8(rank.Of(c))+1; n == 1 {
+		e.Classed(c, spread)
+		e.Wanted(spread)
+	}
+	return at
+}
 
 // spares reports whether an attempt that is sent would not have been sent if this process followed what the cluster advises.
 // spread is the same as for Wanted.

@@ -40,17 +40,20 @@ type Attempt struct {
 	Resent bool  // it counts as a retry, although it is admitted like a first attempt
 	Probe  bool  // it tests whether the endpoint has recovered; Begin also sets it for the breaker's probe
 
-	n      uint8 // 0: it is diverted; 1: a first attempt; 2: a retry
-	marks  bool  // its context may have something to say; see Context
-	over   bool  // it has been counted
-	shared bool  // it is one of the probes of the shared circuit breaker
-	record *Record
-	terms  *attempts.Terms
-	advice *facts.Advice // under which it was sent
-	pass   Pass          // nil if the state machine has no say
-	counts board.Attempt
-	wait   Wait
-	room   window.Sent
+	n       uint8            // 0: it is diverted; 1: a first attempt; 2: a retry
+	marks   bool             // its context may have something to say; see Context
+	over    bool             // it has been counted
+	borrows bool             // it has one of the slots for inner calls; see nesting
+	spared  bool             // the concurrency limit would have rejected it, but only watches
+	permit  *attempts.Permit // nil unless it shares its admission; see nesting
+	shared  bool             // it is one of the probes of the shared circuit breaker
+	record  *Record
+	terms   *attempts.Terms
+	advice  *facts.Advice // under which it was sent
+	pass    Pass          // nil if the state machine has no say
+	counts  board.Attempt
+	wait    Wait
+	room    window.Sent
 }
 
 // patient reports whether attempts wait by their nature, like long polls and streams. They need no room in the window.
@@ -61,6 +64,9 @@ func patient(t *attempts.Terms) bool { return t.Stopwatch != nil || t.LongPoll }
 func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n int) (refusal error) {
 	a := r.Shared.Advice()
 	at.record, at.terms, at.advice, at.n = r, t, a, uint8(min(uint(n), 2))
+	if (t.Nested() || r.nesting.slots.Load() != 0) && at.beginNested(ctx) {
+		return nil
+	}
 	if n != 1 || !a.Told && a.Phi < facts.PhiFull || a.Outage.State != facts.NoOutage {
 		if refusal = at.admit(); refusal != nil {
 			return at.refused(ctx, refusal)
@@ -78,26 +84,47 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 		}
 	}
 	var probe bool
-	if at.pass, probe, refusal = at.record.Enter(at.advice, at.terms, at.Start); refusal != nil && !(at.shared && r.probesEarly(t)) {
+	if at.pass, probe, refusal = at.record.Enter(at.advice, at.terms, n > 1, at.Start); refusal != nil && !(at.shared && r.probesEarly(t)) {
 		return at.refused(ctx, at.barred(refusal))
 	}
 	awake.Calling(at.Start)
 	shared := at.record.Shared
 	at.Probe = at.Probe || probe || at.shared && a.Outage.Down()
-	at.marks = at.Probe || !shared.Calm()
+	if at.marks = at.Probe || !shared.Calm() || a.Phi < facts.PhiFull || a.Outage.State != facts.NoOutage; at.marks {
+		at.beginNesting()
+	} else if r.nesting.slots.Load() != 0 {
+		r.nesting.slots.Store(0)
+	}
 	shared.Untimed(!at.wait.Own)
 	if n = int(at.n); at.Resent {
 		n = 2
 	} else if at.Queued {
 		n = 0
 	}
-	at.counts = shared.SendClassed(at.advice, at.class(), at.wait.telling(), n, Spread(at.Start))
+	if at.spared {
+		at.counts = shared.SendSpared(at.advice, at.class(), at.wait.telling(), n, Spread(at.Start))
+	} else {
+		at.counts = shared.SendClassed(at.advice, at.class(), at.wait.telling(), n, Spread(at.Start))
+	}
 	if patient(at.terms) {
 		at.counts = at.counts.Patient()
 		at.record.Shared.Leave(at.room)
 		at.room = 0
 	}
 	return nil
+}
+
+// beginNested begins the attempt without asking anybody, if it is made within another one at the same endpoint.
+func (at *Attempt) beginNested(ctx context.Context) bool {
+	if at.Start = clock.Now(); !at.admitNested(at.Start) {
+		return false
+	}
+	at.wait.set(ctx, at.terms, at.record.Timeout)
+	at.counts = at.record.Shared.SendClassed(at.advice, at.class(), at.wait.telling(), 0, Spread(at.Start))
+	if patient(at.terms) {
+		at.counts = at.counts.Patient()
+	}
+	return true
 }
 
 // class returns the class by which the attempt is counted. Only first attempts have one.
@@ -170,13 +197,18 @@ func (at *Attempt) admit() error {
 // findRoom counts the attempt in the window of this process, or returns the refusal if there is no room for it.
 func (at *Attempt) findRoom() error {
 	r, n, now := at.record, at.n, at.Start
-	as := board.Asker{Turn: at.terms.Turn(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Probe: at.shared, Ahead: int(at.Ahead), Only: r.OnlyOne.Load() || r.Standalone, Lenient: r.Standalone, Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Unsaid: at.wait.Unsaid, Spread: Spread(now)}
+	as := board.Asker{Turn: at.terms.Turn(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Probe: at.shared, Ahead: int(at.Ahead), Only: (r.OnlyOne.Load() || r.Standalone) && !r.abandoned(), Lenient: r.Standalone, Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Unsaid: at.wait.Unsaid, Spread: Spread(now)}
 	if n <= 1 {
 		as.Class = at.terms.Priority.Class
 	}
 	var refusal window.Refusal
 	switch at.room, refusal = r.Shared.Enter(now, at.advice, as); {
 	case refusal == window.None:
+		return nil
+	case r.Service != nil && at.terms.Permits(r.Service, now): // outer attempts at two endpoints would wait for each other's slots
+		return nil
+	case r.Shared.WatchOnly():
+		at.spared = true
 		return nil
 	case n == 1 && !at.Queued:
 		r.Shared.Refused(as.Class, Spread(now))
@@ -246,6 +278,9 @@ func (at *Attempt) marked(ctx context.Context) context.Context {
 	if at.Probe {
 		ctx = attempts.WithProbe(ctx)
 	}
+	if at.permit != nil {
+		ctx = attempts.WithPermit(ctx, at.permit)
+	}
 	return ctx
 }
 
@@ -261,6 +296,9 @@ func (at *Attempt) End(ctx context.Context, err error) {
 	took := at.terms.Stopwatch.Took(at.Start, clock.Now())
 	at.Took, at.Ended = took, at.Start+took
 	r := at.record
+	if at.marks || at.borrows {
+		at.endNesting(err)
+	}
 	if err != nil || took >= incoming.Long || r.Classifies || r.Unreached() || at.terms.Request() != nil {
 		at.judge(ctx, err)
 		took = at.Took
@@ -328,6 +366,7 @@ func (at *Attempt) Abandon() {
 
 func (at *Attempt) abandon() {
 	at.release()
+	at.endNesting(nil)
 	now := clock.Now()
 	at.record.Reached(true)
 	at.Outcome, at.Took, at.Ended = facts.Failure, now-at.Start, now

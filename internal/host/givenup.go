@@ -18,6 +18,7 @@ import (
 type GivenUp struct {
 	tail   quantile.P95    // of the latency of answers
 	missed atomic.Uint32   // attempts given up since one was last answered
+	left   atomic.Uint32   // separate times at which callers have hung up since then; see Record.SameLeave
 	last   atomic.Int64    // when one was, to within often
 	gap    quantile.Median // of the time between answers, if that is often or more
 }
@@ -32,6 +33,9 @@ func (g *GivenUp) Answered(took time.Duration) { g.tail.Add(took) }
 func (g *GivenUp) Succeeded(now time.Duration) {
 	if g.missed.Load() != 0 { // the check spares healthy calls the write
 		g.missed.Store(0)
+	}
+	if g.left.Load() != 0 {
+		g.left.Store(0)
 	}
 	if since := now - time.Duration(g.last.Load()); since >= often || since < 0 {
 		if g.last.Swap(int64(now)) != 0 && since > 0 {

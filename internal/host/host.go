@@ -41,6 +41,7 @@ type Record struct {
 	Latency quantile.Median // of the attempts that succeed
 	GivenUp GivenUp
 	Losses  Losses
+	nesting nesting
 
 	OwnOpenTimeout bool // the program has set how long the breaker stays open
 	SingleAttempt  bool // the program allows calls only one attempt
@@ -60,7 +61,7 @@ type Breaker interface {
 	board.Own
 
 	// Enter asks it to let an attempt through, and says whether that is the probe. The Pass is nil if it has no say.
-	Enter(a *facts.Advice, t *attempts.Terms, now time.Duration) (p Pass, probe bool, refusal error)
+	Enter(a *facts.Advice, t *attempts.Terms, retry bool, now time.Duration) (p Pass, probe bool, refusal error)
 
 	// Judge returns the outcome of an attempt, and passes on what else its error says.
 	Judge(Ending) facts.Outcome
@@ -72,6 +73,9 @@ type Breaker interface {
 	// Refused tells of a refusal: the hook, and the request that is being served, if there is one. timeout is how long the attempt
 	// might have taken.
 	Refused(ctx context.Context, refusal error, r *incoming.Request, timeout time.Duration)
+
+	// Made reports whether a rejection is one of this breaker's.
+	Made(rejection error) bool
 
 	// Accepts reports whether it lets diverted attempts through.
 	Accepts() bool
@@ -161,10 +165,26 @@ func (r *Record) Clean() bool { return r.Streak.Clean() && !r.Unreached() }
 // SameLeave reports whether an attempt was cancelled so soon after another one that has counted that no answer was due between them.
 // Who closes a page with a dozen slow charts has lost patience once, and not a dozen times in a row. Nor can a stranger make up a row
 // of failures between two requests of others.
+//
+// That holds only until callers have left hangUps times without any answer in between. Then every such attempt counts.
 func (r *Record) SameLeave() bool {
+	if r.abandoned() {
+		return false
+	}
 	last, now := r.leftAt.Load(), int64(clock.Now())
-	return last != 0 && now-last < int64(r.GivenUp.Gap()) || !r.leftAt.CompareAndSwap(last, now)
+	if last != 0 && now-last < int64(r.GivenUp.Gap()) || !r.leftAt.CompareAndSwap(last, now) {
+		return true
+	}
+	r.GivenUp.left.Add(1)
+	return false
 }
+
+// hangUps is how often callers must have cancelled overdue attempts, at separate times and without any
+// answer in between, before the endpoint counts as unresponsive.
+const hangUps = 3
+
+// abandoned reports whether callers keep hanging up because the endpoint answers nobody.
+func (r *Record) abandoned() bool { return r.GivenUp.left.Load() >= hangUps }
 
 // Losses knows when connections to an endpoint were last lost. The zero Losses is ready to use, and safe for concurrent use.
 type Losses struct{ at atomic.Int64 }

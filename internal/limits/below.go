@@ -27,5 +27,8 @@ type FullError struct {
 
 func (e *FullError) Error() string { return e.Err.Error() }
 
+// NotSent returns true.
+func (e *FullError) NotSent() bool { return true }
+
 // Unwrap returns Err.
 func (e *FullError) Unwrap() error { return e.Err }

@@ -20,7 +20,9 @@ func (w *Watcher) Track(e *Endpoint, sample *facts.Sample) {
 		Advice: e.Advice(), Breaker: e.Breaker(), Avoided: e.Avoided(now),
 		Counters: incident.Counters{Totals: sample.Totals, Tally: e.Tally(), Denied: sample.Flow.Denied},
 	}
-	if w.Cluster != nil {
+	if e.WatchOnly() {
+		seen.Shadow, seen.Itself = true, e.WouldReject(now)
+	} else if w.Cluster != nil {
 		seen = w.Cluster.See(now, e.Endpoint, seen)
 	}
 	if !tellable(&seen.Avoided) { // what this process alone has found counts once the log may tell it
