@@ -1,0 +1,143 @@
+// Command standby is one replica of a service that reads from a primary Redis server or its standby.
+// All replicas use the same server, and they fail over and back together. See ../README.md.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"log/slog"
+	"os"
+	"os/signal"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+var (
+	primary  = flag.String("primary", "", "`host:port` of the primary Redis server")
+	standby  = flag.String("standby", "", "`host:port` of the standby Redis server")
+	bind     = flag.String("bind", "127.0.0.1:0", "`host:port` on which this replica gossips")
+	seeds    = flag.String("seeds", "", "gossip `addresses` of other replicas, separated by commas")
+	failback = flag.Duration("failback-after", 30*time.Second, "how long the primary must be healthy before a failback")
+	interval = flag.Duration("interval", 500*time.Millisecond, "time between two reads")
+)
+
+func main() {
+	if flag.Parse(); *primary == "" || *standby == "" || *interval <= 0 {
+		flag.Usage()
+		os.Exit(2)
+	}
+	slog.SetDefault(slog.New(slog.NewJSONHandler(os.Stdout, nil)))
+	if err := run(); err != nil {
+		slog.Error("cannot start", "error", err)
+		os.Exit(1)
+	}
+}
+
+func run() error {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+
+	config := gossip.Config{Cluster: "standby-example", Bind: *bind}
+	if *seeds != "" {
+		config.Seeds = strings.Split(*seeds, ",")
+	}
+	if err := config.FromEnvironment(); err != nil { // Beyond loopback, set GOSSIP_KEY_FILE.
+		return err
+	}
+	cluster, err := gossip.Join(ctx, config)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = cluster.Close() }()
+
+	clients := &pools{byName: map[string]*redis.Client{}}
+	group, err := failover.New("redis", failover.Config{
+		Cluster:   cluster,
+		Endpoints: []failover.Endpoint{{Name: "primary", URL: *primary}, {Name: "standby", URL: *standby}},
+		Retry:     retry.Policy{AttemptTimeout: time.Second}, // Without it, a hang is noticed late.
+		ActivePassive: &failover.ActivePassive{
+			FailbackAfter: *failback,
+			HealthCheck: func(ctx context.Context, e failover.Endpoint) error {
+				return clients.get(e).Ping(ctx).Err()
+			},
+		},
+		Hooks: failover.Hooks{Switched: func(a failover.Active) {
+			slog.Info("switched", "endpoint", a.Endpoint, "reason", a.Reason, "since", a.Since)
+			clients.close(a.Previous)
+		}},
+	})
+	if err != nil {
+		return err
+	}
+	defer func() { _ = group.Close() }()
+	slog.Info("started", "address", cluster.Addr())
+
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	for tick := time.Tick(*interval); ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick:
+			calls.Go(func() {
+				value, err := read(group, clients, "greeting")
+				slog.Info("call", "value", value, "error", err, "replicas", len(cluster.Members()))
+			})
+		}
+	}
+}
+
+// read returns the value of a key at the active server, or "" if the key does not exist.
+func read(group *failover.Group, clients *pools, key string) (value string, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second) // It outlasts a switch.
+	defer cancel()
+	err = group.Do(ctx, func(ctx context.Context, e failover.Endpoint) (err error) {
+		began := time.Now()
+		if value, err = clients.get(e).Get(ctx, key).Result(); errors.Is(err, redis.Nil) {
+			err = nil // A missing key is not a failure of the server.
+		}
+		slog.Info("attempt", "endpoint", e.Name, "latency", time.Since(began), "error", err)
+		return err
+	})
+	return value, err
+}
+
+// pools holds a go-redis client, and with it a connection pool, for each endpoint.
+type pools struct {
+	mu     sync.Mutex
+	byName map[string]*redis.Client
+}
+
+// get returns the client of an endpoint, and opens it if necessary.
+func (p *pools) get(e failover.Endpoint) *redis.Client {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.byName[e.Name] == nil {
+		// The group owns timeouts and retries. Those of go-redis would hide failures from it.
+		p.byName[e.Name] = redis.NewClient(&redis.Options{
+			Addr: e.URL, ContextTimeoutEnabled: true, MaxRetries: -1, DialerRetries: 1,
+		})
+	}
+	return p.byName[e.Name]
+}
+
+// close closes the pool of an endpoint. Attempts in flight there fail, and the group retries them
+// at the active endpoint. The next health check or call opens a new pool.
+func (p *pools) close(name string) {
+	p.mu.Lock()
+	client := p.byName[name]
+	delete(p.byName, name)
+	p.mu.Unlock()
+	if client != nil {
+		_ = client.Close()
+	}
+}
