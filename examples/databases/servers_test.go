@@ -19,7 +19,7 @@ import (
 const nobody = 65534
 
 // program returns the path of a server's program. In CI it must be there.
-func program(t *testing.T, name string) string {
+func program(t testing.TB, name string) string {
 	t.Helper()
 	if path, err := exec.LookPath(name); err == nil {
 		return path
@@ -35,7 +35,7 @@ func program(t *testing.T, name string) string {
 }
 
 // folder makes a folder for a server.
-func folder(t *testing.T) string {
+func folder(t testing.TB) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "databases-") // of t.TempDir, others than root cannot open the parent
 	if err != nil {
@@ -50,7 +50,7 @@ func folder(t *testing.T) string {
 	return dir
 }
 
-func command(t *testing.T, name string, args ...string) *exec.Cmd {
+func command(t testing.TB, name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(program(t, name), args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{}
 	if os.Geteuid() == 0 {
@@ -66,7 +66,7 @@ type server struct {
 }
 
 // start starts a server and waits until it accepts connections.
-func start(t *testing.T, port int, name string, args ...string) *server {
+func start(t testing.TB, port int, name string, args ...string) *server {
 	t.Helper()
 	s := &server{net.JoinHostPort("127.0.0.1", strconv.Itoa(port)), command(t, name, args...)}
 	var out bytes.Buffer
@@ -102,7 +102,7 @@ func (s *server) signal(sig syscall.Signal) {
 }
 
 // free returns a port that nobody uses.
-func free(t *testing.T) int {
+func free(t testing.TB) int {
 	t.Helper()
 	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -112,7 +112,7 @@ func free(t *testing.T) int {
 	return l.Addr().(*net.TCPAddr).Port
 }
 
-func startPostgres(t *testing.T) *server {
+func startPostgres(t testing.TB) *server {
 	t.Helper()
 	dir := folder(t)
 	if out, err := command(t, "initdb", "-D", dir+"/data", "-U", "app", "-A", "trust", "--no-sync", "-E", "UTF8", "--locale=C").CombinedOutput(); err != nil {
@@ -122,14 +122,18 @@ func startPostgres(t *testing.T) *server {
 	return start(t, port, "postgres", "-D", dir+"/data", "-p", strconv.Itoa(port), "-k", dir, "-c", "listen_addresses=127.0.0.1", "-c", "fsync=off")
 }
 
-func startRedis(t *testing.T) *server {
+func startRedis(t testing.TB) *server {
 	t.Helper()
-	port := free(t)
+	return startRedisAt(t, free(t))
+}
+
+func startRedisAt(t testing.TB, port int) *server {
+	t.Helper()
 	return start(t, port, "redis-server", "--port", strconv.Itoa(port), "--bind", "127.0.0.1", "--dir", folder(t), "--save", "")
 }
 
 // eventually waits until f succeeds.
-func eventually(t *testing.T, f func(context.Context) error) {
+func eventually(t testing.TB, f func(context.Context) error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
