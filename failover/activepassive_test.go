@@ -36,7 +36,10 @@ type pairFleet struct {
 	alone    bool    // the replicas have no cluster
 	replicas []*pairReplica
 
-	spillover []failover.Endpoint // if set, the groups have these endpoints and the default mode
+	blindChecks bool                // health checks always pass
+	untimed     bool                // attempts have no timeout
+	endpoints   []string            // of the replicas that start from now on, if not the usual ones
+	spillover   []failover.Endpoint // if set, the groups have these endpoints and the default mode
 
 	work sync.WaitGroup
 
@@ -101,16 +104,23 @@ func (f *pairFleet) start() *pairReplica {
 			f.t.Fatal(err)
 		}
 	}
-	if config.HealthCheck != nil {
+	if config.HealthCheck != nil && !f.blindChecks {
 		config.HealthCheck = func(ctx context.Context, e failover.Endpoint) error { return f.serve(ctx, r, e, true) }
 	}
 	endpoints, mode := named("primary", "standby"), &config
+	policy := withTimeout
+	if f.untimed {
+		policy = retry.Policy{}
+	}
+	if f.endpoints != nil {
+		endpoints = named(f.endpoints...)
+	}
 	if f.spillover != nil {
 		endpoints, mode = f.spillover, nil
 	}
 	var err error
 	r.group, err = failover.New("db", failover.Config{
-		Endpoints: endpoints, Cluster: r.member, ActivePassive: mode, Retry: withTimeout,
+		Endpoints: endpoints, Cluster: r.member, ActivePassive: mode, Retry: policy,
 		Hooks: failover.Hooks{Switched: func(failover.Active) { f.locked(func() { r.switches = append(r.switches, time.Now()) }) }},
 	})
 	if err != nil {
@@ -553,5 +563,52 @@ func TestEntriesMayBeDNSNames(t *testing.T) {
 		if a, _ := g.Active(); a.Epoch != 2 || a.Reason != failover.SwitchFailback {
 			t.Errorf("want one failover and one failback: %+v", a)
 		}
+	})
+}
+
+func TestAttemptsWithoutATimeoutFollowAFailover(t *testing.T) {
+	inPairFleet(t, 3, &pairFleet{rate: 10, untimed: true}, func(t *testing.T, f *pairFleet) {
+		f.fail("primary", serverFaults["hang"])
+		time.Sleep(30 * time.Second)
+		f.wants("standby", 1)
+		f.losesNoCall()
+	})
+}
+
+func TestForceOpenMovesTheFleet(t *testing.T) {
+	inPairFleet(t, 3, &pairFleet{rate: 10}, func(t *testing.T, f *pairFleet) {
+		f.order(gossip.ForceOpen, "primary", time.Minute)
+		time.Sleep(time.Second)
+		f.wants("standby", 1)
+		f.onlyCalls("standby", 5*time.Second)
+	})
+}
+
+// During a rollout that swaps the ranks, the majority of the checkers decides.
+func TestOppositeRankingsDoNotFlap(t *testing.T) {
+	inPairFleet(t, 2, &pairFleet{rate: 10, config: failover.ActivePassive{HealthCheck: withChecks, FailbackAfter: 2 * time.Second}}, func(t *testing.T, f *pairFleet) {
+		f.endpoints = []string{"standby", "primary"}
+		f.start()
+		time.Sleep(time.Minute)
+		f.wants("primary", 0)
+	})
+}
+
+func TestReplicaWithAnotherNameLeavesThePrimaryToo(t *testing.T) {
+	inPairFleet(t, 2, &pairFleet{rate: 10}, func(t *testing.T, f *pairFleet) {
+		f.endpoints = []string{"primary", "replica"}
+		f.order(gossip.Prefer, "standby", time.Minute)
+		time.Sleep(time.Second)
+		if a, _ := f.start().group.Active(); a.Endpoint != "replica" || a.Reason != failover.SwitchUnknownEndpoint {
+			t.Errorf("got %v", a)
+		}
+	})
+}
+
+func TestCheckThatMissesTheOutageDelaysTheFailback(t *testing.T) {
+	inPairFleet(t, 3, &pairFleet{rate: 10, blindChecks: true, config: failover.ActivePassive{HealthCheck: withChecks, FailbackAfter: 2 * time.Second}}, func(t *testing.T, f *pairFleet) {
+		f.fail("primary", serverFaults["503"])
+		time.Sleep(55 * time.Second)
+		f.wants("standby", 1)
 	})
 }

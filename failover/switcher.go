@@ -7,9 +7,9 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/board"
 	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/facts"
@@ -41,6 +41,8 @@ type switcher struct {
 	machine *switchover.Machine
 	inUse   string // the entry whose endpoints the group has; written with the group's mu held too
 	current Active
+
+	tenure atomic.Pointer[tenure] // of the entry in use
 }
 
 // newSwitcher returns the switcher of a group that is not in use yet.
@@ -56,6 +58,7 @@ func newSwitcher(g *Group) (*switcher, error) {
 			return nil, &ConfigError{Field: "ActivePassive", Problem: "is set, but " + err.Error()}
 		}
 	}
+	s.tenure.Store(newTenure())
 	s.life, s.stop = context.WithCancel(context.Background())
 	return s, nil
 }
@@ -137,8 +140,11 @@ func (s *switcher) run(joined chan<- struct{}) {
 
 // step advances the machine by one tick, and starts the health checks that are due.
 func (s *switcher) step() {
-	now, view := clock.Now(), s.view()
+	now, view, hangs := clock.Now(), s.view(), s.hangsUntimed()
 	s.mu.Lock()
+	if hangs && s.inUse == s.machine.Active() {
+		s.machine.Failed(now, true)
+	}
 	if s.link != nil {
 		if peers, siblings := s.link.Peers(), s.link.Siblings(); peers != s.peers || siblings != s.siblings {
 			s.peers, s.siblings = peers, siblings
@@ -151,6 +157,15 @@ func (s *switcher) step() {
 	if s.config.HealthCheck != nil {
 		s.check(now, due)
 	}
+}
+
+// hangsUntimed reports whether attempts without a timeout are in flight, and none is answered. They would
+// fail only at the deadlines of their calls, which is too late to save these.
+func (s *switcher) hangsUntimed() bool {
+	return s.group.config.Retry.AttemptTimeout <= 0 && !slices.ContainsFunc(s.group.routes.Load().targets, func(t *target) bool {
+		w := t.Window()
+		return w.UnderWay == 0 || !w.NoRetry && !t.Advice().Given().Outage.Down()
+	})
 }
 
 // view returns the state of the breakers, and the overrides that are in force.
@@ -169,6 +184,8 @@ func (s *switcher) view() switchover.View {
 	for _, name := range is.Endpoints {
 		orders := s.link.Orders(name)
 		switch o := orders.Routing; {
+		case orders.Admission != nil && orders.Admission.Kind == facts.ForceOpen:
+			v.Drained = append(v.Drained, name)
 		case o == nil:
 		case o.Kind == facts.Drain:
 			v.Drained = append(v.Drained, name)
@@ -193,6 +210,9 @@ func (s *switcher) carryOut() bool {
 	}
 	if moves {
 		s.use()
+		if old := s.tenure.Swap(newTenure()); is.Reason == SwitchFailure {
+			old.end()
+		}
 	}
 	is.Service, is.Since = s.group.service, s.epoch.Add(since).Round(0)
 	if joined && !sameState(&is, &was) {
@@ -272,50 +292,4 @@ func (s *switcher) status() Active {
 	a := s.current
 	a.Endpoints = slices.Clone(a.Endpoints)
 	return a
-}
-
-// observe records how an attempt at t has ended, unless t has become passive meanwhile.
-func (s *switcher) observe(t *target, outcome facts.Outcome, err error, now time.Duration) {
-	succeeded := outcome == facts.Success || outcome == facts.Neutral && isAnswer(err)
-	if !succeeded && outcome == facts.Neutral || t.group.hasLeft(t) {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case s.inUse != s.machine.Active():
-	case succeeded:
-		s.machine.Succeeded(now)
-	default:
-		s.machine.Failed(now, outcome == facts.Slow)
-	}
-}
-
-// hasLeft reports whether an active/passive group has stopped using t.
-func (g *Group) hasLeft(t *target) bool {
-	if g.switcher == nil {
-		return false
-	}
-	now := g.routes.Load().find(t.Name)
-	return now == nil || now.known != t.known
-}
-
-// followSwitch moves a call to the active entry after its attempt at a passive one has failed with err,
-// or was rejected. That failure says nothing about the new endpoint, so the call needs no backoff. It
-// returns false if the call must end or be retried as usual.
-func (w *way) followSwitch(ctx context.Context, t *target, ran bool, err error) bool {
-	if ran {
-		switch unreached := attempts.Unreached(err); {
-		case unreached && w.call.MayDivert(ctx, err):
-			w.call.Unreached(err)
-		case w.group.config.Retry.Budget.Hard() || !w.call.Divert(ctx, err, 0):
-			return false
-		}
-		w.unsettled, w.sentErr, w.home, w.last, w.failed = w.call, err, err, err, t
-		w.vain++
-	} else if w.call.Try() == 1 && !w.waiter.hasWaited() {
-		w.turned = true
-	}
-	w.reroute()
-	return true
 }

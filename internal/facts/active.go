@@ -35,7 +35,7 @@ const (
 var switchReasons = [...]struct{ name, sentence string }{
 	{"initial", "it is the first choice"},
 	{"failure", "the previous endpoint was down"},
-	{"failback", "it has recovered"},
+	{"failback", "it ranks higher and its health checks pass"},
 	{"override", "an override requires it"},
 	{"unknown_endpoint", "the endpoint that was chosen before is not in this process's configuration"},
 }
@@ -100,11 +100,11 @@ func (a Active) String() string {
 	s := fmt.Sprintf("%s is active, because %s", a.Endpoint, why)
 	if a.Reason != SwitchInitial {
 		who := map[Source]string{SourceLocal: "one process", SourceCluster: "the cluster", SourceOperator: "an operator"}[a.Source]
-		s = fmt.Sprintf("%s is active in place of %s, because %s (decided by %s, epoch %d)", a.Endpoint, a.Previous, why, who, a.Epoch)
+		s = fmt.Sprintf("%s is active, because %s (switched from %s by %s, epoch %d)", a.Endpoint, why, a.Previous, who, a.Epoch)
 	}
 	switch {
 	case a.Blocked != "":
-		s += "; calls fail there, but there is no switch: " + a.Blocked.Explain()
+		s = fmt.Sprintf("calls fail at %s, but there is no switch: %s; %s", a.Endpoint, a.Blocked.Explain(), s)
 	case a.Pinned:
 		s += "; an operator has pinned it"
 	}

@@ -40,19 +40,31 @@ func (p *poll) add(now time.Duration, in *Message, peers []string) {
 	}
 }
 
-// votes counts the members whose checks of an endpoint have been passing for the given time, and those whose checks fail.
-func (p *poll) votes(endpoint string, passingFor time.Duration) (passing, failing int) {
+// votes counts the members whose checks of an endpoint pass, and those whose checks fail.
+func (p *poll) votes(endpoint string) (passing, failing int) {
 	key := hash(endpoint)
 	for _, r := range p.replies {
 		switch i := slices.IndexFunc(r.Checks, func(c Check) bool { return c.Endpoint == key }); {
 		case i < 0:
-		case !r.Checks[i].Passing:
-			failing++
-		case r.Checks[i].PassingFor >= passingFor:
+		case r.Checks[i].Passing:
 			passing++
+		default:
+			failing++
 		}
 	}
 	return passing, failing
+}
+
+// failbackVotes counts the members that prefer an endpoint, and whose checks of it have been passing for the
+// given time. Without the first condition, members with opposite rankings would switch back and forth.
+func (p *poll) failbackVotes(endpoint string, passingFor time.Duration) (n int) {
+	key := hash(endpoint)
+	for _, r := range p.replies {
+		if slices.ContainsFunc(r.Checks, func(c Check) bool { return c.Endpoint == key && c.Preferred && c.Passing && c.PassingFor >= passingFor }) {
+			n++
+		}
+	}
+	return n
 }
 
 func (m *Machine) pinned() bool { return m.view.Frozen || m.view.Prefer != "" }
@@ -154,7 +166,7 @@ func (m *Machine) failOver(now time.Duration, p *poll) {
 	alone := f.witnesses < 2
 	if f.succeeds || alone && f.checksPass {
 		own.refuted, m.nextPoll = true, now+refutedInterval
-		if own.weight >= m.evidence.significant(1) && (alone || f.worked) {
+		if !m.astray() && own.weight >= m.evidence.significant(1) && (alone || f.worked) {
 			m.blocked = facts.BlockedByOwnPath
 		}
 		return
@@ -191,19 +203,19 @@ func (m *Machine) failOver(now time.Duration, p *poll) {
 // of which nothing is known. It returns "" if there is none.
 func (m *Machine) standby(now time.Duration, p *poll) string {
 	at := slices.Index(m.endpoints, m.Active())
-	passing, failing := p.votes(m.Active(), 0)
+	passing, failing := p.votes(m.Active())
 	checksTell := failing > passing // otherwise a passing check elsewhere proves nothing either
 	held := func(i int) bool {
 		return m.choice.Reason == facts.SwitchFailure && now-m.since < holdDown && (i < at || m.endpoints[i] == m.choice.Previous)
 	}
 	for i, name := range m.endpoints {
-		if passing, failing := p.votes(name, 0); m.available(name) && passing > failing && (checksTell || !held(i)) {
+		if passing, failing := p.votes(name); m.available(name) && passing > failing && (checksTell || !held(i)) {
 			return name
 		}
 	}
 	for k := range m.endpoints {
 		i := (at + k) % len(m.endpoints)
-		if _, failing := p.votes(m.endpoints[i], 0); m.available(m.endpoints[i]) && failing == 0 && !held(i) {
+		if _, failing := p.votes(m.endpoints[i]); m.available(m.endpoints[i]) && failing == 0 && !held(i) {
 			return m.endpoints[i]
 		}
 	}
@@ -228,14 +240,16 @@ func (m *Machine) mayFailBack(now time.Duration) bool {
 	delay := m.failbackDelay()
 	return m.config.FailbackAfter > 0 && now-m.since >= delay && slices.ContainsFunc(m.preferred(), func(name string) bool {
 		c := m.checks[name]
-		return m.available(name) && c.passing && c.last-c.since >= delay
+		// Checks that have passed throughout the outage cannot tell whether it is over.
+		blind := m.choice.Reason == facts.SwitchFailure && name == m.choice.Previous && c.since < m.since && now-m.since < holdDown
+		return !blind && m.available(name) && c.passing && c.last-c.since >= delay
 	})
 }
 
 // failBack returns to the first preferred endpoint that most checkers find healthy.
 func (m *Machine) failBack(now time.Duration, p *poll) {
 	for _, name := range m.preferred() {
-		if passing, _ := p.votes(name, m.failbackDelay()); m.available(name) && 2*passing > len(m.checkers) && m.hasMajority(p) {
+		if m.available(name) && 2*p.failbackVotes(name, m.failbackDelay()) > len(m.checkers) && m.hasMajority(p) {
 			c := Choice{Active: name, Reason: facts.SwitchFailback, By: facts.SourceCluster, Relapses: m.choice.Relapses}
 			if len(m.peers) == 0 {
 				c.By, c.Unconfirmed = facts.SourceLocal, true

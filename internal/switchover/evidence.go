@@ -127,6 +127,9 @@ func (m *Machine) works(now time.Duration) bool {
 
 func (m *Machine) report(now time.Duration) Report {
 	e := &m.evidence
+	if m.astray() {
+		return Report{Pinned: m.pinned()}
+	}
 	r := Report{Succeeded: e.succeeded, Pinned: m.pinned()}
 	if e.succeeded {
 		r.SuccessAge = max(now-e.lastSuccess, 0)
@@ -136,7 +139,7 @@ func (m *Machine) report(now time.Duration) Report {
 	}
 	for _, name := range m.endpoints {
 		if c, known := m.checks[name]; known {
-			check := Check{Endpoint: hash(name), Passing: c.passing}
+			check := Check{Endpoint: hash(name), Passing: c.passing, Preferred: slices.Contains(m.preferred(), name)}
 			if c.passing {
 				check.PassingFor = c.last - c.since
 			}

@@ -106,14 +106,18 @@ func (m *Machine) SetPeers(p *Peers, siblings bool) {
 	}
 }
 
-// Active returns the endpoint to call. It is the first one if the Choice names an endpoint that this
-// member does not have.
+// Active returns the endpoint to call. If the Choice names an endpoint that this member does not have,
+// it is the first one, apart from the one that the fleet has left.
 func (m *Machine) Active() string {
-	if slices.Contains(m.endpoints, m.choice.Active) {
+	if !m.astray() {
 		return m.choice.Active
 	}
-	return m.endpoints[0]
+	return m.endpoints[max(slices.IndexFunc(m.endpoints, func(name string) bool { return name != m.choice.Previous }), 0)]
 }
+
+// astray reports whether the Choice names an endpoint that this member does not have. Its evidence is
+// then about another endpoint than that of its peers.
+func (m *Machine) astray() bool { return !slices.Contains(m.endpoints, m.choice.Active) }
 
 // Joined reports whether Active is known, as far as that can be found out within JoinWait.
 func (m *Machine) Joined() bool { return m.joined }

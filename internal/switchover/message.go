@@ -69,6 +69,7 @@ type Check struct {
 	Endpoint   uint32 // the hash of its name
 	Passing    bool
 	PassingFor time.Duration
+	Preferred  bool // the member ranks the endpoint before the active one
 }
 
 // Send is a message that is to be sent.

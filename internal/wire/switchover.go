@@ -60,7 +60,7 @@ func switchoverFields(c *codec, m *switchover.Message) {
 	for i := range r.Checks {
 		check := &r.Checks[i]
 		upTo(c, "checked endpoint", &check.Endpoint, math.MaxUint32)
-		c.flags("check", &check.Passing)
+		c.flags("check", &check.Passing, &check.Preferred)
 		c.duration("time of passing checks", &check.PassingFor, MaxSum)
 	}
 }

@@ -76,7 +76,7 @@ const waitReasons = {
 // active says which endpoint of an active/passive group gets the calls, since when, and why.
 export function active(a) {
   const why = {
-    failure: `${a.previous} was down`, failback: "it has recovered", override: "an override requires it",
+    failure: `${a.previous} was down`, failback: "it ranks higher and its health checks pass", override: "an override requires it",
     unknown_endpoint: `${a.previous} is not in this member's configuration`,
   }[a.reason]
   const who = { cluster: "the cluster", operator: "an operator" }[a.source] ?? "one process"

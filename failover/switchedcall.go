@@ -1,0 +1,85 @@
+package failover
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/facts"
+)
+
+// This file has what the calls of an active/passive group do: they report their outcomes, and follow a switch.
+
+// observe records how an attempt at t has ended, unless t has become passive meanwhile.
+func (s *switcher) observe(t *target, outcome facts.Outcome, err error, now time.Duration) {
+	succeeded := outcome == facts.Success || outcome == facts.Neutral && isAnswer(err)
+	if !succeeded && outcome == facts.Neutral || t.group.hasLeft(t) {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.inUse != s.machine.Active():
+	case succeeded:
+		s.machine.Succeeded(now)
+	default:
+		s.machine.Failed(now, outcome == facts.Slow)
+	}
+}
+
+// hasLeft reports whether an active/passive group has stopped using t.
+func (g *Group) hasLeft(t *target) bool {
+	if g.switcher == nil {
+		return false
+	}
+	now := g.routes.Load().find(t.Name)
+	return now == nil || now.known != t.known
+}
+
+// followSwitch moves a call to the active entry after its attempt at a passive one has failed with err,
+// or was rejected. That failure says nothing about the new endpoint, so the call needs no backoff. It
+// returns false if the call must end or be retried as usual.
+func (w *way) followSwitch(ctx context.Context, t *target, ran bool, err error) bool {
+	if ran {
+		switch unreached := attempts.Unreached(err); {
+		case unreached && w.call.MayDivert(ctx, err):
+			w.call.Unreached(err)
+		case w.group.config.Retry.Budget.Hard() || !w.call.Divert(ctx, err, 0):
+			return false
+		}
+		w.unsettled, w.sentErr, w.home, w.last, w.failed = w.call, err, err, err, t
+		w.vain++
+	} else if w.call.Try() == 1 && !w.waiter.hasWaited() {
+		w.turned = true
+	}
+	w.reroute()
+	return true
+}
+
+// movesAtFailover reports whether an attempt with the given timeout is cancelled and repeated when the group fails over.
+func (t *target) movesAtFailover(terms *attempts.Terms, timeout time.Duration) bool {
+	return terms.Limit(timeout) <= 0 && terms.MayRepeat() && terms.Stopwatch == nil && !t.SingleAttempt && terms.Attempts != 1
+}
+
+// tenure is a context that ends when the group fails over from the entry that is in use.
+type tenure struct {
+	context.Context //nolint:containedctx // it is a context itself
+	end             context.CancelFunc
+}
+
+func newTenure() *tenure {
+	ctx, end := context.WithCancel(context.Background())
+	return &tenure{ctx, end}
+}
+
+// errFailedOver is the cause with which an attempt at the previous entry is cancelled.
+var errFailedOver = fmt.Errorf("failover: the attempt was cancelled because its endpoint is down, and the group has switched: %w", context.DeadlineExceeded)
+
+// untilFailover returns a context for an attempt without a timeout, which would otherwise hang at a dead
+// endpoint until its call's deadline. Call stop when the attempt is over.
+func (s *switcher) untilFailover(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	unwatch := context.AfterFunc(s.tenure.Load(), func() { cancel(errFailedOver) })
+	return ctx, func() { unwatch(); cancel(nil) }
+}
