@@ -8,21 +8,45 @@ import (
 	"time"
 )
 
-// Read reads the Retry-After header (RFC 9110, section 10.2.3), which has a number of seconds or a date. Some servers send
-// fractions of a second or a Unix time, which the RFC does not allow. A date is compared with the response's own Date header if there is one, so
-// that a difference between the clocks does not matter. Retry-After-Ms, which some send too, is more exact.
+// Read returns the wait that the Retry-After header asks for. RFC 9110, section 10.2.3, allows a
+// number of seconds or a date. Read also accepts fractions of a second, Unix times, durations with
+// units (see withUnits) and other date formats (see Date). A date is compared with the response's
+// Date header if there is one, so that clock skew does not matter. Retry-After-Ms is more precise
+// and takes precedence.
 func Read(h map[string][]string, now time.Time) (time.Duration, bool) {
 	for _, name := range [...][2]string{{"Retry-After-Ms", "retry-after-ms"}, {"X-Ms-Retry-After-Ms", "x-ms-retry-after-ms"}} {
 		if ms, ok := Seconds(strings.Trim(Header(h, name[0], name[1]), " \t")); ok {
 			return Duration(ms / 1e3), true
 		}
 	}
-	v := strings.Trim(Header(h, "Retry-After", "retry-after"), " \t")
+	v := strings.Trim(Header(h, "Retry-After", "retry-after"), " \t\"")
+	if v == "" {
+		return 0, false
+	}
+	if d, ok := readValue(v, h, now); ok {
+		return d, true
+	}
+	// A proxy may join repeated headers into a list. As with separate headers, the first one counts.
+	// It ends at the first comma, or at the second if it is a date that starts with a weekday.
+	items := strings.SplitN(v, ", ", 3)
+	for n := 1; n < len(items); n++ {
+		if d, ok := readValue(strings.Join(items[:n], ", "), h, now); ok {
+			return d, true
+		}
+	}
+	return 0, false
+}
+
+// readValue reads one value of the Retry-After header of a response with the headers h.
+func readValue(v string, h map[string][]string, now time.Time) (time.Duration, bool) {
 	if n, ok := Seconds(v); ok {
 		if n >= firstUnix {
 			now = ServerTime(h, now)
 		}
 		return FromNow(n, now), true
+	}
+	if d, ok := withUnits(v); ok {
+		return d, true
 	}
 	at, ok := Date(v)
 	if !ok {
@@ -85,28 +109,41 @@ func Duration(seconds float64) time.Duration {
 	return time.Duration(math.Round(max(seconds, 0) * float64(time.Second)))
 }
 
-// Date reads a date in the formats of RFC 9110 and RFC 3339, and as JavaScript and Ruby write it. Since some servers write time.RFC1123 with
-// their own zone, it also accepts a numeric zone and UTC. It rejects other names of zones, whose offsets are not known.
+// These are the layouts that Date tries, the most common first. A day written as "2" matches one or
+// two digits, and fractions of a second are always accepted.
+var (
+	layoutsWithWeekday = []string{
+		"Mon, 2 Jan 2006 15:04:05 GMT", "Monday, 2-Jan-06 15:04:05 GMT", time.ANSIC, // RFC 9110
+		"Mon, 2 Jan 2006 15:04:05 Z0700", "Mon, 2 Jan 2006 15:04:05 -07:00", "Mon, 2 Jan 2006 15:04:05 GMT-07:00",
+		"Mon, 2 Jan 06 15:04:05 GMT", "Mon, 2 Jan 2006 15:04 GMT", "Monday, 2 Jan 2006 15:04:05 GMT",
+		"Mon, 2-Jan-2006 15:04:05 GMT", "Monday, 2-Jan-2006 15:04:05 GMT", // cookies
+		"Mon Jan 2 2006 15:04:05 GMT-0700", // JavaScript
+		"Mon Jan 2 15:04:05 GMT 2006",      // Java and date(1)
+	}
+	layoutsWithoutWeekday = []string{
+		time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05-0700",
+		"2006-01-02 15:04:05 GMT", "2006-01-02 15:04:05 -0700", // Ruby
+		"2006-01-02 15:04:05Z07:00",     // Python
+		"2006-01-02 15:04:05 -0700 MST", // Go
+		"2 Jan 2006 15:04:05 GMT", "2 Jan 2006 15:04:05 -0700",
+	}
+)
+
+// Date reads a date in the formats of RFC 9110 and RFC 3339, or in the default format of a common
+// language. The zone must be GMT, UTC or a numeric offset, because other names are ambiguous.
 func Date(s string) (time.Time, bool) {
 	if s == "" {
 		return time.Time{}, false
 	}
-	if s[0] <= '9' { // the only format that begins with a number
-		for _, layout := range [...]string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02 15:04:05 UTC", "2006-01-02 15:04:05 -0700"} {
-			if t, err := time.Parse(layout, s); err == nil {
-				return t, true
-			}
-		}
-		return time.Time{}, false
+	s, _, _ = strings.Cut(s, " (")  // JavaScript appends the name of the zone.
+	s, _, _ = strings.Cut(s, "[")   // So does Java.
+	s, _, _ = strings.Cut(s, " m=") // Go appends its monotonic clock.
+	s = strings.Replace(s, " UTC", " GMT", 1)
+	layouts := layoutsWithWeekday
+	if s < "A" {
+		layouts = layoutsWithoutWeekday
 	}
-	s, _, _ = strings.Cut(s, " (") // the zone by name, behind its offset
-	if rest, utc := strings.CutSuffix(s, " UTC"); utc {
-		s = rest + " GMT"
-	}
-	for _, layout := range [...]string{
-		"Mon, 02 Jan 2006 15:04:05 GMT", "Monday, 02-Jan-06 15:04:05 GMT", time.ANSIC, time.RFC1123Z,
-		"Mon Jan 02 2006 15:04:05 GMT-0700",
-	} {
+	for _, layout := range layouts {
 		if t, err := time.Parse(layout, s); err == nil {
 			return t, true
 		}

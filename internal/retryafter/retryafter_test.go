@@ -66,6 +66,47 @@ func TestRetryAfterHeader(t *testing.T) {
 	}
 }
 
+// nonstandardForms has values that RFC 9110 does not allow, and their waits at 07:08:09 UTC on
+// 6 May 2030. A negative wait means that the value is ignored.
+var nonstandardForms = map[string]time.Duration{
+	"5s": 5 * time.Second, "1m0s": time.Minute, "500ms": 500 * time.Millisecond, "1.5s": 1500 * time.Millisecond,
+	"1h2m3.5s": time.Hour + 2*time.Minute + 3500*time.Millisecond, "250µs": 250 * time.Microsecond, "0s": 0,
+	"5 seconds": 5 * time.Second, "1 Minute 30 sec": 90 * time.Second, "PT1M30S": 90 * time.Second,
+	"00:01:30": 90 * time.Second, "0:00:01.500000": 1500 * time.Millisecond,
+	`"5"`: 5 * time.Second, "5, 7": 5 * time.Second, "5s, 5s, 5s": 5 * time.Second,
+	"99999999999999999999h": 9223372036 * time.Second,
+
+	"Mon, 6 May 2030 07:08:18 GMT":           9 * time.Second,
+	"Mon,  6 May 2030 07:08:18 UTC":          9 * time.Second,
+	"Mon, 6 May 2030 09:08:18 +0200":         9 * time.Second,
+	"Mon, 6 May 2030 07:08:18 Z":             9 * time.Second,
+	"Mon, 06 May 2030 09:08:18 GMT+02:00":    9 * time.Second,
+	"Monday, 6-May-30 07:08:18 GMT":          9 * time.Second,
+	"Mon, 06-May-2030 07:08:18 GMT":          9 * time.Second,
+	"6 May 2030 07:08:18 GMT":                9 * time.Second,
+	"Mon May 06 07:08:18 UTC 2030":           9 * time.Second,
+	"Mon May 6 2030 09:08:18 GMT+0200 (CET)": 9 * time.Second,
+	"2030-05-06 07:08:18 UTC":                9 * time.Second,
+	"2030-05-06 07:08:18+00:00":              9 * time.Second,
+	"2030-05-06 07:08:18 +0000 UTC":          9 * time.Second,
+	"2030-05-06 09:08:18 +0200 CEST m=+9.01": 9 * time.Second,
+	"2030-05-06T09:08:18+02:00[Europe/Rome]": 9 * time.Second,
+
+	"Mon, 06 May 2030 07:08:18 GMT, Mon, 06 May 2030 07:08:19 GMT": 9 * time.Second,
+
+	"-5s": -1, "s": -1, "PT": -1, "5 months": -1, "1m30": -1, "P1M": -1, "00:61:00": -1, "[": -1,
+	"2030-05-06T07:08:18": -1, "Mon May 06 07:08:18 CST 2030": -1,
+}
+
+func TestNonstandardForms(t *testing.T) {
+	now := time.Date(2030, 5, 6, 7, 8, 9, 0, time.UTC)
+	for value, want := range nonstandardForms {
+		if got, ok := Read(http.Header{"Retry-After": {value}}, now); ok != (want >= 0) || got != max(want, 0) {
+			t.Errorf("%q: got %v, %v; want %v", value, got, ok, want)
+		}
+	}
+}
+
 // TestRetryAfterMs: milliseconds are more exact than the seconds beside them.
 func TestRetryAfterMs(t *testing.T) {
 	for _, tc := range []struct {
@@ -87,6 +128,9 @@ func TestMetadata(t *testing.T) {
 
 func FuzzRetryAfterHeader(f *testing.F) {
 	f.Add("7", "")
+	for value := range nonstandardForms {
+		f.Add(value, value)
+	}
 	f.Add("Fri, 31 Dec 9999 23:59:59 GMT", "Mon, 01 Jan 0001 00:00:00 GMT")
 	f.Add("-9223372036854775808", "x")
 	f.Fuzz(func(t *testing.T, value, date string) {
