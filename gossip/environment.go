@@ -23,8 +23,9 @@ import (
 //
 // White space and quotes around a value, as a file of variables may have them, do not count.
 //
-// It logs a warning if every user of the host can read the file. It fails if the file cannot be read, or if a variable has nearly one of these names, such as GOSSIP_KEYFILE. Then it changes
-// nothing. Join checks the values.
+// It logs a warning if every user of the host can read the file. It fails, and changes nothing, if
+// the file cannot be read or is larger than 16 kB, or if a variable has nearly one of these names,
+// such as GOSSIP_KEYFILE. Join checks the values.
 func (c *Config) FromEnvironment() error {
 	if err := misspelt(os.Environ()); err != nil {
 		return err

@@ -68,6 +68,18 @@ func TestFromEnvironmentHidesKeys(t *testing.T) {
 	}
 }
 
+func TestFromEnvironmentLargeKeyFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "gossip.key")
+	if err := os.WriteFile(file, make([]byte, 1<<20), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("GOSSIP_KEY_FILE", file)
+	var c gossip.Config
+	if err := c.FromEnvironment(); err == nil || !strings.Contains(err.Error(), "too large") || c.Keys != nil {
+		t.Errorf("got %v, and %d keys", err, len(c.Keys))
+	}
+}
+
 // TestFromEnvironmentExposedKey checks that a key which every user of the host can read is used, and that the log says so.
 func TestFromEnvironmentExposedKey(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "gossip.key")

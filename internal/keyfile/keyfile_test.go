@@ -1,6 +1,7 @@
 package keyfile
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -23,5 +24,20 @@ func TestRead(t *testing.T) {
 	}
 	if _, _, err := Read(name + "x"); !os.IsNotExist(err) {
 		t.Errorf("of no file: %v", err)
+	}
+}
+
+func TestSizeLimit(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "gossip.key")
+	if err := os.WriteFile(name, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for size, want := range map[int64]error{maxSize: nil, maxSize + 1: errTooLarge, 64 << 20: errTooLarge} {
+		if err := os.Truncate(name, size); err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := Read(name); !errors.Is(err, want) {
+			t.Errorf("a file of %d bytes: got %v, want %v", size, err, want)
+		}
 	}
 }
