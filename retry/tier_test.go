@@ -46,7 +46,7 @@ func TestNumberOfEarlierAttempts(t *testing.T) {
 		{"none before", with(ctx, 0), []int{0, 1, 2}},
 		{"two before", with(ctx, 2), []int{2, 3, 4}},
 		{"up to ten", with(ctx, 9), []int{9, 10, 10}},
-		{"clamped", with(ctx, 1<<40), []int{10, 10, 10}},
+		{"clamped", with(ctx, 1<<30), []int{10, 10, 10}},
 		{"negative", with(ctx, -3), []int{0, 1, 2}},
 		{"the larger one counts", with(with(ctx, 2), 1), []int{2, 3, 4}},
 		{"whichever comes first", with(with(ctx, 1), 2), []int{2, 3, 4}},

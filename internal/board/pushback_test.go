@@ -99,7 +99,7 @@ func TestQuota(t *testing.T) {
 func TestPushbackIsTheLastToEnd(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		e := NewService("svc").Endpoint("a")
-		now := time.Duration(rapid.IntRange(0, 1<<50).Draw(t, "now"))
+		now := time.Duration(rapid.Int64Range(0, 1<<50).Draw(t, "now"))
 		var most time.Duration
 		var asking sync.WaitGroup
 		for _, ms := range rapid.SliceOfN(rapid.IntRange(1, 100_000), 1, 8).Draw(t, "milliseconds") {
