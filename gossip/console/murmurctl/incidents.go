@@ -89,6 +89,10 @@ func (s *source) read(ctx context.Context, now time.Time) (all []gossip.Incident
 	if set.Broken > 0 {
 		notes = append(notes, fmt.Sprintf("lines that seem to be records, but cannot be read: %d; the first is %v", set.Broken, set.First))
 	}
+	if set.TooLong > 0 {
+		notes = append(notes, fmt.Sprintf("not complete: lines or JSON values that are too long (over %d MB), so that records in them are missing: %d; the first is %s. Write each record on a line of its own, as jq -c '.[]' does for an array",
+			records.MaxLineMB, set.TooLong, set.FirstTooLong))
+	}
 	if len(all) == 0 {
 		says = slices.DeleteFunc(told.Merge(set.Says), func(t *told.Trouble) bool {
 			return *s.service != "" && t.Service != *s.service || t.Began.Year() > 0 && t.Began.Before(now.AddDate(0, 0, -*s.days))

@@ -115,6 +115,16 @@ func TestGaps(t *testing.T) {
 	}
 }
 
+func TestTooLongLineIsNoted(t *testing.T) {
+	log := write(t, []byte("a line\n"+strings.Repeat("x", 65<<20)))
+	for _, command := range []string{"incidents", "report"} {
+		_, out, errs := ctl(t, command, log)
+		if all := strings.Join(strings.Fields(out+errs), " "); !strings.Contains(all, "too long (over 64 MB)") || !strings.Contains(all, "line 2") {
+			t.Errorf("%s: %s", command, all)
+		}
+	}
+}
+
 // TestNoRecords checks that a log without records, in which there are incidents, is not taken for one of quiet days.
 func TestNoRecords(t *testing.T) {
 	log := write(t, []byte("level=WARN msg=\"gossip: the cluster lets only part of the calls to an endpoint through\" service=payments\n"))

@@ -71,9 +71,9 @@ func (p pairs) add(group string, fields map[string]json.RawMessage) {
 		switch {
 		case string(value) == "null":
 			p[group+name] = ""
-		case json.Unmarshal(value, &inner) == nil:
+		case value[0] == '{' && json.Unmarshal(value, &inner) == nil:
 			p.add(group+name+".", inner)
-		case json.Unmarshal(value, &text) == nil:
+		case value[0] == '"' && json.Unmarshal(value, &text) == nil:
 			p[group+name] = text
 		default:
 			p[group+name] = string(value)

@@ -28,6 +28,7 @@ var errDamaged = errors.New("the record is cut off or damaged")
 type found struct {
 	records []gossip.Incident
 	faults  []error
+	tooLong bool        // the line exceeds maxLine, so it was not searched for records
 	told    bool        // it has none, but tells of trouble with a service or an endpoint
 	says    []told.Line // what a log says of services, for people
 }
@@ -119,7 +120,7 @@ func alien(line []byte) error {
 
 // scan takes what each line of a text has, or each JSON value that takes several lines.
 func scan(text *bufio.Reader, depth int, take func(line int, f found)) error {
-	l := &lines{in: text}
+	l := &lines{in: text, tooLong: func(n int) { take(n, found{tooLong: true}) }}
 	var t *table
 	for {
 		line, err := l.next()

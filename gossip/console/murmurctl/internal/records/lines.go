@@ -5,34 +5,61 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"io"
 	"regexp"
 )
 
-// maxLine is the length of the longest line, or JSON value over several lines, that is looked at. Answers of
-// consoles and downloads from log stores are one line with many records.
-const maxLine = 64 << 20
+// MaxLineMB is the size in megabytes of the longest line, or JSON value over several lines, that is
+// read. It is large because consoles and log stores return many records in a single line.
+const MaxLineMB = 64
+
+const maxLine = MaxLineMB << 20
 
 var errLong = errors.New("the line is too long")
 
 // colours are what programs write around names and values for a terminal. JSON and slog never have them within texts.
 var colours = regexp.MustCompile(`\x1b\[[0-9;]*m`)
 
-// lines reads a text line by line. Lines end with a line feed, a carriage return, or both.
+// lines reads a text line by line, and joins the lines that a container runtime has split. Lines
+// end with a line feed, a carriage return, or both.
 type lines struct {
-	in   *bufio.Reader
-	left []byte // what follows a carriage return within the last line
-	n    int    // the number of the last line
-	err  error  // ends the text
+	in      *bufio.Reader
+	tooLong func(number int) // is called for each line or JSON value that exceeds maxLine
+	n       int              // the number of the line that next has returned last
+
+	joiner joiner
+	count  int    // lines read from in
+	left   []byte // what follows a carriage return within the last line
+	err    error  // ends the text
 }
 
-// next returns the next line with its end. A line that is longer than maxLine is cut off, and the error is errLong.
-func (l *lines) next() (line []byte, err error) {
+// next returns the next line with its end. A line that is longer than maxLine is cut off, and the
+// error is errLong.
+func (l *lines) next() ([]byte, error) {
+	j := &l.joiner
+	for len(j.ready) == 0 {
+		text, err := l.nextRaw()
+		if long := errors.Is(err, errLong); err == nil || long {
+			j.add(logLine{text: text, number: l.count, tooLong: long})
+		} else if j.flush(); len(j.ready) == 0 {
+			return nil, err
+		}
+	}
+	line := j.ready[0]
+	j.ready, l.n = j.ready[1:], line.number
+	if line.tooLong {
+		l.tooLong(line.number)
+		return line.text, errLong
+	}
+	return line.text, nil
+}
+
+// nextRaw is like next, but does not join lines.
+func (l *lines) nextRaw() (line []byte, err error) {
 	if len(l.left) == 0 {
 		if l.err != nil {
 			return nil, l.err
 		}
-		l.n++
+		l.count++
 		if l.left, err = l.read(); errors.Is(err, errLong) {
 			line, l.left = l.left, nil
 			return line, err
@@ -59,11 +86,15 @@ func (l *lines) read() (line []byte, err error) {
 		if long {
 			return line, errLong
 		}
-		if bytes.IndexByte(line, '\x1b') >= 0 {
-			line = colours.ReplaceAll(line, nil)
-		}
-		return line, nil
+		return withoutColours(line), nil
 	}
+}
+
+func withoutColours(line []byte) []byte {
+	if bytes.IndexByte(line, '\x1b') < 0 {
+		return line
+	}
+	return colours.ReplaceAll(line, nil)
 }
 
 // opens reports whether a line may be the first one of a JSON value that goes on in the next line, as programs
@@ -76,21 +107,23 @@ func opens(line []byte) bool {
 // value returns the text of the JSON value that the given line opens, and what follows it in its last line. If there
 // is none, value returns the lines that it has read, and the last one may begin another value.
 func (l *lines) value(first []byte) (value, rest []byte, read [][]byte) {
-	r := &feed{l: l, read: [][]byte{first}, left: first, size: len(first)}
+	r := &feed{l: l, read: [][]byte{first}, left: first, size: len(first), start: l.n}
 	d := json.NewDecoder(r)
 	if err := d.Decode((*json.RawMessage)(&value)); err != nil {
 		return nil, nil, r.read
 	}
-	rest, _ = io.ReadAll(d.Buffered()) // in memory, so there is no error
-	return value, append(rest, r.left...), nil
+	// The rest is not copied, since that would take quadratic time for a line with many values.
+	last := r.read[len(r.read)-1]
+	return value, last[len(last)-(r.size-int(d.InputOffset())):], nil
 }
 
 // feed gives a decoder one line after the other, and never more than it asks for.
 type feed struct {
-	l    *lines
-	read [][]byte
-	left []byte // of the last line
-	size int
+	l     *lines
+	read  [][]byte
+	left  []byte // of the last line
+	size  int
+	start int // the number of the first line
 }
 
 func (f *feed) Read(p []byte) (n int, err error) {
@@ -104,6 +137,7 @@ func (f *feed) Read(p []byte) (n int, err error) {
 		}
 		f.left = line
 		if f.size += len(line); f.size > maxLine {
+			f.l.tooLong(f.start)
 			return 0, errLong
 		}
 	}

@@ -27,6 +27,9 @@ type Set struct {
 	First  error // says what is wrong with the first of those
 	Told   int   // lines that tell of trouble with an endpoint, as a log has them beside the records
 
+	TooLong      int    // lines, or JSON values over several lines, that exceed MaxLineMB
+	FirstTooLong string // the file and line number of the first of those
+
 	Says []told.Line          // what logs say of services, for people
 	said map[told.Line]string // in which file that was first
 }
@@ -101,6 +104,10 @@ func (s *Set) text(name string, text *bufio.Reader) error {
 	last, some := 0, false
 	err := scan(text, 0, func(line int, f found) {
 		last, some = line, some || !f.empty()
+		if f.tooLong {
+			s.TooLong++
+			s.FirstTooLong = cmp.Or(s.FirstTooLong, fmt.Sprintf("%s, line %d", name, line))
+		}
 		if f.told {
 			s.Told++
 			for _, l := range f.says {

@@ -184,6 +184,10 @@ func FuzzRead(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(string(b))
+	f.Add(criEntry("stderr", string(b[:50]), false) + criEntry("stdout", "", true) + criEntry("stderr", string(b[50:]), true))
+	f.Add("2026-12-15T14:03:51Z stderr P\n2026-12-15T14:03:51Z stderr F:x")
+	f.Add(`{"log":"{\"lowest_","stream":"stdout"}` + "\n" + `{"log":"phi\":1}\n","stream":"stdout"}`)
+	f.Add("{}{\n\n} [\n1] {")
 	f.Add("INFO x version=1 lowest_phi=.5 service=a began=2026-12-15T14:03:51Z calls.wanted=\"1")
 	f.Add(`{"log":"{\"lowest_phi\":1}"}`)
 	f.Add(`1700,"{""version"":1,""id"":""a"",""lowest_phi"":1}"`)
