@@ -2,7 +2,6 @@ package failoverhttp
 
 import (
 	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"net/url"
@@ -92,6 +91,8 @@ func parseBase(raw string) *baseURL {
 		return &baseURL{shown: redacted(raw), problem: "cannot be parsed"}
 	case u.Hostname() == "":
 		return &baseURL{shown: u.Redacted(), problem: "has no host"}
+	case isPortTooHigh(u.Port()):
+		return &baseURL{shown: u.Redacted(), problem: "has a port above 65535"}
 	case u.User != nil:
 		return &baseURL{shown: u.Redacted(), problem: "contains a user name, which would not be sent; remove it, and set the Authorization header of the requests"}
 	case u.RawQuery != "" || u.ForceQuery || u.Fragment != "":
@@ -114,7 +115,12 @@ func isHost(raw string) bool {
 	host, _, _ := strings.Cut(raw, "/")
 	name, port, err := net.SplitHostPort(host)
 	_, no := strconv.ParseUint(port, 10, 16)
-	return host != "" && !strings.Contains(host, ":") || err == nil && name != "" && no == nil
+	return host != "" && !strings.Contains(host, ":") || err == nil && name != "" && (no == nil || isPortTooHigh(port))
+}
+
+func isPortTooHigh(port string) bool {
+	_, err := strconv.ParseUint(port, 10, 16)
+	return errors.Is(err, strconv.ErrRange)
 }
 
 // call sets what requests call the endpoint; see failover.Endpoint.Host.
@@ -137,8 +143,7 @@ func (t *Transport) target(r *http.Request, e *failover.Endpoint, b *baseURL, ro
 		return r.URL, r.Host, nil
 	}
 	if b = b.of(r.URL); b.problem != "" {
-		return nil, "", fmt.Errorf("failoverhttp: endpoint %q of service %q: URL %q %s",
-			e.Name, t.group.Service(), b.shown, b.problem)
+		return nil, "", t.urlError(e.Name, b)
 	}
 	host := r.Host
 	if host == "" {

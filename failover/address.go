@@ -1,0 +1,103 @@
+package failover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"log/slog"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/murmuration-go/murmuration/failover/internal/startup"
+)
+
+// checkURL rejects addresses that are clearly mistyped. It accepts unknown schemes and strings that
+// are not URLs, because the function given to Do may understand them. The HTTP and gRPC transports
+// apply their own, stricter rules when they are created.
+func checkURL(s string) error {
+	if strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r == 0x7f }) {
+		return errors.New("contains a space or a control character")
+	}
+	if !strings.Contains(s, "://") {
+		return checkWithoutScheme(s)
+	}
+	u, err := url.Parse(s)
+	if err != nil {
+		var e *url.Error
+		if errors.As(err, &e) {
+			err = e.Err
+		}
+		return err
+	}
+	switch {
+	case u.Scheme == "":
+		return errors.New("has no scheme")
+	case isHTTP(u.Scheme) && u.Host == "":
+		return errors.New("has no host")
+	case isMistypedHTTP(u.Scheme):
+		return fmt.Errorf("has the scheme %q, which seems to be a misspelling of http or https", u.Scheme)
+	case isHTTP(u.Scheme), isIPOrLocalhost(u.Hostname()), strings.Contains(u.Hostname(), "."):
+		return checkPort(u.Port()) // Other URLs, such as vsock://3:80800, need not have a TCP port.
+	}
+	return nil
+}
+
+// checkWithoutScheme checks an address that does not contain "://".
+func checkWithoutScheme(s string) error {
+	for _, separator := range []string{":/", `:\`, "//"} {
+		if scheme, _, ok := strings.Cut(strings.ToLower(s), separator); ok && (isHTTP(scheme) || isMistypedHTTP(scheme)) {
+			return errors.New("must begin with http:// or https://, with a colon and two slashes")
+		}
+	}
+	authority, _, _ := strings.Cut(s, "/")
+	if host, port, err := net.SplitHostPort(authority); err == nil && isIPOrLocalhost(host) {
+		return checkPort(port) // Other addresses, such as shard:100000, may be opaque.
+	}
+	return nil
+}
+
+func checkPort(port string) error {
+	if _, err := strconv.ParseUint(port, 10, 16); errors.Is(err, strconv.ErrRange) {
+		return fmt.Errorf("has the port %s; the highest port is 65535", port)
+	}
+	return nil
+}
+
+func isHTTP(scheme string) bool { return scheme == "http" || scheme == "https" }
+
+func isIPOrLocalhost(host string) bool {
+	_, err := netip.ParseAddr(host)
+	return err == nil || strings.EqualFold(host, "localhost")
+}
+
+// isMistypedHTTP reports whether a scheme is http or https with one letter left out or doubled, or
+// with two adjacent letters swapped. Schemes with other letters, such as httpu, may be deliberate.
+func isMistypedHTTP(scheme string) bool {
+	return slices.Contains([]string{
+		"ttp", "htp", "htt", "hhttp", "htttp", "httpp", "thtp", "htpt", "htpp",
+		"ttps", "htps", "htts", "hhttps", "htttps", "httpps", "httpss", "thtps", "htpts", "httsp", "htpps",
+	}, scheme)
+}
+
+func init() {
+	startup.Endpoints = func(group any) (list []startup.Endpoint) {
+		for _, e := range group.(*Group).endpoints() {
+			list = append(list, startup.Endpoint{Name: e.Name, URL: e.URL})
+		}
+		return list
+	}
+	startup.LogError = func(group any, msg string, err error) {
+		g := group.(*Group)
+		logger := g.config.audience().Log
+		if logger == nil {
+			log.Printf("%s: %v", msg, err) // slog.Default would add 200 kB to every client.
+			return
+		}
+		logger.LogAttrs(context.Background(), slog.LevelError, msg, slog.String("service", g.service), slog.String("error", err.Error()))
+	}
+}
