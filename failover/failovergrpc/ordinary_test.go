@@ -271,29 +271,24 @@ func TestWaitForReady(t *testing.T) {
 }
 
 func waitForReady(t testing.TB) {
-	// The service config counts once the name is resolved, for which the first attempts may wait in vain.
 	c := failover.Config{Retry: retry.Policy{AttemptTimeout: 200 * time.Millisecond}, Breaker: breaker.Config{ConsecutiveFailures: 15}}
 	byDefault := grpc.WithDefaultCallOptions(grpc.WaitForReady(true))
 	byConfig := grpc.WithDefaultServiceConfig(`{"methodConfig": [{"name": [{}], "waitForReady": true}]}`)
 	var all sync.WaitGroup
 	for name, tc := range map[string]struct {
-		dial  []grpc.DialOption
-		call  []grpc.CallOption
-		early bool // it may end before the deadline
+		dial []grpc.DialOption
+		call []grpc.CallOption
 	}{
 		"by the call":           {call: []grpc.CallOption{grpc.WaitForReady(true)}},
 		"by default":            {dial: []grpc.DialOption{byDefault}},
-		"by the service config": {dial: []grpc.DialOption{byConfig}, early: true},
+		"by the service config": {dial: []grpc.DialOption{byConfig}},
 	} {
 		s, alone := newSetup(t, c, tc.dial, nobody(t)), &setup{Recorder: new(evidence.Recorder)}
 		only := c
 		only.Endpoints = []failover.Endpoint{{Name: "a"}}
 		alone.group = alone.newGroup(t, only)
 		alone.client = single(t, alone.group, nobody(t), append(tc.dial, failovergrpc.DialOptions(alone.group)...)...)
-		several := s
-		if !tc.early { // only gRPC knows the service config
-			several = newSetup(t, c, tc.dial, nobody(t), nobody(t), nobody(t))
-		}
+		several := newSetup(t, c, tc.dial, nobody(t), nobody(t), nobody(t))
 		for _, s := range []*setup{s, alone, several} {
 			all.Go(func() {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -307,7 +302,7 @@ func waitForReady(t testing.TB) {
 						} else {
 							_, err = s.client.FullDuplexCall(ctx, tc.call...)
 						}
-						if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() == nil && !tc.early {
+						if !errors.Is(err, context.DeadlineExceeded) || ctx.Err() == nil {
 							t.Errorf("%s: ended early by %v", name, err)
 						}
 					})

@@ -78,7 +78,7 @@ func newStream(c call, desc *grpc.StreamDesc, o opener) *stream {
 
 // waitLong does for a stream what it does for a unaryCall.
 func (s *stream) waitLong() {
-	if s.waits {
+	if s.waits() {
 		s.clock, s.watch.Bounds = s.watch, true
 	}
 }

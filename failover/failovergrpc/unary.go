@@ -22,28 +22,48 @@ type call struct {
 	retries func(codes.Code) bool    // Conn.RetryCode; may be nil
 	opts    []grpc.CallOption        // the caller's options, without outputs
 	outputs []grpc.CallOption        // the caller's Header, Trailer, Peer and OnFinish
-	waits   bool                     // the call has the option WaitForReady
+	wait    waitMode                 // from the call options, or else from the service config
 	clock   *attempts.Stopwatch      // stopped while gRPC has the call wait for its only target; nil if it does not
-	awaits  *Conn                    // waits until one of its endpoints can be reached; nil if the call does not wait for that
+	owner   *Conn                    // nil if an interceptor makes the call
+	config  *serviceConfig           // nil if there is no connection to get one from
+	pending *pendingConfig           // set if the call started before the service config was known
+
+	startWaiting func() // see deferWaiting; usually nil
 
 	unreached *StatusError // why there was no connection while the call waited for one until its end, or that of the Conn; nil if it did not
 }
 
 func newCall(ctx context.Context, g *failover.Group, method string, resend func(string) bool, opts []grpc.CallOption) call {
-	c := call{ctx: ctx, group: g, method: method, resend: resend, waits: waitsForReady(false, opts)}
+	c := call{ctx: ctx, group: g, method: method, resend: resend, wait: waitModeOf(waitUnset, opts)}
 	c.opts, c.outputs = splitOptions(opts)
 	return c
 }
 
-// waitsForReady reports whether a call with these options waits for a connection. If they do not say so,
-// it returns waits.
-func waitsForReady(waits bool, opts []grpc.CallOption) bool {
+// waitMode says what a call does while there is no connection.
+type waitMode uint8
+
+const (
+	waitUnset waitMode = iota // no option says, so the service config decides
+	waitNever
+	waitUntilReady
+)
+
+// waitModeOf returns the mode that the last WaitForReady option sets, or mode if there is none.
+func waitModeOf(mode waitMode, opts []grpc.CallOption) waitMode {
 	for _, o := range opts {
 		if f, ok := o.(grpc.FailFastCallOption); ok {
-			waits = !f.FailFast
+			mode = waitUntilReady
+			if f.FailFast {
+				mode = waitNever
+			}
 		}
 	}
-	return waits
+	return mode
+}
+
+// waits reports whether the call waits for a connection, by an option or by the service config.
+func (c *call) waits() bool {
+	return c.wait == waitUntilReady || c.wait == waitUnset && c.pending != nil && c.pending.waits.Load()
 }
 
 // unmarked returns the caller's context without the number of earlier attempts and the class in its outgoing
@@ -64,7 +84,7 @@ func (c *call) begin(loop context.Context, e failover.Endpoint) *attempt {
 	if e.Internal {
 		loop = retrygrpc.Outgoing(loop)
 	}
-	a := &attempt{Context: loop, endpoint: e.Name, group: c.group, internal: e.Internal, clock: c.clock, probe: attempts.IsProbe(loop, c.ctx)}
+	a := &attempt{Context: loop, call: c, endpoint: e.Name, group: c.group, internal: e.Internal, clock: c.clock, probe: attempts.IsProbe(loop, c.ctx)}
 	if a.clock != nil {
 		a.clock.Stop()
 	}
@@ -102,7 +122,7 @@ type unaryCall struct {
 // waitLong lets a call with WaitForReady to a single target wait there for as long as the caller allows.
 // Only a statsHandler knows when the waiting is over and the time of the attempt begins.
 func (u *unaryCall) waitLong() {
-	if u.waits {
+	if u.waits() {
 		u.clock = attempts.NewStopwatch(u.ctx, true)
 		u.ctx = u.clock
 	}
@@ -141,6 +161,7 @@ func (u *unaryCall) attempt(loop context.Context, e failover.Endpoint) (*attempt
 		reply = a.reply
 	}
 	err := u.invoker(a, e, u.method, u.args, reply, a.options(&u.call))
+	a.returned(err)
 	u.tellQuotas(a, err)
 	if err == nil && a.internal {
 		if d := retrygrpc.ReadWaited(a.trailer); d > 0 {
@@ -164,21 +185,29 @@ func (u *unaryCall) attempt(loop context.Context, e failover.Endpoint) (*attempt
 // DialOptions is the usual way to install it. It also switches off gRPC's own retries, and adds a
 // stats.Handler that sees how far each attempt got. Without that handler fewer calls are sent again:
 // a call counts as sent once gRPC has made a stream for it, and UNAVAILABLE does not count as the
-// server's own answer.
+// server's own answer. Without grpc.WithDisableRetry, the retryPolicy of a service config applies
+// to each attempt.
 func UnaryClientInterceptor(g *failover.Group) grpc.UnaryClientInterceptor {
 	return unaryInterceptor(g, false)
 }
 
 // unaryInterceptor is UnaryClientInterceptor. seen says that the connection has a statsHandler.
 func unaryInterceptor(g *failover.Group, seen bool) grpc.UnaryClientInterceptor {
+	var configs serviceConfigs
 	return func(ctx context.Context, method string, args, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		u := unaryCall{call: newCall(ctx, g, method, nil, opts), args: args, reply: reply}
 		u.invoker = func(a *attempt, _ failover.Endpoint, method string, args, reply any, opts []grpc.CallOption) error {
 			a.use(cc)
 			return next(a, method, args, reply, cc, opts...)
 		}
+		if cancel := u.configure(configs.of(cc)); cancel != nil {
+			defer cancel()
+		}
 		if seen {
 			u.waitLong()
+			if u.pending != nil {
+				u.deferWaiting(u.waitLong)
+			}
 		}
 		return u.run()
 	}

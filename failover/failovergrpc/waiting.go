@@ -13,33 +13,44 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 )
 
-// wait lets a call with WaitForReady wait until an endpoint can be reached. gRPC waits for one connection only, and would
-// not notice that another endpoint has taken its place. So attempts do not wait at all: they fail at once where there is
-// none, and go to the next endpoint. If none can be reached, the call waits here and then goes through the group again.
+// waitsInConn reports whether the call waits in its Conn until an endpoint can be reached. gRPC
+// waits for one connection only, and would not notice that another endpoint is ready. So the
+// attempts of such a call fail at once without a connection, and the next endpoint is tried. If
+// none can be reached, the call waits in again and then goes through the group once more.
 //
-// Only where the application has a grpc.ClientConn of its own, gRPC waits; see waitLong.
-func (c *Conn) wait(k *call) {
-	if k.waits {
-		k.awaits = c
+// gRPC itself waits only on a grpc.ClientConn that the application owns; see waitLong.
+func (c *call) waitsInConn() bool { return c.owner != nil && c.waits() }
+
+// deferWaiting prepares a call on the application's connection for a pending config that may say
+// waitForReady. gRPC must not wait before waitLong has run, or the wait would count as latency of
+// the endpoint. So attempts fail at once without a connection, and again then calls waitLong.
+func (c *call) deferWaiting(waitLong func()) {
+	if c.wait == waitUnset {
+		c.startWaiting = waitLong
 	}
 }
 
 // again reports whether a call that has ended with err is to be made again, and waits before that. a is its last
 // attempt, if there was one.
 func (c *call) again(a *attempt, err error) bool {
-	if open, ok := err.(*breaker.OpenError); ok && c.waits && open.Source == breaker.SourceLocal && open.Phi == 0 { // a call that asks again and again would undo a dimming
+	if open, ok := err.(*breaker.OpenError); ok && c.waits() && open.Source == breaker.SourceLocal && open.Phi == 0 { // a call that asks again and again would undo a dimming
 		return c.awaitProbe(open.RetryIn)
 	}
-	if err == nil || c.awaits == nil || a == nil || !a.unsent() || a.ready() {
+	if err != nil && a != nil && a.waitCutShort && !hasEnded(c.ctx) {
+		c.startWaiting()
+		c.startWaiting = nil
+		return true
+	}
+	if err == nil || !c.waitsInConn() || a == nil || !a.unsent() || a.ready() {
 		return false
 	}
 	if code := status.Code(err); code != codes.Unavailable && code != codes.DeadlineExceeded {
 		return false
 	}
 	if c.ctx.Err() == nil {
-		c.awaits.awaitReady(c.ctx)
+		c.owner.awaitReady(c.ctx)
 	}
-	if c.ctx.Err() != nil || c.awaits.life.Err() != nil {
+	if c.ctx.Err() != nil || c.owner.life.Err() != nil {
 		errors.As(err, &c.unreached)
 		return false
 	}
@@ -63,10 +74,10 @@ func (c *call) awaitProbe(within time.Duration) bool {
 // inVain reports whether the call waits for an endpoint, and none is ready or still to be tried. Further attempts would
 // only cost tokens.
 func (c *call) inVain() bool {
-	if c.awaits == nil {
+	if !c.waitsInConn() {
 		return false
 	}
-	for _, l := range c.awaits.links.load() {
+	for _, l := range c.owner.links.load() {
 		if st := l.state(); st == connectivity.Ready || st == connectivity.Idle {
 			return false
 		}
