@@ -25,9 +25,9 @@ const maxUntoldSwitches = 16
 type switcher struct {
 	group  *Group
 	config ActivePassive
-	link   peerlink.Link // nil without a cluster
-	log    Logger        // may be nil
-	life   context.Context
+	link   peerlink.Link   // nil without a cluster
+	log    Logger          // may be nil
+	life   context.Context //nolint:containedctx // it ends the goroutines of the switcher
 	stop   context.CancelFunc
 	untold chan Active
 	epoch  time.Time // the wall time at which clock.Now was 0

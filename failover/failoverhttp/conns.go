@@ -180,6 +180,11 @@ func (c *conns) closeIdle() {
 	if b, ok := c.base.(interface{ CloseIdleConnections() }); ok {
 		b.CloseIdleConnections()
 	}
+	c.closeCopies()
+}
+
+// closeCopies closes the idle connections of the copies of the base, which others do not use.
+func (c *conns) closeCopies() {
 	for _, t := range c.renewed.All() {
 		t.CloseIdleConnections()
 	}

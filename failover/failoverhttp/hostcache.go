@@ -1,0 +1,236 @@
+package failoverhttp
+
+import (
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/joint"
+)
+
+// This file has the hosts of a PerHost that are not configured: it makes their transports, decides which of them are
+// services of their own, and evicts them.
+
+const (
+	// otherHosts is the service name of all hosts that have none of their own.
+	otherHosts = "other_hosts"
+
+	// A name is never taken back, because metrics keep their labels. So the number of names is limited for the life of
+	// the cache, and most are kept for busy hosts, which the other replicas are likely to call too.
+	earlyNames   = 8   // for the hosts that are called first
+	maxNames     = 32  // in all
+	busyRequests = 100 // after which a host gets a name, if one is left
+
+	// idleSweeps is how many sweeps make up the idle timeout.
+	idleSweeps = 4
+)
+
+// serviceName returns the name of a host as a service. A long one is shortened, and ends with its hash.
+func serviceName(o origin) string {
+	name := o.String()
+	if joint.CheckName(name) == nil {
+		return name
+	}
+	h := fnv.New32a()
+	h.Write([]byte(name))
+	return fmt.Sprintf("%s~%08x", strings.ToValidUTF8(name[:min(len(name), joint.MaxName-9)], ""), h.Sum32())
+}
+
+// cachedHost is the state of one host.
+type cachedHost struct {
+	origin    origin
+	transport *Transport
+	users     atomic.Int32 // requests in flight, and 1 for the cache; at 0 the group is closed for good
+	untilBusy atomic.Int32 // requests until the host may get a name; at most 0 if it has one, or has had its chance
+	sweeps    atomic.Int32 // since its last request
+	reused    atomic.Bool  // it has had a request since it was added, or since eviction last passed it over
+	slot      int          // in hostCache.ring
+}
+
+func (h *cachedHost) retain() bool {
+	for {
+		n := h.users.Load()
+		if n == 0 || h.users.CompareAndSwap(n, n+1) {
+			return n != 0
+		}
+	}
+}
+
+func (h *cachedHost) release() {
+	if h.users.Add(-1) == 0 {
+		_ = h.transport.group.Close()
+		h.transport.conns.closeCopies()
+	}
+}
+
+// hostCache evicts by the CLOCK algorithm, so a request to a known host takes no lock.
+type hostCache struct {
+	capacity     int
+	idleTimeout  time.Duration
+	newTransport func(o origin, named bool) (*Transport, error)
+	hosts        sync.Map // *cachedHost by origin
+
+	mu      sync.Mutex
+	ring    []*cachedHost
+	hand    int
+	named   map[origin]bool
+	sweeper *time.Timer // nil while the cache is empty
+	closed  bool
+}
+
+func newHostCache(capacity int, idleTimeout time.Duration, newTransport func(origin, bool) (*Transport, error)) *hostCache {
+	return &hostCache{capacity: capacity, idleTimeout: idleTimeout, newTransport: newTransport, named: map[origin]bool{}}
+}
+
+func (c *hostCache) find(o origin) *cachedHost {
+	v, _ := c.hosts.Load(o)
+	h, _ := v.(*cachedHost)
+	return h
+}
+
+// acquire returns the host for a request. Call its method release when the request has returned.
+func (c *hostCache) acquire(o origin) (*cachedHost, error) {
+	h := c.find(o)
+	if h != nil && h.untilBusy.Load() > 0 && h.untilBusy.Add(-1) == 0 {
+		c.promote(h)
+		h = c.find(o)
+	}
+	if h == nil || !h.retain() {
+		return c.add(o)
+	}
+	if h.sweeps.Load() != 0 || !h.reused.Load() { // the check spares most requests the writes
+		h.sweeps.Store(0)
+		h.reused.Store(true)
+	}
+	return h, nil
+}
+
+// promote gives a busy host a name if one is left. It drops the host, so that it is made anew under that name.
+func (c *hostCache) promote(h *cachedHost) {
+	c.mu.Lock()
+	promoted := len(c.named) < maxNames && c.find(h.origin) == h
+	if promoted {
+		c.named[h.origin] = true
+		c.remove(h)
+	}
+	c.mu.Unlock()
+	if promoted {
+		h.release()
+	}
+}
+
+// add makes a host, and evicts another one if the cache is full. The program's hooks run without the lock, so two
+// requests may make the same host at once; one of the two is then dropped.
+func (c *hostCache) add(o origin) (*cachedHost, error) {
+	o.name, o.port = strings.Clone(o.name), strings.Clone(o.port) // they may be parts of a long URL
+	c.mu.Lock()
+	if len(c.named) < earlyNames {
+		c.named[o] = true
+	}
+	named := c.named[o]
+	c.mu.Unlock()
+
+	t, err := c.newTransport(o, named)
+	if err != nil {
+		return nil, err
+	}
+	h := &cachedHost{origin: o, transport: t}
+	if h.users.Store(1); !named {
+		h.untilBusy.Store(busyRequests - 1)
+	}
+	kept, dropped := c.insert(h)
+	if dropped != nil {
+		dropped.release()
+	}
+	if kept == nil {
+		return nil, failover.ErrClosed
+	}
+	return kept, nil
+}
+
+// insert returns the retained host for the origin of h, which is nil if the cache is closed. dropped is the host that
+// must be released, if any.
+func (c *hostCache) insert(h *cachedHost) (kept, dropped *cachedHost) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if kept = c.find(h.origin); kept != nil || c.closed {
+		if kept != nil {
+			kept.retain()
+		}
+		return kept, h
+	}
+	if len(c.ring) < c.capacity {
+		h.slot, c.ring = len(c.ring), append(c.ring, h)
+	} else {
+		dropped = c.victim()
+		c.hosts.Delete(dropped.origin)
+		h.slot, c.ring[dropped.slot] = dropped.slot, h
+	}
+	h.retain()
+	if c.hosts.Store(h.origin, h); c.sweeper == nil {
+		c.sweeper = time.AfterFunc(c.idleTimeout/idleSweeps, c.sweep)
+	}
+	return h, dropped
+}
+
+// victim returns the next host that has had no request since the hand last passed it.
+func (c *hostCache) victim() *cachedHost {
+	for passed := 0; ; passed++ {
+		c.hand = (c.hand + 1) % len(c.ring)
+		if h := c.ring[c.hand]; !h.reused.Swap(false) || passed == len(c.ring) {
+			return h
+		}
+	}
+}
+
+// remove takes a host out of the cache. The caller releases it once it has unlocked mu.
+func (c *hostCache) remove(h *cachedHost) {
+	last := c.ring[len(c.ring)-1]
+	last.slot, c.ring[h.slot] = h.slot, last
+	c.ring = slices.Delete(c.ring, len(c.ring)-1, len(c.ring))
+	c.hosts.Delete(h.origin)
+}
+
+// sweep evicts the hosts that have been idle for the timeout.
+func (c *hostCache) sweep() {
+	c.evict(func(h *cachedHost) bool { return h.users.Load() == 1 && h.sweeps.Add(1) > idleSweeps })
+}
+
+func (c *hostCache) close() {
+	c.mu.Lock()
+	c.closed = true
+	c.mu.Unlock()
+	c.evict(func(*cachedHost) bool { return true })
+}
+
+// evict evicts the hosts for which due returns true, and plans the next sweep if any are left.
+func (c *hostCache) evict(due func(*cachedHost) bool) {
+	c.mu.Lock()
+	gone := slices.DeleteFunc(slices.Clone(c.ring), func(h *cachedHost) bool { return !due(h) })
+	for _, h := range gone {
+		c.remove(h)
+	}
+	switch {
+	case c.sweeper == nil:
+	case len(c.ring) == 0:
+		c.sweeper.Stop()
+		c.sweeper = nil
+	default:
+		c.sweeper.Reset(c.idleTimeout / idleSweeps)
+	}
+	c.mu.Unlock()
+	for _, h := range gone {
+		h.release()
+	}
+}
+
+func (c *hostCache) all() []*cachedHost {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.ring)
+}

@@ -1,0 +1,229 @@
+package failoverhttp
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/board"
+)
+
+const (
+	defaultMaxHosts    = 1000
+	defaultIdleTimeout = 5 * time.Minute
+
+	// hostEndpoint is the name of the only endpoint of a host. It has no URL, so requests keep theirs.
+	hostEndpoint = "origin"
+)
+
+// PerHostConfig configures a PerHost. The zero value is valid.
+type PerHostConfig struct {
+	// Base sends the attempts. Nil means http.DefaultTransport.
+	Base http.RoundTripper
+
+	// Default has the settings of every host that is in neither Hosts nor Groups. Its Cluster, Retry, Hooks
+	// and so on apply to each of them separately. It cannot have Endpoints, Discover or ActivePassive.
+	Default failover.Config
+
+	// Hosts has the settings of single hosts, which replace Default apart from its Cluster. A key is a host name,
+	// which matches every port, or a name with a port. With Endpoints, the requests for that host go to
+	// these and fail over between them.
+	Hosts map[string]failover.Config
+
+	// Groups is like Hosts, for groups that you have made and will close yourself.
+	Groups map[string]*failover.Group
+
+	// Configure sets the fields of the Transport of each host before its first request, such as RetryStatus.
+	// It must be safe for concurrent use.
+	Configure func(host string, t *Transport)
+
+	// MaxHosts is how many hosts with the Default settings are remembered. Beyond that, one that has not
+	// been called lately is evicted, and starts afresh with its next request. Zero means 1000.
+	MaxHosts int
+
+	// IdleTimeout is after how long without a request such a host is evicted, at the earliest. Zero means 5 minutes.
+	IdleTimeout time.Duration
+}
+
+// PerHost is an http.RoundTripper for requests to any host. Each request keeps its URL, and each host has a circuit
+// breaker, a concurrency limit, a wait queue and a retry budget of its own. The package documentation says which
+// requests are retried. A PerHost is safe for concurrent use.
+//
+// # Cluster, metrics and logs
+//
+// A host is a service of its own name if it is in Hosts, is one of the first 8 that are called, or is one of the
+// first 24 others that reach 100 requests. Only these share their state with the Cluster, appear in the log, and have
+// labels of their own. All other hosts are protected by this process alone, and metrics count them together
+// as the service "other_hosts".
+type PerHost struct {
+	base  http.RoundTripper
+	fixed map[origin]*Transport // of Hosts and Groups
+	owned []*failover.Group     // of Hosts
+	cache *hostCache
+}
+
+// StandardClient returns a client with a PerHost that has the default settings.
+func StandardClient() *http.Client {
+	p, _ := NewPerHost(PerHostConfig{}) // which is valid
+	return &http.Client{Transport: p}
+}
+
+// NewPerHost returns a transport for any host. If the configuration is invalid, the error lists every fault.
+func NewPerHost(c PerHostConfig) (*PerHost, error) {
+	if c.Base == nil {
+		c.Base = http.DefaultTransport
+	}
+	p := &PerHost{base: c.Base, fixed: map[origin]*Transport{}}
+	faults := []error{c.check()}
+	for host, settings := range c.Hosts {
+		faults = append(faults, p.add(&c, "Hosts", host, func(o origin) (*failover.Group, error) {
+			if !board.Present(settings.Cluster) && board.Present(c.Default.Cluster) {
+				settings.Cluster = c.Default.Cluster
+			}
+			g, err := failover.New(serviceName(o), withHostEndpoint(settings))
+			if err == nil {
+				p.owned = append(p.owned, g)
+			}
+			return g, err
+		}))
+	}
+	for host, g := range c.Groups {
+		faults = append(faults, p.add(&c, "Groups", host, func(origin) (*failover.Group, error) {
+			if g == nil {
+				return nil, errors.New("the group is nil")
+			}
+			return g, nil
+		}))
+	}
+	p.cache = newHostCache(cmp.Or(c.MaxHosts, defaultMaxHosts), cmp.Or(c.IdleTimeout, defaultIdleTimeout), c.transportFor)
+	if err := errors.Join(faults...); err != nil {
+		return nil, errors.Join(err, p.Close())
+	}
+	return p, nil
+}
+
+func (c *PerHostConfig) check() error {
+	switch d := &c.Default; {
+	case len(d.Endpoints) > 0 || d.Discover != nil || d.ActivePassive != nil:
+		return errors.New("failoverhttp: Default has Endpoints, Discover or ActivePassive, which would send the requests for all hosts to one service; set them in Hosts")
+	case c.MaxHosts < 0:
+		return fmt.Errorf("failoverhttp: MaxHosts is %d; it cannot be negative", c.MaxHosts)
+	case c.IdleTimeout != 0 && c.IdleTimeout < time.Second:
+		return fmt.Errorf("failoverhttp: IdleTimeout is %v; it must be 0 for the default, or at least 1s", c.IdleTimeout)
+	}
+	if err := withHostEndpoint(c.Default).Validate(); err != nil {
+		return fmt.Errorf("failoverhttp: Default: %w", err)
+	}
+	return nil
+}
+
+// add gives a host of the named field its Transport.
+func (p *PerHost) add(c *PerHostConfig, field, host string, group func(origin) (*failover.Group, error)) error {
+	o, err := parseHostPattern(host)
+	if err != nil {
+		return fmt.Errorf("failoverhttp: %s: %w", field, err)
+	}
+	if p.fixed[o] != nil {
+		return fmt.Errorf("failoverhttp: %s: the host %q is configured twice", field, host)
+	}
+	g, err := group(o)
+	if err == nil {
+		p.fixed[o] = c.newTransport(o, g)
+		err = p.fixed[o].Validate()
+	}
+	if err != nil {
+		return fmt.Errorf("failoverhttp: %s[%q]: %w", field, host, err)
+	}
+	return nil
+}
+
+func withHostEndpoint(c failover.Config) failover.Config {
+	if len(c.Endpoints) == 0 && c.Discover == nil {
+		c.Endpoints = []failover.Endpoint{{Name: hostEndpoint}}
+	}
+	return c
+}
+
+// transportFor returns a Transport with the Default settings. Unless named is set, the host takes no room in
+// the cluster, the log or the labels of metrics.
+func (c *PerHostConfig) transportFor(o origin, named bool) (*Transport, error) {
+	settings, service := withHostEndpoint(c.Default), serviceName(o)
+	if !named {
+		service = otherHosts
+		settings.Shadow = settings.Shadow && settings.Cluster == nil
+		settings.Cluster, settings.Logger = nil, nil
+		settings.Hooks.Made, settings.Hooks.Incident, settings.Budget.Hooks.Made = nil, nil, nil
+	}
+	g, err := failover.New(service, settings)
+	if err != nil {
+		return nil, err
+	}
+	return c.newTransport(o, g), nil
+}
+
+func (c *PerHostConfig) newTransport(o origin, g *failover.Group) *Transport {
+	t := NewTransport(g, c.Base)
+	if c.Configure != nil {
+		c.Configure(o.String(), t)
+	}
+	return t
+}
+
+// RoundTrip implements http.RoundTripper.
+func (p *PerHost) RoundTrip(req *http.Request) (*http.Response, error) {
+	o, ok := originOf(req.URL)
+	if !ok { // the base reports what is wrong, or knows the scheme
+		return p.base.RoundTrip(req)
+	}
+	if t, ok := lookUp(p.fixed, o); ok {
+		return t.RoundTrip(req)
+	}
+	h, err := p.cache.acquire(o)
+	if err != nil {
+		if req.Body != nil {
+			_ = req.Body.Close()
+		}
+		return nil, err
+	}
+	defer h.release()
+	return h.transport.RoundTrip(req)
+}
+
+// Group returns the group that serves the requests for the host of req at present, for example to call its
+// method Explain. It returns nil if the host has not been called, or has been evicted.
+func (p *PerHost) Group(req *http.Request) *failover.Group {
+	o, _ := originOf(req.URL)
+	if t, ok := lookUp(p.fixed, o); ok {
+		return t.group
+	}
+	if h := p.cache.find(o); h != nil {
+		return h.transport.group
+	}
+	return nil
+}
+
+// CloseIdleConnections closes the idle connections of the base and of its copies.
+func (p *PerHost) CloseIdleConnections() {
+	if b, ok := p.base.(interface{ CloseIdleConnections() }); ok {
+		b.CloseIdleConnections()
+	}
+	for _, t := range p.fixed {
+		t.CloseIdleConnections()
+	}
+	for _, h := range p.cache.all() {
+		h.transport.conns.closeCopies()
+	}
+}
+
+// Close closes the groups that the PerHost has made. Later requests for their hosts fail with
+// failover.ErrClosed. Only a PerHost with a Cluster or with Hosts needs it. It always returns nil.
+func (p *PerHost) Close() error {
+	for _, g := range p.owned {
+		_ = g.Close()
+	}
+	p.cache.close()
+	return nil
+}
