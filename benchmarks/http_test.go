@@ -32,6 +32,14 @@ var transports = []struct {
 		tb.Cleanup(func() { _ = g.Close() })
 		return failoverhttp.NewTransport(g, base)
 	}},
+	{"murmuration-per-host", func(tb testing.TB, base http.RoundTripper, _ string) http.RoundTripper {
+		p, err := failoverhttp.NewPerHost(failoverhttp.PerHostConfig{Base: base, Default: failover.Config{Cluster: cluster(tb)}})
+		if err != nil {
+			tb.Fatal(err)
+		}
+		tb.Cleanup(func() { _ = p.Close() })
+		return p
+	}},
 	{"failsafe", func(_ testing.TB, base http.RoundTripper, _ string) http.RoundTripper {
 		failed := func(r *http.Response, err error) bool { return err != nil || r.StatusCode >= 500 }
 		return failsafehttp.NewRoundTripper(base, guarded(failsafehttp.NewRetryPolicyBuilder(), failed)...)

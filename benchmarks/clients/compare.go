@@ -12,9 +12,11 @@ type way string
 
 const (
 	plain   way = "plain"
-	group   way = "group"
 	wrapper way = "wrapper" // by one that does nothing but call the plain one
 )
+
+// group is the way that is tested. The flag -per-host changes it.
+var group way = "group"
 
 // worse returns the tests that are all right in the first report and not in the second one. Tests of which a subtest is among
 // them are left out, since they fail for its sake.

@@ -15,7 +15,10 @@ import (
 func main() {
 	suite := flag.String("suite", "", "run only this suite: "+names())
 	tests := flag.String("run", "", "run only the tests that match this `pattern`, as with go test")
-	flag.Parse()
+	perHost := flag.Bool("per-host", false, "send HTTP requests by a failoverhttp.PerHost, and not by a Transport for each server")
+	if flag.Parse(); *perHost {
+		group = "perhost"
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	unexpected, err := run(ctx, *suite, *tests)
 	stop()

@@ -15,11 +15,15 @@ import (
 )
 
 // Chosen returns the RoundTripper that the environment variable SEND_BY asks for: base itself, a Transport for each server over it
-// (group), or one that does nothing but call it (wrapper). The same base always gets the same one.
+// (group), a PerHost (perhost), or one that does nothing but call it (wrapper). The same base always gets the same one.
 func Chosen(base http.RoundTripper) http.RoundTripper {
 	switch os.Getenv("SEND_BY") {
 	case "group":
 		return kept(base, &servers{base: base})
+	case "perhost":
+		if t, err := failoverhttp.NewPerHost(failoverhttp.PerHostConfig{Base: base}); err == nil {
+			return kept(base, t)
+		}
 	case "wrapper":
 		return kept(base, &wrapper{base})
 	}
