@@ -31,7 +31,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	client := &http.Client{Transport: failoverhttp.NewTransport(payments, nil)}
+	client := &http.Client{Transport: failoverhttp.NewTransport(payments, nil).Only("payments")}
 	for range time.Tick(time.Second) {
 		resp, err := client.Get("http://payments/") // the group replaces the host
 		if err == nil {

@@ -66,7 +66,7 @@ func main() {
 	metrics.Instrument(&config)
 	payments, err := failover.New("payments", config)
 	must(err)
-	transport := failoverhttp.NewTransport(payments, nil)
+	transport := failoverhttp.NewTransport(payments, nil).Only("payments")
 	transport.RetryStatus = func(code int) bool { return code == 429 || code >= 500 && code != 501 } // as go-retryablehttp does
 	client := &http.Client{Transport: transport}
 

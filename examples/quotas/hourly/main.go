@@ -36,7 +36,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	client := &http.Client{Transport: failoverhttp.NewTransport(tickets, nil)}
+	client := &http.Client{Transport: failoverhttp.NewTransport(tickets, nil).Only("tickets")}
 	for range 20 {
 		go func() {
 			for {
