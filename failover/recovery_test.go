@@ -32,6 +32,7 @@ type recoveryHistory struct {
 	Period  time.Duration // between the rounds
 	Overlap bool          // a round begins although the last one has not ended
 	Nesting string
+	cluster failover.Cluster
 	Sleepy  bool // the server fails the first request after a pause
 }
 
@@ -54,10 +55,10 @@ func drawRecoveryHistory(seed uint64) recoveryHistory {
 type guard func(context.Context, func(context.Context) error) error
 
 func (h *recoveryHistory) guard(t *testing.T) guard {
-	c := failover.Config{Endpoints: named("a"), Retry: retry.Policy{AttemptTimeout: time.Second}}
+	c := failover.Config{Cluster: h.cluster, Endpoints: named("a"), Retry: retry.Policy{AttemptTimeout: time.Second}}
 	switch h.Client {
 	case "breaker":
-		b := breaker.New("a", breaker.Config{})
+		b := breaker.New("a", breaker.Config{Service: "svc", Cluster: h.cluster})
 		return func(ctx context.Context, fn func(context.Context) error) error {
 			return retry.Do(ctx, c.Retry, func(ctx context.Context) error { return b.Do(ctx, fn) })
 		}
@@ -151,5 +152,29 @@ func TestEveryPatternOfCallsRecovers(t *testing.T) {
 	for seed := range seeds {
 		h := drawRecoveryHistory(seed)
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { synctest.Test(t, h.run) })
+	}
+}
+
+func TestEveryPatternOfCallsRecoversInACluster(t *testing.T) {
+	seeds := uint64(10)
+	if slow.Tests() {
+		seeds = 100
+	}
+	for seed := range seeds {
+		h := drawRecoveryHistory(seed)
+		if h.Period > 7*time.Second { // gossip for hours takes too long
+			continue
+		}
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			inPairFleet(t, 3, &pairFleet{rate: 0.01}, func(t *testing.T, f *pairFleet) {
+				var all sync.WaitGroup
+				for _, r := range f.replicas {
+					own := h
+					own.cluster = r.member
+					all.Go(func() { own.run(t) })
+				}
+				all.Wait()
+			})
+		})
 	}
 }

@@ -23,6 +23,7 @@ const (
 	maxRowWeight    = 32               // failures of one row that count in that rate, so an outage does not dominate it
 	negligibleRate  = 0.01             // failure rate below which the breaker keeps no state
 	evidenceExpiry  = 10 * time.Second // without a failure, after which a row or an outage is forgotten
+	retestAfter     = 40 * time.Second // after which a breaker that only bans retries closes, so that they are tested
 	busyLatencies   = 2                // usual latencies for which in-flight requests may still disprove a row of rejections
 	queuedTimeouts  = 5                // timeouts without a success for which a queue at the server explains a row
 	distrustFor     = time.Minute      // how long a reporter cannot close the breaker alone after it has done so
@@ -45,6 +46,7 @@ type breaker struct {
 	lastFailure time.Duration
 	fast, slow  float64 // failed attempts in the row
 	failureRate float64 // before the row
+	calls       float64 // of the fleet since the breaker opened
 
 	// last is the latest tick with a success. It counts in failureRate only after the next success,
 	// because its failures may be the beginning of an outage.
@@ -69,13 +71,16 @@ func (s *Steward) stepBreaker(t *Pool, x *seen) facts.Outage {
 	}
 	b := s.breaker
 	b.countContenders(t)
+	for r := range t.all {
+		b.calls += r.demand
+	}
 	if t.fast+t.slow > 0 || stalled {
 		b.lastFailure = t.now
 	}
 	switch {
 	case t.ok > 0 || b.acceptsLoneSuccess(t):
 		b.succeeded(t, x)
-	case t.now-b.lastFailure > evidenceExpiry:
+	case t.now-b.lastFailure > evidenceExpiry, b.onlyBansRetries(t):
 		b.endRow(t)
 		b.state, b.last.failed = facts.NoOutage, 0
 	default:
@@ -92,6 +97,13 @@ func (s *Steward) stepBreaker(t *Pool, x *seen) facts.Outage {
 		return facts.Outage{ProbeChance: facts.PhiFull} // so that members infer no outage from the timeouts
 	}
 	return b.outage(t.now, x.wanted)
+}
+
+// onlyBansRetries reports whether the breaker has long been open for a fleet that makes so few calls that
+// nearly all are probes. It then closes until the next row of failures. Otherwise it would never close for a
+// server that fails the first request after a pause, and would serve the retry.
+func (b *breaker) onlyBansRetries(t *Pool) bool {
+	return (facts.Outage{State: b.state}).Down() && t.now-b.since > retestAfter && t.fast > 0 && t.slow == 0 && b.calls <= probeRate*(t.now-b.since).Seconds()
 }
 
 // MayInherit reports whether the steward has no evidence of its own against an outage that began before
@@ -144,7 +156,7 @@ func (b *breaker) judgeRow(t *Pool, x *seen, stalled bool, r *room) {
 		b.state = kind
 	case queued:
 	case stalled || row >= unlikelyRow(b.failureRate) && !busy:
-		b.state, b.since = kind, t.now
+		b.state, b.since, b.calls = kind, t.now, 0
 	}
 }
 
