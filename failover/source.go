@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -28,6 +29,8 @@ type source struct {
 	stop  context.CancelFunc
 	lost  chan string // the names of pods that calls have not reached
 	began time.Duration
+
+	reporter *lookupReporter
 
 	// blind says that the name alone does not lead to its servers, since SRV records have their ports.
 	blind   bool
@@ -54,7 +57,15 @@ type state struct {
 	answered time.Duration // when that came
 	unusable string        // entries of that answer, and what is wrong with them
 	problem  string        // why the last lookup failed; empty if it succeeded
-	since    time.Duration // when lookups began to fail
+	since    time.Duration // when the first of the failed lookups began
+}
+
+// fail records the failure of a lookup that started at began.
+func (st *state) fail(began time.Duration, err error) {
+	if st.problem == "" {
+		st.since = began
+	}
+	st.problem = bounded(err)
 }
 
 // pod is an endpoint that was looked up, or one that is in use until the first answer.
@@ -120,6 +131,8 @@ const (
 	dnsTimeout = time.Minute
 	// patience is how long calls wait for the first answer while lookups fail that may soon succeed.
 	patience = 10 * time.Second
+	// overdueAfter is how long a lookup may run past its timeout before it is reported as failed.
+	overdueAfter = time.Second
 )
 
 // byName returns the source for the DNS name that the entry e stands for.
@@ -147,7 +160,9 @@ func byName(e Endpoint, n *lookup.Name, dns *net.Resolver) *source {
 
 func byResolver(r Resolver) *source {
 	ask := func(ctx context.Context, _ bool) ([]Endpoint, error) { return r.Resolve(ctx) }
-	return &source{shown: byDiscover, name: byDiscover, ask: ask, limit: discoverTimeout, first: make(chan struct{})}
+	s := &source{shown: byDiscover, name: byDiscover, ask: ask, limit: discoverTimeout, first: make(chan struct{})}
+	_, s.pods.Authoritative = r.(authoritative)
+	return s
 }
 
 // itself returns the endpoint for the name that e stands for.
@@ -184,6 +199,7 @@ func (s *source) wrap(list []Endpoint) []*pod {
 func (s *source) begin(g *Group) {
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop, s.lost, s.began = stop, make(chan string, MaxEndpoints), clock.Now()
+	s.reporter = g.newLookupReporter(s)
 	go g.follow(ctx, s)
 }
 
@@ -191,6 +207,7 @@ func (s *source) begin(g *Group) {
 func (s *source) end() {
 	if s != nil {
 		s.stop()
+		s.reporter.remove()
 		release(s.settle())
 		release(s.next)
 		s.next, s.ended = nil, true
@@ -241,14 +258,14 @@ func (s *source) hopeless(now time.Duration, err error) bool {
 func (g *Group) follow(ctx context.Context, s *source) {
 	for again := false; ; {
 		began := clock.Now()
-		asking, cancel := context.WithTimeout(ctx, s.limit)
-		list, err := s.ask(asking, again)
-		cancel()
+		list, err := s.lookUp(ctx, began, again)
 		if ctx.Err() != nil {
 			return
 		}
 		again = false
-		for wait := g.heard(s, began, list, err); wait > 0; {
+		wait := g.heard(s, began, list, err)
+		s.reporter.report(s)
+		for wait > 0 {
 			select {
 			case <-ctx.Done():
 				return
@@ -262,7 +279,33 @@ func (g *Group) follow(ctx context.Context, s *source) {
 	}
 }
 
-var errNothing = errors.New("the answer has no endpoints")
+// lookUp makes one lookup. A resolver that ignores its context, such as one that reads from a hung
+// file system, may never return, so a timer reports the failure in that case.
+func (s *source) lookUp(ctx context.Context, began time.Duration, again bool) ([]Endpoint, error) {
+	reported := make(chan struct{})
+	overdue := time.AfterFunc(s.limit+overdueAfter, func() {
+		defer close(reported)
+		if ctx.Err() == nil {
+			st := s.now()
+			st.fail(began, errOverdue)
+			s.state.Store(&st)
+			s.reporter.report(s)
+		}
+	})
+	defer func() {
+		if !overdue.Stop() {
+			<-reported // only one goroutine at a time may write the state and use the reporter
+		}
+	}()
+	asking, cancel := context.WithTimeout(ctx, s.limit)
+	defer cancel()
+	return s.ask(asking, again)
+}
+
+var (
+	errNothing = errors.New("the answer has no endpoints")
+	errOverdue = errors.New("the lookup has not returned, although its context has expired")
+)
 
 // heard takes the answer of a lookup that began at a time, and returns what advance returns.
 func (g *Group) heard(s *source, began time.Duration, list []Endpoint, err error) time.Duration {
@@ -280,13 +323,17 @@ func (g *Group) heard(s *source, began time.Duration, list []Endpoint, err error
 		err = errNothing
 		if unusable != nil {
 			err = fmt.Errorf("the lookup found no endpoints that are valid: %w", unusable)
+		} else if s.pods.Authoritative {
+			// All endpoints were removed. A group needs at least one, so Config.Endpoints apply again.
+			s.pods.Clear()
+			s.known, st.found, st.unusable = nil, 0, ""
+			maps.DeleteFunc(s.drained, func(name string, _ bool) bool {
+				return !slices.ContainsFunc(s.itself, func(p *pod) bool { return p.Name == name })
+			})
 		}
 	}
 	if err != nil {
-		if st.problem == "" {
-			st.since = now
-		}
-		st.problem = bounded(err)
+		st.fail(began, err)
 		s.pods.Failed(began, rand.Float64())
 		if s.hopeless(now, err) {
 			waiting = s.settle()

@@ -133,6 +133,7 @@ type Config struct {
 	//   - what is wrong with a service whose calls fail, since when and where to look, and when that is over
 	//   - each Incident when it is over, for machines; at level debug if the program has set neither Logger
 	//     nor a handler for package slog, unless the member is in shadow mode
+	//   - when endpoint discovery keeps failing for a failover.Group, and when it recovers
 	//   - operators' orders
 	//   - when this member encrypts with another one of Keys
 	//   - memberlist's own lines

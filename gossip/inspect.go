@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/watch"
 )
 
 func (c *cluster) Name() string {
@@ -43,6 +44,16 @@ func (c *cluster) Queues() []Queue {
 	}
 	return all
 }
+
+func (c *cluster) CoordLookups() []*board.Lookup {
+	var all []*board.Lookup
+	for _, s := range c.using() {
+		all = append(all, s.Lookups()...)
+	}
+	return all
+}
+
+func (c *cluster) CoordLogger() watch.Logger { return c.cfg.Logger }
 
 // using returns the services of this process by name, or none if the cluster is closed.
 func (c *cluster) using() []*board.Service {

@@ -50,6 +50,7 @@ var metricRules = map[string]metricRule{
 	"murmuration.budget.token":            {"{token}", tokens, append(service, "murmuration.flow"), nil},
 	"murmuration.budget.level":            {"{token}", gauge, service, nil},
 	"murmuration.budget.earning":          {"{token}", gauge, service, nil},
+	"murmuration.discovery.failing":       {"1", gaugeInt, endpoint, nil},
 	"murmuration.endpoint.phi":            {"1", gauge, endpoint, nil},
 	"murmuration.endpoint.window":         {"{call}", gaugeInt, endpoint, nil},
 	"murmuration.endpoint.under_way":      {"{call}", gaugeInt, endpoint, nil},
@@ -99,6 +100,7 @@ func TestMetricsFollowTheConventions(t *testing.T) {
 	m := join(t, gossip.Config{Hooks: h.Gossip(), Keys: [][]byte{make([]byte, 32)}})
 	board.Resolve(m, "svc").Endpoint("a").Publish(facts.Advice{Phi: facts.PhiOf(.5)})
 	board.Resolve(m, "svc").Endpoint("a").Named(clock.Now(), "payments")
+	board.Resolve(m, "svc").AddLookup(&board.Lookup{Service: "svc", Entry: "a"})
 	h.Gossip().ModeChange(gossip.ModeAlone, gossip.ModeCoordinated, "a member came")
 	h.Gossip().Incident(gossip.Incident{Service: "svc", Endpoint: "a", Shadow: true})
 	budget := retry.NewBudget(retry.BudgetConfig{Service: "svc", Hooks: h.Budget()})

@@ -12,8 +12,8 @@ import (
 
 // fromConsul finds the instances of a service that pass their checks. agent is the URL of the local
 // agent.
-func fromConsul(client *http.Client, agent, service string) failover.ResolverFunc {
-	return func(ctx context.Context) (list []failover.Endpoint, err error) {
+func fromConsul(client *http.Client, agent, service string) failover.Resolver {
+	return failover.Authoritative(failover.ResolverFunc(func(ctx context.Context) (list []failover.Endpoint, err error) {
 		var instances []struct {
 			Node    struct{ Address, Datacenter string }
 			Service struct {
@@ -27,5 +27,5 @@ func fromConsul(client *http.Client, agent, service string) failover.ResolverFun
 			list = append(list, failover.Endpoint{Name: at, URL: "http://" + at, Host: service, Zone: i.Node.Datacenter})
 		}
 		return list, err
-	}
+	}))
 }

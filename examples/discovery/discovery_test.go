@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -43,8 +44,12 @@ func TestResolvers(t *testing.T) {
 		"http://10.1.0.1:8080 payments.shop eu-1 http://10.1.0.3:8080 payments.shop ": fromKubernetes(srv.Client(), srv.URL, "shop", "payments", "http"),
 		"http://[2001:db8::1]:8080 orders.shop ":                                      fromKubernetes(srv.Client(), srv.URL, "shop", "orders", "http"),
 		"http://10.2.0.1:80 payments eu http://10.2.0.2:81 payments ":                 fromConsul(srv.Client(), srv.URL, "payments"),
-		srv.URL + "/v1/health/service/other?passing=true answers 404 Not Found":       fromConsul(srv.Client(), srv.URL, "other"),
+		`service shop/payments has no port named "web"`:                               fromKubernetes(srv.Client(), srv.URL, "shop", "payments", "web"),
+		"404 Not Found from " + srv.URL + "/v1/health/service/other?passing=true":     fromConsul(srv.Client(), srv.URL, "other"),
 	} {
+		if reflect.TypeOf(r) != reflect.TypeOf(failover.Authoritative(r)) {
+			t.Errorf("the resolver that finds %s is not authoritative", want)
+		}
 		list, err := r.Resolve(t.Context())
 		var all []string
 		for _, e := range list {

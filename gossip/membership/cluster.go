@@ -17,6 +17,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/subset"
 	"github.com/murmuration-go/murmuration/internal/switchover/peerlink"
+	"github.com/murmuration-go/murmuration/internal/watch"
 )
 
 // Cluster is this process's membership of a cluster. Its methods are safe for concurrent use. A
@@ -303,6 +304,22 @@ func (c *Cluster) CoordSwitchover(service string) (peerlink.Link, error) {
 
 // CoordQuotas returns this process's parts in the quotas that it uses, by name. Package console shows them.
 func (c *Cluster) CoordQuotas() []limits.Quota { return c.self().CoordQuotas() }
+
+// CoordLookups returns the status of endpoint discovery in this process. It is for package otel.
+func (c *Cluster) CoordLookups() []*board.Lookup {
+	if m, ok := c.self().(interface{ CoordLookups() []*board.Lookup }); ok {
+		return m.CoordLookups()
+	}
+	return nil
+}
+
+// CoordLogger returns the member's logger, or nil if there is no member. It is for package failover.
+func (c *Cluster) CoordLogger() watch.Logger {
+	if m, ok := c.self().(interface{ CoordLogger() watch.Logger }); ok {
+		return m.CoordLogger()
+	}
+	return nil
+}
 
 // none is the member of "no cluster".
 type none struct{}

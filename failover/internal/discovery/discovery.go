@@ -20,6 +20,7 @@
 //     again as an even share. If none of the pods in use is in the answer, or there were none,
 //     the new ones have their whole share at once.
 //  6. The order of an answer means nothing.
+//  7. If answers are authoritative, a missing pod is dropped at once, in place of rules 2 to 4.
 package discovery
 
 import (
@@ -58,6 +59,9 @@ const (
 // Pods are the pods behind one name. The zero value is ready for use. It is not safe for
 // concurrent use.
 type Pods struct {
+	// Authoritative declares that every answer is complete; see rule 7.
+	Authoritative bool
+
 	all   map[string]*pod
 	asked time.Duration // when the last lookup ended, or began if it failed
 	wait  time.Duration // from then until the next one
@@ -147,6 +151,8 @@ func (p *Pods) drop(now time.Duration, parts bool, missing, listed int) {
 		switch {
 		case !q.missing:
 			return false
+		case p.Authoritative:
+			return true
 		case parts:
 			return now-q.from >= Absence
 		case complete:
@@ -158,6 +164,9 @@ func (p *Pods) drop(now time.Duration, parts bool, missing, listed int) {
 		return few || now-q.from >= Doubt
 	})
 }
+
+// Clear drops all pods. It keeps the schedule of lookups, including its backoff.
+func (p *Pods) Clear() { clear(p.all) }
 
 // Failed notes that a lookup has failed. began is when it began, so that one that has waited long for
 // an answer is followed by the next one at once.

@@ -1,0 +1,29 @@
+package otel
+
+import (
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/murmuration-go/murmuration/internal/board"
+)
+
+// discoveryGauge observes whether the lookups of each DNS name and resolver fail. One that works is
+// observed as 0, so that its series has no gaps.
+func (o *observed) discoveryGauge(m *meter) func(metric.Observer) {
+	gauge := m.count("murmuration.discovery.failing", "1" /* by service, endpoint */, "1 if the latest lookup of a DNS name or by Config.Discover failed or found no endpoints, and 0 otherwise.")
+	return func(to metric.Observer) {
+		lookups := o.cluster.Load().CoordLookups()
+		for g := range o.groups.all() {
+			lookups = append(lookups, board.GroupLookups(g)...)
+		}
+		failing := map[name]bool{} // several groups may look up the same name for one service
+		for _, l := range lookups {
+			n := name{l.Service, l.Entry}
+			if was, known := failing[n]; known || len(failing) < maxTargets {
+				failing[n] = was || l.Failing.Load()
+			}
+		}
+		for n, is := range failing {
+			gauge(to, one(is), about(n.service, n.endpoint)...)
+		}
+	}
+}
