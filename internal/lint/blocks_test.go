@@ -97,7 +97,7 @@ func TestBlocksCompile(t *testing.T) {
 			continue
 		}
 		home, text := root, strings.Join(slices.Concat(files, programs), "")
-		if strings.Contains(text, "promhttp") {
+		if strings.Contains(text, "promhttp") || strings.Contains(text, `"go.opentelemetry.io/contrib/`) {
 			home = filepath.Join(root, "examples/observe")
 		}
 		name := strings.TrimSuffix(strings.ToLower(path.Base(p.file)), ".md")

@@ -1,0 +1,73 @@
+// Package recipes has the code of docs/recipes.md, so that tests can run it.
+package recipes
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc"
+	"go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/failovergrpc"
+	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/otel"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+// suggestions returns the fallback if the service has no usable response within 300 ms.
+func suggestions(ctx context.Context, client *http.Client, url string, fallback []string) []string {
+	ctx, cancel := context.WithTimeout(retry.WithFailFast(ctx), 300*time.Millisecond)
+	defer cancel()
+	var items []string
+	if err := getJSON(ctx, client, url, &items); err != nil {
+		slog.DebugContext(ctx, "using the fallback suggestions", "error", err)
+		return fallback
+	}
+	return items
+}
+
+func getJSON(ctx context.Context, client *http.Client, url string, into any) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	if resp.StatusCode != http.StatusOK { // a 503 that retries did not cure comes with a nil error
+		return fmt.Errorf("unexpected status %s", resp.Status)
+	}
+	return json.NewDecoder(resp.Body).Decode(into)
+}
+
+func tracedGroup(telemetry *otel.Telemetry, url string) (*failover.Group, error) {
+	config := failover.Config{
+		Endpoints: []failover.Endpoint{{URL: url}},
+		Retry:     retry.Policy{AttemptTimeout: time.Second},
+	}
+	telemetry.Instrument(&config)
+	return failover.New("payments", config)
+}
+
+func tracedClient(telemetry *otel.Telemetry, group *failover.Group) *http.Client {
+	base := failoverhttp.Wrap(nil, func(next http.RoundTripper) http.RoundTripper {
+		return otelhttp.NewTransport(telemetry.Resends(next))
+	})
+	return &http.Client{Transport: failoverhttp.NewTransport(group, base)}
+}
+
+func tracedConn(group *failover.Group, creds credentials.TransportCredentials) (*failovergrpc.Conn, error) {
+	return failovergrpc.NewClient(group,
+		grpc.WithTransportCredentials(creds),
+		grpc.WithStatsHandler(otelgrpc.NewClientHandler()),
+	)
+}

@@ -1,0 +1,205 @@
+package recipes
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc"
+	"go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp"
+	otelapi "go.opentelemetry.io/otel"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/propagation"
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
+	"go.opentelemetry.io/otel/sdk/trace/tracetest"
+	"go.opentelemetry.io/otel/trace"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/health"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/status"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/otel"
+)
+
+// TestPageMatches checks that the page shows the code that the other tests run.
+func TestPageMatches(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/recipes.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	source, err := os.ReadFile("recipes.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	function := regexp.MustCompile(`(?ms)^func .*?^}$`)
+	if shown, tested := function.FindAllString(string(page), -1), function.FindAllString(string(source), -1); !slices.Equal(shown, tested) {
+		t.Errorf("the page has\n%s\n\nbut recipes.go has\n%s", strings.Join(shown, "\n"), strings.Join(tested, "\n"))
+	}
+}
+
+type roundTripFunc func(*http.Request) (*http.Response, error)
+
+func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+func respond(code int, body string) roundTripFunc {
+	return func(r *http.Request) (*http.Response, error) {
+		return &http.Response{StatusCode: code, Header: http.Header{}, Body: io.NopCloser(strings.NewReader(body)), Request: r}, nil
+	}
+}
+
+func TestFallback(t *testing.T) {
+	const deadline = 300 * time.Millisecond
+	for _, tc := range []struct {
+		name   string
+		server roundTripFunc
+		want   string
+		last   time.Duration // the most that the last call may take
+	}{
+		{"healthy", respond(http.StatusOK, `["fresh"]`), "fresh", 0},
+		{"503", respond(http.StatusServiceUnavailable, `["error"]`), "fallback", 0},
+		{"truncated body", respond(http.StatusOK, `["fresh",`), "fallback", 0},
+		{"refused", func(*http.Request) (*http.Response, error) {
+			return nil, &net.OpError{Op: "dial", Err: os.ErrClosed}
+		}, "fallback", deadline / 3}, // enough for a backoff, but not for a wait in the queue
+		{"hung", func(r *http.Request) (*http.Response, error) {
+			<-r.Context().Done()
+			return nil, r.Context().Err()
+		}, "fallback", deadline},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				const url = "http://suggestions.test"
+				group, err := failover.New("suggestions", failover.Config{Endpoints: []failover.Endpoint{{URL: url}}})
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer group.Close()
+				client := &http.Client{Transport: failoverhttp.NewTransport(group, tc.server)}
+				var took time.Duration
+				for i := range 30 {
+					start := time.Now()
+					got := suggestions(t.Context(), client, url, []string{"fallback"})
+					if took = time.Since(start); !slices.Equal(got, []string{tc.want}) || took > deadline {
+						t.Fatalf("call %d returned %q after %v", i, got, took)
+					}
+				}
+				if took > tc.last {
+					t.Errorf("the last call took %v, want at most %v", took, tc.last)
+				}
+			})
+		})
+	}
+}
+
+// record installs a global tracer provider and a propagator, as the page expects of a program.
+func record(t *testing.T) (*tracetest.SpanRecorder, *otel.Telemetry) {
+	t.Helper()
+	spans := tracetest.NewSpanRecorder()
+	otelapi.SetTracerProvider(sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)))
+	otelapi.SetTextMapPropagator(propagation.TraceContext{})
+	telemetry, err := otel.New()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return spans, telemetry
+}
+
+// wantRetriedCall checks that the spans are those of one call with two attempts, each of which has
+// a client span and a server span below it.
+func wantRetriedCall(t *testing.T, spans []sdktrace.ReadOnlySpan) {
+	t.Helper()
+	var tree func(parent trace.SpanID) string
+	tree = func(parent trace.SpanID) string {
+		var children []string
+		for _, s := range spans {
+			if s.Parent().SpanID() != parent {
+				continue
+			}
+			name := s.Name()
+			if s.SpanKind() != trace.SpanKindInternal {
+				name = s.SpanKind().String()
+			}
+			children = append(children, name+"("+tree(s.SpanContext().SpanID())+")")
+		}
+		return strings.Join(children, " ")
+	}
+	const attempt = "murmuration.attempt(client(server()))"
+	if got, want := tree(trace.SpanID{}), "murmuration.call("+attempt+" "+attempt+")"; got != want {
+		t.Errorf("the trace is %s, want %s", got, want)
+	}
+}
+
+func TestTracedHTTP(t *testing.T) {
+	spans, telemetry := record(t)
+	var requests atomic.Int32
+	server := httptest.NewServer(otelhttp.NewHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) == 1 {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+		_, _ = io.WriteString(w, "[]")
+	}), "payments"))
+	defer server.Close()
+	group, err := tracedGroup(telemetry, server.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer group.Close()
+	if err := getJSON(t.Context(), tracedClient(telemetry, group), server.URL, new([]string)); err != nil {
+		t.Fatal(err)
+	}
+	server.Close() // waits for the handlers, and so for their spans
+	wantRetriedCall(t, spans.Ended())
+	if !slices.ContainsFunc(spans.Ended(), func(s sdktrace.ReadOnlySpan) bool {
+		return s.SpanKind() == trace.SpanKindClient && slices.Contains(s.Attributes(), attribute.Int("http.request.resend_count", 1))
+	}) {
+		t.Error("no client span has http.request.resend_count")
+	}
+}
+
+func TestTracedGRPC(t *testing.T) {
+	spans, telemetry := record(t)
+	var requests atomic.Int32
+	server := grpc.NewServer(grpc.StatsHandler(otelgrpc.NewServerHandler()),
+		grpc.UnaryInterceptor(func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+			if requests.Add(1) == 1 {
+				return nil, status.Error(codes.Unavailable, "restarting")
+			}
+			return next(ctx, req)
+		}))
+	healthpb.RegisterHealthServer(server, health.NewServer())
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() { _ = server.Serve(listener) }()
+	defer server.Stop()
+	group, err := tracedGroup(telemetry, listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer group.Close()
+	conn, err := tracedConn(group, insecure.NewCredentials())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if _, err := healthpb.NewHealthClient(conn).Check(t.Context(), &healthpb.HealthCheckRequest{}); err != nil {
+		t.Fatal(err)
+	}
+	server.GracefulStop() // waits for the handlers, and so for their spans
+	wantRetriedCall(t, spans.Ended())
+}
