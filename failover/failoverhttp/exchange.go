@@ -429,6 +429,15 @@ func (x *exchange) watch() {
 	}()
 }
 
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
 // canceled ends the context of the call after Request.Cancel was closed. When the Timeout of an
 // http.Client is over, the Client closes Request.Cancel while the context ends by its deadline.
 // canceled then waits for the deadline, because a deadline counts against an endpoint and a

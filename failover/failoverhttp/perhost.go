@@ -44,7 +44,7 @@ type PerHostConfig struct {
 	// been called lately is evicted, and starts afresh with its next request. Zero means 1000.
 	MaxHosts int
 
-	// IdleTimeout is after how long without a request such a host is evicted, at the earliest. Zero means 5 minutes.
+	// IdleTimeout is after how long without a request such a host is evicted, at the earliest. Zero means 5 min.
 	IdleTimeout time.Duration
 }
 
