@@ -49,6 +49,10 @@ var options = []struct {
 		"RetryStatus": {"429", "502", "503", "504"},
 		"DrainBytes":  {"failover/failoverhttp defaultDrainBytes", "failover/failoverhttp defaultDrainTimeout"}, // and DrainTimeout
 	}},
+	{"failoverhttp.PerHostConfig", map[string][]string{
+		"MaxHosts":    {"failover/failoverhttp defaultMaxHosts"},
+		"IdleTimeout": {"failover/failoverhttp defaultIdleTimeout"},
+	}},
 	{"failovergrpc.Conn", nil},
 	{"gossip.Config", map[string][]string{
 		"Bind":           {"gossip DefaultBind"},
