@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -79,6 +80,65 @@ func ExampleDialOptions() {
 	defer conn.Close()
 
 	reply, err := healthpb.NewHealthClient(conn).Check(context.Background(), &healthpb.HealthCheckRequest{})
+	fmt.Println(reply.GetStatus(), err)
+	// Output: SERVING <nil>
+}
+
+func ExampleOptions_DialOptions() {
+	var calls atomic.Int32
+	target, stop := serve(grpc.UnaryInterceptor(func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
+		if calls.Add(1) == 1 {
+			return nil, status.Error(codes.Aborted, "conflict")
+		}
+		return handler(ctx, req)
+	}))
+	defer stop()
+	group, err := failover.New("health", failover.Config{Endpoints: []failover.Endpoint{{Name: "only"}}})
+	if err != nil {
+		log.Fatal(err)
+	}
+	opts := failovergrpc.Options{
+		Resend:    func(method string) bool { return method == healthpb.Health_Check_FullMethodName },
+		RetryCode: func(code codes.Code) bool { return code == codes.Unavailable || code == codes.Aborted },
+	}.DialOptions(group)
+	conn, err := grpc.NewClient(target, append(opts, grpc.WithTransportCredentials(insecure.NewCredentials()))...)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer conn.Close()
+
+	reply, err := healthpb.NewHealthClient(conn).Check(context.Background(), &healthpb.HealthCheckRequest{})
+	fmt.Println(reply.GetStatus(), err, calls.Load())
+	// Output: SERVING <nil> 2
+}
+
+func ExampleConn_DialOptions() {
+	west, stopWest := serve(grpc.UnaryInterceptor(func(context.Context, any, *grpc.UnaryServerInfo, grpc.UnaryHandler) (any, error) {
+		return nil, status.Error(codes.Unavailable, "west is down")
+	}))
+	defer stopWest()
+	east, stopEast := serve()
+	defer stopEast()
+	creds := grpc.WithTransportCredentials(insecure.NewCredentials())
+
+	group, err := failover.New("health", failover.Config{Endpoints: []failover.Endpoint{{URL: west}, {URL: east, Priority: 1}}})
+	if err != nil {
+		log.Fatal(err)
+	}
+	conn, err := failovergrpc.NewClient(group, creds)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer conn.Close()
+
+	// An SDK would create this connection from the options that it is given.
+	sdk, err := grpc.NewClient(west, append(conn.DialOptions(), creds)...)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer sdk.Close()
+
+	reply, err := healthpb.NewHealthClient(sdk).Check(context.Background(), &healthpb.HealthCheckRequest{})
 	fmt.Println(reply.GetStatus(), err)
 	// Output: SERVING <nil>
 }

@@ -28,13 +28,22 @@ type call struct {
 	config  *serviceConfig           // nil if there is no connection to get one from
 	pending *pendingConfig           // set if the call started before the service config was known
 
+	// One of these is the rest of the client's interceptor chain if Conn.DialOptions has redirected
+	// the call. Otherwise both are nil.
+	nextInvoker  grpc.UnaryInvoker
+	nextStreamer grpc.Streamer
+
 	startWaiting func() // see deferWaiting; usually nil
 
 	unreached *StatusError // why there was no connection while the call waited for one until its end, or that of the Conn; nil if it did not
 }
 
-func newCall(ctx context.Context, g *failover.Group, method string, resend func(string) bool, opts []grpc.CallOption) call {
-	c := call{ctx: ctx, group: g, method: method, resend: resend, wait: waitModeOf(waitUnset, opts)}
+// newCall returns a call that goes through a group, or through the route that o chooses.
+func (o Options) newCall(ctx context.Context, g *failover.Group, method string, opts []grpc.CallOption) call {
+	if o.Route != nil {
+		g = g.Route(o.Route(method))
+	}
+	c := call{ctx: ctx, group: g, method: method, resend: o.Resend, retries: o.RetryCode, wait: waitModeOf(waitUnset, opts)}
 	c.opts, c.outputs = splitOptions(opts)
 	return c
 }
@@ -175,54 +184,4 @@ func (u *unaryCall) attempt(loop context.Context, e failover.Endpoint) (*attempt
 		err = u.judge(loop, a, stageUnary, err)
 	}
 	return a, err
-}
-
-// UnaryClientInterceptor returns an interceptor that sends the unary calls of a grpc.ClientConn
-// through a group. It gives a service with a single target the group's budget, breaker and retries.
-// The group should have one endpoint; its URL is not used. Interceptors after this one see every
-// attempt.
-//
-// DialOptions is the usual way to install it. It also switches off gRPC's own retries, and adds a
-// stats.Handler that sees how far each attempt got. Without that handler fewer calls are sent again:
-// a call counts as sent once gRPC has made a stream for it, and UNAVAILABLE does not count as the
-// server's own answer. Without grpc.WithDisableRetry, the retryPolicy of a service config applies
-// to each attempt.
-func UnaryClientInterceptor(g *failover.Group) grpc.UnaryClientInterceptor {
-	return unaryInterceptor(g, false)
-}
-
-// unaryInterceptor is UnaryClientInterceptor. seen says that the connection has a statsHandler.
-func unaryInterceptor(g *failover.Group, seen bool) grpc.UnaryClientInterceptor {
-	var configs serviceConfigs
-	return func(ctx context.Context, method string, args, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-		u := unaryCall{call: newCall(ctx, g, method, nil, opts), args: args, reply: reply}
-		u.invoker = func(a *attempt, _ failover.Endpoint, method string, args, reply any, opts []grpc.CallOption) error {
-			a.use(cc)
-			return next(a, method, args, reply, cc, opts...)
-		}
-		if cancel := u.configure(configs.of(cc)); cancel != nil {
-			defer cancel()
-		}
-		if seen {
-			u.waitLong()
-			if u.pending != nil {
-				u.deferWaiting(u.waitLong)
-			}
-		}
-		return u.run()
-	}
-}
-
-// DialOptions returns the options with which a grpc.ClientConn to a single target sends its calls
-// through a group: both interceptors, a stats.Handler that sees what was sent, and no retries by
-// gRPC itself. The group should have one endpoint; its URL is not used.
-//
-//	conn, err := grpc.NewClient(target, append(opts, failovergrpc.DialOptions(group)...)...)
-func DialOptions(g *failover.Group) []grpc.DialOption {
-	return []grpc.DialOption{
-		grpc.WithChainUnaryInterceptor(unaryInterceptor(g, true)),
-		grpc.WithChainStreamInterceptor(streamInterceptor(g, true)),
-		grpc.WithDisableRetry(),
-		grpc.WithStatsHandler(new(statsHandler)),
-	}
 }

@@ -1,0 +1,154 @@
+package failovergrpc
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/accept"
+	"github.com/murmuration-go/murmuration/failover/internal/startup"
+)
+
+// DialOptions returns options that add a group's retries, budget and circuit breaker to a
+// grpc.ClientConn, such as one that an SDK creates. They install both interceptors and a
+// stats.Handler that tracks the progress of each attempt, and they disable gRPC's own retries.
+//
+//	conn, err := grpc.NewClient(target, append(opts, failovergrpc.DialOptions(group)...)...)
+//
+// The connection keeps its target, credentials and load balancer, so the group needs only one
+// endpoint, whose URL is not used. If the group has several endpoints, all attempts still go to the
+// connection's target, and an error is logged once: to failover.Config.Logger, or else to the
+// standard logger. Use Conn.DialOptions to fail over between endpoints.
+//
+// Interceptors that are chained after these options run for each attempt. Those that are chained
+// before them, or set with grpc.WithUnaryInterceptor or grpc.WithStreamInterceptor, run once for
+// each call. Disable any retries that they make, because they multiply with the group's.
+//
+// Use Options.DialOptions to choose which calls are retried, or to assign methods to routes.
+func DialOptions(g *failover.Group) []grpc.DialOption { return Options{}.DialOptions(g) }
+
+// Options holds the settings of a Conn for a client that keeps its own connection. The functions
+// must be safe for concurrent use. The zero value has the defaults of a Conn.
+type Options struct {
+	// Resend reports whether calls of a method ("/package.Service/Method") may be carried out more
+	// than once. See Conn.Resend.
+	Resend func(method string) bool
+
+	// RetryCode reports whether a status that the server returned is worth another attempt. See
+	// Conn.RetryCode.
+	RetryCode func(code codes.Code) bool
+
+	// Route returns the name of the route for a method, or an empty string for none. See
+	// Conn.Route.
+	Route func(method string) string
+}
+
+// DialOptions is like the function DialOptions, with the settings in o.
+func (o Options) DialOptions(g *failover.Group) []grpc.DialOption {
+	i := newInterceptor(g, o, true)
+	return []grpc.DialOption{
+		grpc.WithChainUnaryInterceptor(i.unary),
+		grpc.WithChainStreamInterceptor(i.stream),
+		grpc.WithDisableRetry(),
+		grpc.WithStatsHandler(new(statsHandler)),
+	}
+}
+
+// UnaryClientInterceptor returns an interceptor that sends the unary calls of a grpc.ClientConn
+// through a group. Prefer DialOptions: the interceptor alone does not retry a call that the server
+// answers with UNAVAILABLE, unless the call may be repeated (see WithResend).
+//
+// The reason is that only the stats.Handler of DialOptions can tell the server's own UNAVAILABLE
+// from a connection that broke while the server was carrying out the call. Without the handler, a
+// call counts as sent once gRPC has created a stream for it. Calls that found no connection are
+// retried in either case.
+//
+// Add grpc.WithDisableRetry, or the retryPolicy of a service config applies to each attempt. The
+// rules of DialOptions for endpoints and for other interceptors apply here too.
+func UnaryClientInterceptor(g *failover.Group) grpc.UnaryClientInterceptor {
+	return newInterceptor(g, Options{}, false).unary
+}
+
+// StreamClientInterceptor does for streams what UnaryClientInterceptor does for unary calls. Prefer
+// DialOptions. Once a message has been sent, a stream that ends with UNAVAILABLE is opened again
+// only if it is a server-streaming call that may be repeated.
+func StreamClientInterceptor(g *failover.Group) grpc.StreamClientInterceptor {
+	return newInterceptor(g, Options{}, false).stream
+}
+
+// interceptor sends calls through a group and makes their attempts on the client's own connection.
+type interceptor struct {
+	group    *failover.Group
+	options  Options
+	hasStats bool // the connection has a statsHandler
+	configs  serviceConfigs
+	warned   atomic.Bool // errSeveralEndpoints has been logged
+}
+
+func newInterceptor(g *failover.Group, o Options, hasStats bool) *interceptor {
+	i := &interceptor{group: g, options: o, hasStats: hasStats}
+	if g != nil { // A nil group has always been accepted until the first call.
+		i.checkEndpoints()
+	}
+	return i
+}
+
+var errSeveralEndpoints = errors.New("the group has several endpoints, but every attempt goes to the client's own target; " +
+	"to fail over, pass the group to failovergrpc.NewClient and use the DialOptions method of the result")
+
+// checkEndpoints logs once that the group has endpoints that the interceptor cannot reach. Every
+// call checks, because an update or a lookup can add endpoints later.
+func (i *interceptor) checkEndpoints() {
+	if accept.Several(i.group) && !i.warned.Load() && !i.warned.Swap(true) {
+		startup.LogError(i.group, "failovergrpc: calls to "+i.group.Service()+" cannot fail over", errSeveralEndpoints)
+	}
+}
+
+func (i *interceptor) unary(ctx context.Context, method string, args, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	i.checkEndpoints()
+	u := unaryCall{call: i.options.newCall(ctx, i.group, method, opts), args: args, reply: reply}
+	u.invoker = func(a *attempt, _ failover.Endpoint, method string, args, reply any, opts []grpc.CallOption) error {
+		a.use(cc)
+		return next(a, method, args, reply, cc, opts...)
+	}
+	if cancel := u.configure(i.configs.of(cc)); cancel != nil {
+		defer cancel()
+	}
+	if i.hasStats {
+		u.waitLong()
+		if u.pending != nil {
+			u.deferWaiting(u.waitLong)
+		}
+	}
+	return u.run()
+}
+
+func (i *interceptor) stream(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, next grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	i.checkEndpoints()
+	open := func(o *opened, _ failover.Endpoint, opts []grpc.CallOption) (grpc.ClientStream, error) {
+		o.use(cc)
+		return next(o, desc, cc, method, opts...)
+	}
+	call := i.options.newCall(ctx, i.group, method, opts)
+	var release func()
+	if stopTimeout := call.configure(i.configs.of(cc)); stopTimeout != nil {
+		ctx, cancel := context.WithCancelCause(call.ctx)
+		call.ctx, release = ctx, func() {
+			cancel(errOver)
+			stopTimeout()
+		}
+	}
+	s := newStream(call, desc, open)
+	s.release = release
+	if i.hasStats {
+		s.waitLong()
+		if s.pending != nil {
+			s.deferWaiting(s.waitLong)
+		}
+	}
+	return s.start()
+}
