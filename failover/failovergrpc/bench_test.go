@@ -107,7 +107,7 @@ func TestAllocations(t *testing.T) {
 		return testing.AllocsPerRun(1000, func() { _, _ = client.EmptyCall(t.Context(), &testpb.Empty{}) })
 	}
 	base, ours := allocs(plain(t, "passthrough:///a", stubbed)), allocs(newSetup(t, failover.Config{}, []grpc.DialOption{stubbed}, "passthrough:///a").conn)
-	if ours > base+3 {
+	if ours > base+2 {
 		t.Errorf("%v allocations a call, where the connection has %v", ours, base)
 	}
 }

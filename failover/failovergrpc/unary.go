@@ -138,15 +138,12 @@ func (u *unaryCall) waitLong() {
 }
 
 func (u *unaryCall) run() error {
-	do := failover.Unhedged[*attempt]
 	if u.group.Hedges() && u.MayRepeat() {
-		if u.another = repliesLike(u.reply); u.another != nil {
-			do = failover.Value[*attempt]
-		}
+		u.another = repliesLike(u.reply)
 	}
-	a, err := do(u.unmarked(), u.group, u.attempt)
+	a, err := u.do()
 	for u.again(a, err) {
-		a, err = do(u.unmarked(), u.group, u.attempt)
+		a, err = u.do()
 	}
 	switch {
 	case err != nil:
@@ -158,6 +155,15 @@ func (u *unaryCall) run() error {
 	}
 	u.finish(a, err)
 	return err
+}
+
+// do runs the call through the group. It calls the group's functions directly, because calling one
+// through a variable would move the method value u.attempt to the heap.
+func (u *unaryCall) do() (*attempt, error) {
+	if u.another != nil {
+		return failover.Value(u.unmarked(), u.group, u.attempt)
+	}
+	return failover.Unhedged(u.unmarked(), u.group, u.attempt)
 }
 
 // attempt sends the request once. The group runs it for each attempt. Attempts write to the
