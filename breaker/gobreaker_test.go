@@ -169,8 +169,8 @@ func (w *twins) step(d time.Duration) {
 func TestDoFollowsGobreaker(t *testing.T) {
 	property(t, func(t *rapid.T) {
 		b := New("a", drawConfig(t))
-		openFor := b.life.Load().openFor
-		g := gobreaker.NewCircuitBreaker[any](settings(b.config, openFor))
+		openFor := b.life.Load().openFor()
+		g := gobreaker.NewCircuitBreaker[any](settings(*b.config.Load(), openFor))
 		our := func(fn func() error) (ran bool) {
 			swallow(func() {
 				_ = b.Do(context.Background(), func(context.Context) error { ran = true; return fn() })
@@ -181,7 +181,7 @@ func TestDoFollowsGobreaker(t *testing.T) {
 			swallow(func() { _, _ = g.Execute(func() (any, error) { ran = true; return nil, fn() }) })
 			return ran
 		}
-		w := twins{t: t, config: b.config, openFor: openFor,
+		w := twins{t: t, config: *b.config.Load(), openFor: openFor,
 			state: func() (string, string) { return b.State().String(), g.State().String() },
 			call: func(result error) (bool, bool) {
 				fn := func() error { return end(result) }
@@ -190,7 +190,7 @@ func TestDoFollowsGobreaker(t *testing.T) {
 			begin: func() (func(error), func(error)) { return fly(our), fly(their) },
 		}
 		w.run()
-		if b.life.Load().openFor != openFor {
+		if b.life.Load().openFor() != openFor {
 			t.Fatal("the machine was replaced on the way")
 		}
 	})
@@ -214,8 +214,8 @@ func fly(do func(fn func() error) bool) func(error) {
 func TestAllowFollowsGobreaker(t *testing.T) {
 	property(t, func(t *rapid.T) {
 		b := New("a", drawConfig(t))
-		openFor := b.life.Load().openFor
-		g := gobreaker.NewTwoStepCircuitBreaker[any](settings(b.config, openFor))
+		openFor := b.life.Load().openFor()
+		g := gobreaker.NewTwoStepCircuitBreaker[any](settings(*b.config.Load(), openFor))
 		begin := func() (func(error), func(error)) {
 			ours, err := b.Allow()
 			theirs, refusal := g.Allow()
@@ -224,7 +224,7 @@ func TestAllowFollowsGobreaker(t *testing.T) {
 			}
 			return ours, theirs
 		}
-		w := twins{t: t, config: b.config, openFor: openFor, begin: begin,
+		w := twins{t: t, config: *b.config.Load(), openFor: openFor, begin: begin,
 			state: func() (string, string) { return b.State().String(), g.State().String() },
 			call: func(result error) (bool, bool) {
 				ours, theirs := begin()
@@ -289,7 +289,7 @@ func TestRareTraces(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := New("a", tc.config)
-				g := gobreaker.NewTwoStepCircuitBreaker[any](settings(b.config, b.life.Load().openFor))
+				g := gobreaker.NewTwoStepCircuitBreaker[any](settings(*b.config.Load(), b.life.Load().openFor()))
 				tc.trace(func() func(error) {
 					ours, refused := b.Allow()
 					theirs, refusal := g.Allow()

@@ -19,18 +19,31 @@ type machine Breaker
 func (m *machine) OwnPath() bool { return (*Breaker)(m).OwnPath() }
 func (m *machine) State() string { return (*Breaker)(m).own().String() }
 
+// Reconfigure replaces the thresholds and timeouts of a breaker that belongs to a failover.Group, which
+// has validated c. The breaker keeps its state and its counts. The other fields of c are not used.
+func (m *machine) Reconfigure(c Config) {
+	next := *m.config.Load()
+	next.MinRequests, next.FailureRatio, next.ConsecutiveFailures = c.MinRequests, c.FailureRatio, c.ConsecutiveFailures
+	next.OpenTimeout, next.AttemptTimeout, next.byChance = c.OpenTimeout, c.AttemptTimeout, false
+	next = next.withDefaults()
+	m.config.Store(&next)
+	m.shared.TellPolicy(next.policy())
+	(*Breaker)(m).updateRecord()
+	m.life.Load().refusal.Store(nil) // it has the time of the next probe
+}
+
 func (m *machine) Dimmed(a *facts.Advice, c rank.Class, retry bool) error {
 	if !retry {
 		if err := a.RefusalOf(c); err != nil {
 			return err
 		}
-		return dimmed(m.config.Service, m.endpoint, a, c) // the advice was published before the cluster could prepare refusals
+		return dimmed(m.config.Load().Service, m.endpoint, a, c) // the advice was published before the cluster could prepare refusals
 	}
 	by := a
 	if !a.InForce() && a.Shaky != nil {
 		by = a.Shaky
 	}
-	e := dimmed(m.config.Service, m.endpoint, by, rank.Critical).(*OpenError)
+	e := dimmed(m.config.Load().Service, m.endpoint, by, rank.Critical).(*OpenError)
 	if e.Retry = true; a.RetriesOff != nil {
 		e.Source, e.Age, e.Evidence, e.Override = SourceOperator, max(clock.Now()-a.RetriesOffAt, 0), Evidence{}, a.RetriesOff
 	}
@@ -44,14 +57,14 @@ func (m *machine) Refused(ctx context.Context, refusal error, r *incoming.Reques
 			Service: m.record.Owner, Timeout: timeout, Refused: true, Maybe: ok && (e.Surge || e.Source != SourceOperator && e.Evidence.State == "closed"),
 		})
 	}
-	if h := m.config.Hooks.Refused; h != nil && ok {
+	if h := m.config.Load().Hooks.Refused; h != nil && ok {
 		h(ctx, e)
 	}
 }
 
 func (m *machine) Made(rejection error) bool {
 	e, ok := rejection.(*OpenError)
-	return ok && e.Service == m.config.Service && e.Endpoint == m.endpoint
+	return ok && e.Service == m.config.Load().Service && e.Endpoint == m.endpoint
 }
 
 func (m *machine) Accepts() bool {
@@ -87,7 +100,7 @@ func (m *machine) hasten(atOnce bool) bool {
 	}
 	now := clock.Now()
 	l := b.machine(a, now)
-	wait := min(l.soon(), l.openFor)
+	wait := min(l.soon(), l.openFor())
 	if atOnce && l.hastened.Load() == 0 {
 		wait = 0
 	}
@@ -139,7 +152,7 @@ func (b *Breaker) frozen(l *local, a *facts.Advice) error {
 		return nil
 	}
 	return &OpenError{
-		Service: b.config.Service, Endpoint: b.endpoint, Source: SourceOperator, Override: a.Override,
+		Service: b.config.Load().Service, Endpoint: b.endpoint, Source: SourceOperator, Override: a.Override,
 		Age: max(clock.Now()-a.AsOf, 0), Evidence: l.evidence(),
 	}
 }

@@ -21,7 +21,7 @@ const (
 //
 // waitForSlot returns the call's place in the queue, or the rejection with which the call ends.
 func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *host.Attempt, n int, rejection error) (*waitqueue.Call, error) {
-	if !b.config.waitsForSlots() || t.FailFast || t.Sheddable() || n != First || !b.onlyBusy(rejection) {
+	if !b.config.Load().waitsForSlots() || t.FailFast || t.Sheddable() || n != First || !b.onlyBusy(rejection) {
 		return nil, rejection
 	}
 	b.queue.CompareAndSwap(nil, waitqueue.New(waitqueue.Config{

@@ -51,7 +51,7 @@ func (b *Breaker) deliver() {
 		func() {
 			n.mu.Unlock()
 			defer n.mu.Lock()
-			b.config.Hooks.StateChange(b.config.Service, b.endpoint, c.from, c.to)
+			b.config.Load().Hooks.StateChange(b.config.Load().Service, b.endpoint, c.from, c.to)
 		}()
 	}
 }

@@ -38,7 +38,7 @@ func (m *machine) Crowded(now time.Duration, surge, retry bool) error {
 func (b *Breaker) full(now time.Duration) *OpenError {
 	w := b.shared.Window(now)
 	return &OpenError{
-		Service: b.config.Service, Endpoint: b.endpoint, Source: SourceLocal,
+		Service: b.config.Load().Service, Endpoint: b.endpoint, Source: SourceLocal,
 		Phi: max(w.Through, .01), Window: max(int(w.Limit), 1), Evidence: b.seen(&w), look: b.shared.Look(now),
 	}
 }
@@ -56,7 +56,7 @@ func (b *Breaker) seen(w *window.State) Evidence {
 // the cluster. It then opens only if hardly anything succeeds. Who has set the rule for opening means it, and only the cluster
 // knows better.
 func (b *Breaker) leavesLoad(a *facts.Advice) bool {
-	return a.Lately && !(b.config.ruled && a.Alone()) && !b.shared.WatchOnly()
+	return a.Lately && !(b.config.Load().ruled && a.Alone()) && !b.shared.WatchOnly()
 }
 
 // oldConnections is how long after an answer broken connections may all be old ones, to a server that has gone. Each call uses one up,
@@ -67,8 +67,8 @@ const oldConnections = 5 * time.Second
 func (b *Breaker) judged(o facts.Outcome, err error, now time.Duration) facts.Outcome {
 	elsewhere := b.record.Service != nil && !b.record.OnlyOne.Load()
 	switch {
-	case o == facts.Failure && !b.config.ruled && !elsewhere && attempts.Broke(err) && b.record.GivenUp.AnsweredWithin(oldConnections, now),
-		o == facts.Failure && !b.config.ruled && b.fullButWorking(err, now),
+	case o == facts.Failure && !b.config.Load().ruled && !elsewhere && attempts.Broke(err) && b.record.GivenUp.AnsweredWithin(oldConnections, now),
+		o == facts.Failure && !b.config.Load().ruled && b.fullButWorking(err, now),
 		o == facts.Slow && b.shared != nil && b.leavesLoad(b.shared.Advice()) && (b.record.OnlyOne.Load() || !b.oneByOne(now) && !b.hangs(now)):
 		return facts.Neutral
 	}

@@ -63,7 +63,7 @@ type EndpointState struct {
 // Explain returns the state of every endpoint, nearest first: who decided it, on what evidence,
 // and how old that evidence is. It also returns the latest decisions that led there.
 func (g *Group) Explain() Explanation {
-	x := Explanation{Service: g.service, Zone: g.config.Zone, Shadow: g.shared.InShadow() != 0 || g.shared.WatchOnly(), BudgetTokens: g.config.Retry.Budget.Tokens(), BudgetEarns: g.config.Retry.Budget.Stats().Earns, Decisions: g.shared.Log().Decisions()}
+	x := Explanation{Service: g.service, Zone: g.config.Zone, Shadow: g.shared.InShadow() != 0 || g.shared.WatchOnly(), BudgetTokens: g.current().Retry.Budget.Tokens(), BudgetEarns: g.current().Retry.Budget.Stats().Earns, Decisions: g.shared.Log().Decisions()}
 	queue := g.queue.Load().Status()
 	x.Waiting, x.WaitReason, x.LongestWait = queue.Waiting, queue.Reason(), queue.Longest
 	if a, ok := g.Active(); ok {

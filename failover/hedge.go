@@ -34,7 +34,7 @@ type pair[T any] struct {
 // a retry would go.
 func hedged[T any](ctx context.Context, terms *attempts.Terms, g *Group, r *routes, at int, c retry.Call, fn func(context.Context, *Endpoint) (T, error)) pair[T] {
 	p := pair[T]{at: at}
-	other, ran := -1, false
+	other, ran, limit := -1, false, g.current().Retry.AttemptTimeout
 	to := func() (route retry.Route) {
 		other, route = r.hedge(at)
 		return route
@@ -49,7 +49,7 @@ func hedged[T any](ctx context.Context, terms *attempts.Terms, g *Group, r *rout
 			}
 			defer end(taken) // in case fn panics
 		}
-		v, sent, err := attempt(ctx, terms, t, c, manner{limit: g.config.Retry.AttemptTimeout}, fn)
+		v, sent, err := attempt(ctx, terms, t, c, manner{limit: limit}, fn)
 		if give(taken, sent, err); c.Number() == 1 {
 			ran = sent
 		}

@@ -31,7 +31,7 @@ func announced[T any](ctx context.Context, t *target, c *retry.Call, left *diver
 	}
 	a := c.Attempt(g.service, t.Name)
 	a.Internal = t.Internal
-	err = g.config.Retry.Hooks.Attempt(ctx, a, func(ctx context.Context) (err error) {
+	err = g.current().Retry.Hooks.Attempt(ctx, a, func(ctx context.Context) (err error) {
 		v, err = fn(ctx, &t.Endpoint)
 		return err
 	})
@@ -50,7 +50,7 @@ func outlived[T any](v T) error {
 // reportEjection tells the hook of a call that avoids t, if the cluster has decided that.
 func (g *Group) reportEjection(ctx context.Context, t *target) {
 	if a := t.Advice().Avoided(clock.Now()); a.Share > 0 {
-		g.config.Retry.Hooks.Decided(ctx, retry.Decision{
+		g.current().Retry.Hooks.Decided(ctx, retry.Decision{
 			Kind: retry.DecisionEjected, Service: g.service, Endpoint: t.Name,
 			Age: a.Age, Reporters: a.Evidence.Reporters, Failures: a.Evidence.Failures, Outcomes: a.Evidence.Outcomes,
 		})

@@ -31,10 +31,9 @@ type member struct {
 func (g *Group) configure(list []Endpoint) {
 	old := g.entries
 	g.entries = make([]entry, len(list))
-	told := make([]Endpoint, len(list))
+	g.configured = slices.Clone(list)
 	for i, e := range list {
 		g.entries[i] = g.entry(e, old)
-		told[i] = g.entries[i].Endpoint
 	}
 	if g.config.Discover != nil {
 		s := byResolver(g.config.Discover)
@@ -57,7 +56,16 @@ func (g *Group) configure(list []Endpoint) {
 	if g.switcher != nil {
 		g.switcher.configure(g.entries)
 	}
-	g.shared.Policy().Tell(board.PartGroup, g.config.policy(told))
+	g.reportPolicy()
+}
+
+// reportPolicy gives the cluster the hash of the group's configuration. The caller holds g.mu.
+func (g *Group) reportPolicy() {
+	list := make([]Endpoint, len(g.configured))
+	for i, e := range g.configured {
+		list[i] = g.entry(e, g.entries).Endpoint
+	}
+	g.shared.Policy().Tell(board.PartGroup, g.current().policy(list))
 }
 
 // entry returns the entry for an endpoint of the configuration. If it is looked up already, the

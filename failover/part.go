@@ -86,7 +86,7 @@ func (g *Group) hasRoom(name string, all map[string]*Group) bool {
 
 // hasPlace reports whether a route never takes room from others.
 func (g *Group) hasPlace(name string) bool {
-	_, configured := g.config.Routes[name]
+	_, configured := g.current().Routes[name]
 	return configured || name == otherRoutes
 }
 
@@ -106,9 +106,7 @@ func (g *Group) newPart(name string) *Group {
 	if g.closed.Load() || joint.CheckName(g.routeName(name)) != nil {
 		return g
 	}
-	c := g.config
-	c.Retry = c.Routes[name].policy(c.Retry)
-	p := &Group{service: g.routeName(name), config: c, whole: g, switcher: g.switcher}
+	p := &Group{service: g.routeName(name), config: snapshot{Config: g.current().ofRoute(name)}, whole: g, switcher: g.switcher}
 	p.begin()
 	all = maps.Clone(all)
 	if all == nil {
@@ -117,6 +115,12 @@ func (g *Group) newPart(name string) *Group {
 	all[name] = p
 	g.parts.Store(&all)
 	return p
+}
+
+// ofRoute returns the configuration of the named route.
+func (c Config) ofRoute(name string) Config {
+	c.Retry = c.Routes[name].policy(c.Retry)
+	return c
 }
 
 // policy returns the retry policy of the route in a group with the policy p.

@@ -51,8 +51,9 @@ func (g *Group) waitQueue() *waitqueue.Queue {
 	if q := g.queue.Load(); q != nil {
 		return q
 	}
-	if q := waitqueue.New(g.config.queueLimits(), &cmp.Or(g.whole, g).waiting); g.queue.CompareAndSwap(nil, q) {
+	if q := waitqueue.New(g.current().queueLimits(), &cmp.Or(g.whole, g).waiting); g.queue.CompareAndSwap(nil, q) {
 		g.shared.AddQueue(q)
+		g.updateQueue() // Reconfigure may have run before the queue was stored
 	}
 	q := g.queue.Load()
 	if g.closed.Load() {
@@ -72,7 +73,7 @@ func (g *Group) reportSuccess(t *target, at *host.Attempt, released *waiter) {
 	if released != nil {
 		c = &released.Call
 	}
-	if q.Succeeded(c, waitqueue.Success{Latency: at.Took, Median: t.Latency.Value()}) && !g.waits.ownBreaker {
+	if q.Succeeded(c, waitqueue.Success{Latency: at.Took, Median: t.Latency.Value()}) && !g.current().waits.ownBreaker {
 		// Otherwise the first endpoint that is back would get the backlog of all.
 		for _, other := range g.routes.Load().targets {
 			other.Expedite()
@@ -172,7 +173,7 @@ func (w *way) beginWait(ctx context.Context, now time.Duration, ran bool, least 
 	if holder := attempts.MarkOf(w.sentErr).Holder; holder != nil {
 		holder.Release()
 	}
-	if h := g.config.Retry.Hooks.Wait; h != nil && ran && !k.awaited {
+	if h := g.current().Retry.Hooks.Wait; h != nil && ran && !k.awaited {
 		h(ctx, retry.Attempt{Service: g.service, Number: w.call.Number()}, w.sentErr, least)
 	}
 }
@@ -182,7 +183,7 @@ func (w *way) endWait(ctx context.Context, joined time.Duration, ran bool) {
 	g, k, now := w.group, w.waiter, clock.Now()
 	k.total = waitqueue.Wait{Reason: k.reason, Duration: k.total.Duration + now - joined}
 	w.terms.Request().Waited(joined, now)
-	if h := g.config.Retry.Hooks.Queued; h != nil {
+	if h := g.current().Retry.Hooks.Queued; h != nil {
 		h(ctx, g.service, waitqueue.Wait{Reason: k.reason, Duration: now - joined})
 	}
 	if w.sentErr == nil {
@@ -202,7 +203,7 @@ func (w *way) release(ctx context.Context) bool {
 	case err == nil:
 	case attempts.Unreached(err):
 		w.call.Unreached(err)
-	case !g.waits.ownBudget:
+	case !g.current().waits.ownBudget:
 		w.call.Divert(ctx, err, 0)
 	case !w.call.Next(ctx, err, retry.Route{Endpoint: k.at.Name, Elsewhere: true}):
 		w.over, w.step, k.released = true, route.Step{}, false
@@ -223,7 +224,7 @@ func (w *way) expedite(t *target) bool {
 	if k == nil || !k.released || k.outcome != waitqueue.Probe {
 		return false
 	}
-	if w.group.waits.ownBreaker {
+	if w.config.waits.ownBreaker {
 		return k.awaited && w.group.probesEarly(t)
 	}
 	return t.Expedite()

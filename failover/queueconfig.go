@@ -79,13 +79,13 @@ func (c *Config) waitRules(whole *Group) waitRules {
 	p, b, k := &c.Retry, &c.Budget, &c.Breaker
 	r := waitRules{ownBreaker: k.OpenTimeout != 0}
 	if whole != nil {
-		r.explicitBudget = whole.waits.explicitBudget
+		r.explicitBudget = whole.current().waits.explicitBudget
 	} else {
 		r.explicitBudget = p.Budget != nil || b.Ratio != 0 || b.MaxRatio != 0 || b.Burst != 0 || b.Stipend != 0 || b.MaxMembers != 0
 	}
 	explicit := r.explicitBudget || r.ownBreaker || p.MaxAttempts != 0 || p.BaseDelay != 0 || p.MaxDelay != 0 ||
 		k.MinRequests != 0 || k.FailureRatio != 0 || k.ConsecutiveFailures != 0
-	r.ownBudget = r.explicitBudget || b.PerSecond > 0 || whole != nil && whole.waits.ownBudget
+	r.ownBudget = r.explicitBudget || b.PerSecond > 0 || whole != nil && whole.current().waits.ownBudget
 	r.enabled = c.Queue.MaxWait > 0 || c.Queue.MaxWait == 0 && c.Await == 0 && (!explicit && !c.watchOnly() || c.ActivePassive != nil)
 	return r
 }

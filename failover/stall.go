@@ -44,7 +44,7 @@ func (d *stallDetector) reset() {
 // of the overdue attempts, and early enough that the call does not expire in the queue.
 func (t *target) stalledUntil(ctx context.Context, terms *attempts.Terms) time.Duration {
 	g := t.group
-	since, timeout := time.Duration(g.stall.since.Load()), terms.Limit(g.config.Retry.AttemptTimeout)
+	since, timeout := time.Duration(g.stall.since.Load()), terms.Limit(g.current().Retry.AttemptTimeout)
 	if since == 0 || timeout <= 0 || terms.MayRepeat() || !g.mayWait(terms) {
 		return 0
 	}
@@ -59,5 +59,5 @@ func (t *target) stalledUntil(ctx context.Context, terms *attempts.Terms) time.D
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline)/2 < timeout {
 		return 0 // its deadline would end the attempt about as soon as the timeout does
 	}
-	return since + min(timeout, maxStallHold, g.config.maxWait()/2)
+	return since + min(timeout, maxStallHold, g.current().maxWait()/2)
 }

@@ -45,7 +45,7 @@ func (w *way) followSwitch(ctx context.Context, t *target, ran bool, err error) 
 		switch unreached := attempts.Unreached(err); {
 		case unreached && w.call.MayDivert(ctx, err):
 			w.call.Unreached(err)
-		case w.group.config.Retry.Budget.Hard() || !w.call.Divert(ctx, err, 0):
+		case w.config.Retry.Budget.Hard() || !w.call.Divert(ctx, err, 0):
 			return false
 		}
 		w.unsettled, w.sentErr, w.home, w.last, w.failed = w.call, err, err, err, t
@@ -59,7 +59,7 @@ func (w *way) followSwitch(ctx context.Context, t *target, ran bool, err error) 
 
 // movesAtFailover reports whether an attempt with the given timeout is cancelled and repeated when the group fails over.
 func (t *target) movesAtFailover(terms *attempts.Terms, timeout time.Duration) bool {
-	return terms.Limit(timeout) <= 0 && terms.MayRepeat() && terms.Stopwatch == nil && !t.SingleAttempt && terms.Attempts != 1
+	return terms.Limit(timeout) <= 0 && terms.MayRepeat() && terms.Stopwatch == nil && !t.SingleAttempt.Load() && terms.Attempts != 1
 }
 
 // tenure is a context that ends when the group fails over from the entry that is in use.

@@ -47,7 +47,7 @@ type switcher struct {
 
 // newSwitcher returns the switcher of a group that is not in use yet.
 func newSwitcher(g *Group) (*switcher, error) {
-	c := &g.config
+	c := &g.config.Config
 	s := &switcher{
 		group: g, config: c.ActivePassive.withDefaults(), log: c.audience().Log, epoch: time.Now().Add(-clock.Now()),
 		untold: make(chan Active, maxUntoldSwitches), checks: map[string]*healthCheck{},
@@ -162,7 +162,7 @@ func (s *switcher) step() {
 // hangsUntimed reports whether attempts without a timeout are in flight, and none is answered. They would
 // fail only at the deadlines of their calls, which is too late to save these.
 func (s *switcher) hangsUntimed() bool {
-	return s.group.config.Retry.AttemptTimeout <= 0 && !slices.ContainsFunc(s.group.routes.Load().targets, func(t *target) bool {
+	return s.group.current().Retry.AttemptTimeout <= 0 && !slices.ContainsFunc(s.group.routes.Load().targets, func(t *target) bool {
 		w := t.Window()
 		return w.UnderWay == 0 || !w.NoRetry && !t.Advice().Given().Outage.Down()
 	})

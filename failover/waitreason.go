@@ -78,7 +78,7 @@ func timedOut(err error) bool {
 // unresponsive reports whether nothing has succeeded at t for half of the timeout of an attempt.
 // Otherwise a timeout only shows that one request takes long, or that the endpoint is busy.
 func (t *target) unresponsive(terms *attempts.Terms) bool {
-	timeout := terms.Limit(t.group.config.Retry.AttemptTimeout)
+	timeout := terms.Limit(t.group.current().Retry.AttemptTimeout)
 	if timeout <= 0 {
 		timeout = joint.DefaultAttemptTimeout
 	}
@@ -106,7 +106,7 @@ func (t *target) rejectionReason(err error) waitqueue.Reason {
 // awaited reports whether Config.Await applies to an attempt at t that has failed or was rejected
 // with err. A rejection does not say why the breaker has opened, so the latest attempt tells.
 func (t *target) awaited(err error) bool {
-	if t.group.config.Await <= 0 {
+	if t.group.current().Await <= 0 {
 		return false
 	}
 	if e, rejected := err.(*breaker.OpenError); rejected {
@@ -122,7 +122,7 @@ func (t *target) awaited(err error) bool {
 // err. Without this library such a call would get its response from a slow server in the end, so
 // it waits whatever the retry settings are. The result is 0 for other calls and other rejections.
 func (t *target) untimedWait(ctx context.Context, terms *attempts.Terms, err error) time.Duration {
-	c := &t.group.config
+	c := t.group.current()
 	e, ok := err.(*breaker.OpenError)
 	if !ok || terms.Limit(c.Retry.AttemptTimeout) > 0 || c.Await < 0 || c.Queue.MaxWait < 0 || terms.Sheddable() || !t.rejectedForLatency(e) {
 		return 0
@@ -145,8 +145,10 @@ func (t *target) rejectedForLatency(e *breaker.OpenError) bool {
 }
 
 // mayWait reports whether the calls of a context may wait for any reason.
-func (g *Group) mayWait(terms *attempts.Terms) bool {
-	return g.waits.enabled && !terms.FailFast && !terms.Sheddable() && (terms.Attempts == 0 || g.config.Queue.MaxWait > 0)
+func (g *Group) mayWait(terms *attempts.Terms) bool { return g.current().mayWait(terms) }
+
+func (c *snapshot) mayWait(terms *attempts.Terms) bool {
+	return c.waits.enabled && !terms.FailFast && !terms.Sheddable() && (terms.Attempts == 0 || c.Queue.MaxWait > 0)
 }
 
 // mayWaitAfter reports whether a call that t has rejected with err needs to ask the queue.
@@ -165,7 +167,7 @@ func (w *way) noteFailure(ctx context.Context, t *target, err error) {
 	switch {
 	case awaited:
 		reason = waitqueue.Unavailable
-	case g.waits.enabled && !errors.Is(ctx.Err(), context.Canceled):
+	case g.current().waits.enabled && !errors.Is(ctx.Err(), context.Canceled):
 		reason = t.failureReason(w.terms, err)
 	}
 	if reason == 0 && w.waiter == nil {

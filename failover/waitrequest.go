@@ -50,7 +50,7 @@ const maxDuration = 100 * 365 * 24 * time.Hour
 
 // request returns what the call asks of the queue, and false if it may not wait.
 func (w *way) request(ctx context.Context, now time.Duration, ran bool) (r waitqueue.Request, ok bool) {
-	g, k := w.group, w.waiter
+	k := w.waiter
 	if k.reason == 0 || w.terms.FailFast || ctx.Err() != nil || !w.mayResend(ctx) {
 		return r, false
 	}
@@ -60,11 +60,11 @@ func (w *way) request(ctx context.Context, now time.Duration, ran bool) (r waitq
 	since := cmp.Or(k.since, now)
 	switch {
 	case k.awaited:
-		r.Until, r.Exempt = since+min(g.config.Await, maxDuration), true
+		r.Until, r.Exempt = since+min(w.config.Await, maxDuration), true
 	case k.untimed > 0:
 		r.Until, r.Exempt, r.NewestFirst = since+min(k.untimed, maxDuration), true, true
-	case g.mayWait(w.terms):
-		r.Until = since + min(g.config.maxWait(), maxDuration)
+	case w.config.mayWait(w.terms):
+		r.Until = since + min(w.config.maxWait(), maxDuration)
 	default:
 		return r, false
 	}
@@ -99,7 +99,7 @@ func (w *way) request(ctx context.Context, now time.Duration, ran bool) (r waitq
 // loadPause returns how long a call pauses after a timeout that load has caused, because the server
 // still works on the abandoned attempt. left is how long the call may wait.
 func (w *way) loadPause(left time.Duration) time.Duration {
-	k, timeout := w.waiter, w.terms.Limit(w.group.config.Retry.AttemptTimeout)
+	k, timeout := w.waiter, w.terms.Limit(w.config.Retry.AttemptTimeout)
 	switch n := min(w.reached-k.excused, ledger.GrantedAttempts); {
 	case k.at.burdened(w.sentErr): // only the end of the slowness helps, so a shorter pause is of no use
 		return 2 * min(timeout, maxDuration/2)
@@ -137,13 +137,13 @@ func (w *way) mayResend(ctx context.Context) bool {
 }
 
 // maxAttempts returns the limit on attempts that the program has set, or 0 if there is none.
-func (w *way) maxAttempts() int { return w.terms.Max(w.group.config.Retry.MaxAttempts) }
+func (w *way) maxAttempts() int { return w.terms.Max(w.config.Retry.MaxAttempts) }
 
 // pause returns the pause for which the server has asked the call, and false if that is longer than
 // Policy.MaxRetryAfter.
 func (w *way) pause() (time.Duration, bool) {
 	asked, _ := attempts.Pushback(w.sentErr)
-	p := &w.group.config.Retry
+	p := &w.config.Retry
 	pause, ok := ledger.Backoff{Base: p.BaseDelay, Max: p.MaxDelay, MaxAsked: p.MaxRetryAfter}.LeastWait(max(asked, 0))
 	if !ok {
 		return 0, false
@@ -153,7 +153,7 @@ func (w *way) pause() (time.Duration, bool) {
 
 // probeDelay returns how long the call backs off before it may be a probe. left is how long it may wait.
 func (w *way) probeDelay(ran bool, left time.Duration) time.Duration {
-	k, p := w.waiter, &w.group.config.Retry
+	k, p := w.waiter, &w.config.Retry
 	backoff := ledger.Backoff{Base: max(p.BaseDelay, firstProbeDelay), Max: p.MaxDelay}
 	n := k.backoffs - 1
 	if !ran && k.gated { // the cluster paces the probes

@@ -22,6 +22,7 @@ import (
 type way struct {
 	*routes
 	group  *Group
+	config *snapshot // the configuration with which the call began
 	terms  *attempts.Terms
 	step   route.Step    // the present attempt; its Do is End once the call has failed
 	course route.Course  // where it goes
@@ -137,11 +138,11 @@ func (w *way) limit() time.Duration {
 	if w.step.For == route.Trial {
 		return w.trial()
 	}
-	return w.group.config.Retry.AttemptTimeout
+	return w.config.Retry.AttemptTimeout
 }
 
 func (w *way) trial() time.Duration {
-	limit := w.group.config.Retry.AttemptTimeout
+	limit := w.config.Retry.AttemptTimeout
 	if !w.terms.MayRepeat() {
 		return limit
 	}
@@ -221,7 +222,7 @@ func (w *way) after(ctx context.Context, t *target, err error) {
 	if w.last = err; !diverted {
 		w.home = err
 	}
-	f := route.Failure{Again: w.call.MayDivert(ctx, err), Below: attempts.MarkOf(err).Below, Paid: w.group.config.Retry.Budget.Hard()}
+	f := route.Failure{Again: w.call.MayDivert(ctx, err), Below: attempts.MarkOf(err).Below, Paid: w.config.Retry.Budget.Hard()}
 	if most := w.maxAttempts(); most != 0 && w.reached >= most { // each run counts, whatever its error says
 		f.Again = false
 	}

@@ -91,10 +91,12 @@ func (u *User) Locate(p facts.Place) {
 	}
 }
 
-// Tolerate records that the program has configured its breaker to stay closed through more failures than
-// the default. The shared circuit breaker then does not reject its calls because of fast failures.
-func (u *User) Tolerate() {
-	u.tolerant.Store(true)
+// Tolerate records whether the program has configured its breaker to stay closed through more failures
+// than the default. The shared circuit breaker then does not reject its calls because of fast failures.
+func (u *User) Tolerate(tolerant bool) {
+	if u.tolerant.Swap(tolerant) == tolerant {
+		return
+	}
 	if e := u.endpoint; e != nil && e.Advice().Outage.State == facts.Failing {
 		e.renew()
 	}

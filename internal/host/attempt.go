@@ -72,7 +72,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 			return at.refused(ctx, refusal)
 		}
 	}
-	at.wait.set(ctx, at.terms, at.record.Timeout)
+	at.wait.set(ctx, at.terms, time.Duration(at.record.Timeout.Load()))
 	at.Start = clock.Now()
 	var counted bool
 	if at.Ahead == 0 { // the fast path checks no limit, so it would overtake waiting calls
@@ -119,7 +119,7 @@ func (at *Attempt) beginNested(ctx context.Context) bool {
 	if at.Start = clock.Now(); !at.admitNested(at.Start) {
 		return false
 	}
-	at.wait.set(ctx, at.terms, at.record.Timeout)
+	at.wait.set(ctx, at.terms, time.Duration(at.record.Timeout.Load()))
 	at.counts = at.record.Shared.SendClassed(at.advice, at.class(), at.wait.telling(), 0, Spread(at.Start))
 	if patient(at.terms) {
 		at.counts = at.counts.Patient()
@@ -248,7 +248,7 @@ func (at *Attempt) tell(ctx context.Context, refusal error) {
 		return
 	}
 	if at.wait.Timeout == 0 {
-		at.wait.set(ctx, at.terms, at.record.Timeout)
+		at.wait.set(ctx, at.terms, time.Duration(at.record.Timeout.Load()))
 	}
 	at.record.Refused(ctx, refusal, at.terms.Request(), at.wait.Timeout)
 }
@@ -402,7 +402,7 @@ func (at *Attempt) learn(ctx context.Context, took time.Duration) {
 	}
 	r.Latency.Add(took)
 	r.GivenUp.Answered(took)
-	if own := r.Timeout; own > 0 && own == t.Limit(own) { // not of calls that have a timeout of their own
+	if own := time.Duration(r.Timeout.Load()); own > 0 && own == t.Limit(own) { // not of calls that have a timeout of their own
 		wait := time.Duration(0)
 		if limit, call := t.Loop(); limit == own { // the caller waits for longer than that
 			ctx = call

@@ -26,11 +26,11 @@ type Record struct {
 	Service *board.Service // of the group; nil outside of one
 
 	// As the breaker is configured.
-	Owner      string        // the name of what the endpoint belongs to
-	Timeout    time.Duration // of attempts
-	Classifies bool          // even a success has to be judged
-	Standalone bool          // it belongs to no group and no cluster, and has a concurrency limit of its own
-	Hooked     bool          // a hook wants to know of refusals
+	Owner      string       // the name of what the endpoint belongs to
+	Timeout    atomic.Int64 // the attempt timeout, as a time.Duration
+	Classifies bool         // even a success has to be judged
+	Standalone bool         // it belongs to no group and no cluster, and has a concurrency limit of its own
+	Hooked     bool         // a hook wants to know of refusals
 
 	Shared *board.Endpoint // what all users in this process count, and the advice; nil: local only
 	User   *board.User     // tells them what only this one knows
@@ -43,8 +43,8 @@ type Record struct {
 	Losses  Losses
 	nesting nesting
 
-	OwnOpenTimeout bool // the program has set how long the breaker stays open
-	SingleAttempt  bool // the program allows calls only one attempt
+	OwnOpenTimeout atomic.Bool // the program has set how long the breaker stays open
+	SingleAttempt  atomic.Bool // the program allows calls only one attempt
 
 	costlyFailure atomic.Bool // the last failure was a timeout, or an error that ends its call
 	stalled       atomic.Bool // an attempt has timed out on a new connection, as only the HTTP transport can tell
@@ -136,8 +136,8 @@ func (r *Record) NoRetry() error { return r.Crowded(clock.Now(), false, true) }
 // probesEarly reports whether a probe of the shared circuit breaker may pass this process's open
 // breaker. It may not if that risks a call that another endpoint would have served.
 func (r *Record) probesEarly(t *attempts.Terms) bool {
-	harmless := r.Unreached() || !r.costlyFailure.Load() && !r.SingleAttempt && t.Attempts != 1
-	return !r.OwnOpenTimeout && (r.Service == nil || r.OnlyOne.Load() || harmless)
+	harmless := r.Unreached() || !r.costlyFailure.Load() && !r.SingleAttempt.Load() && t.Attempts != 1
+	return !r.OwnOpenTimeout.Load() && (r.Service == nil || r.OnlyOne.Load() || harmless)
 }
 
 // Reached notes whether an attempt has reached the endpoint. It has not if its name does not resolve, or nothing listens there.

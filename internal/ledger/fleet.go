@@ -55,12 +55,12 @@ func (a *Account) Pooled() bool { return a.surplus.Load() > 0 && a.shared.Compan
 
 // Reserve returns how many tokens of the bucket cannot be spent at present.
 func (a *Account) Reserve() Tokens {
-	switch {
+	switch r := a.rules.Load(); {
 	case !a.Pooled():
 		return 0
-	case a.perSecond > 0: // only the stewards can keep the fleet to that
+	case r.perSecond > 0: // only the stewards can keep the fleet to that
 		return a.limit()
-	case a.burst != 0: // the program has said how many tokens each process may spend at once
+	case r.burst != 0: // the program has said how many tokens each process may spend at once
 		return 0
 	}
 	return max(a.size()-Tokens(a.own.Load()), 0)

@@ -37,6 +37,14 @@ func New(c Config, total *atomic.Int32) *Queue {
 	return &Queue{core: core{Config: c}, total: total}
 }
 
+// SetConfig replaces the limits. Waiting calls keep their places, even if there are more of them than
+// the new MaxCalls allows.
+func (q *Queue) SetConfig(c Config) {
+	now := q.lock()
+	defer q.unlock(now)
+	q.core.Config = c
+}
+
 // Len returns how many calls wait.
 func (q *Queue) Len() int {
 	if q == nil {

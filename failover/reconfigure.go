@@ -1,0 +1,241 @@
+package failover
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/ledger"
+)
+
+// snapshot is one version of a group's configuration. It is immutable once calls can see it, so they
+// read it without a lock. Reconfigure replaces the whole snapshot.
+//
+// Building a second Group and moving the state over was rejected: transports, routes and waiting
+// calls all hold pointers into the first one.
+type snapshot struct {
+	Config
+	waits waitRules
+}
+
+// current returns the configuration that is in force.
+func (g *Group) current() *snapshot { return g.live.Load() }
+
+// Reconfigure replaces the configuration of a running group and its routes. Pass the whole Config, as
+// for New. The group keeps the state of its breakers, its latency estimates and concurrency limits,
+// the tokens of its retry budget as far as they fit, and its waiting calls. Calls that have begun keep
+// their retry policy and their maximum wait, but a shorter Queue.MaxWait also applies to an outage
+// that has begun.
+//
+// These fields can change:
+//
+//   - Endpoints. A list that differs from the present one takes effect as by Update.
+//   - Queue, Await, Routes and DrainOver.
+//   - The numbers and durations of Retry, Budget and Breaker, except for Breaker.Window.
+//
+// All other fields must be as they were for New, and hedging cannot be turned on or off. Go cannot
+// compare closures, so two that come from the same function literal count as equal, and the group
+// keeps the first.
+//
+// In a cluster, Reconfigure changes only this process. Its groups for the same service share one retry
+// budget, so a new Budget applies to all of them.
+//
+// If c is invalid or changes a field that cannot change, Reconfigure changes nothing and returns an
+// error that lists the faults, joined as by errors.Join. After Close it returns ErrClosed. Called on a
+// Route, it reconfigures the whole group.
+func (g *Group) Reconfigure(c Config) error {
+	g = cmp.Or(g.whole, g)
+	if err := c.validateFor(g.service); err != nil {
+		return err
+	}
+	g.mu.Lock()
+	newEndpoints := !slices.Equal(c.Endpoints, g.configured)
+	err := g.reconfigure(c, newEndpoints)
+	g.mu.Unlock()
+	if err == nil && newEndpoints {
+		g.tell()
+	}
+	return err
+}
+
+// reconfigure checks that the group can take a valid configuration, and applies it. The caller holds
+// g.mu.
+func (g *Group) reconfigure(c Config, newEndpoints bool) error {
+	if g.closed.Load() {
+		return ErrClosed
+	}
+	next := &snapshot{Config: g.current().withChangeable(&c), waits: c.waitRules(nil)}
+	if err := g.checkFixed(c, next.Config); err != nil {
+		return err
+	}
+	g.install(next)
+	if g.madeBudget {
+		g.updateBudget()
+	}
+	for name, p := range g.parts.all() {
+		route := &snapshot{Config: next.ofRoute(name)}
+		route.waits = route.waitRules(g)
+		p.mu.Lock()
+		p.install(route)
+		p.mu.Unlock()
+	}
+	if newEndpoints {
+		g.setEndpoints(c.Endpoints)
+	} else {
+		g.reportPolicy()
+	}
+	return nil
+}
+
+// withChangeable returns c with those fields of from that can change at run time, except for Endpoints.
+// A field that is not listed here is fixed: checkFixed reports any change to it.
+func (c Config) withChangeable(from *Config) Config {
+	c.Queue, c.Await, c.DrainOver, c.Routes = from.Queue, from.Await, from.DrainOver, maps.Clone(from.Routes)
+
+	p := &from.Retry
+	c.Retry.MaxAttempts, c.Retry.AttemptTimeout = p.MaxAttempts, p.AttemptTimeout
+	c.Retry.BaseDelay, c.Retry.MaxDelay, c.Retry.MaxRetryAfter = p.BaseDelay, p.MaxDelay, p.MaxRetryAfter
+	if c.Retry.Hedge = nil; p.Hedge != nil {
+		c.Retry.Hedge = new(*p.Hedge)
+	}
+
+	b := &from.Budget
+	c.Budget.Ratio, c.Budget.MaxRatio, c.Budget.Burst = b.Ratio, b.MaxRatio, b.Burst
+	c.Budget.Stipend, c.Budget.MaxMembers, c.Budget.PerSecond = b.Stipend, b.MaxMembers, b.PerSecond
+
+	k := &from.Breaker
+	c.Breaker.MinRequests, c.Breaker.FailureRatio, c.Breaker.ConsecutiveFailures = k.MinRequests, k.FailureRatio, k.ConsecutiveFailures
+	c.Breaker.OpenTimeout, c.Breaker.AttemptTimeout = k.OpenTimeout, k.AttemptTimeout
+	return c
+}
+
+// checkFixed reports every change that c asks for and the group cannot make. next is the configuration
+// that would be in force afterwards.
+func (g *Group) checkFixed(c, next Config) error {
+	var faults []error
+	fixed := func(field, change string) {
+		faults = append(faults, &ConfigError{field, change + ", but it cannot change while the group runs; undo the change, or make a new group"})
+	}
+
+	// Transports ask more than once during a call whether it may be hedged, and rely on the same answer.
+	if (c.Retry.Hedge != nil) != g.Hedges() {
+		fixed("Retry.Hedge", "would be turned on or off")
+	} else {
+		for name, p := range g.parts.all() {
+			if (next.ofRoute(name).Retry.Hedge != nil) != p.Hedges() {
+				fixed(fmt.Sprintf("Routes[%q].MaxAttempts", name), "would turn hedging on or off for the route")
+			}
+		}
+	}
+	if !g.madeBudget && budgetRules(&next) != budgetRules(&g.config.Config) {
+		faults = append(faults, &ConfigError{"Budget", "cannot change, because the group uses the budget in Retry.Budget; leave that nil for New"})
+	}
+
+	// Complete both sides as New does, so that only real differences remain.
+	c.Endpoints, c.Zone, c.Routes, c.Retry.Hedge = nil, c.zone(), next.Routes, next.Retry.Hedge
+	if g.madeBudget && c.Retry.Budget == nil {
+		c.Retry.Budget = next.Retry.Budget
+	}
+	for _, side := range []*Config{&c, &next} {
+		side.Breaker.Window = cmp.Or(side.Breaker.Window, facts.DefaultBreakerWindow)
+	}
+	if c.ActivePassive != nil && g.switcher != nil {
+		diff("ActivePassive", reflect.ValueOf(g.switcher.config), reflect.ValueOf(c.ActivePassive.withDefaults()), fixed)
+		c.ActivePassive = next.ActivePassive
+	}
+	diff("", reflect.ValueOf(next), reflect.ValueOf(c), fixed)
+	return errors.Join(faults...)
+}
+
+// diff calls report for each field in which two values of one struct type differ.
+func diff(path string, was, is reflect.Value, report func(field, change string)) {
+	if path != "" {
+		path += "."
+	}
+	for i := range was.NumField() {
+		field, a, b := path+was.Type().Field(i).Name, was.Field(i), is.Field(i)
+		switch {
+		case identical(a, b):
+		case a.Kind() == reflect.Struct:
+			diff(field, a, b, report)
+		case a.Kind() == reflect.String:
+			report(field, fmt.Sprintf("is %q and was %q", b, a))
+		case a.Kind() == reflect.Bool, a.CanInt():
+			report(field, fmt.Sprintf("is %v and was %v", b, a))
+		default:
+			report(field, "differs from the one given to New")
+		}
+	}
+}
+
+// identical is like ==, but also accepts functions, maps and slices. It compares functions by their
+// code, maps by identity, and slices by their elements.
+func identical(a, b reflect.Value) bool {
+	if !a.IsValid() || !b.IsValid() || a.Type() != b.Type() {
+		return !a.IsValid() && !b.IsValid()
+	}
+	switch a.Kind() {
+	case reflect.Func, reflect.Map:
+		return a.Pointer() == b.Pointer()
+	case reflect.Interface:
+		return identical(a.Elem(), b.Elem())
+	case reflect.Struct:
+		for i := range a.NumField() {
+			if !identical(a.Field(i), b.Field(i)) {
+				return false
+			}
+		}
+		return true
+	case reflect.Slice, reflect.Array:
+		same := a.Len() == b.Len()
+		for i := 0; same && i < a.Len(); i++ {
+			same = identical(a.Index(i), b.Index(i))
+		}
+		return same
+	default:
+		return a.Equal(b)
+	}
+}
+
+// install puts a configuration in force for a group or a route, and passes it on to the breakers and
+// the wait queue. The caller holds g.mu.
+func (g *Group) install(c *snapshot) {
+	g.live.Store(c)
+	targets := g.routes.Load().targets
+	for _, t := range targets {
+		t.Record.Breaker.(interface{ Reconfigure(breaker.Config) }).Reconfigure(c.breaker(g.service))
+		t.SingleAttempt.Store(c.singleAttempt())
+		t.OnlyOne.Store(len(targets) == 1 && c.Breaker.OpenTimeout == 0)
+	}
+	g.updateQueue()
+}
+
+// updateQueue gives the current limits to the wait queue, if there is one. The call that creates the
+// queue runs this without g.mu, so it repeats if the configuration was replaced meanwhile.
+func (g *Group) updateQueue() {
+	q := g.queue.Load()
+	for applied := (*snapshot)(nil); q != nil && applied != g.current(); {
+		applied = g.current()
+		q.SetConfig(applied.queueLimits())
+	}
+}
+
+// updateBudget gives the current rules to the retry budget that the group has made.
+func (g *Group) updateBudget() {
+	rules := budgetRules(&g.current().Config)
+	g.shared.Attached(ledger.AccountKey{}).(*ledger.Account).SetRules(clock.Now(), rules)
+	g.shared.Policy().Tell(board.PartBudget, rules.Values(joint.ValuesOf("budget")))
+}
+
+func budgetRules(c *Config) ledger.Rules {
+	b := &c.Budget
+	return ledger.Rules{Ratio: b.Ratio, MaxRatio: b.MaxRatio, Burst: b.Burst, Stipend: b.Stipend, MaxMembers: b.MaxMembers, PerSecond: max(b.PerSecond, 0)}
+}
