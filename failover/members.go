@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"hash/maphash"
 	"slices"
 	"time"
 
@@ -31,7 +32,7 @@ type member struct {
 func (g *Group) configure(list []Endpoint) {
 	old := g.entries
 	g.entries = make([]entry, len(list))
-	g.configured = slices.Clone(list)
+	g.configured = hashEndpoints(list)
 	for i, e := range list {
 		g.entries[i] = g.entry(e, old)
 	}
@@ -56,13 +57,26 @@ func (g *Group) configure(list []Endpoint) {
 	if g.switcher != nil {
 		g.switcher.configure(g.entries)
 	}
-	g.reportPolicy()
+	g.reportPolicy(list)
+}
+
+var endpointsSeed = maphash.MakeSeed()
+
+// hashEndpoints lets Reconfigure notice a changed list. Keeping a copy of the list instead would cost
+// every group about 100 bytes for each endpoint.
+func hashEndpoints(list []Endpoint) uint64 {
+	var h maphash.Hash
+	h.SetSeed(endpointsSeed)
+	for _, e := range list {
+		maphash.WriteComparable(&h, e)
+	}
+	return h.Sum64()
 }
 
 // reportPolicy gives the cluster the hash of the group's configuration. The caller holds g.mu.
-func (g *Group) reportPolicy() {
-	list := make([]Endpoint, len(g.configured))
-	for i, e := range g.configured {
+func (g *Group) reportPolicy(endpoints []Endpoint) {
+	list := make([]Endpoint, len(endpoints))
+	for i, e := range endpoints {
 		list[i] = g.entry(e, g.entries).Endpoint
 	}
 	g.shared.Policy().Tell(board.PartGroup, g.current().policy(list))

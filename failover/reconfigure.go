@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
-	"slices"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/board"
@@ -57,7 +56,7 @@ func (g *Group) Reconfigure(c Config) error {
 		return err
 	}
 	g.mu.Lock()
-	newEndpoints := !slices.Equal(c.Endpoints, g.configured)
+	newEndpoints := hashEndpoints(c.Endpoints) != g.configured
 	err := g.reconfigure(c, newEndpoints)
 	g.mu.Unlock()
 	if err == nil && newEndpoints {
@@ -90,7 +89,7 @@ func (g *Group) reconfigure(c Config, newEndpoints bool) error {
 	if newEndpoints {
 		g.setEndpoints(c.Endpoints)
 	} else {
-		g.reportPolicy()
+		g.reportPolicy(c.Endpoints)
 	}
 	return nil
 }
