@@ -33,6 +33,7 @@ import (
 type conns struct {
 	group  *failover.Group // of the Transport
 	base   http.RoundTripper
+	guest  bool                   // the base also has the connections to other hosts, which must stay open
 	plain  *http.Transport        // the base, if it is a *http.Transport
 	single func() *http.Transport // returns a copy that makes a new connection for each request
 	dials  atomic.Bool            // a connTrace has seen the base begin to make a connection, as it always can with net/http
@@ -150,7 +151,7 @@ func (c *conns) to(endpoint string) http.RoundTripper {
 // already, renew changes nothing. Requests that are under way on the old connections go on.
 func (c *conns) renew(endpoint string, used http.RoundTripper) http.RoundTripper {
 	if !c.copies() {
-		if c.plain != nil {
+		if c.plain != nil && !c.guest {
 			c.plain.CloseIdleConnections()
 		}
 		return c.base

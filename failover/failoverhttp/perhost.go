@@ -25,7 +25,7 @@ type PerHostConfig struct {
 	Base http.RoundTripper
 
 	// Default has the settings of every host that is in neither Hosts nor Groups. Its Cluster, Retry, Hooks
-	// and so on apply to each of them separately. It cannot have Endpoints, Discover or ActivePassive.
+	// and so on apply to each of them separately. It cannot have Endpoints, Discover, ActivePassive or a Retry.Budget.
 	Default failover.Config
 
 	// Hosts has the settings of single hosts, which replace Default apart from its Cluster. A key is a host name,
@@ -109,6 +109,8 @@ func (c *PerHostConfig) check() error {
 	switch d := &c.Default; {
 	case len(d.Endpoints) > 0 || d.Discover != nil || d.ActivePassive != nil:
 		return errors.New("failoverhttp: Default has Endpoints, Discover or ActivePassive, which would send the requests for all hosts to one service; set them in Hosts")
+	case d.Retry.Budget != nil:
+		return errors.New("failoverhttp: Default.Retry.Budget is set, so one dead host could use up the retries of all; set Default.Budget, which applies to each host")
 	case c.MaxHosts < 0:
 		return fmt.Errorf("failoverhttp: MaxHosts is %d; it cannot be negative", c.MaxHosts)
 	case c.IdleTimeout != 0 && c.IdleTimeout < time.Second:
@@ -166,7 +168,7 @@ func (c *PerHostConfig) transportFor(o origin, named bool) (*Transport, error) {
 
 func (c *PerHostConfig) newTransport(o origin, g *failover.Group) *Transport {
 	t := NewTransport(g, c.Base)
-	if c.Configure != nil {
+	if t.conns.guest = true; c.Configure != nil {
 		c.Configure(o.String(), t)
 	}
 	return t

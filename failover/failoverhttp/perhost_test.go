@@ -190,6 +190,7 @@ func TestPerHostConfigIsValidated(t *testing.T) {
 		"set them in Hosts":              {Default: failover.Config{Endpoints: []failover.Endpoint{{URL: "https://a.test"}}}},
 		`"https://a.test" is not a host`: {Hosts: map[string]failover.Config{"https://a.test": {}}},
 		`"*.a.test" is not a host`:       {Hosts: map[string]failover.Config{"*.a.test": {}}},
+		"set Default.Budget":             {Default: failover.Config{Retry: retry.Policy{Budget: retry.NewBudget(retry.BudgetConfig{})}}},
 		"above 65535":                    {Hosts: map[string]failover.Config{"a.test:80800": {}}},
 		"configured twice":               {Hosts: map[string]failover.Config{"a.test": {}, "A.test.": {}}},
 		`Groups["a.test"]`:               {Groups: map[string]*failover.Group{"a.test": nil}},
