@@ -612,3 +612,22 @@ func TestCheckThatMissesTheOutageDelaysTheFailback(t *testing.T) {
 		f.wants("standby", 1)
 	})
 }
+
+func TestSwitchAddsNoAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := group(t, failover.Config{
+			Endpoints: named("primary", "standby"), ActivePassive: &failover.ActivePassive{}, Retry: retry.Policy{MaxAttempts: 2, AttemptTimeout: time.Minute},
+		})
+		defer g.Close()
+		runs := 0
+		_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error {
+			if runs++; runs == 2 {
+				_ = g.Update(named("standby"))
+			}
+			return errDown
+		})
+		if runs != 2 {
+			t.Errorf("the function ran %d times", runs)
+		}
+	})
+}

@@ -42,11 +42,13 @@ func (g *Group) hasLeft(t *target) bool {
 // returns false if the call must end or be retried as usual.
 func (w *way) followSwitch(ctx context.Context, t *target, ran bool, err error) bool {
 	if ran {
-		switch unreached := attempts.Unreached(err); {
+		switch most, unreached := w.maxAttempts(), attempts.Unreached(err); {
 		case unreached && w.call.MayDivert(ctx, err):
 			w.call.Unreached(err)
-		case w.config.Retry.Budget.Hard() || !w.call.Divert(ctx, err, 0):
+		case most != 0 && w.reached+1 >= most, w.config.Retry.Budget.Hard(), !w.call.Divert(ctx, err, 0):
 			return false
+		default:
+			w.reached++
 		}
 		w.unsettled, w.sentErr, w.home, w.last, w.failed = w.call, err, err, err, t
 		w.vain++
@@ -78,8 +80,12 @@ var errFailedOver = fmt.Errorf("failover: the attempt was cancelled because its 
 
 // untilFailover returns a context for an attempt without a timeout, which would otherwise hang at a dead
 // endpoint until its call's deadline. Call stop when the attempt is over.
-func (s *switcher) untilFailover(ctx context.Context) (_ context.Context, stop func()) {
+func (s *switcher) untilFailover(ctx context.Context, t *target) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	unwatch := context.AfterFunc(s.tenure.Load(), func() { cancel(errFailedOver) })
+	unwatch := context.AfterFunc(s.tenure.Load(), func() {
+		if t.group.hasLeft(t) { // attempts at the new entry may begin before the old tenure has ended
+			cancel(errFailedOver)
+		}
+	})
 	return ctx, func() { unwatch(); cancel(nil) }
 }

@@ -140,7 +140,10 @@ func (s *switcher) run(joined chan<- struct{}) {
 
 // step advances the machine by one tick, and starts the health checks that are due.
 func (s *switcher) step() {
-	now, view, hangs := clock.Now(), s.view(), s.hangsUntimed()
+	now, view, hangs := clock.Now(), s.view(), s.group.hangsUntimed()
+	for _, route := range s.group.parts.all() {
+		hangs = hangs || route.hangsUntimed()
+	}
 	s.mu.Lock()
 	if hangs && s.inUse == s.machine.Active() {
 		s.machine.Failed(now, true)
@@ -161,8 +164,8 @@ func (s *switcher) step() {
 
 // hangsUntimed reports whether attempts without a timeout are in flight, and none is answered. They would
 // fail only at the deadlines of their calls, which is too late to save these.
-func (s *switcher) hangsUntimed() bool {
-	return s.group.current().Retry.AttemptTimeout <= 0 && !slices.ContainsFunc(s.group.routes.Load().targets, func(t *target) bool {
+func (g *Group) hangsUntimed() bool {
+	return g.current().Retry.AttemptTimeout <= 0 && !slices.ContainsFunc(g.routes.Load().targets, func(t *target) bool {
 		w := t.Window()
 		return w.UnderWay == 0 || !w.NoRetry && !t.Advice().Given().Outage.Down()
 	})
