@@ -14,6 +14,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
@@ -30,6 +31,7 @@ func drawError(t *rapid.T, depth int) errorTree {
 			{&breaker.OpenError{Service: "ledger", Endpoint: "a"}, true},
 			{&breaker.OpenError{Service: "ledger", Endpoint: "a", Source: breaker.SourceCluster, Outage: true}, true},
 			{&quota.Error{Quota: "vendor", Cost: 1, Err: context.DeadlineExceeded}, true},
+			{attempts.Abandoned(context.Canceled, &breaker.OpenError{}), true},
 			{errors.New("failed"), false},
 			{context.DeadlineExceeded, false},
 			{&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}, false},

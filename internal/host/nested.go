@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/clock"
 	"github.com/murmuration-go/murmuration/internal/facts"
 )
 
@@ -16,12 +17,17 @@ import (
 // maxNestedSlots is how many inner calls may be in flight that do not use the context of their outer attempt.
 const maxNestedSlots = 16
 
+// nestedSlotsExpire is for how long those slots last. Any call can take one, so they must not weaken the
+// limit for the whole of a lasting overload.
+const nestedSlotsExpire = 30 * time.Second
+
 // nesting recognises inner calls that have a context of their own, such as the request for an access
 // token. It learns that there are any when an attempt fails with its own breaker's rejection.
 type nesting struct {
-	slots    atomic.Int32 // for such calls; it doubles with each of those failures, until nothing is restricted any more
-	inFlight atomic.Int32 // calls that have a slot
-	outer    atomic.Int32 // attempts in flight that were admitted under a restriction
+	slots     atomic.Int32 // for such calls; it doubles with each of those failures, until nothing is restricted any more
+	learnedAt atomic.Int64 // the time of the last such failure
+	inFlight  atomic.Int32 // calls that have a slot
+	outer     atomic.Int32 // attempts in flight that were admitted under a restriction
 }
 
 // admitNested reports whether the attempt is made within another one at the same endpoint.
@@ -33,7 +39,10 @@ func (at *Attempt) admitNested(now time.Duration) bool {
 	if at.terms.Permits(r, now) {
 		return true
 	}
-	if n.slots.Load() == 0 || n.outer.Load() == 0 {
+	if now-time.Duration(n.learnedAt.Load()) > nestedSlotsExpire {
+		n.slots.Store(0)
+	}
+	if n.slots.Load() == 0 || n.outer.Load() == 0 || at.n > 1 || at.terms.Sheddable() {
 		return false
 	}
 	if at.borrows = n.inFlight.Add(1) <= n.slots.Load(); !at.borrows {
@@ -74,6 +83,7 @@ func (at *Attempt) endNesting(err error) {
 		n.outer.Add(-1)
 	}
 	if rejection, ok := errors.AsType[attempts.Rejection](err); ok && at.record.Made(rejection) {
+		n.learnedAt.Store(int64(clock.Now()))
 		n.slots.Store(min(max(2*n.slots.Load(), 1), maxNestedSlots))
 	}
 	at.borrows, at.marks, at.permit = false, false, nil
