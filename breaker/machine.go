@@ -124,14 +124,15 @@ func (m *machine) Enter(a *facts.Advice, t *attempts.Terms, retry bool, now time
 	if p := l.pass.Load(); p != nil && now < p.until && l.era == a.Era && !a.Frozen { // it is closed
 		return p, false, nil
 	}
-	if retry && !a.Frozen && l.secondProbe.CompareAndSwap(true, false) {
-		return secondProbe{l}, true, nil
-	}
-	if e := l.stillRefuses(a, now); e != nil {
+	second := retry && l.secondProbe.Load()
+	if e := l.stillRefuses(a, now); e != nil && !second {
 		return nil, false, e
 	}
 	if l = b.machine(a, now); a.Frozen {
 		return nil, false, b.frozen(l, a)
+	}
+	if second && l.open(now) && l.secondProbe.CompareAndSwap(true, false) {
+		return secondProbe{l}, true, nil
 	}
 	p := l.enter(now)
 	if p == nil {

@@ -23,7 +23,7 @@ var mutants = []struct {
 	start     int // seed of the first history, near one that is known to notice; 0 means 1
 }{
 	{"G1", "retries cost nothing", "ledger/ledger.go", "CompareAndSwap(have, left)", "CompareAndSwap(have, have)", 0},
-	{"G1", "a success pays for ten times as many retries", "ledger/account.go", "a.ledger.Earn(a.success, ", "a.ledger.Earn(10*a.success, ", 89},
+	{"G1", "a success pays for ten times as many retries", "ledger/account.go", "a.ledger.Earn(a.rules.Load().success, ", "a.ledger.Earn(10*a.rules.Load().success, ", 89},
 	{"G1", "more retries are saved up", "ledger/account.go", "return paidBurst", "return 2 * paidBurst", 0},
 	{"G3", "the most restrictive steward decides", "member/view.go", "return f[1]\n", "return f[0]\n", 0},
 	{"G3", "one fresh verdict will do", "member/view.go", "if n < 2 {", "if f := fresh[:n]; n == 1 { fresh[1], n = f[0], 2 }\n\tif n < 2 {", 0},

@@ -24,14 +24,16 @@
 //  4. While advice binds the member, every attempt is allowed and none is counted. When the Era of
 //     the advice has changed, a new life begins: closed, with empty counters.
 //  5. A new life also begins if a probe has taken longer than both the open time and ten seconds,
-//     or if nobody has asked an open breaker for a minute after its open time, or 20 s in a group. Such a life is
-//     wary: the breaker opens at any failure until an attempt that it allowed succeeds.
+//     or if nobody has asked an open breaker for a minute after its open time, or 20 s in a group. After a stuck
+//     probe it is wary: the breaker opens at any failure until an attempt that it allowed succeeds.
 //  6. The open time is OpenTimeout plus up to a tenth, drawn once in each life. If the member's
 //     own path is broken, it is a second at most. Outcomes of an earlier life are dropped.
 //  7. A breaker that has been open for half a second may be hastened, and then lets a probe through.
 //     Each time that such a probe times out, the breaker must be open for twice as long before it
 //     can be hastened again, up to the open time. A OnlyOne breaker is open only for that long, and for two
 //     seconds at most.
+//  8. Unless OpenTimeout is set, a retry may follow a failed probe through the open breaker, once in 20 s.
+//     If it succeeds, a new life begins.
 package simbreaker
 
 import (
@@ -45,13 +47,14 @@ import (
 
 // These constants have the values of the unexported constants of package breaker.
 const (
-	stuckAfter     = 10 * time.Second
-	expires        = time.Minute
-	expiresInGroup = 20 * time.Second
-	ownPath        = .9
-	ownPathIn      = time.Second
-	hastyIn        = 500 * time.Millisecond
-	loneMost       = 2 * time.Second
+	stuckAfter          = 10 * time.Second
+	expires             = time.Minute
+	expiresInGroup      = 20 * time.Second
+	ownPath             = .9
+	ownPathIn           = time.Second
+	hastyIn             = 500 * time.Millisecond
+	loneMost            = 2 * time.Second
+	secondProbeInterval = 20 * time.Second
 )
 
 // Config has the fields of breaker.Config that configure the local rule. The zero value of a field
@@ -69,8 +72,9 @@ type Config struct {
 	// OneByOne reports whether the process makes one call after the other, so that its window has room for all. nil: it does not.
 	OneByOne func(now time.Duration) bool
 
-	byChance bool // ConsecutiveFailures is the default
-	ruled    bool // the rule for opening is not the default
+	byChance       bool // ConsecutiveFailures is the default
+	ownOpenTimeout bool // OpenTimeout is not the default
+	ruled          bool // the rule for opening is not the default
 }
 
 // State is the state of the local machine. Its values are those of breaker.State, without Dimmed,
@@ -101,6 +105,7 @@ func (s State) String() string {
 type Ticket struct {
 	generation uint64
 	age        int64 // number of the bucket
+	second     bool  // see rule 8
 }
 
 // Breaker is the stand-in of one breaker.Breaker. It is not safe for concurrent
@@ -111,10 +116,12 @@ type Breaker struct {
 	period time.Duration // of a bucket
 
 	// One life.
-	era     uint64
-	born    uint64 // first generation of this life; a new life does not reset the numbering
-	openFor time.Duration
-	wary    bool
+	era           uint64
+	born          uint64 // first generation of this life; a new life does not reset the numbering
+	openFor       time.Duration
+	wary          bool
+	secondProbe   bool          // the next retry may go although the machine is open
+	secondProbeAt time.Duration // from when a failed probe allows that
 
 	// One generation.
 	generation uint64
@@ -153,6 +160,7 @@ func NewAt(now time.Duration, c Config, r *rand.Rand, a *facts.Advice) *Breaker 
 
 func (c Config) withDefaults() Config {
 	c.ruled = c.MinRequests != 0 || c.FailureRatio != 0 || c.ConsecutiveFailures != 0
+	c.ownOpenTimeout = c.OpenTimeout != 0
 	c.Window = cmp.Or(c.Window, facts.DefaultBreakerWindow)
 	c.OpenTimeout = cmp.Or(c.OpenTimeout, facts.DefaultOpenTimeout)
 	c.MinRequests = cmp.Or(c.MinRequests, facts.DefaultMinRequests)
@@ -179,13 +187,29 @@ func (b *Breaker) Allow(now time.Duration, a *facts.Advice) (Ticket, bool) {
 	case b.state == HalfOpen:
 		b.probing, b.probeAt = true, now
 	}
-	return Ticket{b.generation, b.window.age}, true
+	return Ticket{generation: b.generation, age: b.window.age}, true
+}
+
+// AllowRetry is Allow for an attempt that is a retry.
+func (b *Breaker) AllowRetry(now time.Duration, a *facts.Advice) (Ticket, bool) {
+	t, ok := b.Allow(now, a)
+	if !ok && b.state == Open && b.secondProbe {
+		b.secondProbe = false
+		return Ticket{generation: b.generation, second: true}, true
+	}
+	return t, ok
 }
 
 // Done counts the outcome of an attempt that Allow admitted. a is the advice that is in force when the
 // attempt ends. Done must not be called more than once for a Ticket.
 func (b *Breaker) Done(now time.Duration, t Ticket, o facts.Outcome, a *facts.Advice) {
 	if t.generation < b.born {
+		return
+	}
+	if t.second {
+		if o == facts.Success {
+			b.begin(now, b.era, false)
+		}
 		return
 	}
 	if one := b.config.OneByOne; o == facts.Slow && a != nil && b.leavesLoad(a) && (b.config.OnlyOne || one == nil || !one(now)) {
@@ -302,7 +326,7 @@ func (c *Config) tripped(ratio float64, n counts, r *facts.Rows) bool {
 // the machine has been open and nobody has asked it for too long. See rules 4 and 5.
 func (b *Breaker) renew(now time.Duration, era uint64) {
 	if era > b.era || b.stuck(now) {
-		b.begin(now, max(b.era, era), era <= b.era)
+		b.begin(now, max(b.era, era), era <= b.era && b.probing)
 	}
 }
 
@@ -355,7 +379,9 @@ func (b *Breaker) openTime(a *facts.Advice) time.Duration {
 func (b *Breaker) turn(now time.Duration, s State) {
 	b.generation++
 	if s == Open && b.state == Closed {
-		b.broken = now
+		b.broken, b.secondProbeAt = now, now+secondProbeInterval
+	} else if s == Open && now >= b.secondProbeAt && !b.config.ownOpenTimeout {
+		b.secondProbe, b.secondProbeAt = true, now+secondProbeInterval
 	}
 	if s == Open {
 		b.opened = now
@@ -365,7 +391,7 @@ func (b *Breaker) turn(now time.Duration, s State) {
 	b.rows = facts.Rows{}
 	b.probing, b.hasty = false, false
 	if s == Closed {
-		b.hastened = 0
+		b.hastened, b.secondProbe = 0, false
 	}
 }
 

@@ -62,7 +62,7 @@ func (w *twins) step(s step) error {
 	case call:
 		for range s.Times {
 			got := w.original.call(s)
-			ticket, err := w.ask(got)
+			ticket, err := w.ask(got, s.Attempt > 1)
 			if err == nil && got == went {
 				err = w.done(ticket, s.Result)
 			}
@@ -72,7 +72,7 @@ func (w *twins) step(s step) error {
 		}
 	case begin:
 		got, end := w.original.begin(s)
-		ticket, err := w.ask(got)
+		ticket, err := w.ask(got, s.Attempt > 1)
 		if got == went {
 			w.flying = append(w.flying, flight{end, ticket})
 		}
@@ -99,14 +99,18 @@ func (w *twins) step(s step) error {
 
 // ask asks the stand-in about an attempt and compares its answer with the original's. Attempts that
 // advice refuses never reach the local machine.
-func (w *twins) ask(got answer) (Ticket, error) {
+func (w *twins) ask(got answer, retry bool) (Ticket, error) {
 	if got == dimmed {
 		if w.advice == nil || !w.advice.InForce() {
 			return Ticket{}, fmt.Errorf("the original was dimmed by advice that is not in force")
 		}
 		return Ticket{}, nil
 	}
-	ticket, ok := w.machine.Allow(w.now(), w.advice)
+	allow := w.machine.Allow
+	if retry && w.jitter != jitterNone { // gobreaker has no second probe
+		allow = w.standIn.AllowRetry
+	}
+	ticket, ok := allow(w.now(), w.advice)
 	if ok != (got == went) {
 		return ticket, fmt.Errorf("the original's answer: %v; the stand-in lets it go: %v", got, ok)
 	}

@@ -96,13 +96,13 @@ func TestFaultsAreFound(t *testing.T) {
 		}}},
 		{"late results count", byDo, wrong{end: func(b *Breaker, tk Ticket, o facts.Outcome) (Ticket, facts.Outcome) {
 			if tk.generation >= b.born && tk.generation < b.generation {
-				tk = Ticket{b.generation, b.window.age}
+				tk = Ticket{generation: b.generation, age: b.window.age}
 			}
 			return tk, o
 		}}},
 		{"results of an earlier life count", byDo, wrong{end: func(b *Breaker, tk Ticket, o facts.Outcome) (Ticket, facts.Outcome) {
 			if tk.generation > 0 && tk.generation < b.born {
-				tk = Ticket{b.generation, b.window.age}
+				tk = Ticket{generation: b.generation, age: b.window.age}
 			}
 			return tk, o
 		}}},
@@ -147,7 +147,7 @@ func TestFaultsAreFound(t *testing.T) {
 		}}},
 		{"outcomes under advice count", byDo, wrong{end: func(b *Breaker, tk Ticket, o facts.Outcome) (Ticket, facts.Outcome) {
 			if tk.generation == 0 {
-				tk = Ticket{b.generation, b.window.age}
+				tk = Ticket{generation: b.generation, age: b.window.age}
 			}
 			return tk, o
 		}}},
