@@ -9,7 +9,7 @@ import (
 // TestAllocations limits the allocations of a call on the hot paths, and logs the table for
 // README.md. If a base is named, its allocations are subtracted.
 func TestAllocations(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("the race detector changes allocation counts")
 	}
 	table := t

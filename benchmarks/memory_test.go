@@ -21,7 +21,7 @@ import (
 // is a steward. No service has a goroutine of its own, but without a cluster one works now and then until the last call
 // is ten seconds ago.
 func TestMemory(t *testing.T) {
-	if testing.Short() || racedetector.Enabled {
+	if testing.Short() || racedetector.RaceDetector {
 		t.Skip("waits for a cluster; the race detector takes memory of its own")
 	}
 	const inCluster, alone, more = 256, 2000, 7

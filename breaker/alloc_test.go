@@ -16,7 +16,7 @@ import (
 
 // TestCallsDoNotAllocate checks that neither a healthy call nor a refused one allocates.
 func TestCallsDoNotAllocate(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("the race detector allocates")
 	}
 	ctx := retry.WithFailFast(t.Context()) // otherwise calls would wait at the concurrency limit

@@ -35,10 +35,10 @@ type breakerFleet struct {
 
 // inBreakerFleet runs a test with n busy members and an idle one, after 10 s of successful calls.
 func inBreakerFleet(t *testing.T, n int, test func(testing.TB, *breakerFleet)) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("the counts hold only in virtual time, which the race detector does not cope with")
 	}
-	bubble.Virtual(t, func(t testing.TB) {
+	bubble.InVirtualTime(t, func(t testing.TB) {
 		f := &breakerFleet{changes: map[*breaker.Breaker][][2]breaker.State{}}
 		for _, m := range live.Join(t, n+1, gossip.Config{Cluster: "fleet"}) {
 			clustertest.Poll(t, "complete lists", func() bool { return len(m.Members()) == n+1 })

@@ -24,7 +24,7 @@ func hang(ctx context.Context) error {
 }
 
 func withManyTimers(t *testing.T, f func(*testing.T)) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("many timers in one bubble can crash the race detector")
 	}
 	synctest.Test(t, f)

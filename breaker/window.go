@@ -14,7 +14,7 @@ import (
 type crowded [3]atomic.Pointer[refusal]
 
 func (m *machine) Crowded(now time.Duration, surge, retry bool) error {
-	b, c := (*Breaker)(m), lazy.Get(&m.crowded)
+	b, c := (*Breaker)(m), lazy.LoadOrInit(&m.crowded)
 	at := &c[0]
 	if surge {
 		at = &c[1]
@@ -86,7 +86,7 @@ func (b *Breaker) fullButWorking(err error, now time.Duration) bool {
 		return false
 	}
 	r := b.record
-	rejectingFor := lazy.Get(&b.rejections).add(now)
+	rejectingFor := lazy.LoadOrInit(&b.rejections).add(now)
 	return r.GivenUp.AnsweredWithin(min(responseGaps*(r.Latency.Value()+r.GivenUp.Gap()), oldConnections), now) &&
 		(r.GivenUp.AnsweredWithin(rejectingFor, now) || b.shared.Window(now).UnderWay > 0)
 }

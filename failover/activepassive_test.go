@@ -29,7 +29,7 @@ import (
 // pairFleet is a fleet of replicas that call a primary and a standby, in virtual time.
 type pairFleet struct {
 	t        *testing.T
-	net      *virtual.Network
+	net      *virtual.Virtual
 	config   failover.ActivePassive
 	operator ed25519.PrivateKey
 	rate     float64 // calls a second of each replica; 0 means one call at a time
@@ -60,11 +60,11 @@ type pairReplica struct {
 }
 
 func inPairFleet(t *testing.T, n int, f *pairFleet, test func(*testing.T, *pairFleet)) {
-	if racedetector.Enabled && !f.alone {
+	if racedetector.RaceDetector && !f.alone {
 		t.Skip("the race detector does not cope with so many timers in virtual time")
 	}
 	synctest.Test(t, func(t *testing.T) {
-		f.t, f.net, f.checkers, f.requests = t, virtual.New(1), map[*pairReplica]bool{}, map[string]int{}
+		f.t, f.net, f.checkers, f.requests = t, virtual.NewVirtual(1), map[*pairReplica]bool{}, map[string]int{}
 		f.faults, f.operator = map[string]func(context.Context) error{}, ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 		defer func() {
 			for _, r := range f.replicas {

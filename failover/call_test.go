@@ -247,7 +247,7 @@ func TestHooks(t *testing.T) {
 }
 
 func TestGroupCallsDoNotAllocate(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("the race detector allocates")
 	}
 	ctx := t.Context()

@@ -44,10 +44,10 @@ var serverFaults = map[string]func(context.Context) error{
 
 // inVirtualFleet runs a test with n members that know each other.
 func inVirtualFleet(t *testing.T, n int, test func(testing.TB, []*gossip.Cluster)) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("the counts hold only in virtual time, which the race detector does not cope with")
 	}
-	bubble.Virtual(t, func(t testing.TB) {
+	bubble.InVirtualTime(t, func(t testing.TB) {
 		members := live.Join(t, n, gossip.Config{Cluster: "fleet"})
 		for _, m := range members {
 			clustertest.Poll(t, "complete lists", func() bool { return len(m.Members()) == n })

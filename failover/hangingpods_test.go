@@ -22,7 +22,7 @@ import (
 // TestMostPodsHang has two of three pods hang for 20 s. The third one can serve all calls, and little more, one after the other. Nobody has told its capacity. A cluster of three
 // replicas does no worse than the same replicas alone.
 func TestMostPodsHang(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	for _, gap := range []time.Duration{20 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond} {
@@ -44,7 +44,7 @@ func TestMostPodsHang(t *testing.T) {
 }
 
 func whileMostHang(t *testing.T, cluster bool, gap time.Duration) float64 {
-	ctx := network.With(t.Context(), virtual.New(1).Open)
+	ctx := network.With(t.Context(), virtual.NewVirtual(1).Open)
 	defer time.Sleep(time.Minute) // memberlist's goroutines end when they time out
 	var groups []*failover.Group
 	for i := range 3 {

@@ -25,8 +25,8 @@ import (
 // leave and pods are replaced. About six members use each pod, and each of them calls it less than once
 // a second. That is too little for one of them to find out soon that it hangs, but enough for all.
 func TestOneOfManyPodsHangs(t *testing.T) {
-	slow.Only(t, "forty members take some seconds of two cores")
-	if racedetector.Enabled {
+	slow.SlowOnly(t, "forty members take some seconds of two cores")
+	if racedetector.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	synctest.Test(t, func(t *testing.T) {
@@ -123,7 +123,7 @@ func openShop(t *testing.T, members int, rate float64, pods []string) *shop {
 		time.Sleep(time.Minute) // memberlist's own goroutines end by their timeouts
 	})
 	s.registry.set(nil, pods...)
-	net := virtual.New(1)
+	net := virtual.NewVirtual(1)
 	for i := range members {
 		c, err := gossip.Join(network.With(t.Context(), net.Open), gossip.Config{
 			Cluster: "shop", Bind: fmt.Sprintf("10.1.0.%d:7960", i+1), AllowPlaintext: true,

@@ -49,7 +49,7 @@ func steadily(all *sync.WaitGroup, lasts time.Duration, call func()) {
 
 func inBubble(t *testing.T, f func(*testing.T)) {
 	t.Helper()
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	synctest.Test(t, f)

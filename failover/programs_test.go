@@ -63,7 +63,7 @@ var (
 // TestProgramsInOneCluster has two programs call the same service and meet different fates. Neither fares worse than in a cluster of its
 // own, but for what chance does to some hundred calls.
 func TestProgramsInOneCluster(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	pairs := [][2]fate{
@@ -101,7 +101,7 @@ func TestProgramsInOneCluster(t *testing.T) {
 // answered returns, for each program, which share of its calls succeed from the time when the trouble begins. All are in one cluster, with three
 // replicas each, which make a call after each gap. With long ones they go by what the others see, too.
 func answered(t *testing.T, gap time.Duration, programs ...fate) (share []float64) {
-	ctx := network.With(t.Context(), virtual.New(1).Open)
+	ctx := network.With(t.Context(), virtual.NewVirtual(1).Open)
 	defer time.Sleep(time.Minute) // memberlist's goroutines end when they time out
 	var members []*gossip.Cluster
 	for i := range 3 * len(programs) {

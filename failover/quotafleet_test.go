@@ -26,7 +26,7 @@ import (
 // customer is a service whose replicas share what a vendor allows their account. Users want twice as many calls.
 type customer struct {
 	*testing.T
-	net      *virtual.Network
+	net      *virtual.Virtual
 	limit    quota.Limit // that the replicas state
 	accepts  func() bool
 	wanted   float64 // calls a second, of each replica
@@ -126,7 +126,7 @@ func (c *customer) cut() {
 
 // TestReplicasShareQuota counts what a vendor refuses that allows 100 calls a second.
 func TestReplicasShareQuota(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	many := 10
@@ -155,7 +155,7 @@ func TestReplicasShareQuota(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				defer time.Sleep(time.Minute) // memberlist's goroutines end when they time out
-				c := &customer{T: t, net: virtual.New(1), limit: tc.limit, accepts: tc.vendor(), wanted: 200 / float64(tc.replicas)}
+				c := &customer{T: t, net: virtual.NewVirtual(1), limit: tc.limit, accepts: tc.vendor(), wanted: 200 / float64(tc.replicas)}
 				for range tc.replicas {
 					c.start()
 				}

@@ -70,7 +70,7 @@ func (s seldomDay) share(t *testing.T, together bool) float64 {
 }
 
 func (s seldomDay) notBehind(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	t.Parallel()

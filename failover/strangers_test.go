@@ -139,7 +139,7 @@ func TestStrangers(t *testing.T) {
 // TestStrangersBesideAFleet has the replicas of a public service share what they see: one that makes many calls, and one that makes so
 // few that it goes by what the others see, too. Others lose no more than beside a stranger who says nothing.
 func TestStrangersBesideAFleet(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	t.Parallel()
@@ -177,7 +177,7 @@ func TestStrangersBesideAFleet(t *testing.T) {
 
 // fleetOfThree starts three members on a network of their own, in virtual time.
 func fleetOfThree(t *testing.T) (members []*gossip.Cluster) {
-	ctx := network.With(t.Context(), virtual.New(1).Open)
+	ctx := network.With(t.Context(), virtual.NewVirtual(1).Open)
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's goroutines end when they time out
 	for i := range 3 {
 		m, err := gossip.Join(ctx, gossip.Config{

@@ -30,7 +30,7 @@ func (g *Group) choose(found []*member, room int) []*member {
 	if len(found) == 0 {
 		return nil
 	}
-	r := lazy.Get(&g.rivals)
+	r := lazy.LoadOrInit(&g.rivals)
 	if r.subset == nil {
 		r.subset = newChooser(g.config.Subset, g.config.Cluster)
 	}

@@ -212,7 +212,7 @@ func (c Config) Validate() error {
 	}
 	someSeed := len(trimSeeds(c.Seeds)) > 0
 	for i, s := range c.Seeds {
-		s = trim.Space(s)
+		s = trim.TrimSpace(s)
 		if _, err := parseSeed(s); err != nil && (s != "" || !someSeed) {
 			fault(fmt.Sprintf("Seeds[%d]", i), "%v", err)
 		}
@@ -247,7 +247,7 @@ func (c Config) Validate() error {
 func keysOf(given [][]byte) [][]byte {
 	keys := slices.Clone(given)
 	for i, k := range keys {
-		keys[i] = slices.Clone(trim.Key(k, validKey))
+		keys[i] = slices.Clone(trim.TrimKey(k, validKey))
 	}
 	return keys
 }

@@ -22,7 +22,7 @@ func TestDatagramsFit(t *testing.T) {
 	slow.Meanwhile(t)
 	for _, name := range []string{"shop", strings.Repeat("x", MaxClusterName)} {
 		synctest.Test(t, func(t *testing.T) {
-			net := virtual.New(4)
+			net := virtual.NewVirtual(4)
 			var eps []*board.Endpoint
 			for i := range 4 {
 				m, err := joinOpen(network.With(t.Context(), net.Open), Config{

@@ -17,7 +17,7 @@ import (
 // the stewards name it. When it has the same policy as the others, the drift ends.
 func TestPolicyDrift(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, policyDrift)
+	bubble.InBubble(t, policyDrift)
 }
 
 func policyDrift(t testing.TB) {
@@ -84,7 +84,7 @@ func policyDrift(t testing.TB) {
 // is no drift. The replicas of one program also call another service, for which they do differ.
 func TestProgramsHaveTheirOwnSettings(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, programsHaveTheirOwnSettings)
+	bubble.InBubble(t, programsHaveTheirOwnSettings)
 }
 
 func programsHaveTheirOwnSettings(t testing.TB) {

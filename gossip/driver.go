@@ -47,7 +47,7 @@ type known struct {
 	members []roster.Member
 	addrs   map[string]string // addresses of the other live members, by name
 
-	used byname.Table[*usedService]
+	used byname.SortedTable[*usedService]
 
 	strangers strangers
 
@@ -59,7 +59,7 @@ type known struct {
 type usedService struct {
 	name      string
 	svc       *board.Service
-	endpoints byname.Table[*usedEndpoint]
+	endpoints byname.SortedTable[*usedEndpoint]
 	budget    *budgetShare // nil while the service has no retry budget
 
 	// The watcher's notes.

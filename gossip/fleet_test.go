@@ -15,7 +15,7 @@ import (
 
 // fleet is a cluster in a synctest bubble.
 type fleet struct {
-	net     *virtual.Network
+	net     *virtual.Virtual
 	members []*opened
 	eps     []*board.Endpoint
 }
@@ -27,7 +27,7 @@ const seldom = 10
 // launch starts n members, one after the other. The first two are the seeds of the others.
 func launch(t *testing.T, n int, seed uint64) *fleet {
 	t.Helper()
-	f := &fleet{net: virtual.New(seed)}
+	f := &fleet{net: virtual.NewVirtual(seed)}
 	t.Cleanup(func() { f.close(t) })
 	for i := range n {
 		addr := fmt.Sprintf("10.0.0.%d:7960", i+1)

@@ -24,7 +24,7 @@ import (
 // TestNewcomerFollowsAtOnce checks that a process that starts in mid-incident has the cluster's advice
 // before its first call, for every endpoint that the others hold back.
 func TestNewcomerFollowsAtOnce(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("see size")
 	}
 	synctest.Test(t, func(t *testing.T) {

@@ -192,7 +192,7 @@ func (y *tally) add(b []byte, members map[string]bool, self string) {
 // became of it, and no memory may grow.
 func TestHostileMessages(t *testing.T) {
 	n := 1_000_000
-	if !slow.Tests() || racedetector.Enabled {
+	if !slow.Tests() || racedetector.RaceDetector {
 		n = 100_000
 	}
 	const liar, honest = "the-liar", "an-honest-member"
@@ -436,7 +436,7 @@ func TestCompressedMessages(t *testing.T) {
 	key := bytes.Repeat([]byte{7}, 32)
 	m := join(t, Config{Keys: [][]byte{key}})
 	sizes := []int{0, 64 << 20}
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		sizes = sizes[:1] // to compress the other one would take half a minute
 	}
 	for _, size := range sizes {

@@ -75,7 +75,7 @@ func replaceAll(t testing.TB, fleet []*hooked, keys [][]byte) {
 // leads back, and that the next restart can drop the old key.
 func TestKeyReplaced(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, keyReplaced)
+	bubble.InBubble(t, keyReplaced)
 }
 
 func keyReplaced(t testing.TB) {

@@ -20,7 +20,7 @@ func TestNewcomerSparesLaggard(t *testing.T) {
 	for _, size := range []int{2, 3, 6} {
 		t.Run(fmt.Sprint(size, " members"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := &fleet{net: virtual.New(1)}
+				f := &fleet{net: virtual.NewVirtual(1)}
 				t.Cleanup(func() { f.close(t) })
 				start := func(keys [][]byte) *opened {
 					m, err := joinOpen(network.With(t.Context(), f.net.Open), Config{

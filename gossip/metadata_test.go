@@ -44,11 +44,11 @@ func TestLastDescriptionCounts(t *testing.T) {
 
 // TestCloseAfterNews checks that Close does not wait for news that can no longer be sent.
 func TestCloseAfterNews(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	synctest.Test(t, func(t *testing.T) {
-		f := &fleet{net: virtual.New(1)}
+		f := &fleet{net: virtual.NewVirtual(1)}
 		defer f.close(t)
 		for _, addr := range []string{"10.0.0.1:7960", "10.0.0.2:7960"} {
 			m, err := joinOpen(network.With(t.Context(), f.net.Open), Config{

@@ -37,7 +37,7 @@ type orders struct {
 
 func newOrders(c Config, casts *memberlist.TransmitLimitedQueue) *orders {
 	o := &orders{
-		log: c.Logger, casts: casts, changed: signal.New(), missed: signal.New(),
+		log: c.Logger, casts: casts, changed: signal.NewSignal(), missed: signal.NewSignal(),
 		book: override.NewBook(c.Cluster, c.Operators),
 	}
 	o.news.RetransmitMult, o.news.NumNodes = orderMult, casts.NumNodes

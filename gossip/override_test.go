@@ -64,7 +64,7 @@ func orderedBy(t testing.TB, who string) [][]byte {
 // including one that joins later, until it is revoked at another member.
 func TestOverrideReachesAll(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, overrideReachesAll)
+	bubble.InBubble(t, overrideReachesAll)
 }
 
 func overrideReachesAll(t testing.TB) {
@@ -123,7 +123,7 @@ func overrideReachesAll(t testing.TB) {
 // those of a former one.
 func TestOperatorsSetAnew(t *testing.T) {
 	t.Parallel()
-	bubble.Test(t, operatorsSetAnew)
+	bubble.InBubble(t, operatorsSetAnew)
 }
 
 func operatorsSetAnew(t testing.TB) {

@@ -154,7 +154,7 @@ func TestProbeCompares(t *testing.T) {
 func TestProbeFillsDatagrams(t *testing.T) {
 	for _, name := range []string{"shop", strings.Repeat("x", MaxClusterName)} {
 		synctest.Test(t, func(t *testing.T) {
-			paths, log := virtual.New(1), &lines{}
+			paths, log := virtual.NewVirtual(1), &lines{}
 			var all []*opened
 			for i := range 2 {
 				m, err := joinOpen(network.With(t.Context(), paths.Open), Config{

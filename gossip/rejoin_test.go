@@ -17,7 +17,7 @@ import (
 func TestSleeperComesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 6
-		f := &fleet{net: virtual.New(5)}
+		f := &fleet{net: virtual.NewVirtual(5)}
 		defer f.close(t)
 		for i := range n {
 			m, err := joinOpen(network.With(t.Context(), f.net.Open), Config{

@@ -26,7 +26,7 @@ import (
 // what the coordination tells them.
 type scene struct {
 	t         *testing.T
-	network   *faulty.Network
+	network   *faulty.Faulty
 	server    *httptest.Server
 	service   string
 	stewarded []string   // the stewards before the incident
@@ -52,7 +52,7 @@ type patient struct {
 }
 
 func newScene(t *testing.T, n int) *scene {
-	s := &scene{t: t, network: faulty.New(1), stop: make(chan struct{}), log: story{decided: map[int]int{}, health: map[int]Health{}}}
+	s := &scene{t: t, network: faulty.NewFaulty(1), stop: make(chan struct{}), log: story{decided: map[int]int{}, health: map[int]Health{}}}
 	s.server = httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		s.mu.Lock()
 		stalled := s.stalled

@@ -34,7 +34,7 @@ type resolver interface {
 // "a:7960, b:7960," has white space, and an empty entry at its end.
 func trimSeeds(seeds []string) (list []string) {
 	for _, s := range seeds {
-		if s = trim.Space(s); s != "" {
+		if s = trim.TrimSpace(s); s != "" {
 			list = append(list, s)
 		}
 	}

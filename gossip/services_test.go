@@ -19,7 +19,7 @@ import (
 // single starts a member without peers in a synctest bubble.
 func single(t *testing.T, log *lines) *opened {
 	t.Helper()
-	m, err := joinOpen(network.With(t.Context(), virtual.New(1).Open), Config{
+	m, err := joinOpen(network.With(t.Context(), virtual.NewVirtual(1).Open), Config{
 		Cluster: "test", Bind: "10.0.0.1:7960", AllowPlaintext: true, Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	})
 	if err != nil {

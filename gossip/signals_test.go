@@ -33,7 +33,7 @@ func TestSignalsOfAStall(t *testing.T) {
 // TestSignalsOfASplit is incident S8: the gossip network splits 60 to 40 while the server stalls.
 // One of the stewards is on the smaller side, which has to appoint others.
 func TestSignalsOfASplit(t *testing.T) {
-	slow.Only(t, "takes 20 seconds")
+	slow.SlowOnly(t, "takes 20 seconds")
 	t.Parallel()
 	s := newScene(t, 8) // so many that three probes a second are not enough for the smaller side
 	s.serve("payments")
@@ -60,7 +60,7 @@ func TestSignalsOfASplit(t *testing.T) {
 // TestSignalsOfStewardsThatCrash lets two stewards crash, one after the other, while the server
 // stalls. The remaining members hear only one steward until others have been appointed.
 func TestSignalsOfStewardsThatCrash(t *testing.T) {
-	slow.Only(t, "takes up to 15 seconds")
+	slow.SlowOnly(t, "takes up to 15 seconds")
 	for crashes := 1; crashes <= 2; crashes++ {
 		t.Run(fmt.Sprint(crashes), func(t *testing.T) {
 			t.Parallel()
@@ -83,7 +83,7 @@ func TestSignalsOfStewardsThatCrash(t *testing.T) {
 // be refused because of it. That the steward disagrees with the others must be told before any
 // request is refused.
 func TestSignalsOfALiar(t *testing.T) {
-	slow.Only(t, "takes some seconds of fleets on sockets")
+	slow.SlowOnly(t, "takes some seconds of fleets on sockets")
 	for name, lie := range map[string]wire.VerdictRow{
 		"closed to all": {Phi: facts.PhiOf(.001), Mode: joint.RetryNone, State: wire.Dim, Reporters: 5, Failures: 90, Outcomes: 90, Window: time.Second},
 		"all is well":   {Phi: facts.PhiFull, Reporters: 5, Outcomes: 90, Window: time.Second},

@@ -30,7 +30,7 @@ func TestSolitary(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := &fleet{net: virtual.New(1)}
+				f := &fleet{net: virtual.NewVirtual(1)}
 				t.Cleanup(func() { f.close(t) })
 				log := &lines{}
 				m, err := joinOpen(network.With(t.Context(), f.net.Open), Config{

@@ -17,7 +17,7 @@ import (
 // begins to call a service of theirs.
 func TestProgramsApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &fleet{net: virtual.New(1)}
+		f := &fleet{net: virtual.NewVirtual(1)}
 		t.Cleanup(func() { f.close(t) })
 		calls := map[string][]string{"checkout": {"payments", "payments/reports"}, "nightly": {"payments"}, "search": {"index"}}
 		members, logs := map[string]*opened{}, map[string]*lines{}

@@ -196,7 +196,7 @@ func hear(t *testing.T, tape *recording.Tape) (n said) {
 // TestLiveRunReplays checks that live members run the same core as simulated ones: a fresh node
 // that gets the same input as a live one makes the same decisions.
 func TestLiveRunReplays(t *testing.T) {
-	slow.Only(t, "a dozen members on sockets take some seconds")
+	slow.SlowOnly(t, "a dozen members on sockets take some seconds")
 	stewards := 0
 	var one *recording.Tape // the tape of a steward
 	for _, tape := range record(t) {

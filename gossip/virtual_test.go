@@ -18,7 +18,7 @@ import (
 
 // size returns how many members the tests in virtual time have.
 func size(t *testing.T) int {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector; members on real sockets are tested under it")
 	}
 	if slow.Tests() {

@@ -166,7 +166,7 @@ func TestBaggageOfStrangers(t *testing.T) {
 }
 
 func TestBaggageCostsNothingWhileHealthy(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("the race detector allocates")
 	}
 	m, err := baggage.NewMember("k", "v")

@@ -111,11 +111,11 @@ type tracedFleet struct {
 
 // inTracedFleet runs a test with real members in virtual time, after 5 s of successful calls.
 func inTracedFleet(t *testing.T, p retry.Policy, test func(*tracedFleet)) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("the test needs virtual time, which the race detector does not cope with")
 	}
 	const n = 4
-	bubble.Virtual(t, func(t testing.TB) {
+	bubble.InVirtualTime(t, func(t testing.TB) {
 		f := &tracedFleet{lab: newLab(t)}
 		for _, m := range live.Join(t, n, gossip.Config{Cluster: "fleet"}) {
 			clustertest.Poll(t, "complete lists", func() bool { return len(m.Members()) == n })

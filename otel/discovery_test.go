@@ -77,10 +77,10 @@ func TestDiscoveryOutageStandalone(t *testing.T) {
 }
 
 func TestDiscoveryOutageInCluster(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("the virtual network does not work with the race detector")
 	}
-	bubble.Virtual(t, func(t testing.TB) {
+	bubble.InVirtualTime(t, func(t testing.TB) {
 		l, clusterLog, groupLog := newLab(t), new(lockedLog), new(lockedLog)
 		member := live.Join(t, 1, gossip.Config{Cluster: "test", Hooks: l.Gossip(), Logger: slog.New(slog.NewTextHandler(clusterLog, nil))})[0]
 		l.discoveryOutage(clusterLog, func(c *failover.Config) {

@@ -252,7 +252,7 @@ func TestTenThousandServices(t *testing.T) {
 func tenThousandServices(t *testing.T) {
 	const services, served = 10_000, 256
 	l := newLab(t)
-	m, err := gossip.Join(network.With(t.Context(), virtual.New(1).Open), gossip.Config{
+	m, err := gossip.Join(network.With(t.Context(), virtual.NewVirtual(1).Open), gossip.Config{
 		Cluster: "test", Bind: "127.0.0.1:7960", Hooks: l.Gossip(), Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {

@@ -212,7 +212,7 @@ func cases() map[string]func(ctx context.Context, g *failover.Group) error {
 }
 
 func TestHooksDoNotAllocateWhenNothingRecords(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("the race detector allocates")
 	}
 	global, err := otel.New()
@@ -250,7 +250,7 @@ func TestHooksDoNotAllocateWhenNothingRecords(t *testing.T) {
 
 // With metrics alone each attempt allocates its context and nothing else.
 func TestMetricsAllocateOnceAnAttempt(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("the race detector allocates")
 	}
 	tel, err := otel.New(

@@ -24,9 +24,9 @@ const (
 // targets keeps the attribute sets of every service and endpoint, so that recording does not have to make them.
 type targets struct {
 	pods     bool // see WithPods
-	all      seldom.Map[name, *target]
-	overflow *target                      // for services beyond the limit
-	services seldom.Map[string, struct{}] // those that have a target
+	all      seldom.CopyOnWriteMap[name, *target]
+	overflow *target                                 // for services beyond the limit
+	services seldom.CopyOnWriteMap[string, struct{}] // those that have a target
 }
 
 type name struct{ service, endpoint string }
@@ -80,7 +80,7 @@ type target struct {
 	attrs []attribute.KeyValue
 	start []trace.SpanStartOption
 
-	labels seldom.Map[label, options]
+	labels seldom.CopyOnWriteMap[label, options]
 }
 
 // label stands for the attributes that the measurement of a call has beside those of its target. It is an outcome, or a refusal.

@@ -31,11 +31,11 @@ type budgetFleet struct {
 
 // inBudgetFleet runs a test with five busy members and an idle one, after 10 s of successful calls.
 func inBudgetFleet(t *testing.T, test func(testing.TB, *budgetFleet)) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("the counts hold only in virtual time, which the race detector does not cope with")
 	}
 	const busy = 5
-	bubble.Virtual(t, func(t testing.TB) {
+	bubble.InVirtualTime(t, func(t testing.TB) {
 		var policies []retry.Policy
 		for _, m := range live.Join(t, busy+1, gossip.Config{Cluster: "fleet"}) {
 			clustertest.Poll(t, "complete lists", func() bool { return len(m.Members()) == busy+1 })

@@ -282,7 +282,7 @@ func TestHooksOfAHedge(t *testing.T) {
 // TestHedgeAllocations checks what a call allocates: only the Policy without a Hedge, and
 // no goroutine if it has a Hedge but is fast enough.
 func TestHedgeAllocations(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("the race detector allocates")
 	}
 	ctx := t.Context()

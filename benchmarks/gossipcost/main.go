@@ -122,7 +122,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	}
 	var r report
 	for _, n := range s.sizes {
-		network := faulty.New(1)
+		network := faulty.NewFaulty(1)
 		l := lab{
 			settings: s, open: network.Open, addr: func(int) string { return "127.0.0.1:0" }, cpu: processor,
 			split: func(addrs ...string) { network.Split(ports(addrs)...) },

@@ -117,7 +117,7 @@ func TestReal(t *testing.T) {
 // The members are real, memberlist included, and so are their messages; the network is
 // channels that lose 1 % of the packets.
 func TestVirtual(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	args, ok := os.LookupEnv("VIRTUAL")
@@ -132,7 +132,7 @@ func TestVirtual(t *testing.T) {
 	for _, n := range s.sizes {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			network := virtual.New(1)
+			network := virtual.NewVirtual(1)
 			l := lab{
 				settings: s, open: network.Open, split: network.Split,
 				addr: func(i int) string { return fmt.Sprintf("10.0.%d.%d:7960", i/250, i%250+1) },

@@ -31,7 +31,7 @@ func TestManyEndpoints(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := &fleet{lab: lab{
 				settings: settings{pods: failover.MaxEndpoints, rate: load.rate, window: 10 * time.Second},
-				open:     virtual.New(1).Open, cpu: processor,
+				open:     virtual.NewVirtual(1).Open, cpu: processor,
 				addr: func(i int) string { return fmt.Sprintf("10.0.0.%d:7960", i) },
 				note: t.Logf,
 			}}

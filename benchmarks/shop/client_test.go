@@ -33,7 +33,7 @@ var quiet = slog.New(slog.DiscardHandler)
 
 // joining returns a function that makes one more member of a cluster.
 func joining(t *testing.T, seed uint64) func() *gossip.Cluster {
-	ctx, n := network.With(t.Context(), virtual.New(seed).Open), 0
+	ctx, n := network.With(t.Context(), virtual.NewVirtual(seed).Open), 0
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's goroutines end when they time out
 	return func() *gossip.Cluster {
 		n++

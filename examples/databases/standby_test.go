@@ -38,7 +38,7 @@ type outage struct {
 }
 
 func TestStandbyHTTP(t *testing.T) {
-	slow.Only(t, "it runs six fleets for about 10 s each")
+	slow.SlowOnly(t, "it runs six fleets for about 10 s each")
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -58,7 +58,7 @@ func TestStandbyHTTP(t *testing.T) {
 }
 
 func TestStandbyRedis(t *testing.T) {
-	slow.Only(t, "it runs four fleets for about 10 s each")
+	slow.SlowOnly(t, "it runs four fleets for about 10 s each")
 	program(t, "redis-server")
 	example := build(t, "./standby", "build")
 	replica := func(args ...string) *exec.Cmd { return exec.Command(example, args...) }

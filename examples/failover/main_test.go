@@ -26,7 +26,7 @@ func shortened() settings {
 // TestZoneDies runs the incident in real time: over HTTP, over gRPC, and without a
 // cluster. It checks counts and ratios, with tolerance for chance.
 func TestZoneDies(t *testing.T) {
-	slow.Only(t, "takes half a minute")
+	slow.SlowOnly(t, "takes half a minute")
 	for _, how := range []string{"http", "grpc", "alone"} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()

@@ -16,7 +16,7 @@ import (
 // cannot hear the other ten, with members of both zones on each side. Even so, zone b must not be
 // overloaded, neither then nor when the split heals.
 func TestGossipSplits(t *testing.T) {
-	slow.Only(t, "takes most of a minute")
+	slow.SlowOnly(t, "takes most of a minute")
 	slow.Timed(t, gossipSplits)
 }
 
@@ -28,7 +28,7 @@ func gossipSplits(t testing.TB) {
 	s.warm, s.down, s.cold, s.after = 16*time.Second, 35*time.Second, time.Second, time.Second
 	const splitFor = 16 * time.Second
 
-	faults := faulty.New(1)
+	faults := faulty.NewFaulty(1)
 	f, err := newFleet(network.With(t.Context(), faults.Open), s, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -70,7 +70,7 @@ type sightings struct {
 
 // split splits the gossip when zone a dies, heals it after d, and observes the members until
 // ctx ends.
-func (f *fleet) split(ctx context.Context, network *faulty.Network, d time.Duration) (x sightings) {
+func (f *fleet) split(ctx context.Context, network *faulty.Faulty, d time.Duration) (x sightings) {
 	var far []int
 	for i, m := range f.members {
 		if i%8 == 1 || i%8 == 4 || i%8 == 7 {

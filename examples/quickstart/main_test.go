@@ -26,7 +26,7 @@ var shortened = settings{
 // TestIncident runs the incident in real time, once without chaos and once with all kinds of it.
 // It checks counts and ratios, not times.
 func TestIncident(t *testing.T) {
-	slow.Only(t, "takes 35 seconds")
+	slow.SlowOnly(t, "takes 35 seconds")
 	for _, chaos := range [][]string{nil, {"kill-member", "kill-steward", "join"}} {
 		t.Run(fmt.Sprint(chaos), func(t *testing.T) {
 			t.Parallel()

@@ -99,7 +99,7 @@ func plain(tb testing.TB, target string, opts ...grpc.DialOption) *grpc.ClientCo
 
 // A healthy call makes few allocations beyond those of its connection.
 func TestAllocations(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("the race detector allocates")
 	}
 	allocs := func(conn grpc.ClientConnInterface) float64 {

@@ -44,7 +44,7 @@ import (
 type evening struct {
 	*testing.T
 	ctx     context.Context
-	net     *virtual.Network
+	net     *virtual.Virtual
 	log     journal // the gateway's
 	grpc    bool    // or else HTTP
 	harmed  bool    // a pod has had a fault, or has ended while it was called
@@ -90,7 +90,7 @@ func (j *journal) take() string {
 var below = map[string][]string{"gateway": {"orders"}, "orders": {"payments", "inventory"}, "payments": {"bank"}}
 
 func newEvening(t *testing.T, grpc bool) *evening {
-	s := &evening{T: t, grpc: grpc, waits: 10 * time.Second, net: virtual.New(1), pods: map[string][]*replica{}, runs: map[string]*replica{}}
+	s := &evening{T: t, grpc: grpc, waits: 10 * time.Second, net: virtual.NewVirtual(1), pods: map[string][]*replica{}, runs: map[string]*replica{}}
 	s.ctx = network.With(context.Background(), s.net.Open)
 	t.Cleanup(s.close)
 	for _, service := range []string{"bank", "inventory", "payments", "payments", "payments", "orders", "orders", "orders", "orders", "gateway"} {
@@ -397,7 +397,7 @@ func (s *evening) unname(pods ...*replica) {
 // lines there, and in them the service that broke.
 func TestWhatTheGatewaySays(t *testing.T) {
 	slow.Meanwhile(t)
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	breaks := func(service string, pods int, fault func(context.Context, *replica, string) error) func(*evening) {

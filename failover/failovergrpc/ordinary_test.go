@@ -61,7 +61,7 @@ func TestClosedPortCostsNothing(t *testing.T) {
 // once, whatever its method, and without a token.
 func TestRefusedStream(t *testing.T) {
 	var refused atomic.Int64
-	full := newRaw(t, func(_ net.Listener, c net.Conn) { refusing.Serve(c, func() { refused.Add(1) }) })
+	full := newRaw(t, func(_ net.Listener, c net.Conn) { refusing.ServeRefusing(c, func() { refused.Add(1) }) })
 	c := failover.Config{Retry: retry.Policy{MaxAttempts: 1}, Budget: retry.BudgetConfig{Burst: -1, Ratio: -1}}
 	s := newSetup(t, c, nil, full, newServer(t, nil).addr)
 	if _, err := s.client.EmptyCall(bounded(t), &testpb.Empty{}); err != nil {

@@ -40,10 +40,10 @@ func (emptyServer) EmptyCall(_ context.Context, in *testpb.Empty) (*testpb.Empty
 
 // inRefusedFleet runs a test in virtual time. Calls take the route, unless it is empty.
 func inRefusedFleet(t *testing.T, n int, route string, test func(testing.TB, *refusedFleet)) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("the counts hold only in virtual time, which the race detector does not cope with")
 	}
-	bubble.Virtual(t, func(t testing.TB) {
+	bubble.InVirtualTime(t, func(t testing.TB) {
 		f, listener, server := new(refusedFleet), bufconn.Listen(1<<16), grpc.NewServer()
 		testpb.RegisterTestServiceServer(server, emptyServer{})
 		go func() { _ = server.Serve(listener) }()

@@ -60,7 +60,7 @@ func TestPods(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			dns := nameserver.New(t)
+			dns := nameserver.NewDNS(t)
 			listeners, ips, port := nameserver.Listen(t, 3)
 			var all []*pod
 			var servers []*grpc.Server

@@ -47,10 +47,10 @@ func once() failover.Config {
 
 // leaves is a pod that shuts down when it gets a call, and says that it has not looked at it. Then
 // nobody is there any more.
-func leaves(l net.Listener, c net.Conn) { refusing.Leave(c, func() { _ = l.Close() }) }
+func leaves(l net.Listener, c net.Conn) { refusing.RefuseAndLeave(c, func() { _ = l.Close() }) }
 
 // drains is the same behind a proxy that goes on to accept connections while it shuts down.
-func drains(_ net.Listener, c net.Conn) { refusing.Leave(c, func() {}) }
+func drains(_ net.Listener, c net.Conn) { refusing.RefuseAndLeave(c, func() {}) }
 
 // TestLeavingPod: a call that is sent while its pod shuts down goes to another one for free, whatever
 // its method, if the pod has said that it has not looked at the call. By then gRPC has tried twice. That

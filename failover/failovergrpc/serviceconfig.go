@@ -33,7 +33,7 @@ const (
 type serviceConfig struct {
 	source    atomic.Pointer[grpc.ClientConn] // a connection that has its config, or nil
 	adoptedAt atomic.Int64                    // when source was last replaced
-	methods   seldom.Map[string, *methodConfig]
+	methods   seldom.CopyOnWriteMap[string, *methodConfig]
 }
 
 // methodConfig is the cached config of one method.
@@ -93,7 +93,7 @@ func (s *serviceConfig) adopt(cc *grpc.ClientConn) {
 
 // serviceConfigs holds a serviceConfig for each connection on which an interceptor is installed.
 type serviceConfigs struct {
-	byConn seldom.Map[*grpc.ClientConn, *serviceConfig]
+	byConn seldom.CopyOnWriteMap[*grpc.ClientConn, *serviceConfig]
 }
 
 // of returns the config of a connection. It forgets closed connections when it adds a new one.

@@ -24,7 +24,7 @@ import (
 
 func inBusyBubble(t *testing.T, name string, f func(*testing.T)) {
 	t.Run(name, func(t *testing.T) {
-		if racedetector.Enabled {
+		if racedetector.RaceDetector {
 			t.Skip("many timers in one bubble can crash the race detector")
 		}
 		synctest.Test(t, f)

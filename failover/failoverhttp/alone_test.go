@@ -23,10 +23,10 @@ import (
 // the same two servers while the nearer server dies. Both servers answer slowly now and then, as
 // many do, and their Capacity is not configured.
 func TestNoWorseThanAlone(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("its latencies matter")
 	}
-	slow.Only(t, "takes a quarter of a minute")
+	slow.SlowOnly(t, "takes a quarter of a minute")
 	slow.Timed(t, noWorseThanAlone)
 }
 

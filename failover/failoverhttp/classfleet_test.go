@@ -21,10 +21,10 @@ import (
 // TestFleetServesHigherClassesFirst halves the capacity of a server that a fleet calls over real sockets: the critical-plus
 // calls go on, at the cost of the sheddable ones.
 func TestFleetServesHigherClassesFirst(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("its latencies matter")
 	}
-	slow.Only(t, "takes half a minute")
+	slow.SlowOnly(t, "takes half a minute")
 	slow.Timed(t, servesHigherClassesFirst)
 }
 

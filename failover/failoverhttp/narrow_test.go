@@ -24,7 +24,7 @@ import (
 // net/http does not know yet. The server is well, so all of them get their answers, and the breaker stays closed.
 func TestBurstAtNarrowServer(t *testing.T) {
 	slow.Meanwhile(t)
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	for name, dial := range map[string]time.Duration{"near": 0, "far": 20 * time.Millisecond} {

@@ -23,9 +23,9 @@ import (
 
 // pods starts a server at each of n addresses, all behind the name payments.test. With a
 // certificate they speak TLS, and HTTP/2 if h2 is set.
-func pods(t *testing.T, n int, cert *tls.Certificate, h2 bool, h http.Handler) (dns *nameserver.Server, servers []*httptest.Server, ips []string, port int) {
+func pods(t *testing.T, n int, cert *tls.Certificate, h2 bool, h http.Handler) (dns *nameserver.DNS, servers []*httptest.Server, ips []string, port int) {
 	t.Helper()
-	dns = nameserver.New(t)
+	dns = nameserver.NewDNS(t)
 	listeners, ips, port := nameserver.Listen(t, n)
 	for _, l := range listeners {
 		s := httptest.NewUnstartedServer(h)
@@ -44,7 +44,7 @@ func pods(t *testing.T, n int, cert *tls.Certificate, h2 bool, h http.Handler) (
 	return dns, servers, ips, port
 }
 
-func set(dns *nameserver.Server, ips ...string) {
+func set(dns *nameserver.DNS, ips ...string) {
 	records := make([]any, len(ips))
 	for i, ip := range ips {
 		records[i] = ip

@@ -290,7 +290,7 @@ func TestLegacyCancelDuringBody(t *testing.T) {
 // TestTimeoutAllocatesLittle checks that an AttemptTimeout costs little, since most attempts end
 // long before it.
 func TestTimeoutAllocatesLittle(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("the race detector allocates too")
 	}
 	answers := stub(func(*http.Request) (*http.Response, error) { return respond(200), nil }) // how much a connection allocates varies

@@ -28,7 +28,7 @@ const maxBody = 8 << 10 // bytes of the body of a POST
 func Bearer(tokens map[string]string) func(*http.Request) (author string, err error) {
 	sums := map[[sha256.Size]byte]string{}
 	for author, token := range tokens {
-		if token = trim.Variable(token); token != "" {
+		if token = trim.TrimVariable(token); token != "" {
 			sums[sha256.Sum256([]byte(token))] = author
 		}
 	}
@@ -37,7 +37,7 @@ func Bearer(tokens map[string]string) func(*http.Request) (author string, err er
 		if !strings.EqualFold(scheme, "Bearer") {
 			return "", errors.New("the request needs a bearer token, in the header Authorization: Bearer TOKEN")
 		}
-		sum := sha256.Sum256([]byte(trim.Variable(token)))
+		sum := sha256.Sum256([]byte(trim.TrimVariable(token)))
 		for known, who := range sums { // always compares with all, so that the time taken reveals nothing
 			if subtle.ConstantTimeCompare(known[:], sum[:]) == 1 {
 				author = who

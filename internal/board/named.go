@@ -45,7 +45,7 @@ func (e *Endpoint) Named(now time.Duration, word string) {
 	if e == nil || word == "" {
 		return
 	}
-	n := lazy.Get(&e.named)
+	n := lazy.LoadOrInit(&e.named)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.all[word] == 0 && len(n.all) >= mostNamed { // an endpoint that makes up names is not worth the room
@@ -68,7 +68,7 @@ func (e *Endpoint) Named(now time.Duration, word string) {
 func (e *Endpoint) Excuse(now time.Duration) {
 	if e != nil {
 		e.window.Excused(now)
-		lazy.Get(&e.named).excused.Add(1)
+		lazy.LoadOrInit(&e.named).excused.Add(1)
 	}
 }
 

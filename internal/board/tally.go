@@ -22,7 +22,7 @@ type tally struct {
 
 var noTally tally
 
-func (e *Endpoint) tally() *tally { return lazy.Get(&e.tallied) }
+func (e *Endpoint) tally() *tally { return lazy.LoadOrInit(&e.tallied) }
 
 // draw returns a random number. It does not take one from a common source, because a simulation has to
 // repeat its history. So it scrambles spread, and how often it was called.

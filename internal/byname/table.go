@@ -10,10 +10,10 @@ import (
 // Named is a value that can be in a Table. Its name must not change meanwhile.
 type Named interface{ Name() string }
 
-// Table holds values in the order of their names. It has no map, which would take several times the memory, and
+// SortedTable holds values in the order of their names. It has no map, which would take several times the memory, and
 // would be slower for those who ask for all values in turn. The zero Table is empty. It is not safe for concurrent
 // use, not even by readers alone.
-type Table[V Named] struct {
+type SortedTable[V Named] struct {
 	all  []V
 	last int // the place where Get has found a value last; mostly the next one is wanted, or the same again
 
@@ -28,7 +28,7 @@ const few = 8
 type hints []uint16
 
 // hint returns the element for a name.
-func (t *Table[V]) hint(name string) *uint16 {
+func (t *SortedTable[V]) hint(name string) *uint16 {
 	if t.hints == nil || len(*t.hints) < 4*len(t.all) { // with less room many names would share one
 		t.hints = new(make(hints, 4<<bits.Len(uint(len(t.all)))))
 	}
@@ -40,13 +40,13 @@ func (t *Table[V]) hint(name string) *uint16 {
 }
 
 // All returns all values. The caller must not change the slice, and may use it only until the Table changes.
-func (t *Table[V]) All() []V { return t.all }
+func (t *SortedTable[V]) All() []V { return t.all }
 
 // Len returns the number of values.
-func (t *Table[V]) Len() int { return len(t.all) }
+func (t *SortedTable[V]) Len() int { return len(t.all) }
 
 // Get returns the value with the given name, or the zero value if there is none.
-func (t *Table[V]) Get(name string) (v V) {
+func (t *SortedTable[V]) Get(name string) (v V) {
 	for at := t.last; at < min(t.last+2, len(t.all)); at++ {
 		if t.all[at].Name() == name {
 			t.last = at
@@ -67,12 +67,12 @@ func (t *Table[V]) Get(name string) (v V) {
 	return v
 }
 
-func (t *Table[V]) find(name string) (at int, found bool) {
+func (t *SortedTable[V]) find(name string) (at int, found bool) {
 	return slices.BinarySearchFunc(t.all, name, func(v V, name string) int { return strings.Compare(v.Name(), name) })
 }
 
 // Set adds a value, which replaces one of the same name.
-func (t *Table[V]) Set(v V) {
+func (t *SortedTable[V]) Set(v V) {
 	at, found := t.find(v.Name())
 	if found {
 		t.all[at] = v
@@ -82,11 +82,11 @@ func (t *Table[V]) Set(v V) {
 }
 
 // Drop removes the value with the given name, if there is one.
-func (t *Table[V]) Drop(name string) {
+func (t *SortedTable[V]) Drop(name string) {
 	if at, found := t.find(name); found {
 		t.all = slices.Delete(t.all, at, at+1)
 	}
 }
 
 // DropFunc removes the values of which gone says so.
-func (t *Table[V]) DropFunc(gone func(V) bool) { t.all = slices.DeleteFunc(t.all, gone) }
+func (t *SortedTable[V]) DropFunc(gone func(V) bool) { t.all = slices.DeleteFunc(t.all, gone) }

@@ -21,7 +21,7 @@ func (e *entry) Name() string { return e.name }
 func TestTableIsAMapInOrder(t *testing.T) {
 	names := rapid.SampledFrom([]string{"", "a", "ab", "b", "c", "d", "e", "f", "g", "h", "i", "j"})
 	rapid.Check(t, func(t *rapid.T) {
-		var table Table[*entry]
+		var table SortedTable[*entry]
 		all := map[string]*entry{}
 		for i := range rapid.IntRange(0, 60).Draw(t, "steps") {
 			name := names.Draw(t, "name")
@@ -52,7 +52,7 @@ func TestTableIsAMapInOrder(t *testing.T) {
 
 // TestHintsMayBeStale checks that Get finds what is there, and nothing else, while a large Table grows and shrinks.
 func TestHintsMayBeStale(t *testing.T) {
-	var table Table[*entry]
+	var table SortedTable[*entry]
 	all := map[string]*entry{}
 	random := rand.New(rand.NewPCG(1, 1))
 	for i := range 20_000 {

@@ -25,7 +25,7 @@ type hangs struct {
 
 // missed takes in such an attempt. left says that its caller has gone.
 func (r *Record) missed(now, took time.Duration, left, timedOut bool) {
-	h := lazy.Get(&r.hangs)
+	h := lazy.LoadOrInit(&r.hangs)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if r.GivenUp.AnsweredWithin(now-h.at, now) {

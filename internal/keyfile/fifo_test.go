@@ -33,7 +33,7 @@ func TestFIFO(t *testing.T) {
 				}
 			}
 		})
-		content, _, err := Read(name)
+		content, _, err := ReadFile(name)
 		writer.Wait()
 		if endless && !errors.Is(err, errTooLarge) || !endless && string(content) != key {
 			t.Errorf("endless=%v: got %q, %v", endless, content, err)

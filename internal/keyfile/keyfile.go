@@ -15,13 +15,13 @@ const maxSize = 16 << 10
 
 var errTooLarge = fmt.Errorf("the file is too large to be a key file: the limit is %d kB", maxSize>>10)
 
-// Read returns the content of a key file, and whether every user of this host can read the file.
+// ReadFile returns the content of a key file, and whether every user of this host can read the file.
 // Callers should warn about an exposed key but still use it, so that existing deployments keep
 // running. Errors are of type *fs.PathError.
 //
 // The file may be a pipe or a device, for which Read waits as long as necessary. These have no
 // size, so the limit applies to the bytes that are read.
-func Read(name string) (content []byte, exposed bool, err error) {
+func ReadFile(name string) (content []byte, exposed bool, err error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, false, err

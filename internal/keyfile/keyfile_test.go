@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestRead(t *testing.T) {
+func TestReadFile(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "gossip.key")
 	if err := os.WriteFile(name, []byte("key"), 0o600); err != nil {
 		t.Fatal(err)
@@ -17,12 +17,12 @@ func TestRead(t *testing.T) {
 		if err := os.Chmod(name, mode); err != nil {
 			t.Fatal(err)
 		}
-		b, exposed, err := Read(name)
+		b, exposed, err := ReadFile(name)
 		if err != nil || string(b) != "key" || runtime.GOOS != "windows" && exposed != want {
 			t.Errorf("with mode %v: %q, %v, %v", mode, b, exposed, err)
 		}
 	}
-	if _, _, err := Read(name + "x"); !os.IsNotExist(err) {
+	if _, _, err := ReadFile(name + "x"); !os.IsNotExist(err) {
 		t.Errorf("of no file: %v", err)
 	}
 }
@@ -36,7 +36,7 @@ func TestSizeLimit(t *testing.T) {
 		if err := os.Truncate(name, size); err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := Read(name); !errors.Is(err, want) {
+		if _, _, err := ReadFile(name); !errors.Is(err, want) {
 			t.Errorf("a file of %d bytes: got %v, want %v", size, err, want)
 		}
 	}

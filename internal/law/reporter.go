@@ -18,7 +18,7 @@ type reporter struct {
 	// The rest of the row.
 	waiting  uint64
 	timeout  time.Duration
-	trouble  rare.Value[trouble]
+	trouble  rare.Sparse[trouble]
 	zone     string
 	capacity float64
 	target   uint16
@@ -39,7 +39,7 @@ type reporter struct {
 	at      time.Duration // when the last report came that counts as one with traffic; see lingers
 	took    float64       // seconds that its last answers took
 	tookAt  time.Duration // when they came
-	inVain  rare.Value[inVain]
+	inVain  rare.Sparse[inVain]
 }
 
 // totals are the counters of a row that the law goes by. They only grow.

@@ -3,8 +3,8 @@ package lazy
 
 import "sync/atomic"
 
-// Get returns what p points to. If that is nil, it makes the zero value first, and all goroutines get the same one.
-func Get[T any](p *atomic.Pointer[T]) *T {
+// LoadOrInit returns what p points to. If that is nil, it makes the zero value first, and all goroutines get the same one.
+func LoadOrInit[T any](p *atomic.Pointer[T]) *T {
 	if p.Load() == nil {
 		p.CompareAndSwap(nil, new(T))
 	}

@@ -132,7 +132,7 @@ func TestBlocksCompile(t *testing.T) {
 	for home, names := range packages {
 		t.Run(filepath.Base(home), func(t *testing.T) {
 			if home != root {
-				slow.Only(t, "builds other libraries")
+				slow.SlowOnly(t, "builds other libraries")
 			}
 			const quickly = "-gcflags=-N -l -dwarf=false" // holds for the blocks alone, which never run
 			build := exec.CommandContext(t.Context(), "go", append([]string{"build", quickly, "-overlay", replace}, names...)...)

@@ -120,7 +120,7 @@ func TestInventedNames(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := invented
-			if !slow.Tests() || racedetector.Enabled {
+			if !slow.Tests() || racedetector.RaceDetector {
 				n /= 10
 			}
 			f := flood(t)

@@ -19,8 +19,8 @@ import (
 // of any, and they have a crew of their own.
 type crew struct {
 	program   string
-	duties    byname.Table[*duty]
-	callers   byname.Table[*caller]
+	duties    byname.SortedTable[*duty]
+	callers   byname.SortedTable[*caller]
 	callOrder []*caller      // the same, in the order in which they came
 	tiers     []*relief.Tier // sets of siblings
 

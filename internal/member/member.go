@@ -26,7 +26,7 @@ type Member struct {
 	roster   *Roster
 	replicas int // members on it that run the same program
 
-	services byname.Table[*service]
+	services byname.SortedTable[*service]
 	used     int
 	sole     map[string]int // number of services that only this member mentions, as of the last tick; may be too high since
 
@@ -37,10 +37,10 @@ type Member struct {
 
 	heard map[string]Heard // by member
 
-	pools  byname.Table[*pool]    // the quotas for which this member is a steward
-	levels map[string]wire.Origin // of the newest answer about quotas, by steward
+	pools  byname.SortedTable[*pool] // the quotas for which this member is a steward
+	levels map[string]wire.Origin    // of the newest answer about quotas, by steward
 
-	retryPools byname.Table[*retryPool] // the retry budgets for which this member is a steward
+	retryPools byname.SortedTable[*retryPool] // the retry budgets for which this member is a steward
 
 	stats Stats
 	out   Output
@@ -69,7 +69,7 @@ type service struct {
 	own     int32  // number of views of endpoints that this member uses
 	sampled uint64 // the last tick with samples of it
 	wanted  uint64 // first attempts since the load was measured
-	views   byname.Table[*view]
+	views   byname.SortedTable[*view]
 
 	crews  []*crew // if this member is a steward, by program
 	claims []claim // the newest of each other steward
@@ -219,7 +219,7 @@ func (n *Member) Tick(now time.Duration, samples []Samples, health uint8, quotas
 		for _, s := range n.services.All() {
 			s.resign()
 		}
-		n.pools = byname.Table[*pool]{}
+		n.pools = byname.SortedTable[*pool]{}
 	}
 	n.tickedAt = now
 	n.release(samples)

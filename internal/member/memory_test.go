@@ -15,7 +15,7 @@ import (
 // TestHealthyTick checks what a steward allocates in a tick while all is well: messages and new advice, but nothing for each service
 // or reporter.
 func TestHealthyTick(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("the race detector allocates")
 	}
 	const services, ticks = 100, 80

@@ -40,7 +40,7 @@ type view struct {
 	coordinatedAt time.Duration
 	coordinated   bool // two verdicts have been fresh at some time
 	illSince      bool // two stewards have seen most attempts fail since Advice.Well
-	lost          rare.Value[loss]
+	lost          rare.Sparse[loss]
 
 	usage // zero unless this member uses the endpoint
 }

@@ -22,7 +22,7 @@ type found struct {
 	last  atomic.Int64 // when it was last told
 }
 
-var all seldom.Map[name, *found]
+var all seldom.CopyOnWriteMap[name, *found]
 
 // Tell says which endpoints of a service are in use, each with the name of its entry. That is its own name if
 // it was not found but is in the configuration itself. Call it before the endpoints get any calls, and again

@@ -6,9 +6,9 @@ import (
 	"unicode"
 )
 
-// Of returns a text in which a replacement character stands for all that cannot be seen. So it neither ends the line, nor steers a
+// Printable returns a text in which a replacement character stands for all that cannot be seen. So it neither ends the line, nor steers a
 // terminal, nor turns the direction of what follows, as U+202E does.
-func Of(text string) string {
+func Printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
@@ -17,5 +17,5 @@ func Of(text string) string {
 	}, text)
 }
 
-// Line is Of for a text that may have several lines. It returns them as one.
-func Line(text string) string { return Of(strings.Join(strings.Fields(text), " ")) }
+// PrintableLine is Of for a text that may have several lines. It returns them as one.
+func PrintableLine(text string) string { return Printable(strings.Join(strings.Fields(text), " ")) }

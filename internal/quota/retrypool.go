@@ -52,7 +52,7 @@ type RetryAnswer struct {
 // RetryPool is what a steward knows about the retry budget of one program for one service. It is not
 // safe for concurrent use.
 type RetryPool struct {
-	members byname.Table[*borrower]
+	members byname.SortedTable[*borrower]
 	begun   bool
 	tokens  float64 // negative after members have used their levels for longer than it could pay
 	least   float64 // the median of the members' Capacity

@@ -2,5 +2,5 @@
 
 package racedetector
 
-// Enabled reports whether the race detector is on.
-const Enabled = false
+// RaceDetector reports whether the race detector is on.
+const RaceDetector = false

@@ -2,5 +2,5 @@
 
 package racedetector
 
-// Enabled reports whether the race detector is on.
-const Enabled = true
+// RaceDetector reports whether the race detector is on.
+const RaceDetector = true

@@ -1,12 +1,12 @@
 // Package rare holds values that are zero while all is well, in a word instead of their size.
 package rare
 
-// Value holds a T, and takes memory for it only while it is not zero. The zero Value holds the zero T. A copy shares that memory, so
+// Sparse holds a T, and takes memory for it only while it is not zero. The zero Value holds the zero T. A copy shares that memory, so
 // only one of the two may be set. It is not safe for concurrent use.
-type Value[T comparable] struct{ p *T }
+type Sparse[T comparable] struct{ p *T }
 
 // Get returns the value.
-func (v Value[T]) Get() (x T) {
+func (v Sparse[T]) Get() (x T) {
 	if v.p != nil {
 		x = *v.p
 	}
@@ -14,7 +14,7 @@ func (v Value[T]) Get() (x T) {
 }
 
 // Set replaces the value. It allocates only if that was zero before.
-func (v *Value[T]) Set(x T) {
+func (v *Sparse[T]) Set(x T) {
 	switch zero := *new(T); {
 	case x == zero:
 		v.p = nil

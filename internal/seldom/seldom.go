@@ -7,14 +7,14 @@ import (
 	"sync/atomic"
 )
 
-// Map is replaced with each change, so that readers take no lock. The zero Map is empty.
-type Map[K comparable, V any] struct {
+// CopyOnWriteMap is replaced with each change, so that readers take no lock. The zero Map is empty.
+type CopyOnWriteMap[K comparable, V any] struct {
 	mu  sync.Mutex // serialises changes
 	all atomic.Pointer[map[K]V]
 }
 
 // All returns what the Map has. Do not change that.
-func (m *Map[K, V]) All() map[K]V {
+func (m *CopyOnWriteMap[K, V]) All() map[K]V {
 	if all := m.all.Load(); all != nil {
 		return *all
 	}
@@ -22,7 +22,7 @@ func (m *Map[K, V]) All() map[K]V {
 }
 
 // Change has a function change a copy, which then takes the place of what the Map has. One such function runs at a time.
-func (m *Map[K, V]) Change(change func(map[K]V)) {
+func (m *CopyOnWriteMap[K, V]) Change(change func(map[K]V)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	next := make(map[K]V, len(m.All())+1)

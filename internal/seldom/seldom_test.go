@@ -9,7 +9,7 @@ import (
 
 // TestChange checks that no change is lost, and that what a reader has stays as it is.
 func TestChange(t *testing.T) {
-	var m seldom.Map[string, int]
+	var m seldom.CopyOnWriteMap[string, int]
 	m.Change(func(all map[string]int) { all["n"] = 1 })
 	before := m.All()
 	var wg sync.WaitGroup

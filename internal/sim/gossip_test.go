@@ -141,8 +141,8 @@ func TestDissemination(t *testing.T) {
 // on, so the share x that misses it solves x = exp(-r (1 - loss) (1 - x)). And with the same
 // probability x the message does not get beyond the first members, and nearly all miss it.
 func TestMissed(t *testing.T) {
-	slow.Only(t, "checks the simulator itself, with millions of events")
-	if racedetector.Enabled {
+	slow.SlowOnly(t, "checks the simulator itself, with millions of events")
+	if racedetector.RaceDetector {
 		t.Skip("millions of events")
 	}
 	t.Parallel()
@@ -236,7 +236,7 @@ func TestMembership(t *testing.T) {
 // TestSplitIsNoticed checks that the sides of a split take as long to give each other up as with
 // memberlist, measured in virtual time.
 func TestSplitIsNoticed(t *testing.T) {
-	slow.Only(t, "checks the simulator itself, with millions of events")
+	slow.SlowOnly(t, "checks the simulator itself, with millions of events")
 	t.Parallel()
 	for _, c := range []struct {
 		n               int

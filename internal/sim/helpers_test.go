@@ -58,7 +58,7 @@ func (blind) Told(*sim.World, *sim.Member)                            {}
 
 // brief reports whether tests must be quick: slow tests are off, or the race detector, which makes
 // tests ten times slower, is on. It would find little here, since a world runs on one goroutine.
-func brief() bool { return !slow.Tests() || racedetector.Enabled }
+func brief() bool { return !slow.Tests() || racedetector.RaceDetector }
 
 // quiet returns a service with one endpoint and no load, so that a test makes all calls.
 func quiet(c sim.ServerConfig) []sim.ServiceConfig {

@@ -71,8 +71,8 @@ func (g *gauge) After(w *sim.World) {
 // TestQueues compares the mean wait with the formulas of Pollaczek and Khinchine and of Erlang,
 // the share of busy workers with the load, and the length of the queue with Little's law.
 func TestQueues(t *testing.T) {
-	slow.Only(t, "checks the simulator itself, with millions of events")
-	if racedetector.Enabled {
+	slow.SlowOnly(t, "checks the simulator itself, with millions of events")
+	if racedetector.RaceDetector {
 		t.Skip("millions of events")
 	}
 	t.Parallel()

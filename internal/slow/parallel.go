@@ -17,7 +17,7 @@ var processors sync.RWMutex
 // Tests that wait for their turn count towards -test.parallel.
 func Meanwhile(t *testing.T) {
 	t.Helper()
-	if Tests() || racedetector.Enabled {
+	if Tests() || racedetector.RaceDetector {
 		return
 	}
 	t.Parallel()
@@ -29,7 +29,7 @@ func Meanwhile(t *testing.T) {
 // detector, where the others could delay it for longer, it is not parallel.
 func Punctual(t *testing.T) {
 	t.Helper()
-	if Tests() || racedetector.Enabled {
+	if Tests() || racedetector.RaceDetector {
 		return
 	}
 	t.Parallel()

@@ -15,8 +15,8 @@ import (
 // Tests reports whether tests may take long.
 func Tests() bool { return os.Getenv("SLOW") != "" && os.Getenv("SLOW") != "0" }
 
-// Only skips a test unless tests may take long. why says how long the test takes.
-func Only(t testing.TB, why string) {
+// SlowOnly skips a test unless tests may take long. why says how long the test takes.
+func SlowOnly(t testing.TB, why string) {
 	t.Helper()
 	if !Tests() {
 		t.Skip(why + "; set SLOW=1 to run it")
@@ -27,6 +27,6 @@ func Only(t testing.TB, why string) {
 func Sample(t testing.TB, in bool) {
 	t.Helper()
 	if !in {
-		Only(t, "only a sample of the cases runs by default")
+		SlowOnly(t, "only a sample of the cases runs by default")
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 func TestSpace(t *testing.T) {
 	for text, want := range map[string]string{"": "", "a b": "a b", "\ufeff a\r\n": "a", "\u00a0a\t\n\n": "a"} {
-		if got := Space(text); got != want {
+		if got := TrimSpace(text); got != want {
 			t.Errorf("Space(%q) is %q, want %q", text, got, want)
 		}
 	}
@@ -17,7 +17,7 @@ func TestVariable(t *testing.T) {
 	for value, want := range map[string]string{
 		"": "", "shop\r\n": "shop", `"shop"`: "shop", " 'a b ' ": "a b", `"`: `"`, `""`: "", `"a'`: `"a'`, `a "b"`: `a "b"`,
 	} {
-		if got := Variable(value); got != want {
+		if got := TrimVariable(value); got != want {
 			t.Errorf("Variable(%q) is %q, want %q", value, got, want)
 		}
 	}
@@ -25,7 +25,7 @@ func TestVariable(t *testing.T) {
 
 func TestList(t *testing.T) {
 	for list, want := range map[string]string{"": "", "a": "a", "a,b": "a|b", "a, b\r\n\tc,\n": "a|b|c"} {
-		if got := strings.Join(List(list), "|"); got != want {
+		if got := strings.Join(SplitList(list), "|"); got != want {
 			t.Errorf("List(%q) is %q, want %q", list, got, want)
 		}
 	}
@@ -37,7 +37,7 @@ func TestKey(t *testing.T) {
 		"abcd": "abcd", "abcd\n": "abcd", "abcd\r\n": "abcd", "abc\r\n": "abc\r", "abc\n": "abc\n",
 		"\ufeffabcd\n": "abcd", "\ufeffa": "\ufeffa", "abcd\n\n": "abcd\n\n", "": "",
 	} {
-		if got := string(Key([]byte(file), func(key []byte) bool { return len(key) == 4 })); got != want {
+		if got := string(TrimKey([]byte(file), func(key []byte) bool { return len(key) == 4 })); got != want {
 			t.Errorf("Key(%q) is %q, want %q", file, got, want)
 		}
 	}

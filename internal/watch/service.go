@@ -313,7 +313,7 @@ func (w *Watcher) Below() (word string) {
 func (w *Watcher) Troubles() (all []Trouble) {
 	for _, s := range w.services {
 		if s.told() {
-			all = append(all, Trouble{s.Name(), printable.Of(s.sentence(w, &s.sum))})
+			all = append(all, Trouble{s.Name(), printable.Printable(s.sentence(w, &s.sum))})
 		}
 	}
 	slices.SortFunc(all, func(a, b Trouble) int { return strings.Compare(a.Service, b.Service) })

@@ -106,5 +106,5 @@ func (w *Watcher) log(level slog.Level, what string, attrs ...slog.Attr) {
 	if w.Cluster == nil {
 		from = "failover: "
 	}
-	w.Log.LogAttrs(context.Background(), level, printable.Of(from+what), attrs...)
+	w.Log.LogAttrs(context.Background(), level, printable.Printable(from+what), attrs...)
 }

@@ -32,7 +32,7 @@ func TestAllocatesNothing(t *testing.T) {
 
 // TestCostsAtMostTwice compares a call with one of x/time/rate. The best of several rounds counts, since others use the machine too.
 func TestCostsAtMostTwice(t *testing.T) {
-	if racedetector.Enabled {
+	if racedetector.RaceDetector {
 		t.Skip("the race detector changes what locks cost")
 	}
 	ours, theirs := limiter(t, quota.Config{Limit: ample}), rate.NewLimiter(1e8, 1e8)

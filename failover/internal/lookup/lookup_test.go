@@ -254,7 +254,7 @@ func TestSRV(t *testing.T) {
 
 // TestNetResolver checks that a net.Resolver answers as this package expects.
 func TestNetResolver(t *testing.T) {
-	dns := nameserver.New(t)
+	dns := nameserver.NewDNS(t)
 	dns.Set("payments.test.", "127.0.0.3", "127.0.0.2", "::1")
 	dns.Set("_http._tcp.payments.test.", &net.SRV{Target: "a.payments.test.", Port: 8080, Weight: 1})
 	dns.Set("a.payments.test.", "127.0.0.4")

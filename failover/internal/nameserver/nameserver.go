@@ -16,8 +16,8 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// Server answers with the records that it was given last.
-type Server struct {
+// DNS answers with the records that it was given last.
+type DNS struct {
 	conn net.PacketConn // nil: see Piped
 
 	mu      sync.Mutex
@@ -28,8 +28,8 @@ type Server struct {
 	changed chan struct{} // closed at each question
 }
 
-// New starts a server, which ends with the test.
-func New(tb testing.TB) *Server {
+// NewDNS starts a server, which ends with the test.
+func NewDNS(tb testing.TB) *DNS {
 	tb.Helper()
 	c, err := new(net.ListenConfig).ListenPacket(tb.Context(), "udp", "127.0.0.1:0")
 	if err != nil {
@@ -47,8 +47,8 @@ func New(tb testing.TB) *Server {
 }
 
 // Piped returns a server without a socket, for testing/synctest.
-func Piped() *Server {
-	return &Server{records: map[string][]dnsmessage.ResourceBody{}, asked: map[string]int{}, changed: make(chan struct{})}
+func Piped() *DNS {
+	return &DNS{records: map[string][]dnsmessage.ResourceBody{}, asked: map[string]int{}, changed: make(chan struct{})}
 }
 
 // Package net makes a channel at the first lookup of a process, which must not belong to a synctest bubble.
@@ -59,7 +59,7 @@ func init() {
 
 // Set replaces the records of a name, which ends with a dot: A and AAAA records for addresses, and
 // SRV records.
-func (s *Server) Set(name string, records ...any) {
+func (s *DNS) Set(name string, records ...any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.records[name] = bodies(records)
@@ -82,28 +82,28 @@ func bodies(records []any) (list []dnsmessage.ResourceBody) {
 }
 
 // Fail makes all lookups fail, or no longer.
-func (s *Server) Fail(yes bool) {
+func (s *DNS) Fail(yes bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.failing = yes
 }
 
 // Late makes the answers of a Piped server take their time.
-func (s *Server) Late(by time.Duration) {
+func (s *DNS) Late(by time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.late = by
 }
 
 // Asked returns how many questions there were about a name.
-func (s *Server) Asked(name string) int {
+func (s *DNS) Asked(name string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.asked[name]
 }
 
 // Await waits until there were n more questions about a name.
-func (s *Server) Await(tb testing.TB, name string, n int) {
+func (s *DNS) Await(tb testing.TB, name string, n int) {
 	tb.Helper()
 	late := time.After(30 * time.Second)
 	for n += s.Asked(name); ; {
@@ -122,7 +122,7 @@ func (s *Server) Await(tb testing.TB, name string, n int) {
 }
 
 // Resolver returns a resolver that asks only this server.
-func (s *Server) Resolver() *net.Resolver {
+func (s *DNS) Resolver() *net.Resolver {
 	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		if s.conn == nil {
 			c, own := net.Pipe()
@@ -133,7 +133,7 @@ func (s *Server) Resolver() *net.Resolver {
 	}}
 }
 
-func (s *Server) serve() {
+func (s *DNS) serve() {
 	b := make([]byte, 1500)
 	for {
 		n, from, err := s.conn.ReadFrom(b)
@@ -152,7 +152,7 @@ func (s *Server) serve() {
 }
 
 // pipe answers one question as over TCP, where the length comes before each message.
-func (s *Server) pipe(c net.Conn) {
+func (s *DNS) pipe(c net.Conn) {
 	defer func() { _ = c.Close() }()
 	b := make([]byte, 1500)
 	n, err := io.ReadAtLeast(c, b, 14)
@@ -170,7 +170,7 @@ func (s *Server) pipe(c net.Conn) {
 	}
 }
 
-func (s *Server) answer(h dnsmessage.Header, q dnsmessage.Question) dnsmessage.Message {
+func (s *DNS) answer(h dnsmessage.Header, q dnsmessage.Question) dnsmessage.Message {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	name := strings.ToLower(q.Name.String())

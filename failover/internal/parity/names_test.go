@@ -172,7 +172,7 @@ func TestOrdinaryNames(t *testing.T) {
 	for i, tc := range names {
 		t.Run(tc.name, func(t *testing.T) {
 			if strings.Contains(tc.name, "silen") {
-				slow.Only(t, "waits for several lookups to time out")
+				slow.SlowOnly(t, "waits for several lookups to time out")
 			}
 			t.Parallel()
 			for _, c := range clients(t, fmt.Sprintf("n%d.pay", i), pool) {
@@ -241,7 +241,7 @@ func serve(t testing.TB, ip string, cert tls.Certificate) (end func()) {
 
 // TestChangingNames compares the later calls of a process, after the answers for a name have changed or servers have ended.
 func TestChangingNames(t *testing.T) {
-	slow.Only(t, "takes ten seconds")
+	slow.SlowOnly(t, "takes ten seconds")
 	if !own(t) {
 		return
 	}

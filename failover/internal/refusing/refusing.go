@@ -8,9 +8,9 @@ import (
 	"golang.org/x/net/http2"
 )
 
-// Serve refuses all requests on a connection until it is closed, and calls request for each of
+// ServeRefusing refuses all requests on a connection until it is closed, and calls request for each of
 // them.
-func Serve(c net.Conn, request func()) {
+func ServeRefusing(c net.Conn, request func()) {
 	serve(c, func(f *http2.Framer, got http2.Frame) error {
 		if _, ok := got.(*http2.HeadersFrame); !ok {
 			return nil
@@ -20,8 +20,8 @@ func Serve(c net.Conn, request func()) {
 	})
 }
 
-// First refuses the first n requests on a connection, and answers all others with status 200.
-func First(c net.Conn, n int) {
+// RefuseFirst refuses the first n requests on a connection, and answers all others with status 200.
+func RefuseFirst(c net.Conn, n int) {
 	serve(c, func(f *http2.Framer, got http2.Frame) error {
 		if _, ok := got.(*http2.HeadersFrame); !ok {
 			return nil
@@ -34,10 +34,10 @@ func First(c net.Conn, n int) {
 	})
 }
 
-// Leave serves a connection as a server does that shuts down: once the first request has arrived
+// RefuseAndLeave serves a connection as a server does that shuts down: once the first request has arrived
 // whole, Leave calls leaving, and says that it has looked at no request and takes no more of them
 // (GOAWAY).
-func Leave(c net.Conn, leaving func()) {
+func RefuseAndLeave(c net.Conn, leaving func()) {
 	serve(c, func(f *http2.Framer, got http2.Frame) error {
 		switch got.(type) {
 		case *http2.HeadersFrame, *http2.DataFrame:

@@ -178,7 +178,7 @@ func incidents(ctx context.Context, args []string, out, errs io.Writer) error {
 		return err
 	}
 	for _, n := range notes {
-		fmt.Fprintln(errs, "note:", printable.Of(n))
+		fmt.Fprintln(errs, "note:", printable.Printable(n))
 	}
 	if *asJSON {
 		e := json.NewEncoder(out)

@@ -145,7 +145,7 @@ func (r *checked) judgeSeeds(key string, seeds []gossip.Unreachable) {
 	}
 	if len(clusters) > 0 {
 		bare, _, _ := strings.Cut(r.Cluster, " #")
-		if name := strings.Trim(trim.Space(bare), `"'`); name != r.Cluster { // as variables have them from a file
+		if name := strings.Trim(trim.TrimSpace(bare), `"'`); name != r.Cluster { // as variables have them from a file
 			r.bad(fmt.Sprintf("if the other replicas are in the cluster %q, correct the settings of this service, too", name), "the name %q has white space, quotes or a comment around it, which belong to the name", r.Cluster)
 		}
 		r.bad(fmt.Sprintf("correct -cluster, or give all replicas the same gossip.Config.Cluster, which is %q here; if that is right, see which program or proxy listens there", r.Cluster),

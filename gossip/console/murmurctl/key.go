@@ -63,7 +63,7 @@ func public(_ context.Context, args []string, out, errs io.Writer) error {
 
 // readSecret reads a file with a key. If every user of this host can read it too, that goes to notes.
 func readSecret(file string, notes io.Writer) ([]byte, error) {
-	b, exposed, err := keyfile.Read(file)
+	b, exposed, err := keyfile.ReadFile(file)
 	if exposed {
 		tell(notes, "every user of this host can read "+file+"; let only its owner read it, as by chmod 600")
 	}

@@ -80,17 +80,17 @@ func (s *state) all() (all []*listed) {
 // print writes the overrides as a table. now is the time by the console's clock.
 func (s *state) print(out io.Writer, now time.Time) error {
 	if len(s.Overrides)+len(s.Later) == 0 {
-		_, err := fmt.Fprintf(out, "no override is in force in cluster %s\n", printable.Of(s.Cluster))
+		_, err := fmt.Fprintf(out, "no override is in force in cluster %s\n", printable.Printable(s.Cluster))
 		return err
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "ID\tKIND\tSCOPE\tAUTHOR\tENDS IN\tREASON")
 	line := func(kind string, o *listed) {
-		scope, author, reason := printable.Of(facts.Scope(&o.Override)), printable.Of(o.Author), printable.Of(o.Reason)
+		scope, author, reason := printable.Printable(facts.Scope(&o.Override)), printable.Printable(o.Author), printable.Printable(o.Reason)
 		if o.OverruledBy != "" {
 			kind += ", overruled by " + o.OverruledBy[:min(len(o.OverruledBy), shortID)] + " (" + o.OverruledByAuthor + ")"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", printable.Of(o.ID), printable.Of(kind), scope, author, o.Expires.Sub(now).Round(time.Second), reason)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", printable.Printable(o.ID), printable.Printable(kind), scope, author, o.Expires.Sub(now).Round(time.Second), reason)
 	}
 	for i := range s.Overrides {
 		line(s.Overrides[i].Kind.String(), &s.Overrides[i])

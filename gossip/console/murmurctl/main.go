@@ -159,7 +159,7 @@ func (f *flags) need(name, what string) *string {
 // setting defines a flag for a setting of the service, which may stand in the environment: see gossip.Config.FromEnvironment.
 func (f *flags) setting(name, variable, what string) *string {
 	f.from[name] = variable
-	return f.String(name, trim.Variable(os.Getenv(variable)), what+"; without this flag, what "+variable+" says")
+	return f.String(name, trim.TrimVariable(os.Getenv(variable)), what+"; without this flag, what "+variable+" says")
 }
 
 // span defines a flag for a duration.

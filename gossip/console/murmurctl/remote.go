@@ -150,7 +150,7 @@ func (r *remote) order(ctx context.Context, notes io.Writer, key ed25519.Private
 // tell writes a note, if there is one.
 func tell(notes io.Writer, note string) {
 	if note != "" {
-		fmt.Fprintln(notes, "note:", printable.Of(note))
+		fmt.Fprintln(notes, "note:", printable.Printable(note))
 	}
 }
 
@@ -179,7 +179,7 @@ const (
 
 // do sends a request to a path below that of the console, and decodes the answer.
 func (r *remote) do(ctx context.Context, method, path string, body, answer any) error {
-	at := trim.Space(r.at)
+	at := trim.TrimSpace(r.at)
 	if strings.Count(at, "://") > 1 && strings.ContainsAny(at, " ,;|") {
 		return fmt.Errorf("-console %q has several URLs: list, incidents and report take them with commas between, and other commands take one", at)
 	}
@@ -205,7 +205,7 @@ func (r *remote) do(ctx context.Context, method, path string, body, answer any) 
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	if token := trim.Space(strings.TrimPrefix(trim.Variable(os.Getenv("MURMURCTL_TOKEN")), "Bearer ")); token != "" {
+	if token := trim.TrimSpace(strings.TrimPrefix(trim.TrimVariable(os.Getenv("MURMURCTL_TOKEN")), "Bearer ")); token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
 	resp, err := http.DefaultClient.Do(req)

@@ -13,7 +13,7 @@ type terminal struct{ to io.Writer }
 func (t terminal) Write(text []byte) (int, error) {
 	lines := strings.Split(string(text), "\n")
 	for i := range lines {
-		lines[i] = printable.Of(lines[i])
+		lines[i] = printable.Printable(lines[i])
 	}
 	if _, err := io.WriteString(t.to, strings.Join(lines, "\n")); err != nil {
 		return 0, err

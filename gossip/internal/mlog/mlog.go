@@ -150,7 +150,7 @@ func splitLine(line []byte) (slog.Level, string) {
 		}
 	}
 	text := strings.TrimPrefix(string(line), "memberlist: ")
-	return level, printable.Line(text) // it may have the name of a peer, which can be anything
+	return level, printable.PrintableLine(text) // it may have the name of a peer, which can be anything
 }
 
 // Trouble is the reason why the traffic of a peer could not be read. It is found by the text of a

@@ -62,7 +62,7 @@ type Roster struct {
 // New returns the roster of the member self.
 func New(self string) *Roster {
 	return &Roster{
-		self: self, Changed: signal.New(), Healing: signal.New(),
+		self: self, Changed: signal.NewSignal(), Healing: signal.NewSignal(),
 		healing: healing{born: clock.Now()},
 		live:    map[string]peer{}, addrs: map[netip.AddrPort]int{}, losses: losses{dead: map[string]death{}}, gaveUp: map[netip.AddrPort]time.Duration{},
 	}

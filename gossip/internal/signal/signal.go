@@ -4,8 +4,8 @@ package signal
 // Signal holds at most one signal until somebody receives it.
 type Signal chan struct{}
 
-// New returns an empty Signal.
-func New() Signal { return make(Signal, 1) }
+// NewSignal returns an empty Signal.
+func NewSignal() Signal { return make(Signal, 1) }
 
 // Give leaves a signal, unless there is one already. It never blocks.
 func (s Signal) Give() {

@@ -32,7 +32,7 @@ const (
 // Tier is an avoid.Tier that also relieves endpoints. The zero value is ready to use. It is not safe for concurrent use.
 type Tier struct {
 	avoid.Tier
-	burdens byname.Table[*burden]
+	burdens byname.SortedTable[*burden]
 	dt      float64 // seconds that the last tick took
 }
 

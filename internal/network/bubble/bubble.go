@@ -17,23 +17,23 @@ import (
 	"github.com/murmuration-go/murmuration/internal/slow"
 )
 
-// Test runs a test in virtual time. Members that join with the test's context gossip over a virtual network. With SLOW=1
+// InBubble runs a test in virtual time. Members that join with the test's context gossip over a virtual network. With SLOW=1
 // it runs the test on sockets and in real time, and also with the race detector, which many timers in one bubble trouble.
-func Test(t *testing.T, test func(t testing.TB)) {
+func InBubble(t *testing.T, test func(t testing.TB)) {
 	t.Helper()
-	if slow.Tests() || racedetector.Enabled {
+	if slow.Tests() || racedetector.RaceDetector {
 		test(t)
 		return
 	}
-	Virtual(t, test)
+	InVirtualTime(t, test)
 }
 
-// Virtual is Test for a test that must always run in virtual time.
-func Virtual(t *testing.T, test func(t testing.TB)) {
+// InVirtualTime is Test for a test that must always run in virtual time.
+func InVirtualTime(t *testing.T, test func(t testing.TB)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's goroutines end when they time out
-		net := virtual.New(1)
+		net := virtual.NewVirtual(1)
 		var ports atomic.Int64
 		test(within{t, func(host string, port int, logger *log.Logger) (memberlist.Transport, int, error) {
 			if port == 0 {

@@ -38,22 +38,22 @@ func (m *Meter) Over(open network.Opener) network.Opener {
 		if err != nil {
 			return nil, 0, err
 		}
-		return &transport{inner, m}, port, nil
+		return &meteredTransport{inner, m}, port, nil
 	}
 }
 
-type transport struct {
+type meteredTransport struct {
 	memberlist.Transport
 	meter *Meter
 }
 
-func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
+func (t *meteredTransport) WriteTo(b []byte, addr string) (time.Time, error) {
 	t.meter.packets.Add(1)
 	t.meter.bytes.Add(uint64(len(b)))
 	return t.Transport.WriteTo(b, addr)
 }
 
-func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+func (t *meteredTransport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	c, err := t.Transport.DialTimeout(addr, timeout)
 	if err != nil {
 		return nil, err

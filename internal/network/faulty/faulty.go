@@ -17,9 +17,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/network"
 )
 
-// Network connects the members whose transports its method Open has opened. All methods are safe
+// Faulty connects the members whose transports its method Open has opened. All methods are safe
 // for concurrent use.
-type Network struct {
+type Faulty struct {
 	mu       sync.Mutex
 	rng      *rand.Rand
 	loss     float64
@@ -28,32 +28,32 @@ type Network struct {
 	side     map[int]int // by port; a port that is not here is on side 0
 }
 
-// New returns a network without faults. The seed determines which packets later faults affect.
-func New(seed uint64) *Network {
-	return &Network{rng: rand.New(rand.NewPCG(seed, 1)), side: map[int]int{}}
+// NewFaulty returns a network without faults. The seed determines which packets later faults affect.
+func NewFaulty(seed uint64) *Faulty {
+	return &Faulty{rng: rand.New(rand.NewPCG(seed, 1)), side: map[int]int{}}
 }
 
-var _ network.Opener = (*Network)(nil).Open
+var _ network.Opener = (*Faulty)(nil).Open
 
 // Open is a network.Opener.
-func (n *Network) Open(host string, port int, logger *log.Logger) (memberlist.Transport, int, error) {
+func (n *Faulty) Open(host string, port int, logger *log.Logger) (memberlist.Transport, int, error) {
 	inner, port, err := network.Sockets(host, port, logger)
 	if err != nil {
 		return nil, 0, err
 	}
-	return &transport{NodeAwareTransport: inner.(memberlist.NodeAwareTransport), net: n, port: port}, port, nil
+	return &faultyTransport{NodeAwareTransport: inner.(memberlist.NodeAwareTransport), net: n, port: port}, port, nil
 }
 
 // Lose makes the network lose a share of the packets from now on. Streams lose nothing, since TCP
 // sends lost data again.
-func (n *Network) Lose(share float64) {
+func (n *Faulty) Lose(share float64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.loss = share
 }
 
 // Repeat makes the network send a share of the packets twice from now on.
-func (n *Network) Repeat(share float64) {
+func (n *Faulty) Repeat(share float64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.again = share
@@ -61,7 +61,7 @@ func (n *Network) Repeat(share float64) {
 
 // Delay makes the network delay packets and the opening of streams from now on. Each delay is
 // random between from and to, so that packets overtake each other.
-func (n *Network) Delay(from, to time.Duration) {
+func (n *Faulty) Delay(from, to time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.from, n.to = from, to
@@ -70,7 +70,7 @@ func (n *Network) Delay(from, to time.Duration) {
 // Split cuts the members that listen on the given ports off from all others. From now on everything
 // sent between the sides is lost, except on streams that are already open. Call Split without ports
 // to heal the network.
-func (n *Network) Split(ports ...int) {
+func (n *Faulty) Split(ports ...int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.side)
@@ -80,14 +80,14 @@ func (n *Network) Split(ports ...int) {
 }
 
 // cut reports whether two members are on different sides of a split.
-func (n *Network) cut(a, b int) bool {
+func (n *Faulty) cut(a, b int) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.side[a] != n.side[b]
 }
 
 // way draws how late a packet or a new stream is, and whether it is lost.
-func (n *Network) way() (late time.Duration, lost bool) {
+func (n *Faulty) way() (late time.Duration, lost bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	lost = n.loss > 0 && n.rng.Float64() < n.loss
@@ -95,32 +95,32 @@ func (n *Network) way() (late time.Duration, lost bool) {
 }
 
 // repeated draws whether to send a packet twice.
-func (n *Network) repeated() bool {
+func (n *Faulty) repeated() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.again > 0 && n.rng.Float64() < n.again
 }
 
-func (n *Network) delay() time.Duration {
+func (n *Faulty) delay() time.Duration {
 	if n.to <= n.from {
 		return n.from
 	}
 	return n.from + time.Duration(n.rng.Int64N(int64(n.to-n.from)))
 }
 
-// transport is the transport of one member.
-type transport struct {
+// faultyTransport is the transport of one member.
+type faultyTransport struct {
 	memberlist.NodeAwareTransport
-	net  *Network
+	net  *Faulty
 	port int
 }
 
-func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
+func (t *faultyTransport) WriteTo(b []byte, addr string) (time.Time, error) {
 	return t.WriteToAddress(b, memberlist.Address{Addr: addr})
 }
 
 // WriteToAddress returns no error for a packet that the network loses, like UDP.
-func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
+func (t *faultyTransport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
 	port, err := portOf(a.Addr)
 	if err != nil {
 		return time.Time{}, err
@@ -133,7 +133,7 @@ func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, e
 	return t.send(b, a, port)
 }
 
-func (t *transport) send(b []byte, a memberlist.Address, port int) (time.Time, error) {
+func (t *faultyTransport) send(b []byte, a memberlist.Address, port int) (time.Time, error) {
 	late, lost := t.net.way()
 	if lost || t.net.cut(t.port, port) {
 		return time.Now(), nil
@@ -150,7 +150,7 @@ func (t *transport) send(b []byte, a memberlist.Address, port int) (time.Time, e
 	return time.Now(), nil
 }
 
-func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+func (t *faultyTransport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	return t.DialAddressTimeout(memberlist.Address{Addr: addr}, timeout)
 }
 
@@ -158,7 +158,7 @@ var errCut = errors.New("the network is split")
 
 // DialAddressTimeout fails at once if the other member is on the other side of a split. If it
 // waited for the timeout, it would delay the Close of a member.
-func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
+func (t *faultyTransport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	port, err := portOf(a.Addr)
 	if err != nil {
 		return nil, err

@@ -68,8 +68,8 @@ func (e end) gets(t *testing.T, text string) {
 	}
 }
 
-func TestNetwork(t *testing.T) {
-	n := faulty.New(1)
+func TestFaulty(t *testing.T) {
+	n := faulty.NewFaulty(1)
 	ctx := network.With(t.Context(), n.Open)
 	a, b, c := open(ctx, t), open(ctx, t), open(ctx, t)
 
@@ -140,7 +140,7 @@ func TestNetwork(t *testing.T) {
 // TestLoss checks that about the given share of the packets is lost, and that the same seed loses
 // the same ones.
 func TestLoss(t *testing.T) {
-	n := faulty.New(7)
+	n := faulty.NewFaulty(7)
 	n.Lose(.5)
 	ctx := network.With(t.Context(), n.Open)
 	a, b := open(ctx, t), open(ctx, t)

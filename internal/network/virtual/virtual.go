@@ -19,9 +19,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/network"
 )
 
-// Network connects the members whose transports its method Open has opened, with some latency and
+// Virtual connects the members whose transports its method Open has opened, with some latency and
 // loss. All goroutines of its bubble may call its methods concurrently.
-type Network struct {
+type Virtual struct {
 	loss    float64
 	mu      sync.Mutex
 	rng     *rand.Rand
@@ -36,15 +36,15 @@ type Network struct {
 	largest int // bytes of a packet
 }
 
-// New returns a network that loses a hundredth of the packets.
-func New(seed uint64) *Network {
-	return &Network{loss: .01, rng: rand.New(rand.NewPCG(seed, 1)), ports: map[string]*port{}, side: map[string]int{}, most: map[string]int{}, seen: map[string]string{}, refuses: map[string]bool{}, cut: map[[2]string]bool{}, asleep: map[string]chan struct{}{}}
+// NewVirtual returns a network that loses a hundredth of the packets.
+func NewVirtual(seed uint64) *Virtual {
+	return &Virtual{loss: .01, rng: rand.New(rand.NewPCG(seed, 1)), ports: map[string]*port{}, side: map[string]int{}, most: map[string]int{}, seen: map[string]string{}, refuses: map[string]bool{}, cut: map[[2]string]bool{}, asleep: map[string]chan struct{}{}}
 }
 
-var _ network.Opener = (*Network)(nil).Open
+var _ network.Opener = (*Virtual)(nil).Open
 
 // Open is a network.Opener. It does not accept port 0, since it does not look for a free port.
-func (n *Network) Open(host string, number int, _ *log.Logger) (memberlist.Transport, int, error) {
+func (n *Virtual) Open(host string, number int, _ *log.Logger) (memberlist.Transport, int, error) {
 	addr := net.JoinHostPort(host, strconv.Itoa(number))
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -61,7 +61,7 @@ func (n *Network) Open(host string, number int, _ *log.Logger) (memberlist.Trans
 
 // Split cuts the members at the given addresses off from all others. Call it without addresses to
 // heal the network.
-func (n *Network) Split(addrs ...string) {
+func (n *Virtual) Split(addrs ...string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.side)
@@ -71,7 +71,7 @@ func (n *Network) Split(addrs ...string) {
 }
 
 // Cut breaks the path between two addresses, in both directions.
-func (n *Network) Cut(a, b string) {
+func (n *Virtual) Cut(a, b string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cut[[2]string{a, b}], n.cut[[2]string{b, a}] = true, true
@@ -80,14 +80,14 @@ func (n *Network) Cut(a, b string) {
 // Sleep makes the network treat the member at an address as if its host slept, until Wake: all packets to
 // and from there are lost, and nobody can connect to it. But the connections that it opens wait, so that it
 // does not notice any of that.
-func (n *Network) Sleep(addr string) {
+func (n *Virtual) Sleep(addr string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.asleep[addr] = make(chan struct{})
 }
 
 // Wake ends Sleep.
-func (n *Network) Wake(addr string) {
+func (n *Virtual) Wake(addr string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	close(n.asleep[addr])
@@ -96,28 +96,28 @@ func (n *Network) Wake(addr string) {
 
 // Narrow makes the network lose all packets to and from an address that have more bytes than most, as
 // a tunnel does.
-func (n *Network) Narrow(addr string, most int) {
+func (n *Virtual) Narrow(addr string, most int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.most[addr] = most
 }
 
 // Translate makes packets from an address seem to come from another one.
-func (n *Network) Translate(addr, seen string) {
+func (n *Virtual) Translate(addr, seen string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.seen[addr] = seen
 }
 
 // Refuse makes all connections to an address fail from now on. Packets still arrive there.
-func (n *Network) Refuse(addr string) {
+func (n *Virtual) Refuse(addr string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.refuses[addr] = true
 }
 
 // source returns where a packet seems to come from, and whether it is too large for its way.
-func (n *Network) source(from, to string, bytes int) (seen string, large bool) {
+func (n *Virtual) source(from, to string, bytes int) (seen string, large bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.largest = max(n.largest, bytes)
@@ -130,7 +130,7 @@ func (n *Network) source(from, to string, bytes int) (seen string, large bool) {
 }
 
 // Largest returns the size of the largest packet that was sent, in bytes.
-func (n *Network) Largest() int {
+func (n *Virtual) Largest() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.largest
@@ -138,7 +138,7 @@ func (n *Network) Largest() int {
 
 // way returns the receiving port, nil if it cannot be reached, the latency, and whether a packet is
 // lost.
-func (n *Network) way(from, to string) (p *port, latency time.Duration, lost bool) {
+func (n *Virtual) way(from, to string) (p *port, latency time.Duration, lost bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	p = n.ports[to]
@@ -150,7 +150,7 @@ func (n *Network) way(from, to string) (p *port, latency time.Duration, lost boo
 
 // port is the transport of one member.
 type port struct {
-	net     *Network
+	net     *Virtual
 	addr    string
 	packets chan *memberlist.Packet
 	streams chan net.Conn

@@ -12,11 +12,11 @@ import (
 	"github.com/murmuration-go/murmuration/internal/network/virtual"
 )
 
-// TestNetwork checks that most packets arrive, with some latency, that a split blocks them, and
+// TestVirtual checks that most packets arrive, with some latency, that a split blocks them, and
 // that the address of a closed transport is free again.
-func TestNetwork(t *testing.T) {
+func TestVirtual(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := virtual.New(1)
+		n := virtual.NewVirtual(1)
 		open := func(port int) memberlist.Transport {
 			tr, _, err := n.Open("10.0.0.1", port, nil)
 			if err != nil {

@@ -30,7 +30,7 @@ func TestStall(t *testing.T) {
 			t.Parallel()
 			seeds := uint64(20)
 			switch {
-			case !slow.Tests() || racedetector.Enabled:
+			case !slow.Tests() || racedetector.RaceDetector:
 				seeds = 2
 			case n > 12:
 				seeds = 5

@@ -26,7 +26,7 @@ func members(t *testing.T, otherwise int) int {
 // stay fresh at all members, and that gossip stays below the limit of memberlist. MEMBERS sets the
 // number of members; 1,000 take some minutes.
 func TestManyAmiss(t *testing.T) {
-	slow.Only(t, "takes a minute")
+	slow.SlowOnly(t, "takes a minute")
 	members := members(t, 60)
 	t.Parallel()
 	for _, each := range []float64{.1, .5} { // calls a second that each member makes to each service

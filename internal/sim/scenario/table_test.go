@@ -53,7 +53,7 @@ func sizes(id string) []int {
 
 // brief reports whether tests must be quick: slow tests are off, or the race detector, which makes
 // tests ten times slower, is on. It would find little here, since a world runs on one goroutine.
-func brief() bool { return !slow.Tests() || racedetector.Enabled }
+func brief() bool { return !slow.Tests() || racedetector.RaceDetector }
 
 // runs runs a scenario with several seeds.
 func runs(s Scenario, n int, strategy func(sim.Options) sim.Strategy) (l []Result) {

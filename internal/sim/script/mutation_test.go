@@ -53,7 +53,7 @@ func TestMutants(t *testing.T) {
 	if os.Getenv("MUTANT") != "" {
 		t.Skip("this is one")
 	}
-	slow.Only(t, "builds the core anew for every mutant")
+	slow.SlowOnly(t, "builds the core anew for every mutant")
 	for _, m := range mutants {
 		t.Run(m.guarantee+" "+m.what, func(t *testing.T) {
 			file, source := original(t, m.file)

@@ -61,7 +61,7 @@ func TestProcessors(t *testing.T) {
 		}
 		return
 	}
-	slow.Only(t, "starts processes")
+	slow.SlowOnly(t, "starts processes")
 	var outputs []string
 	for _, n := range []int{1, 4} {
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestProcessors$")

@@ -16,7 +16,7 @@ func (x *Incident) named() string {
 	answers, sum := map[string]uint64{}, uint64(0)
 	for i := range x.Records {
 		for _, b := range x.Records[i].Because {
-			answers[printable.Of(because.Told(b.Services))] += b.Answers
+			answers[printable.Printable(because.Told(b.Services))] += b.Answers
 			sum += b.Answers
 		}
 	}

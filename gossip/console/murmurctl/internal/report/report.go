@@ -121,7 +121,7 @@ func (r *Report) Services() (all []*Service) {
 	for _, x := range r.Incidents {
 		s := known[x.Service]
 		if s == nil {
-			s = &Service{Name: printable.Of(x.Service)}
+			s = &Service{Name: printable.Printable(x.Service)}
 			known[x.Service] = s
 			all = append(all, s)
 		}

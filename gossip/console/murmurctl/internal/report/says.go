@@ -32,9 +32,9 @@ func (x *Incident) Says() string {
 	}
 	lasted := " for " + clock.Span(x.Ended.Sub(x.Began))
 	if fault == facts.FaultNone && because == nil {
-		return printable.Of(x.Service + " is restricted" + where + lasted)
+		return printable.Printable(x.Service + " is restricted" + where + lasted)
 	}
-	return printable.Of(x.Service + " " + does + where + lasted + watch.Why(because != nil, because, pod))
+	return printable.Printable(x.Service + " " + does + where + lasted + watch.Why(because != nil, because, pod))
 }
 
 // fault returns what was wrong where most calls failed or were held back, or would have been.

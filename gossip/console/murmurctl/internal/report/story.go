@@ -33,7 +33,7 @@ func (x *Incident) where() string {
 	if n := len(at) - mostNamed; n > 0 {
 		at = append(at[:mostNamed], fmt.Sprintf("%d others", n))
 	}
-	return "The trouble was at " + printable.Of(strings.Join(at, ", ")) + "."
+	return "The trouble was at " + printable.Printable(strings.Join(at, ", ")) + "."
 }
 
 // cause says who found the incident, and on what evidence.
@@ -53,7 +53,7 @@ func (x *Incident) cause() string {
 		return told
 	}
 	if r := x.first(func(r *gossip.Incident) bool { return r.Override != "" }); r != nil {
-		return "An operator ordered it: " + printable.Of(r.Override) + "."
+		return "An operator ordered it: " + printable.Printable(r.Override) + "."
 	}
 	if r := x.first(func(r *gossip.Incident) bool { return r.Alone && (r.Dimmed > 0 || r.Retries != joint.RetryAll) }); r != nil {
 		return "The replica found out by itself" + on(&r.Evidence) + "."
@@ -88,7 +88,7 @@ func (x *Incident) avoided() string {
 	case len(at) > 1:
 		whom = fmt.Sprintf("%d pods", len(at))
 	case x.where() != "":
-		whom = printable.Of(at[0])
+		whom = printable.Printable(at[0])
 	}
 	if x.Followed.Members() == 0 {
 		whom += ", or would have without shadow mode,"
@@ -103,7 +103,7 @@ func (x *Incident) avoided() string {
 
 // lookThere says where else than at the endpoint the cause may be if only one member has seen trouble.
 func lookThere(r *gossip.Incident) string {
-	return fmt.Sprintf(" Look also at %s, and its way there.", printable.Of(r.Member))
+	return fmt.Sprintf(" Look also at %s, and its way there.", printable.Printable(r.Member))
 }
 
 // on adds what a decision rests on, in the words that errors have for it.

@@ -56,7 +56,7 @@ func (r *Report) Text(to io.Writer) error {
 	if len(r.Notes) > 0 {
 		b.WriteString("\nAbout the records:\n")
 		for _, n := range r.Notes {
-			wrap(&b, "  ", printable.Of(n))
+			wrap(&b, "  ", printable.Printable(n))
 		}
 	}
 	_, err := io.WriteString(to, b.String())

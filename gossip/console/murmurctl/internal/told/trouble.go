@@ -96,5 +96,5 @@ func (t *Trouble) String() string {
 	if calls.waited > 0 {
 		cost += fmt.Sprintf("; %d calls had to wait in the queue", calls.waited)
 	}
-	return printable.Of(t.Service + " " + is.does + lasts + is.why + ". " + cost)
+	return printable.Printable(t.Service + " " + is.does + lasts + is.why + ". " + cost)
 }
