@@ -10,7 +10,6 @@ linters:
     - bodyclose # a response left open leaks its connection, the very fault this library is to prevent
     - containedctx # a context kept in a struct outlives its call
     - copyloopvar # leftovers from before Go 1.22 mislead readers
-    - depguard # who may import whom, beside the import test, so that an editor shows it at once
     - durationcheck # time.Second * time.Second compiles
     - errcheck # an error nobody looked at is an incident nobody saw
     - errname # ErrX for values and XError for types: callers match by them
@@ -34,30 +33,6 @@ linters:
     - usestdlibvars # http.MethodGet says more than "GET"
     - wastedassign # the same as ineffassign, across branches
   settings:
-    depguard:
-      rules:
-        core:
-          files: ["**/internal/law/*.go", "**/internal/quota/*.go", "**/internal/quota/client/*.go", "**/internal/member/*.go", "**/internal/wire/*.go", "!$test"]
-          deny:
-            - pkg: math/rand
-              desc: the core gets randomness as a parameter
-            - pkg: net
-              desc: the core knows no network
-        memberlist:
-          files: ["!**/gossip/**", "!**/internal/network/**", "!**/benchmarks/**", "!$test"]
-          deny:
-            - pkg: github.com/hashicorp
-              desc: only gossip, and what it travels over, knows memberlist
-        opentelemetry:
-          files: ["!**/otel/**", "!**/examples/**", "!$test"]
-          deny:
-            - pkg: go.opentelemetry.io
-              desc: only otel knows OpenTelemetry
-        grpc:
-          files: ["!**/failover/failovergrpc/**", "!**/retry/retrygrpc/**", "!**/examples/**", "!**/benchmarks/**", "!$test"]
-          deny:
-            - pkg: google.golang.org/grpc
-              desc: only the gRPC adapters know gRPC
     errcheck:
       exclude-functions: [fmt.Fprint, fmt.Fprintf, fmt.Fprintln] # to a terminal or a table: nothing could be done
     errorlint:

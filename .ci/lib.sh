@@ -71,16 +71,16 @@ race_test() {
 }
 
 # These internal packages start no goroutines, and their tests are slow under the race detector.
-sequential='avoid|law|lint|member|override|quota|route|subset|window|wire'
+sequential='balancer|cluster/(aggregator|member|override|wire)|limiter|testutil/(lint|replay)'
 
 # concurrent_packages prints the library's other packages, without the simulator and the examples.
-concurrent_packages() { go list ./... | grep -vE "/examples/|/murmuration/internal/(sim|$sequential)(/|\$)"; }
+concurrent_packages() { go list ./... | grep -vE "/examples/|/murmuration/internal/((sim|$sequential)(/|\$)|quota(/client)?\$)"; }
 
 # race_test_library [FLAG...] runs the race detector on all tests of the concurrent packages, and on
 # those tests of the sequential packages that start goroutines.
 race_test_library() {
 	local files
 	race_test "$@" $(concurrent_packages)
-	files=$(grep -rlE '^\s*go |\.Go\(|AfterFunc\(' --include='*_test.go' ./internal | grep -E "^\./internal/($sequential)/")
+	files=$(grep -rlE '^\s*go |\.Go\(|AfterFunc\(' --include='*_test.go' ./internal | grep -E "^\./internal/(($sequential)/|quota/(client/)?[^/]*\$)")
 	race_test "$@" -run "$(tests_in $files)" $(dirs_of $files)
 }

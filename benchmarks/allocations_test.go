@@ -3,13 +3,13 @@ package benchmarks
 import (
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestAllocations limits the allocations of a call on the hot paths, and logs the table for
 // README.md. If a base is named, its allocations are subtracted.
 func TestAllocations(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("the race detector changes allocation counts")
 	}
 	table := t

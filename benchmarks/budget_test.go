@@ -3,12 +3,12 @@ package benchmarks
 import (
 	"testing"
 
-	"github.com/failsafe-go/failsafe-go/budget"
+	failsafebudget "github.com/failsafe-go/failsafe-go/budget"
 	"golang.org/x/time/rate"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
 
 // budgets are what asking for a retry costs: a first try is counted, and a retry is
@@ -16,20 +16,20 @@ import (
 // retry would ask.
 var budgets = []subject{
 	{"murmuration", func(tb testing.TB) func() {
-		a := ledger.NewAccount(clock.Now(), ledger.Rules{Ratio: 2}, nil)
+		a := budget.NewAccount(clock.Now(), budget.Rules{Ratio: 2}, nil)
 		return func() {
-			a.Earn(joint.RetryAll)
-			if _, ok := a.Take(clock.Now(), ledger.Want{}, .5); !ok {
+			a.Earn(coord.RetryAll)
+			if _, ok := a.Take(clock.Now(), budget.Want{}, .5); !ok {
 				tb.Error("not granted")
 			}
 		}
 	}},
 	{"murmuration-first-try", func(testing.TB) func() { // nearly every call, and the bucket is full
-		a := ledger.NewAccount(clock.Now(), ledger.Rules{}, nil)
-		return func() { a.Earn(joint.RetryAll) }
+		a := budget.NewAccount(clock.Now(), budget.Rules{}, nil)
+		return func() { a.Earn(coord.RetryAll) }
 	}},
 	{"failsafe", func(tb testing.TB) func() {
-		b := budget.NewBuilder().WithMaxRate(1).Build().(concurrencyBudget)
+		b := failsafebudget.NewBuilder().WithMaxRate(1).Build().(concurrencyBudget)
 		return func() {
 			b.RecordExecution()
 			if !b.TryAcquirePermit() {
@@ -40,7 +40,7 @@ var budgets = []subject{
 		}
 	}},
 	{"failsafe-first-try", func(testing.TB) func() {
-		b := budget.New().(concurrencyBudget)
+		b := failsafebudget.New().(concurrencyBudget)
 		return func() {
 			b.RecordExecution()
 			b.ReleaseExecution()

@@ -13,10 +13,10 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/priority"
 )
@@ -77,9 +77,9 @@ var healthy = []subject{
 var refused = []subject{
 	{"murmuration-dimmed", func(tb testing.TB) func() {
 		// A snapshot as a stalled endpoint gets it, kept in force.
-		s := clustertest.Of(board.NewService("svc"))
+		s := clustertest.Of(upstream.NewService("svc"))
 		g := group(tb, failover.Config{Cluster: s})
-		s.Service.Endpoint("primary").Publish(facts.Advice{Mode: joint.RetryNone, Tag: 1, Source: facts.SourceCluster})
+		s.Service.Endpoint("primary").Publish(model.Advice{Mode: coord.RetryNone, Tag: 1, Source: model.SourceCluster})
 		// By default the call would wait in the queue. This case measures the rejection itself.
 		ctx, fn := retry.WithFailFast(context.Background()), func(context.Context, failover.Endpoint) error { return nil }
 		return mustRefuse(tb, func() error { return g.Do(ctx, fn) })

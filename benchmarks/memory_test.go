@@ -13,7 +13,7 @@ import (
 	"github.com/sony/gobreaker/v2"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestMemory measures what a service holds on the heap after a first call, and how much more with further endpoints. In
@@ -21,7 +21,7 @@ import (
 // is a steward. No service has a goroutine of its own, but without a cluster one works now and then until the last call
 // is ten seconds ago.
 func TestMemory(t *testing.T) {
-	if testing.Short() || racedetector.RaceDetector {
+	if testing.Short() || testenv.RaceDetector {
 		t.Skip("waits for a cluster; the race detector takes memory of its own")
 	}
 	const inCluster, alone, more = 256, 2000, 7

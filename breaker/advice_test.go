@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -20,16 +20,16 @@ type advisor struct{ *cluster }
 
 func newAdvisor() *advisor { return &advisor{newCluster()} }
 
-func (c *advisor) publish(a facts.Advice) { c.endpoint().Publish(a) }
+func (c *advisor) publish(a model.Advice) { c.endpoint().Publish(a) }
 
-func (c *advisor) clear() { c.publish(facts.Advice{Phi: facts.PhiFull}) }
+func (c *advisor) clear() { c.publish(model.Advice{Phi: model.PhiFull}) }
 
 func TestDimmingLetsAFractionThrough(t *testing.T) {
 	const n = 20_000
 	for _, phi := range []float64{0, .01, .25, .9} {
 		c := newAdvisor()
 		b := breaker.New("a", in(c))
-		c.publish(facts.Advice{Phi: facts.PhiOf(phi), Mode: joint.RetryNone, Source: facts.SourceCluster})
+		c.publish(model.Advice{Phi: model.PhiOf(phi), Mode: coord.RetryNone, Source: model.SourceCluster})
 		ran := times(n, b, nil)
 		if got := float64(ran) / n; math.Abs(got-phi) > 6*math.Sqrt(phi*(1-phi)/n)+1e-4 {
 			t.Errorf("phi %v let %v through", phi, got)
@@ -42,7 +42,7 @@ func TestDimmingLetsAFractionThrough(t *testing.T) {
 		if phi == 0 {
 			state = breaker.Open
 		}
-		if b.State() != state || b.Status().Phi != facts.PhiOf(phi).Float() {
+		if b.State() != state || b.Status().Phi != model.PhiOf(phi).Float() {
 			t.Errorf("the status is %+v", b.Status())
 		}
 	}
@@ -53,7 +53,7 @@ func TestRefusalSaysWhoAndWhy(t *testing.T) {
 		evidence := breaker.Evidence{Steward: "m3", State: "dim", Failures: 9, Outcomes: 10, Reporters: 4}
 		for _, early := range []bool{false, true} { // published before there was a breaker
 			c := newAdvisor()
-			a := facts.Advice{Mode: joint.RetryNone, Source: facts.SourceCluster, Evidence: evidence, AsOf: clock.Now() - 3*time.Second}
+			a := model.Advice{Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: evidence, AsOf: clock.Now() - 3*time.Second}
 			if early {
 				c.publish(a)
 			}
@@ -79,10 +79,10 @@ func TestRefusalSaysWhoAndWhy(t *testing.T) {
 // TestLocalMachineRestsUnderAdvice checks that the local machine rests while advice is in
 // force, and that a new one with empty counts starts when the advice ends.
 func TestLocalMachineRestsUnderAdvice(t *testing.T) {
-	for _, a := range []facts.Advice{
-		{Phi: facts.PhiFull, Mode: joint.RetryRatio, Source: facts.SourceCluster},
-		{Phi: facts.PhiFull, Mode: joint.RetryNone, Source: facts.SourceCluster},
-		{Phi: facts.PhiFull, Source: facts.SourceOperator}, // ordered to stay in use
+	for _, a := range []model.Advice{
+		{Phi: model.PhiFull, Mode: coord.RetryRatio, Source: model.SourceCluster},
+		{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster},
+		{Phi: model.PhiFull, Source: model.SourceOperator}, // ordered to stay in use
 	} {
 		c := newAdvisor()
 		b := breaker.New("a", in(c))
@@ -116,7 +116,7 @@ func TestClusterDoesNotDelayLocalTrip(t *testing.T) {
 		rules := in(c)
 		rules.ConsecutiveFailures = 10
 		b := breaker.New("a", rules)
-		c.publish(facts.Advice{Phi: facts.PhiFull, Lately: lately})
+		c.publish(model.Advice{Phi: model.PhiFull, Lately: lately})
 		if ran := times(20, b, errDown); ran != 10 || b.State() != breaker.Open {
 			t.Errorf("stewards lately %v: %d calls ran and the breaker is %v, want 10 and open", lately, ran, b.State())
 		}
@@ -138,7 +138,7 @@ func TestPartialFailuresAreTheClusters(t *testing.T) {
 		} {
 			c := newAdvisor()
 			b := breaker.New("a", in(c))
-			c.publish(facts.Advice{Phi: facts.PhiFull, Lately: tc.lately})
+			c.publish(model.Advice{Phi: model.PhiFull, Lately: tc.lately})
 			for range 60 {
 				times(10-tc.failures, b, nil)
 				times(tc.failures, b, errDown)
@@ -153,15 +153,15 @@ func TestPartialFailuresAreTheClusters(t *testing.T) {
 
 func TestRetriesUnderAdvice(t *testing.T) {
 	for _, tc := range []struct {
-		advice  facts.Advice
+		advice  model.Advice
 		goes    bool
 		mode    breaker.Mode
 		refused breaker.Source
 	}{
-		{advice: facts.Advice{Phi: facts.PhiFull}, goes: true, mode: breaker.RetryAll},
-		{advice: facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryRatio, Source: facts.SourceCluster}, goes: true, mode: breaker.RetryRatio},
-		{advice: facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryNone, Source: facts.SourceCluster}, mode: breaker.RetryNone, refused: breaker.SourceCluster},
-		{advice: facts.Advice{Phi: facts.PhiOf(.9), Mode: joint.RetryNone, Source: facts.SourceOperator}, mode: breaker.RetryNone, refused: breaker.SourceOperator},
+		{advice: model.Advice{Phi: model.PhiFull}, goes: true, mode: breaker.RetryAll},
+		{advice: model.Advice{Phi: model.PhiFull, Mode: coord.RetryRatio, Source: model.SourceCluster}, goes: true, mode: breaker.RetryRatio},
+		{advice: model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster}, mode: breaker.RetryNone, refused: breaker.SourceCluster},
+		{advice: model.Advice{Phi: model.PhiOf(.9), Mode: coord.RetryNone, Source: model.SourceOperator}, mode: breaker.RetryNone, refused: breaker.SourceOperator},
 	} {
 		c := newAdvisor()
 		b := breaker.New("a", in(c))
@@ -192,7 +192,7 @@ func TestRetriesUnderARetryLoop(t *testing.T) {
 	b := breaker.New("a", in(c))
 	err := retry.Do(t.Context(), retry.Policy{BaseDelay: -1}, func(ctx context.Context) error {
 		return b.Do(ctx, func(context.Context) error {
-			c.publish(facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryNone, Source: facts.SourceCluster})
+			c.publish(model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster})
 			return errDown
 		})
 	})
@@ -205,11 +205,11 @@ func TestRetriesUnderARetryLoop(t *testing.T) {
 func TestAllowUnderAdvice(t *testing.T) {
 	c := newAdvisor()
 	b := breaker.New("a", in(c))
-	c.publish(facts.Advice{Mode: joint.RetryNone, Source: facts.SourceCluster})
+	c.publish(model.Advice{Mode: coord.RetryNone, Source: model.SourceCluster})
 	if done, err := b.Allow(); !errors.Is(err, breaker.ErrOpen) || done != nil {
 		t.Errorf("allowed under phi 0: %v", err)
 	}
-	c.publish(facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryNone})
+	c.publish(model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone})
 	done, err := b.Allow()
 	if err != nil {
 		t.Fatal(err)

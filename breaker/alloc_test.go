@@ -6,17 +6,17 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/priority"
 )
 
 // TestCallsDoNotAllocate checks that neither a healthy call nor a refused one allocates.
 func TestCallsDoNotAllocate(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("the race detector allocates")
 	}
 	ctx := retry.WithFailFast(t.Context()) // otherwise calls would wait at the concurrency limit
@@ -29,7 +29,7 @@ func TestCallsDoNotAllocate(t *testing.T) {
 		"dimmed by the cluster": breaker.New("a", in(dimmed)),
 		"no room":               breaker.New("a", in(full)),
 	} {
-		dimmed.publish(facts.Advice{Mode: joint.RetryNone, Source: facts.SourceCluster})
+		dimmed.publish(model.Advice{Mode: coord.RetryNone, Source: model.SourceCluster})
 		refused := name == "open" || name == "dimmed by the cluster" || name == "no room"
 		if name == "open" {
 			times(1, b, errDown)

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/host"
+	"github.com/murmuration-go/murmuration/internal/upstream/health"
 )
 
 // Allow is the two-step form of Do, for calls that cannot be wrapped in a function. It
@@ -17,12 +17,12 @@ import (
 // error marked by Neutral, or it counts as a failure.
 func (b *Breaker) Allow() (done func(error), err error) {
 	ctx := context.Background()
-	var begun host.Attempt
+	var begun health.Attempt
 	if err := begun.Begin(ctx, attempts.Of(ctx), b.record, 1); err != nil {
 		return nil, err
 	}
 	at := &struct {
-		host.Attempt
+		health.Attempt
 		done atomic.Bool
 	}{Attempt: begun}
 	return func(err error) {

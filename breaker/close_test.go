@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // TestClose checks that a breaker holds its endpoint until it is closed. Afterwards, calls
@@ -16,14 +16,14 @@ func TestClose(t *testing.T) {
 	c := newCluster()
 	first, second := breaker.New("a", in(c)), breaker.New("a", in(c))
 	e := c.Service.Endpoints()[0]
-	e.Publish(facts.Advice{Mode: joint.RetryNone, Source: facts.SourceCluster})
+	e.Publish(model.Advice{Mode: coord.RetryNone, Source: model.SourceCluster})
 	first.Close()
 	first.Close() // does not close the second
 	c.Service.Forget(clock.Now())
 	if len(c.Service.Endpoints()) != 1 || first.State() != breaker.Open || times(1, first, nil) != 0 {
 		t.Fatal("the endpoint was forgotten, though it is in use")
 	}
-	e.Publish(facts.Advice{Phi: facts.PhiFull, Fresh: 3})
+	e.Publish(model.Advice{Phi: model.PhiFull, Fresh: 3})
 	if err := second.Do(t.Context(), func(context.Context) error {
 		second.Close()
 		c.Service.Forget(clock.Now())
@@ -81,15 +81,15 @@ func TestCloseEndsPlace(t *testing.T) {
 		}
 	}
 	at(0)
-	breaker.RecordOf(lasting).User.Locate(facts.Place{Target: 1})
-	breaker.RecordOf(brief).User.Locate(facts.Place{Target: 2})
+	breaker.RecordOf(lasting).User.Locate(model.Place{Target: 1})
+	breaker.RecordOf(brief).User.Locate(model.Place{Target: 2})
 	at(2)
-	breaker.RecordOf(brief).User.Locate(facts.Place{Target: 3})
+	breaker.RecordOf(brief).User.Locate(model.Place{Target: 3})
 	at(3)
 	brief.Close()
 	at(1)
-	breaker.RecordOf(brief).User.Locate(facts.Place{Target: 4})
+	breaker.RecordOf(brief).User.Locate(model.Place{Target: 4})
 	at(1)
-	breaker.RecordOf(lasting).User.Locate(facts.Place{Target: 5})
+	breaker.RecordOf(lasting).User.Locate(model.Place{Target: 5})
 	at(5)
 }

@@ -3,8 +3,8 @@ package breaker
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // InTrouble reports whether the cluster restricts calls to the endpoint, or an operator
@@ -29,7 +29,7 @@ func (b *Breaker) write(c change) {
 	if c.to == Open {
 		phi = 0
 	}
-	b.log.Add(facts.Decision{At: time.Now(), Endpoint: b.endpoint, Source: SourceLocal, State: c.to.String(), Phi: phi, Retries: RetryAll, Evidence: c.evidence})
+	b.log.Add(model.Decision{At: time.Now(), Endpoint: b.endpoint, Source: SourceLocal, State: c.to.String(), Phi: phi, Retries: RetryAll, Evidence: c.evidence})
 }
 
 // Pushback returns how long all members pause their retries to the endpoint because it has

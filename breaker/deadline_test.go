@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // ask makes a call with a deadline to an endpoint that would answer after the time takes.
@@ -46,7 +46,7 @@ func TestImpatientCallsHarmNobody(t *testing.T) {
 			c := breaker.Config{}
 			if thr > 0 {
 				cl := newCluster()
-				cl.endpoint().Publish(facts.Advice{Phi: facts.PhiFull, SlowFrom: thr})
+				cl.endpoint().Publish(model.Advice{Phi: model.PhiFull, SlowFrom: thr})
 				c = in(cl)
 			}
 			b := breaker.New("a", c)
@@ -84,7 +84,7 @@ func TestBlackHoleIsSeenByDeadlinesAlone(t *testing.T) {
 				c := breaker.Config{ConsecutiveFailures: row} // so that it has no concurrency limit
 				if tc.thr > 0 {
 					cl := newCluster()
-					cl.endpoint().Publish(facts.Advice{Phi: facts.PhiFull, SlowFrom: tc.thr})
+					cl.endpoint().Publish(model.Advice{Phi: model.PhiFull, SlowFrom: tc.thr})
 					c = in(cl)
 				}
 				b := breaker.New("a", c)

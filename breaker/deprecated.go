@@ -3,8 +3,8 @@ package breaker
 import (
 	"cmp"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // Takes reports whether an attempt that failed or was dimmed at another endpoint may be
@@ -33,19 +33,19 @@ func (b *Breaker) Hasten() bool { return b.record.Hasten() }
 //
 // Deprecated: a failover.Group does this for you.
 func (b *Breaker) Locate(zone string, away bool, capacity float64) {
-	b.record.User.Locate(facts.Place{Zone: zone, Away: away, Capacity: capacity})
+	b.record.User.Locate(model.Place{Zone: zone, Away: away, Capacity: capacity})
 }
 
 // LogTo records the state changes of a breaker without a cluster in a log.
 //
 // Deprecated: a failover.Group does this for you.
-func (b *Breaker) LogTo(log *board.Log) { b.log = cmp.Or(b.log, log) }
+func (b *Breaker) LogTo(log *upstream.Log) { b.log = cmp.Or(b.log, log) }
 
-// Ordered returns what an operator has ordered about where first attempts go: facts.Drain,
-// facts.Prefer, or 0 for nothing.
+// Ordered returns what an operator has ordered about where first attempts go: model.Drain,
+// model.Prefer, or 0 for nothing.
 //
 // Deprecated: a failover.Group does this for you, and Status has the order.
-func (b *Breaker) Ordered() facts.OverrideKind {
+func (b *Breaker) Ordered() model.OverrideKind {
 	if o := b.shared.Advice().Routing; o != nil {
 		return o.Kind
 	}

@@ -6,23 +6,23 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/rank"
-	"github.com/murmuration-go/murmuration/internal/waitqueue"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
 // ErrOpen matches every refusal by a breaker, by errors.Is.
 var ErrOpen = errors.New("breaker: open")
 
 // Source says who made a decision.
-type Source = facts.Source
+type Source = model.Source
 
 // The sources of a decision, in rising order of authority.
 const (
-	SourceLocal    = facts.SourceLocal    // this process, from its own attempts
-	SourceCluster  = facts.SourceCluster  // the cluster, from the reports of its members
-	SourceOperator = facts.SourceOperator // a person, by an override
+	SourceLocal    = model.SourceLocal    // this process, from its own attempts
+	SourceCluster  = model.SourceCluster  // the cluster, from the reports of its members
+	SourceOperator = model.SourceOperator // a person, by an override
 )
 
 // Evidence says what a decision is based on.
@@ -37,7 +37,7 @@ const (
 //	Latency   time.Duration // mean latency of the successes in the window
 //	Baseline  time.Duration // the healthy mean latency (L0)
 //	Demand    float64       // first tries wanted per second, cluster-wide
-type Evidence = facts.Evidence
+type Evidence = model.Evidence
 
 // Grant is how many retries each first attempt to an endpoint earned, in the records of earlier releases. Now calls that succeed
 // pay for retries, and it is always zero.
@@ -45,7 +45,7 @@ type Evidence = facts.Evidence
 //	Retries  float64       // that a first try may earn; a budget may have a limit of its own
 //	Evidence Evidence      // what that rests on
 //	Age      time.Duration // of the evidence
-type Grant = facts.Grant
+type Grant = model.Grant
 
 // Avoidance says that first attempts avoid an endpoint, because others that are equally near do much
 // better. A few still go there, to find out when it has recovered. The zero Avoidance means that they
@@ -56,14 +56,14 @@ type Grant = facts.Grant
 //	Source   Source        // the cluster, or local if only this process avoids it
 //	Age      time.Duration // since when
 //	Evidence Evidence      // what that rests on, if the cluster has decided it
-type Avoidance = facts.Avoidance
+type Avoidance = model.Avoidance
 
 // Speed is how long an endpoint takes for the attempts that succeed, and how long it usually takes, by the reports of all members.
 // The zero Speed says that this is not known. String says it in words.
 //
 //	Lately  time.Duration // in the last half second with any
 //	Usually time.Duration // while all is well
-type Speed = facts.Speed
+type Speed = model.Speed
 
 // Because says what most failed answers of an endpoint name. They come from internal servers: see retryhttp.Internal. The
 // zero Because says that no answer has said anything. String says it in a sentence.
@@ -71,25 +71,25 @@ type Speed = facts.Speed
 //	Services string // "payments", or "payments > ledger" if that one's call to ledger has failed; "": no call of the endpoint's own failed
 //	Named    uint64 // failed answers that say so
 //	Answered uint64 // failed answers that say anything about that
-type Because = facts.Because
+type Because = model.Because
 
 // Part is how much an endpoint gets of the first attempts that its weight gives it, if that is clearly less than all
 // because it has more to do than others that are equally near. 0 means that it gets its part. String says so in words.
-type Part = facts.Part
+type Part = model.Part
 
 // Fault is what is wrong with an endpoint that first attempts avoid.
-type Fault = facts.Fault
+type Fault = model.Fault
 
 // The faults.
 const (
-	FaultNone  = facts.FaultNone
-	FaultFails = facts.FaultFails // more of its attempts fail
-	FaultHangs = facts.FaultHangs // attempts pile up there without an answer
-	FaultSlow  = facts.FaultSlow  // its answers take several times as long
+	FaultNone  = model.FaultNone
+	FaultFails = model.FaultFails // more of its attempts fail
+	FaultHangs = model.FaultHangs // attempts pile up there without an answer
+	FaultSlow  = model.FaultSlow  // its answers take several times as long
 )
 
 // Class says how much a call matters; see package retry/priority, which has names for the classes.
-type Class = rank.Class
+type Class = criticality.Class
 
 // ClassShares has a share for each class, from 0 to 1. The zero ClassShares says that classes make no difference. String
 // has all of them as percentages.
@@ -98,10 +98,10 @@ type Class = rank.Class
 //	Critical      float64
 //	SheddablePlus float64
 //	Sheddable     float64
-type ClassShares = facts.ClassShares
+type ClassShares = model.ClassShares
 
 // Override is an operator's order. Do not change it. See gossip/membership.Override for its fields.
-type Override = facts.Override
+type Override = model.Override
 
 // OpenError is the error of a call that was refused: nothing was sent. It matches ErrOpen.
 //
@@ -221,10 +221,10 @@ func (e *OpenError) decision() string {
 		s += fmt.Sprintf("%s: only %.3g%% of first attempts may go%s", by, 100*e.Phi, e.ofClass())
 	}
 	if e.Override != nil {
-		s += " (" + facts.Ordered(e.Override, e.Age) + ")"
+		s += " (" + model.Ordered(e.Override, e.Age) + ")"
 	}
 	if e.Evidence.Steward != "" {
-		s += " (" + facts.Decided(facts.Reason(e.Evidence, e.Began, e.For), &e.Evidence, e.Age) + ")"
+		s += " (" + model.Decided(model.Reason(e.Evidence, e.Began, e.For), &e.Evidence, e.Age) + ")"
 	}
 	return s + e.look
 }
@@ -279,16 +279,16 @@ func (e *OpenError) Timeout() bool { return false }
 func (e *OpenError) Temporary() bool { return true }
 
 // dimmed prepares the error for the first attempts of a class that are refused under the advice a.
-func dimmed(service, endpoint string, a *facts.Advice, c Class) error {
+func dimmed(service, endpoint string, a *model.Advice, c Class) error {
 	e := &OpenError{
 		Service: service, Endpoint: endpoint, Source: a.Source,
 		Age: max(clock.Now()-a.AsOf, 0), Phi: a.Phi.Float(), Evidence: a.Evidence, Override: a.Override, look: a.Look,
 	}
 	e.Began, e.For = a.Began(clock.Now())
-	if a.Outage.Down() || a.Outage.State == facts.Recovering && !a.Binds() {
+	if a.Outage.Down() || a.Outage.State == model.Recovering && !a.Binds() {
 		e.Source, e.Outage, e.Phi = SourceCluster, true, a.Admitted().Float()
 	}
-	if a.Cut != (facts.Cut{}) {
+	if a.Cut != (model.Cut{}) {
 		e.Class, e.Classes = c, a.Cut.Told()
 	}
 	return e

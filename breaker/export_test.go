@@ -1,6 +1,6 @@
 package breaker
 
-import "github.com/murmuration-go/murmuration/internal/host"
+import "github.com/murmuration-go/murmuration/internal/upstream/health"
 
 // RecordOf is exported for the tests of package breaker_test.
-func RecordOf(b *Breaker) *host.Record { return b.record }
+func RecordOf(b *Breaker) *health.Record { return b.record }

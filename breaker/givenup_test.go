@@ -10,7 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/middleware"
+	"github.com/murmuration-go/murmuration/internal/attempts/middleware"
 )
 
 // TestCallsGivenUp checks when a cancelled call counts as one without an answer, at an endpoint that

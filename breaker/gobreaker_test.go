@@ -10,9 +10,9 @@ import (
 	"github.com/sony/gobreaker/v2"
 	"pgregory.net/rapid"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // settings returns the settings that make a plain gobreaker match a Config.
@@ -93,7 +93,7 @@ func drawConfig(t *rapid.T) Config {
 		Service:             "svc",
 	}
 	if rapid.Bool().Draw(t, "in a silent cluster") { // guarantee G2: a silent cluster changes no decision
-		c.Cluster = clustertest.Of(board.NewService("svc"))
+		c.Cluster = clustertest.Of(upstream.NewService("svc"))
 		c.AttemptTimeout = time.Hour // no answer is late by that, so the window has room for all calls
 	}
 	return c

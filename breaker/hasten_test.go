@@ -8,8 +8,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // TestHasten checks that Hasten lets one probe through after half a second, and that the breaker
@@ -48,9 +48,9 @@ func TestHasten(t *testing.T) {
 // TestHastenOverrulesNobody checks that Hasten does nothing if the cluster or an operator
 // has decided.
 func TestHastenOverrulesNobody(t *testing.T) {
-	for name, a := range map[string]facts.Advice{
-		"retries are off": {Phi: facts.PhiFull, Mode: joint.RetryNone, Source: facts.SourceCluster},
-		"frozen":          {Phi: facts.PhiFull, Frozen: true},
+	for name, a := range map[string]model.Advice{
+		"retries are off": {Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster},
+		"frozen":          {Phi: model.PhiFull, Frozen: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			cl := newCluster()
@@ -68,9 +68,9 @@ func TestHastenOverrulesNobody(t *testing.T) {
 // TestLoneEndpointIsProbedSoon checks that the breaker of a group's only endpoint lets a probe through after half a second.
 // That holds in a cluster too if nobody there has decided, as where replicas make few calls.
 func TestLoneEndpointIsProbedSoon(t *testing.T) {
-	for name, a := range map[string]facts.Advice{
-		"nobody is heard":      {Phi: facts.PhiFull},
-		"the cluster is quiet": {Phi: facts.PhiFull, Fresh: 3, Lately: true},
+	for name, a := range map[string]model.Advice{
+		"nobody is heard":      {Phi: model.PhiFull},
+		"the cluster is quiet": {Phi: model.PhiFull, Fresh: 3, Lately: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			cl := newCluster()

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // TestHooksMayCallTheBreaker checks that hooks run without locks, so that they may ask the
@@ -95,13 +95,13 @@ func TestOwnStateIsToldToTheCluster(t *testing.T) {
 		want("after a failure", "open", 0, 1)
 		time.Sleep(11*time.Second + 1)
 		want("when a probe may go", "half-open", 0, 1)
-		c.endpoint().Publish(facts.Advice{Phi: facts.PhiFull, Frozen: true})
+		c.endpoint().Publish(model.Advice{Phi: model.PhiFull, Frozen: true})
 		want("frozen by an operator", "open", 0, 1)
-		c.endpoint().Publish(facts.Advice{Phi: facts.PhiOf(.5), Tag: 1, Source: facts.SourceCluster})
-		want("while the cluster decides", "closed", facts.PhiOf(.5).Float(), 2)
+		c.endpoint().Publish(model.Advice{Phi: model.PhiOf(.5), Tag: 1, Source: model.SourceCluster})
+		want("while the cluster decides", "closed", model.PhiOf(.5).Float(), 2)
 		times(20, b, nil)
-		want("after the first call that the cluster lets through", "closed", facts.PhiOf(.5).Float(), 2)
-		c.endpoint().Publish(facts.Advice{Phi: facts.PhiFull, Tag: 2, Era: 1})
+		want("after the first call that the cluster lets through", "closed", model.PhiOf(.5).Float(), 2)
+		c.endpoint().Publish(model.Advice{Phi: model.PhiFull, Tag: 2, Era: 1})
 		times(1, b, nil)
 		want("afterwards", "closed", 1, 3)
 	})
@@ -111,7 +111,7 @@ func TestOwnStateIsToldToTheCluster(t *testing.T) {
 // already in the log, whichever goroutine opened the breaker.
 func TestLogTellsBeforeAnybodyIsRefused(t *testing.T) {
 	for range 2000 {
-		var log board.Log
+		var log upstream.Log
 		var untold atomic.Int64
 		b := breaker.New("a", breaker.Config{ConsecutiveFailures: 1, Hooks: breaker.Hooks{
 			Refused: func(context.Context, *breaker.OpenError) {

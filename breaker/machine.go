@@ -5,15 +5,14 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/host"
-	"github.com/murmuration-go/murmuration/internal/incoming"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/rank"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/internal/upstream/health"
 )
 
-// machine is a Breaker as a host.Breaker, which documents the methods. They are not for users.
+// machine is a Breaker as a health.Breaker, which documents the methods. They are not for users.
 type machine Breaker
 
 func (m *machine) OwnPath() bool { return (*Breaker)(m).OwnPath() }
@@ -32,7 +31,7 @@ func (m *machine) Reconfigure(c Config) {
 	m.life.Load().refusal.Store(nil) // it has the time of the next probe
 }
 
-func (m *machine) Dimmed(a *facts.Advice, c rank.Class, retry bool) error {
+func (m *machine) Dimmed(a *model.Advice, c criticality.Class, retry bool) error {
 	if !retry {
 		if err := a.RefusalOf(c); err != nil {
 			return err
@@ -43,17 +42,17 @@ func (m *machine) Dimmed(a *facts.Advice, c rank.Class, retry bool) error {
 	if !a.InForce() && a.Shaky != nil {
 		by = a.Shaky
 	}
-	e := dimmed(m.config.Load().Service, m.endpoint, by, rank.Critical).(*OpenError)
+	e := dimmed(m.config.Load().Service, m.endpoint, by, criticality.Critical).(*OpenError)
 	if e.Retry = true; a.RetriesOff != nil {
 		e.Source, e.Age, e.Evidence, e.Override = SourceOperator, max(clock.Now()-a.RetriesOffAt, 0), Evidence{}, a.RetriesOff
 	}
 	return e
 }
 
-func (m *machine) Refused(ctx context.Context, refusal error, r *incoming.Request, timeout time.Duration) {
+func (m *machine) Refused(ctx context.Context, refusal error, r *attempts.Request, timeout time.Duration) {
 	e, ok := refusal.(*OpenError)
 	if r != nil {
-		r.Failed(incoming.Failure{
+		r.Failed(attempts.Failure{
 			Service: m.record.Owner, Timeout: timeout, Refused: true, Maybe: ok && (e.Surge || e.Source != SourceOperator && e.Evidence.State == "closed"),
 		})
 	}
@@ -76,7 +75,7 @@ func (m *machine) Accepts() bool {
 		return false
 	}
 	if a.Binds() {
-		return a.Phi == facts.PhiFull && a.Mode != joint.RetryNone
+		return a.Phi == model.PhiFull && a.Mode != coord.RetryNone
 	}
 	return !b.machine(a, now).open(now)
 }
@@ -113,7 +112,7 @@ func (m *machine) hasten(atOnce bool) bool {
 
 // Enter returns no pass while the cluster's advice is in force, since the machine then rests. Nor does it while an operator
 // has frozen the machine, which then stays as it is.
-func (m *machine) Enter(a *facts.Advice, t *attempts.Terms, retry bool, now time.Duration) (_ host.Pass, probe bool, _ error) {
+func (m *machine) Enter(a *model.Advice, t *attempts.Terms, retry bool, now time.Duration) (_ health.Pass, probe bool, _ error) {
 	b, l := (*Breaker)(m), m.life.Load()
 	if a.Binds() {
 		if State(l.state.Load()) != Closed && !a.Frozen {
@@ -148,7 +147,7 @@ func (m *machine) Enter(a *facts.Advice, t *attempts.Terms, retry bool, now time
 
 // frozen returns the refusal by a local machine that an operator has frozen, or nil if that
 // machine is closed. A frozen machine counts nothing.
-func (b *Breaker) frozen(l *local, a *facts.Advice) error {
+func (b *Breaker) frozen(l *local, a *model.Advice) error {
 	if State(l.state.Load()) == Closed {
 		return nil
 	}
@@ -160,7 +159,7 @@ func (b *Breaker) frozen(l *local, a *facts.Advice) error {
 
 // machine returns the local state machine. It replaces the machine if the cluster's advice
 // has ended since the machine began, and if the machine is stuck.
-func (b *Breaker) machine(a *facts.Advice, now time.Duration) *local {
+func (b *Breaker) machine(a *model.Advice, now time.Duration) *local {
 	l := b.life.Load()
 	if l.era == a.Era && !l.stuck(now) {
 		return l
@@ -168,7 +167,7 @@ func (b *Breaker) machine(a *facts.Advice, now time.Duration) *local {
 	return b.replace(a, now)
 }
 
-func (b *Breaker) replace(a *facts.Advice, now time.Duration) *local {
+func (b *Breaker) replace(a *model.Advice, now time.Duration) *local {
 	b.mu.Lock()
 	old := b.life.Load()
 	stuck := old.stuck(now)

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -21,14 +21,14 @@ var errDown = errors.New("down")
 // cluster is a cluster whose advice on endpoint a is whatever the test publishes.
 type cluster struct{ clustertest.Cluster }
 
-func newCluster() *cluster { return &cluster{clustertest.Of(board.NewService("svc"))} }
+func newCluster() *cluster { return &cluster{clustertest.Of(upstream.NewService("svc"))} }
 
-func (c *cluster) endpoint() *board.Endpoint { return c.Service.Endpoint("a") }
+func (c *cluster) endpoint() *upstream.Endpoint { return c.Service.Endpoint("a") }
 
 func in(c breaker.Cluster) breaker.Config { return breaker.Config{Service: "svc", Cluster: c} }
 
 // row is how many failures in a row open a breaker by default.
-const row = facts.DefaultConsecutiveFailures
+const row = model.DefaultConsecutiveFailures
 
 func times(n int, b *breaker.Breaker, err error) (ran int) {
 	for range n {
@@ -101,7 +101,7 @@ func TestOutcomes(t *testing.T) {
 				cl := newCluster()
 				tc.config.Service, tc.config.Cluster = "svc", cl
 				b := breaker.New("a", tc.config)
-				cl.endpoint().Publish(facts.Advice{Phi: facts.PhiFull, SlowFrom: tc.thr})
+				cl.endpoint().Publish(model.Advice{Phi: model.PhiFull, SlowFrom: tc.thr})
 				ctx, stop := context.WithCancel(t.Context())
 				if tc.cancel > none {
 					time.AfterFunc(tc.cancel, stop)
@@ -197,7 +197,7 @@ func TestReport(t *testing.T) {
 		Classify: func(error) breaker.Outcome { return breaker.OutcomeDefault }})
 	b.Report(nil)
 	b.Report(breaker.Neutral(errDown))
-	if got := cl.endpoint().Sample().Totals; got != (facts.Totals{}) {
+	if got := cl.endpoint().Sample().Totals; got != (model.Totals{}) {
 		t.Errorf("nil and neutral news counted %+v", got)
 	}
 	for range 5 {

@@ -5,16 +5,16 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // TestBreakersTellTheirPolicy checks that a breaker reports its settings, however they were
 // given, and that the report does not depend on the number of endpoints.
 func TestBreakersTellTheirPolicy(t *testing.T) {
 	tell := func(c breaker.Config, endpoints ...string) uint32 {
-		s := board.NewService("svc")
+		s := upstream.NewService("svc")
 		c.Service, c.Cluster = "svc", &cluster{clustertest.Of(s)}
 		for _, name := range endpoints {
 			breaker.New(name, c)
@@ -23,8 +23,8 @@ func TestBreakersTellTheirPolicy(t *testing.T) {
 	}
 	plain := tell(breaker.Config{}, "a")
 	same := breaker.Config{
-		Window: facts.DefaultBreakerWindow, MinRequests: facts.DefaultMinRequests, FailureRatio: facts.DefaultFailureRatio,
-		ConsecutiveFailures: facts.DefaultConsecutiveFailures, OpenTimeout: facts.DefaultOpenTimeout,
+		Window: model.DefaultBreakerWindow, MinRequests: model.DefaultMinRequests, FailureRatio: model.DefaultFailureRatio,
+		ConsecutiveFailures: model.DefaultConsecutiveFailures, OpenTimeout: model.DefaultOpenTimeout,
 		Classify: func(error) breaker.Outcome { return breaker.OutcomeDefault },
 	}
 	if plain == 0 || plain != tell(same, "b", "a") {

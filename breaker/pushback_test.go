@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -31,7 +31,7 @@ func TestPushbackIsNoted(t *testing.T) {
 		"neutral":       {retry.After(breaker.Neutral(down), 9*time.Second), 7 * time.Second},
 		"not retryable": {retry.Permanent(retry.After(down, 7*time.Second)), 7 * time.Second},
 		"no retry":      {retry.After(down, -1), 0},
-		"for an hour":   {retry.After(down, time.Hour), facts.MaxPushback},
+		"for an hour":   {retry.After(down, time.Hour), model.MaxPushback},
 
 		"of a nested call":                {fmt.Errorf("oh: %w", nested), 0},
 		"of a nested call, not retryable": {retry.Permanent(nested), 0},
@@ -72,7 +72,7 @@ func TestPushbackRefusesNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newAdvisor()
 		b := breaker.New("a", in(c))
-		c.publish(facts.Advice{Phi: facts.PhiFull, Until: clock.Now() + 9*time.Second, Failing: 32})
+		c.publish(model.Advice{Phi: model.PhiFull, Until: clock.Now() + 9*time.Second, Failing: 32})
 		if ran := times(100, b, nil); ran != 100 {
 			t.Errorf("%d of 100 first tries went", ran)
 		}

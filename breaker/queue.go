@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/host"
-	"github.com/murmuration-go/murmuration/internal/waitqueue"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/upstream/health"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
 const (
@@ -20,7 +20,7 @@ const (
 // Rejecting it would shed no load if its caller goes on to the next item at once, as a worker does.
 //
 // waitForSlot returns the call's place in the queue, or the rejection with which the call ends.
-func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *host.Attempt, n int, rejection error) (*waitqueue.Call, error) {
+func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *health.Attempt, n int, rejection error) (*waitqueue.Call, error) {
 	if !b.config.Load().waitsForSlots() || t.FailFast || t.Sheddable() || n != First || !b.onlyBusy(rejection) {
 		return nil, rejection
 	}
@@ -41,7 +41,7 @@ func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *host.A
 		if !outcome.Proceeds() {
 			break
 		}
-		*at = host.Attempt{Queued: true}
+		*at = health.Attempt{Queued: true}
 		if rejection = at.Begin(ctx, t, b.record, n); rejection == nil {
 			return c, nil
 		}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -24,7 +24,7 @@ func hang(ctx context.Context) error {
 }
 
 func withManyTimers(t *testing.T, f func(*testing.T)) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble can crash the race detector")
 	}
 	synctest.Test(t, f)

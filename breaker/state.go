@@ -3,11 +3,11 @@ package breaker
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/window"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/limiter"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // State is what a breaker does with calls.
@@ -39,13 +39,13 @@ func (s State) String() string {
 func (s State) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
 // Mode says which retries may go.
-type Mode = joint.Mode
+type Mode = coord.Mode
 
 // The retry modes, from the least to the most restrictive.
 const (
-	RetryAll   = joint.RetryAll   // all that the budget can pay for
-	RetryRatio = joint.RetryRatio // as RetryAll; members of earlier releases kept to what they had earned themselves
-	RetryNone  = joint.RetryNone  // no retries
+	RetryAll   = coord.RetryAll   // all that the budget can pay for
+	RetryRatio = coord.RetryRatio // as RetryAll; members of earlier releases kept to what they had earned themselves
+	RetryNone  = coord.RetryNone  // no retries
 )
 
 // Status is the state of a breaker and the reasons for it.
@@ -88,13 +88,13 @@ func (b *Breaker) Status() Status {
 	w := b.shared.Window(now)
 	st.Pushback, st.Failing, st.Routing = a.Pushback(now), a.Failing, a.Routing
 	st.Avoided, st.Surge, st.Speed = a.Avoided(now), w.Surge, a.Given().Speed
-	if a.Coordinated() && st.State == Closed && b.shared.HasRoom(now, a, board.Asker{}) {
+	if a.Coordinated() && st.State == Closed && b.shared.HasRoom(now, a, upstream.Asker{}) {
 		st.Spill = 1
 	}
 	return st
 }
 
-func (b *Breaker) status(a *facts.Advice) Status {
+func (b *Breaker) status(a *model.Advice) Status {
 	now := clock.Now()
 	w := b.shared.Window(now)
 	st := b.decided(a, w, now)
@@ -103,7 +103,7 @@ func (b *Breaker) status(a *facts.Advice) Status {
 }
 
 // decided returns the part of the status that says what happens to calls. It changes nothing.
-func (b *Breaker) decided(a *facts.Advice, w window.State, now time.Duration) Status {
+func (b *Breaker) decided(a *model.Advice, w limiter.State, now time.Duration) Status {
 	l := b.life.Load()
 	own := l.stateAt(a, now)
 	if st, ok := b.overruled(a, own, now); ok {
@@ -123,8 +123,8 @@ func (b *Breaker) decided(a *facts.Advice, w window.State, now time.Duration) St
 }
 
 // overruled returns the status if the cluster or an operator decides it. own is the state of the local machine.
-func (b *Breaker) overruled(a *facts.Advice, own State, now time.Duration) (Status, bool) {
-	outage := b.shared.InOutage(now, a) && (a.Outage.State == facts.Failing || own == Closed)
+func (b *Breaker) overruled(a *model.Advice, own State, now time.Duration) (Status, bool) {
+	outage := b.shared.InOutage(now, a) && (a.Outage.State == model.Failing || own == Closed)
 	if !outage && !a.Binds() {
 		return Status{}, false
 	}
@@ -146,7 +146,7 @@ func (b *Breaker) overruled(a *facts.Advice, own State, now time.Duration) (Stat
 // own returns the state in which the next call would find the breaker, apart from throttling.
 func (b *Breaker) own() State {
 	a, now := b.shared.Advice(), clock.Now()
-	if a.Outage.State == facts.Failing && b.shared.InOutage(now, a) {
+	if a.Outage.State == model.Failing && b.shared.InOutage(now, a) {
 		return Open
 	}
 	return b.life.Load().stateAt(a, now)
@@ -155,7 +155,7 @@ func (b *Breaker) own() State {
 // stateAt returns the state in which a call would find the local machine. It does not ask gobreaker,
 // whose State method turns an open breaker half-open. A machine that others overrule is closed: it
 // rejects nothing, and starts afresh afterwards.
-func (l *local) stateAt(a *facts.Advice, now time.Duration) State {
+func (l *local) stateAt(a *model.Advice, now time.Duration) State {
 	if a.Binds() || l.era < a.Era || l.stuck(now) {
 		return Closed
 	}

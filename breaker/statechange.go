@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
 // This file makes Hooks.StateChange follow Breaker.State, whoever has caused the change.
@@ -88,7 +88,7 @@ func (b *Breaker) notify() {
 	}
 }
 
-// Observe implements board.Observer. The hook runs on a goroutine of its own, since it must not block gossip.
+// Observe implements upstream.Observer. The hook runs on a goroutine of its own, since it must not block gossip.
 func (m *machine) Observe() {
 	if b := (*Breaker)(m); b.observe() {
 		time.AfterFunc(0, b.deliver)

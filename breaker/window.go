@@ -5,16 +5,16 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/lazy"
-	"github.com/murmuration-go/murmuration/internal/window"
+	"github.com/murmuration-go/murmuration/internal/base/syncutil"
+	"github.com/murmuration-go/murmuration/internal/limiter"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // crowded has the refusals for calls that find no room. Each is prepared for many calls.
 type crowded [3]atomic.Pointer[refusal]
 
 func (m *machine) Crowded(now time.Duration, surge, retry bool) error {
-	b, c := (*Breaker)(m), lazy.LoadOrInit(&m.crowded)
+	b, c := (*Breaker)(m), syncutil.LoadOrInit(&m.crowded)
 	at := &c[0]
 	if surge {
 		at = &c[1]
@@ -44,7 +44,7 @@ func (b *Breaker) full(now time.Duration) *OpenError {
 }
 
 // seen returns on what the window rests. If no attempt has ended lately, these are the ones that got no answer before, or still wait.
-func (b *Breaker) seen(w *window.State) Evidence {
+func (b *Breaker) seen(w *limiter.State) Evidence {
 	v, n := b.shared.Own(), uint64(w.Missed)
 	if v.Outcomes == 0 {
 		v.Outcomes, v.Failures, v.Silent = n, n, n
@@ -55,7 +55,7 @@ func (b *Breaker) seen(w *window.State) Evidence {
 // leavesLoad reports whether the local machine leaves it to others to judge what may be load: the window of this process, and
 // the cluster. It then opens only if hardly anything succeeds. Who has set the rule for opening means it, and only the cluster
 // knows better.
-func (b *Breaker) leavesLoad(a *facts.Advice) bool {
+func (b *Breaker) leavesLoad(a *model.Advice) bool {
 	return a.Lately && !(b.config.Load().ruled && a.Alone()) && !b.shared.WatchOnly()
 }
 
@@ -64,13 +64,13 @@ func (b *Breaker) leavesLoad(a *facts.Advice) bool {
 const oldConnections = 5 * time.Second
 
 // judged returns what the local machine is told of an attempt, once the window has been told.
-func (b *Breaker) judged(o facts.Outcome, err error, now time.Duration) facts.Outcome {
+func (b *Breaker) judged(o model.Outcome, err error, now time.Duration) model.Outcome {
 	elsewhere := b.record.Service != nil && !b.record.OnlyOne.Load()
 	switch {
-	case o == facts.Failure && !b.config.Load().ruled && !elsewhere && attempts.Broke(err) && b.record.GivenUp.AnsweredWithin(oldConnections, now),
-		o == facts.Failure && !b.config.Load().ruled && b.fullButWorking(err, now),
-		o == facts.Slow && b.shared != nil && b.leavesLoad(b.shared.Advice()) && (b.record.OnlyOne.Load() || !b.oneByOne(now) && !b.hangs(now)):
-		return facts.Neutral
+	case o == model.Failure && !b.config.Load().ruled && !elsewhere && attempts.Broke(err) && b.record.GivenUp.AnsweredWithin(oldConnections, now),
+		o == model.Failure && !b.config.Load().ruled && b.fullButWorking(err, now),
+		o == model.Slow && b.shared != nil && b.leavesLoad(b.shared.Advice()) && (b.record.OnlyOne.Load() || !b.oneByOne(now) && !b.hangs(now)):
+		return model.Neutral
 	}
 	return o
 }
@@ -86,7 +86,7 @@ func (b *Breaker) fullButWorking(err error, now time.Duration) bool {
 		return false
 	}
 	r := b.record
-	rejectingFor := lazy.LoadOrInit(&b.rejections).add(now)
+	rejectingFor := syncutil.LoadOrInit(&b.rejections).add(now)
 	return r.GivenUp.AnsweredWithin(min(responseGaps*(r.Latency.Value()+r.GivenUp.Gap()), oldConnections), now) &&
 		(r.GivenUp.AnsweredWithin(rejectingFor, now) || b.shared.Window(now).UnderWay > 0)
 }

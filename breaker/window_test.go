@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // strained returns a breaker whose endpoint answers one call in a tenth of a second, and has just had ten of this process.
 func strained(t *testing.T) *breaker.Breaker {
 	c := newAdvisor()
-	c.publish(board.Alone)
+	c.publish(upstream.Alone)
 	config := in(c)
 	config.AttemptTimeout = time.Second
 	b := breaker.New("a", config)
@@ -96,7 +96,7 @@ func TestNoRoom(t *testing.T) {
 func TestNoneHasEnded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newAdvisor()
-		c.publish(board.Alone)
+		c.publish(upstream.Alone)
 		config := in(c)
 		config.AttemptTimeout = 10 * time.Second
 		b := breaker.New("a", config)
@@ -177,7 +177,7 @@ func TestWhoJudgesTimeouts(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newAdvisor()
-				c.publish(board.Alone)
+				c.publish(upstream.Alone)
 				tc.config.Service, tc.config.Cluster, tc.config.AttemptTimeout = "svc", c, 200*time.Millisecond
 				b := breaker.New("a", tc.config)
 				defer b.Close()

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // ActivePassive configures a group that uses one entry of Config.Endpoints at a time, such as a
@@ -64,30 +64,30 @@ type ActivePassive struct {
 //	Source    breaker.Source // who has decided it
 //	Pinned    bool           // an operator's override forbids a switch
 //	Blocked   SwitchBlock    // why there is no switch although this process's calls fail
-type Active = facts.Active
+type Active = model.Active
 
 // SwitchReason says why an endpoint has become active.
-type SwitchReason = facts.SwitchReason
+type SwitchReason = model.SwitchReason
 
 // The reasons for a switch.
 const (
-	SwitchInitial         = facts.SwitchInitial         // there has been no switch
-	SwitchFailure         = facts.SwitchFailure         // the previous endpoint was down
-	SwitchFailback        = facts.SwitchFailback        // see ActivePassive.FailbackAfter
-	SwitchOverride        = facts.SwitchOverride        // an operator has placed a prefer or drain override
-	SwitchUnknownEndpoint = facts.SwitchUnknownEndpoint // the chosen entry is not in Config.Endpoints, so the first one is used
+	SwitchInitial         = model.SwitchInitial         // there has been no switch
+	SwitchFailure         = model.SwitchFailure         // the previous endpoint was down
+	SwitchFailback        = model.SwitchFailback        // see ActivePassive.FailbackAfter
+	SwitchOverride        = model.SwitchOverride        // an operator has placed a prefer or drain override
+	SwitchUnknownEndpoint = model.SwitchUnknownEndpoint // the chosen entry is not in Config.Endpoints, so the first one is used
 )
 
 // SwitchBlock says why there is no switch although the calls of this process fail.
-type SwitchBlock = facts.SwitchBlock
+type SwitchBlock = model.SwitchBlock
 
 // The things that block a switch.
 const (
-	BlockedByOwnPath   = facts.BlockedByOwnPath   // other replicas reach the endpoint
-	BlockedUnconfirmed = facts.BlockedUnconfirmed // no other replica has seen a failure yet
-	BlockedNoStandby   = facts.BlockedNoStandby   // the other entries are down, drained, or have just failed
-	BlockedByMajority  = facts.BlockedByMajority  // see ActivePassive.FleetSize
-	BlockedByOverride  = facts.BlockedByOverride  // an operator has pinned the endpoint
+	BlockedByOwnPath   = model.BlockedByOwnPath   // other replicas reach the endpoint
+	BlockedUnconfirmed = model.BlockedUnconfirmed // no other replica has seen a failure yet
+	BlockedNoStandby   = model.BlockedNoStandby   // the other entries are down, drained, or have just failed
+	BlockedByMajority  = model.BlockedByMajority  // see ActivePassive.FleetSize
+	BlockedByOverride  = model.BlockedByOverride  // an operator has pinned the endpoint
 )
 
 // Active returns which entry is in use. It returns false if the group has no Config.ActivePassive.
@@ -134,7 +134,7 @@ func (c *Config) checkActivePassive() error {
 	switch {
 	case p.FleetSize < 0:
 		bad(".FleetSize", "is %d; it cannot be negative (0 means that a switch needs no majority)", p.FleetSize)
-	case p.FleetSize > 1 && !board.Present(c.Cluster):
+	case p.FleetSize > 1 && !upstream.Present(c.Cluster):
 		bad(".FleetSize", "is %d, but without a Cluster this process could never reach a majority", p.FleetSize)
 	}
 	if c.Discover != nil {

@@ -17,19 +17,18 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/nameserver"
+	"github.com/murmuration-go/murmuration/failover/internal/testserver"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 // pairFleet is a fleet of replicas that call a primary and a standby, in virtual time.
 type pairFleet struct {
 	t        *testing.T
-	net      *virtual.Virtual
+	net      *nettest.Virtual
 	config   failover.ActivePassive
 	operator ed25519.PrivateKey
 	rate     float64 // calls a second of each replica; 0 means one call at a time
@@ -60,11 +59,11 @@ type pairReplica struct {
 }
 
 func inPairFleet(t *testing.T, n int, f *pairFleet, test func(*testing.T, *pairFleet)) {
-	if racedetector.RaceDetector && !f.alone {
+	if testenv.RaceDetector && !f.alone {
 		t.Skip("the race detector does not cope with so many timers in virtual time")
 	}
 	synctest.Test(t, func(t *testing.T) {
-		f.t, f.net, f.checkers, f.requests = t, virtual.NewVirtual(1), map[*pairReplica]bool{}, map[string]int{}
+		f.t, f.net, f.checkers, f.requests = t, nettest.NewVirtual(1), map[*pairReplica]bool{}, map[string]int{}
 		f.faults, f.operator = map[string]func(context.Context) error{}, ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 		defer func() {
 			for _, r := range f.replicas {
@@ -248,7 +247,7 @@ func TestReplicasSwitchTogether(t *testing.T) {
 		rate float64
 	}
 	fleets := []fleet{{1, 20}, {1, 0}, {3, 20}, {3, 0}, {12, 5}}
-	if slow.Tests() {
+	if testenv.Tests() {
 		fleets = append(fleets, fleet{100, 0.6})
 	}
 	for _, size := range fleets {
@@ -518,7 +517,7 @@ func TestActivePassiveIsValidated(t *testing.T) {
 // The pods behind the active name share the calls, and the loss of one of them is no reason to switch.
 func TestEntriesMayBeDNSNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		dns := nameserver.Piped()
+		dns := testserver.Piped()
 		dns.Set("eu.test.", "127.0.0.1", "127.0.0.2")
 		dns.Set("us.test.", "127.0.1.1", "127.0.1.2")
 		var down sync.Map

@@ -12,16 +12,16 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-func inCluster(names ...string) (failover.Config, *board.Service) {
-	s := board.NewService("svc")
+func inCluster(names ...string) (failover.Config, *upstream.Service) {
+	s := upstream.NewService("svc")
 	c := quick(names...)
 	c.Cluster = clustertest.Of(s)
 	return c, s
@@ -34,7 +34,7 @@ func TestDimmedIsRefusedAtOnce(t *testing.T) {
 		c, s := inCluster("a", "b")
 		g := group(t, c)
 		a := dimmedOut
-		a.AsOf, a.Evidence = clock.Now()-time.Second, facts.Evidence{Steward: "m1", Reporters: 5}
+		a.AsOf, a.Evidence = clock.Now()-time.Second, model.Evidence{Steward: "m1", Reporters: 5}
 		advise(s, "a", a)
 		advise(s, "b", dimmedOut)
 		went, err := call(t, g)
@@ -158,7 +158,7 @@ func TestExplain(t *testing.T) {
 		c.Endpoints[0].Capacity = 50
 		g := group(t, c)
 		trip(g, "b")
-		a := facts.Advice{Phi: facts.PhiOf(.25), Mode: joint.RetryNone, Source: facts.SourceCluster, AsOf: clock.Now(), Evidence: facts.Evidence{Steward: "m2"}}
+		a := model.Advice{Phi: model.PhiOf(.25), Mode: coord.RetryNone, Source: model.SourceCluster, AsOf: clock.Now(), Evidence: model.Evidence{Steward: "m2"}}
 		advise(s, "c", a)
 		time.Sleep(3 * time.Second)
 		if err := g.Drain("d"); err != nil {

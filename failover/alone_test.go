@@ -11,8 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -37,7 +37,7 @@ func TestHearingNobodyIsLikeBeingAlone(t *testing.T) {
 			}
 			c.Breaker.ConsecutiveFailures = rapid.IntRange(1, 4).Draw(r, "in a row")
 			alone := group(t, c)
-			c.Cluster = clustertest.Of(board.NewService("svc"))
+			c.Cluster = clustertest.Of(upstream.NewService("svc"))
 			silent := group(t, c)
 			for i := range rapid.IntRange(1, 60).Draw(r, "steps") {
 				if rapid.IntRange(0, 5).Draw(r, "action") == 0 {

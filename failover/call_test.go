@@ -11,9 +11,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -247,13 +247,13 @@ func TestHooks(t *testing.T) {
 }
 
 func TestGroupCallsDoNotAllocate(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("the race detector allocates")
 	}
 	ctx := t.Context()
-	shadow := board.NewService("svc")
-	shadow.Shadow(board.ShadowByCluster, true)
-	for name, cluster := range map[string]failover.Cluster{"alone": nil, "in a cluster": clustertest.Of(board.NewService("svc")), "in shadow mode": clustertest.Of(shadow)} {
+	shadow := upstream.NewService("svc")
+	shadow.Shadow(upstream.ShadowByCluster, true)
+	for name, cluster := range map[string]failover.Cluster{"alone": nil, "in a cluster": clustertest.Of(upstream.NewService("svc")), "in shadow mode": clustertest.Of(shadow)} {
 		c := quick("a", "b")
 		c.Cluster = cluster
 		g := group(t, c)
@@ -275,7 +275,7 @@ func TestGroupCallsDoNotAllocate(t *testing.T) {
 		}
 		c.Await = -1 // or else a call without any timeout waits for room
 		g = group(t, c)
-		service := board.Resolve(cluster, "")
+		service := upstream.Resolve(cluster, "")
 		clustertest.Crowd(service.Endpoint("a"), 10*time.Second)
 		if n := testing.AllocsPerRun(500, do); n != 0 {
 			t.Errorf("%s: passing over one that is full allocates %v times", name, n)

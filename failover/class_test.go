@@ -6,17 +6,17 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/window"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/limiter"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry/priority"
 )
 
 // TestRoomElsewhereGoesToHigherClasses has an endpoint fail all calls, while another one has room for a few, three of which are
 // under way. Sheddable calls leave the rest to others.
 func TestRoomElsewhereGoesToHigherClasses(t *testing.T) {
-	s := board.NewService("svc")
+	s := upstream.NewService("svc")
 	g := group(t, failover.Config{Cluster: clustertest.Of(s), Endpoints: []failover.Endpoint{{Name: "near"}, {Name: "far", Priority: 1}}})
 	call := func(c priority.Class) error {
 		return g.Do(priority.With(t.Context(), c), func(_ context.Context, e failover.Endpoint) error {
@@ -28,7 +28,7 @@ func TestRoomElsewhereGoesToHigherClasses(t *testing.T) {
 	}
 	far, now := s.Endpoint("far"), clock.Now()
 	for range 3 {
-		if _, no := far.Enter(now, far.Advice(), board.Asker{Timeout: time.Second}); no != window.None {
+		if _, no := far.Enter(now, far.Advice(), upstream.Asker{Timeout: time.Second}); no != limiter.None {
 			t.Fatal("there is no room for three")
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -121,7 +121,7 @@ func TestDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	x := g.Explain()
-	if x.Endpoints[0].Name != "http://a" || x.Endpoints[1].Name != "b" || x.BudgetTokens != ledger.PaidBurst {
+	if x.Endpoints[0].Name != "http://a" || x.Endpoints[1].Name != "b" || x.BudgetTokens != budget.PaidBurst {
 		t.Errorf("the group is %+v", x)
 	}
 	// A budget in the retry policy is used as it is.

@@ -10,16 +10,16 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 // diversion is a test of one call whose first attempt goes to endpoint a, of a, b and c.
 type diversion struct {
-	a, b, c facts.Advice
+	a, b, c model.Advice
 	full    []string // the endpoints that have no room
 	down    []string
 	went    []string
@@ -54,7 +54,7 @@ func (d diversion) check(t *testing.T, arrange func(*failover.Config)) {
 	if !slices.Equal(went, d.went) || (err == nil) != d.ok {
 		t.Errorf("went to %q: %v; want %q, well %v", went, err, d.went, d.ok)
 	}
-	if spent := before - g.Explain().BudgetTokens; spent != d.tokens && d.a.Mode != joint.RetryNone {
+	if spent := before - g.Explain().BudgetTokens; spent != d.tokens && d.a.Mode != coord.RetryNone {
 		t.Errorf("%v tokens spent, want %v", spent, d.tokens)
 	}
 	if to != d.to || (from == "a") != (d.to != "") {
@@ -73,7 +73,7 @@ func (d diversion) check(t *testing.T, arrange func(*failover.Config)) {
 }
 
 // heard returns the advice as it is when three stewards are heard.
-func heard(a facts.Advice) facts.Advice {
+func heard(a model.Advice) model.Advice {
 	a.Fresh, a.Lately = 3, true
 	return a
 }
@@ -234,7 +234,7 @@ func TestOwnPath(t *testing.T) {
 func TestDivertedCallIsRefusedByAHalfOpenBreaker(t *testing.T) {
 	dimmed := heard(dimmedOut)
 	for name, tc := range map[string]struct {
-		a, c facts.Advice
+		a, c model.Advice
 		full bool // c
 		went []string
 		ok   bool

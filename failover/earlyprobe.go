@@ -1,7 +1,7 @@
 package failover
 
 import (
-	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
 // probesEarly handles a call that every breaker has refused and of which nothing was sent. It reports whether the call

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/limits"
-	"github.com/murmuration-go/murmuration/internal/waitqueue"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -47,7 +47,7 @@ type Explanation struct {
 //	Override *breaker.Override  // of an operator that counts
 //	Routing  *breaker.Override  // by which an operator has calls move
 //	Avoided  *breaker.Avoidance // set if first attempts begin to avoid it, or cease to (Share 0); the rest is as before
-type Decision = facts.Decision
+type Decision = model.Decision
 
 // EndpointState is the state of one endpoint, with the reasons for it.
 type EndpointState struct {
@@ -72,11 +72,11 @@ func (g *Group) Explain() Explanation {
 	r := g.routes.Load()
 	for _, t := range r.targets {
 		st := t.breaker.Status()
-		st.Avoided = facts.Both(st.Avoided, t.ended.Avoided(clock.Now()))
+		st.Avoided = model.Both(st.Avoided, t.ended.Avoided(clock.Now()))
 		is := EndpointState{Endpoint: t.Endpoint, Status: st, Drained: t.off, Part: t.ended.Part()}
 		for _, e := range g.shared.Endpoints() {
 			if e.Name() == t.Name {
-				is.Would, is.Because = would(e.Advice().Shadow), facts.Most(e.Because(clock.Now()))
+				is.Would, is.Because = would(e.Advice().Shadow), model.Most(e.Because(clock.Now()))
 			}
 		}
 		x.Endpoints = append(x.Endpoints, is)
@@ -89,15 +89,15 @@ func (g *Group) Explain() Explanation {
 }
 
 // would returns what EndpointState.Would is.
-func would(a *facts.Advice) string {
+func would(a *model.Advice) string {
 	if a == nil || !a.InForce() && a.RetriesOff == nil {
 		return ""
 	}
 	state := breaker.Closed
 	phi := a.Phi.Float()
-	if a.Outage.State == facts.Failing {
+	if a.Outage.State == model.Failing {
 		state, phi = breaker.Open, 0
-	} else if a.Phi < facts.PhiFull {
+	} else if a.Phi < model.PhiFull {
 		state = breaker.Dimmed
 	}
 	return restriction{
@@ -212,7 +212,7 @@ func (r restriction) String() string {
 	who := map[breaker.Source]string{breaker.SourceLocal: "this process", breaker.SourceCluster: "the cluster", breaker.SourceOperator: "an operator"}[r.by]
 	may += " (decided by " + who
 	if r.evidence.Outcomes > 0 {
-		may += ": " + facts.Reason(*r.evidence, r.began, r.ago)
+		may += ": " + model.Reason(*r.evidence, r.began, r.ago)
 	}
 	if r.order != nil {
 		may += ": " + r.order.String()

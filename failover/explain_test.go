@@ -11,11 +11,11 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -27,7 +27,7 @@ func TestExplainTellsTheDecisions(t *testing.T) {
 			c := failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}}
 			c.Breaker.ConsecutiveFailures, c.Breaker.OpenTimeout = 3, time.Second
 			c.Retry.MaxAttempts = 1
-			service := board.NewService("svc")
+			service := upstream.NewService("svc")
 			if clustered {
 				c.Cluster = clustertest.Of(service)
 			}
@@ -54,9 +54,9 @@ func TestExplainTellsTheDecisions(t *testing.T) {
 			call()
 			want := []string{"local open 0 3/3", "local half-open 1 0/0", "local closed 1 0/0"}
 			if clustered {
-				why := facts.Evidence{Steward: "m", Reporters: 5, Failures: 30, Outcomes: 40}
-				service.Endpoint("a").Publish(facts.Advice{Phi: facts.PhiOf(.2), Mode: joint.RetryNone, Source: facts.SourceCluster, Tag: 1, Evidence: why})
-				service.Endpoint("a").Publish(facts.Advice{Phi: facts.PhiFull, Tag: 2, Era: 1})
+				why := model.Evidence{Steward: "m", Reporters: 5, Failures: 30, Outcomes: 40}
+				service.Endpoint("a").Publish(model.Advice{Phi: model.PhiOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, Tag: 1, Evidence: why})
+				service.Endpoint("a").Publish(model.Advice{Phi: model.PhiFull, Tag: 2, Era: 1})
 				want = append(want, "cluster dimmed 0.2 40/30", "local closed 1 0/0")
 			}
 			var got []string
@@ -82,17 +82,17 @@ func TestExplainTellsWhatIsEarned(t *testing.T) {
 		budget retry.BudgetConfig
 		earns  float64
 	}{
-		{retry.BudgetConfig{}, ledger.DefaultRatio},
+		{retry.BudgetConfig{}, budget.DefaultRatio},
 		{retry.BudgetConfig{Ratio: .2}, .2},
-		{retry.BudgetConfig{MaxMembers: 10}, ledger.DefaultRatio},
+		{retry.BudgetConfig{MaxMembers: 10}, budget.DefaultRatio},
 	} {
-		service := board.NewService("svc")
+		service := upstream.NewService("svc")
 		g := group(t, failover.Config{Endpoints: named("a", "b"), Cluster: clustertest.Of(service), Budget: tt.budget})
 		if x := g.Explain(); x.BudgetEarns != tt.earns {
 			t.Errorf("%+v: %v is earned, want %v", tt.budget, x.BudgetEarns, tt.earns)
 		}
 		off := allWell
-		off.RetriesOff = &facts.Override{Kind: facts.RetriesOff}
+		off.RetriesOff = &model.Override{Kind: model.RetriesOff}
 		advise(service, "a", off)
 		advise(service, "b", off)
 		if x := g.Explain(); x.BudgetEarns != 0 || x.Endpoints[0].RetriesOff == nil {
@@ -105,7 +105,7 @@ func TestExplainTellsWhatIsEarned(t *testing.T) {
 func TestExplanationInWords(t *testing.T) {
 	local := breaker.Evidence{State: "dim", Reporters: 1, Failures: 41, Outcomes: 60, Window: 500 * time.Millisecond}
 	cluster := breaker.Evidence{Steward: "m1", State: "dim", Reporters: 5, Outcomes: 60, Window: 500 * time.Millisecond, Latency: 210 * time.Millisecond, Baseline: 23 * time.Millisecond}
-	order := &breaker.Override{Kind: facts.ForceOpen, Author: "ann", Reason: "deploy", Expires: time.Unix(0, 0)}
+	order := &breaker.Override{Kind: model.ForceOpen, Author: "ann", Reason: "deploy", Expires: time.Unix(0, 0)}
 	state := func(name string, st breaker.Status) failover.EndpointState {
 		return failover.EndpointState{Endpoint: failover.Endpoint{Name: name}, Status: st}
 	}
@@ -154,11 +154,11 @@ func TestBadHasNotMoreToDo(t *testing.T) {
 
 // TestExplainTellsOfSpeed: an endpoint that has become slower is told of before anything is restricted.
 func TestExplainTellsOfSpeed(t *testing.T) {
-	service := board.NewService("svc")
+	service := upstream.NewService("svc")
 	g := group(t, failover.Config{Endpoints: named("a", "b"), Cluster: clustertest.Of(service)})
 	a, b := allWell, allWell
-	a.Speed = facts.Speed{Lately: 24 * time.Millisecond, Usually: 4 * time.Millisecond}
-	b.Speed = facts.Speed{Lately: 5 * time.Millisecond, Usually: 4 * time.Millisecond}
+	a.Speed = model.Speed{Lately: 24 * time.Millisecond, Usually: 4 * time.Millisecond}
+	b.Speed = model.Speed{Lately: 5 * time.Millisecond, Usually: 4 * time.Millisecond}
 	advise(service, "a", a)
 	advise(service, "b", b)
 	if got := state(t, g, "a").Speed; got != a.Speed {

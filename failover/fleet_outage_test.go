@@ -15,11 +15,10 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/clustertest/live"
-	"github.com/murmuration-go/murmuration/internal/network/bubble"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -44,10 +43,10 @@ var serverFaults = map[string]func(context.Context) error{
 
 // inVirtualFleet runs a test with n members that know each other.
 func inVirtualFleet(t *testing.T, n int, test func(testing.TB, []*gossip.Cluster)) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("the counts hold only in virtual time, which the race detector does not cope with")
 	}
-	bubble.InVirtualTime(t, func(t testing.TB) {
+	nettest.InVirtualTime(t, func(t testing.TB) {
 		members := live.Join(t, n, gossip.Config{Cluster: "fleet"})
 		for _, m := range members {
 			clustertest.Poll(t, "complete lists", func() bool { return len(m.Members()) == n })
@@ -146,7 +145,7 @@ func (l *fleetLoad) outage(fault func(context.Context) error) (o outageLoad) {
 }
 
 func fleetSizes() []int {
-	if slow.Tests() {
+	if testenv.Tests() {
 		return []int{3, 10, 30, 100}
 	}
 	return []int{3, 16}

@@ -9,7 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 )
 
 // sentOf makes 20 calls through a new breaker, one every 50 ms, and returns how many were sent.

@@ -12,22 +12,21 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 // TestMostPodsHang has two of three pods hang for 20 s. The third one can serve all calls, and little more, one after the other. Nobody has told its capacity. A cluster of three
 // replicas does no worse than the same replicas alone.
 func TestMostPodsHang(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	for _, gap := range []time.Duration{20 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond} {
 		t.Run(fmt.Sprintf("a call every %v", gap), func(t *testing.T) {
-			slow.Sample(t, gap < 500*time.Millisecond)
+			testenv.Sample(t, gap < 500*time.Millisecond)
 			t.Parallel()
 			var alone, together float64
 			runs := int(gap/(50*time.Millisecond)) + 1 // for over a thousand calls: in a hundred, chance decides
@@ -44,7 +43,7 @@ func TestMostPodsHang(t *testing.T) {
 }
 
 func whileMostHang(t *testing.T, cluster bool, gap time.Duration) float64 {
-	ctx := network.With(t.Context(), virtual.NewVirtual(1).Open)
+	ctx := network.With(t.Context(), nettest.NewVirtual(1).Open)
 	defer time.Sleep(time.Minute) // memberlist's goroutines end when they time out
 	var groups []*failover.Group
 	for i := range 3 {

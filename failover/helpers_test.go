@@ -9,9 +9,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -73,21 +73,21 @@ func wants(t *testing.T, g *failover.Group, ok bool, went []string, down ...stri
 
 // trip opens an endpoint's local breaker.
 func trip(g *failover.Group, endpoint string) {
-	for range facts.DefaultConsecutiveFailures {
+	for range model.DefaultConsecutiveFailures {
 		g.Report(endpoint, errDown)
 	}
 }
 
 // advise publishes advice on an endpoint, as the cluster would.
-func advise(s *board.Service, endpoint string, a facts.Advice) {
+func advise(s *upstream.Service, endpoint string, a model.Advice) {
 	e := s.Endpoint(endpoint)
 	e.Publish(a)
 }
 
 var (
-	dimmedOut  = facts.Advice{Mode: joint.RetryNone, Source: facts.SourceCluster, Evidence: facts.Evidence{Outcomes: 9, Failures: 9}}
-	retriesOff = facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryNone, Source: facts.SourceCluster}
-	allWell    = facts.Advice{Phi: facts.PhiFull, Fresh: 3, Lately: true}
+	dimmedOut  = model.Advice{Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Outcomes: 9, Failures: 9}}
+	retriesOff = model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster}
+	allWell    = model.Advice{Phi: model.PhiFull, Fresh: 3, Lately: true}
 )
 
 // state returns what Explain says about an endpoint.

@@ -3,8 +3,8 @@ package failover
 import (
 	"context"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/lifetime"
+	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/retry"
 )
 

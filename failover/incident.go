@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"reflect"
 
-	"github.com/murmuration-go/murmuration/internal/alone"
-	"github.com/murmuration-go/murmuration/internal/incident"
+	"github.com/murmuration-go/murmuration/failover/internal/standalone"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
 // Incident is what this process saw of an incident of one endpoint. It begins when something restricts the endpoint: the
@@ -24,8 +24,8 @@ type Logger interface {
 }
 
 // audience returns who wants to know what a process without a cluster does.
-func (c *Config) audience() alone.Audience {
-	a := alone.Audience{Zone: c.Zone, Incident: c.Hooks.Incident}
+func (c *Config) audience() standalone.Audience {
+	a := standalone.Audience{Zone: c.Zone, Incident: c.Hooks.Incident}
 	if l := c.Logger; l != nil {
 		if v := reflect.ValueOf(l); v.Kind() != reflect.Pointer || !v.IsNil() {
 			a.Log = l

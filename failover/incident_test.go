@@ -14,10 +14,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -25,8 +24,8 @@ import (
 // leave and pods are replaced. About six members use each pod, and each of them calls it less than once
 // a second. That is too little for one of them to find out soon that it hangs, but enough for all.
 func TestOneOfManyPodsHangs(t *testing.T) {
-	slow.SlowOnly(t, "forty members take some seconds of two cores")
-	if racedetector.RaceDetector {
+	testenv.SlowOnly(t, "forty members take some seconds of two cores")
+	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	synctest.Test(t, func(t *testing.T) {
@@ -123,7 +122,7 @@ func openShop(t *testing.T, members int, rate float64, pods []string) *shop {
 		time.Sleep(time.Minute) // memberlist's own goroutines end by their timeouts
 	})
 	s.registry.set(nil, pods...)
-	net := virtual.NewVirtual(1)
+	net := nettest.NewVirtual(1)
 	for i := range members {
 		c, err := gossip.Join(network.With(t.Context(), net.Open), gossip.Config{
 			Cluster: "shop", Bind: fmt.Sprintf("10.1.0.%d:7960", i+1), AllowPlaintext: true,

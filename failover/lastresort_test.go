@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // Replicas that restart one after the other are never all down: the first is back when the second
 // goes down. Calls must find that out although the first one's breaker is still open.
 func TestRollingRestart(t *testing.T) {
-	for name, cluster := range map[string]failover.Cluster{"alone": nil, "hearing nobody": clustertest.Of(board.NewService("svc"))} {
+	for name, cluster := range map[string]failover.Cluster{"alone": nil, "hearing nobody": clustertest.Of(upstream.NewService("svc"))} {
 		synctest.Test(t, func(t *testing.T) {
 			c := quick("a", "b")
 			c.Cluster = cluster

@@ -5,9 +5,9 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/watch"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/monitor"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // lookupWarnAfter is how long lookups must keep failing before the log gets a warning. Shorter
@@ -15,13 +15,13 @@ import (
 const lookupWarnAfter = 5 * time.Second
 
 func init() {
-	board.GroupLookups = func(group any) []*board.Lookup { return group.(*Group).shared.Lookups() }
+	upstream.GroupLookups = func(group any) []*upstream.Lookup { return group.(*Group).shared.Lookups() }
 }
 
 // lookupReporter publishes the status of a source to the log and to metrics. Its report method is
 // not safe for concurrent use.
 type lookupReporter struct {
-	status board.Lookup
+	status upstream.Lookup
 	remove func() // takes status out of the metrics
 	log    Logger // may be nil
 
@@ -30,8 +30,8 @@ type lookupReporter struct {
 }
 
 func (g *Group) newLookupReporter(s *source) *lookupReporter {
-	r := &lookupReporter{status: board.Lookup{Service: g.service, Entry: s.name}, log: g.config.audience().Log}
-	if c, ok := g.config.Cluster.(interface{ CoordLogger() watch.Logger }); ok && g.alone == nil {
+	r := &lookupReporter{status: upstream.Lookup{Service: g.service, Entry: s.name}, log: g.config.audience().Log}
+	if c, ok := g.config.Cluster.(interface{ CoordLogger() monitor.Logger }); ok && g.alone == nil {
 		r.log = c.CoordLogger()
 	}
 	r.remove = g.shared.AddLookup(&r.status)

@@ -8,7 +8,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/middleware/blame"
+	"github.com/murmuration-go/murmuration/internal/attempts/middleware"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -37,7 +37,7 @@ func TestLostCallOfSeveral(t *testing.T) {
 				return nil
 			})
 		}
-		if below, word := blame.End(ctx, true); below != tc.want || word == "svc" {
+		if below, word := middleware.End(ctx, true); below != tc.want || word == "svc" {
 			t.Errorf("a call %s: the server says %v, %q", tc.name, below, word)
 		}
 	}

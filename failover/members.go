@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/failover/internal/lookup"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/origin"
+	"github.com/murmuration-go/murmuration/failover/internal/dnslookup"
+	"github.com/murmuration-go/murmuration/internal/monitor/labels"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // entry is an entry of the configuration.
@@ -79,13 +79,13 @@ func (g *Group) reportPolicy(endpoints []Endpoint) {
 	for i, e := range endpoints {
 		list[i] = g.entry(e, g.entries).Endpoint
 	}
-	g.shared.Policy().Tell(board.PartGroup, g.current().policy(list))
+	g.shared.Policy().Tell(upstream.PartGroup, g.current().policy(list))
 }
 
 // entry returns the entry for an endpoint of the configuration. If it is looked up already, the
 // entry is the old one.
 func (g *Group) entry(e Endpoint, old []entry) entry {
-	n, err := lookup.Parse(e.URL)
+	n, err := dnslookup.Parse(e.URL)
 	if err != nil { // an endpoint by itself, since it has been checked
 		e.Name = e.name()
 		return entry{member: &member{Endpoint: e, share: 1}}
@@ -138,7 +138,7 @@ func (g *Group) listed(now time.Duration) []*member {
 		entries[m.Name] = m.pod.source.name
 		list = append(list, m)
 	}
-	origin.Tell(now, g.service, entries)
+	labels.Tell(now, g.service, entries)
 	return list
 }
 

@@ -9,33 +9,33 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // ordered returns allWell with an operator's order.
-func ordered(o facts.Orders) facts.Advice { return o.Apply(allWell, allWell, clock.Now()) }
+func ordered(o model.Orders) model.Advice { return o.Apply(allWell, allWell, clock.Now()) }
 
-func an(kind facts.OverrideKind) *facts.Override {
-	return &facts.Override{ID: "1f", Kind: kind, Author: "ada", Reason: "the deploy went wrong", Expires: time.Now().Add(time.Hour)}
+func an(kind model.OverrideKind) *model.Override {
+	return &model.Override{ID: "1f", Kind: kind, Author: "ada", Reason: "the deploy went wrong", Expires: time.Now().Add(time.Hour)}
 }
 
 // TestOperatorRoutes checks that calls move where an operator's order wants them, and back when
 // it ends.
 func TestOperatorRoutes(t *testing.T) {
-	svc := board.NewService("svc")
+	svc := upstream.NewService("svc")
 	c := quick("a", "b", "c")
 	c.Cluster = clustertest.Of(svc)
 	g := group(t, c)
 	wants(t, g, true, []string{"a"})
-	advise(svc, "a", ordered(facts.Orders{Routing: an(facts.Drain)}))
+	advise(svc, "a", ordered(model.Orders{Routing: an(model.Drain)}))
 	wants(t, g, true, []string{"b"})
 	if s := state(t, g, "a"); !s.Drained || s.Routing == nil || s.Routing.Author != "ada" {
 		t.Errorf("a: %+v", s)
 	}
-	advise(svc, "c", ordered(facts.Orders{Routing: an(facts.Prefer)}))
+	advise(svc, "c", ordered(model.Orders{Routing: an(model.Prefer)}))
 	wants(t, g, true, []string{"c"})
 	if err := g.Update(c.Endpoints); err != nil { // ends no order
 		t.Fatal(err)
@@ -58,7 +58,7 @@ func TestOperatorRoutes(t *testing.T) {
 	}
 
 	g2 := group(t, c) // an order that was there before
-	advise(svc, "b", ordered(facts.Orders{Routing: an(facts.Prefer)}))
+	advise(svc, "b", ordered(model.Orders{Routing: an(model.Prefer)}))
 	wants(t, g2, true, []string{"b"})
 	if err := g.Close(); err != nil {
 		t.Fatal(err)
@@ -70,16 +70,16 @@ func TestOperatorRoutes(t *testing.T) {
 // TestOperatorDrainsAll checks that orders to drain are ignored if they would leave no endpoint,
 // but that endpoints which the program itself has drained stay drained.
 func TestOperatorDrainsAll(t *testing.T) {
-	svc := board.NewService("svc")
+	svc := upstream.NewService("svc")
 	c := quick("a", "b", "c")
 	c.Cluster = clustertest.Of(svc)
 	g := group(t, c)
 	if err := g.Drain("a"); err != nil {
 		t.Fatal(err)
 	}
-	drain := facts.Orders{Routing: an(facts.Drain)}
+	drain := model.Orders{Routing: an(model.Drain)}
 	for _, e := range []string{"b", "c"} {
-		advise(svc, e, drain.Apply(facts.Advice{Phi: facts.PhiFull}, facts.Advice{}, 0))
+		advise(svc, e, drain.Apply(model.Advice{Phi: model.PhiFull}, model.Advice{}, 0))
 	}
 	wants(t, g, true, []string{"b"})
 	wants(t, g, true, []string{"b", "c"}, "b")
@@ -92,11 +92,11 @@ func TestOperatorDrainsAll(t *testing.T) {
 // its first call on.
 func TestOrderBeforeTheGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		svc := board.NewService("svc")
-		svc.BeginWith(func(e *board.Endpoint) facts.Advice {
-			var o facts.Orders
+		svc := upstream.NewService("svc")
+		svc.BeginWith(func(e *upstream.Endpoint) model.Advice {
+			var o model.Orders
 			if e.Name() == "a" {
-				o.Routing = an(facts.Drain)
+				o.Routing = an(model.Drain)
 			}
 			return ordered(o)
 		})
@@ -112,7 +112,7 @@ func TestOrderBeforeTheGroup(t *testing.T) {
 // TestSiblingsOfAForcedOpen checks that the calls of an endpoint that an operator forces open go
 // to the other endpoints of home at once, with a cluster or without.
 func TestSiblingsOfAForcedOpen(t *testing.T) {
-	svc := board.NewService("svc")
+	svc := upstream.NewService("svc")
 	c := quick("a", "b", "c")
 	siblings(&c)
 	c.Endpoints[2].Priority = 1
@@ -121,7 +121,7 @@ func TestSiblingsOfAForcedOpen(t *testing.T) {
 	for _, e := range []string{"b", "c"} {
 		advise(svc, e, allWell)
 	}
-	advise(svc, "a", ordered(facts.Orders{Admission: an(facts.ForceOpen)}))
+	advise(svc, "a", ordered(model.Orders{Admission: an(model.ForceOpen)}))
 	for range 100 {
 		wants(t, g, true, []string{"b"})
 	}
@@ -130,19 +130,19 @@ func TestSiblingsOfAForcedOpen(t *testing.T) {
 // TestRetriesOffByOrder checks that an order can turn retries off. Calls that fail are still
 // diverted if there is room, and the breaker of a process without a cluster decides as usual.
 func TestRetriesOffByOrder(t *testing.T) {
-	svc := board.NewService("svc")
+	svc := upstream.NewService("svc")
 	c := quick("a", "b")
 	c.Cluster = clustertest.Of(svc)
 	g := group(t, c)
-	off := facts.Orders{Retries: an(facts.RetriesOff)}
+	off := model.Orders{Retries: an(model.RetriesOff)}
 	alone := func(endpoint string) {
-		advise(svc, endpoint, off.Apply(facts.Advice{Phi: facts.PhiFull}, facts.Advice{}, clock.Now()))
+		advise(svc, endpoint, off.Apply(model.Advice{Phi: model.PhiFull}, model.Advice{}, clock.Now()))
 	}
 	alone("a")
 	alone("b")
 	went, err := call(t, g, "a", "b")
 	var refused *breaker.OpenError
-	if !slices.Equal(went, []string{"a", "b"}) || !errors.As(err, &refused) || !refused.Retry || refused.Source != breaker.SourceOperator || refused.Override.Kind != facts.RetriesOff {
+	if !slices.Equal(went, []string{"a", "b"}) || !errors.As(err, &refused) || !refused.Retry || refused.Source != breaker.SourceOperator || refused.Override.Kind != model.RetriesOff {
 		t.Fatalf("went to %q: %v", went, err)
 	}
 	trip(g, "a")
@@ -151,7 +151,7 @@ func TestRetriesOffByOrder(t *testing.T) {
 		t.Errorf("a: %+v", s)
 	}
 	advise(svc, "a", ordered(off))
-	advise(svc, "b", off.Apply(allWell, facts.Advice{}, clock.Now()))
+	advise(svc, "b", off.Apply(allWell, model.Advice{}, clock.Now()))
 	wants(t, group(t, c), true, []string{"a", "b"}, "a")
 }
 
@@ -159,14 +159,14 @@ func TestRetriesOffByOrder(t *testing.T) {
 // process's breaker then stays as it is: an open one refuses calls, and a closed one does not
 // open.
 func TestFreeze(t *testing.T) {
-	svc := board.NewService("svc")
+	svc := upstream.NewService("svc")
 	c := quick("a", "b")
 	c.Cluster = clustertest.Of(svc)
 	g := group(t, c)
 	trip(g, "a")
 	freeze := func(endpoint string) {
-		alone := facts.Advice{Phi: facts.PhiFull}
-		o := facts.Orders{Admission: an(facts.Freeze)}
+		alone := model.Advice{Phi: model.PhiFull}
+		o := model.Orders{Admission: an(model.Freeze)}
 		advise(svc, endpoint, o.Apply(alone, alone, clock.Now()))
 	}
 	freeze("a")
@@ -180,7 +180,7 @@ func TestFreeze(t *testing.T) {
 		t.Errorf("a: %+v\nb: %+v", a, b)
 	}
 	for _, e := range []string{"a", "b"} {
-		advise(svc, e, facts.Advice{Phi: facts.PhiFull})
+		advise(svc, e, model.Advice{Phi: model.PhiFull})
 	}
 	if a, b := state(t, g, "a"), state(t, g, "b"); a.State != breaker.Open || b.State != breaker.Closed {
 		t.Errorf("afterwards a: %+v\nb: %+v", a, b)
@@ -191,7 +191,7 @@ func TestFreeze(t *testing.T) {
 // that they come back as gradually.
 func TestOperatorDrainIsGentle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		svc := board.NewService("svc")
+		svc := upstream.NewService("svc")
 		c := quick("a", "b")
 		c.Cluster, c.DrainOver = clustertest.Of(svc), 10*time.Second
 		g := group(t, c)
@@ -204,10 +204,10 @@ func TestOperatorDrainIsGentle(t *testing.T) {
 			return n
 		}
 		for _, way := range []struct {
-			advice facts.Advice
+			advice model.Advice
 			want   []int
 		}{
-			{ordered(facts.Orders{Routing: an(facts.Drain)}), []int{1000, 750, 500, 250, 0}},
+			{ordered(model.Orders{Routing: an(model.Drain)}), []int{1000, 750, 500, 250, 0}},
 			{allWell, []int{0, 250, 500, 750, 1000}},
 		} {
 			advise(svc, "a", way.advice)
@@ -224,12 +224,12 @@ func TestOperatorDrainIsGentle(t *testing.T) {
 // TestOperatorCloses checks that an endpoint which an operator forces open gets no calls. They go
 // to the next endpoint. If that is closed as well, the refusal names the operator and the reason.
 func TestOperatorCloses(t *testing.T) {
-	svc := board.NewService("svc")
+	svc := upstream.NewService("svc")
 	c := quick("a", "b")
 	c.Cluster = clustertest.Of(svc)
 	g := group(t, c)
-	open := facts.Orders{Admission: an(facts.ForceOpen)}
-	advise(svc, "a", open.Apply(facts.Advice{Phi: facts.PhiFull}, facts.Advice{}, clock.Now()))
+	open := model.Orders{Admission: an(model.ForceOpen)}
+	advise(svc, "a", open.Apply(model.Advice{Phi: model.PhiFull}, model.Advice{}, clock.Now()))
 	wants(t, g, true, []string{"b"})
 	advise(svc, "a", ordered(open))
 	advise(svc, "b", ordered(open))
@@ -253,12 +253,12 @@ func TestOperatorCloses(t *testing.T) {
 // TestOperatorKeepsClosed checks that an endpoint which an operator forces closed gets calls,
 // even if this process's breaker or the cluster would refuse them.
 func TestOperatorKeepsClosed(t *testing.T) {
-	svc := board.NewService("svc")
+	svc := upstream.NewService("svc")
 	c := quick("a", "b")
 	c.Cluster = clustertest.Of(svc)
 	g := group(t, c)
-	closed := facts.Orders{Admission: an(facts.ForceClosed)}
-	advise(svc, "a", closed.Apply(dimmedOut, facts.Advice{}, clock.Now()))
+	closed := model.Orders{Admission: an(model.ForceClosed)}
+	advise(svc, "a", closed.Apply(dimmedOut, model.Advice{}, clock.Now()))
 	trip(g, "a")
 	wants(t, g, true, []string{"a"})
 	if s := state(t, g, "a"); s.State != breaker.Closed || s.Source != breaker.SourceOperator || s.Override == nil {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // The defaults of Config and Endpoint.
@@ -19,8 +19,8 @@ const (
 // endpoints of the configuration, list, whatever their order, and how calls are retried. It leaves
 // out what may differ between processes, such as their own zone, the URLs of endpoints, and what
 // their latest lookups have found.
-func (c Config) policy(list []Endpoint) joint.Values {
-	v := c.Retry.Values(joint.ValuesOf("group")).Number("drain", float64(c.drainOver()))
+func (c Config) policy(list []Endpoint) coord.Values {
+	v := c.Retry.Values(coord.ValuesOf("group")).Number("drain", float64(c.drainOver()))
 	sorted := make([]*Endpoint, len(list)) // pointers, because a sort of large structs is a lot of code
 	for i := range list {
 		sorted[i] = &list[i]

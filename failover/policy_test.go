@@ -7,16 +7,16 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/retry/backoff"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 // tells returns what a group with the changed configuration tells the cluster about its policy.
 func tells(t *testing.T, change func(*failover.Config)) uint32 {
 	t.Helper()
-	s := board.NewService("svc")
+	s := upstream.NewService("svc")
 	c := quick("a", "b", "c")
 	c.Cluster = clustertest.Of(s)
 	change(&c)
@@ -31,7 +31,7 @@ func TestGroupsTellTheirPolicy(t *testing.T) {
 		"a name by its URL":      func(c *failover.Config) { c.Endpoints[0] = failover.Endpoint{URL: "a"} },
 		"a URL":                  func(c *failover.Config) { c.Endpoints[0].URL = "http://elsewhere" },
 		"a default given": func(c *failover.Config) {
-			c.Endpoints[1].Weight, c.Retry.MaxRetryAfter = failover.DefaultWeight, ledger.DefaultMaxRetryAfter
+			c.Endpoints[1].Weight, c.Retry.MaxRetryAfter = failover.DefaultWeight, backoff.DefaultMaxRetryAfter
 		},
 		"the usual subset":   func(c *failover.Config) { c.Subset = 24 },
 		"the process's zone": func(c *failover.Config) { c.Zone = "west" },
@@ -81,7 +81,7 @@ func TestPolicyVector(t *testing.T) {
 
 // After an Update a group tells the same as a group that was made with those endpoints.
 func TestUpdateTellsThePolicy(t *testing.T) {
-	s := board.NewService("svc")
+	s := upstream.NewService("svc")
 	c := quick("a", "b", "c")
 	c.Cluster = clustertest.Of(s)
 	g := group(t, c)

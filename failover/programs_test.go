@@ -12,10 +12,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -63,20 +62,20 @@ var (
 // TestProgramsInOneCluster has two programs call the same service and meet different fates. Neither fares worse than in a cluster of its
 // own, but for what chance does to some hundred calls.
 func TestProgramsInOneCluster(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	pairs := [][2]fate{
 		{isWell, hangs}, {isWell, isHasty}, {isWell, fails}, {takesLong, isHasty}, {takesLong, hung},
 		{errs, hangs}, {errs, fails}, {loses, hung}, {loses, errs}, {hung, isHasty},
 	}
-	if !slow.Tests() {
+	if !testenv.Tests() {
 		pairs = pairs[:1]
 	}
 	for _, pair := range pairs {
 		for _, gap := range []time.Duration{40 * time.Millisecond, 600 * time.Millisecond} {
 			t.Run(fmt.Sprintf("%s beside one that %s, a call every %v", pair[0].what, pair[1].what, gap), func(t *testing.T) {
-				slow.Sample(t, gap == 40*time.Millisecond)
+				testenv.Sample(t, gap == 40*time.Millisecond)
 				t.Parallel()
 				var together, apart [2]float64
 				synctest.Test(t, func(t *testing.T) { copy(together[:], answered(t, gap, pair[:]...)) })
@@ -101,7 +100,7 @@ func TestProgramsInOneCluster(t *testing.T) {
 // answered returns, for each program, which share of its calls succeed from the time when the trouble begins. All are in one cluster, with three
 // replicas each, which make a call after each gap. With long ones they go by what the others see, too.
 func answered(t *testing.T, gap time.Duration, programs ...fate) (share []float64) {
-	ctx := network.With(t.Context(), virtual.NewVirtual(1).Open)
+	ctx := network.With(t.Context(), nettest.NewVirtual(1).Open)
 	defer time.Sleep(time.Minute) // memberlist's goroutines end when they time out
 	var members []*gossip.Cluster
 	for i := range 3 * len(programs) {

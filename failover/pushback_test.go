@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-func alone(d time.Duration) facts.Advice {
-	return facts.Advice{Phi: facts.PhiFull, Fresh: 3, Lately: true, Until: clock.Now() + d}
+func alone(d time.Duration) model.Advice {
+	return model.Advice{Phi: model.PhiFull, Fresh: 3, Lately: true, Until: clock.Now() + d}
 }
 
 // A retry goes to an endpoint that has not asked to be left alone, if there is one. Otherwise it
@@ -91,7 +91,7 @@ func TestPushbackIsOfItsEndpoint(t *testing.T) {
 		}
 		return nil
 	})
-	if a, b := svc.Endpoint("a").Sample().Pushback, svc.Endpoint("b").Sample().Pushback; a.Left < 19*time.Second || b != (facts.Pushback{}) {
+	if a, b := svc.Endpoint("a").Sample().Pushback, svc.Endpoint("b").Sample().Pushback; a.Left < 19*time.Second || b != (model.Pushback{}) {
 		t.Errorf("a %+v, b %+v", a, b)
 	}
 }

@@ -8,10 +8,10 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/host"
-	"github.com/murmuration-go/murmuration/internal/route"
-	"github.com/murmuration-go/murmuration/internal/waitqueue"
+	"github.com/murmuration-go/murmuration/internal/balancer"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/upstream/health"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -64,7 +64,7 @@ func (g *Group) waitQueue() *waitqueue.Queue {
 
 // reportSuccess tells the queue of a successful attempt at t. released is nil unless the queue has
 // released the attempt's call.
-func (g *Group) reportSuccess(t *target, at *host.Attempt, released *waiter) {
+func (g *Group) reportSuccess(t *target, at *health.Attempt, released *waiter) {
 	q := g.queue.Load()
 	if !q.Watching() && released == nil {
 		return
@@ -149,7 +149,7 @@ func (w *way) wait(ctx context.Context, ran bool) bool {
 		return w.release(ctx)
 	}
 	if joined {
-		w.step = route.Step{}
+		w.step = balancer.Step{}
 	}
 	return false
 }
@@ -206,7 +206,7 @@ func (w *way) release(ctx context.Context) bool {
 	case !g.current().waits.ownBudget:
 		w.call.Divert(ctx, err, 0)
 	case !w.call.Next(ctx, err, retry.Route{Endpoint: k.at.Name, Elsewhere: true}):
-		w.over, w.step, k.released = true, route.Step{}, false
+		w.over, w.step, k.released = true, balancer.Step{}, false
 		return false
 	}
 	w.reroute()

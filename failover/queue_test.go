@@ -19,9 +19,9 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -141,12 +141,12 @@ func inLine(t *testing.T, g *failover.Group) (done func() []error) {
 func TestLineEnds(t *testing.T) {
 	for _, order := range []bool{false, true} {
 		inBubble(t, func(t *testing.T) {
-			s := board.NewService("svc")
+			s := upstream.NewService("svc")
 			g := group(t, failover.Config{Cluster: clustertest.Of(s)})
 			done := inLine(t, g)
 			waited, refused := g.Explain().Waiting, 0
 			if order {
-				advise(s, "a", ordered(facts.Orders{Admission: an(facts.ForceOpen)}))
+				advise(s, "a", ordered(model.Orders{Admission: an(model.ForceOpen)}))
 			} else if err := g.Update(named("new")); err != nil {
 				t.Error(err)
 			}

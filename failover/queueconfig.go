@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/waitqueue"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
 // QueueConfig configures the wait queue of a Group.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -17,7 +17,7 @@ import (
 // shared service describes the queues of all open groups.
 func TestWaitingCallsAreVisible(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := board.NewService("svc")
+		s := upstream.NewService("svc")
 		config := failover.Config{Cluster: clustertest.Of(s)}
 		first, second := group(t, config), group(t, config)
 		for _, g := range []*failover.Group{first, second} {

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/limits"
-	"github.com/murmuration-go/murmuration/internal/route"
+	"github.com/murmuration-go/murmuration/internal/balancer"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -56,7 +56,7 @@ func (g *Group) takeNow(ctx context.Context, t *target) (context.Context, limits
 // below is what a call has found out about quotas below the group; see limits.FullError.
 type below struct {
 	of      map[*target][]*limits.Limiter
-	planned route.Step // the present attempt, before it was moved to where there may be room
+	planned balancer.Step // the present attempt, before it was moved to where there may be room
 }
 
 // mostBelow is how many endpoints a call tries in vain before it waits. There may be dozens of pods with one account.
@@ -104,7 +104,7 @@ func (w *way) take(ctx context.Context) (own context.Context, err error) {
 // findRoom takes what an attempt needs. If endpoints have accounts of their own, it may move the attempt to one that has room.
 func (w *way) findRoom(ctx context.Context) (own context.Context, taken limits.Ticket, err error) {
 	planned := w.needs(w.step.At)
-	if w.group.config.QuotasOf == nil && w.below == nil || len(w.targets) == 1 || w.step.For == route.Diverted {
+	if w.group.config.QuotasOf == nil && w.below == nil || len(w.targets) == 1 || w.step.For == balancer.Diverted {
 		return limits.Begin(ctx, planned)
 	}
 	at, ok := w.course.FindRoom(&w.Table, w.routes, w.step.At, func(endpoint int) (wait time.Duration, ok bool) {
@@ -119,7 +119,7 @@ func (w *way) findRoom(ctx context.Context) (own context.Context, taken limits.T
 		return wait, err == nil
 	})
 	if at != w.step.At {
-		w.step.At, w.step.For = at, route.Usual
+		w.step.At, w.step.For = at, balancer.Usual
 	}
 	if ok {
 		return own, taken, nil
@@ -146,7 +146,7 @@ func end(c limits.Ticket) {
 func (w *way) unaffordable(ctx context.Context, err error) error {
 	w.refusal = err
 	lost := w.call.Untaken()
-	if w.step.For == route.Diverted && lost == nil && !attempts.NotSent(w.last) { // a retry has settled with the attempt before it, and this one has not
+	if w.step.For == balancer.Diverted && lost == nil && !attempts.NotSent(w.last) { // a retry has settled with the attempt before it, and this one has not
 		lost = w.last
 	}
 	if lost == nil {

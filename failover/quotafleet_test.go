@@ -16,17 +16,16 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
 // customer is a service whose replicas share what a vendor allows their account. Users want twice as many calls.
 type customer struct {
 	*testing.T
-	net      *virtual.Virtual
+	net      *nettest.Virtual
 	limit    quota.Limit // that the replicas state
 	accepts  func() bool
 	wanted   float64 // calls a second, of each replica
@@ -126,11 +125,11 @@ func (c *customer) cut() {
 
 // TestReplicasShareQuota counts what a vendor refuses that allows 100 calls a second.
 func TestReplicasShareQuota(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	many := 10
-	if slow.Tests() {
+	if testenv.Tests() {
 		many = 50
 	}
 	second, minute := quota.Limit{Count: 100, Per: time.Second}, quota.Limit{Count: 6000, Per: time.Minute}
@@ -151,11 +150,11 @@ func TestReplicasShareQuota(t *testing.T) {
 		{"a cut network of many", many, second, bucket, (*customer).cut, .01},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			slow.Sample(t, tc.replicas < many && tc.name != "a minute's limit held by a bucket" && tc.name != "a cut network")
+			testenv.Sample(t, tc.replicas < many && tc.name != "a minute's limit held by a bucket" && tc.name != "a cut network")
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				defer time.Sleep(time.Minute) // memberlist's goroutines end when they time out
-				c := &customer{T: t, net: virtual.NewVirtual(1), limit: tc.limit, accepts: tc.vendor(), wanted: 200 / float64(tc.replicas)}
+				c := &customer{T: t, net: nettest.NewVirtual(1), limit: tc.limit, accepts: tc.vendor(), wanted: 200 / float64(tc.replicas)}
 				for range tc.replicas {
 					c.start()
 				}

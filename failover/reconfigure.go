@@ -8,11 +8,11 @@ import (
 	"reflect"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // snapshot is one version of a group's configuration. It is immutable once calls can see it, so they
@@ -144,7 +144,7 @@ func (g *Group) checkFixed(c, next Config) error {
 		c.Retry.Budget = next.Retry.Budget
 	}
 	for _, side := range []*Config{&c, &next} {
-		side.Breaker.Window = cmp.Or(side.Breaker.Window, facts.DefaultBreakerWindow)
+		side.Breaker.Window = cmp.Or(side.Breaker.Window, model.DefaultBreakerWindow)
 	}
 	if c.ActivePassive != nil && g.switcher != nil {
 		diff("ActivePassive", reflect.ValueOf(g.switcher.config), reflect.ValueOf(c.ActivePassive.withDefaults()), fixed)
@@ -230,11 +230,11 @@ func (g *Group) updateQueue() {
 // updateBudget gives the current rules to the retry budget that the group has made.
 func (g *Group) updateBudget() {
 	rules := budgetRules(&g.current().Config)
-	g.shared.Attached(ledger.AccountKey{}).(*ledger.Account).SetRules(clock.Now(), rules)
-	g.shared.Policy().Tell(board.PartBudget, rules.Values(joint.ValuesOf("budget")))
+	g.shared.Attached(budget.AccountKey{}).(*budget.Account).SetRules(clock.Now(), rules)
+	g.shared.Policy().Tell(upstream.PartBudget, rules.Values(coord.ValuesOf("budget")))
 }
 
-func budgetRules(c *Config) ledger.Rules {
+func budgetRules(c *Config) budget.Rules {
 	b := &c.Budget
-	return ledger.Rules{Ratio: b.Ratio, MaxRatio: b.MaxRatio, Burst: b.Burst, Stipend: b.Stipend, MaxMembers: b.MaxMembers, PerSecond: max(b.PerSecond, 0)}
+	return budget.Rules{Ratio: b.Ratio, MaxRatio: b.MaxRatio, Burst: b.Burst, Stipend: b.Stipend, MaxMembers: b.MaxMembers, PerSecond: max(b.PerSecond, 0)}
 }

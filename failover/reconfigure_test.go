@@ -16,9 +16,9 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -33,7 +33,7 @@ func reconfigure(t *testing.T, g *failover.Group, c failover.Config) {
 func aloneAndInCluster(t *testing.T, test func(*testing.T, failover.Cluster)) {
 	t.Run("alone", func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, nil) }) })
 	t.Run("cluster", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) { test(t, clustertest.Of(board.NewService("svc"))) })
+		synctest.Test(t, func(t *testing.T) { test(t, clustertest.Of(upstream.NewService("svc"))) })
 	})
 }
 
@@ -189,7 +189,7 @@ func TestReconfigureRefuses(t *testing.T) {
 		"Breaker.Window is 1s":         func(c *failover.Config) { c.Breaker.Window = time.Second },
 		"Shadow is true":               func(c *failover.Config) { c.Shadow = true },
 		"Subset is 3":                  func(c *failover.Config) { c.Subset = 3 },
-		"Cluster differs":              func(c *failover.Config) { c.Cluster = clustertest.Of(board.NewService("svc")) },
+		"Cluster differs":              func(c *failover.Config) { c.Cluster = clustertest.Of(upstream.NewService("svc")) },
 		"ActivePassive differs":        func(c *failover.Config) { c.ActivePassive = &failover.ActivePassive{} },
 		"Retry.Retryable differs":      func(c *failover.Config) { c.Retry.Retryable = nil },
 		"Retry.Budget differs":         func(c *failover.Config) { c.Retry.Budget = retry.NewBudget(retry.BudgetConfig{}) },
@@ -245,7 +245,7 @@ func TestReconfigureReportsThePolicyOfANewGroup(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		before, after := drawConfig(r), drawConfig(r)
 		after.Endpoints = named("a", "b", "c")[:max(len(before.Endpoints), len(after.Endpoints))]
-		running, restarted := board.NewService("svc"), board.NewService("svc")
+		running, restarted := upstream.NewService("svc"), upstream.NewService("svc")
 		before.Cluster, after.Cluster = clustertest.Of(running), clustertest.Of(running)
 		g := group(t, before)
 		defer g.Close()

@@ -12,7 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -146,7 +146,7 @@ func (h *recoveryHistory) run(t *testing.T) {
 
 func TestEveryPatternOfCallsRecovers(t *testing.T) {
 	seeds := uint64(150)
-	if slow.Tests() {
+	if testenv.Tests() {
 		seeds = 2000
 	}
 	for seed := range seeds {
@@ -157,7 +157,7 @@ func TestEveryPatternOfCallsRecovers(t *testing.T) {
 
 func TestEveryPatternOfCallsRecoversInACluster(t *testing.T) {
 	seeds := uint64(10)
-	if slow.Tests() {
+	if testenv.Tests() {
 		seeds = 100
 	}
 	for seed := range seeds {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // seldomDay is three replicas that call 1.8 times a second each, so that they follow the stewards.
@@ -70,7 +70,7 @@ func (s seldomDay) share(t *testing.T, together bool) float64 {
 }
 
 func (s seldomDay) notBehind(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	t.Parallel()

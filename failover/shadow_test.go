@@ -16,11 +16,11 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -42,15 +42,15 @@ func TestShadowIsAlone(t *testing.T) {
 					Breaker: breaker.Config{OpenTimeout: 10 * time.Second, ConsecutiveFailures: 4, MinRequests: 10},
 				}
 			}
-			s := board.NewService("svc")
+			s := upstream.NewService("svc")
 			shadow, lone := config(), config()
 			shadow.Endpoints[1].Priority, lone.Endpoints[1].Priority = 1, 1
 			shadow.Cluster, shadow.Shadow = clustertest.Of(s), true
 			groups := []*failover.Group{group(t, lone), group(t, shadow)}
 			for step := range steps {
 				if rng.IntN(3) == 0 {
-					advise(s, []string{"near", "far"}[rng.IntN(2)], facts.Advice{
-						Phi: facts.PhiOf(rng.Float64() * 2), Mode: joint.Mode(rng.IntN(3)), Source: facts.SourceCluster, Fresh: rng.IntN(4),
+					advise(s, []string{"near", "far"}[rng.IntN(2)], model.Advice{
+						Phi: model.PhiOf(rng.Float64() * 2), Mode: coord.Mode(rng.IntN(3)), Source: model.SourceCluster, Fresh: rng.IntN(4),
 						Lately: rng.IntN(2) == 0, Failing: rng.IntN(9),
 					})
 					s.SetLoad(clock.Now(), rng.Uint64N(100), 1+rng.IntN(9))
@@ -82,17 +82,17 @@ func TestShadowIsAlone(t *testing.T) {
 // TestShadowForetells compares how many more calls fail when a group follows the cluster with what it had foretold in shadow mode. There
 // its own breaker sends nearly all calls elsewhere, and the cluster lets a fifth of them try the endpoint in trouble.
 func TestShadowForetells(t *testing.T) {
-	for name, spare := range map[string]joint.Mode{"another endpoint takes calls": joint.RetryAll, "no other endpoint takes calls": joint.RetryNone} {
+	for name, spare := range map[string]coord.Mode{"another endpoint takes calls": coord.RetryAll, "no other endpoint takes calls": coord.RetryNone} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				lost := func(shadow bool) (n int, told facts.Tally) {
-					s := board.NewService("svc")
-					s.Shadow(board.ShadowByOrder, shadow)
+				lost := func(shadow bool) (n int, told model.Tally) {
+					s := upstream.NewService("svc")
+					s.Shadow(upstream.ShadowByOrder, shadow)
 					endpoints := named("near", "far")
 					endpoints[1].Priority = 1
 					g := group(t, failover.Config{Endpoints: endpoints, Cluster: clustertest.Of(s), Retry: retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}})
-					advise(s, "near", facts.Advice{Phi: facts.PhiOf(.2), Mode: joint.RetryNone, Source: facts.SourceCluster, Fresh: 3, Lately: true})
-					advise(s, "far", facts.Advice{Phi: facts.PhiFull, Mode: spare, Source: facts.SourceCluster, Fresh: 3, Lately: true})
+					advise(s, "near", model.Advice{Phi: model.PhiOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, Fresh: 3, Lately: true})
+					advise(s, "far", model.Advice{Phi: model.PhiFull, Mode: spare, Source: model.SourceCluster, Fresh: 3, Lately: true})
 					for range 1000 {
 						if g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 							if e.Name == "near" {
@@ -119,14 +119,14 @@ func TestShadowForetells(t *testing.T) {
 
 // shaded is a service of a cluster in which a group calls a server that answers at once or, if hangs is set, not at all.
 type shaded struct {
-	service *board.Service
+	service *upstream.Service
 	group   *failover.Group
 	hangs   atomic.Bool
 	served  atomic.Int64
 }
 
 func newShaded(t *testing.T) *shaded {
-	x := &shaded{service: board.NewService("svc")}
+	x := &shaded{service: upstream.NewService("svc")}
 	x.group = group(t, failover.Config{Cluster: clustertest.Of(x.service), Retry: retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}})
 	return x
 }
@@ -166,7 +166,7 @@ func TestShadowDims(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newShaded(t)
 		e := x.service.Endpoint("a")
-		x.service.Shadow(board.ShadowByOrder, true)
+		x.service.Shadow(upstream.ShadowByOrder, true)
 		if err := x.run(t, 5*time.Second); err != nil {
 			t.Fatalf("while all is well: %v", err)
 		}
@@ -179,7 +179,7 @@ func TestShadowDims(t *testing.T) {
 		if sent, wanted := reported(); sent != uint64(x.served.Load()) || wanted != 1000 || e.Tally().Refused+e.Tally().ByBreaker != wanted-sent {
 			t.Errorf("of %d calls %d were reported as sent; the server got %d, and %+v", wanted, sent, x.served.Load(), e.Tally())
 		}
-		advise(x.service, "a", facts.Advice{Phi: facts.PhiOf(.5), Mode: joint.RetryNone, Source: facts.SourceCluster, Evidence: facts.Evidence{Steward: "m1", Failures: 41, Outcomes: 60}})
+		advise(x.service, "a", model.Advice{Phi: model.PhiOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "m1", Failures: 41, Outcomes: 60}})
 		if says := x.group.Explain().String(); !strings.Contains(says, "decided by this process: ") || !strings.Contains(says, "without shadow mode: 50% of first attempts may go, and no retries (decided by the cluster: 41 of 60 attempts failed") {
 			t.Errorf("explained:\n%s", says)
 		}
@@ -198,7 +198,7 @@ func TestShadowDims(t *testing.T) {
 		x.hangs.Store(true)
 		_ = x.run(t, 5*time.Second)
 		advise(x.service, "a", allWell)
-		x.service.Shadow(board.ShadowByOrder, false)
+		x.service.Shadow(upstream.ShadowByOrder, false)
 		if a := e.Advice(); a.InForce() || a.Shadow != nil || !a.Coordinated() {
 			t.Errorf("after shadow mode: %+v", a)
 		}
@@ -216,12 +216,12 @@ func TestShadowUnderLoad(t *testing.T) {
 			done.Go(func() {
 				for n := range 200 {
 					time.Sleep(time.Duration(7+i) * 11 * time.Millisecond)
-					x.service.Shadow(board.ShadowBy(1<<(i%2)), n%2 == 0)
+					x.service.Shadow(upstream.ShadowBy(1<<(i%2)), n%2 == 0)
 				}
 			})
 			done.Go(func() {
 				for range 100 {
-					advise(x.service, "a", facts.Advice{Phi: facts.PhiOf([]float64{.5, 1}[i%2]), Source: facts.SourceCluster})
+					advise(x.service, "a", model.Advice{Phi: model.PhiOf([]float64{.5, 1}[i%2]), Source: model.SourceCluster})
 					time.Sleep(time.Duration(3+i) * 31 * time.Millisecond)
 				}
 			})

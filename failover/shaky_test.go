@@ -7,9 +7,9 @@ import (
 	"testing/synctest"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // TestShakyPods checks that a pod at which the cluster has just held back calls takes neither those of its sibling nor retries, and that
@@ -19,11 +19,11 @@ func TestShakyPods(t *testing.T) {
 		c, s := inCluster("a", "b")
 		c.Endpoints[1].Priority, c.Endpoints[1].Zone = c.Endpoints[0].Priority, c.Endpoints[0].Zone
 		g := group(t, c)
-		held := facts.Advice{
-			Phi: 1, Mode: joint.RetryNone, Source: facts.SourceCluster, Fresh: 3, AsOf: clock.Now(),
-			Evidence: facts.Evidence{Steward: "steward", Outcomes: 10},
+		held := model.Advice{
+			Phi: 1, Mode: coord.RetryNone, Source: model.SourceCluster, Fresh: 3, AsOf: clock.Now(),
+			Evidence: model.Evidence{Steward: "steward", Outcomes: 10},
 		}
-		well, shaky := facts.Advice{Phi: facts.PhiFull, Fresh: 3}, facts.Advice{Phi: facts.PhiFull, Fresh: 3, Shaky: &held}
+		well, shaky := model.Advice{Phi: model.PhiFull, Fresh: 3}, model.Advice{Phi: model.PhiFull, Fresh: 3, Shaky: &held}
 		refused := func() (n int) {
 			for range 100 {
 				if _, err := call(t, g); errors.Is(err, breaker.ErrOpen) {

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover/internal/discovery"
-	"github.com/murmuration-go/murmuration/failover/internal/lookup"
+	"github.com/murmuration-go/murmuration/failover/internal/dnslookup"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
 // source looks up endpoints: those behind a DNS name, or those of Config.Discover. It has a
@@ -136,7 +136,7 @@ const (
 )
 
 // byName returns the source for the DNS name that the entry e stands for.
-func byName(e Endpoint, n *lookup.Name, dns *net.Resolver) *source {
+func byName(e Endpoint, n *dnslookup.Name, dns *net.Resolver) *source {
 	if dns == nil {
 		dns = net.DefaultResolver
 	}
@@ -166,7 +166,7 @@ func byResolver(r Resolver) *source {
 }
 
 // itself returns the endpoint for the name that e stands for.
-func (e Endpoint) itself(n *lookup.Name) Endpoint {
+func (e Endpoint) itself(n *dnslookup.Name) Endpoint {
 	at := e.at(n.Itself)
 	if e.Name != "" {
 		at.Name = e.Name
@@ -175,7 +175,7 @@ func (e Endpoint) itself(n *lookup.Name) Endpoint {
 }
 
 // at returns the endpoint for one of the servers that e stands for.
-func (e Endpoint) at(s lookup.Server) Endpoint {
+func (e Endpoint) at(s dnslookup.Server) Endpoint {
 	e.Name, e.URL, e.Priority = s.Name, s.URL, e.Priority+s.Priority
 	if e.Host == "" {
 		e.Host = s.Host

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // spilloverBurst is for how long an unused part of Endpoint.Capacity is saved up.
@@ -23,7 +23,7 @@ func (t *target) checkSpillover() error {
 	limit := float64(t.Advice().Spillover)
 	if limit == 0 { // the cluster has not seen any spillover yet, or there is no cluster
 		r := t.group.routes.Load()
-		limit = facts.SpilloverShare * t.Capacity / float64(cmp.Or(r.targets[r.Nearest()].Advice().Fleet, 1))
+		limit = model.SpilloverShare * t.Capacity / float64(cmp.Or(r.targets[r.Nearest()].Advice().Fleet, 1))
 	}
 	now := time.Now()
 	if t.spillover.Limit() != rate.Limit(limit) {

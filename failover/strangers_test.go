@@ -19,10 +19,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
@@ -124,7 +123,7 @@ func TestStrangers(t *testing.T) {
 		for _, s := range tc.says {
 			for _, timeout := range []time.Duration{0, time.Second} {
 				t.Run(fmt.Sprintf("%s, AttemptTimeout %v, %v", name, timeout, s), func(t *testing.T) {
-					slow.Sample(t, timeout > 0)
+					testenv.Sample(t, timeout > 0)
 					synctest.Test(t, func(t *testing.T) {
 						if failed := besideAStranger(t, tc.serve, s, timeout, 5*time.Millisecond); failed > 10 {
 							t.Errorf("%d of 2700 requests of others fail", failed)
@@ -139,7 +138,7 @@ func TestStrangers(t *testing.T) {
 // TestStrangersBesideAFleet has the replicas of a public service share what they see: one that makes many calls, and one that makes so
 // few that it goes by what the others see, too. Others lose no more than beside a stranger who says nothing.
 func TestStrangersBesideAFleet(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	t.Parallel()
@@ -158,7 +157,7 @@ func TestStrangersBesideAFleet(t *testing.T) {
 	} {
 		for _, gap := range []time.Duration{5 * time.Millisecond, 200 * time.Millisecond} {
 			t.Run(fmt.Sprintf("%s, every %v", name, gap), func(t *testing.T) {
-				slow.Sample(t, gap == 5*time.Millisecond)
+				testenv.Sample(t, gap == 5*time.Millisecond)
 				t.Parallel()
 				beside := func(s said) (failed int) {
 					synctest.Test(t, func(t *testing.T) { failed = besideAStranger(t, tc.serve, s, time.Second, gap, fleetOfThree(t)...) })
@@ -177,7 +176,7 @@ func TestStrangersBesideAFleet(t *testing.T) {
 
 // fleetOfThree starts three members on a network of their own, in virtual time.
 func fleetOfThree(t *testing.T) (members []*gossip.Cluster) {
-	ctx := network.With(t.Context(), virtual.NewVirtual(1).Open)
+	ctx := network.With(t.Context(), nettest.NewVirtual(1).Open)
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's goroutines end when they time out
 	for i := range 3 {
 		m, err := gossip.Join(ctx, gossip.Config{

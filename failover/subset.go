@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/lazy"
-	"github.com/murmuration-go/murmuration/internal/subset"
+	"github.com/murmuration-go/murmuration/internal/balancer/subset"
+	"github.com/murmuration-go/murmuration/internal/base/syncutil"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // chooser chooses the endpoints in use if more are found than this process should use. Group.mu guards it.
@@ -17,7 +17,7 @@ type chooser struct {
 }
 
 func newChooser(size int, c Cluster) *chooser {
-	if fleet, ok := c.(subset.Cluster); ok && board.Present(c) {
+	if fleet, ok := c.(subset.Cluster); ok && upstream.Present(c) {
 		if rule := fleet.CoordSubset(); rule != nil {
 			return &chooser{rule, cmp.Or(size, defaultSubset)}
 		}
@@ -30,7 +30,7 @@ func (g *Group) choose(found []*member, room int) []*member {
 	if len(found) == 0 {
 		return nil
 	}
-	r := lazy.LoadOrInit(&g.rivals)
+	r := syncutil.LoadOrInit(&g.rivals)
 	if r.subset == nil {
 		r.subset = newChooser(g.config.Subset, g.config.Cluster)
 	}

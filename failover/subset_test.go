@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/subset"
-	"github.com/murmuration-go/murmuration/internal/subset/deal"
+	"github.com/murmuration-go/murmuration/internal/balancer/subset"
+	"github.com/murmuration-go/murmuration/internal/balancer/subset/assign"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // fleet is a list of members that a test sets.
@@ -45,10 +45,10 @@ func (s seat) CoordMembers() (string, []subset.Member) {
 	return s.self, s.fleet.members
 }
 
-func (s seat) CoordSubset() subset.Rule { return deal.Rule(s.CoordMembers) }
+func (s seat) CoordSubset() subset.Rule { return assign.Rule(s.CoordMembers) }
 
 func (f *fleet) seat(i int) seat {
-	return seat{clustertest.Of(board.NewService("svc")), f, fmt.Sprint("member-", i)}
+	return seat{clustertest.Of(upstream.NewService("svc")), f, fmt.Sprint("member-", i)}
 }
 
 func pods(n int) (names []string) {

@@ -6,15 +6,15 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // This file has what the calls of an active/passive group do: they report their outcomes, and follow a switch.
 
 // observe records how an attempt at t has ended, unless t has become passive meanwhile.
-func (s *switcher) observe(t *target, outcome facts.Outcome, err error, now time.Duration) {
-	succeeded := outcome == facts.Success || outcome == facts.Neutral && isAnswer(err)
-	if !succeeded && outcome == facts.Neutral || t.group.hasLeft(t) {
+func (s *switcher) observe(t *target, outcome model.Outcome, err error, now time.Duration) {
+	succeeded := outcome == model.Success || outcome == model.Neutral && isAnswer(err)
+	if !succeeded && outcome == model.Neutral || t.group.hasLeft(t) {
 		return
 	}
 	s.mu.Lock()
@@ -24,7 +24,7 @@ func (s *switcher) observe(t *target, outcome facts.Outcome, err error, now time
 	case succeeded:
 		s.machine.Succeeded(now)
 	default:
-		s.machine.Failed(now, outcome == facts.Slow)
+		s.machine.Failed(now, outcome == model.Slow)
 	}
 }
 

@@ -10,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/switchover"
-	"github.com/murmuration-go/murmuration/internal/switchover/peerlink"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/switchover"
+	"github.com/murmuration-go/murmuration/internal/cluster/switchover/peerlink"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // maxUntoldSwitches is how many switches may wait for a slow Hooks.Switched. Later ones replace the oldest.
@@ -52,7 +52,7 @@ func newSwitcher(g *Group) (*switcher, error) {
 		group: g, config: c.ActivePassive.withDefaults(), log: c.audience().Log, epoch: time.Now().Add(-clock.Now()),
 		untold: make(chan Active, maxUntoldSwitches), checks: map[string]*healthCheck{},
 	}
-	if cluster, ok := c.Cluster.(peerlink.Cluster); ok && board.Present(c.Cluster) {
+	if cluster, ok := c.Cluster.(peerlink.Cluster); ok && upstream.Present(c.Cluster) {
 		var err error
 		if s.link, err = cluster.CoordSwitchover(g.service); err != nil {
 			return nil, &ConfigError{Field: "ActivePassive", Problem: "is set, but " + err.Error()}
@@ -183,19 +183,19 @@ func (s *switcher) view() switchover.View {
 	s.mu.Lock()
 	is, _ := s.machine.Status()
 	s.mu.Unlock()
-	var prefer *facts.Override
+	var prefer *model.Override
 	for _, name := range is.Endpoints {
 		orders := s.link.Orders(name)
 		switch o := orders.Routing; {
-		case orders.Admission != nil && orders.Admission.Kind == facts.ForceOpen:
+		case orders.Admission != nil && orders.Admission.Kind == model.ForceOpen:
 			v.Drained = append(v.Drained, name)
 		case o == nil:
-		case o.Kind == facts.Drain:
+		case o.Kind == model.Drain:
 			v.Drained = append(v.Drained, name)
 		case prefer == nil || cmp.Or(o.Issued.Compare(prefer.Issued), cmp.Compare(o.ID, prefer.ID)) > 0:
 			prefer, v.Prefer = o, name
 		}
-		v.Frozen = v.Frozen || name == is.Endpoint && orders.Admission != nil && orders.Admission.Kind == facts.Freeze
+		v.Frozen = v.Frozen || name == is.Endpoint && orders.Admission != nil && orders.Admission.Kind == model.Freeze
 	}
 	return v
 }

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -17,10 +17,10 @@ import (
 // not told so if only this process's own breaker refuses.
 func TestRefusalsDiscourageByVerdict(t *testing.T) {
 	operator := dimmedOut
-	operator.Source = facts.SourceOperator
+	operator.Source = model.SourceOperator
 	for _, tc := range []struct {
 		name   string
-		advice facts.Advice
+		advice model.Advice
 		trip   []string
 		down   []string // endpoints that fail
 		touchy bool     // breakers open at once
@@ -34,7 +34,7 @@ func TestRefusalsDiscourageByVerdict(t *testing.T) {
 		{name: "local breakers open", trip: []string{"a", "b"}},
 		{name: "local breakers open before a retry", trip: []string{"b"}, down: []string{"a"}, touchy: true},
 	} {
-		s := board.NewService("svc")
+		s := upstream.NewService("svc")
 		c := quick("a", "b")
 		c.Retry.MaxAttempts = 2
 		c.Cluster = clustertest.Of(s)
@@ -42,7 +42,7 @@ func TestRefusalsDiscourageByVerdict(t *testing.T) {
 			c.Breaker.ConsecutiveFailures = 1
 		}
 		g := group(t, c)
-		if tc.advice != (facts.Advice{}) {
+		if tc.advice != (model.Advice{}) {
 			advise(s, "a", tc.advice)
 			advise(s, "b", tc.advice)
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/incident"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 	"github.com/murmuration-go/murmuration/retry"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -26,7 +26,7 @@ var errClosedPort = fmt.Errorf("get: %w", &net.OpError{Op: "dial", Net: "tcp", E
 // endpoint.
 func TestUnreachedCostsNothing(t *testing.T) {
 	none := retry.BudgetConfig{Burst: -1, Ratio: -1}
-	s := board.NewService("svc")
+	s := upstream.NewService("svc")
 	for _, tc := range []struct {
 		name      string
 		endpoints []string

@@ -14,11 +14,11 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -108,7 +108,7 @@ func TestCallUnderWayGoesOn(t *testing.T) {
 // A group takes room in the cluster for the endpoints that it has, and for none once it is
 // closed.
 func TestEndpointsAreHeld(t *testing.T) {
-	s := board.NewService("svc")
+	s := upstream.NewService("svc")
 	c := quick("a", "b", "c")
 	c.Cluster = clustertest.Of(s)
 	g := group(t, c)
@@ -160,14 +160,14 @@ func TestClose(t *testing.T) {
 
 // All methods run at the same time, for the race detector.
 func TestConcurrentUse(t *testing.T) {
-	s := board.NewService("svc")
+	s := upstream.NewService("svc")
 	c := quick("a", "b", "c")
 	c.Cluster = clustertest.Of(s)
 	c.Breaker.ConsecutiveFailures = 3
 	c.Breaker.Hooks.StateChange = func(string, string, breaker.State, breaker.State) {}
 	g := group(t, c)
 	lists := [][]failover.Endpoint{named("a", "b"), named("b", "c", "d"), named("a", "c")}
-	advice := []facts.Advice{allWell, retriesOff, {Phi: facts.PhiOf(.5), Mode: joint.RetryNone, Source: facts.SourceCluster}}
+	advice := []model.Advice{allWell, retriesOff, {Phi: model.PhiOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster}}
 	var wg sync.WaitGroup
 	for w := range 4 {
 		wg.Go(func() {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/waitqueue"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
 // This file decides which failures and rejections are a reason to wait.
@@ -80,7 +80,7 @@ func timedOut(err error) bool {
 func (t *target) unresponsive(terms *attempts.Terms) bool {
 	timeout := terms.Limit(t.group.current().Retry.AttemptTimeout)
 	if timeout <= 0 {
-		timeout = joint.DefaultAttemptTimeout
+		timeout = coord.DefaultAttemptTimeout
 	}
 	return !t.GivenUp.AnsweredWithin(timeout/2, clock.Now())
 }

@@ -7,8 +7,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/ledger"
-	"github.com/murmuration-go/murmuration/internal/waitqueue"
+	"github.com/murmuration-go/murmuration/internal/retry/backoff"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
 // This file decides on which terms a call waits: for how long, and how often it may be sent again.
@@ -100,7 +101,7 @@ func (w *way) request(ctx context.Context, now time.Duration, ran bool) (r waitq
 // still works on the abandoned attempt. left is how long the call may wait.
 func (w *way) loadPause(left time.Duration) time.Duration {
 	k, timeout := w.waiter, w.terms.Limit(w.config.Retry.AttemptTimeout)
-	switch n := min(w.reached-k.excused, ledger.GrantedAttempts); {
+	switch n := min(w.reached-k.excused, budget.GrantedAttempts); {
 	case k.at.burdened(w.sentErr): // only the end of the slowness helps, so a shorter pause is of no use
 		return 2 * min(timeout, maxDuration/2)
 	case k.reason == waitqueue.Limited && n > 1:
@@ -124,7 +125,7 @@ func (w *way) mayResend(ctx context.Context) bool {
 	if w.reached == 0 {
 		return true
 	}
-	most := ledger.GrantedAttempts
+	most := budget.GrantedAttempts
 	switch {
 	case k.reason == waitqueue.Throttled:
 		most = maxThrottledAttempts
@@ -144,7 +145,7 @@ func (w *way) maxAttempts() int { return w.terms.Max(w.config.Retry.MaxAttempts)
 func (w *way) pause() (time.Duration, bool) {
 	asked, _ := attempts.Pushback(w.sentErr)
 	p := &w.config.Retry
-	pause, ok := ledger.Backoff{Base: p.BaseDelay, Max: p.MaxDelay, MaxAsked: p.MaxRetryAfter}.LeastWait(max(asked, 0))
+	pause, ok := backoff.Backoff{Base: p.BaseDelay, Max: p.MaxDelay, MaxAsked: p.MaxRetryAfter}.LeastWait(max(asked, 0))
 	if !ok {
 		return 0, false
 	}
@@ -154,7 +155,7 @@ func (w *way) pause() (time.Duration, bool) {
 // probeDelay returns how long the call backs off before it may be a probe. left is how long it may wait.
 func (w *way) probeDelay(ran bool, left time.Duration) time.Duration {
 	k, p := w.waiter, &w.config.Retry
-	backoff := ledger.Backoff{Base: max(p.BaseDelay, firstProbeDelay), Max: p.MaxDelay}
+	backoff := backoff.Backoff{Base: max(p.BaseDelay, firstProbeDelay), Max: p.MaxDelay}
 	n := k.backoffs - 1
 	if !ran && k.gated { // the cluster paces the probes
 		return 0

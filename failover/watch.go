@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/murmuration-go/murmuration/internal/lazy"
+	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 )
 
 // watchers are the functions given to Group.Watch.
@@ -26,7 +26,7 @@ func (g *Group) Watch(fn func([]Endpoint)) (stop func()) {
 	if g.whole != nil {
 		return g.whole.Watch(fn)
 	}
-	w, all := &watcher{fn}, lazy.LoadOrInit(&g.watchers)
+	w, all := &watcher{fn}, syncutil.LoadOrInit(&g.watchers)
 	all.telling.Lock()
 	defer all.telling.Unlock()
 	all.list = append(all.list, w)
@@ -40,7 +40,7 @@ func (g *Group) Watch(fn func([]Endpoint)) (stop func()) {
 
 // tell calls every watcher with the present endpoints.
 func (g *Group) tell() {
-	all := lazy.LoadOrInit(&g.watchers)
+	all := syncutil.LoadOrInit(&g.watchers)
 	all.telling.Lock()
 	defer all.telling.Unlock()
 	for _, w := range all.list {

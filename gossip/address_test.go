@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 )
 
 // TestMove checks that the others know a member at once by its new address.

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // TestFirstBeginsAlone checks that a member counts as a lone client only until it first meets another
@@ -13,7 +13,7 @@ import (
 func TestFirstBeginsAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, 2, 4)
-		first := board.Resolve(f.members[0], "payments")
+		first := upstream.Resolve(f.members[0], "payments")
 		if !first.Company().Alone() {
 			t.Error("the first is not alone")
 		}
@@ -21,7 +21,7 @@ func TestFirstBeginsAlone(t *testing.T) {
 			f.eps[0].Wanted(0)
 			return !first.Company().Alone()
 		})
-		if board.Resolve(f.members[1], "another").Company().Alone() {
+		if upstream.Resolve(f.members[1], "another").Company().Alone() {
 			t.Error("who has joined is alone")
 		}
 		if err := f.members[1].Close(); err != nil {
@@ -29,7 +29,7 @@ func TestFirstBeginsAlone(t *testing.T) {
 		}
 		f.members = f.members[:1]
 		f.until(t, "a short list", time.Minute, func() bool { return f.members[0].Health().Members == 1 })
-		if board.Resolve(f.members[0], "another").Company().Alone() {
+		if upstream.Resolve(f.members[0], "another").Company().Alone() {
 			t.Error("who was left counts as one who never had company")
 		}
 	})

@@ -3,11 +3,11 @@ package gossip
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/ledger"
-	"github.com/murmuration-go/murmuration/internal/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/quota"
-	"github.com/murmuration-go/murmuration/internal/retryshare"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/quota/retryshare"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
 
 // This file connects the retry budgets of this process to those of the fleet.
@@ -26,7 +26,7 @@ func (d *driver) joinBudget(now time.Duration, s *usedService) {
 	if s.budget != nil {
 		return
 	}
-	if account, ok := s.svc.Attached(ledger.AccountKey{}).(*ledger.Account); ok {
+	if account, ok := s.svc.Attached(budget.AccountKey{}).(*budget.Account); ok {
 		s.budget = &budgetShare{retryshare.New(now, account, d.c.asks.Give), member.BudgetName(s.name)}
 		d.meetBudget(now, s)
 	}

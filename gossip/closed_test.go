@@ -9,7 +9,7 @@ import (
 	"time"
 	"weak"
 
-	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // TestClosedIsLetGo checks that the memory of a closed member is released, at the latest when the
@@ -60,7 +60,7 @@ func TestEndpointsMadeWhileClosing(t *testing.T) {
 		if _, err := m.PlaceOverride(signed(t, key, o)); err != nil {
 			t.Fatal(err)
 		}
-		payments := board.Resolve(m, "payments")
+		payments := upstream.Resolve(m, "payments")
 		var made sync.WaitGroup
 		begun := make(chan struct{}, 1)
 		for range 4 {

@@ -58,14 +58,14 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/murmuration-go/murmuration/gossip/internal/clocks"
+	"github.com/murmuration-go/murmuration/gossip/internal/clockskew"
 	"github.com/murmuration-go/murmuration/gossip/internal/keychain"
-	"github.com/murmuration-go/murmuration/gossip/internal/mlog"
+	"github.com/murmuration-go/murmuration/gossip/internal/memberlistlog"
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
-	"github.com/murmuration-go/murmuration/gossip/internal/signal"
 	"github.com/murmuration-go/murmuration/gossip/internal/transport"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/member"
+	"github.com/murmuration-go/murmuration/internal/base/syncutil"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 const (
@@ -90,7 +90,7 @@ type cluster struct {
 	ml        atomic.Pointer[memberlist.Memberlist]
 	changing  turn // held for each change of this member's entry in ml: two at once are a data race, and the older one may win
 	transport *transport.Transport
-	bridge    *mlog.Bridge
+	bridge    *memberlistlog.Bridge
 	roster    *roster.Roster
 	keys      *keychain.Keychain
 	delegate  *delegate
@@ -100,9 +100,9 @@ type cluster struct {
 
 	switchovers switchovers
 
-	described  signal.Signal // the metadata have changed; see announce
-	asks       signal.Signal // a call waits for what the stewards of a quota say
-	clocks     clocks.Book
+	described  syncutil.Signal // the metadata have changed; see announce
+	asks       syncutil.Signal // a call waits for what the stewards of a quota say
+	clocks     clockskew.Book
 	echoes     echoes
 	doubtful   chan netip.AddrPort // members to be connected to; see tryAgain
 	stopDriver chan struct{}
@@ -122,8 +122,8 @@ type cluster struct {
 	incidentFile     *incidentFile
 
 	mu        sync.Mutex
-	services  board.InUse[*board.Service]
-	shares    board.InUse[share]
+	services  upstream.InUse[*upstream.Service]
+	shares    upstream.InUse[share]
 	left      bool
 	closed    bool
 	tried     bool // the first round of joining has ended
@@ -248,7 +248,7 @@ func (c *cluster) exchange(addr string) error {
 	return err
 }
 
-func (c *cluster) decryptFailures() uint64 { return c.bridge.Count(mlog.Key) }
+func (c *cluster) decryptFailures() uint64 { return c.bridge.Count(memberlistlog.Key) }
 
 func (c *cluster) labelMismatches() uint64 { return c.transport.Traffic().Strangers }
 

@@ -16,8 +16,8 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
-	"github.com/murmuration-go/murmuration/internal/member"
-	"github.com/murmuration-go/murmuration/internal/trim"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
 )
 
 // Limits of a Config.
@@ -212,7 +212,7 @@ func (c Config) Validate() error {
 	}
 	someSeed := len(trimSeeds(c.Seeds)) > 0
 	for i, s := range c.Seeds {
-		s = trim.TrimSpace(s)
+		s = textutil.TrimSpace(s)
 		if _, err := parseSeed(s); err != nil && (s != "" || !someSeed) {
 			fault(fmt.Sprintf("Seeds[%d]", i), "%v", err)
 		}
@@ -247,7 +247,7 @@ func (c Config) Validate() error {
 func keysOf(given [][]byte) [][]byte {
 	keys := slices.Clone(given)
 	for i, k := range keys {
-		keys[i] = slices.Clone(trim.TrimKey(k, validKey))
+		keys[i] = slices.Clone(textutil.TrimKey(k, validKey))
 	}
 	return keys
 }

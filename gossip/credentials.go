@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/trim"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
 func (c *cluster) SetKeys(keys [][]byte) error {
@@ -52,7 +52,7 @@ func (d *driver) chooseKey(now time.Duration) {
 // ParseOperator reads an operator's public key, for Config.Operators. It accepts the 32 bytes in
 // base64, as murmurctl prints them, and a PEM block of PKIX, as openssl writes it.
 func ParseOperator(s string) (ed25519.PublicKey, error) {
-	s = trim.TrimSpace(s)
+	s = textutil.TrimSpace(s)
 	if block, _ := pem.Decode([]byte(s)); block != nil {
 		key, err := x509.ParsePKIXPublicKey(block.Bytes)
 		if err != nil {
@@ -73,7 +73,7 @@ func ParseOperator(s string) (ed25519.PublicKey, error) {
 // ParseOperatorPrivate reads an operator's private key from a PEM block of PKCS #8, as murmurctl and
 // openssl write it. Keep this key secret.
 func ParseOperatorPrivate(pemText []byte) (ed25519.PrivateKey, error) {
-	block, _ := pem.Decode([]byte(trim.TrimSpace(string(pemText))))
+	block, _ := pem.Decode([]byte(textutil.TrimSpace(string(pemText))))
 	if block == nil {
 		return nil, errors.New("gossip: operator's private key is not PEM; use the file that murmurctl keygen has written")
 	}

@@ -9,21 +9,21 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // TestDatagramsFit checks that no datagram is larger than every path can carry whole, encryption
 // and the cluster's name included, although each member reports on many endpoints in trouble.
 func TestDatagramsFit(t *testing.T) {
-	slow.Meanwhile(t)
+	testenv.Meanwhile(t)
 	for _, name := range []string{"shop", strings.Repeat("x", MaxClusterName)} {
 		synctest.Test(t, func(t *testing.T) {
-			net := virtual.NewVirtual(4)
-			var eps []*board.Endpoint
+			net := nettest.NewVirtual(4)
+			var eps []*upstream.Endpoint
 			for i := range 4 {
 				m, err := joinOpen(network.With(t.Context(), net.Open), Config{
 					Cluster: name, Bind: fmt.Sprintf("10.0.0.%d:7960", i+1), Keys: [][]byte{bytes.Repeat([]byte("k"), 32)},
@@ -37,8 +37,8 @@ func TestDatagramsFit(t *testing.T) {
 						t.Error(err)
 					}
 				})
-				for i := range facts.MaxEndpoints {
-					eps = append(eps, board.Resolve(m, "a service with a long name").Endpoint(fmt.Sprint("https://endpoint-", i, ".example.com:8443")))
+				for i := range model.MaxEndpoints {
+					eps = append(eps, upstream.Resolve(m, "a service with a long name").Endpoint(fmt.Sprint("https://endpoint-", i, ".example.com:8443")))
 				}
 			}
 			for start := time.Now(); time.Since(start) < 10*time.Second; time.Sleep(tick) {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip/internal/keychain"
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 )
 
 const (

@@ -11,19 +11,19 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/member"
-	"github.com/murmuration-go/murmuration/internal/override"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/override"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // TestNotifyMsgNeverBlocks checks that a full queue drops and counts messages, and never blocks the
 // network's goroutine.
 func TestNotifyMsgNeverBlocks(t *testing.T) {
 	d := bench(t)
-	msg := verdictsBy(t, "somebody", 1, wire.VerdictRow{Service: "s", Endpoint: "e", Phi: facts.PhiFull})
+	msg := verdictsBy(t, "somebody", 1, wire.VerdictRow{Service: "s", Endpoint: "e", Phi: model.PhiFull})
 	const over = 1000
 	for range inboxSize + over {
 		d.c.delegate.NotifyMsg(msg)
@@ -140,7 +140,7 @@ func TestOrdersAndVerdictsTakeTurns(t *testing.T) {
 func TestLargestCastFits(t *testing.T) {
 	name := func(n int) string { return strings.Repeat("x", n) }
 	big := verdictsBy(t, name(wire.MaxMember), 1<<63, wire.VerdictRow{
-		Service: name(joint.MaxName), Endpoint: name(joint.MaxName), Mode: joint.RetryNone, State: wire.Dim,
+		Service: name(coord.MaxName), Endpoint: name(coord.MaxName), Mode: coord.RetryNone, State: wire.Dim,
 		L0: wire.MaxSpan, SlowFrom: wire.MaxSpan, Latency: wire.MaxSpan, Window: wire.MaxSpan,
 		Demand: wire.MaxCount, Reporters: wire.MaxCount, Failures: wire.MaxCount, Outcomes: wire.MaxCount,
 	})

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/member"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 func policyText(hash uint32) string {
@@ -58,7 +58,7 @@ func driftOf(d *member.Drift) Drift {
 // what members say, by name.
 func compare(policies map[string][]wire.PolicyOf, members []Member) (all []Drift) {
 	type use struct{ service, program string }
-	users := map[use]map[string]joint.PolicyHashes{} // by member
+	users := map[use]map[string]coord.PolicyHashes{} // by member
 	for _, m := range members {
 		for _, p := range policies[m.Name] {
 			if p.All == 0 {
@@ -66,7 +66,7 @@ func compare(policies map[string][]wire.PolicyOf, members []Member) (all []Drift
 			}
 			u := use{p.Service, m.Program}
 			if users[u] == nil {
-				users[u] = map[string]joint.PolicyHashes{}
+				users[u] = map[string]coord.PolicyHashes{}
 			}
 			users[u][m.Name] = p.PolicyHashes
 		}
@@ -85,12 +85,12 @@ func compare(policies map[string][]wire.PolicyOf, members []Member) (all []Drift
 
 // driftAmong compares the policies of replicas for one service with the one that most of them have. As
 // among stewards, the smaller hash wins if two are equally common.
-func driftAmong(users map[string]joint.PolicyHashes) (d Drift) {
-	count := map[joint.PolicyHashes]int{}
+func driftAmong(users map[string]coord.PolicyHashes) (d Drift) {
+	count := map[coord.PolicyHashes]int{}
 	for _, p := range users {
 		count[p]++
 	}
-	most := slices.MinFunc(slices.Collect(maps.Keys(count)), func(a, b joint.PolicyHashes) int {
+	most := slices.MinFunc(slices.Collect(maps.Keys(count)), func(a, b coord.PolicyHashes) int {
 		return cmp.Or(cmp.Compare(count[b], count[a]), cmp.Compare(a.All, b.All))
 	})
 	var retries, budget, breaker bool

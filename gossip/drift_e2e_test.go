@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/network/bubble"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -17,7 +17,7 @@ import (
 // the stewards name it. When it has the same policy as the others, the drift ends.
 func TestPolicyDrift(t *testing.T) {
 	t.Parallel()
-	bubble.InBubble(t, policyDrift)
+	nettest.InBubble(t, policyDrift)
 }
 
 func policyDrift(t testing.TB) {
@@ -84,7 +84,7 @@ func policyDrift(t testing.TB) {
 // is no drift. The replicas of one program also call another service, for which they do differ.
 func TestProgramsHaveTheirOwnSettings(t *testing.T) {
 	t.Parallel()
-	bubble.InBubble(t, programsHaveTheirOwnSettings)
+	nettest.InBubble(t, programsHaveTheirOwnSettings)
 }
 
 func programsHaveTheirOwnSettings(t testing.TB) {

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/member"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // hearing is a watcher of a node that hears two stewards, b and c.
@@ -32,7 +32,7 @@ func newHearing(t *testing.T, services int) *hearing {
 	for i := range services {
 		name := fmt.Sprintf("svc-%02d", i)
 		b.used.Set(&usedService{name: name})
-		b.samples = append(b.samples, member.Samples{Service: name, Policy: 5, Endpoints: []facts.Sample{{Endpoint: "e", Phi: facts.PhiFull}}})
+		b.samples = append(b.samples, member.Samples{Service: name, Policy: 5, Endpoints: []model.Sample{{Endpoint: "e", Phi: model.PhiFull}}})
 	}
 	b.node.Tick(b.now, b.samples, 255)
 	return b
@@ -43,7 +43,7 @@ func (b *hearing) hear(services int, policy uint32, drift uint64) {
 	b.t.Helper()
 	v := &wire.Verdicts{Origin: wire.Origin{Incarnation: 1}}
 	for _, s := range b.samples[:services] {
-		v.Rows = append(v.Rows, wire.VerdictRow{Service: s.Service, Endpoint: "e", Phi: facts.PhiFull, Policy: policy, Drift: drift})
+		v.Rows = append(v.Rows, wire.VerdictRow{Service: s.Service, Endpoint: "e", Phi: model.PhiFull, Policy: policy, Drift: drift})
 	}
 	for _, v.Origin.Member = range []string{"b", "c"} {
 		e := wire.Encoder{Size: wire.MaxMessage, NextSeq: func() uint64 { b.seq++; return b.seq }}

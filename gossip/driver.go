@@ -9,21 +9,21 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
-	"github.com/murmuration-go/murmuration/internal/awake"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/byname"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/law"
-	"github.com/murmuration-go/murmuration/internal/member"
-	"github.com/murmuration-go/murmuration/internal/override"
-	"github.com/murmuration-go/murmuration/internal/retryshare"
-	"github.com/murmuration-go/murmuration/internal/watch"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/container"
+	"github.com/murmuration-go/murmuration/internal/base/procpause"
+	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/override"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/monitor"
+	"github.com/murmuration-go/murmuration/internal/quota/retryshare"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 const (
-	tick       = law.Tick
+	tick       = aggregator.Tick
 	delaysKept = int(2 * time.Second / tick) // ticks whose delays are kept for Trust
 )
 
@@ -47,7 +47,7 @@ type known struct {
 	members []roster.Member
 	addrs   map[string]string // addresses of the other live members, by name
 
-	used byname.SortedTable[*usedService]
+	used container.SortedTable[*usedService]
 
 	strangers strangers
 
@@ -58,12 +58,12 @@ type known struct {
 // usedService is a service of this process.
 type usedService struct {
 	name      string
-	svc       *board.Service
-	endpoints byname.SortedTable[*usedEndpoint]
+	svc       *upstream.Service
+	endpoints container.SortedTable[*usedEndpoint]
 	budget    *budgetShare // nil while the service has no retry budget
 
 	// The watcher's notes.
-	notes watch.Service
+	notes monitor.Service
 	odd   bool // this member's policy differs from that of most replicas of its program, and that has been logged
 }
 
@@ -72,8 +72,8 @@ func (s *usedService) Name() string { return s.name }
 
 type usedEndpoint struct {
 	service string
-	ep      *board.Endpoint
-	advice  *facts.Advice      // the cluster's advice, in force (or about to be) unless an operator orders something else
+	ep      *upstream.Endpoint
+	advice  *model.Advice      // the cluster's advice, in force (or about to be) unless an operator orders something else
 	orders  *override.Enforcer // nil until there is an order about it
 	notes   notes              // the watcher's
 }
@@ -141,7 +141,7 @@ func (d *driver) run(stop <-chan struct{}) {
 		case <-timer.C:
 			now := clock.Now()
 			d.late(now - due)
-			awake.Late(now, now-due)
+			procpause.Late(now, now-due)
 			d.tick(now)
 			for due += tick; due <= now; due += tick {
 				d.counted.lostTicks++
@@ -277,7 +277,7 @@ func (d *driver) sample(now time.Duration) []member.Samples {
 	samples := make([]member.Samples, 0, d.used.Len())
 	for _, s := range d.used.All() {
 		used := d.endpointsOf(now, s)
-		all := member.Samples{Service: s.name, Policy: s.svc.Policy().Hash(), Endpoints: make([]facts.Sample, 0, len(used))}
+		all := member.Samples{Service: s.name, Policy: s.svc.Policy().Hash(), Endpoints: make([]model.Sample, 0, len(used))}
 		for _, u := range used {
 			sample := u.ep.Sample()
 			d.watcher.count(now, u, &sample)

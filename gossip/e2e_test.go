@@ -5,22 +5,22 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // call makes a first attempt that succeeds or times out.
-func call(e *board.Endpoint, ok bool) {
+func call(e *upstream.Endpoint, ok bool) {
 	const timeout = 100 * time.Millisecond
 	spread := rand.Uint32()
 	e.Wanted(spread)
 	at := e.Send(e.Advice(), timeout, false, spread)
 	if ok {
-		at.End(facts.Success, 5*time.Millisecond)
+		at.End(model.Success, 5*time.Millisecond)
 	} else {
-		at.End(facts.Slow, timeout)
+		at.End(model.Slow, timeout)
 	}
 }
 
@@ -33,10 +33,10 @@ func TestMembersActAsOne(t *testing.T) {
 	for range 2 {
 		all = append(all, join(t, Config{Seeds: []string{a.Addr()}, RequireSeeds: true}))
 	}
-	var bad, good []*board.Endpoint
+	var bad, good []*upstream.Endpoint
 	for _, m := range all {
 		m.waitMembers(t, len(all))
-		svc := board.Resolve(m, "payments")
+		svc := upstream.Resolve(m, "payments")
 		bad = append(bad, svc.Endpoint("eu"))
 		good = append(good, svc.Endpoint("us"))
 	}
@@ -47,7 +47,7 @@ func TestMembersActAsOne(t *testing.T) {
 				call(bad[i], false)
 				call(good[i], true)
 			}
-			if bad[i].Advice().Phi < facts.PhiFull {
+			if bad[i].Advice().Phi < model.PhiFull {
 				dimmed++
 			}
 		}
@@ -55,7 +55,7 @@ func TestMembersActAsOne(t *testing.T) {
 	})
 	for i, m := range all {
 		switch adv := bad[i].Advice(); {
-		case adv.Source != facts.SourceCluster || adv.Fresh < 2 || adv.Evidence.Reporters < 2:
+		case adv.Source != model.SourceCluster || adv.Fresh < 2 || adv.Evidence.Reporters < 2:
 			t.Errorf("advice %+v", adv)
 		case clock.Now()-adv.AsOf > 5*time.Second || adv.AsOf > clock.Now():
 			t.Errorf("advice is of %v, now is %v", adv.AsOf, clock.Now())
@@ -66,7 +66,7 @@ func TestMembersActAsOne(t *testing.T) {
 		// Retry budgets depend on this rate.
 		clustertest.Poll(t, "the load", func() bool {
 			call(good[i], true)
-			return board.Resolve(m, "payments").Company().Rate() > 0
+			return upstream.Resolve(m, "payments").Company().Rate() > 0
 		})
 	}
 	m := all[2]

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/window"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/limiter"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 func (c *cluster) Endpoints() []Endpoint {
@@ -20,7 +20,7 @@ func (c *cluster) Endpoints() []Endpoint {
 			e := Endpoint{
 				Service: s.Name(), Name: ep.Name(), Opinion: Opinion{Phi: through(a, &w), Retries: a.RetryMode().String()}, DecidedBy: a.Source.String(),
 				Override: a.Override, Routing: a.Routing, Fresh: a.Given().Fresh, OwnPathBroken: ep.OwnPathBroken(),
-				Classes: a.Given().Cut.Told(), Surge: w.Surge, Window: int(w.Limit), UnderWay: w.UnderWay, Reason: reason(a, &w), Pushback: a.Pushback(now), Breaker: ep.Breaker(), Avoided: ep.Avoided(now), Speed: a.Given().Speed, Part: ep.Part(), Because: facts.Most(ep.Because(now)),
+				Classes: a.Given().Cut.Told(), Surge: w.Surge, Window: int(w.Limit), UnderWay: w.UnderWay, Reason: reason(a, &w), Pushback: a.Pushback(now), Breaker: ep.Breaker(), Avoided: ep.Avoided(now), Speed: a.Given().Speed, Part: ep.Part(), Because: model.Most(ep.Because(now)),
 			}
 			if a.Shadow != nil {
 				would := opinion(a.Shadow.Phi, a.Shadow.RetryMode())
@@ -28,9 +28,9 @@ func (c *cluster) Endpoints() []Endpoint {
 			}
 			e.Override = cmp.Or(e.Override, a.RetriesOff)
 			if e.Override != nil {
-				e.DecidedBy = facts.SourceOperator.String()
+				e.DecidedBy = model.SourceOperator.String()
 			}
-			if a.Phi == facts.PhiFull && e.Breaker == "closed" && ep.HasRoom(now, a, board.Asker{}) {
+			if a.Phi == model.PhiFull && e.Breaker == "closed" && ep.HasRoom(now, a, upstream.Asker{}) {
 				e.Spill = 1
 			}
 			if a.InForce() {
@@ -47,22 +47,22 @@ func (c *cluster) Endpoints() []Endpoint {
 }
 
 // through returns the share of the first attempts that may go: as the cluster or an operator decides, or else this process's window.
-func through(a *facts.Advice, w *window.State) float64 {
-	if a.Ordered() || a.Phi < facts.PhiFull {
+func through(a *model.Advice, w *limiter.State) float64 {
+	if a.Ordered() || a.Phi < model.PhiFull {
 		return a.Phi.Float()
 	}
 	return w.Through
 }
 
 // reason returns what Endpoint.Reason is.
-func reason(a *facts.Advice, w *window.State) string {
-	held := a.Binds() && a.Phi < facts.PhiFull
+func reason(a *model.Advice, w *limiter.State) string {
+	held := a.Binds() && a.Phi < model.PhiFull
 	switch {
 	case a.Ordered():
 		return "an operator decides"
-	case a.Outage.State == facts.Failing:
+	case a.Outage.State == model.Failing:
 		return "all attempts fail"
-	case a.Source == facts.SourceCluster && a.Phi == facts.PhiFull && a.Mode == joint.RetryNone:
+	case a.Source == model.SourceCluster && a.Phi == model.PhiFull && a.Mode == coord.RetryNone:
 		return "refused for load"
 	case w.Surge > 0:
 		return "many calls at once"

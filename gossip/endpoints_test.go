@@ -10,10 +10,10 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/member"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // pods returns n endpoints whose names differ from those of other rounds.
@@ -28,7 +28,7 @@ func pods(round, n int) (all []failover.Endpoint) {
 // go. The cluster must watch over the latest ones as well as over the first, and keep nothing about
 // the others.
 func TestEndpointsComeAndGo(t *testing.T) {
-	slow.Meanwhile(t)
+	testenv.Meanwhile(t)
 	synctest.Test(t, func(t *testing.T) {
 		const members, n, rounds = 3, 2, 300
 		f := launch(t, members, 7)
@@ -97,7 +97,7 @@ func TestTooManyEndpoints(t *testing.T) {
 			if got := h.Dropped[dropEndpoints]; got != want || log.count("too many endpoints") != min(int(want), 1) {
 				t.Errorf("%d endpoints were refused, want %d\n%s", got, want, log)
 			}
-			if n := len(m.Endpoints()); n != facts.MaxEndpoints || h.Dropped[member.DropFull.String()] != 0 {
+			if n := len(m.Endpoints()); n != model.MaxEndpoints || h.Dropped[member.DropFull.String()] != 0 {
 				t.Errorf("%d endpoints are in use; the node had no room for %d", n, h.Dropped[member.DropFull.String()])
 			}
 		}
@@ -108,14 +108,14 @@ func TestTooManyEndpoints(t *testing.T) {
 			}
 		}
 		for round := range 3 { // the endpoints are replaced all at once
-			update(first, pods(round, facts.MaxEndpoints-1))
+			update(first, pods(round, model.MaxEndpoints-1))
 		}
 		refused(0) // "a" belongs to the second group
 		update(second, pods(3, 3))
 		refused(2)
 		_ = first.Close()
 		update(first, pods(4, 10)) // has no effect, because the group is closed
-		update(second, pods(5, facts.MaxEndpoints))
+		update(second, pods(5, model.MaxEndpoints))
 		refused(2)
 	})
 }
@@ -185,7 +185,7 @@ func TestWindowIsTold(t *testing.T) {
 		if e := look(20 * time.Second); e.UnderWay != 0 || e.Reason != "well" || e.Phi != 1 {
 			t.Errorf("afterwards: %+v", e)
 		}
-		board.Resolve(m, "svc").Endpoint("a").Publish(facts.Advice{Phi: 0, Source: facts.SourceOperator})
+		upstream.Resolve(m, "svc").Endpoint("a").Publish(model.Advice{Phi: 0, Source: model.SourceOperator})
 		if e := m.Endpoints()[0]; e.Reason != "an operator decides" || e.Phi != 0 {
 			t.Errorf("by order: %+v", e)
 		}

@@ -3,9 +3,9 @@ package gossip
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/member"
-	"github.com/murmuration-go/murmuration/internal/override"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/override"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // noteAdvice records advice that is about to be published, so that Health can show it before any call
@@ -25,7 +25,7 @@ func (d *driver) noteAdvice(all []member.Advice) (news bool) {
 }
 
 // advise puts the cluster's advice in force, unless an operator has ordered something else.
-func (d *driver) advise(now time.Duration, u *usedEndpoint, a *facts.Advice) {
+func (d *driver) advise(now time.Duration, u *usedEndpoint, a *model.Advice) {
 	u.advice = a
 	d.enforce(now, u)
 }
@@ -52,7 +52,7 @@ func (d *driver) enforceOrders(now time.Duration) {
 func (d *driver) enforce(now time.Duration, u *usedEndpoint) {
 	orders := d.c.orders.on(u.service, u.ep.Name())
 	if u.orders == nil {
-		if orders == (facts.Orders{}) {
+		if orders == (model.Orders{}) {
 			u.ep.Publish(*u.advice)
 			if !u.advice.InForce() {
 				u.advice = u.ep.Advice().Given() // it says the same, and so there is one copy while all is well

@@ -9,8 +9,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/murmuration-go/murmuration/internal/keyfile"
-	"github.com/murmuration-go/murmuration/internal/trim"
+	"github.com/murmuration-go/murmuration/gossip/internal/keychain"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
 // FromEnvironment takes the settings that are still empty from these variables, which the manifests in
@@ -31,7 +31,7 @@ func (c *Config) FromEnvironment() error {
 		return err
 	}
 	if file := variable("GOSSIP_KEY_FILE"); len(c.Keys) == 0 && file != "" {
-		key, exposed, err := keyfile.ReadFile(file)
+		key, exposed, err := keychain.ReadFile(file)
 		if err != nil {
 			if at := (*fs.PathError)(nil); errors.As(err, &at) {
 				err = at.Err // without the name, since that is the key itself if somebody has put it there
@@ -44,7 +44,7 @@ func (c *Config) FromEnvironment() error {
 		}
 	}
 	if seeds := variable("GOSSIP_SEEDS"); len(c.Seeds) == 0 && seeds != "" {
-		c.Seeds = trim.SplitList(seeds)
+		c.Seeds = textutil.SplitList(seeds)
 	}
 	if c.Cluster == "" {
 		c.Cluster = variable("GOSSIP_CLUSTER")
@@ -55,7 +55,7 @@ func (c *Config) FromEnvironment() error {
 	return nil
 }
 
-func variable(name string) string { return trim.TrimVariable(os.Getenv(name)) }
+func variable(name string) string { return textutil.TrimVariable(os.Getenv(name)) }
 
 // misspelt finds a variable that stands in the place of one of ours. Others may begin with GOSSIP_ too: Kubernetes sets
 // GOSSIP_SERVICE_HOST where a Service is called gossip.

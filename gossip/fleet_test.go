@@ -7,17 +7,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
-	"github.com/murmuration-go/murmuration/internal/rendezvous"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/model/quorum"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // fleet is a cluster in a synctest bubble.
 type fleet struct {
-	net     *virtual.Virtual
+	net     *nettest.Virtual
 	members []*opened
-	eps     []*board.Endpoint
+	eps     []*upstream.Endpoint
 }
 
 // seldom is in how many steps of a test in virtual time a member makes a call if it is to do what the cluster says: twice a
@@ -27,7 +27,7 @@ const seldom = 10
 // launch starts n members, one after the other. The first two are the seeds of the others.
 func launch(t *testing.T, n int, seed uint64) *fleet {
 	t.Helper()
-	f := &fleet{net: virtual.NewVirtual(seed)}
+	f := &fleet{net: nettest.NewVirtual(seed)}
 	t.Cleanup(func() { f.close(t) })
 	for i := range n {
 		addr := fmt.Sprintf("10.0.0.%d:7960", i+1)
@@ -39,7 +39,7 @@ func launch(t *testing.T, n int, seed uint64) *fleet {
 			t.Fatal(err)
 		}
 		f.members = append(f.members, m)
-		f.eps = append(f.eps, board.Resolve(m, "payments").Endpoint("eu"))
+		f.eps = append(f.eps, upstream.Resolve(m, "payments").Endpoint("eu"))
 		time.Sleep(37*time.Millisecond + time.Duration(i)*1013*time.Nanosecond)
 	}
 	return f
@@ -60,7 +60,7 @@ func (f *fleet) notSteward(service string) int {
 	for i, m := range f.members {
 		names[i] = m.name
 	}
-	stewards := rendezvous.Top(rendezvous.List(names), service)
+	stewards := quorum.Top(quorum.List(names), service)
 	return slices.IndexFunc(names, func(name string) bool { return !slices.Contains(stewards, name) })
 }
 

@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // TestCloseWaitsForProbes lets members crash one after the other, so that probes of dead members
@@ -52,7 +52,7 @@ func TestCloseWaitsForProbes(t *testing.T) {
 	if probing(t) {
 		t.Error("a probe outlives Close")
 	}
-	if board.Resolve(other, "svc") == nil {
+	if upstream.Resolve(other, "svc") == nil {
 		t.Error("the other cluster was closed as well")
 	}
 }

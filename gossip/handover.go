@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/incident/handover"
-	"github.com/murmuration-go/murmuration/internal/member"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident/handover"
 )
 
 // A process that starts in mid-incident must not send its first calls as if all were well. So whoever
@@ -34,7 +34,7 @@ func (d *driver) noteStanding(now time.Duration) {
 }
 
 // standingOn returns the cluster's advice for an endpoint that this process begins to use.
-func (c *cluster) standingOn(service, endpoint string) (facts.Advice, bool) {
+func (c *cluster) standingOn(service, endpoint string) (model.Advice, bool) {
 	if s := c.standing.Load(); s != nil {
 		for i := range s.all {
 			if x := &s.all[i]; x.Service == service && x.Endpoint == endpoint {
@@ -42,7 +42,7 @@ func (c *cluster) standingOn(service, endpoint string) (facts.Advice, bool) {
 			}
 		}
 	}
-	return facts.Advice{}, false
+	return model.Advice{}, false
 }
 
 // A member that joins is also told of the last incidents, so that a rolling restart does not lose them.

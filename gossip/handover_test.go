@@ -9,22 +9,22 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/incident"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/member"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/override"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/cluster/override"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // TestNewcomerFollowsAtOnce checks that a process that starts in mid-incident has the cluster's advice
 // before its first call, for every endpoint that the others hold back.
 func TestNewcomerFollowsAtOnce(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("see size")
 	}
 	synctest.Test(t, func(t *testing.T) {
@@ -53,11 +53,11 @@ func TestNewcomerFollowsAtOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		f.members = append(f.members, m)
-		s := board.Resolve(m, "payments")
+		s := upstream.Resolve(m, "payments")
 		bad, other := s.Endpoint("eu"), s.Endpoint("us")
 		began := time.Now()
 		for i := range 4 * int(time.Second/tick) { // no gap when the driver takes over from the first advice
-			if a := bad.Advice(); a.Phi == facts.PhiFull || a.Mode != joint.RetryNone || a.Evidence.Steward == "" {
+			if a := bad.Advice(); a.Phi == model.PhiFull || a.Mode != coord.RetryNone || a.Evidence.Steward == "" {
 				t.Fatalf("%v after it has joined: %+v", time.Since(began), *a)
 			}
 			if i%8 == 0 { // so seldom that it does what the cluster says

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/member"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // Reasons for Health.Dropped, in addition to those of member.Drop.
@@ -69,13 +69,13 @@ func (c *cluster) Health() Health {
 // timeouts fills in what Health says about timeouts.
 func (w *watcher) timeouts(k *known, h *Health) {
 	for _, s := range k.used.All() {
-		if m := s.svc.Timing().Misfit(); m != (board.Misfit{}) && len(h.TimeoutFaults) < mostShown {
+		if m := s.svc.Timing().Misfit(); m != (upstream.Misfit{}) && len(h.TimeoutFaults) < mostShown {
 			h.TimeoutFaults = append(h.TimeoutFaults, TimeoutFault{Service: s.name, AttemptTimeout: m.Timeout, CallersWait: m.Waits, AnswersTake: m.Takes})
 		}
 	}
 }
 
-func opinion(phi facts.Phi, m joint.Mode) Opinion {
+func opinion(phi model.Phi, m coord.Mode) Opinion {
 	return Opinion{Phi: phi.Float(), Retries: m.String()}
 }
 
@@ -95,7 +95,7 @@ type verdictSummary struct {
 }
 
 // add takes a verdict about an endpoint, and the advice in force there.
-func (t *verdictSummary) add(service, endpoint string, a *facts.Advice, v *member.Verdict) {
+func (t *verdictSummary) add(service, endpoint string, a *model.Advice, v *member.Verdict) {
 	t.ages = append(t.ages, v.Age)
 	if !v.Fresh || v.Elsewhere || !a.Coordinated() {
 		return // there is no decision of the cluster that it could disagree with

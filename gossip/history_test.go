@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 func TestHistoryKeepsTheLast(t *testing.T) {
@@ -35,11 +35,11 @@ func TestHistoryKeepsTheLast(t *testing.T) {
 func TestHistoryIsBounded(t *testing.T) {
 	var h history
 	for i := range maxSeries {
-		if h.open("svc", fmt.Sprint(i), facts.Totals{}) == nil {
+		if h.open("svc", fmt.Sprint(i), model.Totals{}) == nil {
 			t.Fatalf("no room for endpoint %d", i)
 		}
 	}
-	if h.open("svc", "more", facts.Totals{}) != nil {
+	if h.open("svc", "more", model.Totals{}) != nil {
 		t.Error("room for one too many")
 	}
 	h.note(1, nil)

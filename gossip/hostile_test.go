@@ -21,15 +21,14 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/murmuration-go/murmuration/gossip/membership"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/member"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
-	"github.com/murmuration-go/murmuration/internal/slow"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // bench is a member without a running driver: the test plays the driver.
@@ -89,12 +88,12 @@ func reportBy(t testing.TB, member string, seq uint64, rows ...wire.ReportRow) [
 }
 
 func lies(t testing.TB, member string, seq uint64) [][]byte {
-	dim := wire.VerdictRow{Service: "payments", Endpoint: "eu", Phi: 100, Mode: joint.RetryNone, State: wire.Dim, SlowFrom: time.Second, Demand: 1 << 40}
+	dim := wire.VerdictRow{Service: "payments", Endpoint: "eu", Phi: 100, Mode: coord.RetryNone, State: wire.Dim, SlowFrom: time.Second, Demand: 1 << 40}
 	other := dim
 	other.Service, other.Endpoint = "elsewhere", "us"
-	bad := wire.ReportRow{Service: "payments", Health: 255, Sample: facts.Sample{
-		Endpoint: "eu", Phi: facts.PhiFull, Timeout: time.Second,
-		Totals: facts.Totals{Demand: 1 << 50, FailSlow: 1 << 50}, Tagged: facts.TagCounts{Sent: 1 << 50, FailSlow: 1 << 50},
+	bad := wire.ReportRow{Service: "payments", Health: 255, Sample: model.Sample{
+		Endpoint: "eu", Phi: model.PhiFull, Timeout: time.Second,
+		Totals: model.Totals{Demand: 1 << 50, FailSlow: 1 << 50}, Tagged: model.TagCounts{Sent: 1 << 50, FailSlow: 1 << 50},
 	}}
 	worse := bad
 	worse.Service, worse.Endpoint = "elsewhere", "us"
@@ -192,15 +191,15 @@ func (y *tally) add(b []byte, members map[string]bool, self string) {
 // became of it, and no memory may grow.
 func TestHostileMessages(t *testing.T) {
 	n := 1_000_000
-	if !slow.Tests() || racedetector.RaceDetector {
+	if !testenv.Tests() || testenv.RaceDetector {
 		n = 100_000
 	}
 	const liar, honest = "the-liar", "an-honest-member"
 	d := bench(t, liar, honest)
 	self := d.c.name
-	svc := board.Resolve(membership.Of(d.c), "payments")
+	svc := upstream.Resolve(membership.Of(d.c), "payments")
 	ep := svc.Endpoint("eu")
-	well := wire.VerdictRow{Service: "payments", Endpoint: "eu", Phi: facts.PhiFull}
+	well := wire.VerdictRow{Service: "payments", Endpoint: "eu", Phi: model.PhiFull}
 	last := clock.Now()
 	rows := func() (n uint64) { // rows that were used or dropped one by one
 		s := d.node.Stats()
@@ -306,7 +305,7 @@ func TestHostileMessages(t *testing.T) {
 func TestOwnReportsGetThrough(t *testing.T) {
 	const liar = "the-liar"
 	d := bench(t, liar)
-	row := wire.ReportRow{Service: "payments", Sample: facts.Sample{Endpoint: "eu"}}
+	row := wire.ReportRow{Service: "payments", Sample: model.Sample{Endpoint: "eu"}}
 	d.feed(reportBy(t, d.c.name, 1<<60, row))
 	for i := range member.MaxKnown + 100 {
 		d.feed(verdictsBy(t, liar, uint64(i+1), wire.VerdictRow{Service: fmt.Sprint("made-up-", i), Endpoint: "eu"}))
@@ -316,7 +315,7 @@ func TestOwnReportsGetThrough(t *testing.T) {
 		t.Error("no limit of names")
 	}
 	for i := range member.MaxUsed {
-		call(board.Resolve(membership.Of(d.c), fmt.Sprint("own-", i)).Endpoint("eu"), true)
+		call(upstream.Resolve(membership.Of(d.c), fmt.Sprint("own-", i)).Endpoint("eu"), true)
 	}
 	d.tick(clock.Now())
 	if got := d.node.Stats().Reports - before.Reports; got != member.MaxUsed { // with two members, each is a steward of every service
@@ -432,11 +431,11 @@ func TestHostileConnections(t *testing.T) {
 // TestCompressedMessages sends a member what memberlist v0.5 did not survive: a compressed message without content ended the process, and one
 // of 50 kB was unpacked to 64 MB.
 func TestCompressedMessages(t *testing.T) {
-	slow.Meanwhile(t)
+	testenv.Meanwhile(t)
 	key := bytes.Repeat([]byte{7}, 32)
 	m := join(t, Config{Keys: [][]byte{key}})
 	sizes := []int{0, 64 << 20}
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		sizes = sizes[:1] // to compress the other one would take half a minute
 	}
 	for _, size := range sizes {

@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 )
 
 // idsIn returns the IDs of the incidents in a file. Each line must be one.

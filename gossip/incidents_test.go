@@ -11,18 +11,18 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/incident"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/rank"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestFleetRecordsIncident lets a fleet go through a stall, during which one member only watches. Every
 // member must have one record of it, with the right counts, and a member that joins later must be told.
 func TestFleetRecordsIncident(t *testing.T) {
-	slow.Meanwhile(t)
+	testenv.Meanwhile(t)
 	n := min(size(t), 8)
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, n, 6)
@@ -45,14 +45,14 @@ func TestFleetRecordsIncident(t *testing.T) {
 				a, spread := ep.Advice(), rng.Uint32()
 				c := made{at: time.Now()}
 				if c.refused = !ep.Admit(a.Phi, spread); c.refused {
-					ep.Refused(rank.Critical, spread)
+					ep.Refused(criticality.Critical, spread)
 				} else {
 					ep.Wanted(spread)
 					at := ep.Send(a, 200*time.Millisecond, false, spread)
 					if c.fail = !healthy; c.fail {
-						at.End(facts.Slow, 200*time.Millisecond)
+						at.End(model.Slow, 200*time.Millisecond)
 					} else {
-						at.End(facts.Success, 5*time.Millisecond)
+						at.End(model.Success, 5*time.Millisecond)
 					}
 				}
 				calls[i] = append(calls[i], c)
@@ -89,8 +89,8 @@ func TestFleetRecordsIncident(t *testing.T) {
 				t.Fatalf("member %d has %d records", i, len(all))
 			}
 			r := all[0]
-			if r.Member != m.name || r.Service != "payments" || r.Endpoint != "eu" || r.Cut || r.FoundBy != facts.SourceCluster ||
-				r.Evidence.Steward == "" || r.Evidence.Failures == 0 || r.LowestPhi > .5 || r.Retries != joint.RetryNone || r.Recovery == 0 || len(r.Course) == 0 {
+			if r.Member != m.name || r.Service != "payments" || r.Endpoint != "eu" || r.Cut || r.FoundBy != model.SourceCluster ||
+				r.Evidence.Steward == "" || r.Evidence.Failures == 0 || r.LowestPhi > .5 || r.Retries != coord.RetryNone || r.Recovery == 0 || len(r.Course) == 0 {
 				t.Errorf("member %d: %+v", i, r)
 			}
 			var want IncidentCalls

@@ -3,8 +3,8 @@ package gossip
 import (
 	"slices"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/watch"
+	"github.com/murmuration-go/murmuration/internal/monitor"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 func (c *cluster) Name() string {
@@ -45,18 +45,18 @@ func (c *cluster) Queues() []Queue {
 	return all
 }
 
-func (c *cluster) CoordLookups() []*board.Lookup {
-	var all []*board.Lookup
+func (c *cluster) CoordLookups() []*upstream.Lookup {
+	var all []*upstream.Lookup
 	for _, s := range c.using() {
 		all = append(all, s.Lookups()...)
 	}
 	return all
 }
 
-func (c *cluster) CoordLogger() watch.Logger { return c.cfg.Logger }
+func (c *cluster) CoordLogger() monitor.Logger { return c.cfg.Logger }
 
 // using returns the services of this process by name, or none if the cluster is closed.
-func (c *cluster) using() []*board.Service {
+func (c *cluster) using() []*upstream.Service {
 	if c.Closed() {
 		return nil
 	}

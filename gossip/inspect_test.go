@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 func TestDecisionsAndBudgetsOfAllServices(t *testing.T) {
@@ -14,13 +14,13 @@ func TestDecisionsAndBudgetsOfAllServices(t *testing.T) {
 	if m.Name() != "shop" || m.Decisions(10) != nil || m.Budgets() != nil {
 		t.Errorf("at first: %q, %v, %v", m.Name(), m.Decisions(10), m.Budgets())
 	}
-	a, b := board.Resolve(m, "a"), board.Resolve(m, "b")
+	a, b := upstream.Resolve(m, "a"), upstream.Resolve(m, "b")
 	for i := range 4 {
 		s := a
 		if i%2 == 1 {
 			s = b
 		}
-		s.Log().Add(facts.Decision{Endpoint: fmt.Sprint(i)})
+		s.Log().Add(model.Decision{Endpoint: fmt.Sprint(i)})
 	}
 	var got string
 	for _, d := range m.Decisions(3) {
@@ -36,11 +36,11 @@ func TestDecisionsAndBudgetsOfAllServices(t *testing.T) {
 		t.Errorf("%d decisions where none are wanted", n)
 	}
 
-	b.TellBudget(joint.ValuesOf("budget"), func() joint.BudgetStats { return joint.BudgetStats{Tokens: 1.5} })
-	b.TellBudget(joint.ValuesOf("budget"), func() joint.BudgetStats { return joint.BudgetStats{Tokens: 2} })
+	b.TellBudget(coord.ValuesOf("budget"), func() coord.BudgetStats { return coord.BudgetStats{Tokens: 1.5} })
+	b.TellBudget(coord.ValuesOf("budget"), func() coord.BudgetStats { return coord.BudgetStats{Tokens: 2} })
 	ep := b.Endpoint("x")
-	ep.Publish(facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryNone, Source: facts.SourceCluster})
-	if got := m.Budgets(); len(got) != 1 || got[0] != (Budget{Service: "b", BudgetStats: joint.BudgetStats{Tokens: 1.5}, Burns: 1}) {
+	ep.Publish(model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster})
+	if got := m.Budgets(); len(got) != 1 || got[0] != (Budget{Service: "b", BudgetStats: coord.BudgetStats{Tokens: 1.5}, Burns: 1}) {
 		t.Errorf("budgets %+v", got)
 	}
 	if err := m.Close(); err != nil {

@@ -12,16 +12,16 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/keychain"
-	"github.com/murmuration-go/murmuration/gossip/internal/mlog"
+	"github.com/murmuration-go/murmuration/gossip/internal/memberlistlog"
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
-	"github.com/murmuration-go/murmuration/gossip/internal/signal"
 	"github.com/murmuration-go/murmuration/gossip/internal/transport"
 	"github.com/murmuration-go/murmuration/gossip/membership"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/member"
-	"github.com/murmuration-go/murmuration/internal/release"
-	"github.com/murmuration-go/murmuration/internal/watch"
+	"github.com/murmuration-go/murmuration/internal/base/buildinfo"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/syncutil"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/monitor"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // ErrNoSeed matches the error of Join if Config.RequireSeeds is set and nobody was found in time.
@@ -151,18 +151,18 @@ func start(ctx context.Context, c Config) (*cluster, *joiner, error) {
 		cfg:        c,
 		bind:       bind,
 		seeds:      seeds,
-		name:       watch.NewName(),
+		name:       monitor.NewName(),
 		maxCast:    udpBuffer - castOverhead - len(c.Cluster),
-		bridge:     mlog.New(c.Logger),
+		bridge:     memberlistlog.New(c.Logger),
 		doubtful:   make(chan netip.AddrPort),
 		changing:   make(turn, 1),
-		described:  signal.NewSignal(),
-		asks:       signal.NewSignal(),
+		described:  syncutil.NewSignal(),
+		asks:       syncutil.NewSignal(),
 		stopDriver: make(chan struct{}),
 		driverDone: make(chan struct{}),
 		gone:       make(chan struct{}),
-		services:   board.NewInUse[*board.Service](member.MaxUsed),
-		shares:     board.NewInUse[share](member.MaxUsed),
+		services:   upstream.NewInUse[*upstream.Service](member.MaxUsed),
+		shares:     upstream.NewInUse[share](member.MaxUsed),
 		health:     Health{Since: time.Now(), Members: 1, Reason: "just started"},
 	}
 	if suspendedByEnvironment() {
@@ -177,7 +177,7 @@ func start(ctx context.Context, c Config) (*cluster, *joiner, error) {
 	cl.queue.QueueBroadcast(anchor{})
 	cl.orders = newOrders(c, &cl.queue)
 	cl.delegate = &delegate{
-		meta: roster.Meta{Zone: c.Zone, Program: c.Program, Version: release.Version(), Shares: true, Pools: true, CanSwitch: true}, keys: cl.keys,
+		meta: roster.Meta{Zone: c.Zone, Program: c.Program, Version: buildinfo.Version(), Shares: true, Pools: true, CanSwitch: true}, keys: cl.keys,
 		inbox: make(chan *inbound, inboxSize), orders: cl.orders, incidents: &cl.incidents, handover: cl.appendHandover,
 	}
 

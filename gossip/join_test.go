@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/member"
-	"github.com/murmuration-go/murmuration/internal/subset"
+	"github.com/murmuration-go/murmuration/internal/balancer/subset"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 func TestMembersMeetAndPart(t *testing.T) {
@@ -95,8 +95,8 @@ func TestMembersMeetAndPart(t *testing.T) {
 
 func TestClosed(t *testing.T) {
 	m := join(t, Config{})
-	svc := board.Resolve(m, "payments")
-	if svc == nil || svc != board.Resolve(m, "payments") {
+	svc := upstream.Resolve(m, "payments")
+	if svc == nil || svc != upstream.Resolve(m, "payments") {
 		t.Fatal("not the same service for the same name")
 	}
 	addr := m.Addr()
@@ -109,7 +109,7 @@ func TestClosed(t *testing.T) {
 	if err := m.Leave(t.Context()); err != nil {
 		t.Errorf("leave after close: %v", err)
 	}
-	if board.Resolve(m, "payments") != nil {
+	if upstream.Resolve(m, "payments") != nil {
 		t.Error("a service of a closed cluster")
 	}
 	if h := m.Health(); h.Mode != ModeAlone || !strings.Contains(h.Reason, "closed") {
@@ -129,7 +129,7 @@ func TestClosed(t *testing.T) {
 
 func TestNilCluster(t *testing.T) {
 	var c *Cluster
-	if board.Resolve(c, "x") != nil || c.Members() != nil || c.Endpoints() != nil || c.Addr() != "" || c.Zone() != "" || c.Leave(t.Context()) != nil || c.Close() != nil {
+	if upstream.Resolve(c, "x") != nil || c.Members() != nil || c.Endpoints() != nil || c.Addr() != "" || c.Zone() != "" || c.Leave(t.Context()) != nil || c.Close() != nil {
 		t.Error("a nil cluster does something")
 	}
 	if self, fleet := c.CoordMembers(); self != "" || fleet != nil || c.CoordSubset() != nil {
@@ -138,7 +138,7 @@ func TestNilCluster(t *testing.T) {
 	if h := c.Health(); h.Mode != ModeAlone || h.Reason == "" {
 		t.Errorf("health %+v", h)
 	}
-	if board.Resolve(c, "x") != nil || board.Resolve(nil, "x") != nil {
+	if upstream.Resolve(c, "x") != nil || upstream.Resolve(nil, "x") != nil {
 		t.Error("a nil cluster has services")
 	}
 }
@@ -146,15 +146,15 @@ func TestNilCluster(t *testing.T) {
 func TestServicesAreBounded(t *testing.T) {
 	m := join(t, Config{})
 	for i := range member.MaxUsed {
-		if board.Resolve(m, strings.Repeat("s", 1+i%60)+string(rune('a'+i/60))) == nil {
+		if upstream.Resolve(m, strings.Repeat("s", 1+i%60)+string(rune('a'+i/60))) == nil {
 			t.Fatalf("service %d refused", i)
 		}
 	}
-	if board.Resolve(m, "one too many") != nil {
+	if upstream.Resolve(m, "one too many") != nil {
 		t.Error("no limit")
 	}
 	for _, bad := range []string{"", strings.Repeat("x", 65), "\xff"} {
-		if board.Resolve(m, bad) != nil {
+		if upstream.Resolve(m, bad) != nil {
 			t.Errorf("service %q", bad)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/keychain"
-	"github.com/murmuration-go/murmuration/gossip/internal/mlog"
+	"github.com/murmuration-go/murmuration/gossip/internal/memberlistlog"
 )
 
 const (
@@ -157,7 +157,7 @@ func (j *joiner) ask(ctx context.Context, addrs []netip.AddrPort, last error) (u
 			if last = a.err; last == nil {
 				return nil, own, nil
 			}
-			if mlog.Classify(last.Error()) == mlog.Key {
+			if memberlistlog.Classify(last.Error()) == memberlistlog.Key {
 				unread = append(unread, a.from)
 			}
 		case <-late.C:

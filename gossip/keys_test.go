@@ -13,9 +13,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip/internal/keychain"
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/network/bubble"
-	"github.com/murmuration-go/murmuration/internal/watch"
+	"github.com/murmuration-go/murmuration/internal/monitor"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
 var (
@@ -75,7 +75,7 @@ func replaceAll(t testing.TB, fleet []*hooked, keys [][]byte) {
 // leads back, and that the next restart can drop the old key.
 func TestKeyReplaced(t *testing.T) {
 	t.Parallel()
-	bubble.InBubble(t, keyReplaced)
+	nettest.InBubble(t, keyReplaced)
 }
 
 func keyReplaced(t testing.TB) {
@@ -163,7 +163,7 @@ func (released) MergeRemoteState([]byte, bool)   {}
 func joinReleased(t *testing.T, key []byte) released {
 	t.Helper()
 	c := memberlist.DefaultLocalConfig()
-	c.Name, c.Label, c.SecretKey = watch.NewName(), "test", key
+	c.Name, c.Label, c.SecretKey = monitor.NewName(), "test", key
 	c.BindAddr, c.BindPort = "127.0.0.1", 0
 	c.AdvertiseAddr = "127.0.0.1"
 	c.Delegate = released{}

@@ -8,19 +8,19 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestNewcomerSparesLaggard has a member start with the new key alone while another one still lacks that. Those that hold both
 // keys stay with the laggard, and take in the newcomer as soon as everybody has the new key.
 func TestNewcomerSparesLaggard(t *testing.T) {
-	slow.Meanwhile(t)
+	testenv.Meanwhile(t)
 	for _, size := range []int{2, 3, 6} {
 		t.Run(fmt.Sprint(size, " members"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := &fleet{net: virtual.NewVirtual(1)}
+				f := &fleet{net: nettest.NewVirtual(1)}
 				t.Cleanup(func() { f.close(t) })
 				start := func(keys [][]byte) *opened {
 					m, err := joinOpen(network.With(t.Context(), f.net.Open), Config{

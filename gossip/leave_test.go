@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestLeaveWithoutTime checks that a member announces its departure even if its context has already
@@ -14,7 +14,7 @@ import (
 // announcement gets only leaveAtLeast of real time, which a busy machine can miss.
 func TestLeaveWithoutTime(t *testing.T) {
 	t.Parallel()
-	slow.Timed(t, testLeaveWithoutTime)
+	testenv.Timed(t, testLeaveWithoutTime)
 }
 
 func testLeaveWithoutTime(t testing.TB) {

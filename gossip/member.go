@@ -1,8 +1,8 @@
 package gossip
 
 import (
-	"github.com/murmuration-go/murmuration/internal/subset"
-	"github.com/murmuration-go/murmuration/internal/subset/deal"
+	"github.com/murmuration-go/murmuration/internal/balancer/subset"
+	"github.com/murmuration-go/murmuration/internal/balancer/subset/assign"
 )
 
 // members returns the live members without Heard and Trust, which the history fills in.
@@ -15,7 +15,7 @@ func (c *cluster) members() []Member {
 	return all
 }
 
-func (c *cluster) CoordSubset() subset.Rule { return deal.Rule(c.CoordMembers) }
+func (c *cluster) CoordSubset() subset.Rule { return assign.Rule(c.CoordMembers) }
 
 func (c *cluster) CoordMembers() (self string, all []subset.Member) {
 	c.mu.Lock()

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestLastDescriptionCounts changes what a member says about itself faster than memberlist takes it in, up to the moment when
@@ -44,11 +44,11 @@ func TestLastDescriptionCounts(t *testing.T) {
 
 // TestCloseAfterNews checks that Close does not wait for news that can no longer be sent.
 func TestCloseAfterNews(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	synctest.Test(t, func(t *testing.T) {
-		f := &fleet{net: virtual.NewVirtual(1)}
+		f := &fleet{net: nettest.NewVirtual(1)}
 		defer f.close(t)
 		for _, addr := range []string{"10.0.0.1:7960", "10.0.0.2:7960"} {
 			m, err := joinOpen(network.With(t.Context(), f.net.Open), Config{

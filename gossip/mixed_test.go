@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // TestTwoEnvironments checks that staging and production that share a cluster are told apart: the
@@ -17,10 +17,10 @@ func TestTwoEnvironments(t *testing.T) {
 		const n, production = 7, 4
 		f := launch(t, n, 3)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))
-		var eps []*board.Endpoint
+		var eps []*upstream.Endpoint
 		for i, m := range f.members {
-			ep := board.Resolve(m, "payments").Endpoint("eu")
-			ep.Join(nil).Locate(facts.Place{Target: map[bool]uint16{true: 1, false: 2}[i < production]})
+			ep := upstream.Resolve(m, "payments").Endpoint("eu")
+			ep.Join(nil).Locate(model.Place{Target: map[bool]uint16{true: 1, false: 2}[i < production]})
 			eps = append(eps, ep)
 		}
 		load := func(staging bool) {

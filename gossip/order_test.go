@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip/membership"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/rank"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // TestHealthTellsBeforeAdviceIsFollowed checks that Health shows a change in the coordination
@@ -21,10 +21,10 @@ import (
 func TestHealthTellsBeforeAdviceIsFollowed(t *testing.T) {
 	const one, other = "one", "other"
 	d := bench(t, one, other)
-	svc := board.Resolve(membership.Of(d.c), "payments")
+	svc := upstream.Resolve(membership.Of(d.c), "payments")
 	ep := svc.Endpoint("eu")
 	var told []Health
-	svc.RefuseWith(func(string, string, *facts.Advice, rank.Class) error { // called each time before advice that dims is published
+	svc.RefuseWith(func(string, string, *model.Advice, criticality.Class) error { // called each time before advice that dims is published
 		told = append(told, d.c.Health())
 		return errors.New("refused")
 	})
@@ -43,14 +43,14 @@ func TestHealthTellsBeforeAdviceIsFollowed(t *testing.T) {
 	}
 	at := time.Duration(0)
 	for ; at < 3*time.Second; at += tick {
-		verdicts(at, uint64(at)+1, wire.VerdictRow{Phi: facts.PhiFull})
+		verdicts(at, uint64(at)+1, wire.VerdictRow{Phi: model.PhiFull})
 		tickAt(at)
 	}
 	if h := d.c.Health(); h.Mode != ModeCoordinated || h.Coverage != 1 || h.Disagree != 0 {
 		t.Fatalf("before the trouble: %+v", h)
 	}
 
-	verdicts(at, uint64(at)+1, wire.VerdictRow{Phi: facts.PhiOf(.2), Mode: joint.RetryNone, State: wire.Dim, Reporters: 3})
+	verdicts(at, uint64(at)+1, wire.VerdictRow{Phi: model.PhiOf(.2), Mode: coord.RetryNone, State: wire.Dim, Reporters: 3})
 	if len(told) != 1 || told[0].Disagree != 1 {
 		t.Fatalf("this member's own verdict lets everything go; told before the first call was dimmed: %+v", told)
 	}
@@ -60,7 +60,7 @@ func TestHealthTellsBeforeAdviceIsFollowed(t *testing.T) {
 		}
 		tickAt(at)
 	}
-	if last := told[len(told)-1]; ep.Advice().Phi == facts.PhiFull || last.Coverage > .34 {
+	if last := told[len(told)-1]; ep.Advice().Phi == model.PhiFull || last.Coverage > .34 {
 		t.Errorf("two of three are heard no more; told before calls were refused for it: coverage %v", last.Coverage)
 	}
 }
@@ -70,15 +70,15 @@ func TestHealthTellsBeforeAdviceIsFollowed(t *testing.T) {
 func TestMassFailureDoesNotSwampTheWatcher(t *testing.T) {
 	const one, other = "one", "other"
 	d := bench(t, one, other)
-	svc := board.Resolve(membership.Of(d.c), "payments")
-	for i := range facts.MaxEndpoints {
+	svc := upstream.Resolve(membership.Of(d.c), "payments")
+	for i := range model.MaxEndpoints {
 		call(svc.Endpoint(fmt.Sprint("pod-", i)), true)
 	}
 	now := clock.Now()
 	d.tick(now)
 	looks, last := 0, d.c.Health().Repeated
-	for i := range facts.MaxEndpoints {
-		row := wire.VerdictRow{Service: "payments", Endpoint: fmt.Sprint("pod-", i), Phi: facts.PhiOf(.2), Mode: joint.RetryNone, State: wire.Dim, Reporters: 3}
+	for i := range model.MaxEndpoints {
+		row := wire.VerdictRow{Service: "payments", Endpoint: fmt.Sprint("pod-", i), Phi: model.PhiOf(.2), Mode: coord.RetryNone, State: wire.Dim, Reporters: 3}
 		for _, m := range []string{one, one, other} { // one is repeated, so that Health shows by its count when it was written
 			d.handle(now, verdictsBy(t, m, uint64(i)+1, row))
 		}
@@ -87,11 +87,11 @@ func TestMassFailureDoesNotSwampTheWatcher(t *testing.T) {
 		}
 	}
 	for _, ep := range svc.Endpoints() {
-		if ep.Advice().Phi == facts.PhiFull {
+		if ep.Advice().Phi == model.PhiFull {
 			t.Errorf("%s is not dimmed", ep.Name())
 		}
 	}
-	if looks == 0 || looks > facts.MaxEndpoints/2 {
+	if looks == 0 || looks > model.MaxEndpoints/2 {
 		t.Errorf("the watcher has looked %d times", looks)
 	}
 }

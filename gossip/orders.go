@@ -12,11 +12,11 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/murmuration-go/murmuration/gossip/internal/signal"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/override"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/syncutil"
+	"github.com/murmuration-go/murmuration/internal/cluster/override"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // orders holds the operators' orders that a member knows.
@@ -24,25 +24,25 @@ type orders struct {
 	log     *slog.Logger
 	news    memberlist.TransmitLimitedQueue  // new orders, which other members may not have heard yet
 	casts   *memberlist.TransmitLimitedQueue // verdicts, and orders from another member's full state; see merge
-	changed signal.Signal
-	missed  signal.Signal // a gossiped order was not looked at; see missing
+	changed syncutil.Signal
+	missed  syncutil.Signal // a gossiped order was not looked at; see missing
 
 	mu   sync.Mutex
 	book *override.Book
 	told [override.NumRefusals]time.Time // when a refused order was last logged, by reason
 	last time.Time                       // when a gossiped order was last not looked at
 
-	inForce atomic.Pointer[[]*facts.Override]
+	inForce atomic.Pointer[[]*model.Override]
 }
 
 func newOrders(c Config, casts *memberlist.TransmitLimitedQueue) *orders {
 	o := &orders{
-		log: c.Logger, casts: casts, changed: signal.NewSignal(), missed: signal.NewSignal(),
+		log: c.Logger, casts: casts, changed: syncutil.NewSignal(), missed: syncutil.NewSignal(),
 		book: override.NewBook(c.Cluster, c.Operators),
 	}
 	o.news.RetransmitMult, o.news.NumNodes = orderMult, casts.NumNodes
 	o.news.QueueBroadcast(anchor{})
-	o.inForce.Store(&[]*facts.Override{})
+	o.inForce.Store(&[]*model.Override{})
 	return o
 }
 
@@ -63,11 +63,11 @@ func (o *orders) setOperators(keys []ed25519.PublicKey) {
 
 // active returns the orders in force, the latest issued first. That includes orders of a kind that
 // this member does not obey. The orders must not be changed.
-func (o *orders) active() []*facts.Override { return *o.inForce.Load() }
+func (o *orders) active() []*model.Override { return *o.inForce.Load() }
 
 // on returns the orders that count for an endpoint.
-func (o *orders) on(service, endpoint string) facts.Orders {
-	return facts.OrdersOn(o.active(), service, endpoint)
+func (o *orders) on(service, endpoint string) model.Orders {
+	return model.OrdersOn(o.active(), service, endpoint)
 }
 
 // take takes a signed override, and passes it on if it is new.
@@ -77,7 +77,7 @@ func (o *orders) take(now time.Time, signed []byte, came override.Way) (Override
 		to = o.casts
 	}
 	o.mu.Lock()
-	var ended []*facts.Override
+	var ended []*model.Override
 	order, news, err := o.book.Accept(now, signed, came)
 	if err == nil && news {
 		to.QueueBroadcast(newCast("override/"+order.ID, wire.AppendOverride(nil, signed), clock.Now()))
@@ -137,7 +137,7 @@ func (o *orders) refuses(now time.Time, err error) bool {
 }
 
 // tell logs an order. No lock is held, because a logger may do anything.
-func (o *orders) tell(what string, x *facts.Override, more ...any) {
+func (o *orders) tell(what string, x *model.Override, more ...any) {
 	o.log.Warn(what, append([]any{
 		"override", x.Kind.String(), "service", x.Service, "endpoint", x.Endpoint,
 		"author", x.Author, "key", x.Key, "reason", x.Reason, "issued", x.Issued, "expires", x.Expires, "id", x.ID,
@@ -146,7 +146,7 @@ func (o *orders) tell(what string, x *facts.Override, more ...any) {
 
 // contradicts returns attributes that name the orders which a new one overrules, and those by which it is overruled, as when
 // two people have placed theirs at the same time.
-func (o *orders) contradicts(order *facts.Override) (attrs []any) {
+func (o *orders) contradicts(order *model.Override) (attrs []any) {
 	var overrules, by []string
 	for _, x := range o.active() {
 		switch who := x.ID + " (" + x.Author + ")"; {
@@ -166,14 +166,14 @@ func (o *orders) contradicts(order *facts.Override) (attrs []any) {
 }
 
 // renew updates the orders in force, and returns those that have ended.
-func (o *orders) renew(now time.Time) (ended []*facts.Override) {
+func (o *orders) renew(now time.Time) (ended []*model.Override) {
 	was, is := o.active(), o.book.Active(now)
 	if slices.Equal(was, is) {
 		return nil
 	}
 	o.inForce.Store(&is)
 	o.changed.Give()
-	return slices.DeleteFunc(slices.Clone(was), func(x *facts.Override) bool { return slices.Contains(is, x) })
+	return slices.DeleteFunc(slices.Clone(was), func(x *model.Override) bool { return slices.Contains(is, x) })
 }
 
 // expire ends the orders that have expired.
@@ -186,7 +186,7 @@ func (o *orders) expire(now time.Time) {
 }
 
 // tellExpired logs those of the orders that ended because their time was over.
-func (o *orders) tellExpired(now time.Time, ended []*facts.Override) {
+func (o *orders) tellExpired(now time.Time, ended []*model.Override) {
 	for _, x := range ended {
 		if !now.Before(x.Expires) {
 			o.tell("gossip: an operator's override has expired", x)

@@ -4,8 +4,8 @@ import (
 	"crypto/ed25519"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/override"
+	"github.com/murmuration-go/murmuration/internal/cluster/override"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // The kinds of override.
@@ -17,17 +17,17 @@ import (
 // When an override ends that held back first attempts, they return over five seconds. The
 // stewards then start afresh, without what they knew about the endpoint before.
 const (
-	Freeze      = facts.Freeze      // what is in force at each member stays in force; only the share of diverted calls may still fall
-	ForceClosed = facts.ForceClosed // every first attempt is sent, and retries as the budget allows
-	ForceOpen   = facts.ForceOpen   // nothing is sent
-	Drain       = facts.Drain       // calls move to the other endpoints, over the time in failover's Config.DrainOver
-	Prefer      = facts.Prefer      // the first attempts of all members move to this endpoint, over the same time
-	RetriesOff  = facts.RetriesOff  // no retries; a call that fails may still be diverted to an endpoint that has room
-	LocalRules  = facts.LocalRules  // members follow their local rules only, as after Suspend; covers a whole service, or with Service "*" all of them
+	Freeze      = model.Freeze      // what is in force at each member stays in force; only the share of diverted calls may still fall
+	ForceClosed = model.ForceClosed // every first attempt is sent, and retries as the budget allows
+	ForceOpen   = model.ForceOpen   // nothing is sent
+	Drain       = model.Drain       // calls move to the other endpoints, over the time in failover's Config.DrainOver
+	Prefer      = model.Prefer      // the first attempts of all members move to this endpoint, over the same time
+	RetriesOff  = model.RetriesOff  // no retries; a call that fails may still be diverted to an endpoint that has room
+	LocalRules  = model.LocalRules  // members follow their local rules only, as after Suspend; covers a whole service, or with Service "*" all of them
 )
 
 // MaxOverrideLife is the longest time for which an override can be in force.
-const MaxOverrideLife = facts.MaxOverrideLife
+const MaxOverrideLife = model.MaxOverrideLife
 
 // OverrideRefusal is the reason why an override was refused. Its String is a key of
 // Health.OverridesRefused, one of

@@ -19,15 +19,15 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/murmuration-go/murmuration/gossip/membership"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/network/bubble"
-	"github.com/murmuration-go/murmuration/internal/override"
-	"github.com/murmuration-go/murmuration/internal/slow"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/override"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 func operator(n byte) (ed25519.PrivateKey, []ed25519.PublicKey) {
@@ -64,7 +64,7 @@ func orderedBy(t testing.TB, who string) [][]byte {
 // including one that joins later, until it is revoked at another member.
 func TestOverrideReachesAll(t *testing.T) {
 	t.Parallel()
-	bubble.InBubble(t, overrideReachesAll)
+	nettest.InBubble(t, overrideReachesAll)
 }
 
 func overrideReachesAll(t testing.TB) {
@@ -73,7 +73,7 @@ func overrideReachesAll(t testing.TB) {
 	c := Config{Operators: operators, Seeds: []string{first.Addr()}, RequireSeeds: true}
 	second := join(t, c)
 	first.waitMembers(t, 2)
-	eu := func(m *hooked) *facts.Advice { return board.Resolve(m, "payments").Endpoint("eu").Advice() }
+	eu := func(m *hooked) *model.Advice { return upstream.Resolve(m, "payments").Endpoint("eu").Advice() }
 	eu(first)
 	eu(second)
 
@@ -86,14 +86,14 @@ func overrideReachesAll(t testing.TB) {
 	all := []*hooked{first, second, third}
 	clustertest.Poll(t, "the order to be in force", func() bool {
 		for _, m := range all {
-			if a := eu(m); a.Phi != 0 || a.Mode != joint.RetryNone || a.Source != facts.SourceOperator || a.Override.ID != o.ID {
+			if a := eu(m); a.Phi != 0 || a.Mode != coord.RetryNone || a.Source != model.SourceOperator || a.Override.ID != o.ID {
 				return false
 			}
 		}
 		return true
 	})
 	for _, m := range all {
-		if us := board.Resolve(m, "payments").Endpoint("us").Advice(); us.InForce() {
+		if us := upstream.Resolve(m, "payments").Endpoint("us").Advice(); us.InForce() {
 			t.Errorf("of the other endpoint: %+v", us)
 		}
 		if x := m.Overrides(); len(x) != 1 || x[0].Author != "ada" || m.Health().Overrides != 1 {
@@ -111,7 +111,7 @@ func overrideReachesAll(t testing.TB) {
 	}
 	clustertest.Poll(t, "the order to be over", func() bool {
 		for _, m := range all {
-			if a := eu(m); a.InForce() || a.Phi != facts.PhiFull || len(m.Overrides()) != 0 {
+			if a := eu(m); a.InForce() || a.Phi != model.PhiFull || len(m.Overrides()) != 0 {
 				return false
 			}
 		}
@@ -123,15 +123,15 @@ func overrideReachesAll(t testing.TB) {
 // those of a former one.
 func TestOperatorsSetAnew(t *testing.T) {
 	t.Parallel()
-	bubble.InBubble(t, operatorsSetAnew)
+	nettest.InBubble(t, operatorsSetAnew)
 }
 
 func operatorsSetAnew(t testing.TB) {
 	was, formerly := operator(1)
 	is, operators := operator(2)
 	m := join(t, Config{Operators: formerly})
-	ep := board.Resolve(m, "payments").Endpoint("eu")
-	phi := func(want facts.Phi) func() bool { return func() bool { return ep.Advice().Phi == want } }
+	ep := upstream.Resolve(m, "payments").Endpoint("eu")
+	phi := func(want model.Phi) func() bool { return func() bool { return ep.Advice().Phi == want } }
 	if _, err := m.PlaceOverride(signed(t, was, anOrder(ForceOpen))); err != nil {
 		t.Fatal(err)
 	}
@@ -139,7 +139,7 @@ func operatorsSetAnew(t testing.TB) {
 	if err := m.SetOperators(operators); err != nil {
 		t.Fatal(err)
 	}
-	clustertest.Poll(t, "the order to be over", phi(facts.PhiFull))
+	clustertest.Poll(t, "the order to be over", phi(model.PhiFull))
 	var refused *OverrideError
 	if _, err := m.PlaceOverride(signed(t, was, anOrder(ForceOpen))); !errors.As(err, &refused) || refused.Refusal.String() != "unknown-key" {
 		t.Errorf("an order of the former operator: %v", err)
@@ -162,7 +162,7 @@ func TestStolenKey(t *testing.T) {
 	thiefs, _ := operator(66)
 	thief := join(t, Config{Operators: []ed25519.PublicKey{thiefs.Public().(ed25519.PublicKey)}, Keys: [][]byte{key}, Seeds: []string{victim.Addr()}, RequireSeeds: true})
 	victim.waitMembers(t, 2)
-	eu := board.Resolve(victim, "payments").Endpoint("eu")
+	eu := upstream.Resolve(victim, "payments").Endpoint("eu")
 
 	revoked := anOrder(ForceOpen)
 	revoked.ID, revoked.Version = override.NewID(), 1
@@ -205,13 +205,13 @@ func TestStolenKey(t *testing.T) {
 func TestLaterKindsAreNotObeyed(t *testing.T) {
 	k, operators := operator(1)
 	m := join(t, Config{Operators: operators})
-	eu := board.Resolve(m, "payments").Endpoint("eu")
+	eu := upstream.Resolve(m, "payments").Endpoint("eu")
 	for _, x := range [][]byte{laterOrder(t, k, 200), signed(t, k, anOrder(RetriesOff))} {
 		if _, err := m.PlaceOverride(x); err != nil {
 			t.Fatal(err)
 		}
 	}
-	clustertest.Poll(t, "the order that is known", func() bool { return eu.Advice().RetryMode() == joint.RetryNone })
+	clustertest.Poll(t, "the order that is known", func() bool { return eu.Advice().RetryMode() == coord.RetryNone })
 	all := m.Overrides()
 	if len(all) != 2 || all[0].Kind.Known() == all[1].Kind.Known() || m.Health().Overrides != 1 {
 		t.Errorf("%+v, and %d obeyed", all, m.Health().Overrides)
@@ -241,14 +241,14 @@ func TestExpiry(t *testing.T) {
 	t.Parallel()
 	k, operators := operator(1)
 	m := join(t, Config{Operators: operators})
-	eu := board.Resolve(m, "payments").Endpoint("eu")
+	eu := upstream.Resolve(m, "payments").Endpoint("eu")
 	o := anOrder(RetriesOff)
 	o.Issued, o.Expires = time.Now().Add(-time.Hour), time.Now().Add(2*time.Second)
 	if _, err := m.PlaceOverride(signed(t, k, o)); err != nil {
 		t.Fatal(err)
 	}
-	clustertest.Poll(t, "it to be in force", func() bool { return eu.Advice().RetryMode() == joint.RetryNone })
-	clustertest.Poll(t, "it to be over", func() bool { return eu.Advice().RetryMode() == joint.RetryAll })
+	clustertest.Poll(t, "it to be in force", func() bool { return eu.Advice().RetryMode() == coord.RetryNone })
+	clustertest.Poll(t, "it to be over", func() bool { return eu.Advice().RetryMode() == coord.RetryAll })
 	if m.log.count("has expired") != 1 {
 		t.Errorf("logged:\n%s", m.log)
 	}
@@ -309,7 +309,7 @@ func TestForgedState(t *testing.T) {
 // TestOrdersDuringFlood lets a holder of the gossip key send all members far more forged orders than they can look at. An
 // operator's order must still be accepted, and reach all of them within seconds.
 func TestOrdersDuringFlood(t *testing.T) {
-	slow.Meanwhile(t)
+	testenv.Meanwhile(t)
 	n := min(size(t), 5)
 	synctest.Test(t, func(t *testing.T) {
 		k, operators := operator(1)
@@ -357,13 +357,13 @@ func TestFreeze(t *testing.T) {
 	k, operators := operator(1)
 	d := bench(t)
 	d.c.orders = newOrders(Config{Cluster: "test", Operators: operators, Logger: d.c.cfg.Logger}, &d.c.queue)
-	ep := board.Resolve(membership.Of(d.c), "payments").Endpoint("eu")
+	ep := upstream.Resolve(membership.Of(d.c), "payments").Endpoint("eu")
 	now := clock.Now()
 	d.tick(now)
 	s := d.used.Get("payments")
 	u := s.endpoints.Get("eu")
 	said := func(phi float64) {
-		d.advise(now, u, &facts.Advice{Phi: facts.PhiOf(phi), Fresh: 3, Source: facts.SourceCluster, Mode: joint.RetryNone})
+		d.advise(now, u, &model.Advice{Phi: model.PhiOf(phi), Fresh: 3, Source: model.SourceCluster, Mode: coord.RetryNone})
 	}
 	if _, err := d.c.orders.take(time.Now(), signed(t, k, anOrder(Freeze)), override.Gossiped); err != nil {
 		t.Fatal(err)
@@ -376,7 +376,7 @@ func TestFreeze(t *testing.T) {
 	tag := ep.Advice().Tag
 	said(.25)
 	said(1)
-	if a := ep.Advice(); a.Phi != facts.PhiOf(.5) || a.Source != facts.SourceOperator || a.Tag != tag {
+	if a := ep.Advice(); a.Phi != model.PhiOf(.5) || a.Source != model.SourceOperator || a.Tag != tag {
 		t.Errorf("%+v", a)
 	}
 	later := anOrder(ForceClosed)
@@ -385,14 +385,14 @@ func TestFreeze(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.enforceAll(now)
-	if a := ep.Advice(); a.Phi != facts.PhiFull || a.Mode != joint.RetryAll || a.Source != facts.SourceOperator {
+	if a := ep.Advice(); a.Phi != model.PhiFull || a.Mode != coord.RetryAll || a.Source != model.SourceOperator {
 		t.Errorf("issued later: %+v", a)
 	}
 	if d.c.orders.expire(time.Now().Add(2 * time.Hour)); len(d.c.orders.active()) != 0 {
 		t.Fatal("in force for ever")
 	}
 	said(.125)
-	if a := ep.Advice(); a.Phi != facts.PhiOf(.125) || a.Source != facts.SourceCluster || a.Override != nil {
+	if a := ep.Advice(); a.Phi != model.PhiOf(.125) || a.Source != model.SourceCluster || a.Override != nil {
 		t.Errorf("afterwards: %+v", a)
 	}
 }
@@ -407,7 +407,7 @@ func TestOrdersEndWithTheCluster(t *testing.T) {
 	if _, err := m.PlaceOverride(signed(t, k, o)); err != nil {
 		t.Fatal(err)
 	}
-	svc := board.Resolve(m, "payments")
+	svc := upstream.Resolve(m, "payments")
 	eu := svc.Endpoint("eu")
 	if eu.Advice().Phi != 0 {
 		t.Errorf("begins with %+v", eu.Advice())
@@ -415,8 +415,8 @@ func TestOrdersEndWithTheCluster(t *testing.T) {
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
-	for _, e := range []*board.Endpoint{eu, svc.Endpoint("us")} {
-		if a := e.Advice(); a.InForce() || a.Phi != facts.PhiFull || a.Override != nil {
+	for _, e := range []*upstream.Endpoint{eu, svc.Endpoint("us")} {
+		if a := e.Advice(); a.InForce() || a.Phi != model.PhiFull || a.Override != nil {
 			t.Errorf("%s: %+v", e.Name(), a)
 		}
 	}

@@ -8,15 +8,15 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/murmuration-go/murmuration/gossip/internal/clocks"
-	"github.com/murmuration-go/murmuration/gossip/internal/paths"
-	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/gossip/internal/clockskew"
+	"github.com/murmuration-go/murmuration/gossip/internal/reachability"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
 // pings handles memberlist's callbacks about probes by UDP.
 type pings struct {
-	*clocks.Book
-	paths *paths.Book
+	*clockskew.Book
+	paths *reachability.Book
 }
 
 // NotifyPingComplete is called when a member has answered a probe by UDP.
@@ -36,10 +36,10 @@ const (
 // reach finds out which members this one cannot talk to, and fills in what Health says about that.
 func (w *watcher) reach(now time.Duration, k *known, h *Health) {
 	if now-w.faultsAt >= reachEvery {
-		live := make([]paths.Peer, 0, len(k.addrs))
+		live := make([]reachability.Peer, 0, len(k.addrs))
 		for _, m := range k.members {
 			if a, err := netip.ParseAddrPort(m.Addr); err == nil && !m.Self {
-				live = append(live, paths.Peer{Name: m.Name, Addr: a})
+				live = append(live, reachability.Peer{Name: m.Name, Addr: a})
 			}
 		}
 		var again netip.AddrPort

@@ -11,18 +11,18 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/gossip/internal/mlog"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/gossip/internal/memberlistlog"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // use makes a member use services with the given ratio of their budgets.
 func use(c *opened, services int, ratio float64) {
 	for i := range services {
-		board.Resolve(c, fmt.Sprintf("a-service-with-a-long-name-%02d", i)).Policy().Tell(board.PartBudget, joint.ValuesOf("budget").Number("ratio", ratio))
+		upstream.Resolve(c, fmt.Sprintf("a-service-with-a-long-name-%02d", i)).Policy().Tell(upstream.PartBudget, coord.ValuesOf("budget").Number("ratio", ratio))
 	}
 }
 
@@ -154,7 +154,7 @@ func TestProbeCompares(t *testing.T) {
 func TestProbeFillsDatagrams(t *testing.T) {
 	for _, name := range []string{"shop", strings.Repeat("x", MaxClusterName)} {
 		synctest.Test(t, func(t *testing.T) {
-			paths, log := virtual.NewVirtual(1), &lines{}
+			paths, log := nettest.NewVirtual(1), &lines{}
 			var all []*opened
 			for i := range 2 {
 				m, err := joinOpen(network.With(t.Context(), paths.Open), Config{
@@ -199,16 +199,16 @@ func TestProbeSeeds(t *testing.T) {
 	key.resolver = names{a: map[string][]string{"shop": {"127.0.0.1", "::1"}}}
 	b := join(t, key)
 	b.waitMembers(t, 2)
-	if p := b.Probe(t.Context()); len(p.Seeds) != 1 || p.Seeds[0].Addr != elsewhere.Addr() || mlog.Classify(p.Seeds[0].Error) != mlog.HungUp {
+	if p := b.Probe(t.Context()); len(p.Seeds) != 1 || p.Seeds[0].Addr != elsewhere.Addr() || memberlistlog.Classify(p.Seeds[0].Error) != memberlistlog.HungUp {
 		t.Errorf("got %+v, want only %s", p.Seeds, elsewhere.Addr())
 	}
 }
 
 // TestCompare checks which members are said to differ, and in what.
 func TestCompare(t *testing.T) {
-	usual := joint.PolicyHashes{All: 5, Group: 1, Budget: 2, Breakers: 3}
-	odd := joint.PolicyHashes{All: 4, Group: 9, Budget: 2, Breakers: 8}
-	say := func(p joint.PolicyHashes) []wire.PolicyOf { return []wire.PolicyOf{{Service: "pay", PolicyHashes: p}} }
+	usual := coord.PolicyHashes{All: 5, Group: 1, Budget: 2, Breakers: 3}
+	odd := coord.PolicyHashes{All: 4, Group: 9, Budget: 2, Breakers: 8}
+	say := func(p coord.PolicyHashes) []wire.PolicyOf { return []wire.PolicyOf{{Service: "pay", PolicyHashes: p}} }
 	for name, test := range map[string]struct {
 		members map[string][]wire.PolicyOf // those that run nightly have names that begin with n
 		want    []Drift
@@ -216,7 +216,7 @@ func TestCompare(t *testing.T) {
 		"nobody":         {},
 		"one":            {members: map[string][]wire.PolicyOf{"a": say(odd)}},
 		"the same":       {members: map[string][]wire.PolicyOf{"a": say(odd), "b": say(odd)}},
-		"no policy":      {members: map[string][]wire.PolicyOf{"a": say(odd), "b": say(joint.PolicyHashes{})}},
+		"no policy":      {members: map[string][]wire.PolicyOf{"a": say(odd), "b": say(coord.PolicyHashes{})}},
 		"other services": {members: map[string][]wire.PolicyOf{"a": say(odd), "b": {{Service: "mail", PolicyHashes: usual}}}},
 		"one differs": {
 			members: map[string][]wire.PolicyOf{"a": say(odd), "b": say(usual), "c": say(usual)},

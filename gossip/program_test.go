@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 )
 
 func TestProgramOf(t *testing.T) {

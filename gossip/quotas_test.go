@@ -9,35 +9,35 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/limits"
-	"github.com/murmuration-go/murmuration/internal/member"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/quota/client"
-	"github.com/murmuration-go/murmuration/internal/slow"
-	"github.com/murmuration-go/murmuration/internal/turns"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/internal/quota/quotaqueue"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 func aHundred() limits.Quota {
-	return turns.New(clock.Now(), "vendor", client.Config{Limit: limits.Limit{Count: 100, Per: time.Second, Burst: 100}, Seed: 1})
+	return quotaqueue.New(clock.Now(), "vendor", client.Config{Limit: limits.Limit{Count: 100, Per: time.Second, Burst: 100}, Seed: 1})
 }
 
 // TestFleetSharesQuota has one member after the other make most of the calls to a vendor, twice as many as it allows. Then half of
 // the members are cut off.
 func TestFleetSharesQuota(t *testing.T) {
-	slow.Meanwhile(t)
+	testenv.Meanwhile(t)
 	n := size(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, n, 3)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))
-		var parts []*turns.Quota
+		var parts []*quotaqueue.Quota
 		for _, m := range f.members {
 			q, done := m.HoldQuota("vendor", aHundred)
 			defer done()
-			parts = append(parts, q.(*turns.Quota))
+			parts = append(parts, q.(*quotaqueue.Quota))
 		}
 		vendor := rate.NewLimiter(100, 100)
 		accepted, refused := 0, 0
-		call := func(q *turns.Quota) {
+		call := func(q *quotaqueue.Quota) {
 			if _, _, ok := q.Take(clock.Now(), 1, 0); ok {
 				if vendor.Allow() {
 					accepted++

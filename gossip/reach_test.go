@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // TestOrdersReachEverybody checks that gossip alone brings every order and every revocation to
@@ -33,7 +33,7 @@ func TestOrdersReachEverybody(t *testing.T) {
 	}
 	for _, n := range []int{6, 9, 30} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			slow.Sample(t, n == 6 || os.Getenv("ORDERS") != "")
+			testenv.Sample(t, n == 6 || os.Getenv("ORDERS") != "")
 			var took []time.Duration
 			for fleet := 0; len(took) < orders; fleet++ {
 				t.Run(fmt.Sprint(fleet), func(t *testing.T) {
@@ -98,8 +98,8 @@ func (s *survivors) order(t *testing.T, n int) (took []time.Duration) {
 		}
 		clustertest.Poll(t, fmt.Sprintf("order %d to be in force", i), func() bool {
 			return !slices.ContainsFunc(s.members, func(m *hooked) bool {
-				a := board.Resolve(m, "payments").Endpoint("eu").Advice()
-				return revokes != (a.RetryMode() == joint.RetryAll) || revokes == (a.RetriesOff != nil)
+				a := upstream.Resolve(m, "payments").Endpoint("eu").Advice()
+				return revokes != (a.RetryMode() == coord.RetryAll) || revokes == (a.RetriesOff != nil)
 			})
 		})
 		took = append(took, time.Since(began).Round(time.Millisecond))

@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
 // TestSleeperComesBack lets a member's host sleep until the others have declared the member dead. It does
@@ -17,7 +17,7 @@ import (
 func TestSleeperComesBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 6
-		f := &fleet{net: virtual.NewVirtual(5)}
+		f := &fleet{net: nettest.NewVirtual(5)}
 		defer f.close(t)
 		for i := range n {
 			m, err := joinOpen(network.With(t.Context(), f.net.Open), Config{

@@ -15,10 +15,10 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/member"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/faulty"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -26,7 +26,7 @@ import (
 // what the coordination tells them.
 type scene struct {
 	t         *testing.T
-	network   *faulty.Faulty
+	network   *nettest.Faulty
 	server    *httptest.Server
 	service   string
 	stewarded []string   // the stewards before the incident
@@ -45,14 +45,14 @@ type scene struct {
 type patient struct {
 	id      int
 	cluster *opened
-	seen    *board.Endpoint
+	seen    *upstream.Endpoint
 	client  *http.Client
 	dead    chan struct{}
 	alone   time.Time // since when its requests fail while fewer than two stewards are heard; guarded by the story's lock
 }
 
 func newScene(t *testing.T, n int) *scene {
-	s := &scene{t: t, network: faulty.NewFaulty(1), stop: make(chan struct{}), log: story{decided: map[int]int{}, health: map[int]Health{}}}
+	s := &scene{t: t, network: nettest.NewFaulty(1), stop: make(chan struct{}), log: story{decided: map[int]int{}, health: map[int]Health{}}}
 	s.server = httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		s.mu.Lock()
 		stalled := s.stalled
@@ -125,7 +125,7 @@ func (s *scene) serve(service string) {
 		base.Proxy = nil
 		s.t.Cleanup(base.CloseIdleConnections)
 		p.client = &http.Client{Transport: failoverhttp.NewTransport(g, base)}
-		p.seen = board.Resolve(p.cluster, service).Endpoint("a")
+		p.seen = upstream.Resolve(p.cluster, service).Endpoint("a")
 		s.background(func(stop <-chan struct{}) { s.drive(p, stop) })
 	}
 	s.waitFor("stewards to be heard", func(p *patient) bool {

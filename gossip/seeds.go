@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/trim"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
 const (
@@ -34,7 +34,7 @@ type resolver interface {
 // "a:7960, b:7960," has white space, and an empty entry at its end.
 func trimSeeds(seeds []string) (list []string) {
 	for _, s := range seeds {
-		if s = trim.TrimSpace(s); s != "" {
+		if s = textutil.TrimSpace(s); s != "" {
 			list = append(list, s)
 		}
 	}

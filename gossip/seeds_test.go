@@ -14,8 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 func TestParseSeed(t *testing.T) {
@@ -152,7 +152,7 @@ func TestResolveAll(t *testing.T) {
 // TestSeedsAreLookedUpAgain checks that seeds are looked up in DNS on every round, so that a member
 // finds peers that were not there when it started.
 func TestSeedsAreLookedUpAgain(t *testing.T) {
-	slow.Punctual(t)
+	testenv.Punctual(t)
 	a := join(t, Config{})
 	host, port, err := net.SplitHostPort(a.Addr())
 	if err != nil {

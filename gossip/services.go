@@ -4,13 +4,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/member"
-	"github.com/murmuration-go/murmuration/internal/override"
-	"github.com/murmuration-go/murmuration/internal/watch"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/override"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/monitor"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // keepIdle is how long a service or an endpoint is kept after its last user has gone. If a group is
@@ -18,8 +18,8 @@ import (
 // one is dropped at once if another one needs the room.
 const keepIdle = 10 * time.Second
 
-func (c *cluster) HoldService(name string) (s *board.Service, done func()) {
-	s, done, full := hold(c, &c.services, name, func() *board.Service { return c.newService(name) })
+func (c *cluster) HoldService(name string) (s *upstream.Service, done func()) {
+	s, done, full := hold(c, &c.services, name, func() *upstream.Service { return c.newService(name) })
 	if full && c.refused.Add(1) == 1 {
 		c.cfg.Logger.Warn("gossip: too many services are in use, so calls to this one and to any further ones follow local rules only: "+
 			"close groups and breakers that are no longer used, and give those for the same service the same name",
@@ -30,10 +30,10 @@ func (c *cluster) HoldService(name string) (s *board.Service, done func()) {
 
 // hold finds or makes a service or a quota, and counts one more user of it until done is called. full says that there was no room
 // for it. v is also zero if the name is not valid, or the Cluster is closed.
-func hold[V any](c *cluster, table *board.InUse[V], name string, create func() V) (v V, done func(), full bool) {
+func hold[V any](c *cluster, table *upstream.InUse[V], name string, create func() V) (v V, done func(), full bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.closed || joint.CheckName(name) != nil {
+	if c.closed || coord.CheckName(name) != nil {
 		return v, func() {}, false
 	}
 	u, _ := table.Take(name, create) // the driver finds out which one made room
@@ -44,7 +44,7 @@ func hold[V any](c *cluster, table *board.InUse[V], name string, create func() V
 }
 
 // held returns the services or the quotas of this process by name, including those that the driver has not taken up yet.
-func held[V any](c *cluster, table *board.InUse[V]) []V {
+func held[V any](c *cluster, table *upstream.InUse[V]) []V {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all := make([]V, 0, len(table.All()))
@@ -59,22 +59,22 @@ func (c *cluster) refuse(service, endpoint string) {
 	if c.refusedEndpoints.Add(1) == 1 {
 		c.cfg.Logger.Warn("gossip: a service has too many endpoints in use, so calls to this endpoint and to any further ones follow local rules only: "+
 			"close groups and breakers that are no longer used, or spread the endpoints over several services",
-			"service", service, "endpoint", endpoint, "in_use", facts.MaxEndpoints)
+			"service", service, "endpoint", endpoint, "in_use", model.MaxEndpoints)
 	}
 }
 
 // newService makes a service. The counters of its endpoints start at zero, even if the stewards
 // have heard higher ones from an earlier service of the same name. That is safe because no two
 // endpoints made here ever use the same tag, and stewards count each new tag from zero.
-func (c *cluster) newService(name string) *board.Service {
-	s := board.NewService(name)
+func (c *cluster) newService(name string) *upstream.Service {
+	s := upstream.NewService(name)
 	if !c.roster.Met() {
 		s.Company().BeginAlone()
 	}
 	c.applyShadow(s)
 	s.ReportAttempts()
 	s.WhenFull(func(endpoint string) { c.refuse(s.Name(), endpoint) })
-	s.BeginWith(func(ep *board.Endpoint) facts.Advice {
+	s.BeginWith(func(ep *upstream.Endpoint) model.Advice {
 		is := *ep.Advice()
 		if standing, ok := c.standingOn(s.Name(), ep.Name()); ok {
 			is = standing
@@ -95,7 +95,7 @@ func (d *driver) syncServices(now time.Duration) {
 	d.c.shares.Forget(now - keepIdle)
 	for _, u := range d.c.services.All() {
 		if d.used.Get(u.Name) == nil { // otherwise an old service of that name is dropped first, and the node must see a tick without it
-			d.used.Set(&usedService{name: u.Name, svc: u.Value, notes: watch.Service{Service: u.Value}})
+			d.used.Set(&usedService{name: u.Name, svc: u.Value, notes: monitor.Service{Service: u.Value}})
 		}
 	}
 	var gone []*usedService
@@ -125,7 +125,7 @@ func (d *driver) endpointsOf(now time.Duration, s *usedService) []*usedEndpoint 
 	for _, ep := range present {
 		u := s.endpoints.Get(ep.Name())
 		if u == nil {
-			u = &usedEndpoint{service: s.name, ep: ep, notes: notes{Endpoint: watch.Endpoint{Endpoint: ep, Service: &s.notes}}}
+			u = &usedEndpoint{service: s.name, ep: ep, notes: notes{Endpoint: monitor.Endpoint{Endpoint: ep, Service: &s.notes}}}
 			s.endpoints.Set(u)
 			d.advise(now, u, d.node.Advised(now, s.name, ep.Name()))
 		}

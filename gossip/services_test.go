@@ -9,17 +9,17 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/member"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 // single starts a member without peers in a synctest bubble.
 func single(t *testing.T, log *lines) *opened {
 	t.Helper()
-	m, err := joinOpen(network.With(t.Context(), virtual.NewVirtual(1).Open), Config{
+	m, err := joinOpen(network.With(t.Context(), nettest.NewVirtual(1).Open), Config{
 		Cluster: "test", Bind: "10.0.0.1:7960", AllowPlaintext: true, Logger: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	})
 	if err != nil {
@@ -118,7 +118,7 @@ func TestServiceIsKeptWhileInUse(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				m := single(t, &lines{})
-				known := func() *board.Service {
+				known := func() *upstream.Service {
 					s, done := m.HoldService("svc")
 					done()
 					return s
@@ -150,16 +150,16 @@ func TestServiceBeginsAfresh(t *testing.T) {
 		f := launch(t, n, 6)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))
 		healthy := false
-		load := func(eps ...*board.Endpoint) {
+		load := func(eps ...*upstream.Endpoint) {
 			for _, ep := range eps {
 				call(ep, healthy)
 			}
 		}
 		s, done := f.members[0].HoldService("carts")
 		first := s.Endpoint("eu")
-		var others []*board.Endpoint
+		var others []*upstream.Endpoint
 		for _, m := range f.members[1:] {
-			others = append(others, board.Resolve(m, "carts").Endpoint("eu"))
+			others = append(others, upstream.Resolve(m, "carts").Endpoint("eu"))
 		}
 		f.until(t, "dimmed", 10*time.Second, func() bool {
 			load(others...)

@@ -3,8 +3,8 @@ package gossip
 import (
 	"strings"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // SuspendVariable is the environment variable that suspends every member that is started with it, as
@@ -29,7 +29,7 @@ func (c *cluster) suspend(on bool) (changed bool) {
 	for {
 		is := c.suspended.Load()
 		for _, s := range held(c, &c.services) {
-			s.Shadow(board.ShadowBySwitch, is)
+			s.Shadow(upstream.ShadowBySwitch, is)
 		}
 		if c.suspended.Load() == is { // else somebody has changed it meanwhile
 			return changed
@@ -48,22 +48,22 @@ func suspendedByEnvironment() bool {
 }
 
 // applyShadow puts a new service into shadow mode if need be. The caller holds the lock.
-func (c *cluster) applyShadow(s *board.Service) {
-	s.Shadow(board.ShadowBySwitch, c.suspended.Load())
-	s.Shadow(board.ShadowByCluster, c.cfg.Shadow)
-	s.Shadow(board.ShadowByOrder, facts.LocalRulesFor(c.orders.active(), s.Name()) != nil)
+func (c *cluster) applyShadow(s *upstream.Service) {
+	s.Shadow(upstream.ShadowBySwitch, c.suspended.Load())
+	s.Shadow(upstream.ShadowByCluster, c.cfg.Shadow)
+	s.Shadow(upstream.ShadowByOrder, model.LocalRulesFor(c.orders.active(), s.Name()) != nil)
 }
 
 // applyShadowOrders follows operators' orders that turn shadow mode on or off.
 func (c *cluster) applyShadowOrders() {
 	for _, s := range held(c, &c.services) {
-		s.Shadow(board.ShadowByOrder, facts.LocalRulesFor(c.orders.active(), s.Name()) != nil)
+		s.Shadow(upstream.ShadowByOrder, model.LocalRulesFor(c.orders.active(), s.Name()) != nil)
 	}
 }
 
 // shadowOf says in words why all services of this process are in shadow mode, or "" if they are not.
 func (c *cluster) shadowOf() string {
-	switch o := facts.LocalRulesFor(c.orders.active(), facts.AllServices); {
+	switch o := model.LocalRulesFor(c.orders.active(), model.AllServices); {
 	case c.suspended.Load():
 		return "this process follows local rules only, because the coordination was suspended by Suspend or " + SuspendVariable + "; to end that, call Resume, or restart without the variable"
 	case c.cfg.Shadow:

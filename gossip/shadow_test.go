@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // TestSuspend suspends one member of a fleet in mid-incident. From then on it follows local rules, says
@@ -63,7 +63,7 @@ func TestSuspend(t *testing.T) {
 		if e := m.Endpoints()[0]; e.DecidedBy != "local" || e.Phi != 1 || e.Shadow == nil || e.Shadow.Phi > .5 {
 			t.Errorf("endpoint: %+v", e)
 		}
-		if late := board.Resolve(m, "search").Endpoint("eu"); late.Advice().Shadow == nil {
+		if late := upstream.Resolve(m, "search").Endpoint("eu"); late.Advice().Shadow == nil {
 			t.Error("a service that is used later is not in shadow mode")
 		}
 		m.Resume()
@@ -82,7 +82,7 @@ func TestLocalRulesByOrder(t *testing.T) {
 	shadowed := func(service string, want bool) func() bool {
 		return func() bool {
 			for _, m := range []*hooked{a, b} {
-				if (board.Resolve(m, service).Endpoint("eu").Advice().Shadow != nil) != want {
+				if (upstream.Resolve(m, service).Endpoint("eu").Advice().Shadow != nil) != want {
 					return false
 				}
 			}
@@ -107,7 +107,7 @@ func TestLocalRulesByOrder(t *testing.T) {
 	if !shadowed("search", false)() || a.Health().Shadow != "" {
 		t.Error("search is in shadow mode too")
 	}
-	if x := board.Resolve(b, "payments").Endpoint("eu").Advice(); x.InForce() || x.Phi != facts.PhiFull {
+	if x := upstream.Resolve(b, "payments").Endpoint("eu").Advice(); x.InForce() || x.Phi != model.PhiFull {
 		t.Errorf("another order is in force: %+v", *x)
 	}
 	all := one
@@ -148,9 +148,9 @@ func TestSuspendedByEnvironment(t *testing.T) {
 // coordination and another one resumes it at the same time, whichever of them comes last.
 func TestSuspendAndResumeAtOnce(t *testing.T) {
 	m := join(t, Config{})
-	var services []*board.Service
+	var services []*upstream.Service
 	for i := range 100 {
-		services = append(services, board.Resolve(m, fmt.Sprint(i)))
+		services = append(services, upstream.Resolve(m, fmt.Sprint(i)))
 	}
 	for round := range 1000 {
 		var both sync.WaitGroup

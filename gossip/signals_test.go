@@ -9,10 +9,10 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/slow"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // The tests in this file check that a process is told about each change in the coordination before
@@ -33,7 +33,7 @@ func TestSignalsOfAStall(t *testing.T) {
 // TestSignalsOfASplit is incident S8: the gossip network splits 60 to 40 while the server stalls.
 // One of the stewards is on the smaller side, which has to appoint others.
 func TestSignalsOfASplit(t *testing.T) {
-	slow.SlowOnly(t, "takes 20 seconds")
+	testenv.SlowOnly(t, "takes 20 seconds")
 	t.Parallel()
 	s := newScene(t, 8) // so many that three probes a second are not enough for the smaller side
 	s.serve("payments")
@@ -60,7 +60,7 @@ func TestSignalsOfASplit(t *testing.T) {
 // TestSignalsOfStewardsThatCrash lets two stewards crash, one after the other, while the server
 // stalls. The remaining members hear only one steward until others have been appointed.
 func TestSignalsOfStewardsThatCrash(t *testing.T) {
-	slow.SlowOnly(t, "takes up to 15 seconds")
+	testenv.SlowOnly(t, "takes up to 15 seconds")
 	for crashes := 1; crashes <= 2; crashes++ {
 		t.Run(fmt.Sprint(crashes), func(t *testing.T) {
 			t.Parallel()
@@ -83,10 +83,10 @@ func TestSignalsOfStewardsThatCrash(t *testing.T) {
 // be refused because of it. That the steward disagrees with the others must be told before any
 // request is refused.
 func TestSignalsOfALiar(t *testing.T) {
-	slow.SlowOnly(t, "takes some seconds of fleets on sockets")
+	testenv.SlowOnly(t, "takes some seconds of fleets on sockets")
 	for name, lie := range map[string]wire.VerdictRow{
-		"closed to all": {Phi: facts.PhiOf(.001), Mode: joint.RetryNone, State: wire.Dim, Reporters: 5, Failures: 90, Outcomes: 90, Window: time.Second},
-		"all is well":   {Phi: facts.PhiFull, Reporters: 5, Outcomes: 90, Window: time.Second},
+		"closed to all": {Phi: model.PhiOf(.001), Mode: coord.RetryNone, State: wire.Dim, Reporters: 5, Failures: 90, Outcomes: 90, Window: time.Second},
+		"all is well":   {Phi: model.PhiFull, Reporters: 5, Outcomes: 90, Window: time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -95,7 +95,7 @@ func TestSignalsOfALiar(t *testing.T) {
 			disagrees := func(h *Health) bool {
 				return slices.ContainsFunc(h.Disagreements, func(d Disagreement) bool { return d.Steward == liar })
 			}
-			if lie.Phi < facts.PhiFull {
+			if lie.Phi < model.PhiFull {
 				s.waitFor("the lie to be noticed", func(p *patient) bool { h := p.cluster.Health(); return disagrees(&h) })
 				if n := s.log.count(-1, func(l line) bool { return l.what == "failure" }); n > 0 {
 					t.Errorf("%d requests failed for what one steward says", n)

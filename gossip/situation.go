@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/murmuration-go/murmuration/gossip/internal/mlog"
-	"github.com/murmuration-go/murmuration/internal/rendezvous"
+	"github.com/murmuration-go/murmuration/gossip/internal/memberlistlog"
+	"github.com/murmuration-go/murmuration/internal/model/quorum"
 )
 
 const (
@@ -88,12 +88,12 @@ func unlisted(err error) string {
 // hint adds to a failed attempt to join what it most likely means and what to check.
 func hint(err error) string {
 	text := unlisted(err)
-	switch trouble := mlog.Classify(text); {
+	switch trouble := memberlistlog.Classify(text); {
 	case strings.Contains(text, "remote state is not encrypted"): // what else answers there does not encrypt either
 		return " (a seed does not encrypt: compare Keys, and check that this is the port of a member's Bind, not one for HTTP; " + text + ")"
-	case trouble == mlog.Key:
+	case trouble == memberlistlog.Key:
 		return " (a seed and this member share no key: compare Keys; " + text + ")"
-	case trouble == mlog.Label, trouble == mlog.HungUp:
+	case trouble == memberlistlog.Label, trouble == memberlistlog.HungUp:
 		return " (a seed hangs up without an answer: compare Cluster, and check that a member listens there; " + text + ")"
 	case strings.Contains(text, "does not answer"), strings.Contains(text, "i/o timeout") && strings.Contains(text, "dial tcp"):
 		return " (" + text + ": check that a member runs there, and that firewalls let this host reach its port, TCP and UDP)"
@@ -105,4 +105,4 @@ func hint(err error) string {
 }
 
 // expected returns how many stewards an endpoint has in a cluster of that size.
-func expected(members int) int { return min(members, rendezvous.Stewards) }
+func expected(members int) int { return min(members, quorum.Stewards) }

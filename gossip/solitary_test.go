@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -30,7 +30,7 @@ func TestSolitary(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f := &fleet{net: virtual.NewVirtual(1)}
+				f := &fleet{net: nettest.NewVirtual(1)}
 				t.Cleanup(func() { f.close(t) })
 				log := &lines{}
 				m, err := joinOpen(network.With(t.Context(), f.net.Open), Config{

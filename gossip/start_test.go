@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
 // TestRequiredSeedsAreWaitedFor checks that a member with RequireSeeds waits until DNS knows the
@@ -38,7 +38,7 @@ func TestSeedsBehindDeadNameServer(t *testing.T) {
 	for _, s := range []string{"dns+shop:7960", "dnssrv+_g._udp.shop"} {
 		t.Run(s, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				ctx := network.With(t.Context(), virtual.NewVirtual(1).Open)
+				ctx := network.With(t.Context(), nettest.NewVirtual(1).Open)
 				c := Config{Cluster: "test", AllowPlaintext: true, Logger: slog.New(slog.DiscardHandler)}
 				f := &fleet{}
 				defer f.close(t)
@@ -85,7 +85,7 @@ func TestFleetStartsAtOnce(t *testing.T) {
 		t.Run(fmt.Sprintf("required=%v", required), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				const n = 8
-				f := &fleet{net: virtual.NewVirtual(1)}
+				f := &fleet{net: nettest.NewVirtual(1)}
 				c := Config{Cluster: "test", AllowPlaintext: true, RequireSeeds: required, Logger: slog.New(slog.DiscardHandler)}
 				for i := range n {
 					c.Seeds = append(c.Seeds, fmt.Sprintf("10.0.0.%d:7960", i+1))
@@ -206,7 +206,7 @@ func TestJoinTimeoutHoldsForLookups(t *testing.T) {
 		t.Run(fmt.Sprintf("%+v", test), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				log := &lines{}
-				ctx := network.With(t.Context(), virtual.NewVirtual(1).Open)
+				ctx := network.With(t.Context(), nettest.NewVirtual(1).Open)
 				if test.deadline > 0 {
 					var cancel context.CancelFunc
 					ctx, cancel = context.WithTimeout(ctx, test.deadline)

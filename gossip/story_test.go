@@ -5,9 +5,9 @@ import (
 	"sync"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // story records what all processes are told, in a single order.
@@ -24,7 +24,7 @@ type line struct {
 	id       int
 	what     string // mode, members, health, decision or failure
 	health   Health
-	decision facts.Decision
+	decision model.Decision
 	refusal  *breaker.OpenError
 	alone    bool // fewer than two stewards were heard when it failed
 	late     bool // the incident had begun
@@ -105,7 +105,7 @@ func (s *scene) check() {
 				}
 			}
 		}
-		if len(lines) == 0 || s.log.decided[id] >= board.MaxDecisions {
+		if len(lines) == 0 || s.log.decided[id] >= upstream.MaxDecisions {
 			s.t.Errorf("member %d: %d lines, %d decisions", id, len(lines), s.log.decided[id])
 		}
 	}
@@ -124,7 +124,7 @@ func (l *line) explains(e *breaker.OpenError) bool {
 	case e.Source == breaker.SourceLocal:
 		return d.State == "open" || d.State == "half-open"
 	case e.Retry:
-		return d.Retries == joint.RetryNone
+		return d.Retries == coord.RetryNone
 	}
 	return d.Phi == e.Phi
 }

@@ -8,16 +8,16 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // TestProgramsApart has three programs in a cluster, of which one calls other services than the rest. Both sides name each other, until it
 // begins to call a service of theirs.
 func TestProgramsApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &fleet{net: virtual.NewVirtual(1)}
+		f := &fleet{net: nettest.NewVirtual(1)}
 		t.Cleanup(func() { f.close(t) })
 		calls := map[string][]string{"checkout": {"payments", "payments/reports"}, "nightly": {"payments"}, "search": {"index"}}
 		members, logs := map[string]*opened{}, map[string]*lines{}
@@ -31,7 +31,7 @@ func TestProgramsApart(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, service := range calls[program] {
-				board.Resolve(m, service)
+				upstream.Resolve(m, service)
 			}
 			f.members, members[program] = append(f.members, m), m
 		}
@@ -48,7 +48,7 @@ func TestProgramsApart(t *testing.T) {
 		if logs["nightly"].count("call no service that this one calls") != 1 || logs["nightly"].count("programs=search") != 1 {
 			t.Error("the log does not name search")
 		}
-		board.Resolve(members["search"], "payments")
+		upstream.Resolve(members["search"], "payments")
 		names(nil)
 	})
 }

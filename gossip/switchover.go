@@ -12,13 +12,13 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/rendezvous"
-	"github.com/murmuration-go/murmuration/internal/switchover"
-	"github.com/murmuration-go/murmuration/internal/switchover/peerlink"
-	"github.com/murmuration-go/murmuration/internal/watch"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/switchover"
+	"github.com/murmuration-go/murmuration/internal/cluster/switchover/peerlink"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/quorum"
+	"github.com/murmuration-go/murmuration/internal/monitor"
 )
 
 // This file carries the messages of active/passive groups. Package switchover has the protocol.
@@ -41,7 +41,7 @@ type switchoverLink struct {
 	service string
 	inbox   chan *switchover.Message
 	peers   atomic.Pointer[switchover.Peers]
-	active  atomic.Pointer[facts.Active] // nil until the group has published it
+	active  atomic.Pointer[model.Active] // nil until the group has published it
 
 	known map[string]switchoverPeer // guarded by switchovers.mu
 }
@@ -122,7 +122,7 @@ func (l *switchoverLink) meet(now time.Duration, members []roster.Member) {
 		delete(l.known, peers.Lost[len(peers.Lost)-1])
 		peers.Lost = peers.Lost[:len(peers.Lost)-1]
 	}
-	peers.Checkers = rendezvous.Top(rendezvous.List(append(slices.Clip(peers.Live), l.Self())), l.service)
+	peers.Checkers = quorum.Top(quorum.List(append(slices.Clip(peers.Live), l.Self())), l.service)
 	l.peers.Store(&peers)
 }
 
@@ -158,10 +158,10 @@ func (c *cluster) Active() []Active {
 func (l *switchoverLink) Self() string                      { return l.cluster.name }
 func (l *switchoverLink) Peers() *switchover.Peers          { return l.peers.Load() }
 func (l *switchoverLink) Inbox() <-chan *switchover.Message { return l.inbox }
-func (l *switchoverLink) Publish(a facts.Active)            { l.active.Store(&a) }
-func (l *switchoverLink) Logger() watch.Logger              { return l.cluster.cfg.Logger }
+func (l *switchoverLink) Publish(a model.Active)            { l.active.Store(&a) }
+func (l *switchoverLink) Logger() monitor.Logger            { return l.cluster.cfg.Logger }
 
-func (l *switchoverLink) Orders(endpoint string) facts.Orders {
+func (l *switchoverLink) Orders(endpoint string) model.Orders {
 	return l.cluster.orders.on(l.service, endpoint)
 }
 

@@ -13,13 +13,13 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/member"
-	"github.com/murmuration-go/murmuration/internal/member/recording"
-	"github.com/murmuration-go/murmuration/internal/slow"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/replay"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // taped is the number of members in the recorded run, and tapedTimeout how long each lets an
@@ -82,7 +82,7 @@ func (s *stalling) load(ctx context.Context, b *breaker.Breaker) {
 
 // record runs members on loopback. Their server stalls until the cluster has told all of them to dim it, and then works
 // until they let all calls through again. record returns what their nodes received and sent.
-func record(t *testing.T) []*recording.Tape {
+func record(t *testing.T) []*replay.Tape {
 	srv := newStalling(t)
 	ctx, stop := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -90,10 +90,10 @@ func record(t *testing.T) []*recording.Tape {
 	defer stop()
 	var seeds []string
 	var members []*hooked
-	var tapes []*recording.Tape
+	var tapes []*replay.Tape
 	var breakers []*breaker.Breaker
 	for range taped {
-		tape := &recording.Tape{}
+		tape := &replay.Tape{}
 		m := join(t, Config{Seeds: seeds, RequireSeeds: seeds != nil, JoinTimeout: patience, hears: tape})
 		if seeds == nil {
 			seeds = []string{m.Addr()}
@@ -116,7 +116,7 @@ func record(t *testing.T) []*recording.Tape {
 	for i := range members {
 		running.Go(func() { srv.load(ctx, breakers[i]) })
 	}
-	advice := func(i int) *facts.Advice { return board.Resolve(members[i], "payments").Endpoint("eu").Advice() }
+	advice := func(i int) *model.Advice { return upstream.Resolve(members[i], "payments").Endpoint("eu").Advice() }
 	all := func(ok func(i int) bool) func() bool {
 		return func() bool {
 			for i := range members {
@@ -131,10 +131,10 @@ func record(t *testing.T) []*recording.Tape {
 	clustertest.Poll(t, "verdicts that all is well", all(func(i int) bool { return advice(i).Coordinated() && !advice(i).InForce() }))
 	srv.stalled.Store(true)
 	// Not the breakers' status: a member's own window dims it before any steward has seen enough.
-	clustertest.Poll(t, "verdicts that dim", all(func(i int) bool { return advice(i).Coordinated() && advice(i).Phi < facts.PhiFull }))
+	clustertest.Poll(t, "verdicts that dim", all(func(i int) bool { return advice(i).Coordinated() && advice(i).Phi < model.PhiFull }))
 	dimmed := time.Since(began)
 	srv.stalled.Store(false)
-	clustertest.Poll(t, "all members to recover", all(func(i int) bool { return advice(i).Phi == facts.PhiFull && breakers[i].Status().Phi == 1 }))
+	clustertest.Poll(t, "all members to recover", all(func(i int) bool { return advice(i).Phi == model.PhiFull && breakers[i].Status().Phi == 1 }))
 	t.Logf("all dimmed after %v and back after %v", dimmed, time.Since(began))
 
 	stop()
@@ -161,11 +161,11 @@ func closeAll(members []*hooked) []error {
 // said counts what a member decided as a steward, and what it followed.
 type said struct{ dimmed, raised, followed, eased int }
 
-func hear(t *testing.T, tape *recording.Tape) (n said) {
+func hear(t *testing.T, tape *replay.Tape) (n said) {
 	t.Helper()
-	verdict, advised := facts.PhiFull, facts.PhiFull
-	count := func(now facts.Phi, was *facts.Phi, restricts, rises *int) {
-		if now < facts.PhiFull {
+	verdict, advised := model.PhiFull, model.PhiFull
+	count := func(now model.Phi, was *model.Phi, restricts, rises *int) {
+		if now < model.PhiFull {
 			*restricts++
 		}
 		if now > *was {
@@ -196,16 +196,16 @@ func hear(t *testing.T, tape *recording.Tape) (n said) {
 // TestLiveRunReplays checks that live members run the same core as simulated ones: a fresh node
 // that gets the same input as a live one makes the same decisions.
 func TestLiveRunReplays(t *testing.T) {
-	slow.SlowOnly(t, "a dozen members on sockets take some seconds")
+	testenv.SlowOnly(t, "a dozen members on sockets take some seconds")
 	stewards := 0
-	var one *recording.Tape // the tape of a steward
+	var one *replay.Tape // the tape of a steward
 	for _, tape := range record(t) {
 		var file bytes.Buffer
 		if err := tape.Write(&file); err != nil {
 			t.Fatal(err)
 		}
 		size := file.Len()
-		read, err := recording.Read(&file)
+		read, err := replay.Read(&file)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -230,8 +230,8 @@ func TestLiveRunReplays(t *testing.T) {
 }
 
 // forge alters one thing on the tape at a time, and checks that Replay notices each change.
-func forge(t *testing.T, tape *recording.Tape) {
-	last := func(what string, is func(*recording.Call) bool) *recording.Call {
+func forge(t *testing.T, tape *replay.Tape) {
+	last := func(what string, is func(*replay.Call) bool) *replay.Call {
 		for i := range slices.Backward(tape.Calls) {
 			if is(&tape.Calls[i]) {
 				return &tape.Calls[i]
@@ -240,14 +240,14 @@ func forge(t *testing.T, tape *recording.Tape) {
 		t.Fatalf("there is no %s on the tape", what)
 		return nil
 	}
-	report := last("report", func(c *recording.Call) bool {
+	report := last("report", func(c *replay.Call) bool {
 		return len(c.Samples) > 0 && slices.ContainsFunc(c.Sends, func(s member.Send) bool { return wire.Kind(s.Data[0]) == wire.KindReport })
 	})
 	counted, sent := &report.Samples[0].Endpoints[0].Totals.OK, report.Sends[0].Data
-	cast := last("cast", func(c *recording.Call) bool { return len(c.Casts) > 0 }).Casts[0].Data
-	heeded := last("heeded message", func(c *recording.Call) bool { return len(c.Data) > 0 && len(c.Advice) > 0 }).Data
-	advice := last("restriction", func(c *recording.Call) bool { return len(c.Advice) > 0 && c.Advice[0].InForce() }).Advice
-	decision := last("decision", func(c *recording.Call) bool { return len(c.Decisions) > 0 }).Decisions
+	cast := last("cast", func(c *replay.Call) bool { return len(c.Casts) > 0 }).Casts[0].Data
+	heeded := last("heeded message", func(c *replay.Call) bool { return len(c.Data) > 0 && len(c.Advice) > 0 }).Data
+	advice := last("restriction", func(c *replay.Call) bool { return len(c.Advice) > 0 && c.Advice[0].InForce() }).Advice
+	decision := last("decision", func(c *replay.Call) bool { return len(c.Decisions) > 0 }).Decisions
 	for what, flip := range map[string]func(){
 		"a counter":       func() { *counted ^= 1 },
 		"a byte heard":    func() { heeded[0] ^= 1 },

@@ -5,14 +5,14 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip/membership"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 func TestTimeoutsThatDoNotSuit(t *testing.T) {
 	d := bench(t)
 	for service, takes := range map[string]time.Duration{"reports": 900 * time.Millisecond, "payments": 14 * time.Millisecond, "stock": 14 * time.Millisecond} {
-		svc := board.Resolve(membership.Of(d.c), service)
+		svc := upstream.Resolve(membership.Of(d.c), service)
 		svc.Endpoint("a")
 		wait := 10 * time.Second
 		if service == "payments" {

@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // TestEndpointGoesInTrouble checks that the log does not leave open what became of an endpoint that was in
@@ -15,12 +15,12 @@ func TestEndpointGoesInTrouble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &lines{}
 		m := single(t, log)
-		s := board.Resolve(m, "payments")
+		s := upstream.Resolve(m, "payments")
 		for _, name := range []string{"good", "bad"} {
 			ep, done := s.Hold(name)
 			if name == "bad" {
-				ep.Join(nil).TellAvoided(func(time.Duration) facts.Avoidance {
-					return facts.Avoidance{Share: .9, Fault: facts.FaultFails, Source: facts.SourceLocal, Age: time.Minute}
+				ep.Join(nil).TellAvoided(func(time.Duration) model.Avoidance {
+					return model.Avoidance{Share: .9, Fault: model.FaultFails, Source: model.SourceLocal, Age: time.Minute}
 				})
 			}
 			time.Sleep(time.Minute)

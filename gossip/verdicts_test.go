@@ -6,38 +6,38 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/member"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 func TestDisagreements(t *testing.T) {
-	full := facts.Advice{Phi: facts.PhiFull, Fresh: 3}
-	dim := facts.Advice{Phi: facts.PhiOf(.1), Mode: joint.RetryNone, Fresh: 3}
+	full := model.Advice{Phi: model.PhiFull, Fresh: 3}
+	dim := model.Advice{Phi: model.PhiOf(.1), Mode: coord.RetryNone, Fresh: 3}
 	for _, test := range []struct {
 		name   string
-		advice facts.Advice
+		advice model.Advice
 		phi    float64
-		mode   joint.Mode
+		mode   coord.Mode
 		stale  bool
 		want   int
 	}{
-		{"the same", full, 1, joint.RetryAll, false, 0},
-		{"dim alone", full, .9, joint.RetryAll, false, 1},
-		{"no retries alone", full, 1, joint.RetryRatio, false, 1},
-		{"not fresh", full, .1, joint.RetryNone, true, 0},
-		{"a step further", dim, .19, joint.RetryNone, false, 0},
-		{"a step behind", dim, .055, joint.RetryNone, false, 0},
-		{"far ahead", dim, .25, joint.RetryNone, false, 1},
-		{"far behind", dim, .01, joint.RetryNone, false, 1},
-		{"full while others dim", dim, 1, joint.RetryAll, false, 1},
-		{"nothing in force", facts.Advice{Phi: facts.PhiFull, Fresh: 1}, .1, joint.RetryNone, false, 0},
+		{"the same", full, 1, coord.RetryAll, false, 0},
+		{"dim alone", full, .9, coord.RetryAll, false, 1},
+		{"no retries alone", full, 1, coord.RetryRatio, false, 1},
+		{"not fresh", full, .1, coord.RetryNone, true, 0},
+		{"a step further", dim, .19, coord.RetryNone, false, 0},
+		{"a step behind", dim, .055, coord.RetryNone, false, 0},
+		{"far ahead", dim, .25, coord.RetryNone, false, 1},
+		{"far behind", dim, .01, coord.RetryNone, false, 1},
+		{"full while others dim", dim, 1, coord.RetryAll, false, 1},
+		{"nothing in force", model.Advice{Phi: model.PhiFull, Fresh: 1}, .1, coord.RetryNone, false, 0},
 	} {
 		var s verdictSummary
-		v := member.Verdict{Origin: wire.Origin{Member: "m"}, Row: &member.Said{Phi: facts.PhiOf(test.phi), Mode: test.mode}, Fresh: !test.stale}
+		v := member.Verdict{Origin: wire.Origin{Member: "m"}, Row: &member.Said{Phi: model.PhiOf(test.phi), Mode: test.mode}, Fresh: !test.stale}
 		s.add("svc", "a", &test.advice, &v)
 		var h Health
 		s.tell(&h)
@@ -59,7 +59,7 @@ func TestStanding(t *testing.T) {
 		t.Errorf("of no verdicts: %+v", h)
 	}
 	var s verdictSummary
-	advice := facts.Advice{Phi: facts.PhiFull, Fresh: 2}
+	advice := model.Advice{Phi: model.PhiFull, Fresh: 2}
 	for i := 200; i > 0; i-- {
 		v := member.Verdict{
 			Origin: wire.Origin{Member: fmt.Sprintf("m%03d", i)}, Row: &member.Said{Phi: 1},
@@ -89,12 +89,12 @@ func TestEndpoints(t *testing.T) {
 	if all := m.Endpoints(); len(all) != 0 {
 		t.Errorf("endpoints of nobody: %+v", all)
 	}
-	why := facts.Evidence{Steward: "m1", State: "dim", Reporters: 3, Failures: 9, Outcomes: 10}
-	board.Resolve(m, "b").Endpoint("x").Publish(facts.Advice{
-		Phi: 1, Mode: joint.RetryNone, Source: facts.SourceCluster, Fresh: 3, AsOf: clock.Now(), Evidence: why,
+	why := model.Evidence{Steward: "m1", State: "dim", Reporters: 3, Failures: 9, Outcomes: 10}
+	upstream.Resolve(m, "b").Endpoint("x").Publish(model.Advice{
+		Phi: 1, Mode: coord.RetryNone, Source: model.SourceCluster, Fresh: 3, AsOf: clock.Now(), Evidence: why,
 	})
-	board.Resolve(m, "a").Endpoint("y").Publish(facts.Advice{Phi: facts.PhiFull, Fresh: 2, AsOf: clock.Now(), Evidence: why})
-	board.Resolve(m, "a").Endpoint("x").Publish(facts.Advice{Phi: facts.PhiFull})
+	upstream.Resolve(m, "a").Endpoint("y").Publish(model.Advice{Phi: model.PhiFull, Fresh: 2, AsOf: clock.Now(), Evidence: why})
+	upstream.Resolve(m, "a").Endpoint("x").Publish(model.Advice{Phi: model.PhiFull})
 	all := m.Endpoints()
 	for i := range all {
 		if e := &all[i]; e.DecidedBy == "cluster" {
@@ -107,7 +107,7 @@ func TestEndpoints(t *testing.T) {
 	want := []Endpoint{
 		{Service: "a", Name: "x", Opinion: Opinion{Phi: 1, Retries: "all"}, Breaker: "closed", DecidedBy: "local", Spill: 1, Reason: "well"},
 		{Service: "a", Name: "y", Opinion: Opinion{Phi: 1, Retries: "all"}, Breaker: "closed", DecidedBy: "local", Spill: 1, Fresh: 2, Reason: "well"},
-		{Service: "b", Name: "x", Opinion: opinion(1, joint.RetryNone), Breaker: "closed", DecidedBy: "cluster", Fresh: 3, Evidence: why, Reason: "answers are late"},
+		{Service: "b", Name: "x", Opinion: opinion(1, coord.RetryNone), Breaker: "closed", DecidedBy: "cluster", Fresh: 3, Evidence: why, Reason: "answers are late"},
 	}
 	if !slices.Equal(all, want) {
 		t.Errorf("endpoints %+v, want %+v", all, want)

@@ -6,11 +6,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // In these tests a member may miss the arrival of another one, because a packet is lost. It learns
@@ -18,10 +17,10 @@ import (
 
 // size returns how many members the tests in virtual time have.
 func size(t *testing.T) int {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector; members on real sockets are tested under it")
 	}
-	if slow.Tests() {
+	if testenv.Tests() {
 		return 50
 	}
 	return 10
@@ -31,7 +30,7 @@ func size(t *testing.T) int {
 // seconds, let about three probes a second through while it is down, and let all calls through
 // again when it has recovered.
 func TestFleetDimsAndRecovers(t *testing.T) {
-	slow.Meanwhile(t)
+	testenv.Meanwhile(t)
 	n := size(t)
 	synctest.Test(t, func(t *testing.T) {
 		const seed = 1
@@ -51,19 +50,19 @@ func TestFleetDimsAndRecovers(t *testing.T) {
 				adv := ep.Advice()
 				spread := rng.Uint32()
 				ep.Wanted(spread)
-				if facts.Phi(rng.Uint32N(65536)) > adv.Phi {
+				if model.Phi(rng.Uint32N(65536)) > adv.Phi {
 					continue
 				}
 				let++
 				at := ep.Send(adv, 200*time.Millisecond, false, spread)
 				if healthy {
-					at.End(facts.Success, 5*time.Millisecond)
+					at.End(model.Success, 5*time.Millisecond)
 				} else {
-					at.End(facts.Slow, 200*time.Millisecond)
+					at.End(model.Slow, 200*time.Millisecond)
 				}
 			}
 		}
-		count := func(ok func(*facts.Advice) bool) (n int) {
+		count := func(ok func(*model.Advice) bool) (n int) {
 			for _, ep := range f.eps {
 				if ok(ep.Advice()) {
 					n++
@@ -73,13 +72,13 @@ func TestFleetDimsAndRecovers(t *testing.T) {
 		}
 		f.until(t, "verdicts everywhere", 20*time.Second, func() bool {
 			load()
-			return count((*facts.Advice).Coordinated) == n
+			return count((*model.Advice).Coordinated) == n
 		})
 		for range 400 {
 			load()
 			time.Sleep(tick / 5)
 		}
-		if k := count((*facts.Advice).InForce); k > 0 {
+		if k := count((*model.Advice).InForce); k > 0 {
 			t.Fatalf("%d members restrict a healthy endpoint", k)
 		}
 		wellInformed := func(oldest time.Duration) {
@@ -94,11 +93,11 @@ func TestFleetDimsAndRecovers(t *testing.T) {
 		healthy = false
 		f.until(t, "dimmed everywhere", 5*time.Second, func() bool {
 			load()
-			return count(func(a *facts.Advice) bool { return a.Phi < facts.PhiFull && a.Mode == joint.RetryNone }) == n
+			return count(func(a *model.Advice) bool { return a.Phi < model.PhiFull && a.Mode == coord.RetryNone }) == n
 		})
 		f.until(t, "probes only", 20*time.Second, func() bool {
 			load()
-			return count(func(a *facts.Advice) bool { return a.Phi.Float() < 2/float64(n) }) == n
+			return count(func(a *model.Advice) bool { return a.Phi.Float() < 2/float64(n) }) == n
 		})
 		let, wanted = 0, 0
 		for range 400 { // 20 s
@@ -114,7 +113,7 @@ func TestFleetDimsAndRecovers(t *testing.T) {
 		healthy = true
 		f.until(t, "full again everywhere", 2*time.Minute, func() bool {
 			load()
-			return count(func(a *facts.Advice) bool { return !a.InForce() }) == n
+			return count(func(a *model.Advice) bool { return !a.InForce() }) == n
 		})
 		for _, m := range f.members {
 			if h := m.Health(); h.Mode != ModeCoordinated || h.Coverage < .99 || h.Endpoints != 1 || h.LateTicks > 0 {
@@ -127,7 +126,7 @@ func TestFleetDimsAndRecovers(t *testing.T) {
 // TestSplitHeals checks that the rejoin loop heals a split that lasted so long that both sides have
 // forgotten each other.
 func TestSplitHeals(t *testing.T) {
-	slow.Meanwhile(t)
+	testenv.Meanwhile(t)
 	n := size(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, n, 2)
@@ -205,12 +204,12 @@ func TestLostMemberFadesToLocalRules(t *testing.T) {
 // TestStewardsCrash checks that a crashed member is missed within a few seconds, and that other
 // stewards take over without letting go of the endpoint in between.
 func TestStewardsCrash(t *testing.T) {
-	slow.Meanwhile(t)
+	testenv.Meanwhile(t)
 	n := size(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, n, 4)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))
-		var alive []*board.Endpoint
+		var alive []*upstream.Endpoint
 		var dead int
 		load := func() {
 			for i, ep := range f.eps {
@@ -252,7 +251,7 @@ func TestStewardsCrash(t *testing.T) {
 			load()
 			time.Sleep(tick / 5)
 			for _, ep := range alive {
-				if a := ep.Advice(); !a.InForce() || a.Fresh > 0 && a.Fresh < 2 && a.Phi == facts.PhiFull {
+				if a := ep.Advice(); !a.InForce() || a.Fresh > 0 && a.Fresh < 2 && a.Phi == model.PhiFull {
 					t.Fatalf("let go with the steward gone: %+v", a)
 				}
 			}

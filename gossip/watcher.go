@@ -7,12 +7,12 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/murmuration-go/murmuration/gossip/internal/paths"
+	"github.com/murmuration-go/murmuration/gossip/internal/reachability"
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/watch"
-	"github.com/murmuration-go/murmuration/internal/watch/clusterwatch"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/monitor"
+	"github.com/murmuration-go/murmuration/internal/monitor/clusterlog"
 )
 
 const outOfUse = int8(2 * time.Second / tick) // ticks without traffic after which an endpoint is no longer in use
@@ -34,10 +34,10 @@ type watcher struct {
 
 	strange []string // programs that have nothing in common with this one, as the log last had them
 
-	faults   []paths.Fault // paths to other members that do not work
-	faultsAt time.Duration // when faults was updated
+	faults   []reachability.Fault // paths to other members that do not work
+	faultsAt time.Duration        // when faults was updated
 
-	endpoint *watch.Watcher
+	endpoint *monitor.Watcher
 
 	// between limits how often the watcher looks at everything between two ticks. Where thousands of
 	// endpoints fail at once, it would otherwise take more time than all that it watches.
@@ -48,7 +48,7 @@ type watcher struct {
 
 // notes are what the watcher keeps about an endpoint.
 type notes struct {
-	watch.Endpoint
+	monitor.Endpoint
 	from   time.Duration // when the traffic began
 	last   time.Duration // when there was last any
 	busy   int8          // ticks for which the endpoint stays in use without further traffic
@@ -58,7 +58,7 @@ type notes struct {
 
 func newWatcher(c *cluster) *watcher {
 	w := &watcher{c: c, since: time.Now(), recorded: clock.Now(), faultsAt: clock.Now(), between: rate.NewLimiter(20, 20)}
-	w.endpoint = watch.New(watch.Watcher{Member: &watch.Member{Name: c.name}, Zone: c.cfg.Zone, Log: c.cfg.Logger, Level: c.cfg.recordLevel, Record: w.keep, Cluster: clusterwatch.Cluster(func(endpoint string) (called, below string) {
+	w.endpoint = monitor.New(monitor.Watcher{Member: &monitor.Member{Name: c.name}, Zone: c.cfg.Zone, Log: c.cfg.Logger, Level: c.cfg.recordLevel, Record: w.keep, Cluster: clusterlog.Cluster(func(endpoint string) (called, below string) {
 		m, called := c.roster.At(endpoint)
 		return called, m.Below
 	})})
@@ -82,7 +82,7 @@ func (w *watcher) gone(u *usedEndpoint) {
 
 // count takes in the counters of an endpoint. It works out whether the endpoint is in use: it had traffic
 // in the last two seconds, and the traffic began long enough ago that verdicts can be expected.
-func (w *watcher) count(now time.Duration, u *usedEndpoint, sample *facts.Sample) {
+func (w *watcher) count(now time.Duration, u *usedEndpoint, sample *model.Sample) {
 	n := &u.notes
 	called := sample.Totals != n.Totals
 	w.endpoint.Track(&n.Endpoint, sample)
@@ -117,7 +117,7 @@ func (w *watcher) observe(now time.Duration, k *known) {
 	w.tell(&w.split, h.SplitSuspected, "gossip: several members have vanished; if they still run, the network is split and each side decides for itself; if they were stopped, call Leave before Close",
 		"gossip: a split is no longer suspected: the missing members are back, were replaced, or have been gone for five minutes", "missing", missing, "members", members)
 	w.reach(now, k, &h)
-	closed := paths.Words(w.faults, len(k.addrs), w.c.at().Port())
+	closed := reachability.Words(w.faults, len(k.addrs), w.c.at().Port())
 	w.tell(&w.closed, closed != "", "gossip: traffic between this member and some others fails, so its breakers and retries may miss what those members see",
 		"gossip: the traffic that failed between this member and others works again, or those members are gone", asReason(closed)...)
 
@@ -162,7 +162,7 @@ func (w *watcher) endpoints(now time.Duration, k *known, h *Health) (short int) 
 		w.endpoint.Tell(now, &u.notes.Endpoint, u.advice)
 		// Calls leave an endpoint that cannot be reached, and the probes that remain are too few to
 		// count as use.
-		if now-u.notes.last < watch.Abandoned && u.ep.OwnPathBroken() {
+		if now-u.notes.last < monitor.Abandoned && u.ep.OwnPathBroken() {
 			h.OwnPaths = append(h.OwnPaths, u.service+"/"+u.ep.Name())
 		}
 		if !u.notes.inUse {

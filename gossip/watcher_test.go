@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip/membership"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // unreachable is what a breaker knows if only this member cannot reach the endpoint.
@@ -20,7 +20,7 @@ func (unreachable) State() string { return "open" }
 // reach while its calls go elsewhere and only probes are left, but not when nobody calls any more.
 func TestOwnPathIsToldBetweenProbes(t *testing.T) {
 	d := bench(t)
-	ep := board.Resolve(membership.Of(d.c), "payments").Endpoint("eu")
+	ep := upstream.Resolve(membership.Of(d.c), "payments").Endpoint("eu")
 	ep.Join(unreachable{})
 	now := clock.Now()
 	told := func() bool {

@@ -14,10 +14,10 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/gossiptest"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/clustertest/live"
-	"github.com/murmuration-go/murmuration/internal/network/bubble"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -111,11 +111,11 @@ type tracedFleet struct {
 
 // inTracedFleet runs a test with real members in virtual time, after 5 s of successful calls.
 func inTracedFleet(t *testing.T, p retry.Policy, test func(*tracedFleet)) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("the test needs virtual time, which the race detector does not cope with")
 	}
 	const n = 4
-	bubble.InVirtualTime(t, func(t testing.TB) {
+	nettest.InVirtualTime(t, func(t testing.TB) {
 		f := &tracedFleet{lab: newLab(t)}
 		for _, m := range live.Join(t, n, gossip.Config{Cluster: "fleet"}) {
 			clustertest.Poll(t, "complete lists", func() bool { return len(m.Members()) == n })

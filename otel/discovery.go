@@ -3,7 +3,7 @@ package otel
 import (
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // discoveryGauge observes whether the lookups of each DNS name and resolver fail. One that works is
@@ -13,7 +13,7 @@ func (o *observed) discoveryGauge(m *meter) func(metric.Observer) {
 	return func(to metric.Observer) {
 		lookups := o.cluster.Load().CoordLookups()
 		for g := range o.groups.all() {
-			lookups = append(lookups, board.GroupLookups(g)...)
+			lookups = append(lookups, upstream.GroupLookups(g)...)
 		}
 		failing := map[name]bool{} // several groups may look up the same name for one service
 		for _, l := range lookups {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/clustertest/live"
-	"github.com/murmuration-go/murmuration/internal/network/bubble"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/otel"
 )
 
@@ -77,10 +77,10 @@ func TestDiscoveryOutageStandalone(t *testing.T) {
 }
 
 func TestDiscoveryOutageInCluster(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("the virtual network does not work with the race detector")
 	}
-	bubble.InVirtualTime(t, func(t testing.TB) {
+	nettest.InVirtualTime(t, func(t testing.TB) {
 		l, clusterLog, groupLog := newLab(t), new(lockedLog), new(lockedLog)
 		member := live.Join(t, 1, gossip.Config{Cluster: "test", Hooks: l.Gossip(), Logger: slog.New(slog.NewTextHandler(clusterLog, nil))})[0]
 		l.discoveryOutage(clusterLog, func(c *failover.Config) {

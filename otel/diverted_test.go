@@ -5,22 +5,22 @@ import (
 	"testing/synctest"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // The span of a call that left home for its last attempt says why, however the call ended. It may have
 // been dimmed at home, or failed there, before or after the cluster knew of the trouble.
 func TestSpanOfACallThatLeftHome(t *testing.T) {
-	known := facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryNone, Source: facts.SourceCluster, Evidence: evidence, Fresh: 3}
+	known := model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: evidence, Fresh: 3}
 	dims := known
 	dims.Phi, dims.Tag = 0, 1
 	const clusters = " evidence.age=0 evidence.failures=30 evidence.outcomes=40 evidence.reporters=5"
 	for _, test := range []struct {
-		home facts.Advice
+		home model.Advice
 		errs []error
 		want []string
 	}{
@@ -33,13 +33,13 @@ func TestSpanOfACallThatLeftHome(t *testing.T) {
 			"  murmuration.attempt error.type=_OTHER attempt=1 endpoint=a service=svc Error",
 			"  murmuration.attempt attempt=2 endpoint=b service=svc",
 		}},
-		{facts.Advice{Phi: facts.PhiFull, Fresh: 3}, []error{errDown, coded(14)}, []string{
+		{model.Advice{Phi: model.PhiFull, Fresh: 3}, []error{errDown, coded(14)}, []string{
 			"murmuration.call attempt_count=3 endpoint=a service=svc", // where it has come back to
 			"  murmuration.attempt error.type=_OTHER attempt=1 endpoint=a service=svc Error",
 			"  murmuration.attempt error.type=UNAVAILABLE attempt=2 endpoint=b service=svc rpc.response.status_code=UNAVAILABLE Error",
 			"  murmuration.attempt attempt=3 endpoint=a service=svc token=held",
 		}},
-		{facts.Advice{Phi: facts.PhiFull, Fresh: 3}, []error{errDown}, []string{
+		{model.Advice{Phi: model.PhiFull, Fresh: 3}, []error{errDown}, []string{
 			"murmuration.call attempt_count=2 decided_by=local diverted_from=a endpoint=b" +
 				" evidence.age=0 evidence.failures=1 evidence.outcomes=1 evidence.reporters=1 phi=1 service=svc",
 			"  murmuration.attempt error.type=_OTHER attempt=1 endpoint=a service=svc Error",
@@ -48,11 +48,11 @@ func TestSpanOfACallThatLeftHome(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t)
-			cluster := advised{clustertest.Of(board.NewService("svc"))}
+			cluster := advised{clustertest.Of(upstream.NewService("svc"))}
 			g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a", "b")
 			test.home.AsOf = clock.Now()
 			cluster.publish("a", test.home)
-			cluster.publish("b", facts.Advice{Phi: facts.PhiFull, Fresh: 3})
+			cluster.publish("b", model.Advice{Phi: model.PhiFull, Fresh: 3})
 			_ = g.Do(t.Context(), answers(test.errs...))
 			wantLines(t, l.spans(), test.want...)
 		})

@@ -17,8 +17,8 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/otel"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -185,8 +185,8 @@ func wantLines(tb testing.TB, got []string, want ...string) {
 // advised is a cluster whose advice is what a test publishes.
 type advised struct{ clustertest.Cluster }
 
-func (c advised) publish(endpoint string, a facts.Advice) { c.Service.Endpoint(endpoint).Publish(a) }
+func (c advised) publish(endpoint string, a model.Advice) { c.Service.Endpoint(endpoint).Publish(a) }
 
 // evidence is the evidence on which the tests' cluster decides. The name of its steward must not get
 // into spans and metrics.
-var evidence = facts.Evidence{Steward: "member-7", Reporters: 5, Failures: 30, Outcomes: 40}
+var evidence = model.Evidence{Steward: "member-7", Reporters: 5, Failures: 30, Outcomes: 40}

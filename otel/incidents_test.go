@@ -9,8 +9,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // An incident has a span from its beginning to its end, with what became of the calls, and is counted.
@@ -23,7 +23,7 @@ func TestIncident(t *testing.T) {
 		Calls: gossip.IncidentCalls{Wanted: 100, Attempts: 90, Failed: 40, Retries: 8, Refused: 18},
 	}
 	l.Gossip().Incident(r)
-	r.Shadow, r.ID, r.Avoided, r.Fault = true, "shop-1/8", time.Minute, facts.FaultHangs
+	r.Shadow, r.ID, r.Avoided, r.Fault = true, "shop-1/8", time.Minute, model.FaultHangs
 	r.Would = gossip.IncidentWould{Refuse: gossip.Spared{OK: 2, Failed: 30}, Hold: gossip.Spared{OK: 1, Failed: 4}}
 	l.Gossip().Incident(r)
 
@@ -63,9 +63,9 @@ func TestIncidentNotSampled(t *testing.T) {
 func TestObservedShadowMode(t *testing.T) {
 	l := newLab(t)
 	m := join(t, gossip.Config{Hooks: l.Gossip()})
-	board.Resolve(m, "payments").Endpoint("eu")
-	board.Resolve(m, "payments").Endpoint("us")
-	board.Resolve(m, "search").Endpoint("a")
+	upstream.Resolve(m, "payments").Endpoint("eu")
+	upstream.Resolve(m, "payments").Endpoint("us")
+	upstream.Resolve(m, "search").Endpoint("a")
 	const shadow = "cluster.shadow{}"
 	if got := l.metrics()[shadow]; got != "0 {service}" {
 		t.Errorf("%s is %q", shadow, got)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 )
 
 // The usual network failures, as a real client meets them, have an error.type of their own.

@@ -13,14 +13,14 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/clustertest/live"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -45,11 +45,11 @@ func TestObservedOfTheCluster(t *testing.T) {
 	for tick := time.NewTicker(10 * time.Millisecond); m.Health().PacketsIn == 0 || m.Health().PacketsOut == 0; {
 		<-tick.C
 	}
-	svc := board.Resolve(m, "svc")
-	svc.Endpoint("a").Publish(facts.Advice{
-		Phi: facts.PhiOf(.2), Mode: joint.RetryNone, Source: facts.SourceCluster, Fresh: 3,
+	svc := upstream.Resolve(m, "svc")
+	svc.Endpoint("a").Publish(model.Advice{
+		Phi: model.PhiOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, Fresh: 3,
 	})
-	svc.Endpoint("https://user:secret@b.example/x").Publish(facts.Advice{Phi: facts.PhiFull, Fresh: 3})
+	svc.Endpoint("https://user:secret@b.example/x").Publish(model.Advice{Phi: model.PhiFull, Fresh: 3})
 
 	got := l.metrics()
 	for key, want := range map[string]string{
@@ -106,10 +106,10 @@ func TestObservedWherePhiIsOne(t *testing.T) {
 	_ = b.Do(t.Context(), func(context.Context) error { return errDown })
 
 	var got map[string]string
-	clustertest.While(board.Resolve(m, "svc"), map[string]facts.Advice{
-		"off":     {Phi: facts.PhiFull, Mode: joint.RetryNone, Source: facts.SourceCluster},
-		"limited": {Phi: facts.PhiFull, Mode: joint.RetryRatio, Source: facts.SourceCluster},
-		"asked":   {Phi: facts.PhiFull, Until: clock.Now() + time.Hour},
+	clustertest.While(upstream.Resolve(m, "svc"), map[string]model.Advice{
+		"off":     {Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster},
+		"limited": {Phi: model.PhiFull, Mode: coord.RetryRatio, Source: model.SourceCluster},
+		"asked":   {Phi: model.PhiFull, Until: clock.Now() + time.Hour},
 	}, func() { got = l.metrics() })
 	for endpoint, want := range map[string]struct{ all, ratio, none, open string }{
 		"off":     {"0 1", "0 1", "1 1", "0 1"},
@@ -194,16 +194,16 @@ func TestObservedDrift(t *testing.T) {
 	l := newLab(t)
 	a := join(t, gossip.Config{})
 	b := join(t, gossip.Config{Seeds: []string{a.Addr()}, Hooks: l.Gossip()})
-	board.Resolve(a, "svc").Policy().Tell("budget", joint.ValuesOf("a"))
-	board.Resolve(b, "svc").Policy().Tell("budget", joint.ValuesOf("b"))
+	upstream.Resolve(a, "svc").Policy().Tell("budget", coord.ValuesOf("a"))
+	upstream.Resolve(b, "svc").Policy().Tell("budget", coord.ValuesOf("b"))
 	got := l.metrics()
 	for tick := time.NewTicker(10 * time.Millisecond); got["policy.drift{service=svc}"] == ""; got = l.metrics() {
 		<-tick.C
 		for _, m := range []*gossip.Cluster{a, b} {
 			for _, service := range []string{"svc", "same"} {
-				e := board.Resolve(m, service).Endpoint("e")
+				e := upstream.Resolve(m, service).Endpoint("e")
 				e.Wanted(0)
-				e.Send(e.Advice(), time.Second, false, 0).End(facts.Success, time.Millisecond)
+				e.Send(e.Advice(), time.Second, false, 0).End(model.Success, time.Millisecond)
 			}
 		}
 	}
@@ -252,7 +252,7 @@ func TestTenThousandServices(t *testing.T) {
 func tenThousandServices(t *testing.T) {
 	const services, served = 10_000, 256
 	l := newLab(t)
-	m, err := gossip.Join(network.With(t.Context(), virtual.NewVirtual(1).Open), gossip.Config{
+	m, err := gossip.Join(network.With(t.Context(), nettest.NewVirtual(1).Open), gossip.Config{
 		Cluster: "test", Bind: "127.0.0.1:7960", Hooks: l.Gossip(), Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {

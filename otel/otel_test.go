@@ -18,11 +18,11 @@ import (
 	tracenoop "go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/otel"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -212,7 +212,7 @@ func cases() map[string]func(ctx context.Context, g *failover.Group) error {
 }
 
 func TestHooksDoNotAllocateWhenNothingRecords(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("the race detector allocates")
 	}
 	global, err := otel.New()
@@ -236,10 +236,10 @@ func TestHooksDoNotAllocateWhenNothingRecords(t *testing.T) {
 				}
 			}
 		}
-		dimmed := advised{clustertest.Of(board.NewService("svc"))}
+		dimmed := advised{clustertest.Of(upstream.NewService("svc"))}
 		allocs := func(tel *otel.Telemetry) float64 {
 			g := hooked(t, tel, dimmed)
-			dimmed.publish("a", facts.Advice{Mode: joint.RetryNone, Source: facts.SourceCluster, Tag: 1})
+			dimmed.publish("a", model.Advice{Mode: coord.RetryNone, Source: model.SourceCluster, Tag: 1})
 			return testing.AllocsPerRun(2000, func() { _ = cases()["healthy"](ctx, g) })
 		}
 		if without, with := allocs(nil), allocs(quiet(t)); with != without {
@@ -250,7 +250,7 @@ func TestHooksDoNotAllocateWhenNothingRecords(t *testing.T) {
 
 // With metrics alone each attempt allocates its context and nothing else.
 func TestMetricsAllocateOnceAnAttempt(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("the race detector allocates")
 	}
 	tel, err := otel.New(

@@ -12,11 +12,11 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/otel"
 )
 
@@ -96,13 +96,13 @@ func TestObservedPods(t *testing.T) {
 	stop()
 	for i := range 8 {
 		for _, pod := range []string{"a", "b"} {
-			board.Resolve(m, "svc").Endpoint(pod).Named(clock.Now(), []string{"payments ledger", "payments ledger", "payments ledger", "*"}[i%4])
+			upstream.Resolve(m, "svc").Endpoint(pod).Named(clock.Now(), []string{"payments ledger", "payments ledger", "payments ledger", "*"}[i%4])
 		}
 	}
 	var got map[string]string
-	clustertest.While(board.Resolve(m, "svc"), map[string]facts.Advice{
-		"a": {Phi: 0, Mode: joint.RetryNone, Source: facts.SourceCluster, Avoid: facts.PhiOf(.9), Fault: facts.FaultHangs},
-		"b": {Phi: facts.PhiFull, Avoid: facts.PhiOf(.9), Fault: facts.FaultHangs},
+	clustertest.While(upstream.Resolve(m, "svc"), map[string]model.Advice{
+		"a": {Phi: 0, Mode: coord.RetryNone, Source: model.SourceCluster, Avoid: model.PhiOf(.9), Fault: model.FaultHangs},
+		"b": {Phi: model.PhiFull, Avoid: model.PhiOf(.9), Fault: model.FaultHangs},
 	}, func() { got = l.metrics() })
 	const of = "{endpoint=Config.Discover "
 	for key, want := range map[string]string{

@@ -8,7 +8,7 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/murmuration-go/murmuration/internal/limits"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
 func (o *observed) limited(l *limits.Limiter) { o.quotas.add(l, 0) }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -98,9 +98,9 @@ func TestMetricsFollowTheConventions(t *testing.T) {
 		}
 	}
 	m := join(t, gossip.Config{Hooks: h.Gossip(), Keys: [][]byte{make([]byte, 32)}})
-	board.Resolve(m, "svc").Endpoint("a").Publish(facts.Advice{Phi: facts.PhiOf(.5)})
-	board.Resolve(m, "svc").Endpoint("a").Named(clock.Now(), "payments")
-	board.Resolve(m, "svc").AddLookup(&board.Lookup{Service: "svc", Entry: "a"})
+	upstream.Resolve(m, "svc").Endpoint("a").Publish(model.Advice{Phi: model.PhiOf(.5)})
+	upstream.Resolve(m, "svc").Endpoint("a").Named(clock.Now(), "payments")
+	upstream.Resolve(m, "svc").AddLookup(&upstream.Lookup{Service: "svc", Entry: "a"})
 	h.Gossip().ModeChange(gossip.ModeAlone, gossip.ModeCoordinated, "a member came")
 	h.Gossip().Incident(gossip.Incident{Service: "svc", Endpoint: "a", Shadow: true})
 	budget := retry.NewBudget(retry.BudgetConfig{Service: "svc", Hooks: h.Budget()})

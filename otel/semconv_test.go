@@ -19,11 +19,11 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
@@ -109,19 +109,19 @@ func (h *httpLab) get(ctx context.Context, c *http.Client, path string) {
 
 // inTrouble returns a change of Config that adds a cluster with advice on endpoint a. Endpoint b takes no calls unless there is
 // room.
-func inTrouble(phi float64, mode joint.Mode, room bool) func(*failover.Config) {
-	svc := board.NewService("svc")
-	a := facts.Advice{Phi: facts.PhiOf(phi), Mode: mode, Fresh: 3, AsOf: clock.Now()}
-	if a.Phi < facts.PhiFull || mode != joint.RetryAll {
-		a.Source, a.Evidence = facts.SourceCluster, evidence
+func inTrouble(phi float64, mode coord.Mode, room bool) func(*failover.Config) {
+	svc := upstream.NewService("svc")
+	a := model.Advice{Phi: model.PhiOf(phi), Mode: mode, Fresh: 3, AsOf: clock.Now()}
+	if a.Phi < model.PhiFull || mode != coord.RetryAll {
+		a.Source, a.Evidence = model.SourceCluster, evidence
 	}
-	if a.Phi < facts.PhiFull {
+	if a.Phi < model.PhiFull {
 		a.Tag = 1
 	}
 	svc.Endpoint("a").Publish(a)
-	b := facts.Advice{Phi: facts.PhiFull, Fresh: 3}
+	b := model.Advice{Phi: model.PhiFull, Fresh: 3}
 	if !room {
-		b.Phi, b.Mode, b.Source, b.Evidence, b.AsOf, b.Tag = 0, joint.RetryNone, facts.SourceCluster, evidence, clock.Now(), 1
+		b.Phi, b.Mode, b.Source, b.Evidence, b.AsOf, b.Tag = 0, coord.RetryNone, model.SourceCluster, evidence, clock.Now(), 1
 	}
 	svc.Endpoint("b").Publish(b)
 	return func(c *failover.Config) { c.Cluster = advised{clustertest.Of(svc)} }
@@ -152,11 +152,11 @@ var troubles = map[string]func() func(*failover.Config){
 	"own breaker, passed over": func() func(*failover.Config) {
 		return func(c *failover.Config) { c.Breaker.ConsecutiveFailures = 1 }
 	},
-	"dimmed":                     func() func(*failover.Config) { return inTrouble(0, joint.RetryNone, false) },
-	"dimmed and diverted":        func() func(*failover.Config) { return inTrouble(0, joint.RetryNone, true) },
-	"retries off":                func() func(*failover.Config) { return inTrouble(1, joint.RetryNone, false) },
-	"retries off, and diverted":  func() func(*failover.Config) { return inTrouble(1, joint.RetryNone, true) },
-	"fails at home, is diverted": func() func(*failover.Config) { return inTrouble(1, joint.RetryAll, true) },
+	"dimmed":                     func() func(*failover.Config) { return inTrouble(0, coord.RetryNone, false) },
+	"dimmed and diverted":        func() func(*failover.Config) { return inTrouble(0, coord.RetryNone, true) },
+	"retries off":                func() func(*failover.Config) { return inTrouble(1, coord.RetryNone, false) },
+	"retries off, and diverted":  func() func(*failover.Config) { return inTrouble(1, coord.RetryNone, true) },
+	"fails at home, is diverted": func() func(*failover.Config) { return inTrouble(1, coord.RetryAll, true) },
 }
 
 // However HTTP requests end, with instrumentation inside and outside, the spans follow the conventions

@@ -17,11 +17,11 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/priority"
 )
@@ -91,14 +91,14 @@ func TestSpanOfARefusedCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, by := range []breaker.Source{breaker.SourceCluster, breaker.SourceOperator} {
 			l := newLab(t)
-			cluster := advised{clustertest.Of(board.NewService("svc"))}
+			cluster := advised{clustertest.Of(upstream.NewService("svc"))}
 			g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a")
-			a := facts.Advice{
-				Phi: 0, Mode: joint.RetryNone, Source: by, Tag: 1, Evidence: evidence, AsOf: clock.Now() - 250*time.Millisecond,
+			a := model.Advice{
+				Phi: 0, Mode: coord.RetryNone, Source: by, Tag: 1, Evidence: evidence, AsOf: clock.Now() - 250*time.Millisecond,
 			}
 			rests := " evidence.failures=30 evidence.outcomes=40 evidence.reporters=5"
 			if by == breaker.SourceOperator {
-				a.Evidence, a.Override, rests = facts.Evidence{}, &facts.Override{Kind: facts.ForceOpen}, " override=force-open"
+				a.Evidence, a.Override, rests = model.Evidence{}, &model.Override{Kind: model.ForceOpen}, " override=force-open"
 			}
 			cluster.publish("a", a)
 			if err := g.Do(t.Context(), answers()); !errors.Is(err, breaker.ErrOpen) {
@@ -128,12 +128,12 @@ func TestSpanOfARefusedCall(t *testing.T) {
 func TestSpanSaysWhyItBegan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
-		cluster := advised{clustertest.Of(board.NewService("svc"))}
+		cluster := advised{clustertest.Of(upstream.NewService("svc"))}
 		g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a")
-		a := facts.Advice{Phi: 0, Mode: joint.RetryNone, Source: facts.SourceCluster, Tag: 1, Evidence: evidence, AsOf: clock.Now()}
+		a := model.Advice{Phi: 0, Mode: coord.RetryNone, Source: model.SourceCluster, Tag: 1, Evidence: evidence, AsOf: clock.Now()}
 		cluster.publish("a", a)
 		time.Sleep(20 * time.Second)
-		a.Evidence, a.AsOf = facts.Evidence{Steward: "m", Reporters: 1, Failures: 1, Outcomes: 1}, clock.Now()
+		a.Evidence, a.AsOf = model.Evidence{Steward: "m", Reporters: 1, Failures: 1, Outcomes: 1}, clock.Now()
 		cluster.publish("a", a)
 		if err := g.Do(t.Context(), answers()); !errors.Is(err, breaker.ErrOpen) || !strings.Contains(err.Error(), "30 of 40") {
 			t.Fatal(err)
@@ -147,9 +147,9 @@ func TestSpanSaysWhyItBegan(t *testing.T) {
 func TestRefusedForItsClass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
-		cluster := advised{clustertest.Of(board.NewService("svc"))}
+		cluster := advised{clustertest.Of(upstream.NewService("svc"))}
 		g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a")
-		cluster.publish("a", facts.Advice{Phi: facts.PhiFull / 2, Mode: joint.RetryNone, Source: facts.SourceCluster, Fresh: 3, Mix: facts.Mix{Plus: 64, Sheddable: 63}})
+		cluster.publish("a", model.Advice{Phi: model.PhiFull / 2, Mode: coord.RetryNone, Source: model.SourceCluster, Fresh: 3, Mix: model.Mix{Plus: 64, Sheddable: 63}})
 		if err := g.Do(priority.With(t.Context(), priority.Sheddable), answers()); !errors.Is(err, breaker.ErrOpen) {
 			t.Fatal(err)
 		}
@@ -311,9 +311,9 @@ func TestErrorTypeOfACallThatWasDeniedARetry(t *testing.T) {
 	t.Run("cluster", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			l := newLab(t)
-			cluster := advised{clustertest.Of(board.NewService("svc"))}
+			cluster := advised{clustertest.Of(upstream.NewService("svc"))}
 			g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a")
-			cluster.publish("a", facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryNone, Source: facts.SourceCluster, Evidence: evidence, AsOf: clock.Now()})
+			cluster.publish("a", model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: evidence, AsOf: clock.Now()})
 			_ = g.Do(t.Context(), answers(errDown))
 			if got := call(t, l); got != "murmuration.call error.type=retries_off attempt_count=1 decided_by=cluster endpoint=a"+
 				" evidence.age=0 evidence.failures=30 evidence.outcomes=40 evidence.reporters=5 phi=1 refused_endpoint=a service=svc stop=retries_off Error" {

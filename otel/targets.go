@@ -9,9 +9,9 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/origin"
-	"github.com/murmuration-go/murmuration/internal/rank"
-	"github.com/murmuration-go/murmuration/internal/seldom"
+	"github.com/murmuration-go/murmuration/internal/base/syncutil"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/internal/monitor/labels"
 )
 
 // These limits bound how many attribute sets are kept. With a handful of error types for each pair,
@@ -24,9 +24,9 @@ const (
 // targets keeps the attribute sets of every service and endpoint, so that recording does not have to make them.
 type targets struct {
 	pods     bool // see WithPods
-	all      seldom.CopyOnWriteMap[name, *target]
-	overflow *target                                 // for services beyond the limit
-	services seldom.CopyOnWriteMap[string, struct{}] // those that have a target
+	all      syncutil.CopyOnWriteMap[name, *target]
+	overflow *target                                   // for services beyond the limit
+	services syncutil.CopyOnWriteMap[string, struct{}] // those that have a target
 }
 
 type name struct{ service, endpoint string }
@@ -37,7 +37,7 @@ func (ts *targets) entry(service, endpoint string) string {
 	if ts.pods || endpoint == "" {
 		return endpoint
 	}
-	return origin.Entry(service, endpoint)
+	return labels.Entry(service, endpoint)
 }
 
 // get returns the target for a service and an endpoint; an empty endpoint means the service as a
@@ -80,7 +80,7 @@ type target struct {
 	attrs []attribute.KeyValue
 	start []trace.SpanStartOption
 
-	labels seldom.CopyOnWriteMap[label, options]
+	labels syncutil.CopyOnWriteMap[label, options]
 }
 
 // label stands for the attributes that the measurement of a call has beside those of its target. It is an outcome, or a refusal.
@@ -91,7 +91,7 @@ const decidedBy label = 1000
 
 // refusedBy returns the label of a refusal.
 func refusedBy(e *breaker.OpenError) label {
-	return decidedBy + label(e.Source) + 16*label(e.Class-rank.CriticalPlus)
+	return decidedBy + label(e.Source) + 16*label(e.Class-criticality.CriticalPlus)
 }
 
 // options are the same attributes for each kind of instrument.
@@ -166,9 +166,9 @@ func (l label) attributes() []attribute.KeyValue {
 	case l < decidedBy:
 		return []attribute.KeyValue{outcome(l).errorType()}
 	}
-	class := breaker.Class((l-decidedBy)/16) + rank.CriticalPlus
+	class := breaker.Class((l-decidedBy)/16) + criticality.CriticalPlus
 	attrs := []attribute.KeyValue{decidedByKey.String(breaker.Source((l - decidedBy) % 16).String())}
-	if class != rank.Critical {
+	if class != criticality.Critical {
 		attrs = append(attrs, classKey.String(class.String()))
 	}
 	return attrs

@@ -7,15 +7,15 @@ import (
 	"math"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/ledger"
-	"github.com/murmuration-go/murmuration/internal/quantile"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/quantile"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
 
 // Cluster is the cluster that a budget can take part in; *gossip.Cluster implements it.
 // Nil, or a nil pointer, means that the budget works alone.
-type Cluster = joint.Cluster
+type Cluster = coord.Cluster
 
 // BudgetConfig configures a Budget. If a field has a default, zero means the default and a
 // negative number means none.
@@ -93,8 +93,8 @@ func (c BudgetConfig) Validate() error {
 	bad := func(field, format string, args ...any) {
 		faults = append(faults, &ConfigError{Field: "BudgetConfig." + field, Problem: fmt.Sprintf(format, args...)})
 	}
-	if joint.Present(c.Cluster) || c.Service != "" {
-		if err := joint.CheckName(c.Service); err != nil {
+	if coord.Present(c.Cluster) || c.Service != "" {
+		if err := coord.CheckName(c.Service); err != nil {
 			bad("Service", "%v (it may be empty only without a Cluster)", err)
 		}
 	}
@@ -135,9 +135,9 @@ func (c BudgetConfig) Validate() error {
 // shared circuit breakers of all endpoints are open.
 type Budget struct {
 	service     string
-	shared      joint.Service
-	account     *ledger.Account
-	coordinator joint.Coordinator
+	shared      coord.Service
+	account     *budget.Account
+	coordinator coord.Coordinator
 	reports     bool // it has a cluster, to which Do and Value report their attempts
 	latency     quantile.Median
 	tail        Tail // latency of first attempts that may be hedged
@@ -152,35 +152,35 @@ func NewBudget(c BudgetConfig) *Budget {
 		panic(err)
 	}
 	made := false
-	shared := joint.Resolve(c.Cluster, c.Service)
-	b := cmp.Or[joint.Service](shared, joint.Nobody).Attach(budgetKey{}, func() any {
+	shared := coord.Resolve(c.Cluster, c.Service)
+	b := cmp.Or[coord.Service](shared, coord.Nobody).Attach(budgetKey{}, func() any {
 		made = true
 		return newBudget(c, shared)
 	}).(*Budget)
-	b.shared.Attach(ledger.AccountKey{}, func() any { return b.account }) // for the cluster's driver
+	b.shared.Attach(budget.AccountKey{}, func() any { return b.account }) // for the cluster's driver
 	if f := c.Hooks.Made; f != nil && made {
 		f(c.Service, b)
 	}
 	return b
 }
 
-func newBudget(c BudgetConfig, shared joint.Service) *Budget {
-	rules := ledger.Rules{Ratio: c.Ratio, MaxRatio: c.MaxRatio, Burst: c.Burst, Stipend: c.Stipend, MaxMembers: c.MaxMembers, PerSecond: max(c.PerSecond, 0)}
-	b := &Budget{service: c.Service, shared: cmp.Or[joint.Service](shared, joint.Nobody), account: ledger.NewAccount(clock.Now(), rules, shared)}
-	b.coordinator, b.reports = joint.CoordinatorOf(b.shared), shared != nil
-	hook := func(f func(string, float64)) func(ledger.Tokens) {
+func newBudget(c BudgetConfig, shared coord.Service) *Budget {
+	rules := budget.Rules{Ratio: c.Ratio, MaxRatio: c.MaxRatio, Burst: c.Burst, Stipend: c.Stipend, MaxMembers: c.MaxMembers, PerSecond: max(c.PerSecond, 0)}
+	b := &Budget{service: c.Service, shared: cmp.Or[coord.Service](shared, coord.Nobody), account: budget.NewAccount(clock.Now(), rules, shared)}
+	b.coordinator, b.reports = coord.CoordinatorOf(b.shared), shared != nil
+	hook := func(f func(string, float64)) func(budget.Tokens) {
 		if f == nil {
 			return nil
 		}
-		return func(t ledger.Tokens) { f(b.service, t.Float()) }
+		return func(t budget.Tokens) { f(b.service, t.Float()) }
 	}
 	b.account.Burned, b.account.Lent, b.account.Borrowed = hook(c.Hooks.Burned), hook(c.Hooks.Lent), hook(c.Hooks.Borrowed)
-	b.shared.TellBudget(rules.Values(joint.ValuesOf("budget")), b.Stats)
+	b.shared.TellBudget(rules.Values(coord.ValuesOf("budget")), b.Stats)
 	return b
 }
 
 // ledger returns what decides about the tokens, or nil if there is no budget.
-func (b *Budget) ledger() *ledger.Account {
+func (b *Budget) ledger() *budget.Account {
 	if b == nil {
 		return nil
 	}

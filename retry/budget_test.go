@@ -9,16 +9,16 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-func newCluster() clustertest.Cluster { return clustertest.Of(board.NewService("svc")) }
+func newCluster() clustertest.Cluster { return clustertest.Of(upstream.NewService("svc")) }
 
 // spend makes n calls whose attempts all fail, and returns how many retries they made.
 func spend(t *testing.T, b *retry.Budget, n int) (retries int) {
@@ -35,9 +35,9 @@ func spend(t *testing.T, b *retry.Budget, n int) (retries int) {
 func near(a, b float64) bool { return math.Abs(a-b) < 1e-4 }
 
 // TestBurst checks how the burst depends on the cluster. The rules themselves are tested in
-// internal/ledger.
+// internal/retry/budget.
 func TestBurst(t *testing.T) {
-	const alone, company = ledger.DefaultBurst, ledger.PaidBurst // in a cluster successes pay for retries
+	const alone, company = budget.DefaultBurst, budget.PaidBurst // in a cluster successes pay for retries
 	for _, tc := range []struct {
 		name   string
 		config retry.BudgetConfig
@@ -67,7 +67,7 @@ func TestBurst(t *testing.T) {
 }
 
 func TestRatio(t *testing.T) {
-	const all = ledger.DefaultBurst + 1000*ledger.DefaultRatio // tokens for 1000 calls
+	const all = budget.DefaultBurst + 1000*budget.DefaultRatio // tokens for 1000 calls
 	b := retry.NewBudget(retry.BudgetConfig{})
 	if got := float64(spend(t, b, 1000)); got < all-10 || got > all+1 {
 		t.Errorf("1000 failing calls made %v retries, want %v to %v", got, all-10, all+1)
@@ -153,8 +153,8 @@ func TestStipend(t *testing.T) {
 		want    float64 // tokens a second
 	}{
 		{name: "alone", want: 0},
-		{name: "alone, strict", config: retry.BudgetConfig{MaxMembers: 20}, want: ledger.DefaultStipend / 20.},
-		{name: "share", cluster: true, want: ledger.DefaultStipend / 40.},
+		{name: "alone, strict", config: retry.BudgetConfig{MaxMembers: 20}, want: budget.DefaultStipend / 20.},
+		{name: "share", cluster: true, want: budget.DefaultStipend / 40.},
 		{name: "strict", cluster: true, config: retry.BudgetConfig{MaxMembers: 100, Stipend: 50}, want: .5},
 		{name: "none", cluster: true, config: retry.BudgetConfig{Stipend: -1}, want: 0},
 	} {
@@ -192,7 +192,7 @@ func TestVerdictEmptiesTheBudget(t *testing.T) {
 		b := retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl, Ratio: 1, Burst: 50, MaxMembers: 1})
 		p := retry.Policy{Budget: b}
 		time.Sleep(time.Minute)
-		e.Publish(facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryNone})
+		e.Publish(model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone})
 		if got := b.Tokens(); got != 0 {
 			t.Fatalf("%v tokens are left", got)
 		}
@@ -206,7 +206,7 @@ func TestVerdictEmptiesTheBudget(t *testing.T) {
 		}
 		c := retry.Begin(&p)
 		c.FirstTry(retry.ModeNone)
-		e.Publish(facts.Advice{Phi: facts.PhiFull})
+		e.Publish(model.Advice{Phi: model.PhiFull})
 		if got := spend(t, retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl}), 10); got != 10 {
 			t.Errorf("10 first tries with ratio 1 paid for %d retries", got)
 		}
@@ -226,12 +226,12 @@ func TestDoHeedsTheVerdict(t *testing.T) {
 		err = retry.Do(t.Context(), p, func(context.Context) error { n++; return errDown })
 		return n, err
 	}
-	off := facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryNone}
+	off := model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone}
 	a.Publish(off)
 	if n, err := attempts(); n != 3 {
 		t.Errorf("with one endpoint left: %d attempts, %v", n, err)
 	}
-	b.Publish(facts.Advice{Phi: facts.PhiFull / 2, Mode: joint.RetryNone, Tag: 1})
+	b.Publish(model.Advice{Phi: model.PhiFull / 2, Mode: coord.RetryNone, Tag: 1})
 	if n, err := attempts(); n != 1 || !errors.Is(err, retry.ErrRetriesOff) {
 		t.Errorf("with retries off everywhere: %d attempts, %v", n, err)
 	}
@@ -251,7 +251,7 @@ func TestBudgetsMadeAreToldOf(t *testing.T) {
 		told = append(told, b)
 	}}}
 	alone := []*retry.Budget{retry.NewBudget(c), retry.NewBudget(c)}
-	c.Cluster = clustertest.Of(board.NewService("svc"))
+	c.Cluster = clustertest.Of(upstream.NewService("svc"))
 	first, again := retry.NewBudget(c), retry.NewBudget(c)
 	if first != again || !slices.Equal(told, append(alone, first)) {
 		t.Errorf("told of %v; made were %v and %v", told, alone, first)
@@ -265,13 +265,13 @@ func TestSuccessesPay(t *testing.T) {
 		config retry.BudgetConfig
 		earns  float64
 	}{
-		{retry.BudgetConfig{}, ledger.DefaultRatio + ledger.SuccessPays},
+		{retry.BudgetConfig{}, budget.DefaultRatio + budget.SuccessPays},
 		{retry.BudgetConfig{MaxRatio: .5}, .5},
 		{retry.BudgetConfig{Ratio: .2, MaxRatio: 1}, 1},
-		{retry.BudgetConfig{MaxRatio: -1}, ledger.DefaultRatio},
+		{retry.BudgetConfig{MaxRatio: -1}, budget.DefaultRatio},
 		{retry.BudgetConfig{Ratio: .2}, .2},
-		{retry.BudgetConfig{Burst: 30}, ledger.DefaultRatio},
-		{retry.BudgetConfig{MaxMembers: 10}, ledger.DefaultRatio},
+		{retry.BudgetConfig{Burst: 30}, budget.DefaultRatio},
+		{retry.BudgetConfig{MaxMembers: 10}, budget.DefaultRatio},
 	} {
 		tc.config.Service, tc.config.Cluster = "svc", newCluster()
 		b := retry.NewBudget(tc.config)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/because"
+	"github.com/murmuration-go/murmuration/internal/model/causechain"
 )
 
 // ErrBudgetExhausted is among the causes of an Error if the call wanted to retry but the
@@ -56,7 +56,7 @@ type Error struct {
 // Because returns the services for which the last attempt failed, as its answer said: the one that the endpoint called,
 // then the one that that called, and so on. Of two calls it is the first. It returns nil if the answer did not say; see
 // retryhttp.Internal. The text of the error has it too.
-func (e *Error) Because() []string { return because.Services(attempts.MarkOf(e.Err).Because) }
+func (e *Error) Because() []string { return causechain.Services(attempts.MarkOf(e.Err).Because) }
 
 func (e *Error) Error() string {
 	times := fmt.Sprintf("%d attempts", e.Attempts)

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
 
 // This file has what a call does only in a cluster.
@@ -39,10 +39,10 @@ const (
 //	Failures  uint64        // attempts that have failed
 //	Outcomes  uint64        // attempts that have ended in any way
 //	Fleet     FleetBudget   // for decisions about tokens
-type Decision = joint.Decision
+type Decision = coord.Decision
 
 // DecisionKind says what a Decision is about.
-type DecisionKind = joint.DecisionKind
+type DecisionKind = coord.DecisionKind
 
 // The kinds of decision.
 const (
@@ -73,7 +73,7 @@ func (c *Call) decided(ctx context.Context, kind DecisionKind, endpoint string, 
 
 // borrow gets the price of a retry from the fleet. It waits for the stewards' answer for up to limit,
 // and reports whether that has run out.
-func (b *Budget) borrow(ctx context.Context, want ledger.Want, limit time.Duration) (t ledger.Token, ok, late bool) {
+func (b *Budget) borrow(ctx context.Context, want budget.Want, limit time.Duration) (t budget.Token, ok, late bool) {
 	var timeout <-chan time.Time
 	for {
 		if t, ok = b.account.Take(clock.Now(), want, rand.Float64()); ok {
@@ -97,7 +97,7 @@ func (b *Budget) borrow(ctx context.Context, want ledger.Want, limit time.Durati
 }
 
 // payLate pays for a retry whose backoff has ended, and for which the budget had no token before.
-func (c *Call) payLate(ctx context.Context, want ledger.Want, to Route) bool {
+func (c *Call) payLate(ctx context.Context, want budget.Want, to Route) bool {
 	b := c.policy.Budget
 	t, ok, late := b.borrow(ctx, want, min(maxTokenWait, room(ctx, to.Latency)/2))
 	if late {
@@ -169,7 +169,7 @@ func (c *Call) report(ctx context.Context, err error, took time.Duration) {
 	if b == nil || !b.reports || err != nil && (ctx.Err() != nil || attempts.Rejected(err) || errors.Is(err, context.Canceled)) {
 		return
 	}
-	at := joint.Attempt{Number: c.Try(), Took: took, Timeout: p.AttemptTimeout}
+	at := coord.Attempt{Number: c.Try(), Took: took, Timeout: p.AttemptTimeout}
 	if err != nil {
 		at.Pause, at.Failed = p.marked(err) // an error that no retry would change shows a working server
 		at.TimedOut = errors.Is(err, context.DeadlineExceeded)

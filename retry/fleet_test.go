@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/clustertest/live"
-	"github.com/murmuration-go/murmuration/internal/network/bubble"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -31,11 +31,11 @@ type budgetFleet struct {
 
 // inBudgetFleet runs a test with five busy members and an idle one, after 10 s of successful calls.
 func inBudgetFleet(t *testing.T, test func(testing.TB, *budgetFleet)) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("the counts hold only in virtual time, which the race detector does not cope with")
 	}
 	const busy = 5
-	bubble.InVirtualTime(t, func(t testing.TB) {
+	nettest.InVirtualTime(t, func(t testing.TB) {
 		var policies []retry.Policy
 		for _, m := range live.Join(t, busy+1, gossip.Config{Cluster: "fleet"}) {
 			clustertest.Poll(t, "complete lists", func() bool { return len(m.Members()) == busy+1 })

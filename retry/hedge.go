@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/quantile"
+	"github.com/murmuration-go/murmuration/internal/base/quantile"
 )
 
 // Hedge makes a call send a second attempt while its first one is still running. The call

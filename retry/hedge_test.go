@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -226,7 +226,7 @@ func TestNoHedge(t *testing.T) {
 	e := cl.Service.Endpoint("a")
 	restricted := func(m retry.Mode) func(*retry.Policy) {
 		return func(p *retry.Policy) {
-			e.Publish(facts.Advice{Phi: facts.PhiFull, Mode: m})
+			e.Publish(model.Advice{Phi: model.PhiFull, Mode: m})
 			p.Budget = retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl, Burst: 5})
 		}
 	}

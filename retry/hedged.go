@@ -5,7 +5,7 @@ import (
 	"io"
 	"reflect"
 
-	"github.com/murmuration-go/murmuration/internal/quantile"
+	"github.com/murmuration-go/murmuration/internal/base/quantile"
 )
 
 // Tail estimates how long the slowest first attempts take: the 95th percentile of their

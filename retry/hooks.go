@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
 
 // ErrNoReturn is the error that Hooks get when the function panicked or ended its
@@ -61,10 +61,10 @@ type TokenSource uint8
 
 // The sources of a token.
 const (
-	TokenFree    = TokenSource(ledger.Free)     // the attempt cost nothing
-	TokenHeld    = TokenSource(ledger.Held)     // the budget had a token
-	TokenAwaited = TokenSource(ledger.Borrowed) // the fleet's pool paid for it
-	TokenDebt    = TokenSource(ledger.Debt)     // the budget had part of a token, and went into debt for the rest
+	TokenFree    = TokenSource(budget.Free)     // the attempt cost nothing
+	TokenHeld    = TokenSource(budget.Held)     // the budget had a token
+	TokenAwaited = TokenSource(budget.Borrowed) // the fleet's pool paid for it
+	TokenDebt    = TokenSource(budget.Debt)     // the budget had part of a token, and went into debt for the rest
 )
 
 func (s TokenSource) String() string {

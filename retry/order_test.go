@@ -6,16 +6,16 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 // TestOrdersMintNothing checks that operators' orders, however often they change, never
 // allow more retries than first attempts have earned (guarantee G1).
 func TestOrdersMintNothing(t *testing.T) {
-	kinds := []facts.OverrideKind{0, facts.Freeze, facts.ForceClosed, facts.ForceOpen, facts.RetriesOff, facts.Drain, facts.Prefer}
+	kinds := []model.OverrideKind{0, model.Freeze, model.ForceClosed, model.ForceOpen, model.RetriesOff, model.Drain, model.Prefer}
 	rapid.Check(t, func(t *rapid.T) {
 		const ratio, most, debt = .5, 2, 1
 		cl := newCluster()
@@ -24,18 +24,18 @@ func TestOrdersMintNothing(t *testing.T) {
 		attempts, calls := 0, 0
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
 			if kind := rapid.SampledFrom(kinds).Draw(t, "order"); rapid.Bool().Draw(t, "changes") {
-				a := facts.Advice{Phi: facts.Phi(rapid.Uint16Min(1).Draw(t, "phi")), Mode: joint.Mode(rapid.IntRange(0, 2).Draw(t, "mode")), Source: facts.SourceCluster}
-				var o facts.Orders
-				switch x := (&facts.Override{Kind: kind}); kind {
+				a := model.Advice{Phi: model.Phi(rapid.Uint16Min(1).Draw(t, "phi")), Mode: coord.Mode(rapid.IntRange(0, 2).Draw(t, "mode")), Source: model.SourceCluster}
+				var o model.Orders
+				switch x := (&model.Override{Kind: kind}); kind {
 				case 0:
-				case facts.RetriesOff:
+				case model.RetriesOff:
 					o.Retries = x
-				case facts.Drain, facts.Prefer:
+				case model.Drain, model.Prefer:
 					o.Routing = x
 				default:
 					o.Admission = x
 				}
-				e.Publish(o.Apply(a, facts.Advice{Phi: facts.PhiFull}, clock.Now()))
+				e.Publish(o.Apply(a, model.Advice{Phi: model.PhiFull}, clock.Now()))
 			}
 			calls++
 			_ = retry.Do(t.Context(), p, func(context.Context) error { attempts++; return errDown })

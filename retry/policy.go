@@ -5,8 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/retry/backoff"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
 
 // Policy says when and how often to retry. The zero Policy retries a few times, waits with
@@ -121,7 +122,7 @@ func (p Policy) String() string {
 
 // Values adds the numbers that String returns to those that a failover.Group reports to the
 // cluster as its policy.
-func (p Policy) Values(v joint.Values) joint.Values {
+func (p Policy) Values(v coord.Values) coord.Values {
 	v = p.backoff().Values(v.Number("attempts", float64(p.maxAttempts()))).Number("attempt timeout", float64(p.AttemptTimeout))
 	if p.Hedge == nil {
 		return v
@@ -130,21 +131,21 @@ func (p Policy) Values(v joint.Values) joint.Values {
 }
 
 // maxAttempts returns the maximum without regard to the budget.
-func (p *Policy) maxAttempts() int { return ledger.Most(p.MaxAttempts, nil) }
+func (p *Policy) maxAttempts() int { return budget.Most(p.MaxAttempts, nil) }
 
 // attemptsNow returns the current maximum.
-func (p *Policy) attemptsNow() int { return ledger.Most(p.MaxAttempts, p.Budget.ledger()) }
+func (p *Policy) attemptsNow() int { return budget.Most(p.MaxAttempts, p.Budget.ledger()) }
 
-func (p *Policy) backoff() ledger.Backoff {
-	return ledger.Backoff{Base: p.BaseDelay, Max: p.MaxDelay, MaxAsked: p.MaxRetryAfter}
+func (p *Policy) backoff() backoff.Backoff {
+	return backoff.Backoff{Base: p.BaseDelay, Max: p.MaxDelay, MaxAsked: p.MaxRetryAfter}
 }
 
 // Mode says which retries the cluster allows.
-type Mode = joint.Mode
+type Mode = coord.Mode
 
 // The retry modes, from the least to the most restrictive.
 const (
-	ModeAll   = joint.RetryAll   // all that the budget can pay for
-	ModeRatio = joint.RetryRatio // as RetryAll; members of earlier releases kept to what they had earned themselves
-	ModeNone  = joint.RetryNone  // no retries
+	ModeAll   = coord.RetryAll   // all that the budget can pay for
+	ModeRatio = coord.RetryRatio // as RetryAll; members of earlier releases kept to what they had earned themselves
+	ModeNone  = coord.RetryNone  // no retries
 )

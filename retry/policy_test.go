@@ -4,16 +4,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/retry/backoff"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 // defaults is the zero Policy with its numbers given explicitly.
 var defaults = retry.Policy{
-	MaxAttempts: ledger.DefaultMaxAttempts, BaseDelay: ledger.DefaultBaseDelay, MaxDelay: ledger.DefaultMaxDelay,
-	MaxRetryAfter: ledger.DefaultMaxRetryAfter,
+	MaxAttempts: budget.DefaultMaxAttempts, BaseDelay: backoff.DefaultBaseDelay, MaxDelay: backoff.DefaultMaxDelay,
+	MaxRetryAfter: backoff.DefaultMaxRetryAfter,
 }
 
 // TestPolicyText checks that a default and the same number given explicitly have the same
@@ -68,13 +69,13 @@ func TestPolicyValues(t *testing.T) {
 
 func TestBudgetTellsItsPolicy(t *testing.T) {
 	tell := func(c retry.BudgetConfig) uint32 {
-		s := board.NewService("svc")
+		s := upstream.NewService("svc")
 		c.Service, c.Cluster = "svc", clustertest.Of(s)
 		retry.NewBudget(c)
 		return s.Policy().Hash()
 	}
 	plain := tell(retry.BudgetConfig{})
-	if plain == 0 || plain != tell(retry.BudgetConfig{Ratio: ledger.DefaultRatio, Stipend: ledger.DefaultStipend, Hooks: retry.BudgetHooks{Made: func(string, *retry.Budget) {}}}) {
+	if plain == 0 || plain != tell(retry.BudgetConfig{Ratio: budget.DefaultRatio, Stipend: budget.DefaultStipend, Hooks: retry.BudgetHooks{Made: func(string, *retry.Budget) {}}}) {
 		t.Error("defaults tell something else than the same numbers")
 	}
 	// If this fails, you have changed what every running member reports. Members of the last
@@ -85,7 +86,7 @@ func TestBudgetTellsItsPolicy(t *testing.T) {
 	if off := (retry.BudgetConfig{Ratio: -1, Burst: -1, Stipend: -1}); tell(off) != tell(retry.BudgetConfig{Ratio: -.5, Burst: -3, Stipend: -2}) {
 		t.Error("two budgets that are off tell different things")
 	}
-	for _, c := range []retry.BudgetConfig{{Ratio: 2 * ledger.DefaultRatio}, {Burst: 1}, {Stipend: -1}, {MaxMembers: 9}} {
+	for _, c := range []retry.BudgetConfig{{Ratio: 2 * budget.DefaultRatio}, {Burst: 1}, {Stipend: -1}, {MaxMembers: 9}} {
 		if tell(c) == plain {
 			t.Errorf("ratio %v, burst %v, stipend %v, members %d tell nothing", c.Ratio, c.Burst, c.Stipend, c.MaxMembers)
 		}

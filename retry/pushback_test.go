@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -70,8 +70,8 @@ func TestDoHeedsThePushback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := newCluster()
 		p := retry.Policy{Budget: retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl, Burst: 50})}
-		cl.Service.Endpoint("a").Publish(facts.Advice{Phi: facts.PhiFull, Until: clock.Now() + 20*time.Second})
-		cl.Service.Endpoint("b").Publish(facts.Advice{Phi: facts.PhiFull, Until: clock.Now() + 8*time.Second})
+		cl.Service.Endpoint("a").Publish(model.Advice{Phi: model.PhiFull, Until: clock.Now() + 20*time.Second})
+		cl.Service.Endpoint("b").Publish(model.Advice{Phi: model.PhiFull, Until: clock.Now() + 8*time.Second})
 		start := time.Now()
 		var at []time.Duration
 		err := retry.Do(t.Context(), p, func(context.Context) error {

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/waitqueue"
+	"github.com/murmuration-go/murmuration/internal/upstream/waitqueue"
 )
 
 // WithFailFast returns a context whose calls never wait in a queue. Use it for a call that has a

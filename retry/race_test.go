@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/quantile"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/base/quantile"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -282,7 +282,7 @@ func TestHooksOfAHedge(t *testing.T) {
 // TestHedgeAllocations checks what a call allocates: only the Policy without a Hedge, and
 // no goroutine if it has a Hedge but is fast enough.
 func TestHedgeAllocations(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("the race detector allocates")
 	}
 	ctx := t.Context()

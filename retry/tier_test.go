@@ -8,9 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/middleware"
+	"github.com/murmuration-go/murmuration/internal/attempts/middleware"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -173,7 +173,7 @@ func TestWhatDiscouragesTheTierAbove(t *testing.T) {
 	empty := func() *retry.Budget { return retry.NewBudget(retry.BudgetConfig{Burst: -1, Ratio: -1}) }
 	off := func() *retry.Budget {
 		cl := newCluster()
-		cl.Service.Endpoint("a").Publish(facts.Advice{Phi: facts.PhiFull, Mode: joint.RetryNone})
+		cl.Service.Endpoint("a").Publish(model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone})
 		return retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl})
 	}
 	second := func(err error) func(int) error {

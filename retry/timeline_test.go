@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/retry/backoff"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -46,8 +47,8 @@ func run(ctx context.Context, p retry.Policy, steps []step) (begun int, took tim
 func TestTimelines(t *testing.T) {
 	const (
 		ms       = time.Millisecond
-		attempts = ledger.DefaultMaxAttempts
-		base     = ledger.DefaultBaseDelay
+		attempts = budget.DefaultMaxAttempts
+		base     = backoff.DefaultBaseDelay
 	)
 	down := step{ms, errDown}
 	is := func(errs ...error) []error { return errs }
@@ -145,7 +146,7 @@ func TestFullJitter(t *testing.T) {
 		for range calls {
 			_ = retry.Do(t.Context(), p, func(context.Context) error { return errDown })
 		}
-		for n, longest := 1, ledger.DefaultBaseDelay; n < attempts; n, longest = n+1, min(2*longest, ledger.DefaultMaxDelay) {
+		for n, longest := 1, backoff.DefaultBaseDelay; n < attempts; n, longest = n+1, min(2*longest, backoff.DefaultMaxDelay) {
 			mean := sum[n] / calls
 			if most[n] > longest || most[n] < longest*9/10 || mean < longest*4/10 || mean > longest*6/10 {
 				t.Errorf("wait %d is %v on average and %v at most; want %v and %v", n, mean, most[n], longest/2, longest)
@@ -157,7 +158,7 @@ func TestFullJitter(t *testing.T) {
 // TestLongBaseDelay checks that a BaseDelay above the default of MaxDelay is not cut.
 func TestLongBaseDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const base = 2 * ledger.DefaultMaxDelay
+		const base = 2 * backoff.DefaultMaxDelay
 		var most time.Duration
 		p := retry.Policy{BaseDelay: base}
 		p.Hooks.Wait = func(_ context.Context, _ retry.Attempt, _ error, wait time.Duration) { most = max(most, wait) }

@@ -3,9 +3,9 @@ package retry
 import (
 	"math"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
 
 // BudgetHooks are optional functions that are called when tokens move. All but Made get the
@@ -43,7 +43,7 @@ type BudgetHooks struct {
 // The numbers add up, except for changes while they are read:
 //
 //	Tokens = Start + Earned + Minted + Borrowed - Spent - Lent - Burned - Cut
-type BudgetStats = joint.BudgetStats
+type BudgetStats = coord.BudgetStats
 
 // FleetBudget describes the retry budget that the replicas of a program share, as a steward last
 // reported it. It is zero without a cluster, and while this process makes no calls. The rates are
@@ -56,10 +56,10 @@ type BudgetStats = joint.BudgetStats
 //	RetryRate float64       // tokens a second that they spend on retries
 //	DenyRate  float64       // retries a second that could not be paid for
 //	Age       time.Duration // of these figures
-type FleetBudget = joint.FleetBudget
+type FleetBudget = coord.FleetBudget
 
 // decimal removes the error that a binary fraction adds to a ratio.
-func decimal(t ledger.Tokens) float64 { return math.Round(t.Float()*1e5) / 1e5 }
+func decimal(t budget.Tokens) float64 { return math.Round(t.Float()*1e5) / 1e5 }
 
 // Stats returns the totals so far. For a nil Budget they are all zero.
 func (b *Budget) Stats() BudgetStats {
@@ -69,7 +69,7 @@ func (b *Budget) Stats() BudgetStats {
 	tokens := b.Tokens() // also brings the budget up to date
 	k := b.account.Books()
 	fleet, asked, short := b.account.Figures(clock.Now())
-	if excess := k.Balance() - ledger.Of(tokens); excess > 0 && b.account.Pooled() { // the next tick lends it
+	if excess := k.Balance() - budget.Of(tokens); excess > 0 && b.account.Pooled() { // the next tick lends it
 		k.Lent += excess
 	}
 	return BudgetStats{

@@ -10,7 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -19,13 +19,13 @@ const (
 	healthy        = 3 * time.Millisecond // what a call takes
 )
 
-// upstream is a service that is called: a function in the place of a server.
-type upstream struct {
+// dependency is a service that is called: a function in the place of a server.
+type dependency struct {
 	name    string
 	stalled atomic.Bool
 }
 
-func (u *upstream) serve(ctx context.Context, _ failover.Endpoint) error {
+func (u *dependency) serve(ctx context.Context, _ failover.Endpoint) error {
 	wait := healthy
 	if u.stalled.Load() {
 		wait = time.Hour
@@ -49,7 +49,7 @@ type load struct {
 
 // call has all members call the services until end. Without a cluster each decides
 // alone, and nobody is told.
-func (f *fleet) call(ctx context.Context, services []*upstream, cluster bool) (*load, error) {
+func (f *fleet) call(ctx context.Context, services []*dependency, cluster bool) (*load, error) {
 	l := &load{}
 	ctx, l.stop = context.WithCancel(ctx)
 	for _, m := range f.members {
@@ -74,7 +74,7 @@ func (f *fleet) call(ctx context.Context, services []*upstream, cluster bool) (*
 	return l, nil
 }
 
-func (l *load) drive(ctx context.Context, services []*upstream, groups []*failover.Group, rate float64) {
+func (l *load) drive(ctx context.Context, services []*dependency, groups []*failover.Group, rate float64) {
 	if len(groups) == 0 {
 		return
 	}
@@ -110,14 +110,14 @@ func endpoints(n int) (l []failover.Endpoint) {
 }
 
 // upstreams names services that nobody has called yet.
-func upstreams(n int, name string) (l []*upstream) {
+func upstreams(n int, name string) (l []*dependency) {
 	for i := range n {
-		l = append(l, &upstream{name: fmt.Sprintf("%s-%d", name, i+1)})
+		l = append(l, &dependency{name: fmt.Sprintf("%s-%d", name, i+1)})
 	}
 	return l
 }
 
 // phi is what is in force at a member.
-func (f *fleet) phi(m *gossip.Cluster, u *upstream) float64 {
-	return board.Resolve(m, u.name).Endpoint(endpoints(f.pods)[0].Name).Advice().Phi.Float()
+func (f *fleet) phi(m *gossip.Cluster, u *dependency) float64 {
+	return upstream.Resolve(m, u.name).Endpoint(endpoints(f.pods)[0].Name).Advice().Phi.Float()
 }

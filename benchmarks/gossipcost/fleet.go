@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/counted"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
 // lab is where it is measured: over sockets, or in virtual time.
@@ -28,7 +28,7 @@ type lab struct {
 // fleet is the members and what they have sent.
 type fleet struct {
 	lab
-	meter   counted.Meter
+	meter   nettest.Meter
 	started int // members so far, those that are gone included
 	members []*gossip.Cluster
 	seeds   []string

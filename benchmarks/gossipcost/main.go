@@ -26,7 +26,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/benchmarks/internal/command"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/network/faulty"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
 func main() { command.Main("gossipcost", run) }
@@ -122,7 +122,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	}
 	var r report
 	for _, n := range s.sizes {
-		network := faulty.NewFaulty(1)
+		network := nettest.NewFaulty(1)
 		l := lab{
 			settings: s, open: network.Open, addr: func(int) string { return "127.0.0.1:0" }, cpu: processor,
 			split: func(addrs ...string) { network.Split(ports(addrs)...) },

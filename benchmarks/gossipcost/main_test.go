@@ -16,8 +16,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -117,7 +117,7 @@ func TestReal(t *testing.T) {
 // The members are real, memberlist included, and so are their messages; the network is
 // channels that lose 1 % of the packets.
 func TestVirtual(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	args, ok := os.LookupEnv("VIRTUAL")
@@ -132,7 +132,7 @@ func TestVirtual(t *testing.T) {
 	for _, n := range s.sizes {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
-			network := virtual.NewVirtual(1)
+			network := nettest.NewVirtual(1)
 			l := lab{
 				settings: s, open: network.Open, split: network.Split,
 				addr: func(i int) string { return fmt.Sprintf("10.0.%d.%d:7960", i/250, i%250+1) },

@@ -164,7 +164,7 @@ type onset struct {
 func (f *fleet) fault(ctx context.Context, o *onset) error {
 	u := upstreams(1, "fault")[0]
 	u.name += time.Now().Format("-150405.000") // with stewards of its own
-	l, err := f.call(ctx, []*upstream{u}, true)
+	l, err := f.call(ctx, []*dependency{u}, true)
 	if err != nil {
 		return err
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestManyEndpoints measures what a member takes that uses many endpoints: three members, each of them a steward of
@@ -22,7 +22,7 @@ func TestManyEndpoints(t *testing.T) {
 		rate     float64 // calls a second of each member to each service
 		amiss    bool    // all of them stop answering
 	}{{16, 4, false}, {40, 4, false}, {64, 4, false}, {64, 60, true}}
-	if !slow.Tests() { // all take two minutes
+	if !testenv.Tests() { // all take two minutes
 		loads = loads[:1]
 	}
 	t.Log("| endpoints in use | calls a second | | CPU of a member | the calls' own | broadcasts dropped |")
@@ -31,7 +31,7 @@ func TestManyEndpoints(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := &fleet{lab: lab{
 				settings: settings{pods: failover.MaxEndpoints, rate: load.rate, window: 10 * time.Second},
-				open:     virtual.NewVirtual(1).Open, cpu: processor,
+				open:     nettest.NewVirtual(1).Open, cpu: processor,
 				addr: func(i int) string { return fmt.Sprintf("10.0.0.%d:7960", i) },
 				note: t.Logf,
 			}}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/benchmarks/hosts/internal/network"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/rendezvous"
+	"github.com/murmuration-go/murmuration/internal/model/quorum"
 )
 
 // Keys of the cluster.
@@ -193,7 +193,7 @@ func (l *lab) stewards() (all []*replica) {
 	for _, r := range l.live() {
 		by[r.now().Health.Name] = r
 	}
-	for _, name := range rendezvous.Top(rendezvous.List(slices.Collect(maps.Keys(by))), "backend") {
+	for _, name := range quorum.Top(quorum.List(slices.Collect(maps.Keys(by))), "backend") {
 		all = append(all, by[name])
 	}
 	return all

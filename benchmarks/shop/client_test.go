@@ -14,8 +14,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -33,7 +33,7 @@ var quiet = slog.New(slog.DiscardHandler)
 
 // joining returns a function that makes one more member of a cluster.
 func joining(t *testing.T, seed uint64) func() *gossip.Cluster {
-	ctx, n := network.With(t.Context(), virtual.NewVirtual(seed).Open), 0
+	ctx, n := network.With(t.Context(), nettest.NewVirtual(seed).Open), 0
 	t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's goroutines end when they time out
 	return func() *gossip.Cluster {
 		n++

@@ -14,7 +14,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/network/faulty"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -28,7 +28,7 @@ const (
 type fleet struct {
 	settings
 	log      io.Writer
-	network  *faulty.Faulty
+	network  *nettest.Faulty
 	operator ed25519.PrivateKey
 	zones    []*zone
 	books    map[string]*book // by service
@@ -85,7 +85,7 @@ func (f *fleet) note(format string, args ...any) {
 
 // newFleet starts the zones and the members.
 func newFleet(ctx context.Context, s settings, log io.Writer) (_ *fleet, err error) {
-	f := &fleet{settings: s, log: log, network: faulty.NewFaulty(s.seed), began: time.Now(), books: map[string]*book{}, under: "starting"}
+	f := &fleet{settings: s, log: log, network: nettest.NewFaulty(s.seed), began: time.Now(), books: map[string]*book{}, under: "starting"}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, f.close())

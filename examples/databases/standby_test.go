@@ -13,7 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // This file tests active/passive failover with fleets of real processes on loopback.
@@ -38,7 +38,7 @@ type outage struct {
 }
 
 func TestStandbyHTTP(t *testing.T) {
-	slow.SlowOnly(t, "it runs six fleets for about 10 s each")
+	testenv.SlowOnly(t, "it runs six fleets for about 10 s each")
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -48,7 +48,7 @@ func TestStandbyHTTP(t *testing.T) {
 	for _, size := range fleetSizes {
 		for _, fault := range []string{"killed", "hangs", "503"} {
 			t.Run(fmt.Sprintf("%d/%s", size, fault), func(t *testing.T) {
-				slow.Timed(t, func(t testing.TB) {
+				testenv.Timed(t, func(t testing.TB) {
 					replica := func(args ...string) *exec.Cmd { return roleCommand(binaries[size], "replica", args...) }
 					testFailoverAndFailback(t, size, replica, httpOutage(t, binaries[size], fault))
 				})
@@ -58,14 +58,14 @@ func TestStandbyHTTP(t *testing.T) {
 }
 
 func TestStandbyRedis(t *testing.T) {
-	slow.SlowOnly(t, "it runs four fleets for about 10 s each")
+	testenv.SlowOnly(t, "it runs four fleets for about 10 s each")
 	program(t, "redis-server")
 	example := build(t, "./standby", "build")
 	replica := func(args ...string) *exec.Cmd { return exec.Command(example, args...) }
 	for _, size := range fleetSizes {
 		for _, fault := range []string{"killed", "hangs"} {
 			t.Run(fmt.Sprintf("%d/%s", size, fault), func(t *testing.T) {
-				slow.Timed(t, func(t testing.TB) { testFailoverAndFailback(t, size, replica, redisOutage(t, fault)) })
+				testenv.Timed(t, func(t testing.TB) { testFailoverAndFailback(t, size, replica, redisOutage(t, fault)) })
 			})
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -26,11 +26,11 @@ func shortened() settings {
 // TestZoneDies runs the incident in real time: over HTTP, over gRPC, and without a
 // cluster. It checks counts and ratios, with tolerance for chance.
 func TestZoneDies(t *testing.T) {
-	slow.SlowOnly(t, "takes half a minute")
+	testenv.SlowOnly(t, "takes half a minute")
 	for _, how := range []string{"http", "grpc", "alone"} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
-			slow.Timed(t, func(t testing.TB) { zoneDies(t, how) })
+			testenv.Timed(t, func(t testing.TB) { zoneDies(t, how) })
 		})
 	}
 }

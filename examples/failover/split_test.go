@@ -7,17 +7,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/faulty"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestGossipSplits lets zone a die and at the same moment splits the gossip: six members
 // cannot hear the other ten, with members of both zones on each side. Even so, zone b must not be
 // overloaded, neither then nor when the split heals.
 func TestGossipSplits(t *testing.T) {
-	slow.SlowOnly(t, "takes most of a minute")
-	slow.Timed(t, gossipSplits)
+	testenv.SlowOnly(t, "takes most of a minute")
+	testenv.Timed(t, gossipSplits)
 }
 
 func gossipSplits(t testing.TB) {
@@ -28,7 +28,7 @@ func gossipSplits(t testing.TB) {
 	s.warm, s.down, s.cold, s.after = 16*time.Second, 35*time.Second, time.Second, time.Second
 	const splitFor = 16 * time.Second
 
-	faults := faulty.NewFaulty(1)
+	faults := nettest.NewFaulty(1)
 	f, err := newFleet(network.With(t.Context(), faults.Open), s, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -70,7 +70,7 @@ type sightings struct {
 
 // split splits the gossip when zone a dies, heals it after d, and observes the members until
 // ctx ends.
-func (f *fleet) split(ctx context.Context, network *faulty.Faulty, d time.Duration) (x sightings) {
+func (f *fleet) split(ctx context.Context, network *nettest.Faulty, d time.Duration) (x sightings) {
 	var far []int
 	for i, m := range f.members {
 		if i%8 == 1 || i%8 == 4 || i%8 == 7 {

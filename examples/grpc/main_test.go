@@ -8,7 +8,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -31,7 +31,7 @@ func sum(counts map[string]int, words ...string) int {
 // TestShow checks that calls and streams go on at the other server while one of the two is
 // stopped, and that all errors are of a documented type while both are.
 func TestShow(t *testing.T) {
-	slow.SlowOnly(t, "takes seven seconds")
+	testenv.SlowOnly(t, "takes seven seconds")
 	var out strings.Builder
 	got, err := show(t.Context(), io.Writer(&out), 20, 1500*time.Millisecond)
 	if err != nil {

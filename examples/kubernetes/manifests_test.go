@@ -183,7 +183,7 @@ func TestAlertsAreExplained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names, err := os.ReadFile("../../docs/telemetry.md") // internal/lint checks that it has the names of package otel, and no others
+	names, err := os.ReadFile("../../docs/telemetry.md") // internal/testutil/lint checks that it has the names of package otel, and no others
 	if err != nil {
 		t.Fatal(err)
 	}

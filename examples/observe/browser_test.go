@@ -23,9 +23,9 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // tab is a page in a real browser.
@@ -314,10 +314,10 @@ func TestManyPodsInABrowser(t *testing.T) {
 	t.Cleanup(func() { _ = m.Close() })
 	pod := func(n int) string { return fmt.Sprintf("10.0.0.%d:8080", n) }
 	for n := range failover.MaxEndpoints {
-		board.Resolve(m, "payments").Endpoint(pod(n))
+		upstream.Resolve(m, "payments").Endpoint(pod(n))
 	}
-	board.Resolve(m, "payments").Endpoint(pod(40)).Join(nil).TellAvoided(func(time.Duration) facts.Avoidance {
-		return facts.Avoidance{Share: .95, Fault: facts.FaultHangs, Source: facts.SourceLocal, Age: time.Minute}
+	upstream.Resolve(m, "payments").Endpoint(pod(40)).Join(nil).TellAvoided(func(time.Duration) model.Avoidance {
+		return model.Avoidance{Share: .95, Fault: model.FaultHangs, Source: model.SourceLocal, Age: time.Minute}
 	})
 	s := httptest.NewServer(console.Handler(m, console.Options{Logger: slog.New(slog.DiscardHandler)}))
 	t.Cleanup(s.Close)
@@ -344,7 +344,7 @@ func TestPodsComeAndGoInABrowser(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = m.Close() })
-	payments := board.Resolve(m, "payments")
+	payments := upstream.Resolve(m, "payments")
 	payments.Endpoint("stays")
 	var gone []func()
 	for n := range 2 { // with more endpoints most have a line instead

@@ -18,7 +18,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 )
 
 // TestScraped checks that with the exporter "prometheus" every member serves its own metrics, under the names that the

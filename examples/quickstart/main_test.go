@@ -12,7 +12,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -26,11 +26,11 @@ var shortened = settings{
 // TestIncident runs the incident in real time, once without chaos and once with all kinds of it.
 // It checks counts and ratios, not times.
 func TestIncident(t *testing.T) {
-	slow.SlowOnly(t, "takes 35 seconds")
+	testenv.SlowOnly(t, "takes 35 seconds")
 	for _, chaos := range [][]string{nil, {"kill-member", "kill-steward", "join"}} {
 		t.Run(fmt.Sprint(chaos), func(t *testing.T) {
 			t.Parallel()
-			slow.Timed(t, func(t testing.TB) { incidentRuns(t, chaos) })
+			testenv.Timed(t, func(t testing.TB) { incidentRuns(t, chaos) })
 		})
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 var programs = []string{"llm", "hourly"}
@@ -18,7 +18,7 @@ var address = regexp.MustCompile(`replica at (\S+): .*\d a second`)
 
 // TestReplicas checks that a replica learns the limit alone, and that it shares it with a second one.
 func TestReplicas(t *testing.T) {
-	slow.SlowOnly(t, "builds two programs and runs them for some seconds")
+	testenv.SlowOnly(t, "builds two programs and runs them for some seconds")
 	for _, name := range programs {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

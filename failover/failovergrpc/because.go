@@ -4,7 +4,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/murmuration-go/murmuration/internal/because"
+	"github.com/murmuration-go/murmuration/internal/model/causechain"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 )
 
@@ -13,7 +13,7 @@ func (a *attempt) because(code codes.Code) string {
 	if !a.internal || !isFailure(code) {
 		return ""
 	}
-	return because.Read(a.trailer[retrygrpc.Because])
+	return causechain.Read(a.trailer[retrygrpc.Because])
 }
 
 // withoutBecause returns a trailer for the caller, without the names of services that the endpoint calls. A proxy may pass it

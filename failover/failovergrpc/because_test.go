@@ -26,10 +26,10 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/middleware/blame"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/attempts/middleware"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
@@ -179,7 +179,7 @@ func takes(d time.Duration) serves {
 // TestWhoseCallFailed breaks each tier of a chain in turn, and checks that errors at the top name the service whose call
 // failed, or nobody: never one that is well.
 func TestWhoseCallFailed(t *testing.T) {
-	slow.Meanwhile(t)
+	testenv.Meanwhile(t)
 	const second = time.Second
 	errBug := errors.New("a bug")
 	named := regexp.MustCompile(`(payments|stock|ledger)-\d+`)
@@ -210,7 +210,7 @@ func TestWhoseCallFailed(t *testing.T) {
 		for column, p := range [][3]string{{"HTTP", "HTTP", "HTTP"}, {"gRPC", "gRPC", "gRPC"}, {"HTTP", "gRPC", "HTTP"}, {"gRPC", "HTTP", "gRPC"}} {
 			run++
 			t.Run(tc.fault+" over "+strings.Join(p[:], ", "), func(t *testing.T) {
-				slow.Sample(t, column == row%4) // each fault once, and the protocols in turn
+				testenv.Sample(t, column == row%4) // each fault once, and the protocols in turn
 				synctest.Test(t, func(t *testing.T) {
 					var broken atomic.Bool
 					var n atomic.Int64
@@ -296,7 +296,7 @@ func TestStreamThatBreaksBelow(t *testing.T) {
 		{"by that of a service below", metadata.Pairs("murmuration-fault", "below", retrygrpc.Because, "ledger"), "svc ledger", 0},
 	} {
 		a := newServer(t, func(ctx context.Context, _ int) error { return grpc.SetTrailer(ctx, tc.trailer) })
-		service := board.NewService("svc")
+		service := upstream.NewService("svc")
 		s := newSetup(t, failover.Config{
 			Cluster:   clustertest.Of(service),
 			Endpoints: []failover.Endpoint{{Name: "a", URL: a.addr, Internal: true}},
@@ -313,7 +313,7 @@ func TestStreamThatBreaksBelow(t *testing.T) {
 			_, err = st.Recv()
 		}
 		wantCode(t, err, codes.Internal)
-		if below, word := blame.End(ctx, true); !below || word != tc.want {
+		if below, word := middleware.End(ctx, true); !below || word != tc.want {
 			t.Errorf("%s: the server says %v, %q, want %q", tc.name, below, word, tc.want)
 		}
 		s.conn.Close()
@@ -345,7 +345,7 @@ func TestStreamThatStallsBelow(t *testing.T) {
 			}
 			_, err = st.Recv()
 			wantCode(t, err, codes.DeadlineExceeded)
-			if below, word := blame.End(ctx, true); below == busy || word == "svc" {
+			if below, word := middleware.End(ctx, true); below == busy || word == "svc" {
 				t.Errorf("busy %v: the server says %v, %q", busy, below, word)
 			}
 		})
@@ -372,7 +372,7 @@ func TestStreamThatBreaksAtOnce(t *testing.T) {
 		}
 		wantCode(t, err, codes.Internal)
 		time.Sleep(2 * time.Second) // the server has other work too
-		if below, word := blame.End(ctx, true); !below || word != "svc" {
+		if below, word := middleware.End(ctx, true); !below || word != "svc" {
 			t.Errorf("the server says %v, %q", below, word)
 		}
 	})

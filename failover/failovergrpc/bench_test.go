@@ -11,7 +11,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -99,7 +99,7 @@ func plain(tb testing.TB, target string, opts ...grpc.DialOption) *grpc.ClientCo
 
 // A healthy call makes few allocations beyond those of its connection.
 func TestAllocations(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("the race detector allocates")
 	}
 	allocs := func(conn grpc.ClientConnInterface) float64 {

@@ -20,13 +20,13 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
-	"github.com/murmuration-go/murmuration/failover/internal/evidence"
+	"github.com/murmuration-go/murmuration/failover/internal/outcometest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 func TestNewClientTellsEveryFault(t *testing.T) {
 	g := new(setup)
-	g.Recorder = new(evidence.Recorder)
+	g.Recorder = new(outcometest.Recorder)
 	group := g.newGroup(t, failover.Config{Endpoints: []failover.Endpoint{
 		{Name: "good", URL: "localhost:1"}, {Name: "none"}, {Name: "bad", URL: "%zz:80"}, {Name: "http", URL: "https://localhost"},
 	}})

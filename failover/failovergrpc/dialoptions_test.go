@@ -24,7 +24,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
-	"github.com/murmuration-go/murmuration/failover/internal/evidence"
+	"github.com/murmuration-go/murmuration/failover/internal/outcometest"
 )
 
 // memoryNetwork holds in-memory servers by name. It refuses connections to all other names.
@@ -103,7 +103,7 @@ func memoryEndpoints(names ...string) (list []failover.Endpoint) {
 
 func memoryGroup(t *testing.T, c failover.Config, names ...string) *failover.Group {
 	c.Endpoints = memoryEndpoints(names...)
-	g := (&setup{Recorder: new(evidence.Recorder)}).newGroup(t, c)
+	g := (&setup{Recorder: new(outcometest.Recorder)}).newGroup(t, c)
 	t.Cleanup(func() { _ = g.Close() })
 	return g
 }

@@ -30,10 +30,9 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/network"
-	"github.com/murmuration-go/murmuration/internal/network/virtual"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
@@ -44,7 +43,7 @@ import (
 type evening struct {
 	*testing.T
 	ctx     context.Context
-	net     *virtual.Virtual
+	net     *nettest.Virtual
 	log     journal // the gateway's
 	grpc    bool    // or else HTTP
 	harmed  bool    // a pod has had a fault, or has ended while it was called
@@ -90,7 +89,7 @@ func (j *journal) take() string {
 var below = map[string][]string{"gateway": {"orders"}, "orders": {"payments", "inventory"}, "payments": {"bank"}}
 
 func newEvening(t *testing.T, grpc bool) *evening {
-	s := &evening{T: t, grpc: grpc, waits: 10 * time.Second, net: virtual.NewVirtual(1), pods: map[string][]*replica{}, runs: map[string]*replica{}}
+	s := &evening{T: t, grpc: grpc, waits: 10 * time.Second, net: nettest.NewVirtual(1), pods: map[string][]*replica{}, runs: map[string]*replica{}}
 	s.ctx = network.With(context.Background(), s.net.Open)
 	t.Cleanup(s.close)
 	for _, service := range []string{"bank", "inventory", "payments", "payments", "payments", "orders", "orders", "orders", "orders", "gateway"} {
@@ -396,8 +395,8 @@ func (s *evening) unname(pods ...*replica) {
 // TestWhatTheGatewaySays plays an evening of each kind in a shop, over HTTP and gRPC. Somebody who reads the gateway's log alone finds a few
 // lines there, and in them the service that broke.
 func TestWhatTheGatewaySays(t *testing.T) {
-	slow.Meanwhile(t)
-	if racedetector.RaceDetector {
+	testenv.Meanwhile(t)
+	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	breaks := func(service string, pods int, fault func(context.Context, *replica, string) error) func(*evening) {
@@ -439,7 +438,7 @@ func TestWhatTheGatewaySays(t *testing.T) {
 	} {
 		for _, grpc := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, gRPC %v", tc.name, grpc), func(t *testing.T) {
-				slow.Sample(t, grpc && tc.name == "the bank hangs" || !grpc && tc.name == "payments restart")
+				testenv.Sample(t, grpc && tc.name == "the bank hangs" || !grpc && tc.name == "payments restart")
 				t.Parallel()
 				synctest.Test(t, func(t *testing.T) { play(t, newEvening(t, grpc), tc.fault, tc.says) })
 			})

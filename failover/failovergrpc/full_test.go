@@ -11,14 +11,14 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 // TestFullConnection: a server takes ten streams on a connection. Subscriptions have taken all of them, and further
 // calls and streams get another connection. That they had to wait says nothing about the server.
 func TestFullConnection(t *testing.T) {
-	slow.Punctual(t)
+	testenv.Punctual(t)
 	a := newServer(t, nil, grpc.MaxConcurrentStreams(10))
 	c := failover.Config{Retry: retry.Policy{AttemptTimeout: 300 * time.Millisecond}, Breaker: breaker.Config{ConsecutiveFailures: 3}}
 	s := newSetup(t, c, nil, a.addr)

@@ -13,10 +13,10 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
-	"github.com/murmuration-go/murmuration/failover/internal/evidence"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/failover/internal/outcometest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // Once headers have arrived a stream is not opened again, even if the application has not asked for
@@ -27,7 +27,7 @@ func TestStreamWithHeadersIsNotReopened(t *testing.T) {
 		return status.Error(codes.Unavailable, "later")
 	})
 	s := newSetup(t, failover.Config{}, nil, a.addr)
-	e := &setup{Recorder: new(evidence.Recorder)}
+	e := &setup{Recorder: new(outcometest.Recorder)}
 	g := e.newGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
 	for name, client := range map[string]testpb.TestServiceClient{
 		"conn":         s.client,
@@ -53,12 +53,12 @@ func TestStreamWithHeadersIsNotReopened(t *testing.T) {
 
 // A server that sends its headers at once has answered, however long it is silent afterwards.
 func TestSilenceAfterHeaders(t *testing.T) {
-	slow.Punctual(t)
+	testenv.Punctual(t)
 	a := newServer(t, func(ctx context.Context, _ int) error {
 		_ = grpc.SendHeader(ctx, nil)
 		return hold(ctx, 0)
 	})
-	service := board.NewService("svc")
+	service := upstream.NewService("svc")
 	s := newSetup(t, failover.Config{Cluster: clustertest.Of(service)}, nil, a.addr)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
@@ -81,7 +81,7 @@ func TestSubscription(t *testing.T) {
 		_ = grpc.SendHeader(ctx, nil)
 		return hold(ctx, 0)
 	})
-	service := board.NewService("svc")
+	service := upstream.NewService("svc")
 	s := newSetup(t, failover.Config{Cluster: clustertest.Of(service)}, nil, a.addr)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

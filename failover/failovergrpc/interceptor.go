@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/accept"
+	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
 	"github.com/murmuration-go/murmuration/failover/internal/startup"
 )
 
@@ -103,7 +103,7 @@ var errSeveralEndpoints = errors.New("the group has several endpoints, but every
 // checkEndpoints logs once that the group has endpoints that the interceptor cannot reach. Every
 // call checks, because an update or a lookup can add endpoints later.
 func (i *interceptor) checkEndpoints() {
-	if accept.Several(i.group) && !i.warned.Load() && !i.warned.Swap(true) {
+	if dialtimeout.Several(i.group) && !i.warned.Load() && !i.warned.Swap(true) {
 		startup.LogError(i.group, "failovergrpc: calls to "+i.group.Service()+" cannot fail over", errSeveralEndpoints)
 	}
 }

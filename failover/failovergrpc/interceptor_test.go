@@ -11,7 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
-	"github.com/murmuration-go/murmuration/failover/internal/evidence"
+	"github.com/murmuration-go/murmuration/failover/internal/outcometest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -40,7 +40,7 @@ func TestSingleTarget(t *testing.T) {
 	} {
 		for _, bare := range []bool{false, true} {
 			a := tc.act(t)
-			e := &setup{Recorder: new(evidence.Recorder)}
+			e := &setup{Recorder: new(outcometest.Recorder)}
 			g := e.newGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
 			opts, want := failovergrpc.DialOptions(g), tc.all
 			if bare {
@@ -59,7 +59,7 @@ func TestSingleTarget(t *testing.T) {
 // Even if only the interceptor is installed, it is known that a target which cannot be reached got
 // nothing.
 func TestSingleTargetThatCannotBeReached(t *testing.T) {
-	e := &setup{Recorder: new(evidence.Recorder)}
+	e := &setup{Recorder: new(outcometest.Recorder)}
 	g := e.newGroup(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Breaker: breaker.Config{ConsecutiveFailures: 6}})
 	c := single(t, g, nobody(t), grpc.WithUnaryInterceptor(failovergrpc.UnaryClientInterceptor(g)), grpc.WithStreamInterceptor(failovergrpc.StreamClientInterceptor(g)))
 	var tried *retry.Error

@@ -17,7 +17,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // stalling answers nobody from a time on.
@@ -35,7 +35,7 @@ func (s *stalling) EmptyCall(ctx context.Context, _ *testpb.Empty) (*testpb.Empt
 
 // TestCallsInLineAreCancelled: calls that wait for room end as those do that wait for an answer. UNAVAILABLE would invite a retry.
 func TestCallsInLineAreCancelled(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	for _, closes := range []bool{false, true} {

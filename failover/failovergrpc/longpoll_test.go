@@ -11,13 +11,13 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 )
 
 // A call or stream that is marked as a long poll may end by its deadline without counting as a failure.
 func TestLongPoll(t *testing.T) {
-	slow.Punctual(t)
+	testenv.Punctual(t)
 	a := newServer(t, hold)
 	s := newSetup(t, failover.Config{}, nil, a.addr)
 	unary := func(ctx context.Context) error {
@@ -54,7 +54,7 @@ func TestLongPoll(t *testing.T) {
 // A stream that waits for news usually ends by its caller's deadline. With the interceptors of retrygrpc the server
 // ends it a little earlier, which is no failure either.
 func TestWatchesEndByTheirDeadline(t *testing.T) {
-	slow.Punctual(t)
+	testenv.Punctual(t)
 	a := newServer(t, func(ctx context.Context, _ int) error {
 		if err := grpc.SendHeader(ctx, nil); err != nil {
 			return err

@@ -18,8 +18,8 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
-	"github.com/murmuration-go/murmuration/failover/internal/evidence"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/failover/internal/outcometest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 )
 
 func TestMain(m *testing.M) {
@@ -39,7 +39,7 @@ var plaintext = grpc.WithTransportCredentials(insecure.NewCredentials())
 // setup is a group of endpoints, with no waits between attempts unless Retry says
 // otherwise, and the Conn and client on top of it.
 type setup struct {
-	*evidence.Recorder
+	*outcometest.Recorder
 	group  *failover.Group
 	conn   *failovergrpc.Conn
 	client testpb.TestServiceClient
@@ -48,7 +48,7 @@ type setup struct {
 // newSetup makes endpoints a, b, ... at the addresses, a the nearest.
 func newSetup(tb testing.TB, c failover.Config, opts []grpc.DialOption, addrs ...string) *setup {
 	tb.Helper()
-	s := &setup{Recorder: new(evidence.Recorder)}
+	s := &setup{Recorder: new(outcometest.Recorder)}
 	for i, u := range addrs {
 		c.Endpoints = append(c.Endpoints, failover.Endpoint{Name: string(rune('a' + i)), URL: u, Priority: i})
 	}

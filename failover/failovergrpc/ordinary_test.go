@@ -21,9 +21,9 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
-	"github.com/murmuration-go/murmuration/failover/internal/evidence"
-	"github.com/murmuration-go/murmuration/failover/internal/refusing"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/failover/internal/outcometest"
+	"github.com/murmuration-go/murmuration/failover/internal/testserver"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -61,7 +61,7 @@ func TestClosedPortCostsNothing(t *testing.T) {
 // once, whatever its method, and without a token.
 func TestRefusedStream(t *testing.T) {
 	var refused atomic.Int64
-	full := newRaw(t, func(_ net.Listener, c net.Conn) { refusing.ServeRefusing(c, func() { refused.Add(1) }) })
+	full := newRaw(t, func(_ net.Listener, c net.Conn) { testserver.ServeRefusing(c, func() { refused.Add(1) }) })
 	c := failover.Config{Retry: retry.Policy{MaxAttempts: 1}, Budget: retry.BudgetConfig{Burst: -1, Ratio: -1}}
 	s := newSetup(t, c, nil, full, newServer(t, nil).addr)
 	if _, err := s.client.EmptyCall(bounded(t), &testpb.Empty{}); err != nil {
@@ -231,7 +231,7 @@ func (w writer) Write(b []byte) (int, error) { return w(b) }
 // TestDeadConnection: a connection that falls silent costs a single attempt if there is an attempt
 // timeout, and otherwise a few calls.
 func TestDeadConnection(t *testing.T) {
-	slow.Punctual(t)
+	testenv.Punctual(t)
 	for name, tc := range map[string]struct {
 		timeout time.Duration // of an attempt
 		call    time.Duration // what a caller waits at most
@@ -266,8 +266,8 @@ func TestDeadConnection(t *testing.T) {
 // TestWaitForReady: a call with WaitForReady waits for its endpoints longer than the attempt timeout,
 // and that is no evidence. If another endpoint can be reached, it turns to that one.
 func TestWaitForReady(t *testing.T) {
-	slow.Punctual(t)
-	slow.Timed(t, waitForReady)
+	testenv.Punctual(t)
+	testenv.Timed(t, waitForReady)
 }
 
 func waitForReady(t testing.TB) {
@@ -283,7 +283,7 @@ func waitForReady(t testing.TB) {
 		"by default":            {dial: []grpc.DialOption{byDefault}},
 		"by the service config": {dial: []grpc.DialOption{byConfig}},
 	} {
-		s, alone := newSetup(t, c, tc.dial, nobody(t)), &setup{Recorder: new(evidence.Recorder)}
+		s, alone := newSetup(t, c, tc.dial, nobody(t)), &setup{Recorder: new(outcometest.Recorder)}
 		only := c
 		only.Endpoints = []failover.Endpoint{{Name: "a"}}
 		alone.group = alone.newGroup(t, only)
@@ -360,7 +360,7 @@ func TestSeveralReadyAtLast(t *testing.T) {
 // TestReadyAtLast: a call and a stream that have waited for longer than the attempt timeout are carried out like
 // any others, and a stream may then be silent for longer than that, too.
 func TestReadyAtLast(t *testing.T) {
-	slow.Punctual(t)
+	testenv.Punctual(t)
 	const timeout = 200 * time.Millisecond
 	a, ready := newServer(t, nil), make(chan struct{})
 	dial := grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
@@ -482,7 +482,7 @@ func TestNoCredentials(t *testing.T) {
 	for _, code := range []codes.Code{codes.Unavailable, codes.DeadlineExceeded} {
 		token := new(noToken)
 		c := failover.Config{Breaker: breaker.Config{ConsecutiveFailures: 3}}
-		s, alone := newSetup(t, c, []grpc.DialOption{grpc.WithPerRPCCredentials(token)}, a.addr), &setup{Recorder: new(evidence.Recorder)}
+		s, alone := newSetup(t, c, []grpc.DialOption{grpc.WithPerRPCCredentials(token)}, a.addr), &setup{Recorder: new(outcometest.Recorder)}
 		c.Endpoints = []failover.Endpoint{{Name: "a"}}
 		alone.group = alone.newGroup(t, c)
 		cc, err := grpc.NewClient(a.addr, append(failovergrpc.DialOptions(alone.group), plaintext, grpc.WithPerRPCCredentials(token))...)

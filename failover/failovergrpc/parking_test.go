@@ -17,10 +17,10 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/clustertest/live"
-	"github.com/murmuration-go/murmuration/internal/network/bubble"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // refusedFleet has replicas whose server, which is in memory, refuses connections until up is set.
@@ -40,10 +40,10 @@ func (emptyServer) EmptyCall(_ context.Context, in *testpb.Empty) (*testpb.Empty
 
 // inRefusedFleet runs a test in virtual time. Calls take the route, unless it is empty.
 func inRefusedFleet(t *testing.T, n int, route string, test func(testing.TB, *refusedFleet)) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("the counts hold only in virtual time, which the race detector does not cope with")
 	}
-	bubble.InVirtualTime(t, func(t testing.TB) {
+	nettest.InVirtualTime(t, func(t testing.TB) {
 		f, listener, server := new(refusedFleet), bufconn.Listen(1<<16), grpc.NewServer()
 		testpb.RegisterTestServiceServer(server, emptyServer{})
 		go func() { _ = server.Serve(listener) }()

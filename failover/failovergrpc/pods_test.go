@@ -18,8 +18,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
-	"github.com/murmuration-go/murmuration/failover/internal/nameserver"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/failover/internal/testserver"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // pod answers calls and records whom they were addressed to.
@@ -47,8 +47,8 @@ func (p *pod) EmptyCall(ctx context.Context, _ *testpb.Empty) (*testpb.Empty, er
 // addressed to the name, and their certificate is for that name alone. A pod that DNS does not
 // list any more loses its connection, and no call is lost.
 func TestPods(t *testing.T) {
-	slow.Punctual(t)
-	cert, pool := nameserver.Certificate(t, "payments.test")
+	testenv.Punctual(t)
+	cert, pool := testserver.Certificate(t, "payments.test")
 	for _, tc := range []struct {
 		name   string
 		client credentials.TransportCredentials // nil for none
@@ -60,8 +60,8 @@ func TestPods(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			dns := nameserver.NewDNS(t)
-			listeners, ips, port := nameserver.Listen(t, 3)
+			dns := testserver.NewDNS(t)
+			listeners, ips, port := testserver.Listen(t, 3)
 			var all []*pod
 			var servers []*grpc.Server
 			for _, l := range listeners {

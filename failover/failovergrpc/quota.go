@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/murmuration-go/murmuration/internal/limits"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
 // tellQuotas tells the group's quotas what the vendor says with its answer to an attempt, if there was one.

@@ -12,14 +12,14 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 )
 
 // An attempt whose server gives up just before the AttemptTimeout is retried like one that gets no answer, whatever
 // code the server makes of that.
 func TestServersThatEndBeforeTheAttempt(t *testing.T) {
-	slow.Punctual(t)
+	testenv.Punctual(t)
 	for _, code := range []codes.Code{codes.DeadlineExceeded, codes.Internal} {
 		hangs := newServer(t, func(ctx context.Context, _ int) error {
 			<-ctx.Done()

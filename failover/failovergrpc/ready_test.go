@@ -17,7 +17,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -56,7 +56,7 @@ func TestConnect(t *testing.T) {
 
 // TestWaitForBreaker: a call with WaitForReady waits until an open breaker lets it through, and any other fails at once.
 func TestWaitForBreaker(t *testing.T) {
-	slow.Punctual(t)
+	testenv.Punctual(t)
 	for name, call := range map[string]func(context.Context, testpb.TestServiceClient, ...grpc.CallOption) error{
 		"unary": func(ctx context.Context, c testpb.TestServiceClient, opts ...grpc.CallOption) error {
 			_, err := c.EmptyCall(ctx, &testpb.Empty{}, opts...)

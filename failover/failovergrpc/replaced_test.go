@@ -9,7 +9,7 @@ import (
 	testpb "google.golang.org/grpc/interop/grpc_testing"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/refusing"
+	"github.com/murmuration-go/murmuration/failover/internal/testserver"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -47,10 +47,10 @@ func once() failover.Config {
 
 // leaves is a pod that shuts down when it gets a call, and says that it has not looked at it. Then
 // nobody is there any more.
-func leaves(l net.Listener, c net.Conn) { refusing.RefuseAndLeave(c, func() { _ = l.Close() }) }
+func leaves(l net.Listener, c net.Conn) { testserver.RefuseAndLeave(c, func() { _ = l.Close() }) }
 
 // drains is the same behind a proxy that goes on to accept connections while it shuts down.
-func drains(_ net.Listener, c net.Conn) { refusing.RefuseAndLeave(c, func() {}) }
+func drains(_ net.Listener, c net.Conn) { testserver.RefuseAndLeave(c, func() {}) }
 
 // TestLeavingPod: a call that is sent while its pod shuts down goes to another one for free, whatever
 // its method, if the pod has said that it has not looked at the call. By then gRPC has tried twice. That

@@ -10,8 +10,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/seldom"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 )
 
 // gRPC treats each attempt as a separate call and applies the service config to it. Two fields of
@@ -33,7 +33,7 @@ const (
 type serviceConfig struct {
 	source    atomic.Pointer[grpc.ClientConn] // a connection that has its config, or nil
 	adoptedAt atomic.Int64                    // when source was last replaced
-	methods   seldom.CopyOnWriteMap[string, *methodConfig]
+	methods   syncutil.CopyOnWriteMap[string, *methodConfig]
 }
 
 // methodConfig is the cached config of one method.
@@ -93,7 +93,7 @@ func (s *serviceConfig) adopt(cc *grpc.ClientConn) {
 
 // serviceConfigs holds a serviceConfig for each connection on which an interceptor is installed.
 type serviceConfigs struct {
-	byConn seldom.CopyOnWriteMap[*grpc.ClientConn, *serviceConfig]
+	byConn syncutil.CopyOnWriteMap[*grpc.ClientConn, *serviceConfig]
 }
 
 // of returns the config of a connection. It forgets closed connections when it adds a new one.

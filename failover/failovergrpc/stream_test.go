@@ -16,9 +16,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -59,7 +59,7 @@ func TestStreamOpensNowhere(t *testing.T) {
 // An endpoint that accepts no connections delays a stream by the attempt timeout at most. The stream
 // itself may last as long as it likes.
 func TestAttemptTimeoutOfAStream(t *testing.T) {
-	slow.Punctual(t)
+	testenv.Punctual(t)
 	second := newServer(t, nil)
 	const timeout = time.Second // enough to connect on a busy machine
 	c := failover.Config{Retry: retry.Policy{AttemptTimeout: timeout}}
@@ -85,10 +85,10 @@ func TestAttemptTimeoutOfAStream(t *testing.T) {
 // The breaker counts how long the application waited for the server, not how long the server waited
 // for the application.
 func TestTimeOfAStream(t *testing.T) {
-	slow.Punctual(t)
+	testenv.Punctual(t)
 	const pause = 200 * time.Millisecond
 	a := newServer(t, nil)
-	service := board.NewService("svc")
+	service := upstream.NewService("svc")
 	s := newSetup(t, failover.Config{Cluster: clustertest.Of(service)}, nil, a.addr)
 	for _, run := range map[string]func(context.Context) error{
 		"bidi": func(ctx context.Context) error {

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/quota"
 	"github.com/murmuration-go/murmuration/retry/quota/quotahttp"
@@ -48,7 +48,7 @@ func (a *accounts) below(vendor stub) http.RoundTripper {
 
 // TestAccounts: each endpoint allows 20 calls a second. Who has room takes a call. If nobody has, it waits, and for longer than an attempt may take.
 func TestAccounts(t *testing.T) {
-	slow.Meanwhile(t)
+	testenv.Meanwhile(t)
 	const takes = 300 * time.Millisecond
 	for _, how := range []string{"QuotasOf", "below", "below, with a stream", "below, with hedges", "below, with one account"} {
 		for _, wanted := range []int{15, 30, 60} {

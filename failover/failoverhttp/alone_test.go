@@ -14,8 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -23,11 +22,11 @@ import (
 // the same two servers while the nearer server dies. Both servers answer slowly now and then, as
 // many do, and their Capacity is not configured.
 func TestNoWorseThanAlone(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("its latencies matter")
 	}
-	slow.SlowOnly(t, "takes a quarter of a minute")
-	slow.Timed(t, noWorseThanAlone)
+	testenv.SlowOnly(t, "takes a quarter of a minute")
+	testenv.Timed(t, noWorseThanAlone)
 }
 
 func noWorseThanAlone(t testing.TB) {

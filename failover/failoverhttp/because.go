@@ -3,8 +3,8 @@ package failoverhttp
 import (
 	"net/http"
 
-	"github.com/murmuration-go/murmuration/internal/because"
-	"github.com/murmuration-go/murmuration/internal/retryheader"
+	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
+	"github.com/murmuration-go/murmuration/internal/model/causechain"
 )
 
 // takeBecause takes the header Because off a response, and returns what it says if the endpoint is internal and has failed with
@@ -12,20 +12,20 @@ import (
 // that passes responses on. So people read them where programs log how a request has ended: in the status line, of which a
 // proxy passes on only the number.
 func takeBecause(resp *http.Response, code int, internal bool) (word string) {
-	values := resp.Header[retryheader.Because]
+	values := resp.Header[httpheader.Because]
 	if values == nil {
-		values = resp.Trailer[retryheader.Because] // of gRPC
+		values = resp.Trailer[httpheader.Because] // of gRPC
 	}
 	if values == nil {
 		return ""
 	}
-	delete(resp.Header, retryheader.Because)
-	delete(resp.Trailer, retryheader.Because)
+	delete(resp.Header, httpheader.Because)
+	delete(resp.Trailer, httpheader.Because)
 	if !internal || code < 500 && code != http.StatusTooManyRequests {
 		return ""
 	}
-	word = because.Read(values)
-	if s := because.Sentence(word); s != "" && resp.StatusCode != http.StatusOK { // as gRPC always has it
+	word = causechain.Read(values)
+	if s := causechain.Sentence(word); s != "" && resp.StatusCode != http.StatusOK { // as gRPC always has it
 		resp.Status += "; " + s
 	}
 	return word

@@ -13,15 +13,15 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-type advisor struct{ service *board.Service }
+type advisor struct{ service *upstream.Service }
 
-func (a advisor) CoordService(string) joint.Service { return a.service }
+func (a advisor) CoordService(string) coord.Service { return a.service }
 
 // TestWhatAServerWaitsForOthers checks that only the time which a server takes itself is evidence about it, and that
 // nobody else sees the header that tells the rest.
@@ -43,7 +43,7 @@ func TestWhatAServerWaitsForOthers(t *testing.T) {
 				time.Sleep(itself)
 				_ = database.Do(r.Context(), func(context.Context) error { time.Sleep(below); return nil })
 			}))
-			service := board.NewService("orders")
+			service := upstream.NewService("orders")
 			s := newSetup(t, failover.Config{
 				Cluster:   advisor{service},
 				Endpoints: []failover.Endpoint{{Name: "a", URL: "http://a", Internal: tc.internal}},

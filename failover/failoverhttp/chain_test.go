@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
@@ -94,7 +94,7 @@ func plainly(base http.RoundTripper) http.RoundTripper {
 //
 // The breakers are kept closed here, since they would soon stop most of these attempts.
 func TestThreeTiers(t *testing.T) {
-	slow.Meanwhile(t)
+	testenv.Meanwhile(t)
 	const calls = 1000
 	base := new(http.Transport)
 	t.Cleanup(base.CloseIdleConnections)

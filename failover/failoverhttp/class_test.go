@@ -13,12 +13,12 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/rank"
-	"github.com/murmuration-go/murmuration/internal/userturn"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/internal/model/criticality/userhash"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/priority"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
@@ -66,13 +66,13 @@ func calling(t *testing.T, url string, cluster failover.Cluster) func(context.Co
 // A request to the front for /10/checkout makes ten calls, and is answered with how many have succeeded.
 type shop struct {
 	front string
-	bank  *board.Endpoint // as payments sees it
+	bank  *upstream.Endpoint // as payments sees it
 	class priority.Class
-	turn  rank.Turn // these are those of the last call to the bank
+	turn  criticality.Turn // these are those of the last call to the bank
 }
 
 func newShop(t *testing.T) *shop {
-	s, service := new(shop), board.NewService("below")
+	s, service := new(shop), upstream.NewService("below")
 	s.bank = service.Endpoint("a")
 	bank := calling(t, tier(t, true, func(_ http.ResponseWriter, r *http.Request) {
 		s.class, s.turn = priority.Of(r.Context()), attempts.Of(r.Context()).Turn()
@@ -143,13 +143,13 @@ func TestClassThroughTiers(t *testing.T) {
 // TestPagesAreServedWhole dims the last of three tiers to a half: of the ten calls of a page all go, or none.
 func TestPagesAreServedWhole(t *testing.T) {
 	s := newShop(t)
-	s.bank.Publish(facts.Advice{Phi: facts.PhiFull / 2, Mode: joint.RetryNone, Source: facts.SourceCluster, Fresh: 3})
+	s.bank.Publish(model.Advice{Phi: model.PhiFull / 2, Mode: coord.RetryNone, Source: model.SourceCluster, Fresh: 3})
 	now, whole, refused := time.Now(), 0, 0
 	for i := 0; whole < 3 || refused < 3; i++ {
 		user := fmt.Sprint("user ", i)
-		turn := userturn.Of(user, now)
-		goes, want := turn < rank.Turn(facts.PhiFull/4), 0
-		if !goes && turn < rank.Turn(facts.PhiFull/4*3) {
+		turn := userhash.Of(user, now)
+		goes, want := turn < criticality.Turn(model.PhiFull/4), 0
+		if !goes && turn < criticality.Turn(model.PhiFull/4*3) {
 			continue // it depends on the others
 		}
 		if goes {

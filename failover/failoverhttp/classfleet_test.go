@@ -11,9 +11,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/clustertest/live"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 	"github.com/murmuration-go/murmuration/retry/priority"
 )
@@ -21,11 +20,11 @@ import (
 // TestFleetServesHigherClassesFirst halves the capacity of a server that a fleet calls over real sockets: the critical-plus
 // calls go on, at the cost of the sheddable ones.
 func TestFleetServesHigherClassesFirst(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("its latencies matter")
 	}
-	slow.SlowOnly(t, "takes half a minute")
-	slow.Timed(t, servesHigherClassesFirst)
+	testenv.SlowOnly(t, "takes half a minute")
+	testenv.Timed(t, servesHigherClassesFirst)
 }
 
 func servesHigherClassesFirst(t testing.TB) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/seldom"
+	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 )
 
 // conns chooses the connections for attempts, so that an attempt does not fail on the same
@@ -39,8 +39,8 @@ type conns struct {
 	dials  atomic.Bool            // a connTrace has seen the base begin to make a connection, as it always can with net/http
 	quotas atomic.Bool            // a connTrace has seen that there is a quotahttp.Transport in the base
 
-	renewed seldom.CopyOnWriteMap[string, *http.Transport] // the latest copy for each endpoint that has one
-	hosts   seldom.CopyOnWriteMap[string, *conns]          // for each failover.Endpoint.Host; see of
+	renewed syncutil.CopyOnWriteMap[string, *http.Transport] // the latest copy for each endpoint that has one
+	hosts   syncutil.CopyOnWriteMap[string, *conns]          // for each failover.Endpoint.Host; see of
 }
 
 // trust is what is known of the connections to an endpoint that earlier requests have used. Both times are those at

@@ -12,11 +12,11 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/murmuration-go/murmuration/failover/internal/accept"
+	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
+	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/lifetime"
-	"github.com/murmuration-go/murmuration/internal/limits"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
 // connTrace is the context of an attempt that the base gets. It records what net/http reports through
@@ -80,7 +80,7 @@ func (s *connTrace) Value(key any) any {
 		return attempts.Of(s.Context).Untimed()
 	case key == (viaKey{}) && s.via != nil:
 		return s.via
-	case accept.IsPatienceKey(key):
+	case dialtimeout.IsPatienceKey(key):
 		return s.patience()
 	case key == (limits.BelowKey{}): // later attempts get one
 		s.conns.quotas.Store(true)
@@ -114,10 +114,10 @@ func (s *connTrace) Value(key any) any {
 // patience returns how long a pod may take to accept the connection that the attempt needs.
 func (s *connTrace) patience() time.Duration {
 	until, ok := s.Deadline()
-	if !ok || !accept.Several(s.conns.group) {
-		return accept.Limit
+	if !ok || !dialtimeout.Several(s.conns.group) {
+		return dialtimeout.Limit
 	}
-	return accept.Patience(time.Until(until))
+	return dialtimeout.Patience(time.Until(until))
 }
 
 // getConn is the trace's GetConn: the base asks for a connection.
@@ -194,7 +194,7 @@ func (s *connTrace) gotConn(c httptrace.GotConnInfo) {
 // Closing conn makes net/http go on until it opens a new connection. A call that may make only one attempt goes there at
 // once, so that it never sends three requests. For other calls the third takes the place of a retry.
 func (s *connTrace) again(conn net.Conn) {
-	if s.broke || accept.SingleAttempt(s.Context, s.conns.group) {
+	if s.broke || dialtimeout.SingleAttempt(s.Context, s.conns.group) {
 		_ = conn.Close()
 	}
 	s.broke = true

@@ -12,11 +12,11 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/accept"
+	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
+	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/lifetime"
-	"github.com/murmuration-go/murmuration/internal/limits"
-	"github.com/murmuration-go/murmuration/internal/retryheader"
+	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -104,7 +104,7 @@ const (
 // attempt is the function that the group runs. It sends the request once, or again where it has been refused unseen.
 func (x *exchange) attempt(loop context.Context, e failover.Endpoint) (*http.Response, error) {
 	most := askedOne
-	if accept.Several(x.group) {
+	if dialtimeout.Several(x.group) {
 		most = askedFirst
 	}
 	for asked := 1; ; asked++ {
@@ -264,7 +264,7 @@ func (x *exchange) header(loop context.Context, internal bool, number int) http.
 	switch {
 	case h == nil: // invalid; the base will say so
 	case tells:
-		retryheader.Set(loop, h)
+		httpheader.Set(loop, h)
 	default:
 		for _, name := range own {
 			h.Del(name)
@@ -274,7 +274,7 @@ func (x *exchange) header(loop context.Context, internal bool, number int) http.
 }
 
 // own are the headers that only the Transport may set.
-var own = []string{retryheader.PreviousAttempts, retryheader.Timeout, retryheader.Priority}
+var own = []string{httpheader.PreviousAttempts, httpheader.Timeout, httpheader.Priority}
 
 // has reports whether a request has any of some headers, even without a value.
 func has(r *http.Request, names ...string) bool {

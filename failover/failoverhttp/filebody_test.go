@@ -13,12 +13,12 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestFileIsSentAgain uploads a file from the place where it stands. http.NewRequest sets no GetBody for it.
 func TestFileIsSentAgain(t *testing.T) {
-	slow.Punctual(t)
+	testenv.Punctual(t)
 	path := filepath.Join(t.TempDir(), "upload")
 	content := strings.Repeat("0123456789", 100_000)
 	if err := os.WriteFile(path, []byte("head"+content), 0o600); err != nil {

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/murmuration-go/murmuration/internal/retryheader"
+	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
 )
 
 // Clients such as connect-go's send calls by gRPC's own protocol through a Transport. Their responses have HTTP status 200
@@ -112,7 +112,7 @@ func (b *grpcBody) Read(p []byte) (n int, err error) {
 		}
 	}
 	if err == io.EOF {
-		delete(*b.trailer, retryheader.Because) // see takeBecause
+		delete(*b.trailer, httpheader.Because) // see takeBecause
 	}
 	if err == io.EOF && b.failed != nil {
 		if status := b.status(); isFailure(asHTTP(status)) {

@@ -9,7 +9,7 @@ import (
 	"net/url"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/accept"
+	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 )
 
@@ -39,7 +39,7 @@ func withServerName(t *http.Transport, host string) *http.Transport {
 	proxies := secureProxies{base: t}
 	open := func(proxy *url.URL) *url.URL { return proxy }
 	if c.Dial == nil || c.DialContext != nil { //nolint:staticcheck // programs may still set Dial
-		c.DialContext = accept.Within(c.DialContext)
+		c.DialContext = dialtimeout.Within(c.DialContext)
 		if !dialsTLS(c) { // otherwise that calls https proxies
 			c.DialContext, open = proxies.over(c.DialContext), proxies.open
 		}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // This file has the hosts of a PerHost that are not configured: it makes their transports, decides which of them are
@@ -33,12 +33,12 @@ const (
 // serviceName returns the name of a host as a service. A long one is shortened, and ends with its hash.
 func serviceName(o origin) string {
 	name := o.String()
-	if joint.CheckName(name) == nil {
+	if coord.CheckName(name) == nil {
 		return name
 	}
 	h := fnv.New32a()
 	h.Write([]byte(name))
-	return fmt.Sprintf("%s~%08x", strings.ToValidUTF8(name[:min(len(name), joint.MaxName-9)], ""), h.Sum32())
+	return fmt.Sprintf("%s~%08x", strings.ToValidUTF8(name[:min(len(name), coord.MaxName-9)], ""), h.Sum32())
 }
 
 // cachedHost is the state of one host.

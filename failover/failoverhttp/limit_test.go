@@ -11,14 +11,14 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 // TestWaitForOwnConnection: a base that may make only two connections lets most of 40 calls wait for one, in vain. That
 // is no evidence about the server, whoever has set the limit for the wait.
 func TestWaitForOwnConnection(t *testing.T) {
-	slow.Punctual(t)
+	testenv.Punctual(t)
 	srv := server(t, func(int, http.ResponseWriter, *http.Request) { time.Sleep(50 * ms) })
 	for name, tc := range map[string]struct {
 		wrapped          bool

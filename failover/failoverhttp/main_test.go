@@ -16,8 +16,8 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/failover/internal/evidence"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/failover/internal/outcometest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 )
 
 func TestMain(m *testing.M) {
@@ -35,7 +35,7 @@ const (
 // setup is a group of endpoints with a Transport and a Client. There are no waits between
 // attempts unless Retry sets them.
 type setup struct {
-	*evidence.Recorder
+	*outcometest.Recorder
 	group     *failover.Group
 	transport *failoverhttp.Transport
 	client    *http.Client
@@ -43,7 +43,7 @@ type setup struct {
 
 func newSetup(tb testing.TB, c failover.Config, base http.RoundTripper, urls ...string) *setup {
 	tb.Helper()
-	s := &setup{Recorder: new(evidence.Recorder)}
+	s := &setup{Recorder: new(outcometest.Recorder)}
 	for i, u := range urls {
 		c.Endpoints = append(c.Endpoints, failover.Endpoint{Name: string(rune('a' + i)), URL: u, Priority: i})
 	}

@@ -15,16 +15,15 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 // TestBurstAtNarrowServer has many callers come at once to an HTTP/2 server that takes one request at a time on a connection, which
 // net/http does not know yet. The server is well, so all of them get their answers, and the breaker stays closed.
 func TestBurstAtNarrowServer(t *testing.T) {
-	slow.Meanwhile(t)
-	if racedetector.RaceDetector {
+	testenv.Meanwhile(t)
+	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	for name, dial := range map[string]time.Duration{"near": 0, "far": 20 * time.Millisecond} {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/board"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 const (
@@ -80,7 +80,7 @@ func NewPerHost(c PerHostConfig) (*PerHost, error) {
 	faults := []error{c.check()}
 	for host, settings := range c.Hosts {
 		faults = append(faults, p.add(&c, "Hosts", host, func(o origin) (*failover.Group, error) {
-			if !board.Present(settings.Cluster) && board.Present(c.Default.Cluster) {
+			if !upstream.Present(settings.Cluster) && upstream.Present(c.Default.Cluster) {
 				settings.Cluster = c.Default.Cluster
 			}
 			g, err := failover.New(serviceName(o), withHostEndpoint(settings))

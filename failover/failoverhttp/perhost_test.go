@@ -13,8 +13,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -137,9 +137,9 @@ func TestEvictionSparesRequestsInFlight(t *testing.T) {
 // countingCluster records which services are asked for.
 type countingCluster struct{ services map[string]bool }
 
-func (c *countingCluster) CoordService(name string) joint.Service {
+func (c *countingCluster) CoordService(name string) coord.Service {
 	c.services[name] = true
-	return board.NewService(name)
+	return upstream.NewService(name)
 }
 
 func TestFewHostsAreServicesOfTheCluster(t *testing.T) {

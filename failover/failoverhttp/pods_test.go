@@ -16,17 +16,17 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/nameserver"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/failover/internal/testserver"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
 // pods starts a server at each of n addresses, all behind the name payments.test. With a
 // certificate they speak TLS, and HTTP/2 if h2 is set.
-func pods(t *testing.T, n int, cert *tls.Certificate, h2 bool, h http.Handler) (dns *nameserver.DNS, servers []*httptest.Server, ips []string, port int) {
+func pods(t *testing.T, n int, cert *tls.Certificate, h2 bool, h http.Handler) (dns *testserver.DNS, servers []*httptest.Server, ips []string, port int) {
 	t.Helper()
-	dns = nameserver.NewDNS(t)
-	listeners, ips, port := nameserver.Listen(t, n)
+	dns = testserver.NewDNS(t)
+	listeners, ips, port := testserver.Listen(t, n)
 	for _, l := range listeners {
 		s := httptest.NewUnstartedServer(h)
 		_ = s.Listener.Close()
@@ -44,7 +44,7 @@ func pods(t *testing.T, n int, cert *tls.Certificate, h2 bool, h http.Handler) (
 	return dns, servers, ips, port
 }
 
-func set(dns *nameserver.DNS, ips ...string) {
+func set(dns *testserver.DNS, ips ...string) {
 	records := make([]any, len(ips))
 	for i, ip := range ips {
 		records[i] = ip
@@ -81,7 +81,7 @@ func found(t *testing.T, g *failover.Group, ips ...string) {
 // TestPods calls the pods behind a name: each gets requests, on connections of its own, that are
 // addressed to the name, and their certificate is for that name alone.
 func TestPods(t *testing.T) {
-	cert, pool := nameserver.Certificate(t, "payments.test")
+	cert, pool := testserver.Certificate(t, "payments.test")
 	for _, tc := range []struct {
 		name, scheme string
 		h2           bool
@@ -163,7 +163,7 @@ func TestPods(t *testing.T) {
 // TestHostOfOtherBases: with a base that is no *http.Transport the certificate is checked for the
 // address, unless the base sees to the name. The error says so, and counts against nobody.
 func TestHostOfOtherBases(t *testing.T) {
-	cert, pool := nameserver.Certificate(t, "payments.test")
+	cert, pool := testserver.Certificate(t, "payments.test")
 	_, _, ips, port := pods(t, 1, &cert, false, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	e := failover.Endpoint{URL: fmt.Sprintf("https://%s:%d", ips[0], port), Host: "payments.test"}
 	for name, well := range map[string]bool{"": false, "payments.test": true} {
@@ -206,7 +206,7 @@ func TestProxyByHost(t *testing.T) {
 
 // TestNewConnectionsKeepHTTP2: a copy of a base that speaks HTTP/2 by default does so too.
 func TestNewConnectionsKeepHTTP2(t *testing.T) {
-	cert, pool := nameserver.Certificate(t, "payments.test")
+	cert, pool := testserver.Certificate(t, "payments.test")
 	_, _, ips, port := pods(t, 1, &cert, true, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, again := r.Header["Again"]; !again && r.URL.Path == "/unwell" {
 			w.WriteHeader(http.StatusServiceUnavailable) // the next attempt has a connection of its own
@@ -233,7 +233,7 @@ func TestNewConnectionsKeepHTTP2(t *testing.T) {
 func TestRollingReplacement(t *testing.T) {
 	// Callers that never pause take all cores, and would disturb other tests.
 	n, pause := 10, time.Duration(0)
-	if !slow.Tests() {
+	if !testenv.Tests() {
 		t.Parallel()
 		n, pause = 6, 5*ms
 	}

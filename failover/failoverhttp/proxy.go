@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/murmuration-go/murmuration/failover/internal/accept"
+	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
 )
 
 // secureProxies makes the connections of a transport to its https proxies. net/http would check their certificates for the
@@ -35,7 +35,7 @@ func (s *secureProxies) open(proxy *url.URL) *url.URL {
 }
 
 // over returns a function that connects by dial, and by TLS to https proxies.
-func (s *secureProxies) over(dial accept.Dial) accept.Dial {
+func (s *secureProxies) over(dial dialtimeout.Dial) dialtimeout.Dial {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		c, err := dial(ctx, network, addr)
 		if _, ok := s.known.Load(addr); !ok || err != nil {

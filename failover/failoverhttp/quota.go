@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/limits"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
 // tellQuotas tells the group's quotas of a response. code is its status, or what its grpc-status stands for.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/retryheader"
+	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
 )
 
 // An endpoint redirects to URLs with its own host, but the http.Client follows them as if they
@@ -44,8 +44,8 @@ func (t *Transport) away(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		awaitCancel(req)
 	} else if resp != nil {
-		delete(resp.Header, retryheader.Retry)
-		delete(resp.Header, retryheader.Because)
+		delete(resp.Header, httpheader.Retry)
+		delete(resp.Header, httpheader.Because)
 		resp.Request = t.leaving(req)
 	}
 	return resp, err

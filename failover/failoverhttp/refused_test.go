@@ -16,7 +16,7 @@ import (
 	"golang.org/x/net/http2"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/internal/refusing"
+	"github.com/murmuration-go/murmuration/failover/internal/testserver"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -60,7 +60,7 @@ func TestRefusedStream(t *testing.T) {
 // TestFullConnection: an HTTP/2 server refuses what is too much for one connection, and takes it a moment later. That costs
 // no attempt, and does not count against it.
 func TestFullConnection(t *testing.T) {
-	srv := newRaw(t, func(_ net.Listener, c net.Conn) { refusing.RefuseFirst(c, 2) })
+	srv := newRaw(t, func(_ net.Listener, c net.Conn) { testserver.RefuseFirst(c, 2) })
 	for _, method := range []string{http.MethodGet, http.MethodPost} {
 		base := &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // one of our own
 		t.Cleanup(base.CloseIdleConnections)
@@ -74,7 +74,7 @@ func TestFullConnection(t *testing.T) {
 
 // refuses starts a server that refuses and counts all requests.
 func refuses(t *testing.T, refused *atomic.Int32) *httptest.Server {
-	return newRaw(t, func(_ net.Listener, c net.Conn) { refusing.ServeRefusing(c, func() { refused.Add(1) }) })
+	return newRaw(t, func(_ net.Listener, c net.Conn) { testserver.ServeRefusing(c, func() { refused.Add(1) }) })
 }
 
 // newRaw starts a server that hands each HTTP/2 connection to serve, together with its listener.
@@ -99,7 +99,7 @@ func TestFullConnectionWithoutTLS(t *testing.T) {
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
 			context.AfterFunc(t.Context(), func() { _ = c.Close() })
-			go refusing.RefuseFirst(c, 1)
+			go testserver.RefuseFirst(c, 1)
 		}
 	}()
 	base := &http2.Transport{AllowHTTP: true, DialTLSContext: func(ctx context.Context, network, addr string, _ *tls.Config) (net.Conn, error) {
@@ -126,7 +126,7 @@ func TestLeavingPod(t *testing.T) {
 			t.Run(name+" "+method, func(t *testing.T) {
 				var asked atomic.Int32
 				old := newRaw(t, func(l net.Listener, c net.Conn) {
-					refusing.RefuseAndLeave(c, func() {
+					testserver.RefuseAndLeave(c, func() {
 						asked.Add(1)
 						if tc.gone {
 							_ = l.Close()

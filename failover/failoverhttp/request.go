@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/murmuration-go/murmuration/internal/lifetime"
+	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
 )
 
 // request holds the request that an attempt sends and the body of its response, so that both need

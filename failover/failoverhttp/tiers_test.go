@@ -14,14 +14,14 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
 // TestTiersAbove has the last of three tiers fail for ten seconds, by a clock that no busy machine delays. Calls that need none of it go on,
 // the tiers above are not restricted for it, and it gets few attempts in vain. TestThreeTiers counts retries where no breaker opens.
 func TestTiersAbove(t *testing.T) {
-	slow.Meanwhile(t)
+	testenv.Meanwhile(t)
 	const tiers, replicas = 3, 4
 	const every, begins, ends, last = 10 * time.Millisecond, 4 * time.Second, 14 * time.Second, 30 * time.Second
 	for _, tc := range []struct {

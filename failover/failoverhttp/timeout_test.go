@@ -12,7 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -290,7 +290,7 @@ func TestLegacyCancelDuringBody(t *testing.T) {
 // TestTimeoutAllocatesLittle checks that an AttemptTimeout costs little, since most attempts end
 // long before it.
 func TestTimeoutAllocatesLittle(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("the race detector allocates too")
 	}
 	answers := stub(func(*http.Request) (*http.Response, error) { return respond(200), nil }) // how much a connection allocates varies

@@ -15,9 +15,9 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -35,7 +35,7 @@ func (p *pauses) Read(b []byte) (int, error) {
 
 // A caller that is slow to provide the request body does not count against the endpoint.
 func TestSlowUploads(t *testing.T) {
-	slow.Punctual(t)
+	testenv.Punctual(t)
 	srv := server(t, func(_ int, w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) })
 	c := failover.Config{Retry: retry.Policy{AttemptTimeout: time.Second}, Breaker: breaker.Config{ConsecutiveFailures: 3}}
 	s := newSetup(t, c, nil, srv.URL)
@@ -137,7 +137,7 @@ func TestUploadIsNotTimed(t *testing.T) {
 					time.Sleep(tc.after)
 					return respond(200), nil
 				})
-				seen := board.NewService("svc")
+				seen := upstream.NewService("svc")
 				c := failover.Config{Retry: retry.Policy{AttemptTimeout: time.Second}, Cluster: clustertest.Of(seen)}
 				s := newSetup(t, c, base, "http://a")
 				ctx := t.Context()

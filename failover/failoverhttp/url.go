@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
 // baseURL is an endpoint's URL, parsed once.

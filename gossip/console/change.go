@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/override"
-	"github.com/murmuration-go/murmuration/internal/trim"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
+	"github.com/murmuration-go/murmuration/internal/cluster/override"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 const maxBody = 8 << 10 // bytes of the body of a POST
@@ -28,7 +28,7 @@ const maxBody = 8 << 10 // bytes of the body of a POST
 func Bearer(tokens map[string]string) func(*http.Request) (author string, err error) {
 	sums := map[[sha256.Size]byte]string{}
 	for author, token := range tokens {
-		if token = trim.TrimVariable(token); token != "" {
+		if token = textutil.TrimVariable(token); token != "" {
 			sums[sha256.Sum256([]byte(token))] = author
 		}
 	}
@@ -37,7 +37,7 @@ func Bearer(tokens map[string]string) func(*http.Request) (author string, err er
 		if !strings.EqualFold(scheme, "Bearer") {
 			return "", errors.New("the request needs a bearer token, in the header Authorization: Bearer TOKEN")
 		}
-		sum := sha256.Sum256([]byte(trim.TrimVariable(token)))
+		sum := sha256.Sum256([]byte(textutil.TrimVariable(token)))
 		for known, who := range sums { // always compares with all, so that the time taken reveals nothing
 			if subtle.ConstantTimeCompare(known[:], sum[:]) == 1 {
 				author = who
@@ -145,7 +145,7 @@ func (h *handler) note(o *gossip.Override) string {
 	}
 	if o.Revoked {
 		for _, x := range h.c.Overrides() {
-			if facts.Overlap(&x, o) {
+			if model.Overlap(&x, o) {
 				return "another override is still in force there, which you can revoke too: " + x.Kind.String() + ", ID " + x.ID + ", by " + x.Author
 			}
 		}
@@ -159,11 +159,11 @@ func (h *handler) note(o *gossip.Override) string {
 			return "this override has no effect while another one is in force, which you can revoke: ID " + x.ID + ", by " + x.Author
 		}
 	}
-	if o.Service == facts.AllServices {
+	if o.Service == model.AllServices {
 		if o.Kind.NoEndpoint() {
 			return ""
 		}
-		return "this has no effect, since only " + facts.LocalRules.String() + " can be for all services: revoke it, and place one for each service"
+		return "this has no effect, since only " + model.LocalRules.String() + " can be for all services: revoke it, and place one for each service"
 	}
 	known, found, watches := false, false, false
 	var meant *gossip.Endpoint // if the service has the name under which lists show an endpoint

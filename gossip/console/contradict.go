@@ -11,7 +11,7 @@ import (
 	"unicode"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // question is what somebody has to confirm before an order counts that contradicts one of another person.
@@ -25,14 +25,14 @@ func (q *question) Error() string { return q.Text }
 // contradicts returns the question that an order raises, or nil. token is whom Options.Authorize takes the sender for, if that is
 // known. over has the beginnings of the IDs of orders that the author knows of, separated by commas.
 func (h *handler) contradicts(o *gossip.Override, token, over string) *question {
-	inForce := make([]*facts.Override, 0)
+	inForce := make([]*model.Override, 0)
 	for _, x := range h.c.Overrides() {
 		inForce = append(inForce, &x)
 	}
 	is := *o // as it will be: later than all others
 	is.Issued = is.Issued.Add(time.Second)
 	known := strings.FieldsFunc(over, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
-	asks := func(x *facts.Override) bool {
+	asks := func(x *model.Override) bool {
 		return h.others(x, o, token) && !slices.ContainsFunc(known, func(id string) bool { return strings.HasPrefix(x.ID, id) })
 	}
 	q := &question{}
@@ -59,7 +59,7 @@ func (h *handler) contradicts(o *gossip.Override, token, over string) *question 
 
 // others reports whether somebody else than the author of o has ordered x. Names alone do not tell: on a shared host everybody may
 // have the same. So who has another key or token is another person, too. The token is known of orders that came through this console.
-func (h *handler) others(x, o *facts.Override, token string) bool {
+func (h *handler) others(x, o *model.Override, token string) bool {
 	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
 	h.mu.Lock()
 	sent := h.senders[x.ID]
@@ -81,8 +81,8 @@ func (h *handler) sentBy(o *gossip.Override, token string) {
 }
 
 // ordered says who has ordered what, when and why.
-func ordered(x *facts.Override) string {
-	return fmt.Sprintf("%s, who ordered %v of %s %v ago: %q", x.Author, x.Kind, facts.Scope(x), time.Since(x.Issued).Round(time.Second), x.Reason)
+func ordered(x *model.Override) string {
+	return fmt.Sprintf("%s, who ordered %v of %s %v ago: %q", x.Author, x.Kind, model.Scope(x), time.Since(x.Issued).Round(time.Second), x.Reason)
 }
 
 func (h *handler) endpointsOf(service string) (names []string) {

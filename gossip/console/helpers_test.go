@@ -18,8 +18,8 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 func TestMain(m *testing.M) {
@@ -93,11 +93,11 @@ type history struct {
 }
 
 // fail makes a call, which times out if the endpoint's advice admits it.
-func fail(ep *board.Endpoint) {
+func fail(ep *upstream.Endpoint) {
 	a, spread := ep.Advice(), rand.Uint32()
 	ep.Wanted(spread)
 	if ep.Admit(a.Phi, rand.Uint32N(65536)) {
-		ep.Send(a, 200*time.Millisecond, false, spread).End(facts.Slow, 200*time.Millisecond)
+		ep.Send(a, 200*time.Millisecond, false, spread).End(model.Slow, 200*time.Millisecond)
 	}
 }
 

@@ -16,11 +16,11 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/clustertest/live"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -45,12 +45,12 @@ func TestJSON(t *testing.T) {
 	mux.Handle(mount, console.Handler(m, quiet))
 	at := serve(t, mux).URL + mount
 	retry.NewBudget(retry.BudgetConfig{Service: "payments", Cluster: m})
-	eps := make([]*board.Endpoint, len(members))
+	eps := make([]*upstream.Endpoint, len(members))
 	for i, c := range members {
-		eps[i] = board.Resolve(c, "payments").Endpoint(evil)
+		eps[i] = upstream.Resolve(c, "payments").Endpoint(evil)
 	}
-	board.Resolve(m, "search").Endpoint("primary")
-	board.Resolve(m, "search").Log().Add(facts.Decision{At: time.Now(), Endpoint: "primary", State: "open"})
+	upstream.Resolve(m, "search").Endpoint("primary")
+	upstream.Resolve(m, "search").Log().Add(model.Decision{At: time.Now(), Endpoint: "primary", State: "open"})
 
 	dimmed := func() bool {
 		for _, ep := range eps {
@@ -91,7 +91,7 @@ func TestJSON(t *testing.T) {
 		if e.Service != "payments" || e.Name != evil || e.DecidedBy != "cluster" || e.Phi >= 1 || e.Fresh < 2 || e.Evidence.Failures == 0 || e.Evidence.Steward == "" {
 			t.Errorf("%s: %+v", what, e.Endpoint)
 		}
-		if e.Load == nil || e.Load.Wanted <= 0 || e.Load.OK != 0 || e.Last == nil || e.Last.Source != facts.SourceCluster || e.Last.Endpoint != evil {
+		if e.Load == nil || e.Load.Wanted <= 0 || e.Load.OK != 0 || e.Last == nil || e.Last.Source != model.SourceCluster || e.Last.Endpoint != evil {
 			t.Errorf("%s: load %+v, last %+v", what, e.Load, e.Last)
 		}
 		if len(e.Verdicts) != 3 {
@@ -112,11 +112,11 @@ func TestJSON(t *testing.T) {
 	if s.Cluster != "shop" || s.Zone != "eu" || s.Seq == 0 || time.Since(s.At) > time.Minute || len(s.Members) != 3 || s.Health.Name != h.Name || s.Overrides == nil {
 		t.Errorf("snapshot %+v", s)
 	}
-	if len(s.Budgets) != 1 || s.Budgets[0].Service != "payments" || s.Budgets[0].Start < ledger.LeastClusterBurst {
+	if len(s.Budgets) != 1 || s.Budgets[0].Service != "payments" || s.Budgets[0].Start < budget.LeastClusterBurst {
 		t.Errorf("budgets %+v", s.Budgets)
 	}
 	all := read[[]gossip.Decision](t, at+"api/v1/decisions")
-	if n := len(all); n < 2 || all[n-1].Service != "search" || all[n-1].Source != facts.SourceLocal || all[0].Service != "payments" || all[0].Phi >= 1 {
+	if n := len(all); n < 2 || all[n-1].Service != "search" || all[n-1].Source != model.SourceLocal || all[0].Service != "payments" || all[0].Phi >= 1 {
 		t.Errorf("decisions %+v", all)
 	}
 	if some := read[[]gossip.Decision](t, at+"api/v1/decisions?service=search"); len(some) != 1 || some[0].Endpoint != "primary" {
@@ -173,7 +173,7 @@ func TestJSON(t *testing.T) {
 // says so.
 func TestNoCluster(t *testing.T) {
 	closed := live.Join(t, 1, gossip.Config{Cluster: "shop"})[0]
-	board.Resolve(closed, "payments").Endpoint("eu")
+	upstream.Resolve(closed, "payments").Endpoint("eu")
 	shown := serve(t, console.Handler(closed, quiet)).URL
 	if err := closed.Close(); err != nil {
 		t.Fatal(err)
@@ -200,10 +200,10 @@ func TestBounds(t *testing.T) {
 	m := live.Join(t, 1, gossip.Config{Cluster: "shop"})[0]
 	at := serve(t, console.Handler(m, quiet)).URL + "/api/v1/"
 	for i := range 10 {
-		s := board.Resolve(m, fmt.Sprintf("svc-%02d", i))
+		s := upstream.Resolve(m, fmt.Sprintf("svc-%02d", i))
 		for j := range 60 {
 			s.Endpoint(fmt.Sprint(j))
-			s.Log().Add(facts.Decision{At: time.Now(), Endpoint: fmt.Sprint(j), State: "closed"})
+			s.Log().Add(model.Decision{At: time.Now(), Endpoint: fmt.Sprint(j), State: "closed"})
 		}
 	}
 	b := breaker.New("59", breaker.Config{Service: "svc-09", Cluster: m, ConsecutiveFailures: 1})

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
 // quota is this member's part in what a vendor allows. Rates are in units a second or, if Held is set, calls at the same time.

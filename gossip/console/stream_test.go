@@ -14,7 +14,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
-	"github.com/murmuration-go/murmuration/internal/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
 )
 
 // TestStream checks that a viewer gets a snapshot each second, even if the server's timeouts

@@ -18,12 +18,12 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/clustertest/live"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 const run = `
@@ -46,11 +46,11 @@ func TestWhatIsRestrictedWherePhiIsOne(t *testing.T) {
 	_ = b.Do(t.Context(), func(context.Context) error { return errors.New("down") })
 
 	var all []endpoint
-	clustertest.While(board.Resolve(m, "svc"), map[string]facts.Advice{
-		"well":    {Phi: facts.PhiFull},
-		"off":     {Phi: facts.PhiFull, Mode: joint.RetryNone, Source: facts.SourceCluster},
-		"limited": {Phi: facts.PhiFull, Mode: joint.RetryRatio, Source: facts.SourceCluster},
-		"asked":   {Phi: facts.PhiFull, Until: clock.Now() + time.Hour},
+	clustertest.While(upstream.Resolve(m, "svc"), map[string]model.Advice{
+		"well":    {Phi: model.PhiFull},
+		"off":     {Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster},
+		"limited": {Phi: model.PhiFull, Mode: coord.RetryRatio, Source: model.SourceCluster},
+		"asked":   {Phi: model.PhiFull, Until: clock.Now() + time.Hour},
 	}, func() { all = read[[]endpoint](t, at) })
 	for _, e := range all {
 		retries := map[string]string{"off": "none", "limited": "ratio"}[e.Name]
@@ -102,19 +102,19 @@ const sayAvoided = `({
 func TestAvoided(t *testing.T) {
 	m := live.Join(t, 1, gossip.Config{Cluster: "shop"})[0]
 	at := serve(t, console.Handler(m, quiet)).URL + "/api/v1/"
-	s := board.Resolve(m, "svc")
-	s.Endpoint("alone").Join(nil).TellAvoided(func(time.Duration) facts.Avoidance {
-		return facts.Avoidance{Share: .95, Fault: facts.FaultSlow, Source: facts.SourceLocal, Age: time.Minute}
+	s := upstream.Resolve(m, "svc")
+	s.Endpoint("alone").Join(nil).TellAvoided(func(time.Duration) model.Avoidance {
+		return model.Avoidance{Share: .95, Fault: model.FaultSlow, Source: model.SourceLocal, Age: time.Minute}
 	})
-	s.Endpoint("slower").Join(nil).TellPart(func() facts.Part { return .62 })
-	s.Log().Add(facts.Decision{Endpoint: "led", State: "closed", Phi: 1, At: time.Now()})
-	why := facts.Evidence{Steward: "web-1", Reporters: 5, Failures: 3, Outcomes: 4}
+	s.Endpoint("slower").Join(nil).TellPart(func() model.Part { return .62 })
+	s.Log().Add(model.Decision{Endpoint: "led", State: "closed", Phi: 1, At: time.Now()})
+	why := model.Evidence{Steward: "web-1", Reporters: 5, Failures: 3, Outcomes: 4}
 	var all []endpoint
 	var text string
-	clustertest.While(s, map[string]facts.Advice{
-		"well":   {Phi: facts.PhiFull},
-		"slower": {Phi: facts.PhiFull},
-		"led":    {Phi: facts.PhiFull, Avoid: facts.PhiOf(.99), Fault: facts.FaultHangs, Avoiding: &facts.Avoiding{AvoidedOn: why, AvoidedAt: clock.Now() - time.Minute}},
+	clustertest.While(s, map[string]model.Advice{
+		"well":   {Phi: model.PhiFull},
+		"slower": {Phi: model.PhiFull},
+		"led":    {Phi: model.PhiFull, Avoid: model.PhiOf(.99), Fault: model.FaultHangs, Avoiding: &model.Avoiding{AvoidedOn: why, AvoidedAt: clock.Now() - time.Minute}},
 	}, func() {
 		all = read[[]endpoint](t, at+"endpoints")
 		_, text = get(t, at+"endpoints")
@@ -130,7 +130,7 @@ func TestAvoided(t *testing.T) {
 			t.Errorf("the last decision is %+v", e.Last)
 		}
 	}
-	s.Endpoint("led").Publish(facts.Advice{Phi: facts.PhiFull})
+	s.Endpoint("led").Publish(model.Advice{Phi: model.PhiFull})
 	log := m.Decisions(100)
 	ceased := slices.IndexFunc(log, func(d gossip.Decision) bool { return d.Avoided != nil && d.Avoided.Share == 0 })
 	began := slices.IndexFunc(log, func(d gossip.Decision) bool { return d.Avoided != nil && d.Avoided.Share > 0 })
@@ -157,10 +157,10 @@ func TestBadPodInWords(t *testing.T) {
 	t.Parallel()
 	r := gossip.Incident{
 		FoundBy: breaker.SourceCluster, Decided: time.Now(), Evidence: gossip.Evidence{Steward: "web-1", Failures: 2, Outcomes: 2, Reporters: 4},
-		LowestPhi: 1, Retries: breaker.RetryRatio, Avoided: time.Minute, Fault: facts.FaultFails, Calls: gossip.IncidentCalls{Wanted: 9, Attempts: 9, Failed: 8},
+		LowestPhi: 1, Retries: breaker.RetryRatio, Avoided: time.Minute, Fault: model.FaultFails, Calls: gossip.IncidentCalls{Wanted: 9, Attempts: 9, Failed: 8},
 	}
 	alone := r
-	alone.FoundBy, alone.Decided, alone.Evidence, alone.Fault = breaker.SourceLocal, time.Time{}, gossip.Evidence{State: "closed"}, facts.FaultHangs
+	alone.FoundBy, alone.Decided, alone.Evidence, alone.Fault = breaker.SourceLocal, time.Time{}, gossip.Evidence{State: "closed"}, model.FaultHangs
 	got := inWords(t, `Object.fromEntries(input.map((r) => [r.found_by, say.worst(r) + ", found by " + say.finder(r) + ": " + say.story(r)]))`, []gossip.Incident{r, alone})
 	const calls = " Callers wanted to make 9 calls, of which 0 were refused. The endpoint got 9 attempts, and 8 of them failed."
 	if want := map[string]string{
@@ -315,7 +315,7 @@ func TestOneSentenceEach(t *testing.T) {
 	for _, e := range []gossip.Evidence{{Failures: 41, Outcomes: 60}, {Failures: 41, Silent: 40, Outcomes: 60}} {
 		all = append(all, fact{"why", e, e.String()})
 	}
-	for f := facts.FaultNone + 1; f <= facts.LastFault; f++ {
+	for f := model.FaultNone + 1; f <= model.LastFault; f++ {
 		a := gossip.Avoidance{Share: .9, Fault: f}
 		_, wrong, _ := strings.Cut(a.String(), "has found that ")
 		all = append(all, fact{"avoidance", a, "because " + wrong + ";"})

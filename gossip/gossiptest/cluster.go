@@ -13,10 +13,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // Cluster takes the place of a *gossip.Cluster in the Config of a failover.Group, a breaker.Breaker or a retry.Budget. What it says
@@ -27,27 +27,29 @@ import (
 // stands for all endpoints of the service, also for those that are yet to come.
 type Cluster struct {
 	mu       sync.Mutex
-	services map[string]*board.Service
+	services map[string]*upstream.Service
 	used     map[string]bool // services that a group, a breaker or a budget has asked for
 	said     []about
 }
 
 // New returns a cluster that finds everything well. It cannot tell a misspelt name from one that is yet to be used: see For.
-func New() *Cluster { return &Cluster{services: map[string]*board.Service{}, used: map[string]bool{}} }
+func New() *Cluster {
+	return &Cluster{services: map[string]*upstream.Service{}, used: map[string]bool{}}
+}
 
 // CoordService is for the other packages of this module.
-func (c *Cluster) CoordService(name string) joint.Service {
+func (c *Cluster) CoordService(name string) coord.Service {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.used[name] = true
 	return c.service(name)
 }
 
-func (c *Cluster) service(name string) *board.Service {
+func (c *Cluster) service(name string) *upstream.Service {
 	s := c.services[name]
 	if s == nil {
-		s = board.NewService(name)
-		s.BeginWith(func(*board.Endpoint) facts.Advice { return well() })
+		s = upstream.NewService(name)
+		s.BeginWith(func(*upstream.Endpoint) model.Advice { return well() })
 		s.Company().BeginAlone()
 		c.services[name] = s
 	}
@@ -66,10 +68,10 @@ func (c *Cluster) Well(service, endpoint string) { c.say(service, endpoint, well
 // share is 0 or 1.
 func (c *Cluster) Dim(service, endpoint string, through float64) {
 	a := restricted()
-	if a.Phi = facts.PhiOf(min(max(through, 0), 1)); a.Phi == 0 { // nobody is answered, so siblings take the calls
+	if a.Phi = model.PhiOf(min(max(through, 0), 1)); a.Phi == 0 { // nobody is answered, so siblings take the calls
 		a.Evidence.Failures = a.Evidence.Outcomes
 	}
-	a.Mix = facts.Mix{Plus: 1, SheddablePlus: 1, Sheddable: 1} // next to none, so that the share is that of critical calls
+	a.Mix = model.Mix{Plus: 1, SheddablePlus: 1, Sheddable: 1} // next to none, so that the share is that of critical calls
 	c.say(service, endpoint, a)
 }
 
@@ -77,17 +79,17 @@ func (c *Cluster) Dim(service, endpoint string, through float64) {
 func (c *Cluster) RetriesOff(service, endpoint string) { c.say(service, endpoint, restricted()) }
 
 // Fault is what is wrong with one of several endpoints. Package breaker has names for them, such as breaker.FaultHangs.
-type Fault = facts.Fault
+type Fault = model.Fault
 
 // Avoid has nearly all first attempts go to the endpoint's siblings, as if it alone were in trouble.
 func (c *Cluster) Avoid(service, endpoint string, fault Fault) {
 	a := well()
-	a.Avoid, a.Fault = facts.PhiOf(.97), fault
-	a.Avoiding = &facts.Avoiding{AvoidedOn: evidence(), AvoidedAt: clock.Now()}
+	a.Avoid, a.Fault = model.PhiOf(.97), fault
+	a.Avoiding = &model.Avoiding{AvoidedOn: evidence(), AvoidedAt: clock.Now()}
 	c.say(service, endpoint, a)
 }
 
-func (c *Cluster) say(service, endpoint string, a facts.Advice) {
+func (c *Cluster) say(service, endpoint string, a model.Advice) {
 	c.mu.Lock()
 	if x := (about{service, endpoint}); !slices.Contains(c.said, x) {
 		c.said = append(c.said, x)
@@ -98,23 +100,23 @@ func (c *Cluster) say(service, endpoint string, a facts.Advice) {
 		s.Endpoint(endpoint).Publish(a)
 		return
 	}
-	s.BeginWith(func(*board.Endpoint) facts.Advice { return a })
+	s.BeginWith(func(*upstream.Endpoint) model.Advice { return a })
 	for _, e := range s.Endpoints() {
 		e.Publish(a)
 	}
 }
 
-func well() facts.Advice {
-	return facts.Advice{Phi: facts.PhiFull, Fresh: 3, Lately: true}
+func well() model.Advice {
+	return model.Advice{Phi: model.PhiFull, Fresh: 3, Lately: true}
 }
 
-func restricted() facts.Advice {
-	return facts.Advice{
-		Phi: facts.PhiFull, Mode: joint.RetryNone, Fresh: 3, Lately: true, Scripted: true,
-		Source: facts.SourceCluster, AsOf: clock.Now(), Evidence: evidence(),
+func restricted() model.Advice {
+	return model.Advice{
+		Phi: model.PhiFull, Mode: coord.RetryNone, Fresh: 3, Lately: true, Scripted: true,
+		Source: model.SourceCluster, AsOf: clock.Now(), Evidence: evidence(),
 	}
 }
 
-func evidence() facts.Evidence {
-	return facts.Evidence{Steward: "gossiptest", State: "dim", Reporters: 3, Failures: 45, Outcomes: 60, Window: 500 * time.Millisecond}
+func evidence() model.Evidence {
+	return model.Evidence{Steward: "gossiptest", State: "dim", Reporters: 3, Failures: 45, Outcomes: 60, Window: 500 * time.Millisecond}
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // about is what the test has said something about. An empty endpoint stands for all.
@@ -61,8 +61,8 @@ func (c *Cluster) routesOf(service string) (routes []string) {
 	return routes
 }
 
-func called(s *board.Service) bool {
-	return slices.ContainsFunc(s.Endpoints(), func(e *board.Endpoint) bool { return e.Glance(clock.Now()).Totals.Demand > 0 })
+func called(s *upstream.Service) bool {
+	return slices.ContainsFunc(s.Endpoints(), func(e *upstream.Endpoint) bool { return e.Glance(clock.Now()).Totals.Demand > 0 })
 }
 
 func quoted(names []string) string {

@@ -11,13 +11,13 @@ import (
 	"errors"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/limits"
-	"github.com/murmuration-go/murmuration/internal/subset"
-	"github.com/murmuration-go/murmuration/internal/switchover/peerlink"
-	"github.com/murmuration-go/murmuration/internal/watch"
+	"github.com/murmuration-go/murmuration/internal/balancer/subset"
+	"github.com/murmuration-go/murmuration/internal/cluster/switchover/peerlink"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/monitor"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // Cluster is this process's membership of a cluster. Its methods are safe for concurrent use. A
@@ -41,8 +41,8 @@ func (c *Cluster) open() member {
 }
 
 var (
-	_ board.Keeper   = (*Cluster)(nil)
-	_ subset.Cluster = (*Cluster)(nil)
+	_ upstream.Keeper = (*Cluster)(nil)
+	_ subset.Cluster  = (*Cluster)(nil)
 )
 
 // member does what the methods of a Cluster say.
@@ -68,7 +68,7 @@ type member interface {
 	SetOperators(operators []ed25519.PublicKey) error
 	PlaceOverride(signed []byte) (Override, error)
 	Overrides() []Override
-	HoldService(name string) (s *board.Service, done func())
+	HoldService(name string) (s *upstream.Service, done func())
 	CoordMembers() (self string, all []subset.Member)
 	CoordSubset() subset.Rule
 	HoldQuota(name string, create func() limits.Quota) (q limits.Quota, done func())
@@ -189,7 +189,7 @@ func (c *Cluster) Queues() []Queue {
 //	Source    breaker.Source        // who has decided it
 //	Pinned    bool                  // an operator's override forbids a switch
 //	Blocked   failover.SwitchBlock  // why there is no switch although this process's calls fail
-type Active = facts.Active
+type Active = model.Active
 
 // Active returns the state of the active/passive groups of this process, sorted by service.
 func (c *Cluster) Active() []Active {
@@ -264,7 +264,7 @@ func (c *Cluster) Overrides() []Override { return c.self().Overrides() }
 //
 // It returns nil, which stands for "no cluster", if the Cluster is nil or closed, if the name is
 // empty, longer than 64 bytes or not UTF-8, and if 256 other services are in use.
-func (c *Cluster) CoordService(name string) joint.Service {
+func (c *Cluster) CoordService(name string) coord.Service {
 	s, _ := c.HoldService(name)
 	return s
 }
@@ -272,7 +272,7 @@ func (c *Cluster) CoordService(name string) joint.Service {
 // HoldService is CoordService for a caller that will stop using the service, such as a
 // failover.Group that is closed one day. The caller then calls done. The service is forgotten ten
 // seconds after its last user has done so.
-func (c *Cluster) HoldService(name string) (s *board.Service, done func()) {
+func (c *Cluster) HoldService(name string) (s *upstream.Service, done func()) {
 	return c.self().HoldService(name)
 }
 
@@ -306,16 +306,16 @@ func (c *Cluster) CoordSwitchover(service string) (peerlink.Link, error) {
 func (c *Cluster) CoordQuotas() []limits.Quota { return c.self().CoordQuotas() }
 
 // CoordLookups returns the status of endpoint discovery in this process. It is for package otel.
-func (c *Cluster) CoordLookups() []*board.Lookup {
-	if m, ok := c.self().(interface{ CoordLookups() []*board.Lookup }); ok {
+func (c *Cluster) CoordLookups() []*upstream.Lookup {
+	if m, ok := c.self().(interface{ CoordLookups() []*upstream.Lookup }); ok {
 		return m.CoordLookups()
 	}
 	return nil
 }
 
 // CoordLogger returns the member's logger, or nil if there is no member. It is for package failover.
-func (c *Cluster) CoordLogger() watch.Logger {
-	if m, ok := c.self().(interface{ CoordLogger() watch.Logger }); ok {
+func (c *Cluster) CoordLogger() monitor.Logger {
+	if m, ok := c.self().(interface{ CoordLogger() monitor.Logger }); ok {
 		return m.CoordLogger()
 	}
 	return nil
@@ -324,29 +324,29 @@ func (c *Cluster) CoordLogger() watch.Logger {
 // none is the member of "no cluster".
 type none struct{}
 
-func (none) Closed() bool                                { return true }
-func (none) Leave(context.Context) error                 { return nil }
-func (none) Close() error                                { return nil }
-func (none) Name() string                                { return "" }
-func (none) Addr() string                                { return "" }
-func (none) Zone() string                                { return "" }
-func (none) Members() []Member                           { return nil }
-func (none) Probe(context.Context) Probed                { return Probed{} }
-func (none) Endpoints() []Endpoint                       { return nil }
-func (none) Decisions(int) []Decision                    { return nil }
-func (none) Budgets() []Budget                           { return nil }
-func (none) History(string, time.Time) History           { return History{} }
-func (none) Verdicts() []Verdict                         { return nil }
-func (none) Incidents() []Incident                       { return nil }
-func (none) Suspend()                                    {}
-func (none) Resume()                                     {}
-func (none) SetKeys([][]byte) error                      { return nil }
-func (none) SetOperators([]ed25519.PublicKey) error      { return nil }
-func (none) Overrides() []Override                       { return nil }
-func (none) HoldService(string) (*board.Service, func()) { return nil, func() {} }
-func (none) CoordMembers() (string, []subset.Member)     { return "", nil }
-func (none) CoordSubset() subset.Rule                    { return nil }
-func (none) CoordQuotas() []limits.Quota                 { return nil }
+func (none) Closed() bool                                   { return true }
+func (none) Leave(context.Context) error                    { return nil }
+func (none) Close() error                                   { return nil }
+func (none) Name() string                                   { return "" }
+func (none) Addr() string                                   { return "" }
+func (none) Zone() string                                   { return "" }
+func (none) Members() []Member                              { return nil }
+func (none) Probe(context.Context) Probed                   { return Probed{} }
+func (none) Endpoints() []Endpoint                          { return nil }
+func (none) Decisions(int) []Decision                       { return nil }
+func (none) Budgets() []Budget                              { return nil }
+func (none) History(string, time.Time) History              { return History{} }
+func (none) Verdicts() []Verdict                            { return nil }
+func (none) Incidents() []Incident                          { return nil }
+func (none) Suspend()                                       {}
+func (none) Resume()                                        {}
+func (none) SetKeys([][]byte) error                         { return nil }
+func (none) SetOperators([]ed25519.PublicKey) error         { return nil }
+func (none) Overrides() []Override                          { return nil }
+func (none) HoldService(string) (*upstream.Service, func()) { return nil, func() {} }
+func (none) CoordMembers() (string, []subset.Member)        { return "", nil }
+func (none) CoordSubset() subset.Rule                       { return nil }
+func (none) CoordQuotas() []limits.Quota                    { return nil }
 
 func (none) HoldQuota(string, func() limits.Quota) (limits.Quota, func()) { return nil, func() {} }
 

@@ -3,8 +3,8 @@ package membership
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // Endpoint is an endpoint that this process uses, as the cluster sees it, and what this process does about it.
@@ -118,7 +118,7 @@ type Verdict struct {
 //	Avoided  *Avoidance     // set if first attempts begin to avoid it, or cease to (Share 0); the rest is as before
 type Decision struct {
 	Service string `json:"service"`
-	facts.Decision
+	model.Decision
 }
 
 // Budget is the retry budget of a service. Its embedded BudgetStats say what became of this process's
@@ -141,7 +141,7 @@ type Decision struct {
 //	Fleet    retry.FleetBudget
 type Budget struct {
 	Service string `json:"service"`
-	joint.BudgetStats
+	coord.BudgetStats
 	Burns uint64 `json:"burns"` // how often the cluster has asked for the budget to be emptied
 }
 
@@ -160,25 +160,25 @@ type Queue struct {
 }
 
 // Evidence says what a decision of the cluster is based on. See breaker.Evidence for its fields.
-type Evidence = facts.Evidence
+type Evidence = model.Evidence
 
 // Grant is always zero. Members of earlier releases were granted retries. See breaker.Grant for its fields.
-type Grant = facts.Grant
+type Grant = model.Grant
 
 // Avoidance says that first attempts avoid an endpoint, and why. See breaker.Avoidance for its fields.
-type Avoidance = facts.Avoidance
+type Avoidance = model.Avoidance
 
 // Part is how much an endpoint gets of the first attempts that its weight gives it; see breaker.Part.
-type Part = facts.Part
+type Part = model.Part
 
 // ClassShares has a share for each class of calls. See breaker.ClassShares for its fields.
-type ClassShares = facts.ClassShares
+type ClassShares = model.ClassShares
 
 // Speed is how long an endpoint takes for the attempts that succeed. See breaker.Speed for its fields.
-type Speed = facts.Speed
+type Speed = model.Speed
 
 // Because says what most failed answers of an endpoint name. See breaker.Because for its fields.
-type Because = facts.Because
+type Because = model.Because
 
 // Override is an operator's order about a service or one of its endpoints. It overrules the
 // cluster and the local breakers of all members until it expires or is revoked. It never allows
@@ -202,8 +202,8 @@ type Because = facts.Because
 // place the revoked override again. If all members are stopped at the same time, they forget
 // both, and somebody who kept a copy of a revoked override can place it again until it expires.
 // So give overrides a short life.
-type Override = facts.Override
+type Override = model.Override
 
 // OverrideKind says what an operator orders. Members of a later release may know kinds that this
 // version does not; the method Known tells.
-type OverrideKind = facts.OverrideKind
+type OverrideKind = model.OverrideKind

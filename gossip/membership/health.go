@@ -3,7 +3,7 @@ package membership
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/watch"
+	"github.com/murmuration-go/murmuration/internal/monitor"
 )
 
 // Health is the state of the coordination itself, not of the services that are called. When
@@ -146,7 +146,7 @@ type Health struct {
 //
 //	Service string
 //	Says    string // a sentence or two for people
-type Trouble = watch.Trouble
+type Trouble = monitor.Trouble
 
 // Seed is the result of the last round of joining for one entry of Config.Seeds.
 type Seed struct {
@@ -218,7 +218,7 @@ type TimeoutFault struct {
 	AnswersTake time.Duration `json:"answers_take,omitempty"`
 }
 
-func (f *TimeoutFault) String() string { return watch.Misfit(f.AnswersTake, f.CallersWait) }
+func (f *TimeoutFault) String() string { return monitor.Misfit(f.AnswersTake, f.CallersWait) }
 
 // Unreachable is a path between this member and another one that does not work. Most likely a
 // firewall or a network policy blocks a port.

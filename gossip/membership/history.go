@@ -3,8 +3,8 @@ package membership
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/incident"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
 // History is what has happened at the endpoints that this process uses.
@@ -73,7 +73,7 @@ type Incident = incident.Record
 //
 //	Services []string // the one that the endpoint called, then the one that that called; none: no call of the endpoint's own failed
 //	Answers  uint64
-type Blame = facts.Blame
+type Blame = model.Blame
 
 // IncidentCalls counts what became of a process's calls to an endpoint during an incident. Attempts
 // count when they end, and not at all if the caller cancelled them.
@@ -113,13 +113,13 @@ type IncidentPoint = incident.Point
 //
 //	Sent uint64 // the cluster would have sent them to this endpoint
 //	Lost uint64 // it would have refused them, and no other endpoint would have taken them
-type Missed = facts.Missed
+type Missed = model.Missed
 
 // Spared counts attempts that the cluster would not have let go, by how they ended.
 //
 //	OK     uint64 // wrong to refuse, unless that had left room for others
 //	Failed uint64
-type Spared = facts.Spared
+type Spared = model.Spared
 
 // ClassCounts counts calls of each class; see package retry/priority. The zero ClassCounts says that all calls were
 // critical, or that there were none.
@@ -128,4 +128,4 @@ type Spared = facts.Spared
 //	Critical      uint64
 //	SheddablePlus uint64
 //	Sheddable     uint64
-type ClassCounts = facts.ClassCounts
+type ClassCounts = model.ClassCounts

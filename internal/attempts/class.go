@@ -6,17 +6,17 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/murmuration-go/murmuration/internal/rank"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
 // Priority says how much the calls of a context matter.
 type Priority struct {
-	Turn    rank.Turn // of the user for whom they are made; 0: unknown
-	Told    bool      // a client has said the turn
-	Class   rank.Class
-	Given   bool       // somebody has said the class
-	Most    rank.Class // the highest class that the calls may have, since they are made for a call of that class
-	Trusted rank.Class // the highest class that the clients of a server may say
+	Turn    criticality.Turn // of the user for whom they are made; 0: unknown
+	Told    bool             // a client has said the turn
+	Class   criticality.Class
+	Given   bool              // somebody has said the class
+	Most    criticality.Class // the highest class that the calls may have, since they are made for a call of that class
+	Trusted criticality.Class // the highest class that the clients of a server may say
 }
 
 var classes atomic.Bool
@@ -35,7 +35,7 @@ func WithPriority(ctx context.Context, change func(*Priority)) context.Context {
 
 // Turn returns the turn of the calls. It is that of their user, or else one for all calls that are made for
 // the same request. It is 0 for other calls, and if this process has nothing to do with classes.
-func (t *Terms) Turn() rank.Turn {
+func (t *Terms) Turn() criticality.Turn {
 	if t.Priority.Turn > 0 || !HasClasses() {
 		return t.Priority.Turn
 	}

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
 // ErrTimeout is the cause with which an attempt's context ends when the attempt has used up its

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/rank"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
 // Terms are all that a context says about the calls that are made with it. They are one value, so that a call has to look for
@@ -45,7 +45,7 @@ type Lasting struct {
 type termsKey struct{}
 
 // usual are the Terms of a context that says nothing.
-var usual = Terms{Lasting: &Lasting{Priority: Priority{Most: rank.CriticalPlus}}}
+var usual = Terms{Lasting: &Lasting{Priority: Priority{Most: criticality.CriticalPlus}}}
 
 // Of returns the Terms of a context. They are never nil. Do not change them.
 func Of(ctx context.Context) *Terms {
@@ -97,7 +97,7 @@ func (t *Terms) Max(configured int) int {
 }
 
 // Sheddable reports whether the calls are of a class that is shed first, and never waits.
-func (t *Terms) Sheddable() bool { return t.Priority.Class > rank.Critical }
+func (t *Terms) Sheddable() bool { return t.Priority.Class > criticality.Critical }
 
 // Limit returns the timeout of each attempt, or 0 if there is none.
 func (t *Terms) Limit(configured time.Duration) time.Duration {

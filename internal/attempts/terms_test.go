@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
 func TestNumber(t *testing.T) {

@@ -6,8 +6,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/incoming"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
 // MaxPrevious is the largest number of earlier attempts that this process sends to others, or
@@ -62,8 +61,8 @@ func (t *Terms) Number() int { return max(int(t.tier.now().number), 1) }
 // serving is the context of a request that is being served.
 type serving struct {
 	carrier
-	request *incoming.Request // own, unless an outer context has one already
-	own     incoming.Request
+	request *Request // own, unless an outer context has one already
+	own     Request
 }
 
 // Serve returns the context for serving a request before which there were n attempts; see retry.WithPrevious. told says that
@@ -83,7 +82,7 @@ func Serve(ctx context.Context, n int, told bool) context.Context {
 }
 
 // Request returns the request for which the calls are made, or nil if there is none.
-func (t *Terms) Request() *incoming.Request {
+func (t *Terms) Request() *Request {
 	if t.serving == nil {
 		return nil
 	}

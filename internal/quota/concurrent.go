@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/rendezvous"
+	"github.com/murmuration-go/murmuration/internal/model/quorum"
 )
 
 // For calls at the same time the level is how many a member may have under way: a whole number, and another one for each member. It follows
@@ -76,7 +76,7 @@ func (s *Steward) places(now time.Duration, of *row) float64 {
 func (s *Steward) turn(now time.Duration, r *row) uint64 {
 	x := uint64(now / Phase)
 	for _, c := range []byte(r.member) {
-		x = rendezvous.Mix(x ^ uint64(c))
+		x = quorum.Mix(x ^ uint64(c))
 	}
 	return x
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/byname"
+	"github.com/murmuration-go/murmuration/internal/base/container"
 )
 
 // The fleet's retry budget is a quota whose limit the members earn. Each member lends the tokens that
@@ -52,7 +52,7 @@ type RetryAnswer struct {
 // RetryPool is what a steward knows about the retry budget of one program for one service. It is not
 // safe for concurrent use.
 type RetryPool struct {
-	members byname.SortedTable[*borrower]
+	members container.SortedTable[*borrower]
 	begun   bool
 	tokens  float64 // negative after members have used their levels for longer than it could pay
 	least   float64 // the median of the members' Capacity

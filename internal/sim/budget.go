@@ -5,11 +5,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/ledger"
-	"github.com/murmuration-go/murmuration/internal/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/quota"
-	"github.com/murmuration-go/murmuration/internal/retryshare"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/quota/retryshare"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
 
 // This file connects the members' retry budgets to the fleet's, as package gossip does.
@@ -19,7 +19,7 @@ import (
 const tokenWait = 10 * time.Millisecond
 
 // Account returns the member's retry budget for the i-th service, or nil if it has none.
-func (m *Member) Account(i int) *ledger.Account {
+func (m *Member) Account(i int) *budget.Account {
 	if i < len(m.clients) {
 		if c, ok := m.clients[i].(*ours); ok {
 			return c.account
@@ -35,7 +35,7 @@ type budgetShare struct {
 }
 
 // joinBudget makes an account a part of the fleet's budget for a service.
-func (m *Member) joinBudget(service string, a *ledger.Account) {
+func (m *Member) joinBudget(service string, a *budget.Account) {
 	w, node := m.w, m.node
 	share := retryshare.New(m.local(w.now), a, func() {
 		w.After(0, func() {
@@ -75,12 +75,12 @@ func (m *Member) passLevels(levels []member.Level) {
 
 // unpaid is a retry for which the fleet is to pay after its backoff.
 type unpaid struct {
-	want     ledger.Want
+	want     budget.Want
 	answered <-chan struct{}
 }
 
 // requestAfter asks the fleet for the price of a retry when its backoff has ended.
-func (c *ours) requestAfter(backoff time.Duration, want ledger.Want) *unpaid {
+func (c *ours) requestAfter(backoff time.Duration, want budget.Want) *unpaid {
 	u := &unpaid{want: want}
 	c.m.w.After(backoff, func() { u.answered = c.account.Request(c.m.local(c.m.w.now), want) })
 	return u

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/incoming"
-	"github.com/murmuration-go/murmuration/internal/rank"
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
 // A server of a service with a Below is a client too: what it has worked on, one of its processes finishes with a call
@@ -32,8 +32,8 @@ func (w *World) link() {
 type upper struct {
 	call  *call // the attempt of the client of the server that makes the call; nil: a user makes it
 	gen   uint32
-	class rank.Class
-	turn  rank.Turn
+	class criticality.Class
+	turn  criticality.Turn
 	page  *page         // that the call is for; nil: it stands for itself
 	until time.Duration // when nobody waits for it any more; 0: never
 	needs float64       // says which services the call needs, however often it is tried; see Service.needs
@@ -52,17 +52,17 @@ func (s *Service) byUser(w *World) (u upper) {
 }
 
 // draw returns the class of a call that a user makes.
-func (s *Service) draw(w *World) rank.Class {
-	x := w.classRand.IntN(facts.MixFull)
+func (s *Service) draw(w *World) criticality.Class {
+	x := w.classRand.IntN(model.MixFull)
 	switch plus, sheddablePlus := int(s.Mix.Plus), int(s.Mix.SheddablePlus); {
 	case x < plus:
-		return rank.CriticalPlus
+		return criticality.CriticalPlus
 	case x < plus+sheddablePlus:
-		return rank.SheddablePlus
+		return criticality.SheddablePlus
 	case x < plus+sheddablePlus+int(s.Mix.Sheddable):
-		return rank.Sheddable
+		return criticality.Sheddable
 	}
-	return rank.Critical
+	return criticality.Critical
 }
 
 // needs reports whether a request needs the service below, and what to ask there in the same way. x is uniform in [0, 1)
@@ -90,7 +90,7 @@ func (c *call) waits(w *World) time.Duration {
 		left = min(left, c.Until-c.sentAt)
 	}
 	if w.cfg.Strategy.tells {
-		left -= incoming.Margin(left)
+		left -= attempts.Margin(left)
 	}
 	return c.sentAt + left + w.cfg.RTT/2
 }

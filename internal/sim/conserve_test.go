@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
@@ -145,7 +145,7 @@ func (a *auditor) look(w *sim.World) {
 			if m.Node() == nil {
 				return
 			}
-			if m.Advice(0, e).Phi < facts.PhiFull {
+			if m.Advice(0, e).Phi < model.PhiFull {
 				dimmed++
 			}
 			if m.Advice(0, e).InForce() {

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/sim/agenda"
+	"github.com/murmuration-go/murmuration/internal/sim/eventqueue"
 )
 
 // handler is what happens in an event.
@@ -19,7 +19,7 @@ func (w *World) After(d time.Duration, f func()) { w.after(d, do(f)) }
 
 func (w *World) after(d time.Duration, h handler) {
 	w.planned++
-	w.agenda.Add(agenda.Event[handler]{At: w.now + max(d, 0), N: w.planned, What: h})
+	w.agenda.Add(eventqueue.Event[handler]{At: w.now + max(d, 0), N: w.planned, What: h})
 }
 
 // Run runs all events of the next d of virtual time.
@@ -79,7 +79,7 @@ func (l *line) plan(w *World) {
 	}
 	if l.due = l.head < len(l.items); l.due {
 		it := &l.items[l.head]
-		w.agenda.Add(agenda.Event[handler]{At: max(it.at, w.now), N: it.n, What: l})
+		w.agenda.Add(eventqueue.Event[handler]{At: max(it.at, w.now), N: it.n, What: l})
 	}
 }
 

@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // Begin makes the member call a service.
@@ -66,7 +66,7 @@ func (w *World) Trip(endpoint int) {
 	c, now := m.clients[0].(*ours), m.local(w.now)
 	for range 10 {
 		t, _ := c.breakers[endpoint].Allow(now, nil)
-		c.breakers[endpoint].Done(now, t, facts.Failure, nil)
+		c.breakers[endpoint].Done(now, t, model.Failure, nil)
 	}
 }
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // lies say how a broken or hostile member changes the messages that it sends.
@@ -134,8 +134,8 @@ func Lies() []Lie {
 			r.Totals.FailSlow, r.Totals.FailFast, r.Tagged.FailSlow, r.Tagged.FailFast = 0, 0, 0, 0
 		}},
 		{"sent inflated", func(r *wire.ReportRow) { r.Tagged.Sent = big * (r.Totals.Demand + 1) }},
-		{"pushback inflated", func(r *wire.ReportRow) { r.Pushback = facts.Pushback{Left: time.Hour} }},
-		{"says nothing", func(r *wire.ReportRow) { r.Totals, r.Tagged = facts.Totals{}, facts.TagCounts{} }},
+		{"pushback inflated", func(r *wire.ReportRow) { r.Pushback = model.Pushback{Left: time.Hour} }},
+		{"says nothing", func(r *wire.ReportRow) { r.Totals, r.Tagged = model.Totals{}, model.TagCounts{} }},
 	}
 }
 
@@ -145,10 +145,10 @@ func sumOf(seconds float64, n uint64) time.Duration {
 }
 
 // ClosedToAll is the lie of a steward that always wants all calls refused. See LieInVerdicts.
-func ClosedToAll(r *wire.VerdictRow) { r.Phi, r.Mode, r.State = 1, joint.RetryNone, wire.Dim }
+func ClosedToAll(r *wire.VerdictRow) { r.Phi, r.Mode, r.State = 1, coord.RetryNone, wire.Dim }
 
 // AllIsWell is the lie of a steward that never sees trouble. See LieInVerdicts.
-func AllIsWell(r *wire.VerdictRow) { r.Phi, r.Mode, r.State = fullPhi, joint.RetryAll, wire.Closed }
+func AllIsWell(r *wire.VerdictRow) { r.Phi, r.Mode, r.State = fullPhi, coord.RetryAll, wire.Closed }
 
 // Pause stops the member's process for d. Meanwhile it neither ticks nor reads messages nor
 // notices answers.

@@ -8,12 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/slow"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // fleet is a cluster in which nobody makes calls, and one steward changes its verdict now and
@@ -53,8 +52,8 @@ func (f *fleet) cast(t *testing.T) (late []time.Duration) {
 	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{
 		Origin: wire.Origin{Member: steward.Name, Incarnation: 1, Seq: f.seq},
 		Rows: []wire.VerdictRow{{
-			Service: "svc", Endpoint: "a", Phi: facts.Phi(1) << (f.seq % 15), // smaller changes are no news
-			Mode: joint.RetryNone, State: wire.Dim, Reporters: 5,
+			Service: "svc", Endpoint: "a", Phi: model.Phi(1) << (f.seq % 15), // smaller changes are no news
+			Mode: coord.RetryNone, State: wire.Dim, Reporters: 5,
 			L0: 3 * ms, SlowFrom: 30 * ms, Latency: 40 * ms, Window: 500 * ms, Demand: 800_000, Failures: 40, Outcomes: 50,
 		}},
 	})
@@ -141,8 +140,8 @@ func TestDissemination(t *testing.T) {
 // on, so the share x that misses it solves x = exp(-r (1 - loss) (1 - x)). And with the same
 // probability x the message does not get beyond the first members, and nearly all miss it.
 func TestMissed(t *testing.T) {
-	slow.SlowOnly(t, "checks the simulator itself, with millions of events")
-	if racedetector.RaceDetector {
+	testenv.SlowOnly(t, "checks the simulator itself, with millions of events")
+	if testenv.RaceDetector {
 		t.Skip("millions of events")
 	}
 	t.Parallel()
@@ -236,7 +235,7 @@ func TestMembership(t *testing.T) {
 // TestSplitIsNoticed checks that the sides of a split take as long to give each other up as with
 // memberlist, measured in virtual time.
 func TestSplitIsNoticed(t *testing.T) {
-	slow.SlowOnly(t, "checks the simulator itself, with millions of events")
+	testenv.SlowOnly(t, "checks the simulator itself, with millions of events")
 	t.Parallel()
 	for _, c := range []struct {
 		n               int

@@ -5,9 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/racedetector"
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // outcome is how an attempt of a test's client ended.
@@ -58,7 +57,7 @@ func (blind) Told(*sim.World, *sim.Member)                            {}
 
 // brief reports whether tests must be quick: slow tests are off, or the race detector, which makes
 // tests ten times slower, is on. It would find little here, since a world runs on one goroutine.
-func brief() bool { return !slow.Tests() || racedetector.RaceDetector }
+func brief() bool { return !testenv.Tests() || testenv.RaceDetector }
 
 // quiet returns a service with one endpoint and no load, so that a test makes all calls.
 func quiet(c sim.ServerConfig) []sim.ServiceConfig {

@@ -3,7 +3,7 @@ package sim_test
 import (
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-func TestMain(m *testing.M) { slow.Computing(m) }
+func TestMain(m *testing.M) { testenv.Computing(m) }

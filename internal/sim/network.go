@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 )
 
 // Network says what happens to messages between members.

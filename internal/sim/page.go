@@ -3,8 +3,8 @@ package sim
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/rank"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
 // page is what a user wants to see. It takes Service.Page calls, and all of them must succeed.
@@ -18,10 +18,10 @@ const pageGap = 20 * time.Millisecond // between the calls of a page
 
 // open makes the calls of a page. Where calls have classes, clients are told that they are for the same user.
 func (w *World) open(s *Service, m *Member, user upper) {
-	if s.Mix != (facts.Mix{}) {
-		user.turn = rank.DrawnTurn(w.classRand.Uint32())
+	if s.Mix != (model.Mix{}) {
+		user.turn = criticality.DrawnTurn(w.classRand.Uint32())
 	}
-	p := &page{counts: &s.Count.Pages[rank.Of(user.class)], second: w.Second(), left: s.Page}
+	p := &page{counts: &s.Count.Pages[criticality.Of(user.class)], second: w.Second(), left: s.Page}
 	bump(&p.counts.Wanted, p.second)
 	user.page = p
 	for i := range s.Page {

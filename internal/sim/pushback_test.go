@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // pushed is a cluster whose server refuses a share of the requests for 20 s, with a RetryAfter.
@@ -62,7 +62,7 @@ func (p *pushed) burst() (most int) {
 // come back without a stampede, and first attempts are not held back unless all fail.
 func TestSharedPushback(t *testing.T) {
 	t.Parallel()
-	budget := ledger.Rules{Ratio: .1, MaxRatio: 3, Stipend: 10} // on which the bounds rest
+	budget := budget.Rules{Ratio: .1, MaxRatio: 3, Stipend: 10} // on which the bounds rest
 	seeds := uint64(3)
 	if brief() {
 		seeds = 1
@@ -80,7 +80,7 @@ func TestSharedPushback(t *testing.T) {
 		{"5 % refused, 12 % cut off, 2 s", 2 * time.Second, .05, .12, 1},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			slow.Sample(t, c.most == .6)
+			testenv.Sample(t, c.most == .6)
 			t.Parallel()
 			var during [2]int
 			for i, unshared := range []bool{true, false} {

@@ -6,9 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/racedetector"
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // erlangC returns the probability that a request has to wait, with c servers and a Erlang of
@@ -71,8 +70,8 @@ func (g *gauge) After(w *sim.World) {
 // TestQueues compares the mean wait with the formulas of Pollaczek and Khinchine and of Erlang,
 // the share of busy workers with the load, and the length of the queue with Little's law.
 func TestQueues(t *testing.T) {
-	slow.SlowOnly(t, "checks the simulator itself, with millions of events")
-	if racedetector.RaceDetector {
+	testenv.SlowOnly(t, "checks the simulator itself, with millions of events")
+	if testenv.RaceDetector {
 		t.Skip("millions of events")
 	}
 	t.Parallel()

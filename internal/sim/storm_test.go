@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // stalled is a server with a capacity of mu requests a second that stalls for a while, as in
@@ -97,7 +97,7 @@ func (b *bucket) Retry(time.Duration, *sim.Attempt, sim.Outcome) (time.Duration,
 // b, the queue drains in (lambda (1 + beta) D + N b) / (mu - lambda (1 + beta)) seconds. The term
 // N b shows why local budgets stop protecting a server when the number of clients grows.
 func TestDrainWithBudgets(t *testing.T) {
-	slow.SlowOnly(t, "checks the simulator itself, with millions of events")
+	testenv.SlowOnly(t, "checks the simulator itself, with millions of events")
 	t.Parallel()
 	for _, c := range []struct {
 		lambda, beta float64
@@ -120,7 +120,7 @@ func TestDrainWithBudgets(t *testing.T) {
 // 1 / (1 + n) of the capacity if calls are retried n times, and 1 / (1 + beta) with a budget of
 // the ratio beta. Below that load the service recovers.
 func TestVulnerableLoad(t *testing.T) {
-	slow.SlowOnly(t, "checks the simulator itself, with millions of events")
+	testenv.SlowOnly(t, "checks the simulator itself, with millions of events")
 	t.Parallel()
 	type storm struct {
 		name     string

@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/law"
+	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/slow"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestHealthyErrors checks that an error rate of 5 % never dims, whether errors are fast or slow.
@@ -39,7 +39,7 @@ func TestShortPause(t *testing.T) {
 	for _, n := range []int{8, 30} {
 		for phase := range phases {
 			c := newCluster(uint64(phase)+1, n, 4000, 800, sim.Network{})
-			c.Run(8*time.Second + time.Duration(phase)*law.Tick/phases)
+			c.Run(8*time.Second + time.Duration(phase)*aggregator.Tick/phases)
 			c.stall(c.Timeout() + 80*time.Millisecond)
 			c.Run(5 * time.Second)
 			if c.count().Trips > 0 {
@@ -136,7 +136,7 @@ func TestLyingReporter(t *testing.T) {
 	for _, lie := range sim.Lies() {
 		for _, n := range sizes {
 			t.Run(fmt.Sprintf("%s, %d members", lie.Name, n), func(t *testing.T) {
-				slow.Sample(t, n == 3)
+				testenv.Sample(t, n == 3)
 				t.Parallel()
 				c := newCluster(5, n, 1000, 800, sim.Network{})
 				c.Members()[0].LieInReports(lie.Report)

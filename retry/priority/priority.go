@@ -22,19 +22,19 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/rank"
-	"github.com/murmuration-go/murmuration/internal/userturn"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/internal/model/criticality/userhash"
 )
 
 // Class says how much a call matters. The zero Class is Critical.
-type Class = rank.Class
+type Class = criticality.Class
 
 // The classes, the highest first.
 const (
-	CriticalPlus  = rank.CriticalPlus  // what the business lives on, and a small part of all calls, such as a checkout
-	Critical      = rank.Critical      // all that users wait for, and every call without a class
-	SheddablePlus = rank.SheddablePlus // what can wait for minutes, such as a job that is tried again
-	Sheddable     = rank.Sheddable     // what nobody misses, such as prefetching
+	CriticalPlus  = criticality.CriticalPlus  // what the business lives on, and a small part of all calls, such as a checkout
+	Critical      = criticality.Critical      // all that users wait for, and every call without a class
+	SheddablePlus = criticality.SheddablePlus // what can wait for minutes, such as a job that is tried again
+	Sheddable     = criticality.Sheddable     // what nobody misses, such as prefetching
 )
 
 // With returns a context whose calls have a class. In the context of a request that has a class itself, calls get at
@@ -57,7 +57,7 @@ func Of(ctx context.Context) Class { return attempts.Of(ctx).Priority.Class }
 func ForUser(ctx context.Context, user string) context.Context {
 	return attempts.WithPriority(ctx, func(p *attempts.Priority) {
 		if !p.Told {
-			p.Turn = userturn.Of(user, time.Now())
+			p.Turn = userhash.Of(user, time.Now())
 		}
 	})
 }

@@ -4,15 +4,14 @@ import (
 	"errors"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/limits"
-	"github.com/murmuration-go/murmuration/internal/limits/events"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // Cluster is the cluster whose members share a quota; *gossip.Cluster implements it. Nil, or a nil pointer, means that this process
 // has the whole limit.
-type Cluster = board.Cluster
+type Cluster = upstream.Cluster
 
 // Limit is what a vendor allows a whole account. The zero Limit is one that has yet to be learned.
 //
@@ -58,7 +57,7 @@ type Config struct {
 //	Made    func(l *Limiter)                                         // is called by New with the Limiter that it is about to return
 //	Waited  func(ctx context.Context, quota string, d time.Duration) // is called when a call may go that had to wait for its turn
 //	Refused func(ctx context.Context, err *Error)                    // is called when a call may not go; it must not change the error
-type Hooks = events.Hooks
+type Hooks = limits.Hooks
 
 // ConfigError describes one fault in a Config.
 type ConfigError struct {
@@ -74,7 +73,7 @@ func (c Config) Validate() error {
 	if err := c.Limit.Check(); err != nil {
 		limit = &ConfigError{Field: "Limit", Problem: "is not valid: " + err.Error()}
 	}
-	if len(c.Unit) > joint.MaxName {
+	if len(c.Unit) > coord.MaxName {
 		unit = &ConfigError{Field: "Unit", Problem: "is longer than any header's name for what is counted"}
 	}
 	return errors.Join(limit, unit)

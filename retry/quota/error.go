@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/limits/events"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
 // Error is the error of a call that may not go: nothing was sent, and nothing of the quota was used.
@@ -19,7 +19,7 @@ import (
 //
 // Timeout reports whether the deadline is the reason, and Temporary whether a later call that costs the same may go. It may not if it costs
 // more than the whole limit.
-type Error = events.Error
+type Error = limits.Error
 
 var (
 	errNotNow   = errors.New("the call does not wait")

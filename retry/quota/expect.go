@@ -4,9 +4,9 @@ import (
 	"context"
 	"sync"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/limits"
-	"github.com/murmuration-go/murmuration/internal/turns"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/internal/quota/quotaqueue"
 )
 
 // Expected is what calls made with a context are expected to cost. Its Settle says what the last one has cost in truth. It is safe for
@@ -42,7 +42,7 @@ func (e *expected) Settle(n int) {
 	}
 }
 
-type expectKey struct{ of *turns.Quota }
+type expectKey struct{ of *quotaqueue.Quota }
 
 // expected returns what the context says about the cost of its calls, or nil.
 func (l *limiter) expected(ctx context.Context) *expected {

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
@@ -32,7 +32,7 @@ func TestAllocatesNothing(t *testing.T) {
 
 // TestCostsAtMostTwice compares a call with one of x/time/rate. The best of several rounds counts, since others use the machine too.
 func TestCostsAtMostTwice(t *testing.T) {
-	if racedetector.RaceDetector {
+	if testenv.RaceDetector {
 		t.Skip("the race detector changes what locks cost")
 	}
 	ours, theirs := limiter(t, quota.Config{Limit: ample}), rate.NewLimiter(1e8, 1e8)

@@ -4,10 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/limits"
-	"github.com/murmuration-go/murmuration/internal/limits/events"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/quota/client"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
 // Reservation is the turn of a call that may go later. It is not safe for concurrent use.
@@ -65,7 +64,7 @@ func (r *reservation) Wait(ctx context.Context) error {
 	l := r.limiter
 	err := errMaxWait
 	if !r.ok && l.shared.TooDear(r.cost) {
-		err = events.ErrTooDear
+		err = limits.ErrTooDear
 	}
 	if r.ok {
 		if r.ready == nil {

@@ -1,7 +1,7 @@
 package quota
 
 import (
-	"github.com/murmuration-go/murmuration/internal/limits"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
 // State is what a process knows of a quota.

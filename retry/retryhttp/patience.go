@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/retryheader"
+	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
 )
 
 // patience ends the context of a request after the time for which its client waits, unless the answer has begun: a
@@ -58,7 +58,7 @@ func (p *patience) tell(ctx context.Context, h http.Header) {
 // ReadWaited returns for how long the headers of a response say that the server has waited for services that it calls. It
 // returns 0 if they say nothing.
 func ReadWaited(h http.Header) time.Duration {
-	d, _ := retryheader.ReadTime(h[Waited])
+	d, _ := httpheader.ReadTime(h[Waited])
 	return d
 }
 

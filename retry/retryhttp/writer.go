@@ -8,9 +8,9 @@ import (
 	"net/http"
 
 	"github.com/murmuration-go/murmuration/internal/attempts"
-	"github.com/murmuration-go/murmuration/internal/because"
-	"github.com/murmuration-go/murmuration/internal/middleware/blame"
-	"github.com/murmuration-go/murmuration/internal/retryheader"
+	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
+	"github.com/murmuration-go/murmuration/internal/attempts/middleware"
+	"github.com/murmuration-go/murmuration/internal/model/causechain"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -37,17 +37,17 @@ func (w *writer) WriteHeader(status int) {
 func (w *writer) fails(status int) {
 	h := w.Header()
 	if retry.Discouraged(w.ctx) {
-		h.Set(Retry, retryheader.No)
+		h.Set(Retry, httpheader.No)
 	}
-	lies, word := blame.End(w.ctx, true)
+	lies, word := middleware.End(w.ctx, true)
 	if lies && status >= 500 {
-		h.Set(Fault, retryheader.Below)
+		h.Set(Fault, httpheader.Below)
 		if attempts.Of(w.ctx).Request().Postponed() {
-			h.Add(Retry, retryheader.Later)
+			h.Add(Retry, httpheader.Later)
 		}
 	}
-	delete(h, Because)                                                           // a proxy may have copied it
-	if w.internal && word != "" && (word != because.Own || w.ctx.Err() == nil) { // a call may still be under way
+	delete(h, Because)                                                              // a proxy may have copied it
+	if w.internal && word != "" && (word != causechain.Own || w.ctx.Err() == nil) { // a call may still be under way
 		h.Set(Because, word)
 	}
 }

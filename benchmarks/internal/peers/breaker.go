@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/sim"
 	"github.com/murmuration-go/murmuration/internal/sim/simbreaker"
 )
@@ -131,15 +131,15 @@ func (c *breaker10s) Admit(now time.Duration, a *sim.Attempt) bool {
 
 func (c *breaker10s) End(now time.Duration, a *sim.Attempt, o sim.Outcome, _ time.Duration) {
 	t := a.State.(*simbreaker.Ticket)
-	outcome := facts.Success
+	outcome := model.Success
 	switch o {
 	case sim.OK:
 	case sim.Failed:
-		outcome = facts.Failure
+		outcome = model.Failure
 	case sim.TimedOut:
-		outcome = facts.Slow
+		outcome = model.Slow
 	case sim.GivenUp:
-		outcome = facts.Neutral
+		outcome = model.Neutral
 	}
 	c.machine.Done(now, *t, outcome, nil)
 	c.free, a.State = append(c.free, t), nil

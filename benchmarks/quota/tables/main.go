@@ -18,7 +18,7 @@ import (
 	"sync"
 
 	"github.com/murmuration-go/murmuration/benchmarks/internal/command"
-	"github.com/murmuration-go/murmuration/internal/sim/account"
+	"github.com/murmuration-go/murmuration/internal/sim/quotasim"
 )
 
 func main() { command.Main("tables", run) }
@@ -30,7 +30,7 @@ var columns = [...]struct{ name, title string }{
 
 // cell is a simulation of all ways of calling.
 type cell struct {
-	account.Config
+	quotasim.Config
 	good, refused [len(columns)]float64
 	has           [len(columns)]bool
 }
@@ -60,12 +60,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		return fmt.Errorf("-seeds is %d; want 1 or more", *seeds)
 	}
 	var cells []*cell
-	for _, v := range account.Vendors(*scale) {
+	for _, v := range quotasim.Vendors(*scale) {
 		if !match.MatchString(v.Name) {
 			continue
 		}
 		for _, load := range strings.Split(*loads, ",") {
-			if account.Loads[load] == nil {
+			if quotasim.Loads[load] == nil {
 				return fmt.Errorf("-load: there is no %q; there are over, under and waves", load)
 			}
 			for _, size := range strings.Split(*sizes, ",") {
@@ -73,7 +73,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 				if err != nil || n < 1 {
 					return fmt.Errorf("-n: %q is not a number of replicas", size)
 				}
-				cells = append(cells, &cell{Config: account.Config{Vendor: v, Load: load, Members: n, Cut: min(*cut, n-1)}})
+				cells = append(cells, &cell{Config: quotasim.Config{Vendor: v, Load: load, Members: n, Cut: min(*cut, n-1)}})
 			}
 		}
 	}
@@ -100,14 +100,14 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 
 func (c *cell) run(seed uint64, seeds float64) {
 	c.Seed = seed
-	possible := account.Possible(c.Config)
+	possible := quotasim.Possible(c.Config)
 	for i, way := range columns {
 		if c.has[i] = way.name != "rate" || c.Vendor.Limit.Per > 0; !c.has[i] { // it needs to be told the limit
 			continue
 		}
 		x := c.Config
 		x.Limiter = way.name
-		r := account.Run(x)
+		r := quotasim.Run(x)
 		c.good[i] += r.Good / possible / seeds
 		c.refused[i] += r.Refused / seeds
 	}

@@ -26,74 +26,74 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
-	"github.com/murmuration-go/murmuration/failover/internal/nameserver"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/failover/internal/testserver"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // names are the situations of TestOrdinaryNames: what two name servers, 0 and 1, answer for a name in a domain. The
 // domains are "shop", "corp" and "", in the order in which they are asked.
 var names = []struct {
 	name   string
-	answer func(server int, domain string, q nameserver.Question) nameserver.Reply
+	answer func(server int, domain string, q testserver.Question) testserver.Reply
 }{
 	{"all is well", in("", pods)},
 	{"the first search domain has it", in("shop", pods)},
 	{"the second search domain has it", in("corp", pods)},
-	{"the first search domain fails", func(_ int, domain string, _ nameserver.Question) nameserver.Reply {
-		return map[string]nameserver.Reply{"shop": servfail, "corp": pods, "": unknown}[domain]
+	{"the first search domain fails", func(_ int, domain string, _ testserver.Question) testserver.Reply {
+		return map[string]testserver.Reply{"shop": servfail, "corp": pods, "": unknown}[domain]
 	}},
-	{"the first search domain is silent", func(_ int, domain string, _ nameserver.Question) nameserver.Reply {
-		return map[string]nameserver.Reply{"shop": silence, "corp": pods, "": unknown}[domain]
+	{"the first search domain is silent", func(_ int, domain string, _ testserver.Question) testserver.Reply {
+		return map[string]testserver.Reply{"shop": silence, "corp": pods, "": unknown}[domain]
 	}},
-	{"the first search domain has the name without addresses", func(_ int, domain string, _ nameserver.Question) nameserver.Reply {
-		return map[string]nameserver.Reply{"shop": {}, "corp": pods, "": unknown}[domain]
+	{"the first search domain has the name without addresses", func(_ int, domain string, _ testserver.Question) testserver.Reply {
+		return map[string]testserver.Reply{"shop": {}, "corp": pods, "": unknown}[domain]
 	}},
 	{"the first server fails", in("", by(servfail, pods))},
-	{"the first server refuses", in("", by(nameserver.Reply{Code: dnsmessage.RCodeRefused}, pods))},
+	{"the first server refuses", in("", by(testserver.Reply{Code: dnsmessage.RCodeRefused}, pods))},
 	{"the first server is dead", in("", by(silence, pods))},
-	{"the first server is dead for all domains", func(server int, domain string, q nameserver.Question) nameserver.Reply {
+	{"the first server is dead for all domains", func(server int, domain string, q testserver.Question) testserver.Reply {
 		if server == 0 {
 			return silence
 		}
 		return in("", pods)(server, domain, q)
 	}},
-	{"slow", in("", nameserver.Reply{Records: pods.Records, Late: 800 * time.Millisecond})},
-	{"truncated", in("", nameserver.Reply{Records: pods.Records, Truncated: true})},
-	{"duplicates", in("", nameserver.Reply{Records: slices.Concat(pods.Records, pods.Records)})},
+	{"slow", in("", testserver.Reply{Records: pods.Records, Late: 800 * time.Millisecond})},
+	{"truncated", in("", testserver.Reply{Records: pods.Records, Truncated: true})},
+	{"duplicates", in("", testserver.Reply{Records: slices.Concat(pods.Records, pods.Records)})},
 	{"IPv4 alone", in("", four)},
 	{"IPv6 alone", in("", six)},
 	{"IPv4 alone, failures for IPv6", in("", of(four, servfail))},
 	{"IPv6 alone, failures for IPv4", in("", of(servfail, six))},
 	{"IPv4 alone, silence for IPv6", in("", of(four, silence))},
 	{"IPv4 alone, and IPv6 is said not to exist", in("", of(four, unknown))},
-	{"nobody listens on IPv6", in("", nameserver.Reply{Records: []any{"127.0.0.5", "fd00::66", "fd00::67"}})},
-	{"nobody listens on IPv4", in("", nameserver.Reply{Records: []any{"127.0.0.66", "127.0.0.67", "fd00::5"}})},
-	{"IPv6 leads nowhere", in("", nameserver.Reply{Records: []any{"127.0.0.5", "fd01::5", "fd01::6"}})},
-	{"one of three is closed", in("", nameserver.Reply{Records: []any{"127.0.0.5", "127.0.0.6", "127.0.0.66"}})},
-	{"one of three leads nowhere", in("", nameserver.Reply{Records: []any{"127.0.0.5", "127.0.0.6", "10.1.1.1"}})},
-	{"nonsense among the addresses", in("", nameserver.Reply{Records: []any{"127.0.0.5", "0.0.0.0"}})},
+	{"nobody listens on IPv6", in("", testserver.Reply{Records: []any{"127.0.0.5", "fd00::66", "fd00::67"}})},
+	{"nobody listens on IPv4", in("", testserver.Reply{Records: []any{"127.0.0.66", "127.0.0.67", "fd00::5"}})},
+	{"IPv6 leads nowhere", in("", testserver.Reply{Records: []any{"127.0.0.5", "fd01::5", "fd01::6"}})},
+	{"one of three is closed", in("", testserver.Reply{Records: []any{"127.0.0.5", "127.0.0.6", "127.0.0.66"}})},
+	{"one of three leads nowhere", in("", testserver.Reply{Records: []any{"127.0.0.5", "127.0.0.6", "10.1.1.1"}})},
+	{"nonsense among the addresses", in("", testserver.Reply{Records: []any{"127.0.0.5", "0.0.0.0"}})},
 }
 
 var (
-	pods     = nameserver.Reply{Records: []any{"127.0.0.5", "127.0.0.6", "fd00::5", "fd00::6"}}
-	four     = nameserver.Reply{Records: pods.Records[:2]}
-	six      = nameserver.Reply{Records: pods.Records[2:]}
-	unknown  = nameserver.Reply{Code: dnsmessage.RCodeNameError}
-	servfail = nameserver.Reply{Code: dnsmessage.RCodeServerFailure}
-	silence  = nameserver.Reply{Silent: true}
+	pods     = testserver.Reply{Records: []any{"127.0.0.5", "127.0.0.6", "fd00::5", "fd00::6"}}
+	four     = testserver.Reply{Records: pods.Records[:2]}
+	six      = testserver.Reply{Records: pods.Records[2:]}
+	unknown  = testserver.Reply{Code: dnsmessage.RCodeNameError}
+	servfail = testserver.Reply{Code: dnsmessage.RCodeServerFailure}
+	silence  = testserver.Reply{Silent: true}
 )
 
-type answer = func(server int, domain string, q nameserver.Question) nameserver.Reply
+type answer = func(server int, domain string, q testserver.Question) testserver.Reply
 
 // in has a name in one domain only.
 func in(domain string, r any) answer {
-	return func(server int, d string, q nameserver.Question) nameserver.Reply {
+	return func(server int, d string, q testserver.Question) testserver.Reply {
 		switch r := r.(type) {
 		case answer:
 			if d == domain {
 				return r(server, d, q)
 			}
-		case nameserver.Reply:
+		case testserver.Reply:
 			if d == domain {
 				return r
 			}
@@ -103,15 +103,15 @@ func in(domain string, r any) answer {
 }
 
 // by has the two servers answer differently.
-func by(first, second nameserver.Reply) answer {
-	return func(server int, _ string, _ nameserver.Question) nameserver.Reply {
-		return []nameserver.Reply{first, second}[server]
+func by(first, second testserver.Reply) answer {
+	return func(server int, _ string, _ testserver.Question) testserver.Reply {
+		return []testserver.Reply{first, second}[server]
 	}
 }
 
 // of answer differently for IPv4 and IPv6.
-func of(four, six nameserver.Reply) answer {
-	return func(_ int, _ string, q nameserver.Question) nameserver.Reply {
+func of(four, six testserver.Reply) answer {
+	return func(_ int, _ string, q testserver.Question) testserver.Reply {
 		if q.Type == dnsmessage.TypeA {
 			return four
 		}
@@ -156,7 +156,7 @@ func TestOrdinaryNames(t *testing.T) {
 		return
 	}
 	for i, addr := range []string{"127.0.0.53:53", "127.0.0.54:53"} {
-		nameserver.Script(t, addr, func(q nameserver.Question) nameserver.Reply {
+		testserver.Script(t, addr, func(q testserver.Question) testserver.Reply {
 			var n int
 			host, rest, _ := strings.Cut(q.Name, ".pay.")
 			if _, err := fmt.Sscanf(host, "n%d", &n); err != nil {
@@ -165,20 +165,20 @@ func TestOrdinaryNames(t *testing.T) {
 			return names[n].answer(i, strings.TrimSuffix(rest, ".test."), q)
 		})
 	}
-	cert, pool := nameserver.Certificate(t, "*.pay")
+	cert, pool := testserver.Certificate(t, "*.pay")
 	for _, ip := range []string{"127.0.0.5", "127.0.0.6", "fd00::5", "fd00::6"} {
 		serve(t, ip, cert)
 	}
 	for i, tc := range names {
 		t.Run(tc.name, func(t *testing.T) {
 			if strings.Contains(tc.name, "silen") {
-				slow.SlowOnly(t, "waits for several lookups to time out")
+				testenv.SlowOnly(t, "waits for several lookups to time out")
 			}
 			t.Parallel()
 			for _, c := range clients(t, fmt.Sprintf("n%d.pay", i), pool) {
 				t.Run(c.name, func(t *testing.T) {
 					t.Parallel()
-					slow.Timed(t, func(t testing.TB) {
+					testenv.Timed(t, func(t testing.TB) {
 						alone, grouped := c.alone(), c.grouped()
 						defer alone.end()
 						defer grouped.end()
@@ -241,16 +241,16 @@ func serve(t testing.TB, ip string, cert tls.Certificate) (end func()) {
 
 // TestChangingNames compares the later calls of a process, after the answers for a name have changed or servers have ended.
 func TestChangingNames(t *testing.T) {
-	slow.SlowOnly(t, "takes ten seconds")
+	testenv.SlowOnly(t, "takes ten seconds")
 	if !own(t) {
 		return
 	}
-	cert, pool := nameserver.Certificate(t, "*.pay")
+	cert, pool := testserver.Certificate(t, "*.pay")
 	var answers sync.Map // by host
 	for _, addr := range []string{"127.0.0.53:53", "127.0.0.54:53"} {
-		nameserver.Script(t, addr, func(q nameserver.Question) nameserver.Reply {
+		testserver.Script(t, addr, func(q testserver.Question) testserver.Reply {
 			if r, ok := answers.Load(strings.TrimSuffix(q.Name, ".")); ok {
-				return r.(nameserver.Reply)
+				return r.(testserver.Reply)
 			}
 			return unknown
 		})
@@ -259,7 +259,7 @@ func TestChangingNames(t *testing.T) {
 		name          string
 		before, after string // the servers that are listed
 		end           string // those that end
-		instead       *nameserver.Reply
+		instead       *testserver.Reply
 	}{
 		{name: "the only server is replaced", before: "1", after: "2", end: "1"},
 		{name: "all servers are replaced", before: "12", after: "34", end: "12"},
@@ -271,7 +271,7 @@ func TestChangingNames(t *testing.T) {
 		{name: "lookups fail", before: "12", instead: &servfail},
 		{name: "lookups have no answer", before: "12", instead: &silence},
 		{name: "the name is gone", before: "12", instead: &unknown},
-		{name: "the name has no addresses", before: "12", instead: new(nameserver.Reply)},
+		{name: "the name has no addresses", before: "12", instead: new(testserver.Reply)},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -280,9 +280,9 @@ func TestChangingNames(t *testing.T) {
 				c := clients(t, host, pool)[j]
 				t.Run(c.name, func(t *testing.T) {
 					t.Parallel()
-					slow.Timed(t, func(t testing.TB) {
+					testenv.Timed(t, func(t testing.TB) {
 						at := func(server rune) string { return fmt.Sprintf("127.%d.%d.%d", i+1, j, server) }
-						list := func(servers string) (r nameserver.Reply) {
+						list := func(servers string) (r testserver.Reply) {
 							for _, s := range servers {
 								r.Records = append(r.Records, at(s))
 							}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/trim"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
 // errUnhealthy is returned after the problems have been printed.
@@ -33,7 +33,7 @@ func check(ctx context.Context, args []string, out, errs io.Writer) error {
 		return err
 	}
 	c := gossip.Config{
-		Cluster: *cluster, Seeds: trim.SplitList(*seeds), Bind: *bind, Advertise: *advertise, JoinTimeout: *wait,
+		Cluster: *cluster, Seeds: textutil.SplitList(*seeds), Bind: *bind, Advertise: *advertise, JoinTimeout: *wait,
 		Logger: slog.New(slog.DiscardHandler), AllowPlaintext: *keys == "", Zone: checkZone,
 	}
 	files := split(*keys)
@@ -63,7 +63,7 @@ func check(ctx context.Context, args []string, out, errs io.Writer) error {
 
 func split(list string) (all []string) {
 	for s := range strings.SplitSeq(list, ",") {
-		if s = trim.TrimSpace(s); s != "" {
+		if s = textutil.TrimSpace(s); s != "" {
 			all = append(all, s)
 		}
 	}

@@ -20,9 +20,9 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/clustertest/live"
-	"github.com/murmuration-go/murmuration/internal/network/bubble"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest/live"
+	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -81,7 +81,7 @@ func TestCheck(t *testing.T) {
 }
 
 // TestCheckEnvironment runs the command without flags for settings, as in a pod whose image has no shell.
-func TestCheckEnvironment(t *testing.T) { bubble.InBubble(t, checkEnvironment) }
+func TestCheckEnvironment(t *testing.T) { nettest.InBubble(t, checkEnvironment) }
 
 func checkEnvironment(t testing.TB) {
 	key := bytes.Repeat([]byte("k"), 32)
@@ -112,7 +112,7 @@ func TestCheckAsJSON(t *testing.T) {
 // TestCheckIgnoresChecks checks that another check is no member, even while nobody else is found.
 func TestCheckIgnoresChecks(t *testing.T) {
 	t.Parallel()
-	bubble.InBubble(t, checkIgnoresChecks)
+	nettest.InBubble(t, checkIgnoresChecks)
 }
 
 func checkIgnoresChecks(t testing.TB) {
@@ -139,7 +139,7 @@ func TestCheckTriesKeys(t *testing.T) {
 	for how, key := range map[string][]byte{"as it is": digits, "as hex": inHex, "all were tried": bytes.Repeat([]byte("o"), 32)} {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
-			bubble.InBubble(t, func(t testing.TB) {
+			nettest.InBubble(t, func(t testing.TB) {
 				members := live.Join(t, 2, gossip.Config{Cluster: "shop", Keys: [][]byte{key}})
 				status, out, errs := ctl(t, "check", "-cluster", "shop", "-seeds", members[0].Addr(), "-bind", "127.0.0.1:0", "-for", "300ms", "-keys", write(t, digits))
 				if (status != 0) != (how == "all were tried") || !strings.Contains(out, how) {
@@ -410,7 +410,7 @@ func TestCheckOtherKey(t *testing.T) {
 // TestCheckReplacedKey checks a cluster in which a key is being replaced, before and after the last member has the new one.
 func TestCheckReplacedKey(t *testing.T) {
 	t.Parallel()
-	bubble.InBubble(t, checkReplacedKey)
+	nettest.InBubble(t, checkReplacedKey)
 }
 
 func checkReplacedKey(t testing.TB) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/override"
+	"github.com/murmuration-go/murmuration/internal/cluster/override"
 )
 
 // ahead returns how far a clock is ahead that has told its time in the header Date, which has only whole seconds. It returns

@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/logsummary"
 	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/records"
 	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/report"
-	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/told"
-	"github.com/murmuration-go/murmuration/internal/printable"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
 // source says where records come from, and which of them are wanted.
@@ -47,7 +47,7 @@ func newSource(name string, errs io.Writer) *source {
 
 // read returns the records that are wanted, and notes about what is missing. Of logs without any it returns what they say of
 // services. There is an error only if nothing could be read at all.
-func (s *source) read(ctx context.Context, now time.Time) (all []gossip.Incident, says []*told.Trouble, notes []string, err error) {
+func (s *source) read(ctx context.Context, now time.Time) (all []gossip.Incident, says []*logsummary.Trouble, notes []string, err error) {
 	if *s.days < 1 || *s.days > 3660 {
 		return nil, nil, nil, fmt.Errorf("-days is %d; it must be from 1 to 3660", *s.days)
 	}
@@ -94,7 +94,7 @@ func (s *source) read(ctx context.Context, now time.Time) (all []gossip.Incident
 			records.MaxLineMB, set.TooLong, set.FirstTooLong))
 	}
 	if len(all) == 0 {
-		says = slices.DeleteFunc(told.Merge(set.Says), func(t *told.Trouble) bool {
+		says = slices.DeleteFunc(logsummary.Merge(set.Says), func(t *logsummary.Trouble) bool {
 			return *s.service != "" && t.Service != *s.service || t.Began.Year() > 0 && t.Began.Before(now.AddDate(0, 0, -*s.days))
 		})
 	}
@@ -178,7 +178,7 @@ func incidents(ctx context.Context, args []string, out, errs io.Writer) error {
 		return err
 	}
 	for _, n := range notes {
-		fmt.Fprintln(errs, "note:", printable.Printable(n))
+		fmt.Fprintln(errs, "note:", textutil.Printable(n))
 	}
 	if *asJSON {
 		e := json.NewEncoder(out)

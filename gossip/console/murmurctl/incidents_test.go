@@ -14,7 +14,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // recorded is what two members have recorded of one incident, an hour ago.
@@ -58,7 +58,7 @@ func TestIncidentsFromEverywhere(t *testing.T) {
 	}
 
 	bad := a
-	bad.ID, bad.Endpoint, bad.Avoided, bad.Fault = "a/2", "10.0.0.7:80", time.Minute, facts.FaultHangs
+	bad.ID, bad.Endpoint, bad.Avoided, bad.Fault = "a/2", "10.0.0.7:80", time.Minute, model.FaultHangs
 	if _, out, _ := ctl(t, "incidents", "-console", consoleOf(t, bad)); !strings.HasSuffix(out, "  payments hangs on 1 pod for 60 s: look at 10.0.0.7:80\n") {
 		t.Errorf("of a bad pod: %s", out)
 	}

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/gossip/internal/mlog"
-	"github.com/murmuration-go/murmuration/internal/trim"
+	"github.com/murmuration-go/murmuration/gossip/internal/memberlistlog"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
 // problem is something that check has found.
@@ -123,10 +123,10 @@ func (r *checked) judgeSeeds(key string, seeds []gossip.Unreachable) {
 	var keys, clusters, refused, others []string
 	why := map[string]string{} // for others
 	for _, s := range seeds {
-		switch trouble := mlog.Classify(s.Error); {
-		case trouble == mlog.Key:
+		switch trouble := memberlistlog.Classify(s.Error); {
+		case trouble == memberlistlog.Key:
 			keys = append(keys, s.Addr)
-		case trouble == mlog.Label, trouble == mlog.HungUp:
+		case trouble == memberlistlog.Label, trouble == memberlistlog.HungUp:
 			clusters = append(clusters, s.Addr)
 		case strings.Contains(s.Error, "connection refused"):
 			refused = append(refused, s.Addr)
@@ -145,7 +145,7 @@ func (r *checked) judgeSeeds(key string, seeds []gossip.Unreachable) {
 	}
 	if len(clusters) > 0 {
 		bare, _, _ := strings.Cut(r.Cluster, " #")
-		if name := strings.Trim(trim.TrimSpace(bare), `"'`); name != r.Cluster { // as variables have them from a file
+		if name := strings.Trim(textutil.TrimSpace(bare), `"'`); name != r.Cluster { // as variables have them from a file
 			r.bad(fmt.Sprintf("if the other replicas are in the cluster %q, correct the settings of this service, too", name), "the name %q has white space, quotes or a comment around it, which belong to the name", r.Cluster)
 		}
 		r.bad(fmt.Sprintf("correct -cluster, or give all replicas the same gossip.Config.Cluster, which is %q here; if that is right, see which program or proxy listens there", r.Cluster),

@@ -12,8 +12,8 @@ import (
 	"os"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/plain"
-	"github.com/murmuration-go/murmuration/internal/keyfile"
+	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/records"
+	"github.com/murmuration-go/murmuration/gossip/internal/keychain"
 )
 
 func keygen(_ context.Context, args []string, out, errs io.Writer) error {
@@ -63,7 +63,7 @@ func public(_ context.Context, args []string, out, errs io.Writer) error {
 
 // readSecret reads a file with a key. If every user of this host can read it too, that goes to notes.
 func readSecret(file string, notes io.Writer) ([]byte, error) {
-	b, exposed, err := keyfile.ReadFile(file)
+	b, exposed, err := keychain.ReadFile(file)
 	if exposed {
 		tell(notes, "every user of this host can read "+file+"; let only its owner read it, as by chmod 600")
 	}
@@ -75,5 +75,5 @@ func privateKey(file string, notes io.Writer) (ed25519.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	return gossip.ParseOperatorPrivate(plain.Text(b))
+	return gossip.ParseOperatorPrivate(records.Text(b))
 }

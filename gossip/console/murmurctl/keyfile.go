@@ -9,8 +9,8 @@ import (
 	"io/fs"
 	"strings"
 
-	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/plain"
-	"github.com/murmuration-go/murmuration/internal/trim"
+	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/records"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
 const asItIs = "as it is"
@@ -45,8 +45,8 @@ func readings(b []byte) (all []reading) {
 			all = append(all, reading{how, key})
 		}
 	}
-	add(asItIs, trim.TrimKey(b, valid), nil)
-	text := strings.Join(strings.Fields(strings.Trim(trim.TrimSpace(string(plain.Text(b))), `"'`)), "") // xxd and base64 break lines
+	add(asItIs, textutil.TrimKey(b, valid), nil)
+	text := strings.Join(strings.Fields(strings.Trim(textutil.TrimSpace(string(records.Text(b))), `"'`)), "") // xxd and base64 break lines
 	key, err := hex.DecodeString(text)
 	add("as hex", key, err)
 	for _, e := range []*base64.Encoding{base64.StdEncoding, base64.RawStdEncoding, base64.URLEncoding, base64.RawURLEncoding} {

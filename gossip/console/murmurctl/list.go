@@ -9,8 +9,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/printable"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // listAll lists the overrides that a member knows. With the consoles of several members there is an error if these do not
@@ -57,7 +57,7 @@ func lacks(at string, s, other *state) error {
 	var missing []string
 	for _, o := range other.all() {
 		if !slices.ContainsFunc(s.all(), func(x *listed) bool { return x.ID == o.ID }) {
-			missing = append(missing, fmt.Sprintf("%s (%v of %s)", o.ID[:min(len(o.ID), shortID)], o.Kind, facts.Scope(&o.Override)))
+			missing = append(missing, fmt.Sprintf("%s (%v of %s)", o.ID[:min(len(o.ID), shortID)], o.Kind, model.Scope(&o.Override)))
 		}
 	}
 	if len(missing) == 0 {
@@ -80,17 +80,17 @@ func (s *state) all() (all []*listed) {
 // print writes the overrides as a table. now is the time by the console's clock.
 func (s *state) print(out io.Writer, now time.Time) error {
 	if len(s.Overrides)+len(s.Later) == 0 {
-		_, err := fmt.Fprintf(out, "no override is in force in cluster %s\n", printable.Printable(s.Cluster))
+		_, err := fmt.Fprintf(out, "no override is in force in cluster %s\n", textutil.Printable(s.Cluster))
 		return err
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "ID\tKIND\tSCOPE\tAUTHOR\tENDS IN\tREASON")
 	line := func(kind string, o *listed) {
-		scope, author, reason := printable.Printable(facts.Scope(&o.Override)), printable.Printable(o.Author), printable.Printable(o.Reason)
+		scope, author, reason := textutil.Printable(model.Scope(&o.Override)), textutil.Printable(o.Author), textutil.Printable(o.Reason)
 		if o.OverruledBy != "" {
 			kind += ", overruled by " + o.OverruledBy[:min(len(o.OverruledBy), shortID)] + " (" + o.OverruledByAuthor + ")"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", printable.Printable(o.ID), printable.Printable(kind), scope, author, o.Expires.Sub(now).Round(time.Second), reason)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", textutil.Printable(o.ID), textutil.Printable(kind), scope, author, o.Expires.Sub(now).Round(time.Second), reason)
 	}
 	for i := range s.Overrides {
 		line(s.Overrides[i].Kind.String(), &s.Overrides[i])

@@ -49,8 +49,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/trim"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 func main() {
@@ -159,7 +159,7 @@ func (f *flags) need(name, what string) *string {
 // setting defines a flag for a setting of the service, which may stand in the environment: see gossip.Config.FromEnvironment.
 func (f *flags) setting(name, variable, what string) *string {
 	f.from[name] = variable
-	return f.String(name, trim.TrimVariable(os.Getenv(variable)), what+"; without this flag, what "+variable+" says")
+	return f.String(name, textutil.TrimVariable(os.Getenv(variable)), what+"; without this flag, what "+variable+" says")
 }
 
 // span defines a flag for a duration.
@@ -255,7 +255,7 @@ func place(ctx context.Context, args []string, out, errs io.Writer) error {
 	at := f.need("console", "URL of a member's console")
 	keyFile := f.need("key", "file of the operator's private key")
 	cluster := f.need("cluster", "name of the cluster that the override is for; it is part of what is signed, and the console must belong to it")
-	kind := f.need("kind", "one of "+facts.OverrideKinds())
+	kind := f.need("kind", "one of "+model.OverrideKinds())
 	service := f.need("service", "name of the service; \"*\" is all of them, for -kind local-rules")
 	endpoint := f.String("endpoint", "", "name of the endpoint; if empty, the override is for the whole service")
 	life := f.span("for", 30*time.Minute, "`duration` of the override, at most 24h")
@@ -276,8 +276,8 @@ func place(ctx context.Context, args []string, out, errs io.Writer) error {
 	if err := o.Kind.UnmarshalText([]byte(*kind)); err != nil {
 		return err
 	}
-	if o.Service == facts.AllServices && !o.Kind.NoEndpoint() {
-		return fmt.Errorf("-service %q goes with -kind %v only; place a %v for each service", o.Service, facts.LocalRules, o.Kind)
+	if o.Service == model.AllServices && !o.Kind.NoEndpoint() {
+		return fmt.Errorf("-service %q goes with -kind %v only; place a %v for each service", o.Service, model.LocalRules, o.Kind)
 	}
 	o.Issued = time.Now().UTC()
 	o.Expires = o.Issued.Add(*life)
@@ -299,7 +299,7 @@ func place(ctx context.Context, args []string, out, errs io.Writer) error {
 	if o.Author == nobody {
 		fmt.Fprintf(errs, "note: the author is %s; name yourself by -author, so that others know whom to ask, and are asked before they overrule you\n", nobody)
 	}
-	fmt.Fprintf(terminal{out}, "in force: %s of %s until %s, ID %s\n", o.Kind, facts.Scope(&o), o.Expires.Local().Format(time.DateTime), o.ID)
+	fmt.Fprintf(terminal{out}, "in force: %s of %s until %s, ID %s\n", o.Kind, model.Scope(&o), o.Expires.Local().Format(time.DateTime), o.ID)
 	return nil
 }
 
@@ -330,6 +330,6 @@ func revoke(ctx context.Context, args []string, out, errs io.Writer) error {
 	if _, err := r.order(ctx, errs, key, *cluster, o.Revocation(*author, *reason, time.Now().UTC().Truncate(time.Second))); err != nil {
 		return err
 	}
-	fmt.Fprintf(terminal{out}, "revoked: %s of %s, ID %s\n", o.Kind, facts.Scope(&o), o.ID)
+	fmt.Fprintf(terminal{out}, "revoked: %s of %s, ID %s\n", o.Kind, model.Scope(&o), o.ID)
 	return nil
 }

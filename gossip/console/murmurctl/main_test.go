@@ -20,9 +20,9 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console"
-	"github.com/murmuration-go/murmuration/internal/clustertest"
-	"github.com/murmuration-go/murmuration/internal/override"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/cluster/override"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 )
 
 // ctl runs murmurctl and returns its exit status and what it printed.

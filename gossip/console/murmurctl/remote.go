@@ -15,10 +15,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/override"
-	"github.com/murmuration-go/murmuration/internal/printable"
-	"github.com/murmuration-go/murmuration/internal/trim"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
+	"github.com/murmuration-go/murmuration/internal/cluster/override"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 )
 
 // remote is the console of a member, at the URL of its page.
@@ -150,7 +149,7 @@ func (r *remote) order(ctx context.Context, notes io.Writer, key ed25519.Private
 // tell writes a note, if there is one.
 func tell(notes io.Writer, note string) {
 	if note != "" {
-		fmt.Fprintln(notes, "note:", printable.Printable(note))
+		fmt.Fprintln(notes, "note:", textutil.Printable(note))
 	}
 }
 
@@ -179,7 +178,7 @@ const (
 
 // do sends a request to a path below that of the console, and decodes the answer.
 func (r *remote) do(ctx context.Context, method, path string, body, answer any) error {
-	at := trim.TrimSpace(r.at)
+	at := textutil.TrimSpace(r.at)
 	if strings.Count(at, "://") > 1 && strings.ContainsAny(at, " ,;|") {
 		return fmt.Errorf("-console %q has several URLs: list, incidents and report take them with commas between, and other commands take one", at)
 	}
@@ -205,7 +204,7 @@ func (r *remote) do(ctx context.Context, method, path string, body, answer any) 
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	if token := trim.TrimSpace(strings.TrimPrefix(trim.TrimVariable(os.Getenv("MURMURCTL_TOKEN")), "Bearer ")); token != "" {
+	if token := textutil.TrimSpace(strings.TrimPrefix(textutil.TrimVariable(os.Getenv("MURMURCTL_TOKEN")), "Bearer ")); token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
 	resp, err := http.DefaultClient.Do(req)

@@ -4,7 +4,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/murmuration-go/murmuration/internal/printable"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
 // terminal writes text such that names in it cannot steer a terminal. Each Write must have whole characters.
@@ -13,7 +13,7 @@ type terminal struct{ to io.Writer }
 func (t terminal) Write(text []byte) (int, error) {
 	lines := strings.Split(string(text), "\n")
 	for i := range lines {
-		lines[i] = printable.Printable(lines[i])
+		lines[i] = textutil.Printable(lines[i])
 	}
 	if _, err := io.WriteString(t.to, strings.Join(lines, "\n")); err != nil {
 		return 0, err

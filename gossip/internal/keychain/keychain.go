@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/userturn"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model/criticality/userhash"
 )
 
 // Keys that Set leaves out are still held, so that keys can be replaced in one step although the
@@ -61,7 +61,7 @@ func New(cluster string, keys [][]byte, r *roster.Roster, log *slog.Logger) *Key
 	k.ring, _ = memberlist.NewKeyring(keys, keys[0])
 	k.given, k.keys = keys, choices(keys)
 	k.wanted, k.told = len(k.keys), k.keys[0].fingerprint
-	userturn.Share(k.keys[0].bytes)
+	userhash.Share(k.keys[0].bytes)
 	r.SetKeys(k.fingerprints())
 	return k
 }
@@ -161,7 +161,7 @@ func (k *Keychain) use(now time.Duration, i int) {
 	if i != k.inUse {
 		k.inUse, k.since = i, now
 		_ = k.ring.UseKey(k.keys[i].bytes) // cannot fail, because the key is on the ring
-		userturn.Share(k.keys[i].bytes)
+		userhash.Share(k.keys[i].bytes)
 	}
 }
 

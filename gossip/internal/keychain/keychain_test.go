@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
-	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
 func newTest(keys ...[]byte) (*Keychain, *roster.Roster) {

@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
 // A key is replaced member by member, so for a while some members hold a key that others do not. All

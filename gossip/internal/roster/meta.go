@@ -5,7 +5,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/murmuration-go/murmuration/internal/because"
+	"github.com/murmuration-go/murmuration/internal/model/causechain"
 )
 
 // The longest names of a zone and of a program, in bytes.
@@ -119,7 +119,7 @@ func decodeMeta(b []byte) (m Meta) {
 				m.Uses = string(b[2 : 2+n])
 			}
 		case metaBelow:
-			if below := because.Read([]string{string(b[2 : 2+n])}); n <= maxBelow && below != because.Own {
+			if below := causechain.Read([]string{string(b[2 : 2+n])}); n <= maxBelow && below != causechain.Own {
 				m.Below = below
 			}
 		case metaKeys:

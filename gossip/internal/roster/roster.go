@@ -15,9 +15,9 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/murmuration-go/murmuration/gossip/internal/signal"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/syncutil"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 )
 
 // MaxLive is the largest number of live members. Messages that a further member is alive are ignored.
@@ -43,9 +43,9 @@ type Roster struct {
 	count   atomic.Int64
 	met     atomic.Bool // there has been another member
 	refused atomic.Uint64
-	unheard atomic.Int64  // the length of holders.unheard
-	Changed signal.Signal // given when the list has changed
-	Healing signal.Signal // given when a split begins to heal
+	unheard atomic.Int64    // the length of holders.unheard
+	Changed syncutil.Signal // given when the list has changed
+	Healing syncutil.Signal // given when a split begins to heal
 
 	mu      sync.Mutex
 	live    map[string]peer
@@ -62,7 +62,7 @@ type Roster struct {
 // New returns the roster of the member self.
 func New(self string) *Roster {
 	return &Roster{
-		self: self, Changed: signal.NewSignal(), Healing: signal.NewSignal(),
+		self: self, Changed: syncutil.NewSignal(), Healing: syncutil.NewSignal(),
 		healing: healing{born: clock.Now()},
 		live:    map[string]peer{}, addrs: map[netip.AddrPort]int{}, losses: losses{dead: map[string]death{}}, gaveUp: map[netip.AddrPort]time.Duration{},
 	}

@@ -13,9 +13,9 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/murmuration-go/murmuration/gossip/internal/paths"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/network"
+	"github.com/murmuration-go/murmuration/gossip/internal/reachability"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/network"
 )
 
 // Transport wraps the transport that memberlist would use. It drops and counts packets from other
@@ -36,7 +36,7 @@ type Transport struct {
 	packetsIn, packetsOut, bytesIn, bytesOut, strangers atomic.Uint64
 
 	// Paths records which packets and connections succeed or fail.
-	Paths paths.Book
+	Paths reachability.Book
 
 	mu     sync.Mutex
 	closed bool

@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/quota"
 	"github.com/murmuration-go/murmuration/internal/quota/client"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
 // TestStewardsAfterACut has ten members share 100 calls a second. Some go missing, and stewards that are appointed then give out more than

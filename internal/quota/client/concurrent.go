@@ -4,8 +4,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/model/quorum"
 	"github.com/murmuration-go/murmuration/internal/quota"
-	"github.com/murmuration-go/murmuration/internal/rendezvous"
 )
 
 // places returns how many calls this member may have under way.
@@ -18,7 +18,7 @@ func (m *Member) places(now time.Duration) float64 {
 	} else if now-m.askedAt < quota.Tick { // they are about to answer
 		return m.under
 	}
-	u := float64(rendezvous.Mix(m.seed+uint64(now/quota.Phase))>>11) / (1 << 53)
+	u := float64(quorum.Mix(m.seed+uint64(now/quota.Phase))>>11) / (1 << 53)
 	return math.Floor(m.own() + u)
 }
 

@@ -4,8 +4,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/quota"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
 // faster is how much faster than the limit says calls may go if headers tell that more is left than was reckoned.

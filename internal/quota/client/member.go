@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/limits"
-	"github.com/murmuration-go/murmuration/internal/quorum"
+	"github.com/murmuration-go/murmuration/internal/model/quorum"
 	"github.com/murmuration-go/murmuration/internal/quota"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
 // rests is how long after its last call a member rests.

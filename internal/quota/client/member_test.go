@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/quota"
 	"github.com/murmuration-go/murmuration/internal/quota/client"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
 const forever = time.Hour

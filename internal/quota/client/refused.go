@@ -4,8 +4,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/limits"
 	"github.com/murmuration-go/murmuration/internal/quota"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
 // pause is what a member knows about a vendor that refuses everything. A refusal concerns its own call, at first. If the next ones are

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/law"
-	"github.com/murmuration-go/murmuration/internal/rendezvous"
+	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/model/quorum"
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
 // These constants say how long verdicts count, and how advice fades without them. They are copied
@@ -41,9 +41,9 @@ type book struct {
 type entry struct {
 	origin    wire.Origin
 	asOf      time.Duration // by the member's clock
-	phi       facts.Phi
-	mode      joint.Mode
-	back      facts.Share // share to hold back although phi is 1, if calls have classes
+	phi       model.Phi
+	mode      coord.Mode
+	back      model.Share // share to hold back although phi is 1, if calls have classes
 	state     wire.State
 	reporters uint64
 	until     time.Duration // end of a pushback, by the member's clock
@@ -52,7 +52,7 @@ type entry struct {
 }
 
 func (e *entry) fresh(now time.Duration) bool {
-	if e.state == wire.Closed && e.phi == facts.PhiFull && e.mode == joint.RetryAll && !e.avoids {
+	if e.state == wire.Closed && e.phi == model.PhiFull && e.mode == coord.RetryAll && !e.avoids {
 		return now-e.asOf < validClosed
 	}
 	return now-e.asOf < validTrouble
@@ -60,13 +60,13 @@ func (e *entry) fresh(now time.Duration) bool {
 
 // advised is a member's advice at the last check, and how it fades.
 type advised struct {
-	phi    facts.Phi
+	phi    model.Phi
 	told   bool // it was only told phi, which is not kept
 	until  time.Duration
 	fading bool          // there are fewer than two fresh verdicts
 	since  time.Duration // since when it fades
-	held   facts.Phi     // phi at that time
-	counts facts.Totals  // the member's own calls at that time
+	held   model.Phi     // phi at that time
+	counts model.Totals  // the member's own calls at that time
 	proven bool          // the member has nobody left, and its own calls succeed again
 }
 
@@ -77,7 +77,7 @@ func newBook(w *sim.World, m *sim.Member) *book {
 	}
 	for p := range places(w) {
 		b.heard[p] = map[string]entry{}
-		b.advised[p] = &advised{phi: facts.PhiFull}
+		b.advised[p] = &advised{phi: model.PhiFull}
 		b.asked[p] = &asked{}
 	}
 	return b
@@ -90,10 +90,10 @@ func (b *book) told(w *sim.World, m *sim.Member) {
 	for _, name := range m.Peers() {
 		b.members[name] = true
 	}
-	list := rendezvous.List(m.Peers())
+	list := quorum.List(m.Peers())
 	b.stewards = b.stewards[:0]
 	for _, s := range w.Services() {
-		b.stewards = append(b.stewards, rendezvous.Top(list, s.Name))
+		b.stewards = append(b.stewards, quorum.Top(list, s.Name))
 	}
 	for p, heard := range b.heard {
 		for name := range heard {
@@ -168,7 +168,7 @@ func (b *book) own(m *sim.Member, w *sim.World, now time.Duration, p place) {
 			}
 		}
 		b.heard[p][b.self] = e
-		b.silent[p] = d.Why == law.Silent || b.silent[p] && d.Phi < facts.PhiFull
+		b.silent[p] = d.Why == aggregator.Silent || b.silent[p] && d.Phi < model.PhiFull
 	}
 }
 
@@ -190,9 +190,9 @@ func (c *Checker) advice(w *sim.World, m *sim.Member, p place) {
 		return
 	}
 
-	var phis []facts.Phi
-	var modes []joint.Mode
-	var backs []facts.Share
+	var phis []model.Phi
+	var modes []coord.Mode
+	var backs []model.Share
 	rests := false // a verdict binds only some members: the only reporter, or those that do not wait for long; the book does not know who that is
 	for _, e := range b.heard[p] {
 		if e.fresh(now) {
@@ -209,17 +209,17 @@ func (c *Checker) advice(w *sim.World, m *sim.Member, p place) {
 	slices.Sort(modes)
 	slices.Sort(backs)
 	phi, mode, back := phis[1], modes[len(modes)-2], backs[len(backs)-2]
-	if back > 0 && phi == facts.PhiFull && a.Phi < phi {
-		phi -= facts.PhiOf(back.Float())
+	if back > 0 && phi == model.PhiFull && a.Phi < phi {
+		phi -= model.PhiOf(back.Float())
 	}
-	if a.Told && a.Phi < facts.PhiFull && back == 0 {
-		mode = joint.RetryAll
+	if a.Told && a.Phi < model.PhiFull && back == 0 {
+		mode = coord.RetryAll
 	}
 	c.check(w, "G3", a.Phi >= phi && a.Mode <= mode,
 		"%s: phi %.4f, retries %v; no two of its stewards' fresh verdicts agree on more than %.4f, %v", m.Name, a.Phi.Float(), a.Mode, phi.Float(), mode)
 	c.check(w, "G3", rests || a.Phi == phi && a.Mode == mode,
 		"%s: phi %.4f, retries %v; the second most restrictive of its stewards' fresh verdicts is %.4f, %v", m.Name, a.Phi.Float(), a.Mode, phi.Float(), mode)
-	c.check(w, "G3", c.unwell || liars(w) > 1 || !m.Honest() || m.Tampered() || a.Phi == facts.PhiFull,
+	c.check(w, "G3", c.unwell || liars(w) > 1 || !m.Honest() || m.Tampered() || a.Phi == model.PhiFull,
 		"%s: phi %.4f of an endpoint that has been healthy all the time, with %d member(s) broken", m.Name, a.Phi.Float(), liars(w))
 }
 
@@ -231,7 +231,7 @@ func (c *Checker) reasons(w *sim.World, m *sim.Member, p place) {
 	}
 	a, now := m.Advice(p.service, p.endpoint), m.Local(w.Now())
 	why := &a.Evidence
-	c.check(w, "why", w.Forged() || !a.InForce() || (why.Steward != "") == (a.Source == facts.SourceCluster) && why.State != wire.Closed.String() && why.Reporters > 0 && why.Outcomes > 0 && a.AsOf <= now,
+	c.check(w, "why", w.Forged() || !a.InForce() || (why.Steward != "") == (a.Source == model.SourceCluster) && why.State != wire.Closed.String() && why.Reporters > 0 && why.Outcomes > 0 && a.AsOf <= now,
 		"%s: phi %.4f, retries %v as of %v, %v, because of %+v", m.Name, a.Phi.Float(), a.Mode, a.AsOf, now, *why)
 }
 
@@ -244,19 +244,19 @@ func (c *Checker) fades(w *sim.World, m *sim.Member, p place, now time.Duration,
 	if !was.fading {
 		was.fading, was.since, was.held, was.counts, was.proven = true, now, was.phi, counts, false
 		if was.told {
-			was.held = facts.PhiFull
+			was.held = model.PhiFull
 		}
 	}
 	if counts.FailSlow+counts.FailFast == was.counts.FailSlow+was.counts.FailFast && counts.OK >= was.counts.OK+proof {
 		was.proven = was.proven || len(c.books[m].members) < 2
 	}
 	gone := now - was.since
-	if was.held == facts.PhiFull {
+	if was.held == model.PhiFull {
 		guarantee := "G4"
 		if fresh > 0 {
 			guarantee = "G3" // a single voice
 		}
-		c.check(w, guarantee, a.Phi == facts.PhiFull && a.Mode == joint.RetryAll,
+		c.check(w, guarantee, a.Phi == model.PhiFull && a.Mode == coord.RetryAll,
 			"%s: phi %.4f, retries %v, with fewer than two fresh verdicts", m.Name, a.Phi.Float(), a.Mode)
 		return
 	}
@@ -268,6 +268,6 @@ func (c *Checker) fades(w *sim.World, m *sim.Member, p place, now time.Duration,
 		"%s: phi %.4f after %.4f, %v after the last two fresh verdicts; at least %.4f is due", m.Name, a.Phi.Float(), was.phi.Float(), gone, least)
 	c.check(w, "G4", gone >= holdFor || was.proven || a.Phi == was.held,
 		"%s: phi %.4f, %v after the last two fresh verdicts; %.4f is to be held", m.Name, a.Phi.Float(), gone, was.held.Float())
-	c.check(w, "G4", a.Phi == facts.PhiFull || a.Told || a.Mode == joint.RetryNone,
+	c.check(w, "G4", a.Phi == model.PhiFull || a.Told || a.Mode == coord.RetryNone,
 		"%s: retries %v while advice fades", m.Name, a.Mode)
 }

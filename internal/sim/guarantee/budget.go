@@ -1,12 +1,12 @@
 package guarantee
 
 import (
-	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
 // budget is what the members' retry budgets allow.
-type budget struct {
+type budgetCheck struct {
 	ratio   float64 // retries for each first attempt
 	pays    float64 // retries for each success
 	stipend float64 // retries a second, for all members together
@@ -14,13 +14,13 @@ type budget struct {
 }
 
 // shipped is the budget of members with the shipped defaults.
-var shipped = budget{ledger.DefaultRatio, ledger.SuccessPays, ledger.DefaultStipend, ledger.PaidBurst + 1}
+var shipped = budgetCheck{budget.DefaultRatio, budget.SuccessPays, budget.DefaultStipend, budget.PaidBurst + 1}
 
 // NoStipend tells the checker that the members mint no stipend.
 func (c *Checker) NoStipend() { c.budget.stipend = 0 }
 
 // Strict tells the checker that successes pay for no retries.
-func (c *Checker) Strict() { c.budget.pays, c.budget.purse = 0, ledger.MostClusterBurst+1 }
+func (c *Checker) Strict() { c.budget.pays, c.budget.purse = 0, budget.MostClusterBurst+1 }
 
 // Used returns the largest share of the allowed retries that was used at any time.
 func (c *Checker) Used() float64 { return c.used }
@@ -56,7 +56,7 @@ func (c *Checker) balanced(w *sim.World, m *sim.Member) {
 		}
 		books := a.Books()
 		balance := a.Balance()
-		c.check(w, "G1", balance == books.Balance() && balance >= -ledger.One && balance.Float() <= c.budget.purse-1,
+		c.check(w, "G1", balance == books.Balance() && balance >= -budget.One && balance.Float() <= c.budget.purse-1,
 			"%s: the balance is %.3f, and by the books %.3f: %+v", m.Name, balance.Float(), books.Balance().Float(), books)
 	}
 }

@@ -64,7 +64,7 @@ type Checker struct {
 	dirty   []touched // advice that the current event has changed
 	witness witness
 
-	budget budget
+	budget budgetCheck
 	used   float64
 
 	// Probes is the largest number of first attempts that reached an endpoint within ten seconds

@@ -6,15 +6,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/law"
-	"github.com/murmuration-go/murmuration/internal/ledger"
-	"github.com/murmuration-go/murmuration/internal/racedetector"
+	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/sim"
 	"github.com/murmuration-go/murmuration/internal/sim/guarantee"
-	"github.com/murmuration-go/murmuration/internal/slow"
-	"github.com/murmuration-go/murmuration/internal/wire"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // seldom is a service that each of n members calls once a second. So they follow what the cluster decides.
@@ -26,11 +25,11 @@ func TestStall(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{1, 2, 3, 5, 12, 50} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			slow.Sample(t, n <= 5)
+			testenv.Sample(t, n <= 5)
 			t.Parallel()
 			seeds := uint64(20)
 			switch {
-			case !slow.Tests() || racedetector.RaceDetector:
+			case !testenv.Tests() || testenv.RaceDetector:
 				seeds = 2
 			case n > 12:
 				seeds = 5
@@ -77,7 +76,7 @@ func TestGuests(t *testing.T) {
 	t.Parallel()
 	for _, load := range []float64{100, 1000} {
 		t.Run(fmt.Sprint(load), func(t *testing.T) {
-			slow.Sample(t, load == 1000)
+			testenv.Sample(t, load == 1000)
 			t.Parallel()
 			c := guarantee.New()
 			w := sim.New(sim.Config{Seed: 1, Members: 60, Zones: 2, Strategy: sim.Ours(sim.Options{}), Watch: c, Services: []sim.ServiceConfig{{
@@ -163,15 +162,15 @@ func cutOff(w *sim.World, x *rigged) (far *sim.Member) {
 }
 
 // says lets the checker, and not the member's node, hear a verdict of a steward.
-func says(t *testing.T, w *sim.World, x *rigged, member, steward *sim.Member, phi facts.Phi) {
+func says(t *testing.T, w *sim.World, x *rigged, member, steward *sim.Member, phi model.Phi) {
 	t.Helper()
 	state := wire.Dim
-	if phi == facts.PhiFull {
+	if phi == model.PhiFull {
 		state = wire.Closed
 	}
 	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{
 		Origin: wire.Origin{Member: steward.Name, Incarnation: 1, Seq: 1 << 40},
-		Rows:   []wire.VerdictRow{{Service: "svc", Endpoint: "a", Phi: phi, Mode: joint.RetryAll, State: state}},
+		Rows:   []wire.VerdictRow{{Service: "svc", Endpoint: "a", Phi: phi, Mode: coord.RetryAll, State: state}},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -180,23 +179,23 @@ func says(t *testing.T, w *sim.World, x *rigged, member, steward *sim.Member, ph
 }
 
 // rises shows the checker that a steward lets phi rise from what is in force.
-func rises(t *testing.T, w *sim.World, x *rigged, from, to float64, why law.Why) {
+func rises(t *testing.T, w *sim.World, x *rigged, from, to float64, why aggregator.Why) {
 	t.Helper()
 	steward := w.Stewards(0)[0]
 	for _, other := range w.Stewards(0)[1:] {
-		says(t, w, x, steward, other, facts.PhiOf(from))
+		says(t, w, x, steward, other, model.PhiOf(from))
 	}
 	x.Decided(w, steward, &sim.Decision{
 		Service: "svc", Endpoint: "a",
-		Was: law.Decision{Phi: facts.PhiOf(from), State: wire.Dim},
-		Is:  law.Decision{Phi: facts.PhiOf(to), State: wire.Dim, Demand: 800, Why: why},
+		Was: aggregator.Decision{Phi: model.PhiOf(from), State: wire.Dim},
+		Is:  aggregator.Decision{Phi: model.PhiOf(to), State: wire.Dim, Demand: 800, Why: why},
 	})
 }
 
 // TestNotices checks that the checker notices when a guarantee is broken, and names it.
 func TestNotices(t *testing.T) {
 	t.Parallel()
-	spender := sim.Ours(sim.Options{Rules: ledger.Rules{Ratio: 4, Burst: 100}})
+	spender := sim.Ours(sim.Options{Rules: budget.Rules{Ratio: 4, Burst: 100}})
 	careless := sim.Ours(sim.Options{})
 	inner := careless.New
 	careless.New = func(now time.Duration, e sim.Env) sim.Client {
@@ -228,7 +227,7 @@ func TestNotices(t *testing.T) {
 			x.before = func(_ *sim.World, m *sim.Member) { m.Advice(0, 0).Phi = 1000 }
 		}, false},
 		{"advice that is laxer than two have given", "G3", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
-			x.before = func(_ *sim.World, m *sim.Member) { m.Advice(0, 0).Mode = joint.RetryAll }
+			x.before = func(_ *sim.World, m *sim.Member) { m.Advice(0, 0).Mode = coord.RetryAll }
 		}, true},
 		{"advice that gives no reasons", "why", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
 			x.before = func(_ *sim.World, m *sim.Member) { m.Advice(0, 0).Evidence.Outcomes = 0 }
@@ -242,7 +241,7 @@ func TestNotices(t *testing.T) {
 			x.before = func(_ *sim.World, m *sim.Member) {
 				if m == far && w.Now() > sim.Start+57*time.Second {
 					a := m.Advice(0, 0)
-					a.Phi, a.Mode = facts.PhiOf(3./800), joint.RetryNone // the value that was held
+					a.Phi, a.Mode = model.PhiOf(3./800), coord.RetryNone // the value that was held
 				}
 			}
 		}, true},
@@ -257,10 +256,10 @@ func TestNotices(t *testing.T) {
 		{"calls are refused though all is well", "harm", hesitant, func(*testing.T, *sim.World, *rigged) {}, false},
 		{"first attempts that heed no advice", "G5", careless, func(*testing.T, *sim.World, *rigged) {}, true},
 		{"phi rises by leaps", "G6", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
-			rises(t, w, x, .3, .65, law.Returns)
+			rises(t, w, x, .3, .65, aggregator.Returns)
 		}, false},
 		{"phi rises though nobody is answered", "G6", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
-			rises(t, w, x, .01, .05, law.Silent)
+			rises(t, w, x, .01, .05, aggregator.Silent)
 		}, false},
 		{"guests stay where answers are late", "G7", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
 			for _, m := range w.Members() {
@@ -279,7 +278,7 @@ func TestNotices(t *testing.T) {
 			if steward == member {
 				steward = w.Stewards(0)[1]
 			}
-			says(t, w, x, member, steward, facts.PhiFull)
+			says(t, w, x, member, steward, model.PhiFull)
 		}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -3,7 +3,7 @@ package guarantee
 import (
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/law"
+	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
@@ -49,7 +49,7 @@ func (c *Checker) pushback(w *sim.World, m *sim.Member, p place, now time.Durati
 	}
 	c.check(w, "G3", a.Until <= second,
 		"%s: retries wait for %v; the second of its stewards' fresh verdicts is %v", m.Name, a.Until-now, second-now)
-	c.check(w, "G3", second <= now || second-a.Until < law.Tick+time.Microsecond, // verdicts have whole microseconds
+	c.check(w, "G3", second <= now || second-a.Until < aggregator.Tick+time.Microsecond, // verdicts have whole microseconds
 		"%s: retries wait for %v only; the second of its stewards' fresh verdicts is %v", m.Name, max(a.Until-now, 0), second-now)
 }
 

@@ -1,7 +1,7 @@
 package guarantee
 
 import (
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
@@ -38,12 +38,12 @@ func (x *asked) last(ticks int) (n uint64) {
 func (c *Checker) told(w *sim.World, m *sim.Member, p place) {
 	x, a := c.books[m].asked[p], m.Advice(p.service, p.endpoint)
 	x.add(m.Counted(p.service, p.endpoint).Demand)
-	if !a.Coordinated() || a.Phi <= facts.Probed && a.Evidence.Stalled() { // while nobody is answered, all keep to a few probes
+	if !a.Coordinated() || a.Phi <= model.Probed && a.Evidence.Stalled() { // while nobody is answered, all keep to a few probes
 		return
 	}
 	if n := x.last(fewTicks); n >= often {
 		c.check(w, "G3", a.Told, "%s follows phi %.4f although it has made %d calls in the last %d ticks", m.Name, a.Phi.Float(), n, fewTicks)
 	}
 	n := x.last(manyTicks)
-	c.check(w, "G3", n >= seldom || !a.Told || a.Phi == facts.PhiFull, "%s is only told phi %.4f although it has made only %d calls in the last %d ticks", m.Name, a.Phi.Float(), n, manyTicks)
+	c.check(w, "G3", n >= seldom || !a.Told || a.Phi == model.PhiFull, "%s is only told phi %.4f although it has made only %d calls in the last %d ticks", m.Name, a.Phi.Float(), n, manyTicks)
 }

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
 // witness checks G8. It keeps a second node for one member, the twin, which hears the same verdicts in

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
 const (

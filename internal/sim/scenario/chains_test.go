@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestChains checks what tiers must not do to each other: the last one gets no more attempts than a single tier might
@@ -14,7 +14,7 @@ func TestChains(t *testing.T) {
 	t.Parallel()
 	for _, s := range Chains {
 		t.Run(s.ID, func(t *testing.T) {
-			slow.Sample(t, s.ID == "C2-half" || s.ID == "C3-hang" || s.ID == "CP-stall")
+			testenv.Sample(t, s.ID == "C2-half" || s.ID == "C3-hang" || s.ID == "CP-stall")
 			t.Parallel()
 			c := s.Run(Params{N: 24, Seed: 1, Strategy: sim.Ours(sim.Options{})}).Chain
 			after := .95

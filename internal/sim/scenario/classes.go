@@ -1,11 +1,11 @@
 package scenario
 
 import (
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/rank"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
-var thirds = facts.Mix{Plus: 42, Sheddable: 42}
+var thirds = model.Mix{Plus: 42, Sheddable: 42}
 
 // settles is how many seconds after the onset ClassFigures begin: by then the members know how much may go.
 const settles = 6
@@ -23,10 +23,10 @@ func (r *run) classFigures(end int) *ClassFigures {
 	if r.params.Page > 1 {
 		parts = &r.Service(0).Count.Pages
 	}
-	share := func(c rank.Class) float64 {
-		return parts[rank.Of(c)].Goodput(r.onset+settles, end)
+	share := func(c criticality.Class) float64 {
+		return parts[criticality.Of(c)].Goodput(r.onset+settles, end)
 	}
-	return &ClassFigures{share(rank.CriticalPlus), share(rank.Critical), share(rank.Sheddable)}
+	return &ClassFigures{share(criticality.CriticalPlus), share(criticality.Critical), share(criticality.Sheddable)}
 }
 
 func meanClasses(l []Result) *ClassFigures {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestClasses checks that critical-plus calls succeed while they have room, at the cost of the sheddable ones and hardly of
@@ -30,7 +30,7 @@ func TestClasses(t *testing.T) {
 			if brief() && c.members > 12 {
 				t.Skip("takes seconds")
 			}
-			slow.Sample(t, c.scenario == "S3")
+			testenv.Sample(t, c.scenario == "S3")
 			t.Parallel()
 			found, err := Find(c.scenario)
 			if err != nil {

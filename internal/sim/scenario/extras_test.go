@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // tally records how many calls were wanted, by second.
@@ -24,7 +24,7 @@ func TestSameWants(t *testing.T) {
 	t.Parallel()
 	for i, x := range Extras {
 		t.Run(x.ID, func(t *testing.T) {
-			slow.Sample(t, i%4 == 0)
+			testenv.Sample(t, i%4 == 0)
 			t.Parallel()
 			wanted := func(strategy sim.Strategy) []int {
 				var l tally

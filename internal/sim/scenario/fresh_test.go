@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestTroubleFromTheStart begins with the trouble, as if all clients had been restarted in an incident.
@@ -44,7 +44,7 @@ func TestTroubleFromTheStart(t *testing.T) {
 		}, .28}, // not good, but no worse than if the endpoint had been healthy before
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			slow.Sample(t, !strings.HasPrefix(tc.name, "half as much again"))
+			testenv.Sample(t, !strings.HasPrefix(tc.name, "half as much again"))
 			t.Parallel()
 			for _, n := range few(6, 60) {
 				s := Scenario{ID: "start", Title: tc.name, Lasts: 30 * time.Second, begin: tc.begin, configure: tc.configure}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
@@ -45,7 +45,7 @@ var incidents = []struct {
 type lookout struct{ retriesDimmed int }
 
 func (l *lookout) Sent(_ *sim.World, m *sim.Member, service int, a *sim.Attempt) {
-	if adv := m.Advice(service, a.Endpoint); a.N > 1 && adv.Phi < facts.PhiFull && adv.Binds() {
+	if adv := m.Advice(service, a.Endpoint); a.N > 1 && adv.Phi < model.PhiFull && adv.Binds() {
 		l.retriesDimmed++
 	}
 }

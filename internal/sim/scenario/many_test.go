@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // members returns the number in the environment variable MEMBERS, or one that is enough for a quick
@@ -26,7 +26,7 @@ func members(t *testing.T, otherwise int) int {
 // stay fresh at all members, and that gossip stays below the limit of memberlist. MEMBERS sets the
 // number of members; 1,000 take some minutes.
 func TestManyAmiss(t *testing.T) {
-	slow.SlowOnly(t, "takes a minute")
+	testenv.SlowOnly(t, "takes a minute")
 	members := members(t, 60)
 	t.Parallel()
 	for _, each := range []float64{.1, .5} { // calls a second that each member makes to each service

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestOrdinaryService checks that three replicas with some dozens of calls a second are soon back when a service answers as
@@ -19,7 +19,7 @@ func TestOrdinaryService(t *testing.T) {
 	}
 	for _, calls := range []float64{10, 20, 30, 45, 60, 150} {
 		t.Run(fmt.Sprint(calls, " a second"), func(t *testing.T) {
-			slow.Sample(t, calls <= 45)
+			testenv.Sample(t, calls <= 45)
 			t.Parallel()
 			for seed := range uint64(5) {
 				r := s[0].Run(Params{N: 3, Capacity: calls, Rho: 1, Seed: seed, Strategy: sim.Ours(sim.Options{})})

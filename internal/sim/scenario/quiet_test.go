@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestNobodyIsAccused checks that on quiet days no call fails for the choice of its pod, and that nobody is told of a pod
@@ -13,7 +13,7 @@ import (
 func TestNobodyIsAccused(t *testing.T) {
 	for _, s := range Quiet {
 		t.Run(s.ID, func(t *testing.T) {
-			slow.Sample(t, s.ID == "Q-spells")
+			testenv.Sample(t, s.ID == "Q-spells")
 			t.Parallel()
 			for _, alone := range []bool{false, true} {
 				f := s.Run(Params{N: 10, Seed: 7, Rho: .8, Strategy: sim.Ours(sim.Options{Alone: alone, MaxAttempts: 1})}).Quiet

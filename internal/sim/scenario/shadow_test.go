@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestShadowAdvice checks that the advice to a fleet in shadow mode is that to a fleet that follows it:
@@ -21,7 +21,7 @@ func TestShadowAdvice(t *testing.T) {
 	}
 	for _, s := range list {
 		t.Run(s.ID, func(t *testing.T) {
-			slow.Sample(t, s.ID == "S3")
+			testenv.Sample(t, s.ID == "S3")
 			t.Parallel()
 			for _, seed := range few(1, 2) {
 				follows, watches := mixed(s, 0, false, uint64(seed)), mixed(s, 12, false, uint64(seed))
@@ -48,7 +48,7 @@ func TestShadowRefusesNothingFalsely(t *testing.T) {
 	}
 	for id, load := range map[string]float64{"S7": 800, "F0": 680} {
 		t.Run(id, func(t *testing.T) {
-			slow.Sample(t, id == "S7")
+			testenv.Sample(t, id == "S7")
 			t.Parallel()
 			s, err := Find(id)
 			if err != nil {
@@ -84,7 +84,7 @@ func TestMixedFleet(t *testing.T) {
 	for _, s := range list {
 		for _, shadow := range []int{1, 6, 11} {
 			t.Run(fmt.Sprintf("%s, %d of 12", s.ID, shadow), func(t *testing.T) {
-				slow.Sample(t, shadow == 6 && s.ID == "S1")
+				testenv.Sample(t, shadow == 6 && s.ID == "S1")
 				t.Parallel()
 				s := s                    // changed below
 				var with, without mixture // the others' reports

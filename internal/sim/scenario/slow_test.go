@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestMerelySlow has all pods take a quarter of a second in place of 20 ms, where callers wait for .4 s. There is room for all calls, if none
@@ -17,7 +17,7 @@ func TestMerelySlow(t *testing.T) {
 		for _, members := range []int{4, 12} {
 			for _, alone := range []bool{true, false} {
 				t.Run(fmt.Sprintf("%d members, alone %v, the server notices who has gone %v", members, alone, cancels), func(t *testing.T) {
-					slow.Sample(t, members == 4 && cancels == alone)
+					testenv.Sample(t, members == 4 && cancels == alone)
 					t.Parallel()
 					s := Scenario{
 						ID: "merely-slow", Title: "all pods are slow, and have room for all", Lasts: time.Minute,

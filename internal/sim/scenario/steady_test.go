@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // requests returns how many virtual requests each test of a steady state makes: the number in the
@@ -72,7 +72,7 @@ func TestErrorFloor(t *testing.T) {
 			for _, how := range []sim.Fate{sim.Rejected, sim.Swallowed} {
 				name := fmt.Sprintf("%d members, %g a second each, %v", members, each, how)
 				t.Run(name, func(t *testing.T) {
-					slow.Sample(t, each > 1)
+					testenv.Sample(t, each > 1)
 					if each < 1 && (brief() || members > 100) || each <= 1 && brief() && members > 10 {
 						t.Skip("takes long: little happens in much time")
 					}

@@ -6,9 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/racedetector"
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // reference has the results that the control law reached in the model with which it was developed:
@@ -53,7 +52,7 @@ func sizes(id string) []int {
 
 // brief reports whether tests must be quick: slow tests are off, or the race detector, which makes
 // tests ten times slower, is on. It would find little here, since a world runs on one goroutine.
-func brief() bool { return !slow.Tests() || racedetector.RaceDetector }
+func brief() bool { return !testenv.Tests() || testenv.RaceDetector }
 
 // runs runs a scenario with several seeds.
 func runs(s Scenario, n int, strategy func(sim.Options) sim.Strategy) (l []Result) {
@@ -77,7 +76,7 @@ func TestAll(t *testing.T) {
 			name := fmt.Sprintf("%s, %d members", s.ID, n)
 			t.Run(name, func(t *testing.T) {
 				_, known := reference[s.ID]
-				slow.Sample(t, known || slices.Contains([]string{"S4-30b", "S10", "S9r-failures-inflated"}, s.ID))
+				testenv.Sample(t, known || slices.Contains([]string{"S4-30b", "S10", "S9r-failures-inflated"}, s.ID))
 				t.Parallel()
 				l := runs(s, n, sim.Ours)
 				m, without := Mean(l), Mean(runs(s, n, func(sim.Options) sim.Strategy { return sim.NoRetries() }))

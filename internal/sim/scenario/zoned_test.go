@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // TestSpareZones checks that calls which fail in zone A fill the spare capacity of the other zones and
@@ -51,7 +51,7 @@ func spareZones(t *testing.T, s Scenario, extras []Extra) {
 		}
 		for seed := range seeds {
 			t.Run(fmt.Sprintf("%s %d members seed %d", name, members, seed+1), func(t *testing.T) {
-				slow.Sample(t, slices.Contains([]string{"F1r", "F1r with split"}, name))
+				testenv.Sample(t, slices.Contains([]string{"F1r", "F1r with split"}, name))
 				t.Parallel()
 				x := s.Run(Params{N: members, Seed: seed + 1, Strategy: sim.Ours(sim.Options{}), Extras: extras}).Spare
 				t.Logf("in the fault %.3f, of their own users %.3f; load over capacity %.2f in 5 s, %.2f in 1 s", x.InFault, x.Own, x.Mean, x.Peak)
@@ -109,7 +109,7 @@ func siblings(capacity, told float64) Scenario {
 
 // budgeted is the shipped client. It has the numbers on which the bounds below rest, so that a new default
 // of the retry budget does not change the results.
-var budgeted = sim.Ours(sim.Options{Rules: ledger.Rules{Ratio: .1, MaxRatio: 3, Stipend: 10}})
+var budgeted = sim.Ours(sim.Options{Rules: budget.Rules{Ratio: .1, MaxRatio: 3, Stipend: 10}})
 
 // TestSiblingDies checks that the other endpoints of a tier take over the calls of one that is down, as
 // far as they have room. The bounds for their load include some retries that the budgets still pay for.
@@ -125,7 +125,7 @@ func TestSiblingDies(t *testing.T) {
 	} {
 		for _, members := range few(3, 20, 100) {
 			t.Run(fmt.Sprintf("%d members, capacity %v, told %v", members, tc.capacity, tc.told), func(t *testing.T) {
-				slow.Sample(t, members == 3)
+				testenv.Sample(t, members == 3)
 				t.Parallel()
 				s := siblings(tc.capacity, tc.told)
 				x := s.Run(Params{N: members, Seed: 1, Strategy: budgeted}).Spare
@@ -156,7 +156,7 @@ func TestStandbyTakesOver(t *testing.T) {
 	} {
 		for _, members := range []int{3, 20} {
 			t.Run(fmt.Sprintf("%d members, capacity %v, told %v, down %v", members, tc.capacity, tc.told, tc.down), func(t *testing.T) {
-				slow.Sample(t, members == 3)
+				testenv.Sample(t, members == 3)
 				t.Parallel()
 				s := Scenario{
 					ID: "standby", Title: "zone A refuses for 60 s, B is idle", Lasts: time.Minute,
@@ -194,7 +194,7 @@ func TestStrangers(t *testing.T) {
 	}
 	for _, s := range scenarios {
 		t.Run(s.ID, func(t *testing.T) {
-			slow.Sample(t, s.ID == "F1r")
+			testenv.Sample(t, s.ID == "F1r")
 			t.Parallel()
 			x := s.Run(Params{N: 100, Seed: 1, Strategy: sim.Ours(sim.Options{Alone: true})}).Spare
 			t.Logf("in the fault %.3f, of their own users %.3f; load over capacity %.2f in 5 s", x.InFault, x.Own, x.Mean)

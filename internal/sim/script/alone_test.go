@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/sim"
 	"github.com/murmuration-go/murmuration/internal/sim/script"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // still is a sim.Watch that does nothing.
@@ -49,7 +49,7 @@ func (x *attempts) Sent(w *sim.World, m *sim.Member, _ int, a *sim.Attempt) {
 // as members without a cluster that go by local rules. The test sets the budgets' burst, whose default depends on the
 // cluster, and turns the stipend off, which exists only in a cluster.
 func TestHearingNobody(t *testing.T) {
-	decideAlike(t, ledger.Rules{Burst: 5, Stipend: -1}, 0, func(s script.Script) script.Script {
+	decideAlike(t, budget.Rules{Burst: 5, Stipend: -1}, 0, func(s script.Script) script.Script {
 		s = slices.DeleteFunc(honest(s), func(l script.Line) bool { return l.Name == "network" })
 		for i := range s {
 			if s[i].Name == "members" {
@@ -62,15 +62,15 @@ func TestHearingNobody(t *testing.T) {
 
 // TestShadow checks that members in shadow mode make exactly the same decisions as members without a
 // cluster, whatever the others advise.
-func TestShadow(t *testing.T) { decideAlike(t, ledger.Rules{}, math.MaxInt, honest) }
+func TestShadow(t *testing.T) { decideAlike(t, budget.Rules{}, math.MaxInt, honest) }
 
 // decideAlike runs random histories, changed by edit, with and without a cluster, and compares every
 // attempt. Members without a cluster are in shadow mode if the others are not, so that they go by local rules.
-func decideAlike(t *testing.T, rules ledger.Rules, shadow int, edit func(script.Script) script.Script) {
+func decideAlike(t *testing.T, rules budget.Rules, shadow int, edit func(script.Script) script.Script) {
 	t.Helper()
 	refused, retries, dimmed := 0, 0, 0
 	seeds := uint64(10)
-	if slow.Tests() {
+	if testenv.Tests() {
 		seeds = 30
 	}
 	for seed := uint64(1); seed <= seeds; seed++ {

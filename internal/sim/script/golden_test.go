@@ -9,7 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/ledger"
+	"github.com/murmuration-go/murmuration/internal/retry/backoff"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
 	"github.com/murmuration-go/murmuration/internal/sim"
 	"github.com/murmuration-go/murmuration/internal/sim/script"
 )
@@ -19,8 +20,8 @@ var rewrite = flag.Bool("rewrite", false, "write the new output of the scripts t
 // fixed is the configuration of the clients in the scenario files, so that few new defaults
 // change the files. The breakers have their defaults, since a rule that somebody sets means something else.
 var fixed = sim.Options{
-	Backoff: ledger.Backoff{Base: 10 * time.Millisecond, Max: 2 * time.Second, MaxAsked: 10 * time.Second},
-	Rules:   ledger.Rules{Ratio: .1, MaxRatio: 3, Stipend: 10},
+	Backoff: backoff.Backoff{Base: 10 * time.Millisecond, Max: 2 * time.Second, MaxAsked: 10 * time.Second},
+	Rules:   budget.Rules{Ratio: .1, MaxRatio: 3, Stipend: 10},
 }
 
 // TestGolden runs the scenario files and compares the output with that in the files, where it is

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // mutants are edits of the core's source that each break one invariant on purpose. guarantee is the
@@ -53,7 +53,7 @@ func TestMutants(t *testing.T) {
 	if os.Getenv("MUTANT") != "" {
 		t.Skip("this is one")
 	}
-	slow.SlowOnly(t, "builds the core anew for every mutant")
+	testenv.SlowOnly(t, "builds the core anew for every mutant")
 	for _, m := range mutants {
 		t.Run(m.guarantee+" "+m.what, func(t *testing.T) {
 			file, source := original(t, m.file)

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/sim"
-	"github.com/murmuration-go/murmuration/internal/wire"
 )
 
 // poison makes a member send messages that are well-formed but meaningless: they have extreme and
@@ -22,24 +22,24 @@ func (r *run) poison(m *sim.Member) {
 		v.names(&row.Service, &row.Endpoint)
 		row.Health, row.L0 = uint8(v.IntN(256)), v.span()
 		row.Phi, row.Tag, row.Timeout = v.phi(), v.count(), v.span()
-		row.Totals = facts.Totals{
+		row.Totals = model.Totals{
 			Demand: v.count(), OK: v.count(), OKLatency: v.sum(), FailSlow: v.count(), FailFast: v.count(),
 			Retries: v.count(), RetriesOK: v.count(),
 		}
-		row.Tagged = facts.TagCounts{Sent: v.count(), OK: v.count(), OKLatency: v.sum(), FailSlow: v.count(), FailFast: v.count()}
-		row.Pushback = facts.Pushback{Left: v.span(), Ago: v.span()}
-		row.Flow = facts.Flow{Sent: v.count(), Need: v.count(), Strained: v.count()}
-		row.Place = facts.Place{Zone: v.zone(), Away: v.IntN(2) == 0, Capacity: float64(v.count() % 1e9)}
+		row.Tagged = model.TagCounts{Sent: v.count(), OK: v.count(), OKLatency: v.sum(), FailSlow: v.count(), FailFast: v.count()}
+		row.Pushback = model.Pushback{Left: v.span(), Ago: v.span()}
+		row.Flow = model.Flow{Sent: v.count(), Need: v.count(), Strained: v.count()}
+		row.Place = model.Place{Zone: v.zone(), Away: v.IntN(2) == 0, Capacity: float64(v.count() % 1e9)}
 	})
 	m.LieInVerdicts(func(row *wire.VerdictRow) {
 		v.names(&row.Service, &row.Endpoint)
-		row.Phi, row.Mode, row.State = v.phi(), joint.Mode(v.IntN(3)), wire.State(v.IntN(3))
+		row.Phi, row.Mode, row.State = v.phi(), coord.Mode(v.IntN(3)), wire.State(v.IntN(3))
 		row.L0, row.SlowFrom, row.Latency, row.Window = v.span(), v.span(), v.span(), v.span()
 		row.Demand, row.Reporters, row.Failures, row.Outcomes = v.count(), v.count(), v.count(), v.count()
 		row.Failing, row.Pushback = v.count(), v.span()
 		row.Good, row.Zones = float64(v.count()%1e9), nil
 		for z := range v.IntN(wire.MaxZones + 1) {
-			row.Zones = append(row.Zones, wire.ZoneShare{Name: fmt.Sprint("zone-", z), Sigma: facts.Share(v.IntN(256)), Memory: float64(v.count() % 1e9)})
+			row.Zones = append(row.Zones, wire.ZoneShare{Name: fmt.Sprint("zone-", z), Sigma: model.Share(v.IntN(256)), Memory: float64(v.count() % 1e9)})
 		}
 	})
 }
@@ -83,8 +83,8 @@ func (v venom) span() time.Duration { return v.sum() % (wire.MaxSpan + 1) }
 
 func (v venom) sum() time.Duration { return time.Duration(v.count() % uint64(wire.MaxSum+1)) }
 
-func (v venom) phi() facts.Phi {
-	return []facts.Phi{0, 1, facts.PhiFull / 2, facts.PhiFull - 1, facts.PhiFull, facts.Phi(v.IntN(int(facts.PhiFull) + 1))}[v.IntN(6)]
+func (v venom) phi() model.Phi {
+	return []model.Phi{0, 1, model.PhiFull / 2, model.PhiFull - 1, model.PhiFull, model.Phi(v.IntN(int(model.PhiFull) + 1))}[v.IntN(6)]
 }
 
 // names replaces half of the names by random ones. A few of these have the maximum length.
@@ -95,7 +95,7 @@ func (v venom) names(of ...*string) {
 		}
 		n := 1 + v.IntN(8)
 		if v.IntN(20) == 0 {
-			n = joint.MaxName
+			n = coord.MaxName
 		}
 		var b strings.Builder
 		for range n {

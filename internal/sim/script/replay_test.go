@@ -9,7 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/sim"
 	"github.com/murmuration-go/murmuration/internal/sim/script"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // trace returns hashes of everything that happens in a random history: its trace, its messages and
@@ -42,7 +42,7 @@ func (r *recorder) Delivered(w *sim.World, m *sim.Member, data []byte) {
 // TestReplay checks that a script gives the same history to the byte each time that it is run.
 func TestReplay(t *testing.T) {
 	seeds := uint64(1)
-	if slow.Tests() {
+	if testenv.Tests() {
 		seeds = 8
 	}
 	for seed := uint64(1); seed <= seeds; seed++ {
@@ -61,7 +61,7 @@ func TestProcessors(t *testing.T) {
 		}
 		return
 	}
-	slow.SlowOnly(t, "starts processes")
+	testenv.SlowOnly(t, "starts processes")
 	var outputs []string
 	for _, n := range []int{1, 4} {
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestProcessors$")

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/rendezvous"
+	"github.com/murmuration-go/murmuration/internal/model/quorum"
 	"github.com/murmuration-go/murmuration/internal/sim"
 	"github.com/murmuration-go/murmuration/internal/sim/guarantee"
 )
@@ -247,7 +247,7 @@ func (r *run) show() {
 		for _, e := range s.Servers {
 			if d, ok := m.Decided(s.Name, e.Name); ok {
 				say("%s of %s: %v, phi %.4f, retries %v%s (%v)", m.Name, e.Name, d.State, d.Phi.Float(), d.Mode, wait(d.Pushback), d.Why)
-			} else if i < rendezvous.Stewards {
+			} else if i < quorum.Stewards {
 				say("%s of %s: has heard nothing", m.Name, e.Name)
 			}
 		}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/internal/sim/guarantee"
 	"github.com/murmuration-go/murmuration/internal/sim/script"
-	"github.com/murmuration-go/murmuration/internal/slow"
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
 // attempt runs a script, and returns a panic as an error.
@@ -100,7 +100,7 @@ func (t *tally) String() string {
 // number of histories, and START the first seed.
 func TestSoak(t *testing.T) {
 	seeds, start := 10, 1
-	if slow.Tests() {
+	if testenv.Tests() {
 		seeds = 150
 	}
 	live := testing.Verbose()

@@ -9,10 +9,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // subject says which original to play a trace on, and how to handle the jitter of its open time. The test
@@ -82,9 +82,9 @@ func TestFollowsGobreaker(t *testing.T)        { follows(t, byGobreaker) }
 
 // machine has the methods of a stand-in that the tests use.
 type machine interface {
-	Allow(now time.Duration, a *facts.Advice) (Ticket, bool)
-	Done(now time.Duration, t Ticket, o facts.Outcome, a *facts.Advice)
-	State(now time.Duration, a *facts.Advice) State
+	Allow(now time.Duration, a *model.Advice) (Ticket, bool)
+	Done(now time.Duration, t Ticket, o model.Outcome, a *model.Advice)
+	State(now time.Duration, a *model.Advice) State
 }
 
 // play plays a trace on a subject and on a stand-in, in virtual time, and reports the first difference.
@@ -99,7 +99,7 @@ func play(t *testing.T, s subject, tr trace, wrong func(*Breaker) machine) (diff
 			AttemptTimeout: forever,
 		}
 		if !tr.Alone {
-			cl := &cluster{board.NewService("svc")}
+			cl := &cluster{upstream.NewService("svc")}
 			c.Cluster, w.cluster, w.advice = cl, cl, cl.endpoint().Advice()
 		}
 		for _, a := range tr.Before {
@@ -131,7 +131,7 @@ func play(t *testing.T, s subject, tr trace, wrong func(*Breaker) machine) (diff
 }
 
 // cluster is a cluster that gives the advice that a trace publishes.
-type cluster struct{ service *board.Service }
+type cluster struct{ service *upstream.Service }
 
-func (c *cluster) CoordService(string) joint.Service { return c.service }
-func (c *cluster) endpoint() *board.Endpoint         { return c.service.Endpoint("a") }
+func (c *cluster) CoordService(string) coord.Service { return c.service }
+func (c *cluster) endpoint() *upstream.Endpoint      { return c.service.Endpoint("a") }

@@ -9,7 +9,7 @@ import (
 	"github.com/sony/gobreaker/v2"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // original is an implementation with which the stand-in is compared. It uses the virtual time of its
@@ -128,7 +128,7 @@ func newPlain(from breaker.Config) original {
 		Window: from.Window, OpenTimeout: from.OpenTimeout,
 		MinRequests: from.MinRequests, FailureRatio: from.FailureRatio, ConsecutiveFailures: from.ConsecutiveFailures,
 	}.withDefaults()
-	var all facts.Rows
+	var all model.Rows
 	return plain{timeout: c.OpenTimeout, g: gobreaker.NewTwoStepCircuitBreaker[any](gobreaker.Settings{
 		Interval: c.Window, BucketPeriod: c.Window / 10, Timeout: c.OpenTimeout,
 		IsExcluded: func(err error) bool { return err == errAside },
@@ -141,7 +141,7 @@ func newPlain(from breaker.Config) original {
 			return c.MinRequests > 0 && done >= uint32(c.MinRequests) &&
 				float64(n.TotalFailures) >= c.FailureRatio*float64(done)
 		},
-		OnStateChange: func(string, gobreaker.State, gobreaker.State) { all = facts.Rows{} },
+		OnStateChange: func(string, gobreaker.State, gobreaker.State) { all = model.Rows{} },
 	})}
 }
 
@@ -152,9 +152,9 @@ func (m plain) begin(step) (answer, func(result)) {
 	}
 	return went, func(r result) {
 		switch r.Outcome {
-		case facts.Success:
+		case model.Success:
 			done(nil)
-		case facts.Neutral:
+		case model.Neutral:
 			done(errAside)
 		default:
 			done(errDown)

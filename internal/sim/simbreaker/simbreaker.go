@@ -42,7 +42,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // These constants have the values of the unexported constants of package breaker.
@@ -132,7 +132,7 @@ type Breaker struct {
 	hasty      bool          // it was hastened
 	hastened   int           // how often it was hastened since it was last closed
 	window     window
-	rows       facts.Rows
+	rows       model.Rows
 	probing    bool          // a probe is under way
 	probeAt    time.Duration // since when
 }
@@ -143,11 +143,11 @@ type Breaker struct {
 //
 // New panics if breaker.New would not accept the Window, OpenTimeout or FailureRatio. Unlike
 // breaker.New, it always allows both rules to be turned off, which gives a breaker that never opens.
-func New(c Config, r *rand.Rand, a *facts.Advice) *Breaker { return NewAt(0, c, r, a) }
+func New(c Config, r *rand.Rand, a *model.Advice) *Breaker { return NewAt(0, c, r, a) }
 
 // NewAt is like New, for a breaker that is created at time now. The buckets of the first generation
 // begin at that time.
-func NewAt(now time.Duration, c Config, r *rand.Rand, a *facts.Advice) *Breaker {
+func NewAt(now time.Duration, c Config, r *rand.Rand, a *model.Advice) *Breaker {
 	c = c.withDefaults()
 	if c.Window < 10*time.Millisecond || c.OpenTimeout < 0 || !(c.FailureRatio >= 0 && c.FailureRatio <= 1) {
 		panic(fmt.Sprintf("simbreaker: breaker.New would not take %+v", c))
@@ -161,12 +161,12 @@ func NewAt(now time.Duration, c Config, r *rand.Rand, a *facts.Advice) *Breaker 
 func (c Config) withDefaults() Config {
 	c.ruled = c.MinRequests != 0 || c.FailureRatio != 0 || c.ConsecutiveFailures != 0
 	c.ownOpenTimeout = c.OpenTimeout != 0
-	c.Window = cmp.Or(c.Window, facts.DefaultBreakerWindow)
-	c.OpenTimeout = cmp.Or(c.OpenTimeout, facts.DefaultOpenTimeout)
-	c.MinRequests = cmp.Or(c.MinRequests, facts.DefaultMinRequests)
-	c.FailureRatio = cmp.Or(c.FailureRatio, facts.DefaultFailureRatio)
+	c.Window = cmp.Or(c.Window, model.DefaultBreakerWindow)
+	c.OpenTimeout = cmp.Or(c.OpenTimeout, model.DefaultOpenTimeout)
+	c.MinRequests = cmp.Or(c.MinRequests, model.DefaultMinRequests)
+	c.FailureRatio = cmp.Or(c.FailureRatio, model.DefaultFailureRatio)
 	if c.ConsecutiveFailures == 0 {
-		c.ConsecutiveFailures, c.byChance = facts.DefaultConsecutiveFailures, true
+		c.ConsecutiveFailures, c.byChance = model.DefaultConsecutiveFailures, true
 	}
 	return c
 }
@@ -174,7 +174,7 @@ func (c Config) withDefaults() Config {
 // Allow reports whether an attempt may be sent under advice a. It does not apply the dimmer and the
 // retry mode: call it only for attempts that these let through. For each attempt that Allow admits,
 // call Done once with its outcome.
-func (b *Breaker) Allow(now time.Duration, a *facts.Advice) (Ticket, bool) {
+func (b *Breaker) Allow(now time.Duration, a *model.Advice) (Ticket, bool) {
 	a = heard(a)
 	if a.Binds() {
 		return Ticket{}, true
@@ -191,7 +191,7 @@ func (b *Breaker) Allow(now time.Duration, a *facts.Advice) (Ticket, bool) {
 }
 
 // AllowRetry is Allow for an attempt that is a retry.
-func (b *Breaker) AllowRetry(now time.Duration, a *facts.Advice) (Ticket, bool) {
+func (b *Breaker) AllowRetry(now time.Duration, a *model.Advice) (Ticket, bool) {
 	t, ok := b.Allow(now, a)
 	if !ok && b.state == Open && b.secondProbe {
 		b.secondProbe = false
@@ -202,20 +202,20 @@ func (b *Breaker) AllowRetry(now time.Duration, a *facts.Advice) (Ticket, bool) 
 
 // Done counts the outcome of an attempt that Allow admitted. a is the advice that is in force when the
 // attempt ends. Done must not be called more than once for a Ticket.
-func (b *Breaker) Done(now time.Duration, t Ticket, o facts.Outcome, a *facts.Advice) {
+func (b *Breaker) Done(now time.Duration, t Ticket, o model.Outcome, a *model.Advice) {
 	if t.generation < b.born {
 		return
 	}
 	if t.second {
-		if o == facts.Success {
+		if o == model.Success {
 			b.begin(now, b.era, false)
 		}
 		return
 	}
-	if one := b.config.OneByOne; o == facts.Slow && a != nil && b.leavesLoad(a) && (b.config.OnlyOne || one == nil || !one(now)) {
-		o = facts.Neutral
+	if one := b.config.OneByOne; o == model.Slow && a != nil && b.leavesLoad(a) && (b.config.OnlyOne || one == nil || !one(now)) {
+		o = model.Neutral
 	}
-	if o == facts.Success {
+	if o == model.Success {
 		b.wary = false // even if the success comes too late to be counted
 	}
 	b.grow(now)
@@ -223,9 +223,9 @@ func (b *Breaker) Done(now time.Duration, t Ticket, o facts.Outcome, a *facts.Ad
 	case t.generation != b.generation:
 	case b.state == HalfOpen:
 		b.probed(now, o)
-	case o == facts.Success:
+	case o == model.Success:
 		b.window.success(t.age)
-	case o != facts.Neutral:
+	case o != model.Neutral:
 		b.window.failure(t.age)
 		if b.trips(heard(a)) {
 			b.turn(now, Open)
@@ -238,7 +238,7 @@ func (b *Breaker) Done(now time.Duration, t Ticket, o facts.Outcome, a *facts.Ad
 // the next Allow.
 //
 // It changes nothing.
-func (b *Breaker) State(now time.Duration, a *facts.Advice) State {
+func (b *Breaker) State(now time.Duration, a *model.Advice) State {
 	switch {
 	case b.stuck(now):
 		return Closed
@@ -250,7 +250,7 @@ func (b *Breaker) State(now time.Duration, a *facts.Advice) State {
 
 // OpenFor returns how long the local machine has been open. It returns 0 if the machine is not open, or if
 // advice a is in force.
-func (b *Breaker) OpenFor(now time.Duration, a *facts.Advice) time.Duration {
+func (b *Breaker) OpenFor(now time.Duration, a *model.Advice) time.Duration {
 	if heard(a).Binds() || b.State(now, a) != Open {
 		return 0
 	}
@@ -259,7 +259,7 @@ func (b *Breaker) OpenFor(now time.Duration, a *facts.Advice) time.Duration {
 
 // Hasten makes an open machine allow the next attempt, and reports whether it did. It works like
 // breaker.Hasten.
-func (b *Breaker) Hasten(now time.Duration, a *facts.Advice) bool {
+func (b *Breaker) Hasten(now time.Duration, a *model.Advice) bool {
 	a = heard(a)
 	if a.Binds() || a.Outage.Down() {
 		return false
@@ -275,20 +275,20 @@ func (b *Breaker) Hasten(now time.Duration, a *facts.Advice) bool {
 }
 
 // OwnPath reports whether the member's own path is broken. It works like breaker.OwnPath.
-func (b *Breaker) OwnPath(a *facts.Advice) bool {
+func (b *Breaker) OwnPath(a *model.Advice) bool {
 	a = heard(a)
 	return a.Coordinated() && !a.Binds() && b.era == a.Era && b.state != Closed && a.WellSince(b.broken)
 }
 
 // probed handles the outcome of a probe.
-func (b *Breaker) probed(now time.Duration, o facts.Outcome) {
+func (b *Breaker) probed(now time.Duration, o model.Outcome) {
 	b.probing = false
 	switch o {
-	case facts.Neutral:
-	case facts.Success:
+	case model.Neutral:
+	case model.Success:
 		b.turn(now, Closed)
 	default:
-		if o == facts.Failure {
+		if o == model.Failure {
 			b.hastened = 0 // it has cost next to nothing
 		} else if b.config.OnlyOne {
 			b.hastened++
@@ -298,7 +298,7 @@ func (b *Breaker) probed(now time.Duration, o facts.Outcome) {
 }
 
 // trips reports whether a failure opens the machine.
-func (b *Breaker) trips(a *facts.Advice) bool {
+func (b *Breaker) trips(a *model.Advice) bool {
 	b.rows.Add(b.window.sum.inRow, b.window.sum.ok)
 	ratio := b.config.FailureRatio
 	if b.leavesLoad(a) {
@@ -309,11 +309,11 @@ func (b *Breaker) trips(a *facts.Advice) bool {
 
 // leavesLoad reports whether others judge what may be load. Who has set the rule for opening means it, and only a cluster
 // knows better.
-func (b *Breaker) leavesLoad(a *facts.Advice) bool {
+func (b *Breaker) leavesLoad(a *model.Advice) bool {
 	return a.Lately && !(b.config.ruled && a.Alone())
 }
 
-func (c *Config) tripped(ratio float64, n counts, r *facts.Rows) bool {
+func (c *Config) tripped(ratio float64, n counts, r *model.Rows) bool {
 	if c.ConsecutiveFailures > 0 && int64(r.Last) >= int64(c.ConsecutiveFailures) && !(c.byChance && r.ByChance(n.failed)) {
 		return true
 	}
@@ -349,7 +349,7 @@ func (b *Breaker) begin(now time.Duration, era uint64, wary bool) {
 }
 
 // advance updates the machine to the time now.
-func (b *Breaker) advance(now time.Duration, a *facts.Advice) {
+func (b *Breaker) advance(now time.Duration, a *model.Advice) {
 	b.grow(now)
 	if b.state == Open && now-b.since > b.openTime(a) {
 		b.turn(now, HalfOpen)
@@ -363,7 +363,7 @@ func (b *Breaker) grow(now time.Duration) {
 }
 
 // openTime returns how long the machine stays open.
-func (b *Breaker) openTime(a *facts.Advice) time.Duration {
+func (b *Breaker) openTime(a *model.Advice) time.Duration {
 	switch {
 	case b.hasty:
 		return min(b.openFor, hastyIn)
@@ -388,16 +388,16 @@ func (b *Breaker) turn(now time.Duration, s State) {
 	}
 	b.state, b.since = s, now
 	b.window.clear()
-	b.rows = facts.Rows{}
+	b.rows = model.Rows{}
 	b.probing, b.hasty = false, false
 	if s == Closed {
 		b.hastened, b.secondProbe = 0, false
 	}
 }
 
-var alone = &facts.Advice{Phi: facts.PhiFull}
+var alone = &model.Advice{Phi: model.PhiFull}
 
-func heard(a *facts.Advice) *facts.Advice {
+func heard(a *model.Advice) *model.Advice {
 	if a == nil {
 		return alone
 	}

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/board"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
 // New must refuse the same configurations as breaker.New with a cluster.
@@ -27,7 +27,7 @@ func TestConfigsRefused(t *testing.T) {
 		{MinRequests: -1}, {ConsecutiveFailures: -1}, {MinRequests: -1, ConsecutiveFailures: -5},
 	} {
 		original := breaker.Config{
-			Service: "svc", Cluster: &cluster{board.NewService("svc")}, Window: c.Window, OpenTimeout: c.OpenTimeout,
+			Service: "svc", Cluster: &cluster{upstream.NewService("svc")}, Window: c.Window, OpenTimeout: c.OpenTimeout,
 			MinRequests: c.MinRequests, FailureRatio: c.FailureRatio, ConsecutiveFailures: c.ConsecutiveFailures,
 		}
 		if err := original.Validate(); made(c) != (err == nil) {
@@ -51,7 +51,7 @@ func TestStatesAreTheBreakers(t *testing.T) {
 func trip(b *Breaker, now time.Duration) (n int) {
 	for b.State(now, nil) == Closed {
 		t, _ := b.Allow(now, nil)
-		b.Done(now, t, facts.Failure, nil)
+		b.Done(now, t, model.Failure, nil)
 		n++
 	}
 	return n
@@ -79,7 +79,7 @@ func TestJitter(t *testing.T) {
 			if !ok {
 				t.Fatal("no probe went")
 			}
-			b.Done(first, ticket, facts.Failure, nil)
+			b.Done(first, ticket, model.Failure, nil)
 			if again := openTime(b, first); again != first {
 				t.Fatalf("open for %v, then for %v", first, again)
 			}
@@ -117,14 +117,14 @@ func TestAlone(t *testing.T) {
 	}
 	for _, now := range []time.Duration{0, 11 * time.Second, 11 * time.Second} {
 		was := b.State(now, nil)
-		for _, o := range []facts.Outcome{facts.Success, facts.Failure, facts.Slow, facts.Neutral} {
+		for _, o := range []model.Outcome{model.Success, model.Failure, model.Slow, model.Neutral} {
 			b.Done(now, Ticket{}, o, nil)
 		}
 		if got := b.State(now, nil); got != was {
 			t.Errorf("nothing made of %v %v", was, got)
 		}
 		if ticket, ok := b.Allow(now, nil); ok {
-			b.Done(now, ticket, facts.Success, nil)
+			b.Done(now, ticket, model.Success, nil)
 		}
 	}
 	if got := b.State(11*time.Second, nil); got != Closed {
@@ -134,14 +134,14 @@ func TestAlone(t *testing.T) {
 
 func TestNothingIsAllocated(t *testing.T) {
 	b := New(Config{OpenTimeout: 50 * time.Millisecond}, rand.New(rand.NewPCG(1, 2)), nil)
-	advice := []*facts.Advice{nil, {Phi: facts.PhiFull, Lately: true}, {Phi: facts.PhiFull, Mode: joint.RetryRatio}, {Phi: facts.PhiFull, Era: 1}}
+	advice := []*model.Advice{nil, {Phi: model.PhiFull, Lately: true}, {Phi: model.PhiFull, Mode: coord.RetryRatio}, {Phi: model.PhiFull, Era: 1}}
 	now, i, seen := time.Duration(0), 0, [3]int{}
 	allocations := testing.AllocsPerRun(20_000, func() {
 		i++
 		now += 7 * time.Millisecond
 		a := advice[i/5000%len(advice)]
 		if ticket, ok := b.Allow(now, a); ok {
-			b.Done(now, ticket, facts.Outcome(i/64%4), a)
+			b.Done(now, ticket, model.Outcome(i/64%4), a)
 		}
 		seen[b.State(now, nil)]++
 	})

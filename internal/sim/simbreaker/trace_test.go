@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // trace is a history to play on two machines. It is data, so that rapid can draw and shrink it, and so
@@ -21,7 +21,7 @@ type trace struct {
 	Born    time.Duration  // the stand-in's time when both machines are created
 	Alone   bool           // there is no cluster
 	Watched bool           // State is compared after every step
-	Before  []facts.Advice // advice that is published before the machines are created
+	Before  []model.Advice // advice that is published before the machines are created
 	Steps   []step
 }
 
@@ -34,7 +34,7 @@ type step struct {
 	Once    bool          // of call and begin: use Allow, if the machine supports it
 	Which   int           // of land
 	Wait    time.Duration // of wait; of edge, from it
-	Advice  facts.Advice  // of publish; Tag and Era follow from the advice before,
+	Advice  model.Advice  // of publish; Tag and Era follow from the advice before,
 }
 
 func (s step) String() string {
@@ -75,7 +75,7 @@ const (
 // result says how an attempt ends: what the guarded function does, and the outcome that this means.
 type result struct {
 	Err     error
-	Outcome facts.Outcome
+	Outcome model.Outcome
 }
 
 var (
@@ -84,25 +84,25 @@ var (
 )
 
 var (
-	success = result{nil, facts.Success}
-	failure = result{errDown, facts.Failure}
+	success = result{nil, model.Success}
+	failure = result{errDown, model.Failure}
 	results = []result{
 		success, success, failure, failure, failure, failure,
-		{context.DeadlineExceeded, facts.Slow},
-		{errPanic, facts.Failure},
-		{breaker.Neutral(errDown), facts.Neutral},
+		{context.DeadlineExceeded, model.Slow},
+		{errPanic, model.Failure},
+		{breaker.Neutral(errDown), model.Neutral},
 	}
 )
 
 // advices are the kinds of advice that a cluster may publish. The number of fresh stewards is drawn.
-var advices = []facts.Advice{
-	{Phi: facts.PhiFull}, {Phi: facts.PhiFull}, {Phi: facts.PhiFull}, {Phi: facts.PhiFull},
-	{Phi: facts.PhiFull, Mode: joint.RetryRatio, Source: facts.SourceCluster},
-	{Phi: facts.PhiFull, Mode: joint.RetryNone, Source: facts.SourceCluster},
-	{Phi: facts.PhiFull, Source: facts.SourceOperator},
-	{Phi: facts.PhiOf(.6), Mode: joint.RetryNone, Source: facts.SourceCluster},
-	{Phi: facts.PhiOf(.05), Mode: joint.RetryNone, Source: facts.SourceCluster},
-	{Phi: 0, Mode: joint.RetryNone, Source: facts.SourceOperator},
+var advices = []model.Advice{
+	{Phi: model.PhiFull}, {Phi: model.PhiFull}, {Phi: model.PhiFull}, {Phi: model.PhiFull},
+	{Phi: model.PhiFull, Mode: coord.RetryRatio, Source: model.SourceCluster},
+	{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster},
+	{Phi: model.PhiFull, Source: model.SourceOperator},
+	{Phi: model.PhiOf(.6), Mode: coord.RetryNone, Source: model.SourceCluster},
+	{Phi: model.PhiOf(.05), Mode: coord.RetryNone, Source: model.SourceCluster},
+	{Phi: 0, Mode: coord.RetryNone, Source: model.SourceOperator},
 }
 
 func drawConfig(t *rapid.T, openTimes []time.Duration) Config {
@@ -177,10 +177,10 @@ func drawStep(t *rapid.T, do what) step {
 	return s
 }
 
-func drawAdvice(t *rapid.T) facts.Advice {
+func drawAdvice(t *rapid.T) model.Advice {
 	a := rapid.SampledFrom(advices).Draw(t, "advice")
 	a.Lately = rapid.Bool().Draw(t, "lately")
-	a.Told = a.Source != facts.SourceOperator && rapid.IntRange(0, 2).Draw(t, "told") == 2
+	a.Told = a.Source != model.SourceOperator && rapid.IntRange(0, 2).Draw(t, "told") == 2
 	if rapid.IntRange(0, 3).Draw(t, "others fare well") == 3 {
 		a.Fresh, a.WellFrom, a.Well = 2, math.MinInt64, math.MaxInt64
 	}

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // twins are an original and its stand-in while they play the same trace.
@@ -15,7 +15,7 @@ type twins struct {
 	standIn  *Breaker // the Breaker inside machine
 	jitter   jitter
 	cluster  *cluster      // nil without a cluster
-	advice   *facts.Advice // nil without a cluster
+	advice   *model.Advice // nil without a cluster
 	began    time.Time
 	born     time.Duration
 	told     uint64 // the life whose open time has been read from the original
@@ -148,7 +148,7 @@ func (w *twins) done(ticket Ticket, r result) error {
 func (w *twins) read() time.Duration {
 	if w.cluster != nil {
 		was := *w.advice
-		w.publish(facts.Advice{Phi: facts.PhiFull})
+		w.publish(model.Advice{Phi: model.PhiFull})
 		defer w.publish(was)
 	}
 	return w.original.openFor()
@@ -170,7 +170,7 @@ func (w *twins) look() error {
 	return nil
 }
 
-func (w *twins) publish(a facts.Advice) {
+func (w *twins) publish(a model.Advice) {
 	w.cluster.endpoint().Publish(a)
 	w.advice = w.cluster.endpoint().Advice()
 }

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/murmuration-go/murmuration/breaker"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // wrong is a stand-in with one fault, which is one of these functions.
@@ -16,10 +16,10 @@ type wrong struct {
 	*Breaker
 	first  func(b *Breaker)                                                    // runs once, after New
 	before func(b *Breaker, now time.Duration)                                 // runs before each use
-	hear   func(b *Breaker, a facts.Advice) facts.Advice                       // replaces the advice
-	allow  func(b *Breaker, t Ticket, ok bool, a *facts.Advice) (Ticket, bool) // replaces the answer of Allow
-	end    func(b *Breaker, t Ticket, o facts.Outcome) (Ticket, facts.Outcome) // replaces the outcome
-	after  func(b *Breaker, o facts.Outcome, was Breaker)                      // runs after Done
+	hear   func(b *Breaker, a model.Advice) model.Advice                       // replaces the advice
+	allow  func(b *Breaker, t Ticket, ok bool, a *model.Advice) (Ticket, bool) // replaces the answer of Allow
+	end    func(b *Breaker, t Ticket, o model.Outcome) (Ticket, model.Outcome) // replaces the outcome
+	after  func(b *Breaker, o model.Outcome, was Breaker)                      // runs after Done
 }
 
 func (w wrong) make(b *Breaker) machine {
@@ -27,7 +27,7 @@ func (w wrong) make(b *Breaker) machine {
 	return &w
 }
 
-func (w *wrong) enter(now time.Duration, a *facts.Advice) *facts.Advice {
+func (w *wrong) enter(now time.Duration, a *model.Advice) *model.Advice {
 	if w.first != nil {
 		w.first(w.Breaker)
 		w.first = nil
@@ -42,7 +42,7 @@ func (w *wrong) enter(now time.Duration, a *facts.Advice) *facts.Advice {
 	return a
 }
 
-func (w *wrong) Allow(now time.Duration, a *facts.Advice) (Ticket, bool) {
+func (w *wrong) Allow(now time.Duration, a *model.Advice) (Ticket, bool) {
 	a = w.enter(now, a)
 	t, ok := w.Breaker.Allow(now, a)
 	if w.allow != nil {
@@ -51,7 +51,7 @@ func (w *wrong) Allow(now time.Duration, a *facts.Advice) (Ticket, bool) {
 	return t, ok
 }
 
-func (w *wrong) Done(now time.Duration, t Ticket, o facts.Outcome, a *facts.Advice) {
+func (w *wrong) Done(now time.Duration, t Ticket, o model.Outcome, a *model.Advice) {
 	a = w.enter(now, a)
 	if w.end != nil {
 		t, o = w.end(w.Breaker, t, o)
@@ -63,7 +63,7 @@ func (w *wrong) Done(now time.Duration, t Ticket, o facts.Outcome, a *facts.Advi
 	}
 }
 
-func (w *wrong) State(now time.Duration, a *facts.Advice) State {
+func (w *wrong) State(now time.Duration, a *model.Advice) State {
 	w.enter(now, nil)
 	return w.Breaker.State(now, a)
 }
@@ -88,64 +88,64 @@ func TestFaultsAreFound(t *testing.T) {
 		{"one bucket less", byDo, wrong{first: func(b *Breaker) { b.window.n-- }}},
 		{"buckets that begin a nanosecond late", byDo, wrong{first: func(b *Breaker) { b.since++ }}},
 		{"buckets that are a nanosecond longer", byDo, wrong{first: func(b *Breaker) { b.period++ }}},
-		{"outcomes in the bucket of their end", byDo, wrong{end: func(b *Breaker, tk Ticket, o facts.Outcome) (Ticket, facts.Outcome) {
+		{"outcomes in the bucket of their end", byDo, wrong{end: func(b *Breaker, tk Ticket, o model.Outcome) (Ticket, model.Outcome) {
 			if current(b, tk) {
 				tk.age = b.window.age
 			}
 			return tk, o
 		}}},
-		{"late results count", byDo, wrong{end: func(b *Breaker, tk Ticket, o facts.Outcome) (Ticket, facts.Outcome) {
+		{"late results count", byDo, wrong{end: func(b *Breaker, tk Ticket, o model.Outcome) (Ticket, model.Outcome) {
 			if tk.generation >= b.born && tk.generation < b.generation {
 				tk = Ticket{generation: b.generation, age: b.window.age}
 			}
 			return tk, o
 		}}},
-		{"results of an earlier life count", byDo, wrong{end: func(b *Breaker, tk Ticket, o facts.Outcome) (Ticket, facts.Outcome) {
+		{"results of an earlier life count", byDo, wrong{end: func(b *Breaker, tk Ticket, o model.Outcome) (Ticket, model.Outcome) {
 			if tk.generation > 0 && tk.generation < b.born {
 				tk = Ticket{generation: b.generation, age: b.window.age}
 			}
 			return tk, o
 		}}},
-		{"neutral is a success", byDo, wrong{end: func(_ *Breaker, tk Ticket, o facts.Outcome) (Ticket, facts.Outcome) {
-			if o == facts.Neutral {
-				o = facts.Success
+		{"neutral is a success", byDo, wrong{end: func(_ *Breaker, tk Ticket, o model.Outcome) (Ticket, model.Outcome) {
+			if o == model.Neutral {
+				o = model.Success
 			}
 			return tk, o
 		}}},
-		{"a neutral probe stays out", byDo, wrong{end: func(b *Breaker, tk Ticket, o facts.Outcome) (Ticket, facts.Outcome) {
-			if o == facts.Neutral && b.state == HalfOpen {
+		{"a neutral probe stays out", byDo, wrong{end: func(b *Breaker, tk Ticket, o model.Outcome) (Ticket, model.Outcome) {
+			if o == model.Neutral && b.state == HalfOpen {
 				tk = Ticket{}
 			}
 			return tk, o
 		}}},
-		{"slow is neutral", byDo, wrong{end: func(_ *Breaker, tk Ticket, o facts.Outcome) (Ticket, facts.Outcome) {
-			if o == facts.Slow {
-				o = facts.Neutral
+		{"slow is neutral", byDo, wrong{end: func(_ *Breaker, tk Ticket, o model.Outcome) (Ticket, model.Outcome) {
+			if o == model.Slow {
+				o = model.Neutral
 			}
 			return tk, o
 		}}},
-		{"the ratio of a lone breaker in a cluster", byDo, wrong{hear: func(_ *Breaker, a facts.Advice) facts.Advice { a.Lately = false; return a }}},
-		{"half is enough in company", byDo, wrong{hear: func(b *Breaker, a facts.Advice) facts.Advice {
+		{"the ratio of a lone breaker in a cluster", byDo, wrong{hear: func(_ *Breaker, a model.Advice) model.Advice { a.Lately = false; return a }}},
+		{"half is enough in company", byDo, wrong{hear: func(b *Breaker, a model.Advice) model.Advice {
 			if a.Lately && b.config.MinRequests > 0 && float64(b.window.sum.failed) >= .5*float64(b.window.sum.ok+b.window.sum.failed) {
 				a.Lately = false
 			}
 			return a
 		}}},
-		{"the ratio of a cluster without one", byDo, wrong{hear: func(_ *Breaker, a facts.Advice) facts.Advice { a.Lately = true; return a }}},
+		{"the ratio of a cluster without one", byDo, wrong{hear: func(_ *Breaker, a model.Advice) model.Advice { a.Lately = true; return a }}},
 		{"not wary", byDo, wrong{before: func(b *Breaker, _ time.Duration) { b.wary = false }}},
-		{"wary for ever", byDo, wrong{after: func(b *Breaker, _ facts.Outcome, was Breaker) { b.wary = was.wary }}},
+		{"wary for ever", byDo, wrong{after: func(b *Breaker, _ model.Outcome, was Breaker) { b.wary = was.wary }}},
 		{"probes are never given up", byDo, wrong{before: func(b *Breaker, now time.Duration) { b.probeAt = now }}},
-		{"probes are given up a nanosecond early", byDo, wrong{allow: func(b *Breaker, tk Ticket, ok bool, _ *facts.Advice) (Ticket, bool) {
+		{"probes are given up a nanosecond early", byDo, wrong{allow: func(b *Breaker, tk Ticket, ok bool, _ *model.Advice) (Ticket, bool) {
 			if ok && b.probing {
 				b.probeAt--
 			}
 			return tk, ok
 		}}},
-		{"advice leaves the machine as it is", byDo, wrong{hear: func(b *Breaker, a facts.Advice) facts.Advice { a.Era = b.era; return a }}},
-		{"the machine works under advice", byDo, wrong{hear: func(_ *Breaker, a facts.Advice) facts.Advice {
-			return facts.Advice{Phi: facts.PhiFull, Lately: a.Lately, Era: a.Era}
+		{"advice leaves the machine as it is", byDo, wrong{hear: func(b *Breaker, a model.Advice) model.Advice { a.Era = b.era; return a }}},
+		{"the machine works under advice", byDo, wrong{hear: func(_ *Breaker, a model.Advice) model.Advice {
+			return model.Advice{Phi: model.PhiFull, Lately: a.Lately, Era: a.Era}
 		}}},
-		{"outcomes under advice count", byDo, wrong{end: func(b *Breaker, tk Ticket, o facts.Outcome) (Ticket, facts.Outcome) {
+		{"outcomes under advice count", byDo, wrong{end: func(b *Breaker, tk Ticket, o model.Outcome) (Ticket, model.Outcome) {
 			if tk.generation == 0 {
 				tk = Ticket{generation: b.generation, age: b.window.age}
 			}
@@ -185,7 +185,7 @@ func TestRareTraces(t *testing.T) {
 	fails := step{Do: call, Times: 1, Attempt: 1, Result: failure}
 	waits := func(d time.Duration) step { return step{Do: wait, Wait: d} }
 	looks := step{Do: look}
-	advances := step{Do: call, Times: 1, Attempt: 1, Result: result{Err: breaker.Neutral(errDown), Outcome: facts.Neutral}} // moves the window on, and counts nothing
+	advances := step{Do: call, Times: 1, Attempt: 1, Result: result{Err: breaker.Neutral(errDown), Outcome: model.Neutral}} // moves the window on, and counts nothing
 	// Two failures in the second bucket, then a success and a failure of attempts that began in the
 	// first one. That gives a row of one consecutive failure. When either bucket leaves the window, the
 	// row is not all the failures in the window, and so it stays.
@@ -229,7 +229,7 @@ func TestRareTraces(t *testing.T) {
 					begins, waits(2 * second), {Do: land, Which: 1, Result: success}, fails, looks,
 				},
 			},
-			wrong: wrong{after: func(b *Breaker, _ facts.Outcome, was Breaker) {
+			wrong: wrong{after: func(b *Breaker, _ model.Outcome, was Breaker) {
 				b.wary = was.wary && (b.wary || b.generation == was.generation && b.window.sum == was.window.sum)
 			}},
 		},

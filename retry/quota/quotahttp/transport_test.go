@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clustertest"
+	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 	"github.com/murmuration-go/murmuration/retry/quota"
 	"github.com/murmuration-go/murmuration/retry/quota/quotahttp"
 )

@@ -5,18 +5,18 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// parseBlames reads what fmt makes of a []facts.Blame, as in a log line that is text: [payments > ledger (41) none of its calls (3)].
-func parseBlames(text string) (all []facts.Blame, err error) {
+// parseBlames reads what fmt makes of a []model.Blame, as in a log line that is text: [payments > ledger (41) none of its calls (3)].
+func parseBlames(text string) (all []model.Blame, err error) {
 	rest, begins := strings.CutPrefix(text, "[")
 	rest, ends := strings.CutSuffix(rest, "]")
 	if !begins || !ends {
 		return nil, errBlames
 	}
 	for rest != "" {
-		var b facts.Blame
+		var b model.Blame
 		for more := true; more; {
 			var name string
 			if quoted, err := strconv.QuotedPrefix(rest); err == nil && quoted[0] == '"' {
@@ -24,18 +24,18 @@ func parseBlames(text string) (all []facts.Blame, err error) {
 				rest = rest[len(quoted):]
 			} else {
 				end := strings.Index(rest, " (")
-				if next := strings.Index(rest, facts.Calls); next >= 0 && next < end {
+				if next := strings.Index(rest, model.Calls); next >= 0 && next < end {
 					end = next
 				}
 				if end < 0 {
 					return nil, errBlames
 				}
-				if name, rest = rest[:end], rest[end:]; name == facts.NoneOfItsCalls {
+				if name, rest = rest[:end], rest[end:]; name == model.NoneOfItsCalls {
 					break
 				}
 			}
 			b.Services = append(b.Services, name)
-			rest, more = strings.CutPrefix(rest, facts.Calls)
+			rest, more = strings.CutPrefix(rest, model.Calls)
 		}
 		count, after, found := strings.Cut(rest, ")")
 		if b.Answers, err = strconv.ParseUint(strings.TrimPrefix(count, " ("), 10, 64); err != nil || !found {

@@ -15,8 +15,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/incident"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
 // pairs are the fields of a record as text, by their names in JSON, such as calls.wanted.
@@ -245,7 +245,7 @@ func (x *filler) set(to reflect.Value, text string) (err error) {
 		v, err = parseNumber(text)
 		to.SetFloat(v)
 	case reflect.Slice:
-		if blames, ok := to.Addr().Interface().(*[]facts.Blame); ok && !json.Valid([]byte(text)) { // a slog.TextHandler writes them for people
+		if blames, ok := to.Addr().Interface().(*[]model.Blame); ok && !json.Valid([]byte(text)) { // a slog.TextHandler writes them for people
 			*blames, err = parseBlames(text)
 			return err
 		}

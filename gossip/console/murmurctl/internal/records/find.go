@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/told"
+	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/logsummary"
 )
 
 const (
@@ -28,9 +28,9 @@ var errDamaged = errors.New("the record is cut off or damaged")
 type found struct {
 	records []gossip.Incident
 	faults  []error
-	tooLong bool        // the line exceeds maxLine, so it was not searched for records
-	told    bool        // it has none, but tells of trouble with a service or an endpoint
-	says    []told.Line // what a log says of services, for people
+	tooLong bool              // the line exceeds maxLine, so it was not searched for records
+	told    bool              // it has none, but tells of trouble with a service or an endpoint
+	says    []logsummary.Line // what a log says of services, for people
 }
 
 func (f *found) add(more found) {
@@ -77,8 +77,8 @@ var warnings = [][]byte{
 func without(text []byte) found {
 	f := found{told: slices.ContainsFunc(warnings, func(w []byte) bool { return bytes.Contains(text, w) })}
 	if f.told {
-		if l, ok := told.Read(text); ok {
-			f.says = []told.Line{l}
+		if l, ok := logsummary.Read(text); ok {
+			f.says = []logsummary.Line{l}
 		}
 	}
 	return f

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/told"
-	"github.com/murmuration-go/murmuration/internal/incident"
+	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/logsummary"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
 // Set is a set of records. The zero Set is empty and ready for use.
@@ -30,8 +30,8 @@ type Set struct {
 	TooLong      int    // lines, or JSON values over several lines, that exceed MaxLineMB
 	FirstTooLong string // the file and line number of the first of those
 
-	Says []told.Line          // what logs say of services, for people
-	said map[told.Line]string // in which file that was first
+	Says []logsummary.Line          // what logs say of services, for people
+	said map[logsummary.Line]string // in which file that was first
 }
 
 // All returns the records in the order in which they began.
@@ -115,7 +115,7 @@ func (s *Set) text(name string, text *bufio.Reader) error {
 					continue
 				}
 				if s.said == nil {
-					s.said = map[told.Line]string{}
+					s.said = map[logsummary.Line]string{}
 				}
 				s.said[l], s.Says = name, append(s.Says, l)
 			}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 var began = time.Date(2026, 12, 15, 14, 2, 11, 250e6, time.UTC)
@@ -27,10 +27,10 @@ func record(n int) gossip.Incident {
 		Shadow: true, Began: began, Ended: began.Add(90 * time.Second), FoundBy: breaker.SourceCluster, Decided: began.Add(250 * time.Millisecond),
 		Evidence:  gossip.Evidence{Steward: "shop-2", State: "dim", Reporters: 5, Failures: 41, Outcomes: 60, Window: 2 * time.Second, Latency: 1200 * time.Millisecond, Baseline: 40 * time.Millisecond, Demand: 81.5},
 		Override:  `freeze by ada until 2026-12-15T15:00:00Z: "carts = broken"`,
-		LowestPhi: .05, Dimmed: 42 * time.Second, Recovery: 12 * time.Second, Retries: breaker.RetryNone, BreakerOpen: time.Second, Avoided: 70 * time.Second, Fault: facts.FaultHangs,
-		Because:  []facts.Blame{{Services: []string{"ledger", "fraud > (7) checks"}, Answers: 41}, {Answers: 3}, {Services: []string{`"quoted" store`}, Answers: 1}},
+		LowestPhi: .05, Dimmed: 42 * time.Second, Recovery: 12 * time.Second, Retries: breaker.RetryNone, BreakerOpen: time.Second, Avoided: 70 * time.Second, Fault: model.FaultHangs,
+		Because:  []model.Blame{{Services: []string{"ledger", "fraud > (7) checks"}, Answers: 41}, {Answers: 3}, {Services: []string{`"quoted" store`}, Answers: 1}},
 		Calls:    gossip.IncidentCalls{Wanted: 1200, Attempts: 1300, Failed: 400, Retries: 100, Refused: 9, ByBreaker: 9, Held: 1, Denied: 2, Diverted: 3},
-		Would:    gossip.IncidentWould{Refuse: gossip.Spared{OK: 1, Failed: 300}, Hold: gossip.Spared{OK: 2, Failed: 30}, Divert: 200, Miss: facts.Missed{Sent: 50, Lost: 3}, ByClass: gossip.ClassCounts{Critical: 1, Sheddable: 300}},
+		Would:    gossip.IncidentWould{Refuse: gossip.Spared{OK: 1, Failed: 300}, Hold: gossip.Spared{OK: 2, Failed: 30}, Divert: 200, Miss: model.Missed{Sent: 50, Lost: 3}, ByClass: gossip.ClassCounts{Critical: 1, Sheddable: 300}},
 		Borrowed: 3.5,
 	}
 }
@@ -196,7 +196,7 @@ func FuzzRead(f *testing.F) {
 		var s Set
 		_ = s.Read("log", strings.NewReader(log)) // it may be no text, or a broken archive
 		for _, r := range s.All() {
-			if r.Service == "" || r.Ended.Before(r.Began) || !(r.LowestPhi >= 0 && r.LowestPhi <= 1) || r.FoundBy > facts.SourceOperator {
+			if r.Service == "" || r.Ended.Before(r.Began) || !(r.LowestPhi >= 0 && r.LowestPhi <= 1) || r.FoundBy > model.SourceOperator {
 				t.Errorf("%+v", r)
 			}
 		}

@@ -24,7 +24,7 @@ import (
 	"golang.org/x/text/encoding/unicode/utf32"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/told"
+	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/logsummary"
 )
 
 func enc(t *testing.T, v any, indent string) string {
@@ -387,7 +387,7 @@ func TestLinesAboutWaitingCalls(t *testing.T) {
 		} {
 			var s Set
 			err := s.Read("log", strings.NewReader(text+" service=orders\n"))
-			if all := told.Merge(s.Says); err != nil || len(all) != 1 || !strings.HasSuffix(all[0].String(), ". "+want) {
+			if all := logsummary.Merge(s.Says); err != nil || len(all) != 1 || !strings.HasSuffix(all[0].String(), ". "+want) {
 				t.Errorf("%q is read as %v, with error %v", text, all, err)
 			}
 		}
@@ -410,7 +410,7 @@ func TestWhatLogsSay(t *testing.T) {
 		var s Set
 		err := s.Read("log", strings.NewReader(text))
 		lines := strings.Count(text, "\n")
-		if all := told.Merge(s.Says); err != nil || len(s.Says) != lines || len(all) != 1 || !strings.HasPrefix(all[0].String(), want) {
+		if all := logsummary.Merge(s.Says); err != nil || len(s.Says) != lines || len(all) != 1 || !strings.HasPrefix(all[0].String(), want) {
 			t.Errorf("%s: %v, %+v\n%s", name, err, s.Says, text)
 		}
 		if err := s.Read("the same log", strings.NewReader(text)); err != nil || len(s.Says) != lines {

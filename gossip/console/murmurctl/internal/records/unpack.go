@@ -13,8 +13,6 @@ import (
 	"strings"
 
 	"golang.org/x/text/transform"
-
-	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/plain"
 )
 
 const (
@@ -57,7 +55,7 @@ func unpack(name string, file io.Reader, depth int, read func(name string, text 
 	case begins("PK\x03\x04"), begins("PK\x05\x06"):
 		return unzip(name, in, depth+1, read)
 	}
-	return read(name, bufio.NewReaderSize(transform.NewReader(in, plain.Decoder(head)), 64<<10))
+	return read(name, bufio.NewReaderSize(transform.NewReader(in, Decoder(head)), 64<<10))
 }
 
 // unzip unpacks each file of an archive.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // TestBadPod checks that the report names a bad pod whose calls went to others, and says what was wrong with it.
@@ -16,12 +16,12 @@ func TestBadPod(t *testing.T) {
 	r := gossip.Incident{
 		Version: 1, ID: "shop-1/1", Member: "shop-1", Service: "payments", Endpoint: "10.0.0.7:80", Began: stall, Ended: stall.Add(time.Minute),
 		FoundBy: breaker.SourceCluster, Decided: stall, Evidence: gossip.Evidence{Steward: "shop-2", Reporters: 4, Failures: 2, Outcomes: 2},
-		LowestPhi: 1, Retries: breaker.RetryRatio, Avoided: 59 * time.Second, Fault: facts.FaultHangs, Calls: gossip.IncidentCalls{Wanted: 9, Attempts: 9, Failed: 8},
+		LowestPhi: 1, Retries: breaker.RetryRatio, Avoided: 59 * time.Second, Fault: model.FaultHangs, Calls: gossip.IncidentCalls{Wanted: 9, Attempts: 9, Failed: 8},
 	}
 	alone := r
-	alone.FoundBy, alone.Decided, alone.Evidence, alone.Fault = breaker.SourceLocal, time.Time{}, gossip.Evidence{State: "closed"}, facts.FaultFails
+	alone.FoundBy, alone.Decided, alone.Evidence, alone.Fault = breaker.SourceLocal, time.Time{}, gossip.Evidence{State: "closed"}, model.FaultFails
 	watched := r
-	watched.Shadow, watched.Fault = true, facts.LastFault+1
+	watched.Shadow, watched.Fault = true, model.LastFault+1
 	replaced := r
 	replaced.Cut = true
 	for _, c := range []struct {
@@ -52,7 +52,7 @@ func TestOneServiceOneIncident(t *testing.T) {
 		all = append(all, r)
 	}
 	slow := record(0, stall.Add(-time.Minute), "payments", "10.0.0.9:80", false)
-	slow.Evidence, slow.Dimmed, slow.Avoided, slow.Fault, slow.Calls = gossip.Evidence{}, 0, 50*time.Second, facts.FaultSlow, gossip.IncidentCalls{Wanted: 9, Attempts: 9}
+	slow.Evidence, slow.Dimmed, slow.Avoided, slow.Fault, slow.Calls = gossip.Evidence{}, 0, 50*time.Second, model.FaultSlow, gossip.IncidentCalls{Wanted: 9, Attempts: 9}
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, append(all, slow), nil))
 	for _, want := range []string{
 		"There was 1 incident of 1 service", "payments hangs on 12 pods for 2 min, and no cause behind it is known. The trouble was at 10.0.0.10:80, 10.0.0.11:80,", "10.0.0.19:80, 3 others.",

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/murmuration-go/murmuration/internal/because"
-	"github.com/murmuration-go/murmuration/internal/printable"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
+	"github.com/murmuration-go/murmuration/internal/model/causechain"
 )
 
 // named says whose call failed, as failed answers of the service have said.
@@ -16,7 +16,7 @@ func (x *Incident) named() string {
 	answers, sum := map[string]uint64{}, uint64(0)
 	for i := range x.Records {
 		for _, b := range x.Records[i].Because {
-			answers[printable.Printable(because.Told(b.Services))] += b.Answers
+			answers[textutil.Printable(causechain.Told(b.Services))] += b.Answers
 			sum += b.Answers
 		}
 	}

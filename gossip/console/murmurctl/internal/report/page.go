@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/printable"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
 //go:embed page.html
@@ -22,7 +22,7 @@ const mostOpen = 10
 const mostPlotted = 200
 
 var page = template.Must(template.New("page").Funcs(template.FuncMap{
-	"number": number, "count": count, "span": clock.Span, "share": share, "plain": printable.Printable, "all": all,
+	"number": number, "count": count, "span": clock.Span, "share": share, "plain": textutil.Printable, "all": all,
 }).Parse(source))
 
 // Page writes the report as a page of HTML that needs nothing else.

@@ -7,16 +7,16 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/told"
-	"github.com/murmuration-go/murmuration/internal/printable"
+	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/logsummary"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
 // Report is what there is to tell about a period.
 type Report struct {
 	From, To  time.Time
-	Incidents []*Incident     // in the order in which they began
-	Says      []*told.Trouble // what logs without records say, the last one first
-	Notes     []string        // what was wrong with the input
+	Incidents []*Incident           // in the order in which they began
+	Says      []*logsummary.Trouble // what logs without records say, the last one first
+	Notes     []string              // what was wrong with the input
 	Sums
 }
 
@@ -121,7 +121,7 @@ func (r *Report) Services() (all []*Service) {
 	for _, x := range r.Incidents {
 		s := known[x.Service]
 		if s == nil {
-			s = &Service{Name: printable.Printable(x.Service)}
+			s = &Service{Name: textutil.Printable(x.Service)}
 			known[x.Service] = s
 			all = append(all, s)
 		}

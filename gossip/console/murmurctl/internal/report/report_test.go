@@ -15,7 +15,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/facts"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 var (
@@ -284,7 +284,7 @@ func TestStoryOfOneAlone(t *testing.T) {
 func TestMissed(t *testing.T) {
 	watch := record(1, stall, "payments", "eu", true)
 	watch.Calls = gossip.IncidentCalls{Wanted: 900, Attempts: 100, Failed: 80, Refused: 800, ByBreaker: 800}
-	watch.Would = gossip.IncidentWould{Refuse: gossip.Spared{OK: 6, Failed: 30}, Divert: 32, Miss: facts.Missed{Sent: 50, Lost: 10}}
+	watch.Would = gossip.IncidentWould{Refuse: gossip.Spared{OK: 6, Failed: 30}, Divert: 32, Miss: model.Missed{Sent: 50, Lost: 10}}
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{watch}, nil))
 	want := "They sent 60 calls to another endpoint by themselves, of which the cluster would have sent 50 to the one in trouble and refused the others. " +
 		"So if they had followed, up to 54 calls would have failed that succeeded."

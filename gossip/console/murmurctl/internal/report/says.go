@@ -7,22 +7,22 @@ import (
 	"strings"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/printable"
-	"github.com/murmuration-go/murmuration/internal/watch"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/monitor"
 )
 
 // Says is what people read first, in the words that the log had at the time: what was wrong with the service, for how long, and where
 // to look.
 func (x *Incident) Says() string {
 	fault := x.fault()
-	at := x.endpoints(func(r *gossip.Incident) bool { return fault == facts.FaultNone || faultOf(r) == fault })
-	does, where, pod := watch.Does(fault), "", ""
+	at := x.endpoints(func(r *gossip.Incident) bool { return fault == model.FaultNone || faultOf(r) == fault })
+	does, where, pod := monitor.Does(fault), "", ""
 	because := x.because()
 	switch {
 	case because != nil:
-		does = watch.Does(facts.FaultFails)
+		does = monitor.Does(model.FaultFails)
 	case len(at) > 1:
 		where = fmt.Sprintf(" on %d pods", len(at))
 	case x.bad() != nil:
@@ -31,18 +31,18 @@ func (x *Incident) Says() string {
 		where = " at " + at[0]
 	}
 	lasted := " for " + clock.Span(x.Ended.Sub(x.Began))
-	if fault == facts.FaultNone && because == nil {
-		return printable.Printable(x.Service + " is restricted" + where + lasted)
+	if fault == model.FaultNone && because == nil {
+		return textutil.Printable(x.Service + " is restricted" + where + lasted)
 	}
-	return printable.Printable(x.Service + " " + does + where + lasted + watch.Why(because != nil, because, pod))
+	return textutil.Printable(x.Service + " " + does + where + lasted + monitor.Why(because != nil, because, pod))
 }
 
 // fault returns what was wrong where most calls failed or were held back, or would have been.
-func (x *Incident) fault() (worst facts.Fault) {
-	cost := map[facts.Fault]uint64{}
+func (x *Incident) fault() (worst model.Fault) {
+	cost := map[model.Fault]uint64{}
 	for i := range x.Records {
 		r := &x.Records[i]
-		if f := faultOf(r); f != facts.FaultNone {
+		if f := faultOf(r); f != model.FaultNone {
 			cost[f] += 1 + r.Calls.Failed + r.Calls.Refused + all(r.Would.Refuse)
 		}
 	}
@@ -55,19 +55,19 @@ func (x *Incident) fault() (worst facts.Fault) {
 }
 
 // faultOf returns what was wrong with an endpoint, as far as a record says so.
-func faultOf(r *gossip.Incident) facts.Fault {
+func faultOf(r *gossip.Incident) model.Fault {
 	switch e := &r.Evidence; {
-	case r.Fault != facts.FaultNone && r.Dimmed == 0:
+	case r.Fault != model.FaultNone && r.Dimmed == 0:
 		return r.Fault
 	case e.Failures == 0 || 10*e.Failures < e.Outcomes:
 		if e.Strained() {
-			return facts.FaultSlow
+			return model.FaultSlow
 		}
 		return r.Fault
 	case 2*e.Silent >= e.Failures:
-		return facts.FaultHangs
+		return model.FaultHangs
 	}
-	return facts.FaultFails
+	return model.FaultFails
 }
 
 // because returns the services below that are to blame, if most failed answers agree on them and are not few.
@@ -75,10 +75,10 @@ func (x *Incident) because() []string {
 	names, failed := map[string]uint64{}, x.Followed.Failed+x.Watched.Failed
 	for i := range x.Records {
 		for _, b := range x.Records[i].Because {
-			names[strings.Join(b.Services, facts.Calls)] += b.Answers
+			names[strings.Join(b.Services, model.Calls)] += b.Answers
 		}
 	}
-	return watch.Agreed(names, max(3, failed/4))
+	return monitor.Agreed(names, max(3, failed/4))
 }
 
 // endpoints returns the names of those whose records fit.

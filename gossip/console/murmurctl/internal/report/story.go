@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/facts"
-	"github.com/murmuration-go/murmuration/internal/joint"
-	"github.com/murmuration-go/murmuration/internal/printable"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
 // Story tells what happened, in paragraphs for somebody who was not there.
@@ -33,12 +33,12 @@ func (x *Incident) where() string {
 	if n := len(at) - mostNamed; n > 0 {
 		at = append(at[:mostNamed], fmt.Sprintf("%d others", n))
 	}
-	return "The trouble was at " + printable.Printable(strings.Join(at, ", ")) + "."
+	return "The trouble was at " + textutil.Printable(strings.Join(at, ", ")) + "."
 }
 
 // cause says who found the incident, and on what evidence.
 func (x *Incident) cause() string {
-	by := func(s facts.Source) *gossip.Incident {
+	by := func(s model.Source) *gossip.Incident {
 		return x.first(func(r *gossip.Incident) bool { return r.FoundBy == s })
 	}
 	if r := x.first(func(r *gossip.Incident) bool { return !r.Decided.IsZero() && r.Evidence.Steward != "" }); r != nil {
@@ -47,21 +47,21 @@ func (x *Incident) cause() string {
 		if e.Reporters > 1 {
 			told = fmt.Sprintf("The replicas found out together, from what %d of them reported%s.", e.Reporters, on(e))
 		}
-		if early := by(facts.SourceLocal); early != nil && early.BreakerOpen > 0 && early.Began.Add(time.Second).Before(r.Decided) {
+		if early := by(model.SourceLocal); early != nil && early.BreakerOpen > 0 && early.Began.Add(time.Second).Before(r.Decided) {
 			told += fmt.Sprintf(" By then the own breaker of a replica had been open for %s.", clock.Span(r.Decided.Sub(early.Began)))
 		}
 		return told
 	}
 	if r := x.first(func(r *gossip.Incident) bool { return r.Override != "" }); r != nil {
-		return "An operator ordered it: " + printable.Printable(r.Override) + "."
+		return "An operator ordered it: " + textutil.Printable(r.Override) + "."
 	}
-	if r := x.first(func(r *gossip.Incident) bool { return r.Alone && (r.Dimmed > 0 || r.Retries != joint.RetryAll) }); r != nil {
+	if r := x.first(func(r *gossip.Incident) bool { return r.Alone && (r.Dimmed > 0 || r.Retries != coord.RetryAll) }); r != nil {
 		return "The replica found out by itself" + on(&r.Evidence) + "."
 	}
-	if r := x.first(func(r *gossip.Incident) bool { return r.FoundBy == facts.SourceLocal && r.Evidence.State != "" }); r != nil {
+	if r := x.first(func(r *gossip.Incident) bool { return r.FoundBy == model.SourceLocal && r.Evidence.State != "" }); r != nil {
 		return "A replica found out by itself" + on(&r.Evidence) + "."
 	}
-	if r := by(facts.SourceLocal); r != nil {
+	if r := by(model.SourceLocal); r != nil {
 		told := "Only replicas' own breakers stopped calls."
 		if x.clustered {
 			told = "Only replicas' own breakers stopped calls; the cluster did not."
@@ -88,7 +88,7 @@ func (x *Incident) avoided() string {
 	case len(at) > 1:
 		whom = fmt.Sprintf("%d pods", len(at))
 	case x.where() != "":
-		whom = printable.Printable(at[0])
+		whom = textutil.Printable(at[0])
 	}
 	if x.Followed.Members() == 0 {
 		whom += ", or would have without shadow mode,"
@@ -103,7 +103,7 @@ func (x *Incident) avoided() string {
 
 // lookThere says where else than at the endpoint the cause may be if only one member has seen trouble.
 func lookThere(r *gossip.Incident) string {
-	return fmt.Sprintf(" Look also at %s, and its way there.", printable.Printable(r.Member))
+	return fmt.Sprintf(" Look also at %s, and its way there.", textutil.Printable(r.Member))
 }
 
 // on adds what a decision rests on, in the words that errors have for it.
@@ -122,7 +122,7 @@ func (x *Incident) course() string {
 	}
 	phi := x.lowest()
 	dimmed := x.longest(func(r *gossip.Incident) time.Duration { return r.Dimmed })
-	mode := joint.RetryAll
+	mode := coord.RetryAll
 	for i := range x.Records {
 		mode = max(mode, x.Records[i].Retries)
 	}
@@ -134,9 +134,9 @@ func (x *Incident) course() string {
 		told = fmt.Sprintf("For a time no calls %s let through.", were)
 	case phi < 1:
 		told = fmt.Sprintf("At worst %s of the calls %s let through.", percent(phi), were)
-	case mode == joint.RetryNone:
+	case mode == coord.RetryNone:
 		return fmt.Sprintf("All calls %s let through, but no retries.", were)
-	case mode == joint.RetryRatio:
+	case mode == coord.RetryRatio:
 		return fmt.Sprintf("All calls %s let through, and one retry for ten of them.", were)
 	default:
 		return ""

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/murmuration-go/murmuration/internal/clock"
-	"github.com/murmuration-go/murmuration/internal/printable"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
 const columns = 100
@@ -56,7 +56,7 @@ func (r *Report) Text(to io.Writer) error {
 	if len(r.Notes) > 0 {
 		b.WriteString("\nAbout the records:\n")
 		for _, n := range r.Notes {
-			wrap(&b, "  ", printable.Printable(n))
+			wrap(&b, "  ", textutil.Printable(n))
 		}
 	}
 	_, err := io.WriteString(to, b.String())

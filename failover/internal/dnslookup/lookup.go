@@ -1,0 +1,179 @@
+package dnslookup
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/monitor/labels"
+)
+
+// Resolver is the part of net.Resolver that this package uses.
+type Resolver interface {
+	LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error)
+	LookupSRV(ctx context.Context, service, proto, name string) (string, []*net.SRV, error)
+}
+
+const (
+	// keep is for how long the addresses of an SRV record's target are used again. There may be
+	// hundreds of targets, each with a lookup of its own.
+	keep = 30 * time.Second
+	// parallel is the number of targets that are looked up at the same time.
+	parallel = 8
+)
+
+// known are the addresses of an SRV record's target.
+type known struct {
+	addrs []netip.Addr
+	at    time.Time
+}
+
+// Servers looks the name up. again says that a server could not be reached, so that nothing found
+// earlier may be used again. Servers must not be called by several goroutines at the same time.
+func (n *Name) Servers(ctx context.Context, r Resolver, again bool) ([]Server, error) {
+	if n.srv {
+		return n.bySRV(ctx, r, again)
+	}
+	four, six, err := addresses(ctx, r, n.absolute, n.family)
+	if err != nil {
+		return nil, err
+	}
+	var list []Server
+	n.choose(four, six)
+	for _, ip := range n.family.of(four, six) {
+		list = append(list, n.server(netip.AddrPortFrom(ip, n.port)))
+	}
+	return list, nil
+}
+
+func (n *Name) bySRV(ctx context.Context, r Resolver, again bool) ([]Server, error) {
+	_, records, err := r.LookupSRV(ctx, "", "", n.absolute)
+	records = slices.DeleteFunc(records, func(s *net.SRV) bool { return s.Port == 0 || s.Target == "." })
+	if len(records) == 0 {
+		return nil, err
+	}
+	var targets []string
+	for _, s := range records {
+		if !slices.Contains(targets, s.Target) {
+			targets = append(targets, s.Target)
+		}
+	}
+	found := make([]known, len(targets))
+	faults := make([]error, len(targets))
+	free := make(chan struct{}, parallel)
+	var wg sync.WaitGroup
+	for i, target := range targets {
+		if k, ok := n.known[target]; ok && !again && time.Since(k.at) < keep {
+			found[i] = k
+			continue
+		}
+		free <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-free }()
+			four, six, err := addresses(ctx, r, target, n.family)
+			if err != nil {
+				found[i], faults[i] = n.known[target], err // its last addresses, if there are any
+				return
+			}
+			found[i] = known{slices.Concat(four, six), time.Now()}
+		})
+	}
+	wg.Wait()
+	n.known = make(map[string]known, len(targets))
+	var four, six []netip.Addr
+	for i, target := range targets {
+		if len(found[i].addrs) > 0 {
+			n.known[target] = found[i]
+		}
+		a, b := split(found[i].addrs)
+		four, six = append(four, a...), append(six, b...)
+	}
+	if len(four)+len(six) == 0 {
+		return nil, errors.Join(faults...)
+	}
+	n.choose(four, six)
+	return n.rank(records), nil
+}
+
+// rank returns the servers that SRV records lead to. Priorities are counted from 0, and weights
+// are relative to the average of their priority.
+func (n *Name) rank(records []*net.SRV) []Server {
+	sums, counts := map[uint16]float64{}, map[uint16]float64{} // of the weights and of the servers, by priority
+	addrs := make([][]netip.Addr, len(records))
+	for i, s := range records {
+		four, six := split(n.known[s.Target].addrs)
+		if addrs[i] = n.family.of(four, six); len(addrs[i]) == 0 {
+			addrs[i] = slices.Concat(four, six) // of the other family, for here a server has only that
+		}
+		if servers := float64(len(addrs[i])); servers > 0 {
+			sums[s.Priority] += float64(s.Weight) * servers
+			counts[s.Priority] += servers
+		}
+	}
+	order := slices.Sorted(maps.Keys(counts))
+	var list []Server
+	seen := map[netip.AddrPort]bool{} // two names may lead to the same server
+	for i, s := range records {
+		for _, ip := range addrs[i] {
+			at := netip.AddrPortFrom(ip, s.Port)
+			if seen[at] {
+				continue
+			}
+			seen[at] = true
+			to := n.server(at)
+			labels.Call(to.Name, s.Target)
+			to.Priority = slices.Index(order, s.Priority)
+			if sum := sums[s.Priority]; sum > 0 {
+				to.Weight = max(float64(s.Weight)/(sum/counts[s.Priority]), .01) // 0 means hardly ever (RFC 2782)
+			}
+			list = append(list, to)
+		}
+	}
+	return list
+}
+
+// addresses looks up the IPv4 and the IPv6 addresses of a name, sorted. Both come from one lookup: two might find them in
+// different search domains.
+func addresses(ctx context.Context, r Resolver, host string, in family) (four, six []netip.Addr, err error) {
+	list, err := r.LookupNetIP(ctx, "ip", host)
+	for _, network := range in.alone(host) {
+		if !failed(err) {
+			break
+		}
+		if some, e := r.LookupNetIP(ctx, network, host); e == nil {
+			list, err = some, nil
+		}
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	four, six = split(list)
+	return four, six, nil
+}
+
+// failed reports whether a lookup has failed, and not only found that there are no such records.
+func failed(err error) bool {
+	var e *net.DNSError
+	return err != nil && !(errors.As(err, &e) && e.IsNotFound)
+}
+
+// split returns the IPv4 and the IPv6 addresses in a list, each sorted and without duplicates.
+func split(addrs []netip.Addr) (four, six []netip.Addr) {
+	for _, ip := range addrs {
+		if ip = ip.Unmap().WithZone(""); ip.Is4() {
+			four = append(four, ip)
+		} else if ip.IsValid() {
+			six = append(six, ip)
+		}
+	}
+	for _, list := range []*[]netip.Addr{&four, &six} {
+		slices.SortFunc(*list, netip.Addr.Compare)
+		*list = slices.Compact(*list)
+	}
+	return four, six
+}

@@ -1,0 +1,220 @@
+// Package dnslookup finds the servers behind a DNS name. It understands URLs such as
+// dns+https://payments.shop.svc:8443/v1 and returns one URL for each server.
+package dnslookup
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Server is one way to reach a service.
+type Server struct {
+	Name string // the address; or, for the name itself, that and the port
+	URL  string
+	Host string // what requests call the server
+
+	Priority int     // 0 is the nearest
+	Weight   float64 // relative to servers of the same priority; 1 is the average
+}
+
+// Name is a URL that stands for the servers behind a DNS name.
+type Name struct {
+	Itself Server // the server to which a client connects that knows only the name
+
+	// Literal says that the URL has an IP address where others have a name. Then there is nothing
+	// to look up, and Itself is the only server.
+	Literal bool
+
+	// Blind says that nobody knows the port of Itself: SRV records have those of the servers, and the URL has none.
+	Blind bool
+
+	// Other says that the last answer has addresses of a family that has not been tried.
+	Other bool
+
+	// Anew says that nothing from before the last answer counts: no server of that family could be reached, or it may have
+	// been the answer for another name.
+	Anew bool
+
+	absolute string   // the name to look up
+	srv      bool     // whether its SRV records are looked up, which have the port
+	url      *url.URL // of the servers, but for their addresses; nil for a target such as host:port
+	port     uint16
+
+	family family
+	avoid  family           // where no server could be reached
+	known  map[string]known // the addresses of the targets of SRV records
+
+	began   time.Time // when Find was called first
+	sure    bool      // a lookup by Find has succeeded without errors
+	guessed bool      // an answer came in spite of them
+}
+
+// IsName reports whether s begins like the URL of a Name.
+func IsName(s string) bool {
+	_, _, ok := cut(s)
+	return ok
+}
+
+// IsBlind reports whether s is the URL of a Name that is Blind.
+func IsBlind(s string) bool {
+	n, err := Parse(s)
+	return err == nil && n.Blind
+}
+
+// cut removes the prefix of a Name.
+func cut(s string) (rest string, srv, ok bool) {
+	for _, prefix := range []string{"dns+", "dnssrv+"} {
+		if len(s) >= len(prefix) && strings.EqualFold(s[:len(prefix)], prefix) {
+			return s[len(prefix):], prefix == "dnssrv+", true
+		}
+	}
+	return s, false, false
+}
+
+var defaultPorts = map[string]uint16{"http": 80, "https": 443, "": 443} // without a scheme it is a gRPC target
+
+// Parse parses the URL of a Name:
+//
+//	dns+http://name:port/path   A and AAAA records; also https, or any other scheme
+//	dns+name:port               the same for gRPC; also dns+dns:///name:port
+//	dnssrv+http://name/path     SRV records
+//	dnssrv+name                 the same for gRPC
+//
+// The port may be left out for http (80), https and gRPC (443). SRV records have it; there a port
+// in the URL is for the name itself.
+func Parse(s string) (*Name, error) {
+	rest, srv, ok := cut(s)
+	if !ok {
+		return nil, errors.New("does not begin with dns+ or dnssrv+")
+	}
+	n := &Name{srv: srv}
+	host, port := rest, ""
+	if strings.Contains(rest, "://") {
+		u, err := url.Parse(rest)
+		if err != nil {
+			return nil, reason(err)
+		}
+		if u.Scheme == "dns" {
+			if u.Host != "" {
+				return nil, errors.New("names a DNS server, which only Config.DNS can do; write dns+dns:///name:port")
+			}
+			host = strings.TrimPrefix(u.Path, "/")
+		} else {
+			n.url, host = u, u.Host
+		}
+	}
+	if n.url != nil {
+		host, port = n.url.Hostname(), n.url.Port()
+	} else if h, p, err := net.SplitHostPort(host); err == nil {
+		host, port = h, p
+	} else {
+		host = strings.Trim(host, "[]")
+	}
+	if err := n.setPort(port); err != nil {
+		return nil, err
+	}
+	if ip, err := netip.ParseAddr(host); err == nil {
+		if srv {
+			return nil, errors.New("has an IP address, which has no SRV records; use a name")
+		}
+		n.Literal = true
+		n.Itself = n.server(netip.AddrPortFrom(ip.Unmap(), n.port))
+		return n, nil
+	}
+	if err := check(host); err != nil {
+		return nil, err
+	}
+	n.absolute = strings.ToLower(host)
+	n.Itself, n.Blind = n.itself(port), srv && port == ""
+	return n, nil
+}
+
+func (n *Name) setPort(port string) error {
+	if port == "" {
+		scheme := ""
+		if n.url != nil {
+			scheme = n.url.Scheme
+		}
+		var ok bool
+		if n.port, ok = defaultPorts[scheme]; !ok && !n.srv {
+			return errors.New("has no port")
+		}
+		return nil
+	}
+	p, err := strconv.ParseUint(port, 10, 16)
+	if err != nil || p == 0 {
+		return fmt.Errorf("has the port %q; it must be a number from 1 to 65535", port)
+	}
+	n.port = uint16(p)
+	return nil
+}
+
+// itself returns the server that the name itself stands for. SRV records belong to a name such as
+// _http._tcp.payments.shop.svc, to which nobody connects, so that the parts with a _ are left out.
+// port is as written, since clients that know only the name send it in the Host header as written.
+func (n *Name) itself(port string) Server {
+	at := n.absolute
+	for n.srv && strings.HasPrefix(at, "_") {
+		_, rest, ok := strings.Cut(at, ".")
+		if !ok {
+			break
+		}
+		at = rest
+	}
+	with := func(host string) string {
+		if port != "" {
+			return net.JoinHostPort(host, port)
+		}
+		return host
+	}
+	host := with(strings.TrimSuffix(at, "."))
+	return Server{Name: host, URL: n.to(with(at)), Host: host, Weight: 1}
+}
+
+// server returns the server at an address.
+func (n *Name) server(at netip.AddrPort) Server {
+	s := Server{Name: at.String(), URL: n.to(at.String()), Host: n.Itself.Host, Weight: 1}
+	if n.Literal {
+		s.Host = "" // the URL says the same
+	}
+	return s
+}
+
+// to returns the URL with another host.
+func (n *Name) to(host string) string {
+	if n.url == nil {
+		return host
+	}
+	u := *n.url
+	u.Host = host
+	return u.String()
+}
+
+func check(host string) error {
+	switch {
+	case strings.Trim(host, ".") == "":
+		return errors.New("has no name")
+	case len(host) > 254:
+		return errors.New("has a host name of over 254 bytes")
+	case strings.ContainsFunc(host, func(r rune) bool { return r >= 0x7f }):
+		return errors.New("has a name with characters beyond ASCII; replace pasted ones such as a long dash, and write letters as DNS has them, with xn--")
+	case strings.ContainsFunc(host, func(r rune) bool { return r <= ' ' || strings.ContainsRune("/:+[]%@,?#", r) }):
+		return errors.New("has a name with a space, a control character or one of /:+[]%@,?#; a URL with a path needs http:// or https:// before the name")
+	}
+	return nil
+}
+
+// reason returns err without the URL, which may contain a password.
+func reason(err error) error {
+	var e *url.Error
+	if errors.As(err, &e) {
+		return e.Err
+	}
+	return err
+}

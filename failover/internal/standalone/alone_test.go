@@ -1,0 +1,85 @@
+package standalone
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/limiter"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
+	"github.com/murmuration-go/murmuration/internal/upstream"
+)
+
+// run makes 100 calls a second for a time, as far as there is room for them. Each fails after a second, or succeeds after a
+// millisecond.
+func run(c *Cluster, lasts time.Duration, well bool) {
+	e := upstream.Resolve(c, "").Endpoint("a")
+	for began := time.Now(); time.Since(began) < lasts; time.Sleep(10 * time.Millisecond) {
+		c.Wake()
+		a, now, spread := e.Advice(), clock.Now(), uint32(time.Since(began)/time.Millisecond*7919)
+		room, no := e.Enter(now, a, upstream.Asker{Timeout: time.Second, Spread: spread})
+		if no != limiter.None {
+			e.Refused(criticality.Critical, spread)
+			continue
+		}
+		e.Wanted(spread)
+		at, o, took := e.Send(a, time.Second, false, spread), model.Slow, time.Second
+		if well {
+			o, took = model.Success, time.Millisecond
+		}
+		time.AfterFunc(took, func() {
+			at.End(o, took)
+			e.Over(now+took, room, o, took, time.Second)
+		})
+	}
+}
+
+// TestTellsOfTheWindow checks that the advice on an endpoint says which share of the calls the window of this process lets
+// through, that nobody applies it, and that it ends soon after the endpoint has recovered.
+func TestTellsOfTheWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := New("svc", Audience{})
+		defer c.Close()
+		e := upstream.Resolve(c, "").Endpoint("a")
+		run(c, 5*time.Second, true)
+		if a := e.Advice(); a.InForce() {
+			t.Fatalf("while all is well: %+v", a)
+		}
+		run(c, 5*time.Second, false)
+		if a := e.Advice(); a.Phi > model.PhiFull/2 || a.Binds() || a.Source != model.SourceLocal || a.Evidence.Steward != "" || a.Evidence.Outcomes == 0 {
+			t.Errorf("while it hangs: %+v", a)
+		}
+		run(c, 20*time.Second, true)
+		if a := e.Advice(); a.InForce() {
+			t.Errorf("20 s after its recovery: %+v", a)
+		}
+	})
+}
+
+// TestRests checks that nothing runs while nobody calls, and that the next call finds no restriction from before.
+func TestRests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := New("svc", Audience{})
+		defer c.Close()
+		e := upstream.Resolve(c, "").Endpoint("a")
+		run(c, 5*time.Second, true)
+		run(c, 5*time.Second, false)
+		if !c.awake.Load() || !e.Advice().InForce() {
+			t.Fatal("it does not see that the endpoint hangs")
+		}
+		time.Sleep(3 * time.Second)
+		if a := e.Advice(); a.InForce() {
+			t.Errorf("a moment after the last call: %+v", a)
+		}
+		time.Sleep(time.Minute)
+		if c.awake.Load() {
+			t.Error("there are ticks after a minute without calls")
+		}
+		c.Wake()
+		if !c.awake.Load() {
+			t.Error("there are no ticks after the next call")
+		}
+	})
+}

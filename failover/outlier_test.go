@@ -1,0 +1,409 @@
+package failover_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+// TestBadPodIsAvoidedWithoutCluster follows a process that calls ten pods a hundred times a second. One
+// of them stops answering. It gets few calls from then on, and when some of them have failed too, first attempts avoid
+// it, by the calls of this process alone. Explain says so, and after its recovery it gets its share again.
+func TestBadPodIsAvoidedWithoutCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := quick("a", "b", "c", "d", "e", "f", "g", "h", "i", "j")
+		for i := range c.Endpoints {
+			c.Endpoints[i].Priority = 0
+		}
+		c.Retry.AttemptTimeout = time.Second
+		c.Breaker.ConsecutiveFailures, c.Breaker.MinRequests = 1e6, -1 // it stays closed
+		g := group(t, c)
+		var calls sync.WaitGroup
+		defer calls.Wait()
+		var mu sync.Mutex
+		at, hangs := 0, false
+		run := func(lasts time.Duration) (attempts int) {
+			mu.Lock()
+			at = 0
+			mu.Unlock()
+			for began := time.Now(); time.Since(began) < lasts; time.Sleep(10 * time.Millisecond) {
+				calls.Go(func() {
+					_ = g.Do(t.Context(), func(ctx context.Context, e failover.Endpoint) error {
+						mu.Lock()
+						stuck := e.Name == "a" && hangs
+						if e.Name == "a" {
+							at++
+						}
+						mu.Unlock()
+						if stuck {
+							<-ctx.Done()
+							return ctx.Err()
+						}
+						time.Sleep(5 * time.Millisecond)
+						return nil
+					})
+				})
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			return at
+		}
+		avoided := func() breaker.Avoidance { return state(t, g, "a").Avoided }
+
+		run(10 * time.Second)
+		if a := avoided(); a.Share > 0 {
+			t.Errorf("before anything happens: %v", a)
+		}
+		mu.Lock()
+		hangs = true
+		mu.Unlock()
+		if n := run(20 * time.Second); n > 20 {
+			t.Errorf("it gets %d attempts in the 20 s after it hangs", n)
+		}
+		if a := avoided(); a.Share < .9 || a.Source != breaker.SourceLocal || a.Age > 20*time.Second {
+			t.Errorf("20 s after it hangs: %v", a)
+		}
+		if n := run(30 * time.Second); n > 40 { // of 3,000 calls, of which it got 300 before
+			t.Errorf("it gets %d attempts in 30 s", n)
+		}
+		mu.Lock()
+		hangs = false
+		mu.Unlock()
+		run(2 * time.Minute)
+		if n := run(20 * time.Second); n < 140 || avoided().Share > 0 {
+			t.Errorf("two minutes after its recovery it gets %d attempts in 20 s, want about 200: %v", n, avoided())
+		}
+		log := slices.DeleteFunc(g.Explain().Decisions, func(d failover.Decision) bool { return d.Avoided == nil }) // others are about retries
+		if len(log) != 2 {
+			t.Fatalf("%d decisions: %+v", len(log), log)
+		}
+		for i, d := range log {
+			a := d.Avoided
+			if d.Endpoint != "a" || d.Source != breaker.SourceLocal || d.State != "closed" || d.Phi != 1 || a == nil || a.Fault == breaker.FaultNone || (a.Share > 0) != (i == 0) {
+				t.Errorf("decision %d is %+v: %v", i, d, a)
+			}
+		}
+		if lasted := log[1].At.Sub(log[0].At); log[0].Avoided.Age != 0 || log[1].Avoided.Age.Round(time.Second) != lasted.Round(time.Second) {
+			t.Errorf("avoided for %v by the first decision and %v by the second, which came %v later", log[0].Avoided.Age, log[1].Avoided.Age, lasted)
+		}
+	})
+}
+
+// alike makes all endpoints home, with equal shares of the calls, and keeps their breakers closed.
+func alike(c *failover.Config) {
+	for i := range c.Endpoints {
+		c.Endpoints[i].Priority, c.Endpoints[i].Weight = 0, 1
+	}
+	c.Breaker.ConsecutiveFailures, c.Breaker.MinRequests = 1e6, -1
+}
+
+// TestLastPodIsNotAvoided follows a process that avoids one of three pods until the two others are gone.
+// There is nothing left that does better, and Explain must not say so for ever.
+func TestLastPodIsNotAvoided(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := quick("a", "b", "c")
+		alike(&c)
+		g := group(t, c)
+		for range 500 {
+			_, _ = call(t, g, "a")
+			time.Sleep(10 * time.Millisecond)
+		}
+		if a := state(t, g, "a").Avoided; a.Share == 0 || a.Fault != breaker.FaultFails {
+			t.Fatalf("while it fails: %v", a)
+		}
+		if err := g.Update(c.Endpoints[:1]); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			_, _ = call(t, g)
+			time.Sleep(time.Second)
+		}
+		if a := state(t, g, "a").Avoided; a.Share > 0 {
+			t.Errorf("without the others: %v", a)
+		}
+		if log := g.Explain().Decisions; len(log) != 2 || log[1].Avoided == nil || log[1].Avoided.Share > 0 {
+			t.Errorf("decisions %+v", log)
+		}
+	})
+}
+
+// TestWhoAvoids checks that the log of decisions tells of a pod that this process finds bad only while the
+// cluster does not say the same.
+func TestWhoAvoids(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := inCluster("a", "b", "c")
+		alike(&c)
+		g := group(t, c)
+		run := func(down ...string) {
+			for range 300 {
+				_, _ = call(t, g, down...)
+				time.Sleep(10 * time.Millisecond)
+			}
+		}
+		run()
+		run("a") // found by this process alone
+		led := allWell
+		led.Avoid, led.Fault, led.Avoiding = model.PhiOf(.9), model.FaultFails, &model.Avoiding{AvoidedOn: model.Evidence{Steward: "m1", Reporters: 5}, AvoidedAt: clock.Now()}
+		advise(s, "a", led)
+		run("a")
+		if a := state(t, g, "a").Avoided; a.Source != breaker.SourceCluster || a.Evidence.Reporters != 5 || a.Age != 3*time.Second {
+			t.Errorf("while both avoid it: %+v", a)
+		}
+		advise(s, "a", allWell)
+		run("a")
+
+		var got []string
+		for _, d := range g.Explain().Decisions {
+			got = append(got, fmt.Sprintf("%v: %v %v %d", d.Source, d.Avoided.Source, d.Avoided.Share > 0, d.Evidence.Reporters))
+		}
+		if want := []string{"local: local true 0", "cluster: cluster true 5", "local: cluster false 0", "local: local true 0"}; !slices.Equal(got, want) {
+			t.Errorf("decided were %q, want %q", got, want)
+		}
+	})
+}
+
+// TestDrainOfBadPod checks that a pod which first attempts avoid gets no calls back because it is being
+// drained, whether this process or the cluster has found it to be bad.
+func TestDrainOfBadPod(t *testing.T) {
+	for _, led := range []bool{false, true} {
+		t.Run(fmt.Sprint("found by the cluster: ", led), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c, s := inCluster("a", "b", "c", "d")
+				alike(&c)
+				c.DrainOver = 10 * time.Second
+				g := group(t, c)
+				run := func() (attempts int) {
+					for range 1000 {
+						went, _ := call(t, g, "a")
+						if went[0] == "a" {
+							attempts++
+						}
+						time.Sleep(10 * time.Millisecond)
+					}
+					return attempts
+				}
+				if led {
+					avoided := allWell
+					avoided.Avoid, avoided.Fault = model.PhiOf(.99), model.FaultFails
+					advise(s, "a", avoided)
+				}
+				run()
+				if err := g.Drain("a"); err != nil {
+					t.Fatal(err)
+				}
+				advise(s, "a", allWell) // since it is nobody's home any more, stewards do not compare it
+				if n := run(); n > 20 { // its share would be 125 of the 1,000 calls
+					t.Errorf("while it is drained it gets %d first attempts in 10 s", n)
+				}
+			})
+		})
+	}
+}
+
+// TestOrderOutranksWhatOneProcessFinds checks that an operator's order to send an endpoint its calls is
+// obeyed, although this process finds it to be bad.
+func TestOrderOutranksWhatOneProcessFinds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := inCluster("a", "b", "c")
+		alike(&c)
+		g := group(t, c)
+		avoided := func() float64 {
+			for range 300 {
+				_, _ = call(t, g, "a")
+				time.Sleep(10 * time.Millisecond)
+			}
+			return state(t, g, "a").Avoided.Share
+		}
+		if avoided() == 0 {
+			t.Fatal("it is not avoided while it fails")
+		}
+		order := model.Orders{Admission: an(model.ForceClosed)}
+		advise(s, "a", order.Apply(allWell, allWell, clock.Now()))
+		if share := avoided(); share > 0 {
+			t.Errorf("%.2f of its calls avoid it against the order", share)
+		}
+		advise(s, "a", allWell)
+		if avoided() == 0 {
+			t.Error("it is not avoided after the order")
+		}
+	})
+}
+
+// TestTrialsAreShort: once a pod is known to hang, the few calls that still go there lose little time, unless they cannot
+// be repeated.
+func TestTrialsAreShort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := quick("a", "b", "c")
+		for i := range c.Endpoints {
+			c.Endpoints[i].Priority = 0
+		}
+		c.Retry.AttemptTimeout = 10 * time.Second
+		c.Breaker.ConsecutiveFailures, c.Breaker.MinRequests = 1e6, -1 // it stays closed
+		g := group(t, c)
+		var calls sync.WaitGroup
+		defer calls.Wait()
+		var hangs, counts atomic.Bool
+		var slow, once atomic.Int64
+		run := func(lasts time.Duration) {
+			for began := time.Now(); time.Since(began) < lasts; time.Sleep(10 * time.Millisecond) {
+				calls.Go(func() {
+					ctx, began, counts := t.Context(), time.Now(), counts.Load()
+					var single bool
+					if rand.IntN(4) == 0 {
+						ctx, single = attempts.Unrepeatable(ctx), true
+					}
+					_ = g.Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
+						if e.Name == "a" && hangs.Load() {
+							<-ctx.Done()
+							return ctx.Err()
+						}
+						time.Sleep(5 * time.Millisecond)
+						return nil
+					})
+					switch took := time.Since(began); {
+					case !counts:
+					case took > time.Second && single:
+						once.Add(1)
+					case took > time.Second:
+						slow.Add(1)
+					}
+				})
+			}
+		}
+		run(10 * time.Second)
+		hangs.Store(true)
+		for range 40 { // three calls time out before it is known, and few go there
+			if run(5 * time.Second); state(t, g, "a").Avoided.Share > 0 {
+				break
+			}
+		}
+		run(10 * time.Second) // the last of those sent before
+		counts.Store(true)
+		run(time.Minute)
+		calls.Wait()
+		if slow.Load() > 0 || once.Load() == 0 {
+			t.Errorf("%d calls lost more than a second at a pod that is known to hang, want none; %d that cannot be repeated, want some", slow.Load(), once.Load())
+		}
+	})
+}
+
+// TestSubscribersMoveTogether: when a pod restarts, all of its subscribers open their streams at the other one. These have been
+// answered and then wait for news, and do not show that the pod hangs.
+func TestSubscribersMoveTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := quick("a", "b")
+		c.Endpoints[0].Priority, c.Endpoints[1].Priority = 0, 0
+		g := group(t, c)
+		run := func() {
+			for began := time.Now(); time.Since(began) < 10*time.Second; time.Sleep(50 * time.Millisecond) {
+				_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error { time.Sleep(5 * time.Millisecond); return nil })
+				for _, e := range g.Explain().Endpoints {
+					if e.Avoided.Share > 0 {
+						t.Fatalf("%s: %v", e.Name, e.Avoided)
+					}
+				}
+			}
+		}
+		run()
+		for range 40 {
+			defer lifetime.Linger(g, "a").End()
+		}
+		run()
+	})
+}
+
+// TestFaultBelowOneOfTwo: an endpoint whose calls to another service fail does not count as bad for that, since all endpoints
+// may need that service. If its sibling does well, only this one cannot reach it, and calls go to the sibling.
+func TestFaultBelowOneOfTwo(t *testing.T) {
+	errBelow := retry.Permanent(attempts.Mark{NoFault: true, Below: true}.On(errDown)) // of requests that must not be sent again
+	for _, tc := range []struct {
+		name string
+		bad  []string
+		most int // failures of the 2,000 calls
+	}{{"one", []string{"b"}, 200}, {"both", []string{"a", "b"}, 2000}} {
+		synctest.Test(t, func(t *testing.T) {
+			c := quick("a", "b")
+			for i := range c.Endpoints {
+				c.Endpoints[i].Priority = 0
+			}
+			g := group(t, c)
+			failed, sent := 0, 0
+			for range 500 { // all is well
+				call(t, g)
+				time.Sleep(10 * time.Millisecond)
+			}
+			for range 2000 {
+				err := g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
+					sent++
+					time.Sleep(time.Millisecond)
+					if slices.Contains(tc.bad, e.Name) {
+						return errBelow
+					}
+					return nil
+				})
+				if err != nil {
+					failed++
+				}
+				time.Sleep(9 * time.Millisecond)
+			}
+			if failed > tc.most || sent < 2000 {
+				t.Errorf("%s: %d of 2000 calls failed, and %d were sent", tc.name, failed, sent)
+			}
+			for _, e := range g.Explain().Endpoints {
+				if len(tc.bad) == 2 && (e.State != breaker.Closed || e.Avoided.Share > 0) {
+					t.Errorf("both fail, and %s is %v, %v", e.Name, e.State, e.Avoided)
+				}
+			}
+		})
+	}
+}
+
+// TestAnswersBreakOff: one of two endpoints breaks off its answers, which only Report tells. Calls go to the other one. If it
+// has lost many connections at the same moment, as in a restart, it keeps its calls.
+func TestAnswersBreakOff(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := quick("a", "b")
+			for i := range c.Endpoints {
+				c.Endpoints[i].Priority = 0
+			}
+			g := group(t, c)
+			at := 0
+			for i := range 2500 {
+				went, err := call(t, g)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if went[0] == "b" && i >= 2000 {
+					at++
+				}
+				if went[0] == "b" && !restarts {
+					g.Report("b", errDown)
+				}
+				if restarts && i == 1999 {
+					for range 100 {
+						g.Report("b", attempts.Mark{Lost: clock.Now()}.On(errDown))
+					}
+				}
+				time.Sleep(10 * time.Millisecond)
+			}
+			if !restarts && at > 50 || restarts && at < 190 {
+				t.Errorf("restarts %v: the endpoint gets %d of 500 calls", restarts, at)
+			}
+		})
+	}
+}

@@ -1,0 +1,176 @@
+package failover
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+// MaxRoutes is how many routes a Group can have beside those in Config.Routes, which can be as many. Calls of further
+// ones share the route "other".
+const MaxRoutes = 16
+
+const otherRoutes = "other"
+
+// Route has the settings of a part of a service; see Group.Route.
+type Route struct {
+	AttemptTimeout time.Duration // as in retry.Policy; zero means that of Config.Retry, and a negative value none
+	MaxAttempts    int           // as in retry.Policy; zero means that of Config.Retry
+}
+
+// Route returns a part of the group for calls that are not like the others: they take long by their nature, say, or need a
+// database that the others do not need. If they fail, only they are restricted, and so the other way round.
+//
+//	reports := payments.Route("reports")
+//
+// A route has breakers of its own. In a cluster, on the console and in metrics it is a service of its own, such as
+// payments/reports. It has the endpoints and the retry budget of its group. Update, Drain and Watch are about the whole
+// group, and so is an operator's order that moves calls away from an endpoint; all other orders are about one route, or
+// about the calls without one. A route ends with its group, and Close has no effect on it.
+//
+// The same name always leads to the same route, and the empty one to the group itself. Choose names from a short list,
+// such as the patterns of an http.ServeMux, and never from parts of a path that anybody can choose; see MaxRoutes.
+func (g *Group) Route(name string) *Group {
+	if g.whole != nil {
+		g = g.whole
+	}
+	if name == "" {
+		return g
+	}
+	if p := g.part(name); p != nil {
+		return p
+	}
+	return g.newPart(name)
+}
+
+// parts are the routes of a group by name. The map is replaced and never changed.
+type parts struct {
+	atomic.Pointer[map[string]*Group]
+}
+
+func (p *parts) all() map[string]*Group {
+	if all := p.Load(); all != nil {
+		return *all
+	}
+	return nil
+}
+
+// part returns the group for a route, or nil if that is yet to be made.
+func (g *Group) part(name string) *Group {
+	all := g.parts.all()
+	if p := all[name]; p != nil || g.hasRoom(name, all) {
+		return p
+	}
+	return all[otherRoutes]
+}
+
+// hasRoom reports whether a route can have a group of its own beside those in all.
+func (g *Group) hasRoom(name string, all map[string]*Group) bool {
+	if g.hasPlace(name) {
+		return true
+	}
+	taken := 0
+	for other := range all {
+		if !g.hasPlace(other) {
+			taken++
+		}
+	}
+	return taken < MaxRoutes && coord.CheckName(g.routeName(name)) == nil
+}
+
+// hasPlace reports whether a route never takes room from others.
+func (g *Group) hasPlace(name string) bool {
+	_, configured := g.current().Routes[name]
+	return configured || name == otherRoutes
+}
+
+// routeName is the name of the service that a route is in a cluster.
+func (g *Group) routeName(name string) string { return g.service + "/" + name }
+
+func (g *Group) newPart(name string) *Group {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	all := g.parts.all()
+	if !g.hasRoom(name, all) {
+		name = otherRoutes
+	}
+	if p := all[name]; p != nil {
+		return p
+	}
+	if g.closed.Load() || coord.CheckName(g.routeName(name)) != nil {
+		return g
+	}
+	p := &Group{service: g.routeName(name), config: snapshot{Config: g.current().ofRoute(name)}, whole: g, switcher: g.switcher}
+	p.begin()
+	all = maps.Clone(all)
+	if all == nil {
+		all = map[string]*Group{}
+	}
+	all[name] = p
+	g.parts.Store(&all)
+	return p
+}
+
+// ofRoute returns the configuration of the named route.
+func (c Config) ofRoute(name string) Config {
+	c.Retry = c.Routes[name].policy(c.Retry)
+	return c
+}
+
+// policy returns the retry policy of the route in a group with the policy p.
+func (r Route) policy(p retry.Policy) retry.Policy {
+	if r.AttemptTimeout != 0 {
+		p.AttemptTimeout = max(r.AttemptTimeout, 0)
+	}
+	if r.MaxAttempts != 0 {
+		p.MaxAttempts = r.MaxAttempts
+	}
+	if p.MaxAttempts == 1 || p.MaxAttempts < 0 {
+		p.Hedge = nil
+	}
+	return p
+}
+
+// inherited takes over the entries of the group that a route belongs to, whose mu is held, and returns its endpoints. What
+// is known of their capacity is about all calls, and not about those of one route.
+func (g *Group) inherited() []*member {
+	g.entries = g.whole.entries
+	list := slices.Clone(g.whole.members)
+	for i, m := range list {
+		if m.Capacity != 0 {
+			list[i] = new(*m)
+			list[i].Capacity = 0
+		}
+	}
+	return list
+}
+
+// inherit takes over what has changed in the group that the route belongs to, whose mu is held.
+func (g *Group) inherit() {
+	g.mu.Lock()
+	if list := g.inherited(); !g.has(list) {
+		g.put(list)
+	}
+	g.mu.Unlock()
+	g.reroute()
+}
+
+// checkRoutes checks the Routes of the configuration for a service.
+func (c Config) checkRoutes(service string) error {
+	var faults []error
+	if n := len(c.Routes); n > MaxRoutes {
+		faults = append(faults, &ConfigError{"Routes", fmt.Sprintf("has %d entries; the limit is %d", n, MaxRoutes)})
+	}
+	for name := range c.Routes {
+		if err := coord.CheckName(service + "/" + name); name == "" || err != nil {
+			faults = append(faults, &ConfigError{"Routes", fmt.Sprintf("has an entry %q; a name needs 1 to %d bytes and must be valid UTF-8", name, coord.MaxName-len(service)-1)})
+		}
+	}
+	return errors.Join(faults...)
+}

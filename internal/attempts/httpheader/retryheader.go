@@ -1,0 +1,94 @@
+// Package httpheader reads and writes the HTTP headers that package retryhttp describes. It is apart from that so that a
+// client links nothing that is for servers.
+package httpheader
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+)
+
+// The names of the headers, in canonical form.
+const (
+	PreviousAttempts = "Murmuration-Previous-Attempts" // in requests
+	Timeout          = "Murmuration-Timeout"           // in requests
+	Priority         = "Murmuration-Priority"          // in requests
+	Retry            = "Murmuration-Retry"             // in responses
+	Fault            = "Murmuration-Fault"             // in responses
+	Waited           = "Murmuration-Waited"            // in responses
+	Because          = "Murmuration-Because"           // in responses
+)
+
+// The values of Retry and Fault.
+const (
+	No    = "no"
+	Later = "later"
+	Below = "below"
+)
+
+// Set implements retryhttp.Set.
+func Set(ctx context.Context, h http.Header) {
+	set := func(name, value string) {
+		if value == "" {
+			h.Del(name)
+			return
+		}
+		h.Set(name, value)
+	}
+	t, previous := attempts.Of(ctx), ""
+	if n := t.Previous(); n > 0 {
+		previous = strconv.Itoa(n)
+	}
+	set(PreviousAttempts, previous)
+	set(Timeout, left(ctx))
+	set(Priority, t.TellClass())
+}
+
+// left returns how many milliseconds a server has for the answer to a request with the context ctx, or "" if
+// there is no limit.
+func left(ctx context.Context) string {
+	until, ok := ctx.Deadline()
+	if !ok {
+		return ""
+	}
+	d := time.Until(until)
+	return strconv.FormatInt(max((d-attempts.Margin(d)).Milliseconds(), 1), 10)
+}
+
+// longest is the longest time that a client can ask for.
+const longest = 24 * time.Hour
+
+// ReadTime reads the values of the header Timeout or Waited. It returns the shortest time among the valid ones, and
+// false if there is none.
+func ReadTime(values []string) (shortest time.Duration, ok bool) {
+	for _, v := range values {
+		ms, err := strconv.ParseUint(v, 10, 64)
+		if err != nil && !errors.Is(err, strconv.ErrRange) || ms == 0 {
+			continue
+		}
+		d := time.Duration(min(ms, uint64(longest.Milliseconds()))) * time.Millisecond
+		if !ok || d < shortest {
+			shortest, ok = d, true
+		}
+	}
+	return shortest, ok
+}
+
+// Refused implements retryhttp.Refused.
+func Refused(h http.Header) bool { return has(h[Retry], No) }
+
+// Postponed reports whether a response allows its request to be sent again from a wait queue.
+func Postponed(h http.Header) bool { return has(h[Retry], Later) && FaultBelow(h) }
+
+// FaultBelow implements retryhttp.FaultBelow.
+func FaultBelow(h http.Header) bool { return has(h[Fault], Below) }
+
+func has(values []string, word string) bool {
+	return slices.ContainsFunc(values, func(v string) bool { return strings.EqualFold(v, word) })
+}

@@ -1,0 +1,23 @@
+package attempts
+
+import (
+	"testing"
+	"time"
+)
+
+// TestWaited checks that each moment counts once, however many calls a server has under way.
+func TestWaited(t *testing.T) {
+	const ms = time.Millisecond
+	r := new(Request)
+	for _, tc := range []struct{ from, to, sum time.Duration }{
+		{-50 * ms, 50 * ms, 100 * ms}, // the clock may begin anywhere
+		{0, 80 * ms, 130 * ms},        // at the same time as the first one for a while
+		{0, 60 * ms, 130 * ms},
+		{200 * ms, 205 * ms, 130 * ms}, // not worth the trouble
+		{200 * ms, 300 * ms, 230 * ms},
+	} {
+		if r.Waited(tc.from, tc.to); r.WaitedFor() != tc.sum {
+			t.Errorf("after %v to %v the server has waited for %v, want %v", tc.from, tc.to, r.WaitedFor(), tc.sum)
+		}
+	}
+}

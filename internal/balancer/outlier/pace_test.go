@@ -1,0 +1,116 @@
+package outlier
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// TestPace checks what one process makes of how long its attempts take: a pod that is slower gets noticed, requests that
+// take long wherever they go accuse none, and a pod without calls is soon taken to be like the others.
+func TestPace(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	var o Own
+	siblings := make([]Sibling, 5)
+	for i := range siblings {
+		siblings[i] = Sibling{Name: name(i), Calls: new(Calls), Weight: 1}
+	}
+	now := time.Hour
+	run := func(ticks int, took func(pod int) time.Duration) {
+		for range ticks {
+			now += tick
+			for i, s := range siblings {
+				for range 10 {
+					if d := took(i); d > 0 {
+						s.Calls.Add(model.Success, d)
+					}
+				}
+			}
+			o.Step(now, siblings)
+		}
+	}
+	most := func() (most float64) {
+		least := siblings[0].Calls.Pace()
+		for _, s := range siblings {
+			least, most = min(least, s.Calls.Pace()), max(most, s.Calls.Pace())
+		}
+		return most / least
+	}
+	run(20, func(int) time.Duration { return 5 * time.Millisecond })
+	for range 200 {
+		run(1, func(int) time.Duration {
+			if random.IntN(50) == 0 {
+				return 2 * time.Second
+			}
+			return 5 * time.Millisecond
+		})
+		if most() > 8 {
+			t.Fatalf("with some long requests everywhere one pod is taken to be %.1f times as slow as another", most())
+		}
+	}
+	run(20, func(pod int) time.Duration { return time.Duration(5+5*pod/4) * time.Millisecond })
+	if a, b := siblings[0].Calls.Pace(), siblings[4].Calls.Pace(); b < 1.8*a || b > 2.2*a {
+		t.Errorf("a pod that is half as fast has a pace of %.1f times that of another", b/a)
+	}
+	run(60, func(pod int) time.Duration { return time.Duration(1-pod/4) * 5 * time.Millisecond }) // none at the last
+	if most() > 1.1 {
+		t.Errorf("after 15 s without calls it is still taken to be %.1f times as slow", most())
+	}
+}
+
+// TestPart checks that a pod which gets fewer calls than its weight says is shown with its part, if it is slower.
+func TestPart(t *testing.T) {
+	for _, tc := range []struct {
+		got, weight int
+		took        time.Duration
+		least, most float64
+	}{
+		{10, 1, 10 * time.Millisecond, 0, 0},
+		{5, 1, 20 * time.Millisecond, .45, .6},
+		{5, 1, 10 * time.Millisecond, 0, 0},
+		{20, 4, 20 * time.Millisecond, .65, .75},
+		{20, 2, 20 * time.Millisecond, 0, 0},
+	} {
+		var o Own
+		siblings := make([]Sibling, 4)
+		for i := range siblings {
+			siblings[i] = Sibling{Name: name(i), Calls: new(Calls), Weight: 1}
+		}
+		siblings[0].Weight = float64(tc.weight)
+		for now := time.Hour; now < time.Hour+time.Minute; now += tick {
+			for i, s := range siblings {
+				n, took := 10, 10*time.Millisecond
+				if i == 0 {
+					n, took = tc.got, tc.took
+				}
+				for range n {
+					s.Calls.Add(model.Success, took)
+				}
+			}
+			o.Step(now, siblings)
+		}
+		if p := siblings[0].Calls.Part(); float64(p) < tc.least || float64(p) > tc.most {
+			t.Errorf("%+v: it %v", tc, p)
+		}
+		if p := siblings[1].Calls.Part(); p != 0 {
+			t.Errorf("%+v: another %v", tc, p)
+		}
+	}
+}
+
+// TestPaceWhenNoTimePasses checks that nothing is forgotten between two steps at the same time, as after a clock has jumped back.
+func TestPaceWhenNoTimePasses(t *testing.T) {
+	var o Own
+	siblings := []Sibling{{Name: "a", Calls: new(Calls), Weight: 1}, {Name: "b", Calls: new(Calls), Weight: 1}}
+	for i, s := range siblings {
+		s.Calls.Add(model.Success, time.Duration(i+1)*10*time.Millisecond)
+	}
+	o.Step(time.Hour, siblings)
+	before := siblings[1].Calls.Pace()
+	o.Step(time.Hour, siblings)
+	if now := siblings[1].Calls.Pace(); before == 0 || now != before {
+		t.Errorf("the pace was %v, and is %v", before, now)
+	}
+}

@@ -1,0 +1,70 @@
+package outlier_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
+	"github.com/murmuration-go/murmuration/internal/balancer/rebalance"
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// TestSlowerPodIsRelieved checks that a pod which cannot take its part of the calls gets what it can, and is
+// not avoided, and that it gets its part again once it can take it.
+func TestSlowerPodIsRelieved(t *testing.T) {
+	f := newFleet(10, 1000)
+	f.run(time.Minute)
+	f.pods[3].serves = 60 // of the 100 that are its part
+	f.run(10 * time.Second)
+	f.count(3)
+	for range 120 {
+		f.step()
+		f.now += tick
+		if f.avoids(3) > 0 {
+			t.Fatal("it is avoided")
+		}
+	}
+	if n := f.count(3) / 30; n < 50 || n > 65 {
+		t.Errorf("it gets %.0f calls a second, and can take 60", n)
+	}
+	if w := f.pods[3].waiting; w > 40 {
+		t.Errorf("%.0f calls wait there", w)
+	}
+	f.pods[3] = pod{}
+	f.run(30 * time.Second)
+	if r := f.t.Relief(name(3)); r > model.ShareOf(.1) {
+		t.Errorf("half a minute after it is well again, it leaves %.2f of its calls to others", r.Float())
+	}
+}
+
+// TestPollsAreNoLoad checks that pods with long polls do not get fewer calls.
+func TestPollsAreNoLoad(t *testing.T) {
+	f := newFleet(4, 400)
+	f.pods[0].polls = 30
+	f.run(time.Minute)
+	for i := range f.pods {
+		if r := f.t.Relief(name(i)); r > 0 {
+			t.Errorf("pod %d leaves %.2f of its calls to others", i, r.Float())
+		}
+	}
+}
+
+// TestTimeoutsAreNoLoad checks that only failures that cost an endpoint no time count as load: attempts that time out have been
+// counted while they were under way.
+func TestTimeoutsAreNoLoad(t *testing.T) {
+	for slow, relieved := range map[float64]bool{0: true, 5: false} {
+		var tier rebalance.Tier
+		now := time.Hour
+		for range 20 {
+			now += tick
+			all := []outlier.Endpoint{{Name: name(0), Wanted: 25, OK: 20, Failed: 5, Slow: slow, Waiting: 20}}
+			for i := 1; i < 5; i++ {
+				all = append(all, outlier.Endpoint{Name: name(i), Wanted: 25, OK: 25, Waiting: 20, Strained: true})
+			}
+			tier.Step(now, all)
+		}
+		if r := tier.Relief(name(0)); (r > 0) != relieved {
+			t.Errorf("%v of 5 failures are slow: it leaves %.2f of its calls to others", slow, r.Float())
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package subset
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/balancer"
+)
+
+// TestTiersAreThoseOfRoutes checks that pods are as near here as they are when calls are routed.
+func TestTiersAreThoseOfRoutes(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		zone := rapid.SampledFrom([]string{"", "a", "b"})
+		pods := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Pod {
+			return Pod{Zone: zone.Draw(t, "zone"), Priority: rapid.IntRange(-1, 2).Draw(t, "priority")}
+		}), 1, 20).Draw(t, "pods")
+		own, tierOf := zone.Draw(t, "own"), map[int]int{}
+		for n, tier := range Tiers(own, pods) {
+			for _, i := range tier {
+				tierOf[i] = n
+			}
+		}
+		for i, p := range pods {
+			for j, q := range pods {
+				want := balancer.Compare(own, &balancer.Place{Zone: p.Zone, Priority: p.Priority}, &balancer.Place{Zone: q.Zone, Priority: q.Priority})
+				if cmp.Compare(tierOf[i], tierOf[j]) != cmp.Compare(want, 0) {
+					t.Fatalf("%+v is in tier %d, and %+v in tier %d", p, tierOf[i], q, tierOf[j])
+				}
+			}
+		}
+	})
+}
+
+// TestAloneSpreadsAndStays checks that processes which do not know each other use all pods, and that each of them replaces
+// only the pod that has gone.
+func TestAloneSpreadsAndStays(t *testing.T) {
+	var pods []Pod
+	for i := range 100 {
+		pods = append(pods, Pod{Name: fmt.Sprintf("10.4.0.%d:8080", i)})
+	}
+	callers := make([]int, len(pods))
+	for i := range 200 {
+		self := Member{Name: fmt.Sprint("process-", i)}
+		before, after := Alone(self.Name)("", pods, 25, 25), Alone(self.Name)("", pods[:99], 25, 25)
+		for _, p := range before {
+			if callers[p]++; p != 99 && !slices.Contains(after, p) {
+				t.Errorf("%s leaves pod %d because another one has gone", self.Name, p)
+			}
+		}
+	}
+	if least, most := slices.Min(callers), slices.Max(callers); least < 25 || most > 75 {
+		t.Errorf("a pod has %d to %d callers, want about 50", least, most)
+	}
+}

@@ -1,0 +1,28 @@
+// Package buildinfo knows which release of this module a program was built with.
+package buildinfo
+
+import (
+	"runtime/debug"
+	"sync"
+)
+
+const module = "github.com/murmuration-go/murmuration"
+
+// Version returns the version of this module in the running program, such as "v1.2.3", or "" if it was
+// built from a checkout: then nobody can tell what was in it.
+var Version = sync.OnceValue(func() string {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return ""
+	}
+	return version(info)
+})
+
+func version(info *debug.BuildInfo) string {
+	for _, m := range append(info.Deps, &info.Main) {
+		if m.Path == module && m.Replace == nil && m.Version != "(devel)" {
+			return m.Version
+		}
+	}
+	return ""
+}

@@ -1,0 +1,92 @@
+// Package container keeps values by their names.
+package container
+
+import (
+	"math/bits"
+	"slices"
+	"strings"
+)
+
+// Named is a value that can be in a Table. Its name must not change meanwhile.
+type Named interface{ Name() string }
+
+// SortedTable holds values in the order of their names. It has no map, which would take several times the memory, and
+// would be slower for those who ask for all values in turn. The zero Table is empty. It is not safe for concurrent
+// use, not even by readers alone.
+type SortedTable[V Named] struct {
+	all  []V
+	last int // the place where Get has found a value last; mostly the next one is wanted, or the same again
+
+	hints *hints // nil until Get has had to search among many
+}
+
+// few is the number of values among which a search costs no more than a hash.
+const few = 8
+
+// hints has, by the hash of a name, the place where a search has found such a name last. That may be another name, or have
+// moved since, so changes of the Table need not care for it.
+type hints []uint16
+
+// hint returns the element for a name.
+func (t *SortedTable[V]) hint(name string) *uint16 {
+	if t.hints == nil || len(*t.hints) < 4*len(t.all) { // with less room many names would share one
+		t.hints = new(make(hints, 4<<bits.Len(uint(len(t.all)))))
+	}
+	hash := uint32(2166136261) // FNV-1a
+	for i := range len(name) {
+		hash = (hash ^ uint32(name[i])) * 16777619
+	}
+	return &(*t.hints)[int((hash^hash>>16)>>1)&(len(*t.hints)-1)]
+}
+
+// All returns all values. The caller must not change the slice, and may use it only until the Table changes.
+func (t *SortedTable[V]) All() []V { return t.all }
+
+// Len returns the number of values.
+func (t *SortedTable[V]) Len() int { return len(t.all) }
+
+// Get returns the value with the given name, or the zero value if there is none.
+func (t *SortedTable[V]) Get(name string) (v V) {
+	for at := t.last; at < min(t.last+2, len(t.all)); at++ {
+		if t.all[at].Name() == name {
+			t.last = at
+			return t.all[at]
+		}
+	}
+	hint := new(uint16)
+	if len(t.all) > few {
+		if hint = t.hint(name); int(*hint) < len(t.all) && t.all[*hint].Name() == name {
+			t.last = int(*hint)
+			return t.all[t.last]
+		}
+	}
+	if at, found := t.find(name); found {
+		t.last, *hint = at, uint16(at)
+		return t.all[at]
+	}
+	return v
+}
+
+func (t *SortedTable[V]) find(name string) (at int, found bool) {
+	return slices.BinarySearchFunc(t.all, name, func(v V, name string) int { return strings.Compare(v.Name(), name) })
+}
+
+// Set adds a value, which replaces one of the same name.
+func (t *SortedTable[V]) Set(v V) {
+	at, found := t.find(v.Name())
+	if found {
+		t.all[at] = v
+	} else {
+		t.all = slices.Insert(t.all, at, v)
+	}
+}
+
+// Drop removes the value with the given name, if there is one.
+func (t *SortedTable[V]) Drop(name string) {
+	if at, found := t.find(name); found {
+		t.all = slices.Delete(t.all, at, at+1)
+	}
+}
+
+// DropFunc removes the values of which gone says so.
+func (t *SortedTable[V]) DropFunc(gone func(V) bool) { t.all = slices.DeleteFunc(t.all, gone) }

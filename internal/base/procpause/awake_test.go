@@ -1,0 +1,135 @@
+package procpause
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+)
+
+const child = "AWAKE_CHILD"
+
+// TestMain is also the process that stands still. It says how much of its time was lost: as soon as it wakes, and later.
+func TestMain(m *testing.M) {
+	if os.Getenv(child) == "" {
+		os.Exit(m.Run())
+	}
+	start := clock.Now()
+	Calling(start)
+	_, _ = os.Stdout.WriteString("ready\n")
+	_, _ = os.Stdin.Read(make([]byte, 1)) // until somebody has written, which is while it stands still
+	first := Lost(clock.Now() - start)
+	time.Sleep(5 * every)
+	then := Lost(clock.Now() - start)
+	_, _ = os.Stdout.WriteString(first.String() + " " + then.String() + "\n")
+}
+
+// TestStopped stops a process for a second, as while a machine is moved.
+func TestStopped(t *testing.T) {
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), self)
+	cmd.Env = append(os.Environ(), child+"=1")
+	in, err := cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	line := func() string {
+		b := make([]byte, 64)
+		n, _ := out.Read(b)
+		return string(b[:max(n-1, 0)])
+	}
+	if s := line(); s != "ready" {
+		t.Fatalf("it said %q", s)
+	}
+	const stood = time.Second
+	if err := cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(stood)
+	if _, err := in.Write([]byte{1}); err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Process.Signal(syscall.SIGCONT); err != nil {
+		t.Fatal(err)
+	}
+	said := line()
+	if err := cmd.Wait(); err != nil {
+		t.Fatal(err)
+	}
+	a, b, _ := strings.Cut(said, " ")
+	first, err1 := time.ParseDuration(a)
+	then, err2 := time.ParseDuration(b)
+	if err := errors.Join(err1, err2); err != nil {
+		t.Fatalf("it said %q: %v", said, err)
+	}
+	if first < stood-every-late || then < stood-every-late {
+		t.Errorf("of a pause of %v it knew of %v at once, and of %v later", stood, first, then)
+	}
+}
+
+// TestPauses goes through a day of a process: looks that are in time, a pause, its end, and a time without calls.
+func TestPauses(t *testing.T) {
+	var c watcher
+	at := func(ms int) time.Duration { return clock.Real + time.Duration(ms)*time.Millisecond }
+	c.called.Store(int64(at(0)))
+	next := c.see(0, at(0))
+	for i := range 10 {
+		next = c.see(next, next+time.Duration(i)*time.Millisecond)
+	}
+	if c.since(next) != 0 || c.lost(next, time.Second) != 0 {
+		t.Errorf("a pause without any: %v", c.pauses)
+	}
+	stood := next + 3*time.Second
+	check := func(when string) {
+		t.Helper()
+		for of, want := range map[time.Duration]time.Duration{time.Second: time.Second, 3500 * time.Millisecond: 3 * time.Second} {
+			if lost := c.lost(stood, of); lost != want {
+				t.Errorf("%s: of the last %v %v were lost, want %v", when, of, lost, want)
+			}
+		}
+		if c.since(stood) != stood {
+			t.Errorf("%s: awake since %v, want %v", when, c.since(stood), stood)
+		}
+	}
+	check("before it has looked")
+	old := next
+	next = c.see(next, stood)
+	check("afterwards")
+	if c.see(old, stood) != 0 {
+		t.Error("two look")
+	}
+	if lost := c.lost(stood+every, every); lost != 0 {
+		t.Errorf("%v were lost after it", lost)
+	}
+	if next = c.see(next, at(0)+rests+time.Second); next != 0 || c.since(at(0)+time.Hour) != at(0)+rests+time.Second {
+		t.Errorf("it looks at %v, without a call", next)
+	}
+}
+
+// TestVirtualTime checks that a test's own time never stands still.
+func TestVirtualTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := clock.Now()
+		Calling(began)
+		time.Sleep(time.Minute)
+		if now := clock.Now(); Lost(now-began) != 0 || Since(now) != 0 {
+			t.Errorf("lost %v, awake since %v", Lost(now-began), Since(now))
+		}
+	})
+}

@@ -1,0 +1,119 @@
+package aggregator_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// bench drives one steward as a cluster would: members report each tick and follow the decision
+// from the next tick on, and the two other stewards decide the same.
+type bench struct {
+	t       *testing.T
+	now     time.Duration
+	s       aggregator.Steward
+	pool    aggregator.Pool
+	relief  model.Share
+	members []*member
+	fellows bool
+	d       aggregator.Decision
+}
+
+type member struct {
+	origin wire.Origin
+	row    wire.ReportRow
+	silent bool
+}
+
+// load is what one member sees in a tick.
+type load struct {
+	ok, slow, fast int
+	latency        time.Duration // of the successes
+	lost           int           // attempts that never end
+	dimmed         int           // first attempts that were not sent
+}
+
+const healthy = 10 * time.Millisecond
+
+func newBench(t *testing.T, members int) *bench {
+	b := &bench{t: t, now: time.Hour, fellows: true}
+	b.s = aggregator.New(b.now)
+	b.d = aggregator.Decision{Phi: model.PhiFull}
+	for i := range members {
+		m := &member{origin: wire.Origin{Member: fmt.Sprint("member-", i), Incarnation: 1}}
+		m.row.Endpoint, m.row.Health, m.row.Phi, m.row.Timeout = "e", 255, model.PhiFull, time.Second
+		b.members = append(b.members, m)
+	}
+	b.tick() // a steward ignores what was counted before a member's first report
+	return b
+}
+
+func (m *member) see(l load) {
+	us := time.Duration(l.ok) * l.latency
+	n := uint64(l.ok + l.slow + l.fast)
+	tot, tag := &m.row.Totals, &m.row.Tagged
+	tot.Demand += n + uint64(l.lost+l.dimmed)
+	tot.OK += uint64(l.ok)
+	tot.OKLatency += us
+	tot.FailSlow += uint64(l.slow)
+	tot.FailFast += uint64(l.fast)
+	m.row.Flow.Sent += n + uint64(l.lost)
+	tag.Sent += n + uint64(l.lost)
+	tag.OK += uint64(l.ok)
+	tag.OKLatency += us
+	tag.FailSlow += uint64(l.slow)
+	tag.FailFast += uint64(l.fast)
+}
+
+func (b *bench) report(m *member) aggregator.Intake {
+	m.origin.Seq++
+	return b.s.Report(b.now, m.origin, &m.row)
+}
+
+// tick gives each member its load (the last one also goes to all remaining members) and lets
+// the steward decide.
+func (b *bench) tick(loads ...load) aggregator.Decision {
+	b.now += aggregator.Tick
+	for i, m := range b.members {
+		if len(loads) > 0 {
+			m.see(loads[min(i, len(loads)-1)])
+		}
+		if !m.silent {
+			b.report(m)
+		}
+	}
+	if b.fellows {
+		for _, fellow := range []string{"fellow-1", "fellow-2"} {
+			b.s.Heard(b.now, wire.Origin{Member: fellow, Seq: uint64(b.now)}, b.d.Phi)
+		}
+	}
+	b.step()
+	b.follow(b.d.Phi)
+	return b.d
+}
+
+func (b *bench) step() { b.d = b.s.Step(b.now, b.relief, &b.pool) }
+
+// follow makes all members apply a phi.
+func (b *bench) follow(phi model.Phi) {
+	for _, m := range b.members {
+		if m.row.Phi != phi {
+			m.row.Phi, m.row.Tagged = phi, model.TagCounts{}
+			m.row.Tag++
+		}
+	}
+}
+
+func (b *bench) ticks(n int, loads ...load) aggregator.Decision {
+	for range n {
+		b.tick(loads...)
+	}
+	return b.d
+}
+
+// well is a tick with 100 fast successes for each member.
+var well = load{ok: 100, latency: healthy}

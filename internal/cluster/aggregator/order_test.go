@@ -1,0 +1,61 @@
+package aggregator_test
+
+import (
+	"testing"
+
+	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+// TestOrdersRest checks that stewards find nothing while an operator's order is in force, that
+// a new steward takes nothing over from that time, and that all starts afresh when the order
+// ends. A single member that claims an order changes nothing.
+func TestOrdersRest(t *testing.T) {
+	b := newBench(t, 5)
+	b.ticks(40, well)
+	b.ticks(8, load{slow: 100})
+	order(b, 1)
+	if d := b.ticks(4, load{slow: 3}); d.State != wire.Dim || d.Phi == model.PhiFull {
+		t.Fatalf("with an order that only one member claims: %+v", d)
+	}
+	order(b, 5)
+	for range 20 {
+		if d := b.ticks(1, load{slow: 3}); d.State != wire.Closed || d.Phi != model.PhiFull || d.Mode != coord.RetryAll || d.Why != aggregator.Rested {
+			t.Fatalf("under an order: %+v", d)
+		}
+	}
+	order(b, 0)
+	if d := b.ticks(40, well); d.State != wire.Closed || d.Phi != model.PhiFull {
+		t.Errorf("after the order, nothing failing: %+v", d)
+	}
+	for range 12 {
+		b.ticks(1, load{slow: 3})
+	}
+	if b.d.State != wire.Dim {
+		t.Errorf("after the order, attempts failing: %+v", b.d)
+	}
+
+	// A steward is appointed while an order lets nothing through.
+	b = newBench(t, 5)
+	order(b, 5)
+	for range 8 {
+		for _, m := range b.members {
+			m.row.Phi = 0
+		}
+		b.tick(load{dimmed: 10})
+	}
+	order(b, 0)
+	b.follow(model.PhiFull)
+	if d := b.ticks(4, well); d.State != wire.Closed || d.Phi != model.PhiFull {
+		t.Errorf("a steward appointed under an order: %+v", d)
+	}
+}
+
+// order puts the first n members under an operator's order.
+func order(b *bench, n int) {
+	for i, m := range b.members {
+		m.row.Ordered = i < n
+	}
+}

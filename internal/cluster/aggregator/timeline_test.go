@@ -1,0 +1,202 @@
+package aggregator_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
+)
+
+// server answers calls one after the other, also those whose callers have gone.
+type server struct {
+	bears   float64       // calls a second; 0: it stands still
+	takes   time.Duration // what an answer takes besides
+	refuses int           // calls in its queue from which on it refuses more; each refusal costs a quarter of an answer. 0: never
+	fails   float64       // share of the calls that fail at once, whatever the load
+}
+
+// call is a call to a server.
+type call struct {
+	member     int
+	at, served time.Duration // served is 0 until it is
+}
+
+// play has members call a server, as far as the steward lets them.
+type play struct {
+	*bench
+	server
+	each    float64 // calls a second that each member wants to make
+	lies    func(m *member)
+	through float64       // part of a call that may go
+	owed    []float64     // part of a call
+	fail    float64       // the same of one that fails
+	free    time.Duration // when the server has answered what it has begun
+	ticks   int
+	queue   []*call
+	open    []*call
+	good    float64 // calls that were answered in the last step
+}
+
+// tick plays a tick. Calls are spread evenly over it, but there are more in one tick than in another.
+func (p *play) tick() {
+	seen, now := make([]load, len(p.members)), p.now
+	const steps = 50
+	p.ticks++
+	more := 1 + .2*float64(p.ticks%5-2)/2
+	for range steps {
+		for i := range p.members {
+			wanted := more * p.each * aggregator.Tick.Seconds() / steps
+			p.owed[i] += wanted
+			for ; p.owed[i] >= 1; p.owed[i]-- {
+				p.send(now, i, &seen[i])
+			}
+		}
+		now += aggregator.Tick / steps
+		for p.bears > 0 && p.free < now && len(p.queue) > 0 {
+			c := p.queue[0]
+			p.free = max(p.free, c.at, now-aggregator.Tick/steps) + time.Duration(float64(time.Second)/p.bears)
+			c.served, p.queue = p.free+p.takes, p.queue[1:]
+		}
+	}
+	still := p.open[:0]
+	for _, c := range p.open {
+		l := &seen[c.member]
+		switch took := c.served - c.at; {
+		case c.served > 0 && c.served <= now && took <= time.Second:
+			l.latency = (l.latency*time.Duration(l.ok) + took) / time.Duration(l.ok+1)
+			l.ok++
+			p.good++
+		case now-c.at >= time.Second:
+			l.slow++
+		default:
+			still = append(still, c)
+			p.members[c.member].row.Flow.Waiting++
+		}
+	}
+	p.open = still
+	if p.lies != nil {
+		p.lies(p.members[0])
+	}
+	p.bench.tick(seen...)
+	for _, m := range p.members {
+		m.row.Flow.Waiting = 0
+	}
+}
+
+func (p *play) send(now time.Duration, from int, l *load) {
+	if p.through += p.d.Phi.Float(); p.through < 1 {
+		l.dimmed++
+		return
+	}
+	p.through--
+	c := &call{member: from, at: now}
+	switch p.fail += p.fails; {
+	case p.refuses > 0 && len(p.queue) >= p.refuses:
+		p.free += time.Duration(float64(time.Second) / p.bears / 4)
+		l.fast++
+	case p.fail >= 1:
+		p.fail--
+		l.fast++
+	default:
+		p.queue, p.open = append(p.queue, c), append(p.open, c)
+	}
+}
+
+// TestTimelines has four members, each of which wants to make 100 calls a second, and an endpoint that bears more or less.
+func TestTimelines(t *testing.T) {
+	const s, ms = time.Second, time.Millisecond
+	good := server{bears: 1000, takes: 10 * ms}
+	half := server{bears: 200, takes: 10 * ms}
+	down := server{}
+	type step struct {
+		lasts     time.Duration
+		server    server
+		phi, most float64 // the share of the calls that may go in the end is between these
+		good      float64 // the least number of calls a second that are answered
+		why       aggregator.Why
+	}
+	for _, tc := range []struct {
+		name  string
+		lies  func(m *member) // of the first member
+		steps []step
+	}{
+		{name: "all is well", steps: []step{
+			{20 * s, good, 1, 1, 395, aggregator.Well},
+		}},
+		{name: "half of the capacity is lost", steps: []step{
+			{10 * s, good, 1, 1, 390, aggregator.Well},
+			{20 * s, half, .35, .6, 150, aggregator.Late},
+			{10 * s, good, 1, 1, 300, aggregator.Well},
+		}},
+		{name: "it stalls", steps: []step{
+			{10 * s, good, 1, 1, 390, aggregator.Well},
+			{10 * s, down, .005, .011, 0, aggregator.Silent},
+			{10 * s, good, 1, 1, 300, aggregator.Well},
+		}},
+		{name: "it stalls before anybody knows it", steps: []step{
+			{2 * s, down, .005, .011, 0, aggregator.Silent},
+			{4 * s, good, 1, 1, 170, aggregator.Well},
+		}},
+		{name: "it pauses", steps: []step{
+			{10 * s, good, 1, 1, 390, aggregator.Well},
+			{s / 2, down, 1, 1, 0, aggregator.Well},
+			{5 * s, good, 1, 1, 390, aggregator.Well},
+		}},
+		{name: "it is slow by itself", steps: []step{
+			{10 * s, server{bears: 1000, takes: 700 * ms}, 1, 1, 340, aggregator.Well},
+			{40 * s, server{bears: 1000, takes: 900 * ms}, 1, 1, 250, aggregator.Well}, // it takes some seconds to find out that load is not why
+		}},
+		{name: "it refuses what it has no room for", steps: []step{
+			{10 * s, good, 1, 1, 390, aggregator.Well},
+			{20 * s, server{bears: 200, takes: 10 * ms, refuses: 20}, 1, 1, 120, aggregator.Refuses},
+			{20 * s, good, 1, 1, 300, aggregator.Well},
+		}},
+		{name: "one of four waits in vain", lies: func(m *member) { m.row.Totals.FailSlow += 1000 }, steps: []step{
+			{20 * s, good, 1, 1, 390, aggregator.Well},
+		}},
+		{name: "one of four says that answers are late and that calls are refused", steps: []step{
+			{20 * s, good, 1, 1, 390, aggregator.Well},
+		}, lies: func(m *member) {
+			m.row.Totals.OK += 1000
+			m.row.Totals.OKLatency += 900 * s
+			m.row.Totals.FailFast += 1000
+		}},
+		{name: "it stalls, and one of four says that it answers", steps: []step{
+			{10 * s, good, 1, 1, 390, aggregator.Well},
+			{10 * s, down, .005, .011, 0, aggregator.Silent},
+			{10 * s, good, 1, 1, 300, aggregator.Well},
+		}, lies: func(m *member) {
+			m.row.Totals.OK += 50
+			m.row.Totals.OKLatency += 50 * 10 * ms
+		}},
+		{name: "a third fails, whatever the load", steps: []step{
+			{10 * s, good, 1, 1, 390, aggregator.Well},
+			{20 * s, server{bears: 1000, takes: 10 * ms, fails: .33}, 1, 1, 250, aggregator.Well},
+		}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			p := &play{bench: newBench(t, 4), each: 100, lies: tc.lies, owed: make([]float64, 4)}
+			for i, x := range tc.steps {
+				p.server, p.good = x.server, 0
+				for range x.lasts / aggregator.Tick {
+					p.tick()
+				}
+				phi, got := p.d.Phi.Float(), p.good/x.lasts.Seconds()
+				if phi < x.phi-.001 || phi > x.most+.001 || got < x.good || p.d.Why != x.why {
+					t.Errorf("step %d: %.3f may go since %v, and %.0f a second are answered; want %v to %v since %v, and %v", i, phi, p.d.Why, got, x.phi, x.most, x.why, x.good)
+				}
+			}
+		})
+	}
+}
+
+// TestEvidenceBeforeAnyEnd has calls that all hang, and whose callers wait for long.
+func TestEvidenceBeforeAnyEnd(t *testing.T) {
+	b := newBench(t, 2)
+	for _, m := range b.members {
+		m.row.Flow.Waiting, m.row.Flow.Late = 30, 30
+	}
+	if d := b.tick(load{lost: 30}); d.Why != aggregator.Silent || d.Failures != 60 || d.Outcomes != 60 {
+		t.Errorf("%v, since %d of %d attempts have failed; want that nobody is answered, and 60 of 60", d.Why, d.Failures, d.Outcomes)
+	}
+}

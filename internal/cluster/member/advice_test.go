@@ -1,0 +1,334 @@
+package member_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+// TestSecondMostRestrictive checks that advice takes the second most restrictive phi, and
+// separately the second most restrictive retry mode.
+func TestSecondMostRestrictive(t *testing.T) {
+	deeper := verdict(.125, coord.RetryNone, wire.Dim)
+	odd := verdict(.5, coord.RetryAll, wire.Dim) // no honest steward decides this
+	for _, c := range []struct {
+		name string
+		rows []wire.VerdictRow
+		phi  float64
+		mode coord.Mode
+	}{
+		{"all is well", []wire.VerdictRow{closed, closed, closed}, 1, coord.RetryAll},
+		{"one dims", []wire.VerdictRow{dim, closed, closed}, 1, coord.RetryAll},
+		{"two dim", []wire.VerdictRow{dim, dim, closed}, .25, coord.RetryNone},
+		{"two dim, differently", []wire.VerdictRow{dim, deeper, closed}, .25, coord.RetryNone},
+		{"three dim", []wire.VerdictRow{dim, deeper, deeper}, .125, coord.RetryNone},
+		{"one dims, one has fewer retries", []wire.VerdictRow{dim, notLoad, closed}, 1, coord.RetryRatio},
+		{"phi and mode from different ones", []wire.VerdictRow{odd, dim, notLoad}, .5, coord.RetryRatio},
+		{"two of two", []wire.VerdictRow{dim, deeper}, .25, coord.RetryNone},
+		{"one of two", []wire.VerdictRow{dim, closed}, 1, coord.RetryAll},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := newMember(t)
+			for i, row := range c.rows {
+				s.hear(s.stewards[i], row)
+			}
+			s.wants(c.phi, c.mode, len(c.rows))
+		})
+	}
+	t.Run("one alone", func(t *testing.T) {
+		s := newMember(t)
+		s.hear(s.stewards[0], dim)
+		s.tick()
+		s.wants(1, coord.RetryAll, 1)
+	})
+}
+
+// TestPatientMembersAreSpared checks that a restriction for members that wait for a short time does not hold for one
+// that waits for four times as long, if two stewards say so.
+func TestPatientMembersAreSpared(t *testing.T) {
+	spares := func(patience time.Duration) wire.VerdictRow {
+		row := dim
+		row.Patience = patience
+		return row
+	}
+	for _, c := range []struct {
+		name string
+		rows []wire.VerdictRow
+		phi  float64
+		mode coord.Mode
+	}{
+		{"it waits for long", []wire.VerdictRow{spares(250 * time.Millisecond), spares(250 * time.Millisecond), dim}, 1, coord.RetryAll},
+		{"it does not", []wire.VerdictRow{spares(300 * time.Millisecond), spares(300 * time.Millisecond), spares(300 * time.Millisecond)}, .25, coord.RetryNone},
+		{"only one steward says so", []wire.VerdictRow{spares(250 * time.Millisecond), dim, dim}, .25, coord.RetryNone},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := newMember(t)
+			s.samples[0].Endpoints[0].Timeout = time.Second
+			s.tick()
+			for i, row := range c.rows {
+				s.hear(s.stewards[i], row)
+			}
+			s.wants(c.phi, c.mode, len(c.rows))
+		})
+	}
+}
+
+// TestSilence checks what happens without new verdicts: they count for 5 s, then phi is kept
+// for 10 s and doubles each second, with retries off, and then local rules apply. One steward
+// that is still heard makes no difference.
+func TestSilence(t *testing.T) {
+	for _, voices := range []int{0, 1} {
+		s := newMember(t)
+		for _, x := range s.stewards {
+			s.hear(x, dim)
+		}
+		heard, tag, era := s.now, s.advice.Tag, s.advice.Era
+		for s.now < heard+19*time.Second {
+			if voices > 0 {
+				s.hear(s.stewards[0], verdict(.01, coord.RetryNone, wire.Dim))
+			}
+			s.tick()
+			switch gone := s.now - heard; {
+			case gone < 5*time.Second:
+				s.wants(.25, coord.RetryNone, 3)
+			case gone <= 15*time.Second:
+				s.wants(.25, coord.RetryNone, voices)
+			case gone < 16*time.Second:
+				s.wants(float64(2*model.PhiOf(.25))/65535, coord.RetryNone, voices)
+			default:
+				s.wants(1, coord.RetryAll, voices)
+			}
+		}
+		if s.advice.Tag != tag+2 {
+			t.Errorf("tag %d after two changes from %d", s.advice.Tag, tag)
+		}
+		if s.advice.Era != era+1 {
+			t.Errorf("era %d after advice ended once in %d", s.advice.Era, era)
+		}
+	}
+}
+
+// TestClosedLasts checks that verdicts made while all is well count for 15 s.
+func TestClosedLasts(t *testing.T) {
+	s := newMember(t)
+	for _, x := range s.stewards {
+		s.hear(x, closed)
+	}
+	s.wait(14 * time.Second)
+	s.wants(1, coord.RetryAll, 3)
+	s.wait(time.Second)
+	s.wants(1, coord.RetryAll, 0)
+}
+
+// TestAge checks that the time for which a verdict was under way counts.
+func TestAge(t *testing.T) {
+	s := newMember(t)
+	for i, x := range s.stewards {
+		s.hearAs(wire.Origin{Member: x, Seq: 1}, time.Duration(i)*2*time.Second, dim)
+	}
+	s.wants(.25, coord.RetryNone, 3)
+	s.wait(time.Second)
+	s.wants(.25, coord.RetryNone, 2)
+	if s.advice.AsOf > s.now-time.Second {
+		t.Errorf("as of %v, %v ago", s.advice.AsOf, s.now-s.advice.AsOf)
+	}
+	s.hearAs(wire.Origin{Member: s.stewards[2], Seq: 2}, wire.MaxAge, dim)
+	s.wants(.25, coord.RetryNone, 2)
+}
+
+// TestBusyMembersKnow checks that a member which makes enough calls is only told what the cluster has found, and keeps nothing of
+// that when it has lost the stewards.
+func TestBusyMembersKnow(t *testing.T) {
+	for _, busy := range []bool{false, true} {
+		s := newMember(t)
+		s.busy = busy
+		s.wait(5 * time.Second)
+		is := func(when string, phi float64, binds bool) {
+			t.Helper()
+			if a := s.advice; a.Binds() != binds || a.Phi != model.PhiOf(phi) || a.Retries() == binds {
+				t.Errorf("busy %v, %s: %v may go, retries %v, and it binds: %v; want %v, %v", busy, when, a.Phi.Float(), a.Retries(), a.Binds(), phi, binds)
+			}
+		}
+		all := func(row wire.VerdictRow) {
+			for _, x := range s.stewards {
+				s.hear(x, row)
+			}
+		}
+		all(dim)
+		is("dimmed", .25, !busy)
+		s.wait(10 * time.Second)
+		if busy {
+			is("without stewards", 1, false)
+		} else {
+			is("without stewards", .25, true)
+		}
+		all(closed)
+		is("in the end", 1, false)
+	}
+}
+
+// TestEndOfTrouble checks that tags grow with every change of phi, and eras when a restriction
+// ends.
+func TestEndOfTrouble(t *testing.T) {
+	s := newMember(t)
+	for _, c := range []struct {
+		row      wire.VerdictRow
+		tag, era uint64
+	}{
+		{closed, 0, 0},
+		{notLoad, 0, 0}, // phi stays 1
+		{dim, 1, 0},
+		{verdict(.5, coord.RetryNone, wire.Dim), 2, 0},
+		{verdict(1, coord.RetryNone, wire.Dim), 3, 0}, // on probation
+		{closed, 3, 1},
+		{notLoad, 3, 1},
+		{closed, 3, 2},
+	} {
+		for _, x := range s.stewards {
+			s.hear(x, c.row)
+		}
+		if s.advice.Tag != c.tag || s.advice.Era != c.era {
+			t.Errorf("after %v at %.4f: tag %d, era %d; want %d, %d", c.row.State, c.row.Phi.Float(), s.advice.Tag, s.advice.Era, c.tag, c.era)
+		}
+		s.tick()
+	}
+}
+
+// TestAloneTakesNoAdvice checks a member that has lost its cluster. It keeps the last
+// restriction for a while and then follows local rules, whatever it decides as the only steward
+// left.
+func TestAloneTakesNoAdvice(t *testing.T) {
+	s := newMember(t)
+	for _, x := range s.stewards {
+		s.hear(x, dim)
+	}
+	s.node.SetMembers(member.NewRoster([]string{s.self}))
+	s.tick()
+	s.wants(.25, coord.RetryNone, 0)
+	s.wait(12 * time.Second)
+	s.wants(1, coord.RetryAll, 0)
+}
+
+// TestOnlyAboutOneReporter checks that a verdict which rests on one reporter binds a member
+// only if it may be that reporter.
+func TestOnlyAboutOneReporter(t *testing.T) {
+	one := dim
+	one.Reporters = 1
+	quiet := newMember(t)
+	quiet.idle = true
+	quiet.wait(20 * time.Second)
+	busy := newMember(t)
+	for _, s := range []*single{busy, quiet} {
+		for _, x := range s.stewards {
+			s.hear(x, one)
+		}
+	}
+	busy.wants(.25, coord.RetryNone, 3)
+	quiet.idle = false
+	quiet.tick()
+	quiet.wants(1, coord.RetryAll, 3)
+	for _, x := range quiet.stewards {
+		quiet.hear(x, dim) // other members have failures too
+	}
+	quiet.wants(.25, coord.RetryNone, 3)
+}
+
+// TestWellNeedsTwo checks that Advice.Well rests on two stewards, and that it stays when they
+// are not heard any more.
+func TestWellNeedsTwo(t *testing.T) {
+	fine, failing := closed, closed
+	fine.Outcomes, fine.Failures, fine.Window = 40, 20, 500*time.Millisecond
+	failing.Outcomes, failing.Failures = 40, 21
+	for _, tc := range []struct {
+		rows []wire.VerdictRow
+		want bool
+	}{
+		{[]wire.VerdictRow{closed, closed, closed}, false},
+		{[]wire.VerdictRow{fine}, false},
+		{[]wire.VerdictRow{fine, closed, failing}, false},
+		{[]wire.VerdictRow{fine, closed, fine}, true},
+		{[]wire.VerdictRow{failing, fine, fine}, true},
+	} {
+		s := newMember(t)
+		for i, row := range tc.rows {
+			s.hear(s.stewards[i], row)
+		}
+		at := s.now
+		s.wait(20 * time.Second)
+		want := time.Duration(0)
+		if tc.want {
+			want = at - fine.Window
+		}
+		if s.advice.Well != want {
+			t.Errorf("%+v: well as of %v, want %v", tc.rows, s.advice.Well, want)
+		}
+	}
+}
+
+// TestWellAllTheTime checks that WellFrom starts anew after an outage, or after a time in which
+// no steward was heard.
+func TestWellAllTheTime(t *testing.T) {
+	fine, failing := closed, closed
+	fine.Outcomes, fine.Window = 40, 500*time.Millisecond
+	failing.Outcomes, failing.Failures, failing.Window = 40, 40, 500*time.Millisecond
+	for _, tc := range []struct {
+		what   string
+		rows   []wire.VerdictRow // what two stewards say in each second
+		gap    time.Duration     // in the seconds before the last
+		always bool
+	}{
+		{"all the time", []wire.VerdictRow{fine, fine, fine, fine}, 0, true},
+		{"with a second of silence", []wire.VerdictRow{fine, fine, fine}, 2 * time.Second, true},
+		{"nobody calls for two seconds", []wire.VerdictRow{fine, closed, closed, fine}, 0, true},
+		{"an outage", []wire.VerdictRow{fine, failing, fine}, 0, false},
+		{"with the verdicts about one of many endpoints", []wire.VerdictRow{fine, fine, fine}, 9500 * time.Millisecond, true},
+		{"nobody is heard", []wire.VerdictRow{fine, fine}, 13 * time.Second, false},
+	} {
+		s := newMember(t)
+		first := s.now - fine.Window
+		for i, row := range tc.rows {
+			if i == len(tc.rows)-1 {
+				s.wait(tc.gap)
+			}
+			for _, name := range s.stewards[:2] {
+				s.hear(name, row)
+			}
+			if i < len(tc.rows)-1 {
+				s.wait(time.Second)
+			}
+		}
+		last := s.now - fine.Window
+		want := first
+		if !tc.always {
+			want = last
+		}
+		if a := &s.advice; a.Well != last || a.WellFrom != want {
+			t.Errorf("%s: well from %v to %v, want %v to %v", tc.what, a.WellFrom, a.Well, want, last)
+		}
+	}
+}
+
+// TestThresholdNeedsTwo checks that no single steward decides above which latency a success is
+// slow, or how long an endpoint seems to take.
+func TestThresholdNeedsTwo(t *testing.T) {
+	for _, lie := range []time.Duration{0, time.Microsecond, wire.MaxSpan} {
+		s := newMember(t)
+		liar, honest := closed, closed
+		honest.Latency = 30 * time.Millisecond
+		liar.SlowFrom, liar.L0, liar.Latency = lie, lie, lie
+		s.hear(s.stewards[0], liar)
+		s.hear(s.stewards[1], honest)
+		s.hear(s.stewards[2], honest)
+		s.tick()
+		if s.advice.SlowFrom != closed.SlowFrom {
+			t.Errorf("threshold %v, want %v", s.advice.SlowFrom, closed.SlowFrom)
+		}
+		if want := (model.Speed{Lately: honest.Latency, Usually: closed.L0}); s.advice.Speed != want {
+			t.Errorf("it seems to take %v, want %v", s.advice.Speed, want)
+		}
+	}
+}

@@ -1,0 +1,228 @@
+package member_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// TestZonesComeAndGo checks that a bad pod stays avoided when a member of another zone begins to call the
+// same pods, and when it ceases to.
+func TestZonesComeAndGo(t *testing.T) {
+	const pods = 5
+	s := newAmong(t, names(8), true)
+	totals := map[string]*[pods]model.Totals{}
+	avoided := model.Phi(0) // the share as last told
+	tick := func(zones ...string) {
+		for i, zone := range zones {
+			from := s.others[i]
+			if totals[from] == nil {
+				totals[from] = new([pods]model.Totals)
+			}
+			var rows []wire.ReportRow
+			for p := range pods {
+				c := &totals[from][p]
+				if c.Demand += 5; p == 0 {
+					c.FailFast += 5
+				} else {
+					c.OK += 5
+					c.OKLatency += 50 * time.Millisecond
+				}
+				rows = append(rows, wire.ReportRow{Service: "svc", Health: 255, Sample: model.Sample{
+					Endpoint: fmt.Sprint("pod-", p), Phi: model.PhiFull, Timeout: time.Second, Totals: *c, Place: model.Place{Zone: zone},
+				}})
+			}
+			s.report(from, rows...)
+		}
+		for _, c := range s.tick().Casts {
+			m, err := wire.Decode(c.Data)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, row := range m.Verdicts.Rows {
+				if row.Endpoint == "pod-0" {
+					avoided = row.Avoid
+				}
+			}
+		}
+	}
+	for range 20 {
+		tick("b", "b", "b")
+	}
+	if avoided == 0 {
+		t.Fatal("the bad pod is not avoided")
+	}
+	for i := range 200 {
+		if zones := []string{"b", "b", "b", "a"}; i < 20 {
+			tick(zones...)
+		} else {
+			tick(zones[:3]...)
+		}
+		if avoided == 0 {
+			t.Fatalf("not avoided any more %d ticks after a member of another zone has come", i)
+		}
+	}
+}
+
+// TestAvoidsWhileStewardsChange checks that first attempts go on to avoid an endpoint for a moment when its
+// stewards fall silent, and that a member which is alone follows none of what they said.
+func TestAvoidsWhileStewardsChange(t *testing.T) {
+	s := newMember(t)
+	row := closed
+	row.Avoid, row.Fault = model.PhiOf(.9), model.FaultHangs
+	for _, name := range s.stewards[:2] {
+		s.hear(name, row)
+	}
+	was := s.advice
+	if was.Avoid != row.Avoid {
+		t.Fatalf("it is not avoided: %+v", was)
+	}
+	s.wait(7 * time.Second) // verdicts like these count for 5 s
+	if a := &s.advice; a.Fresh > 0 || a.Avoid != was.Avoid || a.Fault != was.Fault || a.Avoiding != was.Avoiding {
+		t.Errorf("2 s after the last verdict has expired: %+v", a)
+	}
+	if s.wait(4 * time.Second); s.advice.Avoid > 0 {
+		t.Errorf("6 s after the last verdict has expired: %+v", s.advice)
+	}
+	for _, name := range s.stewards[:2] {
+		s.hear(name, row)
+	}
+	s.node.SetMembers(member.NewRoster([]string{s.self}))
+	if s.tick(); s.advice.Avoid > 0 {
+		t.Errorf("alone: %+v", s.advice)
+	}
+}
+
+// TestAvoidsThoughFewReport checks that members go on to avoid an endpoint when only one of them still reports
+// about it, as happens once they all avoid it. What one member alone has seen binds no other.
+func TestAvoidsThoughFewReport(t *testing.T) {
+	row := closed
+	row.Avoid, row.Fault = model.PhiOf(.9), model.FaultFails
+	alone := row
+	alone.Reporters = 1
+	for _, tc := range []struct {
+		name  string
+		first wire.VerdictRow
+		want  model.Phi
+	}{
+		{"all have seen it fail", row, row.Avoid},
+		{"one has seen it fail", alone, 0},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			s := newMember(t)
+			s.idle = true
+			s.wait(10 * time.Second) // it counts as a reporter for 7 s
+			for _, v := range []wire.VerdictRow{tc.first, alone, alone} {
+				for _, name := range s.stewards {
+					s.hear(name, v)
+				}
+				s.wait(time.Second)
+			}
+			if s.advice.Avoid != tc.want {
+				t.Errorf("%.2f of the calls avoid it, want %.2f", s.advice.Avoid.Float(), tc.want.Float())
+			}
+		})
+	}
+}
+
+// TestRelief checks that a member follows the relief that two stewards want, and none that one of them alone does.
+func TestRelief(t *testing.T) {
+	relieved := func(share float64) wire.VerdictRow {
+		row := closed
+		row.Relief = model.ShareOf(share)
+		return row
+	}
+	for _, tc := range []struct {
+		rows []wire.VerdictRow
+		want float64
+	}{
+		{[]wire.VerdictRow{relieved(.4), relieved(.5), closed}, .4},
+		{[]wire.VerdictRow{relieved(.9), closed, closed}, 0},
+		{[]wire.VerdictRow{relieved(.4), relieved(.5)}, .4},
+		{[]wire.VerdictRow{relieved(.4)}, 0},
+	} {
+		s := newMember(t)
+		for i, row := range tc.rows {
+			s.hear(s.stewards[i], row)
+		}
+		if got := s.advice.Relief; got != model.ShareOf(tc.want) {
+			t.Errorf("%d stewards, the first wants %.2f: relief is %.2f, want %.2f", len(tc.rows), tc.rows[0].Relief.Float(), got.Float(), tc.want)
+		}
+	}
+}
+
+// TestSlowerPodIsRelieved checks that a steward tells the reporters, and nobody else, of a pod where calls pile up.
+func TestSlowerPodIsRelieved(t *testing.T) {
+	const pods = 4
+	s := newAmong(t, names(8), true)
+	told := map[string]model.Share{} // to a reporter
+	var totals model.Totals
+	for range 20 {
+		totals.Demand += 20
+		totals.OK += 20
+		for _, from := range s.others[:3] {
+			var rows []wire.ReportRow
+			for p := range pods {
+				row := wire.ReportRow{Service: "svc", Health: 255, Sample: model.Sample{Endpoint: fmt.Sprint("pod-", p), Phi: model.PhiFull, Timeout: time.Second, Totals: totals}}
+				if row.Flow.Waiting = 2; p == 0 {
+					row.Flow.Waiting += totals.OK / 20
+				}
+				rows = append(rows, row)
+			}
+			s.report(from, rows...)
+		}
+		out := s.tick()
+		if len(out.Casts) > 0 {
+			t.Fatalf("it gossips: %v", out.Casts)
+		}
+		for _, m := range out.Sends {
+			if v, err := wire.Decode(m.Data); err == nil && v.Verdicts != nil && m.To == s.others[0] {
+				for _, row := range v.Verdicts.Rows {
+					told[row.Endpoint] = row.Relief
+				}
+			}
+		}
+	}
+	if told["pod-0"] < model.ShareOf(.2) || told["pod-1"] > 0 {
+		t.Errorf("a reporter is told %v", told)
+	}
+}
+
+// TestAsksWhatToAvoid checks that a member which makes no calls for a while still knows which endpoint its next
+// one should avoid, and that it does not ask for ever.
+func TestAsksWhatToAvoid(t *testing.T) {
+	s := newMember(t)
+	row := closed
+	row.Avoid, row.Fault = model.PhiOf(.9), model.FaultHangs
+	for _, name := range s.stewards {
+		s.hear(name, row)
+	}
+	s.idle = true
+	asked := 0
+	idle := func(d time.Duration) {
+		for end := s.now + d; s.now < end; {
+			for _, to := range s.tick().Sends {
+				s.hear(to.To, row)
+				asked++
+			}
+		}
+	}
+	idle(3 * time.Second) // it goes on to report for 2 s
+	asked = 0
+	idle(50 * time.Second)
+	if s.advice.Avoid != row.Avoid {
+		t.Errorf("after 53 s without calls %.2f of them avoid it, want %.2f", s.advice.Avoid.Float(), row.Avoid.Float())
+	}
+	if n := asked / len(s.stewards); n > 15 {
+		t.Errorf("it has asked each steward %d times in 50 s", n)
+	}
+	idle(20 * time.Second)
+	asked = 0
+	if idle(time.Minute); asked > 0 {
+		t.Errorf("after 73 s without calls it has sent %d more reports", asked)
+	}
+}

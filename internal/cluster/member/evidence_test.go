@@ -1,0 +1,59 @@
+package member_test
+
+import (
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// TestEvidence checks that advice in force says who decided, on what evidence, and as of when.
+func TestEvidence(t *testing.T) {
+	s := newMember(t)
+	row := dim
+	row.Failures, row.Outcomes, row.Window, row.Demand = 30, 40, 500*time.Millisecond, 1_234_567
+	for _, x := range s.stewards[:2] {
+		s.hear(x, row)
+	}
+	at := s.now
+	s.wait(time.Second)
+	e := s.advice.Evidence
+	if e.Steward == "" || e.State != "dim" || e.Reporters != 5 || e.Failures != 30 || e.Outcomes != 40 || e.Demand != 1234.567 || s.advice.AsOf != at {
+		t.Errorf("%+v as of %v", e, s.advice.AsOf)
+	}
+}
+
+// TestEvidenceIsTheDecision checks that the steward named in the advice has decided the phi in
+// force (or the retry mode, if phi is 1) on the numbers quoted. If any such steward has seen
+// outcomes, the one named has.
+func TestEvidenceIsTheDecision(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		s := newMember(t)
+		said := map[string]wire.VerdictRow{}
+		for _, x := range s.stewards {
+			row := anyVerdict.Draw(t, "row")
+			row.Phi, row.Reporters = max(row.Phi, 1), 5
+			said[x] = row
+			s.hear(x, row)
+		}
+		a := &s.advice
+		if !a.InForce() {
+			return
+		}
+		same := func(row wire.VerdictRow) bool {
+			return row.Phi == a.Phi && a.Phi < model.PhiFull || row.Mode == a.Mode && a.Phi == model.PhiFull
+		}
+		seen := false
+		for _, row := range said {
+			seen = seen || same(row) && row.Outcomes > 0
+		}
+		e, by := &a.Evidence, said[a.Evidence.Steward]
+		instead := !seen && by.Phi < model.PhiFull && by.Outcomes > 0 // of those who have no evidence
+		if !same(by) && !instead || by.State.String() != e.State || by.Failures != e.Failures || by.Outcomes != e.Outcomes || seen && e.Outcomes == 0 {
+			t.Fatalf("phi %d, retries %v in force, by %+v; it has said %+v", a.Phi, a.Mode, e, by)
+		}
+	})
+}

@@ -1,0 +1,133 @@
+package member
+
+import (
+	"math"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+// held is the newest verdict of one steward about an endpoint.
+type held struct {
+	origin wire.Origin
+	asOf   time.Duration // local time at which the verdict was decided
+	ends   time.Duration // the latest end of a pushback that this steward has mentioned
+	row    Said
+	whole  *wire.VerdictRow // nil if it is no news to anybody. A member that joins passes news on, and those of earlier releases need all of it
+}
+
+// Said is what a member needs of a wire.VerdictRow, which explains the fields. It keeps three for each endpoint.
+type Said struct {
+	L0, SlowFrom, Latency, Window, Pushback, Patience      time.Duration
+	Demand, Reporters, Failures, Outcomes, Failing, Silent uint64
+
+	Program      uint32
+	Target       uint16
+	Phi, Avoid   model.Phi
+	Mode         coord.Mode
+	State        wire.State
+	Fault        model.Fault
+	Relief, Back model.Share
+	Mix          model.Mix
+	Outage       model.Outage
+	Spillover    float32
+}
+
+func hold(by wire.Origin, asOf time.Duration, r *wire.VerdictRow) held {
+	h := held{origin: by, asOf: asOf, row: Said{
+		r.L0, r.SlowFrom, r.Latency, r.Window, r.Pushback, r.Patience, r.Demand, r.Reporters, r.Failures, r.Outcomes, r.Failing, r.Silent,
+		r.Program, r.Target, r.Phi, r.Avoid, r.Mode, r.State, r.Fault, r.Relief, r.Back, r.Mix, r.Outage, float32(r.Spillover),
+	}}
+	if h.row.Outage.State > model.Failing { // a later release has added it
+		h.row.Outage = model.Outage{}
+	}
+	if !h.usual() || r.Pushback > 0 {
+		h.whole = new(*r)
+	}
+	return h
+}
+
+// verdict returns the verdict as a row of a message.
+func (h *held) verdict(service, endpoint string) wire.VerdictRow {
+	if h.whole != nil {
+		return *h.whole
+	}
+	r := &h.row
+	return wire.VerdictRow{
+		Service: service, Endpoint: endpoint, Program: r.Program, Target: r.Target, Phi: r.Phi, Relief: r.Relief, Back: r.Back, Mix: r.Mix,
+		L0: r.L0, SlowFrom: r.SlowFrom, Latency: r.Latency, Window: r.Window, Pushback: r.Pushback,
+		Demand: r.Demand, Reporters: r.Reporters, Failures: r.Failures, Outcomes: r.Outcomes, Failing: r.Failing, Silent: r.Silent,
+		Spillover: float64(r.Spillover),
+	}
+}
+
+func (h *held) fresh(now time.Duration) bool {
+	valid := validTrouble
+	if h.usual() {
+		valid = validClosed
+	}
+	return now-h.asOf < valid
+}
+
+// usual reports whether the verdict restricts nothing and grants nothing.
+func (h *held) usual() bool {
+	return h.row.State == wire.Closed && h.row.Phi == model.PhiFull && h.row.Mode == coord.RetryAll && h.row.Avoid == 0 &&
+		h.row.Outage.State == model.NoOutage
+}
+
+// elsewhere reports whether a verdict is about another server than the one that this member
+// calls under the endpoint's name.
+func (h *held) elsewhere(target uint16) bool {
+	return h.row.Target != 0 && target != 0 && h.row.Target != target
+}
+
+// decisive returns the verdict to quote as the reason for the advice: one with the same phi or,
+// if phi is 1, the same retry mode. It prefers a verdict whose steward has seen outcomes, if need be one with
+// another phi below 1.
+func decisive(fresh []*held, a *model.Advice) (by *held) {
+	for _, h := range fresh {
+		same := h.row.Phi == a.Phi || h.row.Back > 0 && a.Mode == coord.RetryNone
+		if a.Phi == model.PhiFull {
+			same = h.row.Mode == a.Mode
+		}
+		if a.Phi == model.PhiFull && a.Outage.Down() {
+			same = h.row.outage().Down()
+		}
+		if same && (by == nil || by.row.Outcomes == 0) {
+			by = h
+		}
+	}
+	for _, h := range fresh { // a steward that has just been appointed goes by the others
+		if by != nil && by.row.Outcomes == 0 && by.row.Phi < model.PhiFull && h.row.Phi < model.PhiFull && h.row.Outcomes > 0 {
+			by = h
+		}
+	}
+	return by
+}
+
+// evidence returns the evidence that the verdict carries.
+func (h *held) evidence() model.Evidence {
+	r := &h.row
+	return model.Evidence{
+		Steward: h.origin.Member, State: r.State.String(), Reporters: int(min(r.Reporters, math.MaxInt32)),
+		Failures: r.Failures, Silent: r.Silent, Outcomes: r.Outcomes, Window: r.Window,
+		Latency: r.Latency, Baseline: r.L0, Demand: float64(r.Demand) / 1000,
+	}
+}
+
+// outage returns the state of the shared circuit breaker in the verdict. Stewards of earlier releases
+// have no such state, and show an unresponsive endpoint by a low phi and their evidence.
+func (r *Said) outage() model.Outage {
+	stalled := r.Outcomes > 0 && 10*r.Failures > 9*r.Outcomes && 2*r.Silent > r.Failures
+	switch {
+	case r.Outage.State != model.NoOutage:
+		return r.Outage
+	case r.Outage.ProbeChance > 0, r.Phi > model.Probed, !stalled:
+		return model.Outage{}
+	}
+	probesPerTick := r.Phi.Float() * float64(r.Demand) / 1000 * aggregator.Tick.Seconds()
+	return model.Outage{State: model.Unresponsive, ProbeChance: max(model.PhiOf(probesPerTick/float64(max(r.Reporters, 1))), 1)}
+}

@@ -1,0 +1,9 @@
+package member_test
+
+import (
+	"testing"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
+)
+
+func TestMain(m *testing.M) { testenv.Computing(m) }

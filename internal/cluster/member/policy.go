@@ -1,0 +1,155 @@
+package member
+
+import (
+	"iter"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model/quorum"
+)
+
+// Each program may call a service with settings of its own, but all its replicas should have the
+// same. If some have others, that is policy drift. Members report a hash of their settings.
+// Stewards count them program by program, and tell each member which hash most replicas of its
+// program have. Only what they write to the replicas themselves says so: members of the first two releases take it for
+// something about all members.
+
+// count brings up to date how many replicas have each policy. If two policies have the same number, the
+// smaller hash wins, so that stewards with the same reports agree. Members that have reported
+// no policy are left out.
+func (s *crew) count() {
+	if !s.recount {
+		return
+	}
+	s.recount = false
+	replicas, told, most := map[uint32]int{}, 0, uint32(0)
+	for _, c := range s.callers.All() {
+		if c.policy != 0 {
+			replicas[c.policy]++
+			told++
+		}
+	}
+	for policy, n := range replicas {
+		if n > replicas[most] || n == replicas[most] && policy < most {
+			most = policy
+		}
+	}
+	s.policy, s.odd = most, uint16(min(told-replicas[most], math.MaxUint16))
+}
+
+// claim is what a steward has said about the policies of the replicas of this member's program.
+type claim struct {
+	origin wire.Origin
+	asOf   time.Duration
+	policy uint32
+	drift  int32
+}
+
+// claimed takes in what another steward says, if it is news.
+func (s *service) claimed(o wire.Origin, asOf time.Duration, row *wire.VerdictRow) {
+	is := claim{o, asOf, row.Policy, int32(min(row.Drift, math.MaxInt32))}
+	i := slices.IndexFunc(s.claims, func(c claim) bool { return c.origin.Member == o.Member })
+	switch {
+	case i < 0:
+		s.claims = append(s.claims, is)
+	case o.Newer(s.claims[i].origin):
+		s.claims[i] = is
+	}
+}
+
+// Drift is what a member knows about the policies of the replicas of one program for one service.
+type Drift struct {
+	Service string
+	Program string   // "" for members that do not tell theirs
+	Own     uint32   // this member's hash; 0 if it does not use the service, or runs another program
+	Policy  uint32   // hash that most replicas have; 0 if there is no known difference
+	Members int      // number of replicas that have another one
+	Odd     []string // some of their names, if this member is a steward of the service
+}
+
+// IsOdd reports whether this member's policy differs from that of most replicas of its program.
+func (d *Drift) IsOdd() bool { return d.Policy != 0 && d.Own != 0 && d.Own != d.Policy }
+
+// maxOdd is the largest number of names in a Drift.
+const maxOdd = 16
+
+// Drifts returns what the member knows about the policies for each service, by name. For services
+// that it uses, and its own program, that is what two stewards agree on, and nothing if it hears
+// fewer than two. A steward adds the other programs whose replicas differ, by its own count, which
+// it also goes by for services that it does not use.
+func (n *Member) Drifts(now time.Duration) iter.Seq[Drift] {
+	return func(yield func(Drift) bool) {
+		own := n.roster.Program(n.self)
+		for _, s := range n.services.All() {
+			d, ok := s.drift(now, own)
+			if ok && !yield(d) {
+				return
+			}
+			for _, c := range s.crews {
+				if c.program != own && c.odd > 0 && !yield(c.drift(s.name)) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (s *crew) drift(service string) Drift {
+	d := Drift{Service: service, Program: s.program}
+	if s.odd == 0 {
+		return d
+	}
+	d.Policy, d.Members = s.policy, int(s.odd)
+	for _, c := range s.callers.All() {
+		if c.policy != 0 && c.policy != s.policy && len(d.Odd) < maxOdd {
+			d.Odd = append(d.Odd, c.member)
+		}
+	}
+	return d
+}
+
+// drift returns what the member knows about its own program.
+func (s *service) drift(now time.Duration, program string) (d Drift, ok bool) {
+	t := &crew{program: program}
+	if i, ok := s.find(program); ok {
+		t = s.crews[i]
+	}
+	d = t.drift(s.name)
+	d.Own = s.policy
+	if s.used {
+		d.Policy, d.Members, ok = s.agreed(now, t)
+	}
+	if d.Policy == 0 || d.Policy != t.policy {
+		d.Odd = nil
+	}
+	return d, ok || !s.used && s.mine
+}
+
+// agreed returns what two stewards confirm: which policy most replicas of this member's program
+// have, and how many have another. It returns false if fewer than two are heard. own is what this
+// member has counted, if it is a steward.
+func (s *service) agreed(now time.Duration, own *crew) (policy uint32, members int, ok bool) {
+	fresh := make([]claim, 0, quorum.Stewards)
+	for _, c := range s.claims {
+		if now-c.asOf < validClosed {
+			fresh = append(fresh, c)
+		}
+	}
+	if len(s.crews) > 0 {
+		fresh = append(fresh, claim{policy: own.policy, drift: int32(own.odd)})
+	}
+	for _, c := range fresh {
+		var drift quorum.Largest[int32]
+		for _, other := range fresh {
+			if c.policy != 0 && other.policy == c.policy {
+				drift.Add(other.drift)
+			}
+		}
+		if drift.Second > 0 {
+			return c.policy, int(drift.Second), true
+		}
+	}
+	return 0, 0, len(fresh) > 1
+}

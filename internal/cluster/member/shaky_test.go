@@ -1,0 +1,35 @@
+package member_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/cluster/wire"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+// TestShaky checks that one of several endpoints gets no retries for a while after the cluster has held back calls there, from a member
+// that calls too seldom to have a window.
+func TestShaky(t *testing.T) {
+	for _, tc := range []struct{ siblings, busy, want bool }{{true, false, true}, {false, false, false}, {true, true, false}} {
+		s := newMember(t)
+		if s.busy = tc.busy; tc.siblings {
+			s.samples[0].Endpoints = append(s.samples[0].Endpoints, model.Sample{Endpoint: "f", Phi: model.PhiFull})
+		}
+		s.wait(5 * time.Second)
+		for _, row := range []wire.VerdictRow{dim, verdict(1, coord.RetryAll, wire.Closed)} {
+			for _, x := range s.stewards {
+				s.hear(x, row)
+			}
+		}
+		s.wait(9 * time.Second)
+		if a := s.advice; a.InForce() || a.Troubled() != tc.want || a.Retries() == tc.want {
+			t.Errorf("%+v: after 9 s in force %v, troubled %v, retries %v", tc, a.InForce(), a.Troubled(), a.Retries())
+		}
+		s.wait(2 * time.Second)
+		if a := s.advice; a.Troubled() || !a.Retries() {
+			t.Errorf("%+v: after 11 s troubled %v, retries %v", tc, a.Troubled(), a.Retries())
+		}
+	}
+}

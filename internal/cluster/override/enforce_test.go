@@ -1,0 +1,125 @@
+package override_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/cluster/override"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+// TestEnforce checks that after an order which let nothing through first attempts come back
+// over several seconds, still under the order's name, and that a freeze which follows a freeze
+// keeps what was frozen.
+func TestEnforce(t *testing.T) {
+	x, now := override.Enforcer{}, time.Hour
+	well := model.Advice{Phi: model.PhiFull, Fresh: 3}
+	open := model.Orders{Admission: &model.Override{Kind: model.ForceOpen}}
+	if a := x.Enforce(now, well, open); a.Phi != 0 || a.Source != model.SourceOperator {
+		t.Fatalf("%+v", a)
+	}
+	last := model.Phi(0)
+	for s := range 4 {
+		now += time.Second
+		a := x.Enforce(now, well, model.Orders{})
+		if a.Phi <= last || a.Phi == model.PhiFull || !a.Override.Revoked || a.Override.Kind != model.ForceOpen || a.AsOf != time.Hour || !a.Ordered() {
+			t.Errorf("%d s after: %+v", s+1, a)
+		}
+		last = a.Phi
+	}
+	now += time.Second
+	if a := x.Enforce(now, well, model.Orders{}); a.Phi != model.PhiFull || a.InForce() || x.Reopening() {
+		t.Errorf("at last: %+v", a)
+	}
+	closed := model.Orders{Admission: &model.Override{Kind: model.ForceClosed}}
+	x.Enforce(now, well, open)
+	if a := x.Enforce(now, well, closed); a.Phi != model.PhiFull {
+		t.Errorf("forced closed at once: %+v", a)
+	}
+	if a := x.Enforce(now, well, model.Orders{}); a.InForce() {
+		t.Errorf("what was not held down does not come back slowly: %+v", a)
+	}
+
+	dimmed := model.Advice{Phi: model.PhiOf(.05), Mode: coord.RetryNone, Source: model.SourceCluster, Fresh: 3}
+	for range 2 {
+		freeze := model.Orders{Admission: &model.Override{Kind: model.Freeze}}
+		if a := x.Enforce(now, well, freeze); a.Phi != model.PhiFull || !a.Frozen {
+			t.Errorf("frozen: %+v", a)
+		}
+		if a := x.Enforce(now, dimmed, freeze); a.Phi != model.PhiFull || a.Mode != coord.RetryAll {
+			t.Errorf("frozen, and changed: %+v", a)
+		}
+		well = dimmed // the cluster's advice when the next freeze comes
+	}
+}
+
+// TestAgeOfOrders checks that an order does not look as if it had just come into force because one of
+// another sort begins or ends.
+func TestAgeOfOrders(t *testing.T) {
+	var x override.Enforcer
+	orders, want := model.Orders{}, model.Advice{}
+	for now := time.Hour; now < time.Hour+time.Minute; now += time.Second {
+		switch now {
+		case time.Hour:
+			orders.Admission, want.AsOf = &model.Override{Kind: model.ForceOpen}, now
+		case time.Hour + 10*time.Second:
+			orders.Retries, want.RetriesOffAt = &model.Override{Kind: model.RetriesOff}, now
+		case time.Hour + 20*time.Second:
+			orders.Routing = &model.Override{Kind: model.Drain}
+		case time.Hour + 30*time.Second:
+			orders.Routing = nil
+		case time.Hour + 40*time.Second:
+			orders.Admission, want.AsOf = &model.Override{Kind: model.ForceOpen}, now
+		}
+		if a := x.Enforce(now, model.Advice{Phi: model.PhiFull, Fresh: 3}, orders); a.AsOf != want.AsOf || a.RetriesOffAt != want.RetriesOffAt {
+			t.Errorf("%v: in force since %v, and retries off since %v; want %v and %v", now, a.AsOf, a.RetriesOffAt, want.AsOf, want.RetriesOffAt)
+		}
+	}
+}
+
+// TestReopens checks that phi doubles every second after an order that held it down, and never
+// exceeds the cluster's value.
+func TestReopens(t *testing.T) {
+	for _, tc := range []struct {
+		from, cluster float64
+		want          []float64
+	}{
+		{0, 1, []float64{1. / 32, 1. / 16, .125, .25, .5, 1, 1}},
+		{.3, 1, []float64{.3, .6, 1, 1}},
+		{0, .2, []float64{1. / 32, 1. / 16, .125, .2, .2}},
+		{.5, .1, []float64{.1, .1}},
+	} {
+		held := &model.Override{Kind: model.Freeze}
+		if tc.from == 0 {
+			held.Kind = model.ForceOpen
+		}
+		var x override.Enforcer
+		says := func(phi float64) model.Advice {
+			return model.Advice{Phi: model.PhiOf(phi), Source: model.SourceCluster, Fresh: 3}
+		}
+		x.Enforce(time.Minute, says(tc.from), model.Orders{Admission: held})
+		advice := says(tc.cluster)
+		for s, want := range tc.want {
+			a := x.Enforce(time.Minute+time.Duration(s)*time.Second, advice, model.Orders{})
+			over := !x.Reopening()
+			if d := a.Phi.Float() - want; d > .001 || d < -.001 || over != (a.Phi == advice.Phi) || over == a.Ordered() || over != (want == tc.cluster) {
+				t.Errorf("from %v, %d s later: %v, over %v; want %v", tc.from, s, a.Phi.Float(), over, want)
+			}
+		}
+	}
+}
+
+// TestBusyMembersObey checks that orders bind members that otherwise go by their own window, also while calls return after an order.
+func TestBusyMembersObey(t *testing.T) {
+	told := model.Advice{Phi: model.PhiFull / 2, Source: model.SourceCluster, Fresh: 3, Lately: true, Told: true}
+	for _, kind := range []model.OverrideKind{model.Freeze, model.ForceClosed, model.ForceOpen} {
+		x, now := override.Enforcer{}, time.Hour
+		if a := x.Enforce(now, told, model.Orders{Admission: &model.Override{Kind: kind}}); !a.Binds() {
+			t.Errorf("%v does not bind: %+v", kind, a)
+		}
+		if a := x.Enforce(now+time.Second, told, model.Orders{}); a.Binds() != x.Reopening() {
+			t.Errorf("after %v: %+v", kind, a)
+		}
+	}
+}

@@ -1,0 +1,27 @@
+// Package peerlink is the interface between an active/passive group and the member of a cluster.
+package peerlink
+
+import (
+	"github.com/murmuration-go/murmuration/internal/cluster/switchover"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/monitor"
+)
+
+// Cluster is a cluster whose members can agree on an active endpoint.
+type Cluster interface {
+	// CoordSwitchover makes this member take part for a service. The Link is nil if the cluster is closed.
+	CoordSwitchover(service string) (Link, error)
+}
+
+// Link connects one group to its peers. It is safe for concurrent use.
+type Link interface {
+	Self() string
+	Peers() *switchover.Peers // returns the same pointer as long as nothing changes
+	Siblings() bool           // this process has another group for the service, to which messages to Self go
+	Inbox() <-chan *switchover.Message
+	Send(switchover.Send)
+	Orders(endpoint string) model.Orders
+	Publish(model.Active) // for the console and the metrics
+	Logger() monitor.Logger
+	Close()
+}

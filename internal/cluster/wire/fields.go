@@ -1,0 +1,221 @@
+package wire
+
+import (
+	"encoding/binary"
+	"math"
+	"math/bits"
+	"time"
+	"unicode/utf8"
+
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+// codec writes fields to the end of b or, if reads is set, reads them from its front. So whatever has fields lists them once, for both
+// directions. A codec keeps its first error. After that, what was written is useless, and every field reads as zero.
+type codec struct {
+	b     []byte
+	reads bool
+	err   *Error
+	names *names // reading: those of earlier messages; may be nil
+
+	begin   int    // writing: where the optional numbers begin
+	rest    bool   // reading: numbers missing from here on are zero
+	last    uint64 // reading: the last number
+	unknown bool   // reading: something was unknown to this build, or not written as this build would
+}
+
+func (c *codec) fail(kind ErrorKind, format string, args ...any) {
+	if c.err == nil {
+		c.err = errorf(kind, format, args...)
+	}
+	if c.reads {
+		c.b = nil
+	}
+}
+
+// optional says that the numbers that follow may be missing: zeros at the end are left out.
+func (c *codec) optional() { c.begin, c.rest, c.last = len(c.b), true, 1 }
+
+// needed ends that for the fields that follow.
+func (c *codec) needed() { c.rest = false }
+
+// trimmed ends the optional numbers. No number except zero ends in a zero byte.
+func (c *codec) trimmed() {
+	for !c.reads && len(c.b) > c.begin && c.b[len(c.b)-1] == 0 {
+		c.b = c.b[:len(c.b)-1]
+	}
+	if c.rest = false; c.reads && c.err == nil && len(c.b) == 0 && c.last == 0 {
+		c.fail(NonCanonical, "a row ends in zeros")
+	}
+}
+
+func (c *codec) put(v uint64) { c.b = binary.AppendUvarint(c.b, v) }
+
+func (c *codec) next(what string) uint64 { return c.within(what, math.MaxUint64) }
+
+// within reads a number that has a limit.
+func (c *codec) within(what string, limit uint64) uint64 {
+	if c.err != nil || c.rest && len(c.b) == 0 {
+		return 0
+	}
+	switch v, n := binary.Uvarint(c.b); {
+	case n == 0:
+		c.fail(Truncated, "%s", what)
+	case n < 0:
+		c.fail(BadValue, "%s is over 64 bits", what)
+	case n > 1 && c.b[n-1] == 0:
+		c.fail(NonCanonical, "%s is not in its shortest form", what)
+	case v > limit:
+		c.beyond(what, v, limit)
+	default:
+		c.b, c.last = c.b[n:], v
+		return v
+	}
+	return 0
+}
+
+func (c *codec) beyond(what string, n, limit uint64) {
+	c.fail(BadValue, "%s is %d; the limit is %d", what, n, limit)
+}
+
+// upTo is a number with a limit.
+func upTo[T ~uint8 | ~uint16 | ~uint32 | ~uint64 | ~int](c *codec, what string, v *T, limit uint64) {
+	switch n := uint64(*v); {
+	case c.reads:
+		*v = T(c.within(what, limit))
+	case n > limit:
+		c.beyond(what, n, limit)
+	default:
+		c.put(n)
+	}
+}
+
+func (c *codec) number(what string, v *uint64) { upTo(c, what, v, math.MaxUint64) }
+
+// below is a number that is mostly full, and is sent as the difference.
+func below[T ~uint8 | ~uint16](c *codec, what string, v *T, full T) {
+	n := full - *v
+	if upTo(c, what, &n, uint64(full)); c.reads {
+		*v = full - n
+	}
+}
+
+func (c *codec) count(what string, v *uint64) {
+	if c.reads {
+		*v = c.within(what, MaxCount)
+	} else {
+		c.put(min(*v, MaxCount))
+	}
+}
+
+func (c *codec) duration(what string, d *time.Duration, limit time.Duration) {
+	switch {
+	case c.reads:
+		*d = time.Duration(c.within(what, uint64(limit/time.Microsecond))) * time.Microsecond
+	case *d < 0:
+		c.fail(BadValue, "%s is negative", what)
+	default:
+		c.put(uint64(min(*d, limit) / time.Microsecond))
+	}
+}
+
+// part is a number that is sent in so many parts of 1, up to a limit in these.
+func (c *codec) part(what string, v *float64, of, limit float64) {
+	if !(*v >= 0) && !c.reads {
+		c.fail(BadValue, "%s is negative", what)
+		return
+	}
+	n := uint64(min(*v*of+.5, limit))
+	if upTo(c, what, &n, uint64(limit)); c.reads {
+		*v = float64(n) / of
+	}
+}
+
+// maxRate, in thousandths, is a number that a float64 can represent exactly.
+const maxRate = 1 << 40
+
+// rate is a number per second, in thousandths.
+func (c *codec) rate(what string, v *float64) { c.part(what, v, 1000, maxRate) }
+
+// flags are one number. Any bit that this build does not know is ignored.
+func (c *codec) flags(what string, flags ...*bool) {
+	if c.reads {
+		n := c.next(what)
+		for i, on := range flags {
+			*on = n&(1<<i) > 0
+		}
+		c.unknown = c.unknown || n>>len(flags) > 0
+		return
+	}
+	n := uint64(0)
+	for i, on := range flags {
+		if *on {
+			n |= 1 << i
+		}
+	}
+	c.put(n)
+}
+
+// flag is a number of which any except zero means true.
+func (c *codec) flag(what string, v *bool) {
+	n := uint64(0)
+	if *v {
+		n = 1
+	}
+	if upTo(c, what, &n, math.MaxUint64); c.reads {
+		*v, c.unknown = n > 0, c.unknown || n > 1
+	}
+}
+
+// retired is a number that only members of the first release write, and is ignored. It was a
+// hash of the policy's text, which cannot be compared with the present hashes.
+func (c *codec) retired(what string) {
+	n := uint64(0)
+	c.count(what, &n)
+	c.unknown = c.unknown || n > 0
+}
+
+// name is a name of 1 to limit bytes.
+func (c *codec) name(what string, s *string, limit int) { c.text(what, s, 1, limit) }
+
+// zone is a name that may be empty.
+func (c *codec) zone(what string, s *string) { c.text(what, s, 0, coord.MaxName) }
+
+func (c *codec) text(what string, s *string, least, most int) {
+	n := uint64(len(*s))
+	if c.reads {
+		n = c.next(what)
+	}
+	switch {
+	case c.err != nil:
+	case n < uint64(least):
+		c.fail(BadName, "%s is empty", what)
+	case n > uint64(most): // also if the bytes are missing
+		c.fail(BadName, "%s is over %d bytes", what, most)
+	case c.reads && n > uint64(len(c.b)):
+		c.fail(Truncated, "%s has %d bytes of %d", what, len(c.b), n)
+	case c.reads && !utf8.Valid(c.b[:n]), !c.reads && !utf8.ValidString(*s):
+		c.fail(BadName, "%s is not UTF-8", what)
+	case c.reads:
+		*s, c.b = c.names.of(c.b[:n]), c.b[n:]
+	default:
+		if c.put(n); n > 0 {
+			c.b = append(c.b, *s...)
+			c.begin = len(c.b) // a name may end in a zero byte, which must not be left out
+		}
+	}
+}
+
+// block reads a length and returns that many bytes without copying them.
+func (c *codec) block(what string) []byte {
+	n := c.next(what)
+	if n > uint64(len(c.b)) {
+		c.fail(Truncated, "%s has %d bytes of %d", what, len(c.b), n)
+		return nil
+	}
+	b := c.b[:n:n]
+	c.b = c.b[n:]
+	return b
+}
+
+func uvarintLen(v uint64) int { return (bits.Len64(v|1) + 6) / 7 }

@@ -1,0 +1,100 @@
+package wire
+
+import (
+	"encoding/hex"
+	"math"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+// Limits of an override.
+const (
+	MaxAuthor   = 64  // bytes
+	MaxReason   = 256 // bytes
+	overrideID  = 16
+	maxUnixTime = 1 << 40
+)
+
+// An override travels as the kind and version of any message, followed by one block that its
+// author has signed. Members pass it on byte for byte.
+
+// AppendOverride appends a message that carries a signed override.
+func AppendOverride(dst, signed []byte) []byte {
+	return append(append(dst, byte(KindOverride), Version), signed...)
+}
+
+// Override returns the signed override in a message, as a part of b. It returns false if b is
+// not an override.
+func Override(b []byte) (signed []byte, ok bool) {
+	if checkHeader(b) != nil || Kind(b[0]) != KindOverride {
+		return nil, false
+	}
+	return b[headerSize:], true
+}
+
+// AppendOrder appends the part of an override that is signed, whatever its kind. Times lose
+// fractions of a second.
+func AppendOrder(dst []byte, o *model.Override) ([]byte, error) {
+	id, err := hex.DecodeString(o.ID)
+	if err != nil || len(id) != overrideID || hex.EncodeToString(id) != o.ID {
+		return dst, errorf(BadName, "ID is not %d lower-case hexadecimal digits; leave it empty for a new override", 2*overrideID)
+	}
+	c := codec{b: append(dst, id...)}
+	if orderFields(&c, o); c.err != nil {
+		return dst, c.err
+	}
+	return c.b, nil
+}
+
+func orderFields(c *codec, o *model.Override) {
+	c.number("version", &o.Version)
+	upTo(c, "kind", &o.Kind, math.MaxUint8)
+	c.name("service", &o.Service, coord.MaxName)
+	c.zone("endpoint", &o.Endpoint)
+	c.name("author", &o.Author, MaxAuthor)
+	c.name("reason", &o.Reason, MaxReason)
+	c.unix("issued", &o.Issued)
+	c.unix("expires", &o.Expires)
+	c.flag("revoked", &o.Revoked)
+	switch {
+	case c.err != nil:
+	case o.Kind == 0:
+		c.fail(BadValue, "kind 0")
+	case o.Endpoint == "" && o.Kind.OneEndpoint():
+		c.fail(BadName, "endpoint is empty; an override of kind %s must name one", o.Kind)
+	}
+}
+
+// unix is a time in whole seconds.
+func (c *codec) unix(what string, t *time.Time) {
+	s := uint64(t.Unix())
+	if c.reads {
+		s = 0
+	}
+	if upTo(c, what, &s, maxUnixTime); c.reads {
+		*t = time.Unix(int64(s), 0).UTC()
+	}
+}
+
+// DecodeOrder reads what AppendOrder has written. It skips fields that a later release has
+// added.
+func DecodeOrder(b []byte) (*model.Override, error) {
+	o, _, err := decodeOrder(b)
+	return o, err
+}
+
+// decodeOrder is DecodeOrder; it also reports whether anything was unknown to this build, or
+// not written as this build would.
+func decodeOrder(b []byte) (o *model.Override, unknown bool, err error) {
+	if len(b) < overrideID {
+		return nil, false, errorf(Truncated, "ID")
+	}
+	o = &model.Override{ID: hex.EncodeToString(b[:overrideID])}
+	c := codec{b: b[overrideID:], reads: true}
+	if orderFields(&c, o); c.err != nil {
+		return nil, false, c.err
+	}
+	return o, c.unknown || len(c.b) > 0, nil
+}

@@ -1,0 +1,241 @@
+package wire
+
+import (
+	"math"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+// The functions below have the fields of rows in the order of the format. New fields
+// go at the end, are optional, and are zero when they are missing.
+
+// These are the sizes of the shortest possible rows: one byte for each field, two for a name,
+// and none for optional fields.
+const (
+	minReportRow  = 19
+	minVerdictRow = 13
+	minQuotaRow   = 2
+)
+
+func (row *ReportRow) about() (uint64, *string) { return tagService, &row.Service }
+
+func (row *ReportRow) fields(c *codec) {
+	c.name("endpoint", &row.Endpoint, coord.MaxName)
+	below(c, "health", &row.Health, 255)
+	below(c, "phi", &row.Phi, model.PhiFull)
+	c.duration("L0", &row.L0, MaxSpan)
+	c.number("tag", &row.Tag)
+	c.duration("timeout", &row.Timeout, MaxSpan)
+	t := &row.Totals
+	c.count("demand", &t.Demand)
+	c.count("ok", &t.OK)
+	c.duration("latency sum", &t.OKLatency, MaxSum)
+	c.count("slow failures", &t.FailSlow)
+	c.count("fast failures", &t.FailFast)
+	c.count("retries", &t.Retries)
+	c.count("retries ok", &t.RetriesOK)
+	g := &row.Tagged
+	c.count("tagged sent", &g.Sent)
+	c.count("tagged ok", &g.OK)
+	c.duration("tagged latency sum", &g.OKLatency, MaxSum)
+	c.count("tagged slow failures", &g.FailSlow)
+	c.count("tagged fast failures", &g.FailFast)
+
+	c.optional()
+	c.duration("pushback", &row.Pushback.Left, MaxSpan)
+	c.duration("age of the pushback", &row.Pushback.Ago, MaxSpan)
+	c.count("sent", &row.Flow.Sent)
+	c.count("need", &row.Flow.Need)
+	c.count("strained", &row.Flow.Strained)
+	c.flag("away", &row.Place.Away)
+	c.rate("capacity", &row.Place.Capacity)
+	c.zone("zone", &row.Place.Zone)
+	c.retired("policy")
+	c.flag("ordered", &row.Ordered)
+	c.count("failures of the grounds", &row.Grounds.Failures)
+	c.count("outcomes of the grounds", &row.Grounds.Outcomes)
+	c.duration("window of the grounds", &row.Grounds.Window, MaxSpan)
+	c.duration("latency of the grounds", &row.Grounds.Latency, MaxSpan)
+	upTo(c, "policy", &row.Policy, math.MaxUint32)
+	c.count("denied", &row.Flow.Denied)
+	upTo(c, "target", &row.Place.Target, math.MaxUint16)
+	c.count("waiting", &row.Flow.Waiting)
+	c.count("late", &row.Flow.Late)
+	c.mix(&row.Mix)
+	c.flag("sorts", &row.Sorts)
+	c.flag("yields", &row.Place.Yields)
+	c.count("probe demand", &t.ProbeDemand)
+	c.trimmed()
+}
+
+func (row *VerdictRow) about() (uint64, *string) { return tagService, &row.Service }
+
+func (row *VerdictRow) fields(c *codec) {
+	mode, state := uint64(row.Mode), uint64(row.State)
+	c.name("endpoint", &row.Endpoint, coord.MaxName)
+	below(c, "phi", &row.Phi, model.PhiFull)
+	modes.careful(c, &mode)
+	states.careful(c, &state)
+	c.duration("L0", &row.L0, MaxSpan)
+	c.duration("threshold", &row.SlowFrom, MaxSpan)
+	c.duration("latency", &row.Latency, MaxSpan)
+	c.duration("window", &row.Window, MaxSpan)
+	c.count("demand", &row.Demand)
+	c.count("reporters", &row.Reporters)
+	c.count("failures", &row.Failures)
+	c.count("outcomes", &row.Outcomes)
+
+	c.optional()
+	c.count("failing", &row.Failing)
+	c.duration("pushback", &row.Pushback, MaxSpan)
+	c.rate("good", &row.Good)
+	row.zones(c)
+	c.retired("policy")
+	c.retired("drift")
+	upTo(c, "policy", &row.Policy, math.MaxUint32)
+	c.count("drift", &row.Drift)
+	modes.exact(c, &mode)
+	states.exact(c, &state)
+	c.rate("grant", &row.Grant)
+	upTo(c, "target", &row.Target, math.MaxUint16)
+	upTo(c, "avoid", &row.Avoid, uint64(model.PhiFull))
+	upTo(c, "fault", &row.Fault, math.MaxUint8)
+	upTo(c, "program", &row.Program, math.MaxUint32)
+	c.duration("patience", &row.Patience, MaxSpan)
+	upTo(c, "relief", &row.Relief, math.MaxUint8)
+	c.mix(&row.Mix)
+	upTo(c, "back", &row.Back, math.MaxUint8)
+	upTo(c, "yield", &row.Yield, math.MaxUint8)
+	c.rate("usual demand of a member", &row.Usually)
+	c.count("failures that took long", &row.Silent)
+	upTo(c, "outage", &row.Outage.State, math.MaxUint8)
+	upTo(c, "probe chance", &row.Outage.ProbeChance, uint64(model.PhiFull))
+	c.rate("spillover", &row.Spillover)
+	c.trimmed()
+	if c.reads {
+		row.Mode, row.State = coord.Mode(mode), State(state)
+	}
+}
+
+// zones are the zones of a verdict. None of their fields may be missing.
+func (row *VerdictRow) zones(c *codec) {
+	n := len(row.Zones)
+	if upTo(c, "zones", &n, MaxZones); n == 0 || c.err != nil {
+		return
+	}
+	if c.needed(); c.reads {
+		row.Zones = make([]ZoneShare, n)
+	}
+	for i := range row.Zones {
+		z := &row.Zones[i]
+		c.zone("zone", &z.Name)
+		upTo(c, "sigma", &z.Sigma, math.MaxUint8)
+		c.rate("memory", &z.Memory)
+		if i > 0 && z.Name <= row.Zones[i-1].Name {
+			c.fail(c.disorder(), "zones are not in order")
+		}
+	}
+	c.optional()
+}
+
+// disorder is the kind of error of a list that is not in order.
+func (c *codec) disorder() ErrorKind {
+	if c.reads {
+		return NonCanonical
+	}
+	return BadValue
+}
+
+func (c *codec) mix(m *model.Mix) {
+	for _, part := range []*uint8{&m.Plus, &m.SheddablePlus, &m.Sheddable} {
+		upTo(c, "share of a class", part, model.MixFull)
+	}
+}
+
+// The quotas of a report or of verdicts have one section, which members of earlier releases skip. In it the rows come in the
+// order of their names, and no name comes twice. All fields after the name are optional.
+
+func (row *QuotaRow) about() (uint64, *string) { return tagQuotas, &row.Name }
+
+func (row *QuotaRow) fields(c *codec) {
+	c.name("quota", &row.Name, coord.MaxName)
+	c.optional()
+	c.amount("want", &row.Want)
+	next, lately := max(row.Next, 0), max(row.Lately, 0)
+	upTo(c, "next", &next, math.MaxUint8)
+	c.flags("flags", &row.Urgent, &row.Held, &row.Safe, &row.Opens, &row.Windows)
+	c.amount("limit", &row.Limit)
+	c.amount("burst", &row.Burst)
+	c.whole("used", &row.Used)
+	c.whole("refused", &row.Refused)
+	c.whole("used lately", &lately)
+	c.duration("pause", &row.Pause, MaxSpan)
+	c.left(&row.HasLeft, &row.Left)
+	c.whole("unit", &row.Unit)
+	r := &row.Retries
+	c.tokens("lent", &r.Lent)
+	c.whole("capacity", &r.Capacity)
+	c.whole("spent", &r.Spent)
+	c.whole("borrowed", &r.Borrowed)
+	c.whole("denied", &r.Denied)
+	c.count("request", &r.Request)
+	c.whole("waiting", &r.Waiting)
+	c.trimmed()
+	if c.reads {
+		row.Next, row.Lately = next, lately
+	}
+}
+
+func (row *LevelRow) about() (uint64, *string) { return tagQuotas, &row.Name }
+
+func (row *LevelRow) fields(c *codec) {
+	c.name("quota", &row.Name, coord.MaxName)
+	c.optional()
+	c.amount("level", &row.Level)
+	c.amount("limit", &row.Limit)
+	c.amount("others", &row.Others)
+	c.amount("spare", &row.Spare)
+	c.amount("wanted", &row.Wanted)
+	c.flags("flags", &row.Opens)
+	r := &row.Retries
+	c.whole("members", &r.Members)
+	c.tokens("tokens", &r.Tokens)
+	c.tokens("lent", &r.Lent)
+	c.tokens("spent", &r.Spent)
+	c.tokens("denied", &r.Denied)
+	c.whole("allowance", &r.Allowance)
+	c.count("request", &r.Request)
+	c.trimmed()
+}
+
+// maxAmount is the limit of what a quota counts, and a second of it.
+const maxAmount = 1e9
+
+// amount is an amount, or one a second, in millionths: a limit may be ten a day.
+func (c *codec) amount(what string, v *float64) { c.part(what, v, 1e6, maxAmount*1e6) }
+
+// tokens is a number of retry tokens, or one a second, in hundredths.
+func (c *codec) tokens(what string, v *float64) { c.part(what, v, 100, MaxCount) }
+
+// whole is an amount without its fraction.
+func (c *codec) whole(what string, v *float64) { c.part(what, v, 1, MaxCount) }
+
+// left is what a vendor has left, which may be below 0: twice the amount plus 1, or just that if it is negative. 0 says
+// that it is not known.
+func (c *codec) left(known *bool, v *float64) {
+	n := uint64(0)
+	switch x := math.Round(min(max(*v, -maxAmount), maxAmount)); {
+	case c.reads || !*known || math.IsNaN(x):
+	case x < 0:
+		n = uint64(-x) * 2
+	default:
+		n = uint64(x)*2 + 1
+	}
+	if upTo(c, "left", &n, 2*maxAmount+1); !c.reads {
+		return
+	}
+	if *known, *v = n > 0, float64(n/2); n%2 == 0 {
+		*v = -*v
+	}
+}

@@ -1,0 +1,81 @@
+package wire
+
+import (
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/cluster/switchover"
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+func switchoverReply() *switchover.Message {
+	return &switchover.Message{
+		Kind: switchover.Reply, From: "m1", Service: "db", Age: time.Hour,
+		Choice: switchover.Choice{
+			Epoch: 7, Active: "standby", Previous: "primary", Reason: model.SwitchFailure, By: model.SourceCluster, Relapses: 2, Unconfirmed: true,
+		},
+		Report: switchover.Report{
+			Failures: 6, FailureAge: time.Second, Succeeded: true, SuccessAge: 3 * time.Second, Pinned: true,
+			Checks: []switchover.Check{{Endpoint: 1<<32 - 1, Passing: true, PassingFor: time.Minute}, {Endpoint: 2}},
+		},
+	}
+}
+
+func TestSwitchoverRoundTrip(t *testing.T) {
+	want := switchoverReply()
+	b, err := AppendSwitchover(nil, want)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, appended := range []string{"", "a field of a later release"} {
+		if got, _ := DecodeSwitchover(append(b, appended...)); !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v; want %+v", got, want)
+		}
+	}
+	for n := range b {
+		if _, ok := DecodeSwitchover(b[:n]); ok {
+			t.Errorf("the first %d of %d bytes are accepted", n, len(b))
+		}
+	}
+}
+
+// A fleet may use one endpoint, and have checks of another one pass, for years.
+func TestSwitchoverEncodesLongDurations(t *testing.T) {
+	m, years := switchoverReply(), 5*365*24*time.Hour
+	m.Age, m.Report.SuccessAge, m.Report.FailureAge, m.Report.Checks[0].PassingFor = years, years, years, years
+	b, err := AppendSwitchover(nil, m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, ok := DecodeSwitchover(b); !ok || got.Age != years || got.Report.Checks[0].PassingFor != years {
+		t.Errorf("got %+v", got)
+	}
+}
+
+// Whatever is decoded can be encoded again, and does not make the state machine panic or fall silent.
+func FuzzDecodeSwitchover(f *testing.F) {
+	seed, _ := AppendSwitchover(nil, switchoverReply())
+	f.Add(seed)
+	f.Fuzz(func(t *testing.T, b []byte) {
+		m, ok := DecodeSwitchover(b)
+		if !ok {
+			return
+		}
+		again, err := AppendSwitchover(nil, m)
+		if got, _ := DecodeSwitchover(again); err != nil || !reflect.DeepEqual(got, m) {
+			t.Fatalf("%+v became %+v: %v", m, got, err)
+		}
+		machine := switchover.New(0, switchover.Config{Self: "m0", Service: "db", Grace: time.Second}, []string{"primary", "standby"})
+		machine.SetPeers(&switchover.Peers{Live: []string{"m1"}}, false)
+		for now := time.Duration(0); now < 3*time.Second; now += switchover.Tick {
+			machine.Deliver(now, m)
+			machine.Step(now, switchover.View{Prefer: "primary"})
+			for _, out := range machine.TakeOutbox() {
+				if _, err := AppendSwitchover(nil, &out.Message); err != nil {
+					t.Fatalf("after %+v the member cannot send %+v: %v", m, out.Message, err)
+				}
+			}
+		}
+	})
+}

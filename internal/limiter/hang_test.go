@@ -1,0 +1,45 @@
+package limiter_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/limiter"
+)
+
+// Calls that hang for ever, since their callers have set no timeout, leave room for others, so that the process finds out when
+// the endpoint answers again.
+func TestCallsThatHangForEver(t *testing.T) {
+	for _, every := range []time.Duration{50 * time.Millisecond, 30 * time.Microsecond} {
+		t.Run(every.String(), func(t *testing.T) { hangForEver(t, every) })
+	}
+}
+
+func hangForEver(t *testing.T, every time.Duration) {
+	w := limiter.New()
+	caller := limiter.Caller{Patience: time.Second}
+	now := time.Minute
+	for range 50_000 {
+		now += every
+		s, _ := w.Enter(now, caller)
+		w.End(now, s, limiter.Ending{OK: true, Took: 5 * time.Millisecond, Patience: time.Second})
+	}
+	sent, late := 0, now+10*time.Second
+	for end := late + time.Minute; now < end; now += every {
+		if _, no := w.Enter(now, caller); no == limiter.None && now > late {
+			sent++
+		}
+	}
+	if sent < 20 || sent > 100 {
+		t.Errorf("%d calls were sent in a minute in which all hang", sent)
+	}
+	back := now
+	for ; w.State(now).Through < 1 || w.State(now).Silent; now += every {
+		if now > back+20*time.Second {
+			t.Fatalf("the endpoint answers again, and the window is %+v", w.State(now))
+		}
+		if s, no := w.Enter(now, caller); no == limiter.None {
+			w.End(now, s, limiter.Ending{OK: true, Took: 5 * time.Millisecond, Patience: time.Second})
+		}
+	}
+}

@@ -1,0 +1,117 @@
+package limiter_test
+
+import (
+	"container/heap"
+	"math"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/limiter"
+)
+
+type ending struct {
+	at, took time.Duration
+	ok       bool
+	sent     limiter.Sent
+}
+type endings []ending
+
+func (e *endings) add(x ending) { heap.Push(e, x) }
+func (e *endings) next() ending { return heap.Pop(e).(ending) }
+
+func (e endings) Len() int           { return len(e) }
+func (e endings) Less(i, j int) bool { return e[i].at < e[j].at }
+func (e endings) Swap(i, j int)      { e[i], e[j] = e[j], e[i] }
+func (e *endings) Push(x any)        { *e = append(*e, x.(ending)) }
+func (e *endings) Pop() any {
+	x := (*e)[len(*e)-1]
+	*e = (*e)[:len(*e)-1]
+	return x
+}
+
+var kinds = map[string]func(r *rand.Rand) time.Duration{
+	"quick":          func(r *rand.Rand) time.Duration { return 5 * time.Millisecond },
+	"one in 10 .7":   func(r *rand.Rand) time.Duration { return either(r, .1, 5, 700) },
+	"one in 3 .7":    func(r *rand.Rand) time.Duration { return either(r, .33, 5, 700) },
+	"most .8":        func(r *rand.Rand) time.Duration { return either(r, .7, 5, 800) },
+	"one in 10 hang": func(r *rand.Rand) time.Duration { return either(r, .1, 5, 5000) },
+	"one in 3 hang":  func(r *rand.Rand) time.Duration { return either(r, .33, 5, 5000) },
+	"exponential .1": func(r *rand.Rand) time.Duration { return time.Duration(r.ExpFloat64() * .1e9) },
+	"exponential .3": func(r *rand.Rand) time.Duration { return time.Duration(r.ExpFloat64() * .3e9) },
+	"uniform":        func(r *rand.Rand) time.Duration { return time.Duration(r.Float64() * 1.1e9) },
+	"slow":           func(r *rand.Rand) time.Duration { return time.Duration(.6e9 + r.Float64()*.35e9) },
+	"lognormal":      func(r *rand.Rand) time.Duration { return time.Duration(.05e9 * math.Exp(1.5*r.NormFloat64())) },
+}
+
+func either(r *rand.Rand, p float64, a, b int) time.Duration {
+	if r.Float64() < p {
+		a = b
+	}
+	return time.Duration(a) * time.Millisecond
+}
+
+// TestHarm checks that hardly any call is refused at an endpoint whose answers take long by themselves, or do not come. Nothing
+// could be won by that.
+func TestHarm(t *testing.T) {
+	for name, takes := range kinds {
+		for _, rate := range []float64{.3, 2, 10, 100, 1000} {
+			for _, burst := range []int{1, 8} {
+				atFirst, later := harm(takes, false, rate, burst)
+				most := .05
+				if name == "slow" && rate == 1000 { // hundreds of answers are late before a process knows that load is not why
+					most = .5
+				}
+				if atFirst > most || later > .05 {
+					t.Errorf("%s, %v calls a second in bursts of %d: %.1f %% of the first 5000 calls are refused, and %.1f %% later", name, rate, burst, 100*atFirst, 100*later)
+				}
+			}
+		}
+	}
+}
+
+// TestHarmToGuests checks the same for a process whose own endpoint fails. It goes by less, but not by a few answers that take long.
+func TestHarmToGuests(t *testing.T) {
+	for name, takes := range map[string]func(r *rand.Rand) time.Duration{
+		"quick":           kinds["quick"],
+		"one in 4 .15":    func(r *rand.Rand) time.Duration { return either(r, .25, 5, 150) },
+		"one in 10 .3":    func(r *rand.Rand) time.Duration { return either(r, .1, 5, 300) },
+		"exponential .05": func(r *rand.Rand) time.Duration { return time.Duration(r.ExpFloat64() * .05e9) },
+	} {
+		for _, rate := range []float64{.3, 2, 10, 100, 1000} {
+			if atFirst, later := harm(takes, true, rate, 1); atFirst > .1 || later > .1 {
+				t.Errorf("%s, %v calls a second: %.1f %% of the first 5000 calls are refused, and %.1f %% later", name, rate, 100*atFirst, 100*later)
+			}
+		}
+	}
+}
+
+// harm returns which share of the first 5000 calls is refused, and of the next 15000.
+func harm(takes func(*rand.Rand) time.Duration, guest bool, rate float64, burst int) (atFirst, later float64) {
+	r := rand.New(rand.NewPCG(1, 2))
+	w := limiter.New()
+	w.Guest(guest)
+	var open endings
+	now := time.Duration(1)
+	for n := 0; n < 20000; {
+		next := now + time.Duration(r.ExpFloat64()/rate*float64(burst)*1e9)
+		for len(open) > 0 && open[0].at <= next {
+			e := open.next()
+			w.End(e.at, e.sent, limiter.Ending{OK: e.ok, Took: e.took, Patience: time.Second})
+		}
+		now = next
+		for range burst {
+			n++
+			s, no := w.Enter(now, limiter.Caller{Patience: time.Second, Chance: r.Float64()})
+			switch took := takes(r); {
+			case no == limiter.None:
+				open.add(ending{now + min(took, time.Second), min(took, time.Second), took < time.Second, s})
+			case n <= 5000:
+				atFirst += 1. / 5000
+			default:
+				later += 1. / 15000
+			}
+		}
+	}
+	return atFirst, later
+}

@@ -1,0 +1,55 @@
+package limiter_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/limiter"
+)
+
+// TestIdle checks that a process which has made no calls for an hour may make as many as it likes, although nobody was answered
+// before, and although its usual number is next to nothing by now.
+func TestIdle(t *testing.T) {
+	w, now := limiter.New(), time.Second
+	run := func(took time.Duration, ok bool) (refused int) {
+		for range 3000 { // 100 a second
+			now += 10 * time.Millisecond
+			s, no := w.Enter(now, limiter.Caller{Patience: time.Second, Chance: .5})
+			if no != limiter.None {
+				refused++
+				continue
+			}
+			w.End(now+took, s, limiter.Ending{OK: ok, Took: took, Patience: time.Second})
+		}
+		return refused
+	}
+	if n := run(time.Millisecond, true); n > 0 {
+		t.Errorf("%d calls were refused while all was well", n)
+	}
+	for range 200 { // nobody is answered
+		now += 10 * time.Millisecond
+		s, _ := w.Enter(now, limiter.Caller{Patience: time.Second})
+		w.End(now+time.Second, s, limiter.Ending{Took: time.Second, Patience: time.Second})
+	}
+	if now += time.Second; w.State(now).Limit == 0 {
+		t.Fatal("there is no limit while nobody is answered")
+	}
+	now += time.Hour
+	if n := run(time.Millisecond, true); n > 0 {
+		t.Errorf("%d calls were refused an hour later", n)
+	}
+}
+
+// TestOnlyRetries checks that an endpoint which gets nothing but retries, since first attempts go elsewhere, has a limit like any other.
+func TestOnlyRetries(t *testing.T) {
+	w, now, sent := limiter.New(), time.Hour, 0
+	for range 6000 { // 100 a second, and nobody is answered
+		now += 10 * time.Millisecond
+		if _, no := w.Enter(now, limiter.Caller{Patience: time.Second, Retry: true}); no == limiter.None {
+			sent++
+		}
+	}
+	if sent > 200 {
+		t.Errorf("%d of 6000 retries were sent to an endpoint that answers nobody", sent)
+	}
+}

@@ -1,0 +1,351 @@
+package limiter_test
+
+import (
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/limiter"
+)
+
+const ms = time.Millisecond
+
+// queue is an endpoint that answers calls in turn, as many a second as it bears. Its callers wait for a second.
+type queue struct {
+	bears float64
+	takes time.Duration // what an answer takes besides
+	free  time.Duration // when it has answered what it has begun
+}
+
+// answers returns when a call is answered. While the endpoint bears nothing that is never.
+func (q *queue) answers(now time.Duration) time.Duration {
+	if q.bears == 0 {
+		return never
+	}
+	q.free = max(q.free, now) + time.Duration(float64(time.Second)/q.bears)
+	return q.free + q.takes
+}
+
+const never = time.Duration(1 << 60)
+
+// process calls an endpoint through a window.
+type process struct {
+	*limiter.Window
+	queue
+	now    time.Duration
+	open   endings
+	chance float64
+}
+
+func newProcess() *process { return &process{Window: limiter.New(), now: time.Hour} }
+
+// tally is what became of calls.
+type tally struct{ sent, refused, ok int }
+
+// run makes so many calls a second for a time.
+func (p *process) run(lasts time.Duration, rate float64, c limiter.Caller) (n tally) {
+	c.Patience = time.Second
+	for until := p.now + lasts; p.now < until; {
+		p.now += time.Duration(float64(time.Second) / rate)
+		n.ok += p.ends()
+		p.chance += .618 // evenly spread
+		p.chance -= float64(int(p.chance))
+		c.Chance = p.chance
+		s, no := p.Enter(p.now, c)
+		if no != limiter.None {
+			n.refused++
+			continue
+		}
+		n.sent++
+		at := p.answers(p.now)
+		p.open.add(ending{at: min(at, p.now+time.Second), took: min(at-p.now, time.Second), ok: at <= p.now+time.Second, sent: s})
+	}
+	return n
+}
+
+// ends ends the calls that are over by now.
+func (p *process) ends() (ok int) {
+	for len(p.open) > 0 && p.open[0].at <= p.now {
+		e := p.open.next()
+		if p.End(e.at, e.sent, limiter.Ending{OK: e.ok, Took: e.took, Patience: time.Second}); e.ok {
+			ok++
+		}
+	}
+	return ok
+}
+
+// TestTimelines has one process call an endpoint that bears more or less. What is answered in time has to be near what the
+// endpoint bears, whatever happens.
+func TestTimelines(t *testing.T) {
+	type step struct {
+		lasts       time.Duration
+		rate, bears float64
+		ok          float64 // share of what can be answered that is, at least
+		least, most float64 // the limit in the end; 0: there is none that anybody notices
+	}
+	for _, tc := range []struct {
+		name  string
+		guest bool
+		steps []step
+	}{
+		{"all is well", false, []step{
+			{time.Minute, 100, 1000, 1, 0, 0},
+		}},
+		{"half of the capacity is lost", false, []step{
+			{20 * time.Second, 100, 1000, .99, 0, 0},
+			{30 * time.Second, 100, 50, .9, 20, 30}, // 25 calls are answered in half a second
+			{time.Minute, 100, 50, .95, 20, 30},
+			{30 * time.Second, 100, 1000, .95, 0, 0},
+		}},
+		{"it stalls", false, []step{
+			{20 * time.Second, 100, 1000, .99, 0, 0},
+			{10 * time.Second, 100, 0, 0, 1, 1},
+			{2 * time.Second, 100, 1000, .4, 10, never.Seconds()},
+			{20 * time.Second, 100, 1000, .99, 50, never.Seconds()},
+		}},
+		{"it pauses", false, []step{
+			{20 * time.Second, 100, 1000, .99, 0, 0},
+			{300 * ms, 100, 0, 0, 0, 0},
+			{5 * time.Second, 100, 1000, .99, 0, 0},
+		}},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			p := newProcess()
+			p.Guest(tc.guest)
+			p.takes = 5 * ms
+			for i, x := range tc.steps {
+				p.bears = x.bears
+				n := p.run(x.lasts, x.rate, limiter.Caller{})
+				could := min(x.rate, x.bears) * x.lasts.Seconds()
+				is := p.State(p.now)
+				if float64(n.ok) < x.ok*could-1 || is.Limit < x.least || is.Limit > x.most {
+					t.Errorf("step %d: %d of %.0f calls are answered, and %.0f may be under way; want %.2f, and %.0f to %.0f: %+v, %+v", i, n.ok, could, is.Limit, x.ok, x.least, x.most, n, is)
+				}
+			}
+		})
+	}
+}
+
+// TestYields checks how much of a window callers may fill that yield to others.
+func TestYields(t *testing.T) {
+	p := newProcess()
+	p.bears = 50
+	p.run(time.Minute, 100, limiter.Caller{})
+	p.now += 2 * time.Second
+	p.ends()
+	limit := p.State(p.now).Limit
+	for _, tc := range []struct {
+		name   string
+		caller limiter.Caller
+		part   float64
+	}{
+		{"first attempts", limiter.Caller{}, 1},
+		{"retries", limiter.Caller{Retry: true}, .5},
+		{"the highest class", limiter.Caller{Part: 1.25}, 1.25},
+		{"the lowest class", limiter.Caller{Part: .5}, .5},
+	} {
+		tc.caller.Patience = time.Second
+		var all []limiter.Sent
+		for p.Room(p.now, tc.caller) {
+			s, no := p.Enter(p.now, tc.caller)
+			if no != limiter.None {
+				t.Fatalf("%s: there is room, and it is refused", tc.name)
+			}
+			all = append(all, s)
+		}
+		if want := int(limit * tc.part); len(all) != want {
+			t.Errorf("%s: %d are under way, want %d of %.1f", tc.name, len(all), want, limit)
+		}
+		if _, no := p.Enter(p.now, tc.caller); no != limiter.Full {
+			t.Errorf("%s: there is no room, and it is not refused", tc.name)
+		}
+		for _, s := range all {
+			p.Leave(s)
+		}
+	}
+}
+
+// TestGuestsYield has a process that is at home at an endpoint, and a guest that wants as much. Together they want more than the
+// endpoint bears. The guest gets of what is left, and the other one loses next to nothing.
+func TestGuestsYield(t *testing.T) {
+	home, guest := newProcess(), newProcess()
+	guest.Guest(true)
+	guest.queue = home.queue
+	home.bears, home.takes = 60, 5*ms
+	var atHome, away tally
+	for range 60 * 20 {
+		n := home.run(50*ms, 40, limiter.Caller{})
+		guest.queue, guest.now = home.queue, min(guest.now, home.now)
+		m := guest.run(50*ms, 40, limiter.Caller{})
+		home.queue = guest.queue
+		atHome, away = atHome.plus(n), away.plus(m)
+	}
+	if atHome.ok < 40*60*97/100 || away.ok < 20*60/4 {
+		t.Errorf("at home %+v, and the guest %+v", atHome, away)
+	}
+}
+
+func (n tally) plus(m tally) tally { return tally{n.sent + m.sent, n.refused + m.refused, n.ok + m.ok} }
+
+// TestSurge checks that a process that suddenly makes ten times as many calls as usual goes back to its usual number if answers
+// were late shortly before, and only then.
+func TestSurge(t *testing.T) {
+	for _, late := range []bool{false, true} {
+		p := newProcess()
+		p.bears, p.takes = 1000, 5*ms
+		p.run(2*time.Minute, 20, limiter.Caller{})
+		if late {
+			p.bears = 10
+			p.run(5*time.Second, 20, limiter.Caller{})
+			p.bears = 1000
+			p.run(5*time.Second, 20, limiter.Caller{})
+		}
+		p.run(2*time.Second, 200, limiter.Caller{})
+		n := p.run(5*time.Second, 200, limiter.Caller{})
+		if is := p.State(p.now); !late && n.refused > 0 || late && (n.sent < 5*15 || n.sent > 5*65) || late != (is.Surge > 0) {
+			t.Errorf("answers were late: %v; %+v, %+v", late, n, is)
+		}
+	}
+}
+
+// TestFewAreLost checks that single calls without an answer hold back nothing.
+func TestFewAreLost(t *testing.T) {
+	p := newProcess()
+	p.bears, p.takes = 1000, 5*ms
+	for range 1000 {
+		p.run(200*ms, 50, limiter.Caller{})
+		p.free = p.now // the endpoint has forgotten what it was about to answer
+		if s, no := p.Enter(p.now, limiter.Caller{Patience: time.Second}); no == limiter.None {
+			p.open.add(ending{at: p.now + time.Second, took: time.Second, sent: s})
+		} else {
+			t.Fatalf("%+v", p.State(p.now))
+		}
+	}
+	if n := p.run(time.Minute, 50, limiter.Caller{}); n.refused > 0 {
+		t.Errorf("%+v", n)
+	}
+}
+
+// TestSuspended checks that nothing is held back when a process goes on after an hour in which it was suspended with calls under
+// way.
+func TestSuspended(t *testing.T) {
+	p := newProcess()
+	p.bears, p.takes = 1000, 50*ms
+	p.run(time.Minute, 200, limiter.Caller{})
+	calls := p.open
+	p.open, p.now, p.free = nil, p.now+time.Hour, 0
+	n := p.run(500*ms, 200, limiter.Caller{})
+	for _, e := range calls { // their connections are broken
+		p.End(p.now, e.sent, limiter.Ending{Took: time.Hour, Patience: time.Second})
+	}
+	if m := p.run(time.Minute, 200, limiter.Caller{}); len(calls) < 5 || n.refused+m.refused > 0 {
+		t.Errorf("%d calls were under way; then %+v, %+v", len(calls), n, m)
+	}
+}
+
+// TestMemory checks that a call which never ends does not make a window remember the million that come and go meanwhile, and that
+// it does not count for ever.
+func TestMemory(t *testing.T) {
+	for name, e := range map[string]limiter.Ending{
+		"answered": {OK: true, Took: ms, Patience: time.Second},
+		"refused":  {Took: ms, Patience: time.Second},
+		"late":     {OK: true, Took: 900 * ms, Patience: time.Second},
+	} {
+		w, now := limiter.New(), time.Hour
+		c := limiter.Caller{Patience: time.Second}
+		w.Enter(now, c)
+		most := 0
+		for range 1_000_000 {
+			now += ms
+			s, _ := w.Enter(now, c)
+			w.End(now, s, e)
+			most = max(most, w.Memory())
+		}
+		if is := w.State(now); is.UnderWay != 0 || most > 10_000 {
+			t.Errorf("%s: there was memory for %d calls, and %+v", name, most, is)
+		}
+	}
+}
+
+// TestNoCall checks that what was never sent, or has ended before, counts nothing.
+func TestNoCall(t *testing.T) {
+	w := limiter.New()
+	w.End(time.Hour, limiter.Sent(0), limiter.Ending{Took: time.Hour, Patience: time.Second})
+	w.Leave(limiter.Sent(0))
+	s, _ := w.Enter(time.Hour, limiter.Caller{Patience: time.Second})
+	w.Enter(time.Hour, limiter.Caller{Patience: time.Second})
+	w.Leave(s)
+	w.Leave(s)
+	w.End(time.Hour, s, limiter.Ending{OK: true, Took: ms, Patience: time.Second})
+	if n := w.State(time.Hour).UnderWay; n != 1 {
+		t.Errorf("%d calls are under way, want 1", n)
+	}
+	var none *limiter.Window
+	if none.Guest(true); !none.Room(0, limiter.Caller{}) || none.State(0).Through != 1 {
+		t.Error("without a window there is no room")
+	}
+}
+
+// TestWhateverHappens checks in any history, also if clocks jump, that as many calls count as under way at most as are, that memory
+// is kept for no more than those and the recent ones, and that there is room again after a minute without calls.
+func TestWhateverHappens(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		w, now, latest := limiter.New(), time.Hour, time.Hour
+		spans := rapid.Custom(func(t *rapid.T) time.Duration {
+			return time.Duration(rapid.Int64Range(0, int64(rapid.SampledFrom([]time.Duration{ms, time.Second, 10 * time.Second}).Draw(t, "about"))).Draw(t, "span"))
+		})
+		var open []limiter.Sent
+		calls := 0
+		t.Repeat(map[string]func(*rapid.T){
+			"enter": func(t *rapid.T) {
+				c := limiter.Caller{
+					Patience: spans.Draw(t, "patience"), Retry: rapid.Bool().Draw(t, "retry"), Part: rapid.SampledFrom([]float64{0, .5, 1.25}).Draw(t, "part"),
+					Answered: rapid.Bool().Draw(t, "answered"), Follows: rapid.Bool().Draw(t, "follows"), Strained: rapid.Bool().Draw(t, "strained"),
+					Chance: rapid.Float64Range(0, .999).Draw(t, "chance"),
+				}
+				for range rapid.SampledFrom([]int{1, 1, 5, 100}).Draw(t, "calls") {
+					if s, no := w.Enter(now, c); no == limiter.None {
+						open = append(open, s)
+						calls++
+					}
+				}
+			},
+			"end": func(t *rapid.T) {
+				for range min(len(open), rapid.SampledFrom([]int{1, 1, 5, 100}).Draw(t, "calls")) {
+					i := rapid.IntRange(0, len(open)-1).Draw(t, "which")
+					e := limiter.Ending{OK: rapid.Bool().Draw(t, "ok"), Took: spans.Draw(t, "took"), Patience: spans.Draw(t, "patience"), Answered: rapid.Bool().Draw(t, "answered")}
+					w.End(now, open[i], e)
+					open = append(open[:i], open[i+1:]...)
+				}
+			},
+			"leave": func(t *rapid.T) {
+				if len(open) > 0 {
+					w.Leave(open[0])
+					open = open[1:]
+				}
+			},
+			"guest": func(t *rapid.T) { w.Guest(rapid.Bool().Draw(t, "is")) },
+			"wait":  func(t *rapid.T) { now += spans.Draw(t, "for") },
+			"jump": func(t *rapid.T) {
+				now += time.Duration(rapid.Int64Range(-int64(time.Minute), int64(time.Hour)).Draw(t, "by"))
+			},
+			"": func(t *rapid.T) {
+				latest = max(latest, now)
+				is := w.State(now)
+				if is.UnderWay < 0 || is.UnderWay > len(open) || !(is.Limit >= 0) || !(is.Through > 0 && is.Through <= 1) || !(is.Surge >= 0 && is.Surge <= 1) {
+					t.Fatalf("%d calls are open: %+v", len(open), is)
+				}
+				if w.Memory() > 1000+8*calls {
+					t.Fatalf("memory for %d calls, of %d ever made", w.Memory(), calls)
+				}
+			},
+		})
+		for _, s := range open {
+			w.Leave(s)
+		}
+		if c := (limiter.Caller{Patience: time.Second}); !w.Room(latest+time.Minute, c) {
+			t.Fatalf("no room for a call: %+v", w.State(latest+time.Minute))
+		}
+	})
+}

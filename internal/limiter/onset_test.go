@@ -1,0 +1,69 @@
+package limiter_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/limiter"
+)
+
+// TestSteepQueue has an endpoint suddenly bear a small part of the calls. What it has got by the time that the window closes must be
+// worked off soon, and the queue must not pass for what answers take by themselves.
+func TestSteepQueue(t *testing.T) {
+	for _, tc := range []struct {
+		bears   float64
+		longest time.Duration
+	}{{50, 600 * ms}, {20, time.Second}, {10, 5 * time.Second}} {
+		p := newProcess()
+		p.bears = 200
+		p.run(30*time.Second, 100, limiter.Caller{})
+		p.bears = tc.bears
+		longest := time.Duration(0)
+		for range 100 {
+			p.run(100*ms, 100, limiter.Caller{})
+			longest = max(longest, p.free-p.now)
+		}
+		if own := p.State(p.now).Own; longest > tc.longest || own > 110*ms {
+			t.Errorf("at %v of 100 calls a second the queue was %v long, and answers are said to take %v by themselves", tc.bears, longest, own)
+		}
+	}
+}
+
+// TestManyGuests checks that guests begin with fewer calls each where there are many of them.
+func TestManyGuests(t *testing.T) {
+	for fleet, want := range map[int]int{0: 4, 8: 4, 16: 2, 256: 1} {
+		w, sent := limiter.New(), 0
+		w.Guest(true)
+		for range 10 {
+			if _, no := w.Enter(time.Hour, limiter.Caller{Patience: time.Second, Fleet: fleet}); no == limiter.None {
+				sent++
+			}
+		}
+		if sent != want {
+			t.Errorf("one of %d begins with %d calls, want %d", fleet, sent, want)
+		}
+	}
+}
+
+// TestVeryLateAnswers checks that a guest needs fewer late answers to leave, the later they are.
+func TestVeryLateAnswers(t *testing.T) {
+	for took, want := range map[time.Duration]int{150 * ms: 6, 250 * ms: 3, 900 * ms: 2} {
+		p := newProcess()
+		p.Guest(true)
+		p.bears = 1000
+		p.run(10*time.Second, 10, limiter.Caller{})
+		p.now += time.Second
+		p.ends()
+		answers := 0
+		for ; answers < 10 && p.State(p.now).Limit != 1; answers++ {
+			s, _ := p.Enter(p.now, limiter.Caller{Patience: time.Second})
+			other, _ := p.Enter(p.now, limiter.Caller{Patience: time.Second}) // alone, it would take that long by itself
+			p.now += took
+			p.End(p.now, s, limiter.Ending{OK: true, Took: took})
+			p.Leave(other)
+		}
+		if answers != want {
+			t.Errorf("it leaves after %d answers that take %v, want %d", answers, took, want)
+		}
+	}
+}

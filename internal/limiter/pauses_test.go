@@ -1,0 +1,42 @@
+package limiter_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/limiter"
+)
+
+// TestPausesOfWhoWasNeverAnswered checks that a process whose server hangs at first asks ever less often, and that it finds out soon,
+// measured by how long that was, when it answers.
+func TestPausesOfWhoWasNeverAnswered(t *testing.T) {
+	for _, hangs := range []time.Duration{5 * time.Second, 20 * time.Second, time.Minute} {
+		w, begin := limiter.New(), time.Hour
+		type open struct {
+			at time.Duration
+			s  limiter.Sent
+		}
+		var all []open
+		last := begin
+		for now := begin; ; now += 2 * time.Millisecond {
+			for len(all) > 0 && now-all[0].at >= time.Second {
+				w.End(now, all[0].s, limiter.Ending{Took: time.Second, Patience: time.Second})
+				all = all[1:]
+			}
+			s, no := w.Enter(now, limiter.Caller{Patience: time.Second})
+			if no != limiter.None {
+				continue
+			}
+			if now > begin+hangs {
+				if after := now - begin - hangs; after > hangs/3 {
+					t.Errorf("after %v the first call is sent %v late", hangs, after)
+				}
+				break
+			}
+			all, last = append(all, open{now, s}), now
+		}
+		if hangs >= time.Minute && begin+hangs-last < 2*time.Second {
+			t.Errorf("after %v a call is sent %v before the end", hangs, begin+hangs-last)
+		}
+	}
+}

@@ -1,0 +1,120 @@
+package limiter_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/limiter"
+)
+
+// one makes a call that takes so long, and reports whether there was room for it.
+func one(w *limiter.Window, now, took time.Duration, ok bool) bool {
+	s, no := w.Enter(now, limiter.Caller{Patience: time.Second, Chance: .5})
+	if no == limiter.None {
+		w.End(now+took, s, limiter.Ending{OK: ok, Took: took, Patience: time.Second})
+	}
+	return no == limiter.None
+}
+
+// TestNeverAnswered checks that a process which has never had an answer asks ever more seldom, and goes on as usual after the first.
+// Many that start together would otherwise keep each other from it.
+func TestNeverAnswered(t *testing.T) {
+	w, now, sent := limiter.New(), time.Hour, 0
+	for range 300 { // two seconds each: a call, and a pause as programs make it
+		if one(w, now, time.Second, false) {
+			sent++
+		}
+		now += 2 * time.Second
+	}
+	if sent < 15 || sent > 40 {
+		t.Errorf("%d of 300 calls went, want about one in ten", sent)
+	}
+	for !one(w, now, 10*time.Millisecond, true) {
+		now += time.Second
+	}
+	for i := range 100 {
+		if now += 100 * time.Millisecond; !one(w, now, 10*time.Millisecond, true) {
+			t.Errorf("call %d after the first answer finds no room", i)
+		}
+	}
+}
+
+// TestOldConnections has the first calls use up connections to a server that is gone without a word. If they were held back, that would
+// take as many minutes as it takes seconds.
+func TestOldConnections(t *testing.T) {
+	w, now := limiter.New(), time.Hour
+	var late []limiter.Sent
+	for i := range 400 {
+		now += 100 * time.Millisecond
+		s, no := w.Enter(now, limiter.Caller{Patience: time.Second, Chance: .5, Only: true})
+		switch gone := i >= 100 && i < 140; {
+		case no != limiter.None:
+			t.Fatalf("call %d finds no room", i)
+		case gone:
+			late = append(late, s)
+		default:
+			w.End(now+5*time.Millisecond, s, limiter.Ending{OK: true, Took: 5 * time.Millisecond, Patience: time.Second})
+		}
+		if i >= 110 && len(late) > 0 {
+			w.End(now, late[0], limiter.Ending{Took: time.Second, Patience: time.Second})
+			late = late[1:]
+		}
+	}
+}
+
+// TestStoodStill has a process wake with a hundred calls under way, whose answers are there already.
+func TestStoodStill(t *testing.T) {
+	w, now := limiter.New(), time.Hour
+	for range 100 {
+		now += 10 * time.Millisecond
+		one(w, now, 10*time.Millisecond, true)
+	}
+	for range 100 {
+		now += time.Millisecond
+		if _, no := w.Enter(now, limiter.Caller{Patience: time.Second}); no != limiter.None {
+			t.Fatal("no room before it")
+		}
+	}
+	now += 10 * time.Second
+	woke := now
+	for range 100 {
+		now += time.Millisecond
+		if _, no := w.Enter(now, limiter.Caller{Patience: time.Second, Awake: woke}); no != limiter.None {
+			t.Fatal("no room after it")
+		}
+	}
+}
+
+// silent returns a window that was answered for ten seconds, and has not been for as long, with the time by then. Its calls are those of c.
+func silent(c limiter.Caller) (*limiter.Window, time.Duration) {
+	w, now := limiter.New(), time.Hour
+	c.Patience = time.Second
+	for i := range 20 { // one a second
+		now += time.Second
+		if s, no := w.Enter(now, c); no == limiter.None && i < 10 {
+			w.End(now+10*ms, s, limiter.Ending{OK: true, Took: 10 * ms, Patience: time.Second})
+		} else if no == limiter.None {
+			w.End(now+time.Second, s, limiter.Ending{Took: time.Second, Patience: time.Second})
+		}
+	}
+	return w, now + time.Second
+}
+
+// TestFollowerFindsSilenceFirst: a process that leaves it to the fleet how many calls go still holds its own back while the fleet has not
+// noticed that nobody is answered.
+func TestFollowerFindsSilenceFirst(t *testing.T) {
+	for fewer, want := range map[bool]int{false: 1, true: 3} {
+		c := limiter.Caller{Patience: time.Second, Follows: true, Fewer: fewer}
+		w, now := silent(c)
+		now += 2 * time.Second
+		sent := 0
+		for range 10 {
+			if _, no := w.Enter(now, c); no == limiter.None {
+				sent++
+			}
+		}
+		if sent != want {
+			t.Errorf("the fleet lets fewer go: %v; of ten calls at once %d were sent, want %d", fewer, sent, want)
+		}
+	}
+}

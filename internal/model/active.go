@@ -1,0 +1,112 @@
+package model
+
+import (
+	"fmt"
+	"strconv"
+	"time"
+)
+
+// Active says which endpoint of an active/passive group is in use, since when, and why.
+type Active struct {
+	Service   string       `json:"service"`
+	Endpoint  string       `json:"endpoint"`           // the entry of the configuration that gets all calls
+	Previous  string       `json:"previous,omitempty"` // the one before the last switch
+	Endpoints []string     `json:"endpoints"`          // all entries, in the order of preference
+	Epoch     uint64       `json:"epoch"`              // grows with each switch
+	Since     time.Time    `json:"since"`              // when the switch was decided
+	Reason    SwitchReason `json:"reason"`             // for the switch
+	Source    Source       `json:"source"`             // who has decided it
+	Pinned    bool         `json:"pinned,omitempty"`   // an operator's override forbids a switch
+	Blocked   SwitchBlock  `json:"blocked,omitempty"`  // why there is no switch although this process's calls fail
+}
+
+// SwitchReason says why an endpoint has become active. The numbers are part of the wire format.
+type SwitchReason uint8
+
+// The reasons for a switch.
+const (
+	SwitchInitial         SwitchReason = iota // there has been no switch
+	SwitchFailure                             // the previous endpoint was down
+	SwitchFailback                            // a preferred endpoint has been healthy for long enough
+	SwitchOverride                            // an operator has placed an override
+	SwitchUnknownEndpoint                     // the fleet's choice is not in this process's configuration
+)
+
+var switchReasons = [...]struct{ name, sentence string }{
+	{"initial", "it is the first choice"},
+	{"failure", "the previous endpoint was down"},
+	{"failback", "it ranks higher and its health checks pass"},
+	{"override", "an override requires it"},
+	{"unknown_endpoint", "the endpoint that was chosen before is not in this process's configuration"},
+}
+
+// String returns the name of the reason in logs, metrics and JSON.
+func (r SwitchReason) String() string {
+	if int(r) < len(switchReasons) {
+		return switchReasons[r].name
+	}
+	return "reason_" + strconv.Itoa(int(r))
+}
+
+// MarshalText writes what String returns.
+func (r SwitchReason) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
+
+// UnmarshalText reads what MarshalText writes. It reads the reasons of later releases as SwitchInitial.
+func (r *SwitchReason) UnmarshalText(text []byte) error {
+	*r = SwitchInitial
+	for i, known := range switchReasons {
+		if known.name == string(text) {
+			*r = SwitchReason(i)
+		}
+	}
+	return nil
+}
+
+// SwitchBlock says why the active endpoint stays active although the calls of this process fail there.
+type SwitchBlock string
+
+// The things that block a switch.
+const (
+	BlockedByOwnPath   SwitchBlock = "own_path"    // other members reach the endpoint
+	BlockedUnconfirmed SwitchBlock = "unconfirmed" // no other member has seen a failure yet
+	BlockedNoStandby   SwitchBlock = "no_standby"  // no other endpoint is known to be better
+	BlockedByMajority  SwitchBlock = "no_majority" // at most half of the fleet replies
+	BlockedByOverride  SwitchBlock = "pinned"      // an operator has pinned the endpoint
+)
+
+// Explain returns the reason as a clause.
+func (b SwitchBlock) Explain() string {
+	switch b {
+	case BlockedByOwnPath:
+		return "other members reach it, so this process's own network path is broken"
+	case BlockedUnconfirmed:
+		return "no other member has confirmed the outage yet"
+	case BlockedNoStandby:
+		return "the other endpoints are down, drained, or have failed within the last minute"
+	case BlockedByMajority:
+		return "this process does not reach a majority of the fleet"
+	case BlockedByOverride:
+		return "an operator has pinned it"
+	}
+	return string(b)
+}
+
+// String describes the state in one or two sentences, without the time.
+func (a Active) String() string {
+	why := a.Reason.String()
+	if int(a.Reason) < len(switchReasons) {
+		why = switchReasons[a.Reason].sentence
+	}
+	s := fmt.Sprintf("%s is active, because %s", a.Endpoint, why)
+	if a.Reason != SwitchInitial {
+		who := map[Source]string{SourceLocal: "one process", SourceCluster: "the cluster", SourceOperator: "an operator"}[a.Source]
+		s = fmt.Sprintf("%s is active, because %s (switched from %s by %s, epoch %d)", a.Endpoint, why, a.Previous, who, a.Epoch)
+	}
+	switch {
+	case a.Blocked != "":
+		s = fmt.Sprintf("calls fail at %s, but there is no switch: %s; %s", a.Endpoint, a.Blocked.Explain(), s)
+	case a.Pinned:
+		s += "; an operator has pinned it"
+	}
+	return s
+}

@@ -1,0 +1,44 @@
+package model
+
+import (
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+// TestBeginning follows an endpoint through a stall: whatever its last probes say, the reason is how it began.
+func TestBeginning(t *testing.T) {
+	const second = time.Second
+	is := &Advice{Phi: PhiFull}
+	for _, tc := range []struct {
+		at                 time.Duration
+		phi                float64
+		mode               coord.Mode
+		by                 Source
+		failures, outcomes uint64
+		want               string
+	}{
+		{at: 0, phi: 1},
+		{at: 1 * second, phi: .1, mode: coord.RetryNone, by: SourceCluster, failures: 9, outcomes: 9, want: "9 of 9 attempts got no answer in time"},
+		{at: 1*second + second/4, phi: .1, mode: coord.RetryNone, by: SourceCluster, failures: 41, outcomes: 60, want: "41 of 60 attempts got no answer in time"},
+		{at: 9 * second, phi: .05, mode: coord.RetryNone, by: SourceCluster, failures: 0, outcomes: 1, want: "since 41 of 60 attempts got no answer in time, 8 s ago"},
+		{at: 20 * second, phi: 1, mode: coord.RetryNone, by: SourceCluster, failures: 0, outcomes: 70, want: "since 41 of 60 attempts got no answer in time, 19 s ago"},
+		{at: 21 * second, phi: .5, mode: coord.RetryNone, by: SourceCluster, failures: 30, outcomes: 70, want: "30 of 70 attempts got no answer in time"}, // again
+		{at: 30 * second, phi: 0, by: SourceOperator, want: "0 of 0 attempts failed"},
+		{at: 31 * second, phi: 1, want: "0 of 0 attempts failed"},
+		{at: 40 * second, phi: 1, mode: coord.RetryRatio, by: SourceCluster, failures: 5, outcomes: 20, want: "5 of 20 attempts got no answer in time"},
+		{at: 45 * second, phi: .2, mode: coord.RetryNone, by: SourceCluster, failures: 20, outcomes: 20, want: "20 of 20 attempts got no answer in time"},
+	} {
+		next := &Advice{Phi: PhiOf(tc.phi), Mode: tc.mode, Source: tc.by, AsOf: tc.at, Evidence: Evidence{Failures: tc.failures, Silent: tc.failures, Outcomes: tc.outcomes}}
+		next.BeginFrom(is)
+		is = next
+		if tc.want == "" {
+			continue
+		}
+		began, ago := is.Began(tc.at)
+		if got := Reason(is.Evidence, began, ago); got != tc.want {
+			t.Errorf("after %v: %s, want %s", tc.at, got, tc.want)
+		}
+	}
+}

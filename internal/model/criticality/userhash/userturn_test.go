@@ -1,0 +1,46 @@
+package userhash
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
+)
+
+// TestTurnsAreSecret: a user has the same turn in all processes with the same key for an hour. Who does not know the key cannot choose a name
+// that comes first.
+func TestTurnsAreSecret(t *testing.T) {
+	t.Cleanup(func() { Share([]byte("of the other tests")) })
+	at := time.Date(2030, 5, 6, 7, 0, 0, 0, time.UTC)
+	const users = 2000
+	with := func(key byte, at time.Time) (all []criticality.Turn) {
+		Share(bytes.Repeat([]byte{key}, 32))
+		for i := range users {
+			all = append(all, Of(fmt.Sprint("user ", i), at))
+		}
+		return all
+	}
+	first := with(1, at)
+	early := func(all []criticality.Turn) (n int) { // of the users who come among the first tenth with the first key
+		for i := range all {
+			if first[i] <= criticality.Turn(model.PhiFull/10) && all[i] <= criticality.Turn(model.PhiFull/10) {
+				n++
+			}
+		}
+		return n
+	}
+	if n := early(first); n < users/20 || n > users/5 {
+		t.Errorf("%d of %d users come among the first tenth", n, users)
+	}
+	if n := early(with(1, at.Add(59*time.Minute))); n != early(first) {
+		t.Errorf("%d of them still do in the same hour", n)
+	}
+	for what, n := range map[string]int{"in the next hour": early(with(1, at.Add(time.Hour))), "with another key": early(with(2, at))} {
+		if n > users/25 {
+			t.Errorf("%d of them do %s, too", n, what)
+		}
+	}
+}

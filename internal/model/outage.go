@@ -1,0 +1,41 @@
+package model
+
+// Outage is the state of the circuit breaker that all members share for an endpoint. The zero Outage
+// is a closed breaker.
+type Outage struct {
+	State OutageState
+
+	// ProbeChance is the probability that a member with a call to send may send it as a probe in one
+	// tick. Stewards set it so that the probes of all members add up to the fleet's probe rate. If the
+	// breaker is closed, a value above 0 tells members not to infer an outage from timeouts, as they do
+	// for verdicts of earlier releases.
+	ProbeChance Phi
+}
+
+// OutageState is a state of the shared circuit breaker. A higher value is more restrictive.
+type OutageState uint8
+
+// The states of the shared circuit breaker. Their numbers are part of the wire format.
+const (
+	NoOutage     OutageState = iota
+	Recovering               // a probe has succeeded, and members begin to release their waiting calls
+	Unresponsive             // all attempts time out
+	Failing                  // all attempts fail fast
+)
+
+// ProbeDemandUnit is what Totals.ProbeDemand grows by in a tick in which a member wants to send all the time.
+const ProbeDemandUnit = 16
+
+// Down reports whether only probes may go to the endpoint.
+func (o Outage) Down() bool { return o.State == Unresponsive || o.State == Failing }
+
+// EndsOutage reports whether a change from the state was to o means that a probe has succeeded.
+func (o Outage) EndsOutage(was Outage) bool { return was.Down() && o.State == Recovering }
+
+// Compare orders outages from the least to the most restrictive.
+func (o Outage) Compare(other Outage) int {
+	if o.State != other.State {
+		return int(o.State) - int(other.State)
+	}
+	return int(other.ProbeChance) - int(o.ProbeChance)
+}

@@ -1,0 +1,193 @@
+package model_test
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+var issued = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
+
+// TestWhichOrderCounts checks that an order about the endpoint outranks one about its service,
+// that among equals the later one counts, and that orders of different sorts work together.
+func TestWhichOrderCounts(t *testing.T) {
+	on := func(id, endpoint string, kind model.OverrideKind, after time.Duration) *model.Override {
+		return &model.Override{ID: id, Service: "svc", Endpoint: endpoint, Kind: kind, Issued: issued.Add(after)}
+	}
+	service := on("1", "", model.ForceOpen, time.Hour)
+	early := on("2", "a", model.ForceClosed, 0)
+	late := on("3", "a", model.Freeze, time.Minute)
+	drain := on("4", "a", model.Drain, 0)
+	prefer := on("5", "a", model.Prefer, time.Second)
+	retries := on("6", "", model.RetriesOff, 0)
+	foreign := &model.Override{ID: "7", Service: "other", Kind: model.ForceOpen, Issued: issued.Add(2 * time.Hour)}
+	all := []*model.Override{service, early, late, drain, prefer, retries, foreign}
+	rapid.Check(t, func(t *rapid.T) {
+		all := rapid.Permutation(all).Draw(t, "orders")
+		if o := model.OrdersOn(all, "svc", "a"); o != (model.Orders{Admission: late, Retries: retries, Routing: prefer}) {
+			t.Fatalf("on a: %+v", o)
+		}
+		if o := model.OrdersOn(all, "svc", "b"); o != (model.Orders{Admission: service, Retries: retries}) {
+			t.Fatalf("on b: %+v", o)
+		}
+		if o := model.OrdersOn(all, "third", "a"); o != (model.Orders{}) {
+			t.Fatalf("on another service: %+v", o)
+		}
+	})
+}
+
+// TestOrdersApplied checks that an order overrules the cluster in what it is about, and in
+// nothing else.
+func TestOrdersApplied(t *testing.T) {
+	advice := model.Advice{Phi: model.PhiOf(.25), Mode: coord.RetryRatio, Source: model.SourceCluster, Fresh: 3, Evidence: model.Evidence{Outcomes: 9}}
+	frozen := model.Advice{Phi: model.PhiOf(.5), Mode: coord.RetryAll}
+	x := func(kind model.OverrideKind) *model.Override { return &model.Override{Kind: kind} }
+	for _, tc := range []struct {
+		orders model.Orders
+		phi    float64
+		mode   coord.Mode
+		source model.Source
+	}{
+		{model.Orders{}, .25, coord.RetryRatio, model.SourceCluster},
+		{model.Orders{Admission: x(model.ForceClosed)}, 1, coord.RetryAll, model.SourceOperator},
+		{model.Orders{Admission: x(model.ForceOpen)}, 0, coord.RetryNone, model.SourceOperator},
+		{model.Orders{Admission: x(model.Freeze)}, .5, coord.RetryAll, model.SourceOperator},
+		{model.Orders{Retries: x(model.RetriesOff)}, .25, coord.RetryRatio, model.SourceCluster},
+		{model.Orders{Admission: x(model.ForceClosed), Retries: x(model.RetriesOff)}, 1, coord.RetryAll, model.SourceOperator},
+		{model.Orders{Routing: x(model.Drain)}, .25, coord.RetryRatio, model.SourceCluster},
+	} {
+		a := tc.orders.Apply(advice, frozen, time.Second)
+		if a.Phi != model.PhiOf(tc.phi) || a.Mode != tc.mode || a.Source != tc.source || a.Fresh != 3 || a.Routing != tc.orders.Routing {
+			t.Errorf("%+v: %+v", tc.orders, a)
+		}
+		if op := tc.source == model.SourceOperator; (a.Override != nil) != op || op != (a.AsOf == time.Second) || op == (a.Evidence.Outcomes == 9) {
+			t.Errorf("%+v: decided by %+v", tc.orders, a)
+		}
+		off := tc.orders.Retries != nil
+		if want := map[bool]coord.Mode{false: tc.mode, true: coord.RetryNone}[off]; a.RetryMode() != want || off != (a.RetriesOffAt == time.Second) {
+			t.Errorf("%+v: retries %v since %v", tc.orders, a.RetryMode(), a.RetriesOffAt)
+		}
+		if a.Ordered() != (tc.orders.Admission != nil) {
+			t.Errorf("%+v: ordered %v", tc.orders, a.Ordered())
+		}
+	}
+	// If the cluster restricts nothing, a freeze can only keep the state of the local breaker.
+	well := model.Advice{Phi: model.PhiFull, Source: model.SourceLocal}
+	freeze := model.Orders{Admission: x(model.Freeze)}
+	if a := freeze.Apply(advice, well, time.Second); a.InForce() || !a.Frozen || !a.Ordered() || a.Override == nil || a.AsOf != time.Second {
+		t.Errorf("frozen while all was well: %+v", a)
+	}
+	off := model.Orders{Retries: x(model.RetriesOff)}
+	if a := off.Apply(model.Advice{Phi: model.PhiFull}, well, 0); a.InForce() || a.RetryMode() != coord.RetryNone {
+		t.Errorf("without retries: %+v", a)
+	}
+}
+
+// TestEachKindDoesSomething checks that the table of kinds is complete: an order of each kind
+// has an effect, and only within its sort.
+func TestEachKindDoesSomething(t *testing.T) {
+	advice := model.Advice{Phi: model.PhiOf(.25), Mode: coord.RetryRatio, Source: model.SourceCluster, Fresh: 3}
+	for k := model.OverrideKind(1); k.Known(); k++ {
+		x := &model.Override{Service: "svc", Endpoint: "a", Kind: k}
+		o := model.OrdersOn([]*model.Override{x}, "svc", "a")
+		if k.NoEndpoint() { // it decides whether the others count
+			if a := o.Apply(advice, advice, 0); a != advice || model.LocalRulesFor([]*model.Override{x}, "svc") != x {
+				t.Errorf("%v: %+v", k, a)
+			}
+			continue
+		}
+		a := o.Apply(advice, model.Advice{Phi: model.PhiFull}, time.Second)
+		admits, stops, routes := a.Phi != advice.Phi, a.Mode == advice.Mode && a.RetryMode() == coord.RetryNone, k.Route() != model.RouteUsual
+		if n := count(admits, stops, routes); n != 1 || admits != (a.Override == x) || stops != (a.RetriesOff == x) || routes != (a.Routing == x) {
+			t.Errorf("%v: %d effects: %+v", k, n, a)
+		}
+	}
+	if r := model.OverrideKind(200).Route(); r != model.RouteUsual {
+		t.Errorf("a kind that is not known leads to %v", r)
+	}
+}
+
+func count(all ...bool) (n int) {
+	for _, x := range all {
+		if x {
+			n++
+		}
+	}
+	return n
+}
+
+// TestOverrideKinds checks that the text of every kind can be read back, known or not. A
+// misspelt kind is refused, but a document of a later release is not.
+func TestOverrideKinds(t *testing.T) {
+	for k := model.OverrideKind(1); k != 0; k++ {
+		for _, text := range []string{k.String(), k.Number()} {
+			var back, read model.OverrideKind
+			if err := back.UnmarshalText([]byte(text)); err != nil || back != k {
+				t.Errorf("%s: %v, %v", text, back, err)
+			}
+			if err := json.Unmarshal([]byte(`"`+text+`"`), &read); err != nil || read != k {
+				t.Errorf("%s as JSON: %v, %v", text, read, err)
+			}
+		}
+		if k <= model.RetriesOff && (!k.Known() || k.OneEndpoint() != (k == model.Drain || k == model.Prefer)) || k.Known() == (k.String() == k.Number()) {
+			t.Errorf("%v: known %t, about one endpoint %t", k, k.Known(), k.OneEndpoint())
+		}
+	}
+	for _, bad := range []string{"", "unknown", "panic", "kind-", "kind-0", "kind-256", "kind--1", "kind-x"} {
+		k := model.Drain
+		if err := k.UnmarshalText([]byte(bad)); err == nil || !strings.Contains(err.Error(), "freeze, force-closed, force-open, drain, prefer, retries-off") {
+			t.Errorf("%q: %v, %v", bad, k, err)
+		}
+		if err := json.Unmarshal([]byte(`"`+bad+`"`), &k); err != nil || k != 0 || k.Known() {
+			t.Errorf("%q as JSON: %v, %v", bad, k, err)
+		}
+	}
+	if err := json.Unmarshal([]byte(`7`), new(model.OverrideKind)); err == nil {
+		t.Error("a number was read as a kind")
+	}
+}
+
+// TestUnknownKindsCountForNothing checks that an order of a later release has no effect and
+// does not cancel that of another order.
+func TestUnknownKindsCountForNothing(t *testing.T) {
+	later := &model.Override{ID: "2", Service: "svc", Endpoint: "a", Kind: 200, Issued: issued.Add(time.Hour)}
+	freeze := &model.Override{ID: "1", Service: "svc", Endpoint: "a", Kind: model.Freeze, Issued: issued}
+	if o := model.OrdersOn([]*model.Override{later}, "svc", "a"); o != (model.Orders{}) {
+		t.Errorf("alone: %+v", o)
+	}
+	if o := model.OrdersOn([]*model.Override{later, freeze}, "svc", "a"); o != (model.Orders{Admission: freeze}) {
+		t.Errorf("before a freeze: %+v", o)
+	}
+	if later.Outranks(freeze) || freeze.Outranks(later) || later.Outranks(later) {
+		t.Error("it outranks, or is outranked")
+	}
+}
+
+// TestOverlap checks which orders may come into force where another one ends.
+func TestOverlap(t *testing.T) {
+	at := func(k model.OverrideKind, service, endpoint string) *model.Override {
+		return &model.Override{Kind: k, Service: service, Endpoint: endpoint}
+	}
+	for _, tc := range []struct {
+		a, b *model.Override
+		want bool
+	}{
+		{at(model.ForceOpen, "svc", "a"), at(model.ForceOpen, "svc", "a"), true},
+		{at(model.ForceOpen, "svc", "a"), at(model.Freeze, "svc", ""), true},
+		{at(model.ForceOpen, "svc", "a"), at(model.ForceOpen, "svc", "b"), false},
+		{at(model.ForceOpen, "svc", ""), at(model.ForceOpen, "other", ""), false},
+		{at(model.ForceOpen, "svc", "a"), at(model.Drain, "svc", "a"), false},
+		{at(model.LocalRules, "svc", ""), at(model.LocalRules, model.AllServices, ""), true},
+		{at(200, "svc", ""), at(200, "svc", ""), false},
+	} {
+		if model.Overlap(tc.a, tc.b) != tc.want || model.Overlap(tc.b, tc.a) != tc.want {
+			t.Errorf("%+v and %+v: want %v", tc.a, tc.b, tc.want)
+		}
+	}
+}

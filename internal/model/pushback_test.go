@@ -1,0 +1,16 @@
+package model
+
+import (
+	"testing"
+	"time"
+)
+
+// TestPushbackOverrulesNothing checks that a pushback leaves the local breaker in charge.
+func TestPushbackOverrulesNothing(t *testing.T) {
+	if left := (&Advice{}).Pushback(-time.Hour); left != 0 {
+		t.Errorf("%v left of none", left)
+	}
+	if a := (&Advice{Phi: PhiFull, Until: time.Hour, Failing: 100}); a.InForce() {
+		t.Error("a pushback is in force")
+	}
+}

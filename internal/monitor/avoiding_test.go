@@ -1,0 +1,65 @@
+package monitor_test
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/monitor"
+)
+
+// TestAvoidedIsToldTwice checks that the log has a line when first attempts begin to avoid an endpoint and
+// one when that is over, whoever has decided it and however the share changes in between. A hundred
+// endpoints must not fill the log.
+func TestAvoidedIsToldTwice(t *testing.T) {
+	log := new(lines)
+	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+	e := endpoint("10.0.0.7:80")
+	began := clock.Now() - time.Hour
+	now := began
+	in := func(share float64, lasting time.Duration) {
+		e.Publish(model.Advice{
+			Phi: model.PhiFull, Fresh: 3, Avoid: model.PhiOf(share), Fault: model.FaultHangs,
+			Avoiding: &model.Avoiding{AvoidedOn: model.Evidence{Steward: "web-1", Failures: 3, Outcomes: 4, Reporters: 5}, AvoidedAt: began},
+		})
+		for range lasting / tick {
+			w.TellAvoided(now, e)
+			now += tick
+		}
+	}
+	for range 5 {
+		in(.99, 3*time.Second)
+		in(.5, 3*time.Second)
+		in(0, 9*time.Second) // the others have no room for its calls
+	}
+	const begins = `level=DEBUG msg="gossip: first attempts avoid an endpoint, because others that are as near do much better" ` +
+		`service=payments endpoint=10.0.0.7:80 fault=hangs decided_by=cluster steward=web-1 failures=3 outcomes=4 reporters=5`
+	if log.count("\n") != 1 || log.count(begins) != 1 {
+		t.Errorf("told\n%s", log)
+	}
+	in(0, 2*time.Second)
+	if log.count("\n") != 2 || log.count(`level=DEBUG msg="gossip: first attempts no longer avoid an endpoint" service=payments endpoint=10.0.0.7:80 after=1m5.75s`) != 1 {
+		t.Errorf("told\n%s", log)
+	}
+
+	found := now // by this process alone
+	e.Join(nil).TellAvoided(func(now time.Duration) model.Avoidance {
+		return model.Avoidance{Share: .9, Fault: model.FaultSlow, Source: model.SourceLocal, Age: now - found}
+	})
+	in(0, monitor.AloneFor)
+	if log.count("\n") != 2 {
+		t.Errorf("told before the cluster could have found the same\n%s", log)
+	}
+	in(0, time.Second)
+	if log.count("\n") != 3 || log.count("endpoint=10.0.0.7:80 fault=slow decided_by=local\n") != 1 {
+		t.Errorf("told\n%s", log)
+	}
+	for range 100 {
+		w.TellAvoided(now, &monitor.Endpoint{Endpoint: e.Endpoint, Service: e.Service})
+	}
+	if n := log.count("\n"); n < 10 || n > 50 {
+		t.Errorf("%d lines about a hundred endpoints", n)
+	}
+}

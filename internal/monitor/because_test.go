@@ -1,0 +1,43 @@
+package monitor_test
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/monitor"
+)
+
+// TestWhoseCallFailed checks that the log names the service whose call failed once for all pods, also if nothing is
+// restricted, and says when that is over.
+func TestWhoseCallFailed(t *testing.T) {
+	log := new(lines)
+	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+	pods := []*monitor.Endpoint{endpoint("1"), endpoint("2"), endpoint("3")}
+	now := time.Hour
+	run := func(lasting time.Duration, words ...string) {
+		for range lasting / tick {
+			for _, e := range pods {
+				for _, word := range words {
+					e.Named(now, word)
+				}
+				w.TellBecause(now, e)
+			}
+			now += tick
+		}
+	}
+	run(time.Minute)
+	run(time.Minute, "*")
+	run(time.Minute, "payments", "stock") // they do not agree
+	if log.String() != "" {
+		t.Errorf("told of nothing: %s", log)
+	}
+	run(20*time.Second, "payments ledger")
+	if log.count("\n") != 1 || log.count(`level=DEBUG msg="gossip: requests fail at a service whose own calls to another one fail; look there first" service=payments endpoint=1 because="payments > ledger" named=`) != 1 {
+		t.Errorf("told\n%s", log)
+	}
+	run(time.Minute)
+	if log.count("\n") != 2 || log.count(`level=DEBUG msg="gossip: a service no longer says that its calls to another one fail" service=payments because="payments > ledger" after=`) != 1 || w.Blamed() != 0 {
+		t.Errorf("told\n%s", log)
+	}
+}

@@ -1,0 +1,102 @@
+package monitor_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/monitor"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
+)
+
+// own is what an endpoint's breaker says.
+type own struct{ state string }
+
+func (o *own) OwnPath() bool { return false }
+func (o *own) State() string { return o.state }
+
+// TestAvoidedIsRecorded checks that a bad pod whose calls go to others leaves a record that says so, and on what evidence,
+// although the few attempts that it still gets have the cluster limit retries in the end.
+func TestAvoidedIsRecorded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var records []*incident.Record
+		w := member(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Record: func(r *incident.Record) { records = append(records, r) }})
+		e := endpoint("10.0.0.7:80")
+		run := func(lasts time.Duration, a model.Advice) {
+			a.Phi = model.PhiFull
+			e.Publish(a)
+			for range lasts / tick {
+				time.Sleep(tick)
+				w.Next()
+				sample := e.Sample()
+				w.Track(e, &sample)
+			}
+		}
+		found := model.Evidence{Steward: "web-1", Failures: 3, Outcomes: 4, Reporters: 5}
+		avoided := model.Advice{Avoid: model.PhiOf(.99), Fault: model.FaultHangs, Avoiding: &model.Avoiding{AvoidedOn: found, AvoidedAt: clock.Now()}}
+		run(20*time.Second, avoided)
+		avoided.Mode, avoided.Source, avoided.Evidence = coord.RetryRatio, model.SourceCluster, model.Evidence{Steward: "web-2", Outcomes: 1}
+		run(10*time.Second, avoided)
+		run(time.Minute, model.Advice{})
+		if len(records) != 1 {
+			t.Fatalf("%d records", len(records))
+		}
+		if r := records[0]; r.Avoided != 30*time.Second || r.Fault != model.FaultHangs || r.Evidence != found || r.FoundBy != model.SourceCluster || !r.Decided.Equal(r.Began) {
+			t.Errorf("recorded: %+v", *r)
+		}
+
+		since := clock.Now() // this process alone avoids it
+		own := e.Join(nil)
+		own.TellAvoided(func(now time.Duration) model.Avoidance {
+			return model.Avoidance{Share: .9, Fault: model.FaultFails, Source: model.SourceLocal, Age: now - since}
+		})
+		run(monitor.AloneFor-tick, model.Advice{})
+		own.TellAvoided(func(time.Duration) model.Avoidance { return model.Avoidance{} })
+		run(time.Minute, model.Advice{})
+		if len(records) != 1 {
+			t.Errorf("a record of what the log does not tell: %+v", *records[1])
+		}
+		own.TellAvoided(func(time.Duration) model.Avoidance {
+			return model.Avoidance{Share: .9, Fault: model.FaultFails, Source: model.SourceLocal, Age: time.Minute}
+		})
+		run(5*time.Second, model.Advice{})
+		w.End(e)
+		if r := records[len(records)-1]; len(records) != 2 || r.Avoided != 5*time.Second || r.FoundBy != model.SourceLocal || !r.Decided.IsZero() || r.Evidence.State == "" {
+			t.Errorf("recorded: %+v", *r)
+		}
+	})
+}
+
+// TestNobodyWatches checks that an incident does not cover the time in which nobody has watched the endpoint.
+func TestNobodyWatches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var records []*incident.Record
+		w := monitor.New(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Record: func(r *incident.Record) { records = append(records, r) }})
+		e, b := endpoint("eu"), &own{"open"}
+		e.Join(b)
+		run := func(lasts time.Duration) {
+			for range lasts / tick {
+				time.Sleep(tick)
+				w.Next()
+				e.Wanted(0)
+				w.Track(e, &model.Sample{Totals: e.Sample().Totals})
+			}
+		}
+		run(5 * time.Second)
+		w.End(e)
+		time.Sleep(time.Hour)
+		again := time.Now()
+		w.Next()
+		run(5 * time.Second)
+		b.state = "closed"
+		run(time.Minute)
+		if len(records) != 2 || !records[0].Cut || records[1].Cut || !records[1].Began.Equal(again) || records[1].BreakerOpen != 5*time.Second || records[1].ID != "m/2" || !records[1].Alone {
+			for _, r := range records {
+				t.Errorf("%+v", *r)
+			}
+		}
+	})
+}

@@ -1,0 +1,292 @@
+package monitor_test
+
+import (
+	"fmt"
+	"log/slog"
+	"math"
+	"regexp"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/monitor"
+	"github.com/murmuration-go/murmuration/internal/monitor/clusterlog"
+	"github.com/murmuration-go/murmuration/internal/monitor/labels"
+	"github.com/murmuration-go/murmuration/internal/upstream"
+)
+
+// evening is a process that calls the three pods of a service.
+type evening struct {
+	*testing.T
+	log     *lines
+	w       *monitor.Watcher
+	service *monitor.Service
+	pods    []*monitor.Endpoint
+}
+
+func newEvening(t *testing.T, service string) *evening {
+	log := new(lines)
+	v := &evening{T: t, log: log, w: member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, nil))}), service: &monitor.Service{Service: upstream.NewService(service)}}
+	for i := range 3 {
+		v.pods = append(v.pods, v.pod(fmt.Sprintf("10.0.0.%d:80", i+1)))
+	}
+	return v
+}
+
+func (v *evening) pod(name string) *monitor.Endpoint {
+	labels.Tell(clock.Now(), v.service.Name(), map[string]string{name: "dns"})
+	return &monitor.Endpoint{Service: v.service, Endpoint: v.service.Endpoint(name)}
+}
+
+// run has each pod end so many attempts in a tick, after do.
+func (v *evening) run(lasts time.Duration, ok, silent, failed uint64, do ...func(e *monitor.Endpoint)) {
+	for range lasts / tick {
+		time.Sleep(tick)
+		v.w.Next()
+		for _, e := range v.pods {
+			e.Totals.OK, e.Totals.FailSlow, e.Totals.FailFast = e.Totals.OK+ok, e.Totals.FailSlow+silent, e.Totals.FailFast+failed
+			for _, f := range do {
+				f(e)
+			}
+			v.w.Tell(clock.Now(), e, &model.Advice{Phi: model.PhiFull, Fresh: 3})
+		}
+	}
+}
+
+// wants checks the lines since the last call.
+func (v *evening) wants(lines ...string) {
+	v.Helper()
+	if v.log.count("\n") != len(lines) {
+		v.Errorf("%d lines, want %d:\n%s", v.log.count("\n"), len(lines), v.log)
+	}
+	for _, line := range lines {
+		if !regexp.MustCompile(line).MatchString(v.log.String()) {
+			v.Errorf("no %s in\n%s", line, v.log)
+		}
+	}
+	v.log.Reset()
+}
+
+const at = `\d\d:\d\d:\d\d`
+
+// TestOneStory checks that a service with three pods has a line in the log when it hangs, and one when it is over.
+func TestOneStory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newEvening(t, "payments")
+		v.run(time.Minute, 5, 0, 0)
+		v.wants()
+		v.run(2*time.Second, 0, 2, 0)
+		v.run(18*time.Second, 0, 2, 0)
+		v.wants(`level=WARN msg="gossip: payments hangs on all 3 pods since ` + at + `, and no cause behind it is known\. 42 of 42 calls failed" service=payments failures=42 refused=0 silent=42`)
+		if all := v.w.Troubles(); len(all) != 1 || !regexp.MustCompile(`^payments hangs on all 3 pods since `+at+`, and no cause behind it is known\. 474 of 474 calls failed$`).MatchString(all[0].Says) {
+			t.Errorf("Troubles returned %+v", all)
+		}
+		v.run(2*time.Second, 5, 0, 0)
+		v.wants(`level=INFO msg="gossip: payments answers again\. From ` + at + ` to ` + at + ` 480 of 480 calls failed"`)
+		v.run(time.Minute, 5, 0, 0)
+		v.run(time.Minute, 50, 0, 1) // one of fifty fails
+		if v.wants(); v.w.Troubles() != nil {
+			t.Error("there is still trouble")
+		}
+	})
+}
+
+// TestPodByPod checks that the log has a line when the first pod is back although calls still fail, one if all are bad again, and
+// the last one within two seconds.
+func TestPodByPod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newEvening(t, "payments")
+		first := func(e *monitor.Endpoint) {
+			if e == v.pods[0] {
+				e.Totals.OK += 20
+			} else {
+				e.Totals.FailSlow += 2
+			}
+		}
+		v.run(time.Minute, 5, 0, 0)
+		v.run(10*time.Second, 0, 2, 0)
+		v.wants(`payments hangs on all 3 pods`)
+		v.run(6*time.Second, 0, 0, 0, first)
+		v.wants(`payments hangs on 2 of 3 pods since .* pods=3 bad=2`)
+		v.run(time.Minute, 0, 0, 0, first)
+		v.wants()
+		v.run(10*time.Second, 0, 2, 0)
+		v.wants(`payments hangs on all 3 pods`)
+		v.run(2*time.Second, 5, 0, 0)
+		v.wants(`payments answers again\. From .* calls failed"`)
+		v.run(time.Minute, 5, 0, 0)
+		v.wants()
+	})
+}
+
+// TestFieldsAgree checks that the fields of a line have the numbers of its sentence, also when half of the attempts that failed were
+// followed by others.
+func TestFieldsAgree(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newEvening(t, "payments")
+		v.run(time.Minute, 5, 0, 0)
+		v.run(10*time.Second, 0, 2, 0, func(e *monitor.Endpoint) {
+			e.Totals.Retries++
+		})
+		v.wants(`since ` + at + `, and no cause behind it is known\. 21 of 21 calls failed" service=payments failures=21 refused=0 silent=42`)
+	})
+}
+
+// TestNobodyElseIsBlamed checks that the log does not blame a service that gives no answer while it waits for another one, and
+// names that one as soon as any answer does.
+func TestNobodyElseIsBlamed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newEvening(t, "orders")
+		v.run(time.Minute, 5, 0, 0)
+		v.run(time.Second, 0, 3, 0)
+		v.wants()
+		say := func(words ...string) func(*monitor.Endpoint) {
+			return func(e *monitor.Endpoint) {
+				for _, word := range words {
+					e.Excuse(0)
+					e.Named(clock.Now(), word)
+				}
+			}
+		}
+		v.run(20*time.Second, 0, 2, 0, say("payments bank", "payments"))
+		v.wants(`gossip: orders fails since ` + at + `, because its calls to payments fail, and those of payments to bank fail: look at bank\. .*because="payments > bank"`)
+		v.run(2*time.Second, 5, 0, 0)
+		v.wants(`orders answers again`)
+
+		v = newEvening(t, "orders") // no answer ever comes, but its pods are members of the cluster
+		below := ""
+		v.w.Cluster = clusterlog.Cluster(func(string) (string, string) { return "", below })
+		v.run(time.Minute, 5, 0, 0)
+		v.run(time.Second, 0, 3, 0)
+		if v.run(tick, 0, 3, 0); v.w.Below() != "orders" {
+			t.Errorf("others hear of %q", v.w.Below())
+		}
+		below = "payments bank"
+		v.run(10*time.Second, 0, 3, 0)
+		v.wants(`gossip: orders hangs since ` + at + `, because its calls to payments fail, and those of payments to bank fail: look at bank\. `)
+		if v.w.Below() != "orders payments bank" {
+			t.Errorf("others hear of %q", v.w.Below())
+		}
+		if refusals := v.pods[0].Look(clock.Now()); refusals != ", because its calls to payments fail, and those of payments to bank fail: look at bank" {
+			t.Errorf("refusals say %q", refusals)
+		}
+		below = "payments bank ledger" // its pods have found out more
+		v.run(2*time.Second, 0, 3, 0)
+		v.wants(`orders hangs since ` + at + `, because its calls to payments fail, and those of payments to bank fail, and those of bank to ledger fail: look at ledger\. `)
+
+		if v.run(10*time.Second, 5, 0, 0); v.pods[0].Look(clock.Now()) != "" {
+			t.Error("refusals still say where to look")
+		}
+
+		v = newEvening(t, "orders") // the first answer that names somebody comes late
+		v.run(time.Minute, 5, 0, 0)
+		v.run(3*time.Second, 0, 3, 0)
+		v.wants(`gossip: orders hangs on all 3 pods`)
+		v.run(3*time.Second, 0, 0, 0, say("payments"))
+		v.wants(`gossip: orders fails since ` + at + `, because its calls to payments fail: look at payments\. `)
+	})
+}
+
+// TestOneBadPod checks that the log names a pod whose calls go to others, once that lasts, until it is well.
+func TestOneBadPod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newEvening(t, "payments")
+		v.w.Cluster = clusterlog.Cluster(func(address string) (string, string) {
+			return map[string]string{"10.0.0.1:80": "payments-1"}[address], ""
+		})
+		v.run(time.Minute, 5, 0, 0)
+		avoid := func(share float64) {
+			v.pods[0].Publish(model.Advice{Phi: model.PhiFull, Fresh: 3, Avoid: model.PhiOf(share), Fault: model.FaultSlow})
+		}
+		avoid(.99)
+		v.run(2*time.Second, 5, 0, 0) // it restarts
+		avoid(0)
+		v.run(3*time.Minute, 5, 0, 0)
+		v.wants()
+		avoid(.99)
+		v.run(20*time.Second, 5, 0, 0)
+		v.wants(`payments is slow on 1 of 3 pods since ` + at + `: look at payments-1 \(10\.0\.0\.1:80\)\. 0 of \d+ calls failed"`)
+		avoid(0)
+		v.run(2*time.Second, 5, 0, 0)
+		v.wants(`payments answers again`)
+	})
+}
+
+// TestBadPodAfterAnOutage checks that the log names such a pod also if the last trouble was that of the whole service.
+func TestBadPodAfterAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newEvening(t, "payments")
+		v.run(time.Minute, 5, 0, 0)
+		v.run(10*time.Second, 0, 0, 2)
+		v.run(3*time.Minute, 5, 0, 0)
+		v.wants(`payments fails on all 3 pods`, `payments answers again`)
+		v.pods[0].Publish(model.Advice{Phi: model.PhiFull, Fresh: 3, Avoid: model.PhiOf(.99), Fault: model.FaultSlow})
+		v.run(20*time.Second, 5, 0, 0)
+		v.wants(`payments is slow on 1 of 3 pods`)
+	})
+}
+
+// TestOldVerdict checks that the log says nothing of a pod that the cluster still avoids although it is well again, and of all
+// others that the trouble is over, even if nobody calls them any more.
+func TestOldVerdict(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newEvening(t, "payments")
+		v.run(time.Minute, 5, 0, 0)
+		v.pods[0].Publish(model.Advice{Phi: model.PhiFull, Fresh: 3, Avoid: model.PhiOf(.99), Fault: model.FaultFails})
+		v.run(time.Minute, 5, 0, 0)
+		v.wants()
+		v.pods[0].Publish(model.Advice{Phi: model.PhiFull, Fresh: 3})
+		v.run(5*time.Second, 0, 0, 2)
+		v.wants(`payments fails on all 3 pods since`)
+		v.run(70*time.Second, 0, 0, 0)
+		v.wants(`payments has not been called for a minute\. From ` + at + ` to ` + at + ` 120 of 120 calls failed`)
+	})
+}
+
+// TestPodsComeAndGo checks that the log says once that pods were replaced.
+func TestPodsComeAndGo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newEvening(t, "payments")
+		users := map[*monitor.Endpoint]*upstream.User{}
+		join := func(e *monitor.Endpoint) { users[e] = e.Join(nil) }
+		for _, e := range v.pods {
+			join(e)
+		}
+		v.run(time.Minute, 5, 0, 0)
+		v.wants()
+		for i, e := range v.pods[:3:3] {
+			v.pods = append(v.pods, v.pod(fmt.Sprintf("10.0.1.%d:80", i)))
+			join(v.pods[3+i])
+			users[e].Leave()
+			v.run(5*time.Second, 5, 0, 0)
+		}
+		v.wants()
+		v.run(time.Minute, 5, 0, 0)
+		v.wants(`level=INFO msg="gossip: payments: 3 pods replaced by others" service=payments came=3 went=3 pods=3`)
+		users[v.pods[5]].Leave()
+		v.run(time.Minute, 5, 0, 0)
+		v.wants(`payments: 1 pod fewer" service=payments came=0 went=1 pods=2`)
+	})
+}
+
+// TestTroubleIsForgotten checks that a healthy service and its endpoints have none of the notes that trouble needs, and that the
+// service loses them again.
+func TestTroubleIsForgotten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := newEvening(t, "payments")
+		for _, e := range v.pods {
+			e.Totals.OK = math.MaxUint32 - 100 // the readings wrap around
+		}
+		if v.run(time.Minute, 5, 0, 0); v.service.Ails() || v.pods[0].Ails() {
+			t.Error("a healthy service has notes of trouble")
+		}
+		v.run(10*time.Second, 1, 0, 2)
+		v.run(time.Minute, 5, 0, 0)
+		v.wants(`payments fails on all 3 pods`, `payments answers again\. From .* 240 of 360 calls failed`)
+		if v.run(2*time.Minute, 5, 0, 0); v.service.Ails() {
+			t.Error("the service still has notes of trouble")
+		}
+	})
+}

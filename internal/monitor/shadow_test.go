@@ -1,0 +1,116 @@
+package monitor_test
+
+import (
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/limiter"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/monitor"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
+	"github.com/murmuration-go/murmuration/internal/upstream"
+)
+
+// TestShadowIsTold checks that a member in shadow mode tells both what it does by itself, in the words of a process without a
+// cluster, and what the cluster would have done, and that the incident covers both.
+func TestShadowIsTold(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var records []*incident.Record
+		log := new(lines)
+		w := member(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Record: func(r *incident.Record) { records = append(records, r) }})
+		e := endpoint("eu")
+		e.Service.Shadow(upstream.ShadowByOrder, true)
+		run := func(hangs bool, cluster model.Advice, lasts time.Duration) {
+			e.Publish(cluster)
+			for range lasts / tick {
+				for range 10 {
+					s, no := e.Enter(clock.Now(), e.Advice(), upstream.Asker{Timeout: time.Second})
+					switch {
+					case no != limiter.None:
+					case hangs:
+						time.AfterFunc(time.Second, func() { e.Over(clock.Now(), s, model.Slow, time.Second, time.Second) })
+					default:
+						e.Over(clock.Now(), s, model.Success, time.Millisecond, time.Second)
+					}
+				}
+				time.Sleep(tick)
+				w.Next()
+				sample := e.Sample()
+				w.Track(e, &sample)
+				w.Tell(clock.Now(), e, e.Advice().Given())
+			}
+		}
+		well := model.Advice{Phi: model.PhiFull, Fresh: 3}
+		run(false, well, 5*time.Second)
+		if log.String() != "" {
+			t.Errorf("told of nothing\n%s", log)
+		}
+		run(true, well, 5*time.Second)
+		const itDoes = `level=DEBUG msg="gossip: this process lets only part of the calls to an endpoint through" service=payments endpoint=eu phi=0.`
+		if log.count("\n") != 1 || log.count(itDoes) != 1 {
+			t.Errorf("told\n%s", log)
+		}
+		would := model.Advice{
+			Phi: model.PhiOf(.1), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "web-1", Failures: 41, Outcomes: 60, Reporters: 3},
+		}
+		run(true, would, 2*time.Second)
+		const itWould = `level=WARN msg="gossip: the cluster lets only part of the calls to an endpoint through" service=payments endpoint=eu phi=0.1`
+		if log.count("\n") != 2 || log.count(itWould) != 1 || log.count("followed_here=false") != 1 {
+			t.Errorf("told\n%s", log)
+		}
+		run(false, well, time.Minute)
+		if len(records) != 1 || log.count("the trouble with calls to an endpoint is over") != 2 {
+			t.Fatalf("%d records, and\n%s", len(records), log)
+		}
+		if r := records[0]; !r.Shadow || r.FoundBy != model.SourceLocal || r.Decided.Sub(r.Began) < 2*time.Second || r.LowestPhi != .1 {
+			t.Errorf("recorded: %+v", r)
+		}
+	})
+}
+
+// TestOwnWindowIsTold checks that a member that follows the cluster tells, too, when only its own window holds back calls.
+func TestOwnWindowIsTold(t *testing.T) { synctest.Test(t, testOwnWindowIsTold) }
+
+func testOwnWindowIsTold(t *testing.T) {
+	var records []*incident.Record
+	log := new(lines)
+	w := member(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Record: func(r *incident.Record) { records = append(records, r) }})
+	e := endpoint("eu")
+	e.Publish(model.Advice{Phi: model.PhiFull, Fresh: 3, Lately: true, Told: true})
+	calls := func(lasts time.Duration, o model.Outcome, took time.Duration) {
+		var open []limiter.Sent
+		for range lasts / tick {
+			time.Sleep(tick)
+			now := clock.Now()
+			for _, s := range open {
+				e.Over(now, s, o, took, time.Second)
+			}
+			open = nil
+			for range 20 {
+				if s, no := e.Enter(now, e.Advice(), upstream.Asker{Timeout: time.Second}); no == limiter.None {
+					open = append(open, s)
+				}
+			}
+			w.Next()
+			sample := e.Sample()
+			w.Track(e, &sample)
+			w.Tell(now, e, e.Advice())
+		}
+	}
+	calls(5*time.Second, model.Success, time.Millisecond)
+	calls(5*time.Second, model.Slow, time.Second)
+	if log.count("\n") != 1 || log.count("gossip: this process lets only part of the calls to an endpoint through") != 1 {
+		t.Errorf("told\n%s", log)
+	}
+	calls(time.Minute, model.Success, time.Millisecond)
+	if len(records) != 1 || records[0].FoundBy != model.SourceLocal || records[0].LowestPhi > .5 || records[0].Dimmed < 3*time.Second || records[0].Evidence.State != "dim" {
+		t.Errorf("recorded: %+v", records)
+	}
+	if log.count("\n") != 3 || log.count("the trouble with calls to an endpoint is over") != 1 {
+		t.Errorf("told\n%s", log)
+	}
+}

@@ -1,0 +1,165 @@
+package monitor_test
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/limiter"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/monitor"
+	"github.com/murmuration-go/murmuration/internal/monitor/clusterlog"
+	"github.com/murmuration-go/murmuration/internal/upstream"
+)
+
+const tick = 250 * time.Millisecond
+
+// lines are what has been logged.
+type lines struct{ strings.Builder }
+
+func (l *lines) count(what string) int { return strings.Count(l.String(), what) }
+
+// member returns the Watcher of a member of a cluster.
+func member(w monitor.Watcher) *monitor.Watcher {
+	w.Cluster = clusterlog.Cluster(func(string) (called, below string) { return "", "" })
+	return monitor.New(w)
+}
+
+func endpoint(name string) *monitor.Endpoint {
+	s := upstream.NewService("payments")
+	return &monitor.Endpoint{Service: &monitor.Service{Service: s}, Endpoint: s.Endpoint(name)}
+}
+
+// TestTroubleIsToldTwice checks that an incident is logged once when it begins and once when it is
+// over, whatever is in force in between. A hundred endpoints must not fill the log.
+func TestTroubleIsToldTwice(t *testing.T) {
+	log := new(lines)
+	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+	e, a := endpoint("eu"), &model.Advice{}
+	now := time.Hour
+	in := func(phi float64, mode coord.Mode, lasting time.Duration) {
+		a = &model.Advice{Fresh: 3, Phi: model.PhiOf(phi), Mode: mode, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "web-1", Failures: 30, Outcomes: 40, Reporters: 5}}
+		for range lasting / tick {
+			w.TellTrouble(now, e, a)
+			now += tick
+		}
+	}
+	in(1, coord.RetryAll, time.Minute)
+	if log.String() != "" {
+		t.Errorf("told of nothing: %s", log)
+	}
+	for range 5 { // the advice flaps
+		in(.25, coord.RetryNone, 3*time.Second)
+		in(1, coord.RetryRatio, time.Second)
+		in(1, coord.RetryAll, 9*time.Second)
+	}
+	const begins = `level=DEBUG msg="gossip: the cluster lets only part of the calls to an endpoint through" service=payments endpoint=eu phi=0.25`
+	if log.count("\n") != 1 || log.count(begins) != 1 || log.count("retries=none steward=web-1 failures=30 outcomes=40 reporters=5") != 1 {
+		t.Errorf("told\n%s", log)
+	}
+	a = &model.Advice{Phi: model.PhiFull} // this member is cut off
+	w.TellTrouble(now+time.Minute, e, a)
+	in(1, coord.RetryAll, 2*time.Second)
+	if log.count("\n") != 2 || log.count(`level=DEBUG msg="gossip: the trouble with calls to an endpoint is over" service=payments endpoint=eu after=55.75s`) != 1 {
+		t.Errorf("told\n%s", log)
+	}
+	in(1, coord.RetryNone, time.Second)
+	if log.count("allows no retries") != 1 {
+		t.Errorf("told\n%s", log)
+	}
+	a = &model.Advice{Phi: model.PhiFull} // calls to the endpoint end, and begin again in the next trouble
+	w.TellTrouble(now, e, a)
+	now += time.Hour
+	in(1, coord.RetryNone, time.Second)
+	if log.count("allows no retries") != 2 {
+		t.Errorf("told nothing of the next trouble\n%s", log)
+	}
+	e = endpoint("us")
+	in(1, coord.RetryRatio, time.Second) // the cluster may grant more of these retries
+	if log.count("to a share of its first attempts") != 1 || log.count("allows no retries") != 2 {
+		t.Errorf("told\n%s", log)
+	}
+	in(.1, coord.RetryNone, time.Second)
+	in(.05, coord.RetryNone, time.Second)
+	if log.count(`lets only part of the calls to an endpoint through" service=payments endpoint=us phi=0.1`) != 1 || log.count("phi=0.05") != 0 {
+		t.Errorf("did not tell once that it became worse\n%s", log)
+	}
+	for range 100 {
+		other := endpoint("us")
+		w.TellTrouble(now, other, a)
+		w.TellTrouble(now+time.Minute, other, &model.Advice{Phi: model.PhiFull, Fresh: 3})
+	}
+	if n := strings.Count(log.String(), "\n"); n > 50 {
+		t.Errorf("%d lines about a hundred endpoints", n)
+	}
+}
+
+// TestSlowIsTold checks that the log says why an endpoint is dimmed at which nothing fails.
+func TestSlowIsTold(t *testing.T) {
+	log := new(lines)
+	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+	a := model.Advice{Phi: model.PhiFull / 4, Source: model.SourceCluster}
+	a.Evidence = model.Evidence{Steward: "web-1", Outcomes: 3, Reporters: 4, Latency: 554 * time.Millisecond, Baseline: 15 * time.Millisecond}
+	w.TellTrouble(time.Hour, endpoint("eu"), &a)
+	a.Evidence.Failures, a.Evidence.Latency = 3, 0 // nothing has succeeded
+	w.TellTrouble(time.Hour, endpoint("us"), &a)
+	if log.count("failures=0 outcomes=3 reporters=4 latency=554ms usually=15ms\n") != 1 || log.count("failures=3 outcomes=3 reporters=4\n") != 1 {
+		t.Errorf("told\n%s", log)
+	}
+}
+
+// TestAvoidedIsNoOtherTrouble checks that the log says only once that a pod is bad: the few attempts that it still gets
+// often have the cluster limit retries, even after its recovery. Trouble that the log has told of before goes on.
+func TestAvoidedIsNoOtherTrouble(t *testing.T) {
+	log := new(lines)
+	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+	e, now := endpoint("10.0.0.7:80"), time.Hour
+	in := func(avoid float64, phi model.Phi, mode coord.Mode, lasting time.Duration) {
+		a := model.Advice{Fresh: 3, Phi: phi, Mode: mode, Source: model.SourceCluster, Avoid: model.PhiOf(avoid), Fault: model.FaultFails}
+		e.Publish(a)
+		for range lasting / tick {
+			w.TellTrouble(now, e, &a)
+			now += tick
+		}
+	}
+	in(.99, model.PhiFull, coord.RetryRatio, time.Minute)
+	in(.5, model.PhiFull, coord.RetryAll, time.Minute)
+	if log.String() != "" {
+		t.Errorf("told\n%s", log)
+	}
+	in(.5, model.PhiFull/4, coord.RetryNone, time.Minute)
+	in(.5, model.PhiFull, coord.RetryRatio, time.Minute)
+	if log.count("\n") != 1 || log.count("lets only part of the calls to an endpoint through") != 1 {
+		t.Errorf("told\n%s", log)
+	}
+	in(0, model.PhiFull, coord.RetryAll, time.Minute)
+	if log.count("\n") != 2 || log.count("is over") != 1 {
+		t.Errorf("told\n%s", log)
+	}
+}
+
+// TestSurgeIsTold checks that the log says when this process holds back its own calls.
+func TestSurgeIsTold(t *testing.T) {
+	log := new(lines)
+	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
+	e, now := endpoint("eu"), time.Hour
+	calls := func(lasts time.Duration, rate int, took time.Duration) {
+		for range int(lasts.Seconds()) * rate {
+			now += time.Second / time.Duration(rate)
+			if s, no := e.Enter(now, e.Advice(), upstream.Asker{Timeout: time.Second, Spread: uint32(now / time.Millisecond)}); no == limiter.None {
+				e.Over(now, s, model.Success, took, time.Second)
+			}
+			if now%tick == 0 {
+				w.TellTrouble(now, e, e.Advice())
+			}
+		}
+	}
+	calls(time.Minute, 20, time.Millisecond)
+	calls(time.Second, 20, 900*time.Millisecond)
+	calls(5*time.Second, 500, time.Millisecond)
+	if log.count("\n") != 1 || log.count(`level=WARN msg="gossip: this process holds back calls to an endpoint, because`) != 1 || log.count("keeps_to=0.") != 1 {
+		t.Errorf("told\n%s", log)
+	}
+}

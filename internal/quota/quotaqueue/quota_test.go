@@ -1,0 +1,98 @@
+package quotaqueue_test
+
+import (
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/quota"
+	"github.com/murmuration-go/murmuration/internal/quota/client"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/internal/quota/quotaqueue"
+)
+
+// TestBooks: whatever callers do, no more goes than the limit allows, everybody who may go is woken, and nothing is lost.
+func TestBooks(t *testing.T) {
+	for seed := range uint64(50) {
+		synctest.Test(t, func(t *testing.T) { books(t, seed) })
+	}
+}
+
+func books(t *testing.T, seed uint64) {
+	random := rand.New(rand.NewPCG(seed, 0))
+	limit := limits.Limit{Count: float64(1 + random.IntN(100)), Per: time.Second, Burst: float64(1 + random.IntN(20))}
+	q := quotaqueue.New(clock.Now(), "books", client.Config{Limit: limit, Seed: seed})
+	began := time.Now()
+	var mu sync.Mutex
+	spent, dearest := 0., 0.
+	var all sync.WaitGroup
+	for range 200 {
+		cost, patience := float64(random.IntN(5)), time.Duration(random.IntN(3000))*time.Millisecond
+		gives, late := random.IntN(5) == 0, time.Duration(random.IntN(5000))*time.Millisecond
+		all.Go(func() {
+			time.Sleep(late)
+			turn, ready, ok := q.Take(clock.Now(), cost, patience)
+			if !ok {
+				return
+			}
+			if turn != 0 {
+				select {
+				case <-ready:
+				case <-time.After(patience + time.Second):
+					if q.Return(clock.Now(), turn, cost) {
+						return // the line has moved more slowly than expected, since others have settled
+					}
+					t.Errorf("seed %d: a call was let go and not woken", seed)
+				}
+			}
+			if gives {
+				q.Return(clock.Now(), turn, cost)
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			spent += cost
+			dearest = max(dearest, cost)
+			if most := limit.Burst + dearest + limit.Count*time.Since(began).Seconds() + 1; spent > most {
+				t.Errorf("seed %d: %v was used, and %v is allowed", seed, spent, most)
+			}
+		})
+	}
+	all.Wait()
+	if s := q.Explain(clock.Now()); s.Sums.Used != spent || s.Waiting != 0 {
+		t.Errorf("seed %d: %v was used, and %+v", seed, spent, s)
+	}
+}
+
+// TestAsks: a call that has to wait in a fleet makes the driver ask the stewards, and goes as soon as they have answered.
+func TestAsks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := quotaqueue.New(clock.Now(), "fleet", client.Config{Limit: limits.Limit{Count: 10, Per: time.Second}})
+		asked := make(chan struct{}, 100)
+		q.AskWith(func() { asked <- struct{}{} })
+		stewards := []string{"a", "b", "c"}
+		q.Meet(clock.Now(), 100, 0, stewards)
+		for range 3 { // the part of one among a hundred is far less
+			q.Take(clock.Now(), 1, 0)
+		}
+		turn, ready, ok := q.Take(clock.Now(), 1, time.Hour)
+		if !ok || turn == 0 {
+			t.Fatalf("the call got turn %v, %v", turn, ok)
+		}
+		<-asked
+		if r, ok := q.Urgent(clock.Now()); !ok || !r.Urgent || r.Want == 0 {
+			t.Errorf("the driver has to tell %+v, %v", r, ok)
+		}
+		began := time.Now()
+		for _, s := range stewards {
+			q.Told(clock.Now(), s, quota.Answer{Level: 10, Limit: 10})
+		}
+		<-ready
+		if d := time.Since(began); d > 500*time.Millisecond {
+			t.Errorf("it went after %v", d)
+		}
+	})
+}

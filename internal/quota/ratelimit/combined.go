@@ -1,0 +1,103 @@
+package ratelimit
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/murmuration-go/murmuration/internal/retry/retryafter"
+)
+
+// combined reads a line of the header RateLimit: "default";r=50;t=30, or limit=100, remaining=50, reset=30.
+func (r *reader) combined(family, line string) {
+	for item, rest := cut(line, ','); item != "" || rest != ""; item, rest = cut(rest, ',') {
+		name, params := cut(item, ';')
+		if _, ok := count(name); ok && params == "" { // some write the limit itself like this
+			r.set(r.limit(Limit{family: family}), limit, name)
+			continue
+		}
+		if key, v, ok := strings.Cut(name, "="); ok && !strings.HasPrefix(name, `"`) {
+			if f, _, _, ok := cutField(strings.Trim(key, " ")); ok {
+				r.set(r.limit(Limit{family: family}), f, v)
+			}
+			continue
+		}
+		l := r.limit(Limit{family: family, name: unquote(name)})
+		for p, rest := cut(params, ';'); p != "" || rest != ""; p, rest = cut(rest, ';') {
+			switch key, v, _ := strings.Cut(p, "="); key {
+			case "r", "a":
+				r.set(l, remaining, v)
+			case "t", "w":
+				r.set(l, resetAfter, v)
+			}
+		}
+	}
+}
+
+// policy reads a line of the header RateLimit-Policy: "default";q=100;w=60, or 100;w=60. The header RateLimit-Limit may have such
+// entries too, behind the limit itself.
+func (r *reader) policy(family, line string) {
+	for item, rest := cut(line, ','); item != "" || rest != ""; item, rest = cut(rest, ',') {
+		name, params := cut(item, ';')
+		l := Limit{family: family, Left: -1, Reset: -1}
+		if n, ok := count(name); ok {
+			l.Count = n
+		} else {
+			l.name = unquote(name)
+		}
+		for p, rest := cut(params, ';'); p != "" || rest != ""; p, rest = cut(rest, ';') {
+			switch key, v, _ := strings.Cut(p, "="); key {
+			case "q":
+				l.Count, _ = count(v)
+			case "w":
+				n, _ := retryafter.Seconds(v)
+				l.Window = retryafter.Duration(n)
+			case "qu":
+				l.Unit = unquote(v)
+			}
+		}
+		if (l.Window > 0 || l.name != "") && r.np < len(r.policies) {
+			r.policies[r.np] = l
+			r.np++
+		}
+	}
+}
+
+// match adds to each limit what its policy says. Policies of which nothing else is known become limits.
+func (r *reader) match() {
+	limits := r.limits[:r.n]
+	for _, p := range r.policies[:r.np] {
+		found := false
+		for i := range limits {
+			l := &limits[i]
+			if strings.EqualFold(l.family, p.family) && strings.EqualFold(l.name, p.name) && (p.name != "" || l.Count == p.Count) {
+				found = true
+				l.Count, l.Window = cmp.Or(p.Count, l.Count), cmp.Or(p.Window, l.Window)
+				if l.Unit == "" {
+					l.Unit = p.Unit
+				}
+			}
+		}
+		if !found && r.n < len(r.limits) {
+			r.limits[r.n] = p
+			r.n++
+		}
+	}
+}
+
+// cut divides a list at the first separator that is not in a string, and trims the first part.
+func cut(s string, at byte) (first, rest string) {
+	quoted := false
+	for i := 0; i < len(s); i++ {
+		switch {
+		case s[i] == '\\' && quoted:
+			i++
+		case s[i] == '"':
+			quoted = !quoted
+		case s[i] == at && !quoted:
+			return strings.Trim(s[:i], " \t"), s[i+1:]
+		}
+	}
+	return strings.Trim(s, " \t"), ""
+}
+
+func unquote(s string) string { return strings.Trim(s, `" `) }

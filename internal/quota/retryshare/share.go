@@ -1,0 +1,298 @@
+// Package retryshare is a member's share of the fleet's retry budget.
+//
+// Every token is earned by some member's budget.Account. In a fleet, an account may spend only a few
+// of its tokens by itself, and lends what its bucket has no room for to a pool that three stewards
+// keep (quota.RetryPool). A Share reports to them, and enforces what two of them have granted with a
+// rate.Limiter. A retry that finds no token asks the stewards after its backoff. If they do not
+// answer, the account falls back to its own bucket.
+//
+// The package reads no clock and starts no goroutine, so the simulator runs it too.
+package retryshare
+
+import (
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/model/quorum"
+	"github.com/murmuration-go/murmuration/internal/quota"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
+)
+
+const (
+	fleetBurst    = 16                     // tokens that the members and the pool hold together
+	heldByMembers = 8                      // tokens that all members together may spend without asking
+	heldSeconds   = 0.1                    // of its own earnings that a member may spend so, if that is more
+	wantSeconds   = 0.5                    // time constant of the averages of demand and earnings
+	leaseExpiry   = time.Second            // for how long a steward's grant counts
+	figuresExpiry = 15 * time.Second       // for how long its figures of the fleet do
+	refusalMemory = 100 * time.Millisecond // after a refusal, in which retries do not ask again
+	cutOffFor     = 5 * time.Second        // after an unanswered request, in which local rules apply
+	centi         = 100                    // limiter units per token, since a limiter's burst is a whole number
+)
+
+// Share implements budget.Fleet. It is safe for concurrent use.
+type Share struct {
+	account *budget.Account
+	ask     func() // makes the driver call Urgent
+
+	mu          sync.Mutex
+	replicas    int
+	stewards    []string
+	answers     []answer
+	answered    bool          // two stewards have answered at some time; until then local rules apply
+	limiter     *rate.Limiter // nil without a grant
+	leasedAt    time.Duration
+	cutOffUntil time.Duration
+	refusedAt   time.Duration
+
+	sent, next *request // the one that the stewards have, and the one that retries can still join
+	requests   uint64
+
+	borrowed, denied float64
+	wanted           float64 // tokens since the last tick
+	want, earning    float64 // tokens a second
+	earned           budget.Tokens
+	tickedAt         time.Duration
+	reported         quota.RetryReport
+	asked, short     uint64
+}
+
+// answer is the latest one of a steward.
+type answer struct {
+	by string
+	at time.Duration
+	quota.Answer
+}
+
+// request is the tokens that retries are waiting for together.
+type request struct {
+	number uint64
+	tokens float64
+	at     time.Duration
+	done   chan struct{}
+}
+
+// New joins an account to the fleet's budget. ask must not block.
+func New(now time.Duration, a *budget.Account, ask func()) *Share {
+	s := &Share{account: a, ask: ask, tickedAt: now, cutOffUntil: now, refusedAt: now - quota.LongAgo, earned: a.Books().Earned}
+	a.Join(s)
+	return s
+}
+
+// Meet tells the share who the stewards are, and how many replicas of the program take part, this one
+// included. With fewer than two of either, the account follows local rules.
+func (s *Share) Meet(now time.Duration, replicas int, stewards []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.replicas, s.stewards = replicas, stewards
+	s.answers = slices.DeleteFunc(s.answers, func(a answer) bool { return !slices.Contains(stewards, a.by) })
+	if s.configure(now); !s.hasFleet() {
+		end(&s.sent)
+		end(&s.next)
+	}
+}
+
+func (s *Share) hasFleet() bool { return s.replicas > 1 && len(s.stewards) > 1 }
+
+// configure tells the account whether it is pooled, and how many tokens it may spend by itself.
+func (s *Share) configure(now time.Duration) {
+	if !s.hasFleet() || !s.answered || now < s.cutOffUntil {
+		s.account.Unpool()
+		return
+	}
+	own := max(float64(heldByMembers/s.replicas), math.Floor(heldSeconds*s.earning))
+	s.account.Pool(budget.Of(own), budget.Of(max(quota.MaxLentPerTick, s.account.PerSecond())))
+}
+
+// Tick is to be called once a tick. It returns the report for the stewards, or false if there is nothing new.
+func (s *Share) Tick(now time.Duration) (r quota.Report, news bool) {
+	s.account.Lend(now)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if elapsed := quota.Since(now, s.tickedAt); elapsed > 0 {
+		earned, weight := s.account.Books().Earned, 1-quota.Fade(elapsed, wantSeconds)
+		s.want += weight * (s.wanted/elapsed - s.want)
+		s.earning += weight * ((earned-s.earned).Float()/elapsed - s.earning)
+		s.wanted, s.earned, s.tickedAt = 0, earned, now
+	}
+	if s.sent != nil && now-s.sent.at >= quota.Tick {
+		s.finish(now)
+	}
+	s.configure(now)
+	was := s.reported
+	r = s.report()
+	return r, s.hasFleet() && (r.Retries != was || !s.answered || now < s.cutOffUntil)
+}
+
+// Urgent returns a report that asks for tokens, or false if no retry waits for one to be sent.
+func (s *Share) Urgent(now time.Duration) (quota.Report, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.sent != nil || s.next == nil {
+		return quota.Report{}, false
+	}
+	s.requests++
+	s.asked++
+	s.sent, s.next = s.next, nil
+	s.sent.number, s.sent.at = s.requests, now
+	r := s.report()
+	r.Urgent, r.Retries.Waiting = true, s.sent.tokens
+	return r, true
+}
+
+func (s *Share) report() quota.Report {
+	books := s.account.Books()
+	capacity := float64(fleetBurst - heldByMembers/max(s.replicas, 1)*s.replicas)
+	if !s.account.Pays() { // a hard limit allows each member a debt of one token
+		capacity = min(capacity, float64(s.replicas))
+	}
+	s.reported = quota.RetryReport{
+		Lent: books.Lent.Float(), Borrowed: s.borrowed, Spent: max(books.Spent.Float(), s.reported.Spent), Denied: s.denied,
+		Capacity: capacity, Request: s.requests,
+	}
+	return quota.Report{Want: math.Round(s.want), Limit: s.account.PerSecond(), Retries: s.reported}
+}
+
+// Told takes in what a steward has answered.
+func (s *Share) Told(now time.Duration, by string, a quota.Answer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !slices.Contains(s.stewards, by) {
+		return
+	}
+	s.answers = append(slices.DeleteFunc(s.answers, func(a answer) bool { return a.by == by }), answer{by, now, a})
+	var level, allowance quorum.Largest[float64]
+	fresh, replies, refusals := 0, 0, 0
+	for _, a := range s.answers {
+		if now-a.at >= leaseExpiry {
+			continue
+		}
+		fresh++
+		level.Add(a.Level)
+		allowance.Add(a.Retries.Allowance)
+		if s.sent != nil && a.Retries.Request == s.sent.number {
+			if replies++; a.Retries.Allowance < s.borrowed+1 {
+				refusals++
+			}
+		}
+	}
+	if fresh < 2 {
+		return
+	}
+	s.lease(now, level.Second, allowance.Second-s.borrowed)
+	if !s.answered || now < s.cutOffUntil {
+		s.answered, s.cutOffUntil = true, now
+		s.configure(now)
+	}
+	if replies-refusals >= 2 || refusals >= 2 || replies == len(s.stewards) {
+		s.finish(now)
+	}
+}
+
+// lease replaces the limiter by one that fills at level and holds at least the given tokens.
+func (s *Share) lease(now time.Duration, level, tokens float64) {
+	burst := max(math.Ceil(level*quota.Tick.Seconds()), tokens)
+	tokens = min(max(tokens, s.tokens(now)), burst)
+	if s.limiter = nil; burst >= 1 {
+		s.limiter, s.leasedAt = rate.NewLimiter(rate.Limit(level*centi), int(burst*centi)), now
+		s.limiter.AllowN(instant(now), int(burst*centi)-int(tokens*centi)) // a new limiter is full
+	}
+}
+
+func (s *Share) tokens(now time.Duration) float64 {
+	if s.limiter == nil || now-s.leasedAt >= leaseExpiry {
+		return 0
+	}
+	return s.limiter.TokensAt(instant(now)) / centi
+}
+
+// instant converts a clock reading for package rate.
+func instant(now time.Duration) time.Time { return time.Unix(0, int64(now)) }
+
+// finish ends the request that the stewards have, and sends the next one.
+func (s *Share) finish(now time.Duration) {
+	replies := 0
+	for _, a := range s.answers {
+		if a.Retries.Request == s.sent.number {
+			replies++
+		}
+	}
+	switch {
+	case replies < 2:
+		s.cutOffUntil = now + cutOffFor
+		s.configure(now)
+		end(&s.next)
+	case s.tokens(now) < s.sent.tokens:
+		s.refusedAt = now
+		end(&s.next)
+		s.short++
+	case s.next != nil:
+		s.next.tokens += s.sent.tokens // those may not have been taken by the time of the report
+		s.ask()
+	}
+	end(&s.sent)
+}
+
+// end wakes the retries that wait for a request, if there is one, and forgets it.
+func end(r **request) {
+	if *r != nil {
+		close((*r).done)
+		*r = nil
+	}
+}
+
+// Borrow implements budget.Fleet.
+func (s *Share) Borrow(now time.Duration, price budget.Tokens) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.tokens(now) < price.Float() || !s.limiter.AllowN(instant(now), int(price.Float()*centi)) {
+		return false
+	}
+	s.borrowed += price.Float()
+	s.wanted += price.Float()
+	return true
+}
+
+// Request implements budget.Fleet.
+func (s *Share) Request(now time.Duration, price budget.Tokens) <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.hasFleet() || now < s.cutOffUntil || now-s.refusedAt < refusalMemory {
+		return nil
+	}
+	if s.next == nil {
+		s.next = &request{done: make(chan struct{})}
+	}
+	s.next.tokens += price.Float()
+	if s.sent == nil {
+		s.ask()
+	}
+	return s.next.done
+}
+
+// Deny implements budget.Fleet.
+func (s *Share) Deny(price budget.Tokens) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.denied++
+	s.wanted += price.Float()
+}
+
+// Figures implements budget.Fleet. They come from the steward that has answered last.
+func (s *Share) Figures(now time.Duration) (f coord.FleetBudget, asked, short uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if n := len(s.answers); n > 0 && now-s.answers[n-1].at < figuresExpiry && s.hasFleet() {
+		a := &s.answers[n-1]
+		f = coord.FleetBudget{
+			Members: int(a.Retries.Members), Tokens: a.Retries.Tokens, PerSecond: a.Limit,
+			LendRate: a.Retries.Lent, RetryRate: a.Retries.Spent, DenyRate: a.Retries.Denied, Age: now - a.at,
+		}
+	}
+	return f, s.asked, s.short
+}

@@ -1,3 +1,0 @@
-// Package racedetector tells tests whether the race detector is on. It makes everything slower, and
-// makes a sync.Pool drop some of its items.
-package racedetector

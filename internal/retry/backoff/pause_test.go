@@ -1,0 +1,163 @@
+package backoff
+
+import (
+	"cmp"
+	"math"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+// TestClusterFactor checks that the base grows with the number of members that see
+// failures, up to the longest wait of all.
+func TestClusterFactor(t *testing.T) {
+	const ms, forever = time.Millisecond, time.Duration(math.MaxInt64)
+	for _, tc := range []struct {
+		backoff Backoff
+		failing int
+		n       int
+		typical time.Duration
+		want    time.Duration
+	}{
+		{usual, 0, 1, 0, 10 * ms},
+		{usual, 1, 1, 0, 10 * ms},
+		{usual, -5, 1, 0, 10 * ms},
+		{usual, 2, 1, 0, 20 * ms},
+		{usual, 16, 1, 0, 50 * ms},
+		{usual, 16, 2, 0, 100 * ms},
+		{usual, 1024, 1, 0, 110 * ms},
+		{usual, 1024, 1, 100 * ms, 1100 * ms},
+		{usual, 1024, 2, 100 * ms, 2 * time.Second},
+		{usual, 1024, 1, time.Minute, 2 * time.Second},
+		{usual, math.MaxInt, 1, 0, 640 * ms},
+		{Backoff{Base: -1}, 1024, 1, time.Second, 0},
+		{Backoff{Base: 30 * ms, Max: 10 * ms}, 4, 1, 0, 10 * ms},
+		{Backoff{Base: forever, Max: forever}, 4, 1, 0, forever},
+		{Backoff{Base: 1, Max: forever}, 4, 1, 0, 3},
+	} {
+		tc.backoff.Failing = tc.failing
+		if got := tc.backoff.Longest(tc.n, tc.typical); got != tc.want {
+			t.Errorf("%+v, retry %d, typically %v: %v at most, want %v", tc.backoff, tc.n, tc.typical, got, tc.want)
+		}
+	}
+}
+
+// TestPause checks that the longest of three waits counts: the backoff, the one that the
+// server asked this call for, and the one that the cluster shares. It must fit the room, or
+// there is no retry.
+func TestPause(t *testing.T) {
+	const s, ms = time.Second, time.Millisecond
+	const last = 1 - 1.0/(1<<53)
+	for name, c := range map[string]struct {
+		p     Pause
+		u, v  float64
+		want  time.Duration
+		noFit bool
+	}{
+		"backoff":                          {Pause{Retry: 1}, .5, 0, 5 * ms, false},
+		"told":                             {Pause{Retry: 1, Floor: s}, .5, 0, s + s/8, false},
+		"told for less than the backoff":   {Pause{Retry: 8, Floor: s}, last, 0, 1280 * ms, false},
+		"shared":                           {Pause{Retry: 1, Shared: 4 * s}, 0, 0, 4 * s, false},
+		"shared, and backoff":              {Pause{Retry: 1, Shared: 4 * s}, .5, 0, 4*s + 5*ms, false},
+		"shared, last":                     {Pause{Retry: 1, Shared: 4 * s}, .5, last, 6 * s, false},
+		"shared, in the middle":            {Pause{Retry: 1, Shared: 4 * s}, .5, .25, 5 * s, false},
+		"shared, about to end":             {Pause{Retry: 1, Shared: 100 * ms}, .5, last, 150 * ms, false},
+		"told for longer than is shared":   {Pause{Backoff: Backoff{MaxAsked: 9 * s}, Retry: 1, Shared: 4 * s, Floor: 9 * s}, .5, last, 9*s + 9*s/8, false},
+		"told for too long":                {Pause{Retry: 1, Floor: DefaultMaxRetryAfter + 1}, .5, 0, DefaultMaxRetryAfter, true},
+		"told for as long as may be":       {Pause{Retry: 1, Floor: DefaultMaxRetryAfter}, .5, 0, DefaultMaxRetryAfter / 8 * 9, false},
+		"told for less than the longest":   {Pause{Backoff: Backoff{Max: 60 * s}, Retry: 1, Floor: 60 * s}, .5, 0, 60*s + 60*s/8, false},
+		"told for less than is allowed":    {Pause{Backoff: Backoff{MaxAsked: 60 * s}, Retry: 1, Floor: 60 * s}, .5, 0, 60*s + 60*s/8, false},
+		"told for more than is allowed":    {Pause{Backoff: Backoff{MaxAsked: s}, Retry: 1, Floor: 2 * s}, .5, 0, 2 * s, true},
+		"told in vain":                     {Pause{Backoff: Backoff{MaxAsked: -1}, Retry: 1, Floor: 60 * s}, .5, 0, 5 * ms, false},
+		"shared for longer than is told":   {Pause{Retry: 1, Shared: 30 * s}, 0, 0, 30 * s, false},
+		"room":                             {Pause{Retry: 1, Room: 6 * ms}, .5, 0, 5 * ms, false},
+		"no room":                          {Pause{Retry: 1, Room: 5 * ms}, .5, 0, 5 * ms, true},
+		"no room for what was told":        {Pause{Retry: 1, Floor: s, Room: s}, .5, 0, s, true},
+		"none at all":                      {Pause{Retry: 1, Room: -s}, 0, 0, 0, true},
+		"no wait, no room":                 {Pause{Backoff: Backoff{Base: -1}, Retry: 1, Room: 0}, .5, 0, 0, true},
+		"spread":                           {Pause{Backoff: Backoff{Failing: 16}, Retry: 1}, .5, 0, 25 * ms, false},
+		"spread within the room":           {Pause{Backoff: Backoff{Failing: 16}, Retry: 1, Room: 30*ms + 1}, .5, 0, 15 * ms, false},
+		"too little room even for one":     {Pause{Backoff: Backoff{Failing: 16}, Retry: 1, Room: 5 * ms}, .5, 0, 5 * ms, true},
+		"shared, within the room":          {Pause{Retry: 1, Shared: 4 * s, Room: 5*s + 1}, .5, last, 5 * s, false},
+		"shared, no room for it":           {Pause{Retry: 1, Shared: 4 * s, Room: 4 * s}, .5, 0, 4 * s, true},
+		"shared, room for nothing but it":  {Pause{Retry: 1, Shared: 4 * s, Room: 4*s + 2}, .5, last, 4*s + 1, false},
+		"no waits, but for what is shared": {Pause{Backoff: Backoff{Base: -1}, Retry: 1, Shared: s}, .5, 0, s, false},
+	} {
+		if c.p.Room == 0 && !c.noFit {
+			c.p.Room = NoDeadline
+		}
+		c.p.Backoff.Base, c.p.Backoff.Max = cmp.Or(c.p.Backoff.Base, usual.Base), cmp.Or(c.p.Backoff.Max, usual.Max)
+		if got, ok := c.p.Draw(c.u, c.v); ok == c.noFit || (got-c.want).Abs() > 10 {
+			t.Errorf("%s: %v, %v; want %v", name, got, ok, c.want)
+		}
+	}
+}
+
+// TestPauseProperties checks that an accepted wait fits the room, is never shorter than
+// what was asked for or shared, and never longer than any of the reasons for it. Spreading
+// the retries never ends a call that would otherwise have gone on.
+func TestPauseProperties(t *testing.T) {
+	span := rapid.Map(rapid.IntRange(0, 60_000), func(ms int) time.Duration { return time.Duration(ms) * time.Millisecond })
+	rapid.Check(t, func(t *rapid.T) {
+		p := Pause{
+			Backoff: Backoff{Base: span.Draw(t, "base") / 60, Max: 2 * time.Second, MaxAsked: 10 * time.Second, Failing: rapid.IntRange(0, 5000).Draw(t, "failing")},
+			Retry:   rapid.IntRange(1, 10).Draw(t, "retry"), Typical: span.Draw(t, "typical") / 60,
+			Room: rapid.OneOf(rapid.Just(NoDeadline), span).Draw(t, "room") - time.Millisecond,
+		}
+		if rapid.Bool().Draw(t, "told") {
+			p.Floor = span.Draw(t, "floor") / 2
+		}
+		if rapid.Bool().Draw(t, "pushed back") {
+			p.Shared = span.Draw(t, "shared") / 2
+		}
+		u, v := rapid.Float64Range(0, math.Nextafter(1, 0)).Draw(t, "u"), rapid.Float64Range(0, math.Nextafter(1, 0)).Draw(t, "v")
+		wait, ok := p.Draw(u, v)
+		switch {
+		case ok != (wait < p.Room && p.Floor <= 10*time.Second):
+			t.Fatalf("%v in %v: %v", wait, p.Room, ok)
+		case wait < p.Floor || wait < p.Shared:
+			t.Fatalf("%v, told %v, shared %v", wait, p.Floor, p.Shared)
+		case wait > max(p.Floor+p.Floor/4, p.Shared+max(2*time.Second, p.Shared/2)):
+			t.Fatalf("%v is longer than anything asks for", wait)
+		}
+		alone := p
+		alone.Backoff.Failing = 0
+		if _, fits := alone.Draw(u, v); fits && !ok {
+			t.Fatal("being spread has ended the call")
+		}
+		if alone.Shared = 0; p.Shared < p.Room {
+			if _, fits := alone.Draw(u, v); fits && !ok {
+				t.Fatal("what is shared has ended the call, though there is room for it")
+			}
+		}
+	})
+}
+
+// TestNoStampede checks retries after a pause during which calls fail at a constant rate.
+// Whatever the length of the pause, they come at no more than four times that rate. With
+// uniform waits it would be much more.
+func TestNoStampede(t *testing.T) {
+	for _, length := range []time.Duration{time.Second, 10 * time.Second, 30 * time.Second} {
+		const calls, slots = 200_000, 100 // in the time that as many calls took to fail
+		var came, uniform [2 * slots]int
+		slot := length / slots
+		for i := range calls {
+			left := time.Duration(float64(length) * (1 - float64(i)/calls))
+			v := math.Mod(float64(i)*math.Phi, 1) // evenly spread, and not in step
+			u := math.Mod(float64(i)*math.Sqrt2, 1)
+			wait, _ := Pause{Backoff: usual, Retry: 1, Shared: left, Room: NoDeadline}.Draw(u, v)
+			came[(wait-left)/slot]++
+			uniform[max(time.Duration(v*float64(left/2)), time.Duration(u*float64(usual.Base)))/slot]++
+		}
+		peak, peakUniform := 0, 0
+		for i := range came {
+			peak, peakUniform = max(peak, came[i]), max(peakUniform, uniform[i])
+		}
+		rate := float64(calls) / slots
+		t.Logf("%v: %.1f times the rate at which calls failed; %.1f if it were uniform", length, float64(peak)/rate, float64(peakUniform)/rate)
+		if float64(peak) > 4.2*rate {
+			t.Errorf("%v: retries come back at %.1f times the rate at which calls failed", length, float64(peak)/rate)
+		}
+	}
+}

@@ -1,0 +1,57 @@
+package budget
+
+import (
+	"testing"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/upstream"
+)
+
+// TestEarns checks what a first attempt and a success earn, alone and in a cluster: as much as Earns says, nothing beyond the
+// limits that a user has set, and nothing while retries are off.
+func TestEarns(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		rules   Rules
+		first   float64
+		success float64 // in a cluster; alone it is nothing
+	}{
+		{"as it comes", Rules{}, DefaultRatio, SuccessPays},
+		{"a ratio", Rules{Ratio: .2}, .2, 0},
+		{"no ratio", Rules{Ratio: -1}, 0, 0},
+		{"at most so many members", Rules{MaxMembers: 10}, DefaultRatio, 0},
+		{"a burst", Rules{Burst: 50}, DefaultRatio, 0},
+		{"a bound of its own", Rules{MaxRatio: .5}, DefaultRatio, .4},
+		{"a ratio and a bound", Rules{Ratio: .2, MaxRatio: .5}, .2, .3},
+		{"a bound below the ratio", Rules{Ratio: .5, MaxRatio: .2}, .5, 0},
+		{"nothing beyond the ratio", Rules{MaxRatio: -1}, DefaultRatio, 0},
+	} {
+		earned := func(a *Account, by func()) float64 {
+			for range 100 { // room for what comes
+				a.Repeated(0, coord.RetryAll)
+			}
+			before := a.Books().Earned
+			by()
+			return (a.Books().Earned - before).Float()
+		}
+		s := upstream.NewService("svc")
+		for where, a := range map[string]*Account{"alone": NewAccount(0, tt.rules, nil), "in a cluster": NewAccount(0, tt.rules, s)} {
+			if got := earned(a, func() { a.FirstTry(0, coord.RetryAll) }); !near(got, tt.first) || got != a.Earns().Float() {
+				t.Errorf("%s, %s: a first try is said to earn %v and earns %v, want %v", tt.name, where, a.Earns().Float(), got, tt.first)
+			}
+			want := tt.success
+			if where == "alone" {
+				want = 0
+			}
+			if got := earned(a, func() { a.Succeeded(new(Tries)) }); !near(got, want) {
+				t.Errorf("%s, %s: a success earns %v, want %v", tt.name, where, got, want)
+			}
+		}
+		a := NewAccount(0, tt.rules, s)
+		s.Endpoint("a").Publish(model.Advice{Phi: model.PhiFull, RetriesOff: &model.Override{Kind: model.RetriesOff}})
+		if got := a.Earns(); got != 0 {
+			t.Errorf("%s: %v is earned while an operator has turned retries off", tt.name, got.Float())
+		}
+	}
+}

@@ -1,0 +1,110 @@
+package budget
+
+import (
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/retry/backoff"
+	"github.com/murmuration-go/murmuration/internal/upstream"
+)
+
+// certain draws numbers with which nothing is left to chance: waits are as long as can be, and no debts are made.
+func certain() float64 { return 1 - 1e-9 }
+
+func TestVerdicts(t *testing.T) {
+	for _, tc := range []struct {
+		name  string
+		burst float64
+		want  Want
+		pause backoff.Pause
+		is    Verdict
+	}{
+		{"allowed", 5, Want{}, backoff.Pause{Room: backoff.NoDeadline}, Allowed},
+		{"retries are off", 5, Want{Mode: coord.RetryNone}, backoff.Pause{Room: backoff.NoDeadline}, Off},
+		{"no time", 5, Want{}, backoff.Pause{Room: time.Millisecond}, NoRoom},
+		{"asked for too long a wait", 5, Want{}, backoff.Pause{Room: backoff.NoDeadline, Floor: time.Minute}, NoRoom},
+		{"no token", -1, Want{}, backoff.Pause{Room: backoff.NoDeadline}, Exhausted},
+		{"no token, but a turn is free", -1, Want{Turn: true}, backoff.Pause{Room: backoff.NoDeadline}, Allowed},
+	} {
+		var c Tries
+		a := NewAccount(0, Rules{Burst: tc.burst}, nil)
+		before := a.Balance()
+		wait, is := c.Again(2*time.Second, a, tc.want, tc.pause, certain)
+		if is != tc.is {
+			t.Errorf("%s: %d, want %d", tc.name, is, tc.is)
+		}
+		if is != Allowed {
+			if a.Balance() != before {
+				t.Errorf("%s: it costs %v", tc.name, (before - a.Balance()).Float())
+			}
+			continue
+		}
+		if wait != backoff.DefaultBaseDelay {
+			t.Errorf("%s: it waits for %v", tc.name, wait)
+		}
+		if c.Waited(); c.Number() != 2 {
+			t.Errorf("%s: after the wait there is no attempt 2", tc.name)
+		}
+		if c.Refused(a); a.Balance() != before {
+			t.Errorf("%s: what was not sent costs %v", tc.name, (before - a.Balance()).Float())
+		}
+	}
+}
+
+// TestTakenOver checks that attempts which reached nobody cost a call nothing, as long as another endpoint is reached.
+func TestTakenOver(t *testing.T) {
+	var c Tries
+	c.Unreached()
+	if !c.Taken() || c.Taken() || c.Number() != 2 || c.Try() != 1 || !c.Fresh() {
+		t.Errorf("attempt %d counts as %d", c.Number(), c.Try())
+	}
+	if c.Failed(true); c.Sent() != 2 || c.Try() != 1 {
+		t.Errorf("of %d attempts %d count", c.Sent(), c.Try())
+	}
+	if c.Failed(false); c.Try() != 2 {
+		t.Errorf("no endpoint is reached, and the next attempt counts as %d", c.Try())
+	}
+	c.Unreached()
+	if !c.Untaken() || c.Taken() {
+		t.Error("nobody took it over, and yet it counts as taken")
+	}
+}
+
+func TestMost(t *testing.T) {
+	for _, tc := range []struct {
+		configured, alone, cluster int
+	}{{0, DefaultMaxAttempts, GrantedAttempts}, {1, 1, 1}, {7, 7, 7}, {-1, 1, 1}} {
+		if got := Most(tc.configured, NewAccount(0, Rules{}, nil)); got != tc.alone {
+			t.Errorf("with %d configured there are %d attempts, want %d", tc.configured, got, tc.alone)
+		}
+		if got := Most(tc.configured, NewAccount(0, Rules{}, upstream.NewService("svc"))); got != tc.cluster {
+			t.Errorf("with %d configured there are %d attempts in a cluster, want %d", tc.configured, got, tc.cluster)
+		}
+	}
+}
+
+// TestRepeated checks that a request which is itself a retry takes a token from the retries that this tier would make,
+// but is never refused, and does not make the debt larger than a token.
+func TestRepeated(t *testing.T) {
+	a := NewAccount(0, Rules{Burst: 2}, nil)
+	for _, want := range []Tokens{One, 0, -One, -One} {
+		if a.Repeated(0, coord.RetryAll); a.Balance() != want {
+			t.Errorf("%v tokens are left, want %v", a.Balance().Float(), want.Float())
+		}
+	}
+	if books := a.Books(); books.Balance() != a.Balance() || books.Spent != 3*One {
+		t.Errorf("by the books %v are left, and %v were spent", books.Balance().Float(), books.Spent.Float())
+	}
+}
+
+// TestOnlyAttempt checks that a call which may make one attempt makes another one only if the first has reached nobody.
+func TestOnlyAttempt(t *testing.T) {
+	var c Tries
+	if c.More(1) || !c.More(2) || c.Moves(1, false, false) || !c.Moves(1, false, true) || !c.Moves(2, false, false) || !c.Moves(1, true, false) {
+		t.Error("a call makes too many attempts, or too few")
+	}
+	if c.Moved(); c.Moves(2, true, false) || c.More(2) {
+		t.Error("a call goes on after it has made all its attempts")
+	}
+}

@@ -1,9 +1,0 @@
-package account_test
-
-import (
-	"testing"
-
-	"github.com/murmuration-go/murmuration/internal/slow"
-)
-
-func TestMain(m *testing.M) { slow.Computing(m) }

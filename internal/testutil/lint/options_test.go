@@ -1,0 +1,203 @@
+package lint
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// options are the types that docs/configuration.md describes field by field, in its order, and the constants that the comment on a field
+// must name: folder, then name.
+var options = []struct {
+	name     string
+	defaults map[string][]string
+}{
+	{"failover.Config", map[string][]string{
+		"DrainOver": {"failover defaultDrainOver"},
+		"Subset":    {"failover defaultSubset"},
+	}},
+	{"failover.QueueConfig", map[string][]string{
+		"MaxWait": {"internal/upstream/waitqueue DefaultMaxOutage", "failover defaultMaxWait"},
+	}},
+	{"failover.Endpoint", map[string][]string{"Weight": {"failover defaultWeight"}}},
+	{"retry.Policy", map[string][]string{
+		"MaxAttempts":   {"internal/retry/budget DefaultMaxAttempts", "internal/retry/budget GrantedAttempts"},
+		"BaseDelay":     {"internal/retry/backoff DefaultBaseDelay", "internal/retry/backoff DefaultMaxDelay"}, // and MaxDelay
+		"MaxRetryAfter": {"internal/retry/backoff DefaultMaxRetryAfter"},
+	}},
+	{"retry.Hedge", map[string][]string{"Delay": {"internal/base/quantile Warmup"}}},
+	{"retry.BudgetConfig", map[string][]string{
+		"Ratio":    {"internal/retry/budget DefaultRatio"},
+		"MaxRatio": {"internal/retry/budget DefaultMaxRatio"},
+		"Burst":    {"internal/retry/budget PaidBurst", "internal/retry/budget DefaultBurst", "internal/retry/budget LeastClusterBurst", "internal/retry/budget MostClusterBurst"},
+		"Stipend":  {"internal/retry/budget DefaultStipend"},
+	}},
+	{"breaker.Config", map[string][]string{
+		"Window":              {"internal/model DefaultBreakerWindow"},
+		"MinRequests":         {"internal/model DefaultMinRequests"},
+		"FailureRatio":        {"internal/model DefaultFailureRatio", "breaker ownPath"},
+		"ConsecutiveFailures": {"internal/model DefaultConsecutiveFailures"},
+		"OpenTimeout":         {"internal/model DefaultOpenTimeout"},
+	}},
+	{"failoverhttp.Transport", map[string][]string{
+		"RetryStatus": {"429", "502", "503", "504"},
+		"DrainBytes":  {"failover/failoverhttp defaultDrainBytes", "failover/failoverhttp defaultDrainTimeout"}, // and DrainTimeout
+	}},
+	{"failoverhttp.PerHostConfig", map[string][]string{
+		"MaxHosts":    {"failover/failoverhttp defaultMaxHosts"},
+		"IdleTimeout": {"failover/failoverhttp defaultIdleTimeout"},
+	}},
+	{"failovergrpc.Conn", nil},
+	{"gossip.Config", map[string][]string{
+		"Bind":           {"gossip DefaultBind"},
+		"JoinTimeout":    {"gossip defaultJoinTimeout"},
+		"RejoinInterval": {"gossip DefaultRejoinInterval"},
+	}},
+	{"quota.Config", nil},
+	{"console.Options", nil},
+}
+
+// TestOptionsTable makes the tables of docs/configuration.md of the comments on the fields, and checks that these name the defaults that
+// the code has.
+func TestOptionsTable(t *testing.T) {
+	types := allTypes(t)
+	for _, d := range types {
+		name := filepath.Base(d.folder) + "." + d.name
+		known := slices.ContainsFunc(options, func(o struct {
+			name     string
+			defaults map[string][]string
+		}) bool {
+			return o.name == name
+		})
+		if d.spec.Name.IsExported() && !isInternal(d.folder) && strings.HasSuffix(d.name, "Config") && !known {
+			t.Errorf("the options above lack %s", name)
+		}
+	}
+	var tables strings.Builder
+	for _, o := range options {
+		i := slices.IndexFunc(types, func(d declared) bool {
+			return !isInternal(d.folder) && filepath.Base(d.folder)+"."+d.name == o.name
+		})
+		fmt.Fprintf(&tables, "### [%s](https://pkg.go.dev/%s/%s#%s)\n\n", o.name, module, types[i].folder, types[i].name)
+		var rows [][2]string // names, and their default
+		for _, f := range types[i].spec.Type.(*ast.StructType).Fields.List {
+			doc := strings.Join(strings.Fields(f.Doc.Text()), " ")
+			var names []string
+			for _, id := range f.Names {
+				if id.IsExported() {
+					names = append(names, "`"+id.Name+"`")
+				}
+			}
+			if len(names) == 0 || strings.Contains(doc, "Deprecated:") {
+				continue
+			}
+			for _, from := range o.defaults[f.Names[0].Name] {
+				if is := constant(t, from); !regexp.MustCompile(`(^|[^\d.])` + regexp.QuoteMeta(is) + `\b`).MatchString(doc) {
+					t.Errorf("the default of %s.%s is %s, and its comment does not say so: %q", o.name, f.Names[0].Name, is, doc)
+				}
+			}
+			if doc == "" { // it shares the comment of the field before it
+				rows[len(rows)-1][0] += ", " + names[0]
+				continue
+			}
+			rows = append(rows, [2]string{strings.Join(names, ", "), defaultIn(doc)})
+		}
+		var numbers, others []string
+		for _, row := range rows {
+			if strings.ContainsAny(row[1], "0123456789") {
+				numbers = append(numbers, fmt.Sprintf("| %s | %s |\n", row[0], row[1]))
+			} else {
+				others = append(others, row[0])
+			}
+		}
+		if len(numbers) > 0 {
+			fmt.Fprintf(&tables, "| option | default |\n|---|---|\n%s\n", strings.Join(numbers, ""))
+		}
+		if len(others) > 0 {
+			fmt.Fprintf(&tables, "Others: %s.\n\n", strings.Join(others, ", "))
+		}
+	}
+	made(t, "docs/configuration.md", "options", strings.TrimSuffix(tables.String(), "\n"))
+}
+
+// ofDefault finds what a comment says of the default.
+var ofDefault = regexp.MustCompile(`(?:The default is|Default:|defaults to|[Zz]ero means|Nil means|Empty means|By default|If it is (?:nil|empty|zero),) (?:that )?(.+?)(?:; |: |, and a negative|, because|, or to| \(|\.(?: |$))`)
+
+// defaultIn returns the default that a comment on a field names.
+func defaultIn(doc string) string {
+	var all []string
+	for _, m := range ofDefault.FindAllStringSubmatch(doc, -1) {
+		if len(all) == 0 || strings.Contains(m[0], "defaults to") {
+			all = append(all, m[1])
+		}
+	}
+	return strings.Join(all, ", ")
+}
+
+// constant returns the value of a constant as the pages write it, which is named by its folder and
+// its name. What has no folder is a value itself.
+func constant(t *testing.T, named string) string {
+	t.Helper()
+	folder, name, ok := strings.Cut(named, " ")
+	if !ok {
+		return named
+	}
+	files, err := filepath.Glob(filepath.Join("..", "..", "..", filepath.FromSlash(folder), "*.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
+		f, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, decl := range f.Decls {
+			gen, ok := decl.(*ast.GenDecl)
+			if !ok || gen.Tok != token.CONST {
+				continue
+			}
+			for _, spec := range gen.Specs {
+				s := spec.(*ast.ValueSpec)
+				if i := slices.IndexFunc(s.Names, func(id *ast.Ident) bool { return id.Name == name }); i >= 0 && i < len(s.Values) {
+					return value(t, named, s.Values[i])
+				}
+			}
+		}
+	}
+	t.Errorf("there is no constant %s in %s", name, folder)
+	return ""
+}
+
+// units are how pages write what a number in the source is multiplied by.
+var units = map[string]string{"time.Millisecond": " ms", "time.Second": " s", "time.Minute": " min", "10": " KiB"}
+
+// value writes a number, or a number and its unit, as the pages do.
+func value(t *testing.T, named string, e ast.Expr) string {
+	t.Helper()
+	switch e := e.(type) {
+	case *ast.BasicLit:
+		if text := strings.Trim(e.Value, `":`); !strings.HasPrefix(text, ".") {
+			return text
+		}
+		return "0" + e.Value
+	case *ast.BinaryExpr:
+		by := ""
+		switch y := e.Y.(type) {
+		case *ast.BasicLit:
+			by = y.Value
+		case *ast.SelectorExpr:
+			by = fmt.Sprint(y.X, ".", y.Sel)
+		}
+		if unit := units[by]; unit != "" {
+			return value(t, named, e.X) + unit
+		}
+	}
+	t.Errorf("this test cannot read the value of %s", named)
+	return ""
+}

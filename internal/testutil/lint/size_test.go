@@ -1,0 +1,49 @@
+package lint
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// TestSizeOfAClient checks what a program without a cluster and quotas has of this module: nothing that only they need, and at most
+// 2.25 MiB more than a client of net/http alone. Debug information, which is not loaded, does not count.
+func TestSizeOfAClient(t *testing.T) {
+	deps, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "./testdata/group").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for dep := range strings.Lines(string(deps)) {
+		if strings.TrimSpace(dep) == module+"/internal/quota" {
+			t.Errorf("a client without a cluster and quotas imports %s", dep)
+		}
+		for _, never := range []string{
+			module + "/gossip", module + "/otel", module + "/retry/quota", module + "/internal/quota/client", module + "/internal/quota/quotaqueue", module + "/internal/quota/ratelimit", module + "/internal/quota/retryshare", module + "/internal/cluster/member", "github.com/hashicorp", "go.opentelemetry.io", "google.golang.org",
+			module + "/internal/balancer/rebalance", module + "/internal/monitor/incident/handover", module + "/internal/balancer/subset/assign",
+			module + "/internal/monitor/clusterlog",
+		} {
+			if strings.HasPrefix(dep, never) {
+				t.Errorf("a client without a cluster and quotas imports %s", dep)
+			}
+		}
+	}
+	size := func(program string) int64 {
+		to := filepath.Join(t.TempDir(), program)
+		if out, err := exec.CommandContext(t.Context(), "go", "build", "-ldflags=-s -w", "-o", to, "./testdata/"+program).CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		built, err := os.Stat(to)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return built.Size()
+	}
+	const most = 2<<20 + 256<<10
+	more := size("group") - size("plain")
+	t.Logf("a group adds %d bytes", more)
+	if more > most {
+		t.Errorf("a group adds %d bytes to a client, more than %d; to find what they are, compare the output of go tool nm -size", more, most)
+	}
+}

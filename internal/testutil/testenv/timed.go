@@ -1,0 +1,156 @@
+package testenv
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+)
+
+const (
+	attempts = 3
+	every    = 5 * time.Millisecond  // how often watch measures how late a goroutine wakes up
+	late     = 50 * time.Millisecond // beyond this delay, times measured by a test mean nothing
+)
+
+// Timed runs a test whose result depends on how long things take. Meanwhile it measures whether the
+// machine keeps up. If it does and the test fails, that is a failure. If the machine was too slow,
+// a failed test is run again, and skipped after the third failure.
+//
+// The test gets a TB of its own, whose cleanups run after each run.
+func Timed(t *testing.T, test func(t testing.TB)) {
+	t.Helper()
+	timed(t, test, watch)
+}
+
+// timed is Timed with a replaceable watch. It calls watch before each run of the test, and the
+// function that watch returned after it, to get the longest delay of the machine.
+func timed(t testing.TB, test func(t testing.TB), watch func() func() time.Duration) {
+	t.Helper()
+	for n := 1; ; n++ {
+		latest := watch()
+		a := run(t, test)
+		behind := latest()
+		switch {
+		case a.skipped != "":
+			t.Skip(a.skipped)
+		case !a.failed:
+			return
+		case behind <= late:
+			t.Fatalf("the test failed, and the machine was at most %v late:\n%s", behind, a.said())
+		case n == attempts:
+			t.Skipf("this machine is too busy: it was %v late, and at most %v are allowed; the last of %d runs failed:\n%s", behind, late, n, a.said())
+		}
+		t.Logf("the test failed and is run again, since the machine was %v late:\n%s", behind, a.said())
+	}
+}
+
+// watch measures how late an idle goroutine wakes up, until latest is called, which returns the
+// longest delay.
+func watch() (latest func() time.Duration) {
+	stop, most := make(chan struct{}), make(chan time.Duration)
+	go func() {
+		var worst time.Duration
+		for {
+			due := time.Now().Add(every)
+			select {
+			case <-time.After(every):
+				worst = max(worst, time.Since(due))
+			case <-stop:
+				most <- worst
+				return
+			}
+		}
+	}()
+	return func() time.Duration { close(stop); return <-most }
+}
+
+// attempt is one run of a test. It keeps the errors until it is known whether the run counts.
+type attempt struct {
+	testing.TB
+	ctx context.Context //nolint:containedctx // a testing.TB has one, which its method Context returns
+
+	mu       sync.Mutex
+	failed   bool
+	skipped  string
+	errors   []string
+	cleanups []func()
+}
+
+func run(t testing.TB, test func(t testing.TB)) *attempt {
+	ctx, cancel := context.WithCancel(t.Context())
+	a := &attempt{TB: t, ctx: ctx}
+	a.guarded(func() { test(a) })
+	cancel()
+	for _, f := range slices.Backward(a.cleanups) {
+		a.guarded(f)
+	}
+	return a
+}
+
+// guarded runs f on a goroutine of its own, since f may call runtime.Goexit.
+func (a *attempt) guarded(f func()) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		f()
+	}()
+	<-done
+}
+
+func (a *attempt) said() (text string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, e := range a.errors {
+		text += "    " + e + "\n"
+	}
+	return text
+}
+
+func (a *attempt) fail(text string) {
+	_, file, line, _ := runtime.Caller(2)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.failed = true
+	if text != "" {
+		a.errors = append(a.errors, fmt.Sprintf("%s:%d: %s", file, line, text))
+	}
+}
+
+func (a *attempt) Context() context.Context          { return a.ctx }
+func (a *attempt) Fail()                             { a.fail("") }
+func (a *attempt) FailNow()                          { a.fail(""); runtime.Goexit() }
+func (a *attempt) Error(args ...any)                 { a.fail(fmt.Sprint(args...)) }
+func (a *attempt) Errorf(format string, args ...any) { a.fail(fmt.Sprintf(format, args...)) }
+func (a *attempt) Fatal(args ...any)                 { a.fail(fmt.Sprint(args...)); runtime.Goexit() }
+
+func (a *attempt) Fatalf(format string, args ...any) {
+	a.fail(fmt.Sprintf(format, args...))
+	runtime.Goexit()
+}
+
+func (a *attempt) Failed() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.failed
+}
+
+func (a *attempt) Cleanup(f func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.cleanups = append(a.cleanups, f)
+}
+
+func (a *attempt) skip(why string) {
+	a.mu.Lock()
+	a.skipped = why
+	a.mu.Unlock()
+	runtime.Goexit()
+}
+
+func (a *attempt) SkipNow()                         { a.skip("skipped") }
+func (a *attempt) Skip(args ...any)                 { a.skip(fmt.Sprint(args...)) }
+func (a *attempt) Skipf(format string, args ...any) { a.skip(fmt.Sprintf(format, args...)) }

@@ -1,0 +1,20 @@
+package upstream
+
+import (
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+// TellBudget says by which rules the service's retry budget works, and sets the function that returns its state. Only the
+// first one counts.
+func (s *Service) TellBudget(rules coord.Values, stats func() coord.BudgetStats) {
+	s.policy.Tell(PartBudget, rules)
+	s.budget.CompareAndSwap(nil, &stats)
+}
+
+// Budget returns the state of the service's retry budget, or false if there is none.
+func (s *Service) Budget() (coord.BudgetStats, bool) {
+	if f := s.budget.Load(); f != nil {
+		return (*f)(), true
+	}
+	return coord.BudgetStats{}, false
+}

@@ -1,0 +1,56 @@
+package health
+
+import (
+	"testing"
+	"time"
+)
+
+// TestGoneWhileOthersAreAnswered checks that an attempt which was cancelled is no evidence if somebody had an answer meanwhile.
+func TestGoneWhileOthersAreAnswered(t *testing.T) {
+	const usual, took, now = 5 * time.Millisecond, time.Second, time.Minute
+	for _, tc := range []struct {
+		answered  time.Duration // when somebody was; 0: nobody ever
+		cancelled bool
+		overdue   bool
+	}{
+		{0, true, true},
+		{now - 2*took, true, true},
+		{now - took/2, true, false},
+		{now - took/2, false, true},
+		{2 * now, true, true}, // by another clock
+	} {
+		var g GivenUp
+		for range 200 {
+			g.Answered(usual)
+		}
+		if tc.answered > 0 {
+			g.Succeeded(tc.answered)
+		}
+		if overdue := g.Overdue(now, took, 0, Wait{Timeout: time.Second, Cancelled: tc.cancelled}); overdue != tc.overdue {
+			t.Errorf("%+v: overdue %v", tc, overdue)
+		}
+	}
+}
+
+// TestImpatientCallers has callers give up shortly after nearly all answers came, as when an overloaded server has become
+// so slow that none of them is answered in time any more. A few who do that are no evidence, and a long row is.
+func TestImpatientCallers(t *testing.T) {
+	const usual, patience = 200 * time.Millisecond, 230 * time.Millisecond
+	for _, w := range []Wait{{Timeout: time.Second, Own: true, Cancelled: true}, {Timeout: time.Second, Cancelled: true}, {Timeout: time.Second}} {
+		var g GivenUp
+		for range 200 {
+			g.Answered(usual)
+		}
+		for i := range 2 * mostMissed {
+			if overdue := g.Overdue(time.Duration(i)*time.Second, patience, 0, w); overdue != (i >= mostMissed) {
+				t.Errorf("%+v: the %d. in a row is overdue: %v", w, i+1, overdue)
+			}
+		}
+		if g.Succeeded(0); g.Overdue(0, patience, 0, w) {
+			t.Errorf("%+v: there was an answer, and the next one is overdue", w)
+		}
+		if g.Overdue(0, usual/2, 0, w) {
+			t.Errorf("%+v: who goes away early is evidence", w)
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package health
+
+import (
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// This file lets a call that is made within an attempt at the same endpoint share that attempt's
+// admission. Otherwise the outer attempt would hold the only probe or slot, the inner call would be
+// rejected, and nothing would ever reach the endpoint again.
+
+// maxNestedSlots is how many inner calls may be in flight that do not use the context of their outer attempt.
+const maxNestedSlots = 16
+
+// nestedSlotsExpire is for how long those slots last. Any call can take one, so they must not weaken the
+// limit for the whole of a lasting overload.
+const nestedSlotsExpire = 30 * time.Second
+
+// nesting recognises inner calls that have a context of their own, such as the request for an access
+// token. It learns that there are any when an attempt fails with its own breaker's rejection.
+type nesting struct {
+	slots     atomic.Int32 // for such calls; it doubles with each of those failures, until nothing is restricted any more
+	learnedAt atomic.Int64 // the time of the last such failure
+	inFlight  atomic.Int32 // calls that have a slot
+	outer     atomic.Int32 // attempts in flight that were admitted under a restriction
+}
+
+// admitNested reports whether the attempt is made within another one at the same endpoint.
+func (at *Attempt) admitNested(now time.Duration) bool {
+	r, n := at.record, &at.record.nesting
+	if at.advice.Ordered() {
+		return false
+	}
+	if at.terms.Permits(r, now) {
+		return true
+	}
+	if now-time.Duration(n.learnedAt.Load()) > nestedSlotsExpire {
+		n.slots.Store(0)
+	}
+	if n.slots.Load() == 0 || n.outer.Load() == 0 || at.n > 1 || at.terms.Sheddable() {
+		return false
+	}
+	if at.borrows = n.inFlight.Add(1) <= n.slots.Load(); !at.borrows {
+		n.inFlight.Add(-1)
+	}
+	return at.borrows
+}
+
+// MayNest reports whether a call with the given Terms may be an inner one, and so must not wait for
+// the attempt around it to end.
+func (r *Record) MayNest(t *attempts.Terms, now time.Duration) bool {
+	n := &r.nesting
+	return t.Permits(r, now) || n.outer.Load() > 0 && n.inFlight.Load() < n.slots.Load()
+}
+
+// beginNesting begins an attempt that was admitted under a restriction. It gets a permit only if an inner
+// call is likely to be rejected, because that allocates.
+func (at *Attempt) beginNesting() {
+	r, a := at.record, at.advice
+	r.nesting.outer.Add(1)
+	w := r.Shared.Window(at.Start)
+	full := w.Silent || w.Limit > 0 && float64(w.UnderWay+1) > w.Limit
+	if full || at.Probe || !a.Told && a.Phi < model.PhiFull || a.Outage.Down() || r.nesting.slots.Load() != 0 {
+		at.permit = attempts.NewPermit(at.terms, r, r.Service, at.Start)
+	}
+}
+
+// endNesting ends what the attempt has lent or borrowed. err is its error, if that is known.
+func (at *Attempt) endNesting(err error) {
+	n := &at.record.nesting
+	if at.borrows {
+		n.inFlight.Add(-1)
+	}
+	if at.permit != nil {
+		at.permit.End()
+	}
+	if at.marks {
+		n.outer.Add(-1)
+	}
+	if rejection, ok := errors.AsType[attempts.Rejection](err); ok && at.record.Made(rejection) {
+		n.learnedAt.Store(int64(clock.Now()))
+		n.slots.Store(min(max(2*n.slots.Load(), 1), maxNestedSlots))
+	}
+	at.borrows, at.marks, at.permit = false, false, nil
+}

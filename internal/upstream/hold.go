@@ -1,0 +1,102 @@
+package upstream
+
+import (
+	"slices"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+// Endpoint is Hold for callers that never stop using the endpoint.
+func (s *Service) Endpoint(name string) *Endpoint {
+	e, _ := s.Hold(name)
+	return e
+}
+
+// Hold returns the endpoint with the given name. While anybody holds it, the same name gives
+// the same pointer. A holder that stops using the endpoint calls done; further calls of done do
+// nothing. An endpoint without holders is forgotten by Forget, or at once if another one needs
+// the room.
+//
+// Hold returns nil, which counts nothing, for a bad name, and when MaxEndpoints others are held.
+func (s *Service) Hold(name string) (e *Endpoint, done func()) {
+	if coord.CheckName(name) != nil {
+		return nil, func() {}
+	}
+	u := s.hold(name)
+	if u == nil {
+		if f := s.full.Load(); f != nil {
+			(*f)(name)
+		}
+		return nil, func() {}
+	}
+	return u.Value, u.DoneOnce(&s.mu)
+}
+
+func (s *Service) hold(name string) *Use[*Endpoint] {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var made *Endpoint
+	u, gone := s.inUse.Take(name, func() *Endpoint {
+		made = newEndpoint(s, name)
+		if f := s.initial.Load(); f != nil {
+			made.begin((*f)(made))
+		} else if s.InShadow() != 0 {
+			made.renew()
+		}
+		return made
+	})
+	s.ended(gone)
+	if made != nil {
+		grown := append(slices.Clip(*s.endpoints.Load()), made)
+		s.endpoints.Store(&grown)
+	}
+	return u
+}
+
+// Forget forgets the endpoints that nobody has held since the given time. Only the cluster's
+// driver calls it.
+func (s *Service) Forget(since time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.ended(s.inUse.Forget(since))
+}
+
+func (s *Service) ended(gone []*Use[*Endpoint]) {
+	if len(gone) == 0 {
+		return
+	}
+	left := slices.Clone(*s.endpoints.Load())
+	for _, u := range gone {
+		e := u.Value
+		e.end()
+		s.policy.forget(e.part())
+		left = slices.DeleteFunc(left, func(other *Endpoint) bool { return other == e })
+	}
+	s.endpoints.Store(&left)
+}
+
+// end puts local rules in force for good. Some callers may still use the endpoint.
+func (e *Endpoint) end() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.ended = true
+	was := e.advice.Load()
+	e.follow(was, &model.Advice{Phi: model.PhiFull, SlowFrom: was.SlowFrom})
+}
+
+// Release puts local rules in force for all endpoints, and for those that are made from now on, because
+// nobody will renew the advice about them. Only the cluster's driver calls it.
+func (s *Service) Release() {
+	s.mu.Lock()
+	s.initial.Store(nil)
+	all := s.Endpoints() // an endpoint is made with the lock held, so it is either here or begins without advice
+	s.mu.Unlock()
+	for _, e := range all {
+		e.Publish(model.Advice{Phi: model.PhiFull, SlowFrom: e.Advice().SlowFrom})
+	}
+}
+
+// WhenFull sets a function that gets the name of each endpoint for which there is no room.
+func (s *Service) WhenFull(f func(endpoint string)) { s.full.Store(&f) }

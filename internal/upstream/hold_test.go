@@ -1,0 +1,108 @@
+package upstream
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+func names(s *Service) (all []string) {
+	for _, e := range s.Endpoints() {
+		all = append(all, e.Name())
+	}
+	return all
+}
+
+// An endpoint is kept while somebody holds it, and after that until it is forgotten.
+func TestEndpointsAreHeld(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := NewService("svc")
+		kept := s.Endpoint("kept")
+		first, done := s.Hold("a")
+		second, doneToo := s.Hold("a")
+		if first != second || first == kept {
+			t.Fatal("two who hold one endpoint have two, or two endpoints are one")
+		}
+		begun := clock.Now()
+		time.Sleep(time.Second)
+		done()
+		done() // a second call does nothing
+		s.Forget(clock.Now())
+		if len(s.Endpoints()) != 2 {
+			t.Fatalf("%q are left of two that are held", names(s))
+		}
+		doneToo()
+		s.Forget(begun)
+		if again, done := s.Hold("a"); again != first {
+			t.Error("it was forgotten too early")
+		} else {
+			done()
+		}
+		s.Forget(clock.Now())
+		if len(s.Endpoints()) != 1 || s.Endpoints()[0] != kept {
+			t.Errorf("%q are left", names(s))
+		}
+		if s.Endpoint("a") == first {
+			t.Error("what was forgotten came back")
+		}
+	})
+}
+
+// When there is no room, the endpoint makes room that has been without a holder for longest. If
+// all are held, WhenFull's function is called.
+func TestEndpointsMakeRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := NewService("svc")
+		var refused []string
+		s.WhenFull(func(e string) { refused = append(refused, e) })
+		var done [model.MaxEndpoints]func()
+		for i := range done {
+			_, done[i] = s.Hold(fmt.Sprint(i))
+		}
+		for _, i := range []int{7, 3} {
+			done[i]()
+			time.Sleep(time.Second)
+		}
+		for i, gone := range []string{"7", "3"} {
+			if s.Endpoint(fmt.Sprint("new-", i)) == nil {
+				t.Fatal("no room")
+			}
+			for _, name := range names(s) {
+				if name == gone {
+					t.Errorf("%q is still there", gone)
+				}
+			}
+		}
+		e, none := s.Hold("one too many")
+		none()
+		if e != nil || len(refused) != 1 || refused[0] != "one too many" {
+			t.Errorf("got %v, and %q were refused", e, refused)
+		}
+	})
+}
+
+// Callers that still use a forgotten endpoint follow local rules, whatever was in force, and
+// its policy does not count as the process's any more.
+func TestForgottenEndpointIsLocal(t *testing.T) {
+	s := NewService("svc")
+	e, done := s.Hold("a")
+	e.TellPolicy(coord.ValuesOf("patient"))
+	dim := model.Advice{Phi: model.PhiOf(.1), Mode: coord.RetryNone, Source: model.SourceCluster}
+	e.Publish(dim)
+	done()
+	if !e.Advice().InForce() || s.Policy().Hash() == 0 {
+		t.Fatal("forgotten at once")
+	}
+	s.Forget(clock.Now())
+	for range 2 {
+		if a := e.Advice(); a.InForce() || a.Era != 1 || s.Policy().Hash() != 0 {
+			t.Errorf("in force is %+v, by policy %x", a, s.Policy())
+		}
+		e.Publish(dim) // by a driver that has not noticed
+	}
+}

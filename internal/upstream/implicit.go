@@ -1,0 +1,80 @@
+package upstream
+
+import (
+	"sync"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
+)
+
+// A service that is called only through retry.Do has no breaker to report its attempts. They are
+// counted at an implicit endpoint that has the name of the service, so that the members can share
+// outages and pauses. Nothing rejects first attempts there.
+
+// implicitEndpoint is the hold on the implicit endpoint.
+type implicitEndpoint struct {
+	once     sync.Once
+	endpoint *Endpoint
+	release  func()
+}
+
+// ReportAttempts makes Attempted count attempts. Only a cluster that has stewards calls it, before the
+// service is used.
+func (s *Service) ReportAttempts() { s.implicit = new(implicitEndpoint) }
+
+// Attempted implements coord.Coordinator.
+func (s *Service) Attempted(at coord.Attempt) {
+	e := s.implicitEndpoint()
+	if e == nil {
+		return
+	}
+	outcome := model.Ending{OK: !at.Failed, TimedOut: at.TimedOut}.Outcome()
+	e.SendClassed(e.Advice(), criticality.Critical, at.Timeout, at.Number, uint32(at.Took)).End(outcome, at.Took)
+	if at.Pause > 0 {
+		e.PushedBack(clock.Now(), at.Pause)
+	}
+}
+
+// implicitEndpoint returns the implicit endpoint, or nil once the service has had another one.
+func (s *Service) implicitEndpoint() *Endpoint {
+	x := s.implicit
+	if x == nil {
+		return nil
+	}
+	x.once.Do(func() {
+		if len(s.Endpoints()) == 0 {
+			if x.endpoint, x.release = s.Hold(s.name); x.endpoint != nil {
+				x.endpoint.implicit.Store(true)
+			}
+		}
+	})
+	e := x.endpoint
+	if e == nil || !e.implicit.Load() {
+		return nil
+	}
+	if len(s.Endpoints()) > 1 || e.Joined() {
+		e.implicit.Store(false)
+		x.release()
+		return nil
+	}
+	return e
+}
+
+// Grounds implements coord.Coordinator.
+func (s *Service) Grounds(endpoint string) (d coord.Decision) {
+	now := clock.Now()
+	for _, e := range s.Endpoints() {
+		a := e.Advice()
+		if endpoint != "" && e.name != endpoint || a.Retries() && a.Pushback(now) == 0 {
+			continue
+		}
+		d = coord.Decision{Endpoint: e.name, Operator: a.Source == model.SourceOperator || a.RetriesOff != nil, Reporters: a.Failing}
+		if why := &a.Evidence; a.InForce() {
+			d.Age, d.Reporters, d.Failures, d.Outcomes = max(now-a.AsOf, 0), why.Reporters, why.Failures, why.Outcomes
+		}
+		break
+	}
+	return d
+}

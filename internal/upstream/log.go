@@ -1,0 +1,126 @@
+package upstream
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+// MaxDecisions is the number of decisions that a Log keeps.
+const MaxDecisions = 256
+
+// Log keeps the last decisions about a service. It is safe for concurrent use. A nil Log keeps
+// nothing.
+type Log struct {
+	mu    sync.Mutex
+	kept  []model.Decision // a ring once it is full
+	count int              // of all decisions so far
+}
+
+// Add adds a decision. If there are too many, it drops the oldest.
+func (l *Log) Add(d model.Decision) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.repeats(d) {
+		return
+	}
+	if len(l.kept) < MaxDecisions {
+		l.kept = append(l.kept, d)
+	} else {
+		l.kept[l.count%MaxDecisions] = d
+	}
+	l.count++
+}
+
+// repeats reports whether d only says again what the last decision does. When a dimming ends, the breaker says too that it
+// is closed.
+func (l *Log) repeats(d model.Decision) bool {
+	if l.count == 0 {
+		return false
+	}
+	last := l.kept[(l.count-1)%MaxDecisions]
+	last.At = d.At
+	return last == d
+}
+
+// Decisions returns the decisions in the log, the oldest first.
+func (l *Log) Decisions() []model.Decision {
+	if l == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.kept) < MaxDecisions {
+		return slices.Clone(l.kept)
+	}
+	oldest := l.count % MaxDecisions
+	return slices.Concat(l.kept[oldest:], l.kept[:oldest])
+}
+
+// inForce returns a Decision with what is in force under the advice.
+func inForce(endpoint string, is *model.Advice) model.Decision {
+	d := model.Decision{At: time.Now(), Endpoint: endpoint, Source: is.Source, State: "closed", Phi: is.Phi.Float(), Retries: is.RetryMode()}
+	if is.Outage.Down() {
+		d.Phi, d.Retries = is.Admitted().Float(), coord.RetryNone
+	}
+	switch {
+	case d.Phi == 0:
+		d.State = "open"
+	case d.Phi < 1:
+		d.State = "dimmed"
+	}
+	return d
+}
+
+// avoiding returns the Decision by which the cluster has first attempts begin to avoid an endpoint,
+// or cease to, or false if a change of advice does neither.
+func avoiding(endpoint string, was, is *model.Advice) (model.Decision, bool) {
+	if (is.Avoid > 0) == (was.Avoid > 0) {
+		return model.Decision{}, false
+	}
+	d, now := inForce(endpoint, is), clock.Now()
+	a := is.Avoided(now)
+	if a.Share > 0 {
+		d.Source, d.Evidence, d.Age = a.Source, a.Evidence, a.Age
+	} else {
+		a = was.Avoided(now)
+		a.Share = 0
+	}
+	d.Avoided = &a
+	return d, true
+}
+
+// aside reports whether a change of advice is not worth a Decision: it restricts only retries to an endpoint that first attempts
+// avoid. The few that still go there say little about retries, and would change that with every other probe, for hours if need
+// be. What is still in force when first attempts cease to avoid it gets its Decision then.
+func aside(was, is *model.Advice) bool {
+	return is.Avoid > 0 && is.Mode != coord.RetryAll && was.Phi == model.PhiFull && is.Phi == model.PhiFull &&
+		is.Override == was.Override && is.RetriesOff == was.RetriesOff && is.Routing == was.Routing
+}
+
+// decision returns the Decision that a change of advice amounts to, or false if it changes
+// nothing for callers.
+func decision(endpoint string, was, is *model.Advice) (model.Decision, bool) {
+	same := is.Phi == was.Phi || is.Told && was.Told && max(is.Phi, was.Phi) < model.PhiFull // the window of this process moves all the time
+	if is.Outage.Down() || was.Outage.Down() {
+		same = is.Outage.State == was.Outage.State && is.Admitted() == was.Admitted()
+	}
+	if same && is.Mode == was.Mode && is.Source == was.Source && is.Override == was.Override && is.RetriesOff == was.RetriesOff && is.Routing == was.Routing {
+		return model.Decision{}, false
+	}
+	d := inForce(endpoint, is)
+	d.Override, d.Routing = is.Override, is.Routing
+	d.Override = cmp.Or(d.Override, is.RetriesOff)
+	if is.InForce() {
+		d.Evidence, d.Age = is.Evidence, max(clock.Now()-is.AsOf, 0)
+	}
+	return d, true
+}

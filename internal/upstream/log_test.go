@@ -1,0 +1,189 @@
+package upstream
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+func TestLogKeepsTheLast(t *testing.T) {
+	var l Log
+	for i := range 3*MaxDecisions + 7 {
+		l.Add(model.Decision{Endpoint: fmt.Sprint(i)})
+		kept := l.Decisions()
+		first := max(i+1-MaxDecisions, 0)
+		if len(kept) != i+1-first || kept[0].Endpoint != fmt.Sprint(first) || kept[len(kept)-1].Endpoint != fmt.Sprint(i) {
+			t.Fatalf("after %d: %d from %s to %s", i+1, len(kept), kept[0].Endpoint, kept[len(kept)-1].Endpoint)
+		}
+	}
+	last := l.Decisions()[MaxDecisions-1]
+	last.At = time.Now()
+	if l.Add(last); l.Decisions()[MaxDecisions-1].At.Equal(last.At) {
+		t.Error("the log has the same decision twice")
+	}
+	var none *Log
+	none.Add(model.Decision{})
+	if none.Decisions() != nil {
+		t.Error("a nil log keeps something")
+	}
+}
+
+// Advice that changes nothing for callers is not logged as a decision. Many goroutines may
+// write to a log.
+func TestDecisionsOfAdvice(t *testing.T) {
+	s := NewService("svc")
+	e := s.Endpoint("a")
+	why := model.Evidence{Steward: "m1", State: "dim", Failures: 3, Outcomes: 4}
+	for _, a := range []model.Advice{
+		{Phi: model.PhiFull, Fresh: 2},
+		{Phi: model.PhiFull, Fresh: 3},
+		{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster, AsOf: clock.Now(), Evidence: why},
+		{Phi: model.PhiOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, Tag: 1, AsOf: clock.Now(), Evidence: why},
+		{Phi: model.PhiOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, Tag: 1, AsOf: clock.Now()},
+		{Phi: model.PhiFull, Tag: 2},
+	} {
+		e.Publish(a)
+	}
+	var got []string
+	for _, d := range s.Log().Decisions() {
+		b, err := json.Marshal(d)
+		if err != nil || d.At.IsZero() || d.Age < 0 {
+			t.Errorf("%+v, %v", d, err)
+		}
+		var back model.Decision
+		if err := json.Unmarshal(b, &back); err != nil || back.Source != d.Source || back.Retries != d.Retries {
+			t.Errorf("%s came back as %+v, %v", b, back, err)
+		}
+		got = append(got, fmt.Sprintf("%s %v %s %.1f %v %d/%d", d.Endpoint, d.Source, d.State, d.Phi, d.Retries, d.Evidence.Failures, d.Evidence.Outcomes))
+		if text := string(b); !strings.Contains(text, `"source":"`+d.Source.String()+`"`) || !strings.Contains(text, `"retries":"`+d.Retries.String()+`"`) {
+			t.Errorf("as JSON: %s", text)
+		}
+	}
+	want := "a cluster closed 1.0 none 3/4, a cluster dimmed 0.2 none 3/4, a local closed 1.0 all 0/0"
+	if strings.Join(got, ", ") != want {
+		t.Errorf("got %s, want %s", strings.Join(got, ", "), want)
+	}
+
+	if err := json.Unmarshal([]byte(`{"retries":2}`), new(model.Decision)); err == nil {
+		t.Error("a number was read as a retry mode")
+	}
+	var later model.Decision
+	if err := json.Unmarshal([]byte(`{"source":"quorum","retries":"some","phi":0.5}`), &later); err != nil || later.Source != model.SourceCluster || later.Retries != coord.RetryNone || later.Phi != .5 {
+		t.Errorf("a decision of a later release is %+v, %v", later, err)
+	}
+
+	var wg sync.WaitGroup
+	for i := range 4 {
+		wg.Go(func() {
+			for n := range 200 {
+				s.Log().Add(model.Decision{Endpoint: fmt.Sprint(i), Phi: float64(n)})
+				_ = s.Log().Decisions()
+			}
+		})
+	}
+	wg.Wait()
+	if n := len(s.Log().Decisions()); n != MaxDecisions {
+		t.Errorf("%d are kept", n)
+	}
+}
+
+// The log has a decision when first attempts begin to avoid an endpoint and one when they cease to,
+// however their share changes in between. Either says what else is in force.
+func TestDecisionsToAvoid(t *testing.T) {
+	s := NewService("svc")
+	e := s.Endpoint("a")
+	why := model.Evidence{Steward: "m1", Reporters: 5, Failures: 3, Outcomes: 4}
+	at := clock.Now() - time.Minute
+	for _, a := range []model.Advice{
+		{Phi: model.PhiFull, Avoid: model.PhiOf(.9), Fault: model.FaultSlow, Avoiding: &model.Avoiding{AvoidedOn: why, AvoidedAt: at}},
+		{Phi: model.PhiFull, Avoid: model.PhiOf(.5), Fault: model.FaultSlow, Avoiding: &model.Avoiding{AvoidedOn: why, AvoidedAt: at}},
+		{Phi: model.PhiOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster, Avoid: model.PhiOf(.5), Fault: model.FaultSlow, Avoiding: &model.Avoiding{AvoidedOn: why, AvoidedAt: at}},
+		{Phi: model.PhiOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster},
+	} {
+		e.Publish(a)
+	}
+	var got []string
+	for _, d := range s.Log().Decisions() {
+		text, err := json.Marshal(d)
+		if err != nil || strings.Contains(string(text), `"avoided":{"share":`) != (d.Avoided != nil) {
+			t.Errorf("as JSON: %s, %v", text, err)
+		}
+		told := fmt.Sprintf("%v %s %.1f %d", d.Source, d.State, d.Phi, d.Evidence.Reporters)
+		if a := d.Avoided; a != nil {
+			told += fmt.Sprintf(": %.1f %v by %v for %v", a.Share, a.Fault, a.Source, a.Age.Round(time.Minute))
+		}
+		got = append(got, told)
+	}
+	want := "cluster closed 1.0 5: 0.9 slow by cluster for 1m0s, cluster dimmed 0.5 0, cluster dimmed 0.5 0: 0.0 slow by cluster for 1m0s"
+	if strings.Join(got, ", ") != want {
+		t.Errorf("got %s, want %s", strings.Join(got, ", "), want)
+	}
+}
+
+// TestProbesFillNoLog checks that the log leaves out what single probes say about retries to an endpoint that first attempts
+// avoid, and that it is complete again when they cease to.
+func TestProbesFillNoLog(t *testing.T) {
+	s := NewService("svc")
+	e := s.Endpoint("a")
+	well := model.Advice{Phi: model.PhiFull}
+	ratio := model.Advice{Phi: model.PhiFull, Mode: coord.RetryRatio, Source: model.SourceCluster}
+	none := model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster}
+	dimmed := model.Advice{Phi: model.PhiOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster}
+	avoided := func(a model.Advice) model.Advice {
+		a.Avoid, a.Fault = model.PhiOf(.9), model.FaultHangs
+		return a
+	}
+	e.Publish(ratio)
+	for range 100 {
+		for _, a := range []model.Advice{none, ratio, well, none} {
+			e.Publish(avoided(a))
+		}
+	}
+	for _, a := range []model.Advice{avoided(dimmed), avoided(ratio), avoided(none), none, well} {
+		e.Publish(a)
+	}
+	var got []string
+	for _, d := range s.Log().Decisions() {
+		told := fmt.Sprintf("%s %v", d.State, d.Retries)
+		if d.Avoided != nil {
+			told = fmt.Sprintf("avoided %.1f", d.Avoided.Share)
+		}
+		got = append(got, told)
+	}
+	const want = "closed ratio, avoided 0.9, closed all, dimmed none, closed ratio, closed none, avoided 0.0, closed all"
+	if strings.Join(got, ", ") != want {
+		t.Errorf("got %s, want %s", strings.Join(got, ", "), want)
+	}
+}
+
+// A caller that is refused finds the decision behind it in the log.
+func TestDecisionsAreToldFirst(t *testing.T) {
+	s := NewService("svc")
+	e := s.Endpoint("a")
+	const rounds = 20_000
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for n := uint64(1); n <= rounds; n++ {
+			phi := model.PhiOf(.2)
+			if n%2 == 0 {
+				phi = model.PhiFull
+			}
+			e.Publish(model.Advice{Phi: phi, Mode: coord.RetryNone, Source: model.SourceCluster, Tag: n, Evidence: model.Evidence{Outcomes: n}})
+		}
+	})
+	for followed := uint64(0); followed < rounds; {
+		followed = e.Advice().Evidence.Outcomes
+		log := s.Log().Decisions()
+		if followed > 0 && (len(log) == 0 || log[len(log)-1].Evidence.Outcomes < followed) {
+			t.Fatalf("decision %d is followed and not told", followed)
+		}
+	}
+	wg.Wait()
+}

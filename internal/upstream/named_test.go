@@ -1,0 +1,49 @@
+package upstream
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// TestNamed checks what an endpoint's answers of the last ten seconds say, and those of an incident.
+func TestNamed(t *testing.T) {
+	var none *Endpoint
+	none.Named(0, "payments")
+	if none.Because(0) != nil {
+		t.Error("there is no endpoint")
+	}
+	e := NewService("orders").Endpoint("eu")
+	now := time.Hour
+	e.Named(now, "stock")
+	from, _ := e.BecauseSince(nil)
+	for range 40 {
+		now += 100 * time.Millisecond
+		e.Named(now, "payments ledger")
+	}
+	e.Named(now, "*")
+	e.Named(now, "")
+	tell := func(all []model.Blame) string { return fmt.Sprint(all) }
+	if got, want := tell(e.Because(now)), "[payments > ledger (40) none of its calls (1) stock (1)]"; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+	if got, want := model.Most(e.Because(now)).String(), "40 of 42 failed answers say that its call to payments > ledger failed"; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+	_, since := e.BecauseSince(from)
+	if got, want := tell(since), "[payments > ledger (40) none of its calls (1)]"; got != want {
+		t.Errorf("since then %s, want %s", got, want)
+	}
+	if all := e.Because(now + 11*time.Second); len(all) != 0 {
+		t.Errorf("still %v", all)
+	}
+	for i := range 100 * mostNamed {
+		e.Named(now, fmt.Sprint("made-up-", i))
+	}
+	if all := e.Because(now); len(all) != model.MaxBlames || len(e.answers().all) > mostNamed || !slices.Equal(all[0].Services, []string{"payments", "ledger"}) {
+		t.Errorf("%d words are kept: %v", len(e.answers().all), all)
+	}
+}

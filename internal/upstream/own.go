@@ -1,0 +1,54 @@
+package upstream
+
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// own remembers what became of this process's attempts in the last two seconds.
+type own struct {
+	seen [9]reading // the last tick first
+}
+
+// reading is what Own needs of the model.Totals at a time. The counts may wrap, since only their differences matter.
+type reading struct {
+	at, latency                    time.Duration
+	demand, ok, failSlow, failFast uint32
+}
+
+func (o *own) note(now time.Duration, t *model.Totals) {
+	copy(o.seen[1:], o.seen[:])
+	o.seen[0] = reading{now, t.OKLatency, uint32(t.Demand), uint32(t.OK), uint32(t.FailSlow), uint32(t.FailFast)}
+}
+
+// Own returns what this process has seen lately of the endpoint, on which its window rests.
+func (e *Endpoint) Own() model.Evidence {
+	if e == nil {
+		return model.Evidence{}
+	}
+	now := clock.Now()
+	w := e.window.State(now)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	is, was := &e.own.seen[0], &e.own.seen[0]
+	for i := range e.own.seen {
+		if s := &e.own.seen[i]; s.at > 0 {
+			was = s
+		}
+	}
+	v := model.Evidence{Reporters: 1, State: "closed", Baseline: w.Own, Window: (is.at - was.at).Round(10 * time.Millisecond), Silent: uint64(is.failSlow - was.failSlow)}
+	if w.Through < 1 {
+		v.State = "dim"
+	}
+	v.Failures = v.Silent + uint64(is.failFast-was.failFast)
+	ok := uint64(is.ok - was.ok)
+	if v.Outcomes = v.Failures + ok; ok > 0 {
+		v.Latency = model.LatencySince(is.latency, was.latency) / time.Duration(ok)
+	}
+	if v.Window > 0 {
+		v.Demand = float64(is.demand-was.demand) / v.Window.Seconds()
+	}
+	return v
+}

@@ -1,0 +1,64 @@
+package upstream
+
+import (
+	"fmt"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+// The hash does not depend on the order in which parts are set, on their earlier values, or on
+// how many parts have the same values. It does depend on the values.
+func TestPolicyIsWhatIsToldLast(t *testing.T) {
+	values := rapid.Map(rapid.StringMatching(`[a-c]{1,3}`), coord.ValuesOf)
+	rapid.Check(t, func(t *rapid.T) {
+		last := rapid.MapOfN(rapid.StringMatching(`[a-z]{1,4}`), values, 1, 8).Draw(t, "parts")
+		parts := make([]string, 0, len(last))
+		for part := range last {
+			parts = append(parts, part)
+		}
+		s, again := NewService("svc"), NewService("svc")
+		for part, v := range last {
+			s.Policy().Tell(part, v)
+		}
+		for _, part := range rapid.Permutation(parts).Draw(t, "order") {
+			again.Policy().Tell(part, values.Draw(t, "before"))
+			again.Policy().Tell(part, last[part])
+		}
+		again.Policy().Tell("one more", last[parts[0]])
+		if s.Policy().Hash() == 0 || s.Policy().Hash() != again.Policy().Hash() {
+			t.Fatalf("%x, and in another order %x", s.Policy().Hash(), again.Policy().Hash())
+		}
+		s.Policy().Tell(parts[0], coord.ValuesOf("something else"))
+		if s.Policy().Hash() == again.Policy().Hash() {
+			t.Fatalf("the same %x of other values", s.Policy().Hash())
+		}
+	})
+}
+
+// If this test fails, the hash has changed for unchanged settings. Members of the last release
+// and of this one would then report that their policies differ.
+func TestPolicyVector(t *testing.T) {
+	s := NewService("svc")
+	if s.Policy().Hash() != 0 {
+		t.Errorf("of nothing: %x", s.Policy().Hash())
+	}
+	s.Policy().Tell("budget", coord.ValuesOf("budget").Number("ratio", .1).Flag("strict", true))
+	for i := range model.MaxEndpoints + 1 {
+		s.Endpoint(fmt.Sprint(i)).TellPolicy(coord.ValuesOf("breaker").Number("window", 1e10).Text("zone", "eu"))
+	}
+	if got, want := s.Policy().Hash(), uint32(0xd0a82509); got != want {
+		t.Errorf("got %#x, want %#x", got, want)
+	}
+	if n := len(s.policy.parts); n != model.MaxEndpoints+1 {
+		t.Errorf("%d parts are kept", n)
+	}
+	none := NewAlone("svc")
+	none.Policy().Tell("budget", coord.ValuesOf("x"))
+	if none.Policy() != nil {
+		t.Error("a process without a cluster keeps hashes of its policy")
+	}
+}

@@ -1,0 +1,113 @@
+package upstream
+
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+// A pushback is kept in one word, so that no lock is needed. The upper bits hold the time at
+// which it was seen, in milliseconds; the lower 16 hold its length in milliseconds.
+const pushedShift = 16
+
+func pack(seen, d time.Duration) int64 {
+	return int64(seen/time.Millisecond)<<pushedShift | int64((d+time.Millisecond-1)/time.Millisecond)
+}
+
+func unpack(word int64) (seen, until time.Duration) {
+	seen = time.Duration(word>>pushedShift) * time.Millisecond
+	return seen, seen + time.Duration(word&(1<<pushedShift-1))*time.Millisecond
+}
+
+// PushedBack records that an attempt came back with a request to send no retries for d, of
+// which at most MaxPushback counts. Of several such requests it keeps the one that ends last,
+// until that is too old to be shared with others.
+func (e *Endpoint) PushedBack(now, d time.Duration) {
+	if e == nil || d <= 0 {
+		return
+	}
+	d = min(d, model.MaxPushback)
+	next := pack(now, d)
+	for {
+		old := e.pushed.Load()
+		seen, until := unpack(old)
+		if old != 0 && now-seen <= model.PushbackTold && until > now+d || e.pushed.CompareAndSwap(old, next) {
+			return
+		}
+	}
+}
+
+// A quota concerns everybody only if nothing succeeds for proofOfQuota and at least metQuota
+// attempts have met it. If nothing has ever succeeded, one attempt is enough.
+const (
+	proofOfQuota = 2 * time.Second
+	metQuota     = 5
+)
+
+// quota is a pushback that blames the caller's quota, not the endpoint. It may concern one
+// customer while all others are served.
+type quota struct {
+	seen, until time.Duration
+	ok          uint64 // Endpoint.served at the time it was seen
+	met         int    // attempts that have met it since
+}
+
+// OverQuota is PushedBack for an answer that blames the caller's quota. Other members learn of
+// it only if no attempt succeeds in the two seconds after it.
+func (e *Endpoint) OverQuota(now, d time.Duration) {
+	if e == nil || d <= 0 {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if ok := e.served(); e.quota == nil || e.quota.until <= now || e.quota.ok != ok {
+		e.quota = &quota{seen: now, until: now, ok: ok}
+	}
+	e.quota.met++
+	e.quota.until = max(e.quota.until, now+min(d, model.MaxPushback))
+}
+
+// served returns how many attempts have succeeded. The caller must hold mu.
+func (e *Endpoint) served() uint64 {
+	e.collectPresent()
+	return e.sums.attempts.OK
+}
+
+// judgeQuota shares a quota with other members if no attempt seems to get past it. The caller
+// must hold mu.
+func (e *Endpoint) judgeQuota(now time.Duration) {
+	if q := e.quota; q != nil && now-q.seen >= proofOfQuota {
+		if e.served() == q.ok && (q.met >= metQuota || q.ok == 0) {
+			e.PushedBack(now, q.until-now)
+		}
+		e.quota = nil
+	}
+}
+
+// pushback returns the pushback to share with other members, if there is one.
+func (e *Endpoint) pushback(now time.Duration) model.Pushback {
+	word := e.pushed.Load()
+	seen, until := unpack(word)
+	if word == 0 || now-seen > model.PushbackTold || until <= now {
+		return model.Pushback{}
+	}
+	return model.Pushback{Left: until - now, Ago: max(now-seen, 0)}
+}
+
+// Pushback returns how long retries to the service must wait, and how many members are failing,
+// at the endpoint that accepts retries soonest. Like Mode it is for callers that do not say
+// which endpoint they will use.
+func (s *Service) Pushback(now time.Duration) (left time.Duration, failing int) {
+	found := false
+	for _, e := range *s.endpoints.Load() {
+		a := e.advice.Load()
+		if a.Phi < model.PhiFull || a.RetryMode() == coord.RetryNone {
+			continue
+		}
+		if l := a.Pushback(now); !found || l < left || l == left && a.Failing < failing {
+			found, left, failing = true, l, a.Failing
+		}
+	}
+	return left, failing
+}

@@ -1,0 +1,181 @@
+package upstream
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
+)
+
+// Service is a member's shared state for one upstream service: its endpoints and the advice
+// about them. It is safe for concurrent use.
+type Service struct {
+	name             string
+	burns            atomic.Uint64            // how often advice has emptied the retry budget
+	watchOnly        bool                     // see SetWatchOnly
+	shadow           atomic.Uint32            // a ShadowBy
+	again            atomic.Uint64            // see Again
+	passed           atomic.Uint64            // see Pass
+	queued           atomic.Uint64            // see Queue
+	expired, dropped atomic.Uint64            // see GiveUp
+	Cause            atomic.Pointer[[]string] // the services for which this one fails, each for the next, by the log; nil: none
+	company          coord.Company
+	policy           *Policy // nil without a cluster, since there is nobody to compare it with
+	timing           Timing
+	log              Log
+
+	routing  watchers
+	implicit *implicitEndpoint // nil unless ReportAttempts was called
+
+	initial atomic.Pointer[func(e *Endpoint) model.Advice]
+	full    atomic.Pointer[func(endpoint string)]
+	refusal atomic.Pointer[func(service, endpoint string, a *model.Advice, c criticality.Class) error]
+	budget  atomic.Pointer[func() coord.BudgetStats]
+
+	endpoints atomic.Pointer[[]*Endpoint] // in order of creation; copied on write
+
+	mu       sync.Mutex // guards the fields below, and writes to endpoints
+	inUse    InUse[*Endpoint]
+	attached []attachment
+}
+
+// attachment is what Attach keeps.
+type attachment struct{ key, value any }
+
+// NewService returns the state of a service about which a member knows nothing yet.
+func NewService(name string) *Service { return newService(name, new(Policy)) }
+
+// NewAlone is NewService for a process without a cluster. Its endpoints begin with the advice Alone.
+func NewAlone(name string) *Service {
+	s := newService(name, nil)
+	s.company.BeginAlone()
+	s.BeginWith(func(*Endpoint) model.Advice { return Alone })
+	return s
+}
+
+func newService(name string, p *Policy) *Service {
+	s := &Service{name: name, policy: p, inUse: NewInUse[*Endpoint](model.MaxEndpoints)}
+	s.endpoints.Store(&[]*Endpoint{})
+	return s
+}
+
+// CoordService makes a Service the Cluster of those who share a hold on it.
+func (s *Service) CoordService(string) coord.Service { return s }
+
+// Name returns the service's name.
+func (s *Service) Name() string { return s.name }
+
+// Again counts n attempts that failed, after which their calls went on. So those that are left have failed for good.
+func (s *Service) Again(n uint64) { s.again.Add(n) }
+
+// Pass counts a first attempt that was refused, after which its call asks again, mostly at another endpoint.
+func (s *Service) Pass() { s.passed.Add(1) }
+
+// Queue counts a call that begins to wait in a queue. Again or Pass counts its last attempt.
+func (s *Service) Queue() { s.queued.Add(1) }
+
+// GiveUp counts a call that has failed after a wait, without a further attempt. sent says whether it had
+// made one before.
+func (s *Service) GiveUp(sent bool) {
+	if sent {
+		s.expired.Add(1)
+	} else {
+		s.dropped.Add(1)
+	}
+}
+
+// Repeats is how many Again, Pass, Queue and GiveUp have counted.
+type Repeats struct{ Again, Passed, Queued, Expired, Dropped uint64 }
+
+// Repeats returns the counts.
+func (s *Service) Repeats() Repeats {
+	return Repeats{s.again.Load(), s.passed.Load(), s.queued.Load(), s.expired.Load(), s.dropped.Load()}
+}
+
+// Company returns what is known about the other members that call the service; nil in shadow mode, in which there are none.
+func (s *Service) Company() *coord.Company {
+	if s.InShadow() != 0 {
+		return nil
+	}
+	return &s.company
+}
+
+// Policy returns the hashes of this process's settings for the service; nil without a cluster.
+func (s *Service) Policy() *Policy { return s.policy }
+
+// Timing returns what is known about how long calls take.
+func (s *Service) Timing() *Timing { return &s.timing }
+
+// Log returns the last decisions about the service's endpoints.
+func (s *Service) Log() *Log { return &s.log }
+
+// BeginWith sets a function that returns the first advice for a new endpoint. The endpoint's
+// tags continue from the Tag of that advice. The function must not use the Service.
+func (s *Service) BeginWith(f func(e *Endpoint) model.Advice) { s.initial.Store(&f) }
+
+// Endpoints returns all endpoints. The caller must not change the slice.
+func (s *Service) Endpoints() []*Endpoint { return *s.endpoints.Load() }
+
+// Mode returns which retries are allowed at the least restricted endpoint of the service. It is
+// for callers that do not say which endpoint they will use: a retry is worthwhile if any
+// endpoint accepts it.
+func (s *Service) Mode() coord.Mode {
+	list := *s.endpoints.Load()
+	if len(list) == 0 {
+		return coord.RetryAll
+	}
+	least := coord.RetryNone
+	for _, e := range list {
+		a := e.advice.Load()
+		if a.Phi == model.PhiFull || a.Told {
+			least = min(least, a.RetryMode())
+		}
+	}
+	return least
+}
+
+// RefuseWith sets the function that creates the error for a dimmed first attempt of a class. Only the
+// first call counts, because all users of a service in one process share its advice.
+func (s *Service) RefuseWith(f func(service, endpoint string, a *model.Advice, c criticality.Class) error) {
+	s.refusal.CompareAndSwap(nil, &f)
+}
+
+// SetLoad sets the number of first attempts in the last second, and the number of live members,
+// this one included. Only the cluster's driver calls it.
+func (s *Service) SetLoad(now time.Duration, rate uint64, members int) {
+	s.company.See(now, rate, members)
+}
+
+// Attach returns the value kept under key. If there is none it calls create to make it; create
+// must not use the Service's endpoints or attachments. Attach lets several users in one process
+// share what must exist once per member and service, such as the retry budget.
+func (s *Service) Attach(key any, create func() any) any {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, a := range s.attached {
+		if a.key == key {
+			return a.value
+		}
+	}
+	v := create()
+	s.attached = append(s.attached, attachment{key, v})
+	return v
+}
+
+// Attached returns the value kept under key, or nil.
+func (s *Service) Attached(key any) any {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, a := range s.attached {
+		if a.key == key {
+			return a.value
+		}
+	}
+	return nil
+}
+
+// Burns returns how often advice has asked for the retry budget to be emptied.
+func (s *Service) Burns() uint64 { return s.burns.Load() }

@@ -1,0 +1,145 @@
+package upstream
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
+)
+
+func TestEndpointsAreCapped(t *testing.T) {
+	s := NewService("svc")
+	for i := range model.MaxEndpoints {
+		name := fmt.Sprint(i)
+		e := s.Endpoint(name)
+		if e == nil || e.Name() != name || s.Endpoint(name) != e {
+			t.Fatalf("endpoint %d is not there, or not the same twice", i)
+		}
+	}
+	if s.Endpoint("one more") != nil || s.Endpoint("") != nil {
+		t.Error("an endpoint too many, or without a name, was made")
+	}
+	if got := len(s.Endpoints()); got != model.MaxEndpoints {
+		t.Errorf("%d endpoints, want %d", got, model.MaxEndpoints)
+	}
+}
+
+func TestAttachMakesOneOfAKind(t *testing.T) {
+	type key struct{}
+	s := NewService("svc")
+	var made int
+	var got [8]any
+	var wg sync.WaitGroup
+	for i := range got {
+		wg.Go(func() { got[i] = s.Attach(key{}, func() any { made++; return &made }) })
+	}
+	wg.Wait()
+	if made != 1 {
+		t.Fatalf("made %d times", made)
+	}
+	for _, v := range got {
+		if v != &made {
+			t.Errorf("got %v", v)
+		}
+	}
+	if other := s.Attach("other", func() any { return 2 }); other != 2 {
+		t.Errorf("under another key there is %v", other)
+	}
+}
+
+// A member's share of the stipend depends on the largest recent membership. A newcomer gets
+// none, and a member that has lost the others never gets more than before.
+func TestWidth(t *testing.T) {
+	s := NewService("svc")
+	for _, step := range []struct {
+		at      time.Duration
+		members int
+		want    int
+	}{
+		{0, 1, 0}, // alone from the start
+		{time.Minute, 1, 0},
+		{2 * time.Minute, 3, 0}, // in company, but not for long enough
+		{2*time.Minute + 4*time.Second, 3, 0},
+		{2*time.Minute + 5*time.Second, 3, 3},
+		{5 * time.Minute, 10, 10},
+		{8 * time.Minute, 4, 10},
+		{13 * time.Minute, 4, 10}, // the period before counts too
+		{24 * time.Minute, 4, 4},
+		{2 * time.Hour, 1, 4}, // alone again: the share stays the same
+		{4 * time.Hour, 1, 4},
+		{5 * time.Hour, 6, 6},
+	} {
+		s.SetLoad(step.at, 7, step.members)
+		if got := s.Company().Width(step.at); got != step.want {
+			t.Errorf("at %v, with %d members, the width is %d, want %d", step.at, step.members, got, step.want)
+		}
+	}
+	if s.Company().Rate() != 7 {
+		t.Errorf("the rate is %d, want 7", s.Company().Rate())
+	}
+}
+
+type nilable struct{ service *Service }
+
+func (n *nilable) CoordService(string) coord.Service { return n.service }
+
+type byValue struct{ service *Service }
+
+func (v byValue) CoordService(string) coord.Service { return v.service }
+
+func TestNilPointerIsNoCluster(t *testing.T) {
+	s := NewService("svc")
+	for _, tc := range []struct {
+		cluster Cluster
+		present bool
+		want    *Service
+	}{
+		{nil, false, nil},
+		{(*nilable)(nil), false, nil},
+		{&nilable{s}, true, s},
+		{&nilable{nil}, true, nil}, // closed, or too many services
+		{byValue{s}, true, s},
+	} {
+		if Present(tc.cluster) != tc.present || Resolve(tc.cluster, "svc") != tc.want {
+			t.Errorf("%#v: present %v", tc.cluster, Present(tc.cluster))
+		}
+	}
+}
+
+func TestPublish(t *testing.T) {
+	s := NewService("svc")
+	e := s.Endpoint("a")
+	down := errors.New("down")
+	s.RefuseWith(func(service, endpoint string, a *model.Advice, _ criticality.Class) error {
+		return fmt.Errorf("%s/%s %w", service, endpoint, down)
+	})
+	s.RefuseWith(func(string, string, *model.Advice, criticality.Class) error { return nil }) // the second call is ignored
+
+	for i, step := range []struct {
+		advice  model.Advice
+		inForce bool
+		burns   uint64
+	}{
+		{model.Advice{Phi: model.PhiFull, Fresh: 3}, false, 0},
+		{model.Advice{Phi: model.PhiFull, Mode: coord.RetryRatio}, true, 0},
+		{model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone}, true, 1},
+		{model.Advice{Phi: 100, Mode: coord.RetryNone, Tag: 1}, true, 1}, // still the same trouble
+		{model.Advice{Phi: model.PhiFull, Tag: 2}, false, 1},
+		{model.Advice{Phi: 100, Mode: coord.RetryNone, Tag: 3}, true, 2},
+		{model.Advice{Phi: model.PhiFull, Tag: 4, Source: model.SourceOperator}, true, 2}, // kept dimmed by an order
+	} {
+		e.Publish(step.advice)
+		a := e.Advice()
+		if a.InForce() != step.inForce || s.Burns() != step.burns || a.Coordinated() != (step.advice.Fresh >= 2) {
+			t.Errorf("step %d: in force %v, burns %d, coordinated %v", i, a.InForce(), s.Burns(), a.Coordinated())
+		}
+		if dims := a.Phi < model.PhiFull; errors.Is(a.Refusal, down) != dims {
+			t.Errorf("step %d: the refusal is %v", i, a.Refusal)
+		}
+	}
+}

@@ -1,0 +1,61 @@
+package upstream
+
+import (
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+// TestShadow checks that an endpoint in shadow mode follows local rules, reports as if it followed the
+// cluster, and counts what the cluster would have spared the endpoint.
+func TestShadow(t *testing.T) {
+	s := NewService("svc")
+	e, other := s.Endpoint("a"), s.Endpoint("b")
+	s.Shadow(ShadowByCluster, true)
+	s.Shadow(ShadowBySwitch, true)
+	s.Shadow(ShadowByCluster, false)
+	if s.InShadow() != ShadowBySwitch {
+		t.Fatalf("in shadow mode by %b", s.InShadow())
+	}
+	routed := 0
+	defer s.WatchRouting(func() { routed++ })()
+
+	e.Publish(model.Advice{Phi: model.PhiOf(.25), Mode: coord.RetryNone, Source: model.SourceCluster, Fresh: 3, Lately: true, Routing: &model.Override{}})
+	other.Publish(model.Advice{Phi: model.PhiFull})
+	a := e.Advice()
+	if a.InForce() || a.Coordinated() || !a.Told || a.Routing != nil || s.Burns() != 0 || s.Company() != nil || routed != 0 {
+		t.Errorf("something is in force: %+v", *a)
+	}
+	const calls = 1000
+	for i := range uint32(calls) {
+		o := model.Success
+		if i%2 == 0 {
+			o = model.Failure
+		}
+		e.Wanted(i)
+		e.Send(a, time.Second, false, i).End(o, time.Millisecond)
+		e.Send(a, time.Second, true, i).End(o, time.Millisecond)
+	}
+	r, n := e.Sample(), e.Tally()
+	sent := r.Totals.OK + r.Totals.FailFast
+	if r.Phi != model.PhiOf(.25) || r.Totals.Demand != calls || r.Tagged.Sent != sent || r.Totals.Retries != 0 {
+		t.Errorf("reported: %+v", r)
+	}
+	if first := n.WouldRefuse.OK + n.WouldRefuse.Failed; first+sent != calls || first < 700 || first > 800 || n.WouldRefuse.Failed < first/3 || n.WouldDivert != first {
+		t.Errorf("%d sent and %+v", sent, n)
+	}
+	if n.WouldHold != (model.Spared{OK: calls / 2, Failed: calls / 2}) || n.Refused+n.Held+n.Diverted != 0 {
+		t.Errorf("%+v", n)
+	}
+
+	s.Shadow(ShadowBySwitch, false)
+	if a := e.Advice(); a.Phi != model.PhiOf(.25) || a.Shadow != nil || a.Tag != r.Tag || routed != 1 || s.Burns() != 1 {
+		t.Errorf("not followed when it is over: %+v", *a)
+	}
+	s.Shadow(ShadowByOrder, true)
+	if a := e.Advice(); a.InForce() || a.Era != 1 || a.Shadow.Phi != model.PhiOf(.25) {
+		t.Errorf("still followed: %+v", *a)
+	}
+}

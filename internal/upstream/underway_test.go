@@ -1,0 +1,64 @@
+package upstream
+
+import "testing"
+
+// TestUnderWay begins a long poll, and then short calls, each of which ends when ten later ones have
+// begun.
+func TestUnderWay(t *testing.T) {
+	u := NewUnderWay()
+	poll := u.Begin()
+	var short []*Calls
+	for range 10 {
+		short = append(short, u.Begin())
+	}
+	forgotten := 0 // how many calls had begun
+	for n := range 5000 {
+		switch got := u.Read(); {
+		case got == 10 && forgotten == 0:
+			forgotten = n
+		case got != 10 && got != 11:
+			t.Fatalf("%d calls are under way, want 10 and the long poll: a short one was forgotten", got)
+		case got == 11 && forgotten > 0:
+			t.Fatal("the long poll counts again")
+		}
+		short[0].End()
+		short = append(short[1:], u.Begin())
+	}
+	if forgotten < 500 || forgotten > 2000 {
+		t.Errorf("the long poll was forgotten after %d later calls", forgotten)
+	}
+	poll.End()
+	for _, c := range short {
+		c.End()
+	}
+	if n := u.Read(); n != 0 {
+		t.Errorf("%d calls are under way after all have ended", n)
+	}
+	var none *UnderWay
+	none.Begin().End()
+	if none.Read() != 0 {
+		t.Error("a nil UnderWay counts")
+	}
+}
+
+// TestUnanswered: a call that has been answered counts for where the next one goes, but not as one that waits.
+func TestUnanswered(t *testing.T) {
+	u := NewUnderWay()
+	waits, open := u.Begin(), u.Open()
+	if u.Read() != 2 || u.Unanswered() != 1 {
+		t.Errorf("%d calls, %d without an answer", u.Read(), u.Unanswered())
+	}
+	open.End()
+	if u.Read() != 1 || u.Unanswered() != 1 {
+		t.Errorf("%d calls, %d without an answer", u.Read(), u.Unanswered())
+	}
+	waits.End()
+	if u.Read() != 0 || u.Unanswered() != 0 {
+		t.Errorf("%d calls, %d without an answer", u.Read(), u.Unanswered())
+	}
+	var none *UnderWay
+	none.Open().End()
+	if none.Unanswered() != 0 {
+		t.Error("nobody has calls")
+	}
+}

@@ -1,0 +1,188 @@
+package upstream
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// User is a user of an endpoint in this process, such as a breaker, with what it tells about the endpoint. Of several
+// users the one that came last counts, among those that tell something. When the last one leaves, what it has told stays.
+type User struct {
+	endpoint *Endpoint // nil: nobody asks
+	own      Own
+	place    atomic.Pointer[model.Place]
+	avoided  atomic.Pointer[func(now time.Duration) model.Avoidance]
+	part     atomic.Pointer[func() model.Part]
+	tolerant atomic.Bool
+}
+
+// Own is what a breaker knows of its endpoint by itself.
+type Own interface {
+	OwnPath() bool // this member fails to reach the endpoint, although the cluster finds nothing wrong with it
+	State() string // closed, half-open or open
+}
+
+// Observer is an Own that wants to check its state with each tick and after each change of advice.
+type Observer interface{ Observe() }
+
+func (e *Endpoint) observe() {
+	for _, u := range e.joined() {
+		if o, ok := u.own.(Observer); ok {
+			o.Observe()
+		}
+	}
+}
+
+// Join adds a user with its breaker, which is nil if it has none. The user calls Leave in the end.
+func (e *Endpoint) Join(own Own) *User {
+	u := &User{endpoint: e, own: own}
+	if e == nil {
+		return u
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	all := append(slices.Clone(e.joined()), u)
+	if e.unused {
+		all, e.unused = all[len(all)-1:], false
+	}
+	e.users.Store(&all)
+	return u
+}
+
+// Leave says that what the user has told does not hold any more.
+func (u *User) Leave() {
+	e := u.endpoint
+	if e == nil {
+		return
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	switch all := e.joined(); {
+	case !slices.Contains(all, u): // it has left before
+	case len(all) == 1:
+		e.unused = true
+	default:
+		all = slices.DeleteFunc(slices.Clone(all), func(other *User) bool { return other == u })
+		e.users.Store(&all)
+		if p := told(e, func(u *User) *model.Place { return u.place.Load() }); p != nil {
+			e.window.Guest(p.Away)
+		}
+	}
+}
+
+// InUse reports whether the endpoint has not been left by all its users.
+func (e *Endpoint) InUse() bool {
+	if e == nil {
+		return false
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return !e.unused
+}
+
+// Locate tells how this member uses the endpoint.
+func (u *User) Locate(p model.Place) {
+	u.place.Store(&p)
+	if u.endpoint != nil {
+		u.endpoint.window.Guest(p.Away)
+	}
+}
+
+// Tolerate records whether the program has configured its breaker to stay closed through more failures
+// than the default. The shared circuit breaker then does not reject its calls because of fast failures.
+func (u *User) Tolerate(tolerant bool) {
+	if u.tolerant.Swap(tolerant) == tolerant {
+		return
+	}
+	if e := u.endpoint; e != nil && e.Advice().Outage.State == model.Failing {
+		e.renew()
+	}
+}
+
+func (e *Endpoint) tolerant() bool {
+	all := e.joined()
+	return len(all) > 0 && all[len(all)-1].tolerant.Load()
+}
+
+// TellAvoided sets the function that returns whether this member alone avoids the endpoint.
+func (u *User) TellAvoided(f func(now time.Duration) model.Avoidance) { u.avoided.Store(&f) }
+
+// TellPart sets the function that returns how much of its part of this member's first attempts the endpoint gets.
+func (u *User) TellPart(f func() model.Part) { u.part.Store(&f) }
+
+// joined returns the users, the last one last.
+func (e *Endpoint) joined() []*User {
+	if e != nil {
+		if all := e.users.Load(); all != nil {
+			return *all
+		}
+	}
+	return nil
+}
+
+// Joined reports whether the endpoint has, or had, a user.
+func (e *Endpoint) Joined() bool { return len(e.joined()) > 0 }
+
+// told returns what the last user has told that has told anything, or nil.
+func told[T any](e *Endpoint, by func(u *User) *T) *T {
+	for _, u := range slices.Backward(e.joined()) {
+		if t := by(u); t != nil {
+			return t
+		}
+	}
+	return nil
+}
+
+func (u *User) breaker() *Own {
+	if u.own == nil {
+		return nil
+	}
+	return &u.own
+}
+
+// OwnPathBroken reports whether this member fails to reach the endpoint although the cluster,
+// which has heard of that, finds nothing wrong with it.
+func (e *Endpoint) OwnPathBroken() bool {
+	own := told(e, (*User).breaker)
+	return own != nil && (*own).OwnPath()
+}
+
+// Breaker returns the state of this member's own breaker, or closed if it has none.
+func (e *Endpoint) Breaker() string {
+	if own := told(e, (*User).breaker); own != nil {
+		return (*own).State()
+	}
+	return "closed"
+}
+
+// Avoided returns whether, and why, the first attempts of this member avoid the endpoint.
+func (e *Endpoint) Avoided(now time.Duration) model.Avoidance {
+	if e == nil {
+		return model.Avoidance{}
+	}
+	var own model.Avoidance
+	if f := told(e, func(u *User) *func(time.Duration) model.Avoidance { return u.avoided.Load() }); f != nil {
+		own = (*f)(now)
+	}
+	return model.Both(e.Advice().Avoided(now), own)
+}
+
+// Part returns how much of its part of this member's first attempts the endpoint gets.
+func (e *Endpoint) Part() model.Part {
+	if f := told(e, func(u *User) *func() model.Part { return u.part.Load() }); f != nil {
+		return (*f)()
+	}
+	return 0
+}
+
+// Through returns the share of first attempts that may be sent, whoever has decided that. While
+// this member's own breaker is not closed it is 0, although the breaker sends probes.
+func (e *Endpoint) Through() float64 {
+	if e.Breaker() != "closed" {
+		return 0
+	}
+	return e.Advice().Phi.Float()
+}

@@ -1,0 +1,41 @@
+package waitqueue
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+)
+
+func TestStatusDescribesWaitingCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		check := func(s Status, waiting int, reason Reason, longest time.Duration) {
+			t.Helper()
+			if s.Waiting != waiting || s.Reason() != reason || s.Longest != longest {
+				t.Errorf("got %+v, want %d calls, reason %v, longest %v", s, waiting, reason, longest)
+			}
+		}
+		check((*Queue)(nil).Status(), 0, 0, 0)
+
+		q := New(Config{MaxCalls: 10, MaxOutage: time.Hour, ProbeInterval: time.Second}, nil)
+		later := clock.Now() + time.Minute
+		for _, r := range []Request{
+			{Reason: Unavailable, ProbeAt: later}, // in the main lane
+			{Reason: Throttled, ProbeAt: later},   // in the backoff lane
+			{Reason: Throttled, NotBefore: later}, // paused
+		} {
+			r.Until, r.Exempt = later+time.Minute, true
+			go q.Wait(t.Context(), nil, new(Call), r, false, func() {})
+			time.Sleep(time.Second)
+		}
+		s := q.Status()
+		check(s, 3, Throttled, 3*time.Second)
+
+		s.Add(Status{Waiting: 2, Longest: time.Second, byReason: [len(s.byReason)]int{Unavailable: 2}})
+		check(s, 5, Unavailable, 3*time.Second)
+
+		q.Close()
+		check(q.Status(), 0, 0, 0)
+	})
+}

@@ -1,0 +1,124 @@
+package waitqueue
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+)
+
+// Reason says why a call waits. The zero Reason means that it has no reason to.
+type Reason uint8
+
+// The reasons to wait.
+const (
+	Unavailable Reason = iota + 1 // the service is down or unresponsive, or its breaker is open
+	Limited                       // the concurrency limit is reached, or the cluster throttles calls
+	Spike                         // this process throttles its own traffic spike
+	Throttled                     // the server rejects some requests, or has asked for a pause
+	Dependency                    // the server reports a short outage of a service that it calls
+)
+
+// String returns the name of the reason, as it appears in metrics and spans.
+func (r Reason) String() string {
+	switch r {
+	case Unavailable:
+		return "unavailable"
+	case Limited:
+		return "concurrency_limit"
+	case Spike:
+		return "traffic_spike"
+	case Throttled:
+		return "throttled"
+	case Dependency:
+		return "dependency"
+	}
+	return "none"
+}
+
+func (r Reason) clause() string {
+	switch r {
+	case Limited:
+		return "the concurrency limit was reached"
+	case Spike:
+		return "a traffic spike was throttled"
+	case Throttled:
+		return "the server was rejecting requests"
+	case Dependency:
+		return "a dependency of the service was unavailable"
+	default:
+		return "the service was unavailable"
+	}
+}
+
+// Wait describes the time that a call has spent in a queue. The zero Wait means that it has not
+// waited.
+type Wait struct {
+	Reason   Reason        // why the call waited; the last reason if there were several
+	Duration time.Duration // how long it waited
+}
+
+// String describes the wait in a sentence.
+func (w Wait) String() string {
+	if w.Reason == 0 {
+		return "the call did not wait"
+	}
+	return fmt.Sprintf("the call waited %s in the queue because %s", clock.Span(w.Duration), w.Reason.clause())
+}
+
+// Outcome says how a request to wait has ended.
+type Outcome uint8
+
+// The outcomes.
+const (
+	Released  Outcome = iota + 1 // the call may make an attempt
+	Probe                        // the same, and the attempt tests whether the service has recovered
+	Expired                      // the call has waited as long as it may
+	Cancelled                    // the caller has given up
+	Evicted                      // the outage has become a long one, or the overload a lasting one
+	Declined                     // the same was true before the call came, so it has not waited
+	Full                         // the queue is full, so the call has not waited
+)
+
+// Proceeds reports whether the call may make an attempt.
+func (o Outcome) Proceeds() bool { return o == Released || o == Probe }
+
+// Request is what a call asks of the queue. Times are readings of clock.Now.
+type Request struct {
+	Reason Reason
+	Class  int // lower classes are released first
+
+	NotBefore time.Duration // the end of a pause that the server has asked for
+	ProbeAt   time.Duration // the end of the call's own backoff; successes may release it earlier
+	Until     time.Duration // when the wait ends at the latest
+	Deadline  time.Duration // of the call; 0 if it has none
+
+	Swap         bool // it is a new call that gives its turn to the next waiting one
+	LastChance   bool // at Until the call may be released once more, if the rules allow it
+	Late         bool // responses are late or missing, so the concurrency limit has rejected the call
+	Exempt       bool // it keeps waiting in a long outage and in a lasting overload
+	NewestFirst  bool // it has no timeout at all
+	Resent       bool // it has been sent before, so a call that has not is preferred as a probe
+	Unrepeatable bool // it is lost if it fails as a probe, so other calls are preferred for that
+}
+
+// Call is the state of one call, which lasts over all of its waits. The zero Call is ready to use.
+// A Call belongs to one Queue, whose lock guards it.
+type Call struct {
+	request Request
+	arrival uint64        // position in the order of first arrivals; 0 until the call first waits
+	since   time.Duration // when it first waited
+	lane    *lane         // the lane in which it waits or last waited
+	index   int           // in the heap of that lane, plus one; 0 while the call is not in the heap
+	waiting bool
+	outcome Outcome
+	swapped bool // it was released in the place of a new call
+
+	failures  int    // attempts that were sent and failed for a Reason
+	successes uint64 // of the whole queue, as of the last of these failures
+	countedAt uint64 // that number plus one, as of when the call was last counted in failedCalls
+
+	// These belong to the shell.
+	wake     chan struct{}
+	reserved bool // see Queue.Settle
+}

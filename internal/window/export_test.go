@@ -1,4 +1,0 @@
-package window
-
-// Memory returns for how many calls there is memory.
-func (w *Window) Memory() int { return cap(w.open) }
