@@ -11,5 +11,5 @@ import (
 // one after the other, there may be no other: the first replica is back, but its breaker
 // still refuses calls when the second one goes down.
 func (g *Group) probesEarly(t *target) bool {
-	return (t.Deserted() || g.resort.Due(clock.Now())) && t.Hasten()
+	return (t.Deserted() || g.earlyProbes.Due(clock.Now())) && t.Hasten()
 }

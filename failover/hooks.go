@@ -8,26 +8,26 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// hearsAttempts reports whether any hook wants to know of attempts.
-func (c *Config) hearsAttempts() bool {
+// hasAttemptHooks reports whether any hook wants to know of attempts.
+func (c *Config) hasAttemptHooks() bool {
 	return c.Hooks.Diverted != nil || c.Hooks.DivertedFor != nil || c.Hooks.Routed != nil || c.Retry.Hooks.Attempts()
 }
 
-// announced tells the hooks of an attempt, and runs fn unless nobody knows yet where the endpoint is. left is how a diverted attempt has
+// runWithHooks tells the hooks of an attempt, and runs fn unless nobody knows yet where the endpoint is. left is how a diverted attempt has
 // left home, and nil for any other.
-func announced[T any](ctx context.Context, t *target, c *retry.Call, left *diversion, fn func(context.Context, *Endpoint) (T, error)) (v T, err error) {
+func runWithHooks[T any](ctx context.Context, t *target, c *retry.Call, left *diversion, fn func(context.Context, *Endpoint) (T, error)) (v T, err error) {
 	g := t.group
 	if h := g.config.Hooks.Diverted; h != nil && left != nil {
 		h(ctx, g.service, left.from.Name, left.to.Name)
 	}
 	if h := g.config.Hooks.DivertedFor; h != nil && left != nil {
-		h(ctx, left.why(g))
+		h(ctx, left.reason(g))
 	}
 	if h := g.config.Hooks.Routed; h != nil {
 		h(ctx, g.service, t.Name, c.Number())
 	}
-	if t.unknown() {
-		return v, errUnknown
+	if t.unresolved() {
+		return v, errUnresolved
 	}
 	a := c.Attempt(g.service, t.Name)
 	a.Internal = t.Internal
@@ -38,9 +38,9 @@ func announced[T any](ctx context.Context, t *target, c *retry.Call, left *diver
 	return v, err
 }
 
-// outlived waits until v has ended, if v outlives its attempt (as a stream does). It is for a hook that wants
+// awaitValueEnd waits until v has ended, if v outlives its attempt (as a stream does). It is for a hook that wants
 // to know when the call ends.
-func outlived[T any](v T) error {
+func awaitValueEnd[T any](v T) error {
 	if l, ok := any(v).(lifetime.Value); ok {
 		return l.Outlive()
 	}

@@ -31,7 +31,7 @@ type lookupReporter struct {
 
 func (g *Group) newLookupReporter(s *source) *lookupReporter {
 	r := &lookupReporter{status: upstream.Lookup{Service: g.service, Entry: s.name}, log: g.config.audience().Log}
-	if c, ok := g.config.Cluster.(interface{ CoordLogger() monitor.Logger }); ok && g.alone == nil {
+	if c, ok := g.config.Cluster.(interface{ CoordLogger() monitor.Logger }); ok && g.standalone == nil {
 		r.log = c.CoordLogger()
 	}
 	r.remove = g.shared.AddLookup(&r.status)
@@ -51,7 +51,7 @@ func (r *lookupReporter) report(s *source) {
 			slog.String("error", failure.Problem), slog.String("effect", failure.effect()))
 	case failure == nil && r.warned:
 		r.warned = false
-		r.write(s, now, slog.LevelInfo, "failover: endpoint discovery works again", slog.Int("endpoints", s.now().found))
+		r.write(s, now, slog.LevelInfo, "failover: endpoint discovery works again", slog.Int("endpoints", s.loadState().found))
 	}
 }
 
@@ -61,7 +61,7 @@ func (r *lookupReporter) write(s *source, now time.Duration, level slog.Level, m
 	}
 	attrs := []slog.Attr{
 		slog.String("service", r.status.Service),
-		slog.String("lookup", s.shown),
+		slog.String("lookup", s.displayName),
 		slog.Duration("failed_for", (now - r.since).Round(time.Second)),
 	}
 	r.log.LogAttrs(context.Background(), level, msg, append(attrs, more...)...)

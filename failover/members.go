@@ -19,12 +19,12 @@ type entry struct {
 // member is an endpoint in use. It is never changed.
 type member struct {
 	Endpoint
-	share float64 // of its weight; less than 1 while it is new
-	pod   *pod    // nil for an endpoint that is in the configuration itself
+	warmup float64 // of its weight; less than 1 while it is new
+	pod    *pod    // nil for an endpoint that is in the configuration itself
 
-	missing bool          // in the last answer of its source
-	itself  bool          // it stands for endpoints that are not known yet
-	first   chan struct{} // see way.waits and source
+	missing     bool          // in the last answer of its source
+	placeholder bool          // it stands for endpoints that are not known yet
+	firstLookup chan struct{} // see way.waits and source
 }
 
 // configure replaces the entries by those for a list of endpoints that has been checked. It starts
@@ -32,26 +32,26 @@ type member struct {
 func (g *Group) configure(list []Endpoint) {
 	old := g.entries
 	g.entries = make([]entry, len(list))
-	g.configured = hashEndpoints(list)
+	g.endpointsHash = hashEndpoints(list)
 	for i, e := range list {
 		g.entries[i] = g.entry(e, old)
 	}
 	if g.config.Discover != nil {
-		s := byResolver(g.config.Discover)
+		s := newResolverSource(g.config.Discover)
 		if len(old) > 0 {
 			s = old[0].source
 		}
-		s.itself = s.wrap(list)
+		s.placeholders = s.newPods(list)
 		g.entries = []entry{{source: s}}
 	}
 	for _, o := range old {
 		if !slices.ContainsFunc(g.entries, func(e entry) bool { return e.source == o.source }) {
-			o.source.end()
+			o.source.close()
 		}
 	}
 	for _, e := range g.entries {
 		if e.source != nil && e.source.stop == nil {
-			e.source.begin(g)
+			e.source.start(g)
 		}
 	}
 	if g.switcher != nil {
@@ -88,22 +88,22 @@ func (g *Group) entry(e Endpoint, old []entry) entry {
 	n, err := dnslookup.Parse(e.URL)
 	if err != nil { // an endpoint by itself, since it has been checked
 		e.Name = e.name()
-		return entry{member: &member{Endpoint: e, share: 1}}
+		return entry{member: &member{Endpoint: e, warmup: 1}}
 	}
 	if n.Literal {
-		return entry{member: &member{Endpoint: e.itself(n), share: 1}}
+		return entry{member: &member{Endpoint: e.unresolvedEndpoint(n), warmup: 1}}
 	}
 	for _, o := range old {
 		if o.source != nil && o.source.entry == e {
 			return o
 		}
 	}
-	return entry{&member{Endpoint: e.itself(n)}, byName(e, n, g.config.DNS)}
+	return entry{&member{Endpoint: e.unresolvedEndpoint(n)}, newDNSSource(e, n, g.config.DNS)}
 }
 
-// listed returns the endpoints that are to be in use now: those of the configuration, and this
+// selectMembers returns the endpoints that are to be in use now: those of the configuration, and this
 // process's part of those found. It tells package origin where they come from.
-func (g *Group) listed(now time.Duration) []*member {
+func (g *Group) selectMembers(now time.Duration) []*member {
 	var list, found []*member
 	taken := map[string]bool{}
 	add := func(to *[]*member, m *member) {
@@ -118,15 +118,15 @@ func (g *Group) listed(now time.Duration) []*member {
 		case e.source == nil:
 			add(&list, e.member)
 		case len(e.source.known) == 0:
-			for _, p := range e.source.itself {
-				add(&list, &member{Endpoint: p.Endpoint, share: 1, pod: p, itself: true, first: e.source.first})
+			for _, p := range e.source.placeholders {
+				add(&list, &member{Endpoint: p.Endpoint, warmup: 1, pod: p, placeholder: true, firstLookup: e.source.firstLookup})
 			}
 		}
 	}
 	for _, e := range inUse {
 		if s := e.source; s != nil && len(s.known) > 0 {
 			for _, p := range s.pods.InUse(now) {
-				add(&found, &member{Endpoint: s.known[p.Name].Endpoint, share: p.Share, missing: p.Missing, pod: s.known[p.Name], first: s.first})
+				add(&found, &member{Endpoint: s.known[p.Name].Endpoint, warmup: p.Share, missing: p.Missing, pod: s.known[p.Name], firstLookup: s.firstLookup})
 			}
 		}
 	}
@@ -134,7 +134,7 @@ func (g *Group) listed(now time.Duration) []*member {
 	for _, m := range list {
 		entries[m.Name] = m.Name
 	}
-	for _, m := range g.choose(found, MaxEndpoints-len(list)) {
+	for _, m := range g.chooseSubset(found, MaxEndpoints-len(list)) {
 		entries[m.Name] = m.pod.source.name
 		list = append(list, m)
 	}
@@ -148,33 +148,33 @@ func (g *Group) refresh(now time.Duration) (changed bool) {
 	if g.closed.Load() {
 		return false
 	}
-	list := g.listed(now)
-	if g.has(list) {
+	list := g.selectMembers(now)
+	if g.hasMembers(list) {
 		return false
 	}
 	changed = !slices.EqualFunc(list, g.members, func(a, b *member) bool { return a.Endpoint == b.Endpoint })
-	g.put(list)
+	g.setMembers(list)
 	return changed
 }
 
-// has reports whether these are the endpoints in use, with the same shares.
-func (g *Group) has(list []*member) bool {
+// hasMembers reports whether these are the endpoints in use, with the same shares.
+func (g *Group) hasMembers(list []*member) bool {
 	return slices.EqualFunc(list, g.members, func(a, b *member) bool { return *a == *b })
 }
 
-// put puts other endpoints in use.
-func (g *Group) put(list []*member) {
+// setMembers puts other endpoints in use.
+func (g *Group) setMembers(list []*member) {
 	old := g.routes.Load()
-	old.closeBut(list) // first, since new endpoints may need the room
+	old.closeExcept(list) // first, since new endpoints may need the room
 	g.members = list
-	r := g.newRoutes(old, true)
-	r.before, r.since = g.past(old.before, r), old.since
-	g.replace(r)
+	r := g.rebuildTable(old, true)
+	r.beforeDrain, r.drainStart = g.pruneDrainTables(old.beforeDrain, r), old.drainStart
+	g.publishTable(r)
 }
 
-// past returns the routes before a drain that is still under way, without the endpoints that are
+// pruneDrainTables returns the routes before a drain that is still under way, without the endpoints that are
 // not in now any more.
-func (g *Group) past(r, now *routes) *routes {
+func (g *Group) pruneDrainTables(r, now *endpointTable) *endpointTable {
 	if r == nil {
 		return nil
 	}
@@ -182,7 +182,7 @@ func (g *Group) past(r, now *routes) *routes {
 	if len(left) == 0 {
 		return nil
 	}
-	p := newRoutes(g.config.Zone, left)
-	p.before, p.since = g.past(r.before, now), r.since
+	p := newEndpointTable(g.config.Zone, left)
+	p.beforeDrain, p.drainStart = g.pruneDrainTables(r.beforeDrain, now), r.drainStart
 	return p
 }

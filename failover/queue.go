@@ -81,22 +81,22 @@ func (g *Group) reportSuccess(t *target, at *health.Attempt, released *waiter) {
 	}
 }
 
-func (w *way) state() *waiter {
-	if w.waiter == nil {
-		w.waiter = new(waiter)
+func (l *retryLoop) ensureWaiter() *waiter {
+	if l.waiter == nil {
+		l.waiter = new(waiter)
 	}
-	return w.waiter
+	return l.waiter
 }
 
-// hold makes a new call wait without being sent while an outage is confirmed, or while a stall would
+// holdNewCall makes a new call wait without being sent while an outage is confirmed, or while a stall would
 // cost it its only attempt. It returns the error of the call, or nil if the call goes on.
-func (w *way) hold(ctx context.Context) error {
-	g, t := w.group, w.targets[w.step.At]
-	if !g.mayWait(w.terms) || t.Advice().Ordered() || t.MayNest(w.terms, clock.Now()) {
+func (l *retryLoop) holdNewCall(ctx context.Context) error {
+	g, t := l.group, l.targets[l.step.At]
+	if !g.mayWait(l.terms) || t.Advice().Ordered() || t.MayNest(l.terms, clock.Now()) {
 		return nil
 	}
 	failed, age, holds := g.queue.Load().Holds()
-	stalledUntil := t.stalledUntil(ctx, w.terms)
+	stalledUntil := t.stalledUntil(ctx, l.terms)
 	swap := !holds && stalledUntil == 0 && g.queue.Load().Urgent()
 	if !holds && !swap && stalledUntil == 0 {
 		return nil
@@ -105,25 +105,25 @@ func (w *way) hold(ctx context.Context) error {
 		Service: g.service, Endpoint: t.Name, Source: breaker.SourceLocal, Age: age,
 		Evidence: breaker.Evidence{Reporters: 1, Failures: uint64(failed), Outcomes: uint64(failed)},
 	}
-	w.waiter = &waiter{reason: waitqueue.Unavailable, at: t, held: rejection, swap: swap, stalledUntil: stalledUntil}
-	if w.wait(ctx, false) {
+	l.waiter = &waiter{reason: waitqueue.Unavailable, at: t, held: rejection, swap: swap, stalledUntil: stalledUntil}
+	if l.wait(ctx, false) {
 		return nil
 	}
-	if !w.waiter.hasWaited() { // a call that cannot wait is sent, or else nothing might probe the service
-		w.waiter = nil
+	if !l.waiter.hasWaited() { // a call that cannot wait is sent, or else nothing might probe the service
+		l.waiter = nil
 		return nil
 	}
-	return w.fail(ctx, false)
+	return l.fail(ctx, false)
 }
 
 // wait queues a call that cannot go on now, and reports whether it was released. The endpoint of the
 // next attempt has then been chosen. ran says that the last attempt was sent, and not rejected.
-func (w *way) wait(ctx context.Context, ran bool) bool {
-	g, k, now := w.group, w.waiter, clock.Now()
+func (l *retryLoop) wait(ctx context.Context, ran bool) bool {
+	g, k, now := l.group, l.waiter, clock.Now()
 	if k == nil {
 		return false
 	}
-	request, ok := w.request(ctx, now, ran)
+	request, ok := l.waitRequest(ctx, now, ran)
 	if !ok {
 		if k.released && k.reason == 0 { // an operator's override, which applies to the others too
 			g.queue.Load().Flush()
@@ -131,12 +131,12 @@ func (w *way) wait(ctx context.Context, ran bool) bool {
 		return false
 	}
 	joined := false
-	k.outcome = g.waitQueue().Wait(ctx, w.terms.End(), &k.Call, request, !ran && !request.Swap, func() {
+	k.outcome = g.waitQueue().Wait(ctx, l.terms.End(), &k.Call, request, !ran && !request.Swap, func() {
 		joined = true
-		w.beginWait(ctx, now, ran, max(request.NotBefore-now, 0))
+		l.beginWait(ctx, now, ran, max(request.NotBefore-now, 0))
 	})
 	if joined {
-		w.endWait(ctx, now, ran)
+		l.endWait(ctx, now, ran)
 	}
 	switch {
 	case g.closed.Load():
@@ -146,86 +146,86 @@ func (w *way) wait(ctx context.Context, ran bool) bool {
 	case k.outcome == waitqueue.Full:
 		k.stop = errQueueFull
 	case k.outcome.Proceeds():
-		return w.release(ctx)
+		return l.release(ctx)
 	}
 	if joined {
-		w.step = balancer.Step{}
+		l.step = balancer.Step{}
 	}
 	return false
 }
 
 // beginWait runs when the call has got a place in the queue. least is the pause that it must keep.
-func (w *way) beginWait(ctx context.Context, now time.Duration, ran bool, least time.Duration) {
-	g, k := w.group, w.waiter
+func (l *retryLoop) beginWait(ctx context.Context, now time.Duration, ran bool, least time.Duration) {
+	g, k := l.group, l.waiter
 	if k.since == 0 {
 		if k.held != nil {
-			k.at.Reject(ctx, w.terms, k.held)
-			w.home, w.last, w.refusal = k.held, k.held, k.held
+			k.at.Reject(ctx, l.terms, k.held)
+			l.undivertedErr, l.lastErr, l.refusal = k.held, k.held, k.held
 		}
-		if w.sentErr == nil || w.turned { // its rejection is no longer a failed call
+		if l.sentErr == nil || l.firstRefused { // its rejection is no longer a failed call
 			g.shared.Pass()
 		}
-		k.since, w.turned = now, false
+		k.since, l.firstRefused = now, false
 		g.shared.Queue()
 	}
-	g.shared.Again(w.vain) // nor are its failed attempts
-	w.vain = 0
-	if holder := attempts.MarkOf(w.sentErr).Holder; holder != nil {
+	g.shared.Again(l.failures) // nor are its failed attempts
+	l.failures = 0
+	if holder := attempts.MarkOf(l.sentErr).Holder; holder != nil {
 		holder.Release()
 	}
 	if h := g.current().Retry.Hooks.Wait; h != nil && ran && !k.awaited {
-		h(ctx, retry.Attempt{Service: g.service, Number: w.call.Number()}, w.sentErr, least)
+		h(ctx, retry.Attempt{Service: g.service, Number: l.call.Number()}, l.sentErr, least)
 	}
 }
 
 // endWait runs when the call has left the queue, which it joined at the given time.
-func (w *way) endWait(ctx context.Context, joined time.Duration, ran bool) {
-	g, k, now := w.group, w.waiter, clock.Now()
+func (l *retryLoop) endWait(ctx context.Context, joined time.Duration, ran bool) {
+	g, k, now := l.group, l.waiter, clock.Now()
 	k.total = waitqueue.Wait{Reason: k.reason, Duration: k.total.Duration + now - joined}
-	w.terms.Request().Waited(joined, now)
+	l.terms.Request().Waited(joined, now)
 	if h := g.current().Retry.Hooks.Queued; h != nil {
 		h(ctx, g.service, waitqueue.Wait{Reason: k.reason, Duration: now - joined})
 	}
-	if w.sentErr == nil {
+	if l.sentErr == nil {
 		return
 	}
-	if !ran && !w.over && w.refusal != nil { // a retry that was rejected gets its token back
-		w.call.Failed(ctx, w.refusal)
+	if !ran && !l.callEnded && l.refusal != nil { // a retry that was rejected gets its token back
+		l.call.Failed(ctx, l.refusal)
 	}
-	w.call, w.over = w.unsettled, false
+	l.call, l.callEnded = l.checkpoint, false
 }
 
 // release prepares the attempt of a call that the queue has released. It chooses the endpoint as for a
 // new call, because much may have changed. It returns false if the budget cannot pay for the attempt.
-func (w *way) release(ctx context.Context) bool {
-	g, k := w.group, w.waiter
-	switch err := w.sentErr; {
+func (l *retryLoop) release(ctx context.Context) bool {
+	g, k := l.group, l.waiter
+	switch err := l.sentErr; {
 	case err == nil:
 	case attempts.Unreached(err):
-		w.call.Unreached(err)
+		l.call.Unreached(err)
 	case !g.current().waits.ownBudget:
-		w.call.Divert(ctx, err, 0)
-	case !w.call.Next(ctx, err, retry.Route{Endpoint: k.at.Name, Elsewhere: true}):
-		w.over, w.step, k.released = true, balancer.Step{}, false
+		l.call.Divert(ctx, err, 0)
+	case !l.call.Next(ctx, err, retry.Route{Endpoint: k.at.Name, Elsewhere: true}):
+		l.callEnded, l.step, k.released = true, balancer.Step{}, false
 		return false
 	}
-	w.reroute()
+	l.reroute()
 	k.released, k.untimed, k.stop = true, 0, nil
-	if len(w.targets) == 1 {
-		w.expedite(w.targets[0])
+	if len(l.targets) == 1 {
+		l.expedite(l.targets[0])
 	}
 	return true
 }
 
 // expedite lets a call that the queue has chosen as its probe pass the open breaker of t. The queue
 // sets the pace of probes, unless the program has set an OpenTimeout.
-func (w *way) expedite(t *target) bool {
-	k := w.waiter
+func (l *retryLoop) expedite(t *target) bool {
+	k := l.waiter
 	if k == nil || !k.released || k.outcome != waitqueue.Probe {
 		return false
 	}
-	if w.config.waits.ownBreaker {
-		return k.awaited && w.group.probesEarly(t)
+	if l.config.waits.ownBreaker {
+		return k.awaited && l.group.probesEarly(t)
 	}
 	return t.Expedite()
 }
@@ -258,12 +258,12 @@ func (k *waiter) waited() waitqueue.Wait {
 
 // postpone tells the request that is being served that it may succeed later, if the call has failed in
 // an outage that is still short. The client of the request can then wait in a queue of its own.
-func (w *way) postpone() {
-	k, r := w.waiter, w.terms.Request()
-	if k == nil || r == nil || !w.group.mayWait(w.terms) || k.outcome == waitqueue.Evicted || k.outcome == waitqueue.Declined {
+func (l *retryLoop) postpone() {
+	k, r := l.waiter, l.terms.Request()
+	if k == nil || r == nil || !l.group.mayWait(l.terms) || k.outcome == waitqueue.Evicted || k.outcome == waitqueue.Declined {
 		return
 	}
-	if k.reason == waitqueue.Dependency || k.reason == waitqueue.Unavailable && w.group.queue.Load().InShortOutage() && !k.at.Window().Slow {
+	if k.reason == waitqueue.Dependency || k.reason == waitqueue.Unavailable && l.group.queue.Load().InShortOutage() && !k.at.Window().Slow {
 		r.Postpone()
 	}
 }
@@ -276,7 +276,7 @@ func (k *waiter) annotate(err error) error {
 	switch e := err.(type) {
 	case *retry.Error:
 		if e.Waited = k.total; k.stop != nil && !errors.Is(e, k.stop) {
-			alsoBecause(e, k.stop)
+			addStopReason(e, k.stop)
 		}
 	case *breaker.OpenError:
 		own := *e // many calls share the original

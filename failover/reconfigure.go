@@ -56,7 +56,7 @@ func (g *Group) Reconfigure(c Config) error {
 		return err
 	}
 	g.mu.Lock()
-	newEndpoints := hashEndpoints(c.Endpoints) != g.configured
+	newEndpoints := hashEndpoints(c.Endpoints) != g.endpointsHash
 	err := g.reconfigure(c, newEndpoints)
 	g.mu.Unlock()
 	if err == nil && newEndpoints {
@@ -79,7 +79,7 @@ func (g *Group) reconfigure(c Config, newEndpoints bool) error {
 	if g.madeBudget {
 		g.updateBudget()
 	}
-	for name, p := range g.parts.all() {
+	for name, p := range g.children.all() {
 		route := &snapshot{Config: next.ofRoute(name)}
 		route.waits = route.waitRules(g)
 		p.mu.Lock()
@@ -128,7 +128,7 @@ func (g *Group) checkFixed(c, next Config) error {
 	if (c.Retry.Hedge != nil) != g.Hedges() {
 		fixed("Retry.Hedge", "would be turned on or off")
 	} else {
-		for name, p := range g.parts.all() {
+		for name, p := range g.children.all() {
 			if (next.ofRoute(name).Retry.Hedge != nil) != p.Hedges() {
 				fixed(fmt.Sprintf("Routes[%q].MaxAttempts", name), "would turn hedging on or off for the route")
 			}

@@ -14,7 +14,7 @@ func TestCallWhileTheFirstSiblingComes(t *testing.T) {
 	}
 	defer g.Close()
 	old := g.routes.Load()
-	if old.targets[0].ended != nil || g.rivals.Load() != nil {
+	if old.targets[0].ended != nil || g.balancing.Load() != nil {
 		t.Error("a single endpoint is ready to be compared")
 	}
 	if err := g.Update([]Endpoint{{Name: "a"}, {Name: "b"}}); err != nil {
@@ -25,7 +25,7 @@ func TestCallWhileTheFirstSiblingComes(t *testing.T) {
 		t.Error(err)
 	}
 	g.routes.Store(both)
-	if !g.comparing() || both.targets[0].ended == nil || both.targets[1].ended == nil {
+	if !g.detectsOutliers() || both.targets[0].ended == nil || both.targets[1].ended == nil {
 		t.Error("two endpoints are not compared")
 	}
 }

@@ -43,49 +43,49 @@ func (g *Group) Route(name string) *Group {
 	if name == "" {
 		return g
 	}
-	if p := g.part(name); p != nil {
+	if p := g.findRoute(name); p != nil {
 		return p
 	}
-	return g.newPart(name)
+	return g.newRoute(name)
 }
 
-// parts are the routes of a group by name. The map is replaced and never changed.
-type parts struct {
+// routeGroups are the routes of a group by name. The map is replaced and never changed.
+type routeGroups struct {
 	atomic.Pointer[map[string]*Group]
 }
 
-func (p *parts) all() map[string]*Group {
+func (p *routeGroups) all() map[string]*Group {
 	if all := p.Load(); all != nil {
 		return *all
 	}
 	return nil
 }
 
-// part returns the group for a route, or nil if that is yet to be made.
-func (g *Group) part(name string) *Group {
-	all := g.parts.all()
-	if p := all[name]; p != nil || g.hasRoom(name, all) {
+// findRoute returns the group for a route, or nil if that is yet to be made.
+func (g *Group) findRoute(name string) *Group {
+	all := g.children.all()
+	if p := all[name]; p != nil || g.canAddRoute(name, all) {
 		return p
 	}
 	return all[otherRoutes]
 }
 
-// hasRoom reports whether a route can have a group of its own beside those in all.
-func (g *Group) hasRoom(name string, all map[string]*Group) bool {
-	if g.hasPlace(name) {
+// canAddRoute reports whether a route can have a group of its own beside those in all.
+func (g *Group) canAddRoute(name string, all map[string]*Group) bool {
+	if g.isReservedRoute(name) {
 		return true
 	}
 	taken := 0
 	for other := range all {
-		if !g.hasPlace(other) {
+		if !g.isReservedRoute(other) {
 			taken++
 		}
 	}
 	return taken < MaxRoutes && coord.CheckName(g.routeName(name)) == nil
 }
 
-// hasPlace reports whether a route never takes room from others.
-func (g *Group) hasPlace(name string) bool {
+// isReservedRoute reports whether a route never takes room from others.
+func (g *Group) isReservedRoute(name string) bool {
 	_, configured := g.current().Routes[name]
 	return configured || name == otherRoutes
 }
@@ -93,11 +93,11 @@ func (g *Group) hasPlace(name string) bool {
 // routeName is the name of the service that a route is in a cluster.
 func (g *Group) routeName(name string) string { return g.service + "/" + name }
 
-func (g *Group) newPart(name string) *Group {
+func (g *Group) newRoute(name string) *Group {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	all := g.parts.all()
-	if !g.hasRoom(name, all) {
+	all := g.children.all()
+	if !g.canAddRoute(name, all) {
 		name = otherRoutes
 	}
 	if p := all[name]; p != nil {
@@ -107,13 +107,13 @@ func (g *Group) newPart(name string) *Group {
 		return g
 	}
 	p := &Group{service: g.routeName(name), config: snapshot{Config: g.current().ofRoute(name)}, whole: g, switcher: g.switcher}
-	p.begin()
+	p.start()
 	all = maps.Clone(all)
 	if all == nil {
 		all = map[string]*Group{}
 	}
 	all[name] = p
-	g.parts.Store(&all)
+	g.children.Store(&all)
 	return p
 }
 
@@ -137,9 +137,9 @@ func (r Route) policy(p retry.Policy) retry.Policy {
 	return p
 }
 
-// inherited takes over the entries of the group that a route belongs to, whose mu is held, and returns its endpoints. What
+// inheritMembers takes over the entries of the group that a route belongs to, whose mu is held, and returns its endpoints. What
 // is known of their capacity is about all calls, and not about those of one route.
-func (g *Group) inherited() []*member {
+func (g *Group) inheritMembers() []*member {
 	g.entries = g.whole.entries
 	list := slices.Clone(g.whole.members)
 	for i, m := range list {
@@ -151,14 +151,14 @@ func (g *Group) inherited() []*member {
 	return list
 }
 
-// inherit takes over what has changed in the group that the route belongs to, whose mu is held.
-func (g *Group) inherit() {
+// syncWithParent takes over what has changed in the group that the route belongs to, whose mu is held.
+func (g *Group) syncWithParent() {
 	g.mu.Lock()
-	if list := g.inherited(); !g.has(list) {
-		g.put(list)
+	if list := g.inheritMembers(); !g.hasMembers(list) {
+		g.setMembers(list)
 	}
 	g.mu.Unlock()
-	g.reroute()
+	g.applyOverrides()
 }
 
 // checkRoutes checks the Routes of the configuration for a service.

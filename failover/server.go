@@ -9,10 +9,10 @@ import (
 	"sync"
 )
 
-// server returns a number that stands for the server behind the endpoint's URL, so that members
+// serverHash returns a number that stands for the server behind the endpoint's URL, so that members
 // notice when they call different servers under one name. It is 0 if that cannot be said: there
 // is no host, or it is this machine, where a proxy may lead anywhere.
-func (e Endpoint) server() uint16 { return serverOf(e.URL, namespace()) }
+func (e Endpoint) serverHash() uint16 { return serverOf(e.URL, namespace()) }
 
 // namespace is the Kubernetes namespace of this process; "" elsewhere.
 var namespace = sync.OnceValue(func() string {

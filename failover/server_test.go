@@ -11,19 +11,19 @@ func TestServer(t *testing.T) {
 		{"http://payments.staging"},
 		{"http://[2001:db8::1]:8080", "[2001:db8::1]:8080"},
 	} {
-		want := Endpoint{URL: same[0]}.server()
+		want := Endpoint{URL: same[0]}.serverHash()
 		for _, u := range same {
-			if got := (Endpoint{URL: u}).server(); got != want || got == 0 {
+			if got := (Endpoint{URL: u}).serverHash(); got != want || got == 0 {
 				t.Errorf("%s: %d, want %d as of %s", u, got, want, same[0])
 			}
 		}
 	}
 	for _, u := range []string{"", "a", "/path", "http://localhost:15001", "http://127.0.0.1", "[::1]:8080", "0.0.0.0:80", "unix:///run/x.sock"} {
-		if got := (Endpoint{URL: u}).server(); got != 0 {
+		if got := (Endpoint{URL: u}).serverHash(); got != 0 {
 			t.Errorf("%q has the number %d", u, got)
 		}
 	}
-	if (Endpoint{URL: "http://payments.shop"}).server() == (Endpoint{URL: "http://payments.staging"}).server() {
+	if (Endpoint{URL: "http://payments.shop"}).serverHash() == (Endpoint{URL: "http://payments.staging"}).serverHash() {
 		t.Error("production and staging are the same")
 	}
 }

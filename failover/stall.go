@@ -20,21 +20,21 @@ const (
 // calls that cannot be repeated need that: each one that is sent into a pause or a leader election
 // is lost at its AttemptTimeout, whereas it would have succeeded after waiting.
 type stallDetector struct {
-	unanswered atomic.Uint32 // such attempts that have begun since the last response
-	since      atomic.Int64  // when the number reached stalledAttempts; 0 if it has not
+	pending atomic.Uint32 // such attempts that have begun since the last response
+	since   atomic.Int64  // when the number reached stalledAttempts; 0 if it has not
 }
 
 // sent records an attempt that cannot be repeated.
 func (d *stallDetector) sent(now time.Duration) {
-	if d.unanswered.Add(1) == stalledAttempts {
+	if d.pending.Add(1) == stalledAttempts {
 		d.since.Store(int64(now))
 	}
 }
 
 // reset records that an attempt has ended in any other way than by a timeout.
 func (d *stallDetector) reset() {
-	if d.unanswered.Load() != 0 || d.since.Load() != 0 { // the check spares most calls the writes
-		d.unanswered.Store(0)
+	if d.pending.Load() != 0 || d.since.Load() != 0 { // the check spares most calls the writes
+		d.pending.Store(0)
 		d.since.Store(0)
 	}
 }

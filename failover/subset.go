@@ -10,29 +10,29 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// chooser chooses the endpoints in use if more are found than this process should use. Group.mu guards it.
-type chooser struct {
+// subsetter chooses the endpoints in use if more are found than this process should use. Group.mu guards it.
+type subsetter struct {
 	rule subset.Rule
 	size int // so many; 0 or less: as many as there is room for
 }
 
-func newChooser(size int, c Cluster) *chooser {
+func newSubsetter(size int, c Cluster) *subsetter {
 	if fleet, ok := c.(subset.Cluster); ok && upstream.Present(c) {
 		if rule := fleet.CoordSubset(); rule != nil {
-			return &chooser{rule, cmp.Or(size, defaultSubset)}
+			return &subsetter{rule, cmp.Or(size, defaultSubset)}
 		}
 	}
-	return &chooser{subset.Alone(fmt.Sprintf("%016x", rand.Uint64())), size}
+	return &subsetter{subset.Alone(fmt.Sprintf("%016x", rand.Uint64())), size}
 }
 
-// choose returns those of the endpoints found that this process uses. There is room for so many.
-func (g *Group) choose(found []*member, room int) []*member {
+// chooseSubset returns those of the endpoints found that this process uses. There is room for so many.
+func (g *Group) chooseSubset(found []*member, room int) []*member {
 	if len(found) == 0 {
 		return nil
 	}
-	r := syncutil.LoadOrInit(&g.rivals)
+	r := syncutil.LoadOrInit(&g.balancing)
 	if r.subset == nil {
-		r.subset = newChooser(g.config.Subset, g.config.Cluster)
+		r.subset = newSubsetter(g.config.Subset, g.config.Cluster)
 	}
 	pods := make([]subset.Pod, len(found))
 	for i, m := range found {

@@ -13,7 +13,7 @@ import (
 
 // observe records how an attempt at t has ended, unless t has become passive meanwhile.
 func (s *switcher) observe(t *target, outcome model.Outcome, err error, now time.Duration) {
-	succeeded := outcome == model.Success || outcome == model.Neutral && isAnswer(err)
+	succeeded := outcome == model.Success || outcome == model.Neutral && isServerResponse(err)
 	if !succeeded && outcome == model.Neutral || t.group.hasLeft(t) {
 		return
 	}
@@ -34,28 +34,28 @@ func (g *Group) hasLeft(t *target) bool {
 		return false
 	}
 	now := g.routes.Load().find(t.Name)
-	return now == nil || now.known != t.known
+	return now == nil || now.endpointStats != t.endpointStats
 }
 
 // followSwitch moves a call to the active entry after its attempt at a passive one has failed with err,
 // or was rejected. That failure says nothing about the new endpoint, so the call needs no backoff. It
 // returns false if the call must end or be retried as usual.
-func (w *way) followSwitch(ctx context.Context, t *target, ran bool, err error) bool {
+func (l *retryLoop) followSwitch(ctx context.Context, t *target, ran bool, err error) bool {
 	if ran {
-		switch most, unreached := w.maxAttempts(), attempts.Unreached(err); {
-		case unreached && w.call.MayDivert(ctx, err):
-			w.call.Unreached(err)
-		case most != 0 && w.reached+1 >= most, w.config.Retry.Budget.Hard(), !w.call.Divert(ctx, err, 0):
+		switch most, unreached := l.maxAttempts(), attempts.Unreached(err); {
+		case unreached && l.call.MayDivert(ctx, err):
+			l.call.Unreached(err)
+		case most != 0 && l.reachedServer+1 >= most, l.config.Retry.Budget.Hard(), !l.call.Divert(ctx, err, 0):
 			return false
 		default:
-			w.reached++
+			l.reachedServer++
 		}
-		w.unsettled, w.sentErr, w.home, w.last, w.failed = w.call, err, err, err, t
-		w.vain++
-	} else if w.call.Try() == 1 && !w.waiter.hasWaited() {
-		w.turned = true
+		l.checkpoint, l.sentErr, l.undivertedErr, l.lastErr, l.failedAt = l.call, err, err, err, t
+		l.failures++
+	} else if l.call.Try() == 1 && !l.waiter.hasWaited() {
+		l.firstRefused = true
 	}
-	w.reroute()
+	l.reroute()
 	return true
 }
 

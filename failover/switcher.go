@@ -17,20 +17,20 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// maxUntoldSwitches is how many switches may wait for a slow Hooks.Switched. Later ones replace the oldest.
-const maxUntoldSwitches = 16
+// maxPendingSwitches is how many switches may wait for a slow Hooks.Switched. Later ones replace the oldest.
+const maxPendingSwitches = 16
 
 // switcher is the shell around the switchover.Machine of an active/passive group. The group has only
 // the endpoints of the active entry, so a switch works like Group.Update, and no attempt can spill over.
 type switcher struct {
-	group  *Group
-	config ActivePassive
-	link   peerlink.Link   // nil without a cluster
-	log    Logger          // may be nil
-	life   context.Context //nolint:containedctx // it ends the goroutines of the switcher
-	stop   context.CancelFunc
-	untold chan Active
-	epoch  time.Time // the wall time at which clock.Now was 0
+	group   *Group
+	config  ActivePassive
+	link    peerlink.Link   // nil without a cluster
+	log     Logger          // may be nil
+	life    context.Context //nolint:containedctx // it ends the goroutines of the switcher
+	stop    context.CancelFunc
+	pending chan Active
+	epoch   time.Time // the wall time at which clock.Now was 0
 
 	// Only the goroutine of run uses these.
 	peers    *switchover.Peers
@@ -50,7 +50,7 @@ func newSwitcher(g *Group) (*switcher, error) {
 	c := &g.config.Config
 	s := &switcher{
 		group: g, config: c.ActivePassive.withDefaults(), log: c.audience().Log, epoch: time.Now().Add(-clock.Now()),
-		untold: make(chan Active, maxUntoldSwitches), checks: map[string]*healthCheck{},
+		pending: make(chan Active, maxPendingSwitches), checks: map[string]*healthCheck{},
 	}
 	if cluster, ok := c.Cluster.(peerlink.Cluster); ok && upstream.Present(c.Cluster) {
 		var err error
@@ -103,7 +103,7 @@ func (s *switcher) start() {
 	go s.run(joined)
 	<-joined
 	if s.group.config.Hooks.Switched != nil {
-		go s.tellHook()
+		go s.runHook()
 	}
 }
 
@@ -121,7 +121,7 @@ func (s *switcher) run(joined chan<- struct{}) {
 	ticker := time.NewTicker(switchover.Tick)
 	defer ticker.Stop()
 	for s.step(); ; {
-		if s.carryOut() && joined != nil {
+		if s.applyOutput() && joined != nil {
 			close(joined)
 			joined = nil
 		}
@@ -140,9 +140,9 @@ func (s *switcher) run(joined chan<- struct{}) {
 
 // step advances the machine by one tick, and starts the health checks that are due.
 func (s *switcher) step() {
-	now, view, hangs := clock.Now(), s.view(), s.group.hangsUntimed()
-	for _, route := range s.group.parts.all() {
-		hangs = hangs || route.hangsUntimed()
+	now, view, hangs := clock.Now(), s.view(), s.group.unresponsiveWithoutTimeout()
+	for _, route := range s.group.children.all() {
+		hangs = hangs || route.unresponsiveWithoutTimeout()
 	}
 	s.mu.Lock()
 	if hangs && s.inUse == s.machine.Active() {
@@ -162,9 +162,9 @@ func (s *switcher) step() {
 	}
 }
 
-// hangsUntimed reports whether attempts without a timeout are in flight, and none is answered. They would
+// unresponsiveWithoutTimeout reports whether attempts without a timeout are in flight, and none is answered. They would
 // fail only at the deadlines of their calls, which is too late to save these.
-func (g *Group) hangsUntimed() bool {
+func (g *Group) unresponsiveWithoutTimeout() bool {
 	return g.current().Retry.AttemptTimeout <= 0 && !slices.ContainsFunc(g.routes.Load().targets, func(t *target) bool {
 		w := t.Window()
 		return w.UnderWay == 0 || !w.NoRetry && !t.Advice().Given().Outage.Down()
@@ -200,9 +200,9 @@ func (s *switcher) view() switchover.View {
 	return v
 }
 
-// carryOut sends the machine's messages, and makes the group use its choice. It reports whether the
+// applyOutput sends the machine's messages, and makes the group use its choice. It reports whether the
 // machine has joined.
-func (s *switcher) carryOut() bool {
+func (s *switcher) applyOutput() bool {
 	s.mu.Lock()
 	out, joined, was := s.machine.TakeOutbox(), s.machine.Joined(), s.current
 	is, since := s.machine.Status()
@@ -212,7 +212,7 @@ func (s *switcher) carryOut() bool {
 		s.link.Send(m)
 	}
 	if moves {
-		s.use()
+		s.useActiveEntry()
 		if old := s.tenure.Swap(newTenure()); is.Reason == SwitchFailure {
 			old.end()
 		}
@@ -229,8 +229,8 @@ func sameState(a, b *Active) bool {
 		a.Blocked == b.Blocked && slices.Equal(a.Endpoints, b.Endpoints)
 }
 
-// use gives the group the endpoints of the active entry.
-func (s *switcher) use() {
+// useActiveEntry gives the group the endpoints of the active entry.
+func (s *switcher) useActiveEntry() {
 	g := s.group
 	g.mu.Lock()
 	s.mu.Lock()
@@ -254,15 +254,15 @@ func (s *switcher) publish(is, was *Active) {
 		s.write(slog.LevelInfo, is)
 	case switched:
 		s.write(slog.LevelWarn, is)
-		if len(s.untold) == cap(s.untold) {
+		if len(s.pending) == cap(s.pending) {
 			select {
-			case <-s.untold:
+			case <-s.pending:
 			default:
 			}
 		}
 		told := s.status()
 		told.Previous = was.Endpoint // a replica that was cut off may have missed switches
-		s.untold <- told
+		s.pending <- told
 	case is.Blocked != was.Blocked && is.Blocked != "":
 		s.write(slog.LevelWarn, is)
 	}
@@ -277,13 +277,13 @@ func (s *switcher) write(level slog.Level, a *Active) {
 	}
 }
 
-// tellHook runs Hooks.Switched, which may take long without delaying the next switch.
-func (s *switcher) tellHook() {
+// runHook runs Hooks.Switched, which may take long without delaying the next switch.
+func (s *switcher) runHook() {
 	for {
 		select {
 		case <-s.life.Done():
 			return
-		case a := <-s.untold:
+		case a := <-s.pending:
 			s.group.config.Hooks.Switched(a)
 		}
 	}

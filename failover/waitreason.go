@@ -27,7 +27,7 @@ func (t *target) failureReason(terms *attempts.Terms, err error) waitqueue.Reaso
 	pause, _ := attempts.Pushback(err)
 	switch {
 	case t.Advice().Scripted:
-	case err == errUnknown: // the call has waited for the lookup already
+	case err == errUnresolved: // the call has waited for the lookup already
 	case mark.Postponed:
 		return waitqueue.Dependency
 	case mark.Throttled:
@@ -39,7 +39,7 @@ func (t *target) failureReason(terms *attempts.Terms, err error) waitqueue.Reaso
 	case timedOut(err):
 		switch {
 		case terms.LongPoll:
-		case t.burdened(err):
+		case t.timedOutWhileSlow(err):
 			return waitqueue.Limited
 		case t.unresponsive(terms):
 			return waitqueue.Unavailable
@@ -55,9 +55,9 @@ func (t *target) failureReason(terms *attempts.Terms, err error) waitqueue.Reaso
 	return 0
 }
 
-// isAnswer reports whether an error that the breaker finds neutral is the server's answer to the request,
+// isServerResponse reports whether an error that the breaker finds neutral is the server's answer to the request,
 // such as that a row does not exist. To the queue it shows a working server, as a success does.
-func isAnswer(err error) bool {
+func isServerResponse(err error) bool {
 	mark := attempts.MarkOf(err)
 	pause, _ := attempts.Pushback(err)
 	return !mark.NoFault && !mark.Throttled && !mark.Unavailable && mark.Lost == 0 && pause <= 0 && !errors.Is(err, context.Canceled) &&
@@ -157,23 +157,23 @@ func (t *target) mayWaitAfter(ctx context.Context, terms *attempts.Terms, err er
 }
 
 // noteFailure records what an attempt that was sent to t and failed with err means for waiting.
-func (w *way) noteFailure(ctx context.Context, t *target, err error) {
-	g := w.group
-	w.unsettled, w.sentErr = w.call, err
+func (l *retryLoop) noteFailure(ctx context.Context, t *target, err error) {
+	g := l.group
+	l.checkpoint, l.sentErr = l.call, err
 	if !attempts.Unreached(err) {
-		w.reached++
+		l.reachedServer++
 	}
 	reason, awaited := waitqueue.Reason(0), t.awaited(err)
 	switch {
 	case awaited:
 		reason = waitqueue.Unavailable
 	case g.current().waits.enabled && !errors.Is(ctx.Err(), context.Canceled):
-		reason = t.failureReason(w.terms, err)
+		reason = t.failureReason(l.terms, err)
 	}
-	if reason == 0 && w.waiter == nil {
+	if reason == 0 && l.waiter == nil {
 		return
 	}
-	k := w.state()
+	k := l.ensureWaiter()
 	wasProbe := k.released && k.reason == waitqueue.Unavailable
 	k.released, k.untimed, k.Diagnosis = false, 0, waitqueue.Diagnosis{}
 	k.reason, k.at, k.awaited, k.late = reason, t, awaited, reason == waitqueue.Limited
@@ -181,12 +181,12 @@ func (w *way) noteFailure(ctx context.Context, t *target, err error) {
 		k.reason = waitqueue.Unavailable // an unknown error that has opened the breaker again
 	}
 	if k.reason != 0 {
-		pause, _ := w.pause()
+		pause, _ := l.pushbackDelay()
 		// A timeout may come from a stale connection in a pool. New calls must then go on, because each
 		// of them uses up one such connection.
-		telling := !timedOut(err) || attempts.MarkOf(err).Stalled || attempts.Unreached(err)
+		conclusive := !timedOut(err) || attempts.MarkOf(err).Stalled || attempts.Unreached(err)
 		k.Diagnosis = g.waitQueue().Failed(&k.Call, waitqueue.Failure{
-			Reason: k.reason, TimedOut: timedOut(err), Everywhere: telling && !w.anyHealthy(), Pause: pause, Median: t.Latency.Value(),
+			Reason: k.reason, TimedOut: timedOut(err), Everywhere: conclusive && !l.anyHealthy(), Pause: pause, Median: t.Latency.Value(),
 		})
 	}
 	if k.backoffs++; k.Blameless && !attempts.Unreached(err) {
@@ -196,42 +196,42 @@ func (w *way) noteFailure(ctx context.Context, t *target, err error) {
 
 // noteRejection records what the rejection of an attempt at t means for waiting. If several
 // endpoints reject a call, the one that is only busy counts, because it will be the first to take it.
-func (w *way) noteRejection(ctx context.Context, t *target, err error) {
-	if w.waiter == nil && !t.mayWaitAfter(ctx, w.terms, err) {
+func (l *retryLoop) noteRejection(ctx context.Context, t *target, err error) {
+	if l.waiter == nil && !t.mayWaitAfter(ctx, l.terms, err) {
 		return
 	}
-	k := w.state()
-	if reason := t.rejectionReason(err); w.refusal == nil || k.reason == 0 || reason == waitqueue.Limited {
+	k := l.ensureWaiter()
+	if reason := t.rejectionReason(err); l.refusal == nil || k.reason == 0 || reason == waitqueue.Limited {
 		e, _ := err.(*breaker.OpenError)
 		// A probe may have just reached the endpoint, and be about to close the breaker.
 		closing := k.awaited && reason == waitqueue.Unavailable && t.Accepts()
 		k.gated = e != nil && e.Outage
 		k.reason, k.at, k.awaited, k.late = reason, t, closing || t.awaited(err), e != nil && e.Window > 0
 	}
-	if w.sentErr == nil {
-		k.untimed = max(k.untimed, t.untimedWait(ctx, w.terms, err))
+	if l.sentErr == nil {
+		k.untimed = max(k.untimed, t.untimedWait(ctx, l.terms, err))
 	}
 }
 
 // anyHealthy reports whether the latest attempts at any endpoint have succeeded.
-func (r *routes) anyHealthy() bool {
+func (r *endpointTable) anyHealthy() bool {
 	return slices.ContainsFunc(r.targets, func(t *target) bool { return !t.off && t.Clean() })
 }
 
 // retriesInQueue reports whether the retry of a failed attempt should wait in the queue, because one
 // after the usual backoff would fail too.
-func (w *way) retriesInQueue() bool {
-	k := w.waiter
+func (l *retryLoop) retriesInQueue() bool {
+	k := l.waiter
 	if k == nil || k.reason == 0 {
 		return false
 	}
 	if k.awaited || k.reason == waitqueue.Dependency {
 		return true
 	}
-	if pause, _ := w.pause(); len(w.targets) == 1 && (pause > 0 || k.at.Silent() || k.reason == waitqueue.Limited) {
+	if pause, _ := l.pushbackDelay(); len(l.targets) == 1 && (pause > 0 || k.at.Silent() || k.reason == waitqueue.Limited) {
 		return true
 	}
-	return k.Saturated || k.Outage && (!w.anyHealthy() || w.reached >= len(w.targets))
+	return k.Saturated || k.Outage && (!l.anyHealthy() || l.reachedServer >= len(l.targets))
 }
 
 // retryIsFutile reports whether a call that could not wait should not get its usual retry either: the

@@ -49,23 +49,23 @@ const (
 // maxDuration keeps the sum of a clock reading and a configured duration from overflowing.
 const maxDuration = 100 * 365 * 24 * time.Hour
 
-// request returns what the call asks of the queue, and false if it may not wait.
-func (w *way) request(ctx context.Context, now time.Duration, ran bool) (r waitqueue.Request, ok bool) {
-	k := w.waiter
-	if k.reason == 0 || w.terms.FailFast || ctx.Err() != nil || !w.mayResend(ctx) {
+// waitRequest returns what the call asks of the queue, and false if it may not wait.
+func (l *retryLoop) waitRequest(ctx context.Context, now time.Duration, ran bool) (r waitqueue.Request, ok bool) {
+	k := l.waiter
+	if k.reason == 0 || l.terms.FailFast || ctx.Err() != nil || !l.mayResend(ctx) {
 		return r, false
 	}
-	r = waitqueue.Request{Reason: k.reason, Class: int(w.terms.Priority.Class), Unrepeatable: !w.terms.MayRepeat() || w.terms.Max(2) == 1}
-	r.Late, r.Resent = k.late, w.sentErr != nil
+	r = waitqueue.Request{Reason: k.reason, Class: int(l.terms.Priority.Class), Unrepeatable: !l.terms.MayRepeat() || l.terms.Max(2) == 1}
+	r.Late, r.Resent = k.late, l.sentErr != nil
 	r.Swap, k.swap = k.swap, false
 	since := cmp.Or(k.since, now)
 	switch {
 	case k.awaited:
-		r.Until, r.Exempt = since+min(w.config.Await, maxDuration), true
+		r.Until, r.Exempt = since+min(l.config.Await, maxDuration), true
 	case k.untimed > 0:
 		r.Until, r.Exempt, r.NewestFirst = since+min(k.untimed, maxDuration), true, true
-	case w.config.mayWait(w.terms):
-		r.Until = since + min(w.config.maxWait(), maxDuration)
+	case l.config.mayWait(l.terms):
+		r.Until = since + min(l.config.maxWait(), maxDuration)
 	default:
 		return r, false
 	}
@@ -75,7 +75,7 @@ func (w *way) request(ctx context.Context, now time.Duration, ran bool) (r waitq
 		if last <= now && ran { // the last attempt has failed fast, so there is time for a riskier one
 			last += k.at.Latency.Value()
 		}
-		if !k.awaited && w.terms.ByClient(deadline) {
+		if !k.awaited && l.terms.ByClient(deadline) {
 			// The client that has set the deadline must get the answer before it seems late, or it
 			// would take this process for the slow one. It seems late after half of the time.
 			last = min(last, since+(now+left-since)/5*2)
@@ -83,26 +83,26 @@ func (w *way) request(ctx context.Context, now time.Duration, ran bool) (r waitq
 		r.Until, r.LastChance, r.Deadline = min(r.Until, last), last <= r.Until, now+left
 	}
 	if ran {
-		pause, ok := w.pause()
+		pause, ok := l.pushbackDelay()
 		if !ok {
 			return r, false
 		}
-		pause = max(pause, w.loadPause(r.Until-now))
+		pause = max(pause, l.overloadDelay(r.Until-now))
 		if pause = max(pause, k.at.breaker.Pushback()); pause > 0 {
 			// The jitter keeps the replicas from returning in the same instant.
 			r.NotBefore = now + pause + rand.N(max(min(pause/4, (r.Until-now-pause)/2), 0)+1)
 		}
 	}
-	r.ProbeAt = max(now+w.probeDelay(ran, r.Until-now), k.stalledUntil)
+	r.ProbeAt = max(now+l.probeDelay(ran, r.Until-now), k.stalledUntil)
 	return r, true
 }
 
-// loadPause returns how long a call pauses after a timeout that load has caused, because the server
+// overloadDelay returns how long a call pauses after a timeout that load has caused, because the server
 // still works on the abandoned attempt. left is how long the call may wait.
-func (w *way) loadPause(left time.Duration) time.Duration {
-	k, timeout := w.waiter, w.terms.Limit(w.config.Retry.AttemptTimeout)
-	switch n := min(w.reached-k.excused, budget.GrantedAttempts); {
-	case k.at.burdened(w.sentErr): // only the end of the slowness helps, so a shorter pause is of no use
+func (l *retryLoop) overloadDelay(left time.Duration) time.Duration {
+	k, timeout := l.waiter, l.terms.Limit(l.config.Retry.AttemptTimeout)
+	switch n := min(l.reachedServer-k.excused, budget.GrantedAttempts); {
+	case k.at.timedOutWhileSlow(l.sentErr): // only the end of the slowness helps, so a shorter pause is of no use
 		return 2 * min(timeout, maxDuration/2)
 	case k.reason == waitqueue.Limited && n > 1:
 		return min(min(timeout, left)<<(n-2), left/2)
@@ -111,40 +111,40 @@ func (w *way) loadPause(left time.Duration) time.Duration {
 }
 
 // mayResend reports whether the call may be sent again after a wait, if it has been sent at all.
-func (w *way) mayResend(ctx context.Context) bool {
-	k, err := w.waiter, w.sentErr
+func (l *retryLoop) mayResend(ctx context.Context) bool {
+	k, err := l.waiter, l.sentErr
 	if err == nil {
 		return true
 	}
-	if !w.unsettled.MayDivert(ctx, err) {
+	if !l.checkpoint.MayDivert(ctx, err) {
 		return false
 	}
-	if most := w.maxAttempts(); most != 0 && w.reached >= max(most, 1) {
+	if most := l.maxAttempts(); most != 0 && l.reachedServer >= max(most, 1) {
 		return false
 	}
-	if w.reached == 0 {
+	if l.reachedServer == 0 {
 		return true
 	}
 	most := budget.GrantedAttempts
 	switch {
 	case k.reason == waitqueue.Throttled:
 		most = maxThrottledAttempts
-	case k.at.burdened(err):
+	case k.at.timedOutWhileSlow(err):
 		most = maxSlowAttempts
 	case k.reason == waitqueue.Limited && timedOut(err) && !k.at.clusterSeesOverload():
 		most = maxTimedOutAttempts
 	}
-	return w.reached-k.excused < most && k.at.Advice().RetriesOff == nil
+	return l.reachedServer-k.excused < most && k.at.Advice().RetriesOff == nil
 }
 
 // maxAttempts returns the limit on attempts that the program has set, or 0 if there is none.
-func (w *way) maxAttempts() int { return w.terms.Max(w.config.Retry.MaxAttempts) }
+func (l *retryLoop) maxAttempts() int { return l.terms.Max(l.config.Retry.MaxAttempts) }
 
-// pause returns the pause for which the server has asked the call, and false if that is longer than
+// pushbackDelay returns the pause for which the server has asked the call, and false if that is longer than
 // Policy.MaxRetryAfter.
-func (w *way) pause() (time.Duration, bool) {
-	asked, _ := attempts.Pushback(w.sentErr)
-	p := &w.config.Retry
+func (l *retryLoop) pushbackDelay() (time.Duration, bool) {
+	asked, _ := attempts.Pushback(l.sentErr)
+	p := &l.config.Retry
 	pause, ok := backoff.Backoff{Base: p.BaseDelay, Max: p.MaxDelay, MaxAsked: p.MaxRetryAfter}.LeastWait(max(asked, 0))
 	if !ok {
 		return 0, false
@@ -153,8 +153,8 @@ func (w *way) pause() (time.Duration, bool) {
 }
 
 // probeDelay returns how long the call backs off before it may be a probe. left is how long it may wait.
-func (w *way) probeDelay(ran bool, left time.Duration) time.Duration {
-	k, p := w.waiter, &w.config.Retry
+func (l *retryLoop) probeDelay(ran bool, left time.Duration) time.Duration {
+	k, p := l.waiter, &l.config.Retry
 	backoff := backoff.Backoff{Base: max(p.BaseDelay, firstProbeDelay), Max: p.MaxDelay}
 	n := k.backoffs - 1
 	if !ran && k.gated { // the cluster paces the probes
@@ -165,8 +165,8 @@ func (w *way) probeDelay(ran bool, left time.Duration) time.Duration {
 	} else if !ran && !k.released || k.backoffs == 0 {
 		return 0
 	}
-	if ran && timedOut(w.sentErr) && !k.awaited { // the server may still have that attempt in its queue
-		backoff.Base = max(backoff.Base, 2*w.terms.Limit(p.AttemptTimeout))
+	if ran && timedOut(l.sentErr) && !k.awaited { // the server may still have that attempt in its queue
+		backoff.Base = max(backoff.Base, 2*l.terms.Limit(p.AttemptTimeout))
 	} else if k.Saturated {
 		backoff.Base = max(backoff.Base, saturatedProbeDelay)
 	}
@@ -176,8 +176,8 @@ func (w *way) probeDelay(ran bool, left time.Duration) time.Duration {
 		backoff.Max = max(2*backoff.Base, maxProbeDelay)
 	}
 	longest := backoff.Longest(n, 0)
-	if most := w.maxAttempts(); most > 0 && !attempts.Unreached(w.sentErr) {
-		longest = max(longest, left/time.Duration(max(most-w.reached, 1))) // its attempts must last
+	if most := l.maxAttempts(); most > 0 && !attempts.Unreached(l.sentErr) {
+		longest = max(longest, left/time.Duration(max(most-l.reachedServer, 1))) // its attempts must last
 	}
 	return longest/2 + rand.N(longest/2+1)
 }
