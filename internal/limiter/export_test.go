@@ -1,4 +1,4 @@
 package limiter
 
-// Memory returns for how many calls there is memory.
-func (w *Window) Memory() int { return cap(w.open) }
+// Memory returns the capacity of the request queue.
+func (l *Window) Memory() int { return cap(l.queue) }

@@ -7,8 +7,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/limiter"
 )
 
-// TestIdle checks that a process which has made no calls for an hour may make as many as it likes, although nobody was answered
-// before, and although its usual number is next to nothing by now.
+// TestIdle checks that a process has no limit after an hour without requests, although the endpoint
+// was unresponsive before, and although the usual request rate has fallen to almost zero.
 func TestIdle(t *testing.T) {
 	w, now := limiter.New(), time.Second
 	run := func(took time.Duration, ok bool) (refused int) {
@@ -40,7 +40,8 @@ func TestIdle(t *testing.T) {
 	}
 }
 
-// TestOnlyRetries checks that an endpoint which gets nothing but retries, since first attempts go elsewhere, has a limit like any other.
+// TestOnlyRetries checks that an endpoint that gets only retries, because first attempts go
+// elsewhere, has a limit like any other.
 func TestOnlyRetries(t *testing.T) {
 	w, now, sent := limiter.New(), time.Hour, 0
 	for range 6000 { // 100 a second, and nobody is answered

@@ -5,120 +5,135 @@ import (
 )
 
 const (
-	often = 100 * time.Microsecond // calls that come sooner after another one are only counted while all is well
-	hangs = 2                      // times the patience of callers after which a call that is still under way is given up
-	keeps = 256                    // calls for which memory is kept
-	most  = 1<<16 - 1              // calls under way that a Sent can tell
+	// trackingInterval is the shortest time between two tracked requests while the limiter is
+	// healthy. The requests in between take the fast path.
+	trackingInterval = 100 * time.Microsecond
+
+	abandonFactor     = 2         // multiple of the caller timeout after which a request stops counting as in flight
+	retainedRequests  = 256       // entries of the request queue that stay allocated when it is empty
+	maxPermitInFlight = 1<<16 - 1 // largest in-flight count that fits into a Permit
 )
 
-// call is a call under way.
-type call struct {
-	at             time.Duration
-	ended, counted bool
+// trackedRequest is an entry in the queue of in-flight requests.
+type trackedRequest struct {
+	sentAt time.Duration
+	ended  bool
+	missed bool // it has been counted as a missed response
 }
 
-// Sent is a call under way. The zero Sent counts nothing. It fits into a register: its number, which is 0 if it is only counted,
-// and in the last bits how many calls were under way when it was sent, itself included.
+// Permit represents an in-flight request. Releasing the zero Permit has no effect.
+//
+// A Permit fits into a register. The upper 48 bits are the request's sequence number, which is 0
+// for an untracked request. The lower 16 bits are the number of requests in flight when it was
+// sent, including itself.
 type Sent uint64
 
-func sent(number uint64, n int) Sent { return Sent(number<<16 | uint64(min(max(n, 1), most))) }
-func (s Sent) number() uint64        { return uint64(s >> 16) }
-func (s Sent) n() int                { return int(s & most) }
+func newPermit(number uint64, n int) Sent {
+	return Sent(number<<16 | uint64(min(max(n, 1), maxPermitInFlight)))
+}
+func (p Sent) sequence() uint64 { return uint64(p >> 16) }
+func (p Sent) inFlight() int    { return int(p & maxPermitInFlight) }
 
-// Counted is the part of Enter for calls that are only counted. It returns false if Enter must be asked.
-func (w *Window) Counted(now time.Duration) (s Sent, ok bool) {
-	if !w.calm.Load() || now-time.Duration(w.looked.Load()) >= often {
+// AcquireFast is the lock-free fast path of Acquire. It admits an untracked request if the limiter
+// is healthy and has just tracked another one. If ok is false, the caller must use Acquire.
+func (l *Window) Counted(now time.Duration) (p Sent, ok bool) {
+	if !l.healthy.Load() || now-time.Duration(l.lastTracked.Load()) >= trackingInterval {
 		return 0, false
 	}
-	return sent(0, int(uint32(w.counts.Add(1<<32+1)))), true
+	return newPermit(0, int(uint32(l.untrackedCounts.Add(1<<32+1)))), true
 }
 
-// Calm reports whether all is well.
-func (w *Window) Calm() bool { return w.calm.Load() }
+// Healthy reports whether the limit has expired and no response is missing.
+func (l *Window) Calm() bool { return l.healthy.Load() }
 
-// EndedWell is the part of End for calls that were only counted, and have ended soon. It returns false if End must be told.
-func (w *Window) EndedWell(s Sent, took time.Duration) bool {
-	if s.number() != 0 {
+// ReleaseFast is the lock-free fast path of Release, for an untracked request that ended within the
+// target latency. If it returns false, the caller must use Release.
+func (l *Window) EndedWell(p Sent, latency time.Duration) bool {
+	if p.sequence() != 0 {
 		return false
 	}
-	if s == 0 {
+	if p == 0 {
 		return true
 	}
-	if took > time.Duration(w.fine.Load()) {
+	if latency > time.Duration(l.fastPathTarget.Load()) {
 		return false
 	}
-	w.counts.Add(^uint64(0))
+	l.untrackedCounts.Add(^uint64(0))
 	return true
 }
 
-// counted returns how many calls are under way that were only counted.
-func (w *Window) counted() int {
-	n := int(uint32(w.counts.Load()))
-	w.given = min(w.given, n)
-	return n - w.given
+// untracked returns the number of untracked requests in flight, excluding abandoned ones.
+func (l *Window) untracked() int {
+	n := int(uint32(l.untrackedCounts.Load()))
+	l.abandoned = min(l.abandoned, n)
+	return n - l.abandoned
 }
 
-// add adds a call that is sent while n are under way, itself included.
-func (w *Window) add(now time.Duration, n int) Sent {
-	if live := len(w.open) - w.head; len(w.open) == cap(w.open) && live <= w.head { // make room at the end
-		if most := max(live, keeps); cap(w.open) > 8*most {
-			w.open, w.head = append(make([]call, 0, 2*most), w.open[w.head:]...), 0
+// track appends a request to the queue. n is the number of requests in flight, including this one.
+func (l *Window) track(now time.Duration, n int) Sent {
+	if live := len(l.queue) - l.head; len(l.queue) == cap(l.queue) && live <= l.head { // reclaim the space before head
+		if most := max(live, retainedRequests); cap(l.queue) > 8*most {
+			l.queue, l.head = append(make([]trackedRequest, 0, 2*most), l.queue[l.head:]...), 0
 		} else {
-			w.open, w.head = w.open[:copy(w.open, w.open[w.head:])], 0
+			l.queue, l.head = l.queue[:copy(l.queue, l.queue[l.head:])], 0
 		}
 	}
-	w.open = append(w.open, call{at: now})
-	return sent(w.first+uint64(len(w.open)-w.head)-1, n)
+	l.queue = append(l.queue, trackedRequest{sentAt: now})
+	return newPermit(l.headSequence+uint64(len(l.queue)-l.head)-1, n)
 }
 
-func (w *Window) at(s Sent) *call { return &w.open[w.head+int(s.number()-w.first)] }
+func (l *Window) entry(p Sent) *trackedRequest {
+	return &l.queue[l.head+int(p.sequence()-l.headSequence)]
+}
 
-func (w *Window) end(s Sent) {
-	if s.number() < w.first {
+// untrack marks a request as ended, and removes the ended requests from the front of the queue.
+func (l *Window) untrack(p Sent) {
+	if p.sequence() < l.headSequence {
 		return
 	}
-	if c := w.at(s); !c.ended {
+	if c := l.entry(p); !c.ended {
 		c.ended = true
-		w.under--
+		l.tracked--
 	}
-	for w.head < len(w.open) && w.open[w.head].ended {
-		w.drop(1)
+	for l.head < len(l.queue) && l.queue[l.head].ended {
+		l.drop(1)
 	}
 }
 
-// overtake forgets the calls that were sent before one that has been answered.
-func (w *Window) overtake(s Sent) {
-	if s.number() <= w.first {
+// dropOvertaken stops counting the requests that were sent before p, which has got its response.
+func (l *Window) dropOvertaken(p Sent) {
+	if p.sequence() <= l.headSequence {
 		return
 	}
-	n := int(s.number() - w.first)
-	for i := w.head; i < w.head+n; i++ {
-		if !w.open[i].ended {
-			w.under--
+	n := int(p.sequence() - l.headSequence)
+	for i := l.head; i < l.head+n; i++ {
+		if !l.queue[i].ended {
+			l.tracked--
 		}
 	}
-	w.drop(n)
+	l.drop(n)
 }
 
-// forget gives up calls that hang for much longer than callers are said to wait: theirs have no timeout. If such calls counted,
-// they could fill the window for ever.
-func (w *Window) forget(now time.Duration) {
-	for w.head < len(w.open) && now-w.open[w.head].at > hangs*w.patience {
-		if !w.open[w.head].ended {
-			w.under--
+// dropAbandoned stops counting requests that have been in flight for much longer than the caller
+// timeout. Such requests evidently have no timeout, and could otherwise occupy the limit forever.
+func (l *Window) dropAbandoned(now time.Duration) {
+	for l.head < len(l.queue) && now-l.queue[l.head].sentAt > abandonFactor*l.timeout {
+		if !l.queue[l.head].ended {
+			l.tracked--
 		}
-		w.drop(1)
+		l.drop(1)
 	}
-	if !w.calm.Load() && now-w.ceased > hangs*w.patience {
-		w.given = int(uint32(w.counts.Load()))
+	if !l.healthy.Load() && now-l.healthChanged > abandonFactor*l.timeout {
+		l.abandoned = int(uint32(l.untrackedCounts.Load()))
 	}
 }
 
-func (w *Window) drop(n int) {
-	w.first += uint64(n)
-	if w.head += n; w.head == len(w.open) {
-		if w.open, w.head = w.open[:0], 0; cap(w.open) > keeps {
-			w.open = nil
+// drop removes n requests from the front of the queue.
+func (l *Window) drop(n int) {
+	l.headSequence += uint64(n)
+	if l.head += n; l.head == len(l.queue) {
+		if l.queue, l.head = l.queue[:0], 0; cap(l.queue) > retainedRequests {
+			l.queue = nil
 		}
 	}
 }

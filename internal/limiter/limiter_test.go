@@ -11,15 +11,17 @@ import (
 
 const ms = time.Millisecond
 
-// queue is an endpoint that answers calls in turn, as many a second as it bears. Its callers wait for a second.
+// queue is an endpoint that serves requests in order, at a fixed rate. Its callers time out after a
+// second.
 type queue struct {
 	bears float64
 	takes time.Duration // what an answer takes besides
 	free  time.Duration // when it has answered what it has begun
 }
 
-// answers returns when a call is answered. While the endpoint bears nothing that is never.
-func (q *queue) answers(now time.Duration) time.Duration {
+// respondsAt returns when a request gets its response. It never does while the endpoint's capacity
+// is 0.
+func (q *queue) respondsAt(now time.Duration) time.Duration {
 	if q.bears == 0 {
 		return never
 	}
@@ -29,7 +31,7 @@ func (q *queue) answers(now time.Duration) time.Duration {
 
 const never = time.Duration(1 << 60)
 
-// process calls an endpoint through a window.
+// process calls an endpoint through a limiter.
 type process struct {
 	*limiter.Window
 	queue
@@ -40,10 +42,10 @@ type process struct {
 
 func newProcess() *process { return &process{Window: limiter.New(), now: time.Hour} }
 
-// tally is what became of calls.
+// tally counts the outcomes of requests.
 type tally struct{ sent, refused, ok int }
 
-// run makes so many calls a second for a time.
+// run sends requests at the given rate for the given time.
 func (p *process) run(lasts time.Duration, rate float64, c limiter.Caller) (n tally) {
 	c.Patience = time.Second
 	for until := p.now + lasts; p.now < until; {
@@ -58,13 +60,13 @@ func (p *process) run(lasts time.Duration, rate float64, c limiter.Caller) (n ta
 			continue
 		}
 		n.sent++
-		at := p.answers(p.now)
+		at := p.respondsAt(p.now)
 		p.open.add(ending{at: min(at, p.now+time.Second), took: min(at-p.now, time.Second), ok: at <= p.now+time.Second, sent: s})
 	}
 	return n
 }
 
-// ends ends the calls that are over by now.
+// ends releases the requests that have ended by now.
 func (p *process) ends() (ok int) {
 	for len(p.open) > 0 && p.open[0].at <= p.now {
 		e := p.open.next()
@@ -75,8 +77,8 @@ func (p *process) ends() (ok int) {
 	return ok
 }
 
-// TestTimelines has one process call an endpoint that bears more or less. What is answered in time has to be near what the
-// endpoint bears, whatever happens.
+// TestTimelines has one process call an endpoint whose capacity changes. The rate of timely
+// responses must always stay near that capacity.
 func TestTimelines(t *testing.T) {
 	type step struct {
 		lasts       time.Duration
@@ -127,8 +129,8 @@ func TestTimelines(t *testing.T) {
 	}
 }
 
-// TestYields checks how much of a window callers may fill that yield to others.
-func TestYields(t *testing.T) {
+// TestShareOfLimit checks which share of the limit retries and low-criticality requests may use.
+func TestShareOfLimit(t *testing.T) {
 	p := newProcess()
 	p.bears = 50
 	p.run(time.Minute, 100, limiter.Caller{})
@@ -166,9 +168,10 @@ func TestYields(t *testing.T) {
 	}
 }
 
-// TestGuestsYield has a process that is at home at an endpoint, and a guest that wants as much. Together they want more than the
-// endpoint bears. The guest gets of what is left, and the other one loses next to nothing.
-func TestGuestsYield(t *testing.T) {
+// TestSpilloverYields overloads an endpoint with equal amounts of its own traffic and spillover
+// traffic. The spillover traffic gets a part of the remaining capacity, and the endpoint's own
+// caller loses almost nothing.
+func TestSpilloverYields(t *testing.T) {
 	home, guest := newProcess(), newProcess()
 	guest.Guest(true)
 	guest.queue = home.queue
@@ -188,9 +191,9 @@ func TestGuestsYield(t *testing.T) {
 
 func (n tally) plus(m tally) tally { return tally{n.sent + m.sent, n.refused + m.refused, n.ok + m.ok} }
 
-// TestSurge checks that a process that suddenly makes ten times as many calls as usual goes back to its usual number if answers
-// were late shortly before, and only then.
-func TestSurge(t *testing.T) {
+// TestTrafficSpike checks that a tenfold traffic spike is throttled to the usual rate if, and only
+// if, responses were slow shortly before.
+func TestTrafficSpike(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		p := newProcess()
 		p.bears, p.takes = 1000, 5*ms
@@ -209,8 +212,8 @@ func TestSurge(t *testing.T) {
 	}
 }
 
-// TestFewAreLost checks that single calls without an answer hold back nothing.
-func TestFewAreLost(t *testing.T) {
+// TestIsolatedMisses checks that isolated missed responses cause no refusals.
+func TestIsolatedMisses(t *testing.T) {
 	p := newProcess()
 	p.bears, p.takes = 1000, 5*ms
 	for range 1000 {
@@ -227,8 +230,8 @@ func TestFewAreLost(t *testing.T) {
 	}
 }
 
-// TestSuspended checks that nothing is held back when a process goes on after an hour in which it was suspended with calls under
-// way.
+// TestSuspended checks that nothing is refused when a process resumes after being suspended for an
+// hour with requests in flight.
 func TestSuspended(t *testing.T) {
 	p := newProcess()
 	p.bears, p.takes = 1000, 50*ms
@@ -244,8 +247,8 @@ func TestSuspended(t *testing.T) {
 	}
 }
 
-// TestMemory checks that a call which never ends does not make a window remember the million that come and go meanwhile, and that
-// it does not count for ever.
+// TestMemory checks that a request that never ends does not count forever, and does not make the
+// limiter retain the million requests that complete meanwhile.
 func TestMemory(t *testing.T) {
 	for name, e := range map[string]limiter.Ending{
 		"answered": {OK: true, Took: ms, Patience: time.Second},
@@ -268,8 +271,9 @@ func TestMemory(t *testing.T) {
 	}
 }
 
-// TestNoCall checks that what was never sent, or has ended before, counts nothing.
-func TestNoCall(t *testing.T) {
+// TestUnusedPermit checks that releasing a permit that was never used, or was released before, has
+// no effect.
+func TestUnusedPermit(t *testing.T) {
 	w := limiter.New()
 	w.End(time.Hour, limiter.Sent(0), limiter.Ending{Took: time.Hour, Patience: time.Second})
 	w.Leave(limiter.Sent(0))
@@ -287,9 +291,10 @@ func TestNoCall(t *testing.T) {
 	}
 }
 
-// TestWhateverHappens checks in any history, also if clocks jump, that as many calls count as under way at most as are, that memory
-// is kept for no more than those and the recent ones, and that there is room again after a minute without calls.
-func TestWhateverHappens(t *testing.T) {
+// TestInvariants checks three properties of any history, including clock jumps: the in-flight count
+// is never too high, memory is kept only for in-flight and recent requests, and there is capacity
+// again after a minute without requests.
+func TestInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w, now, latest := limiter.New(), time.Hour, time.Hour
 		spans := rapid.Custom(func(t *rapid.T) time.Duration {

@@ -7,127 +7,152 @@ import (
 )
 
 const (
-	guess      = 10 * time.Second       // how long callers wait who do not say: with less, answers that take long by nature seem late
-	guessTimes = 4                      // times the usual answer that they wait at least
-	guessFirst = 30 * time.Second       // how long they wait before anything has been answered
-	briefly    = 100 * time.Millisecond // who waits for less says nothing about others
+	// defaultTimeout is the caller timeout assumed if none is configured. With a shorter one,
+	// inherently slow responses would exceed the target.
+	defaultTimeout       = 10 * time.Second
+	defaultTimeoutFactor = 4                // the assumed timeout is at least this multiple of the median latency
+	coldStartTimeout     = 30 * time.Second // the assumed timeout before the first response
 
-	lull    = 10 // times the usual time between two answers, without any: that is chance once in 20,000 answers
-	gaps    = 16 // answers over which that time is taken
-	means   = 8  // answers over which it is taken how long they take at present
-	vain    = 10 // times the usual answer after which a failure is as good as no answer, such as a proxy's 504
-	passing = 5  // times as quick as usual: such an answer may have passed by the queue, as one from a cache does
-	passed  = 4  // of them in a row that show that others do not wait in one either
+	// minInformativeWait is the shortest wait that counts as evidence of how long other callers
+	// wait.
+	minInformativeWait = 100 * time.Millisecond
+
+	// stoppedGapFactor is the multiple of the mean gap between responses after which responses
+	// count as stopped. Such a gap occurs by chance once in 20,000 responses.
+	stoppedGapFactor = 10
+
+	gapSamples         = 16 // responses over which the mean gap is averaged
+	meanLatencySamples = 8  // responses over which the mean latency is averaged
+
+	// slowFailureFactor is the multiple of the median latency after which a failure, such as a
+	// proxy's 504, counts as a missing response.
+	slowFailureFactor = 10
+
+	// A response that is bypassFactor times as fast as the median may have bypassed the queue, as
+	// one from a cache does. bypassStreak of them in a row show that there is no queue.
+	bypassFactor = 5
+	bypassStreak = 4
 )
 
-// waits finds out how long callers wait, where that is not what their timeouts say. Many have none. Users close a page, and
-// timeouts stand where nobody here can see them: in the function that makes the call, or in a proxy. A window that went by what
-// is said would take these calls for refusals, and never close.
-type waits struct {
-	usual quantile.Median // how long answers take when all is well
-	mean  time.Duration   // how long the last few have taken
+// timeoutEstimator infers how long callers really wait, if that is less than their configured
+// timeout. Many callers have none. Users close a page, and timeouts are set where the limiter
+// cannot see them: in the calling function, or in a proxy. A limiter that relied on the configured
+// timeout would mistake these requests for fast failures, and never set a limit.
+type timeoutEstimator struct {
+	median quantile.Median // median latency while the endpoint is healthy
+	mean   time.Duration   // mean latency of the last few responses
 
-	answered, gap time.Duration // when the last answer came, and how often one does
-	most, mostAt  time.Duration // the longest answer lately, and when it came
-	quick         int           // answers in a row that were much quicker than usual
-	row           int           // calls that were given up since the last answer
-	longest       time.Duration // that one of them has waited
-	after, shown  time.Duration // how long callers wait by that, and when they last showed it; 0: as long as they say
-	cutOff        int           // calls that a proxy has cut off after that time, with no longer answer between them
+	lastResponse, gap    time.Duration // time of the last response, and mean gap between responses
+	peak, peakAt         time.Duration // highest recent latency, and when it was observed
+	fastStreak           int           // responses in a row that were much faster than the median
+	abandonedStreak      int           // requests that were abandoned since the last response
+	longestWait          time.Duration // longest wait among those requests
+	inferred, inferredAt time.Duration // inferred timeout (0 if none), and when it was last confirmed
+	proxyTimeouts        int           // proxy timeouts with no slower response in between
 }
 
-// unsaid returns how long callers are taken to wait whose program does not say.
-func (p *waits) unsaid(own time.Duration) time.Duration {
-	if own == 0 {
-		return guessFirst
+// assumedTimeout returns the caller timeout to assume if the program has configured none.
+func (t *timeoutEstimator) assumedTimeout(baseline time.Duration) time.Duration {
+	if baseline == 0 {
+		return coldStartTimeout
 	}
-	return max(guess, guessTimes*max(p.usual.Value(), own))
+	return max(defaultTimeout, defaultTimeoutFactor*max(t.median.Value(), baseline))
 }
 
-// Patience returns how long callers are taken to wait, or 0 before the first call.
-func (w *Window) Patience() time.Duration {
-	if w == nil {
+// CallerTimeout returns the estimated caller timeout, or 0 before the first request.
+func (l *Window) Patience() time.Duration {
+	if l == nil {
 		return 0
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.patience
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.timeout
 }
 
-// limit returns how long a caller waits who is said to wait so long.
-func (p *waits) limit(now, said time.Duration) time.Duration {
-	if p.after > 0 && p.cutOff != 1 && now-p.shown <= rests {
-		return min(said, p.after)
+// effective returns the configured timeout, or the inferred one if that is recent and shorter. A
+// single proxy timeout is not enough evidence.
+func (t *timeoutEstimator) effective(now, configured time.Duration) time.Duration {
+	if t.inferred > 0 && t.proxyTimeouts != 1 && now-t.inferredAt <= limitExpiry {
+		return min(configured, t.inferred)
 	}
-	return said
+	return configured
 }
 
-// CutOff takes in that a proxy has ended a call after so long, well before its caller would have. If that happens again, and no answer has
-// taken longer, nobody waits for longer than that, whether or not other calls are answered.
-func (w *Window) CutOff(now, took time.Duration) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	p := &w.waits
-	if took < max(briefly, 2*p.usual.Value(), p.most) || now-w.load.since < surgeKnown { // the server may say the same of a service that it calls
+// RecordProxyTimeout records that a proxy has ended a request after the given time, well before the
+// caller's timeout. If that happens again and no response has taken longer, this time becomes the
+// caller timeout, whether or not other requests succeed.
+func (l *Window) CutOff(now, latency time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	t := &l.estimator
+	// A server may send the same status for a timeout of its own dependency.
+	if latency < max(minInformativeWait, 2*t.median.Value(), t.peak) || now-l.rate.since < rateWarmup {
 		return
 	}
-	if now-p.shown > rests {
-		p.after, p.cutOff = 0, 0
+	if now-t.inferredAt > limitExpiry {
+		t.inferred, t.proxyTimeouts = 0, 0
 	}
-	p.after, p.shown, p.cutOff = max(p.after, took), now, p.cutOff+1
+	t.inferred, t.inferredAt, t.proxyTimeouts = max(t.inferred, latency), now, t.proxyTimeouts+1
 }
 
-// ceased reports whether answers have ceased for longer than chance explains.
-func (p *waits) ceased(now time.Duration) bool { return now-p.answered >= lull*p.gap }
+// responsesStopped reports whether the gap since the last response is too long to be chance.
+func (t *timeoutEstimator) responsesStopped(now time.Duration) bool {
+	return now-t.lastResponse >= stoppedGapFactor*t.gap
+}
 
-// answer takes in an answer, and reports whether it has come through the queue, as far as anybody can tell. Answers take own by
-// themselves, and well says that none has been late or missing lately.
-func (p *waits) answer(now, took, own time.Duration, well bool) bool {
-	if took >= p.most || now-p.mostAt > 2*rests {
-		p.most, p.mostAt = took, now
+// recordResponse records a successful response, and reports whether it appears to have passed
+// through the endpoint's queue. healthy means that no response has been slow or missing lately.
+func (t *timeoutEstimator) recordResponse(now, latency, baseline time.Duration, healthy bool) bool {
+	if latency >= t.peak || now-t.peakAt > 2*limitExpiry {
+		t.peak, t.peakAt = latency, now
 	}
-	if passing*took < p.usual.Value() {
-		if p.quick++; p.quick < passed {
-			return !p.ceased(now)
+	if bypassFactor*latency < t.median.Value() {
+		if t.fastStreak++; t.fastStreak < bypassStreak {
+			return !t.responsesStopped(now)
 		}
 	} else {
-		p.quick = 0
+		t.fastStreak = 0
 	}
-	if p.mean += (took - p.mean) / means; well {
-		p.usual.Add(took)
+	if t.mean += (latency - t.mean) / meanLatencySamples; healthy {
+		t.median.Add(latency)
 	}
-	if took > p.after || took <= 2*own && p.cutOff == 0 {
-		p.after, p.cutOff = 0, 0
+	if latency > t.inferred || latency <= 2*baseline && t.proxyTimeouts == 0 {
+		t.inferred, t.proxyTimeouts = 0, 0
 	}
-	if p.answered != 0 && p.row < unanswered {
-		p.gap += (min(now-p.answered, idle) - p.gap) / gaps
+	if t.lastResponse != 0 && t.abandonedStreak < unresponsiveAfter {
+		t.gap += (min(now-t.lastResponse, idleReset) - t.gap) / gapSamples
 	}
-	p.answered, p.row, p.longest = now, 0, 0
+	t.lastResponse, t.abandonedStreak, t.longestWait = now, 0, 0
 	return true
 }
 
-// risen reports whether answers take clearly longer than usual, as they do in a queue, or longer than good on average. Where some are always late,
-// a limit would refuse a burst of calls that the endpoint answers as quickly as any others.
-func (p *waits) risen(good time.Duration) bool { return p.mean > min(p.usual.Value()*3/2, good) }
-
-// exception reports whether the last answer says nothing about how long the others take by themselves, since it is far quicker. Where nine
-// of ten take long, each tenth would make these seem late.
-func (p *waits) exception(took, own time.Duration) bool {
-	return 0 < p.quick && p.quick < passed && passing*took < own
+// latencyRisen reports whether the mean latency is clearly above the median, as it is in a queue,
+// or above the target. Without this check, an endpoint with some inherently slow responses would
+// get a limit, which would refuse bursts that the endpoint handles at its usual latency.
+func (t *timeoutEstimator) latencyRisen(target time.Duration) bool {
+	return t.mean > min(t.median.Value()*3/2, target)
 }
 
-// failure takes in a call without an answer, and reports whether it is one of a row that ended before good, and so did not seem late.
+// unusuallyFast reports whether the last response was too fast to represent the baseline. If nine
+// in ten requests are inherently slow, the tenth would otherwise make them appear to be queued.
+func (t *timeoutEstimator) unusuallyFast(latency, baseline time.Duration) bool {
+	return 0 < t.fastStreak && t.fastStreak < bypassStreak && bypassFactor*latency < baseline
+}
+
+// recordFailure records a request that got no response. It reports whether the request is part of a
+// streak that callers abandoned before the target latency, and that therefore did not count as
+// missed responses.
 //
-// Anybody can ask for what takes long, and go away. So that counts only if the answers of all others have ceased, too, and only until
-// one comes as soon as ever.
-func (p *waits) failure(now time.Duration, e *Ending, good time.Duration) bool {
-	if usual := p.usual.Value(); e.Took < max(usual, briefly) || !e.GivenUp && (usual == 0 || e.Took < vain*usual) {
+// Any client can send a slow request and then abandon it. The streak therefore counts only if all
+// other responses have stopped too, and only until one arrives at the usual latency.
+func (t *timeoutEstimator) recordFailure(now time.Duration, r *Ending, target time.Duration) bool {
+	if median := t.median.Value(); r.Took < max(median, minInformativeWait) || !r.GivenUp && (median == 0 || r.Took < slowFailureFactor*median) {
 		return false
 	}
-	p.quick, p.row, p.longest = 0, p.row+1, max(p.longest, e.Took)
-	if p.row < unanswered || !p.ceased(now) || p.longest > good {
+	t.fastStreak, t.abandonedStreak, t.longestWait = 0, t.abandonedStreak+1, max(t.longestWait, r.Took)
+	if t.abandonedStreak < unresponsiveAfter || !t.responsesStopped(now) || t.longestWait > target {
 		return false
 	}
-	p.after, p.shown, p.cutOff = p.longest, now, 2*min(p.cutOff, 1)
+	t.inferred, t.inferredAt, t.proxyTimeouts = t.longestWait, now, 2*min(t.proxyTimeouts, 1)
 	return true
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/limiter"
 )
 
-// TestPausesOfWhoWasNeverAnswered checks that a process whose server hangs at first asks ever less often, and that it finds out soon,
-// measured by how long that was, when it answers.
-func TestPausesOfWhoWasNeverAnswered(t *testing.T) {
+// TestColdStartProbeIntervals checks that a process probes at growing intervals if the server hangs
+// from the start, and that it notices the recovery within a fraction of the outage's length.
+func TestColdStartProbeIntervals(t *testing.T) {
 	for _, hangs := range []time.Duration{5 * time.Second, 20 * time.Second, time.Minute} {
 		w, begin := limiter.New(), time.Hour
 		type open struct {

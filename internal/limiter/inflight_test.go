@@ -7,9 +7,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/limiter"
 )
 
-// Calls that hang for ever, since their callers have set no timeout, leave room for others, so that the process finds out when
-// the endpoint answers again.
-func TestCallsThatHangForEver(t *testing.T) {
+// TestAbandonedRequests checks that requests without a timeout do not occupy the limit forever, so
+// that the process notices when the endpoint recovers.
+func TestAbandonedRequests(t *testing.T) {
 	for _, every := range []time.Duration{50 * time.Millisecond, 30 * time.Microsecond} {
 		t.Run(every.String(), func(t *testing.T) { hangForEver(t, every) })
 	}

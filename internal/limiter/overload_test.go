@@ -7,8 +7,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/limiter"
 )
 
-// TestSteepQueue has an endpoint suddenly bear a small part of the calls. What it has got by the time that the window closes must be
-// worked off soon, and the queue must not pass for what answers take by themselves.
+// TestSteepQueue cuts an endpoint's capacity to a small part of the load. The backlog that builds
+// up until the limit applies must drain soon, and the queueing delay must not be mistaken for the
+// baseline.
 func TestSteepQueue(t *testing.T) {
 	for _, tc := range []struct {
 		bears   float64
@@ -29,8 +30,9 @@ func TestSteepQueue(t *testing.T) {
 	}
 }
 
-// TestManyGuests checks that guests begin with fewer calls each where there are many of them.
-func TestManyGuests(t *testing.T) {
+// TestSpilloverInLargeCluster checks that the initial limit of spillover traffic is lower in a
+// large cluster.
+func TestSpilloverInLargeCluster(t *testing.T) {
 	for fleet, want := range map[int]int{0: 4, 8: 4, 16: 2, 256: 1} {
 		w, sent := limiter.New(), 0
 		w.Guest(true)
@@ -45,8 +47,9 @@ func TestManyGuests(t *testing.T) {
 	}
 }
 
-// TestVeryLateAnswers checks that a guest needs fewer late answers to leave, the later they are.
-func TestVeryLateAnswers(t *testing.T) {
+// TestVerySlowResponses checks that spillover traffic backs off after fewer slow responses, the
+// slower they are.
+func TestVerySlowResponses(t *testing.T) {
 	for took, want := range map[time.Duration]int{150 * ms: 6, 250 * ms: 3, 900 * ms: 2} {
 		p := newProcess()
 		p.Guest(true)

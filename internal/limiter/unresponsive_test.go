@@ -7,7 +7,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/limiter"
 )
 
-// one makes a call that takes so long, and reports whether there was room for it.
+// one sends a request with the given latency, and reports whether it was admitted.
 func one(w *limiter.Window, now, took time.Duration, ok bool) bool {
 	s, no := w.Enter(now, limiter.Caller{Patience: time.Second, Chance: .5})
 	if no == limiter.None {
@@ -16,9 +16,10 @@ func one(w *limiter.Window, now, took time.Duration, ok bool) bool {
 	return no == limiter.None
 }
 
-// TestNeverAnswered checks that a process which has never had an answer asks ever more seldom, and goes on as usual after the first.
-// Many that start together would otherwise keep each other from it.
-func TestNeverAnswered(t *testing.T) {
+// TestColdStart checks that a process that has never had a response sends at growing intervals, and
+// returns to normal after the first one. Otherwise many processes that start together would keep
+// the endpoint from responding to any.
+func TestColdStart(t *testing.T) {
 	w, now, sent := limiter.New(), time.Hour, 0
 	for range 300 { // two seconds each: a call, and a pause as programs make it
 		if one(w, now, time.Second, false) {
@@ -39,9 +40,9 @@ func TestNeverAnswered(t *testing.T) {
 	}
 }
 
-// TestOldConnections has the first calls use up connections to a server that is gone without a word. If they were held back, that would
-// take as many minutes as it takes seconds.
-func TestOldConnections(t *testing.T) {
+// TestStaleConnections checks that requests may use up stale connections to a server that has
+// vanished. Under a limit, that would take minutes instead of seconds.
+func TestStaleConnections(t *testing.T) {
 	w, now := limiter.New(), time.Hour
 	var late []limiter.Sent
 	for i := range 400 {
@@ -62,8 +63,9 @@ func TestOldConnections(t *testing.T) {
 	}
 }
 
-// TestStoodStill has a process wake with a hundred calls under way, whose answers are there already.
-func TestStoodStill(t *testing.T) {
+// TestProcessPause resumes a paused process with a hundred requests in flight, whose responses have
+// already arrived.
+func TestProcessPause(t *testing.T) {
 	w, now := limiter.New(), time.Hour
 	for range 100 {
 		now += 10 * time.Millisecond
@@ -85,8 +87,9 @@ func TestStoodStill(t *testing.T) {
 	}
 }
 
-// silent returns a window that was answered for ten seconds, and has not been for as long, with the time by then. Its calls are those of c.
-func silent(c limiter.Caller) (*limiter.Window, time.Duration) {
+// unresponsiveLimiter returns a limiter, and the current time, after ten seconds with responses and
+// ten seconds without. c describes its requests.
+func unresponsiveLimiter(c limiter.Caller) (*limiter.Window, time.Duration) {
 	w, now := limiter.New(), time.Hour
 	c.Patience = time.Second
 	for i := range 20 { // one a second
@@ -100,12 +103,12 @@ func silent(c limiter.Caller) (*limiter.Window, time.Duration) {
 	return w, now + time.Second
 }
 
-// TestFollowerFindsSilenceFirst: a process that leaves it to the fleet how many calls go still holds its own back while the fleet has not
-// noticed that nobody is answered.
-func TestFollowerFindsSilenceFirst(t *testing.T) {
+// TestUnresponsiveBeforeClusterNotices checks that a process that leaves admission to the cluster
+// still limits its requests if it finds the endpoint unresponsive before the cluster does.
+func TestUnresponsiveBeforeClusterNotices(t *testing.T) {
 	for fewer, want := range map[bool]int{false: 1, true: 3} {
 		c := limiter.Caller{Patience: time.Second, Follows: true, Fewer: fewer}
-		w, now := silent(c)
+		w, now := unresponsiveLimiter(c)
 		now += 2 * time.Second
 		sent := 0
 		for range 10 {

@@ -51,13 +51,13 @@ func either(r *rand.Rand, p float64, a, b int) time.Duration {
 	return time.Duration(a) * time.Millisecond
 }
 
-// TestHarm checks that hardly any call is refused at an endpoint whose answers take long by themselves, or do not come. Nothing
-// could be won by that.
-func TestHarm(t *testing.T) {
+// TestNoLimitWithoutQueueing checks that almost no request is refused at an endpoint whose
+// responses are inherently slow or get lost, because a limit would gain nothing there.
+func TestNoLimitWithoutQueueing(t *testing.T) {
 	for name, takes := range kinds {
 		for _, rate := range []float64{.3, 2, 10, 100, 1000} {
 			for _, burst := range []int{1, 8} {
-				atFirst, later := harm(takes, false, rate, burst)
+				atFirst, later := refusedShare(takes, false, rate, burst)
 				most := .05
 				if name == "slow" && rate == 1000 { // hundreds of answers are late before a process knows that load is not why
 					most = .5
@@ -70,8 +70,9 @@ func TestHarm(t *testing.T) {
 	}
 }
 
-// TestHarmToGuests checks the same for a process whose own endpoint fails. It goes by less, but not by a few answers that take long.
-func TestHarmToGuests(t *testing.T) {
+// TestNoSpilloverLimitWithoutQueueing checks the same for spillover traffic. It backs off on less
+// evidence, but not because of a few slow responses.
+func TestNoSpilloverLimitWithoutQueueing(t *testing.T) {
 	for name, takes := range map[string]func(r *rand.Rand) time.Duration{
 		"quick":           kinds["quick"],
 		"one in 4 .15":    func(r *rand.Rand) time.Duration { return either(r, .25, 5, 150) },
@@ -79,15 +80,16 @@ func TestHarmToGuests(t *testing.T) {
 		"exponential .05": func(r *rand.Rand) time.Duration { return time.Duration(r.ExpFloat64() * .05e9) },
 	} {
 		for _, rate := range []float64{.3, 2, 10, 100, 1000} {
-			if atFirst, later := harm(takes, true, rate, 1); atFirst > .1 || later > .1 {
+			if atFirst, later := refusedShare(takes, true, rate, 1); atFirst > .1 || later > .1 {
 				t.Errorf("%s, %v calls a second: %.1f %% of the first 5000 calls are refused, and %.1f %% later", name, rate, 100*atFirst, 100*later)
 			}
 		}
 	}
 }
 
-// harm returns which share of the first 5000 calls is refused, and of the next 15000.
-func harm(takes func(*rand.Rand) time.Duration, guest bool, rate float64, burst int) (atFirst, later float64) {
+// refusedShare returns the share of refused requests among the first 5000, and among the next
+// 15000.
+func refusedShare(takes func(*rand.Rand) time.Duration, guest bool, rate float64, burst int) (atFirst, later float64) {
 	r := rand.New(rand.NewPCG(1, 2))
 	w := limiter.New()
 	w.Guest(guest)

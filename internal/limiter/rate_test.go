@@ -7,7 +7,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/limiter"
 )
 
-// calls are calls that come at the same time, so long after the ones before. Each takes its time, whatever the others do.
+// calls is a burst of simultaneous requests. Their latencies are independent of each other.
 type calls struct {
 	after     time.Duration
 	n         int
@@ -16,8 +16,9 @@ type calls struct {
 	mayRefuse bool
 }
 
-// TestFewCalls checks that a process which makes next to no calls is refused none because some were slow, also if many come at once.
-func TestFewCalls(t *testing.T) {
+// TestNegligibleTraffic checks that slow responses cause no refusals in a process with negligible
+// traffic, even if its requests come in bursts.
+func TestNegligibleTraffic(t *testing.T) {
 	const s = time.Second
 	for name, all := range map[string][]calls{
 		"one is slow":                {{s, 1, 20 * ms, 0, false}, {10 * s, 1, 900 * ms, 0, false}, {5 * s, 10, 20 * ms, 0, false}},

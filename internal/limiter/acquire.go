@@ -1,0 +1,180 @@
+package limiter
+
+import (
+	"cmp"
+	"math"
+	"time"
+)
+
+const (
+	retryFraction = 0.5 // share of the limit that retries may use
+
+	// clusterManagedMinLimit is the lowest limit while the cluster decides how many requests are
+	// admitted.
+	clusterManagedMinLimit = 3
+
+	idleReset = 20 * time.Second // time without requests after which the limit and the rate are reset
+
+	peakDecaySamples        = 256.0 // requests over which the peak in-flight count decays
+	timeoutSmoothingSamples = 64    // requests over which the caller timeout is smoothed
+	admitRatioSamples       = 32.0  // first attempts over which the admit ratio is averaged
+)
+
+// Request describes a request that asks to be admitted.
+type Caller struct {
+	Patience time.Duration // how long the caller waits for a response
+	Chosen   bool          // the timeout comes from a client of this process, which is untrusted
+	Unsaid   bool          // the program has not configured a timeout
+	Retry    bool
+	Queued   bool          // the request has asked before, so it does not add to the request rate
+	Ahead    int           // number of waiting requests for which it must leave slots free
+	Part     float64       // share of the limit that it may use; 0 means all. It may exceed 1
+	Answered bool          // other processes currently get responses from the endpoint
+	Follows  bool          // the cluster decides on admission, as this process has too little traffic
+	Fewer    bool          // the cluster's admit ratio is below 1
+	Strained bool          // the cluster sees slow responses, so spillover traffic backs off
+	Usual    float64       // usual requests per second of similar processes; 0 if unknown
+	Moved    bool          // traffic has moved here from other endpoints, and has not grown in total
+	Probe    bool          // the request is one of the cluster's probes, which the cluster paces
+	Only     bool          // no other endpoint could take the request
+	Lenient  bool          // apply the limit only after a streak of timeouts, and during recovery
+	Fleet    int           // number of processes that call the endpoint; 0 if unknown
+	Chance   float64       // uniform in [0, 1)
+	Awake    time.Duration // when the last process pause ended
+}
+
+// Refusal is the reason why a request was not admitted.
+type Refusal uint8
+
+// The refusals.
+const (
+	None  Refusal = iota // the request was admitted
+	Full                 // the concurrency limit is reached
+	Surge                // this process is sending several times its usual request rate
+)
+
+// Acquire admits a request that is about to be sent, or refuses it. If the Refusal is None, the
+// caller must pass the Permit to Release or Cancel when the request has ended.
+func (l *Window) Enter(now time.Duration, req Caller) (Sent, Refusal) {
+	if p, ok := l.Counted(now); ok {
+		return p, None
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	p, refusal := l.acquire(now, req)
+	if !req.Retry {
+		l.updateAdmitRatio(now, refusal == None)
+	}
+	l.lastTracked.Store(int64(now))
+	l.updateFastPath(now)
+	return p, refusal
+}
+
+// acquire is the slow path of Acquire. The caller must hold l.mu.
+func (l *Window) acquire(now time.Duration, req Caller) (Sent, Refusal) {
+	if req.Unsaid {
+		req.Patience = max(req.Patience, l.estimator.assumedTimeout(l.baseline))
+	}
+	req.Patience, l.timeout = l.estimator.effective(now, req.Patience), l.estimator.effective(now, l.timeout)
+	// An untrusted client raises the timeout only gradually. Otherwise a few requests with long
+	// timeouts could raise the target so far that no limit is ever set.
+	if req.Chosen && l.timeout > 0 {
+		req.Patience = min(req.Patience, l.timeout+l.timeout/timeoutSmoothingSamples)
+	}
+	l.timeout = max(req.Patience, l.timeout-(l.timeout-req.Patience)/timeoutSmoothingSamples)
+	l.fleetSize = cmp.Or(req.Fleet, defaultFleetSize)
+	if l.lastOnTarget == never || now-l.lastRequest > idleReset { // the old state may be hours out of date
+		l.missStreak, l.lastOnTarget, l.rate = 0, now, requestRate{}
+		l.resetLimit()
+	}
+	l.lastRequest, l.pauseEnd, l.onlyEndpoint = now, req.Awake, req.Only
+	if !req.Retry && !req.Queued && !l.rate.admit(now, now-l.lastSlow, &req, uint32(l.untrackedCounts.Load()>>32)) && !req.Lenient {
+		l.lastSpikeRefusal = now
+		return 0, Surge
+	}
+	l.checkOverdue(now, req.Answered)
+	// Leave admission to the cluster, unless this process has found the endpoint unresponsive
+	// before the cluster has.
+	if (req.Follows && (!l.unresponsive || req.Fewer || req.Answered) || req.Probe) && !l.spillover {
+		l.limit = max(l.limit, clusterManagedMinLimit)
+	}
+	if l.spillover && req.Strained {
+		l.backOffSpillover(now, l.timeout)
+	}
+	if !l.hasCapacity(now, req) {
+		return 0, Full
+	}
+	l.tracked++
+	n := l.tracked + l.untracked()
+	l.peak = max(l.peak*(1-1/peakDecaySamples), float64(n))
+	l.lastSent = now
+	return l.track(now, n), None
+}
+
+// updateAdmitRatio records whether a first attempt was admitted.
+func (l *Window) updateAdmitRatio(now time.Duration, admitted bool) {
+	switch {
+	case !admitted:
+		if now-l.lastRefusal > refusalMemory {
+			l.admitRatio = 1
+		}
+		l.lastRefusal = now
+		l.admitRatio -= l.admitRatio / admitRatioSamples
+	case l.admitRatio < 1:
+		l.admitRatio += (1 - l.admitRatio) / admitRatioSamples
+	}
+}
+
+// HasCapacity reports whether the limit would admit a request. It acquires nothing.
+func (l *Window) Room(now time.Duration, req Caller) bool {
+	if l == nil {
+		return true
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.hasCapacity(now, req) || !req.Retry && !l.unresponsive && now-l.lastRequest > idleReset // Acquire would reset the limit
+}
+
+// hasCapacity checks a request against its share of the limit, and spaces out the probes of an
+// unresponsive endpoint. The caller must hold l.mu.
+func (l *Window) hasCapacity(now time.Duration, req Caller) bool {
+	l.dropAbandoned(now)
+	if req.Lenient && now-l.lastTimeoutStreak > limitExpiry {
+		return true
+	}
+	limit := l.limit
+	if l.limitExpired(now) && !l.unresponsive {
+		limit = math.Inf(1)
+	}
+	if req.Retry && l.unresponsive {
+		return false
+	}
+	if l.unresponsive && limit >= 1 && now-l.lastSent >= maxProbeInterval { // the in-flight requests may all be lost
+		return true
+	}
+	switch {
+	case req.Retry:
+		limit *= retryFraction
+	case req.Part > 0 && l.spillover: // lower classes back off sooner, and return later
+		limit *= req.Part * req.Part
+	case req.Part > 1: // a fraction of a small limit would add no slot
+		limit = max(limit*req.Part, limit+2)
+	case req.Part > 0 && limit > 1:
+		limit = max(limit*req.Part, 1)
+	}
+	from := probeBackoffAfter
+	if req.Queued {
+		from = queuedProbeBackoffAfter
+	}
+	if l.unresponsive && limit < 2 && now-l.lastSent < min((now-l.lastOnTarget-from)/2, maxProbeInterval) {
+		return false
+	}
+	if limit < 1 {
+		pause := time.Duration(float64(l.target()) / limit)
+		if l.baseline == 0 {
+			pause = min(pause, (now-l.lastOnTarget)/coldStartPauseDivisor)
+		}
+		return !req.Retry && l.tracked+l.untracked() == 0 && now-l.lastSent >= pause
+	}
+	return float64(l.tracked+l.untracked()+req.Ahead) < math.Floor(limit)
+}

@@ -1,0 +1,86 @@
+package limiter
+
+import (
+	"math"
+	"time"
+)
+
+const (
+	negligibleRPS      = 1.0  // mean requests per second below which a process's load is negligible
+	negligibleBurstRPS = 25.0 // requests per second that such a process may reach briefly
+
+	spikeFactor         = 3                // multiple of the usual request rate that is a spike
+	spikeMarginRPS      = 10               // requests per second added to that threshold; fewer can be chance
+	rateWarmup          = 20 * time.Second // how long a process must have sent requests to know its usual rate
+	rateAveragingPeriod = 5 * time.Minute  // time over which the usual rate is averaged
+	spikeThrottlePeriod = 30 * time.Second // how long after a slow response a spike is throttled
+	spikeRampPerSecond  = 1.05             // factor by which the admitted rate grows each second meanwhile
+)
+
+// requestRate measures the rate of first attempts, including refused ones, in intervals of about a
+// second.
+type requestRate struct {
+	since, intervalStart time.Duration // when the measurement began, and when the current interval did
+	count                float64       // requests in the current interval
+	untracked            uint32        // total of untracked requests at the end of the last interval
+	recent, usual        float64       // short-term and long-term requests per second
+	expected             float64       // usual, or the rate of similar processes during rateWarmup
+}
+
+// admit counts a request, and reports whether it passes spike throttling. sinceSlow is the time
+// since the last slow response, and untracked is the total of requests on the fast path.
+func (r *requestRate) admit(now, sinceSlow time.Duration, req *Caller, untracked uint32) bool {
+	if elapsed := now - r.intervalStart; elapsed >= time.Second {
+		r.count += float64(untracked - r.untracked)
+		r.untracked = untracked
+		r.endInterval(now, elapsed.Seconds())
+	}
+	r.count++
+	if r.expected = r.usual; now-r.since < rateWarmup {
+		r.expected = req.Usual
+	}
+	if sinceSlow > spikeThrottlePeriod || req.Moved || !isSpike(r.recent, r.expected) {
+		return true
+	}
+	return req.Chance < (r.expected+spikeMarginRPS)*math.Pow(spikeRampPerSecond, sinceSlow.Seconds())/r.recent
+}
+
+func isSpike(recent, expected float64) bool {
+	return expected > 0 && recent >= spikeFactor*expected+spikeMarginRPS
+}
+
+// Demand is a process's request rate, summed over some endpoints.
+type Demand struct{ recent, expected float64 }
+
+// Add adds the request rate of one endpoint.
+func (d *Demand) Add(l *Window) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	d.recent, d.expected = d.recent+l.rate.recent, d.expected+l.rate.expected
+}
+
+// IsSpike reports whether the summed rate is several times the usual one.
+func (d Demand) Surges() bool { return isSpike(d.recent, d.expected) }
+
+// negligible reports whether the rate is too low to load an endpoint, even with occasional bursts.
+func (r *requestRate) negligible() bool {
+	known := min(1, (r.intervalStart-r.since).Seconds()/rateWarmup.Seconds())
+	return r.usual*known < negligibleRPS && max(r.recent, r.count/2) < negligibleBurstRPS
+}
+
+// endInterval updates the averages with an interval of the given length in seconds. It is longer
+// than one second if there were no requests for a while.
+func (r *requestRate) endInterval(now time.Duration, elapsed float64) {
+	if r.since == 0 {
+		r.since, r.intervalStart, r.count = now, now, 0
+		return
+	}
+	rate, age := r.count/elapsed, (now - r.since).Seconds()
+	r.recent += (rate - r.recent) * min(1, elapsed/2)
+	if age < rateWarmup.Seconds() {
+		r.usual += (rate - r.usual) * min(1, elapsed/age)
+	} else {
+		r.usual += (min(rate, 2*r.usual+1) - r.usual) * min(1, max(elapsed/rateAveragingPeriod.Seconds(), elapsed/age))
+	}
+	r.intervalStart, r.count = now, 0
+}

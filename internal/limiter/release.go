@@ -1,0 +1,188 @@
+package limiter
+
+import (
+	"cmp"
+	"math"
+	"time"
+)
+
+const (
+	// limitStep is how far one response moves the limit, in requests. Several responses are needed
+	// for a real change, because some requests are slow at any endpoint.
+	limitStep = 0.5
+
+	// queueingFraction is the share of the allowed queueing delay (target - baseline) above which a
+	// response is evidence of a queue. A shorter delay may be chance.
+	queueingFraction = 0.2
+
+	// minInformativeInFlight is the in-flight count up to which a response within the target does
+	// not show how many more requests would fit.
+	minInformativeInFlight = 2
+
+	// coldStartMinLimit is the lowest limit before the first response. It is below 1 because all
+	// processes may have started together, and may send more than the endpoint can handle.
+	coldStartMinLimit = 0.02
+)
+
+// Result describes how a request has ended.
+type Ending struct {
+	OK       bool          // the request succeeded
+	GivenUp  bool          // it was abandoned after clearly more than the usual latency
+	Took     time.Duration // its latency
+	Patience time.Duration // how long its caller would have waited; 0 means as long as others
+	Answered bool          // other processes currently get responses from the endpoint
+	Awake    time.Duration // when the last process pause ended
+}
+
+// Release records the result of a request, and adjusts the limit.
+func (l *Window) End(now time.Duration, p Sent, r Ending) {
+	if l.EndedWell(p, r.Took) {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	defer l.updateFastPath(now)
+	l.pauseEnd, r.Patience = r.Awake, cmp.Or(r.Patience, l.timeout)
+	if r.OK {
+		l.timeoutStreak = 0
+	} else if r.GivenUp {
+		if l.timeoutStreak++; l.timeoutStreak >= unresponsiveAfter {
+			l.lastTimeoutStreak = now
+		}
+	}
+	untracked := p.sequence() == 0
+	if untracked {
+		l.untrackedCounts.Add(^uint64(0))
+	}
+
+	// Update the estimates of the caller timeout and the baseline.
+	if r.OK {
+		healthy := l.missStreak == 0 && now-l.lastSlow > limitExpiry && now-l.lastRefusal > refusalMemory
+		if !l.estimator.recordResponse(now, r.Took, l.baseline, healthy) && p.sequence() > l.headSequence {
+			l.untrack(p) // it has bypassed the queue, and says nothing about the requests before it
+			return
+		}
+	} else if l.estimator.recordFailure(now, &r, l.targetFor(max(r.Patience, l.timeout))) {
+		l.missStreak = max(l.missStreak, unresponsiveAfter)
+	}
+	r.Patience, l.timeout = l.estimator.effective(now, r.Patience), l.estimator.effective(now, l.timeout)
+	busy := l.tracked + l.untracked()
+	overtaken := !untracked && p.sequence() < l.headSequence
+	if r.OK && !untracked && !l.estimator.unusuallyFast(r.Took, l.baseline) {
+		l.updateBaseline(p.inFlight(), busy, r.Took)
+	}
+
+	// A failure after the target latency is a missed response.
+	switch {
+	case r.OK || overtaken || r.Took <= l.targetFor(r.Patience):
+	case untracked:
+		l.missStreak++
+	default:
+		l.countMiss(l.entry(p))
+	}
+	l.untrack(p)
+
+	// Adjust the limit. The last three cases are successes above the target.
+	switch target := l.targetFor(r.Patience); {
+	case !r.OK && r.Took > target:
+		l.lastSlowFailure = now
+		l.checkUnresponsive(now, r.Answered)
+	case !r.OK: // a fast failure says nothing about a queue
+		if l.unresponsive && now-l.lastSlowFailure > queuedProbeBackoffAfter { // but the endpoint responds again, so allow retries
+			l.lastOnTarget, l.missStreak, l.unresponsive = now, 0, false
+		}
+	case r.Took <= target:
+		l.lastOnTarget, l.missStreak, l.slowStreak, l.unresponsive = now, 0, 0, false
+		if !untracked && !overtaken && l.queueTooLong(p.inFlight(), busy, r.Took, target) {
+			l.lastSlow = now
+			l.ensureLimit()
+		}
+		l.dropOvertaken(p)
+		l.adjustLimit(p.inFlight(), r.Took, target)
+	case l.spillover:
+		l.missStreak = 0
+		l.recordSlowSpillover(now, r.Took, target)
+	case l.rate.negligible():
+		l.missStreak, l.limit = 0, math.Inf(1)
+	case !overtaken: // an overtaken request has not waited in a queue
+		if l.missStreak = 0; l.estimator.latencyRisen(target) {
+			l.lastSlow = now
+			l.ensureLimit()
+		}
+		l.adjustLimit(p.inFlight(), r.Took, target)
+	}
+}
+
+// Cancel releases a permit without recording a result, for example because the caller has gone.
+func (l *Window) Leave(p Sent) {
+	if p.sequence() == 0 {
+		if p != 0 {
+			l.untrackedCounts.Add(^uint64(0))
+		}
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.untrack(p)
+}
+
+// queueTooLong reports whether a response within the target shows a queue that has since grown too
+// long. n requests were in flight when its request was sent, and busy are now. With a long caller
+// timeout, the first slow response would arrive only when the queue takes minutes to drain.
+func (l *Window) queueTooLong(n, busy int, latency, target time.Duration) bool {
+	waited, allowed := float64(latency-l.baseline), float64(target-l.baseline)
+	return l.estimator.latencyRisen(target) && waited > queueingFraction*allowed &&
+		float64(busy)*waited > float64(n)*allowed && !l.spillover && !l.rate.negligible()
+}
+
+// updateBaseline estimates the endpoint's latency without load. n requests were in flight when this
+// one was sent, and busy are now. Any faster response lowers the baseline. Only a request that had
+// few or no others ahead of it can raise it.
+func (l *Window) updateBaseline(n, busy int, latency time.Duration) {
+	if l.baseline == 0 && l.timeout == coldStartTimeout { // replace the guess made before the first response
+		l.timeout = l.estimator.assumedTimeout(latency)
+	}
+	alone, previous := busy == 1 && n == 1, l.soloLatency
+	if alone {
+		l.soloLatency = latency
+	}
+	early, ahead := 4*n <= busy, l.baselineInFlight
+	if !early {
+		l.baselineInFlight = 0
+	}
+	switch {
+	case latency < l.baseline, l.baseline == 0:
+		l.baseline = latency
+	case early && ahead == 0:
+		l.baseline, l.baselineInFlight = latency, n
+	case early: // discount the delay that each request ahead adds in a queue
+		l.baseline = max(l.baseline, latency*time.Duration(min(ahead, n))/time.Duration(n))
+	case alone && previous > 0 && latency > previous/10*9: // two requests that ran alone were this slow
+		l.baseline = min(latency, previous)
+	}
+}
+
+// adjustLimit moves the limit towards the in-flight count that would meet the target, given the
+// latency that was observed with n requests in flight.
+func (l *Window) adjustLimit(n int, latency, target time.Duration) {
+	if l.rate.negligible() && !l.spillover {
+		l.limit = math.Inf(1)
+	}
+	if math.IsInf(l.limit, 1) {
+		return
+	}
+	fits := 2 * l.limit
+	if latency > l.baseline {
+		fits = min(fits, float64(n)*float64(target-l.baseline)/float64(latency-l.baseline))
+	}
+	if latency <= target && n <= minInformativeInFlight {
+		fits = max(fits, l.limit)
+	}
+	step := limitStep
+	if l.spillover && !l.slowStart {
+		step = spilloverLimitStep
+	} else if l.spillover {
+		step = 1
+	}
+	l.setLimit(l.limit + (fits-l.limit)*min(1, step/l.limit))
+}

@@ -1,0 +1,113 @@
+package limiter
+
+import (
+	"time"
+)
+
+const (
+	unresponsiveAfter = 5 // missed responses in a row that make an endpoint unresponsive; fewer can be chance
+	peerSuccessFactor = 4 // multiplies unresponsiveAfter while other processes get responses
+
+	// probeBackoffAfter is the time without a response after which probes are spaced out.
+	probeBackoffAfter = 3 * time.Second
+
+	// queuedProbeBackoffAfter replaces probeBackoffAfter for the probes of a wait queue. In a short
+	// outage, each pause would cost the calls whose deadlines pass during it.
+	queuedProbeBackoffAfter = 10 * time.Second
+
+	// maxProbeInterval is the longest time between requests to an unresponsive endpoint. It is
+	// exceeded only if the endpoint has never responded.
+	maxProbeInterval = 2 * time.Second
+
+	// coldStartPauseDivisor limits the time between requests to an endpoint that has never
+	// responded: it is at most the time since the first request, divided by this.
+	coldStartPauseDivisor = 4
+
+	// maxIdleUtilization is the load below which an endpoint has spare capacity, as the mean number
+	// of requests that it is processing for all callers.
+	maxIdleUtilization = 0.8
+
+	maxBacklogSeconds  = 2.0 // seconds that an idle endpoint may need to work off missed requests one by one
+	maxBacklogRequests = 500 // upper limit of that backlog, in requests
+)
+
+// checkOverdue counts the in-flight requests that have exceeded the target as missed responses.
+func (l *Window) checkOverdue(now time.Duration, peersSucceed bool) {
+	target := l.target()
+	// Resume where the last scan ended, because a busy process may have thousands of overdue
+	// requests.
+	for l.scanSequence = max(l.scanSequence, l.headSequence); ; l.scanSequence++ {
+		i := l.head + int(l.scanSequence-l.headSequence)
+		if i >= len(l.queue) || now-max(l.queue[i].sentAt, l.pauseEnd) <= target {
+			break
+		}
+		l.countMiss(&l.queue[i])
+	}
+	l.checkUnresponsive(now, peersSucceed)
+}
+
+// countMiss counts a request as a missed response, at most once.
+func (l *Window) countMiss(r *trackedRequest) {
+	if !r.missed && !r.ended {
+		r.missed = true
+		l.missStreak++
+		l.lastMissStreak = l.missStreak
+	}
+}
+
+// checkUnresponsive marks the endpoint as unresponsive after a streak of missed responses, which
+// stops retries. While the streak lasts, it halves the limit twice per caller timeout.
+func (l *Window) checkUnresponsive(now time.Duration, peersSucceed bool) {
+	streak := unresponsiveAfter
+	if peersSucceed {
+		streak *= peerSuccessFactor
+	}
+	half := l.timeout / 2
+	grace := half
+	if l.rate.negligible() { // the requests of one burst may all be slow
+		grace = l.timeout
+	}
+	if l.missStreak < streak || now-max(l.lastOnTarget, l.pauseEnd) <= grace {
+		return
+	}
+	if l.unresponsive = true; l.missStreak < l.harmlessMisses() {
+		return
+	}
+	l.ensureLimit()
+	if now-l.lastCut >= half {
+		l.lastSlow, l.lastCut = now, now
+		l.setLimit(l.limit / 2)
+	}
+}
+
+// harmlessMisses returns how many missed responses are tolerated before the limit is cut. It is 0
+// unless the endpoint is the only one and nearly idle. The extra requests may be what uses up stale
+// connections.
+func (l *Window) harmlessMisses() int {
+	baseline, fleet := l.baseline.Seconds(), float64(l.fleetSize)
+	if !l.onlyEndpoint || baseline == 0 || l.rate.recent*fleet*baseline > maxIdleUtilization {
+		return 0
+	}
+	return int(min(maxBacklogSeconds/baseline, maxBacklogRequests) / fleet)
+}
+
+// RecordDownstreamFailure records a response that reports the failure of one of the endpoint's
+// dependencies. The endpoint is responsive, and the request has not waited in its queue. Shedding
+// load is left to the endpoint, which knows which requests need that dependency.
+func (l *Window) Excused(now time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lastOnTarget, l.missStreak, l.unresponsive = now, 0, false
+	l.adjustLimit(1, l.baseline, l.target())
+}
+
+// RecordPeerRecovery records that another process has got a response from an endpoint that was
+// unresponsive. It ends the pauses between requests. The limit then grows with this process's own
+// responses.
+func (l *Window) Recovered() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.unresponsive && !l.spillover {
+		l.lastOnTarget, l.missStreak, l.unresponsive, l.limit = l.lastRequest, 0, false, max(l.limit, clusterManagedMinLimit)
+	}
+}
