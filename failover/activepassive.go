@@ -25,8 +25,9 @@ import (
 // New waits for up to a second for the choice of the other replicas. The group runs a goroutine until
 // Close. Watch, Drain and Explanation.Endpoints cover only the endpoints of the active entry.
 type ActivePassive struct {
-	// Grace is how long no replica must have had a success, counted from the first failure, before
-	// the fleet fails over. The default is 1 s. If you set more than 8 s, raise Queue.MaxWait too.
+	// Grace is how long all replicas must go without a success, counted from the first failure,
+	// before the fleet fails over. The default is 1 s. If you set more than 8 s, raise
+	// Queue.MaxWait too.
 	Grace time.Duration
 
 	// HealthCheck tests an endpoint that gets no calls, and returns nil if it could take them. Three
@@ -61,7 +62,7 @@ type ActivePassive struct {
 //	Epoch     uint64         // grows with each switch
 //	Since     time.Time      // when the switch was decided
 //	Reason    SwitchReason   // for the switch
-//	Source    breaker.Source // who has decided it
+//	Source    breaker.Source // what decided it: this process, the cluster or an operator
 //	Pinned    bool           // an operator's override forbids a switch
 //	Blocked   SwitchBlock    // why there is no switch although this process's calls fail
 type Active = model.Active
@@ -81,7 +82,7 @@ const (
 // SwitchBlock says why there is no switch although the calls of this process fail.
 type SwitchBlock = model.SwitchBlock
 
-// The things that block a switch.
+// The conditions that block a switch.
 const (
 	BlockedByOwnPath   = model.BlockedByOwnPath   // other replicas reach the endpoint
 	BlockedUnconfirmed = model.BlockedUnconfirmed // no other replica has seen a failure yet

@@ -1,19 +1,14 @@
 package failover
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"log"
-	"log/slog"
 	"net"
 	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/murmuration-go/murmuration/failover/internal/startup"
 )
 
 // checkURL rejects addresses that are clearly mistyped. It accepts unknown schemes and strings that
@@ -82,22 +77,4 @@ func isMistypedHTTP(scheme string) bool {
 		"ttp", "htp", "htt", "hhttp", "htttp", "httpp", "thtp", "htpt", "htpp",
 		"ttps", "htps", "htts", "hhttps", "htttps", "httpps", "httpss", "thtps", "htpts", "httsp", "htpps",
 	}, scheme)
-}
-
-func init() {
-	startup.Endpoints = func(group any) (list []startup.Endpoint) {
-		for _, e := range group.(*Group).endpoints() {
-			list = append(list, startup.Endpoint{Name: e.Name, URL: e.URL})
-		}
-		return list
-	}
-	startup.LogError = func(group any, msg string, err error) {
-		g := group.(*Group)
-		logger := g.config.audience().Log
-		if logger == nil {
-			log.Printf("%s: %v", msg, err) // slog.Default would add 200 kB to every client.
-			return
-		}
-		logger.LogAttrs(context.Background(), slog.LevelError, msg, slog.String("service", g.service), slog.String("error", err.Error()))
-	}
 }

@@ -10,6 +10,8 @@ import (
 )
 
 // Hedges reports whether the retry policy of the group has a Hedge.
+//
+// Deprecated: Hedges is for the library's own use. Check Config.Retry.Hedge instead.
 func (g *Group) Hedges() bool { return g.config.Retry.Hedge != nil }
 
 // Unhedged is Value without hedging, whatever the group's policy says. Use it for calls that must
@@ -21,7 +23,7 @@ func Unhedged[T any](ctx context.Context, g *Group, fn func(context.Context, End
 
 // hedgeResult is the result of a first attempt and its hedge, if there was one.
 type hedgeResult[T any] struct {
-	call    retry.Call // its state after both attempts
+	call    retry.Call // the state of the call after both attempts
 	hedged  bool       // whether there was a hedge
 	hedgeAt int        // the endpoint that the hedge went to
 	at      int        // the endpoint of the attempt whose result counts
@@ -30,27 +32,27 @@ type hedgeResult[T any] struct {
 	err     error
 }
 
-// attemptWithHedge is attempt for a first attempt that gets a hedge if it takes long. The hedge goes where
-// a retry would go.
-func attemptWithHedge[T any](ctx context.Context, terms *attempts.Terms, g *Group, r *endpointTable, at int, c retry.Call, fn func(context.Context, *Endpoint) (T, error)) hedgeResult[T] {
+// attemptWithHedge makes a first attempt at endpoint at, and sends a hedge if the attempt is slow.
+// The hedge goes where a retry would go.
+func attemptWithHedge[T any](ctx context.Context, terms *attempts.Terms, g *Group, r *endpointTable, at int, c retry.Call, fn attemptFunc[T]) hedgeResult[T] {
 	p := hedgeResult[T]{at: at}
-	other, ran, limit := -1, false, g.current().Retry.AttemptTimeout
+	other, ran, timeout := -1, false, g.current().Retry.AttemptTimeout
 	to := func() (route retry.Route) {
 		other, route = r.hedgeRoute(at)
 		return route
 	}
 	//nolint:staticcheck // it is deprecated for programs, since a group does this for them
 	v, hedge, err := retry.Hedged(ctx, &c, &r.targets[at].tailLatency, to, func(ctx context.Context, c *retry.Call) (v T, err error) {
-		t, terms, taken := r.targets[at], terms, limits.Ticket(nil)
-		if c.Number() > 1 { // the hedge, whose context says so
+		t, terms, ticket := r.targets[at], terms, limits.Ticket(nil)
+		if c.Number() > 1 { // this is the hedge, which has its own Terms
 			t, terms = r.targets[other], attempts.Of(ctx)
-			if ctx, taken, err = g.acquireQuotasNow(ctx, t); err != nil {
+			if ctx, ticket, err = g.acquireQuotasNow(ctx, t); err != nil {
 				return v, err
 			}
-			defer endTicket(taken) // in case fn panics
+			defer endTicket(ticket) // in case fn panics
 		}
-		v, sent, err := attempt(ctx, terms, t, c, attemptOptions{timeout: limit}, fn)
-		if settleTicket(taken, sent, err); c.Number() == 1 {
+		v, sent, err := attempt(ctx, terms, t, c, attemptOptions{timeout: timeout}, fn)
+		if settleTicket(ticket, sent, err); c.Number() == 1 {
 			ran = sent
 		}
 		return v, err
@@ -64,9 +66,8 @@ func attemptWithHedge[T any](ctx context.Context, terms *attempts.Terms, g *Grou
 }
 
 // hedgeRoute returns the endpoint for the hedge of a first attempt at endpoint at. The route has
-// ModeNone if there must be no hedge. That is so unless both endpoints are healthy: an endpoint
-// that is dimmed or half-open is being probed, and hedging may cancel the probe, which then tells
-// nothing.
+// ModeNone, which forbids the hedge, unless both endpoints are fully healthy. An attempt at a
+// throttled or half-open endpoint is a probe, and its result would be lost if a hedge cancelled it.
 func (r *endpointTable) hedgeRoute(at int) (int, retry.Route) {
 	other, ok := r.Hedge(r, at)
 	to := r.retryRoute(other)

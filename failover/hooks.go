@@ -8,20 +8,20 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// hasAttemptHooks reports whether any hook wants to know of attempts.
+// hasAttemptHooks reports whether any hook observes attempts.
 func (c *Config) hasAttemptHooks() bool {
 	return c.Hooks.Diverted != nil || c.Hooks.DivertedFor != nil || c.Hooks.Routed != nil || c.Retry.Hooks.Attempts()
 }
 
-// runWithHooks tells the hooks of an attempt, and runs fn unless nobody knows yet where the endpoint is. left is how a diverted attempt has
-// left home, and nil for any other.
-func runWithHooks[T any](ctx context.Context, t *target, c *retry.Call, left *diversion, fn func(context.Context, *Endpoint) (T, error)) (v T, err error) {
+// runWithHooks calls the attempt hooks and runs fn. If t is an unresolved DNS name, it returns
+// errUnresolved without running fn. diverted is nil unless the attempt is a spillover.
+func runWithHooks[T any](ctx context.Context, t *target, c *retry.Call, diverted *diversion, fn attemptFunc[T]) (v T, err error) {
 	g := t.group
-	if h := g.config.Hooks.Diverted; h != nil && left != nil {
-		h(ctx, g.service, left.from.Name, left.to.Name)
+	if h := g.config.Hooks.Diverted; h != nil && diverted != nil {
+		h(ctx, g.service, diverted.from.Name, diverted.to.Name)
 	}
-	if h := g.config.Hooks.DivertedFor; h != nil && left != nil {
-		h(ctx, left.reason(g))
+	if h := g.config.Hooks.DivertedFor; h != nil && diverted != nil {
+		h(ctx, diverted.reason(g))
 	}
 	if h := g.config.Hooks.Routed; h != nil {
 		h(ctx, g.service, t.Name, c.Number())
@@ -38,8 +38,8 @@ func runWithHooks[T any](ctx context.Context, t *target, c *retry.Call, left *di
 	return v, err
 }
 
-// awaitValueEnd waits until v has ended, if v outlives its attempt (as a stream does). It is for a hook that wants
-// to know when the call ends.
+// awaitValueEnd waits until v has ended, if v outlives its attempt as a stream does, so that the
+// CallEnd hook sees the real end of the call.
 func awaitValueEnd[T any](v T) error {
 	if l, ok := any(v).(lifetime.Value); ok {
 		return l.Outlive()
@@ -47,7 +47,7 @@ func awaitValueEnd[T any](v T) error {
 	return nil
 }
 
-// reportEjection tells the hook of a call that avoids t, if the cluster has decided that.
+// reportEjection calls the Decided hook for a call that skips t, if the cluster has ejected t.
 func (g *Group) reportEjection(ctx context.Context, t *target) {
 	if a := t.Advice().Avoided(clock.Now()); a.Share > 0 {
 		g.current().Retry.Hooks.Decided(ctx, retry.Decision{

@@ -22,7 +22,7 @@ func init() {
 // not safe for concurrent use.
 type lookupReporter struct {
 	status upstream.Lookup
-	remove func() // takes status out of the metrics
+	remove func() // removes status from the metrics
 	log    Logger // may be nil
 
 	warned bool          // the log has a warning about the current outage

@@ -77,7 +77,7 @@ func TestDiscoveryLogsEachOutageOnce(t *testing.T) {
 				log.after(t, time.Minute)
 
 				r.set(nil)
-				log.after(t, 16*time.Second, discoveryFailing, "the answer has no endpoints", "the 2 found before stay in use")
+				log.after(t, 16*time.Second, discoveryFailing, "the lookup found no endpoints", "the 2 found before stay in use")
 				_ = g.Close()
 				log.after(t, time.Minute)
 			})
@@ -174,7 +174,7 @@ func TestAuthoritativeResolver(t *testing.T) {
 		r.set(nil)
 		in(t, g, nextLookup, "start")
 		wants(t, g, true, []string{"start"})
-		log.after(t, time.Minute, discoveryFailing, "the answer has no endpoints", "Config.Endpoints are used")
+		log.after(t, time.Minute, discoveryFailing, "the lookup found no endpoints", "Config.Endpoints are used")
 		before := r.lookups()
 		in(t, g, 100*time.Second, "start")
 		if n := r.lookups() - before; n > 100/4 {

@@ -11,23 +11,26 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 )
 
-// errUnresolved is the error of an attempt at a name of which nobody knows yet where its servers are.
+// errUnresolved is the error of an attempt at a DNS name whose servers have not been found yet.
 var errUnresolved = &net.OpError{Op: "dial", Err: errors.New("no lookup has found the servers behind this name yet")}
 
-// unresolved reports whether the endpoint is a name that must not be called itself: its servers may be found soon, or they
-// have other ports.
+// unresolved reports whether t is a DNS name that must not be dialled directly, because its first
+// lookup is pending or because only SRV records have the ports of its servers.
 func (t *target) unresolved() bool {
 	return t.placeholder && t.pod.source.isDNS() && (t.firstLookup != nil || t.pod.source.needsSRV)
 }
 
-// needsNoLookup reports whether the first attempt of a call can go to a pod without waiting for a lookup.
+// needsNoLookup reports whether a first attempt can go to the discovered endpoint t without waiting
+// for a lookup.
 func (t *target) needsNoLookup() bool { return !t.placeholder && !t.Away() }
 
-// needsLookup reports whether the call waits for an answer before it goes to t. That is so for a name of which there was none.
-// Other endpoints are worth a try: those that are given for the time until Config.Discover answers, and those of one IP
-// family. Only if they are not reached, and never were, the call waits for the answer that may have better ones.
+// needsLookup reports whether the call waits for a lookup before it goes to t. It waits if t is a
+// DNS name whose first lookup is pending. Other provisional endpoints are worth trying first: those
+// configured for use until Config.Discover returns, and the addresses of one IP family. The call
+// waits for a better result only if it cannot reach them and no earlier call has.
 //
-// A call also waits for an answer if no endpoint could be reached lately: all servers may have been replaced.
+// A call also waits if no endpoint has been reachable recently, because all servers may have been
+// replaced.
 func (l *retryLoop) needsLookup(t *target) bool {
 	switch {
 	case t.pod == nil, t.placeholder && t.firstLookup == nil:
@@ -40,40 +43,40 @@ func (l *retryLoop) needsLookup(t *target) bool {
 	return !t.placeholder && t.Away() && l.allUnreachable()
 }
 
-// allUnreachable reports whether the latest attempt at each endpoint did not reach it.
+// allUnreachable reports whether the latest attempt at every endpoint in use failed to reach it.
 func (r *endpointTable) allUnreachable() bool {
 	return !slices.ContainsFunc(r.targets, func(t *target) bool { return !t.off && !t.Away() })
 }
 
-// awaitLookup chooses anew for a call whose endpoint only stands for others, or that waits for an answer. It chooses
-// among what has been found meanwhile. The wait ends with the call, or after a second if there is something else to try.
+// awaitLookup waits for a lookup if the call needs one, and chooses its endpoint again from the
+// latest table. The wait ends with the call, or after maxLookupWait.
 func (l *retryLoop) awaitLookup(ctx context.Context) {
 	g := l.group
-	var late <-chan time.Time
-	for now := g.routes.Load(); ; now = g.latestTable() {
-		if now != l.endpointTable {
-			l.endpointTable = now
-			l.step = l.course.Begin(&l.Table, now)
-		} else if late != nil {
+	var timeout <-chan time.Time
+	for table := g.routes.Load(); ; table = g.latestTable() {
+		if table != l.endpointTable {
+			l.endpointTable = table
+			l.step = l.course.Begin(&l.Table, table)
+		} else if timeout != nil {
 			return // nothing has changed, or the group is closed
 		}
 		t := l.targets[l.step.At]
 		if !l.needsLookup(t) {
 			return
 		}
-		answer := t.firstLookup
-		if answer == nil {
-			answer = g.freshLookup(t.pod.source, l.lastErr != nil)
+		lookupDone := t.firstLookup
+		if lookupDone == nil {
+			lookupDone = g.freshLookup(t.pod.source, l.lastErr != nil)
 		}
-		if answer == nil {
+		if lookupDone == nil {
 			return
 		}
-		if late == nil {
-			late = time.After(l.maxLookupWait(t))
+		if timeout == nil {
+			timeout = time.After(l.maxLookupWait(t))
 		}
 		select {
-		case <-answer:
-		case <-late:
+		case <-lookupDone:
+		case <-timeout:
 			return
 		case <-ctx.Done():
 			return
@@ -83,13 +86,13 @@ func (l *retryLoop) awaitLookup(ctx context.Context) {
 	}
 }
 
-// latestTable returns the routes after a change that is under way.
+// latestTable returns the endpoint table once any update in progress has finished.
 func (g *Group) latestTable() *endpointTable {
 	defer g.lockSources().Unlock()
 	return g.routes.Load()
 }
 
-// lockSources locks the mutex that guards the sources, which a Route has from its group.
+// lockSources locks and returns the mutex that guards the sources. A Route uses its parent's.
 func (g *Group) lockSources() *sync.Mutex {
 	if g.whole != nil {
 		g = g.whole
@@ -98,7 +101,8 @@ func (g *Group) lockSources() *sync.Mutex {
 	return &g.mu
 }
 
-// maxLookupWait returns how long a call may wait for an answer before it goes to t.
+// maxLookupWait returns how long a call may wait for a lookup before it goes to t. That is one
+// second if there is something else to try.
 func (l *retryLoop) maxLookupWait(t *target) time.Duration {
 	again := l.lastErr != nil && t.pod.source.isDNS() && l.allUnreachable()
 	if !again && slices.ContainsFunc(l.targets, func(t *target) bool { return t.firstLookup == nil || !t.unresolved() }) {

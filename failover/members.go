@@ -10,25 +10,25 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// entry is an entry of the configuration.
+// entry is an entry of Config.Endpoints, or the single entry for Config.Discover.
 type entry struct {
-	*member         // the endpoint, or the one for the name itself; nil for Config.Discover
-	source  *source // nil if the entry is an endpoint by itself
+	*member         // the static endpoint, or the unresolved DNS name; nil for Config.Discover
+	source  *source // nil for a static endpoint
 }
 
-// member is an endpoint in use. It is never changed.
+// member is an endpoint in use. It is immutable.
 type member struct {
 	Endpoint
-	warmup float64 // of its weight; less than 1 while it is new
-	pod    *pod    // nil for an endpoint that is in the configuration itself
+	warmup float64 // slow-start factor for its weight; less than 1 while it is new
+	pod    *pod    // nil for a static endpoint
 
-	missing     bool          // in the last answer of its source
-	placeholder bool          // it stands for endpoints that are not known yet
-	firstLookup chan struct{} // see way.waits and source
+	missing     bool          // the last result of its source lacks it
+	placeholder bool          // it stands in for endpoints that have not been found yet
+	firstLookup chan struct{} // see source.firstLookup and retryLoop.needsLookup
 }
 
-// configure replaces the entries by those for a list of endpoints that has been checked. It starts
-// new lookups and ends those that are not needed any more.
+// configure replaces the entries with those for a validated list of endpoints. It starts the
+// lookups of new sources, and stops those of removed ones.
 func (g *Group) configure(list []Endpoint) {
 	old := g.entries
 	g.entries = make([]entry, len(list))
@@ -82,11 +82,11 @@ func (g *Group) reportPolicy(endpoints []Endpoint) {
 	g.shared.Policy().Tell(upstream.PartGroup, g.current().policy(list))
 }
 
-// entry returns the entry for an endpoint of the configuration. If it is looked up already, the
-// entry is the old one.
+// entry returns the entry for a configured endpoint. It reuses the entry in old that already looks
+// up the same endpoint, if there is one.
 func (g *Group) entry(e Endpoint, old []entry) entry {
 	n, err := dnslookup.Parse(e.URL)
-	if err != nil { // an endpoint by itself, since it has been checked
+	if err != nil { // the URL is valid, so it is a static endpoint
 		e.Name = e.name()
 		return entry{member: &member{Endpoint: e, warmup: 1}}
 	}
@@ -101,8 +101,8 @@ func (g *Group) entry(e Endpoint, old []entry) entry {
 	return entry{&member{Endpoint: e.unresolvedEndpoint(n)}, newDNSSource(e, n, g.config.DNS)}
 }
 
-// selectMembers returns the endpoints that are to be in use now: those of the configuration, and this
-// process's part of those found. It tells package origin where they come from.
+// selectMembers returns the endpoints that should be in use now: the static ones, and this
+// process's subset of the discovered ones. It records their entries in package labels.
 func (g *Group) selectMembers(now time.Duration) []*member {
 	var list, found []*member
 	taken := map[string]bool{}
@@ -142,8 +142,8 @@ func (g *Group) selectMembers(now time.Duration) []*member {
 	return list
 }
 
-// refresh puts the endpoints in use that are listed now. It reports whether they differ from those
-// before in more than their shares.
+// refresh puts the result of selectMembers in use. It reports whether the endpoints changed in more
+// than their slow-start factors.
 func (g *Group) refresh(now time.Duration) (changed bool) {
 	if g.closed.Load() {
 		return false
@@ -157,32 +157,32 @@ func (g *Group) refresh(now time.Duration) (changed bool) {
 	return changed
 }
 
-// hasMembers reports whether these are the endpoints in use, with the same shares.
+// hasMembers reports whether list equals the endpoints in use, including slow-start factors.
 func (g *Group) hasMembers(list []*member) bool {
 	return slices.EqualFunc(list, g.members, func(a, b *member) bool { return *a == *b })
 }
 
-// setMembers puts other endpoints in use.
+// setMembers replaces the endpoints in use, and keeps the drains that are in progress.
 func (g *Group) setMembers(list []*member) {
 	old := g.routes.Load()
-	old.closeExcept(list) // first, since new endpoints may need the room
+	old.closeExcept(list) // first, to free slots that new endpoints may need
 	g.members = list
 	r := g.rebuildTable(old, true)
 	r.beforeDrain, r.drainStart = g.pruneDrainTables(old.beforeDrain, r), old.drainStart
 	g.publishTable(r)
 }
 
-// pruneDrainTables returns the routes before a drain that is still under way, without the endpoints that are
-// not in now any more.
-func (g *Group) pruneDrainTables(r, now *endpointTable) *endpointTable {
+// pruneDrainTables returns a copy of the chain of pre-drain tables r, without the endpoints that
+// are no longer in current.
+func (g *Group) pruneDrainTables(r, current *endpointTable) *endpointTable {
 	if r == nil {
 		return nil
 	}
-	left := slices.DeleteFunc(slices.Clone(r.targets), func(t *target) bool { return now.find(t.Name) == nil })
-	if len(left) == 0 {
+	remaining := slices.DeleteFunc(slices.Clone(r.targets), func(t *target) bool { return current.find(t.Name) == nil })
+	if len(remaining) == 0 {
 		return nil
 	}
-	p := newEndpointTable(g.config.Zone, left)
-	p.beforeDrain, p.drainStart = g.pruneDrainTables(r.beforeDrain, now), r.drainStart
+	p := newEndpointTable(g.config.Zone, remaining)
+	p.beforeDrain, p.drainStart = g.pruneDrainTables(r.beforeDrain, current), r.drainStart
 	return p
 }

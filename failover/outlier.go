@@ -15,7 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
 )
 
-// newEndpointStats begins the record of an endpoint.
+// newEndpointStats creates the breaker and the statistics of a new endpoint.
 func (g *Group) newEndpointStats(name string) *endpointStats {
 	k := &endpointStats{Record: health.Record{Service: g.shared}, group: g}
 	k.SingleAttempt.Store(g.current().singleAttempt())
@@ -25,7 +25,8 @@ func (g *Group) newEndpointStats(name string) *endpointStats {
 	return k
 }
 
-// recordAttempt takes in an attempt at t that has ended with err. Now and then that makes the group compare its endpoints.
+// recordAttempt passes the outcome of an attempt at t to the active/passive switcher, outlier
+// detection, the wait queue and discovery. It also runs outlier detection when that is due.
 func (g *Group) recordAttempt(t *target, at *health.Attempt, err error, released *waiter) {
 	if g.switcher != nil {
 		g.switcher.observe(t, at.Outcome, err, at.Ended)
@@ -33,7 +34,7 @@ func (g *Group) recordAttempt(t *target, at *health.Attempt, err error, released
 	if at.Outcome == model.Slow {
 		g.routes.Load().find(t.Name).noteTimeout()
 	}
-	if t.ended != nil && g.detectsOutliers() { // it is nil as long as the routes with its siblings are not in force
+	if t.ended != nil && g.detectsOutliers() { // nil until the table with t's siblings is published
 		t.ended.Add(at.Outcome, at.Took)
 		if g.balancing.Load().outliers.Due(at.Ended) {
 			g.detectOutliers(at.Ended)
@@ -50,24 +51,25 @@ func (g *Group) recordAttempt(t *target, at *health.Attempt, err error, released
 	}
 }
 
-// balancingState is what a group needs to choose among endpoints, and to compare those at home.
+// balancingState is the state that only groups with several endpoints need.
 type balancingState struct {
-	severalPreferred atomic.Bool        // there are several at home
-	outliers         outlier.Own        // finds those that this process alone should avoid
-	downstream       downstreamFailures // which of them fail for a service below them
-	subset           *subsetter         // of those that were found; nil before the first one. The mu of the group guards it
+	severalPreferred atomic.Bool        // there are several preferred endpoints
+	outliers         outlier.Own        // local outlier detection
+	downstream       downstreamFailures // which endpoint reports a failing dependency
+	subset           *subsetter         // nil until an endpoint is discovered; guarded by Group.mu
 }
 
-// detectsOutliers reports whether the group compares its endpoints. It goes on while any is avoided, which must not stay so when its
-// siblings are gone.
+// detectsOutliers reports whether the group runs outlier detection. Detection continues while any
+// endpoint is ejected, so that the ejection ends when the endpoint's siblings are removed.
 func (g *Group) detectsOutliers() bool {
 	r := g.balancing.Load()
 	return r != nil && (r.severalPreferred.Load() || r.outliers.Some())
 }
 
-// recordDownstreamFailure takes in an attempt that failed with err, if the endpoint says that the fault lies below it. That alone is no
-// reason to keep calls from it, so its breaker has not counted the attempt. But if its siblings do much better, only this
-// endpoint cannot reach the service below. Then the fault is its own, whatever it says.
+// recordDownstreamFailure handles an attempt that failed with err, if the endpoint blames a
+// downstream dependency. That alone is no reason to restrict the endpoint, so its breaker has not
+// counted the attempt. But if its siblings do much better, only this endpoint cannot reach the
+// dependency, and the failure counts against it.
 func (g *Group) recordDownstreamFailure(t *target, err error) {
 	if !attempts.MarkOf(err).Below || !g.detectsOutliers() || !g.balancing.Load().downstream.record(t.Name, clock.Now()) {
 		return
@@ -78,10 +80,11 @@ func (g *Group) recordDownstreamFailure(t *target, err error) {
 	}
 }
 
-var errDependencyUnreachable = errors.New("failover: the endpoint fails for a service below it, which others of its kind can reach")
+var errDependencyUnreachable = errors.New("failover: endpoint cannot reach a dependency that the other endpoints can reach")
 
-// downstreamFailures knows which endpoint was the last to fail for a service below it, and for how long it has been the only one. If a
-// service that all need breaks down, one of them fails first, and that must not count.
+// downstreamFailures tracks which endpoint last blamed a downstream dependency, and for how long it
+// has been the only one. When a shared dependency goes down, some endpoint is the first to fail,
+// and that must not count against it.
 type downstreamFailures struct {
 	mu          sync.Mutex
 	name        string
@@ -89,11 +92,12 @@ type downstreamFailures struct {
 }
 
 const (
-	soleFailureAfter  = time.Second      // how long an endpoint must be the only one
-	soleFailureExpiry = 10 * time.Second // in which it must fail again
+	soleFailureAfter  = time.Second      // how long an endpoint must be the only one to fail
+	soleFailureExpiry = 10 * time.Second // the longest gap between its failures
 )
 
-// record takes in that an endpoint has failed like that, and reports whether it has been the only one for long enough.
+// record notes that the named endpoint has blamed a dependency, and reports whether it has been the
+// only one to do so for soleFailureAfter.
 func (b *downstreamFailures) record(name string, now time.Duration) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -104,21 +108,23 @@ func (b *downstreamFailures) record(name string, now time.Duration) bool {
 	return now-b.since >= soleFailureAfter
 }
 
-// recordLateFailure takes in an answer that failed with err after it had begun, and so had counted as a success. For its endpoint's
-// breaker that is one success and one failure, which never opens it. But if the answers of its siblings do not break off, calls
-// should go to them. An answer that stalls keeps its place among the calls under way, and that alone moves others away.
+// recordLateFailure handles a response that failed with err after it had begun, and so was already
+// counted as a success. The breaker sees one success and one failure, which never opens it. Outlier
+// detection counts the failure, so that calls move to siblings whose responses complete. A stalled
+// response needs no handling: it stays in flight, which already moves calls away.
 func (g *Group) recordLateFailure(t *target, err error) {
 	m := attempts.MarkOf(err)
 	if m.NoFault || errors.Is(err, context.DeadlineExceeded) || breaker.DefaultClassify(err) != breaker.OutcomeFailure || !g.detectsOutliers() {
 		return
 	}
-	if m.Lost == 0 || t.lostConns.IsNew(m.Lost) { // an endpoint that restarts breaks off a hundred event streams at once
+	if m.Lost == 0 || t.lostConns.IsNew(m.Lost) {
+		// A restart breaks many streams at once, which counts as one failure.
 		t.ended.Add(model.Failure, 0)
 	}
 }
 
-// detectOutliers finds out which endpoints at home this process alone should avoid, and writes what changes into
-// the log of decisions.
+// detectOutliers runs local outlier detection on the preferred endpoints, and records changes in
+// the decision log.
 func (g *Group) detectOutliers(now time.Duration) {
 	r := g.routes.Load()
 	for _, c := range g.balancing.Load().outliers.Step(now, r.siblings()) {
@@ -129,8 +135,8 @@ func (g *Group) detectOutliers(now time.Duration) {
 	}
 }
 
-// noteTimeout notes that an attempt has got no answer in time. The address of a pod that has gone often leads
-// nowhere.
+// noteTimeout records that an attempt at t has timed out, and requests an early lookup. The address
+// of a deleted pod often drops packets instead of refusing connections.
 func (t *target) noteTimeout() {
 	if t != nil && t.pod != nil {
 		t.pod.markUnreachable()

@@ -15,13 +15,14 @@ const (
 	defaultSubset    = 24 // in a cluster
 )
 
-// policy returns the settings that should be the same in all processes that call the service: the
-// endpoints of the configuration, list, whatever their order, and how calls are retried. It leaves
-// out what may differ between processes, such as their own zone, the URLs of endpoints, and what
-// their latest lookups have found.
+// policy returns the settings that should be equal in all processes that call the service: the
+// configured endpoints in list, regardless of their order, and the retry policy. It omits what may
+// differ between processes, such as their own zone, endpoint URLs and lookup results.
+//
+// The names of the values are hashed and compared between releases, and must not change.
 func (c Config) policy(list []Endpoint) coord.Values {
 	v := c.Retry.Values(coord.ValuesOf("group")).Number("drain", float64(c.drainOver()))
-	sorted := make([]*Endpoint, len(list)) // pointers, because a sort of large structs is a lot of code
+	sorted := make([]*Endpoint, len(list)) // pointers, because sorting large structs adds much code
 	for i := range list {
 		sorted[i] = &list[i]
 	}
@@ -34,10 +35,11 @@ func (c Config) policy(list []Endpoint) coord.Values {
 			Number("capacity", e.Capacity).
 			Flag("internal", e.Internal)
 	}
-	if c.Subset != 0 && c.Subset != defaultSubset { // otherwise members of releases without Subset would seem to differ
+	if c.Subset != 0 && c.Subset != defaultSubset {
+		// The default is omitted, so that the hash matches that of releases without Subset.
 		v = v.Number("subset", float64(max(c.Subset, -1)))
 	}
-	if c.GiveWay { // for the same reason
+	if c.GiveWay { // likewise
 		v = v.Flag("give way", true)
 	}
 	if c.ActivePassive != nil {

@@ -23,9 +23,10 @@ type QueueConfig struct {
 	// The default is 10 s for an outage, and 30 s for a call while the queue is being served. An
 	// outage in which attempts time out may last half as long again.
 	//
-	// The default does not apply if the program has said how calls are retried or rejected: by
-	// MaxAttempts, BaseDelay, MaxDelay, Config.Await, a setting of the retry budget other than PerSecond, or the breaker's
-	// OpenTimeout or its rule for opening. Calls then wait only as Config.Await describes.
+	// The default does not apply if the program configures how calls are retried or rejected: by
+	// MaxAttempts, BaseDelay, MaxDelay, Config.Await, a setting of the retry budget other than
+	// PerSecond, or the breaker's OpenTimeout or its rule for opening. Calls then wait only as
+	// Config.Await describes.
 	//
 	// A positive value turns waiting on for such programs too. Their settings still hold: for
 	// example, MaxAttempts limits the attempts that reach a server, and the budget pays for them.
@@ -44,14 +45,14 @@ const (
 	// most bursts take less.
 	defaultMaxWait = 30 * time.Second
 
-	// minAwaitDelay is the least BaseDelay and MaxDelay for attempts that cost no token.
+	// minAwaitDelay is the lower bound of BaseDelay and MaxDelay for attempts that cost no token.
 	minAwaitDelay = 50 * time.Millisecond
 )
 
 func (c *Config) checkQueue() error {
-	var faults []error
+	var problems []error
 	bad := func(field, format string, args ...any) {
-		faults = append(faults, &ConfigError{Field: field, Problem: fmt.Sprintf(format, args...)})
+		problems = append(problems, &ConfigError{Field: field, Problem: fmt.Sprintf(format, args...)})
 	}
 	if c.Queue.MaxCalls < 0 {
 		bad("Queue.MaxCalls", "is %d; it cannot be negative (0 means 10,000; to turn waiting off, set Queue.MaxWait to -1)", c.Queue.MaxCalls)
@@ -62,30 +63,30 @@ func (c *Config) checkQueue() error {
 	if c.Retry.KeepTrying {
 		bad("Retry.KeepTrying", "applies only to retry.Do; to make the calls of a group wait longer, set Queue.MaxWait")
 	}
-	return errors.Join(faults...)
+	return errors.Join(problems...)
 }
 
-// waitRules is what the configuration says about waiting.
+// waitRules are the rules for waiting that follow from the configuration.
 type waitRules struct {
 	enabled        bool // calls may wait for any reason; otherwise only as Config.Await describes
-	ownBudget      bool // the program has configured the retry budget, so it pays for released calls too
-	explicitBudget bool // it has done so by a setting that turns the default for waiting off; PerSecond does not
-	ownBreaker     bool // the program has set the breaker's OpenTimeout, so probes wait for it
+	ownBudget      bool // the program configured the retry budget, so released calls pay too
+	explicitBudget bool // it used a budget setting that turns default waiting off (not PerSecond)
+	ownBreaker     bool // the program set the breaker's OpenTimeout, so probes wait for it
 }
 
-// waitRules returns the rules of a group. It must be called before the group has made its budget.
-// whole is the group to which a Route belongs, or nil.
-func (c *Config) waitRules(whole *Group) waitRules {
+// waitRules returns the rules of a group. It must be called before the group has created its
+// budget. parent is the group to which a Route belongs, or nil.
+func (c *Config) waitRules(parent *Group) waitRules {
 	p, b, k := &c.Retry, &c.Budget, &c.Breaker
 	r := waitRules{ownBreaker: k.OpenTimeout != 0}
-	if whole != nil {
-		r.explicitBudget = whole.current().waits.explicitBudget
+	if parent != nil {
+		r.explicitBudget = parent.current().waits.explicitBudget
 	} else {
 		r.explicitBudget = p.Budget != nil || b.Ratio != 0 || b.MaxRatio != 0 || b.Burst != 0 || b.Stipend != 0 || b.MaxMembers != 0
 	}
 	explicit := r.explicitBudget || r.ownBreaker || p.MaxAttempts != 0 || p.BaseDelay != 0 || p.MaxDelay != 0 ||
 		k.MinRequests != 0 || k.FailureRatio != 0 || k.ConsecutiveFailures != 0
-	r.ownBudget = r.explicitBudget || b.PerSecond > 0 || whole != nil && whole.current().waits.ownBudget
+	r.ownBudget = r.explicitBudget || b.PerSecond > 0 || parent != nil && parent.current().waits.ownBudget
 	r.enabled = c.Queue.MaxWait > 0 || c.Queue.MaxWait == 0 && c.Await == 0 && (!explicit && !c.watchOnly() || c.ActivePassive != nil)
 	return r
 }

@@ -12,13 +12,19 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// An attempt takes from the group's quotas before a breaker sees it. So the time in which it waits for its turn is neither latency nor
-// time in which it is under way, and a refusal counts against no endpoint.
+// An attempt acquires its quotas before it reaches the breaker. The wait for a quota therefore
+// counts neither as latency nor as time in flight, and a refusal counts against no endpoint.
 
-// Quotas returns the quotas that each attempt needs. Do not change them.
+// Quotas returns Config.Quotas. The caller must not modify the slice.
+//
+// Deprecated: Quotas is for the library's own use. Keep the limiters that you pass in
+// Config.Quotas, or read their state from Group.Explain.
 func (g *Group) Quotas() []*limits.Limiter { return g.config.Quotas }
 
 // HasQuotas reports whether attempts need any quotas.
+//
+// Deprecated: HasQuotas is for the library's own use. Check Config.Quotas and Config.QuotasOf
+// instead.
 func (g *Group) HasQuotas() bool { return len(g.config.Quotas) > 0 || g.config.QuotasOf != nil }
 
 // quotasFor returns the quotas that an attempt at an endpoint needs.
@@ -29,7 +35,7 @@ func (g *Group) quotasFor(t *target) []*limits.Limiter {
 	return slices.Concat(g.config.Quotas, g.config.QuotasOf(t.Endpoint))
 }
 
-// allQuotas returns those for all endpoints, each once.
+// allQuotas returns the quotas of all endpoints, without duplicates.
 func (g *Group) allQuotas() []*limits.Limiter {
 	all := slices.Clone(g.config.Quotas)
 	if g.config.QuotasOf != nil {
@@ -44,8 +50,8 @@ func (g *Group) allQuotas() []*limits.Limiter {
 	return all
 }
 
-// acquireQuotasNow takes what a hedge needs, and returns the context for it. A hedge does not wait, since it would not help then. The Call is nil if
-// it needs no quota.
+// acquireQuotasNow acquires the quotas for a hedge, and returns the context for it. It does not
+// wait, since a delayed hedge would not help. The Ticket is nil if the hedge needs no quota.
 func (g *Group) acquireQuotasNow(ctx context.Context, t *target) (context.Context, limits.Ticket, error) {
 	if !g.HasQuotas() {
 		return ctx, nil, nil
@@ -53,16 +59,20 @@ func (g *Group) acquireQuotasNow(ctx context.Context, t *target) (context.Contex
 	return limits.Begin(limits.Hurry(ctx), g.quotasFor(t))
 }
 
-// innerQuotas is what a call has found out about quotas below the group; see limits.FullError.
+// innerQuotas are the quotas that a call has found to be enforced inside its attempts, for example
+// by a quotahttp.Transport under the group; see limits.FullError.
 type innerQuotas struct {
 	of      map[*target][]*limits.Limiter
-	planned balancer.Step // the present attempt, before it was moved to where there may be room
+	planned balancer.Step // the current attempt, before it was moved to an endpoint with quota
 }
 
-// maxInnerQuotaEndpoints is how many endpoints a call tries in vain before it waits. There may be dozens of pods with one account.
+// maxInnerQuotaEndpoints is at how many endpoints a call may find an exhausted inner quota before
+// it waits. Dozens of pods may share one quota, so trying all of them would be wasteful.
 const maxInnerQuotaEndpoints = 4
 
-// noteInnerQuotaFull reports whether an attempt has found no room below the group. Then it counts for nothing, and the same attempt is made anew.
+// noteInnerQuotaFull reports whether err is from an exhausted inner quota that the call did not
+// know of at t. If so, the attempt does not count, and is repeated once the group has acquired that
+// quota itself.
 func (l *retryLoop) noteInnerQuotaFull(t *target, err error) bool {
 	f, ok := err.(*limits.FullError)
 	if !ok || l.innerQuotas.at(t) != nil {
@@ -75,7 +85,7 @@ func (l *retryLoop) noteInnerQuotaFull(t *target, err error) bool {
 	return true
 }
 
-// at returns the quotas that are known to be below an endpoint.
+// at returns the known inner quotas of an endpoint.
 func (b *innerQuotas) at(t *target) []*limits.Limiter {
 	if b == nil {
 		return nil
@@ -89,20 +99,21 @@ func (l *retryLoop) quotasAt(endpoint int) []*limits.Limiter {
 	return append(slices.Clip(l.group.quotasFor(t)), l.innerQuotas.at(t)...)
 }
 
-// acquireQuotas waits until the next attempt may go, and returns the context for it.
-func (l *retryLoop) acquireQuotas(ctx context.Context) (own context.Context, err error) {
+// acquireQuotas waits until the quotas admit the next attempt, and returns the context for it.
+func (l *retryLoop) acquireQuotas(ctx context.Context) (attemptCtx context.Context, err error) {
 	if l.innerQuotas != nil {
 		l.innerQuotas.planned = l.step
 	}
-	own, l.ticket, err = l.acquireAtAnyEndpoint(ctx)
+	attemptCtx, l.ticket, err = l.acquireAtAnyEndpoint(ctx)
 	if paid := l.innerQuotas.at(l.targets[l.step.At]); paid != nil {
-		own = context.WithValue(own, limits.PaidKey{}, paid)
+		attemptCtx = context.WithValue(attemptCtx, limits.PaidKey{}, paid)
 	}
-	return own, err
+	return attemptCtx, err
 }
 
-// acquireAtAnyEndpoint takes what an attempt needs. If endpoints have accounts of their own, it may move the attempt to one that has room.
-func (l *retryLoop) acquireAtAnyEndpoint(ctx context.Context) (own context.Context, taken limits.Ticket, err error) {
+// acquireAtAnyEndpoint acquires the quotas for an attempt. If endpoints have their own quotas, it
+// may move the attempt to an endpoint that has quota left.
+func (l *retryLoop) acquireAtAnyEndpoint(ctx context.Context) (attemptCtx context.Context, ticket limits.Ticket, err error) {
 	planned := l.quotasAt(l.step.At)
 	if l.group.config.QuotasOf == nil && l.innerQuotas == nil || len(l.targets) == 1 || l.step.For == balancer.Diverted {
 		return limits.Begin(ctx, planned)
@@ -110,24 +121,25 @@ func (l *retryLoop) acquireAtAnyEndpoint(ctx context.Context) (own context.Conte
 	at, ok := l.course.FindRoom(&l.Table, l.endpointTable, l.step.At, func(endpoint int) (wait time.Duration, ok bool) {
 		needs := planned
 		if endpoint != l.step.At {
-			blind := l.innerQuotas != nil && l.innerQuotas.at(l.targets[endpoint]) == nil
-			if needs = l.quotasAt(endpoint); slices.Equal(needs, planned) || blind && len(l.innerQuotas.of) >= maxInnerQuotaEndpoints {
+			unknown := l.innerQuotas != nil && l.innerQuotas.at(l.targets[endpoint]) == nil
+			if needs = l.quotasAt(endpoint); slices.Equal(needs, planned) || unknown && len(l.innerQuotas.of) >= maxInnerQuotaEndpoints {
 				return math.MaxInt64, false
 			}
 		}
-		own, taken, wait, err = limits.Try(ctx, needs)
+		attemptCtx, ticket, wait, err = limits.Try(ctx, needs)
 		return wait, err == nil
 	})
 	if at != l.step.At {
 		l.step.At, l.step.For = at, balancer.Usual
 	}
 	if ok {
-		return own, taken, nil
+		return attemptCtx, ticket, nil
 	}
 	return limits.Begin(ctx, l.quotasAt(at))
 }
 
-// settleTicket ends what take began. An attempt that was refused, or that reached nobody, has used nothing.
+// settleTicket ends the ticket from acquireQuotas. An attempt that was refused or did not reach its
+// endpoint is refunded.
 func settleTicket(c limits.Ticket, ran bool, err error) {
 	if c != nil && (!ran || err != nil && (attempts.NotSent(err) || attempts.Unreached(err))) {
 		c.Cancel()
@@ -141,18 +153,19 @@ func endTicket(c limits.Ticket) {
 	}
 }
 
-// failForQuota ends a call whose next attempt a quota has refused, with err. No other endpoint would help, since the vendor counts calls
-// to all of them.
+// failForQuota ends a call whose next attempt a quota has refused with err. No other endpoint would
+// help, since the provider counts calls to all of them.
 func (l *retryLoop) failForQuota(ctx context.Context, err error) error {
 	l.refusal = err
-	lost := l.call.Untaken()
-	if l.step.For == balancer.Diverted && lost == nil && !attempts.NotSent(l.lastErr) { // a retry has settled with the attempt before it, and this one has not
-		lost = l.lastErr
+	attemptErr := l.call.Untaken()
+	if l.step.For == balancer.Diverted && attemptErr == nil && !attempts.NotSent(l.lastErr) {
+		// A retry has already recorded the previous attempt's error, but a spillover has not.
+		attemptErr = l.lastErr
 	}
-	if lost == nil {
+	if attemptErr == nil {
 		return l.finalError(ctx, false)
 	}
-	l.call.Failed(ctx, lost)
+	l.call.Failed(ctx, attemptErr)
 	l.callEnded = true
 	out := l.finalError(ctx, false)
 	if e, ok := out.(*retry.Error); ok {

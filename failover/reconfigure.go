@@ -48,8 +48,8 @@ func (g *Group) current() *snapshot { return g.live.Load() }
 // budget, so a new Budget applies to all of them.
 //
 // If c is invalid or changes a field that cannot change, Reconfigure changes nothing and returns an
-// error that lists the faults, joined as by errors.Join. After Close it returns ErrClosed. Called on a
-// Route, it reconfigures the whole group.
+// error that lists the problems, joined as by errors.Join. After Close it returns ErrClosed. Called
+// on a Route, it reconfigures the whole group.
 func (g *Group) Reconfigure(c Config) error {
 	g = cmp.Or(g.whole, g)
 	if err := c.validateFor(g.service); err != nil {
@@ -124,7 +124,8 @@ func (g *Group) checkFixed(c, next Config) error {
 		faults = append(faults, &ConfigError{field, change + ", but it cannot change while the group runs; undo the change, or make a new group"})
 	}
 
-	// Transports ask more than once during a call whether it may be hedged, and rely on the same answer.
+	// Transports check more than once during a call whether it may be hedged, and rely on getting
+	// the same result.
 	if (c.Retry.Hedge != nil) != g.Hedges() {
 		fixed("Retry.Hedge", "would be turned on or off")
 	} else {

@@ -3,7 +3,6 @@ package failover
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/murmuration-go/murmuration/breaker"
@@ -13,88 +12,106 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// retryLoop is the state of a call that needs more than one plain attempt: where it has been, and what came of that. Package route decides
-// where it goes, and package retry whether it may.
-//
-//	clear ──> an attempt ──> success
-//	  ↑           │
-//	  └── next <──┘──> the call's error
+// retryLoop is the state of a call that has left the fast path of doCall. It carries out decisions
+// that are made elsewhere: package balancer chooses the endpoint of each attempt, package retry
+// applies the budget and the backoff, and package waitqueue releases calls that wait.
 type retryLoop struct {
 	*endpointTable
-	group       *Group
-	config      *snapshot // the configuration with which the call began
-	terms       *attempts.Terms
-	step        balancer.Step   // the present attempt; its Do is End once the call has failed
-	course      balancer.Course // where it goes
-	call        retry.Call      // whether it may
-	waiter      *waiter         // nil until the call has a reason to wait
-	ticket      limits.Ticket   // what the present attempt has taken from quotas; nil if it needs none
-	innerQuotas *innerQuotas    // nil until an attempt has found no room below the group
+	group  *Group
+	config *snapshot // the configuration with which the call began
+	terms  *attempts.Terms
 
-	refusal       error     // the first refusal since the last attempt that was sent, but for diverted ones
-	undivertedErr error     // with which the last attempt ended that was not diverted
-	lastErr       error     // with which the last attempt ended
-	diversion     diversion // of the last attempt
-	failedAt      *target   // of the last attempt that was sent and failed
-	failures      uint64    // attempts that were sent and have failed
-	callEnded     bool      // retry.Call has ended, and knows why
-	firstRefused  bool      // a first attempt was refused, and there has been none since
+	step   balancer.Step   // the current attempt; its Do is End once the call has failed
+	course balancer.Course // chooses the endpoints
+	call   retry.Call      // decides whether and when to retry
+	waiter *waiter         // nil until the call has a reason to wait
 
-	// The last attempt that was sent and failed, and the state of the call just after it. A call
-	// that has waited goes on from there.
+	ticket      limits.Ticket // the quotas that the current attempt holds; nil if it needs none
+	innerQuotas *innerQuotas  // nil until an attempt has found one exhausted
+
+	lastErr       error     // the failure or refusal of the last attempt
+	undivertedErr error     // that of the last attempt that was not a spillover
+	refusal       error     // the first refusal since the last retry began, ignoring spillover
+	diversion     diversion // set if the call has spilled over since the last retry began
+	failedAt      *target   // the endpoint of the last attempt that was sent and failed
+	callEnded     bool      // call has ended, and has recorded why
+
+	// The service's counters tell failed calls from failed attempts. These fields hold what the
+	// call has yet to report to them.
+	failures     uint64 // attempts that were sent and failed
+	firstRefused bool   // a first attempt was refused, and no other has followed
+
+	// sentErr is the error of the last attempt that was sent and failed, and checkpoint is the
+	// state of call just after it. A call that has waited in the queue resumes from there.
 	sentErr       error
 	checkpoint    retry.Call
-	reachedServer int // failed attempts that have reached a server
+	reachedServer int // failed attempts that reached a server
 }
 
-// runRetryLoop makes one attempt after the other, for as long as the way of a call goes on. got, ran and err are what has come of its first
-// attempt; err is nil if that is still to be made.
-func runRetryLoop[T any](ctx context.Context, l *retryLoop, call *retry.Call, got T, ran bool, err error, fn func(context.Context, *Endpoint) (T, error), hedge hedgeFunc[T]) (v T, _ error) {
+// attemptResult is the outcome of one attempt.
+type attemptResult[T any] struct {
+	target *target
+	value  T
+	ran    bool // false if the attempt was refused
+	err    error
+}
+
+// runRetryLoop makes attempts until one succeeds or the call fails. result is the failed attempt
+// from the fast path; its err is nil if no attempt has been made yet. If the call fails,
+// runRetryLoop returns the value of the last attempt that was sent.
+func runRetryLoop[T any](ctx context.Context, l *retryLoop, call *retry.Call, result attemptResult[T], fn attemptFunc[T], hedge hedgeFunc[T]) (lastValue T, _ error) {
 	l.call = *call
-	defer func() { // also if fn panics
+	defer func() { // also runs if fn panics
 		endTicket(l.ticket)
 		l.waiter.settle(l.group)
 		*call = l.call
 	}()
-	if err == nil {
+
+	// During an outage, a new call waits before its first attempt.
+	haveResult := result.err != nil
+	if !haveResult {
 		if err := l.holdNewCall(ctx); err != nil {
-			return v, err
+			return lastValue, err
 		}
 	}
-	for t := l.targets[l.step.At]; ; {
-		if err != nil && !(ran && l.noteInnerQuotaFull(t, err)) {
-			if ran && (l.call.Sent() == 0 || !attempts.Rejected(err)) {
-				v = got
+
+	for ; ; haveResult = false {
+		// 1. Make the attempt that l.step describes, unless the fast path already has.
+		if !haveResult {
+			attemptCtx, err := l.prepareAttempt(ctx)
+			if err != nil {
+				return lastValue, err
 			}
-			if err = l.planNextAttempt(ctx, t, ran, err); l.step.Do != balancer.Send {
-				return v, err
-			}
+			result = sendAttempt(ctx, attemptCtx, l, fn, hedge)
+			settleTicket(l.ticket, result.ran, result.err)
 		}
-		var own context.Context
-		if own, err = l.prepareAttempt(ctx); err != nil {
-			return v, err
-		}
-		switch t = l.targets[l.step.At]; {
-		case l.step.For == balancer.Diverted:
-			got, ran, err = divert(own, l, t, fn)
-		case hedge != nil && !l.waiter.hasWaited() && l.call.MayHedge(ctx):
-			p := hedge(own, l.terms, l.endpointTable, l.step.At, l.call)
-			if p.hedged {
-				l.course.Hedged(p.hedgeAt, p.at)
-			}
-			t, l.call, got, ran, err = l.targets[p.at], p.call, p.v, p.ran, p.err
-		default:
-			got, ran, err = attempt(own, l.terms, t, &l.call, l.options(l.attemptTimeout()), fn)
-		}
-		if settleTicket(l.ticket, ran, err); err == nil {
+
+		// 2. A success ends the call.
+		if result.err == nil {
 			l.recordSuccess()
-			return got, nil
+			return result.value, nil
+		}
+
+		// 3. An attempt that was stopped by an inner quota does not count, and is repeated.
+		if result.ran && l.noteInnerQuotaFull(result.target, result.err) {
+			continue
+		}
+
+		// 4. Keep the value for the caller. A rejection inside fn does not replace an earlier one.
+		if result.ran && (l.call.Sent() == 0 || !attempts.Rejected(result.err)) {
+			lastValue = result.value
+		}
+
+		// 5. Choose the next attempt and wait until it is due, or give up.
+		if !l.planNextAttempt(ctx, result.target, result.ran, result.err) {
+			return lastValue, l.fail(ctx, result.ran)
 		}
 	}
 }
 
-// prepareAttempt waits for what the present attempt needs: the answer of a lookup, and its turn in quotas. Either may move it to another
-// endpoint. clear returns the context for the attempt, or the error of the call.
+// prepareAttempt waits for what the current attempt needs: a lookup of its endpoint, and its
+// quotas. Either may move the attempt to another endpoint. prepareAttempt returns the context for
+// the attempt, or the error of the call.
 func (l *retryLoop) prepareAttempt(ctx context.Context) (context.Context, error) {
 	if l.group.hasLeft(l.targets[l.step.At]) {
 		l.reroute()
@@ -111,107 +128,108 @@ func (l *retryLoop) prepareAttempt(ctx context.Context) (context.Context, error)
 	if l.innerQuotas == nil && !l.group.HasQuotas() {
 		return ctx, nil
 	}
-	own, err := l.acquireQuotas(ctx)
+	attemptCtx, err := l.acquireQuotas(ctx)
 	if err != nil {
 		return nil, l.failForQuota(ctx, err)
 	}
-	return own, nil
+	return attemptCtx, nil
 }
 
-// reroute chooses the endpoint of the next attempt as for a new call.
-func (l *retryLoop) reroute() {
-	l.endpointTable, l.step = l.group.pickFirst()
-	l.course, l.refusal, l.diversion = balancer.From(l.step), nil, diversion{}
+// sendAttempt makes the current attempt as a spillover, a hedged attempt or a plain one. ctx is the
+// context of the call, and attemptCtx the one from prepareAttempt.
+func sendAttempt[T any](ctx, attemptCtx context.Context, l *retryLoop, fn attemptFunc[T], hedge hedgeFunc[T]) (r attemptResult[T]) {
+	r.target = l.targets[l.step.At]
+	switch {
+	case l.step.For == balancer.Diverted:
+		r.value, r.ran, r.err = divert(attemptCtx, l, r.target, fn)
+	case hedge != nil && !l.waiter.hasWaited() && l.call.MayHedge(ctx):
+		h := hedge(attemptCtx, l.terms, l.endpointTable, l.step.At, l.call)
+		if h.hedged {
+			l.course.Hedged(h.hedgeAt, h.at)
+		}
+		l.call = h.call
+		r = attemptResult[T]{l.targets[h.at], h.v, h.ran, h.err}
+	default:
+		r.value, r.ran, r.err = attempt(attemptCtx, l.terms, r.target, &l.call, l.options(l.attemptTimeout()), fn)
+	}
+	return r
 }
 
-// options returns how the present attempt is made.
-func (l *retryLoop) options(limit time.Duration) attemptOptions {
-	opts := attemptOptions{timeout: limit, released: l.waiter.ifReleased()}
+// options returns the options for the current attempt.
+func (l *retryLoop) options(timeout time.Duration) attemptOptions {
+	opts := attemptOptions{timeout: timeout, released: l.waiter.ifReleased()}
 	if opts.released == nil && l.group.mayWait(l.terms) {
 		opts.ahead = l.group.queue.Load().Ahead()
 	}
 	return opts
 }
 
-// attemptTimeout returns the AttemptTimeout of the present attempt.
+// attemptTimeout returns the timeout of the current attempt. The probe of an ejected endpoint gets
+// a shorter one, provided that the call can be repeated elsewhere.
 func (l *retryLoop) attemptTimeout() time.Duration {
-	if l.step.For == balancer.Trial {
-		return l.trial()
+	timeout := l.config.Retry.AttemptTimeout
+	if l.step.For == balancer.Trial && l.terms.MayRepeat() {
+		return l.Patience(l.endpointTable, l.step.At, timeout)
 	}
-	return l.config.Retry.AttemptTimeout
+	return timeout
 }
 
-func (l *retryLoop) trial() time.Duration {
-	limit := l.config.Retry.AttemptTimeout
-	if !l.terms.MayRepeat() {
-		return limit
-	}
-	return l.Patience(l.endpointTable, l.step.At, limit)
-}
-
-// recordSuccess notes that the call has succeeded, where earlier attempts or calls may have failed.
+// recordSuccess reports that the call's failed attempts did not end in a failed call.
 func (l *retryLoop) recordSuccess() {
 	if l.failures > 0 {
 		l.group.shared.Again(l.failures)
 	}
 }
 
-// planNextAttempt takes in an attempt at t that has failed with err, or was refused unless it ran. It does what has to be done before the
-// next one, and returns nil. If there is none, it returns the error of the call.
-func (l *retryLoop) planNextAttempt(ctx context.Context, t *target, ran bool, err error) error {
+// planNextAttempt records an attempt at t that failed with err, or was refused with err if ran is
+// false. If there is to be another attempt, it sets l.step, waits until that attempt is due, and
+// returns true.
+func (l *retryLoop) planNextAttempt(ctx context.Context, t *target, ran bool, err error) bool {
+	// After an active/passive switch, the call moves to the new endpoint without a backoff.
 	if l.group.hasLeft(t) && l.followSwitch(ctx, t, ran, err) {
-		return nil
+		return true
 	}
+
+	// The balancer proposes the next step: send at once, probe, retry, or end.
 	if ran {
 		l.recordFailure(ctx, t, err)
 	} else {
 		l.recordRefusal(ctx, t, err)
 	}
+
+	// An early probe is sent only if the endpoint's open breaker lets it through.
 	if l.step.Do == balancer.Probe {
-		to := l.targets[l.step.At]
-		if l.step.Do = balancer.Send; !l.expedite(to) && !l.group.probesEarly(to) {
+		l.step.Do = balancer.Send
+		if to := l.targets[l.step.At]; !l.expedite(to) && !l.group.probesEarly(to) {
 			l.step = l.course.Unprobed()
 		}
 	}
-	asked := l.step.Do == balancer.Retry && l.retriesInQueue()
-	if asked && l.wait(ctx, ran) {
-		return nil
+
+	// A retry waits in the queue if it would fail after an ordinary backoff. Otherwise it backs off.
+	triedQueue := l.step.Do == balancer.Retry && l.retriesInQueue()
+	if triedQueue && l.wait(ctx, ran) {
+		return true
 	}
-	if l.step.Do == balancer.Retry && !(asked && l.waiter.retryIsFutile()) {
+	if l.step.Do == balancer.Retry && !(triedQueue && l.waiter.retryIsFutile()) {
 		l.backOff(ctx)
 	}
-	if l.step.Do == balancer.Send || !asked && l.wait(ctx, ran) {
-		return nil
+	if l.step.Do == balancer.Send {
+		return true
+	}
+
+	// The call would fail now. It may still wait in the queue, or back off until the cluster
+	// closes the shared breaker.
+	if !triedQueue && l.wait(ctx, ran) {
+		return true
 	}
 	if !ran && !l.waiter.hasWaited() && l.call.Outlast(ctx, err) {
 		l.reroute()
-		return nil
+		return true
 	}
-	return l.fail(ctx, ran)
+	return false
 }
 
-// fail ends a call that makes no further attempt, and returns its error. ran is false if its last
-// attempt was rejected.
-func (l *retryLoop) fail(ctx context.Context, ran bool) error {
-	if l.failures > 1 {
-		l.group.shared.Again(l.failures - 1)
-	} else if l.failures == 0 && l.waiter.hasWaited() {
-		l.group.shared.GiveUp(l.sentErr != nil)
-	}
-	l.postpone()
-	return l.group.reportDownstreamFailure(ctx, l.terms, l.lastErr, l.finalError(ctx, ran))
-}
-
-// reportDownstreamFailure tells the request that is being served, if there is one, of a call whose last attempt has ended with last. It returns err, the error
-// of the call.
-func (g *Group) reportDownstreamFailure(ctx context.Context, terms *attempts.Terms, last, err error) error {
-	if r := terms.Request(); r != nil && ctx.Err() == nil && isServiceFailure(last) {
-		r.Lost(g.service)
-	}
-	return err
-}
-
-// recordFailure takes in the error of an attempt that was sent.
+// recordFailure records an attempt that was sent to t and failed, and sets l.step.
 func (l *retryLoop) recordFailure(ctx context.Context, t *target, err error) {
 	diverted := l.step.For == balancer.Diverted
 	if !attempts.NotSent(err) {
@@ -219,45 +237,52 @@ func (l *retryLoop) recordFailure(ctx context.Context, t *target, err error) {
 	}
 	l.noteFailure(ctx, t, err)
 	l.failures++
-	if l.lastErr = err; !diverted {
+	l.lastErr = err
+	if !diverted {
 		l.undivertedErr = err
 	}
+
 	f := balancer.Failure{Again: l.call.MayDivert(ctx, err), Below: attempts.MarkOf(err).Below, Paid: l.config.Retry.Budget.Hard()}
-	if most := l.maxAttempts(); most != 0 && l.reachedServer >= most { // each run counts, whatever its error says
+	if limit := l.maxAttempts(); limit != 0 && l.reachedServer >= limit { // whatever the errors say
 		f.Again = false
 	}
 	f.Unreached = f.Again && attempts.Unreached(err)
-	switch l.step = l.course.Failed(&l.Table, l.endpointTable, f); {
+	l.step = l.course.Failed(&l.Table, l.endpointTable, f)
+	switch {
 	case l.step.For == balancer.TakeOver:
 		l.call.Unreached(err)
-	case diverted && l.step.Do == balancer.Retry: // which is after this one
+	case diverted && l.step.Do == balancer.Retry: // the retry follows from the spillover's error
 		l.undivertedErr = err
 	}
 }
 
-// recordRefusal takes in that the breaker of t has refused an attempt.
+// recordRefusal records an attempt that t has refused, and sets l.step.
 func (l *retryLoop) recordRefusal(ctx context.Context, t *target, err error) {
+	open, _ := err.(*breaker.OpenError)
 	if l.step.For != balancer.Diverted {
-		l.undivertedErr, l.lastErr, l.firstRefused = err, err, l.call.Try() == 1 && !l.waiter.hasWaited()
+		l.undivertedErr, l.lastErr = err, err
+		l.firstRefused = l.call.Try() == 1 && !l.waiter.hasWaited()
 		l.noteRejection(ctx, t, err)
 		if l.refusal == nil {
 			l.refusal = err
 		}
-	} else if e, ok := err.(*breaker.OpenError); ok && e.Spillover > 0 {
+	} else if open != nil && open.Spillover > 0 {
 		l.noteRejection(ctx, t, err)
 	}
-	var by balancer.Refusal
-	if e, ok := err.(*breaker.OpenError); ok && !(e.Outage && e.Phi == 0) { // an open shared breaker counts like the local one
-		by = balancer.Refusal{By: e.Source, Some: e.Phi > 0, Retry: e.Retry, Surge: e.Surge}
+
+	var by balancer.Refusal // zero for an open breaker, whether local or shared
+	if open != nil && !(open.Outage && open.Phi == 0) {
+		by = balancer.Refusal{By: open.Source, Some: open.Phi > 0, Retry: open.Retry, Surge: open.Surge}
 	}
 	l.step = l.course.Refused(&l.Table, l.endpointTable, by)
 }
 
-// backOff waits for a retry, if there is to be one.
+// backOff asks the retry policy and the budget for a retry, and waits for its backoff delay. It
+// sets l.step to that retry, or to End if there is none.
 func (l *retryLoop) backOff(ctx context.Context) {
 	err := l.undivertedErr
-	if lost := l.call.Untaken(); lost != nil {
-		err = lost
+	if unreached := l.call.Untaken(); unreached != nil {
+		err = unreached
 	}
 	next := l.course.Next(&l.Table, l.endpointTable)
 	to := l.retryRoute(next.At)
@@ -276,77 +301,14 @@ func (l *retryLoop) backOff(ctx context.Context) {
 	l.step = l.course.Waited(&l.Table, l.endpointTable)
 }
 
-// finalError returns the error of a call that ended without success. ran is false if its last attempt was refused.
-func (l *retryLoop) finalError(ctx context.Context, ran bool) error {
-	err := l.refusal
-	if ran || l.diversion.from != nil {
-		err = l.lastErr
-	} else if l.sentErr == nil && l.call.Sent() == 0 {
-		return l.group.reportRefusedCall(ctx, l.terms, l.waiter.annotate(err))
-	}
-	if !l.callEnded && !ran && l.diversion.from == nil && l.sentErr != nil && l.call.Sent() == l.checkpoint.Sent() {
-		l.call.Failed(ctx, l.sentErr) // only rejections or a wait have followed that attempt
-	}
-	if !l.callEnded && err != nil {
-		l.call.Failed(ctx, err)
-	}
-	if l.failedAt != nil && l.failedAt.timedOutWhileSlow(l.lastErr) || l.waiter.hasWaited() && timedOut(l.sentErr) {
-		l.terms.Request().Discourage() // a retry by the client of the request would time out too
-	}
-	if err = l.call.Err(); l.call.Sent() > 0 {
-		return l.waiter.annotate(l.addDetails(err))
-	}
-	if h := l.group.config.Hooks.Refused; h != nil && l.diversion.from != nil {
-		h(ctx, l.group.service, err)
-	}
-	return err
+// reroute chooses the endpoint of the next attempt as for a new call.
+func (l *retryLoop) reroute() {
+	l.endpointTable, l.step = l.group.pickFirst()
+	l.course, l.refusal, l.diversion = balancer.From(l.step), nil, diversion{}
 }
 
-// reportRefusedCall ends a call of which nothing was sent with its refusal, and returns that.
-func (g *Group) reportRefusedCall(ctx context.Context, terms *attempts.Terms, refusal error) error {
-	if r := terms.Request(); r != nil {
-		if e, ok := refusal.(*breaker.OpenError); ok && e.ByVerdict() {
-			r.Discourage()
-		}
-	}
-	if h := g.config.Hooks.Refused; h != nil {
-		h(ctx, g.service, refusal)
-	}
-	return refusal
-}
-
-// addDetails adds to the error of a call what only the group knows.
-func (l *retryLoop) addDetails(err error) error {
-	if e, ok := err.(*retry.Error); ok {
-		if l.failedAt != nil {
-			e.Endpoint = l.failedAt.Name
-		}
-		if l.diversion.from != nil {
-			addStopReason(e, l.diversion.reason(l.group))
-		}
-		l.group.addLookupError(e)
-	}
-	return err
-}
-
-// timedOutWhileSlow reports whether an attempt has timed out at an endpoint that is merely slow, so that another one would only add to that.
+// timedOutWhileSlow reports whether err is a timeout at an endpoint whose baseline latency exceeds
+// half the caller's timeout. A retry there would add load and probably time out too.
 func (t *target) timedOutWhileSlow(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) && t.Window().Slow
-}
-
-// isServiceFailure reports whether a call whose last attempt ended with err has failed by no fault of its caller's.
-func isServiceFailure(err error) bool {
-	if m := attempts.MarkOf(err); m.NoFault {
-		return m.Below
-	}
-	return breaker.DefaultClassify(err) == breaker.OutcomeFailure || errors.Is(err, breaker.ErrOpen)
-}
-
-// addStopReason adds a reason to those for which a call made no further attempt.
-func addStopReason(e *retry.Error, why error) {
-	if e.Stop == nil {
-		e.Stop = why
-	} else {
-		e.Stop = fmt.Errorf("%w; %w", e.Stop, why)
-	}
 }

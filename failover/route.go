@@ -12,30 +12,33 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// MaxRoutes is how many routes a Group can have beside those in Config.Routes, which can be as many. Calls of further
-// ones share the route "other".
+// MaxRoutes is the most routes that Config.Routes may list, and also the most that a Group creates
+// in addition to those. Calls for further routes share the route "other".
 const MaxRoutes = 16
 
 const otherRoutes = "other"
 
-// Route has the settings of a part of a service; see Group.Route.
+// Route has the settings for one kind of call to a service; see Group.Route.
 type Route struct {
 	AttemptTimeout time.Duration // as in retry.Policy; zero means that of Config.Retry, and a negative value none
 	MaxAttempts    int           // as in retry.Policy; zero means that of Config.Retry
 }
 
-// Route returns a part of the group for calls that are not like the others: they take long by their nature, say, or need a
-// database that the others do not need. If they fail, only they are restricted, and so the other way round.
+// Route returns a child group that isolates one kind of call, such as calls that are slow by nature
+// or depend on a database that the others do not need. Failures on a route restrict only that
+// route, and failures of other calls do not restrict it.
 //
 //	reports := payments.Route("reports")
 //
-// A route has breakers of its own. In a cluster, on the console and in metrics it is a service of its own, such as
-// payments/reports. It has the endpoints and the retry budget of its group. Update, Drain and Watch are about the whole
-// group, and so is an operator's order that moves calls away from an endpoint; all other orders are about one route, or
-// about the calls without one. A route ends with its group, and Close has no effect on it.
+// A route has its own breakers. In a cluster, on the console and in metrics it appears as a
+// separate service, such as payments/reports. It shares the endpoints and the retry budget of its
+// group. Update, Drain and Watch apply to the whole group, and so does an operator's override that
+// moves calls away from an endpoint. Any other override applies to one route, or to the calls
+// without a route. A route is closed with its group, and its own Close has no effect.
 //
-// The same name always leads to the same route, and the empty one to the group itself. Choose names from a short list,
-// such as the patterns of an http.ServeMux, and never from parts of a path that anybody can choose; see MaxRoutes.
+// The same name always returns the same route, and the empty name returns the group itself. Choose
+// names from a short list, such as the patterns of an http.ServeMux, and never from parts of a path
+// that a client controls; see MaxRoutes.
 func (g *Group) Route(name string) *Group {
 	if g.whole != nil {
 		g = g.whole
@@ -49,7 +52,7 @@ func (g *Group) Route(name string) *Group {
 	return g.newRoute(name)
 }
 
-// routeGroups are the routes of a group by name. The map is replaced and never changed.
+// routeGroups are the routes of a group by name. The map is replaced, never modified.
 type routeGroups struct {
 	atomic.Pointer[map[string]*Group]
 }
@@ -61,7 +64,7 @@ func (p *routeGroups) all() map[string]*Group {
 	return nil
 }
 
-// findRoute returns the group for a route, or nil if that is yet to be made.
+// findRoute returns the group for a route, or nil if it has yet to be created.
 func (g *Group) findRoute(name string) *Group {
 	all := g.children.all()
 	if p := all[name]; p != nil || g.canAddRoute(name, all) {
@@ -70,7 +73,7 @@ func (g *Group) findRoute(name string) *Group {
 	return all[otherRoutes]
 }
 
-// canAddRoute reports whether a route can have a group of its own beside those in all.
+// canAddRoute reports whether the named route can have its own group in addition to those in all.
 func (g *Group) canAddRoute(name string, all map[string]*Group) bool {
 	if g.isReservedRoute(name) {
 		return true
@@ -84,13 +87,13 @@ func (g *Group) canAddRoute(name string, all map[string]*Group) bool {
 	return taken < MaxRoutes && coord.CheckName(g.routeName(name)) == nil
 }
 
-// isReservedRoute reports whether a route never takes room from others.
+// isReservedRoute reports whether a route is exempt from the MaxRoutes limit.
 func (g *Group) isReservedRoute(name string) bool {
 	_, configured := g.current().Routes[name]
 	return configured || name == otherRoutes
 }
 
-// routeName is the name of the service that a route is in a cluster.
+// routeName returns the service name under which a route appears in a cluster.
 func (g *Group) routeName(name string) string { return g.service + "/" + name }
 
 func (g *Group) newRoute(name string) *Group {
@@ -137,8 +140,9 @@ func (r Route) policy(p retry.Policy) retry.Policy {
 	return p
 }
 
-// inheritMembers takes over the entries of the group that a route belongs to, whose mu is held, and returns its endpoints. What
-// is known of their capacity is about all calls, and not about those of one route.
+// inheritMembers copies the entries of a route's parent, and returns the parent's endpoints. Their
+// Capacity is cleared, because it refers to all calls and not to those of one route. The caller
+// holds the parent's mu.
 func (g *Group) inheritMembers() []*member {
 	g.entries = g.whole.entries
 	list := slices.Clone(g.whole.members)
@@ -151,7 +155,8 @@ func (g *Group) inheritMembers() []*member {
 	return list
 }
 
-// syncWithParent takes over what has changed in the group that the route belongs to, whose mu is held.
+// syncWithParent applies the parent's endpoints, drains and overrides to a route. The caller holds
+// the parent's mu.
 func (g *Group) syncWithParent() {
 	g.mu.Lock()
 	if list := g.inheritMembers(); !g.hasMembers(list) {

@@ -2,13 +2,7 @@ package failover
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"maps"
-	"math/rand/v2"
 	"net"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -18,44 +12,46 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
-// source looks up endpoints: those behind a DNS name, or those of Config.Discover. It has a
-// goroutine, which runs Group.follow. Package discovery decides what comes of the answers.
+// source discovers endpoints, either those behind a DNS name or those of Config.Discover. Its
+// goroutine runs Group.runLookups. Package discovery decides which endpoints of the results are
+// used.
 type source struct {
-	entry       Endpoint // of the configuration; empty for Config.Discover
-	displayName string   // what is looked up, for people
-	name        string   // of the entry, for metrics
+	entry       Endpoint // the configured entry; empty for Config.Discover
+	displayName string   // what is looked up, for logs and errors
+	name        string   // the name of the entry, for metrics
 	resolve     func(ctx context.Context, again bool) ([]Endpoint, error)
-	timeout     time.Duration // how long that may take
+	timeout     time.Duration // for one call of resolve
 	stop        context.CancelFunc
-	unreachable chan string // the names of pods that calls have not reached
+	unreachable chan string // receives the names of pods that calls could not reach
 	began       time.Duration
 
 	reporter *lookupReporter
 
-	// needsSRV says that the name alone does not lead to its servers, since SRV records have their ports.
+	// needsSRV is set if the name cannot be dialled directly, because only SRV records have the
+	// ports of its servers.
 	needsSRV    bool
-	reached     atomic.Bool // a server that was found
-	otherFamily bool        // the last answer has addresses of the other IP family; for follow
-	discardOld  bool        // nothing from before the last answer counts; for follow
+	reached     atomic.Bool // a call has reached a discovered server
+	otherFamily bool        // the last result also has the other IP family; used by runLookups
+	discardOld  bool        // the last result invalidates all earlier ones; used by runLookups
 
-	state atomic.Pointer[lookupState] // of the lookups so far; nil at first
+	state atomic.Pointer[lookupState] // nil before the first lookup
 
 	// Group.mu guards the fields below.
-	placeholders []*pod        // in use until the first answer
-	firstLookup  chan struct{} // closed when calls need not wait for an answer any more; then nil
-	nextLookup   chan struct{} // closed at the next answer; nil if nobody waits for it
+	placeholders []*pod        // in use until the first result
+	firstLookup  chan struct{} // closed, then set to nil, when calls need not wait any longer
+	nextLookup   chan struct{} // closed after the next lookup; nil if no call waits for it
 	lastLookup   time.Duration // when the last lookup ended
-	ended        bool          // there are no more lookups
+	ended        bool          // the source is closed
 	pods         discovery.Pods
-	known        map[string]*pod // those in use after the first answer
-	drained      map[string]bool // those of them that Group.Drain has drained, also while this process does not use them
+	known        map[string]*pod // the pods in use after the first result
+	drained      map[string]bool // pods that Group.Drain has drained, even outside the subset
 }
 
-// lookupState is what has come of the lookups of a source.
+// lookupState is the outcome of a source's lookups so far.
 type lookupState struct {
-	found       int           // endpoints in the last answer; 0 if there was none
-	succeededAt time.Duration // when that came
-	unusable    string        // entries of that answer, and what is wrong with them
+	found       int           // endpoints in the last result; 0 if there was none
+	succeededAt time.Duration // when that result arrived
+	unusable    string        // invalid entries of that result, and their problems
 	problem     string        // why the last lookup failed; empty if it succeeded
 	since       time.Duration // when the first of the failed lookups began
 }
@@ -68,14 +64,14 @@ func (st *lookupState) fail(began time.Duration, err error) {
 	st.problem = errorSummary(err)
 }
 
-// pod is an endpoint that was looked up, or one that is in use until the first answer.
+// pod is a discovered endpoint, or a placeholder that is in use until the first result.
 type pod struct {
 	Endpoint
 	source  *source
-	flagged atomic.Bool // unreached was called since the last lookup
+	flagged atomic.Bool // markUnreachable was called since the last lookup
 }
 
-// recordAttempt notes how an attempt at the pod has ended.
+// recordAttempt records the outcome of an attempt at the pod.
 func (p *pod) recordAttempt(err error) {
 	switch {
 	case err == nil && !p.source.reached.Load():
@@ -85,26 +81,26 @@ func (p *pod) recordAttempt(err error) {
 	}
 }
 
-// markUnreachable notes that a call has not reached the pod, or got no answer in time, and so hastens the
-// next lookup.
+// markUnreachable requests an early lookup, because a call could not reach the pod or timed out.
 func (p *pod) markUnreachable() {
 	if !p.flagged.Load() && !p.flagged.Swap(true) {
 		p.source.requestLookup(p.Name)
 	}
 }
 
-// requestLookup hastens the next lookup. lost is the name of a pod that a call has not reached, if any.
-func (s *source) requestLookup(lost string) {
+// requestLookup requests an early lookup. unreachable is the name of a pod that a call could not
+// reach, or empty.
+func (s *source) requestLookup(unreachable string) {
 	select {
-	case s.unreachable <- lost:
-	default: // many pods are lost, and they have hastened it
+	case s.unreachable <- unreachable:
+	default: // the channel is full, so a lookup has already been requested
 	}
 }
 
 // isDNS reports whether the source is a name in DNS.
 func (s *source) isDNS() bool { return s.entry.URL != "" }
 
-// loadState returns the state, without being nil.
+// loadState returns the lookup state, which is zero before the first lookup.
 func (s *source) loadState() lookupState {
 	if st := s.state.Load(); st != nil {
 		return *st
@@ -124,12 +120,14 @@ func (s *source) failing(service string, now time.Duration) *LookupError {
 const (
 	discoverSourceName = "Config.Discover"
 
-	// discoverTimeout is how long a lookup by Config.Discover may take.
+	// discoverTimeout is the timeout of a lookup by Config.Discover.
 	discoverTimeout = 10 * time.Second
-	// dnsTimeout is how long one in DNS may take. It leaves time for the next name server, which a resolver asks after 5 s,
-	// for each search domain, and then for the targets of SRV records.
+	// dnsTimeout is the timeout of a DNS lookup. It leaves time to fall back to the next name
+	// server, which a resolver does after 5 s, for each search domain and then for the targets of
+	// SRV records.
 	dnsTimeout = time.Minute
-	// maxFirstLookupWait is how long calls wait for the first answer while lookups fail that may soon succeed.
+	// maxFirstLookupWait is how long calls wait for the first result while lookups fail with errors
+	// that may be temporary.
 	maxFirstLookupWait = 10 * time.Second
 	// overdueAfter is how long a lookup may run past its timeout before it is reported as failed.
 	overdueAfter = time.Second
@@ -165,7 +163,7 @@ func newResolverSource(r Resolver) *source {
 	return s
 }
 
-// unresolvedEndpoint returns the endpoint for the name that e stands for.
+// unresolvedEndpoint returns the endpoint that dials the DNS name of e directly.
 func (e Endpoint) unresolvedEndpoint(n *dnslookup.Name) Endpoint {
 	at := e.withServer(n.Itself)
 	if e.Name != "" {
@@ -174,7 +172,7 @@ func (e Endpoint) unresolvedEndpoint(n *dnslookup.Name) Endpoint {
 	return at
 }
 
-// withServer returns the endpoint for one of the servers that e stands for.
+// withServer returns the endpoint for one of the servers behind the entry e.
 func (e Endpoint) withServer(s dnslookup.Server) Endpoint {
 	e.Name, e.URL, e.Priority = s.Name, s.URL, e.Priority+s.Priority
 	if e.Host == "" {
@@ -203,7 +201,8 @@ func (s *source) start(g *Group) {
 	go g.runLookups(ctx, s)
 }
 
-// close ends the lookups, and the wait for them. Nil is no source. The caller holds Group.mu.
+// close stops the lookups and wakes the calls that wait for one. It does nothing on a nil source.
+// The caller holds Group.mu.
 func (s *source) close() {
 	if s != nil {
 		s.stop()
@@ -214,7 +213,8 @@ func (s *source) close() {
 	}
 }
 
-// takeFirstLookup ends the wait for the first answer. Calls go on once what it returns is released, after the routes have changed.
+// takeFirstLookup clears and returns the channel on which calls wait for the first result. The
+// caller closes it after it has updated the endpoint table.
 func (s *source) takeFirstLookup() (waiting chan struct{}) {
 	waiting, s.firstLookup = s.firstLookup, nil
 	return waiting
@@ -226,8 +226,8 @@ func closeIfSet(waiting chan struct{}) {
 	}
 }
 
-// maxResultAge is how old the last answer may be for calls that can reach no endpoint. Without a group they would look the name
-// up each time. A registry has more to do for its answer.
+// maxResultAge is how old the last result may be for a call that can reach no endpoint. It is short
+// for DNS, which a client without a group would query on every dial. A registry lookup costs more.
 func (s *source) maxResultAge() time.Duration {
 	if s.isDNS() {
 		return discovery.Soon / 10
@@ -235,8 +235,9 @@ func (s *source) maxResultAge() time.Duration {
 	return discovery.Soon
 }
 
-// freshLookup has the source looked up, and returns what is closed after that. It returns nil if the last answer is recent, unless
-// that is of a name and again says that the call has found nobody since.
+// freshLookup requests a lookup, and returns a channel that is closed after it. It returns nil if
+// the last result is recent enough. For a DNS name, again forces a lookup: the call has failed
+// since that result.
 func (g *Group) freshLookup(s *source, again bool) chan struct{} {
 	defer g.lockSources().Unlock()
 	old := clock.Now()-s.lastLookup >= s.maxResultAge()
@@ -245,208 +246,4 @@ func (g *Group) freshLookup(s *source, again bool) chan struct{} {
 		s.requestLookup("")
 	}
 	return s.nextLookup
-}
-
-// shouldStopWaiting reports whether calls should wait no longer for the first answer, after a lookup has failed with err.
-func (s *source) shouldStopWaiting(now time.Duration, err error) bool {
-	var e *net.DNSError
-	unknown := err == errNoEndpoints || errors.As(err, &e) && e.IsNotFound
-	return len(s.known) > 0 || unknown && !s.needsSRV || now-s.began >= maxFirstLookupWait
-}
-
-// runLookups looks up a source until ctx ends.
-func (g *Group) runLookups(ctx context.Context, s *source) {
-	for again := false; ; {
-		began := clock.Now()
-		list, err := s.lookUp(ctx, began, again)
-		if ctx.Err() != nil {
-			return
-		}
-		again = false
-		wait := g.handleLookup(s, began, list, err)
-		s.reporter.report(s)
-		for wait > 0 {
-			select {
-			case <-ctx.Done():
-				return
-			case name := <-s.unreachable:
-				again = true
-				wait = g.advance(s, name)
-			case <-time.After(wait):
-				wait = g.advance(s, "")
-			}
-		}
-	}
-}
-
-// lookUp makes one lookup. A resolver that ignores its context, such as one that reads from a hung
-// file system, may never return, so a timer reports the failure in that case.
-func (s *source) lookUp(ctx context.Context, began time.Duration, again bool) ([]Endpoint, error) {
-	reported := make(chan struct{})
-	overdue := time.AfterFunc(s.timeout+overdueAfter, func() {
-		defer close(reported)
-		if ctx.Err() == nil {
-			st := s.loadState()
-			st.fail(began, errOverdue)
-			s.state.Store(&st)
-			s.reporter.report(s)
-		}
-	})
-	defer func() {
-		if !overdue.Stop() {
-			<-reported // only one goroutine at a time may write the state and use the reporter
-		}
-	}()
-	asking, cancel := context.WithTimeout(ctx, s.timeout)
-	defer cancel()
-	return s.resolve(asking, again)
-}
-
-var (
-	errNoEndpoints = errors.New("the answer has no endpoints")
-	errOverdue     = errors.New("the lookup has not returned, although its context has expired")
-)
-
-// handleLookup takes the answer of a lookup that began at a time, and returns what advance returns.
-func (g *Group) handleLookup(s *source, began time.Duration, list []Endpoint, err error) time.Duration {
-	now := clock.Now()
-	st := s.loadState()
-	var waiting chan struct{}
-	g.mu.Lock()
-	defer closeIfSet(s.nextLookup)
-	s.nextLookup, s.lastLookup = nil, now
-	var unusable error
-	if err == nil {
-		list, unusable = s.usable(list)
-	}
-	if err == nil && len(list) == 0 {
-		err = errNoEndpoints
-		if unusable != nil {
-			err = fmt.Errorf("the lookup found no endpoints that are valid: %w", unusable)
-		} else if s.pods.Authoritative {
-			// All endpoints were removed. A group needs at least one, so Config.Endpoints apply again.
-			s.pods.Clear()
-			s.known, st.found, st.unusable = nil, 0, ""
-			maps.DeleteFunc(s.drained, func(name string, _ bool) bool {
-				return !slices.ContainsFunc(s.placeholders, func(p *pod) bool { return p.Name == name })
-			})
-		}
-	}
-	if err != nil {
-		st.fail(began, err)
-		s.pods.Failed(began, rand.Float64())
-		if s.shouldStopWaiting(now, err) {
-			waiting = s.takeFirstLookup()
-		}
-	} else {
-		if st.found == 0 {
-			s.reached.Store(false) // that was the name itself
-		}
-		if waiting = s.takeFirstLookup(); s.otherFamily && !s.reached.Load() {
-			s.firstLookup = make(chan struct{}) // for calls that this family does not lead anywhere
-		}
-		st = lookupState{found: len(list), succeededAt: now, unusable: errorSummary(unusable)}
-		if s.discardOld {
-			s.pods = discovery.Pods{}
-		}
-		s.updatePods(now, s.newPods(list))
-	}
-	s.state.Store(&st)
-	for _, p := range s.known {
-		p.flagged.Store(false)
-	}
-	for _, p := range s.placeholders {
-		p.flagged.Store(false)
-	}
-	g.mu.Unlock()
-	defer closeIfSet(waiting)
-	return g.advance(s, "")
-}
-
-// usable returns the endpoints of an answer that can be used, each once, and what is wrong with the others. A registry
-// may list an endpoint twice while it moves it, or have a broken entry for ever, which says nothing of the rest.
-func (s *source) usable(list []Endpoint) (good []Endpoint, wrong error) {
-	var faults []error
-	at := make(map[string]int, len(list)) // in good
-	from := make([]int, 0, len(list))     // in list
-	for i, e := range list {
-		name, err := e.check(i, false)
-		e.Name = name
-		j, dup := at[name]
-		switch {
-		case err != nil:
-			faults = append(faults, err)
-		case !dup:
-			at[name] = len(good)
-			good, from = append(good, e), append(from, i)
-		case e != good[j]:
-			faults = append(faults, duplicateNameError(i, from[j], name))
-			if was := s.known[name]; was != nil && was.Endpoint == e {
-				good[j] = e // the order of an answer means nothing
-			}
-		}
-	}
-	return good, errors.Join(faults...)
-}
-
-// updatePods takes the pods of an answer.
-func (s *source) updatePods(now time.Duration, answer []*pod) {
-	names := make([]string, len(answer))
-	next := make(map[string]*pod, len(answer))
-	for i, p := range answer {
-		if was := s.known[p.Name]; was != nil && was.Endpoint == p.Endpoint {
-			p = was
-		}
-		names[i], next[p.Name] = p.Name, p
-	}
-	s.pods.Answer(now, rand.Float64(), names)
-	for _, p := range s.pods.InUse(now) {
-		if next[p.Name] == nil { // missing in the answer, and in use all the same
-			next[p.Name] = s.known[p.Name]
-		}
-	}
-	s.known = next
-	maps.DeleteFunc(s.drained, func(name string, _ bool) bool { return next[name] == nil })
-}
-
-// advance puts in use what has been found so far. lost is the name of a pod that a call has not
-// reached, if any. advance returns how long to wait until it must be called again for s, or 0 if
-// the next lookup is due.
-func (g *Group) advance(s *source, lost string) time.Duration {
-	g.mu.Lock()
-	now := clock.Now()
-	if lost != "" {
-		s.pods.Unreached(lost)
-	}
-	turns := s.firstLookup != nil && s.known[lost] != nil && !s.reached.Load() // to the other IP family
-	changed := g.refresh(now)
-	due := s.pods.LookUp()
-	if s.nextLookup != nil {
-		due = min(due, s.lastLookup+s.maxResultAge())
-	}
-	next := due
-	if at := s.pods.Changes(now); at != 0 {
-		next = min(next, at)
-	}
-	g.mu.Unlock()
-	if changed {
-		g.tell()
-	}
-	if due <= now || turns {
-		return 0
-	}
-	return max(next-now, time.Millisecond)
-}
-
-// errorSummary returns the text of err on one line, in at most 256 bytes. It is empty for nil.
-func errorSummary(err error) string {
-	if err == nil {
-		return ""
-	}
-	const most = 256
-	s := strings.Join(strings.Fields(strings.ToValidUTF8(err.Error(), "?")), " ")
-	if len(s) > most {
-		s = strings.ToValidUTF8(s[:most-3], "") + "..."
-	}
-	return s
 }

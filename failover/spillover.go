@@ -10,12 +10,12 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// spilloverBurst is for how long an unused part of Endpoint.Capacity is saved up.
+// spilloverBurst is the size of the spillover token bucket, as a time at the permitted rate.
 const spilloverBurst = 250 * time.Millisecond
 
-// checkSpillover enforces this process's part of the Capacity of an endpoint that is not the nearest.
-// It returns the rejection of an attempt that would exceed it. It takes no token, because the breaker or
-// the concurrency limit may still reject the attempt; see chargeSpillover.
+// checkSpillover enforces this process's share of the Capacity of a spillover endpoint, and returns
+// the rejection of an attempt that would exceed it. It takes no token, because the breaker or the
+// concurrency limit may still reject the attempt; see chargeSpillover.
 func (t *target) checkSpillover() error {
 	if t.spillover == nil {
 		return nil

@@ -10,18 +10,25 @@ import (
 )
 
 const (
-	stalledAttempts = 2                     // overdue attempts in a row that show a stall; one may be a slow request
-	stallLatencies  = 3                     // multiple of the 95th percentile of latency from which an attempt is overdue
-	minStall        = 30 * time.Millisecond // the least of that, since short latencies vary by more
-	maxStallHold    = time.Second           // after which a call probes the service, since the overdue requests may just be slow
+	// stalledAttempts is how many overdue attempts in a row indicate a stall. A single one may be a
+	// slow request.
+	stalledAttempts = 2
+	// stallLatencies is the multiple of the 95th percentile latency after which an attempt is
+	// overdue.
+	stallLatencies = 3
+	// minStall is the lower bound of that time, since short latencies vary by a larger factor.
+	minStall = 30 * time.Millisecond
+	// maxStallHold is how long new calls are held before one probes the service, since the overdue
+	// requests may just be slow.
+	maxStallHold = time.Second
 )
 
 // stallDetector notices that a service has stopped responding before any attempt has timed out. Only
 // calls that cannot be repeated need that: each one that is sent into a pause or a leader election
 // is lost at its AttemptTimeout, whereas it would have succeeded after waiting.
 type stallDetector struct {
-	pending atomic.Uint32 // such attempts that have begun since the last response
-	since   atomic.Int64  // when the number reached stalledAttempts; 0 if it has not
+	pending atomic.Uint32 // such attempts begun since the last response
+	since   atomic.Int64  // when pending reached stalledAttempts; 0 if it has not
 }
 
 // sent records an attempt that cannot be repeated.
@@ -39,9 +46,10 @@ func (d *stallDetector) reset() {
 	}
 }
 
-// stalledUntil returns until when a new call to t should wait because of a stall, or 0 if it should be
-// sent. At that time the wait queue may send the call as a probe. That is never later than the timeout
-// of the overdue attempts, and early enough that the call does not expire in the queue.
+// stalledUntil returns the time until which a new call to t should wait because of a stall, or 0 if
+// it should be sent. At that time the wait queue may send the call as a probe. The time is never
+// later than the timeout of the overdue attempts, and early enough that the call does not expire in
+// the queue.
 func (t *target) stalledUntil(ctx context.Context, terms *attempts.Terms) time.Duration {
 	g := t.group
 	since, timeout := time.Duration(g.stall.since.Load()), terms.Limit(g.current().Retry.AttemptTimeout)

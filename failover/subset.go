@@ -10,10 +10,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// subsetter chooses the endpoints in use if more are found than this process should use. Group.mu guards it.
+// subsetter chooses this process's subset of the discovered endpoints. Group.mu guards it.
 type subsetter struct {
 	rule subset.Rule
-	size int // so many; 0 or less: as many as there is room for
+	size int // endpoints in the subset; 0 or less means as many as fit in the group
 }
 
 func newSubsetter(size int, c Cluster) *subsetter {
@@ -25,8 +25,8 @@ func newSubsetter(size int, c Cluster) *subsetter {
 	return &subsetter{subset.Alone(fmt.Sprintf("%016x", rand.Uint64())), size}
 }
 
-// chooseSubset returns those of the endpoints found that this process uses. There is room for so many.
-func (g *Group) chooseSubset(found []*member, room int) []*member {
+// chooseSubset returns the discovered endpoints that this process uses, at most limit of them.
+func (g *Group) chooseSubset(found []*member, limit int) []*member {
 	if len(found) == 0 {
 		return nil
 	}
@@ -38,12 +38,12 @@ func (g *Group) chooseSubset(found []*member, room int) []*member {
 	for i, m := range found {
 		pods[i] = subset.Pod{Name: m.Name, Zone: m.Zone, Priority: m.Priority}
 	}
-	size := room
+	size := limit
 	if r.subset.size > 0 {
-		size = min(r.subset.size, room)
+		size = min(r.subset.size, limit)
 	}
 	var chosen []*member
-	for _, i := range r.subset.rule(g.config.Zone, pods, size, room) {
+	for _, i := range r.subset.rule(g.config.Zone, pods, size, limit) {
 		chosen = append(chosen, found[i])
 	}
 	return chosen

@@ -9,7 +9,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// This file has what the calls of an active/passive group do: they report their outcomes, and follow a switch.
+// This file has the part of active/passive failover that runs in calls: they report their outcomes,
+// and follow a switch.
 
 // observe records how an attempt at t has ended, unless t has become passive meanwhile.
 func (s *switcher) observe(t *target, outcome model.Outcome, err error, now time.Duration) {
@@ -42,10 +43,10 @@ func (g *Group) hasLeft(t *target) bool {
 // returns false if the call must end or be retried as usual.
 func (l *retryLoop) followSwitch(ctx context.Context, t *target, ran bool, err error) bool {
 	if ran {
-		switch most, unreached := l.maxAttempts(), attempts.Unreached(err); {
+		switch limit, unreached := l.maxAttempts(), attempts.Unreached(err); {
 		case unreached && l.call.MayDivert(ctx, err):
 			l.call.Unreached(err)
-		case most != 0 && l.reachedServer+1 >= most, l.config.Retry.Budget.Hard(), !l.call.Divert(ctx, err, 0):
+		case limit != 0 && l.reachedServer+1 >= limit, l.config.Retry.Budget.Hard(), !l.call.Divert(ctx, err, 0):
 			return false
 		default:
 			l.reachedServer++
@@ -64,7 +65,7 @@ func (t *target) movesAtFailover(terms *attempts.Terms, timeout time.Duration) b
 	return terms.Limit(timeout) <= 0 && terms.MayRepeat() && terms.Stopwatch == nil && !t.SingleAttempt.Load() && terms.Attempts != 1
 }
 
-// tenure is a context that ends when the group fails over from the entry that is in use.
+// tenure is a context that is cancelled when the group fails over from the entry in use.
 type tenure struct {
 	context.Context //nolint:containedctx // it is a context itself
 	end             context.CancelFunc

@@ -17,11 +17,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// maxPendingSwitches is how many switches may wait for a slow Hooks.Switched. Later ones replace the oldest.
+// maxPendingSwitches is how many switches may be queued for a slow Hooks.Switched. Later ones
+// replace the oldest.
 const maxPendingSwitches = 16
 
-// switcher is the shell around the switchover.Machine of an active/passive group. The group has only
-// the endpoints of the active entry, so a switch works like Group.Update, and no attempt can spill over.
+// switcher drives the switchover.Machine of an active/passive group. The group has only the
+// endpoints of the active entry, so a switch works like Group.Update, and no attempt can spill
+// over.
 type switcher struct {
 	group   *Group
 	config  ActivePassive
@@ -37,9 +39,9 @@ type switcher struct {
 	siblings bool
 	checks   map[string]*healthCheck
 
-	mu      sync.Mutex // never held together with that of the group, unless that is taken first
+	mu      sync.Mutex // if both are held, Group.mu is locked first
 	machine *switchover.Machine
-	inUse   string // the entry whose endpoints the group has; written with the group's mu held too
+	inUse   string // the entry whose endpoints the group has; written with Group.mu held too
 	current Active
 
 	tenure atomic.Pointer[tenure] // of the entry in use
@@ -63,7 +65,7 @@ func newSwitcher(g *Group) (*switcher, error) {
 	return s, nil
 }
 
-// configure takes in the entries of the group, whose mu is held.
+// configure passes the group's entries to the machine. The caller holds Group.mu.
 func (s *switcher) configure(entries []entry) {
 	ranked := slices.Clone(entries)
 	slices.SortStableFunc(ranked, func(a, b entry) int { return cmp.Compare(a.Priority, b.Priority) })
@@ -85,7 +87,8 @@ func (s *switcher) configure(entries []entry) {
 	}
 }
 
-// filter returns the entries that are in use. The group's mu is held. A nil switcher uses all.
+// filter returns the entries that are in use, which is all of them for a nil switcher. The caller
+// holds Group.mu.
 func (s *switcher) filter(entries []entry) []entry {
 	if s == nil {
 		return entries
@@ -140,12 +143,12 @@ func (s *switcher) run(joined chan<- struct{}) {
 
 // step advances the machine by one tick, and starts the health checks that are due.
 func (s *switcher) step() {
-	now, view, hangs := clock.Now(), s.view(), s.group.unresponsiveWithoutTimeout()
+	now, view, unresponsive := clock.Now(), s.view(), s.group.unresponsiveWithoutTimeout()
 	for _, route := range s.group.children.all() {
-		hangs = hangs || route.unresponsiveWithoutTimeout()
+		unresponsive = unresponsive || route.unresponsiveWithoutTimeout()
 	}
 	s.mu.Lock()
-	if hangs && s.inUse == s.machine.Active() {
+	if unresponsive && s.inUse == s.machine.Active() {
 		s.machine.Failed(now, true)
 	}
 	if s.link != nil {
@@ -162,8 +165,9 @@ func (s *switcher) step() {
 	}
 }
 
-// unresponsiveWithoutTimeout reports whether attempts without a timeout are in flight, and none is answered. They would
-// fail only at the deadlines of their calls, which is too late to save these.
+// unresponsiveWithoutTimeout reports whether attempts without a timeout are in flight and all
+// endpoints are unresponsive. These attempts would fail only at the deadlines of their calls, when
+// it is too late to fail over.
 func (g *Group) unresponsiveWithoutTimeout() bool {
 	return g.current().Retry.AttemptTimeout <= 0 && !slices.ContainsFunc(g.routes.Load().targets, func(t *target) bool {
 		w := t.Window()
@@ -200,8 +204,8 @@ func (s *switcher) view() switchover.View {
 	return v
 }
 
-// applyOutput sends the machine's messages, and makes the group use its choice. It reports whether the
-// machine has joined.
+// applyOutput sends the machine's messages, and makes the group use the entry that it has chosen.
+// It reports whether the machine has joined its peers.
 func (s *switcher) applyOutput() bool {
 	s.mu.Lock()
 	out, joined, was := s.machine.TakeOutbox(), s.machine.Joined(), s.current
@@ -260,9 +264,9 @@ func (s *switcher) publish(is, was *Active) {
 			default:
 			}
 		}
-		told := s.status()
-		told.Previous = was.Endpoint // a replica that was cut off may have missed switches
-		s.pending <- told
+		event := s.status()
+		event.Previous = was.Endpoint // a replica that was cut off may have missed switches
+		s.pending <- event
 	case is.Blocked != was.Blocked && is.Blocked != "":
 		s.write(slog.LevelWarn, is)
 	}
@@ -277,7 +281,8 @@ func (s *switcher) write(level slog.Level, a *Active) {
 	}
 }
 
-// runHook runs Hooks.Switched, which may take long without delaying the next switch.
+// runHook calls Hooks.Switched for each switch. It has its own goroutine, so that a slow hook does
+// not delay the next switch.
 func (s *switcher) runHook() {
 	for {
 		select {

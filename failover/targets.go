@@ -20,52 +20,53 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// endpointTable is the set of endpoints that calls choose from. It is immutable: a change replaces all
-// of it. Package route chooses the endpoint of each attempt; routes tells it what the breakers
-// know.
+// endpointTable is the set of endpoints that calls choose from. It is immutable: a change replaces
+// the whole table. Package balancer chooses the endpoint of each attempt, and the table supplies
+// the state of the endpoints as a balancer.View.
 type endpointTable struct {
 	balancer.Table
 	targets    []*target      // nearest first
-	roundRobin *paddedCounter // nil if there is never a choice
-	sources    []*source      // of those endpoints that are looked up
+	roundRobin *paddedCounter // nil if there is only one endpoint
+	sources    []*source      // the discovery sources of the endpoints
 
-	// While an endpoint is being drained, before holds the routes with that endpoint, and since
-	// is when the drain began. before may itself have a before, of a drain that began earlier.
+	// While an endpoint is being drained, beforeDrain is the table that still uses it, and
+	// drainStart is when the drain began. Overlapping drains form a chain through beforeDrain.
 	beforeDrain *endpointTable
 	drainStart  time.Duration
 }
 
-// paddedCounter counts the attempts for which there was a choice. It has a cache line to itself, as each of them changes it.
+// paddedCounter is the round-robin counter. It fills a cache line, because every call writes it.
 type paddedCounter struct {
 	atomic.Uint32
 	_ [60]byte
 }
 
-// target is an endpoint in one set of routes.
+// target is an endpoint in one endpointTable.
 type target struct {
 	*member
 	*endpointStats
-	inFlight *upstream.UnderWay // nil if no other endpoint is as near, so that nobody asks
-	ended    *outlier.Calls     // how its attempts have ended; nil if the group has never had another endpoint
+	inFlight *upstream.UnderWay // nil if it has no sibling to be compared with
+	ended    *outlier.Calls     // for outlier detection; nil if the group never had another endpoint
 
 	drained        bool        // by Group.Drain
-	override       model.Route // where an operator wants first attempts to go
+	override       model.Route // the operator's routing override
 	off            bool        // out of use, by Group.Drain or an operator
-	frozenEjection model.Phi   // see routes.avoiding
+	frozenEjection model.Phi   // see endpointTable.freezeEjections
 
-	spillover *rate.Limiter // nil unless it has a Capacity and is not among the nearest endpoints
+	spillover *rate.Limiter // nil unless it has a Capacity and is not a preferred endpoint
 }
 
-// endpointStats is what the group knows of an endpoint from its attempts. It lasts as long as an endpoint has the name.
+// endpointStats holds the breaker and the statistics of an endpoint. It is carried over from table
+// to table as long as the group has an endpoint of that name.
 type endpointStats struct {
 	health.Record
 	group       *Group
 	breaker     *breaker.Breaker
-	lostConns   health.Losses // of connections whose answers had begun
-	tailLatency quantile.P95  // of their latencies, if calls are hedged
+	lostConns   health.Losses // connections that were lost after a response had begun
+	tailLatency quantile.P95  // recorded only if calls are hedged
 }
 
-// newEndpointTable makes routes from targets, and sorts targets.
+// newEndpointTable sorts targets, nearest first, and returns their table.
 func newEndpointTable(zone string, targets []*target) *endpointTable {
 	slices.SortStableFunc(targets, func(a, b *target) int {
 		p, q := a.place(), b.place()
@@ -78,13 +79,13 @@ func newEndpointTable(zone string, targets []*target) *endpointTable {
 	r := &endpointTable{Table: balancer.NewTable(zone, places), targets: targets}
 	if len(targets) > 1 {
 		r.roundRobin = new(paddedCounter)
-		r.roundRobin.Store(rand.Uint32()) // processes that start together do not begin with the same endpoint
+		r.roundRobin.Store(rand.Uint32()) // so that replicas do not all begin with the same endpoint
 	}
 	return r
 }
 
-// freezeEjections returns a copy of r in which first attempts go on to avoid what they avoid now. An endpoint
-// that is being drained is not compared with the others any more, but must not get its calls back.
+// freezeEjections returns a copy of r in which the current ejections stay in force. An endpoint
+// that is being drained is no longer compared with the others, but must not get its calls back.
 func (r *endpointTable) freezeEjections() *endpointTable {
 	is := *r
 	is.targets = make([]*target, len(r.targets))
@@ -96,23 +97,24 @@ func (r *endpointTable) freezeEjections() *endpointTable {
 	return &is
 }
 
-// forcedClosed reports whether an operator has ordered that the endpoint gets all of its calls.
+// forcedClosed reports whether an operator has forced the endpoint's breaker closed.
 func (t *target) forcedClosed() bool {
-	if !t.breaker.InTrouble() { // no such order, and Status might move the breaker on
+	if !t.breaker.InTrouble() { // there is no override, and Status might change the breaker's state
 		return false
 	}
 	order := t.breaker.Status().Override
 	return order != nil && order.Kind == model.ForceClosed
 }
 
-// restricted reports whether the cluster, an operator or the window of this process restricts calls to the endpoint.
+// restricted reports whether the cluster, an operator or the local concurrency limit restricts
+// calls to the endpoint.
 func (t *target) restricted() bool { return t.Advice().Troubled() || t.Window().Limit > 0 }
 
 func (t *target) place() balancer.Place {
 	return balancer.Place{Zone: t.Zone, Priority: t.Priority, Weight: t.weight() * t.warmup, Preferred: t.override == model.RouteHere, Off: t.off}
 }
 
-// siblings returns what this process knows about its endpoints.
+// siblings returns the input of outlier detection for each endpoint.
 func (r *endpointTable) siblings() []outlier.Sibling {
 	all := make([]outlier.Sibling, len(r.targets))
 	for i, t := range r.targets {
@@ -163,8 +165,8 @@ func (r *endpointTable) OpenFor(i int) time.Duration {
 	return 0
 }
 
-// retryRoute returns what package retry has to know about endpoint i for a retry there. If i is -1,
-// there is no endpoint for a retry.
+// retryRoute describes endpoint i to package retry as the destination of a retry. An i of -1 means
+// that no endpoint can take the retry.
 func (r *endpointTable) retryRoute(i int) retry.Route {
 	if i < 0 {
 		return retry.Route{Mode: retry.ModeNone}

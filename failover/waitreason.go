@@ -15,16 +15,16 @@ import (
 
 // This file decides which failures and rejections are a reason to wait.
 
-// respondingWithin is how recent a success must be for an endpoint whose responses are all late to count
-// as busy rather than unavailable.
+// respondingWithin is how recent a success must be for an endpoint whose responses all exceed the
+// target latency to count as busy rather than unavailable.
 const respondingWithin = 500 * time.Millisecond
 
-// failureReason returns why an attempt that was sent to t and failed with err is a reason to wait,
-// or 0 if it is none. An unknown error is none, because it may be the application's own. In an
-// active/passive group it is one, because it may lead to a switch.
+// failureReason returns the reason to wait after an attempt was sent to t and failed with err, or 0
+// if there is none. An unknown error is no reason, because it may be the application's own, except
+// in an active/passive group, where it may lead to a switch.
 func (t *target) failureReason(terms *attempts.Terms, err error) waitqueue.Reason {
 	mark := attempts.MarkOf(err)
-	pause, _ := attempts.Pushback(err)
+	pushback, _ := attempts.Pushback(err)
 	switch {
 	case t.Advice().Scripted:
 	case err == errUnresolved: // the call has waited for the lookup already
@@ -32,7 +32,7 @@ func (t *target) failureReason(terms *attempts.Terms, err error) waitqueue.Reaso
 		return waitqueue.Dependency
 	case mark.Throttled:
 		return waitqueue.Throttled
-	case pause < 0 && mark == attempts.Mark{}: // the program has called it permanent
+	case pushback < 0 && mark == attempts.Mark{}: // the program marked the error as permanent
 	case mark.NoFault || breaker.DefaultClassify(err) != breaker.OutcomeFailure:
 	case attempts.Unreached(err):
 		return waitqueue.Unavailable
@@ -46,21 +46,22 @@ func (t *target) failureReason(terms *attempts.Terms, err error) waitqueue.Reaso
 		case t.clusterSeesOverload():
 			return waitqueue.Limited
 		}
-	case mark.Unavailable || attempts.Broke(err), t.group.switcher != nil && pause == 0:
+	case mark.Unavailable || attempts.Broke(err), t.group.switcher != nil && pushback == 0:
 		return waitqueue.Unavailable
 	}
-	if pause > 0 {
+	if pushback > 0 {
 		return waitqueue.Throttled
 	}
 	return 0
 }
 
-// isServerResponse reports whether an error that the breaker finds neutral is the server's answer to the request,
-// such as that a row does not exist. To the queue it shows a working server, as a success does.
+// isServerResponse reports whether an error that is neutral for the breaker is the server's
+// response to the request, such as "not found". Like a success, it shows the queue that the server
+// works.
 func isServerResponse(err error) bool {
 	mark := attempts.MarkOf(err)
-	pause, _ := attempts.Pushback(err)
-	return !mark.NoFault && !mark.Throttled && !mark.Unavailable && mark.Lost == 0 && pause <= 0 && !errors.Is(err, context.Canceled) &&
+	pushback, _ := attempts.Pushback(err)
+	return !mark.NoFault && !mark.Throttled && !mark.Unavailable && mark.Lost == 0 && pushback <= 0 && !errors.Is(err, context.Canceled) &&
 		!timedOut(err) && !attempts.Rejected(err) && !attempts.Unreached(err) && !attempts.Broke(err)
 }
 
@@ -85,7 +86,7 @@ func (t *target) unresponsive(terms *attempts.Terms) bool {
 	return !t.GivenUp.AnsweredWithin(timeout/2, clock.Now())
 }
 
-// rejectionReason returns why the rejection of an attempt at t is a reason to wait, or 0 if it is
+// rejectionReason returns the reason to wait after t has rejected an attempt, or 0 if there is
 // none.
 func (t *target) rejectionReason(err error) waitqueue.Reason {
 	e, ok := err.(*breaker.OpenError)
@@ -103,8 +104,9 @@ func (t *target) rejectionReason(err error) waitqueue.Reason {
 	return waitqueue.Unavailable
 }
 
-// awaited reports whether Config.Await applies to an attempt at t that has failed or was rejected
-// with err. A rejection does not say why the breaker has opened, so the latest attempt tells.
+// awaited reports whether Config.Await applies to an attempt at t that failed or was rejected with
+// err. A rejection does not say why the breaker opened, so the outcome of the latest attempt
+// decides.
 func (t *target) awaited(err error) bool {
 	if t.group.current().Await <= 0 {
 		return false
@@ -133,7 +135,7 @@ func (t *target) untimedWait(ctx context.Context, terms *attempts.Terms, err err
 	return min(c.maxWait(), t.Hangs())
 }
 
-// rejectedForLatency reports whether t has rejected a call because responses are late or missing.
+// rejectedForLatency reports whether t rejected a call because it is slow or unresponsive.
 func (t *target) rejectedForLatency(e *breaker.OpenError) bool {
 	switch {
 	case e.Source == breaker.SourceOperator, e.Surge:
@@ -144,19 +146,19 @@ func (t *target) rejectedForLatency(e *breaker.OpenError) bool {
 	return e.Window > 0 || t.Silent()
 }
 
-// mayWait reports whether the calls of a context may wait for any reason.
+// mayWait reports whether calls with the given terms may wait for any reason.
 func (g *Group) mayWait(terms *attempts.Terms) bool { return g.current().mayWait(terms) }
 
 func (c *snapshot) mayWait(terms *attempts.Terms) bool {
 	return c.waits.enabled && !terms.FailFast && !terms.Sheddable() && (terms.Attempts == 0 || c.Queue.MaxWait > 0)
 }
 
-// mayWaitAfter reports whether a call that t has rejected with err needs to ask the queue.
+// mayWaitAfter reports whether a call that t has rejected with err may wait in the queue.
 func (t *target) mayWaitAfter(ctx context.Context, terms *attempts.Terms, err error) bool {
 	return t.group.mayWait(terms) || !terms.FailFast && (t.awaited(err) || t.untimedWait(ctx, terms, err) > 0)
 }
 
-// noteFailure records what an attempt that was sent to t and failed with err means for waiting.
+// noteFailure updates the call's reason to wait after an attempt was sent to t and failed with err.
 func (l *retryLoop) noteFailure(ctx context.Context, t *target, err error) {
 	g := l.group
 	l.checkpoint, l.sentErr = l.call, err
@@ -173,43 +175,44 @@ func (l *retryLoop) noteFailure(ctx context.Context, t *target, err error) {
 	if reason == 0 && l.waiter == nil {
 		return
 	}
-	k := l.ensureWaiter()
-	wasProbe := k.released && k.reason == waitqueue.Unavailable
-	k.released, k.untimed, k.Diagnosis = false, 0, waitqueue.Diagnosis{}
-	k.reason, k.at, k.awaited, k.late = reason, t, awaited, reason == waitqueue.Limited
+	w := l.ensureWaiter()
+	wasProbe := w.released && w.reason == waitqueue.Unavailable
+	w.released, w.untimed, w.Diagnosis = false, 0, waitqueue.Diagnosis{}
+	w.reason, w.at, w.awaited, w.late = reason, t, awaited, reason == waitqueue.Limited
 	if reason == 0 && wasProbe && breaker.DefaultClassify(err) == breaker.OutcomeFailure && !t.Accepts() {
-		k.reason = waitqueue.Unavailable // an unknown error that has opened the breaker again
+		w.reason = waitqueue.Unavailable // an unknown error that has opened the breaker again
 	}
-	if k.reason != 0 {
-		pause, _ := l.pushbackDelay()
+	if w.reason != 0 {
+		pushback, _ := l.pushbackDelay()
 		// A timeout may come from a stale connection in a pool. New calls must then go on, because each
 		// of them uses up one such connection.
 		conclusive := !timedOut(err) || attempts.MarkOf(err).Stalled || attempts.Unreached(err)
-		k.Diagnosis = g.waitQueue().Failed(&k.Call, waitqueue.Failure{
-			Reason: k.reason, TimedOut: timedOut(err), Everywhere: conclusive && !l.anyHealthy(), Pause: pause, Median: t.Latency.Value(),
+		w.Diagnosis = g.waitQueue().Failed(&w.Call, waitqueue.Failure{
+			Reason: w.reason, TimedOut: timedOut(err), Everywhere: conclusive && !l.anyHealthy(), Pause: pushback, Median: t.Latency.Value(),
 		})
 	}
-	if k.backoffs++; k.Blameless && !attempts.Unreached(err) {
-		k.excused++
+	if w.backoffs++; w.Blameless && !attempts.Unreached(err) {
+		w.excused++
 	}
 }
 
-// noteRejection records what the rejection of an attempt at t means for waiting. If several
-// endpoints reject a call, the one that is only busy counts, because it will be the first to take it.
+// noteRejection updates the call's reason to wait after t has rejected an attempt. If several
+// endpoints reject a call, one that is only busy takes precedence, because it will be the first to
+// accept the call.
 func (l *retryLoop) noteRejection(ctx context.Context, t *target, err error) {
 	if l.waiter == nil && !t.mayWaitAfter(ctx, l.terms, err) {
 		return
 	}
-	k := l.ensureWaiter()
-	if reason := t.rejectionReason(err); l.refusal == nil || k.reason == 0 || reason == waitqueue.Limited {
+	w := l.ensureWaiter()
+	if reason := t.rejectionReason(err); l.refusal == nil || w.reason == 0 || reason == waitqueue.Limited {
 		e, _ := err.(*breaker.OpenError)
 		// A probe may have just reached the endpoint, and be about to close the breaker.
-		closing := k.awaited && reason == waitqueue.Unavailable && t.Accepts()
-		k.gated = e != nil && e.Outage
-		k.reason, k.at, k.awaited, k.late = reason, t, closing || t.awaited(err), e != nil && e.Window > 0
+		closing := w.awaited && reason == waitqueue.Unavailable && t.Accepts()
+		w.gated = e != nil && e.Outage
+		w.reason, w.at, w.awaited, w.late = reason, t, closing || t.awaited(err), e != nil && e.Window > 0
 	}
 	if l.sentErr == nil {
-		k.untimed = max(k.untimed, t.untimedWait(ctx, l.terms, err))
+		w.untimed = max(w.untimed, t.untimedWait(ctx, l.terms, err))
 	}
 }
 
@@ -221,21 +224,21 @@ func (r *endpointTable) anyHealthy() bool {
 // retriesInQueue reports whether the retry of a failed attempt should wait in the queue, because one
 // after the usual backoff would fail too.
 func (l *retryLoop) retriesInQueue() bool {
-	k := l.waiter
-	if k == nil || k.reason == 0 {
+	w := l.waiter
+	if w == nil || w.reason == 0 {
 		return false
 	}
-	if k.awaited || k.reason == waitqueue.Dependency {
+	if w.awaited || w.reason == waitqueue.Dependency {
 		return true
 	}
-	if pause, _ := l.pushbackDelay(); len(l.targets) == 1 && (pause > 0 || k.at.Silent() || k.reason == waitqueue.Limited) {
+	if pushback, _ := l.pushbackDelay(); len(l.targets) == 1 && (pushback > 0 || w.at.Silent() || w.reason == waitqueue.Limited) {
 		return true
 	}
-	return k.Saturated || k.Outage && (!l.anyHealthy() || l.reachedServer >= len(l.targets))
+	return w.Saturated || w.Outage && (!l.anyHealthy() || l.reachedServer >= len(l.targets))
 }
 
-// retryIsFutile reports whether a call that could not wait should not get its usual retry either: the
-// server is full, or the queue has found the outage to be a long one.
-func (k *waiter) retryIsFutile() bool {
-	return k.outcome != 0 && k.Saturated || k.outcome == waitqueue.Declined && k.Blameless
+// retryIsFutile reports whether a call that could not wait should not get its usual retry either,
+// because the server is saturated or the outage has proved to be a long one.
+func (w *waiter) retryIsFutile() bool {
+	return w.outcome != 0 && w.Saturated || w.outcome == waitqueue.Declined && w.Blameless
 }

@@ -9,19 +9,19 @@ import (
 	"sync"
 )
 
-// serverHash returns a number that stands for the server behind the endpoint's URL, so that members
-// notice when they call different servers under one name. It is 0 if that cannot be said: there
-// is no host, or it is this machine, where a proxy may lead anywhere.
+// serverHash returns a hash of the host and port in the endpoint's URL, so that members notice when
+// they call different servers under one name. It returns 0 if the server is unknown: the URL has no
+// host, or names this machine, where a proxy may forward anywhere.
 func (e Endpoint) serverHash() uint16 { return serverOf(e.URL, namespace()) }
 
 // namespace is the Kubernetes namespace of this process; "" elsewhere.
 var namespace = sync.OnceValue(func() string {
-	text, _ := os.ReadFile("/etc/resolv.conf") // where there is none, there is no Kubernetes either
+	text, _ := os.ReadFile("/etc/resolv.conf") // without this file, the process is not in Kubernetes
 	return namespaceOf(string(text))
 })
 
-// namespaceOf finds the namespace in a resolv.conf. Kubernetes has the names NAMESPACE.svc.DOMAIN,
-// svc.DOMAIN and DOMAIN searched.
+// namespaceOf finds the namespace in a resolv.conf. Kubernetes sets the search domains
+// NAMESPACE.svc.DOMAIN, svc.DOMAIN and DOMAIN.
 func namespaceOf(resolvConf string) string {
 	for line := range strings.Lines(resolvConf) {
 		if f := strings.Fields(line); len(f) > 1 && f[0] == "search" {
@@ -33,9 +33,9 @@ func namespaceOf(resolvConf string) string {
 	return ""
 }
 
-// serverOf is server for a process in a Kubernetes namespace, if any. There a name without a dot is
-// that of a service in the same namespace, so staging and production may use the same URL for
-// different servers.
+// serverOf implements serverHash for a process in the given Kubernetes namespace, if any. There, a
+// name without a dot refers to a service in the same namespace, so staging and production may use
+// the same URL for different servers.
 func serverOf(target, namespace string) uint16 {
 	host, port := hostOf(target)
 	host = strings.ToLower(strings.TrimSuffix(host, "."))

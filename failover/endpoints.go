@@ -1,0 +1,284 @@
+package failover
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/murmuration-go/murmuration/internal/balancer"
+	"github.com/murmuration-go/murmuration/internal/balancer/outlier"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/syncutil"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/upstream"
+)
+
+// This file builds and replaces a group's endpoint table: for updates, drains and overrides.
+
+// rebuildTable returns the endpoint table for g.members. Endpoints that are in old keep their
+// breakers and statistics. If keepDrains is set, they also stay drained.
+func (g *Group) rebuildTable(old *endpointTable, keepDrains bool) *endpointTable {
+	targets := make([]*target, len(g.members))
+	for i, m := range g.members {
+		t := &target{member: m}
+		if was := old.find(m.Name); was != nil {
+			t.endpointStats, t.inFlight, t.ended, t.spillover, t.drained = was.endpointStats, was.inFlight, was.ended, was.spillover, was.drained && keepDrains
+		} else {
+			t.endpointStats = g.newEndpointStats(m.Name)
+			t.drained = m.pod != nil && m.pod.source.drained[m.Name]
+		}
+		if t.ended == nil && (old != nil || len(targets) > 1) {
+			t.ended = new(outlier.Calls)
+			t.User.TellAvoided(t.ended.Avoided)
+			t.User.TellPart(t.ended.Part)
+		}
+		t.drained = g.isDrained(t)
+		targets[i] = t
+	}
+	return g.buildTable(targets)
+}
+
+// buildTable returns the endpoint table for targets, with the operators' overrides applied. It also
+// reports to the cluster which endpoints this process prefers, and their capacity.
+func (g *Group) buildTable(targets []*target) *endpointTable {
+	anyInUse := false
+	for _, t := range targets {
+		t.override = g.routingOverride(t)
+		t.off = t.drained || t.override == model.RouteAway
+		anyInUse = anyInUse || !t.off
+	}
+	for _, t := range targets {
+		t.off = t.off && (anyInUse || t.drained) // ignore operators' drains that would leave no endpoint
+	}
+	r := newEndpointTable(g.config.Zone, targets)
+	for i, t := range r.targets {
+		switch {
+		case !r.HasEqual(i):
+			t.inFlight = nil
+		case t.inFlight == nil:
+			t.inFlight = upstream.NewUnderWay()
+		}
+		switch {
+		case t.Capacity == 0 || r.IsHome(i) || t.off:
+			t.spillover = nil
+		case t.spillover == nil:
+			t.spillover = newSpilloverLimiter()
+		}
+		t.OnlyOne.Store(len(r.targets) == 1 && g.current().Breaker.OpenTimeout == 0)
+		p := model.Place{Zone: g.config.Zone, Away: !r.IsHome(i), Capacity: t.Capacity, Yields: g.config.GiveWay}
+		if g.standalone == nil { // serverHash reads a file, and only other members need it
+			p.Target = t.serverHash()
+		}
+		t.User.Locate(p)
+	}
+	if several := r.HasEqual(r.Nearest()); several || g.balancing.Load() != nil {
+		syncutil.LoadOrInit(&g.balancing).severalPreferred.Store(several)
+	}
+	for _, e := range g.entries {
+		if e.source != nil {
+			r.sources = append(r.sources, e.source)
+		}
+	}
+	return r
+}
+
+// routingOverride returns how an operator's override routes first attempts for t. A Route inherits
+// the override of its parent.
+func (g *Group) routingOverride(t *target) model.Route {
+	if o := t.Advice().Routing; o != nil && o.Kind.Route() != model.RouteUsual {
+		return o.Kind.Route()
+	}
+	if g.whole != nil {
+		if all := g.whole.routes.Load().find(t.Name); all != nil {
+			return all.override
+		}
+	}
+	return model.RouteUsual
+}
+
+// isDrained reports whether t is drained. A Route follows its parent.
+func (g *Group) isDrained(t *target) bool {
+	if g.whole == nil {
+		return t.drained
+	}
+	all := g.whole.routes.Load().find(t.Name)
+	return all != nil && all.drained
+}
+
+// applyOverrides moves traffic when an operator's routing override begins or ends.
+func (g *Group) applyOverrides() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	r := g.routes.Load()
+	targets := make([]*target, len(r.targets))
+	changed := false
+	for i, t := range r.targets {
+		c := *t
+		c.drained = g.isDrained(t)
+		targets[i] = &c
+		changed = changed || g.routingOverride(t) != t.override || c.drained != t.drained
+	}
+	if changed {
+		g.beginDrain(r, targets)
+	}
+}
+
+// beginDrain moves calls from the table before to a new table for targets, gradually over
+// Config.DrainOver.
+func (g *Group) beginDrain(before *endpointTable, targets []*target) {
+	r := g.buildTable(targets)
+	if g.current().DrainOver >= 0 {
+		r.beforeDrain, r.drainStart = before.freezeEjections(), clock.Now()
+	}
+	g.publishTable(r)
+}
+
+// publishTable makes r the current endpoint table, and updates the group's Routes. If r adds an
+// endpoint, waiting calls are released to try it.
+func (g *Group) publishTable(r *endpointTable) {
+	old := g.routes.Swap(r)
+	if r.usesMoreThan(old) {
+		g.queue.Load().Flush()
+	}
+	for _, p := range g.children.all() {
+		p.syncWithParent()
+	}
+}
+
+// pickFirst returns the endpoint table for a new call, and the balancer's choice for its first
+// attempt.
+func (g *Group) pickFirst() (*endpointTable, balancer.Step) {
+	r := g.routes.Load()
+	if r.beforeDrain != nil {
+		r = g.tableDuringDrain(r)
+	}
+	return r, r.First(r)
+}
+
+// tableDuringDrain returns the table that one call uses while an endpoint is being drained: either
+// r or, with falling probability, the table from before the drain. If several drains overlap, one
+// random number decides for all of them, so that each endpoint loses its calls as fast as if it
+// were the only one being drained.
+func (g *Group) tableDuringDrain(r *endpointTable) *endpointTable {
+	over := g.current().drainOver()
+	now := clock.Now()
+	if now-r.drainStart >= over {
+		done := *r
+		done.beforeDrain = nil
+		g.routes.CompareAndSwap(r, &done)
+		return r
+	}
+	for threshold := rand.Float64() * float64(over); r.beforeDrain != nil && threshold >= float64(now-r.drainStart); {
+		r = r.beforeDrain
+	}
+	return r
+}
+
+// usesMoreThan reports whether r uses an endpoint that old does not.
+func (r *endpointTable) usesMoreThan(old *endpointTable) bool {
+	return slices.ContainsFunc(r.targets, func(t *target) bool {
+		was := old.find(t.Name)
+		return !t.off && (was == nil || was.off || was.URL != t.URL)
+	})
+}
+
+func (r *endpointTable) find(name string) *target {
+	if r == nil {
+		return nil
+	}
+	for _, t := range r.targets {
+		if t.Name == name {
+			return t
+		}
+	}
+	return nil
+}
+
+// closeExcept closes the breakers of all endpoints that are not in keep.
+func (r *endpointTable) closeExcept(keep []*member) {
+	for _, t := range r.targets {
+		if !slices.ContainsFunc(keep, func(m *member) bool { return m.Name == t.Name }) {
+			t.breaker.Close()
+		}
+	}
+}
+
+// Update replaces the configured endpoints. An endpoint whose name is unchanged keeps the state of
+// its breaker. In-flight calls finish at the endpoints they started with. Update ends every Drain.
+// New entries that stand for a DNS name are looked up from then on, and unchanged ones keep their
+// lookup results. With Config.Discover, Update replaces the endpoints that are used until the first
+// lookup succeeds.
+//
+// If endpoints is invalid, Update returns an error that lists every problem, and changes nothing.
+// On a closed Group it does nothing.
+func (g *Group) Update(endpoints []Endpoint) error {
+	if g.whole != nil {
+		return g.whole.Update(endpoints)
+	}
+	if err := g.config.checkEndpoints(endpoints); err != nil {
+		return err
+	}
+	g.mu.Lock()
+	if !g.closed.Load() {
+		g.setEndpoints(endpoints)
+	}
+	g.mu.Unlock()
+	g.tell()
+	return nil
+}
+
+// setEndpoints puts a valid list of endpoints in use, and ends all drains. The caller holds g.mu.
+func (g *Group) setEndpoints(endpoints []Endpoint) {
+	old := g.routes.Load()
+	g.configure(endpoints)
+	for _, e := range g.entries {
+		if e.source != nil {
+			e.source.drained = nil
+		}
+	}
+	g.members = g.selectMembers(clock.Now())
+	old.closeExcept(g.members) // first, to free slots that new endpoints may need
+	g.publishTable(g.rebuildTable(old, false))
+}
+
+// Drain takes an endpoint out of use. Its calls move to the other endpoints gradually over
+// Config.DrainOver, and after that it gets no new ones. In-flight calls finish there. Update brings
+// the endpoint back.
+//
+// Draining an endpoint twice has no further effect. Draining the last endpoint that is in use
+// is an error.
+func (g *Group) Drain(endpoint string) error {
+	if g.whole != nil {
+		return g.whole.Drain(endpoint)
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	r := g.routes.Load()
+	switch t := r.find(endpoint); {
+	case t == nil:
+		return fmt.Errorf("failover: service %q has no endpoint %q to drain; Group.Explain lists those it has", g.service, endpoint)
+	case t.drained:
+		return nil
+	}
+	inUse := 0
+	targets := make([]*target, len(r.targets))
+	for i, t := range r.targets {
+		c := *t
+		c.drained = c.drained || c.Name == endpoint
+		if !c.drained {
+			inUse++
+		}
+		targets[i] = &c
+	}
+	if inUse == 0 {
+		return fmt.Errorf("failover: cannot drain endpoint %q: it is the only one of service %q that is not drained; Group.Update ends all drains and can add endpoints", endpoint, g.service)
+	}
+	if p := r.find(endpoint).pod; p != nil {
+		if p.source.drained == nil {
+			p.source.drained = map[string]bool{}
+		}
+		p.source.drained[endpoint] = true
+	}
+	g.beginDrain(r, targets)
+	return nil
+}

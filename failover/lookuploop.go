@@ -1,0 +1,225 @@
+package failover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/murmuration-go/murmuration/failover/internal/discovery"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+)
+
+// This file has the goroutine of a source, which runs its lookups and applies their results.
+
+// shouldStopWaiting reports whether calls should stop waiting for the first result, after a lookup
+// has failed with err.
+func (s *source) shouldStopWaiting(now time.Duration, err error) bool {
+	var e *net.DNSError
+	unknown := err == errNoEndpoints || errors.As(err, &e) && e.IsNotFound
+	return len(s.known) > 0 || unknown && !s.needsSRV || now-s.began >= maxFirstLookupWait
+}
+
+// runLookups looks up a source until ctx ends.
+func (g *Group) runLookups(ctx context.Context, s *source) {
+	for again := false; ; {
+		began := clock.Now()
+		list, err := s.lookUp(ctx, began, again)
+		if ctx.Err() != nil {
+			return
+		}
+		again = false
+		wait := g.handleLookup(s, began, list, err)
+		s.reporter.report(s)
+		for wait > 0 {
+			select {
+			case <-ctx.Done():
+				return
+			case name := <-s.unreachable:
+				again = true
+				wait = g.advance(s, name)
+			case <-time.After(wait):
+				wait = g.advance(s, "")
+			}
+		}
+	}
+}
+
+// lookUp makes one lookup. A resolver that ignores its context, such as one that reads from a hung
+// file system, may never return, so a timer reports the failure in that case.
+func (s *source) lookUp(ctx context.Context, began time.Duration, again bool) ([]Endpoint, error) {
+	reported := make(chan struct{})
+	overdue := time.AfterFunc(s.timeout+overdueAfter, func() {
+		defer close(reported)
+		if ctx.Err() == nil {
+			st := s.loadState()
+			st.fail(began, errOverdue)
+			s.state.Store(&st)
+			s.reporter.report(s)
+		}
+	})
+	defer func() {
+		if !overdue.Stop() {
+			<-reported // only one goroutine at a time may write the state and use the reporter
+		}
+	}()
+	lookupCtx, cancel := context.WithTimeout(ctx, s.timeout)
+	defer cancel()
+	return s.resolve(lookupCtx, again)
+}
+
+var (
+	errNoEndpoints = errors.New("the lookup found no endpoints")
+	errOverdue     = errors.New("the lookup has not returned, although its context has expired")
+)
+
+// handleLookup applies the result of a lookup that started at began. It returns the same as
+// advance.
+func (g *Group) handleLookup(s *source, began time.Duration, list []Endpoint, err error) time.Duration {
+	now := clock.Now()
+	st := s.loadState()
+	var waiting chan struct{}
+	g.mu.Lock()
+	defer closeIfSet(s.nextLookup)
+	s.nextLookup, s.lastLookup = nil, now
+	var unusable error
+	if err == nil {
+		list, unusable = s.usable(list)
+	}
+	if err == nil && len(list) == 0 {
+		err = errNoEndpoints
+		if unusable != nil {
+			err = fmt.Errorf("the lookup found no endpoints that are valid: %w", unusable)
+		} else if s.pods.Authoritative {
+			// All endpoints were removed. A group needs at least one, so Config.Endpoints apply again.
+			s.pods.Clear()
+			s.known, st.found, st.unusable = nil, 0, ""
+			maps.DeleteFunc(s.drained, func(name string, _ bool) bool {
+				return !slices.ContainsFunc(s.placeholders, func(p *pod) bool { return p.Name == name })
+			})
+		}
+	}
+	if err != nil {
+		st.fail(began, err)
+		s.pods.Failed(began, rand.Float64())
+		if s.shouldStopWaiting(now, err) {
+			waiting = s.takeFirstLookup()
+		}
+	} else {
+		if st.found == 0 {
+			s.reached.Store(false) // earlier calls reached the placeholder, not a discovered server
+		}
+		if waiting = s.takeFirstLookup(); s.otherFamily && !s.reached.Load() {
+			s.firstLookup = make(chan struct{}) // for calls that cannot reach this IP family
+		}
+		st = lookupState{found: len(list), succeededAt: now, unusable: errorSummary(unusable)}
+		if s.discardOld {
+			s.pods = discovery.Pods{}
+		}
+		s.updatePods(now, s.newPods(list))
+	}
+	s.state.Store(&st)
+	for _, p := range s.known {
+		p.flagged.Store(false)
+	}
+	for _, p := range s.placeholders {
+		p.flagged.Store(false)
+	}
+	g.mu.Unlock()
+	defer closeIfSet(waiting)
+	return g.advance(s, "")
+}
+
+// usable returns the valid endpoints of a result without duplicates, and the problems of the
+// others. A registry may list an endpoint twice while it moves it, or keep a broken entry
+// indefinitely, and neither invalidates the rest.
+func (s *source) usable(list []Endpoint) (good []Endpoint, invalid error) {
+	var faults []error
+	at := make(map[string]int, len(list)) // index in good, by name
+	from := make([]int, 0, len(list))     // index in list, for each element of good
+	for i, e := range list {
+		name, err := e.check(i, false)
+		e.Name = name
+		j, dup := at[name]
+		switch {
+		case err != nil:
+			faults = append(faults, err)
+		case !dup:
+			at[name] = len(good)
+			good, from = append(good, e), append(from, i)
+		case e != good[j]:
+			faults = append(faults, duplicateNameError(i, from[j], name))
+			if was := s.known[name]; was != nil && was.Endpoint == e {
+				good[j] = e // keep the known variant, since the order of a result is arbitrary
+			}
+		}
+	}
+	return good, errors.Join(faults...)
+}
+
+// updatePods replaces the known pods with those of a result.
+func (s *source) updatePods(now time.Duration, result []*pod) {
+	names := make([]string, len(result))
+	next := make(map[string]*pod, len(result))
+	for i, p := range result {
+		if was := s.known[p.Name]; was != nil && was.Endpoint == p.Endpoint {
+			p = was
+		}
+		names[i], next[p.Name] = p.Name, p
+	}
+	s.pods.Answer(now, rand.Float64(), names)
+	for _, p := range s.pods.InUse(now) {
+		if next[p.Name] == nil { // missing from the result, but still in use
+			next[p.Name] = s.known[p.Name]
+		}
+	}
+	s.known = next
+	maps.DeleteFunc(s.drained, func(name string, _ bool) bool { return next[name] == nil })
+}
+
+// advance puts the endpoints found so far in use. unreachable is the name of a pod that a call
+// could not reach, or empty. advance returns how long to wait before calling it again for s, or 0
+// if the next lookup is due.
+func (g *Group) advance(s *source, unreachable string) time.Duration {
+	g.mu.Lock()
+	now := clock.Now()
+	if unreachable != "" {
+		s.pods.Unreached(unreachable)
+	}
+	otherFamily := s.firstLookup != nil && s.known[unreachable] != nil && !s.reached.Load()
+	changed := g.refresh(now)
+	due := s.pods.LookUp()
+	if s.nextLookup != nil {
+		due = min(due, s.lastLookup+s.maxResultAge())
+	}
+	next := due
+	if at := s.pods.Changes(now); at != 0 {
+		next = min(next, at)
+	}
+	g.mu.Unlock()
+	if changed {
+		g.tell()
+	}
+	if due <= now || otherFamily {
+		return 0
+	}
+	return max(next-now, time.Millisecond)
+}
+
+// errorSummary returns the text of err on one line, in at most 256 bytes. It is empty for nil.
+func errorSummary(err error) string {
+	if err == nil {
+		return ""
+	}
+	const maxBytes = 256
+	s := strings.Join(strings.Fields(strings.ToValidUTF8(err.Error(), "?")), " ")
+	if len(s) > maxBytes {
+		s = strings.ToValidUTF8(s[:maxBytes-3], "") + "..."
+	}
+	return s
+}

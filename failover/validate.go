@@ -1,0 +1,151 @@
+package failover
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/murmuration-go/murmuration/failover/internal/dnslookup"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+)
+
+// ConfigError describes one problem in a Config.
+type ConfigError struct {
+	Field   string // name of the field
+	Problem string // what is wrong with the field, and which values are allowed
+}
+
+func (e *ConfigError) Error() string { return "failover: " + e.Field + " " + e.Problem }
+
+// Validate checks the configuration. The error lists every problem, joined as by errors.Join.
+func (c Config) Validate() error {
+	var zone error
+	if n := len(c.Zone); n > coord.MaxName {
+		zone = &ConfigError{Field: "Zone", Problem: fmt.Sprintf("is %d bytes long; the limit is %d", n, coord.MaxName)}
+	}
+	var subset error
+	if c.Subset > MaxEndpoints {
+		subset = &ConfigError{Field: "Subset", Problem: fmt.Sprintf("is %d; the limit is %d", c.Subset, MaxEndpoints)}
+	}
+	var quotas error
+	if i := slices.Index(c.Quotas, nil); i >= 0 {
+		quotas = &ConfigError{Field: fmt.Sprintf("Quotas[%d]", i), Problem: "is nil; make it with quota.New"}
+	}
+	return errors.Join(
+		c.checkEndpoints(c.Endpoints),
+		zone,
+		subset,
+		quotas,
+		c.checkRoutes(""),
+		c.checkQueue(),
+		c.checkActivePassive(),
+		c.Retry.Validate(),
+		c.budget("service").Validate(),
+		c.breaker("service").Validate(),
+	)
+}
+
+// checkEndpoints checks the endpoints given to New or Update.
+func (c Config) checkEndpoints(list []Endpoint) error {
+	var count error
+	if n := len(list); n == 0 || n > MaxEndpoints {
+		count = &ConfigError{"Endpoints", fmt.Sprintf("has %d entries; it needs 1 to %d, even if Discover or a DNS name finds more", n, MaxEndpoints)}
+	}
+	return errors.Join(count, checkEach(list, c.Discover == nil))
+}
+
+// checkEach checks each endpoint in a list. allowDNS says whether entries may stand for DNS names.
+func checkEach(list []Endpoint, allowDNS bool) error {
+	var problems []error
+	seen := map[string]int{}
+	for i, e := range list {
+		name, err := e.check(i, allowDNS)
+		if j, dup := seen[name]; dup && name != "" {
+			problems = append(problems, duplicateNameError(i, j, name))
+		}
+		problems = append(problems, err)
+		seen[name] = i
+	}
+	return errors.Join(problems...)
+}
+
+func duplicateNameError(i, j int, name string) error {
+	return &ConfigError{fmt.Sprintf("Endpoints[%d].Name", i), fmt.Sprintf("%q is also the name of Endpoints[%d]; names must differ (the URL is the name if none is set)", redact(name), j)}
+}
+
+// check checks the endpoint at index i of a list, and returns its name.
+func (e Endpoint) check(i int, allowDNS bool) (string, error) {
+	var problems []error
+	bad := func(field, format string, args ...any) {
+		problems = append(problems, &ConfigError{fmt.Sprintf("Endpoints[%d].%s", i, field), fmt.Sprintf(format, args...)})
+	}
+	if dnslookup.IsName(e.URL) {
+		n, err := dnslookup.Parse(e.URL)
+		switch {
+		case !allowDNS:
+			bad("URL", "%q is looked up in DNS only if Discover is not set; with Discover, give URLs without dns+ or dnssrv+", redact(e.URL))
+			return "", errors.Join(problems...)
+		case err != nil:
+			bad("URL", "%q %v", redact(e.URL), err)
+			return "", errors.Join(problems...)
+		}
+		e = e.unresolvedEndpoint(n)
+	}
+	name := e.name()
+	switch err := coord.CheckName(name); {
+	case e.Name == "" && e.URL == "":
+		bad("Name", "is empty, and so is URL; an endpoint needs at least one of them")
+	case e.Name == "" && redact(e.URL) != e.URL:
+		bad("Name", "is empty, and the URL, which would be the name, seems to contain a password; remove that or set a Name, since names are sent to other members")
+	case e.Name == "" && err != nil:
+		bad("Name", "must be set, since the URL cannot be used as the name: %v", err)
+	case err != nil:
+		bad("Name", "%v", err)
+	}
+	if err := checkURL(e.URL); err != nil {
+		bad("URL", "%q: %v", redact(e.URL), err)
+	}
+	if err := checkHost(e); err != nil {
+		bad("Host", "%q %v", e.Host, err)
+	}
+	if len(e.Zone) > coord.MaxName {
+		bad("Zone", "is %d bytes long; the limit is %d", len(e.Zone), coord.MaxName)
+	}
+	if e.Priority < 0 {
+		bad("Priority", "is %d; it cannot be negative (within a zone, the lowest number is tried first)", e.Priority)
+	}
+	if !finiteNonNegative(e.Weight) {
+		bad("Weight", "is %v; it must be finite and not negative (0 means 1)", e.Weight)
+	}
+	if !finiteNonNegative(e.Capacity) {
+		bad("Capacity", "is %v; it must be finite and not negative (0 means unknown)", e.Capacity)
+	}
+	return name, errors.Join(problems...)
+}
+
+func finiteNonNegative(f float64) bool { return f >= 0 && !math.IsInf(f, 1) }
+
+// redact hides the password in s, even if s is not a valid URL.
+func redact(s string) string {
+	scheme, rest, ok := strings.Cut(s, "://")
+	if !ok {
+		return s
+	}
+	if user, host, ok := strings.Cut(rest, "@"); ok && strings.Contains(user, ":") {
+		name, _, _ := strings.Cut(user, ":")
+		return scheme + "://" + name + ":xxxxx@" + host
+	}
+	return s
+}
+
+func checkHost(e Endpoint) error {
+	switch {
+	case e.Host != "" && e.URL == "":
+		return errors.New("needs a URL with the address of the endpoint")
+	case strings.ContainsFunc(e.Host, func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune("/?#@", r) }):
+		return errors.New("must be host or host:port, without a scheme or a path, and with letters beyond ASCII written as in DNS (xn--)")
+	}
+	return nil
+}
