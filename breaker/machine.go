@@ -43,8 +43,9 @@ func (m *machine) Dimmed(a *model.Advice, c criticality.Class, retry bool) error
 		by = a.Shaky
 	}
 	e := dimmed(m.config.Load().Service, m.endpoint, by, criticality.Critical).(*OpenError)
-	if e.Retry = true; a.RetriesOff != nil {
-		e.Source, e.Age, e.Evidence, e.Override = SourceOperator, max(clock.Now()-a.RetriesOffAt, 0), Evidence{}, a.RetriesOff
+	e.Retry = true
+	if _, e.Source = a.RetryRule(false, false); a.RetriesOff != nil {
+		e.Age, e.Evidence, e.Override = max(clock.Now()-a.RetriesOffAt, 0), Evidence{}, a.RetriesOff
 	}
 	return e
 }

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
-	"github.com/murmuration-go/murmuration/internal/limiter"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream"
@@ -24,13 +23,13 @@ const (
 func (s State) String() string {
 	switch s {
 	case Closed:
-		return "closed"
+		return model.StateClosed
 	case HalfOpen:
-		return "half-open"
+		return model.StateHalfOpen
 	case Open:
-		return "open"
+		return model.StateOpen
 	case Dimmed:
-		return "dimmed"
+		return model.StateThrottled
 	}
 	return "unknown"
 }
@@ -51,7 +50,7 @@ const (
 // Status is the state of a breaker and the reasons for it.
 type Status struct {
 	State      State
-	Source     Source        // who decided
+	Source     Source        // who restricts first attempts or, if they are not restricted, retries
 	Phi        float64       // fraction of first attempts that may go, or have found room in the Window lately; 0 if open, 1 if closed
 	Classes    ClassShares   // the same for each class; zero unless they differ
 	Surge      float64       // share of its first attempts that this process keeps to, since it suddenly makes several times as many; 0: all
@@ -78,69 +77,43 @@ func (b *Breaker) State() State { return b.Status().State }
 
 // Status returns the state, who decided it, on what evidence, and how old that is.
 func (b *Breaker) Status() Status {
-	a := b.shared.Advice()
-	st := b.status(a)
-	if a.RetriesOff != nil {
-		st.Retries = RetryNone
+	a, now := b.shared.Advice(), clock.Now()
+	w, l := b.shared.Window(now), b.life.Load()
+	own := l.stateAt(a, now)
+	r := b.shared.Restriction(now, a, w, own.String())
+	st := Status{
+		State: stateNamed(r.State), Source: r.DecidedBy, Phi: r.AdmitRatio, Retries: r.Retries,
+		Override: a.Override, RetriesOff: a.RetriesOff, Routing: a.Routing,
+		UnderWay: w.UnderWay, Window: int(w.Limit), Surge: w.Surge,
+		Pushback: a.Pushback(now), Failing: a.Failing, Avoided: a.Avoided(now), Speed: a.Given().Speed,
 	}
-	st.RetriesOff = a.RetriesOff
-	now := clock.Now()
-	w := b.shared.Window(now)
-	st.Pushback, st.Failing, st.Routing = a.Pushback(now), a.Failing, a.Routing
-	st.Avoided, st.Surge, st.Speed = a.Avoided(now), w.Surge, a.Given().Speed
+	switch {
+	case a.Binds() || r.DecidedBy == SourceCluster:
+		by := a
+		if !a.InForce() && a.Shaky != nil {
+			by = a.Shaky
+		}
+		st.Classes, st.Evidence, st.Age = a.Cut.Told(), by.Evidence, max(now-by.AsOf, 0)
+		st.Began, st.For = by.Began(now)
+	case own != Closed:
+		st.Evidence, st.Age = l.evidence(), max(now-time.Duration(l.openedAt.Load()), 0)
+	case st.State == Dimmed:
+		st.Evidence = b.seen(&w)
+	}
 	if a.Coordinated() && st.State == Closed && b.shared.HasRoom(now, a, upstream.Asker{}) {
 		st.Spill = 1
 	}
 	return st
 }
 
-func (b *Breaker) status(a *model.Advice) Status {
-	now := clock.Now()
-	w := b.shared.Window(now)
-	st := b.decided(a, w, now)
-	st.UnderWay, st.Window = w.UnderWay, int(w.Limit)
-	return st
-}
-
-// decided returns the part of the status that says what happens to calls. It changes nothing.
-func (b *Breaker) decided(a *model.Advice, w limiter.State, now time.Duration) Status {
-	l := b.life.Load()
-	own := l.stateAt(a, now)
-	if st, ok := b.overruled(a, own, now); ok {
-		return st
+// stateNamed is the inverse of State.String.
+func stateNamed(name string) State {
+	for s := Closed; s < Dimmed; s++ {
+		if s.String() == name {
+			return s
+		}
 	}
-	st := Status{State: own, Source: SourceLocal, Phi: 1, Override: a.Override}
-	if st.State != Closed {
-		st.Evidence, st.Age = l.evidence(), max(now-time.Duration(l.openedAt.Load()), 0)
-	}
-	switch {
-	case st.State == Open:
-		st.Phi = 0
-	case st.State == Closed && w.Through < 1 && !a.Frozen:
-		st.State, st.Phi, st.Evidence = Dimmed, w.Through, b.seen(&w)
-	}
-	return st
-}
-
-// overruled returns the status if the cluster or an operator decides it. own is the state of the local machine.
-func (b *Breaker) overruled(a *model.Advice, own State, now time.Duration) (Status, bool) {
-	outage := b.shared.InOutage(now, a) && (a.Outage.State == model.Failing || own == Closed)
-	if !outage && !a.Binds() {
-		return Status{}, false
-	}
-	st := Status{Source: a.Source, Phi: a.Phi.Float(), Classes: a.Cut.Told(), Retries: a.Mode, Evidence: a.Evidence, Override: a.Override}
-	st.Age = max(now-a.AsOf, 0)
-	st.Began, st.For = a.Began(now)
-	if outage {
-		st.Phi, st.Retries = a.Admitted().Float(), RetryNone
-	}
-	switch {
-	case st.Phi == 0:
-		st.State = Open
-	case st.Phi < 1:
-		st.State = Dimmed
-	}
-	return st, true
+	return Dimmed
 }
 
 // own returns the state in which the next call would find the breaker, apart from throttling.

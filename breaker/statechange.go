@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/limiter"
 )
 
 // This file makes Hooks.StateChange follow Breaker.State, whoever has caused the change.
@@ -61,9 +62,8 @@ func (b *Breaker) note(c change) {
 	if b.notifier == nil {
 		return
 	}
-	if st, overruled := b.overruled(b.shared.Advice(), c.to, clock.Now()); overruled {
-		c.to = st.State
-	}
+	unlimited := limiter.State{Through: 1} // observe reports what the concurrency limit does
+	c.to = stateNamed(b.shared.Restriction(clock.Now(), b.shared.Advice(), unlimited, c.to.String()).State)
 	if b.notifier.record(c.to) {
 		b.deliver()
 	}
@@ -74,11 +74,13 @@ func (b *Breaker) observe() bool {
 	if b.notifier == nil {
 		return false
 	}
-	st := b.status(b.shared.Advice())
-	if st.Source == SourceLocal && st.State == HalfOpen && b.notifier.state() == Open {
+	a, now := b.shared.Advice(), clock.Now()
+	w := b.shared.Window(now)
+	state := stateNamed(b.shared.Restriction(now, a, w, b.life.Load().stateAt(a, now).String()).State)
+	if state == HalfOpen && b.notifier.state() == Open {
 		return false // an early probe may come twice a second, so the machine reports only one that succeeds
 	}
-	return b.notifier.record(st.State)
+	return b.notifier.record(state)
 }
 
 // notify reports a change that the calling goroutine's own call has caused or found.

@@ -1,7 +1,6 @@
 package otel
 
 import (
-	"net/url"
 	"strings"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -119,25 +118,8 @@ func startOptions(attrs []attribute.KeyValue) []trace.SpanStartOption {
 	return []trace.SpanStartOption{trace.WithAttributes(attrs...)}
 }
 
-// endpointName returns the name to record for an endpoint. An endpoint without a name is called by its
-// URL, of which only the host is recorded, since the rest may be secret. In a gRPC target such as
-// dns://resolver/host:port, the host is the path.
-func endpointName(s string) string {
-	if strings.Contains(s, "://") {
-		u, err := url.Parse(s)
-		if err != nil {
-			return other
-		}
-		s = u.Host
-		if u.Scheme != "http" && u.Scheme != "https" {
-			s = strings.TrimPrefix(u.Path, "/")
-		}
-		if s == "" {
-			return other
-		}
-	}
-	return strings.ToValidUTF8(s, "?")
-}
+// endpointName returns the name to record for an endpoint.
+func endpointName(s string) string { return labels.Short(s) }
 
 // and returns the attributes of the target and some more. It is for what seldom happens, and keeps nothing.
 func (t *target) and(more ...attribute.KeyValue) metric.MeasurementOption {

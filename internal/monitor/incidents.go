@@ -28,14 +28,18 @@ func (w *Watcher) Track(e *Endpoint, sample *model.Sample) {
 	if !tellable(&seen.Avoided) { // what this process alone has found counts once the log may tell it
 		seen.Avoided = model.Avoidance{}
 	}
+	before, calls := e.Service.countCalls(w.tick, now)
 	if (e.past == nil || e.past.incidents == nil) && seen.Quiet() {
 		return
 	}
 	p := e.ails()
 	b, _ := e.Service.Budget()
-	seen.Borrowed = b.Borrowed
+	seen.Borrowed, seen.ServiceCalls = b.Borrowed, calls
+	if seen.Status = e.Status(now); seen.Status.Cause != "" {
+		seen.Serving = e.Service.status(now).Serving
+	}
 	if p.incidents == nil { // all other counters were zero, because the endpoint was quiet
-		p.incidents = incident.New(w.before, incident.Counters{Totals: was, Borrowed: b.Borrowed})
+		p.incidents = incident.New(w.before, incident.Counters{Totals: was, Borrowed: b.Borrowed, ServiceCalls: before})
 	}
 	p.incidents.Skip(w.before) // the time since End, if any
 	if p.incidents.Began().IsZero() {
@@ -51,20 +55,42 @@ func (w *Watcher) End(e *Endpoint) {
 	}
 }
 
-// over completes the record of an incident, and passes it to everybody who wants to know. r may be nil.
-func (w *Watcher) over(e *Endpoint, r *incident.Record) {
-	if r == nil {
-		return
+// Ongoing returns an interim record of the endpoint's incident, or nil if it has none. The record has no ID.
+func (w *Watcher) Ongoing(e *Endpoint) *incident.Record {
+	if e.past == nil {
+		return nil
 	}
-	r.Member, r.ID = w.Member.Name, fmt.Sprint(w.Member.Name, "/", w.Member.records.Add(1))
-	r.Zone, r.Alone, r.Service, r.Endpoint = w.Zone, w.Cluster == nil, e.Service.Name(), e.Name()
+	r := e.past.incidents.Ongoing()
+	if r != nil {
+		w.complete(e, r)
+	}
+	return r
+}
+
+// complete adds to a record what the tracker does not know.
+func (w *Watcher) complete(e *Endpoint, r *incident.Record) {
+	r.Member, r.Zone, r.Alone, r.Service, r.Endpoint = w.Member.Name, w.Zone, w.Cluster == nil, e.Service.Name(), e.Name()
 	if r.Evidence == (model.Evidence{}) {
 		r.Evidence = opened(e, r.Began)
 	}
 	if r.Evidence == (model.Evidence{}) && r.Avoided > 0 {
-		r.Evidence.State = "closed" // otherwise older releases would say that the own breaker had opened
+		r.Evidence.State = model.StateClosed // otherwise older releases would say that the local breaker had opened
 	}
 	_, r.Because = e.BecauseSince(e.past.named)
+	subject := r.Endpoint
+	if len(e.Service.Endpoints()) == 1 {
+		subject = r.Service
+	}
+	r.Summary = incident.Summarize(subject, r.Cause, &r.Callers)
+}
+
+// over completes the record of an incident that is over, and passes it to the log and the hook. r may be nil.
+func (w *Watcher) over(e *Endpoint, r *incident.Record) {
+	if r == nil {
+		return
+	}
+	w.complete(e, r)
+	r.ID = fmt.Sprint(w.Member.Name, "/", w.Member.records.Add(1))
 	if w.Log != nil {
 		level := w.Level
 		if r.Shadow { // somebody waits for them

@@ -74,7 +74,34 @@ type Service struct {
 	whole                      bool // the trouble is not only that of a few pods
 	saidUnanswered, saidMisfit bool // the log says each thing about the AttemptTimeout once
 
+	calls, callsBefore model.CallCounts // cumulative, as of this tick and of the one before
+	callsTick          uint16
+	callsKnown         bool
+
 	*ailment // nil while all is well
+}
+
+// countCalls returns the cumulative calls to the service as of the previous tick and of this one.
+func (s *Service) countCalls(tick uint16, now time.Duration) (before, calls model.CallCounts) {
+	calls = s.Calls(now)
+	if !s.callsKnown {
+		s.calls = calls
+	}
+	if !s.callsKnown || s.callsTick != tick {
+		s.callsBefore = s.calls
+	}
+	s.calls, s.callsTick, s.callsKnown = calls, tick, true
+	return s.callsBefore, calls
+}
+
+// status returns the status of a service at which something is wrong. It is computed at most once a tick,
+// however many endpoints are unhealthy.
+func (s *Service) status(now time.Duration) *model.ServiceStatus {
+	x := s.ails()
+	if x.current == nil || x.currentTick != s.callsTick {
+		x.current, x.currentTick = new(s.Status(now)), s.callsTick
+	}
+	return x.current
 }
 
 // ailment is what a Watcher knows of a service while something goes wrong there, and for a while after that.
@@ -87,6 +114,9 @@ type ailment struct {
 	warned  time.Time // when the log last had a warning about one of its endpoints
 	run     int       // ticks since the trouble began; 0 while there is none
 	episode
+
+	current     *model.ServiceStatus // see Service.status
+	currentTick uint16
 }
 
 // census is what has gone wrong at the endpoints of a service in one tick.
@@ -163,7 +193,7 @@ func Agreed(names map[string]uint64, least uint64) []string {
 func (w *Watcher) tellServices() {
 	for _, s := range w.services {
 		if !s.heard { // this process does not use the service any more, or calls begin again after a pause
-			*s = Service{Service: s.Service, answered: s.answered, saidUnanswered: s.saidUnanswered, saidMisfit: s.saidMisfit}
+			*s = Service{Service: s.Service, answered: s.answered, saidUnanswered: s.saidUnanswered, saidMisfit: s.saidMisfit, calls: s.calls, callsKnown: s.callsKnown}
 			continue
 		}
 		if s.ailment != nil {

@@ -38,6 +38,7 @@ type Endpoint struct {
 	late   late
 	quota  *quota // nil while there is none
 	own    own
+	recent recentOutcomes
 	listed *model.Advice // the advice to which the last decision in the log led; see aside
 	unused bool          // all users have left
 	ended  bool          // the endpoint is forgotten; later advice is ignored
@@ -413,6 +414,7 @@ func (e *Endpoint) read(now time.Duration) model.Sample {
 	s.Totals.Retries = t.retries.Load()
 	s.Totals.ProbeDemand = t.gate.probeDemand()
 	e.collectPresent()
+	e.countOutcomes(now)
 	s.Totals.Demand = e.sums.wanted + t.refused.Load() + t.byBreaker.Load()
 	s.Totals.OK, s.Totals.OKLatency, s.Totals.FailSlow, s.Totals.FailFast = all.OK, all.OKLatency, all.FailSlow, all.FailFast
 	s.Tagged = e.tagged

@@ -26,6 +26,7 @@ type Service struct {
 	policy           *Policy // nil without a cluster, since there is nobody to compare it with
 	timing           Timing
 	log              Log
+	calls            callCounter
 
 	routing  watchers
 	implicit *implicitEndpoint // nil unless ReportAttempts was called
@@ -73,9 +74,6 @@ func (s *Service) Again(n uint64) { s.again.Add(n) }
 
 // Pass counts a first attempt that was refused, after which its call asks again, mostly at another endpoint.
 func (s *Service) Pass() { s.passed.Add(1) }
-
-// Queue counts a call that begins to wait in a queue. Again or Pass counts its last attempt.
-func (s *Service) Queue() { s.queued.Add(1) }
 
 // GiveUp counts a call that has failed after a wait, without a further attempt. sent says whether it had
 // made one before.

@@ -35,6 +35,15 @@ type Record struct {
 	Ended  time.Time `json:"ended"`           // when nothing did any more
 	Cut    bool      `json:"cut"`             // it was not over when the process stopped using the endpoint or the cluster
 
+	Ongoing bool `json:"ongoing,omitzero"` // it is not over: Ended is the time of this interim record
+
+	// Summary says in one sentence what was wrong and what callers experienced, such as "eu is
+	// unresponsive; calls go to us and succeed". Records of earlier releases lack these four fields.
+	Summary   string       `json:"summary,omitempty"`
+	Cause     model.Cause  `json:"cause,omitempty"`     // what was wrong with the endpoint for the longest time
+	DecidedBy model.Source `json:"decided_by,omitzero"` // who restricted it for the longest time; left out if local
+	Callers   Callers      `json:"callers,omitzero"`
+
 	FoundBy  model.Source   `json:"found_by"`           // who restricted it first; local is the process itself
 	Decided  time.Time      `json:"decided,omitzero"`   // when the cluster or an operator first did; zero if neither has
 	Evidence model.Evidence `json:"evidence,omitzero"`  // for the first decision to dim or avoid it or to limit retries, or else for the own breaker's
@@ -84,6 +93,22 @@ type Calls struct {
 	Diverted  uint64 `json:"diverted"`   // calls that made their last attempt at another endpoint
 
 	ByClass model.ClassCounts `json:"by_class,omitzero"` // of the others of Refused; zero if all of these were critical
+}
+
+// Callers says what became of the process's calls to the whole service during an incident. Incidents
+// of several endpoints that overlap count the same calls.
+type Callers struct {
+	Impact    model.Impact `json:"impact"`
+	Succeeded uint64       `json:"succeeded"`
+	Failed    uint64       `json:"failed"`              // after all retries, waiting and failover
+	Rejected  uint64       `json:"rejected"`            // of Failed, those of which no attempt was sent
+	Waited    uint64       `json:"waited"`              // calls that joined the wait queue
+	ServedBy  []string     `json:"served_by,omitempty"` // other endpoints that served calls meanwhile, at most three
+}
+
+// Counts returns the numbers of calls.
+func (c *Callers) Counts() model.CallCounts {
+	return model.CallCounts{Succeeded: c.Succeeded, Failed: c.Failed, Rejected: c.Rejected, Waited: c.Waited}
 }
 
 // Would counts what would have become of calls that were made in shadow mode.

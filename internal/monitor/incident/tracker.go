@@ -19,6 +19,8 @@ type Counters struct {
 	model.Tally
 	Denied   uint64  // retries that the budget did not pay for
 	Borrowed float64 // tokens, for the whole service
+
+	ServiceCalls model.CallCounts
 }
 
 // Seen is what a member sees of an endpoint at one moment.
@@ -29,6 +31,9 @@ type Seen struct {
 	Breaker string        // the state of the process's own breaker
 	Avoided model.Avoidance
 	Counters
+
+	Status  model.EndpointStatus // what is in force in this process
+	Serving []string             // the healthy endpoints of the service that serve calls
 }
 
 // Quiet reports whether nothing restricts the endpoint, and nothing has ever become of its calls that
@@ -71,6 +76,9 @@ type run struct {
 	avoids model.Evidence   // why first attempts began to avoid it, if the cluster has decided that
 	from   Counters         // when it began
 	course course
+
+	causes  []causeTime
+	sources [model.SourceOperator + 1]time.Duration // for how long each has restricted the endpoint
 
 	// While something restricts the endpoint calm is zero. Then it is the time from which on nothing
 	// has, and till holds the counters at that time.
@@ -149,10 +157,26 @@ func (t *Tracker) Close() *Record {
 	return t.part()
 }
 
+// Ongoing returns an interim record of the incident that is not over yet, or nil if there is none. It
+// does not change the Tracker, which may be nil.
+func (t *Tracker) Ongoing() *Record {
+	if t == nil || t.run == nil {
+		return nil
+	}
+	x := *t.run
+	if x.calm.IsZero() {
+		x.calm, x.till, x.course.kept = t.at, t.last, len(x.course.parts)
+	}
+	r := x.end()
+	r.Ongoing = true
+	return r
+}
+
 // note takes in what is seen at the end of an interval.
 func (x *run) note(was, now time.Time, who model.Source, s *Seen) {
 	r, a, took := &x.record, s.Advice, now.Sub(was)
 	r.Retries = max(r.Retries, a.RetryMode())
+	x.noteStatus(took, s)
 	if who != model.SourceLocal && r.Decided.IsZero() {
 		r.Decided = was
 	}
@@ -241,6 +265,7 @@ func (x *run) end() *Record {
 	r.Shadow = r.Shadow || r.Would != Would{} // it may have been in shadow mode between two ticks only
 	r.Borrowed = math.Round(100*(till.Borrowed-from.Borrowed)) / 100
 	r.Course = x.course.points()
+	x.conclude(&r, till.ServiceCalls.Since(from.ServiceCalls))
 	return &r
 }
 

@@ -1,0 +1,108 @@
+package failover
+
+import (
+	"context"
+	"errors"
+
+	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+// Status says what the callers of a service experience in this process, and why. The log, incident
+// records, metrics and the console are made from the same value.
+//
+//	Service    string
+//	Impact     Impact           // calls succeed, are delayed, or fail
+//	Summary    string           // such as "eu is unresponsive; calls go to us and succeed"
+//	Cause      Cause            // what is wrong with the unhealthy endpoints; empty if there are none
+//	DecidedBy  breaker.Source   // the highest authority that restricts one of them
+//	FailedOver bool             // calls succeed although some endpoints are unhealthy
+//	Serving    []string         // the healthy endpoints at which attempts have recently succeeded
+//	Calls      CallCounts       // the calls within Window
+//	Window     time.Duration    // the last 3 s, or up to 10 s if there are few calls
+//	Waiting    int              // calls that are in the wait queue now
+//	Endpoints  []EndpointStatus
+type Status = model.ServiceStatus
+
+// EndpointStatus is the part of a Status that describes one endpoint.
+//
+//	Name             string
+//	Cause            Cause          // what is wrong with it; empty if it is healthy
+//	State            string         // closed, half-open, open or dimmed (throttled)
+//	AdmitRatio       float64        // share of first attempts that may be sent
+//	Shared           bool           // the circuit breaker that the members share is open
+//	DecidedBy        breaker.Source // who restricts or has ejected it; local if nobody has
+//	Retries          breaker.Mode   // which retries may be sent
+//	RetriesDecidedBy breaker.Source // who restricts them
+//	Ejected          bool           // outlier detection sends its first attempts to its siblings
+//	Serving          bool           // an attempt has succeeded there within the last 10 s
+type EndpointStatus = model.EndpointStatus
+
+// CallCounts counts calls, as opposed to their attempts. Its method SuccessRate returns the share of
+// the completed calls that have succeeded.
+//
+//	Succeeded uint64
+//	Failed    uint64 // after all retries, waiting and failover; not those that the caller cancelled
+//	Rejected  uint64 // of Failed, those of which no attempt was sent
+//	Waited    uint64 // calls that joined the wait queue, however they ended
+type CallCounts = model.CallCounts
+
+// Impact is what the callers of a service experience.
+type Impact = model.Impact
+
+// The impacts, from the least to the most severe.
+const (
+	ImpactIdle       = model.ImpactIdle       // no call has completed recently
+	ImpactSucceeding = model.ImpactSucceeding // calls succeed, possibly at another endpoint
+	ImpactDelayed    = model.ImpactDelayed    // at least a tenth of the calls wait in the queue
+	ImpactFailing    = model.ImpactFailing    // at least a tenth of the calls fail
+)
+
+// Cause is what is wrong with an endpoint. The empty Cause means that it is healthy.
+type Cause = model.Cause
+
+// The causes.
+const (
+	CauseUnresponsive = model.CauseUnresponsive // attempts time out
+	CauseFailing      = model.CauseFailing      // attempts fail without timing out
+	CauseOverloaded   = model.CauseOverloaded   // it responds, but not to all calls in time
+	CauseSlow         = model.CauseSlow         // it takes much longer than its siblings
+	CauseTrafficSpike = model.CauseTrafficSpike // this process suddenly sends far more than usual
+	CauseOverride     = model.CauseOverride     // an operator restricts it
+)
+
+// Status returns what the callers of the service experience. It suits a status page or a periodic
+// check, but is too slow to call for every request. Explain adds the evidence and the history.
+func (g *Group) Status() Status { return g.shared.Status(clock.Now()) }
+
+// countFailure counts a call that ends with err for Status, and returns err. It leaves out calls that
+// the caller has cancelled, and errors that are a valid response, such as "not found".
+func (g *Group) countFailure(ctx context.Context, err error) error {
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return err
+	}
+	e, sent := err.(*retry.Error)
+	if !sent || g.isFailure(e.Err) {
+		g.shared.CallFailed(sent)
+	}
+	return err
+}
+
+// isFailure reports whether the error of a call's last attempt means that the service has failed it.
+func (g *Group) isFailure(last error) bool {
+	if attempts.Rejected(last) || attempts.MarkOf(last).Throttled {
+		return true
+	}
+	if classify := g.current().Breaker.Classify; classify != nil {
+		if o := classify(last); o != breaker.OutcomeDefault {
+			return o == breaker.OutcomeFailure
+		}
+	}
+	if m := attempts.MarkOf(last); m.NoFault {
+		return m.Below
+	}
+	return breaker.DefaultClassify(last) == breaker.OutcomeFailure
+}

@@ -1,0 +1,103 @@
+package model
+
+import "github.com/murmuration-go/murmuration/internal/model/coord"
+
+// The states of an endpoint's circuit breaker. Programs compare these words.
+const (
+	StateClosed    = "closed"
+	StateHalfOpen  = "half-open"
+	StateOpen      = "open"
+	StateThrottled = "dimmed"
+)
+
+// LocalState is what a process has concluded about an endpoint from its own attempts.
+type LocalState struct {
+	Breaker      string  // state of the local circuit breaker: closed, half-open or open
+	AdmitRatio   float64 // share of recent first attempts that the concurrency limit has admitted
+	Unresponsive bool    // the limiter has stopped retries because responses are missing
+	InOutage     bool    // the shared circuit breaker is open, and applies to this process
+}
+
+// Restriction says which attempts a process may send to an endpoint, and who has decided that. Only
+// Advice.Restriction computes it, so that all views of an endpoint agree.
+type Restriction struct {
+	State      string  `json:"state"`           // closed, half-open, open or dimmed (throttled)
+	AdmitRatio float64 `json:"admit_ratio"`     // share of first attempts that may be sent
+	Shared     bool    `json:"shared,omitzero"` // the circuit breaker that the members share is open
+
+	// DecidedBy is who restricts first attempts or, if they are not restricted, retries. It is local
+	// if nothing is restricted.
+	DecidedBy Source `json:"decided_by"`
+
+	Retries          coord.Mode `json:"retries"`            // which retries may be sent
+	RetriesDecidedBy Source     `json:"retries_decided_by"` // who restricts them; local if nobody does
+}
+
+// Restricted reports whether any first attempts or retries are rejected.
+func (r Restriction) Restricted() bool {
+	return r.State != StateClosed || r.Retries != coord.RetryAll
+}
+
+// Restriction combines the advice with the local state, in the order in which an attempt is checked:
+// an override, the shared circuit breaker, admission control, the local breaker, and the concurrency
+// limit. DecidedBy is therefore the Source of the errors that callers get. A verdict that this
+// process does not follow (see Told) restricts nothing.
+func (a *Advice) Restriction(l LocalState) Restriction {
+	r := Restriction{State: l.Breaker, AdmitRatio: 1, Shared: l.InOutage}
+	switch {
+	case l.InOutage && (a.Outage.State == Failing || l.Breaker == StateClosed):
+		r.DecidedBy, r.AdmitRatio = SourceCluster, a.Admitted().Float()
+		r.State = stateOf(r.AdmitRatio)
+	case a.Binds():
+		r.DecidedBy, r.AdmitRatio = a.Source, a.Phi.Float()
+		r.State = stateOf(r.AdmitRatio)
+	case l.Breaker != StateClosed:
+		if l.Breaker == StateOpen {
+			r.AdmitRatio = 0
+		}
+		if l.InOutage {
+			r.DecidedBy = SourceCluster
+		} else if a.Frozen {
+			r.DecidedBy = SourceOperator
+		}
+	case l.AdmitRatio < 1 && !a.Frozen:
+		r.State, r.AdmitRatio = StateThrottled, l.AdmitRatio
+	}
+	r.Retries, r.RetriesDecidedBy = a.RetryRule(l.Unresponsive, l.Breaker == StateOpen)
+	if r.State == StateClosed && r.Retries != coord.RetryAll {
+		r.DecidedBy = r.RetriesDecidedBy
+	}
+	return r
+}
+
+// RetryRule returns which retries a process may send, and who has decided that. unresponsive and open
+// are the states of its limiter and of its local breaker.
+func (a *Advice) RetryRule(unresponsive, open bool) (coord.Mode, Source) {
+	switch {
+	case a.RetriesOff != nil, !a.Retries() && a.Source == SourceOperator:
+		return coord.RetryNone, SourceOperator
+	case a.Outage.Down():
+		return coord.RetryNone, SourceCluster
+	case !a.Retries() && !a.InForce(): // admission control has only just ended
+		return coord.RetryNone, a.Shaky.Source
+	case !a.Retries():
+		return coord.RetryNone, a.Source
+	case a.Binds():
+		return a.Mode, a.Source
+	case open && a.Frozen:
+		return coord.RetryNone, SourceOperator
+	case unresponsive || open:
+		return coord.RetryNone, SourceLocal
+	}
+	return coord.RetryAll, SourceLocal
+}
+
+func stateOf(admitRatio float64) string {
+	switch admitRatio {
+	case 0:
+		return StateOpen
+	case 1:
+		return StateClosed
+	}
+	return StateThrottled
+}

@@ -1,0 +1,191 @@
+package model
+
+import (
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Cause is what is wrong with an endpoint. The empty Cause means that it is healthy.
+type Cause string
+
+// The causes. Programs compare these words.
+const (
+	CauseUnresponsive Cause = "unresponsive"  // attempts time out
+	CauseFailing      Cause = "failing"       // attempts fail without timing out
+	CauseOverloaded   Cause = "overloaded"    // it responds, but not to all calls in time
+	CauseSlow         Cause = "slow"          // it takes much longer than its siblings
+	CauseTrafficSpike Cause = "traffic_spike" // this process suddenly sends far more than usual
+	CauseOverride     Cause = "override"      // an operator restricts it
+)
+
+// String returns the words that follow "is" in a sentence about an endpoint.
+func (c Cause) String() string {
+	switch c {
+	case "":
+		return "healthy"
+	case CauseTrafficSpike:
+		return "throttled during a traffic spike"
+	case CauseOverride:
+		return "restricted by an operator"
+	}
+	return string(c)
+}
+
+// Impact is what the callers of a service experience.
+type Impact string
+
+// The impacts, from the least to the most severe. Programs compare these words.
+const (
+	ImpactIdle       Impact = "idle"       // no call has completed recently
+	ImpactSucceeding Impact = "succeeding" // calls succeed, possibly at another endpoint
+	ImpactDelayed    Impact = "delayed"    // at least a tenth of the calls wait in the queue
+	ImpactFailing    Impact = "failing"    // at least a tenth of the calls fail
+)
+
+// CallCounts counts the calls to a service, as opposed to their attempts. Calls that the caller has
+// cancelled are left out.
+type CallCounts struct {
+	Succeeded uint64 `json:"succeeded"`
+	Failed    uint64 `json:"failed"`   // after all retries, waiting and failover
+	Rejected  uint64 `json:"rejected"` // of Failed, those of which no attempt was sent
+	Waited    uint64 `json:"waited"`   // calls that joined the wait queue, however they ended
+}
+
+// Add adds the counts of d.
+func (c *CallCounts) Add(d CallCounts) {
+	*c = CallCounts{c.Succeeded + d.Succeeded, c.Failed + d.Failed, c.Rejected + d.Rejected, c.Waited + d.Waited}
+}
+
+// Since returns how much cumulative counts have grown since an earlier reading.
+func (c CallCounts) Since(was CallCounts) CallCounts {
+	return CallCounts{c.Succeeded - was.Succeeded, c.Failed - was.Failed, c.Rejected - was.Rejected, c.Waited - was.Waited}
+}
+
+// SuccessRate returns the share of the completed calls that have succeeded, or 1 if there are none.
+func (c CallCounts) SuccessRate() float64 {
+	if c.Failed == 0 {
+		return 1
+	}
+	return float64(c.Succeeded) / float64(c.Succeeded+c.Failed)
+}
+
+const (
+	minAffectedCalls = 3  // fewer failed or waiting calls among successes can be chance
+	affectedOneIn    = 10 // callers are affected if one call in this many fails or waits
+)
+
+// Impact classifies the counts.
+func (c CallCounts) Impact() Impact {
+	affects := func(n uint64) bool {
+		return n > 0 && c.Succeeded == 0 || n >= minAffectedCalls && n*affectedOneIn >= c.Succeeded+c.Failed
+	}
+	switch {
+	case affects(c.Failed):
+		return ImpactFailing
+	case affects(c.Waited):
+		return ImpactDelayed
+	case c.Succeeded > 0:
+		return ImpactSucceeding
+	}
+	return ImpactIdle
+}
+
+// EndpointStatus is the state of one endpoint in one process.
+type EndpointStatus struct {
+	Name  string `json:"name"`
+	Cause Cause  `json:"cause,omitempty"` // what is wrong with it
+
+	// Restriction says which attempts may be sent. If the endpoint is only ejected, DecidedBy is who
+	// has ejected it.
+	Restriction
+
+	Ejected bool `json:"ejected,omitzero"` // outlier detection sends its first attempts to its siblings
+	Serving bool `json:"serving"`          // an attempt has succeeded there within the last 10 s
+}
+
+// ServiceStatus says what the callers of a service experience in one process, and why.
+type ServiceStatus struct {
+	Service string `json:"service"`
+	Impact  Impact `json:"impact"`
+
+	// Summary is one sentence for people, such as "eu is unresponsive; calls go to us and succeed".
+	Summary string `json:"summary"`
+
+	// Cause is what is wrong with the unhealthy endpoints. DecidedBy is the highest authority that
+	// restricts one of them, and local if none is restricted.
+	Cause     Cause  `json:"cause,omitempty"`
+	DecidedBy Source `json:"decided_by"`
+
+	// FailedOver says that calls succeed at the endpoints in Serving although others are unhealthy.
+	// Serving lists the healthy endpoints at which attempts have recently succeeded.
+	FailedOver bool     `json:"failed_over,omitzero"`
+	Serving    []string `json:"serving,omitempty"`
+
+	// Calls counts the calls within Window: the last 3 s, or up to 10 s if there are few calls.
+	Calls   CallCounts    `json:"calls"`
+	Window  time.Duration `json:"window"`
+	Waiting int           `json:"waiting"` // calls that are in the wait queue now
+
+	Endpoints []EndpointStatus `json:"endpoints"` // those in use, in the order of their first use
+}
+
+// maxNamedEndpoints is how many endpoints a sentence names. It only counts them if there are more.
+const maxNamedEndpoints = 2
+
+// Conclude derives the other fields from Service, Calls, Waiting and Endpoints.
+func (s *ServiceStatus) Conclude() {
+	var unhealthy []string
+	for i := range s.Endpoints {
+		switch e := &s.Endpoints[i]; {
+		case e.Cause != "":
+			if s.Cause == "" || s.Cause != CauseUnresponsive && e.Cause == CauseFailing || e.Cause == CauseUnresponsive {
+				s.Cause = e.Cause
+			}
+			unhealthy, s.DecidedBy = append(unhealthy, e.Name), max(s.DecidedBy, e.DecidedBy)
+		case e.Serving:
+			s.Serving = append(s.Serving, e.Name)
+		}
+	}
+	s.Impact = s.Calls.Impact()
+	if s.Impact != ImpactFailing && s.Waiting > 0 && (s.Impact == ImpactIdle || s.Waiting >= minAffectedCalls) {
+		s.Impact = ImpactDelayed
+	}
+	s.FailedOver = s.Impact == ImpactSucceeding && len(unhealthy) > 0 && len(s.Serving) > 0
+	subject := s.Service + " is "
+	switch n := len(unhealthy); {
+	case n == 0 && s.Impact != ImpactSucceeding:
+		s.Summary = CallerClause(s.Impact, s.Calls, nil)
+		return
+	case n == 0 || n == len(s.Endpoints):
+	case n == 1:
+		subject = unhealthy[0] + " is "
+	default:
+		subject = strconv.Itoa(n) + " of " + strconv.Itoa(len(s.Endpoints)) + " endpoints are "
+	}
+	var others []string
+	if s.FailedOver {
+		others = s.Serving
+	}
+	s.Summary = subject + s.Cause.String() + "; " + CallerClause(s.Impact, s.Calls, others)
+}
+
+// CallerClause says what callers experience, such as "calls go to us and succeed". others are the
+// endpoints that serve calls in place of an unhealthy one.
+func CallerClause(impact Impact, calls CallCounts, others []string) string {
+	switch {
+	case impact == ImpactFailing && calls.Succeeded > calls.Failed:
+		return "some calls fail"
+	case impact == ImpactFailing:
+		return "calls fail"
+	case impact == ImpactDelayed:
+		return "calls are delayed"
+	case impact != ImpactSucceeding:
+		return "no call has completed recently"
+	case len(others) > maxNamedEndpoints:
+		return "calls go to the other endpoints and succeed"
+	case len(others) > 0:
+		return "calls go to " + strings.Join(others, " and ") + " and succeed"
+	}
+	return "calls succeed"
+}

@@ -1,0 +1,68 @@
+package incident
+
+import (
+	"slices"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// maxServedBy is how many endpoints Callers.ServedBy names. It keeps records small enough to hand over.
+const maxServedBy = 3
+
+// causeTime is how long an endpoint has been unhealthy for one cause.
+type causeTime struct {
+	cause model.Cause
+	took  time.Duration
+}
+
+// noteStatus records the status of the endpoint during an interval.
+func (x *run) noteStatus(took time.Duration, s *Seen) {
+	if st := &s.Status; st.Restricted() || st.Ejected {
+		x.sources[min(st.DecidedBy, model.SourceOperator)] += took
+	}
+	if s.Status.Cause == "" {
+		return
+	}
+	i := slices.IndexFunc(x.causes, func(c causeTime) bool { return c.cause == s.Status.Cause })
+	if i < 0 {
+		i, x.causes = len(x.causes), append(x.causes, causeTime{cause: s.Status.Cause})
+	}
+	x.causes[i].took += took
+	for _, name := range s.Serving {
+		if by := &x.record.Callers.ServedBy; len(*by) < maxServedBy && !slices.Contains(*by, name) {
+			*by = append(slices.Clip(*by), name) // interim records share the old slice
+		}
+	}
+}
+
+// conclude fills in what was wrong, who decided, and what callers experienced.
+func (x *run) conclude(r *Record, calls model.CallCounts) {
+	var longest time.Duration
+	for _, c := range x.causes {
+		if c.took > longest {
+			r.Cause, longest = c.cause, c.took
+		}
+	}
+	for source, took := range x.sources {
+		if took > x.sources[r.DecidedBy] {
+			r.DecidedBy = model.Source(source)
+		}
+	}
+	if calls != (model.CallCounts{}) {
+		c := &r.Callers
+		c.Impact, c.Succeeded, c.Failed, c.Rejected, c.Waited = calls.Impact(), calls.Succeeded, calls.Failed, calls.Rejected, calls.Waited
+	} else {
+		r.Callers = Callers{}
+	}
+}
+
+// Summarize returns the sentence of a Record. subject is the name of the endpoint, or of the service if
+// it has no other endpoint.
+func Summarize(subject string, cause model.Cause, c *Callers) string {
+	state := cause.String()
+	if cause == "" {
+		state = "restricted"
+	}
+	return subject + " is " + state + "; " + model.CallerClause(c.Impact, c.Counts(), c.ServedBy)
+}

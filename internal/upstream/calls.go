@@ -1,0 +1,163 @@
+package upstream
+
+import (
+	"cmp"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+const (
+	windowSeconds    = 10 // the longest rolling window of calls, and how long a success counts as recent
+	minWindowSeconds = 3  // the shortest one, so that the status follows a recovery quickly
+	minWindowCalls   = 20 // the window grows beyond its minimum until it holds this many calls
+
+	failureStreak       = 3  // failed attempts in a row that make an endpoint unhealthy
+	failureStreakExpiry = 60 // seconds after the last of them until the streak is forgotten
+)
+
+// callCounter counts the calls to a service by their outcome. A successful call costs nothing here:
+// it is taken from the attempt counters of its endpoint when those are read.
+type callCounter struct {
+	exact                    atomic.Bool   // see Service.CountCalls
+	failed, rejected, waited atomic.Uint64 // not yet added to total
+
+	mu      sync.Mutex
+	total   model.CallCounts
+	seconds *[windowSeconds]callBucket // a ring; nil until there is a call
+}
+
+// callBucket holds the calls of one second.
+type callBucket struct {
+	second                              int32
+	succeeded, failed, rejected, waited uint32
+}
+
+func secondOf(now time.Duration) int32 { return int32(now / time.Second) }
+
+// CountCalls promises that CallFailed is called for every call that fails. Without that, as for a
+// breaker by itself, failed calls are estimated as failed and rejected attempts minus retries.
+func (s *Service) CountCalls() { s.calls.exact.Store(true) }
+
+// CallFailed counts a call that has failed after all its attempts. sent is false if it made none.
+func (s *Service) CallFailed(sent bool) {
+	if sent {
+		s.calls.failed.Add(1)
+	} else {
+		s.calls.rejected.Add(1)
+	}
+}
+
+// Queue counts a call that joins a wait queue for the first time.
+func (s *Service) Queue() { s.queued.Add(1); s.calls.waited.Add(1) }
+
+// Calls returns the cumulative counts. Successes are included up to the last tick.
+func (s *Service) Calls(now time.Duration) model.CallCounts {
+	return s.calls.add(now, model.CallCounts{})
+}
+
+// add adds d and the pending counts to the current second, and returns the totals.
+func (c *callCounter) add(now time.Duration, d model.CallCounts) model.CallCounts {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	rejected := c.rejected.Swap(0)
+	d.Add(model.CallCounts{Failed: c.failed.Swap(0) + rejected, Rejected: rejected, Waited: c.waited.Swap(0)})
+	if d == (model.CallCounts{}) {
+		return c.total
+	}
+	if c.seconds == nil {
+		c.seconds = new([windowSeconds]callBucket)
+	}
+	b := c.bucket(secondOf(now))
+	if b.second != secondOf(now) {
+		*b = callBucket{second: secondOf(now)}
+	}
+	b.succeeded += uint32(d.Succeeded)
+	b.failed += uint32(d.Failed)
+	b.rejected += uint32(d.Rejected)
+	b.waited += uint32(d.Waited)
+	c.total.Add(d)
+	return c.total
+}
+
+func (c *callCounter) bucket(second int32) *callBucket {
+	return &c.seconds[(second%windowSeconds+windowSeconds)%windowSeconds]
+}
+
+// recent returns the calls in the rolling window, and its length.
+func (c *callCounter) recent(now time.Duration) (n model.CallCounts, window time.Duration) {
+	c.add(now, model.CallCounts{})
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.seconds == nil {
+		return n, windowSeconds * time.Second
+	}
+	for age := range int32(windowSeconds) {
+		if age >= minWindowSeconds && n.Succeeded+n.Failed >= minWindowCalls {
+			break
+		}
+		if b := c.bucket(secondOf(now) - age); b.second == secondOf(now)-age {
+			n.Add(model.CallCounts{Succeeded: uint64(b.succeeded), Failed: uint64(b.failed), Rejected: uint64(b.rejected), Waited: uint64(b.waited)})
+		}
+		window += time.Second
+	}
+	return n, window
+}
+
+// recentOutcomes is what an endpoint remembers of its latest attempts. The counts are readings of
+// cumulative counters and may wrap, since only their differences matter.
+type recentOutcomes struct {
+	ok, timedOut, failed, rejected, retries uint32
+
+	okAt, failedAt int32 // the seconds of the last success and of the last failure
+	streak         uint8 // failures since the last reading with a success, up to failureStreak
+	timeouts       bool  // the latest failures were mostly timeouts
+	everOK         bool
+}
+
+// countOutcomes passes on the attempts that have ended since the last reading. The caller holds mu,
+// and has collected the counters.
+func (e *Endpoint) countOutcomes(now time.Duration) {
+	r, t, n := &e.recent, cmp.Or(e.tallied.Load(), &noTally), &e.sums.attempts
+	grown := func(was *uint32, is uint64) uint64 {
+		d := uint32(is) - *was
+		*was = uint32(is)
+		return uint64(d)
+	}
+	ok := grown(&r.ok, n.OK+t.wouldRefuse.ok.Load()+t.wouldHold.ok.Load())
+	timedOut := grown(&r.timedOut, n.FailSlow)
+	failed := grown(&r.failed, n.FailFast+t.wouldRefuse.failed.Load()+t.wouldHold.failed.Load())
+	rejected := grown(&r.rejected, t.refused.Load()+t.byBreaker.Load())
+	retries := grown(&r.retries, t.retries.Load())
+	if timedOut+failed > 0 {
+		r.failedAt, r.timeouts = secondOf(now), timedOut >= failed
+		r.streak = uint8(min(uint64(r.streak)+timedOut+failed, failureStreak))
+	}
+	if ok > 0 {
+		r.okAt, r.everOK, r.streak = secondOf(now), true, 0
+	}
+	d, c := model.CallCounts{Succeeded: ok}, &e.service.calls
+	if !c.exact.Load() {
+		d.Failed, d.Rejected = timedOut+failed-min(retries, timedOut+failed)+rejected, rejected
+	}
+	if d != (model.CallCounts{}) || c.failed.Load()|c.rejected.Load()|c.waited.Load() != 0 {
+		c.add(now, d)
+	}
+}
+
+func (r *recentOutcomes) serving(now time.Duration) bool {
+	return r.everOK && secondOf(now)-r.okAt < windowSeconds
+}
+
+// cause returns what a streak of failures says about the endpoint, or "" if there is none.
+func (r *recentOutcomes) cause(now time.Duration) model.Cause {
+	switch {
+	case r.streak < failureStreak || secondOf(now)-r.failedAt >= failureStreakExpiry:
+		return ""
+	case r.timeouts:
+		return model.CauseUnresponsive
+	}
+	return model.CauseFailing
+}
