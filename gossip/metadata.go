@@ -57,6 +57,13 @@ func (d *driver) tellUses(now time.Duration) {
 	}
 }
 
+func (c *cluster) CoordPeersCall(service string) bool {
+	mark := roster.UsesOf([]string{"service " + service})
+	return slices.ContainsFunc(c.roster.Members(), func(m roster.Member) bool {
+		return !m.Self && roster.HasMark(m.Uses, mark)
+	})
+}
+
 // strangers fills in what Health says about programs that have nothing in common with this one, and logs their names.
 func (w *watcher) strangers(k *known, h *Health) {
 	h.Strangers = k.strangers.names[:min(len(k.strangers.names), mostShown)]

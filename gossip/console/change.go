@@ -10,10 +10,12 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/gossip/console/internal/scope"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/cluster/override"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -60,7 +62,7 @@ type order struct {
 	Endpoint string              `json:"endpoint"`
 	Reason   string              `json:"reason"`
 	Seconds  float64             `json:"seconds"` // how long the override is to be in force
-	Over     *string             `json:"over"`    // see handler.contradicts; nil: do not ask
+	Over     *string             `json:"over"`    // the author's confirmations, see question; nil: do not ask
 
 	Revoke string `json:"revoke"` // ID of the override to end
 }
@@ -79,20 +81,31 @@ func faultf(status int, format string, args ...any) *fault {
 
 // overrides answers with the overrides in force, and with what this console lets people change.
 func (h *handler) overrides(w http.ResponseWriter, r *http.Request) {
-	q, sender := h.asked(r)
 	h.json(w, struct {
 		Cluster string `json:"cluster"`
 		overrides
-		Writable bool      `json:"writable"`
-		Signs    bool      `json:"signs"`
-		Question *question `json:"question,omitempty"`
-		Sender   string    `json:"sender,omitempty"`
-	}{h.c.Name(), toldOverrides(h.c.Overrides()), h.authorize != nil, h.signer != nil, q, sender})
+		Writable bool `json:"writable"`
+		Signs    bool `json:"signs"`
+		preview
+	}{h.c.Name(), toldOverrides(h.c.Overrides()), h.authorize != nil, h.signer != nil, h.preview(r)})
 }
 
 // change handles the POST that places or revokes an override.
 func (h *handler) change(w http.ResponseWriter, r *http.Request) {
-	author, o, err := h.changed(r)
+	author, want, err := h.readChange(r)
+	var placed []gossip.Override
+	var note string
+	if err == nil {
+		placed, note, err = h.apply(author, want)
+	}
+	for _, o := range placed {
+		what := "console: an override was placed"
+		if o.Revoked {
+			what = "console: an override was revoked"
+		}
+		h.log.Warn(what, "by", author, "from", r.RemoteAddr, "override", o.Kind.String(),
+			"service", o.Service, "endpoint", o.Endpoint, "revoked", o.Revoked, "id", o.ID)
+	}
 	if err != nil {
 		if h.audits.Allow() || author != "" {
 			h.log.Warn("console: a request to place or revoke an override was refused", "by", author, "from", r.RemoteAddr, "error", err)
@@ -113,13 +126,12 @@ func (h *handler) change(w http.ResponseWriter, r *http.Request) {
 		h.answer(w, status, map[string]string{"error": err.Error()})
 		return
 	}
-	what := "console: an override was placed"
-	if o.Revoked {
-		what = "console: an override was revoked"
+	if warning := h.note(&placed[0]); note == "" || warning == "" {
+		note += warning
+	} else {
+		note += "; " + warning
 	}
-	h.log.Warn(what, "by", author, "from", r.RemoteAddr, "override", o.Kind.String(),
-		"service", o.Service, "endpoint", o.Endpoint, "revoked", o.Revoked, "id", o.ID)
-	h.answer(w, http.StatusCreated, map[string]any{"override": told(o), "note": h.note(&o)})
+	h.answer(w, http.StatusCreated, map[string]any{"override": told(placed[0]), "note": note})
 }
 
 // clockMost is how far this host's clock may be off before its member may refuse orders that others obey, or end them at another time.
@@ -165,101 +177,120 @@ func (h *handler) note(o *gossip.Override) string {
 		}
 		return "this has no effect, since only " + model.LocalRules.String() + " can be for all services: revoke it, and place one for each service"
 	}
-	known, found, watches := false, false, false
-	var meant *gossip.Endpoint // if the service has the name under which lists show an endpoint
-	for _, e := range h.c.Endpoints() {
-		if o.Endpoint == "" && strings.ReplaceAll(o.Service, " ", "") == e.Service+"/"+e.Name {
-			meant = &e
-		}
-		if e.Service == o.Service {
-			known = true
-			found = found || o.Endpoint == "" || e.Name == o.Endpoint
-			watches = watches || e.Shadow != nil && !o.Kind.NoEndpoint()
-		}
-	}
+	typed := scope.Scope{Service: o.Service, Endpoint: o.Endpoint}
+	r := scope.Resolve(o.Kind, typed, h.knownEndpoints())
+	shadow := slices.ContainsFunc(h.c.Endpoints(), func(e gossip.Endpoint) bool { return e.Service == o.Service && e.Shadow != nil })
 	switch {
-	case !known && meant != nil:
-		return "this has no effect, since no service has that name: revoke it, and give the service " + meant.Service + " and the endpoint " + meant.Name + " separately"
-	case !known:
-		return "sent to all members, but this one calls no endpoint of that service; check the name, unless others do"
-	case !found:
-		return "sent to all members, but this one does not use that endpoint; check the name, unless others use it"
-	case watches:
-		return "sent to all members, but this one is in shadow mode, and obeys no order about this service; only members that follow the cluster do"
+	case r.Note != "": // it was signed elsewhere
+		return fmt.Sprintf("this override has no effect, because members do not recognize the name: revoke it, and place one for the service %q and the endpoint %q",
+			r.Scopes[0].Service, r.Scopes[0].Endpoint)
+	case r.Unknown != "":
+		return "sent to all members, but " + r.Unknown + "; check the name, unless other members use it"
+	case shadow && !o.Kind.NoEndpoint():
+		return "sent to all members, but this one is in shadow mode and obeys no override for this service; only members that follow the cluster do"
 	}
 	return ""
 }
 
-// changed checks a POST and places the override that it has. The author is "" until the
-// request has been authorized.
-func (h *handler) changed(r *http.Request) (author string, o gossip.Override, err error) {
+// readChange authorizes and decodes a POST. The author is "" unless the request is authorized.
+func (h *handler) readChange(r *http.Request) (author string, want *order, err error) {
 	if h.authorize == nil {
-		return "", o, faultf(http.StatusForbidden, "this console is read-only, since its Options.Authorize is not set; use the console of a member that has it set")
+		return "", nil, faultf(http.StatusForbidden, "this console is read-only, since its Options.Authorize is not set; use the console of a member that has it set")
 	}
 	if err := h.origins.Check(r); err != nil {
-		return "", o, &fault{http.StatusForbidden, err}
+		return "", nil, &fault{http.StatusForbidden, err}
 	}
 	if author, err = h.authorize(r); err != nil {
-		return "", o, &fault{http.StatusUnauthorized, err}
+		return "", nil, &fault{http.StatusUnauthorized, err}
 	}
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/json" {
-		return author, o, faultf(http.StatusUnsupportedMediaType, "the Content-Type must be application/json")
+		return author, nil, faultf(http.StatusUnsupportedMediaType, "the Content-Type must be application/json")
 	}
 	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
 	switch {
 	case err != nil:
-		return author, o, &fault{http.StatusBadRequest, err}
+		return author, nil, &fault{http.StatusBadRequest, err}
 	case len(body) > maxBody:
-		return author, o, faultf(http.StatusRequestEntityTooLarge, "the body is longer than %d bytes", maxBody)
+		return author, nil, faultf(http.StatusRequestEntityTooLarge, "the body is longer than %d bytes", maxBody)
 	}
-	var want order
-	if err := json.Unmarshal(body, &want); err != nil {
-		return author, o, faultf(http.StatusBadRequest, "the body cannot be decoded: %w", err)
+	want = new(order)
+	if err := json.Unmarshal(body, want); err != nil {
+		return author, nil, faultf(http.StatusBadRequest, "the body cannot be decoded: %w", err)
 	}
-	if want.Signed == nil {
-		if want.Signed, err = h.sign(author, &want); err != nil {
-			return author, o, err
-		}
-	}
-	if o, err = h.c.PlaceOverride(want.Signed); err == nil {
-		h.sentBy(&o, author)
-	}
-	return author, o, err
+	return author, want, nil
 }
 
-// sign signs the override or the revocation that an author wants, with Options.Signer.
-func (h *handler) sign(author string, want *order) ([]byte, error) {
-	if h.signer == nil {
-		return nil, faultf(http.StatusForbidden, "this console does not sign overrides, since its Options.Signer is not set; place or revoke them with murmurctl")
+// apply places what the author wants. If it returns an error, it may have placed some overrides.
+// The note explains how the scope was resolved.
+func (h *handler) apply(author string, want *order) (placed []gossip.Override, note string, err error) {
+	signed := [][]byte{want.Signed}
+	if want.Signed == nil {
+		if signed, note, err = h.sign(author, want); err != nil {
+			return nil, "", err
+		}
 	}
+	for _, b := range signed {
+		o, err := h.c.PlaceOverride(b)
+		if err != nil {
+			return placed, "", err
+		}
+		h.sentBy(&o, author)
+		placed = append(placed, o)
+	}
+	return placed, note, nil
+}
+
+// sign signs the overrides or the revocation that an author wants, with Options.Signer.
+func (h *handler) sign(author string, want *order) (signed [][]byte, note string, err error) {
+	if h.signer == nil {
+		return nil, "", faultf(http.StatusForbidden, "this console does not sign overrides, since its Options.Signer is not set; place or revoke them with murmurctl")
+	}
+	all, note, err := h.overridesFor(author, want, time.Now().UTC().Truncate(time.Second))
+	if err != nil {
+		return nil, "", err
+	}
+	for _, o := range all {
+		b, err := gossip.SignOverride(h.signer, h.c.Name(), o)
+		if err != nil {
+			return nil, "", &fault{http.StatusBadRequest, err}
+		}
+		signed = append(signed, b)
+	}
+	return signed, note, nil
+}
+
+// overridesFor returns the unsigned overrides or the revocation that an author wants. The error is
+// a *question if the author must confirm something first.
+func (h *handler) overridesFor(author string, want *order, now time.Time) (all []gossip.Override, note string, err error) {
 	if want.Revoke != "" {
 		for _, o := range h.c.Overrides() {
 			if o.ID == want.Revoke {
-				return h.signed(o.Revocation(author, want.Reason, time.Now().UTC().Truncate(time.Second)))
+				return []gossip.Override{o.Revocation(author, want.Reason, now)}, "", nil
 			}
 		}
-		return nil, faultf(http.StatusNotFound, "no override with the ID %.40q is in force", want.Revoke)
+		return nil, "", faultf(http.StatusNotFound, "no override with the ID %.40q is in force", want.Revoke)
 	}
-	now := time.Now().UTC().Truncate(time.Second)
-	o := gossip.Override{
-		Kind: want.Kind, Service: want.Service, Endpoint: want.Endpoint, Author: author, Reason: want.Reason,
-		Issued: now, Expires: now.Add(time.Duration(min(max(want.Seconds, 0), 1e7) * float64(time.Second))),
-	}
+	resolved := h.resolve(want.Kind, scope.Scope{Service: want.Service, Endpoint: want.Endpoint})
 	if want.Over != nil {
-		o.Key = override.KeyName(h.signer.Public().(ed25519.PublicKey))
-		if q := h.contradicts(&o, author, *want.Over); q != nil {
-			return nil, q
+		if q := confirmScope(resolved.Unknown, *want.Over); q != nil {
+			return nil, "", q
 		}
 	}
-	return h.signed(o)
-}
-
-func (h *handler) signed(o gossip.Override) ([]byte, error) {
-	b, err := gossip.SignOverride(h.signer, h.c.Name(), o)
-	if err != nil {
-		return nil, &fault{http.StatusBadRequest, err}
+	life := time.Duration(min(max(want.Seconds, 0), 1e7) * float64(time.Second))
+	for _, s := range resolved.Scopes {
+		o := gossip.Override{
+			Kind: want.Kind, Service: s.Service, Endpoint: s.Endpoint, Author: author, Reason: want.Reason,
+			Issued: now, Expires: now.Add(life),
+		}
+		if want.Over != nil {
+			o.Key = override.KeyName(h.signer.Public().(ed25519.PublicKey))
+			if q := h.contradicts(&o, author, *want.Over); q != nil {
+				return nil, "", q
+			}
+		}
+		all = append(all, o)
 	}
-	return b, nil
+	return all, resolved.Note, nil
 }
 
 // Validate returns an error that names every fault of the options, or nil.

@@ -239,26 +239,6 @@ func TestOptions(t *testing.T) {
 	console.Handler(nil, console.Options{Signer: key})
 }
 
-// TestEndpointAsService gives the name under which lists show an endpoint, as if it were that of a service.
-func TestEndpointAsService(t *testing.T) {
-	key, pub := operatorKey(1)
-	c, s := one(t, console.Options{Authorize: console.Bearer(map[string]string{"ada": "a"}), Signer: key}, pub)
-	g, err := failover.New("payments", failover.Config{Cluster: c, Endpoints: []failover.Endpoint{{Name: "eu"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = g.Close() }()
-	for service, says := range map[string]string{
-		"payments/eu": "give the service payments and the endpoint eu", "payments / eu": "give the service payments and the endpoint eu",
-		"payments": "", "payments/us": "check the name",
-	} {
-		status, answer := post(t, s.URL, asked{"kind": "force-open", "service": service, "reason": "x", "seconds": 600}, bearer, "Bearer a")
-		if note, _ := answer["note"].(string); status != http.StatusCreated || !strings.Contains(note, says) || says == "" && note != "" {
-			t.Errorf("%s: %d, %v", service, status, answer)
-		}
-	}
-}
-
 // TestOrderForAllServices gives an order for all services. Only one of the kinds can be.
 func TestOrderForAllServices(t *testing.T) {
 	key, pub := operatorKey(1)
@@ -280,7 +260,7 @@ func TestOrderInShadowMode(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = g.Close() }()
-	for kind, says := range map[string]string{"force-open": "this one is in shadow mode, and obeys no order", "local-rules": ""} {
+	for kind, says := range map[string]string{"force-open": "this one is in shadow mode and obeys no override", "local-rules": ""} {
 		status, answer := post(t, s.URL, asked{"kind": kind, "service": "payments", "reason": "x", "seconds": 600}, bearer, "Bearer a")
 		if note, _ := answer["note"].(string); status != http.StatusCreated || !strings.Contains(note, says) || says == "" && note != "" {
 			t.Errorf("%s: %d, %v", kind, status, answer)

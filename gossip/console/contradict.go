@@ -11,19 +11,36 @@ import (
 	"unicode"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/gossip/console/internal/scope"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// question is what somebody has to confirm before an order counts that contradicts one of another person.
+// question is what the author must confirm before an override is placed: that it contradicts
+// another person's override, or that its scope matches nothing known.
 type question struct {
 	Text string   `json:"text"`
-	Over []string `json:"over"` // the IDs of the orders that it contradicts, by which it is confirmed
+	Over []string `json:"over"` // the confirmations: IDs of contradicted overrides, or scope.Confirmed
 }
 
 func (q *question) Error() string { return q.Text }
 
-// contradicts returns the question that an order raises, or nil. token is whom Options.Authorize takes the sender for, if that is
-// known. over has the beginnings of the IDs of orders that the author knows of, separated by commas.
+// confirmations splits the parameter "over".
+func confirmations(over string) []string {
+	return strings.FieldsFunc(over, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+}
+
+// confirmScope returns a question about the scope, or nil if there is no problem or the author has
+// confirmed the scope as typed.
+func confirmScope(problem, over string) *question {
+	if problem == "" || slices.Contains(confirmations(over), scope.Confirmed) {
+		return nil
+	}
+	return &question{Text: problem, Over: []string{scope.Confirmed}}
+}
+
+// contradicts returns a question if o contradicts another person's override, or else nil. token is
+// the sender's identity according to Options.Authorize, if known. over has prefixes of the IDs of
+// the overrides that the author has confirmed, separated by commas.
 func (h *handler) contradicts(o *gossip.Override, token, over string) *question {
 	inForce := make([]*model.Override, 0)
 	for _, x := range h.c.Overrides() {
@@ -31,7 +48,7 @@ func (h *handler) contradicts(o *gossip.Override, token, over string) *question 
 	}
 	is := *o // as it will be: later than all others
 	is.Issued = is.Issued.Add(time.Second)
-	known := strings.FieldsFunc(over, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	known := confirmations(over)
 	asks := func(x *model.Override) bool {
 		return h.others(x, o, token) && !slices.ContainsFunc(known, func(id string) bool { return strings.HasPrefix(x.ID, id) })
 	}
@@ -44,7 +61,7 @@ func (h *handler) contradicts(o *gossip.Override, token, over string) *question 
 	}
 	for _, x := range is.LeavesNothing(inForce, h.endpointsOf(o.Service)) {
 		if asks(x) && !slices.Contains(q.Over, x.ID) {
-			q.Text = cmp.Or(q.Text, fmt.Sprintf("nothing of %s would be left, because of %s", o.Service, ordered(x)))
+			q.Text = cmp.Or(q.Text, fmt.Sprintf("no endpoint of %s would be left, because of %s", o.Service, ordered(x)))
 			q.Over = append(q.Over, x.ID)
 		}
 	}
@@ -82,7 +99,7 @@ func (h *handler) sentBy(o *gossip.Override, token string) {
 
 // ordered says who has ordered what, when and why.
 func ordered(x *model.Override) string {
-	return fmt.Sprintf("%s, who ordered %v of %s %v ago: %q", x.Author, x.Kind, model.Scope(x), time.Since(x.Issued).Round(time.Second), x.Reason)
+	return fmt.Sprintf("%s, who placed %v of %s %v ago: %q", x.Author, x.Kind, model.Scope(x), time.Since(x.Issued).Round(time.Second), x.Reason)
 }
 
 func (h *handler) endpointsOf(service string) (names []string) {
@@ -94,22 +111,40 @@ func (h *handler) endpointsOf(service string) (names []string) {
 	return names
 }
 
-// asked returns the question that the order in a request's query raises, or nil if there is none, and whom Options.Authorize takes
-// the sender for.
-func (h *handler) asked(r *http.Request) (q *question, token string) {
+// preview is the answer to a query that describes an override before it is signed.
+type preview struct {
+	Question *question         `json:"question,omitempty"`
+	Sender   string            `json:"sender,omitempty"` // according to Options.Authorize
+	Resolved *scope.Resolution `json:"resolved,omitempty"`
+}
+
+// preview checks the override in a request's query. The result is zero if there is none.
+func (h *handler) preview(r *http.Request) (p preview) {
 	query := r.URL.Query()
 	o := gossip.Override{
 		Service: query.Get("service"), Endpoint: query.Get("endpoint"), Author: query.Get("author"), Key: query.Get("key"), Issued: time.Now(),
 	}
 	if o.Kind.UnmarshalText([]byte(query.Get("kind"))) != nil {
-		return nil, "" //nolint:nilerr // it asks about no order
+		return p
 	}
 	if h.authorize != nil {
 		if who, err := h.authorize(r); err == nil {
-			token = who
+			p.Sender = who
 		}
 	}
-	return h.contradicts(&o, token, query.Get("over")), token
+	resolved := h.resolve(o.Kind, scope.Scope{Service: o.Service, Endpoint: o.Endpoint})
+	p.Resolved = &resolved
+	// Earlier versions of murmurctl ignore Resolved and sign the scope as typed. A question keeps
+	// them from placing an override that has no effect.
+	problem := resolved.Unknown
+	if resolved.Note != "" {
+		problem = fmt.Sprintf("members would not recognize this name; place the override for %v", resolved.Scopes[0])
+		if more := len(resolved.Scopes) - 1; more > 0 {
+			problem += fmt.Sprintf(" and for %d more", more)
+		}
+	}
+	p.Question = cmp.Or(confirmScope(problem, query.Get("over")), h.contradicts(&o, p.Sender, query.Get("over")))
+	return p
 }
 
 // overruledBy returns the override because of which x has no effect, or nil.

@@ -21,9 +21,9 @@ func TestContradictions(t *testing.T) {
 		says          string // "": no question
 		overruled     bool   // the first order has no effect then
 	}{
-		{"force-open eu", "force-closed eu", "bob", `overrule ada, who ordered force-open of payments/eu`, true},
-		{"drain eu", "drain us", "bob", "nothing of payments would be left, because of ada", false},
-		{"force-open eu", "force-open us", "bob", "nothing of payments would be left, because of ada", false},
+		{"force-open eu", "force-closed eu", "bob", `overrule ada, who placed force-open of payments/eu`, true},
+		{"drain eu", "drain us", "bob", "no endpoint of payments would be left, because of ada", false},
+		{"force-open eu", "force-open us", "bob", "no endpoint of payments would be left, because of ada", false},
 		{"force-open eu", "force-open eu", "bob", "", true},
 		{"force-open eu", "retries-off us", "bob", "", false},
 		{"force-open eu", "force-closed eu", "ada", "", true},

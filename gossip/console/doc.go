@@ -74,8 +74,9 @@
 //	                   unless there is ?courses=true; ?id= selects one, which has it
 //	api/v1/overrides   {cluster, overrides, later_overrides, writable, signs}; see Overrides below. With
 //	                   ?kind=, service=, endpoint=, author= and key= also question, {text, over}, if such an
-//	                   override would contradict one of another person, and sender, whom Options.Authorize
-//	                   takes the request to be from
+//	                   override needs a confirmation; sender, the author according to Options.Authorize;
+//	                   and resolved, {scopes, note, unknown}: the {service, endpoint} of each override
+//	                   to sign, why these differ from the query, and which name matches nothing
 //	api/v1/stream      Server-Sent Events: an event "snapshot" with the above, each second
 //
 // At most 16 viewers may read the stream at the same time. A stream ends when its viewer
@@ -107,8 +108,13 @@
 //     returns}. The command murmurctl beside this package does that.
 //   - The console signs it with its Options.Signer: {kind, service, endpoint, reason, seconds}
 //     places an override, and {revoke: ID, reason} ends one. With {over: ""} it first asks, by
-//     status 409, if the override would contradict one of another person. The answer has {error, over};
-//     repeat the request with these IDs, separated by commas, to place it all the same.
+//     status 409, if the override would contradict one of another person, or if its service or
+//     endpoint matches nothing known. The answer has {error, over}; to confirm, repeat the request
+//     with these values in over, separated by commas.
+//
+// Before it signs, the console translates an endpoint from the spelling of any alert, span or log
+// to the name that members use. A name that stands for several pods may yield one override for
+// each; the answer has the first, and its note lists all.
 //
 // The answer to success is 201 with {override, note}; an override of a later kind has the form
 // that it has in later_overrides. Other answers have {error} and one of these statuses:
@@ -117,7 +123,7 @@
 //	401  Options.Authorize did not accept the request
 //	403  the console is read-only or does not sign, or the request comes from another origin
 //	404  there is no such override to revoke
-//	409  the override would contradict one of another person, and {over} does not name that
+//	409  the override needs a confirmation that {over} does not have
 //	413  the body is too large
 //	415  the body is not application/json
 //	422  the member refused the override: see gossip.OverrideRefusal

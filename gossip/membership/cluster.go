@@ -313,6 +313,13 @@ func (c *Cluster) CoordLookups() []*upstream.Lookup {
 	return nil
 }
 
+// CoordPeersCall reports whether another member has announced that it calls the service. Members
+// announce short hashes, so there are rare false positives. It is for package console.
+func (c *Cluster) CoordPeersCall(service string) bool {
+	m, ok := c.self().(interface{ CoordPeersCall(string) bool })
+	return ok && m.CoordPeersCall(service)
+}
+
 // CoordLogger returns the member's logger, or nil if there is no member. It is for package failover.
 func (c *Cluster) CoordLogger() monitor.Logger {
 	if m, ok := c.self().(interface{ CoordLogger() monitor.Logger }); ok {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -24,7 +25,7 @@ func check(ctx context.Context, args []string, out, errs io.Writer) error {
 	cluster := f.setting("cluster", "GOSSIP_CLUSTER", "gossip.Config.Cluster of the service")
 	seeds := f.setting("seeds", "GOSSIP_SEEDS", "gossip.Config.Seeds, separated by commas")
 	f.must = []string{"cluster", "seeds"}
-	keys := f.setting("keys", "GOSSIP_KEY_FILE", "files with gossip.Config.Keys, separated by commas; each has a key as it is, or as hex or base64")
+	keys := f.setting("keys", keyFileVariable, "files with gossip.Config.Keys, separated by commas; each has a key as it is, or as hex or base64")
 	bind := f.String("bind", gossip.DefaultBind, "gossip.Config.Bind; another port is used if a replica listens there, and a loopback address if all seeds have one")
 	advertise := f.String("advertise", "", "gossip.Config.Advertise")
 	wait := f.span("for", 5*time.Second, "`duration` to wait for other members")
@@ -48,6 +49,9 @@ func check(ctx context.Context, args []string, out, errs io.Writer) error {
 	found, err := lookWith(ctx, c, *wait, files, combine(ways))
 	if err != nil {
 		return err
+	}
+	if env := textutil.TrimVariable(os.Getenv(keyFileVariable)); env == *keys {
+		found.judgeEnvironment(env, ways)
 	}
 	if !*asJSON {
 		out = terminal{out}
@@ -83,6 +87,7 @@ func lookWith(ctx context.Context, c gossip.Config, wait time.Duration, files []
 			return nil, err
 		}
 		if len(found.Members) > 1 {
+			found.keys = way
 			found.noteReplaced(files, way)
 			for i, r := range way {
 				if len(ways) > 1 {

@@ -435,3 +435,29 @@ func checkReplacedKey(t testing.TB) {
 		}
 	}
 }
+
+// TestCheckFailsIfServiceWouldNotStart checks keys that the flag -keys accepts, but that
+// gossip.Config.FromEnvironment does not decode.
+func TestCheckFailsIfServiceWouldNotStart(t *testing.T) {
+	key := bytes.Repeat([]byte("k"), 16)
+	for name, tt := range map[string]struct {
+		variable string
+		file     []byte
+		want     string
+	}{
+		"base64":              {"GOSSIP_KEY_FILE", []byte(base64.RawStdEncoding.EncodeToString(key)), "would not start: GOSSIP_KEY_FILE names"},
+		"hex of a valid size": {"GOSSIP_KEY_FILE", []byte(hex.EncodeToString(key)), "would not join"},
+		"misspelt variable":   {"GOSSIP_KEYFILE", key, "would not start: gossip: GOSSIP_KEYFILE is set"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv(tt.variable, write(t, tt.file))
+			nettest.InBubble(t, func(t testing.TB) {
+				members := live.Join(t, 1, gossip.Config{Cluster: "shop", Keys: [][]byte{key}})
+				status, out, errs := ctl(t, "check", "-cluster", "shop", "-seeds", members[0].Addr(), "-bind", "127.0.0.1:0", "-for", "300ms")
+				if status != 1 || !strings.Contains(out, tt.want) || strings.Contains(out, "no problems found") {
+					t.Errorf("status %d:\n%s%s", status, out, errs)
+				}
+			})
+		})
+	}
+}

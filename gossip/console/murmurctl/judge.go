@@ -29,8 +29,9 @@ type checked struct {
 	Problems []problem       `json:"problems"`
 	Notes    []string        `json:"notes,omitempty"` // what else there is to know, such as what could not be checked
 
-	key   string // the fingerprint of the key in use, or ""
-	inUse string // the gossip.Config.Bind of the service, if this check could not listen there
+	key   string    // the fingerprint of the key in use, or ""
+	keys  []reading // the readings of the key files with which other members were found
+	inUse string    // the gossip.Config.Bind of the service, if this check could not listen there
 }
 
 // clockMost is how far clocks may differ before operators' orders suffer.

@@ -9,11 +9,36 @@ import (
 	"io/fs"
 	"strings"
 
+	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/gossip/console/murmurctl/internal/records"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
 const asItIs = "as it is"
+
+// keyFileVariable is the environment variable in which gossip.Config.FromEnvironment finds the key.
+const keyFileVariable = "GOSSIP_KEY_FILE"
+
+// judgeEnvironment reports why a service that calls gossip.Config.FromEnvironment would not start,
+// or would not join, with this process's variables. That function is stricter than the flag -keys:
+// it reads one file and does not decode it. files has the readings of each file in the variable.
+func (r *checked) judgeEnvironment(variable string, files [][]reading) {
+	c := gossip.Config{Keys: [][]byte{nil}} // with a key set, the file, which may be a pipe, is not read again
+	if err := c.FromEnvironment(); err != nil {
+		r.bad("correct the environment", "a service with this environment would not start: %v", err)
+	}
+	const decode = "decode the file, for example with base64 -d or xxd -r -p, so that it holds the 16, 24 or 32 bytes of the key"
+	switch {
+	case len(files) == 0:
+	case len(files) > 1:
+		r.bad("name one file in "+keyFileVariable+"; to check several keys, use -keys",
+			"a service with this environment would not start: %s names several files", keyFileVariable)
+	case files[0][0].how != asItIs:
+		r.bad(decode, "a service with this environment would not start: %s names %s, which has the key %s", keyFileVariable, variable, files[0][0].how)
+	case len(r.keys) > 0 && r.keys[0].how != asItIs:
+		r.bad(decode, "a service with this environment would not join: it would use %s undecoded, but the members read it %s", variable, r.keys[0].how)
+	}
+}
 
 // reading is one way to understand the content of a key file.
 type reading struct {

@@ -17,6 +17,8 @@
 //	kubectl logs -l gossip=shop --tail=-1 | murmurctl report
 //	murmurctl incidents -json incidents-*.jsonl.gz
 //
+//	murmurctl version
+//
 // The commands incidents and report read the records that members make of incidents: from consoles,
 // or from the logs that are named behind the flags or come on standard input. Those may be the files
 // of gossip.Config.IncidentFile, whole logs of a program, as text or JSON, or what a log store has exported, in UTF-8 or
@@ -28,6 +30,9 @@
 // Murmurctl signs an override itself, with a private key that no member has. So somebody who
 // breaks into a member cannot place overrides. Add the public key, which the commands keygen and
 // public print, to gossip.Config.Operators of all members.
+//
+// The command place accepts an endpoint as any alert, span, log or console spells it, and signs the
+// name that members use. It fails for a name that matches nothing known, unless -force is given.
 //
 // The console's console.Options.Authorize decides who may place overrides. If it asks for a
 // bearer token, set the environment variable MURMURCTL_TOKEN.
@@ -49,6 +54,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/gossip/console/internal/scope"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/model"
 )
@@ -70,17 +76,21 @@ type command struct {
 }
 
 var commands = []command{
-	{"check", "join a cluster for some seconds and say what is wrong", check},
+	{"check", "join a cluster for a few seconds and report problems with its network and keys", check},
 	{"keygen", "create an operator's key pair and print the public key", keygen},
 	{"public", "print the public key that belongs to a private key", public},
 	{"place", "sign an override and put it in force", place},
 	{"list", "list the overrides in force", listAll},
 	{"revoke", "end an override", revoke},
 	{"incidents", "list the incidents that members have recorded", incidents},
-	{"report", "tell what the cluster did in them, or would have done", tellAll},
+	{"report", "report what callers experienced in incidents, and what the cluster did", tellAll},
+	{"version", "print the version of murmurctl", version},
 }
 
 func run(ctx context.Context, args []string, out, errs io.Writer) int {
+	if len(args) == 1 && (args[0] == "-version" || args[0] == "--version") {
+		args = []string{"version"}
+	}
 	if len(args) > 0 {
 		for _, c := range commands {
 			if c.name != args[0] {
@@ -257,11 +267,12 @@ func place(ctx context.Context, args []string, out, errs io.Writer) error {
 	cluster := f.need("cluster", "name of the cluster that the override is for; it is part of what is signed, and the console must belong to it")
 	kind := f.need("kind", "one of "+model.OverrideKinds())
 	service := f.need("service", "name of the service; \"*\" is all of them, for -kind local-rules")
-	endpoint := f.String("endpoint", "", "name of the endpoint; if empty, the override is for the whole service")
+	endpoint := f.String("endpoint", "", "name of the endpoint, as in any alert, span, log or console; if empty, the override is for the whole service")
 	life := f.span("for", 30*time.Minute, "`duration` of the override, at most 24h")
-	author := f.String("author", login(), "who places the override; without this flag, whose token it is, too")
+	author := f.String("author", login(), "who places the override; the default is the login name and the owner of the token")
 	reason := f.need("reason", "why the override is placed; shown wherever the override is listed, and in the errors of calls that it refuses")
 	over := f.String("over", "", "ID of another person's override that this one contradicts, or its first digits; several are separated by commas")
+	force := f.Bool("force", false, "place the override although the console's member does not know the service or the endpoint")
 	if err := f.parse(args); err != nil {
 		return err
 	}
@@ -284,22 +295,39 @@ func place(ctx context.Context, args []string, out, errs io.Writer) error {
 	r := remote{at: *at}
 	user := true
 	f.Visit(func(set *flag.Flag) { user = user && set.Name != "author" })
-	if err := r.ask(ctx, key, *cluster, &o, *over, user); err != nil {
+	resolved, err := r.resolve(ctx, *cluster, &o)
+	if err != nil {
 		return err
+	}
+	if resolved.Unknown != "" && !*force && !slices.Contains(split(*over), scope.Confirmed) {
+		return fmt.Errorf("not placed: %s\n  → correct the name, use the console of a member that calls it, or repeat the command with -force", resolved.Unknown)
+	}
+	// All checks come first, so that a question does not leave only some of the overrides placed.
+	var all []gossip.Override
+	for _, s := range resolved.Scopes {
+		one := o
+		one.Service, one.Endpoint = s.Service, s.Endpoint
+		if err := r.ask(ctx, key, *cluster, &one, *over, user); err != nil {
+			return err
+		}
+		all = append(all, one)
 	}
 	if err := r.inTime(&o); err != nil {
 		return err
 	}
+	tell(errs, resolved.Note)
 	if note := r.clocks(); note != "" {
 		fmt.Fprintf(errs, "note: %s, so the override may end earlier or later than -for says\n", note)
 	}
-	if o, err = r.order(ctx, errs, key, *cluster, o); err != nil {
-		return err
+	for _, one := range all {
+		if o, err = r.order(ctx, errs, key, *cluster, one); err != nil {
+			return err
+		}
+		fmt.Fprintf(terminal{out}, "in force: %s of %s until %s, ID %s\n", o.Kind, model.Scope(&o), o.Expires.Local().Format(time.DateTime), o.ID)
 	}
 	if o.Author == nobody {
-		fmt.Fprintf(errs, "note: the author is %s; name yourself by -author, so that others know whom to ask, and are asked before they overrule you\n", nobody)
+		fmt.Fprintf(errs, "note: the author is %s; give your name with -author, so that other operators know whom to contact and must confirm before they overrule you\n", nobody)
 	}
-	fmt.Fprintf(terminal{out}, "in force: %s of %s until %s, ID %s\n", o.Kind, model.Scope(&o), o.Expires.Local().Format(time.DateTime), o.ID)
 	return nil
 }
 

@@ -53,7 +53,19 @@ func memberFor(t *testing.T, tokens map[string]string, operators ...ed25519.Publ
 		Authorize: console.Bearer(tokens), Logger: slog.New(slog.DiscardHandler),
 	})))
 	t.Cleanup(func() { s.Close(); _ = c.Close() })
+	calls(t, c, "payments", failover.Endpoint{Name: "eu"}, failover.Endpoint{Name: "us"})
 	return c, s.URL + "/debug/murmuration/"
+}
+
+// calls makes the member a client of a service.
+func calls(t *testing.T, c *gossip.Cluster, service string, endpoints ...failover.Endpoint) *failover.Group {
+	t.Helper()
+	g, err := failover.New(service, failover.Config{Cluster: c, Endpoints: endpoints})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = g.Close() })
+	return g
 }
 
 // operator makes an operator's key, and a member that accepts its orders. It returns the key's file, the member, and the URL of its
@@ -296,12 +308,7 @@ func TestSharedUser(t *testing.T) {
 		{"the same person, and no name", "a", 0, nil, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c, page := memberFor(t, map[string]string{"ada": "a", "bob": "b"}, keys...)
-			g, err := failover.New("payments", failover.Config{Cluster: c, Endpoints: []failover.Endpoint{{Name: "eu"}, {Name: "us"}}})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = g.Close() }()
+			_, page := memberFor(t, map[string]string{"ada": "a", "bob": "b"}, keys...)
 			order := func(endpoint, token string, key int) (int, string) {
 				t.Setenv("MURMURCTL_TOKEN", token)
 				status, out, errs := ctl(t, append([]string{
@@ -313,7 +320,7 @@ func TestSharedUser(t *testing.T) {
 			if status, says := order("eu", "a", 0); status != 0 {
 				t.Fatal(says)
 			}
-			if status, says := order("us", tt.token, tt.key); (status != 0) != tt.asked || strings.Contains(says, "nothing of payments would be left") != tt.asked {
+			if status, says := order("us", tt.token, tt.key); (status != 0) != tt.asked || strings.Contains(says, "no endpoint of payments would be left") != tt.asked {
 				t.Errorf("%d, %s", status, says)
 			}
 		})
@@ -338,7 +345,7 @@ func TestColours(t *testing.T) {
 	file, _, page := operator(t)
 	t.Setenv("MURMURCTL_TOKEN", "'s3cret'\n") // from a file of variables
 	const red = "\x1b[31m"
-	status, placed, errs := ctl(t, "place", "-console", page, "-key", file, "-cluster", "shop", "-kind", "force-open", "-service", "pay"+red, "-author", "ada", "-reason", "\u202eback")
+	status, placed, errs := ctl(t, "place", "-console", page, "-key", file, "-cluster", "shop", "-kind", "force-open", "-service", "pay"+red, "-force", "-author", "ada", "-reason", "\u202eback")
 	if status != 0 {
 		t.Fatal(errs)
 	}
@@ -406,8 +413,8 @@ func TestAllServices(t *testing.T) {
 func TestAuthorRoot(t *testing.T) {
 	file, c, page := operator(t)
 	for author, noted := range map[string]bool{"root": true, "ada": false} {
-		status, _, errs := ctl(t, "place", "-console", page, "-key", file, "-cluster", "shop", "-kind", "freeze", "-service", author, "-author", author, "-reason", "x")
-		if status != 0 || strings.Contains(errs, "name yourself by -author") != noted {
+		status, _, errs := ctl(t, "place", "-console", page, "-key", file, "-cluster", "shop", "-kind", "freeze", "-service", author, "-force", "-author", author, "-reason", "x")
+		if status != 0 || strings.Contains(errs, "give your name with -author") != noted {
 			t.Errorf("%s: %d, %s", author, status, errs)
 		}
 	}

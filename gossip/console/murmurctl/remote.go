@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/gossip/console/internal/scope"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/cluster/override"
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
@@ -35,7 +36,8 @@ type state struct {
 		Text string   `json:"text"`
 		Over []string `json:"over"`
 	} `json:"question"`
-	Sender string `json:"sender"` // whom the console takes this command's token to belong to
+	Sender   string            `json:"sender"`   // the owner of this command's token, according to the console
+	Resolved *scope.Resolution `json:"resolved"` // nil if the console is of an earlier release
 }
 
 // listed is an override as a console lists it. Those of the first releases do not say whether it is overruled.
@@ -96,13 +98,34 @@ func (r *remote) listOf(ctx context.Context, cluster string, query url.Values) (
 	return s, err
 }
 
-// ask returns an error if an order that is to be placed contradicts another person's, unless over names that one. If the author is
-// just the user of this host, ask adds whose token it is.
+// resolve translates the scope of o to the names that members use. Consoles of earlier releases do
+// not resolve names, so resolve then does that itself, from the console's list of endpoints.
+func (r *remote) resolve(ctx context.Context, cluster string, o *gossip.Override) (scope.Resolution, error) {
+	s, err := r.listOf(ctx, cluster, url.Values{"kind": {o.Kind.String()}, "service": {o.Service}, "endpoint": {o.Endpoint}})
+	if err != nil {
+		return scope.Resolution{}, err
+	}
+	if s.Resolved != nil && len(s.Resolved.Scopes) > 0 {
+		return *s.Resolved, nil
+	}
+	typed := scope.Scope{Service: o.Service, Endpoint: o.Endpoint}
+	var known []scope.Endpoint // JSON keys match the fields Service and Name
+	if err := r.do(ctx, http.MethodGet, "api/v1/endpoints", nil, &known); err != nil {
+		// A proxy may expose only the overrides. That must not keep an operator from acting.
+		return scope.Resolution{Scopes: []scope.Scope{typed}, Note: "the names could not be checked: " + err.Error()}, nil
+	}
+	return scope.Resolve(o.Kind, typed, known), nil
+}
+
+// ask returns an error if o contradicts another person's override that over does not name. The
+// scope of o must be resolved. If user is set, the author is only the login name on this host, and
+// ask adds the owner of the token.
 func (r *remote) ask(ctx context.Context, key ed25519.PrivateKey, cluster string, o *gossip.Override, over string, user bool) error {
 	asked := func() (state, error) {
 		return r.listOf(ctx, cluster, url.Values{
-			"kind": {o.Kind.String()}, "service": {o.Service}, "endpoint": {o.Endpoint}, "author": {o.Author}, "over": {over},
-			"key": {override.KeyName(key.Public().(ed25519.PublicKey))},
+			"kind": {o.Kind.String()}, "service": {o.Service}, "endpoint": {o.Endpoint}, "author": {o.Author},
+			"over": {over + "," + scope.Confirmed},
+			"key":  {override.KeyName(key.Public().(ed25519.PublicKey))},
 		})
 	}
 	s, err := asked()
@@ -120,7 +143,7 @@ func (r *remote) ask(ctx context.Context, key ed25519.PrivateKey, cluster string
 	for _, id := range s.Question.Over {
 		short = append(short, id[:min(len(id), shortID)])
 	}
-	return fmt.Errorf("not placed: %s\n  → talk to each other, or repeat the command with -over %s", s.Question.Text, strings.Join(short, ","))
+	return fmt.Errorf("not placed: %s\n  → agree with the other author, or repeat the command with -over %s", s.Question.Text, strings.Join(short, ","))
 }
 
 // byToken names the author of an order who is known by the name of a user and by a token. Many may share one of them.
