@@ -2,8 +2,8 @@ package sim
 
 import "github.com/murmuration-go/murmuration/internal/upstream"
 
-// beginAlone begins the client of a process without a cluster.
-func (c *ours) beginAlone() *upstream.Service {
+// beginStandalone sets up the endpoints of a client that has no cluster, and returns their service.
+func (c *ours) beginStandalone() *upstream.Service {
 	s := c.m.w.services[c.env.service]
 	shared := upstream.NewAlone(s.Name)
 	for i, server := range s.Servers {

@@ -14,8 +14,8 @@ import (
 
 // This file connects the members' retry budgets to the fleet's, as package gossip does.
 
-// tokenWait is how long a simulated retry waits for the stewards' answer. A real one goes on as soon as
-// the answer comes, and waits for longer if it does not.
+// tokenWait is how long a simulated retry waits for the aggregators to grant a token. A real retry
+// proceeds as soon as the grant arrives, and waits longer if it does not.
 const tokenWait = 10 * time.Millisecond
 
 // Account returns the member's retry budget for the i-th service, or nil if it has none.
@@ -34,7 +34,7 @@ type budgetShare struct {
 	quota string
 }
 
-// joinBudget makes an account a part of the fleet's budget for a service.
+// joinBudget makes an account part of the fleet's retry budget for a service.
 func (m *Member) joinBudget(service string, a *budget.Account) {
 	w, node := m.w, m.node
 	share := retryshare.New(m.local(w.now), a, func() {
@@ -48,7 +48,7 @@ func (m *Member) joinBudget(service string, a *budget.Account) {
 	slices.SortFunc(m.budgets, func(a, b budgetShare) int { return strings.Compare(a.quota, b.quota) })
 }
 
-func (m *Member) meetBudgets(r *member.Roster) {
+func (m *Member) setBudgetRoster(r *member.Roster) {
 	for _, b := range m.budgets {
 		b.Meet(m.local(m.w.now), r.Len(), r.BudgetStewards(b.quota))
 	}
@@ -63,7 +63,7 @@ func (m *Member) budgetReports(report func(*retryshare.Share, time.Duration) (qu
 	return rows
 }
 
-func (m *Member) passLevels(levels []member.Level) {
+func (m *Member) applyBudgetLevels(levels []member.Level) {
 	for _, l := range levels {
 		for _, b := range m.budgets {
 			if b.quota == l.Quota {
@@ -73,27 +73,28 @@ func (m *Member) passLevels(levels []member.Level) {
 	}
 }
 
-// unpaid is a retry for which the fleet is to pay after its backoff.
-type unpaid struct {
-	want     budget.Want
-	answered <-chan struct{}
+// pendingToken is a retry whose token is requested from the fleet after its backoff delay.
+type pendingToken struct {
+	want    budget.Want
+	granted <-chan struct{}
 }
 
-// requestAfter asks the fleet for the price of a retry when its backoff has ended.
-func (c *ours) requestAfter(backoff time.Duration, want budget.Want) *unpaid {
-	u := &unpaid{want: want}
-	c.m.w.After(backoff, func() { u.answered = c.account.Request(c.m.local(c.m.w.now), want) })
+// requestAfter requests a retry's token from the fleet once the backoff delay has passed.
+func (c *ours) requestAfter(backoff time.Duration, want budget.Want) *pendingToken {
+	u := &pendingToken{want: want}
+	c.m.w.After(backoff, func() { u.granted = c.account.Request(c.m.local(c.m.w.now), want) })
 	return u
 }
 
-// payLate pays for such a retry, as package retry does.
-func (c *ours) payLate(now time.Duration, t *ticket) bool {
-	u := t.unpaid
-	t.unpaid = nil
+// takePendingToken takes the token for such a retry, as package retry does. It reports whether the
+// retry may be sent.
+func (c *ours) takePendingToken(now time.Duration, t *callState) bool {
+	u := t.pendingToken
+	t.pendingToken = nil
 	token, ok := c.account.Take(now, u.want, c.random())
-	if !ok && u.answered != nil {
+	if !ok && u.granted != nil {
 		select {
-		case <-u.answered:
+		case <-u.granted:
 		default:
 			token, ok = c.account.TakeReserve(now, u.want)
 		}

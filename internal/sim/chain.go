@@ -9,50 +9,52 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
-// A server of a service with a Below is a client too: what it has worked on, one of its processes finishes with a call
-// to the service below. These processes are members like those that call the first service.
+// This file simulates chains of services. If a service has a Downstream, its servers are clients
+// too: after a worker has processed a request, one of the server's processes calls the downstream
+// service. These processes are members, like those that call the first service.
 
-// link finds out which services are below others.
+// link resolves each service's Downstream, and sets the default load of the services that users
+// call.
 func (w *World) link() {
 	for _, s := range w.services {
 		for _, other := range w.services {
-			if other.Name == s.Below && other != s {
-				s.below, other.isBelow = other, true
+			if other.Name == s.Downstream && other != s {
+				s.downstream, other.isDownstream = other, true
 			}
 		}
 	}
 	for _, s := range w.services {
-		if s.Load == 0 && !s.isBelow {
-			s.Load = .8 * s.full
+		if s.Load == 0 && !s.isDownstream {
+			s.Load = .8 * s.totalCapacity
 		}
 	}
 }
 
-// upper is what a call is made for.
-type upper struct {
-	call  *call // the attempt of the client of the server that makes the call; nil: a user makes it
-	gen   uint32
-	class criticality.Class
-	turn  criticality.Turn
-	page  *page         // that the call is for; nil: it stands for itself
-	until time.Duration // when nobody waits for it any more; 0: never
-	needs float64       // says which services the call needs, however often it is tried; see Service.needs
+// callOrigin describes on whose behalf a call is made.
+type callOrigin struct {
+	call     *call // the upstream attempt that caused the call; nil if a user makes it
+	gen      uint32
+	class    criticality.Class
+	userHash criticality.Turn
+	page     *page         // the page that the call belongs to, or nil
+	deadline time.Duration // the caller's deadline; 0 means none
+	needs    float64       // selects the services that the call needs, alike for all attempts; see Service.needs
 }
 
-// byUser is for a call that a user makes now.
-func (s *Service) byUser(w *World) (u upper) {
-	u.class = s.draw(w)
-	if s.Patience > 0 {
-		u.until = w.now + s.Patience
+// userOrigin returns the origin of a call that a user makes now.
+func (s *Service) userOrigin(w *World) (u callOrigin) {
+	u.class = s.drawClass(w)
+	if s.CallTimeout > 0 {
+		u.deadline = w.now + s.CallTimeout
 	}
-	if s.below != nil {
+	if s.downstream != nil {
 		u.needs = w.arrivalRand.Float64()
 	}
 	return u
 }
 
-// draw returns the class of a call that a user makes.
-func (s *Service) draw(w *World) criticality.Class {
+// drawClass draws the criticality of a user's call.
+func (s *Service) drawClass(w *World) criticality.Class {
 	x := w.classRand.IntN(model.MixFull)
 	switch plus, sheddablePlus := int(s.Mix.Plus), int(s.Mix.SheddablePlus); {
 	case x < plus:
@@ -65,57 +67,59 @@ func (s *Service) draw(w *World) criticality.Class {
 	return criticality.Critical
 }
 
-// needs reports whether a request needs the service below, and what to ask there in the same way. x is uniform in [0, 1)
-// over all requests.
+// needs reports whether a request needs the downstream service. x is uniform in [0, 1) over all
+// requests, and next is the corresponding value for the downstream call.
 func (s *Service) needs(x float64) (below bool, next float64) {
-	return s.below != nil && x >= s.Own, (x - s.Own) / (1 - s.Own)
+	return s.downstream != nil && x >= s.LocalShare, (x - s.LocalShare) / (1 - s.LocalShare)
 }
 
-// relay finishes a request with a call to the service below. If no process of the server is left, nobody answers.
-func (s *Server) relay(w *World, r request, needs float64) {
+// callDownstream completes a request by calling the downstream service. If the server has no
+// running process, the request gets no response.
+func (s *Server) callDownstream(w *World, r request, needs float64) {
 	for range 100 {
 		m := s.processes[w.serverRand.IntN(len(s.processes))]
 		if m.alive && !m.paused(w) {
-			w.first(s.service.below, m, w.Second(), upper{call: r.call, gen: r.gen, class: r.call.Class, turn: r.call.Turn, until: r.call.waits(w), needs: needs})
+			w.newCall(s.service.downstream, m, w.Second(), callOrigin{call: r.call, gen: r.gen, class: r.call.Class, userHash: r.call.UserHash, deadline: r.call.serverDeadline(w), needs: needs})
 			return
 		}
 	}
 }
 
-// waits returns until when the client of an attempt waits for the answer, as the server sees it. Clients that tell
-// their servers leave some time for the way of the answer; else the server notices that the connection is closed.
-func (c *call) waits(w *World) time.Duration {
+// serverDeadline returns the deadline of an attempt as the server sees it. A client that propagates
+// its deadline subtracts a margin for the response's transit. Otherwise the server only notices
+// that the connection has been closed.
+func (c *call) serverDeadline(w *World) time.Duration {
 	left := c.service.Timeout
 	if c.Until > 0 {
 		left = min(left, c.Until-c.sentAt)
 	}
-	if w.cfg.Strategy.tells {
+	if w.cfg.Strategy.propagates {
 		left -= attempts.Margin(left)
 	}
 	return c.sentAt + left + w.cfg.RTT/2
 }
 
-// answer gives the client above what has become of the call that was made for it.
-func (c *call) answer(w *World, ok bool) {
-	up := c.above
+// respondUpstream passes the call's result to the upstream attempt that caused it.
+func (c *call) respondUpstream(w *World, ok bool) {
+	up := c.origin
 	if up.call == nil || up.call.gen != up.gen {
 		return
 	}
-	if w.cfg.Strategy.tells {
-		up.call.Waited = w.now - c.madeAt
+	if w.cfg.Strategy.propagates {
+		up.call.DownstreamWait = w.now - c.madeAt
 	}
 	if ok {
-		w.answers.add(w, up.call, OK)
+		w.responses.add(w, up.call, OK)
 		return
 	}
-	if w.cfg.Strategy.tells {
-		up.call.Below, up.call.InVain = true, c.InVain
+	if w.cfg.Strategy.propagates {
+		up.call.DownstreamFailed, up.call.DoNotRetry = true, c.DoNotRetry
 	}
-	w.answers.add(w, up.call, Failed)
+	w.responses.add(w, up.call, Failed)
 }
 
-// Served reports whether a process is left that serves requests, if the server needs one.
-func (s *Server) Served() bool {
+// HasProcess reports whether the server has a live process for its downstream calls, or needs none.
+func (s *Server) HasProcess() bool {
 	return len(s.processes) == 0 || slices.ContainsFunc(s.processes, func(m *Member) bool { return m.alive })
 }
 
@@ -128,13 +132,13 @@ func (m *Member) Uses(i int) bool { return m.uses(m.w.services[i]) }
 // uses reports whether the member calls a service.
 func (m *Member) uses(s *Service) bool {
 	if m.serves != nil {
-		return s == m.serves.service.below
+		return s == m.serves.service.downstream
 	}
-	return !s.isBelow
+	return !s.isDownstream
 }
 
-// begins starts the processes of the servers that call others.
-func (w *World) begins(s *Service) {
+// startProcesses starts the processes of the servers that call a downstream service.
+func (w *World) startProcesses(s *Service) {
 	for _, server := range s.Servers {
 		for range max(server.Processes, 1) {
 			server.processes = append(server.processes, w.add(server))

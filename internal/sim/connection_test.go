@@ -15,7 +15,7 @@ func TestConnections(t *testing.T) {
 	var got []outcome
 	w := sim.New(sim.Config{
 		Members: 3, RTT: rtt, Strategy: retrying(0, func(o outcome) { got = append(got, o) }),
-		Services: quiet(sim.ServerConfig{Capacity: 10, Connections: sim.Connections{Most: 2, Cost: 2, Idle: 5 * s}}),
+		Services: quiet(sim.ServerConfig{Capacity: 10, Connections: sim.Connections{Max: 2, Cost: 2, Idle: 5 * s}}),
 	})
 	server := w.Service(0).Servers[0]
 	fails := func(f sim.Fate) func() {

@@ -153,8 +153,8 @@ func (a *auditor) look(w *sim.World) {
 			}
 		}
 	}
-	if c := w.Service(0).Count; a.wrong == "" && (c.Dimmed != dimmed || c.Restricted != restricted) {
-		a.wrong = fmt.Sprintf("%d are dimmed and %d restricted, not %d and %d", dimmed, restricted, c.Dimmed, c.Restricted)
+	if c := w.Service(0).Count; a.wrong == "" && (c.Throttled != dimmed || c.Restricted != restricted) {
+		a.wrong = fmt.Sprintf("%d are dimmed and %d restricted, not %d and %d", dimmed, restricted, c.Throttled, c.Restricted)
 	}
 }
 
@@ -176,7 +176,7 @@ var trouble = map[string]func(*sim.World, *sim.Member, *sim.Server){
 	"slow":     func(w *sim.World, _ *sim.Member, s *sim.Server) { s.SetCapacity(w, s.Capacity/4) },
 	"fast":     func(w *sim.World, _ *sim.Member, s *sim.Server) { s.SetCapacity(w, s.Capacity) },
 	"rejected": func(_ *sim.World, m *sim.Member, s *sim.Server) { s.Fate = someone(m, sim.Rejected) },
-	"vanish":   func(_ *sim.World, m *sim.Member, s *sim.Server) { s.Fate = someone(m, sim.Swallowed) },
+	"vanish":   func(_ *sim.World, m *sim.Member, s *sim.Server) { s.Fate = someone(m, sim.Dropped) },
 	"well":     func(_ *sim.World, _ *sim.Member, s *sim.Server) { s.Fate = nil },
 }
 

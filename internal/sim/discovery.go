@@ -1,7 +1,7 @@
 package sim
 
-// List decides whether the member's discovery lists an endpoint. At first it lists all that are not
-// ServerConfig.Unlisted.
+// List adds an endpoint to the member's service discovery, or removes it. Initially all endpoints
+// are listed, except those with ServerConfig.Unlisted.
 func (w *World) List(m *Member, service, endpoint int, listed bool) {
 	s := w.services[service]
 	w.Tracef("%s lists %s/%s: %v", m.Name, s.Name, s.Servers[endpoint].Name, listed)
@@ -17,7 +17,7 @@ func (w *World) List(m *Member, service, endpoint int, listed bool) {
 	}
 }
 
-// unlisted returns the endpoints that a member does not find when it starts, with a bit for each.
+// unlisted returns a bit set of the endpoints that a starting member does not discover.
 func (s *Service) unlisted() (missing uint64) {
 	for i, server := range s.Servers {
 		if server.Unlisted {

@@ -6,27 +6,27 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim/eventqueue"
 )
 
-// handler is what happens in an event.
+// handler is the action of an event.
 type handler interface{ fire(w *World) }
 
-// do makes a handler of a function.
-type do func()
+// handlerFunc adapts a function to a handler.
+type handlerFunc func()
 
-func (f do) fire(*World) { f() }
+func (f handlerFunc) fire(*World) { f() }
 
-// After plans f to run after d.
-func (w *World) After(d time.Duration, f func()) { w.after(d, do(f)) }
+// After schedules f to run after d.
+func (w *World) After(d time.Duration, f func()) { w.after(d, handlerFunc(f)) }
 
 func (w *World) after(d time.Duration, h handler) {
-	w.planned++
-	w.agenda.Add(eventqueue.Event[handler]{At: w.now + max(d, 0), N: w.planned, What: h})
+	w.sequence++
+	w.queue.Add(eventqueue.Event[handler]{At: w.now + max(d, 0), N: w.sequence, What: h})
 }
 
 // Run runs all events of the next d of virtual time.
 func (w *World) Run(d time.Duration) {
 	until := w.now + d
 	for !w.stopped {
-		e, ok := w.agenda.Take(until)
+		e, ok := w.queue.Take(until)
 		if !ok {
 			break
 		}
@@ -45,18 +45,19 @@ func (w *World) Run(d time.Duration) {
 // Stop makes Run return after the current event.
 func (w *World) Stop() { w.stopped = true }
 
-// line is a queue of outcomes that all happen the same delay after they are planned, such as
-// timeouts. Only its head is in the agenda. That keeps the agenda small when tens of thousands
-// of attempts are waiting.
-type line struct {
+// delayQueue is a FIFO queue of outcomes that all happen a fixed delay after they are scheduled,
+// such as timeouts. Only its head is in the event queue, which keeps that queue small when tens of
+// thousands of attempts are pending.
+type delayQueue struct {
 	delay time.Duration
-	items []lineItem
+	items []delayedOutcome
 	head  int
-	due   bool // the head is in the agenda
+	due   bool // the head is in the event queue
 }
 
-// lineItem is a planned outcome of an attempt. It has no effect if the attempt has ended by then.
-type lineItem struct {
+// delayedOutcome is a scheduled outcome of an attempt. It has no effect if the attempt has ended by
+// then.
+type delayedOutcome struct {
 	at   time.Duration
 	n    uint64
 	call *call
@@ -64,26 +65,26 @@ type lineItem struct {
 	o    Outcome
 }
 
-func (l *line) add(w *World, c *call, o Outcome) {
-	w.planned++
-	l.items = append(l.items, lineItem{w.now + l.delay, w.planned, c, c.gen, o})
+func (l *delayQueue) add(w *World, c *call, o Outcome) {
+	w.sequence++
+	l.items = append(l.items, delayedOutcome{w.now + l.delay, w.sequence, c, c.gen, o})
 	if !l.due {
-		l.plan(w)
+		l.scheduleHead(w)
 	}
 }
 
-// plan puts the head into the agenda, after it has dropped items that have no effect.
-func (l *line) plan(w *World) {
+// scheduleHead drops stale items and adds the new head to the event queue.
+func (l *delayQueue) scheduleHead(w *World) {
 	for l.head < len(l.items) && l.items[l.head].call.gen != l.items[l.head].gen {
 		l.drop()
 	}
 	if l.due = l.head < len(l.items); l.due {
 		it := &l.items[l.head]
-		w.agenda.Add(eventqueue.Event[handler]{At: max(it.at, w.now), N: it.n, What: l})
+		w.queue.Add(eventqueue.Event[handler]{At: max(it.at, w.now), N: it.n, What: l})
 	}
 }
 
-func (l *line) drop() {
+func (l *delayQueue) drop() {
 	l.items[l.head].call = nil
 	if l.head++; l.head == len(l.items) || l.head >= 4096 && 2*l.head >= len(l.items) {
 		l.items = l.items[:copy(l.items, l.items[l.head:])]
@@ -91,11 +92,11 @@ func (l *line) drop() {
 	}
 }
 
-func (l *line) fire(w *World) {
+func (l *delayQueue) fire(w *World) {
 	it := l.items[l.head]
 	l.drop()
 	if it.call.gen == it.gen {
 		it.call.ended(w, it.o)
 	}
-	l.plan(w)
+	l.scheduleHead(w)
 }

@@ -28,7 +28,7 @@ func (h happened) String() string { return fmt.Sprintf("%v: call %d %v", h.at, h
 
 // ear is a client that records the outcomes of its attempts.
 type ear struct {
-	plain
+	noRetryClient
 	heard []happened
 }
 
@@ -50,7 +50,7 @@ func byLines(steps []step, delays [2]time.Duration) []happened {
 		calls[i] = call{service: w.services[0], member: w.members[0], client: e, process: 1}
 		calls[i].N = i
 	}
-	lines := [2]line{{delay: delays[0]}, {delay: delays[1]}}
+	lines := [2]delayQueue{{delay: delays[0]}, {delay: delays[1]}}
 	for _, s := range steps {
 		w.After(s.at, func() {
 			c := &calls[s.call]
@@ -139,7 +139,7 @@ func TestLongLine(t *testing.T) {
 		Strategy: Strategy{New: func(time.Duration, Env) Client { return e }},
 	})
 	rng := rand.New(rand.NewPCG(1, 2))
-	l := line{delay: time.Second}
+	l := delayQueue{delay: time.Second}
 	var want []happened
 	const n = 30000
 	longest := 0

@@ -16,11 +16,11 @@ func (m *Member) Abstain() { m.eps, m.samples = nil, nil }
 // CrashNoticed crashes a member. The first other member notices it after d.
 func (w *World) CrashNoticed(m *Member, d time.Duration) {
 	w.remove(m)
-	w.views.change(w, d)
+	w.membership.change(w, d)
 }
 
 // Cast makes the member spread a message by gossip.
-func (w *World) Cast(m *Member, key string, data []byte) { m.casts.queue(w, m, key, data) }
+func (w *World) Cast(m *Member, key string, data []byte) { m.broadcasts.queue(w, m, key, data) }
 
 // Busy returns how many of the server's workers are serving a request.
 func (s *Server) Busy() (n int) {
@@ -34,7 +34,7 @@ func (s *Server) Busy() (n int) {
 
 // Pending returns how many attempts have an answer or a timeout to come.
 func (w *World) Pending() (n int) {
-	lines := []*line{&w.answers}
+	lines := []*delayQueue{&w.responses}
 	for _, s := range w.services {
 		lines = append(lines, &s.timeouts)
 	}

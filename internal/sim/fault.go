@@ -11,7 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// lies say how a broken or hostile member changes the messages that it sends.
+// lies describes how a faulty or hostile member alters the messages that it sends.
 type lies struct {
 	report  func(*wire.ReportRow)
 	verdict func(*wire.VerdictRow)
@@ -104,13 +104,13 @@ func garbled(w *World, data []byte) []byte {
 	return data
 }
 
-// Lie is a way in which a reporter may lie.
+// Lie is a named falsification of a member's reports.
 type Lie struct {
 	Name   string
 	Report func(*wire.ReportRow)
 }
 
-// Lies returns the ways of lying of scenario S9r. Among others, they inflate or zero the
+// Lies returns the falsifications that scenario S9r uses. Among others, they inflate or zero the
 // demand, latency, successes and failures.
 func Lies() []Lie {
 	const big = 1000
@@ -118,7 +118,7 @@ func Lies() []Lie {
 		{"demand inflated", func(r *wire.ReportRow) { r.Totals.Demand *= big }},
 		{"demand zeroed", func(r *wire.ReportRow) { r.Totals.Demand = 0 }},
 		{"latency inflated", func(r *wire.ReportRow) {
-			r.Totals.OKLatency, r.Tagged.OKLatency = sumOf(big, r.Totals.OK), sumOf(big, r.Tagged.OK)
+			r.Totals.OKLatency, r.Tagged.OKLatency = totalLatency(big, r.Totals.OK), totalLatency(big, r.Tagged.OK)
 		}},
 		{"latency zeroed", func(r *wire.ReportRow) { r.Totals.OKLatency, r.Tagged.OKLatency = 0, 0 }},
 		{"successes inflated", func(r *wire.ReportRow) {
@@ -139,19 +139,19 @@ func Lies() []Lie {
 	}
 }
 
-// sumOf returns the total latency of n successes that took the given seconds each.
-func sumOf(seconds float64, n uint64) time.Duration {
+// totalLatency returns the total latency of n successes that took the given seconds each.
+func totalLatency(seconds float64, n uint64) time.Duration {
 	return time.Duration(math.Min(seconds*float64(n), float64(wire.MaxSum/time.Second))) * time.Second
 }
 
-// ClosedToAll is the lie of a steward that always wants all calls refused. See LieInVerdicts.
-func ClosedToAll(r *wire.VerdictRow) { r.Phi, r.Mode, r.State = 1, coord.RetryNone, wire.Dim }
+// RefuseAll falsifies a verdict so that it refuses all calls. See LieInVerdicts.
+func RefuseAll(r *wire.VerdictRow) { r.Phi, r.Mode, r.State = 1, coord.RetryNone, wire.Dim }
 
-// AllIsWell is the lie of a steward that never sees trouble. See LieInVerdicts.
-func AllIsWell(r *wire.VerdictRow) { r.Phi, r.Mode, r.State = fullPhi, coord.RetryAll, wire.Closed }
+// ClaimHealthy falsifies a verdict so that it restricts nothing. See LieInVerdicts.
+func ClaimHealthy(r *wire.VerdictRow) { r.Phi, r.Mode, r.State = admitAll, coord.RetryAll, wire.Closed }
 
-// Pause stops the member's process for d. Meanwhile it neither ticks nor reads messages nor
-// notices answers.
+// Pause stops the member's process for d. Meanwhile the member does not tick, read messages or
+// handle responses.
 func (w *World) Pause(m *Member, d time.Duration) {
 	w.Tracef("%s pauses for %v", m.Name, d)
 	m.resumes = max(m.resumes, w.now+d)
@@ -168,27 +168,27 @@ func (w *World) Jump(m *Member, d time.Duration) {
 func (w *World) Skew(m *Member, rate float64) {
 	w.Tracef("%s's clock runs at %.4f", m.Name, rate)
 	local := m.local(w.now)
-	m.rate, w.dragged = rate, w.dragged || rate <= .5
+	m.rate, w.hadSlowClock = rate, w.hadSlowClock || rate <= .5
 	m.offset = 0
 	m.offset = local - m.local(w.now)
 }
 
-// Dragged reports whether a clock has ever run at half of its speed, or less.
-func (w *World) Dragged() bool { return w.dragged }
+// HadSlowClock reports whether any clock has ever run at half speed or less.
+func (w *World) HadSlowClock() bool { return w.hadSlowClock }
 
-// Network returns what currently happens to messages.
+// Network returns the current network conditions.
 func (w *World) Network() Network { return w.net }
 
-// SetNetwork changes what happens to messages from now on.
+// SetNetwork changes the network conditions.
 func (w *World) SetNetwork(n Network) { w.net = n }
 
-// SetLoad changes a service's first attempts a second.
+// SetLoad sets a service's load, in first attempts per second.
 func (w *World) SetLoad(service int, load float64) {
 	w.services[service].Load = load
 	w.arrive(w.services[service])
 }
 
-// SetZoneLoad changes the first attempts a second that one zone sends to a service.
+// SetZoneLoad sets the load that one zone sends to a service, in first attempts per second.
 func (w *World) SetZoneLoad(service, zone int, load float64) {
 	s := w.services[service]
 	s.ZoneLoads = slices.Clone(s.ZoneLoads)

@@ -46,7 +46,7 @@ func (f *fleet) Delivered(w *sim.World, m *sim.Member, data []byte) {
 // heard it, in ascending order, without those that did not hear it within some seconds.
 func (f *fleet) cast(t *testing.T) (late []time.Duration) {
 	t.Helper()
-	steward := f.w.Stewards(0)[0]
+	steward := f.w.Aggregators(0)[0]
 	f.seq++
 	f.heard = map[*sim.Member]time.Duration{}
 	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{
@@ -187,7 +187,7 @@ type news struct {
 	told map[*sim.Member]time.Duration
 }
 
-func (n *news) Told(w *sim.World, m *sim.Member) { n.told[m] = w.Now() }
+func (n *news) MembersChanged(w *sim.World, m *sim.Member) { n.told[m] = w.Now() }
 
 // TestMembership checks how long members take to notice a change of the membership. For a crash,
 // it is about as long as with memberlist, measured in virtual time (for 1,000 members: estimated).

@@ -53,7 +53,7 @@ func (blind) Delivered(*sim.World, *sim.Member, []byte)               {}
 func (blind) Published(*sim.World, *sim.Member, int, int, sim.Advice) {}
 func (blind) Decided(*sim.World, *sim.Member, *sim.Decision)          {}
 func (blind) Ticked(*sim.World, *sim.Member)                          {}
-func (blind) Told(*sim.World, *sim.Member)                            {}
+func (blind) MembersChanged(*sim.World, *sim.Member)                  {}
 
 // brief reports whether tests must be quick: slow tests are off, or the race detector, which makes
 // tests ten times slower, is on. It would find little here, since a world runs on one goroutine.

@@ -31,7 +31,9 @@ func (s *scribe) Published(w *sim.World, m *sim.Member, service, endpoint int, a
 	fmt.Fprintln(s.sum, w.Now(), m.Name, service, endpoint, a.Phi, a.Mode, a.Tag)
 }
 
-func (s *scribe) Told(w *sim.World, m *sim.Member) { fmt.Fprintln(s.sum, w.Now(), m.Name, m.Peers()) }
+func (s *scribe) MembersChanged(w *sim.World, m *sim.Member) {
+	fmt.Fprintln(s.sum, w.Now(), m.Name, m.Peers())
+}
 
 // eventful runs a history with two services of two endpoints each, in which a bit of everything
 // happens.
@@ -46,7 +48,7 @@ func eventful(seed uint64, strategy sim.Strategy) (trace []byte, sum string, w *
 	})
 	m, a := w.Members(), w.Service(0).Servers[0]
 	m[1].LieInReports(sim.Lies()[0].Report)
-	m[2].LieInVerdicts(sim.ClosedToAll)
+	m[2].LieInVerdicts(sim.RefuseAll)
 	m[3].Garble(.1)
 	for i, do := range []func(){
 		a.Stall,

@@ -5,63 +5,66 @@ import (
 	"time"
 )
 
-// idleTime has the attempts that clients refused to send take the idle moments of a server, one after the other: first ones, and
-// first retries. Nobody else waits for them. Those for which there is time enough before their callers give up were refused needlessly.
+// idleTime measures needless refusals. It lets the first attempts and first retries that clients
+// refused to send use a server's idle time, one after another, without delaying real requests. A
+// refusal was needless if the attempt would have finished that way before its caller gave up.
 type idleTime struct {
-	until   time.Duration // up to when it has been given away
-	refused []refusal
-	gone    float64 // callers who would have gone before their answer, and have not been left out yet
+	until     time.Duration // idle time has been allocated up to here
+	refused   []refusal
+	cancelled float64 // fraction of a caller that would have cancelled, carried over
 }
 
 type refusal struct {
 	at   time.Duration
-	left float64 // share of its work that is left
+	left float64 // share of its work that remains
 
 	retry bool
 }
 
-// answers reports whether the server would answer m: it takes the request, has a process that runs, and one of the servers that
-// this calls has time for more and would answer, too.
-func (s *Server) answers(w *World, m *Member) bool {
+// wouldSucceed reports whether a request of m would succeed: the server accepts it and, if it has a
+// downstream service, has a running process and a downstream server with spare capacity at which
+// the call would succeed too.
+func (s *Server) wouldSucceed(w *World, m *Member) bool {
 	if s.Fate != nil {
-		was := *w.faults // others must not notice that somebody asks
+		was := *w.faults // restored below, so that this query does not disturb the random stream
 		fate := s.Fate(m)
 		if *w.faults = was; fate != Queued {
 			return false
 		}
 	}
-	if s.service.below == nil {
+	if s.service.downstream == nil {
 		return true
 	}
 	at := slices.IndexFunc(s.processes, func(p *Member) bool { return p.alive && !p.paused(w) })
-	return at >= 0 && slices.ContainsFunc(s.service.below.Servers, func(b *Server) bool {
-		return !b.stalled && b.paused <= w.now && b.capacity*b.service.Timeout.Seconds() > float64(len(b.workers)) && b.Waiting() == 0 && b.answers(w, s.processes[at])
+	return at >= 0 && slices.ContainsFunc(s.service.downstream.Servers, func(b *Server) bool {
+		return !b.stalled && b.paused <= w.now && b.capacity*b.service.Timeout.Seconds() > float64(len(b.workers)) && b.Waiting() == 0 && b.wouldSucceed(w, s.processes[at])
 	})
 }
 
-// refused follows an attempt that the client of m has just refused to send.
-func (s *Server) refused(w *World, m *Member, retry bool) {
-	if !s.answers(w, m) {
+// recordRefusal records an attempt that the client of m has just refused to send.
+func (s *Server) recordRefusal(w *World, m *Member, retry bool) {
+	if !s.wouldSucceed(w, m) {
 		return
 	}
-	s.idled(w)
+	s.allocateIdleTime(w)
 	s.idle.refused = append(s.idle.refused, refusal{w.now, 1, retry})
 }
 
-// waits reports whether a caller would still be there after so long.
-func (i *idleTime) waits(s *Service, took, patience time.Duration) bool {
-	if took >= patience {
+// callerWaits reports whether a caller would still be waiting after took.
+func (i *idleTime) callerWaits(s *Service, took, timeout time.Duration) bool {
+	if took >= timeout {
 		return false
 	}
-	if i.gone += s.HangsUp * float64(took) / float64(s.Timeout); i.gone >= 1 {
-		i.gone--
+	if i.cancelled += s.CancelShare * float64(took) / float64(s.Timeout); i.cancelled >= 1 {
+		i.cancelled--
 		return false
 	}
 	return true
 }
 
-// idled gives away the time in which workers have been idle. It is called before that changes.
-func (s *Server) idled(w *World) {
+// allocateIdleTime gives the workers' idle time so far to the refused attempts. It must be called
+// before the number of idle workers or their speed changes.
+func (s *Server) allocateIdleTime(w *World) {
 	i, free := &s.idle, len(s.workers)-s.serving
 	from := max(i.until, s.paused)
 	if i.until = w.now; free == 0 || s.Waiting() > 0 || s.stalled || s.capacity <= 0 {
@@ -70,14 +73,14 @@ func (s *Server) idled(w *World) {
 	each := float64(len(s.workers)) / s.capacity * float64(time.Second)
 	for len(i.refused) > 0 && from < w.now {
 		r := &i.refused[0]
-		patience := s.service.Timeout - s.Delay - w.cfg.RTT
-		if from < r.at+patience {
+		timeout := s.service.Timeout - s.Delay - w.cfg.RTT
+		if from < r.at+timeout {
 			done := from + time.Duration(r.left*each/float64(free))
 			if done > w.now {
 				r.left -= float64(w.now-from) * float64(free) / each
 				return
 			}
-			if from = done; i.waits(s.service, max(done-r.at, time.Duration(each)), patience) {
+			if from = done; i.callerWaits(s.service, max(done-r.at, time.Duration(each)), timeout) {
 				count := &s.service.Count.Needless
 				if r.retry {
 					count = &s.service.Count.Unretried

@@ -9,25 +9,25 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 )
 
-// Network says what happens to messages between members.
+// Network describes the conditions of the network between members.
 type Network struct {
 	Loss      float64       // share of the messages that are lost
 	Duplicate float64       // share that is delivered twice
 	Reorder   float64       // share that is delayed by up to Late more
 	Late      time.Duration // default 1 s
-	Latency   time.Duration // mean of the random part of the one-way latency, which 200 us are added to; default 500 us
+	Latency   time.Duration // mean of the random part of the one-way latency, added to 200 us; default 500 us
 	Garble    float64       // share in which some bits are flipped
 }
 
 // Messages counts what members sent each other.
 type Messages struct {
-	Sends, SendBytes    uint64 // messages to one member, and their bytes: reports, and answers to them
-	Casts               uint64 // verdicts that gossip spreads to all members
+	Sends, SendBytes    uint64 // direct messages (reports and their replies), and their bytes
+	Broadcasts          uint64 // verdicts that were broadcast by gossip
 	Packets, GossipSent uint64 // packets of gossip, and their bytes
 	Lost                uint64 // messages that the network or a partition lost
 	Delivered           uint64
 	Largest             int    // bytes of the largest message
-	Pruned              uint64 // messages that a full queue of gossip dropped
+	Pruned              uint64 // broadcasts dropped from a full queue
 }
 
 // Blocked reports whether messages from one member to another are lost. A nil Blocked blocks none.
@@ -38,7 +38,7 @@ func (w *World) transmit(from, to *Member, data []byte) {
 	w.messages.Largest = max(w.messages.Largest, len(data))
 	n := &w.net
 	r := w.netRand
-	if w.views.blocked(from, to) || n.Loss > 0 && r.Float64() < n.Loss {
+	if w.membership.blocked(from, to) || n.Loss > 0 && r.Float64() < n.Loss {
 		w.messages.Lost++
 		return
 	}
@@ -77,23 +77,23 @@ func (d *delivery) fire(w *World) {
 
 // The settings of memberlist's gossip that package gossip uses.
 const (
-	gossipEvery  = 100 * time.Millisecond
-	gossipNodes  = 4
-	gossipMult   = 3
-	gossipBudget = 1400 - 36 - 5 // bytes of a packet, without the overhead and a short label
-	castOverhead = 3
-	maxCasts     = 4096
+	gossipInterval    = 100 * time.Millisecond
+	gossipNodes       = 4
+	retransmitMult    = 3
+	gossipPacketBytes = 1400 - 36 - 5 // bytes of a packet, without the overhead and a short label
+	broadcastOverhead = 3
+	maxBroadcasts     = 4096
 )
 
-// casts are the messages that a member passes on by gossip. It works like memberlist's queue:
-// messages that have been sent least often go first, then larger ones, then newer ones. A newer
-// message replaces an older one with the same key.
-type casts struct {
-	queued []*cast
+// broadcastQueue holds the messages that a member spreads by gossip. It works like memberlist's
+// queue: messages that have been sent least often go first, then larger ones, then newer ones. A
+// newer message replaces an older one with the same key.
+type broadcastQueue struct {
+	queued []*broadcast
 	due    bool
 }
 
-type cast struct {
+type broadcast struct {
 	key  string
 	data []byte
 	age  time.Duration // age of the message when it was queued
@@ -102,9 +102,9 @@ type cast struct {
 	sent int           // how often it has been sent
 }
 
-func (c *casts) queue(w *World, m *Member, key string, data []byte) {
-	w.planned++
-	it := &cast{key: key, data: data, at: m.local(w.now), n: w.planned}
+func (c *broadcastQueue) queue(w *World, m *Member, key string, data []byte) {
+	w.sequence++
+	it := &broadcast{key: key, data: data, at: m.local(w.now), n: w.sequence}
 	it.age, _ = wire.Age(data)
 	keep := c.queued[:0]
 	for _, q := range c.queued {
@@ -114,7 +114,7 @@ func (c *casts) queue(w *World, m *Member, key string, data []byte) {
 	}
 	keep = append(keep, it)
 	c.queued = keep
-	if len(c.queued) > maxCasts {
+	if len(c.queued) > maxBroadcasts {
 		w.messages.Pruned++
 		c.queued = c.queued[1:]
 	}
@@ -123,12 +123,12 @@ func (c *casts) queue(w *World, m *Member, key string, data []byte) {
 	}
 	c.due = true
 	// All members gossip at the same interval, but not at the same time.
-	phase := time.Duration(uint64(m.Index)*0x9e3779b97f4a7c15%uint64(gossipEvery/time.Microsecond)) * time.Microsecond
-	w.After(gossipEvery-(w.now+phase)%gossipEvery, func() { c.gossip(w, m) })
+	phase := time.Duration(uint64(m.Index)*0x9e3779b97f4a7c15%uint64(gossipInterval/time.Microsecond)) * time.Microsecond
+	w.After(gossipInterval-(w.now+phase)%gossipInterval, func() { c.gossip(w, m) })
 }
 
 // gossip sends one packet of messages to each of some random members.
-func (c *casts) gossip(w *World, m *Member) {
+func (c *broadcastQueue) gossip(w *World, m *Member) {
 	c.due = false
 	if !m.alive {
 		c.queued = nil
@@ -139,24 +139,24 @@ func (c *casts) gossip(w *World, m *Member) {
 		w.After(m.resumes-w.now, func() { c.gossip(w, m) })
 		return
 	}
-	limit := gossipMult * int(math.Ceil(math.Log10(float64(m.width+1))))
-	for _, to := range w.views.some(w, m, gossipNodes) {
+	limit := retransmitMult * int(math.Ceil(math.Log10(float64(m.clusterSize+1))))
+	for _, to := range w.membership.randomPeers(w, m, gossipNodes) {
 		c.packet(w, m, to, limit)
 	}
 	if len(c.queued) > 0 {
 		c.due = true
-		w.After(gossipEvery, func() { c.gossip(w, m) })
+		w.After(gossipInterval, func() { c.gossip(w, m) })
 	}
 }
 
 // packet fills and sends one packet.
-func (c *casts) packet(w *World, m, to *Member, limit int) {
-	room := gossipBudget
-	var fill []*cast
+func (c *broadcastQueue) packet(w *World, m, to *Member, limit int) {
+	room := gossipPacketBytes
+	var fill []*broadcast
 	for room > 0 {
-		var best *cast
+		var best *broadcast
 		for _, q := range c.queued {
-			if q.sent < limit && len(q.data)+castOverhead <= room && !in(fill, q) && (best == nil || q.before(best)) {
+			if q.sent < limit && len(q.data)+broadcastOverhead <= room && !in(fill, q) && (best == nil || q.before(best)) {
 				best = q
 			}
 		}
@@ -164,14 +164,14 @@ func (c *casts) packet(w *World, m, to *Member, limit int) {
 			break
 		}
 		fill = append(fill, best)
-		room -= len(best.data) + castOverhead
+		room -= len(best.data) + broadcastOverhead
 	}
 	if len(fill) == 0 {
 		return
 	}
 	w.messages.Packets++
-	w.messages.GossipSent += uint64(gossipBudget - room)
-	lost := w.views.blocked(m, to) || w.netRand.Float64() < w.net.Loss
+	w.messages.GossipSent += uint64(gossipPacketBytes - room)
+	lost := w.membership.blocked(m, to) || w.netRand.Float64() < w.net.Loss
 	late := w.latency()
 	for _, q := range fill {
 		q.sent++
@@ -193,7 +193,7 @@ func (c *casts) packet(w *World, m, to *Member, limit int) {
 	c.queued = keep
 }
 
-func (q *cast) before(p *cast) bool {
+func (q *broadcast) before(p *broadcast) bool {
 	if q.sent != p.sent {
 		return q.sent < p.sent
 	}
@@ -203,7 +203,7 @@ func (q *cast) before(p *cast) bool {
 	return q.n > p.n
 }
 
-func in(l []*cast, c *cast) bool {
+func in(l []*broadcast, c *broadcast) bool {
 	for _, x := range l {
 		if x == c {
 			return true

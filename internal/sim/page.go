@@ -7,19 +7,20 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
-// page is what a user wants to see. It takes Service.Page calls, and all of them must succeed.
+// page is a user's page load. It consists of Service.Page calls, all of which must succeed.
 type page struct {
 	counts *PartCounts
-	second int // in which the user has opened it
+	second int // when the user opened the page
 	left   int // calls that have not succeeded
 }
 
 const pageGap = 20 * time.Millisecond // between the calls of a page
 
-// open makes the calls of a page. Where calls have classes, clients are told that they are for the same user.
-func (w *World) open(s *Service, m *Member, user upper) {
+// openPage makes the calls of a page. If calls have criticalities, all calls of the page carry the
+// same user hash.
+func (w *World) openPage(s *Service, m *Member, user callOrigin) {
 	if s.Mix != (model.Mix{}) {
-		user.turn = criticality.DrawnTurn(w.classRand.Uint32())
+		user.userHash = criticality.DrawnTurn(w.classRand.Uint32())
 	}
 	p := &page{counts: &s.Count.Pages[criticality.Of(user.class)], second: w.Second(), left: s.Page}
 	bump(&p.counts.Wanted, p.second)
@@ -27,13 +28,13 @@ func (w *World) open(s *Service, m *Member, user upper) {
 	for i := range s.Page {
 		w.After(time.Duration(i)*pageGap, func() {
 			if m.alive && !m.paused(w) {
-				w.first(s, m, w.Second(), user)
+				w.newCall(s, m, w.Second(), user)
 			}
 		})
 	}
 }
 
-// ended takes in that a call for the page has ended. p may be nil.
+// ended records that a call of the page has ended. p may be nil.
 func (p *page) ended(ok bool) {
 	if p == nil || !ok {
 		return

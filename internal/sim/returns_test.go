@@ -14,7 +14,7 @@ func TestReturns(t *testing.T) {
 	t.Parallel()
 	var at []time.Duration
 	services := quiet(sim.ServerConfig{})
-	services[0].Returns, services[0].ReturnAfter = 1, 2*time.Second
+	services[0].Resubmit, services[0].ResubmitAfter = 1, 2*time.Second
 	w := sim.New(sim.Config{Members: 1, RTT: rtt, Services: services, Strategy: retrying(1, func(o outcome) {
 		at = append(at, (o.at - o.took).Round(time.Second))
 	})})

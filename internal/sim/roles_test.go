@@ -16,7 +16,7 @@ func TestStewardsWhoDoNotUseIt(t *testing.T) {
 		for seed := range uint64(2) {
 			c := newCluster(seed, 20, 500, -1, sim.Network{})
 			users := c.others()
-			for _, m := range c.Stewards(0) {
+			for _, m := range c.Aggregators(0) {
 				m.Abstain()
 			}
 			c.calls(users, 400)
@@ -24,7 +24,7 @@ func TestStewardsWhoDoNotUseIt(t *testing.T) {
 			from := c.Second()
 			c.stall(lasts)
 			c.Run(5 * time.Second)
-			if n := c.count().Dimmed; n < len(users) {
+			if n := c.count().Throttled; n < len(users) {
 				t.Errorf("seed %d: only %d of %d users are dimmed", seed, n, len(users))
 			}
 			c.Run(lasts + 35*time.Second)
@@ -41,7 +41,7 @@ func TestStewardsWhoDoNotUseIt(t *testing.T) {
 // others returns the members that are not stewards.
 func (c *cluster) others() (l []*sim.Member) {
 	steward := map[*sim.Member]bool{}
-	for _, m := range c.Stewards(0) {
+	for _, m := range c.Aggregators(0) {
 		steward[m] = true
 	}
 	for _, m := range c.Live() {
@@ -70,7 +70,7 @@ func TestOneBusyOneBroken(t *testing.T) {
 	c := newCluster(3, 4, 1000, -1, sim.Network{})
 	c.server().Fate = func(m *sim.Member) sim.Fate {
 		if m.Index == 0 {
-			return sim.Swallowed
+			return sim.Dropped
 		}
 		return sim.Queued
 	}
@@ -120,7 +120,7 @@ func TestNewStewards(t *testing.T) {
 			from := c.Second()
 			c.stall(20 * time.Second)
 			c.Run(8 * time.Second)
-			for _, m := range c.Stewards(0)[:2] {
+			for _, m := range c.Aggregators(0)[:2] {
 				gone(c.World, m)
 			}
 			at := c.Second()

@@ -101,7 +101,7 @@ func TestServer(t *testing.T) {
 			[]end{{0, 100 * ms, sim.OK}, {1, 400 * ms, sim.OK}}},
 		{"fates cost the server nothing", fair{server: ten(sim.ServerConfig{}), calls: all(3, 0),
 			then: map[time.Duration]func(*sim.World, *sim.Server){0: func(_ *sim.World, s *sim.Server) {
-				s.Fate = func(m *sim.Member) sim.Fate { return []sim.Fate{sim.Rejected, sim.Swallowed, sim.Queued}[m.Index] }
+				s.Fate = func(m *sim.Member) sim.Fate { return []sim.Fate{sim.Rejected, sim.Dropped, sim.Queued}[m.Index] }
 			}}},
 			[]end{{0, 0, sim.Failed}, {2, 100 * ms, sim.OK}, {1, 1000*ms - rtt, sim.TimedOut}}},
 	} {

@@ -2,21 +2,22 @@ package sim
 
 import "github.com/murmuration-go/murmuration/internal/sim/simbreaker"
 
-// Shunner is a Client that can tell which endpoints it avoids.
+// Ejector is a Client that ejects outlier endpoints.
 type Shunner interface {
-	// Shuns reports whether the client currently keeps its first attempts away from an endpoint,
-	// except for a few that find out whether the endpoint has recovered.
+	// Ejects reports whether the client currently keeps its first attempts away from an endpoint,
+	// except for probes.
 	Shuns(endpoint int) bool
 }
 
-// Shuns reports whether the member avoids an endpoint; see Shunner. It returns false if the strategy
-// avoids none.
+// Ejects reports whether the member has ejected an endpoint; see Ejector. It returns false if the
+// strategy has no outlier detection.
 func (m *Member) Shuns(service, endpoint int) bool {
 	s, ok := m.clients[service].(Shunner)
 	return ok && s.Shuns(endpoint)
 }
 
-// Warns reports whether the member would tell people about an endpoint: it avoids it, or restricts its attempts.
+// Warns reports whether the member would log a warning about an endpoint, because it has ejected
+// the endpoint or restricts attempts to it.
 func (m *Member) Warns(service, endpoint int) bool {
 	if c, ok := m.clients[service].(*ours); ok && c.restricts(endpoint) {
 		return true
@@ -24,12 +25,12 @@ func (m *Member) Warns(service, endpoint int) bool {
 	return m.Shuns(service, endpoint)
 }
 
-// restricts reports whether the member holds back attempts, by the cluster's word or its own breaker, or has had no room for
-// some lately.
+// restricts reports whether attempts to an endpoint are restricted by the cluster's advice or the
+// local breaker, or were recently refused by the concurrency limit.
 func (c *ours) restricts(at int) bool {
 	now, adv := c.now(), c.eps[at].Advice()
 	return adv.InForce() || c.eps[at].Window(now).Through < 1 || c.breakers[at].State(now, adv) == simbreaker.Open
 }
 
-// Shuns implements Shunner.
+// Ejects implements Ejector.
 func (c *ours) Shuns(at int) bool { return c.Avoid(at) > 0 }

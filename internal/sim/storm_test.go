@@ -140,10 +140,10 @@ func TestVulnerableLoad(t *testing.T) {
 			c := stalled{10, s.strategy, .93 * s.load * mu, 10 * time.Second, 300 * time.Second}
 			below := c.run(seed)
 			c.load = 1.05 * s.load * mu
-			above := c.run(seed)
-			t.Logf("%s: vulnerable from %.3f; recovered in %d s at .93 of that, in %d s at 1.05", s.name, s.load, below, above)
-			if below < 0 || above >= 0 {
-				t.Errorf("%s, seed %d: recovered in %d s at .93 of the vulnerable load, in %d s at 1.05 of it", s.name, seed, below, above)
+			origin := c.run(seed)
+			t.Logf("%s: vulnerable from %.3f; recovered in %d s at .93 of that, in %d s at 1.05", s.name, s.load, below, origin)
+			if below < 0 || origin >= 0 {
+				t.Errorf("%s, seed %d: recovered in %d s at .93 of the vulnerable load, in %d s at 1.05 of it", s.name, seed, below, origin)
 			}
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // TestHealthyErrors checks that an error rate of 5 % never dims, whether errors are fast or slow.
 func TestHealthyErrors(t *testing.T) {
 	t.Parallel()
-	for _, how := range []sim.Fate{sim.Rejected, sim.Swallowed} {
+	for _, how := range []sim.Fate{sim.Rejected, sim.Dropped} {
 		c := newCluster(1, 12, 1000, 400, sim.Network{})
 		c.server().Fate = func(*sim.Member) sim.Fate {
 			if c.FaultRand().Float64() < .05 {
@@ -85,7 +85,7 @@ func TestBrokenPath(t *testing.T) {
 		c := newCluster(2, n, 1000, 400, sim.Network{})
 		c.server().Fate = func(m *sim.Member) sim.Fate {
 			if m.Index == 0 {
-				return sim.Swallowed
+				return sim.Dropped
 			}
 			return sim.Queued
 		}
@@ -100,11 +100,11 @@ func TestBrokenPath(t *testing.T) {
 // endpoint, and that one that always says "all is well" does not keep a stalled one undimmed.
 func TestLyingSteward(t *testing.T) {
 	t.Parallel()
-	for name, lie := range map[string]func(*wire.VerdictRow){"closed to all": sim.ClosedToAll, "all is well": sim.AllIsWell} {
+	for name, lie := range map[string]func(*wire.VerdictRow){"closed to all": sim.RefuseAll, "all is well": sim.ClaimHealthy} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(3, 12, 1000, 800, sim.Network{})
-			c.Stewards(0)[0].LieInVerdicts(lie)
+			c.Aggregators(0)[0].LieInVerdicts(lie)
 			c.Run(30 * time.Second)
 			if n := c.count().Trips; n > 0 {
 				t.Errorf("dimmed %d times while healthy", n)
@@ -169,7 +169,7 @@ func TestCrashes(t *testing.T) {
 		from := c.Second()
 		c.stall(10 * time.Second)
 		c.Run(3 * time.Second)
-		stewards := c.Stewards(0)
+		stewards := c.Aggregators(0)
 		c.Crash(stewards[1])
 		c.Run(time.Second)
 		for _, m := range c.Live() {

@@ -1,9 +1,10 @@
-// Package eventqueue keeps the events of a simulation in the order in which they happen.
+// Package eventqueue implements the priority queue of a discrete-event simulation, as a 4-ary heap.
 package eventqueue
 
 import "time"
 
-// Event is what happens, and when. Events of the same time happen in the order of N, which must differ.
+// Event is an action and its time. Events with the same time are ordered by N, which must be
+// unique.
 type Event[T any] struct {
 	At   time.Duration
 	N    uint64
@@ -12,14 +13,15 @@ type Event[T any] struct {
 
 func (e *Event[T]) before(f *Event[T]) bool { return e.At < f.At || e.At == f.At && e.N < f.N }
 
-// Agenda is a heap of events in which each node has four children, so that it touches fewer cache lines than a binary one.
-// The zero Agenda is empty. It is not safe for concurrent use.
+// Queue is a min-heap of events. Each node has four children, which touches fewer cache lines than
+// a binary heap. The zero Queue is empty. It is not safe for concurrent use.
 //
-// Most events plan another one that is due soon. So the place of the event that was taken last stays vacant until the next call.
-// A new event starts from there and sinks a level or two, where otherwise the last one would sink all the way, and the new one rise.
+// Most events schedule another one that is due soon, so Take leaves the root vacant until the next
+// call. A new event then sifts down from the root by a level or two. Otherwise the last event would
+// sift all the way down, and the new one up.
 type Agenda[T any] struct {
 	events []Event[T]
-	vacant bool // the first place
+	vacant bool // the root has been taken and not yet refilled
 }
 
 // Add adds an event.
@@ -42,7 +44,7 @@ func (q *Agenda[T]) Add(e Event[T]) {
 	all[i] = e
 }
 
-// Take removes the first event and returns it, unless there is none until the given time.
+// Take removes and returns the earliest event. It returns false if no event is due by until.
 func (q *Agenda[T]) Take(until time.Duration) (e Event[T], ok bool) {
 	if q.vacant {
 		n := len(q.events) - 1
@@ -59,7 +61,7 @@ func (q *Agenda[T]) Take(until time.Duration) (e Event[T], ok bool) {
 	return q.events[0], true
 }
 
-// sink fills the first place with e, and lets that sink to where it belongs.
+// siftDown places e at the root and moves it down to its position.
 func (q *Agenda[T]) sink(e Event[T]) {
 	all, i := q.events, 0
 	for first := 1; first < len(all); first = 4*i + 1 {

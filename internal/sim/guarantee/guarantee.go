@@ -1,27 +1,28 @@
-// Package guarantee observes a simulated world and checks after every event whether the
-// coordination core keeps the library's guarantees.
+// Package guarantee is an invariant checker for simulated worlds: after every event it checks that
+// the coordination core keeps the library's guarantees.
 //
-// Each check follows from the guarantee and not from the code that implements it: the checker
-// records what members have heard, and computes in the simplest way what they may conclude from it.
-// The exceptions of the guarantees are exceptions here too, each with its reason.
+// Each check is derived from the guarantee and not from the code that implements it. The checker
+// records the messages that members receive, and computes in the simplest way what they may
+// conclude from them. The exceptions to the guarantees are exceptions here too, each with its
+// reason.
 //
 //	G1  the cluster's retries stay within the budget
-//	G3  advice restricts no more than two stewards agree on, and only members that
-//	    make few calls; and one broken member neither dims a healthy endpoint for
-//	    others nor delays their retries
-//	G4  old verdicts do not count, and advice without fresh verdicts fades
-//	G5  few first attempts reach an endpoint that answers nobody
-//	G6  phi rises step by step
-//	G7  guests make few calls where answers are late
+//	G3  advice restricts no more than two aggregators agree on, and throttles only
+//	    low-traffic replicas; one faulty member can neither throttle a healthy
+//	    endpoint for others nor delay their retries
+//	G4  expired verdicts do not count, and advice without fresh verdicts fades
+//	G5  few first attempts reach an unresponsive endpoint
+//	G6  the admit ratio rises gradually
+//	G7  spillover traffic backs off where latency is high
 //	G8  verdicts merge to the same result in any order, and if they arrive repeatedly
-//	G9  nothing that a node keeps or sends grows beyond its bound
+//	G9  a node's state and messages stay within their size limits
 //
-// Three more checks are needed, because a law that holds back too much, never lets go, or gives no reasons, would
-// keep all guarantees:
+// Three more checks are needed, because admission control that sheds too much, never recovers or
+// gives no reasons would keep all of these guarantees:
 //
-//	harm few calls are refused that would have been answered in time
-//	end  some time after all faults have ended, no calls to a healthy endpoint are held back
-//	why  advice in force says who decided it, and on what evidence
+//	harm few calls are refused that would have succeeded in time
+//	end  some time after all faults have ended, no calls to a healthy endpoint are shed
+//	why  advice in force names its source and its evidence
 package guarantee
 
 import (
@@ -33,47 +34,47 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// BrokenError says that a guarantee was broken.
-type BrokenError struct {
+// ViolationError reports that a guarantee was violated.
+type ViolationError struct {
 	Guarantee string
 	At        time.Duration // since the start of the world
 	What      string
 }
 
-func (v *BrokenError) Error() string {
+func (v *ViolationError) Error() string {
 	return fmt.Sprintf("%s violated at %.3fs: %s", v.Guarantee, v.At.Seconds(), v.What)
 }
 
 // Checker checks one world. It is a sim.Watch.
 type Checker struct {
-	first  *BrokenError
+	first  *ViolationError
 	checks map[string]uint64
 
-	books  map[*sim.Member]*book         // what each member has heard
-	down   map[place]time.Duration       // endpoints that are down, and since when G5 counts
-	vain   map[place]int                 // first attempts that have reached them since they went down
-	known  map[touched]bool              // members that have had advice about an endpoint since it went down
-	guests map[touched]*guesting         // while answers are late
-	probes map[place]lately              // recent first attempts to endpoints that are down, of members that apply phi
-	alone  map[touched]lately            // the same of each member by itself
-	calm   time.Duration                 // time of the last disturbance of the cluster
-	mended time.Duration                 // since when all endpoints have been healthy; 0: unknown
-	unwell bool                          // some endpoint has not been healthy all the time
-	lied   map[*sim.Member]time.Duration // when each member last lied, or the network may have changed its messages
+	logs              map[*sim.Member]*verdictLog        // the verdicts that each member has received
+	down              map[place]time.Duration            // endpoints that are down, and since when G5 counts
+	attemptsWhileDown map[place]int                      // first attempts that have reached them since they went down
+	known             map[memberEndpoint]bool            // members that have had advice about an endpoint since it went down
+	spillover         map[memberEndpoint]*spilloverCount // while the endpoint is overloaded
+	fleetProbes       map[place]recentTimes              // low-traffic replicas' recent first attempts to endpoints that are down
+	memberProbes      map[memberEndpoint]recentTimes     // each member's recent first attempts to endpoints that are down
+	disturbedAt       time.Duration                      // time of the last disturbance of the cluster
+	mended            time.Duration                      // since when all endpoints have been healthy; 0: unknown
+	unhealthy         bool                               // some endpoint has not been healthy all the time
+	lied              map[*sim.Member]time.Duration      // when each member last lied, or the network may have changed its messages
 
-	dirty   []touched // advice that the current event has changed
-	witness witness
+	dirty []memberEndpoint // advice that the current event has changed
+	merge mergeChecker
 
 	budget budgetCheck
 	used   float64
 
 	// Probes is the largest number of first attempts that reached an endpoint within ten seconds
-	// while it was down, divided by the mean that G5 allows: six a second.
+	// while it was down, divided by the mean that G5 allows: six per second.
 	Probes float64
 }
 
-// touched is a member's advice about an endpoint.
-type touched struct {
+// memberEndpoint identifies a member and an endpoint.
+type memberEndpoint struct {
 	m *sim.Member
 	p place
 }
@@ -97,14 +98,14 @@ func places(w *sim.World) iter.Seq[place] {
 // New returns a checker.
 func New() *Checker {
 	return &Checker{
-		budget: shipped,
-		checks: map[string]uint64{}, books: map[*sim.Member]*book{},
-		lied: map[*sim.Member]time.Duration{}, guests: map[touched]*guesting{},
-		down: map[place]time.Duration{}, vain: map[place]int{}, known: map[touched]bool{}, probes: map[place]lately{}, alone: map[touched]lately{},
+		budget: defaultBudget,
+		checks: map[string]uint64{}, logs: map[*sim.Member]*verdictLog{},
+		lied: map[*sim.Member]time.Duration{}, spillover: map[memberEndpoint]*spilloverCount{},
+		down: map[place]time.Duration{}, attemptsWhileDown: map[place]int{}, known: map[memberEndpoint]bool{}, fleetProbes: map[place]recentTimes{}, memberProbes: map[memberEndpoint]recentTimes{},
 	}
 }
 
-// Err returns a *BrokenError for the first guarantee that was broken, or nil.
+// Err returns a *ViolationError for the first guarantee that was violated, or nil.
 func (c *Checker) Err() error {
 	if c.first == nil {
 		return nil
@@ -112,30 +113,34 @@ func (c *Checker) Err() error {
 	return c.first
 }
 
-// Mended tells the checker that all faults have ended, and that every endpoint can easily handle its
-// load as soon as its queue is empty.
+// Mended declares that all faults have ended, and that every endpoint can easily handle its load as
+// soon as its queue is empty.
 func (c *Checker) Mended(w *sim.World) { c.mended = w.Now() }
 
-// harmless is the largest share of the calls that may be refused though they would have been answered in time.
-const harmless = .125
+// maxNeedlessShare is the largest share of the calls that may be refused although they would have
+// succeeded in time.
+const maxNeedlessShare = .125
 
-// Ended checks what only shows over a whole history. Nobody is promised it where members lie, since two stewards that do decide
-// for all. Nor where a slow clock makes each pause twice as long, or most callers go away, so that the endpoint seems to answer few.
+// Ended checks the share of needless refusals, which only shows over a whole history. The check is
+// waived if messages were forged, since two lying aggregators decide for all. It is also waived if
+// a slow clock doubles each delay, or if most callers cancel, so that the endpoint appears to
+// respond to few.
 func (c *Checker) Ended(w *sim.World) {
-	calls, needless, excused := 0, 0, w.Forged() || w.Dragged()
+	calls, needless, excused := 0, 0, w.Forged() || w.HadSlowClock()
 	for _, s := range w.Services() {
-		excused = excused || s.HangsUp > .5
+		excused = excused || s.CancelShare > .5
 		calls += s.Count.Firsts
 		for _, n := range s.Count.Needless {
 			needless += n
 		}
 	}
-	c.check(w, "harm", excused || float64(needless) <= harmless*float64(calls)+unlucky,
+	c.check(w, "harm", excused || float64(needless) <= maxNeedlessShare*float64(calls)+needlessAllowance,
 		"%d of %d calls were refused though they would have been answered in time", needless, calls)
 }
 
-// unlucky is how many calls may be, however few there are.
-const unlucky = 20
+// needlessAllowance is the number of further needless refusals that are allowed, for histories with
+// few calls.
+const needlessAllowance = 20
 
 // Checks returns the number of checks by guarantee.
 func (c *Checker) Checks() map[string]uint64 { return maps.Clone(c.checks) }
@@ -145,33 +150,33 @@ func Guarantees() []string {
 	return []string{"G1", "G3", "G4", "G5", "G6", "G7", "G8", "G9", "end", "harm", "why"}
 }
 
-// Down tells the checker that an endpoint answers nobody from now on, or that it answers again.
+// Down declares that an endpoint is unresponsive from now on, or that it responds again.
 func (c *Checker) Down(w *sim.World, service, endpoint int, down bool) {
 	p := place{service, endpoint}
 	delete(c.down, p)
-	delete(c.probes, p)
-	delete(c.vain, p)
-	clear(c.alone)
-	maps.DeleteFunc(c.known, func(t touched, _ bool) bool { return t.p == p })
+	delete(c.fleetProbes, p)
+	delete(c.attemptsWhileDown, p)
+	clear(c.memberProbes)
+	maps.DeleteFunc(c.known, func(t memberEndpoint, _ bool) bool { return t.p == p })
 	if down {
 		c.down[p] = w.Now()
 	}
-	c.Unwell()
+	c.Unhealthy()
 }
 
-// Unwell tells the checker that some endpoint is not healthy any more: it fails or is overloaded.
-func (c *Checker) Unwell() { c.unwell = true }
+// Unhealthy declares that some endpoint is no longer healthy: it fails or is overloaded.
+func (c *Checker) Unhealthy() { c.unhealthy = true }
 
-// Disturbed tells the checker that the cluster itself has been disturbed: members joined, ended or were
-// cut off, or their clocks or messages are faulty.
-func (c *Checker) Disturbed(w *sim.World) { c.calm = w.Now() }
+// Disturbed declares that the cluster itself has been disturbed: members joined, ended or were cut
+// off, or their clocks or messages are faulty.
+func (c *Checker) Disturbed(w *sim.World) { c.disturbedAt = w.Now() }
 
 func (c *Checker) check(w *sim.World, guarantee string, ok bool, format string, args ...any) {
 	c.checks[guarantee]++
 	if ok || c.first != nil {
 		return
 	}
-	c.first = &BrokenError{guarantee, w.Now() - sim.Start, fmt.Sprintf(format, args...)}
+	c.first = &ViolationError{guarantee, w.Now() - sim.Start, fmt.Sprintf(format, args...)}
 	w.Tracef("%v", c.first)
 	w.Stop()
 }
@@ -179,11 +184,11 @@ func (c *Checker) check(w *sim.World, guarantee string, ok bool, format string, 
 // After checks the size of messages, and the advice that the event has changed.
 func (c *Checker) After(w *sim.World) {
 	n := w.Messages().Largest
-	c.check(w, "G9", n <= maxMessage, "a message of %d bytes was sent; the limit is %d", n, maxMessage)
+	c.check(w, "G9", n <= maxMessageBytes, "a message of %d bytes was sent; the limit is %d", n, maxMessageBytes)
 	for _, t := range c.dirty {
 		if t.m.Alive() {
-			c.advice(w, t.m, t.p)
-			c.reasons(w, t.m, t.p)
+			c.checkAdvice(w, t.m, t.p)
+			c.checkEvidence(w, t.m, t.p)
 		}
 	}
 	c.dirty = c.dirty[:0]
@@ -197,7 +202,7 @@ func (c *Checker) After(w *sim.World) {
 // through, and the stewards find out late. Their advice then replaces the breakers, and it takes them a
 // moment to see the load that this lets through.
 func (c *Checker) Published(w *sim.World, m *sim.Member, service, endpoint int, a sim.Advice) {
-	t := touched{m, place{service, endpoint}}
+	t := memberEndpoint{m, place{service, endpoint}}
 	c.dirty = append(c.dirty, t)
 	if _, down := c.down[t.p]; down && a.InForce() && !c.known[t] {
 		c.known[t] = true
@@ -205,30 +210,30 @@ func (c *Checker) Published(w *sim.World, m *sim.Member, service, endpoint int, 
 	}
 }
 
-// Told notes that a member has a new list of members or has been restarted.
-func (c *Checker) Told(w *sim.World, m *sim.Member) {
+// MembersChanged notes that a member has a new list of members or has been restarted.
+func (c *Checker) MembersChanged(w *sim.World, m *sim.Member) {
 	c.Disturbed(w)
-	b := c.books[m]
+	b := c.logs[m]
 	if b == nil || b.incarnation != m.Incarnation() {
-		b = newBook(w, m)
-		c.books[m] = b
-		c.witness.restarted(m)
+		b = newVerdictLog(w, m)
+		c.logs[m] = b
+		c.merge.restarted(m)
 	}
-	c.witness.told(w, m)
-	b.told(w, m)
+	c.merge.setMembers(w, m)
+	b.setMembers(w, m)
 }
 
-// Delivered records a message that a member is about to hear.
+// Delivered records a message that a member is about to receive.
 func (c *Checker) Delivered(w *sim.World, m *sim.Member, data []byte) {
-	c.books[m].hear(w, m.Local(w.Now()), data)
-	c.witness.delivered(w, m, data)
+	c.logs[m].receive(w, m.Local(w.Now()), data)
+	c.merge.delivered(w, m, data)
 }
 
-// Decided checks a steward's new decision.
+// Decided checks an aggregator's new decision.
 func (c *Checker) Decided(w *sim.World, m *sim.Member, d *sim.Decision) {
-	c.gradual(w, m, d)
+	c.checkRamp(w, m, d)
 	if p, ok := find(w, d.Service, d.Endpoint); ok {
-		c.books[m].own(m, w, m.Local(w.Now()), p)
+		c.logs[m].recordOwnDecision(m, w, m.Local(w.Now()), p)
 	}
 }
 
@@ -237,18 +242,18 @@ func (c *Checker) Ticked(w *sim.World, m *sim.Member) {
 	if !m.Honest() || w.Network().Garble > 0 {
 		c.lied[m] = w.Now()
 	}
-	b := c.books[m]
+	b := c.logs[m]
 	for p := range places(w) {
-		if b.own(m, w, m.Local(w.Now()), p); m.Uses(p.service) {
-			c.told(w, m, p)
-			c.advice(w, m, p)
-			c.reasons(w, m, p)
+		if b.recordOwnDecision(m, w, m.Local(w.Now()), p); m.Uses(p.service) {
+			c.checkLowTraffic(w, m, p)
+			c.checkAdvice(w, m, p)
+			c.checkEvidence(w, m, p)
 		}
 	}
-	c.bounded(w, m)
-	c.balanced(w, m)
-	c.letsGo(w, m)
-	c.witness.ticked(c, w, m)
+	c.checkSizes(w, m)
+	c.checkBalances(w, m)
+	c.checkRecovery(w, m)
+	c.merge.ticked(c, w, m)
 }
 
 // liars returns the number of members that lie. If the network changes messages, all members may, and

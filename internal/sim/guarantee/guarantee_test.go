@@ -16,8 +16,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// seldom is a service that each of n members calls once a second. So they follow what the cluster decides.
-func seldom(n int) []sim.ServiceConfig { return []sim.ServiceConfig{{Load: float64(n)}} }
+// lowTrafficCalls is a service that each of n members calls once a second. So they follow what the cluster decides.
+func lowTrafficCalls(n int) []sim.ServiceConfig { return []sim.ServiceConfig{{Load: float64(n)}} }
 
 // TestStall checks that all guarantees are kept during a long stall, whether members call often or seldom, and that each of them
 // was checked.
@@ -38,7 +38,7 @@ func TestStall(t *testing.T) {
 				c := guarantee.New()
 				config := sim.Config{Seed: seed, Members: n, Strategy: sim.Ours(sim.Options{}), Watch: c}
 				if seed%2 == 0 {
-					config.Services = seldom(n)
+					config.Services = lowTrafficCalls(n)
 				}
 				w := sim.New(config)
 				w.Run(10 * time.Second)
@@ -162,15 +162,15 @@ func cutOff(w *sim.World, x *rigged) (far *sim.Member) {
 }
 
 // says lets the checker, and not the member's node, hear a verdict of a steward.
-func says(t *testing.T, w *sim.World, x *rigged, member, steward *sim.Member, phi model.Phi) {
+func says(t *testing.T, w *sim.World, x *rigged, member, steward *sim.Member, ratio model.Phi) {
 	t.Helper()
 	state := wire.Dim
-	if phi == model.PhiFull {
+	if ratio == model.PhiFull {
 		state = wire.Closed
 	}
 	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{
 		Origin: wire.Origin{Member: steward.Name, Incarnation: 1, Seq: 1 << 40},
-		Rows:   []wire.VerdictRow{{Service: "svc", Endpoint: "a", Phi: phi, Mode: coord.RetryAll, State: state}},
+		Rows:   []wire.VerdictRow{{Service: "svc", Endpoint: "a", Phi: ratio, Mode: coord.RetryAll, State: state}},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -181,8 +181,8 @@ func says(t *testing.T, w *sim.World, x *rigged, member, steward *sim.Member, ph
 // rises shows the checker that a steward lets phi rise from what is in force.
 func rises(t *testing.T, w *sim.World, x *rigged, from, to float64, why aggregator.Why) {
 	t.Helper()
-	steward := w.Stewards(0)[0]
-	for _, other := range w.Stewards(0)[1:] {
+	steward := w.Aggregators(0)[0]
+	for _, other := range w.Aggregators(0)[1:] {
 		says(t, w, x, steward, other, model.PhiOf(from))
 	}
 	x.Decided(w, steward, &sim.Decision{
@@ -220,7 +220,7 @@ func TestNotices(t *testing.T) {
 			})
 		}, true},
 		{"more retries than the budget allows", "G1", spender, func(t *testing.T, w *sim.World, x *rigged) {
-			x.Unwell()
+			x.Unhealthy()
 			w.Service(0).Servers[0].Fate = oneOfThree(w)
 		}, false},
 		{"advice that nobody has given", "G3", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
@@ -263,7 +263,7 @@ func TestNotices(t *testing.T) {
 		}, false},
 		{"guests stay where answers are late", "G7", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
 			for _, m := range w.Members() {
-				if a := m.Advice(0, 1); !m.IsHome(0, 1) {
+				if a := m.Advice(0, 1); !m.Prefers(0, 1) {
 					was := *a
 					a.Phi, a.Fresh, a.Evidence.Latency, a.Evidence.Baseline = was.Phi/2, 3, time.Second, time.Millisecond
 					for range 100 {
@@ -274,9 +274,9 @@ func TestNotices(t *testing.T) {
 			}
 		}, false},
 		{"a verdict that one of two nodes does not keep", "G8", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
-			steward, member := w.Stewards(0)[0], w.Members()[len(w.Members())/2]
+			steward, member := w.Aggregators(0)[0], w.Members()[len(w.Members())/2]
 			if steward == member {
-				steward = w.Stewards(0)[1]
+				steward = w.Aggregators(0)[1]
 			}
 			says(t, w, x, member, steward, model.PhiFull)
 		}, false},
@@ -286,7 +286,7 @@ func TestNotices(t *testing.T) {
 			if c.strategy.New == nil {
 				c.strategy = sim.Ours(sim.Options{})
 			}
-			x, services := &rigged{Checker: guarantee.New()}, seldom(12)
+			x, services := &rigged{Checker: guarantee.New()}, lowTrafficCalls(12)
 			if c.want == "G7" {
 				services[0].Servers = []sim.ServerConfig{{}, {Zone: 1}}
 			}
@@ -301,7 +301,7 @@ func TestNotices(t *testing.T) {
 			w.Run(time.Minute)
 			x.Ended(w)
 			err := x.Err()
-			var v *guarantee.BrokenError
+			var v *guarantee.ViolationError
 			switch {
 			case c.want == "" && err != nil:
 				t.Errorf("%v, though nothing is wrong", err)

@@ -7,31 +7,31 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// longest is the longest time for which retries wait because of a pushback.
-const longest = 30 * time.Second
+// maxPushback is the longest time for which retries wait because of a pushback.
+const maxPushback = 30 * time.Second
 
-// ends returns when a pushback ends that was decided at the time asOf, or 0 if there is none.
-func ends(asOf, pushback time.Duration) time.Duration {
+// pushbackEnd returns the end of a pushback that was decided at asOf, or 0 if there is none.
+func pushbackEnd(asOf, pushback time.Duration) time.Duration {
 	if pushback == 0 {
 		return 0
 	}
-	return asOf + min(pushback, longest)
+	return asOf + min(pushback, maxPushback)
 }
 
-// pushback checks until when a member's retries to an endpoint wait. By G3 that is the second latest end
-// among the fresh verdicts of its stewards, or up to a tick earlier, and nobody waits for a pushback that
-// one lying member has invented. By G4 the end does not move without two fresh verdicts. Retries never
-// wait for more than thirty seconds.
-func (c *Checker) pushback(w *sim.World, m *sim.Member, p place, now time.Duration, a *sim.Advice) {
-	b := c.books[m]
-	c.check(w, "G3", a.Until <= now+longest, "%s: retries wait for %v", m.Name, a.Until-now)
+// checkPushback checks until when a member's retries to an endpoint wait. By G3 that is the second
+// latest end among the fresh verdicts of its aggregators, or up to a tick earlier, and no member
+// waits for a pushback that a single liar has invented. By G4 the end does not move without two
+// fresh verdicts. Retries never wait for more than thirty seconds.
+func (c *Checker) checkPushback(w *sim.World, m *sim.Member, p place, now time.Duration, a *sim.Advice) {
+	b := c.logs[m]
+	c.check(w, "G3", a.Until <= now+maxPushback, "%s: retries wait for %v", m.Name, a.Until-now)
 	s := w.Service(p.service).Servers[p.endpoint]
-	c.check(w, "G3", a.Until == 0 || s.PushedBack > 0 || !m.Honest() || c.liarsOfLate(w) > 1,
+	c.check(w, "G3", a.Until == 0 || s.PushedBack > 0 || !m.Honest() || c.recentLiars(w) > 1,
 		"%s: retries wait for %v for an endpoint that has never asked for it, with %d member(s) broken", m.Name, a.Until-now, liars(w))
 
 	var first, second time.Duration
 	fresh := 0
-	for _, e := range b.heard[p] {
+	for _, e := range b.verdicts[p] {
 		if !e.fresh(now) {
 			continue
 		}
@@ -43,8 +43,8 @@ func (c *Checker) pushback(w *sim.World, m *sim.Member, p place, now time.Durati
 		}
 	}
 	if fresh < 2 || len(b.members) < 2 {
-		c.check(w, "G4", a.Until <= b.advised[p].until,
-			"%s: retries wait for %v with fewer than two fresh verdicts, not for %v as before", m.Name, a.Until-now, b.advised[p].until-now)
+		c.check(w, "G4", a.Until <= b.advice[p].until,
+			"%s: retries wait for %v with fewer than two fresh verdicts, not for %v as before", m.Name, a.Until-now, b.advice[p].until-now)
 		return
 	}
 	c.check(w, "G3", a.Until <= second,
@@ -53,12 +53,12 @@ func (c *Checker) pushback(w *sim.World, m *sim.Member, p place, now time.Durati
 		"%s: retries wait for %v only; the second of its stewards' fresh verdicts is %v", m.Name, max(a.Until-now, 0), second-now)
 }
 
-// liarsOfLate returns the number of members that lie, or that lied so recently that a pushback which they
+// recentLiars returns the number of members that lie, or that lied so recently that a pushback which they
 // invented may still be in force.
-func (c *Checker) liarsOfLate(w *sim.World) int {
+func (c *Checker) recentLiars(w *sim.World) int {
 	n := 0
 	for _, at := range c.lied {
-		if w.Now()-at < longest+10*time.Second {
+		if w.Now()-at < maxPushback+10*time.Second {
 			n++
 		}
 	}

@@ -13,12 +13,12 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// witness checks G8. It keeps a second node for one member, the twin, which hears the same verdicts in
-// another order and more than once, and must hold the same ones after every tick. The twin does not hear
-// reports: a steward judges them as they arrive, so their order may matter. The witness stops checking
-// once messages have been forged: if two verdicts have the same version and different contents, the one
-// that arrives first counts.
-type witness struct {
+// mergeChecker checks G8. It keeps a second node for one member, the twin, which receives the same
+// verdicts in another order and more than once, and must hold the same ones after every tick. The
+// twin receives no reports, because an aggregator evaluates them as they arrive and so their order
+// may matter. Checking stops once messages have been forged: if two verdicts have the same version
+// and different contents, the first to arrive wins.
+type mergeChecker struct {
 	of      *sim.Member
 	twin    *member.Member
 	pending []pending
@@ -30,7 +30,7 @@ type pending struct {
 	at   time.Duration // by the member's clock
 }
 
-func (x *witness) told(w *sim.World, m *sim.Member) {
+func (x *mergeChecker) setMembers(w *sim.World, m *sim.Member) {
 	switch {
 	case x.of == nil && m.Index == len(w.Members())/2 || x.of == m && x.twin == nil:
 		x.of, x.rand = m, rand.New(rand.NewPCG(1, uint64(m.Index)))
@@ -38,17 +38,17 @@ func (x *witness) told(w *sim.World, m *sim.Member) {
 	case x.of != m:
 		return
 	}
-	x.hear() // with the old list, since these messages came before the new one
+	x.flush() // with the old list, since these messages came before the new one
 	x.twin.SetMembers(member.NewRoster(m.Peers()))
 }
 
-func (x *witness) restarted(m *sim.Member) {
+func (x *mergeChecker) restarted(m *sim.Member) {
 	if x.of == m {
 		x.twin, x.pending = nil, nil
 	}
 }
 
-func (x *witness) delivered(w *sim.World, m *sim.Member, data []byte) {
+func (x *mergeChecker) delivered(w *sim.World, m *sim.Member, data []byte) {
 	if x.of == m && x.twin != nil {
 		if _, ok := wire.Age(data); ok {
 			x.pending = append(x.pending, pending{bytes.Clone(data), m.Local(w.Now())})
@@ -56,8 +56,8 @@ func (x *witness) delivered(w *sim.World, m *sim.Member, data []byte) {
 	}
 }
 
-// hear delivers the pending messages to the twin in random order, each of them one to three times.
-func (x *witness) hear() {
+// flush delivers the pending messages to the twin in random order, each of them one to three times.
+func (x *mergeChecker) flush() {
 	var all []pending
 	for _, p := range x.pending {
 		for range 1 + x.rand.IntN(3) {
@@ -71,13 +71,13 @@ func (x *witness) hear() {
 	x.pending = x.pending[:0]
 }
 
-func (x *witness) ticked(c *Checker, w *sim.World, m *sim.Member) {
+func (x *mergeChecker) ticked(c *Checker, w *sim.World, m *sim.Member) {
 	if x.of != m || x.twin == nil || w.Forged() {
 		return
 	}
-	x.hear()
+	x.flush()
 	for i, s := range w.Services() {
-		if !m.Uses(i) { // its node need not remember what it hears about others
+		if !m.Uses(i) { // its node need not keep verdicts about services that it does not use
 			continue
 		}
 		for _, e := range s.Servers {

@@ -1,8 +1,9 @@
-// Package quotasim lets callers meet vendors as they really are, in virtual time: each with a limit on a whole account, which replicas share.
-// The members and stewards are those that are shipped, from package quota. Simulated are callers, vendors and the network. Beside them stand
-// other ways of calling, and one that knows all.
+// Package quotasim is a discrete-event simulation of replicas that share an API provider's
+// account-wide rate limit. The members and aggregators run the production code of package quota.
+// The callers, the providers and the network are simulated. For comparison there are other
+// limiters, and an oracle that knows the provider's state.
 //
-// Command benchmarks/quota/tables prints what comes of that.
+// The command benchmarks/quota/tables prints the results.
 package quotasim
 
 import (
@@ -13,42 +14,43 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim/eventqueue"
 )
 
-type sim struct {
+type scheduler struct {
 	now time.Duration
 	q   eventqueue.Agenda[func()]
 	seq uint64
 	r   *rand.Rand
 }
 
-func (s *sim) after(d time.Duration, f func()) {
+func (s *scheduler) after(d time.Duration, f func()) {
 	s.seq++
 	s.q.Add(eventqueue.Event[func()]{At: s.now + max(d, 0), N: s.seq, What: f})
 }
 
-func (s *sim) run(to time.Duration) {
+func (s *scheduler) run(to time.Duration) {
 	for e, ok := s.q.Take(to); ok; e, ok = s.q.Take(to) {
 		s.now = e.At
 		e.What()
 	}
 }
 
-// call is one that a user wants.
+// call is a user's call, with all its attempts.
 type call struct {
 	member         int
 	born, deadline time.Duration
-	cost, actual   float64 // expected, and what the vendor counts
-	settled        float64 // what the caller believes that it has cost
+	cost, actual   float64 // the estimated cost, and the cost that the provider counts
+	settled        float64 // the cost that the caller reports afterwards
 	tries          int
 	grant          func()
 }
 
-// limiter decides when attempts go. It calls c.grant when one may go, and nothing if it may not go in time.
+// limiter decides when attempts are sent. acquire calls c.grant when the attempt may be sent, and
+// never if that would be too late for the deadline.
 type limiter interface {
 	acquire(c *call)
-	answered(c *call, s status, took time.Duration)
+	record(c *call, s status, took time.Duration)
 }
 
-// status is what a vendor answers.
+// status is the rate-limit information in a provider's response.
 type status struct {
 	refused, hasLeft, fills bool
 	retryAfter, reset, per  time.Duration
@@ -56,11 +58,11 @@ type status struct {
 }
 
 type world struct {
-	*sim
-	sc                                *Vendor
+	*scheduler
+	provider                          *Provider
 	n                                 int
-	v                                 *vendor
-	p                                 limiter
+	server                            *providerServer
+	limiter                           limiter
 	from                              time.Duration
 	cut                               int
 	wanted, good, late, sent, refused float64
@@ -68,8 +70,9 @@ type world struct {
 	want                              []float64
 }
 
-// demand draws the calls of a member, whose rate may change.
-func (w *world) calls(i int, rate func() float64, to time.Duration) {
+// generateCalls draws member i's calls until the time to, as a Poisson process whose rate may
+// change.
+func (w *world) generateCalls(i int, rate func() float64, to time.Duration) {
 	var next func()
 	arrive := func() { w.call(i); next() }
 	next = func() {
@@ -94,11 +97,11 @@ func (w *world) calls(i int, rate func() float64, to time.Duration) {
 }
 
 func (w *world) call(i int) {
-	c := &call{member: i, born: w.now, deadline: w.now + w.sc.patience, cost: 1, actual: 1, settled: 1}
-	if w.sc.tokens {
+	c := &call{member: i, born: w.now, deadline: w.now + w.provider.timeout, cost: 1, actual: 1, settled: 1}
+	if w.provider.tokens {
 		c.cost, c.actual = 2000, 2000*math.Exp(w.r.NormFloat64()*.8-.32)
-		c.settled = c.actual * max(w.sc.cached, 1)
-		c.cost *= max(w.sc.cached, 1)
+		c.settled = c.actual * max(w.provider.cached, 1)
+		c.cost *= max(w.provider.cached, 1)
 	}
 	if w.now >= w.from {
 		w.wanted++
@@ -109,7 +112,7 @@ func (w *world) call(i int) {
 
 func (w *world) attempt(c *call) {
 	c.grant = func() { w.send(c) }
-	w.p.acquire(c)
+	w.limiter.acquire(c)
 }
 
 func (w *world) sendNow(c *call) { w.sendIn(c, 0) }
@@ -123,22 +126,22 @@ func (w *world) sendIn(c *call, d time.Duration) {
 	}
 	began := w.now
 	arrive := func() {
-		s := w.v.take(w.now, c.actual)
+		s := w.server.take(w.now, c.actual)
 		takes := 10 * time.Millisecond
 		if !s.refused {
-			takes += time.Duration(float64(w.sc.answer) * (.5 + w.r.Float64()))
-			if w.v.places > 0 {
-				w.after(takes, func() { w.v.under-- })
+			takes += time.Duration(float64(w.provider.latency) * (.5 + w.r.Float64()))
+			if w.server.maxInFlight > 0 {
+				w.after(takes, func() { w.server.inFlight-- })
 			}
 		} else if counts {
 			w.refused++
 		}
 		w.after(takes, func() {
-			w.p.answered(c, s, w.now-began)
+			w.limiter.record(c, s, w.now-began)
 			switch {
 			case !s.refused && w.now <= c.deadline:
 				if counts {
-					if w.good++; w.sc.tokens { // of tokens, not of calls
+					if w.good++; w.provider.tokens { // count tokens, not calls
 						w.good += c.actual/2000 - 1
 					}
 					w.got[c.member]++

@@ -6,11 +6,11 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// none sends at once.
+// none is the limiter that sends every attempt at once.
 type none struct{}
 
-func (none) acquire(c *call)                       { c.grant() }
-func (none) answered(*call, status, time.Duration) {}
+func (none) acquire(c *call)                     { c.grant() }
+func (none) record(*call, status, time.Duration) {}
 
 // xrate is x/time/rate with the limit divided by the number of replicas.
 type xrate struct {
@@ -22,14 +22,14 @@ var epoch = time.Unix(1e9, 0)
 
 func newRate(w *world) limiter {
 	x := &xrate{w: w}
-	limit := w.sc.Limit
+	limit := w.provider.Limit
 	for range w.n {
-		burst := max(w.sc.allowed/float64(w.n), 1)
-		if w.sc.tokens {
+		burst := max(w.provider.allowed/float64(w.n), 1)
+		if w.provider.tokens {
 			burst = max(burst, 40000)
 		}
 		l := rate.NewLimiter(rate.Limit(limit.Count/limit.Per.Seconds()/float64(w.n)), int(burst))
-		if !w.sc.tokens {
+		if !w.provider.tokens {
 			l.AllowN(epoch, 0)
 		}
 		x.l = append(x.l, l)
@@ -41,18 +41,19 @@ func (x *xrate) acquire(c *call) {
 	now := epoch.Add(x.w.now)
 	r := x.l[c.member].ReserveN(now, int(c.cost))
 	d := r.DelayFrom(now)
-	if !r.OK() || x.w.now+d+x.w.sc.answer*3/2+20*time.Millisecond > c.deadline { // it knows how long answers take
+	if !r.OK() || x.w.now+d+x.w.provider.latency*3/2+20*time.Millisecond > c.deadline { // it is given the true latency
 		r.CancelAt(now)
 		return
 	}
 	x.w.after(d, c.grant)
 }
-func (x *xrate) answered(*call, status, time.Duration) {}
+func (x *xrate) record(*call, status, time.Duration) {}
 
-// oracle knows what the vendor has left, and sends just that, the calls with the least time first.
+// oracle knows the provider's remaining quota and sends exactly that much, in the order of arrival.
+// It drops calls that can no longer meet their deadline.
 type oracle struct {
-	w    *world
-	line []*call
+	w       *world
+	waiting []*call
 }
 
 func newOracle(w *world) limiter {
@@ -62,19 +63,19 @@ func newOracle(w *world) limiter {
 	look()
 	return o
 }
-func (o *oracle) acquire(c *call)                       { o.line = append(o.line, c); o.serve() }
-func (o *oracle) answered(*call, status, time.Duration) {}
+func (o *oracle) acquire(c *call)                     { o.waiting = append(o.waiting, c); o.serve() }
+func (o *oracle) record(*call, status, time.Duration) {}
 func (o *oracle) serve() {
-	for len(o.line) > 0 {
-		c := o.line[0]
-		if o.w.now+time.Duration(1.5*float64(o.w.sc.answer))+20*time.Millisecond > c.deadline {
-			o.line = o.line[1:]
+	for len(o.waiting) > 0 {
+		c := o.waiting[0]
+		if o.w.now+time.Duration(1.5*float64(o.w.provider.latency))+20*time.Millisecond > c.deadline {
+			o.waiting = o.waiting[1:]
 			continue
 		}
-		if !o.w.v.room(o.w.now, c.actual) {
+		if !o.w.server.wouldAccept(o.w.now, c.actual) {
 			return
 		}
-		o.line = o.line[1:]
+		o.waiting = o.waiting[1:]
 		o.w.sendNow(c)
 	}
 }

@@ -2,15 +2,17 @@ package quotasim
 
 import "time"
 
-// Loads are kinds of demand, by name. They call share with a part of the limit, which a tenth of the members gets most of.
+// Loads are the demand patterns, by name. Each calls share to set the total load, as a multiple of
+// the limit. The fraction skew of it comes from a tenth of the members, beginning with member
+// first.
 var Loads = map[string]func(w *world, share func(load, skew float64, first int)){
-	// Twice the limit, most of it from a tenth of the members, others every 15 s.
+	// Twice the limit, mostly from a tenth of the members, which changes every 15 s.
 	"over": func(w *world, share func(float64, float64, int)) {
 		for i := range 100 {
 			w.after(time.Duration(i)*15*sec, func() { share(2, .8, i*max(w.n/10, 1)) })
 		}
 	},
-	// .7 of the limit, moving too.
+	// The same with 0.7 of the limit.
 	"under": func(w *world, share func(float64, float64, int)) {
 		for i := range 100 {
 			w.after(time.Duration(i)*15*sec, func() { share(.7, .8, i*max(w.n/10, 1)) })

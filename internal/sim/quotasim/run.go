@@ -8,16 +8,16 @@ import (
 
 // Config describes a simulation.
 type Config struct {
-	Vendor  *Vendor
+	Vendor  *Provider
 	Load    string // see Loads
 	Members int
 	Limiter string // see Limiters
-	Cut     int    // so many members are cut off from the others from the second minute on, for a minute
+	Cut     int    // members that are partitioned from the others during the third minute
 	Seed    uint64
 	Lasts   time.Duration // default 8 minutes
 }
 
-// Limiters are ways of calling, by name.
+// Limiters are the limiters to compare, by name.
 var Limiters = map[string]func(*world) limiter{
 	"oracle": newOracle,
 	"none":   func(*world) limiter { return none{} },
@@ -25,23 +25,23 @@ var Limiters = map[string]func(*world) limiter{
 	"ours":   newFleet,
 }
 
-// Result is what a simulation comes to.
+// Result holds the results of a simulation.
 type Result struct {
-	Good    float64 // calls that succeeded; of tokens: in units of 2,000
-	Refused float64 // share of the calls sent that the vendor refused
-	Fair    float64 // Jain's index over the members of what share of their calls succeeded
+	Good    float64 // calls that succeeded; for token limits, in units of 2,000 tokens
+	Refused float64 // share of the attempts that the provider refused
+	Fair    float64 // Jain's fairness index of the members' success rates
 }
 
 // Run runs a simulation.
 func Run(c Config) Result {
 	lasts, sc, n := cmp.Or(c.Lasts, 8*time.Minute), c.Vendor, c.Members
-	w := &world{sim: &sim{r: rand.New(rand.NewPCG(c.Seed, 1))}, sc: sc, n: n, v: sc.make(), got: make([]float64, n), want: make([]float64, n), cut: c.Cut}
+	w := &world{scheduler: &scheduler{r: rand.New(rand.NewPCG(c.Seed, 1))}, provider: sc, n: n, server: sc.make(), got: make([]float64, n), want: make([]float64, n), cut: c.Cut}
 	w.from = max(time.Minute, sc.from)
-	w.v.r = rand.New(rand.NewPCG(c.Seed, 2))
+	w.server.r = rand.New(rand.NewPCG(c.Seed, 2))
 	if sc.from > 0 {
 		lasts = 3 * sc.from
 	}
-	w.p = Limiters[c.Limiter](w)
+	w.limiter = Limiters[c.Limiter](w)
 	rates, unit := make([]float64, n), 1.
 	if sc.tokens {
 		unit = 2000
@@ -60,11 +60,11 @@ func Run(c Config) Result {
 		}
 	})
 	for i := range n {
-		w.calls(i, func() float64 { return rates[i] }, lasts)
+		w.generateCalls(i, func() float64 { return rates[i] }, lasts)
 	}
-	if sc.strange > 0 {
+	if sc.foreignRate > 0 {
 		var next func()
-		next = func() { w.v.take(w.now, 1); w.after(secs(w.r.ExpFloat64()/sc.strange), next) }
+		next = func() { w.server.take(w.now, 1); w.after(secs(w.r.ExpFloat64()/sc.foreignRate), next) }
 		next()
 	}
 	w.run(lasts + 30*time.Second)
@@ -79,9 +79,10 @@ func Run(c Config) Result {
 	return Result{w.good, w.refused / max(w.sent, 1), sum * sum / (float64(n) * max(squares, 1e-9))}
 }
 
-// Possible returns how many calls could succeed: what one who knows all gets, but not what it takes from others on the account.
+// Possible returns how many calls could succeed at best. That is the oracle's result, without the
+// quota that the oracle would take from other users of the account.
 func Possible(c Config) float64 {
-	if c.Vendor.strange > 0 && c.Load == "over" {
+	if c.Vendor.foreignRate > 0 && c.Load == "over" {
 		return c.Vendor.allowed * (cmp.Or(c.Lasts, 8*time.Minute) - time.Minute).Seconds()
 	}
 	c.Limiter = "oracle"

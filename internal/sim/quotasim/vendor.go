@@ -6,33 +6,33 @@ import (
 	"time"
 )
 
-// meter is one limit of a vendor.
+// meter is one rate limit of a provider.
 type meter interface {
 	left(now time.Duration) float64
 	use(now time.Duration, cost float64)
-	free(now time.Duration, cost float64) time.Duration // until there is room
-	told() (limit float64, per, reset time.Duration, fills bool)
+	free(now time.Duration, cost float64) time.Duration // time until cost fits into the limit
+	headers() (limit float64, per, reset time.Duration, fills bool)
 }
 
-type bucket struct {
+type tokenBucket struct {
 	rate, size, used float64
 	at               time.Duration
 }
 
-func (b *bucket) left(now time.Duration) float64 {
+func (b *tokenBucket) left(now time.Duration) float64 {
 	b.used = max(b.used-(now-b.at).Seconds()*b.rate, 0)
 	b.at = now
 	return b.size - b.used
 }
-func (b *bucket) use(_ time.Duration, cost float64) { b.used += cost }
-func (b *bucket) free(now time.Duration, cost float64) time.Duration {
+func (b *tokenBucket) use(_ time.Duration, cost float64) { b.used += cost }
+func (b *tokenBucket) free(now time.Duration, cost float64) time.Duration {
 	return secs((min(cost, b.size) - b.left(now)) / b.rate)
 }
-func (b *bucket) told() (float64, time.Duration, time.Duration, bool) {
+func (b *tokenBucket) headers() (float64, time.Duration, time.Duration, bool) {
 	return b.size, 0, secs(b.used / b.rate), true
 }
 
-type window struct {
+type fixedWindow struct {
 	count float64
 	per   time.Duration
 	used  float64
@@ -40,26 +40,26 @@ type window struct {
 	now   time.Duration
 }
 
-func (w *window) left(now time.Duration) float64 {
+func (w *fixedWindow) left(now time.Duration) float64 {
 	if b := now.Truncate(w.per); b != w.begin {
 		w.begin, w.used = b, 0
 	}
 	w.now = now
 	return w.count - w.used
 }
-func (w *window) use(_ time.Duration, cost float64) { w.used += cost }
-func (w *window) free(now time.Duration, cost float64) time.Duration {
+func (w *fixedWindow) use(_ time.Duration, cost float64) { w.used += cost }
+func (w *fixedWindow) free(now time.Duration, cost float64) time.Duration {
 	if w.left(now) >= min(cost, w.count) {
 		return 0
 	}
 	return w.begin + w.per - w.now
 }
-func (w *window) told() (float64, time.Duration, time.Duration, bool) {
+func (w *fixedWindow) headers() (float64, time.Duration, time.Duration, bool) {
 	return w.count, 0, w.begin + w.per - w.now, false
 }
 
-// sliding counts what was used in the last while, in 60 parts.
-type sliding struct {
+// slidingWindow is a sliding-window limit with 60 buckets.
+type slidingWindow struct {
 	count float64
 	per   time.Duration
 	parts [60]float64
@@ -67,7 +67,7 @@ type sliding struct {
 	now   time.Duration
 }
 
-func (s *sliding) left(now time.Duration) float64 {
+func (s *slidingWindow) left(now time.Duration) float64 {
 	s.now = now
 	part := int64(now / (s.per / 60))
 	for ; s.last < part; s.last++ {
@@ -79,8 +79,8 @@ func (s *sliding) left(now time.Duration) float64 {
 	}
 	return s.count - sum
 }
-func (s *sliding) use(_ time.Duration, cost float64) { s.parts[s.last%60] += cost }
-func (s *sliding) free(now time.Duration, cost float64) time.Duration {
+func (s *slidingWindow) use(_ time.Duration, cost float64) { s.parts[s.last%60] += cost }
+func (s *slidingWindow) free(now time.Duration, cost float64) time.Duration {
 	lacks := min(cost, s.count) - s.left(now)
 	for i := int64(1); i <= 60; i++ {
 		if lacks <= 0 {
@@ -90,47 +90,47 @@ func (s *sliding) free(now time.Duration, cost float64) time.Duration {
 	}
 	return s.per
 }
-func (s *sliding) told() (float64, time.Duration, time.Duration, bool) {
+func (s *slidingWindow) headers() (float64, time.Duration, time.Duration, bool) {
 	return s.count, 0, s.per / 60, false
 }
 
 func secs(s float64) time.Duration { return time.Duration(max(s, 0) * 1e9) }
 
-// vendor decides about calls, and says what it says about them.
-type vendor struct {
-	meters  []meter
-	headers string // "": none; ra, full, minute, stale, other, partial
-	block   time.Duration
-	until   time.Duration // of the block
-	chance  float64       // of a refusal that has nothing to do with the limit
-	after   time.Duration // its Retry-After
-	broke   [2]time.Duration
-	r       *rand.Rand
-	n       int
-	old     status
-	oldAt   time.Duration
-	places  int // that many calls at the same time; 0: no limit
-	under   int
-	minute  window // what the headers tell, if the vendor holds a minute's limit by the second
+// providerServer admits or refuses calls, and produces the rate-limit headers of its responses.
+type providerServer struct {
+	meters      []meter
+	headers     string // "": none; ra, full, minute, stale, other, partial
+	block       time.Duration
+	until       time.Duration // end of the current block
+	chance      float64       // probability of a refusal that is unrelated to the limit
+	after       time.Duration // its Retry-After
+	noCredit    [2]time.Duration
+	r           *rand.Rand
+	n           int
+	old         status
+	oldAt       time.Duration
+	maxInFlight int // concurrency limit; 0 means none
+	inFlight    int
+	minute      fixedWindow // what the headers report if a per-minute limit is enforced per second
 }
 
-// room reports whether a call would be accepted.
-func (v *vendor) room(now time.Duration, cost float64) bool {
+// wouldAccept reports whether a call would be accepted.
+func (v *providerServer) wouldAccept(now time.Duration, cost float64) bool {
 	for _, m := range v.meters {
 		if m.free(now, cost) > 0 {
 			return false
 		}
 	}
-	return (v.places == 0 || v.under < v.places) && now >= v.until && !(now >= v.broke[0] && now < v.broke[1])
+	return (v.maxInFlight == 0 || v.inFlight < v.maxInFlight) && now >= v.until && !(now >= v.noCredit[0] && now < v.noCredit[1])
 }
 
-func (v *vendor) take(now time.Duration, cost float64) (s status) {
+func (v *providerServer) take(now time.Duration, cost float64) (s status) {
 	v.n++
-	if v.places > 0 {
-		if v.under == v.places {
+	if v.maxInFlight > 0 {
+		if v.inFlight == v.maxInFlight {
 			return status{refused: true}
 		}
-		v.under++
+		v.inFlight++
 		return status{}
 	}
 	var wait time.Duration
@@ -141,9 +141,9 @@ func (v *vendor) take(now time.Duration, cost float64) (s status) {
 		}
 	}
 	chance := v.chance > 0 && v.r.Float64() < v.chance
-	broke := now >= v.broke[0] && now < v.broke[1]
+	noCredit := now >= v.noCredit[0] && now < v.noCredit[1]
 	switch {
-	case broke:
+	case noCredit:
 		return status{refused: true}
 	case now < v.until, v.block > 0 && wait > 0:
 		v.until = now + v.block
@@ -162,20 +162,20 @@ func (v *vendor) take(now time.Duration, cost float64) (s status) {
 	}
 	m := v.meters[at]
 	full := status{refused: s.refused, retryAfter: s.retryAfter, hasLeft: true, left: math.Floor(max(m.left(now), 0))}
-	full.limit, full.per, full.reset, full.fills = m.told()
+	full.limit, full.per, full.reset, full.fills = m.headers()
 	if !full.fills {
 		full.reset = time.Duration(math.Ceil(full.reset.Seconds())) * time.Second
 	}
 	switch v.headers {
 	case "full":
 		return full
-	case "minute": // of a minute, while the vendor holds it by the second
+	case "minute": // reports the per-minute limit, although it is enforced per second
 		v.minute.left(now)
 		if !s.refused {
 			v.minute.use(now, cost)
 		}
 		s.hasLeft, s.limit, s.left = true, v.minute.count, max(v.minute.left(now), 0)
-		_, _, s.reset, _ = v.minute.told()
+		_, _, s.reset, _ = v.minute.headers()
 		return s
 	case "partial":
 		s.hasLeft, s.left = true, full.left
@@ -187,7 +187,7 @@ func (v *vendor) take(now time.Duration, cost float64) (s status) {
 		o := v.old
 		o.refused, o.retryAfter = s.refused, s.retryAfter
 		return o
-	case "other": // every tenth answer is about another resource, which is used up
+	case "other": // every tenth response describes another resource, which is exhausted
 		if v.n%10 == 0 {
 			return status{refused: s.refused, retryAfter: s.retryAfter, hasLeft: true, limit: 30, reset: 50 * time.Second}
 		}

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	shortQueue = 100 // a tenth of a second at the default capacity
-	split      = .6  // share of the members on the larger side
+	shortQueue      = 100 // requests; a tenth of a second at the default capacity
+	largerSideShare = .6  // share of the members on the larger side
 )
 
 // All are the scenarios without zones, in the order in which tables show them.
@@ -21,35 +21,35 @@ var All = slices.Concat(
 		{ID: "S1s", Title: "the server stalls for 5 s", Lasts: 5 * time.Second, fault: stallFor(5 * time.Second)},
 		{ID: "S2", Title: "hard down for 30 s: instant refusals", Lasts: 30 * time.Second, fault: refuse(30 * time.Second)},
 		{ID: "S3", Title: "capacity halved for 30 s, deep queue", Lasts: 30 * time.Second, fault: halve},
-		{ID: "S3w", Title: "twelve workers take so long for each request for 30 s that half of the load fits", Lasts: 30 * time.Second, configure: server(func(c *sim.ServerConfig) { c.Workers = 12 }), fault: cramp},
-		{ID: "S3q", Title: "a service with room for all of its calls takes 3 s for each for 20 s", Lasts: 20 * time.Second, configure: server(roomy), fault: dawdle},
-		{ID: "S3r", Title: "capacity halved for 30 s, short queue that refuses", Lasts: 30 * time.Second, configure: short, fault: halve},
-		{ID: "S4-30f", Title: "30 % errors for 60 s, fast", Lasts: time.Minute, fault: errors(.3, sim.Rejected, time.Minute)},
-		{ID: "S4-60f", Title: "60 % errors for 60 s, fast", Lasts: time.Minute, fault: errors(.6, sim.Rejected, time.Minute)},
-		{ID: "S4-30b", Title: "30 % of requests vanish for 60 s", Lasts: time.Minute, fault: errors(.3, sim.Swallowed, time.Minute)},
-		{ID: "S4-60b", Title: "60 % of requests vanish for 60 s", Lasts: time.Minute, fault: errors(.6, sim.Swallowed, time.Minute)},
-		{ID: "S4-30c", Title: "30 % errors for 60 s that cost as much as answers", Lasts: time.Minute, fault: errors(.3, sim.Spoiled, time.Minute)},
-		{ID: "S4-60c", Title: "60 % errors for 60 s that cost as much as answers", Lasts: time.Minute, fault: errors(.6, sim.Spoiled, time.Minute)},
+		{ID: "S3w", Title: "twelve workers take so long for each request for 30 s that half of the load fits", Lasts: 30 * time.Second, configure: server(func(c *sim.ServerConfig) { c.Workers = 12 }), fault: halfOfLoad},
+		{ID: "S3q", Title: "a service with room for all of its calls takes 3 s for each for 20 s", Lasts: 20 * time.Second, configure: server(unqueued), fault: slowResponses},
+		{ID: "S3r", Title: "capacity halved for 30 s, short queue that refuses", Lasts: 30 * time.Second, configure: useShortQueue, fault: halve},
+		{ID: "S4-30f", Title: "30 % errors for 60 s, fast", Lasts: time.Minute, fault: failRequests(.3, sim.Rejected, time.Minute)},
+		{ID: "S4-60f", Title: "60 % errors for 60 s, fast", Lasts: time.Minute, fault: failRequests(.6, sim.Rejected, time.Minute)},
+		{ID: "S4-30b", Title: "30 % of requests vanish for 60 s", Lasts: time.Minute, fault: failRequests(.3, sim.Dropped, time.Minute)},
+		{ID: "S4-60b", Title: "60 % of requests vanish for 60 s", Lasts: time.Minute, fault: failRequests(.6, sim.Dropped, time.Minute)},
+		{ID: "S4-30c", Title: "30 % errors for 60 s that cost as much as answers", Lasts: time.Minute, fault: failRequests(.3, sim.FailsAfterWork, time.Minute)},
+		{ID: "S4-60c", Title: "60 % errors for 60 s that cost as much as answers", Lasts: time.Minute, fault: failRequests(.6, sim.FailsAfterWork, time.Minute)},
 		{ID: "S5", Title: "flapping, 10 s refusing, 10 s up, for 2 min", Lasts: 2 * time.Minute, fault: flap},
 		{ID: "S6", Title: "refuses for 10 s, comes back at 30 % of capacity, full after 60 s, deep queue", Lasts: 70 * time.Second, fault: cold},
-		{ID: "S6r", Title: "the same with a short queue that refuses", Lasts: 70 * time.Second, configure: short, fault: cold},
-		{ID: "S7", Title: "healthy with 5 % errors for 10 min", Lasts: 10 * time.Minute, fault: errors(.05, sim.Rejected, 10*time.Minute)},
+		{ID: "S6r", Title: "the same with a short queue that refuses", Lasts: 70 * time.Second, configure: useShortQueue, fault: cold},
+		{ID: "S7", Title: "healthy with 5 % errors for 10 min", Lasts: 10 * time.Minute, fault: failRequests(.05, sim.Rejected, 10*time.Minute)},
 		{ID: "S8", Title: "the gossip splits 60/40 during S1", Lasts: 10 * time.Second, fault: func(r *run) {
 			stall(r)
 			sixtyForty(r)
 		}},
-		{ID: "S9-closed", Title: "S1 while one steward says: closed to all", Lasts: 10 * time.Second, begin: lyingSteward(sim.ClosedToAll), fault: stall},
-		{ID: "S9-well", Title: "S1 while one steward says: all is well", Lasts: 10 * time.Second, begin: lyingSteward(sim.AllIsWell), fault: stall},
+		{ID: "S9-closed", Title: "S1 while one steward says: closed to all", Lasts: 10 * time.Second, begin: lyingAggregator(sim.RefuseAll), fault: stall},
+		{ID: "S9-well", Title: "S1 while one steward says: all is well", Lasts: 10 * time.Second, begin: lyingAggregator(sim.ClaimHealthy), fault: stall},
 	},
 	lyingReporters(),
 	[]Scenario{
 		{ID: "S10", Title: "one member's own path is broken for 60 s", Lasts: time.Minute, fault: ownPath},
 		{ID: "S11", Title: "demand surges to 1.5 x capacity for 60 s", Lasts: time.Minute, fault: surge},
-		{ID: "S11r", Title: "the same with a short queue that refuses", Lasts: time.Minute, configure: short, fault: surge},
-		{ID: "S12", Title: "10 % of the members see 50 % fast failures for 60 s", Lasts: time.Minute, fault: someSee},
+		{ID: "S11r", Title: "the same with a short queue that refuses", Lasts: time.Minute, configure: useShortQueue, fault: surge},
+		{ID: "S12", Title: "10 % of the members see 50 % fast failures for 60 s", Lasts: time.Minute, fault: partialFailures},
 		{ID: "S13", Title: "very low traffic, .1 a second and member: hard down for 5 min", Lasts: 5 * time.Minute, configure: lowTraffic, fault: refuse(5 * time.Minute)},
 		{ID: "S34", Title: "30 % of requests vanish and capacity is halved, for 30 s", Lasts: 30 * time.Second, fault: func(r *run) {
-			errors(.3, sim.Swallowed, 30*time.Second)(r)
+			failRequests(.3, sim.Dropped, 30*time.Second)(r)
 			halve(r)
 		}},
 		{ID: "S14-1", Title: "one member sends ten times its load for 60 s", Lasts: time.Minute, fault: greedy(1)},
@@ -58,7 +58,7 @@ var All = slices.Concat(
 	},
 )
 
-func short(c *sim.Config, _ *Params) { c.Services[0].Servers[0].Queue = shortQueue }
+func useShortQueue(c *sim.Config, _ *Params) { c.Services[0].Servers[0].Queue = shortQueue }
 
 func lowTraffic(c *sim.Config, p *Params) { c.Services[0].Load = .1 * float64(p.N) }
 
@@ -94,25 +94,26 @@ func halveFor(d time.Duration) func(*run) {
 	}
 }
 
-// roomy gives the server so many workers that no call ever waits for one. Each takes 20 ms for a request.
-func roomy(c *sim.ServerConfig) { c.Workers, c.Capacity = 10_000, 10_000/.02 }
+// unqueued gives the server so many workers that no request is ever queued. Each request takes 20
+// ms.
+func unqueued(c *sim.ServerConfig) { c.Workers, c.Capacity = 10_000, 10_000/.02 }
 
-// dawdle has the server take 3 s for each request.
-func dawdle(r *run) {
+// slowResponses makes the server take 3 s per request, for 20 s.
+func slowResponses(r *run) {
 	s := r.server()
 	r.down = func(int) bool { return true }
 	s.SetCapacity(r.World, float64(s.Workers)/3)
 	r.at(20*time.Second, func() { s.SetCapacity(r.World, s.Capacity) })
 }
 
-// cramp gives the server half of the capacity that the load needs.
-func cramp(r *run) {
+// halfOfLoad reduces the server's capacity to half of the load, for 30 s.
+func halfOfLoad(r *run) {
 	s := r.server()
 	s.SetCapacity(r.World, r.Service(0).Load/2)
 	r.at(30*time.Second, func() { s.SetCapacity(r.World, s.Capacity) })
 }
 
-func errors(share float64, how sim.Fate, d time.Duration) func(*run) {
+func failRequests(share float64, how sim.Fate, d time.Duration) func(*run) {
 	return func(r *run) {
 		rng := r.FaultRand()
 		r.server().Fate = func(*sim.Member) sim.Fate {
@@ -148,12 +149,12 @@ func cold(r *run) {
 
 func sixtyForty(r *run) {
 	n := float64(r.params.N)
-	r.Split(func(m *sim.Member) bool { return float64(m.Index) >= split*n }, false)
+	r.Split(func(m *sim.Member) bool { return float64(m.Index) >= largerSideShare*n }, false)
 	r.at(40*time.Second, r.Heal)
 }
 
-func lyingSteward(lie func(*wire.VerdictRow)) func(*run) {
-	return func(r *run) { r.Stewards(0)[0].LieInVerdicts(lie) }
+func lyingAggregator(lie func(*wire.VerdictRow)) func(*run) {
+	return func(r *run) { r.Aggregators(0)[0].LieInVerdicts(lie) }
 }
 
 func lyingReporters() (l []Scenario) {
@@ -180,7 +181,7 @@ func ownPath(r *run) {
 	mine := r.Members()[0]
 	r.server().Fate = func(m *sim.Member) sim.Fate {
 		if m == mine {
-			return sim.Swallowed
+			return sim.Dropped
 		}
 		return sim.Queued
 	}
@@ -206,10 +207,10 @@ func greedy(members int) func(*run) {
 // handles in 20 s at full capacity.
 func flush(r *run) {
 	s := r.server()
-	before := s.Answered
+	before := s.Succeeded
 	var fill func()
 	fill = func() {
-		full := min(float64(s.Answered-before)/(20*s.Capacity), 1)
+		full := min(float64(s.Succeeded-before)/(20*s.Capacity), 1)
 		s.SetCapacity(r.World, s.Capacity*(.3+.7*full))
 		if full < 1 {
 			r.at(100*time.Millisecond, fill)
@@ -218,7 +219,7 @@ func flush(r *run) {
 	fill()
 }
 
-func someSee(r *run) {
+func partialFailures(r *run) {
 	rng := r.FaultRand()
 	n := max(r.params.N/10, 1)
 	r.server().Fate = func(m *sim.Member) sim.Fate {

@@ -7,11 +7,13 @@ import (
 
 var thirds = model.Mix{Plus: 42, Sheddable: 42}
 
-// settles is how many seconds after the onset ClassFigures begin: by then the members know how much may go.
-const settles = 6
+// settleSeconds is the time after the onset at which ClassFigures begin. By then the members'
+// limits have converged.
+const settleSeconds = 6
 
-// ClassFigures is the share of the calls of each class that succeeded, from 6 s after the onset to the end of the fault.
-// If users make several calls at a time, it is the share of those for whom all succeeded.
+// ClassFigures is the success rate of each criticality, from 6 s after the onset to the end of the
+// fault. If users load pages of several calls, it is the share of the pages whose calls all
+// succeeded.
 type ClassFigures struct {
 	CriticalPlus float64 `json:"critical_plus"`
 	Critical     float64 `json:"critical"`
@@ -24,7 +26,7 @@ func (r *run) classFigures(end int) *ClassFigures {
 		parts = &r.Service(0).Count.Pages
 	}
 	share := func(c criticality.Class) float64 {
-		return parts[criticality.Of(c)].Goodput(r.onset+settles, end)
+		return parts[criticality.Of(c)].Goodput(r.onset+settleSeconds, end)
 	}
 	return &ClassFigures{share(criticality.CriticalPlus), share(criticality.Critical), share(criticality.Sheddable)}
 }

@@ -12,11 +12,11 @@ var Extras = []Extra{
 	{ID: "disorder", Title: "a fifth of the messages come late, out of order or twice", configure: network(sim.Network{Reorder: .2, Duplicate: .2})},
 	{ID: "garble", Title: "a hundredth of the messages have bits flipped", configure: network(sim.Network{Garble: .01})},
 	{ID: "crash-steward", Title: "a steward crashes 2 s after the onset", fault: func(r *run) {
-		r.at(2*time.Second, func() { r.Crash(r.Stewards(0)[0]) })
+		r.at(2*time.Second, func() { r.Crash(r.Aggregators(0)[0]) })
 	}},
 	{ID: "crash-member", Title: "a member that is no steward crashes 2 s after the onset", fault: func(r *run) {
 		r.at(2*time.Second, func() {
-			if m := r.other(); m != nil {
+			if m := r.nonAggregator(); m != nil {
 				r.Crash(m)
 			}
 		})
@@ -33,7 +33,7 @@ var Extras = []Extra{
 		r.at(40*time.Second, r.Heal)
 	}},
 	{ID: "pause", Title: "a steward stands still for 5 s, 2 s after the onset", fault: func(r *run) {
-		r.at(2*time.Second, func() { r.Pause(r.Stewards(0)[0], 5*time.Second) })
+		r.at(2*time.Second, func() { r.Pause(r.Aggregators(0)[0], 5*time.Second) })
 	}},
 	{ID: "skew", Title: "clocks run up to 1 % fast or slow, and some jump by an hour", begin: func(r *run) {
 		for _, m := range r.Members() {
@@ -54,11 +54,11 @@ var Extras = []Extra{
 	{ID: "pauses-5-5", Title: "the same for .5 s every 5 s", begin: pauses(500*time.Millisecond, 5*time.Second)},
 	{ID: "pauses-5-2", Title: "the same for .5 s every 2 s", begin: pauses(500*time.Millisecond, 2*time.Second)},
 	{ID: "spells", Title: "answers take .3 s more for 1.5 s of every 5 s", begin: spells},
-	{ID: "floor", Title: "2 % of the requests fail at once", begin: func(r *run) { errors(.02, sim.Rejected, 24*time.Hour)(r) }},
+	{ID: "floor", Title: "2 % of the requests fail at once", begin: func(r *run) { failRequests(.02, sim.Rejected, 24*time.Hour)(r) }},
 	{ID: "slower", Title: "the server is 1.6 times slower from the onset on, for good", fault: func(r *run) {
 		r.server().SetCapacity(r.World, r.server().Capacity/1.6)
 	}},
-	{ID: "roomy", Title: "the server has room for every request, and takes 20 ms for each", configure: server(roomy)},
+	{ID: "roomy", Title: "the server has room for every request, and takes 20 ms for each", configure: server(unqueued)},
 	{ID: "slow-replica", Title: "10 workers, one of them 20 times as slow", configure: server(func(c *sim.ServerConfig) {
 		c.Workers, c.SlowWorkers, c.Slowdown = 10, 1, 20
 	})},
@@ -75,7 +75,7 @@ var Extras = []Extra{
 		c.Queue, c.RefusalCost = shortQueue, .2
 	})},
 	{ID: "connections", Title: "a new connection costs as much as two requests, and there are 1,000 at most", configure: server(func(c *sim.ServerConfig) {
-		c.Connections = sim.Connections{Most: 1000, Cost: 2, Idle: 15 * time.Second}
+		c.Connections = sim.Connections{Max: 1000, Cost: 2, Idle: 15 * time.Second}
 	})},
 	{ID: "backlog", Title: "after the fault demand is doubled, and as usual again within 20 s", fault: backlog},
 	{ID: "restart", Title: "all members restart 5 s after the onset, their state lost", fault: func(r *run) {
@@ -85,8 +85,8 @@ var Extras = []Extra{
 			}
 		})
 	}},
-	{ID: "reload", Title: "half of the calls that fail come back as new ones after 2 s", configure: returns(.5, 2*time.Second)},
-	{ID: "redeliver", Title: "all calls that fail come back as new ones after 5 s", configure: returns(1, 5*time.Second)},
+	{ID: "reload", Title: "half of the calls that fail come back as new ones after 2 s", configure: resubmits(.5, 2*time.Second)},
+	{ID: "redeliver", Title: "all calls that fail come back as new ones after 5 s", configure: resubmits(1, 5*time.Second)},
 }
 
 // backlog adds ten seconds' worth of calls after the fault, from users who have waited for its end.
@@ -97,11 +97,11 @@ func backlog(r *run) {
 	}
 }
 
-// returns makes clients repeat a share of the failed calls, so that the number of first attempts
+// resubmits makes clients repeat a share of the failed calls, so that the number of first attempts
 // depends on the strategy.
-func returns(share float64, after time.Duration) func(*sim.Config, *Params) {
+func resubmits(share float64, after time.Duration) func(*sim.Config, *Params) {
 	return func(c *sim.Config, _ *Params) {
-		c.Services[0].Returns, c.Services[0].ReturnAfter = share, after
+		c.Services[0].Resubmit, c.Services[0].ResubmitAfter = share, after
 	}
 }
 
@@ -133,9 +133,9 @@ func server(f func(*sim.ServerConfig)) func(*sim.Config, *Params) {
 	return func(c *sim.Config, _ *Params) { f(&c.Services[0].Servers[0]) }
 }
 
-// other returns a live member that is not a steward, or nil.
-func (r *run) other() *sim.Member {
-	stewards := r.Stewards(0)
+// nonAggregator returns a live member that is not an aggregator, or nil.
+func (r *run) nonAggregator() *sim.Member {
+	stewards := r.Aggregators(0)
 next:
 	for _, m := range r.Live() {
 		for _, s := range stewards {

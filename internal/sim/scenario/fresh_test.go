@@ -35,8 +35,8 @@ func TestTroubleFromTheStart(t *testing.T) {
 		{"hangs for 4 s, then answers in its usual 400 ms", hangs, patient, .97},
 		{"hangs for 4 s, then answers unevenly", hangs, uneven, .9},
 		{"hangs for 4 s", hangs, nil, .97},
-		{"30 % never answered", errors(.3, sim.Swallowed, time.Hour), patient, .6},
-		{"30 % never answered, quick", errors(.3, sim.Swallowed, time.Hour), nil, .65},
+		{"30 % never answered", failRequests(.3, sim.Dropped, time.Hour), patient, .6},
+		{"30 % never answered, quick", failRequests(.3, sim.Dropped, time.Hour), nil, .65},
 		{"half as much again as it bears", nil, func(c *sim.Config, _ *Params) { c.Services[0].Load = 1500 }, .6},
 		{"half as much again as it bears, slow", nil, func(c *sim.Config, p *Params) {
 			patient(c, p)

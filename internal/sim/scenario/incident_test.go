@@ -55,7 +55,7 @@ func (*lookout) Delivered(*sim.World, *sim.Member, []byte)               {}
 func (*lookout) Published(*sim.World, *sim.Member, int, int, sim.Advice) {}
 func (*lookout) Decided(*sim.World, *sim.Member, *sim.Decision)          {}
 func (*lookout) Ticked(*sim.World, *sim.Member)                          {}
-func (*lookout) Told(*sim.World, *sim.Member)                            {}
+func (*lookout) MembersChanged(*sim.World, *sim.Member)                  {}
 
 func TestIncidents(t *testing.T) {
 	t.Parallel()

@@ -23,7 +23,7 @@ type Many struct {
 type ManyResult struct {
 	Fresh     float64       // share with two fresh verdicts, on average
 	Least     float64       // the same in the worst second
-	Dimmed    float64       // share that was dimmed at the end of the stall
+	Throttled float64       // share that was throttled at the end of the stall
 	Age99     time.Duration // 99th percentile of the age of advice in force
 	GossipBps float64       // bytes of gossip that each member sent in the busiest second
 	DirectBps float64       // bytes that each member sent directly to others in the busiest second
@@ -39,7 +39,7 @@ const GossipCap = 56000
 
 // Run runs the simulation.
 func (s *Many) Run() (r ManyResult) {
-	def(&s.Stall, 15*time.Second)
+	setDefault(&s.Stall, 15*time.Second)
 	c := sim.Config{Seed: s.Seed, Members: s.N, Strategy: sim.Ours(sim.Options{})}
 	load := s.Each * float64(s.N)
 	for i := range s.Services {
@@ -48,7 +48,7 @@ func (s *Many) Run() (r ManyResult) {
 		})
 	}
 	w := sim.New(c)
-	w.Run(12 * time.Second) // long enough for all members to hear about all services
+	w.Run(12 * time.Second) // long enough for all members to receive verdicts about all services
 	for _, svc := range w.Services() {
 		svc.Servers[0].Stall()
 	}
@@ -60,7 +60,7 @@ func (s *Many) Run() (r ManyResult) {
 	seconds := int(watched / time.Second)
 	for i := range seconds {
 		if settle+time.Duration(i)*time.Second == s.Stall {
-			r.Dimmed = dimmed(w)
+			r.Throttled = throttledShare(w)
 			for _, svc := range w.Services() {
 				svc.Servers[0].Resume(w)
 			}
@@ -106,10 +106,10 @@ func freshness(w *sim.World, ages *[]time.Duration) float64 {
 	return float64(fresh) / float64(max(all, 1))
 }
 
-func dimmed(w *sim.World) float64 {
+func throttledShare(w *sim.World) float64 {
 	n, all := 0, 0
 	for _, s := range w.Services() {
-		n += s.Count.Dimmed
+		n += s.Count.Throttled
 		all += len(w.Live())
 	}
 	return float64(n) / float64(max(all, 1))

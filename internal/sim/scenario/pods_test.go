@@ -74,8 +74,8 @@ type visitor struct {
 
 func (v visitor) Admit(now time.Duration, a *sim.Attempt) bool {
 	ok := v.Client.Admit(now, a)
-	replaced := sim.Start + warmUp + time.Duration(a.Endpoint%pods)*rollsIn
-	if ok && (a.Endpoint < pods && now >= replaced+heardUntil || a.Endpoint >= pods && now < replaced+heardFrom) {
+	replaced := sim.Start + warmUp + time.Duration(a.Endpoint%pods)*rolloutInterval
+	if ok && (a.Endpoint < pods && now >= replaced+maxDiscoveryDelay || a.Endpoint >= pods && now < replaced+minDiscoveryDelay) {
 		v.late[a.Endpoint] = true
 	}
 	return ok

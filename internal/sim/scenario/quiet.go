@@ -9,9 +9,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// Quiet are the scenarios in which nothing is wrong, in the order in which tables show them. They show how well calls are
-// spread over the pods of a service, and whether anybody is accused. Ten pods serve four requests at a time, in 20 ms
-// each on average, and so 200 a second. The load is a share of what they can really serve.
+// Quiet are the scenarios without a fault, in the order in which tables show them. They show how
+// well calls are balanced over the pods of a service, and whether there are false alarms. Ten pods
+// each serve four requests at a time, in 20 ms on average, and so 200 per second. The load is a
+// share of their actual capacity.
 var Quiet = ofQuiet([]Scenario{
 	{ID: "Q-equal", Title: "ten pods that are all alike", configure: quiet(sim.Exponential, 1)},
 	{ID: "Q-third", Title: "three of ten pods have 60 % of the speed", configure: quiet(sim.Exponential, 1-3*.4/quietPods), begin: thirdSlower},
@@ -33,7 +34,7 @@ const (
 	quietPod  = 200. // requests a second that a pod can serve
 )
 
-// quiet configures the pods. able is the share of their full speed that they have on average.
+// quiet configures the pods. able is their mean speed, as a share of their full speed.
 func quiet(work func(*rand.Rand) float64, able float64) func(*sim.Config, *Params) {
 	return func(c *sim.Config, p *Params) {
 		pod := sim.ServerConfig{Capacity: quietPod, Workers: 4, Work: work}
@@ -96,14 +97,14 @@ func freshPods(r *run) {
 
 // QuietFigures are the figures of the scenarios in Quiet.
 type QuietFigures struct {
-	P50      float64 `json:"p50_s"` // of how long calls took, including those that failed
+	P50      float64 `json:"p50_s"` // median duration of calls, including those that failed
 	P99      float64 `json:"p99_s"`
 	P999     float64 `json:"p999_s"`
 	Errors   float64 `json:"errors"`   // share of the calls that failed
-	Warnings int     `json:"warnings"` // how often a member began to avoid or restrict a pod, which it logs
+	Warnings int     `json:"warnings"` // how often a member began to eject or restrict a pod, which it logs
 }
 
-// quietWatch collects what QuietFigures are made of.
+// quietWatch collects the data for QuietFigures.
 type quietWatch struct {
 	took     []time.Duration
 	failed   int

@@ -31,8 +31,8 @@ func TestShadowAdvice(t *testing.T) {
 				if !never && (follows.Acted == nil || watches.Acted == nil || math.Abs(*follows.Acted-*watches.Acted) > 3) || follows.Trips == 0 && watches.WouldRefuse.OK > 0 {
 					t.Error("the advice differs")
 				}
-				if watches.Undimmed > 0 || watches.late > 15*time.Second {
-					t.Errorf("%d members are still advised to restrict calls", watches.Undimmed)
+				if watches.StillRestricted > 0 || watches.late > 15*time.Second {
+					t.Errorf("%d members are still advised to restrict calls", watches.StillRestricted)
 				}
 			}
 		})
@@ -58,7 +58,7 @@ func TestShadowRefusesNothingFalsely(t *testing.T) {
 			for seed := uint64(1); calls < n; seed++ {
 				r := s[0].Run(Params{N: 12, Shadow: 12, Seed: seed, Strategy: sim.Ours(sim.Options{})})
 				calls += int(load * r.VirtualSec)
-				if r.Trips+r.NoLoad > 0 || r.WouldRefuse.OK+r.WouldRefuse.Failed+r.WouldHold.OK+r.WouldHold.Failed > 0 {
+				if r.Trips+r.RetryLimits > 0 || r.WouldRefuse.OK+r.WouldRefuse.Failed+r.WouldHold.OK+r.WouldHold.Failed > 0 {
 					t.Errorf("seed %d: would have refused %+v and held %+v", seed, r.WouldRefuse, r.WouldHold)
 				}
 			}
@@ -103,8 +103,8 @@ func TestMixedFleet(t *testing.T) {
 				if with.recovery > without.recovery+chance {
 					t.Error("the others' reports delay the recovery")
 				}
-				if with.Undimmed > 0 || with.late > 15*time.Second {
-					t.Errorf("%d members are still restricted", with.Undimmed)
+				if with.StillRestricted > 0 || with.late > 15*time.Second {
+					t.Errorf("%d members are still restricted", with.StillRestricted)
 				}
 				if with.follow < .4*with.watch-.01 {
 					t.Error("those who follow the cluster are crowded out")
@@ -128,7 +128,7 @@ func (m *mixture) add(x mixture, n int) {
 	m.follow += x.follow / float64(n)
 	m.watch += x.watch / float64(n)
 	m.late = max(m.late, x.late)
-	m.Undimmed += x.Undimmed
+	m.StillRestricted += x.StillRestricted
 }
 
 // calls are the calls of some members so far.
@@ -159,7 +159,7 @@ func mixed(s Scenario, shadow int, silent bool, seed uint64) (x mixture) {
 		var look func()
 		look = func() {
 			follow, watch = append(follow, callsOf(r.Members()[shadow:])), append(watch, callsOf(r.Members()[:shadow]))
-			if r.Service(0).Count.Dimmed > 0 {
+			if r.Service(0).Count.Throttled > 0 {
 				dimmed = len(follow)
 			}
 			r.at(every, look)

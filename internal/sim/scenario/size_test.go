@@ -26,7 +26,7 @@ func TestThousands(t *testing.T) {
 		r.Events, r.VirtualSec, took.Round(100*time.Millisecond), float64(r.Events)/1e6/took.Seconds(), <-peak>>20)
 	t.Logf("goodput %.3f, recovered in %s, peak %.2f, %d attempts while down, 99 %% of the members act after %s, %.0f and %.0f bytes a second and member direct and by gossip",
 		r.Goodput, seconds(r.Recovery), r.Peak, r.AttemptsDown, seconds(r.Acted), r.Sent, r.Gossiped)
-	if r.Goodput < .68 || r.Recovery == nil || *r.Recovery > 21 || r.Before > 0 || r.Trips < n || r.Undimmed > 0 {
+	if r.Goodput < .68 || r.Recovery == nil || *r.Recovery > 21 || r.Before > 0 || r.Trips < n || r.StillRestricted > 0 {
 		t.Errorf("out of bounds: %+v", r)
 	}
 }

@@ -19,12 +19,12 @@ type Steady struct {
 
 // SteadyResult has the figures of a Steady run.
 type SteadyResult struct {
-	Requests   int
-	Virtual    time.Duration
-	Trips      int     // how often a member's advice began to dim
-	NotLoad    int     // how often a member's advice began to limit retries without dimming
-	Restricted float64 // share of the time in which advice restricted something, averaged over the members
-	Goodput    float64
+	Requests    int
+	Virtual     time.Duration
+	Trips       int     // how often a member's advice began to throttle
+	RetryLimits int     // how often a member's advice began to limit retries without throttling
+	Restricted  float64 // share of the time in which advice restricted something, averaged over the members
+	Goodput     float64
 }
 
 // Run runs the simulation.
@@ -58,7 +58,7 @@ func (s *Steady) Run() SteadyResult {
 		}
 	}
 	r := SteadyResult{
-		Requests: count.Firsts, Virtual: whole, Trips: count.Trips, NotLoad: count.NoLoad,
+		Requests: count.Firsts, Virtual: whole, Trips: count.Trips, RetryLimits: count.RetryLimits,
 		Restricted: float64(restricted) / float64(samples),
 	}
 	r.Goodput = count.Goodput(0, w.Second()-3)

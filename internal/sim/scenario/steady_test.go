@@ -48,15 +48,15 @@ func shows(name string) func(float64) {
 func TestFewErrorsNeverTrip(t *testing.T) {
 	n := requests(t, 1_000_000)
 	for _, members := range []int{10, 100, 1000} {
-		for _, how := range []sim.Fate{sim.Rejected, sim.Swallowed} {
+		for _, how := range []sim.Fate{sim.Rejected, sim.Dropped} {
 			name := fmt.Sprintf("%d members, %v", members, how)
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
 				s := Steady{N: members, Seed: 7, Load: 100 * float64(members), Share: .05, How: how, Requests: n / 2, Progress: shows(name)}
 				r := s.Run()
-				t.Logf("%d requests in %v: %d trips, %d times not-load, goodput %.3f", r.Requests, r.Virtual.Round(time.Second), r.Trips, r.NotLoad, r.Goodput)
-				if r.Trips > 0 || r.NotLoad > 0 {
-					t.Errorf("dimmed %d times, retries limited %d times", r.Trips, r.NotLoad)
+				t.Logf("%d requests in %v: %d trips, %d times not-load, goodput %.3f", r.Requests, r.Virtual.Round(time.Second), r.Trips, r.RetryLimits, r.Goodput)
+				if r.Trips > 0 || r.RetryLimits > 0 {
+					t.Errorf("dimmed %d times, retries limited %d times", r.Trips, r.RetryLimits)
 				}
 			})
 		}
@@ -69,7 +69,7 @@ func TestErrorFloor(t *testing.T) {
 	n := requests(t, 200_000)
 	for _, members := range []int{3, 10, 100, 1000} {
 		for _, each := range []float64{100, 1, .1} {
-			for _, how := range []sim.Fate{sim.Rejected, sim.Swallowed} {
+			for _, how := range []sim.Fate{sim.Rejected, sim.Dropped} {
 				name := fmt.Sprintf("%d members, %g a second each, %v", members, each, how)
 				t.Run(name, func(t *testing.T) {
 					testenv.Sample(t, each > 1)

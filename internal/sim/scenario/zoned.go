@@ -30,7 +30,7 @@ func zoned(zones int) []Scenario {
 		s := sim.ServiceConfig{ZoneLoads: slices.Clone(zoneLoad[:zones])}
 		for z := range zones {
 			s.Load += zoneLoad[z]
-			s.Servers = append(s.Servers, sim.ServerConfig{Zone: z, Capacity: zoneCapacity[z], Told: zoneCapacity[z]})
+			s.Servers = append(s.Servers, sim.ServerConfig{Zone: z, Capacity: zoneCapacity[z], StatedCapacity: zoneCapacity[z]})
 		}
 		for z := range zones {
 			c.ZoneShares = append(c.ZoneShares, zoneLoad[z]/s.Load)
@@ -40,13 +40,13 @@ func zoned(zones int) []Scenario {
 	list := []Scenario{
 		{ID: "F0", Title: "5 % errors everywhere for 2 min", Lasts: 2 * minute, fault: everywhere(.05, sim.Rejected, 2*minute)},
 		{ID: "F1r", Title: "zone A refuses for 60 s", Lasts: minute, fault: refuse(minute)},
-		{ID: "F1b", Title: "zone A is a black hole for 60 s", Lasts: minute, fault: errors(1, sim.Swallowed, minute)},
-		{ID: "F2-30f", Title: "zone A: 30 % errors for 60 s, fast", Lasts: minute, fault: errors(.3, sim.Rejected, minute)},
-		{ID: "F2-50f", Title: "zone A: 50 % errors for 60 s, fast", Lasts: minute, fault: errors(.5, sim.Rejected, minute)},
-		{ID: "F2-70f", Title: "zone A: 70 % errors for 60 s, fast", Lasts: minute, fault: errors(.7, sim.Rejected, minute)},
-		{ID: "F2-30t", Title: "zone A: 30 % of requests vanish for 60 s", Lasts: minute, fault: errors(.3, sim.Swallowed, minute)},
-		{ID: "F2-50t", Title: "zone A: 50 % of requests vanish for 60 s", Lasts: minute, fault: errors(.5, sim.Swallowed, minute)},
-		{ID: "F2-70t", Title: "zone A: 70 % of requests vanish for 60 s", Lasts: minute, fault: errors(.7, sim.Swallowed, minute)},
+		{ID: "F1b", Title: "zone A is a black hole for 60 s", Lasts: minute, fault: failRequests(1, sim.Dropped, minute)},
+		{ID: "F2-30f", Title: "zone A: 30 % errors for 60 s, fast", Lasts: minute, fault: failRequests(.3, sim.Rejected, minute)},
+		{ID: "F2-50f", Title: "zone A: 50 % errors for 60 s, fast", Lasts: minute, fault: failRequests(.5, sim.Rejected, minute)},
+		{ID: "F2-70f", Title: "zone A: 70 % errors for 60 s, fast", Lasts: minute, fault: failRequests(.7, sim.Rejected, minute)},
+		{ID: "F2-30t", Title: "zone A: 30 % of requests vanish for 60 s", Lasts: minute, fault: failRequests(.3, sim.Dropped, minute)},
+		{ID: "F2-50t", Title: "zone A: 50 % of requests vanish for 60 s", Lasts: minute, fault: failRequests(.5, sim.Dropped, minute)},
+		{ID: "F2-70t", Title: "zone A: 70 % of requests vanish for 60 s", Lasts: minute, fault: failRequests(.7, sim.Dropped, minute)},
 	}
 	for _, period := range []time.Duration{5 * time.Second, 20 * time.Second, minute, 2 * minute} {
 		list = append(list, Scenario{
@@ -65,7 +65,7 @@ func zoned(zones int) []Scenario {
 		}},
 		Scenario{ID: "F6b", Title: "zone A refuses for 60 s, and B is a black hole for 20 s of it", Lasts: minute, fault: func(r *run) {
 			refuse(minute)(r)
-			r.at(minute/2, func() { r.Service(0).Servers[1].Fate = always(sim.Swallowed) })
+			r.at(minute/2, func() { r.Service(0).Servers[1].Fate = always(sim.Dropped) })
 			r.at(minute/2+20*time.Second, func() { r.Service(0).Servers[1].Fate = nil })
 		}},
 		Scenario{ID: "F7z", Title: "F1r while the gossip is split by zones", Lasts: minute, fault: func(r *run) {
@@ -78,7 +78,7 @@ func zoned(zones int) []Scenario {
 			rng := r.FaultRand()
 			side := map[*sim.Member]bool{}
 			for _, m := range r.Members() {
-				side[m] = rng.Float64() < 1-split
+				side[m] = rng.Float64() < 1-largerSideShare
 			}
 			r.Split(func(m *sim.Member) bool { return side[m] }, false)
 			r.at(minute, r.Heal)
@@ -91,7 +91,7 @@ func zoned(zones int) []Scenario {
 			r.at(minute, func() { r.SetZoneLoad(0, 1, zoneLoad[1]) })
 		}},
 		Scenario{ID: "F10", Title: "zone A: 30 % errors for 30 s, then all, fast", Lasts: minute, fault: func(r *run) {
-			errors(.3, sim.Rejected, 30*time.Second)(r)
+			failRequests(.3, sim.Rejected, 30*time.Second)(r)
 			r.at(30*time.Second+time.Millisecond, func() { r.server().Fate = always(sim.Rejected) })
 			r.at(minute, func() { r.server().Fate = nil })
 		}},
@@ -154,7 +154,7 @@ func flapping(period, d time.Duration) func(*run) {
 
 func coldAfter(d time.Duration) func(*run) {
 	return func(r *run) {
-		errors(1, sim.Swallowed, d)(r)
+		failRequests(1, sim.Dropped, d)(r)
 		s := r.server()
 		const step = 250 * time.Millisecond
 		for t := time.Duration(0); t <= time.Minute; t += step {
@@ -202,7 +202,7 @@ func (r *run) spare(end int) *Spare {
 	return x
 }
 
-// meanSpare averages the figures of the spare zones. Of peaks it returns the highest.
+// meanSpare averages the figures of the spare zones. It takes the maximum of peaks.
 func meanSpare(l []Result) *Spare {
 	if l[0].Spare == nil {
 		return nil

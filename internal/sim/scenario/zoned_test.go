@@ -100,7 +100,7 @@ func siblings(capacity, told float64) Scenario {
 		configure: func(c *sim.Config, _ *Params) {
 			s := sim.ServiceConfig{Load: 300, Even: true}
 			for range 3 {
-				s.Servers = append(s.Servers, sim.ServerConfig{Capacity: capacity, Told: told})
+				s.Servers = append(s.Servers, sim.ServerConfig{Capacity: capacity, StatedCapacity: told})
 			}
 			c.Services = []sim.ServiceConfig{s}
 		},
@@ -152,7 +152,7 @@ func TestStandbyTakesOver(t *testing.T) {
 		{capacity: 150, told: 150, goodput: .30},
 		{capacity: 150, goodput: .30},
 		{capacity: 600, down: sim.Rejected, goodput: .60},
-		{capacity: 600, down: sim.Swallowed, goodput: .60},
+		{capacity: 600, down: sim.Dropped, goodput: .60},
 	} {
 		for _, members := range []int{3, 20} {
 			t.Run(fmt.Sprintf("%d members, capacity %v, told %v, down %v", members, tc.capacity, tc.told, tc.down), func(t *testing.T) {
@@ -170,7 +170,7 @@ func TestStandbyTakesOver(t *testing.T) {
 					configure: func(c *sim.Config, _ *Params) {
 						c.Zones, c.ZoneShares = 2, []float64{1, 0}
 						c.Services = []sim.ServiceConfig{{Load: 300, Even: true, ZoneLoads: []float64{300, 0}, Servers: []sim.ServerConfig{
-							{Capacity: 400, Told: tc.told}, {Zone: 1, Capacity: tc.capacity, Told: tc.told},
+							{Capacity: 400, StatedCapacity: tc.told}, {Zone: 1, Capacity: tc.capacity, StatedCapacity: tc.told},
 						}}}
 					},
 				}

@@ -23,7 +23,7 @@ func (still) Delivered(*sim.World, *sim.Member, []byte)               {}
 func (still) Published(*sim.World, *sim.Member, int, int, sim.Advice) {}
 func (still) Decided(*sim.World, *sim.Member, *sim.Decision)          {}
 func (still) Ticked(*sim.World, *sim.Member)                          {}
-func (still) Told(*sim.World, *sim.Member)                            {}
+func (still) MembersChanged(*sim.World, *sim.Member)                  {}
 
 // sent is an attempt that was sent. Refused attempts are missing, which shows in a comparison,
 // since both worlds have the same arrivals.
@@ -102,7 +102,7 @@ func decideAlike(t *testing.T, rules budget.Rules, shadow int, edit func(script.
 			with, without := service.Count, b.w.Services()[i].Count
 			dimmed += with.Trips
 			// What members were advised does not count: without a cluster there is no advice.
-			with.Lowest, with.Trips, with.NoLoad, with.Dimmed, with.Restricted = 0, 0, 0, 0, 0
+			with.LowestAdmitRatio, with.Trips, with.RetryLimits, with.Throttled, with.Restricted = 0, 0, 0, 0, 0
 			if !reflect.DeepEqual(with, without) {
 				t.Fatalf("seed %d: %+v in the cluster, %+v without one", seed, with, without)
 			}

@@ -8,8 +8,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// command is a command with its form, and what it does to the setup or to the world. If it can do
-// both, it changes the setup as long as the world does not exist and the line has no duration.
+// command is a command's syntax and its effect on the setup or on the world. A command that has
+// both effects changes the setup if the world does not exist yet and the line has no duration.
 type command struct {
 	name  string
 	form  []param
@@ -78,8 +78,8 @@ func setupCommands() []command {
 	return []command{
 		{name: "seed", form: form(number("N", 0, 1<<64-1)), setup: func(r *run, l *Line) { r.config.Seed = l.N }},
 		{name: "members", form: form(number("N", 1, maxMembers)), setup: func(r *run, l *Line) { r.config.Members = int(l.N) }},
-		// The members' retry budgets: with a stipend that is strictly bounded by the largest
-		// possible number of members, as shipped, or without a stipend.
+		// The members' retry budgets: "strict" bounds the base rate by the largest possible number
+		// of members, "elastic" is the default, and "bare" has no base rate.
 		{name: "budget", form: form(choice(budgetStrict, budgetElastic, budgetBare)), setup: func(r *run, l *Line) { r.budget = l.Word }},
 		// The timeout of an attempt.
 		{name: "timeout", form: form(span()), setup: func(r *run, l *Line) { r.config.Timeout = l.For }},
@@ -89,8 +89,9 @@ func setupCommands() []command {
 		// The number of endpoints in each zone, which share its first attempts. Faults affect the
 		// first endpoint of the first zone.
 		{name: "tier", form: form(number("K", 1, 8)), setup: func(r *run, l *Line) { r.tier, r.service.Even = int(l.N), true }},
-		// K services stand between the users and the endpoint, each with half as many processes as there are users.
-		{name: "above", form: form(number("K", 1, 3)), setup: func(r *run, l *Line) { r.above = int(l.N) }},
+		// A chain of K services lies between the users and the endpoint. Each has half as many
+		// processes as there are members that make users' calls.
+		{name: "above", form: form(number("K", 1, 3)), setup: func(r *run, l *Line) { r.upstreams = int(l.N) }},
 		{name: "workers", form: form(number("N", 1, 1000)), setup: func(r *run, l *Line) { r.server.Workers = int(l.N) }},
 		{name: "queue", form: form(number("N", 1, 1e6)), setup: func(r *run, l *Line) { r.server.Queue = int(l.N) }},
 		{name: "work", form: form(choice("constant", "exponential", "bimodal")), setup: func(r *run, l *Line) {
@@ -104,9 +105,9 @@ func setupCommands() []command {
 			}
 		}},
 		{name: "newest-first", setup: func(r *run, _ *Line) { r.server.Order = sim.NewestFirst }},
-		// Requests get no answer, instead of an error, while the queue is full.
+		// Requests get no response, instead of an error, while the queue is full.
 		{name: "drops", setup: func(r *run, _ *Line) { r.server.Drops = true }},
-		// Refused clients are asked to leave the endpoint alone for D.
+		// Refusals carry a pushback of D.
 		{name: "retry-after", form: form(span()), setup: func(r *run, l *Line) { r.server.RetryAfter = l.For }},
 		// The server skips requests whose clients have given up.
 		{name: "cancels", setup: func(r *run, _ *Line) { r.server.Cancels = true }},
@@ -114,8 +115,8 @@ func setupCommands() []command {
 		{name: "pauses", form: form(share(), span()), setup: func(r *run, l *Line) { r.pauses = *l }},
 		// A share of the requests always fails at once.
 		{name: "floor", form: form(share()), setup: func(r *run, l *Line) { r.floor = l.X }},
-		// A share of the callers goes away while attempts are under way.
-		{name: "hang-up", form: form(share()), setup: func(r *run, l *Line) { r.service.HangsUp = l.X }},
+		// A share of the callers cancels while attempts are in flight.
+		{name: "hang-up", form: form(share()), setup: func(r *run, l *Line) { r.service.CancelShare = l.X }},
 		{name: "slow-workers", form: form(number("N", 1, 1000), amount("FACTOR", 1, 1000)), setup: func(r *run, l *Line) {
 			r.server.SlowWorkers, r.server.Slowdown = int(l.N), l.X
 		}},
@@ -124,7 +125,7 @@ func setupCommands() []command {
 
 // serverCommands returns the commands that affect the service and its endpoint.
 func serverCommands() []command {
-	onMember := optional(who("member", "steward", "other"))
+	onMember := optional(target("member", "steward", "other"))
 	return []command{
 		// First attempts a second of all members together.
 		{name: "load", form: form(amount("X", 0, maxRate), optional(span())),
@@ -134,7 +135,7 @@ func serverCommands() []command {
 		{name: "capacity", form: form(amount("X", .01, maxRate), optional(span())),
 			setup: func(r *run, l *Line) { r.server.Capacity = l.X },
 			do:    func(r *run, l *Line) { r.begin(l, &effect{capacity: l.X}) }},
-		// The endpoint takes FACTOR times as long from now on, for good.
+		// The endpoint becomes permanently slower by FACTOR.
 		{name: "slower", form: form(amount("FACTOR", 1, 100)), do: (*run).slower},
 		{name: "halve", form: form(span()), do: func(r *run, l *Line) { r.begin(l, &effect{factor: .5}) }},
 		// The capacity falls to 30 % and grows back to its full value within D.
@@ -144,16 +145,16 @@ func serverCommands() []command {
 		// All requests, or a share of them, get an error at once, from all members or from one.
 		{name: "refuse", form: form(span(), onMember), do: func(r *run, l *Line) { r.fails(l, sim.Rejected, 1) }},
 		{name: "errors", form: form(share(), span(), onMember), do: func(r *run, l *Line) { r.fails(l, sim.Rejected, l.X) }},
-		// A share of the requests fails at once without an answer, like a broken connection.
+		// A share of the requests fails at once without a response, like a broken connection.
 		{name: "cut", form: form(share(), span(), onMember), do: func(r *run, l *Line) { r.fails(l, sim.Cut, l.X) }},
-		// A share of the requests gets no answer. With 100 % the endpoint is down.
-		{name: "vanish", form: form(share(), span(), onMember), do: func(r *run, l *Line) { r.fails(l, sim.Swallowed, l.X) }},
+		// A share of the requests gets no response. With 100 % the endpoint is down.
+		{name: "vanish", form: form(share(), span(), onMember), do: func(r *run, l *Line) { r.fails(l, sim.Dropped, l.X) }},
 	}
 }
 
 // clusterCommands returns the commands that affect the members and their messages.
 func clusterCommands() []command {
-	one := who("member", "steward", "other")
+	one := target("member", "steward", "other")
 	return []command{
 		{name: "crash", form: form(one), do: func(r *run, l *Line) { r.end(l, r.w.Crash) }},
 		{name: "leave", form: form(one), do: func(r *run, l *Line) { r.end(l, r.w.Leave) }},
@@ -163,20 +164,20 @@ func clusterCommands() []command {
 		// The process stops for D.
 		{name: "pause", form: form(one, span()), do: func(r *run, l *Line) {
 			r.each(l, func(m *sim.Member) {
-				r.watch.Unwell()
+				r.watch.Unhealthy()
 				r.w.Pause(m, l.For)
 				r.w.After(l.For, r.disturb)
 			})
 		}},
 		// The clock jumps forward by D, or runs at RATE times the true speed.
 		{name: "jump", form: form(one, span()), do: func(r *run, l *Line) {
-			r.each(l, func(m *sim.Member) { r.watch.Unwell(); r.w.Jump(m, l.For) })
+			r.each(l, func(m *sim.Member) { r.watch.Unhealthy(); r.w.Jump(m, l.For) })
 		}},
 		{name: "skew", form: form(one, amount("RATE", .1, 10)), do: func(r *run, l *Line) {
 			r.each(l, func(m *sim.Member) { r.w.Skew(m, l.X) })
 		}},
-		// The last SHARE of the members is cut off from the rest. With "one-way" these members
-		// still hear the others, but are not heard.
+		// The last SHARE of the members is partitioned from the rest. With "one-way" these members
+		// still receive messages, but their own are lost.
 		{name: "split", form: form(share(), oneWay(), optional(span())), do: (*run).split},
 		{name: "heal", do: func(r *run, _ *Line) { r.heal() }},
 		// Sets what happens to messages from now on. Settings that are left out become zero.
@@ -188,8 +189,8 @@ func clusterCommands() []command {
 				r.w.SetNetwork(l.Net)
 				r.network(l.Net)
 			}},
-		// A member sends false reports or promises, or a steward sends false verdicts.
-		{name: "lie", form: form(who("member", "steward"), lie()), do: (*run).lie},
+		// A member sends false reports, or an aggregator sends false verdicts.
+		{name: "lie", form: form(target("member", "steward"), lie()), do: (*run).lie},
 		// Bits are flipped in a share of the member's messages.
 		{name: "garble", form: form(one, share()), do: func(r *run, l *Line) {
 			r.lies(l, func(m *sim.Member) { m.Garble(l.X) })
@@ -197,12 +198,12 @@ func clusterCommands() []command {
 		// The member sends random values in all fields, and often made-up names of services and
 		// endpoints.
 		{name: "poison", form: form(one), do: func(r *run, l *Line) { r.lies(l, r.poison) }},
-		{name: "honest", form: form(who("member", "steward", "all")), do: (*run).honest},
+		{name: "honest", form: form(target("member", "steward", "all")), do: (*run).honest},
 		// All faults end, except those of clocks, and the load becomes one that the endpoint can
 		// easily handle. Some time later no healthy endpoint may be restricted.
 		{name: "mend", do: func(r *run, _ *Line) { r.mend() }},
 	}
 }
 
-// step is the time between two changes of the capacity of a server that is warming up.
-const step = 250 * time.Millisecond
+// warmUpStep is the time between two changes of the capacity of a server that is warming up.
+const warmUpStep = 250 * time.Millisecond

@@ -7,9 +7,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// effect is something that happens to the server for a while. Several effects may be in force at
-// the same time. Then the server stalls if any of them stalls it, the last load and the last
-// capacity count, factors are multiplied, and a request fails if any of them makes it fail.
+// effect is a temporary change of the server or its load. Several effects may be in force at the
+// same time. The server then stalls if any of them stalls it, the last load and the last capacity
+// count, factors are multiplied, and a request fails if any of them makes it fail.
 type effect struct {
 	load     float64
 	loads    bool
@@ -26,10 +26,10 @@ type effect struct {
 func (r *run) begin(l *Line, e *effect) {
 	r.w.Tracef("%v", l)
 	if !e.loads && e.capacity == 0 {
-		r.watch.Unwell()
+		r.watch.Unhealthy()
 	}
 	r.effects = append(r.effects, e)
-	r.settle()
+	r.applyEffects()
 	if l.For == 0 {
 		return
 	}
@@ -41,14 +41,14 @@ func (r *run) begin(l *Line, e *effect) {
 				break
 			}
 		}
-		r.settle()
+		r.applyEffects()
 	})
 }
 
 func (r *run) fails(l *Line, how sim.Fate, share float64) {
 	e := &effect{fate: how, share: share}
-	if l.Who != (Who{}) {
-		if e.on = r.who(l.Who); e.on == nil {
+	if l.Target != (Target{}) {
+		if e.on = r.resolve(l.Target); e.on == nil {
 			return
 		}
 	}
@@ -59,23 +59,23 @@ func (r *run) cold(l *Line) {
 	const least = .3
 	e := &effect{factor: least}
 	r.begin(l, e)
-	for t := step; t < l.For; t += step {
+	for t := warmUpStep; t < l.For; t += warmUpStep {
 		r.w.After(t, func() {
 			e.factor = least + (1-least)*float64(t)/float64(l.For)
-			r.settle()
+			r.applyEffects()
 		})
 	}
 }
 
 func (r *run) slower(l *Line) {
 	r.w.Tracef("%v", l)
-	r.watch.Unwell()
+	r.watch.Unhealthy()
 	r.w.Service(0).Servers[0].Capacity /= l.X
-	r.settle()
+	r.applyEffects()
 }
 
-// settle updates the server to the current effects.
-func (r *run) settle() {
+// applyEffects updates the server to the current effects.
+func (r *run) applyEffects() {
 	s := r.w.Service(0).Servers[0]
 	load, capacity, factor, stalled, fails := r.service.Load, s.Capacity, 1., false, false
 	for _, e := range r.effects {
@@ -91,9 +91,9 @@ func (r *run) settle() {
 		stalled = stalled || e.stalls
 		fails = fails || e.fate != sim.Queued
 	}
-	if load != r.w.Service(r.above).Load {
-		r.w.SetLoad(r.above, load)
-		r.disturb() // the stewards need some time to notice
+	if load != r.w.Service(r.upstreams).Load {
+		r.w.SetLoad(r.upstreams, load)
+		r.disturb() // the aggregators need some time to notice
 	}
 	if c := capacity * factor; c != s.CapacityNow() {
 		s.SetCapacity(r.w, c)
@@ -108,8 +108,8 @@ func (r *run) settle() {
 	if s.Fate = nil; fails || r.floor > 0 {
 		s.Fate = r.fate
 	}
-	if r.strained(load, capacity*factor) {
-		r.watch.Unwell()
+	if r.overloaded(load, capacity*factor) {
+		r.watch.Unhealthy()
 	}
 	r.watch.settle(r)
 }
@@ -127,35 +127,35 @@ func (r *run) fate(m *sim.Member) sim.Fate {
 	return sim.Queued
 }
 
-// strained reports whether the server is overloaded, or so busy that some requests will be late by
-// chance: the probability that a request is still there after t falls approximately as
-// exp(-t (capacity - load) / workers). With a server in each zone, load is still the whole load,
-// since all remaining members may end up in the same zone.
-func (r *run) strained(load, capacity float64) bool {
+// overloaded reports whether the server is overloaded, or so busy that some requests will time out
+// by chance: the probability that a request is still pending after t falls approximately as exp(-t
+// (capacity - load) / workers). With a server in each zone, load is still the whole load, since all
+// remaining members may end up in the same zone.
+func (r *run) overloaded(load, capacity float64) bool {
 	n := &r.server
 	spare := (capacity - load) / float64(max(n.Workers, 1)) * r.w.Timeout().Seconds()
 	queued := float64(n.Queue) * math.Log(capacity/max(load, 1e-9)) // a short queue refuses some requests by chance
 	return load >= .9*capacity || spare < 20 || n.Queue > 0 && queued < 20 || n.SlowWorkers > 0
 }
 
-// who returns the member that a line names, or nil if there is none.
-func (r *run) who(who Who) *sim.Member {
+// resolve returns the member that a line names, or nil if there is none.
+func (r *run) resolve(who Target) *sim.Member {
 	pick := func(l []*sim.Member) *sim.Member {
 		if who.I < len(l) {
 			return l[who.I]
 		}
 		return nil
 	}
-	stewards := r.w.Stewards(0)
+	aggregators := r.w.Aggregators(0)
 	switch who.Kind {
 	case "member":
 		return pick(r.w.Live())
 	case "steward":
-		return pick(stewards)
+		return pick(aggregators)
 	case "other":
 	next:
 		for _, m := range r.w.Live() {
-			for _, s := range stewards {
+			for _, s := range aggregators {
 				if s == m {
 					continue next
 				}
@@ -172,20 +172,20 @@ func (r *run) who(who Who) *sim.Member {
 func (r *run) network(n sim.Network) {
 	if n.Garble > 0 {
 		r.garbled = true
-		r.watch.Unwell()
+		r.watch.Unhealthy()
 	}
 }
 
 // each calls f for the member or members that a line names. That disturbs the cluster.
 func (r *run) each(l *Line, f func(*sim.Member)) {
 	r.w.Tracef("%v", l)
-	if l.Who.Kind == "all" {
+	if l.Target.Kind == "all" {
 		for _, m := range r.w.Members() {
 			f(m)
 		}
 		return
 	}
-	if m := r.who(l.Who); m != nil {
+	if m := r.resolve(l.Target); m != nil {
 		r.disturb()
 		f(m)
 	}
@@ -195,24 +195,24 @@ func (r *run) each(l *Line, f func(*sim.Member)) {
 func (r *run) end(l *Line, f func(*sim.Member)) {
 	if len(r.w.Live()) > 1 {
 		r.each(l, func(m *sim.Member) {
-			if m.Serves() { // it may be the last process of a service above
-				r.watch.Unwell()
+			if m.Serves() { // it may be the last process of an upstream service
+				r.watch.Unhealthy()
 			}
 			f(m)
 		})
 	}
 }
 
-// forgotten is how long it takes until a lie has no effect any more: verdicts expire after at most
-// 15 s.
-const forgotten = 20 * time.Second
+// lieExpiry is the time after which a lie has no effect any more: verdicts expire after at most 15
+// s.
+const lieExpiry = 20 * time.Second
 
 // lies makes a member begin to lie. The guarantees hold with one liar. With a second one, a healthy
 // endpoint may look unhealthy to all members.
 func (r *run) lies(l *Line, how func(*sim.Member)) {
 	r.each(l, func(m *sim.Member) {
-		if r.liar != nil && r.liar != m && (!r.liar.Honest() || r.w.Now()-r.mended < forgotten) {
-			r.watch.Unwell()
+		if r.liar != nil && r.liar != m && (!r.liar.Honest() || r.w.Now()-r.mended < lieExpiry) {
+			r.watch.Unhealthy()
 		}
 		r.liar = m
 		how(m)
@@ -232,10 +232,10 @@ func (r *run) honest(l *Line) {
 }
 
 func (r *run) lie(l *Line) {
-	if l.Who.Kind == "steward" {
-		lie := sim.AllIsWell
+	if l.Target.Kind == "steward" {
+		lie := sim.ClaimHealthy
 		if l.Word == lieClosed {
-			lie = sim.ClosedToAll
+			lie = sim.RefuseAll
 		}
 		r.lies(l, func(m *sim.Member) { m.LieInVerdicts(lie) })
 		return
@@ -292,7 +292,7 @@ func (r *run) mend() {
 		load = .6 * s.Capacity
 	}
 	r.effects = []*effect{{load: load, loads: true}}
-	r.settle()
+	r.applyEffects()
 	for _, m := range r.w.Live() {
 		m.LieInReports(nil)
 		m.LieInVerdicts(nil)
@@ -302,15 +302,15 @@ func (r *run) mend() {
 	r.w.SetNetwork(sim.Network{})
 	r.heal()
 	r.disturb()
-	if !r.strained(load, s.Capacity) && r.served() {
+	if !r.overloaded(load, s.Capacity) && r.upstreamsAlive() {
 		r.watch.Mended(r.w)
 	}
 }
 
-// served reports whether each service above still has a process.
-func (r *run) served() bool {
-	for i := range r.above {
-		if !r.w.Service(i + 1).Servers[0].Served() {
+// upstreamsAlive reports whether each upstream service still has a process.
+func (r *run) upstreamsAlive() bool {
+	for i := range r.upstreams {
+		if !r.w.Service(i + 1).Servers[0].HasProcess() {
 			return false
 		}
 	}

@@ -122,8 +122,8 @@ func writeSpan(d time.Duration) string {
 	return s
 }
 
-// who returns a parameter that names a member, in one word or two.
-func who(kinds ...string) param {
+// target returns a parameter that names a member, in one word or two.
+func target(kinds ...string) param {
 	var forms []string
 	for _, k := range kinds {
 		if k == "member" || k == "steward" {
@@ -132,12 +132,12 @@ func who(kinds ...string) param {
 		forms = append(forms, k)
 	}
 	name := strings.Join(forms, "|")
-	return param{name: name, write: func(l *Line) string { return l.Who.String() },
+	return param{name: name, write: func(l *Line) string { return l.Target.String() },
 		read: func(l *Line, words []string) ([]string, error) {
 			if len(words) == 0 || !slices.Contains(kinds, words[0]) {
 				return nil, fmt.Errorf("%q is not a member; it must be %s", strings.Join(words, " "), name)
 			}
-			l.Who.Kind = words[0]
+			l.Target.Kind = words[0]
 			if words[0] != "member" && words[0] != "steward" {
 				return words[1:], nil
 			}
@@ -148,7 +148,7 @@ func who(kinds ...string) param {
 			if err != nil {
 				return nil, fmt.Errorf("%q is not the number of a %s; it must be a whole number from 0", words[1], words[0])
 			}
-			l.Who.I = int(i)
+			l.Target.I = int(i)
 			return words[2:], nil
 		}}
 }
@@ -183,26 +183,27 @@ func oneWay() param {
 		}}
 }
 
-// The lies of a steward.
+// The lies of an aggregator.
 const (
 	lieClosed = "closed"
 	lieWell   = "well"
 )
 
-// lie returns a parameter that names a lie of a member or a steward. It takes the rest of the line.
+// lie returns a parameter that names a lie of a member or an aggregator. It takes the rest of the
+// line.
 func lie() param {
 	return param{name: "LIE", write: func(l *Line) string { return l.Word },
 		read: func(l *Line, words []string) ([]string, error) {
 			l.Word = strings.Join(words, " ")
 			known := []string{lieClosed, lieWell}
-			if l.Who.Kind == "member" {
+			if l.Target.Kind == "member" {
 				known = nil
 				for _, lie := range sim.Lies() {
 					known = append(known, lie.Name)
 				}
 			}
 			if !slices.Contains(known, l.Word) {
-				return nil, fmt.Errorf("%q is not a lie of a %s; the lies are: %s", l.Word, l.Who.Kind, strings.Join(known, ", "))
+				return nil, fmt.Errorf("%q is not a lie of a %s; the lies are: %s", l.Word, l.Target.Kind, strings.Join(known, ", "))
 			}
 			return nil, nil
 		}}

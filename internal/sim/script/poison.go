@@ -16,12 +16,12 @@ import (
 // poison makes a member send messages that are well-formed but meaningless: they have extreme and
 // random values in every field, and often names of services and endpoints that do not exist.
 func (r *run) poison(m *sim.Member) {
-	v := venom{r.w.FaultRand()}
+	v := fuzzer{r.w.FaultRand()}
 	m.SendInstead(v.loan)
 	m.LieInReports(func(row *wire.ReportRow) {
 		v.names(&row.Service, &row.Endpoint)
 		row.Health, row.L0 = uint8(v.IntN(256)), v.span()
-		row.Phi, row.Tag, row.Timeout = v.phi(), v.count(), v.span()
+		row.Phi, row.Tag, row.Timeout = v.admitRatio(), v.count(), v.span()
 		row.Totals = model.Totals{
 			Demand: v.count(), OK: v.count(), OKLatency: v.sum(), FailSlow: v.count(), FailFast: v.count(),
 			Retries: v.count(), RetriesOK: v.count(),
@@ -33,7 +33,7 @@ func (r *run) poison(m *sim.Member) {
 	})
 	m.LieInVerdicts(func(row *wire.VerdictRow) {
 		v.names(&row.Service, &row.Endpoint)
-		row.Phi, row.Mode, row.State = v.phi(), coord.Mode(v.IntN(3)), wire.State(v.IntN(3))
+		row.Phi, row.Mode, row.State = v.admitRatio(), coord.Mode(v.IntN(3)), wire.State(v.IntN(3))
 		row.L0, row.SlowFrom, row.Latency, row.Window = v.span(), v.span(), v.span(), v.span()
 		row.Demand, row.Reporters, row.Failures, row.Outcomes = v.count(), v.count(), v.count(), v.count()
 		row.Failing, row.Pushback = v.count(), v.span()
@@ -44,10 +44,10 @@ func (r *run) poison(m *sim.Member) {
 	})
 }
 
-// venom draws the values that a hostile member might send.
-type venom struct{ *rand.Rand }
+// fuzzer draws the values that a hostile member might send.
+type fuzzer struct{ *rand.Rand }
 
-func (v venom) count() uint64 {
+func (v fuzzer) count() uint64 {
 	switch v.IntN(5) {
 	case 0:
 		return 0
@@ -61,8 +61,9 @@ func (v venom) count() uint64 {
 	return v.Uint64() >> v.IntN(64)
 }
 
-// loan sometimes returns a made-up request for a loan, or a made-up loan. Only members of earlier releases know such messages.
-func (v venom) loan(self string) []byte {
+// loan sometimes returns a made-up request for a loan, or a made-up loan. Only members of earlier
+// releases use such messages.
+func (v fuzzer) loan(self string) []byte {
 	if v.IntN(12) > 0 {
 		return nil
 	}
@@ -77,18 +78,18 @@ func (v venom) loan(self string) []byte {
 	return data
 }
 
-func (v venom) zone() string { return []string{"", "zone-0", "zone-1", "elsewhere"}[v.IntN(4)] }
+func (v fuzzer) zone() string { return []string{"", "zone-0", "zone-1", "elsewhere"}[v.IntN(4)] }
 
-func (v venom) span() time.Duration { return v.sum() % (wire.MaxSpan + 1) }
+func (v fuzzer) span() time.Duration { return v.sum() % (wire.MaxSpan + 1) }
 
-func (v venom) sum() time.Duration { return time.Duration(v.count() % uint64(wire.MaxSum+1)) }
+func (v fuzzer) sum() time.Duration { return time.Duration(v.count() % uint64(wire.MaxSum+1)) }
 
-func (v venom) phi() model.Phi {
+func (v fuzzer) admitRatio() model.Phi {
 	return []model.Phi{0, 1, model.PhiFull / 2, model.PhiFull - 1, model.PhiFull, model.Phi(v.IntN(int(model.PhiFull) + 1))}[v.IntN(6)]
 }
 
 // names replaces half of the names by random ones. A few of these have the maximum length.
-func (v venom) names(of ...*string) {
+func (v fuzzer) names(of ...*string) {
 	for _, s := range of {
 		if v.IntN(2) == 0 {
 			continue

@@ -20,7 +20,7 @@ type Options struct {
 	Echo   bool      // also write each line of the script, before its output
 	Trace  bool      // trace everything, even if the script does not ask for it
 
-	Strategy sim.Strategy // default: the shipped client, with the options in Client
+	Strategy sim.Strategy // default: the library's client, with the options in Client
 	Client   sim.Options  // the script may change its Rules
 	Watch    sim.Watch    // replaces the checker of guarantees
 	Shadow   int          // see sim.Config
@@ -45,21 +45,21 @@ type Sums struct{ Firsts, OK, Refused, Attempts, Retries int }
 
 // run is the state of a running script.
 type run struct {
-	client  sim.Options
-	config  sim.Config
-	service sim.ServiceConfig
-	server  sim.ServerConfig // configuration of each endpoint
-	tier    int              // endpoints in each zone; 0 means one
-	above   int              // services between the users and the endpoint
-	loaded  bool             // the script sets the load
-	budget  string           // one of the constants below; "" means elastic
-	pauses  Line             // the command "pauses", or the zero Line
-	floor   float64          // share of the requests that always fail
-	joins   int              // number of "join" commands in the script
+	client    sim.Options
+	config    sim.Config
+	service   sim.ServiceConfig
+	server    sim.ServerConfig // configuration of each endpoint
+	tier      int              // endpoints in each zone; 0 means one
+	upstreams int              // services between the users and the endpoint
+	loaded    bool             // the script sets the load
+	budget    string           // one of the constants below; "" means elastic
+	pauses    Line             // the command "pauses", or the zero Line
+	floor     float64          // share of the requests that always fail
+	joins     int              // number of "join" commands in the script
 
 	w     *sim.World // nil until the setup is over
 	watch watch
-	trace gate
+	trace traceFilter
 
 	effects []*effect // current faults of the server, oldest first
 	splits  int
@@ -76,29 +76,29 @@ const (
 	budgetBare    = "bare"
 )
 
-// ours returns the shipped client with the kind of retry budget that the script sets.
-func (r *run) ours() sim.Strategy {
+// strategy returns the library's client with the kind of retry budget that the script sets.
+func (r *run) strategy() sim.Strategy {
 	o := r.client
 	switch r.budget {
 	case budgetStrict:
-		o.Rules.MaxMembers = r.config.Members + r.joins + r.above*r.processes()
+		o.Rules.MaxMembers = r.config.Members + r.joins + r.upstreams*r.processes()
 		o.Rules.MaxRatio = -1
 		r.watch.Strict()
 	case budgetBare:
 		o.Rules.Stipend = -1
-		r.watch.NoStipend()
+		r.watch.NoBaseRate()
 	}
 	return sim.Ours(o)
 }
 
-// gate passes the trace on while it is on, indented.
-type gate struct {
+// traceFilter forwards the trace, indented, while tracing is on.
+type traceFilter struct {
 	to  io.Writer
 	all bool
 	on  bool
 }
 
-func (g *gate) Write(line []byte) (int, error) {
+func (g *traceFilter) Write(line []byte) (int, error) {
 	if g.on || g.all {
 		if _, err := fmt.Fprintf(g.to, "  %s", line); err != nil {
 			return 0, err
@@ -107,9 +107,9 @@ func (g *gate) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// Run runs a script. If a guarantee is broken, the script ends there and Run returns a
-// *guarantee.BrokenError and an Outcome. If the script cannot be run, Run returns another error and
-// no Outcome. The same script always writes the same output.
+// Run runs a script. If a guarantee is violated, the script ends there and Run returns a
+// *guarantee.ViolationError and an Outcome. If the script cannot be run, Run returns another error
+// and no Outcome. The same script always writes the same output.
 func Run(s Script, o Options) (*Outcome, error) {
 	text := s.String()
 	s, err := Parse(strings.NewReader(text)) // checks a script that was not made by Parse
@@ -176,27 +176,28 @@ func (r *run) start() {
 	}
 	r.config.Services = r.chain()
 	if r.config.Strategy.New == nil {
-		r.config.Strategy = r.ours()
+		r.config.Strategy = r.strategy()
 	}
 	r.w = sim.New(r.config)
 	r.network(r.config.Network)
 	if p := &r.pauses; p.Name != "" {
-		r.watch.Unwell()
+		r.watch.Unhealthy()
 		r.w.Service(0).Servers[0].Pauses(r.w, time.Duration(p.X*float64(p.For)), p.For)
 	}
-	r.settle()
+	r.applyEffects()
 }
 
-// processes returns how many there are of each service between the users and the endpoint.
+// processes returns the number of processes of each upstream service.
 func (r *run) processes() int { return (r.config.Members + 1) / 2 }
 
-// chain returns the service with the endpoint, and those above it, the last of which users call.
+// chain returns the service with the endpoint, followed by its upstream services. Users call the
+// last one.
 func (r *run) chain() []sim.ServiceConfig {
 	l := []sim.ServiceConfig{r.service}
 	l[0].Name = "svc"
-	for i := range r.above {
+	for i := range r.upstreams {
 		l = append(l, sim.ServiceConfig{
-			Name: fmt.Sprint("above-", i+1), Below: l[i].Name, Load: l[i].Load, HangsUp: r.service.HangsUp,
+			Name: fmt.Sprint("above-", i+1), Downstream: l[i].Name, Load: l[i].Load, CancelShare: r.service.CancelShare,
 			Servers: []sim.ServerConfig{{Capacity: maxRate, Processes: r.processes()}},
 		})
 		l[i].Load = 0
@@ -228,8 +229,8 @@ type shown struct {
 	messages sim.Messages
 }
 
-// show writes the current state, and how the calls since the last "show" ended. Calls that have
-// not ended count as not answered.
+// show writes the current state, and how the calls since the last "show" ended. Calls that have not
+// ended count as unsuccessful.
 func (r *run) show() {
 	s := r.w.Service(0)
 	o := r.outcome()
@@ -237,7 +238,7 @@ func (r *run) show() {
 	firsts := o.Calls.Firsts - was.calls.Firsts
 	var b bytes.Buffer
 	say := func(format string, args ...any) { fmt.Fprintf(&b, "  "+format+"\n", args...) }
-	say("%.1f s: %d members, %d of them dimmed, %d restricted, %d with a full window", o.Elapsed.Seconds(), o.Members, s.Count.Dimmed, s.Count.Restricted, r.full())
+	say("%.1f s: %d members, %d of them dimmed, %d restricted, %d with a full window", o.Elapsed.Seconds(), o.Members, s.Count.Throttled, s.Count.Restricted, r.limitedMembers())
 	say("%d calls, %.1f %% of them answered; %d turned away; %d attempts, %d of them retries", firsts,
 		100*float64(o.Calls.OK-was.calls.OK)/float64(max(firsts, 1)), o.Calls.Refused-was.calls.Refused,
 		o.Calls.Attempts-was.calls.Attempts, o.Calls.Retries-was.calls.Retries)
@@ -256,11 +257,11 @@ func (r *run) show() {
 	_, _ = r.trace.to.Write(b.Bytes())
 }
 
-// full returns how many members have had no room lately for some of their calls.
-func (r *run) full() (n int) {
+// limitedMembers returns the number of members whose concurrency limit has recently refused calls.
+func (r *run) limitedMembers() (n int) {
 	for _, m := range r.w.Live() {
 		for i := range r.w.Service(0).Servers {
-			if m.Window(0, i).Through < 1 {
+			if m.Limiter(0, i).Through < 1 {
 				n++
 				break
 			}
@@ -276,10 +277,10 @@ func wait(pushback time.Duration) string {
 	return fmt.Sprintf(" in %.1f s", pushback.Seconds())
 }
 
-// deciders returns the stewards, the highest ranked first, and then other members that act as
-// stewards, for example during a split.
+// deciders returns the aggregators, the highest ranked first, and then other members that act as
+// aggregators, for example during a partition.
 func (r *run) deciders() []*sim.Member {
-	l := slices.Clone(r.w.Stewards(0))
+	l := slices.Clone(r.w.Aggregators(0))
 	l = slices.DeleteFunc(l, func(m *sim.Member) bool { return m.Node() == nil })
 	s := r.w.Service(0)
 	for _, m := range r.w.Live() {

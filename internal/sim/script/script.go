@@ -9,14 +9,14 @@
 //	members 12
 //	load 800
 //	run 10s
-//	# Ten seconds without an answer.
+//	# The server is unresponsive for ten seconds.
 //	stall 10s
 //	run 5s
 //	show
 //
-// The file commands.go lists the commands. A fault with a duration ends by itself.
-// "member 2" is the third live member, and "steward 0" is the highest ranked steward. A command
-// does nothing if the member that it names does not exist.
+// The file commands.go lists the commands. A fault with a duration ends by itself. "member 2" is
+// the third live member, and "steward 0" is the highest ranked aggregator. A command does nothing
+// if the member that it names does not exist.
 package script
 
 import (
@@ -35,10 +35,10 @@ type Script []Line
 // Line is a command with its arguments, or a comment. A command uses the fields that its form
 // needs; the others are zero.
 type Line struct {
-	Name  string // name of the command; empty for a comment
-	Prose string // the comment with its #; empty for a blank line
+	Name    string // name of the command; empty for a comment
+	Comment string // the comment with its #; empty for a blank line
 
-	Who    Who
+	Target Target
 	N      uint64
 	X      float64 // a rate, a factor or a share
 	For    time.Duration
@@ -47,13 +47,13 @@ type Line struct {
 	Net    sim.Network
 }
 
-// Who says which member a command acts on. The zero Who is for commands that name no member.
-type Who struct {
-	Kind string // "member", "steward", "other" (than a steward) or "all"
+// Target says which member a command acts on. The zero Target is for commands that name no member.
+type Target struct {
+	Kind string // "member", "steward" (an aggregator), "other" (not an aggregator) or "all"
 	I    int
 }
 
-func (w Who) String() string {
+func (w Target) String() string {
 	if w.Kind == "member" || w.Kind == "steward" {
 		return fmt.Sprintf("%s %d", w.Kind, w.I)
 	}
@@ -63,7 +63,7 @@ func (w Who) String() string {
 func (l Line) String() string {
 	c, ok := find(l.Name)
 	if !ok {
-		return l.Prose
+		return l.Comment
 	}
 	words := []string{l.Name}
 	for i := range c.form {
@@ -124,7 +124,7 @@ func parse(line string) (l Line, err error) {
 		return Line{}, nil
 	}
 	if strings.HasPrefix(line, "#") {
-		return Line{Prose: line}, nil
+		return Line{Comment: line}, nil
 	}
 	c, ok := find(words[0])
 	if !ok {

@@ -132,9 +132,9 @@ func lessen(l Line) (ls []Line) {
 			})
 		}
 	}
-	if l.Who.I > 0 {
-		with(func(m *Line) { m.Who.I /= 2 })
-		with(func(m *Line) { m.Who.I-- })
+	if l.Target.I > 0 {
+		with(func(m *Line) { m.Target.I /= 2 })
+		with(func(m *Line) { m.Target.I-- })
 	}
 	return ls
 }

@@ -32,7 +32,7 @@ func attempt(s script.Script) (o *script.Outcome, err error) {
 
 // class names the kind of a failure: the broken guarantee, a panic or a faulty script.
 func class(err error) string {
-	var v *guarantee.BrokenError
+	var v *guarantee.ViolationError
 	switch {
 	case err == nil:
 		return ""

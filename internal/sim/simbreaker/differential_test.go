@@ -111,7 +111,7 @@ func play(t *testing.T, s subject, tr trace, wrong func(*Breaker) machine) (diff
 			random = rand.New(rand.NewPCG(1, 2))
 		}
 		if w.cluster != nil {
-			tr.Config.OneByOne = func(time.Duration) bool {
+			tr.Config.Sequential = func(time.Duration) bool {
 				is := w.cluster.endpoint().Window(clock.Now())
 				return is.UnderWay == 0 && is.Through == 1
 			}

@@ -1,39 +1,41 @@
-// Package simbreaker makes the same decisions as breaker.Breaker, in simulated time.
+// Package simbreaker is a deterministic model of the circuit breaker breaker.Breaker, in simulated
+// time.
 //
-// Package breaker guards calls with sony/gobreaker, which reads the clock itself and so
-// cannot be used in a simulator. This package implements the same local state machine,
-// which is gobreaker's with the additions of package breaker. Time and randomness are
-// parameters: there is no clock, no lock, no goroutine, and no allocation after New. The
-// tests in differential_test.go run both implementations on the same traces and compare them.
+// Package breaker guards calls with sony/gobreaker, which reads the clock itself and so cannot be
+// used in a simulator. This package implements the same local state machine, which is gobreaker's
+// with the additions of package breaker. Time and randomness are parameters: there is no clock, no
+// lock, no goroutine, and no allocation after New. The tests in differential_test.go run both
+// implementations on the same traces and compare them.
 //
-// The package has the state machine only. It leaves out dimming, hooks, latency, Retryable
-// and Report.
+// The package has the state machine only. It leaves out throttling, hooks, latency, Retryable and
+// Report.
 //
 // These are its rules. A life is the time between two complete resets of the machine, and a
 // generation is the time between two changes of its state.
 //
-//  1. A closed breaker allows every attempt, a half-open one allows one probe at a time, and
-//     an open one allows none. Each change of state begins a new generation with empty
-//     counters. Outcomes of attempts from an earlier generation are dropped.
-//  2. Outcomes are counted in a rolling window whose buckets begin with the generation. An
-//     outcome counts in the bucket in which its attempt was allowed. Neutral outcomes are not
-//     counted, and end a probe as if it had not been made.
-//  3. The trip condition is checked only after failures. While others judge what may be load, the window of the process and
-//     the cluster, attempts that took too long are not counted, unless the process makes one after the other and has somewhere
-//     else to go, and at least nine of ten must have failed.
+//  1. A closed breaker allows every attempt, a half-open one allows one probe at a time, and an
+//     open one allows none. Each change of state begins a new generation with empty counters.
+//     Outcomes of attempts from an earlier generation are dropped.
+//  2. Outcomes are counted in a rolling window whose buckets begin with the generation. An outcome
+//     counts in the bucket in which its attempt was allowed. Neutral outcomes are not counted, and
+//     end a probe as if it had not been made.
+//  3. The trip condition is checked only after failures. While overload is left to the concurrency
+//     limiter and the cluster, at least nine of ten attempts must have failed. Timeouts are then
+//     not counted, unless the process calls sequentially and has another endpoint.
 //  4. While advice binds the member, every attempt is allowed and none is counted. When the Era of
 //     the advice has changed, a new life begins: closed, with empty counters.
 //  5. A new life also begins if a probe has taken longer than both the open time and ten seconds,
-//     or if nobody has asked an open breaker for a minute after its open time, or 20 s in a group. After a stuck
-//     probe it is wary: the breaker opens at any failure until an attempt that it allowed succeeds.
-//  6. The open time is OpenTimeout plus up to a tenth, drawn once in each life. If the member's
-//     own path is broken, it is a second at most. Outcomes of an earlier life are dropped.
-//  7. A breaker that has been open for half a second may be hastened, and then lets a probe through.
-//     Each time that such a probe times out, the breaker must be open for twice as long before it
-//     can be hastened again, up to the open time. A OnlyOne breaker is open only for that long, and for two
-//     seconds at most.
-//  8. Unless OpenTimeout is set, a retry may follow a failed probe through the open breaker, once in 20 s.
-//     If it succeeds, a new life begins.
+//     or if an open breaker has been unused for a minute after its open time (20 s in a group).
+//     After a stuck probe the breaker is wary: it opens at any failure until an attempt that it
+//     allowed succeeds.
+//  6. The open time is OpenTimeout plus up to a tenth, drawn once in each life. If only this
+//     member's network path is broken, it is a second at most. Outcomes of an earlier life are
+//     dropped.
+//  7. A breaker that has been open for half a second may be asked for an early probe. Each time
+//     such a probe times out, the wait for the next one doubles, up to the open time. A breaker
+//     with SoleEndpoint stays open only for that wait, and for two seconds at most.
+//  8. Unless OpenTimeout is set, a retry may follow a failed probe through the open breaker, once
+//     in 20 s. If it succeeds, a new life begins.
 package simbreaker
 
 import (
@@ -47,14 +49,14 @@ import (
 
 // These constants have the values of the unexported constants of package breaker.
 const (
-	stuckAfter          = 10 * time.Second
-	expires             = time.Minute
-	expiresInGroup      = 20 * time.Second
-	ownPath             = .9
-	ownPathIn           = time.Second
-	hastyIn             = 500 * time.Millisecond
-	loneMost            = 2 * time.Second
-	secondProbeInterval = 20 * time.Second
+	stuckAfter           = 10 * time.Second       // minimum time after which a probe counts as stuck
+	expires              = time.Minute            // an open breaker that is unused for this long is reset
+	expiresInGroup       = 20 * time.Second       // the same in a failover.Group
+	overloadFailureRatio = .9                     // minimum failure ratio while overload is handled elsewhere
+	ownPathOpenTime      = time.Second            // open time if only this member's path is broken
+	earlyProbeDelay      = 500 * time.Millisecond // open time before the first early probe
+	maxSoleOpenTime      = 2 * time.Second        // longest open time of a sole endpoint
+	secondProbeInterval  = 20 * time.Second       // between retries that follow a failed probe
 )
 
 // Config has the fields of breaker.Config that configure the local rule. The zero value of a field
@@ -66,19 +68,20 @@ type Config struct {
 	FailureRatio        float64       // default 0.8, at most 1
 	ConsecutiveFailures int           // default 10, if they are unlikely to be chance; negative turns the rule off
 
-	InGroup bool // it is that of a failover.Group
-	OnlyOne bool // no other endpoint could take the calls, and OpenTimeout is the default
+	InGroup      bool // the breaker belongs to a failover.Group
+	SoleEndpoint bool // no other endpoint could take the calls, and OpenTimeout is the default
 
-	// OneByOne reports whether the process makes one call after the other, so that its window has room for all. nil: it does not.
-	OneByOne func(now time.Duration) bool
+	// Sequential reports whether the process makes one call at a time, so that its concurrency
+	// limit refuses none. nil means false.
+	Sequential func(now time.Duration) bool
 
-	byChance       bool // ConsecutiveFailures is the default
+	defaultStreak  bool // ConsecutiveFailures is the default
 	ownOpenTimeout bool // OpenTimeout is not the default
-	ruled          bool // the rule for opening is not the default
+	customTrip     bool // the trip condition is not the default
 }
 
-// State is the state of the local machine. Its values are those of breaker.State, without Dimmed,
-// which comes from advice.
+// State is the state of the local machine. Its values are those of breaker.State, without the
+// throttled state, which comes from advice.
 type State uint8
 
 // The states.
@@ -108,8 +111,8 @@ type Ticket struct {
 	second     bool  // see rule 8
 }
 
-// Breaker is the stand-in of one breaker.Breaker. It is not safe for concurrent
-// use, and time must not run backwards from call to call. Make one with New.
+// Breaker models one breaker.Breaker. It is not safe for concurrent use, and time must not run
+// backwards from call to call. Create one with New.
 type Breaker struct {
 	config Config
 	random *rand.Rand
@@ -120,26 +123,26 @@ type Breaker struct {
 	born          uint64 // first generation of this life; a new life does not reset the numbering
 	openFor       time.Duration
 	wary          bool
-	secondProbe   bool          // the next retry may go although the machine is open
-	secondProbeAt time.Duration // from when a failed probe allows that
+	secondProbe   bool          // the next retry is allowed although the machine is open
+	secondProbeAt time.Duration // a failed probe sets secondProbe from this time on
 
 	// One generation.
-	generation uint64
-	state      State
-	since      time.Duration
-	broken     time.Duration // when it last changed from closed to open
-	opened     time.Duration // when it last opened
-	hasty      bool          // it was hastened
-	hastened   int           // how often it was hastened since it was last closed
-	window     window
-	rows       model.Rows
-	probing    bool          // a probe is under way
-	probeAt    time.Duration // since when
+	generation  uint64
+	state       State
+	since       time.Duration
+	trippedAt   time.Duration // when it last changed from closed to open
+	opened      time.Duration // when it last opened
+	earlyProbe  bool          // an early probe was requested
+	earlyProbes int           // doublings of the wait for an early probe
+	rolling     rollingWindow
+	rows        model.Rows
+	probing     bool          // a probe is in flight
+	probeAt     time.Duration // when that probe began
 }
 
-// New returns the stand-in for a breaker that was created at time 0 under advice a. The jitter of
-// the open time comes from r, which the caller may also use for other things. With a nil r there is
-// no jitter. Here and below, a nil Advice means that the member has no cluster.
+// New returns the model of a breaker that was created at time 0 under advice a. The jitter of the
+// open time comes from r, which the caller may also use for other things. With a nil r there is no
+// jitter. In all functions of this package, a nil Advice means that the member has no cluster.
 //
 // New panics if breaker.New would not accept the Window, OpenTimeout or FailureRatio. Unlike
 // breaker.New, it always allows both rules to be turned off, which gives a breaker that never opens.
@@ -153,29 +156,29 @@ func NewAt(now time.Duration, c Config, r *rand.Rand, a *model.Advice) *Breaker 
 		panic(fmt.Sprintf("simbreaker: breaker.New would not take %+v", c))
 	}
 	b := &Breaker{config: c, random: r}
-	b.period, b.window.n = buckets(c.Window)
-	b.begin(now, heard(a).Era, false)
+	b.period, b.rolling.n = buckets(c.Window)
+	b.begin(now, orNoAdvice(a).Era, false)
 	return b
 }
 
 func (c Config) withDefaults() Config {
-	c.ruled = c.MinRequests != 0 || c.FailureRatio != 0 || c.ConsecutiveFailures != 0
+	c.customTrip = c.MinRequests != 0 || c.FailureRatio != 0 || c.ConsecutiveFailures != 0
 	c.ownOpenTimeout = c.OpenTimeout != 0
 	c.Window = cmp.Or(c.Window, model.DefaultBreakerWindow)
 	c.OpenTimeout = cmp.Or(c.OpenTimeout, model.DefaultOpenTimeout)
 	c.MinRequests = cmp.Or(c.MinRequests, model.DefaultMinRequests)
 	c.FailureRatio = cmp.Or(c.FailureRatio, model.DefaultFailureRatio)
 	if c.ConsecutiveFailures == 0 {
-		c.ConsecutiveFailures, c.byChance = model.DefaultConsecutiveFailures, true
+		c.ConsecutiveFailures, c.defaultStreak = model.DefaultConsecutiveFailures, true
 	}
 	return c
 }
 
-// Allow reports whether an attempt may be sent under advice a. It does not apply the dimmer and the
-// retry mode: call it only for attempts that these let through. For each attempt that Allow admits,
-// call Done once with its outcome.
+// Allow reports whether an attempt may be sent under advice a. It does not apply the admit ratio
+// and the retry mode: call it only for attempts that these let through. For each attempt that Allow
+// admits, call Done once with its outcome.
 func (b *Breaker) Allow(now time.Duration, a *model.Advice) (Ticket, bool) {
-	a = heard(a)
+	a = orNoAdvice(a)
 	if a.Binds() {
 		return Ticket{}, true
 	}
@@ -187,7 +190,7 @@ func (b *Breaker) Allow(now time.Duration, a *model.Advice) (Ticket, bool) {
 	case b.state == HalfOpen:
 		b.probing, b.probeAt = true, now
 	}
-	return Ticket{generation: b.generation, age: b.window.age}, true
+	return Ticket{generation: b.generation, age: b.rolling.age}, true
 }
 
 // AllowRetry is Allow for an attempt that is a retry.
@@ -212,7 +215,7 @@ func (b *Breaker) Done(now time.Duration, t Ticket, o model.Outcome, a *model.Ad
 		}
 		return
 	}
-	if one := b.config.OneByOne; o == model.Slow && a != nil && b.leavesLoad(a) && (b.config.OnlyOne || one == nil || !one(now)) {
+	if one := b.config.Sequential; o == model.Slow && a != nil && b.defersOverload(a) && (b.config.SoleEndpoint || one == nil || !one(now)) {
 		o = model.Neutral
 	}
 	if o == model.Success {
@@ -224,11 +227,11 @@ func (b *Breaker) Done(now time.Duration, t Ticket, o model.Outcome, a *model.Ad
 	case b.state == HalfOpen:
 		b.probed(now, o)
 	case o == model.Success:
-		b.window.success(t.age)
+		b.rolling.success(t.age)
 	case o != model.Neutral:
-		b.window.failure(t.age)
-		if b.trips(heard(a)) {
-			b.turn(now, Open)
+		b.rolling.failure(t.age)
+		if b.trips(orNoAdvice(a)) {
+			b.setState(now, Open)
 		}
 	}
 }
@@ -251,33 +254,33 @@ func (b *Breaker) State(now time.Duration, a *model.Advice) State {
 // OpenFor returns how long the local machine has been open. It returns 0 if the machine is not open, or if
 // advice a is in force.
 func (b *Breaker) OpenFor(now time.Duration, a *model.Advice) time.Duration {
-	if heard(a).Binds() || b.State(now, a) != Open {
+	if orNoAdvice(a).Binds() || b.State(now, a) != Open {
 		return 0
 	}
 	return now - b.since
 }
 
-// Hasten makes an open machine allow the next attempt, and reports whether it did. It works like
-// breaker.Hasten.
-func (b *Breaker) Hasten(now time.Duration, a *model.Advice) bool {
-	a = heard(a)
+// ProbeEarly makes an open machine allow the next attempt, and reports whether it did. See rule 7.
+func (b *Breaker) ProbeEarly(now time.Duration, a *model.Advice) bool {
+	a = orNoAdvice(a)
 	if a.Binds() || a.Outage.Down() {
 		return false
 	}
 	b.renew(now, a.Era)
-	wait := min(hastyIn<<min(b.hastened, 10), b.openFor)
-	if b.state != Open || now-b.since <= wait || b.hasty {
+	wait := min(earlyProbeDelay<<min(b.earlyProbes, 10), b.openFor)
+	if b.state != Open || now-b.since <= wait || b.earlyProbe {
 		return false
 	}
-	b.hasty = true
-	b.hastened++
+	b.earlyProbe = true
+	b.earlyProbes++
 	return true
 }
 
-// OwnPath reports whether the member's own path is broken. It works like breaker.OwnPath.
+// OwnPath reports whether only this member's network path is broken: its breaker has opened
+// although the cluster finds the endpoint healthy.
 func (b *Breaker) OwnPath(a *model.Advice) bool {
-	a = heard(a)
-	return a.Coordinated() && !a.Binds() && b.era == a.Era && b.state != Closed && a.WellSince(b.broken)
+	a = orNoAdvice(a)
+	return a.Coordinated() && !a.Binds() && b.era == a.Era && b.state != Closed && a.WellSince(b.trippedAt)
 }
 
 // probed handles the outcome of a probe.
@@ -286,35 +289,35 @@ func (b *Breaker) probed(now time.Duration, o model.Outcome) {
 	switch o {
 	case model.Neutral:
 	case model.Success:
-		b.turn(now, Closed)
+		b.setState(now, Closed)
 	default:
 		if o == model.Failure {
-			b.hastened = 0 // it has cost next to nothing
-		} else if b.config.OnlyOne {
-			b.hastened++
+			b.earlyProbes = 0 // a fast failure costs almost nothing
+		} else if b.config.SoleEndpoint {
+			b.earlyProbes++
 		}
-		b.turn(now, Open)
+		b.setState(now, Open)
 	}
 }
 
 // trips reports whether a failure opens the machine.
 func (b *Breaker) trips(a *model.Advice) bool {
-	b.rows.Add(b.window.sum.inRow, b.window.sum.ok)
+	b.rows.Add(b.rolling.sum.streak, b.rolling.sum.ok)
 	ratio := b.config.FailureRatio
-	if b.leavesLoad(a) {
-		ratio = max(ratio, ownPath)
+	if b.defersOverload(a) {
+		ratio = max(ratio, overloadFailureRatio)
 	}
-	return b.wary || b.config.tripped(ratio, b.window.sum, &b.rows)
+	return b.wary || b.config.tripped(ratio, b.rolling.sum, &b.rows)
 }
 
-// leavesLoad reports whether others judge what may be load. Who has set the rule for opening means it, and only a cluster
-// knows better.
-func (b *Breaker) leavesLoad(a *model.Advice) bool {
-	return a.Lately && !(b.config.ruled && a.Alone())
+// defersOverload reports whether failures that may be overload are left to the concurrency limiter
+// and the cluster. An explicitly configured trip condition defers only to a cluster.
+func (b *Breaker) defersOverload(a *model.Advice) bool {
+	return a.Lately && !(b.config.customTrip && a.Alone())
 }
 
 func (c *Config) tripped(ratio float64, n counts, r *model.Rows) bool {
-	if c.ConsecutiveFailures > 0 && int64(r.Last) >= int64(c.ConsecutiveFailures) && !(c.byChance && r.ByChance(n.failed)) {
+	if c.ConsecutiveFailures > 0 && int64(r.Last) >= int64(c.ConsecutiveFailures) && !(c.defaultStreak && r.ByChance(n.failed)) {
 		return true
 	}
 	done := n.ok + n.failed
@@ -322,8 +325,8 @@ func (c *Config) tripped(ratio float64, n counts, r *model.Rows) bool {
 		float64(n.failed) >= ratio*float64(done)
 }
 
-// renew begins a new life if advice has ended since this one began, if a probe has taken too long, or if
-// the machine has been open and nobody has asked it for too long. See rules 4 and 5.
+// renew begins a new life if advice has ended since this one began, if a probe has taken too long,
+// or if the machine has been open and unused for too long. See rules 4 and 5.
 func (b *Breaker) renew(now time.Duration, era uint64) {
 	if era > b.era || b.stuck(now) {
 		b.begin(now, max(b.era, era), era <= b.era && b.probing)
@@ -344,7 +347,7 @@ func (b *Breaker) begin(now time.Duration, era uint64, wary bool) {
 	if b.random != nil {
 		b.openFor += time.Duration(b.random.Int64N(int64(b.config.OpenTimeout)/10 + 1))
 	}
-	b.turn(now, Closed)
+	b.setState(now, Closed)
 	b.born = b.generation
 }
 
@@ -352,34 +355,34 @@ func (b *Breaker) begin(now time.Duration, era uint64, wary bool) {
 func (b *Breaker) advance(now time.Duration, a *model.Advice) {
 	b.grow(now)
 	if b.state == Open && now-b.since > b.openTime(a) {
-		b.turn(now, HalfOpen)
+		b.setState(now, HalfOpen)
 	}
 }
 
 func (b *Breaker) grow(now time.Duration) {
 	if b.state == Closed {
-		b.window.grow(int64((now - b.since) / b.period))
+		b.rolling.grow(int64((now - b.since) / b.period))
 	}
 }
 
 // openTime returns how long the machine stays open.
 func (b *Breaker) openTime(a *model.Advice) time.Duration {
 	switch {
-	case b.hasty:
-		return min(b.openFor, hastyIn)
+	case b.earlyProbe:
+		return min(b.openFor, earlyProbeDelay)
 	case b.OwnPath(a):
-		return min(b.openFor, ownPathIn)
-	case b.config.OnlyOne:
-		return min(b.openFor, hastyIn<<min(b.hastened, 10), loneMost)
+		return min(b.openFor, ownPathOpenTime)
+	case b.config.SoleEndpoint:
+		return min(b.openFor, earlyProbeDelay<<min(b.earlyProbes, 10), maxSoleOpenTime)
 	}
 	return b.openFor
 }
 
-// turn changes the state and begins a new generation.
-func (b *Breaker) turn(now time.Duration, s State) {
+// setState changes the state and begins a new generation.
+func (b *Breaker) setState(now time.Duration, s State) {
 	b.generation++
 	if s == Open && b.state == Closed {
-		b.broken, b.secondProbeAt = now, now+secondProbeInterval
+		b.trippedAt, b.secondProbeAt = now, now+secondProbeInterval
 	} else if s == Open && now >= b.secondProbeAt && !b.config.ownOpenTimeout {
 		b.secondProbe, b.secondProbeAt = true, now+secondProbeInterval
 	}
@@ -387,19 +390,19 @@ func (b *Breaker) turn(now time.Duration, s State) {
 		b.opened = now
 	}
 	b.state, b.since = s, now
-	b.window.clear()
+	b.rolling.clear()
 	b.rows = model.Rows{}
-	b.probing, b.hasty = false, false
+	b.probing, b.earlyProbe = false, false
 	if s == Closed {
-		b.hastened, b.secondProbe = 0, false
+		b.earlyProbes, b.secondProbe = 0, false
 	}
 }
 
-var alone = &model.Advice{Phi: model.PhiFull}
+var noAdvice = &model.Advice{Phi: model.PhiFull}
 
-func heard(a *model.Advice) *model.Advice {
+func orNoAdvice(a *model.Advice) *model.Advice {
 	if a == nil {
-		return alone
+		return noAdvice
 	}
 	return a
 }

@@ -88,7 +88,7 @@ func (w *twins) step(s step) error {
 	case publish:
 		w.publish(s.Advice)
 	case hasten:
-		if ours, theirs := w.standIn.Hasten(w.now(), w.advice), w.original.hasten(); ours != theirs {
+		if ours, theirs := w.standIn.ProbeEarly(w.now(), w.advice), w.original.hasten(); ours != theirs {
 			return fmt.Errorf("the original is hastened: %v; the stand-in: %v", theirs, ours)
 		}
 	case look:
@@ -184,7 +184,7 @@ func (w *twins) due(which int) time.Duration {
 	case b.probing:
 		return b.probeAt + max(b.openFor, stuckAfter)
 	case b.state == Closed && len(w.flying) > 0 && which == 1: // when the outcome comes too late to be counted
-		return b.since + time.Duration(w.flying[0].ticket.age+b.window.n)*b.period
+		return b.since + time.Duration(w.flying[0].ticket.age+b.rolling.n)*b.period
 	}
 	return b.since + (w.now() - b.since).Truncate(b.period) + b.period // when the next bucket begins
 }

@@ -85,24 +85,24 @@ func TestFaultsAreFound(t *testing.T) {
 				b.since++
 			}
 		}}},
-		{"one bucket less", byDo, wrong{first: func(b *Breaker) { b.window.n-- }}},
+		{"one bucket less", byDo, wrong{first: func(b *Breaker) { b.rolling.n-- }}},
 		{"buckets that begin a nanosecond late", byDo, wrong{first: func(b *Breaker) { b.since++ }}},
 		{"buckets that are a nanosecond longer", byDo, wrong{first: func(b *Breaker) { b.period++ }}},
 		{"outcomes in the bucket of their end", byDo, wrong{end: func(b *Breaker, tk Ticket, o model.Outcome) (Ticket, model.Outcome) {
 			if current(b, tk) {
-				tk.age = b.window.age
+				tk.age = b.rolling.age
 			}
 			return tk, o
 		}}},
 		{"late results count", byDo, wrong{end: func(b *Breaker, tk Ticket, o model.Outcome) (Ticket, model.Outcome) {
 			if tk.generation >= b.born && tk.generation < b.generation {
-				tk = Ticket{generation: b.generation, age: b.window.age}
+				tk = Ticket{generation: b.generation, age: b.rolling.age}
 			}
 			return tk, o
 		}}},
 		{"results of an earlier life count", byDo, wrong{end: func(b *Breaker, tk Ticket, o model.Outcome) (Ticket, model.Outcome) {
 			if tk.generation > 0 && tk.generation < b.born {
-				tk = Ticket{generation: b.generation, age: b.window.age}
+				tk = Ticket{generation: b.generation, age: b.rolling.age}
 			}
 			return tk, o
 		}}},
@@ -126,7 +126,7 @@ func TestFaultsAreFound(t *testing.T) {
 		}}},
 		{"the ratio of a lone breaker in a cluster", byDo, wrong{hear: func(_ *Breaker, a model.Advice) model.Advice { a.Lately = false; return a }}},
 		{"half is enough in company", byDo, wrong{hear: func(b *Breaker, a model.Advice) model.Advice {
-			if a.Lately && b.config.MinRequests > 0 && float64(b.window.sum.failed) >= .5*float64(b.window.sum.ok+b.window.sum.failed) {
+			if a.Lately && b.config.MinRequests > 0 && float64(b.rolling.sum.failed) >= .5*float64(b.rolling.sum.ok+b.rolling.sum.failed) {
 				a.Lately = false
 			}
 			return a
@@ -147,7 +147,7 @@ func TestFaultsAreFound(t *testing.T) {
 		}}},
 		{"outcomes under advice count", byDo, wrong{end: func(b *Breaker, tk Ticket, o model.Outcome) (Ticket, model.Outcome) {
 			if tk.generation == 0 {
-				tk = Ticket{generation: b.generation, age: b.window.age}
+				tk = Ticket{generation: b.generation, age: b.rolling.age}
 			}
 			return tk, o
 		}}},
@@ -156,8 +156,8 @@ func TestFaultsAreFound(t *testing.T) {
 				b.opened = max(b.opened, now-b.openFor-expires)
 			}
 		}}},
-		{"hastened once a second", byDo, wrong{before: func(b *Breaker, _ time.Duration) { b.hastened = 0 }}},
-		{"hastened beyond the next probe", byDo, wrong{before: func(b *Breaker, _ time.Duration) { b.hasty = b.hastened > 0 }}},
+		{"hastened once a second", byDo, wrong{before: func(b *Breaker, _ time.Duration) { b.earlyProbes = 0 }}},
+		{"hastened beyond the next probe", byDo, wrong{before: func(b *Breaker, _ time.Duration) { b.earlyProbe = b.earlyProbes > 0 }}},
 		{"Allow: one failure in a row more", byAllow, wrong{first: func(b *Breaker) { b.config.ConsecutiveFailures++ }}},
 		{"own jitter: one failure in a row more", byDoUntouched, wrong{first: func(b *Breaker) { b.config.ConsecutiveFailures++ }}},
 		{"own jitter: twice the open time", byDoUntouched, wrong{first: func(b *Breaker) { b.openFor *= 2 }}},
@@ -206,15 +206,15 @@ func TestRareTraces(t *testing.T) {
 				waits(9*second), advances, waits(second), advances, waits(8*second), advances, fails, fails, looks)},
 			wrong: wrong{before: func(b *Breaker, now time.Duration) {
 				b.advance(now, nil)
-				b.window.sum.inRow = min(b.window.sum.inRow, b.window.sum.failed)
+				b.rolling.sum.streak = min(b.rolling.sum.streak, b.rolling.sum.failed)
 			}},
 		},
 		{
 			name:  "a row does not outlive a silence as long as the window",
 			trace: trace{Config: inRow, Steps: append(slices.Clip(crossed), waits(10*second), fails, fails, looks)},
 			wrong: wrong{before: func(b *Breaker, now time.Duration) {
-				for b.state == Closed && b.window.age < int64((now-b.since)/b.period) {
-					b.window.grow(b.window.age + 1)
+				for b.state == Closed && b.rolling.age < int64((now-b.since)/b.period) {
+					b.rolling.grow(b.rolling.age + 1)
 				}
 			}},
 		},
@@ -230,7 +230,7 @@ func TestRareTraces(t *testing.T) {
 				},
 			},
 			wrong: wrong{after: func(b *Breaker, _ model.Outcome, was Breaker) {
-				b.wary = was.wary && (b.wary || b.generation == was.generation && b.window.sum == was.window.sum)
+				b.wary = was.wary && (b.wary || b.generation == was.generation && b.rolling.sum == was.rolling.sum)
 			}},
 		},
 	} {

@@ -7,7 +7,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// Cluster is a upstream.Cluster with a single service, whose advice the test publishes itself.
+// Cluster is an upstream.Cluster with a single service, whose advice the test publishes itself.
 type Cluster struct{ Service *upstream.Service }
 
 // Of returns a Cluster with the given service.

@@ -8,15 +8,16 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// Crowd fills the window of this process for an endpoint whose callers wait so long, so that there is no room for another call.
+// FillLimit makes this process set a concurrency limit for an endpoint, and fills it, so that a
+// further call with the given timeout is refused.
 func Crowd(e *upstream.Endpoint, timeout time.Duration) {
 	now, as := clock.Now(), upstream.Asker{Timeout: timeout}
-	for range 120 { // few calls would be no load
+	for range 120 { // negligible traffic would get no limit
 		now += time.Millisecond
 		sent, _ := e.Enter(now, e.Advice(), as)
 		e.Over(now, sent, model.Success, time.Millisecond, timeout)
 	}
-	for _, took := range []time.Duration{time.Millisecond, timeout / 10 * 9} { // the second one is late
+	for _, took := range []time.Duration{time.Millisecond, timeout / 10 * 9} { // the second is above the target
 		sent, _ := e.Enter(now, e.Advice(), as)
 		e.Over(now, sent, model.Success, took, timeout)
 	}

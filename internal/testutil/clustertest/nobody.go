@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
-// Nobody returns an address on loopback that refuses connections until the test ends. The test may listen there itself.
-// The system gives the port to nobody else, since a connection that was accepted at it stays open.
+// RefusingAddr returns a loopback address that refuses connections until the test ends. The test
+// may listen there itself. The system does not reassign the port, since a connection that was
+// accepted on it stays open.
 func Nobody(t testing.TB) string {
 	t.Helper()
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")

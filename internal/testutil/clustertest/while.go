@@ -5,8 +5,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// While calls look while the given advice, by endpoint, is in force. If the member has published
-// advice of its own in the meantime, While puts the given advice in force again and repeats the call.
+// WithAdvice calls look while the given advice, by endpoint, is in force. If the member has
+// published advice of its own in the meantime, WithAdvice publishes the given advice again and
+// repeats the call.
 func While(s *upstream.Service, all map[string]model.Advice, look func()) {
 	for held := false; !held; {
 		for endpoint, a := range all {

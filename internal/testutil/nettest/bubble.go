@@ -1,4 +1,12 @@
-// Package nettest spares a test of members on loopback the time for which it would wait for them.
+// Package nettest provides memberlist transports for tests, with fault injection.
+//
+//   - Virtual is an in-memory network for a bubble of virtual time (testing/synctest), where
+//     sockets do not work. InBubble and InVirtualTime run a test on it, which saves the time that
+//     the test would wait for gossip.
+//   - Faulty uses real sockets, and can lose, delay and duplicate packets and partition the
+//     members. The soak and the incident lab use it too.
+//   - Meter counts the traffic of any transport: packets, and the streams over which memberlist
+//     exchanges complete lists of members.
 package nettest
 
 import (
@@ -15,8 +23,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// InBubble runs a test in virtual time. Members that join with the test's context gossip over a virtual network. With SLOW=1
-// it runs the test on sockets and in real time, and also with the race detector, which many timers in one bubble trouble.
+// InBubble runs a test in virtual time. Members that join with the test's context gossip over a
+// virtual network. With SLOW=1 the test runs on sockets and in real time instead. It also does with
+// the race detector, which copes badly with many timers in one bubble.
 func InBubble(t *testing.T, test func(t testing.TB)) {
 	t.Helper()
 	if testenv.Tests() || testenv.RaceDetector {
@@ -26,14 +35,14 @@ func InBubble(t *testing.T, test func(t testing.TB)) {
 	InVirtualTime(t, test)
 }
 
-// InVirtualTime is Test for a test that must always run in virtual time.
+// InVirtualTime is like InBubble, but always uses virtual time.
 func InVirtualTime(t *testing.T, test func(t testing.TB)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's goroutines end when they time out
 		net := NewVirtual(1)
 		var ports atomic.Int64
-		test(within{t, func(host string, port int, logger *log.Logger) (memberlist.Transport, int, error) {
+		test(virtualTB{t, func(host string, port int, logger *log.Logger) (memberlist.Transport, int, error) {
 			if port == 0 {
 				port = 40_000 + int(ports.Add(1))
 			}
@@ -42,10 +51,10 @@ func InVirtualTime(t *testing.T, test func(t testing.TB)) {
 	})
 }
 
-// within is a test whose context leads to a virtual network.
-type within struct {
+// virtualTB is a testing.TB whose context carries a virtual network.
+type virtualTB struct {
 	testing.TB
 	open network.Opener
 }
 
-func (w within) Context() context.Context { return network.With(w.TB.Context(), w.open) }
+func (w virtualTB) Context() context.Context { return network.With(w.TB.Context(), w.open) }

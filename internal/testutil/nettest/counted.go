@@ -1,5 +1,3 @@
-// Package nettest counts what members send each other, over any network: packets, and the streams
-// over which memberlist exchanges complete lists of members.
 package nettest
 
 import (
@@ -13,8 +11,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 )
 
-// Meter counts what all members send whose transports were opened by one of its openers; see Over.
-// The zero value is ready to use. All methods are safe for concurrent use.
+// Meter counts the traffic of all transports that were opened through Over. The zero value is ready
+// to use. All methods are safe for concurrent use.
 type Meter struct {
 	packets, bytes, streams, streamed atomic.Uint64
 }
@@ -62,7 +60,7 @@ func (t *meteredTransport) DialTimeout(addr string, timeout time.Duration) (net.
 	return &stream{c, t.meter}, nil
 }
 
-// stream is the end of a connection that dialled it. It counts what both ends send.
+// stream is the dialling end of a connection. It counts the bytes in both directions.
 type stream struct {
 	net.Conn
 	meter *Meter

@@ -1,5 +1,3 @@
-// Package nettest is a network of real sockets that can lose, delay and repeat messages between its
-// members, and split the members into two sides. It is for tests, the soak and the incident lab.
 package nettest
 
 import (
@@ -20,12 +18,12 @@ import (
 // Faulty connects the members whose transports its method Open has opened. All methods are safe
 // for concurrent use.
 type Faulty struct {
-	mu       sync.Mutex
-	rng      *rand.Rand
-	loss     float64
-	again    float64
-	from, to time.Duration
-	side     map[int]int // by port; a port that is not here is on side 0
+	mu        sync.Mutex
+	rng       *rand.Rand
+	loss      float64
+	duplicate float64
+	from, to  time.Duration
+	side      map[int]int // by port; a port that is not here is on side 0
 }
 
 // NewFaulty returns a network without faults. The seed determines which packets later faults affect.
@@ -56,7 +54,7 @@ func (n *Faulty) Lose(share float64) {
 func (n *Faulty) Repeat(share float64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.again = share
+	n.duplicate = share
 }
 
 // Delay makes the network delay packets and the opening of streams from now on. Each delay is
@@ -86,8 +84,8 @@ func (n *Faulty) cut(a, b int) bool {
 	return n.side[a] != n.side[b]
 }
 
-// way draws how late a packet or a new stream is, and whether it is lost.
-func (n *Faulty) way() (late time.Duration, lost bool) {
+// drawPath draws the delay of a packet or a new stream, and whether it is lost.
+func (n *Faulty) drawPath() (late time.Duration, lost bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	lost = n.loss > 0 && n.rng.Float64() < n.loss
@@ -98,7 +96,7 @@ func (n *Faulty) way() (late time.Duration, lost bool) {
 func (n *Faulty) repeated() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.again > 0 && n.rng.Float64() < n.again
+	return n.duplicate > 0 && n.rng.Float64() < n.duplicate
 }
 
 func (n *Faulty) delay() time.Duration {
@@ -134,7 +132,7 @@ func (t *faultyTransport) WriteToAddress(b []byte, a memberlist.Address) (time.T
 }
 
 func (t *faultyTransport) send(b []byte, a memberlist.Address, port int) (time.Time, error) {
-	late, lost := t.net.way()
+	late, lost := t.net.drawPath()
 	if lost || t.net.cut(t.port, port) {
 		return time.Now(), nil
 	}
@@ -163,7 +161,7 @@ func (t *faultyTransport) DialAddressTimeout(a memberlist.Address, timeout time.
 	if err != nil {
 		return nil, err
 	}
-	late, _ := t.net.way()
+	late, _ := t.net.drawPath()
 	time.Sleep(late)
 	if t.net.cut(t.port, port) {
 		return nil, fmt.Errorf("dial %s: %w", a.Addr, errCut)

@@ -1,5 +1,3 @@
-// Package nettest is a network made of channels, for members that gossip in a bubble of
-// virtual time (testing/synctest), where sockets do not work.
 package nettest
 
 import (
@@ -26,9 +24,9 @@ type Virtual struct {
 	mu      sync.Mutex
 	rng     *rand.Rand
 	ports   map[string]*port
-	side    map[string]int    // by address; members on different sides do not hear each other
-	most    map[string]int    // by address: bytes of the largest packet that gets there or away from there
-	seen    map[string]string // by address: where packets from there seem to come from
+	side    map[string]int    // by address; members on different sides cannot reach each other
+	mtu     map[string]int    // by address: the largest packet, in bytes, that passes to or from it
+	seen    map[string]string // by address: the translated source address of its packets
 	refuses map[string]bool   // by address
 	cut     map[[2]string]bool
 	asleep  map[string]chan struct{} // by address; closed when the member wakes
@@ -38,7 +36,7 @@ type Virtual struct {
 
 // NewVirtual returns a network that loses a hundredth of the packets.
 func NewVirtual(seed uint64) *Virtual {
-	return &Virtual{loss: .01, rng: rand.New(rand.NewPCG(seed, 1)), ports: map[string]*port{}, side: map[string]int{}, most: map[string]int{}, seen: map[string]string{}, refuses: map[string]bool{}, cut: map[[2]string]bool{}, asleep: map[string]chan struct{}{}}
+	return &Virtual{loss: .01, rng: rand.New(rand.NewPCG(seed, 1)), ports: map[string]*port{}, side: map[string]int{}, mtu: map[string]int{}, seen: map[string]string{}, refuses: map[string]bool{}, cut: map[[2]string]bool{}, asleep: map[string]chan struct{}{}}
 }
 
 var _ network.Opener = (*Virtual)(nil).Open
@@ -77,9 +75,9 @@ func (n *Virtual) Cut(a, b string) {
 	n.cut[[2]string{a, b}], n.cut[[2]string{b, a}] = true, true
 }
 
-// Sleep makes the network treat the member at an address as if its host slept, until Wake: all packets to
-// and from there are lost, and nobody can connect to it. But the connections that it opens wait, so that it
-// does not notice any of that.
+// Sleep simulates the suspension of the host at an address, until Wake: all packets to and from it
+// are lost, and connections to it fail. Connections that it opens block, so that it notices none of
+// this.
 func (n *Virtual) Sleep(addr string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -94,15 +92,15 @@ func (n *Virtual) Wake(addr string) {
 	delete(n.asleep, addr)
 }
 
-// Narrow makes the network lose all packets to and from an address that have more bytes than most, as
-// a tunnel does.
+// Narrow drops all packets to and from an address that are larger than most bytes, like a tunnel
+// with a small MTU.
 func (n *Virtual) Narrow(addr string, most int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.most[addr] = most
+	n.mtu[addr] = most
 }
 
-// Translate makes packets from an address seem to come from another one.
+// Translate changes the source address of packets from addr to seen, like NAT.
 func (n *Virtual) Translate(addr, seen string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -116,13 +114,13 @@ func (n *Virtual) Refuse(addr string) {
 	n.refuses[addr] = true
 }
 
-// source returns where a packet seems to come from, and whether it is too large for its way.
+// source returns a packet's apparent source address, and whether it is too large for its path.
 func (n *Virtual) source(from, to string, bytes int) (seen string, large bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.largest = max(n.largest, bytes)
 	for _, end := range []string{from, to} {
-		if most, ok := n.most[end]; ok && bytes > most {
+		if most, ok := n.mtu[end]; ok && bytes > most {
 			large = true
 		}
 	}
@@ -136,9 +134,9 @@ func (n *Virtual) Largest() int {
 	return n.largest
 }
 
-// way returns the receiving port, nil if it cannot be reached, the latency, and whether a packet is
+// route returns the receiving port (nil if it is unreachable), the latency, and whether a packet is
 // lost.
-func (n *Virtual) way(from, to string) (p *port, latency time.Duration, lost bool) {
+func (n *Virtual) route(from, to string) (p *port, latency time.Duration, lost bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	p = n.ports[to]
@@ -167,7 +165,7 @@ func (p *port) StreamCh() <-chan net.Conn           { return p.streams }
 
 func (p *port) WriteTo(b []byte, addr string) (time.Time, error) {
 	seen, large := p.net.source(p.addr, addr, len(b))
-	to, latency, lost := p.net.way(p.addr, addr)
+	to, latency, lost := p.net.route(p.addr, addr)
 	if lost || large {
 		return time.Now(), nil
 	}
@@ -191,7 +189,7 @@ func (p *port) DialTimeout(addr string, timeout time.Duration) (net.Conn, error)
 	if asleep != nil {
 		<-asleep
 	}
-	to, latency, _ := p.net.way(p.addr, addr)
+	to, latency, _ := p.net.route(p.addr, addr)
 	p.net.mu.Lock()
 	refused := p.net.refuses[addr]
 	p.net.mu.Unlock()

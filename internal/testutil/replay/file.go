@@ -60,7 +60,7 @@ func Read(r io.Reader) (*Tape, error) {
 			return t, nil
 		case errors.Is(err, io.EOF):
 			err = io.ErrUnexpectedEOF
-		case err == nil && (len(t.Calls) == h.Calls || !t.room(&c)):
+		case err == nil && (len(t.Calls) == h.Calls || !t.reserve(&c)):
 			err = errors.New("the tape is too long")
 		}
 		if err != nil {

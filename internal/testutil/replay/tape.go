@@ -1,4 +1,5 @@
-// Package replay records the calls into a member and its answers, for tests: a fresh member gives the same answers to the same calls.
+// Package replay records a cluster member's inputs and outputs, and replays them to check that the
+// member is deterministic.
 package replay
 
 import (
@@ -15,14 +16,14 @@ import (
 
 const tapeBytes = 64 << 20 // approximate size limit of a tape
 
-// Tape records the calls into one member and its answers. A member depends on nothing else, so a
-// fresh member that gets the same calls answers the same, byte for byte. Replay checks that, for
-// the tapes of live members as well as simulated ones. It assumes processors that round
+// Tape records the calls into one member and their results. A member depends on nothing else, so a
+// fresh member that gets the same calls returns the same results, byte for byte. Replay checks
+// that, for the tapes of live members as well as simulated ones. It assumes processors that round
 // floating-point numbers alike.
 //
-// The zero value is an empty tape, ready for Node.Listen. A tape belongs to the member's
-// goroutine until that has ended. When the tape is full, further calls are only counted; it can
-// still be replayed, because it holds the beginning.
+// The zero value is an empty tape, ready for use as a member.Listener. A tape belongs to the
+// member's goroutine until that has ended. When the tape is full, further calls are only counted;
+// it can still be replayed, because it holds the beginning.
 type Tape struct {
 	Name        string
 	Incarnation uint64
@@ -54,7 +55,7 @@ type Call struct {
 	Levels    []member.Level    `json:"levels,omitempty"`
 }
 
-// TapedCast is a Cast. Its key is stored as bytes because it need not be valid UTF-8.
+// TapedCast is a recorded broadcast. Its key is stored as bytes because it need not be valid UTF-8.
 type TapedCast struct{ Key, Data []byte }
 
 // The values of Call.Do.
@@ -88,8 +89,8 @@ func (t *Tape) Delivered(now time.Duration, data []byte, out *member.Output) {
 	t.add(Call{Do: doDeliver, Now: now, Data: data}, out)
 }
 
-// add records a call and what it returned. It copies both, since their memory belongs to
-// others.
+// add records a call and what it returned. It copies both, since the tape does not own their
+// memory.
 func (t *Tape) add(c Call, out *member.Output) {
 	c.Samples = slices.Clone(c.Samples)
 	for i := range c.Samples {
@@ -106,16 +107,16 @@ func (t *Tape) add(c Call, out *member.Output) {
 		c.Advice, c.Decisions, c.Loads = slices.Clone(out.Advice), slices.Clone(out.Decisions), slices.Clone(out.Loads)
 		c.Levels = slices.Clone(out.Levels)
 	}
-	if !t.room(&c) {
+	if !t.reserve(&c) {
 		t.Lost++
 		return
 	}
 	t.Calls = append(t.Calls, c)
 }
 
-// room reports whether there is room for a call, and reserves it. After one call was left out
-// there is no room for any other.
-func (t *Tape) room(c *Call) bool {
+// reserve reserves space for a call, and reports whether the call fits. Once a call has been left
+// out, no later one fits.
+func (t *Tape) reserve(c *Call) bool {
 	const call, item = 256, 256 // estimates of the fixed parts, rounded up
 	size := call + len(c.Data) + 64*(len(c.Names)+2*len(c.Programs)) + item*(len(c.Sends)+len(c.Casts)+2*len(c.Advice)+2*len(c.Decisions)+len(c.Loads)+len(c.Quotas)+len(c.Levels))
 	for i := range c.Samples {
@@ -134,7 +135,7 @@ func (t *Tape) room(c *Call) bool {
 	return true
 }
 
-// Replay makes all calls on the tape to a fresh member and compares its answers with those on the
+// Replay makes all calls on the tape to a fresh member and compares its results with those on the
 // tape. It returns an error for the first difference.
 func (t *Tape) Replay() error {
 	n := member.New(t.Name, t.Incarnation)

@@ -31,7 +31,7 @@ func incidentTapes() []*replay.Tape {
 	server := w.Service(0).Servers[0]
 	w.After(10*time.Second, server.Stall)
 	w.After(15*time.Second, func() { server.Resume(w) })
-	w.After(18*time.Second, func() { w.Crash(w.Stewards(0)[0]) })
+	w.After(18*time.Second, func() { w.Crash(w.Aggregators(0)[0]) })
 	w.Run(40 * time.Second)
 	return tapes
 }

@@ -6,8 +6,9 @@ import (
 	"testing"
 )
 
-// Computing is the TestMain of a package whose tests only compute. They keep a few megabytes and drop many, so by default
-// the garbage collector would run all the time. The environment variable GOGC still has the last word.
+// RunCPUBound is the TestMain of a package whose tests are CPU-bound. Such tests allocate much and
+// retain only a few megabytes, so by default the garbage collector would run constantly. The
+// environment variable GOGC takes precedence.
 func Computing(m *testing.M) {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(400)

@@ -2,5 +2,6 @@
 
 package testenv
 
-// RaceDetector reports whether the race detector is on.
+// RaceDetector reports whether the race detector is on. It slows everything down, and makes a
+// sync.Pool drop some of its items.
 const RaceDetector = false

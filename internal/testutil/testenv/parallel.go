@@ -5,14 +5,16 @@ import (
 	"testing"
 )
 
-// processors is held by one test that has called Meanwhile, or shared by all that have called Punctual.
+// processors is held exclusively by a test that has called ParallelCPUBound, or shared by all that
+// have called ParallelTimed.
 var processors sync.RWMutex
 
-// Meanwhile is t.Parallel for a test that computes, in a package whose parallel tests wait in real time: it uses the time for which
-// they wait. Only one such test runs at once, so that they get a processor when they need one. With SLOW=1 or the race detector,
-// where it may take long, it is not parallel.
+// ParallelCPUBound is t.Parallel for a CPU-bound test in a package whose other parallel tests wait
+// in real time, so that it runs while they wait. Only one such test runs at a time, which leaves
+// the others a processor. With SLOW=1 or the race detector, where it may take long, the test is not
+// parallel.
 //
-// Tests that wait for their turn count towards -test.parallel.
+// Tests that wait for the lock count towards -test.parallel.
 func Meanwhile(t *testing.T) {
 	t.Helper()
 	if Tests() || RaceDetector {
@@ -23,8 +25,9 @@ func Meanwhile(t *testing.T) {
 	t.Cleanup(processors.Unlock)
 }
 
-// Punctual is t.Parallel for a test with short timeouts. No test that has called Meanwhile runs beside it. With SLOW=1 or the race
-// detector, where the others could delay it for longer, it is not parallel.
+// ParallelTimed is t.Parallel for a test with short timeouts. It never runs beside a test that has
+// called ParallelCPUBound. With SLOW=1 or the race detector, where other tests could delay it for
+// longer, the test is not parallel.
 func Punctual(t *testing.T) {
 	t.Helper()
 	if Tests() || RaceDetector {

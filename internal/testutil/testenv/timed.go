@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	attempts = 3
-	every    = 5 * time.Millisecond  // how often watch measures how late a goroutine wakes up
-	late     = 50 * time.Millisecond // beyond this delay, times measured by a test mean nothing
+	maxRuns            = 3                     // how often a test is run on an overloaded machine
+	sampleInterval     = 5 * time.Millisecond  // how often watch measures how late a goroutine wakes up
+	maxSchedulingDelay = 50 * time.Millisecond // beyond this scheduling delay, a test's timings are meaningless
 )
 
 // Timed runs a test whose result depends on how long things take. Meanwhile it measures whether the
@@ -39,12 +39,12 @@ func timed(t testing.TB, test func(t testing.TB), watch func() func() time.Durat
 			t.Skip(a.skipped)
 		case !a.failed:
 			return
-		case behind <= late:
-			t.Fatalf("the test failed, and the machine was at most %v late:\n%s", behind, a.said())
-		case n == attempts:
-			t.Skipf("this machine is too busy: it was %v late, and at most %v are allowed; the last of %d runs failed:\n%s", behind, late, n, a.said())
+		case behind <= maxSchedulingDelay:
+			t.Fatalf("the test failed, and the machine was at most %v late:\n%s", behind, a.output())
+		case n == maxRuns:
+			t.Skipf("this machine is too busy: it was %v late, and at most %v are allowed; the last of %d runs failed:\n%s", behind, maxSchedulingDelay, n, a.output())
 		}
-		t.Logf("the test failed and is run again, since the machine was %v late:\n%s", behind, a.said())
+		t.Logf("the test failed and is run again, since the machine was %v late:\n%s", behind, a.output())
 	}
 }
 
@@ -55,9 +55,9 @@ func watch() (latest func() time.Duration) {
 	go func() {
 		var worst time.Duration
 		for {
-			due := time.Now().Add(every)
+			due := time.Now().Add(sampleInterval)
 			select {
-			case <-time.After(every):
+			case <-time.After(sampleInterval):
 				worst = max(worst, time.Since(due))
 			case <-stop:
 				most <- worst
@@ -68,7 +68,7 @@ func watch() (latest func() time.Duration) {
 	return func() time.Duration { close(stop); return <-most }
 }
 
-// attempt is one run of a test. It keeps the errors until it is known whether the run counts.
+// attempt is one run of a test. It buffers the errors until it is known whether the run counts.
 type attempt struct {
 	testing.TB
 	ctx context.Context //nolint:containedctx // a testing.TB has one, which its method Context returns
@@ -101,7 +101,7 @@ func (a *attempt) guarded(f func()) {
 	<-done
 }
 
-func (a *attempt) said() (text string) {
+func (a *attempt) output() (text string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, e := range a.errors {

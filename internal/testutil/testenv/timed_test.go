@@ -37,7 +37,7 @@ func TestTimed(t *testing.T) {
 		runs  int
 	}{
 		{"it is well", []time.Duration{900 * ms}, 0, "", 1},
-		{"it fails, and the machine kept up", []time.Duration{late}, 1, "failed", 1},
+		{"it fails, and the machine kept up", []time.Duration{maxSchedulingDelay}, 1, "failed", 1},
 		{"it is well the second time", []time.Duration{900 * ms, 0}, 1, "", 2},
 		{"it fails once the machine keeps up", []time.Duration{900 * ms, 0}, 9, "failed", 2},
 		{"the machine never keeps up", []time.Duration{900 * ms, 900 * ms, 900 * ms}, 9, "skipped", 3},
@@ -70,7 +70,7 @@ func TestSaid(t *testing.T) {
 		t.Errorf("%d is too many", 7)
 		t.Fatal("the end")
 	})
-	if text := a.said(); !a.Failed() || !strings.Contains(text, "timed_test.go:") || !strings.Contains(text, "7 is too many") || !strings.Contains(text, "the end") {
+	if text := a.output(); !a.Failed() || !strings.Contains(text, "timed_test.go:") || !strings.Contains(text, "7 is too many") || !strings.Contains(text, "the end") {
 		t.Errorf("said %q", text)
 	}
 }
