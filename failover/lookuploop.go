@@ -172,7 +172,7 @@ func (s *source) updatePods(now time.Duration, result []*pod) {
 		}
 		names[i], next[p.Name] = p.Name, p
 	}
-	s.pods.Answer(now, rand.Float64(), names)
+	s.pods.Update(now, rand.Float64(), names)
 	for _, p := range s.pods.InUse(now) {
 		if next[p.Name] == nil { // missing from the result, but still in use
 			next[p.Name] = s.known[p.Name]
@@ -193,12 +193,12 @@ func (g *Group) advance(s *source, unreachable string) time.Duration {
 	}
 	otherFamily := s.firstLookup != nil && s.known[unreachable] != nil && !s.reached.Load()
 	changed := g.refresh(now)
-	due := s.pods.LookUp()
+	due := s.pods.NextLookup()
 	if s.nextLookup != nil {
 		due = min(due, s.lastLookup+s.maxResultAge())
 	}
 	next := due
-	if at := s.pods.Changes(now); at != 0 {
+	if at := s.pods.NextChange(now); at != 0 {
 		next = min(next, at)
 	}
 	g.mu.Unlock()

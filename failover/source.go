@@ -138,13 +138,13 @@ func newDNSSource(e Endpoint, n *dnslookup.Name, dns *net.Resolver) *source {
 	if dns == nil {
 		dns = net.DefaultResolver
 	}
-	s := &source{entry: e, displayName: redact(e.URL), name: e.unresolvedEndpoint(n).Name, timeout: dnsTimeout, needsSRV: n.Blind, firstLookup: make(chan struct{})}
+	s := &source{entry: e, displayName: redact(e.URL), name: e.unresolvedEndpoint(n).Name, timeout: dnsTimeout, needsSRV: n.NeedsSRV, firstLookup: make(chan struct{})}
 	s.resolve = func(ctx context.Context, again bool) ([]Endpoint, error) {
 		if again && !s.reached.Load() {
 			n.Unreached()
 		}
 		servers, err := n.Find(ctx, dns, again)
-		s.otherFamily, s.discardOld = n.Other, n.Anew
+		s.otherFamily, s.discardOld = n.OtherFamily, n.DiscardOld
 		list := make([]Endpoint, len(servers))
 		for i, server := range servers {
 			list[i] = e.withServer(server)
@@ -165,7 +165,7 @@ func newResolverSource(r Resolver) *source {
 
 // unresolvedEndpoint returns the endpoint that dials the DNS name of e directly.
 func (e Endpoint) unresolvedEndpoint(n *dnslookup.Name) Endpoint {
-	at := e.withServer(n.Itself)
+	at := e.withServer(n.Direct)
 	if e.Name != "" {
 		at.Name = e.Name
 	}
@@ -230,9 +230,9 @@ func closeIfSet(waiting chan struct{}) {
 // for DNS, which a client without a group would query on every dial. A registry lookup costs more.
 func (s *source) maxResultAge() time.Duration {
 	if s.isDNS() {
-		return discovery.Soon / 10
+		return discovery.RetryInterval / 10
 	}
-	return discovery.Soon
+	return discovery.RetryInterval
 }
 
 // freshLookup requests a lookup, and returns a channel that is closed after it. It returns nil if

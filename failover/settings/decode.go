@@ -13,7 +13,8 @@ import (
 	"unicode/utf8"
 )
 
-// Error describes one fault in the settings. Decoding reports all faults, joined as by errors.Join.
+// Error describes one problem in the settings. Decoding reports all problems, joined as by
+// errors.Join.
 type Error struct {
 	Key     string // as it was written: a path such as retry.max_attempts, or an environment variable
 	Value   string // as it was written, shortened if long; empty if it is not shown
@@ -28,7 +29,7 @@ func (e *Error) Error() string {
 }
 
 // UnmarshalYAML decodes the settings for the YAML libraries that know this method signature, which
-// needs no import. It replaces all of s, or leaves it unchanged if there is a fault.
+// needs no import. It replaces all of s, or leaves it unchanged if there is an error.
 func (s *Settings) UnmarshalYAML(unmarshal func(any) error) error {
 	var tree any
 	if err := unmarshal(&tree); err != nil {
@@ -73,7 +74,7 @@ func asObject(tree any) (o object, ok bool) {
 	return o, true
 }
 
-// decoder stores a tree in Settings, and collects the faults.
+// decoder stores a tree in Settings, and collects the errors.
 type decoder struct{ faults []error }
 
 func (d *decoder) fail(key string, tree any, format string, args ...any) {

@@ -55,8 +55,8 @@ func Parse(data []byte) (s Settings, err error) {
 	return s, err
 }
 
-// UnmarshalJSON implements json.Unmarshaler. It replaces all of s, or leaves it unchanged if there is
-// a fault.
+// UnmarshalJSON implements json.Unmarshaler. It replaces all of s, or leaves it unchanged if there
+// is an error.
 func (s *Settings) UnmarshalJSON(data []byte) error {
 	tree, err := parseJSON(data)
 	if err != nil {

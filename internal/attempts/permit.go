@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// permitLifetime is for how long an attempt shares its admission. One that goes on for longer, such as
-// a stream, must not exempt all later calls from the breaker.
+// permitLifetime is how long an attempt shares its admission with nested calls. A longer attempt,
+// such as a stream, must not exempt all later calls from the breaker.
 const permitLifetime = 10 * time.Second
 
 // Permit says that an endpoint has admitted an attempt while it was restricting calls. Calls to the same
@@ -29,7 +29,7 @@ func NewPermit(t *Terms, endpoint, group any, now time.Duration) *Permit {
 	return p
 }
 
-// End says that the attempt is over.
+// End records that the attempt is over.
 func (p *Permit) End() { p.ended.Store(true) }
 
 // WithPermit returns the context of an attempt that has a Permit.

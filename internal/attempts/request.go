@@ -1,6 +1,3 @@
-// Package attempts keeps what a server learns about a request from the calls that it makes while it serves
-// it: whether another try of the request would be useless, and whether the request fails because a service
-// below does. A server that is well should not be blamed, and restricted, for a service that it calls.
 package attempts
 
 import (
@@ -12,31 +9,34 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
-// Request is what is known about one request. The zero Request is ready to use, and safe for concurrent use. A nil
-// Request stands for none, and keeps nothing.
+// Request records what a server learns about an incoming request from the downstream calls that it
+// makes for it: whether a retry of the request would be useless, and whether a dependency is at
+// fault. That keeps a healthy server from being blamed and throttled for its dependencies.
+//
+// The zero Request is ready to use, and safe for concurrent use. A nil Request records nothing.
 type Request struct {
-	inVain atomic.Int64              // until when another try would be useless, by clock.Now; 0: it would not
-	later  atomic.Bool               // see Postpone
-	final  atomic.Bool               // see Forbid
-	unsure atomic.Bool               // see Unsure
-	failed atomic.Pointer[[]Failure] // the last calls to services if they have failed; nil if there are none
+	discouragedUntil atomic.Int64              // by clock.Now; 0 if Discourage was not called
+	postponed        atomic.Bool               // see Postpone
+	forbidden        atomic.Bool               // see Forbid
+	uncertain        atomic.Bool               // see MarkUncertain
+	failed           atomic.Pointer[[]Failure] // the failed downstream calls; nil if there are none
 
 	waited, waitedUntil atomic.Int64 // see Waited
 
-	turn atomic.Uint32 // see Turn
+	userHash atomic.Uint32 // see Turn
 }
 
-// Discourage notes that another try of the request would be useless at present, whichever server it reached.
+// Discourage records that a retry of the request would be useless at present, at any server.
 func (r *Request) Discourage() {
 	if r != nil {
-		r.inVain.Store(int64(clock.Now() + inVainFor))
+		r.discouragedUntil.Store(int64(clock.Now() + discourageFor))
 	}
 }
 
-// Forbid is Discourage on behalf of the program, which Postpone does not overrule.
+// Forbid is Discourage on behalf of the program. Postpone does not overrule it.
 func (r *Request) Forbid() {
 	if r != nil {
-		r.final.Store(true)
+		r.forbidden.Store(true)
 		r.Discourage()
 	}
 }
@@ -45,7 +45,7 @@ func (r *Request) Forbid() {
 // immediate retry of the request would be useless, but one from a wait queue may succeed.
 func (r *Request) Postpone() {
 	if r != nil {
-		r.later.Store(true)
+		r.postponed.Store(true)
 	}
 }
 
@@ -56,44 +56,45 @@ const (
 )
 
 // Postponed reports whether Postpone was called, and Forbid was not.
-func (r *Request) Postponed() bool { return r != nil && r.later.Load() && !r.final.Load() }
+func (r *Request) Postponed() bool { return r != nil && r.postponed.Load() && !r.forbidden.Load() }
 
-// inVainFor is how long that holds. A stream may last for days after one of the calls made for it had no retry.
-const inVainFor = time.Minute
+// discourageFor is how long Discourage holds. It expires because a stream may last for days after
+// one of its downstream calls has failed.
+const discourageFor = time.Minute
 
 // Discouraged reports whether Discourage was called within the last minute.
 func (r *Request) Discouraged() bool {
 	if r == nil {
 		return false
 	}
-	until := time.Duration(r.inVain.Load())
+	until := time.Duration(r.discouragedUntil.Load())
 	return until != 0 && clock.Now() < until
 }
 
-// Turn returns a turn for all calls that are made for the request, since the answer needs all of them. It is 0 without a
-// request.
+// Turn returns a random user hash for all calls that are made for the request. The response needs
+// all of them, so they should be shed together. It is 0 for a nil Request.
 func (r *Request) Turn() criticality.Turn {
 	if r == nil {
 		return 0
 	}
-	if r.turn.Load() == 0 {
-		r.turn.CompareAndSwap(0, uint32(criticality.DrawnTurn(rand.Uint32())))
+	if r.userHash.Load() == 0 {
+		r.userHash.CompareAndSwap(0, uint32(criticality.DrawnTurn(rand.Uint32())))
 	}
-	return criticality.Turn(r.turn.Load())
+	return criticality.Turn(r.userHash.Load())
 }
 
-// Long is how long a call must take for the wait to count.
+// MinDownstreamWait is the shortest wait that Waited records.
 const Long = 10 * time.Millisecond
 
-// Waited notes that the server has waited for another service from one time until another, by the same clock. Of calls
-// that are made at the same time, each moment counts once.
+// Waited records that the server waited for a dependency between two readings of clock.Now. The
+// overlap of concurrent calls counts only once.
 func (r *Request) Waited(from, to time.Duration) {
 	if r == nil || to-from < Long {
 		return
 	}
 	for {
 		until, begin := r.waitedUntil.Load(), int64(from)
-		if until != 0 { // there was one before
+		if until != 0 { // an earlier wait may overlap this one
 			begin = max(begin, until)
 		}
 		if begin >= int64(to) {
@@ -106,7 +107,7 @@ func (r *Request) Waited(from, to time.Duration) {
 	}
 }
 
-// WaitedFor returns for how long the server has waited for other services while it served the request.
+// WaitedFor returns how long the server has waited for dependencies while serving the request.
 func (r *Request) WaitedFor() time.Duration {
 	if r == nil {
 		return 0
@@ -114,6 +115,7 @@ func (r *Request) WaitedFor() time.Duration {
 	return time.Duration(r.waited.Load())
 }
 
-// Margin is the part of its time that a client keeps for the way of the answer. Otherwise client and server
-// would give up at the same moment, and what the server has to say would be lost.
+// Margin returns the part of a timeout d that a client reserves for the response to travel back.
+// Otherwise client and server would give up at the same moment, and the server's error would be
+// lost.
 func Margin(d time.Duration) time.Duration { return min(max(d, 0)/20, 50*time.Millisecond) }

@@ -1,7 +1,11 @@
-// Package attempts is the contract between the code that sends attempts, such as failoverhttp, and the code that
-// decides about them. On the way there, the context of an attempt says which attempt it is, and how long it may
-// take. On the way back, its error says what became of it: whether it was sent, whether it arrived, and whose
-// fault the failure is. Only the adapter that sent it knows that.
+// Package attempts propagates per-call metadata through contexts and errors. It is the contract
+// between the transports that send attempts, such as failoverhttp, and the retry loops and breakers
+// that decide about them.
+//
+// On the way out, the context carries the Terms of a call: its timeout, criticality and attempt
+// number. On the way back, the error carries a Mark with what only the transport knows: whether the
+// attempt was sent, whether it arrived, and who is at fault. In a server, a Request collects the
+// outcomes of the downstream calls that are made for one incoming request.
 package attempts
 
 import (
@@ -13,62 +17,64 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
-// Terms are all that a context says about the calls that are made with it. They are one value, so that a call has to look for
-// them only once, however long its chain of contexts is. They never change: a context that says something else has a copy.
+// Terms are all the metadata that a context carries for the calls made with it. They are a single
+// context value, so that a call looks them up only once, however long its chain of contexts is.
+// They are immutable: a context that changes them has a copy.
 type Terms struct {
-	*Lasting // apart, so that the context of each attempt need not copy it
+	*Lasting // a pointer, so that the context of each attempt need not copy it
 
-	// Of which attempt the context is. Calls made within that inherit all of it.
-	tier    tier     // which one it is, and what came before
-	bounded *Context // the attempt, if it has a timeout; nil again for a request that is served within it
-	permit  *Permit  // nil unless it was admitted under a restriction
+	// These describe the attempt that the context belongs to. Nested calls inherit them.
+	attempt attemptInfo // its number, and the attempts before it
+	bounded *Context    // the attempt, if it has a timeout; Serve resets it to nil
+	permit  *Permit     // nil unless it was admitted under a restriction
 }
 
-// Lasting is the part of the Terms that seldom changes from one attempt to the next.
+// CallOptions is the part of the Terms that rarely changes from one attempt to the next.
 type Lasting struct {
-	// What the program wants, whatever is configured.
+	// The program sets these to override the configuration.
 	Timeout  time.Duration // of each attempt; 0: as configured; negative: none
 	Attempts int           // how many a call may make; 0: as configured
 	Priority Priority
-	LongPoll bool // calls wait for news, and may well end without any
+	LongPoll bool // calls are long polls, for which a timeout is normal
 	Unhedged bool
 	FailFast bool // calls never wait in a queue
 
-	// What adapters, servers and breakers say.
+	// Transports, servers and breakers set these.
 	Insists   bool       // the call has backed off by retry.Policy.KeepTrying, and may probe an open breaker early
 	Stopwatch *Stopwatch // nil: all of an attempt's time counts
 	until     *Until
 	serving   *serving
-	renew     *atomic.Bool // see Renew; nil: there is no need
+	renew     *atomic.Bool // see Renew; nil if no new connection is needed
 }
 
 type termsKey struct{}
 
-// usual are the Terms of a context that says nothing.
-var usual = Terms{Lasting: &Lasting{Priority: Priority{Most: criticality.CriticalPlus}}}
+// defaultTerms are the Terms of a context that has none.
+var defaultTerms = Terms{Lasting: &Lasting{Priority: Priority{Most: criticality.CriticalPlus}}}
 
 // Of returns the Terms of a context. They are never nil. Do not change them.
 func Of(ctx context.Context) *Terms {
 	if t, ok := ctx.Value(termsKey{}).(*Terms); ok {
 		return t
 	}
-	return &usual
+	return &defaultTerms
 }
 
-// IsKey reports whether key is the one by which contexts tell their Terms.
+// IsKey reports whether key is the context key of the Terms.
 func IsKey(key any) bool { return key == (termsKey{}) }
 
-// carrier is a context with Terms of its own. Other contexts embed one, to be a single allocation each.
+// carrier is a context with its own Terms. Other contexts embed one, so that each is a single
+// allocation.
 type carrier struct {
 	context.Context //nolint:containedctx // it is a context itself
 	terms           Terms
-	lasting         Lasting
+	options         Lasting
 }
 
 // derive makes c a child of parent, and returns its Terms, which may be changed until c is used.
 func (c *carrier) derive(parent context.Context) *Terms {
 	c.Context, c.terms = parent, *Of(parent)
-	c.lasting, c.terms.Lasting = *c.terms.Lasting, &c.lasting
+	c.options, c.terms.Lasting = *c.terms.Lasting, &c.options
 	return &c.terms
 }
 
@@ -80,17 +86,18 @@ func (c *carrier) Value(key any) any {
 	return c.Context.Value(key)
 }
 
-// With returns a context that has the Terms of ctx as change leaves them.
+// With returns a child of ctx whose Terms are modified by change.
 func With(ctx context.Context, change func(*Terms)) context.Context {
 	c := new(carrier)
 	change(c.derive(ctx))
 	return c
 }
 
-// Max returns how many attempts a call may make. It is one if a client says that its request is itself a retry. That costs
-// nobody but the client anything, whoever that is, and keeps retries from multiplying.
+// MaxAttempts returns how many attempts a call may make. It is one if an untrusted client says that
+// its request is itself a retry. That keeps retries from multiplying, and a false claim harms only
+// that client.
 func (t *Terms) Max(configured int) int {
-	if t.tier.now().told {
+	if t.attempt.current().untrusted {
 		return 1
 	}
 	return cmp.Or(t.Attempts, configured)
@@ -99,7 +106,7 @@ func (t *Terms) Max(configured int) int {
 // Sheddable reports whether the calls are of a class that is shed first, and never waits.
 func (t *Terms) Sheddable() bool { return t.Priority.Class > criticality.Critical }
 
-// Limit returns the timeout of each attempt, or 0 if there is none.
+// AttemptTimeout returns the timeout of each attempt, or 0 if there is none.
 func (t *Terms) Limit(configured time.Duration) time.Duration {
 	if t.Timeout == 0 {
 		return configured
@@ -107,38 +114,39 @@ func (t *Terms) Limit(configured time.Duration) time.Duration {
 	return max(t.Timeout, 0)
 }
 
-// WithHedge marks a context as belonging to a hedge: an attempt that is sent while another one
-// of the same call is under way.
+// WithHedge marks a context as belonging to a hedge: an attempt that is sent while another one of
+// the same call is in flight.
 func WithHedge(ctx context.Context) context.Context {
-	return With(ctx, func(t *Terms) { t.tier.hedges.deepen() })
+	return With(ctx, func(t *Terms) { t.attempt.hedges.deepen() })
 }
 
 // IsHedge reports whether the attempt with context ctx is a hedge of the call that was made
 // with the context call. It does not matter whether that call is itself made within a hedge.
 func IsHedge(ctx, call context.Context) bool {
-	n := Of(ctx).tier.hedges
-	return n != 0 && n != Of(call).tier.hedges
+	n := Of(ctx).attempt.hedges
+	return n != 0 && n != Of(call).attempt.hedges
 }
 
 // WithProbe returns the context of an attempt with which a breaker tests whether its endpoint has recovered.
 func WithProbe(ctx context.Context) context.Context {
 	c := &Context{Context: ctx, terms: *Of(ctx)}
-	c.terms.tier.probes.deepen()
+	c.terms.attempt.probes.deepen()
 	return c
 }
 
-// IsProbe is IsHedge for probes. A probe may last for long and make many calls, such as one that has opened a stream.
+// IsProbe is IsHedge for probes. A probe may last long and contain many calls, for example if it
+// opens a stream.
 func IsProbe(ctx, call context.Context) bool {
-	n := Of(ctx).tier.probes
-	return n != 0 && n != Of(call).tier.probes
+	n := Of(ctx).attempt.probes
+	return n != 0 && n != Of(call).attempt.probes
 }
 
-// WithRenew returns the context of an attempt that had better use a new connection.
+// WithRenew returns the context of an attempt that should use a new connection.
 func WithRenew(ctx context.Context) context.Context {
-	told := With(ctx, func(t *Terms) { t.renew = new(atomic.Bool) })
-	return &Context{Context: ctx, terms: *Of(told)} // for Begin to complete
+	renewing := With(ctx, func(t *Terms) { t.renew = new(atomic.Bool) })
+	return &Context{Context: ctx, terms: *Of(renewing)} // for Begin to complete
 }
 
-// Renew reports whether the attempt had better use a new connection. Only the first to ask is told, since calls to others that are made
-// within the attempt inherit its context.
+// Renew reports whether the attempt should use a new connection. It returns true only once, because
+// nested calls to other services inherit the attempt's context.
 func (t *Terms) Renew() bool { return t.renew != nil && !t.renew.Swap(true) }

@@ -5,22 +5,22 @@ import (
 	"time"
 )
 
-// Until is the context of a call whose adapter has reasons of its own why there must be no further attempt. It is
-// cheaper than a context that ends with either of two.
+// Until is the context of a call whose transport can forbid further attempts, for example because
+// its connection was closed. It is cheaper than merging two contexts.
 type Until struct {
 	carrier
 	end  context.Context //nolint:containedctx // of whatever makes the call; may be nil
 	call Call            // nil if it may be repeated
 }
 
-// Call is what an adapter knows of a call.
+// Call is a transport's view of a call.
 type Call interface {
 	// MayRepeat reports whether the call may be repeated once an attempt has reached its endpoint.
 	MayRepeat() bool
 }
 
-// Begin makes u a child of ctx whose call makes no further attempt once end is over, and returns it. If end or call is nil,
-// what ctx says about that goes on to hold.
+// Begin makes u a child of ctx and returns it. Its call makes no further attempt once end is done.
+// If end or call is nil, the one from ctx is inherited.
 func (u *Until) Begin(ctx, end context.Context, call Call) context.Context {
 	t := u.derive(ctx)
 	if above := t.until; above != nil {
@@ -43,13 +43,14 @@ type never struct{}
 
 func (never) MayRepeat() bool { return false }
 
-// MayRepeat reports whether the call may be repeated. If not, no attempt of it is ended early because another endpoint would be
-// quicker.
+// MayRepeat reports whether the call may be repeated. If not, its attempt is never cut short in
+// favour of a faster endpoint.
 func (t *Terms) MayRepeat() bool {
 	return t.until == nil || t.until.call == nil || t.until.call.MayRepeat()
 }
 
-// ByTransport reports whether an adapter has described the call. The gRPC transport does so for every call.
+// ByTransport reports whether a transport has described the call. The gRPC transport does so for
+// every call.
 func (t *Terms) ByTransport() bool { return t.until != nil && t.until.call != nil }
 
 // HasEnded reports whether the call must make no further attempt.

@@ -118,7 +118,7 @@ func TestTimelines(t *testing.T) {
 				case event[0] == '!':
 					p.Unreached(event[1:])
 				default:
-					p.Answer(now, .5, strings.Split(event, ","))
+					p.Update(now, .5, strings.Split(event, ","))
 				}
 				var got []string
 				for _, q := range p.InUse(now) {
@@ -153,7 +153,7 @@ func TestEightOfMany(t *testing.T) {
 			}
 		}
 		now := time.Duration(5*s) * time.Second
-		p.Answer(now, .5, names)
+		p.Update(now, .5, names)
 		n := len(p.InUse(now))
 		if n < most {
 			t.Fatalf("after %d s %d pods are in use, and there were %d", 5*s, n, most)
@@ -174,12 +174,12 @@ func TestWhen(t *testing.T) {
 	next := func(event func(), want time.Duration) {
 		t.Helper()
 		event()
-		if got := p.LookUp() - now; got != want {
+		if got := p.NextLookup() - now; got != want {
 			t.Errorf("at %v the next lookup is in %v, want %v", now, got, want)
 		}
-		now = p.LookUp()
+		now = p.NextLookup()
 	}
-	answer := func() { p.Answer(now, .5, names) }
+	answer := func() { p.Update(now, .5, names) }
 	fail := func() { p.Failed(now, .5) }
 	next(answer, 5*time.Second)
 	for _, want := range []int{1, 2, 4, 5, 5} {
@@ -191,10 +191,10 @@ func TestWhen(t *testing.T) {
 	}
 	names = names[1:]
 	next(func() { answer(); p.Unreached("b") }, time.Second) // there was news
-	p.Answer(now, 0, names)
-	early := p.LookUp() - now
-	p.Answer(now, .999, names)
-	if late := p.LookUp() - now; early != 4*time.Second || late < 5900*time.Millisecond || late > 6*time.Second {
+	p.Update(now, 0, names)
+	early := p.NextLookup() - now
+	p.Update(now, .999, names)
+	if late := p.NextLookup() - now; early != 4*time.Second || late < 5900*time.Millisecond || late > 6*time.Second {
 		t.Errorf("the next lookup is in %v to %v", early, late)
 	}
 }
@@ -229,9 +229,9 @@ func TestPromises(t *testing.T) {
 						delete(lacked, n)
 					}
 					last, answered = names, true
-					p.Answer(now, random, names)
+					p.Update(now, random, names)
 				} else {
-					p.Answer(now, random, nil)
+					p.Update(now, random, nil)
 				}
 			}
 			use := p.InUse(now)
@@ -244,9 +244,9 @@ func TestPromises(t *testing.T) {
 				if q.Missing == slices.Contains(last, q.Name) {
 					t.Fatalf("%+v, and the last answer is %q", q, last)
 				}
-				most := discovery.Absence
+				most := discovery.SampledGrace
 				if len(slices.Compact(slices.Sorted(slices.Values(last)))) == 1 {
-					most = discovery.Doubt
+					most = discovery.MissingGrace
 				}
 				if q.Missing && (q.Name == lost || answered && now-lacked[q.Name] >= most) {
 					t.Fatalf("%s is in use, and answers have lacked it for %v", q.Name, now-lacked[q.Name])
@@ -263,8 +263,8 @@ func TestPromises(t *testing.T) {
 					t.Fatalf("%s is listed and not in use", n)
 				}
 			}
-			if p.LookUp() < now-time.Hour || p.LookUp() > now+6*time.Second {
-				t.Fatalf("the next lookup is at %v, now is %v", p.LookUp(), now)
+			if p.NextLookup() < now-time.Hour || p.NextLookup() > now+6*time.Second {
+				t.Fatalf("the next lookup is at %v, now is %v", p.NextLookup(), now)
 			}
 		}
 	})

@@ -41,10 +41,11 @@ func (f family) next(four, six []netip.Addr, reaches func(netip.Addr) bool) fami
 	return f
 }
 
-// alone returns the networks to ask if the lookup of both families fails. Some name servers always fail for one of them,
-// mostly for IPv6. The family in use alone will do then, and if there is none yet, IPv4. IPv6 may be asked instead only
-// if host ends with a dot: in a search domain the IPv4 addresses may be what could not be looked up.
-func (f family) alone(host string) []string {
+// fallbackNetworks returns the networks to query one by one if the combined lookup fails. Some name
+// servers always fail for one family, usually IPv6. The family in use is then sufficient, or IPv4
+// if none is in use yet. IPv6 is a substitute only if host ends with a dot: with search domains,
+// the failed query may have been the one for the right name's IPv4 addresses.
+func (f family) fallbackNetworks(host string) []string {
 	switch {
 	case f == ipv6:
 		return []string{"ip6"}
@@ -54,21 +55,22 @@ func (f family) alone(host string) []string {
 	return []string{"ip4"}
 }
 
-// Unreached says that no server found so far could be reached. The next lookup prefers the other family.
+// Unreached records that no server found so far could be reached. The next lookup prefers the other
+// family.
 func (n *Name) Unreached() { n.avoid = n.family }
 
 // choose chooses the family to use after a lookup.
 func (n *Name) choose(four, six []netip.Addr) {
-	n.Other = n.avoid == unknown && len(four) > 0 && len(six) > 0
-	f := n.family.next(four, six, reaches)
+	n.OtherFamily = n.avoid == unknown && len(four) > 0 && len(six) > 0
+	f := n.family.next(four, six, hasRoute)
 	switch {
 	case f != n.avoid:
-	case f == ipv4 && len(six) > 0 && reaches(six[0]):
+	case f == ipv4 && len(six) > 0 && hasRoute(six[0]):
 		f = ipv6
-	case f == ipv6 && len(four) > 0 && reaches(four[0]):
+	case f == ipv6 && len(four) > 0 && hasRoute(four[0]):
 		f = ipv4
 	}
-	n.Anew = n.avoid != unknown && n.family == n.avoid && f != n.avoid
+	n.DiscardOld = n.avoid != unknown && n.family == n.avoid && f != n.avoid
 	n.family = f
 }
 
@@ -79,9 +81,9 @@ func (f family) of(four, six []netip.Addr) []netip.Addr {
 	return four
 }
 
-// reaches reports whether this host has a route to an address, as net.Resolver finds out when it
-// sorts addresses. It sends nothing.
-func reaches(ip netip.Addr) bool {
+// hasRoute reports whether this host has a route to an address, by the method that net.Resolver
+// uses to sort addresses. It sends no packet.
+func hasRoute(ip netip.Addr) bool {
 	c, err := new(net.Dialer).DialContext(context.Background(), "udp", netip.AddrPortFrom(ip, 9).String())
 	if err != nil {
 		return false

@@ -6,46 +6,48 @@ import (
 	"time"
 )
 
-// certain is for how long at first only a lookup without errors counts.
-const certain = 2 * time.Second
+// strictOnlyFor is how long after the first lookup Find accepts only results without errors.
+const strictOnlyFor = 2 * time.Second
 
-// Find looks the name up like Servers, and is strict about errors. Other resolvers go on to the next search domain, where
-// a wildcard may lead to somebody else, and take the one family that they get for all there is.
+// Find is like Servers, with strict errors. After an error a lenient resolver goes on to the next
+// search domain, where a wildcard may match another service, or returns one IP family as if it were
+// the whole result.
 //
-// But a search domain may always fail, and the name be in another one. So if no lookup has succeeded yet after some
-// seconds, Find takes what a program finds that calls the name itself. The next answer without errors replaces that.
+// But one search domain may always fail while the name is in another. So if no strict lookup has
+// succeeded after strictOnlyFor, Find returns the lenient result, which a program that dials the
+// name would get. The next strict result replaces it.
 func (n *Name) Find(ctx context.Context, r *net.Resolver, again bool) ([]Server, error) {
 	strict := &net.Resolver{PreferGo: r.PreferGo, Dial: r.Dial, StrictErrors: true}
-	if n.sure {
+	if n.strictOK {
 		return n.Servers(ctx, strict, again)
 	}
 	if n.began.IsZero() {
 		n.began = time.Now()
 	}
-	until := n.began.Add(certain)
-	asking, enough := context.WithCancel(ctx)
-	defer enough()
-	guessing, stop := context.WithCancel(ctx)
-	defer stop()
-	guesses := make(chan []Server, 1)
+	until := n.began.Add(strictOnlyFor)
+	strictCtx, stopStrict := context.WithCancel(ctx)
+	defer stopStrict()
+	lenientCtx, stopLenient := context.WithCancel(ctx)
+	defer stopLenient()
+	lenient := make(chan []Server, 1)
 	go func(n Name) {
 		var found []Server
 		select {
-		case <-guessing.Done():
+		case <-lenientCtx.Done():
 		case <-time.After(time.Until(until)):
-			found, _ = n.Servers(guessing, r, again)
+			found, _ = n.Servers(lenientCtx, r, again)
 		}
 		if len(found) > 0 {
-			enough()
+			stopStrict()
 		}
-		guesses <- found
+		lenient <- found
 	}(*n)
-	list, err := n.Servers(asking, strict, again)
-	if n.sure = err == nil; n.sure {
-		n.Anew = n.Anew || n.guessed
+	list, err := n.Servers(strictCtx, strict, again)
+	if n.strictOK = err == nil; n.strictOK {
+		n.DiscardOld = n.DiscardOld || n.usedLenient
 	} else if failed(err) && !time.Now().Before(until) {
-		if found := <-guesses; len(found) > 0 {
-			n.guessed = true
+		if found := <-lenient; len(found) > 0 {
+			n.usedLenient = true
 			return found, nil
 		}
 	}

@@ -20,21 +20,21 @@ type Resolver interface {
 }
 
 const (
-	// keep is for how long the addresses of an SRV record's target are used again. There may be
-	// hundreds of targets, each with a lookup of its own.
-	keep = 30 * time.Second
-	// parallel is the number of targets that are looked up at the same time.
-	parallel = 8
+	// targetTTL is how long the addresses of an SRV record's target are cached. There may be
+	// hundreds of targets, each with its own lookup.
+	targetTTL = 30 * time.Second
+	// maxParallelLookups is the number of targets that are looked up concurrently.
+	maxParallelLookups = 8
 )
 
-// known are the addresses of an SRV record's target.
-type known struct {
+// cachedTarget holds the addresses of an SRV record's target.
+type cachedTarget struct {
 	addrs []netip.Addr
 	at    time.Time
 }
 
-// Servers looks the name up. again says that a server could not be reached, so that nothing found
-// earlier may be used again. Servers must not be called by several goroutines at the same time.
+// Servers looks the name up. again says that a server could not be reached, and bypasses the cache.
+// Servers is not safe for concurrent use.
 func (n *Name) Servers(ctx context.Context, r Resolver, again bool) ([]Server, error) {
 	if n.srv {
 		return n.bySRV(ctx, r, again)
@@ -63,12 +63,12 @@ func (n *Name) bySRV(ctx context.Context, r Resolver, again bool) ([]Server, err
 			targets = append(targets, s.Target)
 		}
 	}
-	found := make([]known, len(targets))
+	found := make([]cachedTarget, len(targets))
 	faults := make([]error, len(targets))
-	free := make(chan struct{}, parallel)
+	free := make(chan struct{}, maxParallelLookups)
 	var wg sync.WaitGroup
 	for i, target := range targets {
-		if k, ok := n.known[target]; ok && !again && time.Since(k.at) < keep {
+		if k, ok := n.targets[target]; ok && !again && time.Since(k.at) < targetTTL {
 			found[i] = k
 			continue
 		}
@@ -77,18 +77,18 @@ func (n *Name) bySRV(ctx context.Context, r Resolver, again bool) ([]Server, err
 			defer func() { <-free }()
 			four, six, err := addresses(ctx, r, target, n.family)
 			if err != nil {
-				found[i], faults[i] = n.known[target], err // its last addresses, if there are any
+				found[i], faults[i] = n.targets[target], err // its last addresses, if there are any
 				return
 			}
-			found[i] = known{slices.Concat(four, six), time.Now()}
+			found[i] = cachedTarget{slices.Concat(four, six), time.Now()}
 		})
 	}
 	wg.Wait()
-	n.known = make(map[string]known, len(targets))
+	n.targets = make(map[string]cachedTarget, len(targets))
 	var four, six []netip.Addr
 	for i, target := range targets {
 		if len(found[i].addrs) > 0 {
-			n.known[target] = found[i]
+			n.targets[target] = found[i]
 		}
 		a, b := split(found[i].addrs)
 		four, six = append(four, a...), append(six, b...)
@@ -106,9 +106,9 @@ func (n *Name) rank(records []*net.SRV) []Server {
 	sums, counts := map[uint16]float64{}, map[uint16]float64{} // of the weights and of the servers, by priority
 	addrs := make([][]netip.Addr, len(records))
 	for i, s := range records {
-		four, six := split(n.known[s.Target].addrs)
+		four, six := split(n.targets[s.Target].addrs)
 		if addrs[i] = n.family.of(four, six); len(addrs[i]) == 0 {
-			addrs[i] = slices.Concat(four, six) // of the other family, for here a server has only that
+			addrs[i] = slices.Concat(four, six) // this server has only the other family
 		}
 		if servers := float64(len(addrs[i])); servers > 0 {
 			sums[s.Priority] += float64(s.Weight) * servers
@@ -129,7 +129,7 @@ func (n *Name) rank(records []*net.SRV) []Server {
 			labels.Call(to.Name, s.Target)
 			to.Priority = slices.Index(order, s.Priority)
 			if sum := sums[s.Priority]; sum > 0 {
-				to.Weight = max(float64(s.Weight)/(sum/counts[s.Priority]), .01) // 0 means hardly ever (RFC 2782)
+				to.Weight = max(float64(s.Weight)/(sum/counts[s.Priority]), .01) // a weight of 0 means rarely (RFC 2782)
 			}
 			list = append(list, to)
 		}
@@ -141,7 +141,7 @@ func (n *Name) rank(records []*net.SRV) []Server {
 // different search domains.
 func addresses(ctx context.Context, r Resolver, host string, in family) (four, six []netip.Addr, err error) {
 	list, err := r.LookupNetIP(ctx, "ip", host)
-	for _, network := range in.alone(host) {
+	for _, network := range in.fallbackNetworks(host) {
 		if !failed(err) {
 			break
 		}
@@ -156,7 +156,7 @@ func addresses(ctx context.Context, r Resolver, host string, in family) (four, s
 	return four, six, nil
 }
 
-// failed reports whether a lookup has failed, and not only found that there are no such records.
+// failed reports whether err is a lookup error other than "not found".
 func failed(err error) bool {
 	var e *net.DNSError
 	return err != nil && !(errors.As(err, &e) && e.IsNotFound)

@@ -50,16 +50,16 @@ func TestForms(t *testing.T) {
 			continue
 		}
 		show := func(s Server) string { return strings.TrimSpace(fmt.Sprint(s.Name, " ", s.URL, " ", s.Host)) }
-		got := show(n.Itself) + "; literal"
+		got := show(n.Direct) + "; literal"
 		if !n.Literal {
 			r := fixed{srv: []*net.SRV{{Target: "a", Port: 9999}}, addrs: map[string][]string{n.absolute: {"10.1.2.3"}, "a": {"10.1.2.3"}}}
 			list, err := n.Servers(t.Context(), r, false)
-			if err != nil || len(list) != 1 || list[0].Host != n.Itself.Host {
+			if err != nil || len(list) != 1 || list[0].Host != n.Direct.Host {
 				t.Errorf("%s: %+v: %v", url, list, err)
 				continue
 			}
 			list[0].Host = ""
-			got = show(n.Itself) + "; " + show(list[0])
+			got = show(n.Direct) + "; " + show(list[0])
 		}
 		if got != want {
 			t.Errorf("%s: %s, want %s", url, got, want)
@@ -127,7 +127,7 @@ func TestFamilies(t *testing.T) {
 		for _, s := range list {
 			got = append(got, s.Name)
 		}
-		if s := strings.Join(got, " "); s != tc.want && !(i == 1 && !reaches(netip.IPv6Loopback())) {
+		if s := strings.Join(got, " "); s != tc.want && !(i == 1 && !hasRoute(netip.IPv6Loopback())) {
 			t.Errorf("%d: %v is %s, want %s", i, tc.addrs, s, tc.want)
 		}
 	}
@@ -196,7 +196,7 @@ func TestUnreachedFamily(t *testing.T) {
 	}
 	r := fixed{addrs: map[string][]string{"a": {"127.0.0.1", "::1"}}}
 	for _, want := range []string{"127.0.0.1:80", "[::1]:80", "127.0.0.1:80"} {
-		if list, err := n.Servers(t.Context(), r, false); err != nil || len(list) != 1 || list[0].Name != want && reaches(netip.IPv6Loopback()) {
+		if list, err := n.Servers(t.Context(), r, false); err != nil || len(list) != 1 || list[0].Name != want && hasRoute(netip.IPv6Loopback()) {
 			t.Errorf("%+v, %v; want %s", list, err, want)
 		}
 		n.Unreached()
@@ -247,7 +247,7 @@ func TestSRV(t *testing.T) {
 		step(false, 0, all)
 		r.addrs["a"], r.addrs["b"] = []string{"10.0.0.0"}, nil
 		step(true, 3, strings.Replace(all, "10.0.0.1:", "10.0.0.0:", 1))
-		time.Sleep(keep)
+		time.Sleep(targetTTL)
 		step(false, 3, strings.Replace(all, "10.0.0.1:", "10.0.0.0:", 1))
 	})
 }

@@ -1,5 +1,5 @@
-// Package dnslookup finds the servers behind a DNS name. It understands URLs such as
-// dns+https://payments.shop.svc:8443/v1 and returns one URL for each server.
+// Package dnslookup implements service discovery by A, AAAA and SRV records. It parses URLs such as
+// dns+https://payments.shop.svc:8443/v1 and returns one URL for each server behind the name.
 package dnslookup
 
 import (
@@ -15,9 +15,9 @@ import (
 
 // Server is one way to reach a service.
 type Server struct {
-	Name string // the address; or, for the name itself, that and the port
+	Name string // the address and port; for Name.Direct, the host name and port
 	URL  string
-	Host string // what requests call the server
+	Host string // the name for the Host header and TLS
 
 	Priority int     // 0 is the nearest
 	Weight   float64 // relative to servers of the same priority; 1 is the average
@@ -25,34 +25,35 @@ type Server struct {
 
 // Name is a URL that stands for the servers behind a DNS name.
 type Name struct {
-	Itself Server // the server to which a client connects that knows only the name
+	Direct Server // the name itself, as a client without discovery would dial it
 
-	// Literal says that the URL has an IP address where others have a name. Then there is nothing
-	// to look up, and Itself is the only server.
+	// Literal says that the URL has an IP address in place of a name. There is nothing to look up,
+	// and Direct is the only server.
 	Literal bool
 
-	// Blind says that nobody knows the port of Itself: SRV records have those of the servers, and the URL has none.
-	Blind bool
+	// NeedsSRV says that Direct cannot be dialled, because the URL has no port and only the SRV
+	// records do.
+	NeedsSRV bool
 
-	// Other says that the last answer has addresses of a family that has not been tried.
-	Other bool
+	// OtherFamily says that the last result has addresses of an IP family that has not been tried.
+	OtherFamily bool
 
-	// Anew says that nothing from before the last answer counts: no server of that family could be reached, or it may have
-	// been the answer for another name.
-	Anew bool
+	// DiscardOld says that the last result invalidates all earlier ones: their IP family was
+	// unreachable, or they may have been for a name in another search domain.
+	DiscardOld bool
 
 	absolute string   // the name to look up
 	srv      bool     // whether its SRV records are looked up, which have the port
-	url      *url.URL // of the servers, but for their addresses; nil for a target such as host:port
+	url      *url.URL // template for the servers' URLs; nil for a target such as host:port
 	port     uint16
 
-	family family
-	avoid  family           // where no server could be reached
-	known  map[string]known // the addresses of the targets of SRV records
+	family  family
+	avoid   family                  // the family in which no server could be reached
+	targets map[string]cachedTarget // the addresses of the targets of SRV records
 
-	began   time.Time // when Find was called first
-	sure    bool      // a lookup by Find has succeeded without errors
-	guessed bool      // an answer came in spite of them
+	began       time.Time // when Find was first called
+	strictOK    bool      // a strict lookup has succeeded
+	usedLenient bool      // Find has returned a lenient result
 }
 
 // IsName reports whether s begins like the URL of a Name.
@@ -61,10 +62,10 @@ func IsName(s string) bool {
 	return ok
 }
 
-// IsBlind reports whether s is the URL of a Name that is Blind.
-func IsBlind(s string) bool {
+// NeedsSRV reports whether s is the URL of a Name with NeedsSRV set.
+func NeedsSRV(s string) bool {
 	n, err := Parse(s)
-	return err == nil && n.Blind
+	return err == nil && n.NeedsSRV
 }
 
 // cut removes the prefix of a Name.
@@ -98,7 +99,7 @@ func Parse(s string) (*Name, error) {
 	if strings.Contains(rest, "://") {
 		u, err := url.Parse(rest)
 		if err != nil {
-			return nil, reason(err)
+			return nil, withoutURL(err)
 		}
 		if u.Scheme == "dns" {
 			if u.Host != "" {
@@ -124,14 +125,14 @@ func Parse(s string) (*Name, error) {
 			return nil, errors.New("has an IP address, which has no SRV records; use a name")
 		}
 		n.Literal = true
-		n.Itself = n.server(netip.AddrPortFrom(ip.Unmap(), n.port))
+		n.Direct = n.server(netip.AddrPortFrom(ip.Unmap(), n.port))
 		return n, nil
 	}
-	if err := check(host); err != nil {
+	if err := checkHost(host); err != nil {
 		return nil, err
 	}
 	n.absolute = strings.ToLower(host)
-	n.Itself, n.Blind = n.itself(port), srv && port == ""
+	n.Direct, n.NeedsSRV = n.direct(port), srv && port == ""
 	return n, nil
 }
 
@@ -155,10 +156,10 @@ func (n *Name) setPort(port string) error {
 	return nil
 }
 
-// itself returns the server that the name itself stands for. SRV records belong to a name such as
-// _http._tcp.payments.shop.svc, to which nobody connects, so that the parts with a _ are left out.
-// port is as written, since clients that know only the name send it in the Host header as written.
-func (n *Name) itself(port string) Server {
+// direct returns the server that dials the name itself. It strips the leading labels with an
+// underscore from an SRV name such as _http._tcp.payments.shop.svc, which has no address. port is
+// used as written, since a client without discovery would send it that way in the Host header.
+func (n *Name) direct(port string) Server {
 	at := n.absolute
 	for n.srv && strings.HasPrefix(at, "_") {
 		_, rest, ok := strings.Cut(at, ".")
@@ -174,20 +175,20 @@ func (n *Name) itself(port string) Server {
 		return host
 	}
 	host := with(strings.TrimSuffix(at, "."))
-	return Server{Name: host, URL: n.to(with(at)), Host: host, Weight: 1}
+	return Server{Name: host, URL: n.withHost(with(at)), Host: host, Weight: 1}
 }
 
 // server returns the server at an address.
 func (n *Name) server(at netip.AddrPort) Server {
-	s := Server{Name: at.String(), URL: n.to(at.String()), Host: n.Itself.Host, Weight: 1}
+	s := Server{Name: at.String(), URL: n.withHost(at.String()), Host: n.Direct.Host, Weight: 1}
 	if n.Literal {
-		s.Host = "" // the URL says the same
+		s.Host = "" // the URL has the same host
 	}
 	return s
 }
 
-// to returns the URL with another host.
-func (n *Name) to(host string) string {
+// withHost returns the URL with another host.
+func (n *Name) withHost(host string) string {
 	if n.url == nil {
 		return host
 	}
@@ -196,7 +197,7 @@ func (n *Name) to(host string) string {
 	return u.String()
 }
 
-func check(host string) error {
+func checkHost(host string) error {
 	switch {
 	case strings.Trim(host, ".") == "":
 		return errors.New("has no name")
@@ -210,8 +211,8 @@ func check(host string) error {
 	return nil
 }
 
-// reason returns err without the URL, which may contain a password.
-func reason(err error) error {
+// withoutURL returns err without the URL, which may contain a password.
+func withoutURL(err error) error {
 	var e *url.Error
 	if errors.As(err, &e) {
 		return e.Err

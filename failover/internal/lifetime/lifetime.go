@@ -9,16 +9,15 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 )
 
-// Life determines how long the context of an attempt lasts. Until the endpoint answers, it
-// lasts as long as the context that the retry loop made for the attempt, which knows the
-// timeout. After that it lasts until what the attempt has opened ends, but not longer than
-// the caller's context.
+// Life controls how long the context of an attempt lasts. Until the endpoint responds, it lasts as
+// long as the retry loop's context for the attempt, which has the timeout. After that it lasts
+// until the response body or stream ends, but not longer than the caller's context.
 //
 // If the loop's context ends only with the caller's, it is used as it is.
 type Life struct {
 	ctx    context.Context    //nolint:containedctx // keeping it alive is what a Life is for
 	cancel context.CancelFunc // nil if ctx is the loop's context
-	stop   func() bool        // unties ctx from the loop's context; nil if it is not tied
+	stop   func() bool        // detaches ctx from the loop's context; nil if it is not attached
 	alarm  *time.Timer        // used instead of stop if only the attempt's timeout ends the loop's context
 	kept   bool
 }
@@ -44,7 +43,7 @@ func Begin(caller, loop context.Context) Life {
 	return Life{ctx: ctx, cancel: cancel, stop: stop}
 }
 
-// BeginOwn is like Begin, for an attempt that Cut can end as well.
+// BeginCancellable is like Begin, for an attempt that can also be ended through CancelFunc.
 func BeginOwn(caller, loop context.Context) Life {
 	l := Begin(caller, loop)
 	if l.cancel == nil {
@@ -53,14 +52,14 @@ func BeginOwn(caller, loop context.Context) Life {
 	return l
 }
 
-// Cut returns the function that ends the attempt, or nil if only the loop can end it.
+// CancelFunc returns the function that ends the attempt, or nil if only the loop can end it.
 func (l *Life) Cut() context.CancelFunc { return l.cancel }
 
 // Context returns the context for the attempt. It has the values of the loop's context.
 func (l *Life) Context() context.Context { return l.ctx }
 
-// Answered records that the endpoint has answered, so that the end of the loop's context
-// does not matter. It returns false if that context had already ended.
+// Responded records that the endpoint has responded, and detaches the attempt from the loop's
+// context. It returns false if that context had already ended.
 func (l *Life) Answered() bool {
 	if l.alarm != nil {
 		return l.alarm.Stop()

@@ -1,3 +1,3 @@
-// Package parity compares calls through a failover.Group with those that net/http and grpc-go make alone. It has only
-// tests.
+// Package parity checks that calls through a failover.Group behave like those of plain net/http and
+// grpc-go. It has only tests.
 package parity

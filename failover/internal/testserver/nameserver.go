@@ -1,5 +1,5 @@
-// Package testserver has a DNS server for tests, on loopback, and certificates for the names that it
-// knows.
+// Package testserver provides fake servers for tests: DNS servers with fixed or scripted records,
+// HTTP/2 servers that refuse streams, and listeners and certificates for fake pods.
 package testserver
 
 import (
@@ -16,9 +16,9 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// DNS answers with the records that it was given last.
+// DNS is a name server that serves the records given to Set.
 type DNS struct {
-	conn net.PacketConn // nil: see Piped
+	conn net.PacketConn // nil for a Piped server
 
 	mu      sync.Mutex
 	late    time.Duration
@@ -81,14 +81,14 @@ func bodies(records []any) (list []dnsmessage.ResourceBody) {
 	return list
 }
 
-// Fail makes all lookups fail, or no longer.
+// Fail sets whether all lookups fail.
 func (s *DNS) Fail(yes bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.failing = yes
 }
 
-// Late makes the answers of a Piped server take their time.
+// Late delays the responses of a Piped server.
 func (s *DNS) Late(by time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -116,7 +116,7 @@ func (s *DNS) Await(tb testing.TB, name string, n int) {
 		select {
 		case <-changed:
 		case <-late:
-			tb.Fatalf("nobody asks for %s any more", name)
+			tb.Fatalf("no further query for %s has arrived", name)
 		}
 	}
 }

@@ -1,4 +1,3 @@
-// Package testserver has HTTP/2 servers for tests that refuse every request without looking at it.
 package testserver
 
 import (
@@ -34,9 +33,8 @@ func RefuseFirst(c net.Conn, n int) {
 	})
 }
 
-// RefuseAndLeave serves a connection as a server does that shuts down: once the first request has arrived
-// whole, Leave calls leaving, and says that it has looked at no request and takes no more of them
-// (GOAWAY).
+// RefuseAndLeave acts like a server that is shutting down. Once the first request has arrived in
+// full, it calls leaving and sends a GOAWAY frame that says that no request was processed.
 func RefuseAndLeave(c net.Conn, leaving func()) {
 	serve(c, func(f *http2.Framer, got http2.Frame) error {
 		switch got.(type) {

@@ -21,14 +21,15 @@ type Question struct {
 
 // Reply is what a scripted server answers. It leaves out records of another type than asked for.
 type Reply struct {
-	Records   []any // as for Server.Set
+	Records   []any // as for DNS.Set
 	Code      dnsmessage.RCode
 	Late      time.Duration
-	Silent    bool // nothing is answered
-	Truncated bool // over UDP the answer says that the rest is to be had by TCP
+	Silent    bool // no response is sent
+	Truncated bool // the UDP response is truncated, so the client must use TCP
 }
 
-// Script starts a server at a UDP and TCP address, which answers as it is told. It ends with the test.
+// Script starts a name server on UDP and TCP at addr, which replies with what say returns. It ends
+// with the test.
 func Script(tb testing.TB, addr string, say func(Question) Reply) {
 	tb.Helper()
 	var listen net.ListenConfig
@@ -83,7 +84,7 @@ func Script(tb testing.TB, addr string, say func(Question) Reply) {
 	})
 }
 
-// reply returns the answer to a question, or nil for silence.
+// reply returns the response to a query, or nil if none is to be sent.
 func reply(question string, tcp bool, say func(Question) Reply) []byte {
 	var m dnsmessage.Message
 	if m.Unpack([]byte(question)) != nil || len(m.Questions) != 1 {

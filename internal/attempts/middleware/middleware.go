@@ -1,5 +1,7 @@
-// Package middleware is what the servers of packages retryhttp and retrygrpc do whatever their protocol: they read what a client
-// says about its request. Package blame finds out whose fault it is if the request fails.
+// Package middleware has the protocol-independent part of the server middleware in packages
+// retryhttp and retrygrpc. It reads the retry count and the criticality that a client sends. When a
+// request fails, it attributes the failure either to this server or to a downstream dependency.
+// Only servers link it.
 package middleware
 
 import (
@@ -11,17 +13,18 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
-// Serve returns the context for serving a request whose client says how many attempts it has made before. These are the
-// values that it has sent; see readPrevious. Anybody can say that, so it costs the request its own retries and nobody else
-// anything.
-func Serve(ctx context.Context, told ...string) context.Context {
-	return attempts.Serve(ctx, readPrevious(told...), true)
+// Serve returns the context for serving a request. values are the counts of previous attempts that
+// the client has sent; see readPrevious. The client is untrusted, so a count disables the retries
+// of this request only, and does not affect other requests.
+func Serve(ctx context.Context, values ...string) context.Context {
+	return attempts.Serve(ctx, readPrevious(values...), true)
 }
 
-// ServeInternal is Serve for a server that only the program's own services can reach. What they say is
-// believed, so the request keeps its retries, and its calls pay the budget as those within a retry do.
-func ServeInternal(ctx context.Context, told ...string) context.Context {
-	return attempts.Serve(ctx, readPrevious(told...), false)
+// ServeInternal is Serve for a server that only the program's own services can reach. Their counts
+// are trusted, so the request keeps its retries, and its calls are charged to the budget like calls
+// within a retry.
+func ServeInternal(ctx context.Context, values ...string) context.Context {
+	return attempts.Serve(ctx, readPrevious(values...), false)
 }
 
 // readPrevious reads the number of earlier attempts that another process has sent: decimal
@@ -42,36 +45,37 @@ func readPrevious(values ...string) (most int) {
 	return most
 }
 
-// ServeClass returns the context for serving a request whose client has told these classes, of which the lowest counts.
-// Words that it does not know count as not told, and so does a class above the one that the client is trusted with. Only
-// clients that are trusted with every class can tell a turn, since a low one is as good as a higher class.
-func ServeClass(ctx context.Context, told ...string) context.Context {
-	if len(told) > 0 {
+// ServeClass returns the context for serving a request whose client has sent these priority values.
+// The lowest class counts. Unknown words are ignored, and so is a class above the one that the
+// client is trusted with. Only a client that is trusted with every class may set the user hash,
+// since a low hash has the same effect as a higher class.
+func ServeClass(ctx context.Context, values ...string) context.Context {
+	if len(values) > 0 {
 		attempts.UseClasses()
 	}
 	if !attempts.HasClasses() {
 		return ctx
 	}
 	trusted := attempts.Of(ctx).Priority.Trusted
-	class, known, turn := trusted, trusted > criticality.Critical, criticality.Turn(0)
-	for _, value := range told {
-		for word := range strings.SplitSeq(value, ";") { // a later release may add something
+	class, known, hash := trusted, trusted > criticality.Critical, criticality.Turn(0)
+	for _, value := range values {
+		for word := range strings.SplitSeq(value, ";") { // a later release may add more words
 			word = strings.ToLower(strings.TrimSpace(word))
 			if c, ok := criticality.ParseClass(word); ok && c >= trusted {
 				class, known = max(c, class), true
 			}
 			if number, ok := strings.CutPrefix(word, attempts.TurnIs); ok && trusted == criticality.CriticalPlus {
-				n, _ := strconv.ParseUint(number, 10, 16) // 0 if it is none
-				turn = max(turn, criticality.Turn(n))
+				n, _ := strconv.ParseUint(number, 10, 16) // 0 if it is not a number
+				hash = max(hash, criticality.Turn(n))
 			}
 		}
 	}
-	if !known && turn == 0 {
+	if !known && hash == 0 {
 		return ctx
 	}
 	return attempts.WithPriority(ctx, func(p *attempts.Priority) {
-		if turn > 0 {
-			p.Turn, p.Told = turn, true
+		if hash > 0 {
+			p.Turn, p.Told = hash, true
 		}
 		if known {
 			if p.Given {

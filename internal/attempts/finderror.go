@@ -1,9 +1,9 @@
 package attempts
 
-// Within finds an error of type T in err: err itself, or one that it wraps. Unlike errors.As it
-// does not search inside the *retry.Error with which another call has ended, if that says by
-// NotSent that something was sent. That call's attempts may carry marks, such as "not worth a
-// retry" or "not the endpoint's fault". These marks say nothing about the outer call.
+// FindError finds an error of type T in err: err itself, or one that it wraps. Unlike errors.As it
+// does not search inside the *retry.Error of a nested call that has sent something, according to
+// its NotSent method. The attempts of that call may carry marks, such as "not worth a retry" or
+// "not the endpoint's fault", which do not apply to the outer call.
 func Within[T error](err error) (found T, ok bool) {
 	for err != nil {
 		if found, ok = err.(T); ok {

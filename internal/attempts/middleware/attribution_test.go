@@ -45,7 +45,7 @@ func TestWhoseFaultItIs(t *testing.T) {
 			of(ctx).Succeeded("stock")
 		}, true, true},
 	} {
-		needs = needed{}
+		dependencies = dependencyTracker{}
 		ctx, _ := request(t)
 		tc.calls(ctx)
 		if below, _ := End(ctx, tc.fails); below != tc.below {
@@ -62,7 +62,7 @@ func TestWhoseFaultItIs(t *testing.T) {
 // of no consequence.
 func TestWhatRequestsCanDoWithout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		needs = needed{}
+		dependencies = dependencyTracker{}
 		blamed := func(requests int, fails bool) (n int) {
 			for range requests {
 				ctx, _ := request(t)
@@ -82,7 +82,7 @@ func TestWhatRequestsCanDoWithout(t *testing.T) {
 		if n := blamed(1000, true); n > 0 {
 			t.Errorf("%d of 1,000 errors are said to lie below", n)
 		}
-		time.Sleep(longSpare)
+		time.Sleep(optionalFor)
 		if n := blamed(10, true); n != 10 {
 			t.Errorf("%d of 10 are in the end", n)
 		}
@@ -91,7 +91,7 @@ func TestWhatRequestsCanDoWithout(t *testing.T) {
 
 // TestSomeRequestsNeedIt: six of ten requests fail without payments. The server is excused although the others get on.
 func TestSomeRequestsNeedIt(t *testing.T) {
-	needs = needed{}
+	dependencies = dependencyTracker{}
 	random := rand.New(rand.NewPCG(1, 2))
 	failed, excused := 0, 0
 	for range 10000 {
@@ -108,7 +108,7 @@ func TestSomeRequestsNeedIt(t *testing.T) {
 
 // TestClientsThatHaveGone: a handler that returns without an answer, since its client has gone, has not got on without payments.
 func TestClientsThatHaveGone(t *testing.T) {
-	needs = needed{}
+	dependencies = dependencyTracker{}
 	for range 100 {
 		ctx, r := request(t)
 		fails(ctx, "payments")
@@ -156,7 +156,7 @@ func TestCallsAfterTheEnd(t *testing.T) {
 
 // Calls for one request may be made side by side.
 func TestSideBySide(t *testing.T) {
-	needs = needed{}
+	dependencies = dependencyTracker{}
 	ctx, _ := request(t)
 	var calls sync.WaitGroup
 	for i := range 8 {
@@ -178,12 +178,12 @@ func TestSideBySide(t *testing.T) {
 }
 
 func TestThereAreOnlySoManyServices(t *testing.T) {
-	var n needed
-	for i := range 3 * most {
-		n.learn(0, need{service: string(rune(0x4e00 + i))}, true)
+	var n dependencyTracker
+	for i := range 3 * maxTracked {
+		n.record(0, failureKind{service: string(rune(0x4e00 + i))}, true)
 	}
-	if len(n.known) > most {
-		t.Errorf("it remembers %d", len(n.known))
+	if len(n.stats) > maxTracked {
+		t.Errorf("it remembers %d", len(n.stats))
 	}
 }
 
@@ -221,7 +221,7 @@ func whatAnAnswerSays(t *testing.T) {
 		{name: "refused much later", calls: []attempts.Failure{refused}, held: timeout, ago: 11 * time.Second, want: "payments"},
 		{name: "answered while this process was held up", calls: []attempts.Failure{payments}, held: timeout, want: "payments"},
 	} {
-		needs = needed{}
+		dependencies = dependencyTracker{}
 		if tc.held > 0 {
 			procpause.Late(clock.Now()-tc.ago, tc.held)
 			procpause.Late(clock.Now()-tc.ago, tc.held/2)
@@ -249,7 +249,7 @@ func whatAnAnswerSays(t *testing.T) {
 
 // TestNamesOnlyWhatIsNeeded checks that an answer does not name a service without which every second request succeeds.
 func TestNamesOnlyWhatIsNeeded(t *testing.T) {
-	needs = needed{}
+	dependencies = dependencyTracker{}
 	named := 0
 	for i := range 100 {
 		ctx, _ := request(t)

@@ -1,4 +1,4 @@
-// Package outcometest lets the tests of the HTTP and gRPC adapters check how breakers count their
+// Package outcometest lets the tests of the HTTP and gRPC transports check how breakers count their
 // attempts.
 package outcometest
 

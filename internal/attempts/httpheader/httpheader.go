@@ -1,5 +1,5 @@
-// Package httpheader reads and writes the HTTP headers that package retryhttp describes. It is apart from that so that a
-// client links nothing that is for servers.
+// Package httpheader reads and writes the HTTP headers that package retryhttp describes. It is
+// separate from that package so that clients do not link server code.
 package httpheader
 
 import (
@@ -46,13 +46,13 @@ func Set(ctx context.Context, h http.Header) {
 		previous = strconv.Itoa(n)
 	}
 	set(PreviousAttempts, previous)
-	set(Timeout, left(ctx))
+	set(Timeout, timeoutValue(ctx))
 	set(Priority, t.TellClass())
 }
 
-// left returns how many milliseconds a server has for the answer to a request with the context ctx, or "" if
-// there is no limit.
-func left(ctx context.Context) string {
+// timeoutValue returns the value of the Timeout header for a request with the context ctx: the
+// milliseconds that the server has to respond, or "" if there is no deadline.
+func timeoutValue(ctx context.Context) string {
 	until, ok := ctx.Deadline()
 	if !ok {
 		return ""
@@ -61,8 +61,8 @@ func left(ctx context.Context) string {
 	return strconv.FormatInt(max((d-attempts.Margin(d)).Milliseconds(), 1), 10)
 }
 
-// longest is the longest time that a client can ask for.
-const longest = 24 * time.Hour
+// maxDuration caps the durations that are read from headers.
+const maxDuration = 24 * time.Hour
 
 // ReadTime reads the values of the header Timeout or Waited. It returns the shortest time among the valid ones, and
 // false if there is none.
@@ -72,7 +72,7 @@ func ReadTime(values []string) (shortest time.Duration, ok bool) {
 		if err != nil && !errors.Is(err, strconv.ErrRange) || ms == 0 {
 			continue
 		}
-		d := time.Duration(min(ms, uint64(longest.Milliseconds()))) * time.Millisecond
+		d := time.Duration(min(ms, uint64(maxDuration.Milliseconds()))) * time.Millisecond
 		if !ok || d < shortest {
 			shortest, ok = d, true
 		}

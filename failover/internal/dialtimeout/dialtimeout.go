@@ -1,0 +1,106 @@
+// Package dialtimeout provides an adaptive timeout for connecting to a discovered endpoint. It also
+// gives the transports access to the properties of a failover.Group that affect how they connect.
+package dialtimeout
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http/httptrace"
+	"sync/atomic"
+	"time"
+)
+
+// Max is the longest dial timeout. The address of a deleted pod often drops packets, and without an
+// AttemptTimeout a call would wait there until its own deadline. Healthy pods accept in
+// milliseconds, or a second later if the first packet has to be retransmitted.
+const Limit = 1500 * time.Millisecond
+
+// minTimeout is the shortest dial timeout, however little time a call has left, since later calls
+// can use the connection too.
+const minTimeout = Limit / 3
+
+// ForDeadline returns the dial timeout for a call that has the given time left and can go to other
+// endpoints. That is half of the time: a response takes at least as long as connecting, so after a
+// slower dial it would come too late.
+func Patience(left time.Duration) time.Duration { return min(max(left/2, minTimeout), Limit) }
+
+type timeoutKey struct{}
+
+// IsTimeoutKey reports whether key is the context key under which Wrap looks up a call's dial
+// timeout.
+func IsPatienceKey(key any) bool { return key == timeoutKey{} }
+
+// peakDialTime is a decaying maximum of recent dial times. It is 0 at first, and gaveUpEarly if a
+// shortened timeout expired before any dial had succeeded.
+type peakDialTime struct{ atomic.Int64 }
+
+const gaveUpEarly = -1
+
+func (u *peakDialTime) record(took time.Duration) {
+	const decayDivisor = 8 // each new connection takes 1/8 off the peak
+	was := max(u.Load(), 0)
+	u.Store(max(int64(took), was-was/decayDivisor, 1))
+}
+
+// timeout returns the dial timeout from the call's context, raised to twice the recent peak. If
+// dials normally took longer than the timeout, all would be abandoned, and no later call could use
+// one.
+func (u *peakDialTime) timeout(ctx context.Context) time.Duration {
+	d, ok := ctx.Value(timeoutKey{}).(time.Duration)
+	known := u.Load()
+	if !ok || known == gaveUpEarly {
+		return Limit
+	}
+	return min(max(d, 2*time.Duration(known)), Limit)
+}
+
+// HasSeveralEndpoints reports whether a *failover.Group has more than one endpoint. Package
+// failover sets it.
+var Several func(group any) bool
+
+// SingleAttempt reports whether a *failover.Group allows the calls of a context only one attempt. Package failover sets it.
+var SingleAttempt func(ctx context.Context, group any) bool
+
+// Dial makes a connection.
+type Dial = func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// Wrap adds a timeout to dial, or to the default dialer if dial is nil. The timeout comes from the
+// context, is raised if dials are normally slow, and is at most Max. DNS resolution does not count:
+// it says nothing about the pod, and takes seconds if the first name server is down.
+func Within(dial Dial) Dial {
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	peak := new(peakDialTime)
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		limit, began := peak.timeout(ctx), time.Now()
+		notAccepted := fmt.Errorf("the connection was not accepted within %v: %w", limit.Round(time.Millisecond), context.DeadlineExceeded)
+		ctx, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		late := time.AfterFunc(limit, func() { cancel(notAccepted) })
+		defer late.Stop()
+		c, err := dial(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+			DNSStart: func(httptrace.DNSStartInfo) { late.Stop() },
+			DNSDone:  func(httptrace.DNSDoneInfo) { late.Reset(limit) },
+		}), network, addr)
+		switch {
+		case err == nil:
+			peak.record(time.Since(began))
+		case context.Cause(ctx) == notAccepted:
+			err = &net.OpError{Op: "dial", Net: network, Err: notAccepted}
+			if limit < Limit {
+				peak.CompareAndSwap(0, gaveUpEarly)
+			}
+		}
+		return c, err
+	}
+}
+
+// MayWait reports whether a *failover.Group lets the calls of a context wait in its queue. Package
+// failover sets it.
+var MayWait func(ctx context.Context, group any) bool
+
+// Queues reports whether calls of a *failover.Group have recently had a reason to wait. Package
+// failover sets it.
+var Queues func(group any) bool

@@ -1,0 +1,52 @@
+package middleware
+
+import (
+	"context"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/base/procpause"
+	"github.com/murmuration-go/murmuration/internal/model/causechain"
+)
+
+// End ends the request of ctx and attributes its failure. downstream reports whether the request
+// failed because of a dependency: a call to it failed, and requests usually fail when that happens.
+// cause is the cause chain for the response, in the format of package causechain. It is empty if
+// the request succeeded or the cause is uncertain. Call End once, just before the result is sent to
+// the client.
+func End(ctx context.Context, failed bool) (downstream bool, cause string) {
+	calls, certain := attempts.Of(ctx).Request().End()
+	switch {
+	case len(calls) == 0 && failed && certain:
+		return false, causechain.Own
+	case len(calls) == 0, !failed && ctx.Err() != nil:
+		// If the client has gone, it is unknown whether the request would have succeeded.
+		return false, ""
+	}
+	var causes []causechain.Cause
+	paused, now := false, clock.Now()
+	for _, c := range calls {
+		failureRate, optional := dependencies.record(now, failureKind{c.Service, c.Lost}, failed)
+		downstream = downstream || failed && failureRate > blameThreshold && !optional
+		if failed && failureRate >= namingThreshold && !optional && !c.Maybe {
+			causes = append(causes, causechain.Cause{Service: c.Service, Below: c.Below})
+		}
+		paused = paused || c.Timeout > 0 && procpause.HeldUp(now, pauseLookback(&c)) > c.Timeout/2
+	}
+	if paused { // a process pause may have caused the timeout, rather than the service
+		return downstream, ""
+	}
+	return downstream, causechain.Say(causes)
+}
+
+// recentPauses is how long after a process pause a timeout may be due to it.
+const recentPauses = 2 * time.Second
+
+// pauseLookback returns how far back a process pause casts doubt on the service's fault for c.
+func pauseLookback(c *attempts.Failure) time.Duration {
+	if c.Refused { // a refusal results from earlier failures
+		return procpause.LongAgo
+	}
+	return recentPauses
+}
