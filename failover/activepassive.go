@@ -19,11 +19,11 @@ import (
 // give them the same names. Calls wait during a switch, whatever the retry settings are, unless
 // Queue.MaxWait is negative or Await is set without it.
 //
-// This is not consensus. The sides of a network partition may use different endpoints, and the group
-// neither fences nor promotes a database.
+// This is not consensus. The sides of a network partition may use different endpoints, and the
+// group neither fences nor promotes a database.
 //
-// New waits for up to a second for the choice of the other replicas. The group runs a goroutine until
-// Close. Watch, Drain and Explanation.Endpoints cover only the endpoints of the active entry.
+// New waits for up to a second for the choice of the other replicas. The group runs a goroutine
+// until Close. Watch, Drain and Explanation.Endpoints cover only the endpoints of the active entry.
 type ActivePassive struct {
 	// Grace is how long all replicas must go without a success, counted from the first failure,
 	// before the fleet fails over. The default is 1 s. If you set more than 8 s, raise

@@ -287,8 +287,9 @@ func TestReplicasSwitchTogether(t *testing.T) {
 	}
 }
 
-// Callers that make few calls may have a second without a success by chance. Busy ones never switch.
-func TestRandomErrorsSeldomSwitch(t *testing.T) {
+// Callers that make few calls may have a second without a success by chance. Busy ones never
+// switch.
+func TestRandomErrorsRarelySwitch(t *testing.T) {
 	for _, rate := range []float64{0, 1, 20} {
 		for _, n := range []int{1, 3} {
 			config := failover.ActivePassive{HealthCheck: withChecks, FailbackAfter: time.Minute}
@@ -351,7 +352,7 @@ func TestNothingFlapsWhileBothAreDown(t *testing.T) {
 	}
 }
 
-func TestBrokenPathSwitchesNobody(t *testing.T) {
+func TestBrokenPathCausesNoSwitch(t *testing.T) {
 	inPairFleet(t, 4, &pairFleet{rate: 5}, func(t *testing.T, f *pairFleet) {
 		odd := f.replicas[2]
 		odd.cutOff.Store(true)
@@ -514,7 +515,8 @@ func TestActivePassiveIsValidated(t *testing.T) {
 	}
 }
 
-// The pods behind the active name share the calls, and the loss of one of them is no reason to switch.
+// The pods behind the active name share the calls, and the loss of one of them is no reason to
+// switch.
 func TestEntriesMayBeDNSNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dns := testserver.Piped()

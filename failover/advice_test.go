@@ -27,9 +27,9 @@ func inCluster(names ...string) (failover.Config, *upstream.Service) {
 	return c, s
 }
 
-// A call that the cluster dims is refused at once if no other endpoint has room. The error says who
-// decided and how old the decision is.
-func TestDimmedIsRefusedAtOnce(t *testing.T) {
+// A call that the cluster throttles is refused at once if no other endpoint has capacity. The error
+// gives the source and the age of the decision.
+func TestThrottledCallIsRefusedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := inCluster("a", "b")
 		g := group(t, c)
@@ -92,7 +92,7 @@ func TestRetriesTurnedOffDuringTheWait(t *testing.T) {
 
 // The same holds for random advice, breakers and outcomes. Also, a call does not go to an
 // endpoint twice while another one accepts retries.
-func TestRetriesGoWhereTheyMay(t *testing.T) {
+func TestRetriesGoOnlyWhereAllowed(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		names := []string{"a", "b", "c", "d"}
 		c, s := inCluster(names...)

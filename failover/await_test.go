@@ -68,8 +68,9 @@ func TestAwait(t *testing.T) {
 	}
 }
 
-// TestAwaitNobodyElse checks that calls which a breaker refuses for other reasons do not wait.
-func TestAwaitNobodyElse(t *testing.T) {
+// TestAwaitIgnoresOtherRefusals checks that calls which a breaker refuses for other reasons do not
+// wait.
+func TestAwaitIgnoresOtherRefusals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := group(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Await: time.Minute})
 		defer g.Close()

@@ -10,8 +10,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// TestSlowPodGetsFewerCalls follows ten pods with 1,000 calls a second. After two seconds one of them
-// becomes ten times slower, and after four more it recovers.
+// TestSlowPodGetsFewerCalls follows ten pods with 1,000 calls a second. After two seconds one of
+// them becomes ten times slower, and after four more it recovers.
 func TestSlowPodGetsFewerCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := quick("a", "b", "c", "d", "e", "f", "g", "h", "i", "j")
@@ -62,8 +62,8 @@ func TestSlowPodGetsFewerCalls(t *testing.T) {
 	})
 }
 
-// TestRefusingPodAttractsNoCalls checks that an endpoint which fails at once, and so never has calls
-// under way, gets no more than its share.
+// TestRefusingPodAttractsNoCalls checks that an endpoint which fails at once, and so never has
+// calls in flight, gets no more than its share.
 func TestRefusingPodAttractsNoCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := quick("a", "b", "c", "d")

@@ -90,7 +90,7 @@ func TestValueIsTheLastAttempts(t *testing.T) {
 	}
 }
 
-// If one endpoint asks to be left alone, the retry at another endpoint does not wait for that.
+// Pushback from one endpoint does not delay a retry at another.
 func TestRetryAfterElsewhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, names := range [][]string{{"a", "b"}, {"a"}} {

@@ -36,8 +36,8 @@ func fields(err error) (names []string) {
 	return names
 }
 
-// The error lists every fault at once, with the name of the field.
-func TestConfigFaults(t *testing.T) {
+// The error lists every problem at once, with the name of the field.
+func TestConfigErrors(t *testing.T) {
 	long := strings.Repeat("x", 65)
 	bad := failover.Config{
 		Endpoints: []failover.Endpoint{
@@ -133,7 +133,7 @@ func TestDefaults(t *testing.T) {
 }
 
 // A password in a URL is not printed, and does not become part of a name that other members get.
-func TestPasswordsStayHere(t *testing.T) {
+func TestPasswordsAreRedacted(t *testing.T) {
 	for _, e := range []failover.Endpoint{
 		{URL: "https://user:hunter2@h.example"},
 		{Name: "a", URL: "https://user:hunter2@h.example:port"},

@@ -78,8 +78,8 @@ func heard(a model.Advice) model.Advice {
 	return a
 }
 
-// TestDiverted checks that a call which fails or finds no room at home goes at once to the nearest endpoint that has room. If there
-// is none, it stays at home.
+// TestDiverted checks that a call which fails or is refused at its preferred endpoint spills over
+// at once to the nearest endpoint with capacity. If there is none, it stays.
 func TestDiverted(t *testing.T) {
 	dimmed, off, well := heard(dimmedOut), heard(retriesOff), allWell
 	a, all, none := []string{"a"}, []string{"a", "b", "c"}, []string(nil)
@@ -104,8 +104,9 @@ func TestDiverted(t *testing.T) {
 	}
 }
 
-// TestSiblingsTakeOver checks that calls which fail at an endpoint in trouble go at once to another endpoint of home that has
-// room. If it is not in trouble they go there as retries, which cost a token, and do not leave home.
+// TestSiblingsTakeOver checks that calls which fail at an unhealthy endpoint go at once to a
+// sibling with capacity. If the endpoint is healthy they go there as retries, which cost a token,
+// and stay among the preferred endpoints.
 func TestSiblingsTakeOver(t *testing.T) {
 	dimmed, off, well := heard(dimmedOut), heard(retriesOff), allWell
 	busy := dimmed
@@ -129,9 +130,9 @@ func TestSiblingsTakeOver(t *testing.T) {
 	}
 }
 
-// TestChanceDoesNotLeaveTheZone checks that a call which fails by chance is retried at another endpoint of the zone, and leaves the
-// zone only if that fails as well.
-func TestChanceDoesNotLeaveTheZone(t *testing.T) {
+// TestIsolatedFailureStaysInTheZone checks that a call which fails by chance is retried at another
+// endpoint of the zone, and leaves the zone only if that fails as well.
+func TestIsolatedFailureStaysInTheZone(t *testing.T) {
 	c := quick("a", "b", "far")
 	siblings(&c)
 	c.Endpoints[2].Priority = 1
@@ -141,7 +142,8 @@ func TestChanceDoesNotLeaveTheZone(t *testing.T) {
 	wants(t, g, true, []string{"a", "far"}, "a", "b") // now b is known to fail
 }
 
-// TestDivertedIsNoDemand checks how diverted calls are counted: they are wanted at home, and sent elsewhere.
+// TestDivertedIsNoDemand checks that a diverted call counts as demand at its preferred endpoint,
+// and only as sent at the other one.
 func TestDivertedIsNoDemand(t *testing.T) {
 	c, s := inCluster("a", "b")
 	g := group(t, c)
@@ -189,10 +191,10 @@ func TestNotDiverted(t *testing.T) {
 	})
 }
 
-// TestOwnPath checks that the calls of a member whose own breaker has opened go elsewhere, and when its own path is told to be
-// broken: once two stewards have seen attempts of other members succeed from before it opened until after it. It is not enough
-// that the stewards have found no trouble.
-func TestOwnPath(t *testing.T) {
+// TestBrokenLocalPath checks that a member whose own breaker has opened sends its calls elsewhere.
+// Its network path is reported as broken only once two aggregators have seen other members succeed
+// both before and after the breaker opened. The mere absence of a verdict is not enough.
+func TestBrokenLocalPath(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Minute)
 		c, s := inCluster("a", "b")
@@ -229,8 +231,8 @@ func TestOwnPath(t *testing.T) {
 	})
 }
 
-// A half-open breaker that already has its probe refuses a diverted call. The call then goes to
-// the next endpoint with room. If there is none, it goes on as if no endpoint had had room.
+// A half-open breaker that already has its probe refuses a diverted call. The call then goes to the
+// next endpoint with capacity. If there is none, it continues as if it had not been diverted.
 func TestDivertedCallIsRefusedByAHalfOpenBreaker(t *testing.T) {
 	dimmed := heard(dimmedOut)
 	for name, tc := range map[string]struct {
@@ -298,7 +300,7 @@ func TestDivertedCallIsRefusedByAHalfOpenBreaker(t *testing.T) {
 	}
 }
 
-// The calls that fail at one endpoint of home do not all go to the same other one.
+// The calls that fail at one preferred endpoint are spread over its siblings.
 func TestSiblingsShareRetries(t *testing.T) {
 	c := quick("a", "b", "c", "d")
 	for i := range c.Endpoints {

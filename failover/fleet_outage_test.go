@@ -158,7 +158,8 @@ func TestFleetSharesOutage(t *testing.T) {
 				inVirtualFleet(t, n, func(t testing.TB, members []*gossip.Cluster) {
 					got := newFleetLoad(t, members, failover.Config{}).outage(fault)
 					t.Logf("%+v", got)
-					// Recovery mostly takes under a second, but the gaps between the probes of many members are random.
+					// Recovery mostly takes under a second, but the gaps between the probes of many
+					// members are random.
 					if got.first5s > 120 || got.probeRate > 4.5 || got.retries > 50 || got.recovery > 4*time.Second {
 						t.Errorf("got %+v, want at most 120 requests, then 4.5 a second, 50 retries, and recovery in 4 s", got)
 					}
@@ -248,7 +249,8 @@ func TestBrokenPathOpensNoOtherBreaker(t *testing.T) {
 	})
 }
 
-// A program that rides out a short outage with its own backoff must not lose calls by joining a cluster.
+// A program that rides out a short outage with its own backoff must not lose calls by joining a
+// cluster.
 func TestBackoffOutlastsSharedOutage(t *testing.T) {
 	inVirtualFleet(t, 10, func(t testing.TB, members []*gossip.Cluster) {
 		l := newFleetLoad(t, members, failover.Config{Retry: retry.Policy{MaxAttempts: 6, BaseDelay: 2 * time.Second}})

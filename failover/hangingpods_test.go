@@ -18,8 +18,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestMostPodsHang has two of three pods hang for 20 s. The third one can serve all calls, and little more, one after the other. Nobody has told its capacity. A cluster of three
-// replicas does no worse than the same replicas alone.
+// TestMostPodsHang has two of three pods hang for 20 s. The third serves calls one at a time, and
+// can only just take all of them. Its Capacity is not configured. A cluster of three replicas must
+// do no worse than the same replicas standalone.
 func TestMostPodsHang(t *testing.T) {
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")

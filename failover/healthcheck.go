@@ -13,7 +13,8 @@ import (
 
 // This file runs ActivePassive.HealthCheck.
 
-// checkedServers is how many servers behind a DNS name are tried before the entry counts as unhealthy.
+// checkedServers is how many servers behind a DNS name are tried before the entry counts as
+// unhealthy.
 const checkedServers = 3
 
 // healthCheck is the latest check of one entry.

@@ -16,8 +16,8 @@ import (
 
 const forever = time.Hour // an answer that takes so long does not come
 
-// pods returns what calls a service of three pods, without a cluster and with an AttemptTimeout of a second. takes says how long the
-// answers of a pod take.
+// pods returns what calls a service of three pods, without a cluster and with an AttemptTimeout of
+// a second. takes says how long the answers of a pod take.
 func (w *witness) pods(t *testing.T, every time.Duration) (run func(lasts time.Duration, takes ...time.Duration)) {
 	g := group(t, failover.Config{
 		Endpoints: []failover.Endpoint{{Name: "0"}, {Name: "1"}, {Name: "2"}},
@@ -49,8 +49,9 @@ func (w *witness) says(t *testing.T, times int, what string) {
 	}
 }
 
-// TestTimeoutHasBecomeTooShort checks that the log names the timeout, once, when a service that has answered before no longer does so
-// in time. A short outage is no reason, and neither is a pod that hangs while others answer.
+// TestTimeoutHasBecomeTooShort checks that the log warns once about the timeout when a service that
+// used to respond within it no longer does. Neither a short outage nor a single hanging pod causes
+// the warning.
 func TestTimeoutHasBecomeTooShort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const ms, slow = time.Millisecond, 2 * time.Second
@@ -68,8 +69,9 @@ func TestTimeoutHasBecomeTooShort(t *testing.T) {
 	})
 }
 
-// TestTimeoutCutsOffAnswers checks that a process without a cluster hears which timeout would do, and not again after a pause.
-func TestTimeoutCutsOffAnswers(t *testing.T) {
+// TestTimeoutCutsOffResponses checks that a standalone process logs a suitable timeout, and does
+// not repeat that after an idle period.
+func TestTimeoutCutsOffResponses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const takes = 900 * time.Millisecond
 		var w witness
@@ -81,7 +83,8 @@ func TestTimeoutCutsOffAnswers(t *testing.T) {
 	})
 }
 
-// TestFirstPodIsBack checks that the log says that calls succeed again, how many pods that leaves out, and when those are back.
+// TestFirstPodIsBack checks that the log says that calls succeed again, how many pods that leaves
+// out, and when those are back.
 func TestFirstPodIsBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const ms = time.Millisecond
@@ -99,8 +102,9 @@ func TestFirstPodIsBack(t *testing.T) {
 	})
 }
 
-// TestLogCountsCalls has three pods fail at once, so that their breakers open. A call that each of them refuses is one call, and the
-// trouble is over when calls succeed, though breakers are still open then.
+// TestLogCountsCalls has three pods fail at once, so that their breakers open. A call that all
+// three refuse counts once, and the log reports recovery when calls succeed, although breakers are
+// still open then.
 func TestLogCountsCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var w witness

@@ -14,7 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/testserver"
 )
 
-// A process calls as soon as it has started. The call waits until it is known where to go, but not for ever.
+// A call right after startup waits for the first lookup, but not indefinitely.
 func TestFirstCall(t *testing.T) {
 	const a, srv = "dns+http://a.test.", "dnssrv+http://_http._tcp.b.test."
 	near := failover.Endpoint{Name: "static", URL: "http://static", Priority: 1}
@@ -75,7 +75,7 @@ func TestFirstCall(t *testing.T) {
 	}
 }
 
-// A call that waits for the first answer ends with the group, and follows an Update.
+// A call that waits for the first lookup ends when the group is closed, and follows an Update.
 func TestFirstCallAndChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dns := testserver.Piped()
@@ -108,7 +108,8 @@ func TestFirstCallAndChanges(t *testing.T) {
 	})
 }
 
-// Where servers listen at the addresses of one family only, the first call finds them, as with net/http.
+// Where servers listen at the addresses of one family only, the first call finds them, as with
+// net/http.
 func TestOneFamily(t *testing.T) {
 	c, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", "[::1]:0")
 	if err != nil {
@@ -141,8 +142,8 @@ func TestOneFamily(t *testing.T) {
 	}
 }
 
-// The endpoints for the time until Config.Discover answers are used at once. If they lead nowhere, the first call waits for
-// the answer.
+// The configured endpoints are used at once until Config.Discover returns. If they are unreachable,
+// the first call waits for its result.
 func TestFirstCallWithDiscover(t *testing.T) {
 	for _, tc := range []struct {
 		registry time.Duration
@@ -175,8 +176,8 @@ func TestFirstCallWithDiscover(t *testing.T) {
 	}
 }
 
-// When all servers of a name are replaced at once, no call has to wait for the next regular lookup. If the name leads nowhere,
-// it is not looked up for each call.
+// When all servers of a name are replaced at once, no call has to wait for the next regular lookup.
+// If all servers stay unreachable, the name is not looked up for each call.
 func TestAllReplaced(t *testing.T) {
 	for _, route := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) { testAllReplaced(t, route) })

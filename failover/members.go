@@ -62,8 +62,8 @@ func (g *Group) configure(list []Endpoint) {
 
 var endpointsSeed = maphash.MakeSeed()
 
-// hashEndpoints lets Reconfigure notice a changed list. Keeping a copy of the list instead would cost
-// every group about 100 bytes for each endpoint.
+// hashEndpoints lets Reconfigure notice a changed list. Keeping a copy of the list instead would
+// cost every group about 100 bytes for each endpoint.
 func hashEndpoints(list []Endpoint) uint64 {
 	var h maphash.Hash
 	h.SetSeed(endpointsSeed)

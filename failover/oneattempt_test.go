@@ -11,9 +11,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestOneAttemptIsOne checks that a function which must not run twice does not: neither because the cluster has a plan
-// for calls that fail, nor because the function could not open a connection.
-func TestOneAttemptIsOne(t *testing.T) {
+// TestSingleAttemptRunsOnce checks that a function which must not run twice runs once, even if the
+// cluster allows spillover or the function could not connect.
+func TestSingleAttemptRunsOnce(t *testing.T) {
 	for name, fails := range map[string]error{"failed": errDown, "no connection": errClosedPort} {
 		for _, byContext := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
@@ -38,7 +38,8 @@ func TestOneAttemptIsOne(t *testing.T) {
 	}
 }
 
-// TestTakeoverIsNoRetry checks that an endpoint is not told of earlier attempts that have reached nobody.
+// TestTakeoverIsNoRetry checks that the count of previous attempts omits those that did not reach
+// their endpoint.
 func TestTakeoverIsNoRetry(t *testing.T) {
 	g := group(t, quick("a", "b"))
 	defer g.Close()
@@ -56,9 +57,10 @@ func TestTakeoverIsNoRetry(t *testing.T) {
 	}
 }
 
-// TestNobodyIsThereForAMoment checks that calls wait and try again if no endpoint can be reached, however many there
-// are. Attempts that a transport could not even begin do not use up those that a call may make.
-func TestNobodyIsThereForAMoment(t *testing.T) {
+// TestAllEndpointsBrieflyUnreachable checks that calls wait and try again if no endpoint can be
+// reached, however many there are. Attempts that a transport could not start do not count towards
+// the call's limit.
+func TestAllEndpointsBrieflyUnreachable(t *testing.T) {
 	for _, names := range [][]string{{"a"}, {"a", "b"}, {"a", "b", "c", "d", "e"}} {
 		synctest.Test(t, func(t *testing.T) {
 			g := group(t, failover.Config{Endpoints: named(names...), Retry: retry.Policy{BaseDelay: 100 * time.Millisecond}})

@@ -131,8 +131,8 @@ func TestWorkerPoolWaitsForSlots(t *testing.T) {
 	})
 }
 
-// TestWhoWaitsOutAnOutage makes one call at the start of an outage of 3 s.
-func TestWhoWaitsOutAnOutage(t *testing.T) {
+// TestWhichCallsWaitOutAnOutage makes one call at the start of an outage of 3 s.
+func TestWhichCallsWaitOutAnOutage(t *testing.T) {
 	type mark = func(context.Context) context.Context
 	optIn := failover.QueueConfig{MaxWait: 10 * time.Second}
 	for name, tc := range map[string]struct {
@@ -249,8 +249,9 @@ func TestQueueConfigIsValidated(t *testing.T) {
 	}
 }
 
-// TestCallsThatWaitKeepTheirContract checks in random outages that each call ends by its deadline, that
-// its error counts the attempts that reached a server, and that Permanent and MaxAttempts hold.
+// TestCallsThatWaitKeepTheirContract checks in random outages that each call ends by its deadline,
+// that its error counts the attempts that reached a server, and that Permanent and MaxAttempts
+// hold.
 func TestCallsThatWaitKeepTheirContract(t *testing.T) {
 	errPermanent := retry.Permanent(syscall.ECONNRESET)
 	faults := []error{nil, errClosedPort, errClosedPort, syscall.ECONNRESET, errDown, errPermanent, retry.After(errDown, time.Second), context.DeadlineExceeded}
@@ -303,7 +304,8 @@ func TestCallsThatWaitKeepTheirContract(t *testing.T) {
 	})
 }
 
-// TestLogCountsCallsThatGiveUpWaiting compares the log's count of failed calls with the callers' own.
+// TestLogCountsCallsThatGiveUpWaiting compares the log's count of failed calls with the callers'
+// own.
 func TestLogCountsCallsThatGiveUpWaiting(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		var w witness
@@ -323,7 +325,8 @@ func TestLogCountsCallsThatGiveUpWaiting(t *testing.T) {
 	})
 }
 
-// TestSlowCallsAfterAnOutage has calls that take 9 s, so that no success can end the outage in time.
+// TestSlowCallsAfterAnOutage has calls that take 9 s, so that no success can end the outage in
+// time.
 func TestSlowCallsAfterAnOutage(t *testing.T) {
 	for name, c := range map[string]failover.Config{"default": {}, "Await": {Await: 20 * time.Second}} {
 		t.Run(name, func(t *testing.T) {
@@ -347,8 +350,8 @@ func TestSlowCallsAfterAnOutage(t *testing.T) {
 	}
 }
 
-// TestNeutralAnswersEndAnOutage has a server that answers nothing but "no rows" when it is back.
-func TestNeutralAnswersEndAnOutage(t *testing.T) {
+// TestNeutralResponsesEndAnOutage has a server that returns only "no rows" after it has recovered.
+func TestNeutralResponsesEndAnOutage(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		errNoRows := breaker.Neutral(errors.New("no rows"))
 		g := group(t, failover.Config{Retry: retry.Policy{Retryable: func(err error) bool { return err != errNoRows }}})

@@ -20,10 +20,11 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestBadPodIsAvoidedWithoutCluster follows a process that calls ten pods a hundred times a second. One
-// of them stops answering. It gets few calls from then on, and when some of them have failed too, first attempts avoid
-// it, by the calls of this process alone. Explain says so, and after its recovery it gets its share again.
-func TestBadPodIsAvoidedWithoutCluster(t *testing.T) {
+// TestOutlierIsEjectedWithoutCluster has a process call ten pods a hundred times a second. One pod
+// becomes unresponsive. It gets few calls from then on, and local outlier detection ejects it once
+// some of them have failed. Explain reports that, and the pod gets its share back after it
+// recovers.
+func TestOutlierIsEjectedWithoutCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := quick("a", "b", "c", "d", "e", "f", "g", "h", "i", "j")
 		for i := range c.Endpoints {
@@ -111,9 +112,9 @@ func alike(c *failover.Config) {
 	c.Breaker.ConsecutiveFailures, c.Breaker.MinRequests = 1e6, -1
 }
 
-// TestLastPodIsNotAvoided follows a process that avoids one of three pods until the two others are gone.
-// There is nothing left that does better, and Explain must not say so for ever.
-func TestLastPodIsNotAvoided(t *testing.T) {
+// TestLastPodIsNotEjected ejects one of three pods, and then removes the other two. With no better
+// pod left, the ejection must end.
+func TestLastPodIsNotEjected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := quick("a", "b", "c")
 		alike(&c)
@@ -141,9 +142,9 @@ func TestLastPodIsNotAvoided(t *testing.T) {
 	})
 }
 
-// TestWhoAvoids checks that the log of decisions tells of a pod that this process finds bad only while the
-// cluster does not say the same.
-func TestWhoAvoids(t *testing.T) {
+// TestLocalEjectionInTheDecisionLog checks that the decision log records a local ejection only
+// while the cluster has not ejected the same pod.
+func TestLocalEjectionInTheDecisionLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := inCluster("a", "b", "c")
 		alike(&c)
@@ -176,9 +177,9 @@ func TestWhoAvoids(t *testing.T) {
 	})
 }
 
-// TestDrainOfBadPod checks that a pod which first attempts avoid gets no calls back because it is being
-// drained, whether this process or the cluster has found it to be bad.
-func TestDrainOfBadPod(t *testing.T) {
+// TestDrainOfEjectedPod checks that draining an ejected pod gives it no calls back, whether this
+// process or the cluster has ejected it.
+func TestDrainOfEjectedPod(t *testing.T) {
 	for _, led := range []bool{false, true} {
 		t.Run(fmt.Sprint("found by the cluster: ", led), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -214,9 +215,9 @@ func TestDrainOfBadPod(t *testing.T) {
 	}
 }
 
-// TestOrderOutranksWhatOneProcessFinds checks that an operator's order to send an endpoint its calls is
-// obeyed, although this process finds it to be bad.
-func TestOrderOutranksWhatOneProcessFinds(t *testing.T) {
+// TestOverrideOutranksLocalEjection checks that an endpoint which an operator forces closed gets
+// its calls, although this process finds it to be an outlier.
+func TestOverrideOutranksLocalEjection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := inCluster("a", "b", "c")
 		alike(&c)
@@ -243,9 +244,9 @@ func TestOrderOutranksWhatOneProcessFinds(t *testing.T) {
 	})
 }
 
-// TestTrialsAreShort: once a pod is known to hang, the few calls that still go there lose little time, unless they cannot
-// be repeated.
-func TestTrialsAreShort(t *testing.T) {
+// TestProbesOfEjectedPodsAreShort checks that the few calls that probe a hanging pod lose little
+// time, unless they cannot be repeated.
+func TestProbesOfEjectedPodsAreShort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := quick("a", "b", "c")
 		for i := range c.Endpoints {
@@ -301,8 +302,9 @@ func TestTrialsAreShort(t *testing.T) {
 	})
 }
 
-// TestSubscribersMoveTogether: when a pod restarts, all of its subscribers open their streams at the other one. These have been
-// answered and then wait for news, and do not show that the pod hangs.
+// TestSubscribersMoveTogether restarts a pod, so that all its subscribers open their streams at the
+// other one. These streams are idle after their first response, which must not make that pod look
+// unresponsive.
 func TestSubscribersMoveTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := quick("a", "b")
@@ -326,9 +328,10 @@ func TestSubscribersMoveTogether(t *testing.T) {
 	})
 }
 
-// TestFaultBelowOneOfTwo: an endpoint whose calls to another service fail does not count as bad for that, since all endpoints
-// may need that service. If its sibling does well, only this one cannot reach it, and calls go to the sibling.
-func TestFaultBelowOneOfTwo(t *testing.T) {
+// TestDependencyFailsForOneOfTwo checks that a failing dependency does not count against an
+// endpoint, since all endpoints may need it. If the sibling succeeds, only this endpoint cannot
+// reach the dependency, and calls go to the sibling.
+func TestDependencyFailsForOneOfTwo(t *testing.T) {
 	errBelow := retry.Permanent(attempts.Mark{NoFault: true, Below: true}.On(errDown)) // of requests that must not be sent again
 	for _, tc := range []struct {
 		name string
@@ -372,9 +375,10 @@ func TestFaultBelowOneOfTwo(t *testing.T) {
 	}
 }
 
-// TestAnswersBreakOff: one of two endpoints breaks off its answers, which only Report tells. Calls go to the other one. If it
-// has lost many connections at the same moment, as in a restart, it keeps its calls.
-func TestAnswersBreakOff(t *testing.T) {
+// TestResponsesFailMidway has the responses of one of two endpoints fail midway, which the group
+// learns only from Report. Calls go to the other endpoint. An endpoint that loses many connections
+// at once, as in a restart, keeps its calls.
+func TestResponsesFailMidway(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := quick("a", "b")

@@ -24,7 +24,7 @@ func tells(t *testing.T, change func(*failover.Config)) uint32 {
 	return s.Policy().Hash()
 }
 
-func TestGroupsTellTheirPolicy(t *testing.T) {
+func TestGroupsReportTheirPolicy(t *testing.T) {
 	plain := tells(t, func(*failover.Config) {})
 	for name, change := range map[string]func(*failover.Config){
 		"the order of endpoints": func(c *failover.Config) { slices.Reverse(c.Endpoints) },
@@ -61,8 +61,8 @@ func TestGroupsTellTheirPolicy(t *testing.T) {
 	}
 }
 
-// If this fails you have changed what every running member says, and members of the last
-// release and of this one will find that their policies differ.
+// If this test fails, the policy hash has changed, and members of the last release and of this one
+// will report that their policies differ.
 func TestPolicyVector(t *testing.T) {
 	got := tells(t, func(c *failover.Config) {
 		*c = failover.Config{
@@ -79,8 +79,8 @@ func TestPolicyVector(t *testing.T) {
 	}
 }
 
-// After an Update a group tells the same as a group that was made with those endpoints.
-func TestUpdateTellsThePolicy(t *testing.T) {
+// After an Update, a group reports the same policy as one that was created with those endpoints.
+func TestUpdateReportsThePolicy(t *testing.T) {
 	s := upstream.NewService("svc")
 	c := quick("a", "b", "c")
 	c.Cluster = clustertest.Of(s)

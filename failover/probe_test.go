@@ -10,7 +10,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestFailedProbes checks that a probe which fails keeps the breaker open, whether or not attempts have a timeout.
+// TestFailedProbes checks that a probe which fails keeps the breaker open, whether or not attempts
+// have a timeout.
 func TestFailedProbes(t *testing.T) {
 	for _, timeout := range []time.Duration{0, time.Second} {
 		synctest.Test(t, func(t *testing.T) {
@@ -33,8 +34,9 @@ func TestFailedProbes(t *testing.T) {
 	}
 }
 
-// TestProbeWhenLeftAlone checks that an open endpoint which becomes the only one gets the next call, if it has been open for long enough.
-func TestProbeWhenLeftAlone(t *testing.T) {
+// TestProbeOfTheLastEndpoint checks that an open endpoint which becomes the only one gets the next
+// call, if it has been open for long enough.
+func TestProbeOfTheLastEndpoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		endpoints := []failover.Endpoint{{Name: "a"}, {Name: "b", Priority: 1}}
 		g, err := failover.New("payments", failover.Config{Endpoints: endpoints, Retry: retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}})

@@ -18,8 +18,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// A fate is what calls of a program's replicas meet: the time that the i-th attempt takes, since when the trouble has begun, and
-// whether it fails. For never, there is no answer.
+// A fate is what calls of a program's replicas meet: the time that the i-th attempt takes, since
+// when the trouble has begun, and whether it fails. For never, there is no answer.
 type fate struct {
 	what    string
 	timeout time.Duration
@@ -59,8 +59,8 @@ var (
 	}}
 )
 
-// TestProgramsInOneCluster has two programs call the same service and meet different fates. Neither fares worse than in a cluster of its
-// own, but for what chance does to some hundred calls.
+// TestProgramsInOneCluster has two programs call the same service with different outcomes. Apart
+// from random variation, neither does worse than in a cluster of its own.
 func TestProgramsInOneCluster(t *testing.T) {
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
@@ -97,8 +97,9 @@ func TestProgramsInOneCluster(t *testing.T) {
 	}
 }
 
-// answered returns, for each program, which share of its calls succeed from the time when the trouble begins. All are in one cluster, with three
-// replicas each, which make a call after each gap. With long ones they go by what the others see, too.
+// answered returns, for each program, which share of its calls succeed from the time when the
+// trouble begins. All are in one cluster, with three replicas each, which make a call after each
+// gap. With long ones they go by what the others see, too.
 func answered(t *testing.T, gap time.Duration, programs ...fate) (share []float64) {
 	ctx := network.With(t.Context(), nettest.NewVirtual(1).Open)
 	defer time.Sleep(time.Minute) // memberlist's goroutines end when they time out

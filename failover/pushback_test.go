@@ -18,8 +18,8 @@ func alone(d time.Duration) model.Advice {
 	return model.Advice{Phi: model.PhiFull, Fresh: 3, Lately: true, Until: clock.Now() + d}
 }
 
-// A retry goes to an endpoint that has not asked to be left alone, if there is one. Otherwise it
-// waits for as long as its endpoint has asked. First attempts do not wait.
+// A retry goes to an endpoint without pushback, if there is one. Otherwise it waits as long as its
+// endpoint has asked. First attempts do not wait.
 func TestPushbackDelaysRetriesOnly(t *testing.T) {
 	const s = time.Second
 	for name, tc := range map[string]struct {
@@ -80,9 +80,8 @@ func TestPushbackDelaysRetriesOnly(t *testing.T) {
 	}
 }
 
-// If an attempt is asked to leave its endpoint alone, the member reports that to the cluster for
-// this endpoint.
-func TestPushbackIsOfItsEndpoint(t *testing.T) {
+// A member reports pushback to the cluster for the endpoint that sent it.
+func TestPushbackIsReportedPerEndpoint(t *testing.T) {
 	c, svc := inCluster("a", "b")
 	g := group(t, c)
 	_ = g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {

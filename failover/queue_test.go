@@ -25,7 +25,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestCallsWaitWhateverElseFails has a stall of 20 s with 400 calls. Without the line 280 of them are refused.
+// TestCallsWaitWhateverElseFails has a stall of 20 s with 400 calls. Without the wait queue, 280 of
+// them are refused.
 func TestCallsWaitWhateverElseFails(t *testing.T) {
 	for name, c := range map[string]struct {
 		endpoints []string
@@ -71,8 +72,9 @@ func TestCallsWaitWhateverElseFails(t *testing.T) {
 	}
 }
 
-// TestLineLeavesRoom: a server gets twice the calls that it bears. Half of them have a deadline, and cannot wait for their part of it.
-func TestLineLeavesRoom(t *testing.T) {
+// TestQueueLeavesCapacityForDeadlines offers a server twice its capacity. Half of the calls have a
+// deadline, and cannot wait for their share.
+func TestQueueLeavesCapacityForDeadlines(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		g, places := group(t, failover.Config{}), make(chan struct{}, 10)
 		var all sync.WaitGroup
@@ -109,7 +111,8 @@ func TestLineLeavesRoom(t *testing.T) {
 	})
 }
 
-// inLine returns ten seconds into a stall that does not end, with calls in line. done waits until all have ended, and returns their errors.
+// inLine returns ten seconds into a stall that does not end, with calls in line. done waits until
+// all have ended, and returns their errors.
 func inLine(t *testing.T, g *failover.Group) (done func() []error) {
 	t.Helper()
 	s := stalls(never)
@@ -137,8 +140,9 @@ func inLine(t *testing.T, g *failover.Group) (done func() []error) {
 	}
 }
 
-// TestLineEnds: calls do not go on waiting if the endpoint is replaced, or an operator refuses them.
-func TestLineEnds(t *testing.T) {
+// TestWaitEndsOnUpdateOrOverride checks that calls stop waiting if the endpoint is replaced, or an
+// override refuses them.
+func TestWaitEndsOnUpdateOrOverride(t *testing.T) {
 	for _, order := range []bool{false, true} {
 		inBubble(t, func(t *testing.T) {
 			s := upstream.NewService("svc")

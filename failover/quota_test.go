@@ -41,7 +41,8 @@ func TestQuotaIsNil(t *testing.T) {
 
 func spent(l *quota.Limiter) float64 { return l.Explain().Sums.Used }
 
-// TestQuota: each attempt costs, and waiting for a turn is neither latency nor time of the attempt.
+// TestQuota checks that each attempt uses quota, and that the wait for it counts neither as latency
+// nor towards the attempt's timeout.
 func TestQuota(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := quick("a", "b")
@@ -95,8 +96,8 @@ func TestQuotaRefuses(t *testing.T) {
 	})
 }
 
-// TestQuotaGivenBack: what was never sent costs nothing.
-func TestQuotaGivenBack(t *testing.T) {
+// TestQuotaIsRefunded checks that an attempt that was never sent uses no quota.
+func TestQuotaIsRefunded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := quick("a")
 		c.Retry.MaxAttempts = 1
@@ -113,8 +114,8 @@ func TestQuotaGivenBack(t *testing.T) {
 	})
 }
 
-// TestQuotaAtTheSameTime: a place is free again when the attempt has ended, even by a panic.
-func TestQuotaAtTheSameTime(t *testing.T) {
+// TestConcurrencyQuota checks that a slot is released when its attempt ends, even by a panic.
+func TestConcurrencyQuota(t *testing.T) {
 	g, l := limited(t, quick("a"), quota.Config{Limit: quota.Limit{Count: 1}, MaxWait: -1})
 	func() {
 		defer func() { _ = recover() }()
@@ -132,7 +133,7 @@ func TestQuotaAtTheSameTime(t *testing.T) {
 	}
 }
 
-// TestQuotaOfHedges: a hedge costs too, and is not sent if it would have to wait.
+// TestQuotaOfHedges checks that a hedge uses quota too, and is not sent if it would have to wait.
 func TestQuotaOfHedges(t *testing.T) {
 	for _, count := range []float64{1, 2} {
 		synctest.Test(t, func(t *testing.T) {

@@ -22,7 +22,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
-// customer is a service whose replicas share what a vendor allows their account. Users want twice as many calls.
+// customer is a service whose replicas share what a vendor allows their account. Users want twice
+// as many calls.
 type customer struct {
 	*testing.T
 	net      *nettest.Virtual
@@ -123,7 +124,7 @@ func (c *customer) cut() {
 	time.Sleep(time.Minute)
 }
 
-// TestReplicasShareQuota counts what a vendor refuses that allows 100 calls a second.
+// TestReplicasShareQuota counts the rejections of an API provider that allows 100 calls a second.
 func TestReplicasShareQuota(t *testing.T) {
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")

@@ -15,8 +15,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// snapshot is one version of a group's configuration. It is immutable once calls can see it, so they
-// read it without a lock. Reconfigure replaces the whole snapshot.
+// snapshot is one version of a group's configuration. It is immutable once calls can see it, so
+// they read it without a lock. Reconfigure replaces the whole snapshot.
 //
 // Building a second Group and moving the state over was rejected: transports, routes and waiting
 // calls all hold pointers into the first one.
@@ -28,11 +28,11 @@ type snapshot struct {
 // current returns the configuration that is in force.
 func (g *Group) current() *snapshot { return g.live.Load() }
 
-// Reconfigure replaces the configuration of a running group and its routes. Pass the whole Config, as
-// for New. The group keeps the state of its breakers, its latency estimates and concurrency limits,
-// the tokens of its retry budget as far as they fit, and its waiting calls. Calls that have begun keep
-// their retry policy and their maximum wait, but a shorter Queue.MaxWait also applies to an outage
-// that has begun.
+// Reconfigure replaces the configuration of a running group and its routes. Pass the whole Config,
+// as for New. The group keeps the state of its breakers, its latency estimates and concurrency
+// limits, the tokens of its retry budget as far as they fit, and its waiting calls. Calls that have
+// begun keep their retry policy and their maximum wait, but a shorter Queue.MaxWait also applies to
+// an outage that has begun.
 //
 // These fields can change:
 //
@@ -44,8 +44,8 @@ func (g *Group) current() *snapshot { return g.live.Load() }
 // compare closures, so two that come from the same function literal count as equal, and the group
 // keeps the first.
 //
-// In a cluster, Reconfigure changes only this process. Its groups for the same service share one retry
-// budget, so a new Budget applies to all of them.
+// In a cluster, Reconfigure changes only this process. Its groups for the same service share one
+// retry budget, so a new Budget applies to all of them.
 //
 // If c is invalid or changes a field that cannot change, Reconfigure changes nothing and returns an
 // error that lists the problems, joined as by errors.Join. After Close it returns ErrClosed. Called
@@ -65,8 +65,8 @@ func (g *Group) Reconfigure(c Config) error {
 	return err
 }
 
-// reconfigure checks that the group can take a valid configuration, and applies it. The caller holds
-// g.mu.
+// reconfigure checks that the group can take a valid configuration, and applies it. The caller
+// holds g.mu.
 func (g *Group) reconfigure(c Config, newEndpoints bool) error {
 	if g.closed.Load() {
 		return ErrClosed
@@ -94,8 +94,8 @@ func (g *Group) reconfigure(c Config, newEndpoints bool) error {
 	return nil
 }
 
-// withChangeable returns c with those fields of from that can change at run time, except for Endpoints.
-// A field that is not listed here is fixed: checkFixed reports any change to it.
+// withChangeable returns c with those fields of from that can change at run time, except for
+// Endpoints. A field that is not listed here is fixed: checkFixed reports any change to it.
 func (c Config) withChangeable(from *Config) Config {
 	c.Queue, c.Await, c.DrainOver, c.Routes = from.Queue, from.Await, from.DrainOver, maps.Clone(from.Routes)
 
@@ -116,8 +116,8 @@ func (c Config) withChangeable(from *Config) Config {
 	return c
 }
 
-// checkFixed reports every change that c asks for and the group cannot make. next is the configuration
-// that would be in force afterwards.
+// checkFixed reports every change that c asks for and the group cannot make. next is the
+// configuration that would be in force afterwards.
 func (g *Group) checkFixed(c, next Config) error {
 	var faults []error
 	fixed := func(field, change string) {
@@ -205,8 +205,8 @@ func identical(a, b reflect.Value) bool {
 	}
 }
 
-// install puts a configuration in force for a group or a route, and passes it on to the breakers and
-// the wait queue. The caller holds g.mu.
+// install puts a configuration in force for a group or a route, and passes it on to the breakers
+// and the wait queue. The caller holds g.mu.
 func (g *Group) install(c *snapshot) {
 	g.live.Store(c)
 	targets := g.routes.Load().targets
@@ -218,8 +218,8 @@ func (g *Group) install(c *snapshot) {
 	g.updateQueue()
 }
 
-// updateQueue gives the current limits to the wait queue, if there is one. The call that creates the
-// queue runs this without g.mu, so it repeats if the configuration was replaced meanwhile.
+// updateQueue gives the current limits to the wait queue, if there is one. The call that creates
+// the queue runs this without g.mu, so it repeats if the configuration was replaced meanwhile.
 func (g *Group) updateQueue() {
 	q := g.queue.Load()
 	for applied := (*snapshot)(nil); q != nil && applied != g.current(); {

@@ -240,7 +240,8 @@ func drawConfig(t *rapid.T) failover.Config {
 	}
 }
 
-// Members compare these hashes, so a reconfigured replica must not seem to differ from a restarted one.
+// Members compare these hashes, so a reconfigured replica must not seem to differ from a restarted
+// one.
 func TestReconfigureReportsThePolicyOfANewGroup(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		before, after := drawConfig(r), drawConfig(r)
@@ -289,7 +290,8 @@ func TestReconfigureChangesTheLimitOfTheFleet(t *testing.T) {
 	}
 }
 
-// This test is mainly for the race detector. Real members read the budget and the breakers meanwhile.
+// This test is mainly for the race detector. Real members read the budget and the breakers
+// meanwhile.
 func TestReconfigureDuringCalls(t *testing.T) {
 	configs := rapid.Custom(drawConfig)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -16,8 +16,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// The guarantee: once the server is healthy, calls succeed again after recoveryTime or recoveryRounds,
-// whichever takes longer.
+// The guarantee: once the server is healthy, calls succeed again after recoveryTime or
+// recoveryRounds, whichever takes longer.
 const (
 	recoveryTime   = time.Minute
 	recoveryRounds = 3

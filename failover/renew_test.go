@@ -13,7 +13,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// pool has idle connections to a database that is replaced without a word: who uses an old one waits in vain.
+// pool has idle connections to a database that is replaced without a word: who uses an old one
+// waits in vain.
 type pool struct {
 	mu   sync.Mutex
 	idle []bool // whether each leads to the new server
@@ -37,8 +38,8 @@ func (p *pool) query(ctx context.Context, replaced bool) error {
 	return nil
 }
 
-// TestRenew checks that a program which closes its idle connections when it is told to loses hardly any call when its database is
-// replaced, and that it is told of nothing else.
+// TestRenew checks that a program which closes its idle connections when Renew says so loses hardly
+// any calls when its database is replaced, and that Renew is not set otherwise.
 func TestRenew(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, err := failover.New("db", failover.Config{Endpoints: []failover.Endpoint{{Name: "db"}}, Retry: retry.Policy{AttemptTimeout: time.Second}})

@@ -10,7 +10,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// TestLoneEndpointRestarts checks that the only endpoint is found to be back within a second if nothing listened there.
+// TestLoneEndpointRestarts checks that the only endpoint is found to be back within a second if
+// nothing listened there.
 func TestLoneEndpointRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := group(t, quick("a"))
@@ -29,8 +30,9 @@ func TestLoneEndpointRestarts(t *testing.T) {
 	})
 }
 
-// TestReplicasRestart restarts the replicas of a service one after the other, each for a while and soon after the one before. No
-// call may fail, since all but one are always there, and nothing can be sent to that one.
+// TestReplicasRestart restarts the replicas of a service one after the other, each for a while and
+// soon after the one before. No call may fail, since all but one are always there, and nothing can
+// be sent to that one.
 func TestReplicasRestart(t *testing.T) {
 	for _, replicas := range []int{2, 3} {
 		for _, down := range []time.Duration{100 * ms, 300 * ms, time.Second, 5 * time.Second} {

@@ -18,8 +18,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestRouteFailsAlone: a route that fails everywhere opens its own breakers only, and pays with the tokens of all.
-func TestRouteFailsAlone(t *testing.T) {
+// TestRouteFailureIsIsolated checks that a route which fails at all endpoints opens only its own
+// breakers, and uses the group's retry budget.
+func TestRouteFailureIsIsolated(t *testing.T) {
 	c := quick("a", "b")
 	c.Budget = retry.BudgetConfig{Ratio: .1, Burst: 5}
 	g := group(t, c)
@@ -70,7 +71,8 @@ func TestRouteSettings(t *testing.T) {
 	})
 }
 
-// TestRoutesShareEndpoints: what happens to the endpoints of a group happens to those of its routes.
+// TestRoutesShareEndpoints: what happens to the endpoints of a group happens to those of its
+// routes.
 func TestRoutesShareEndpoints(t *testing.T) {
 	c := quick("a", "b")
 	g := group(t, c)
@@ -103,7 +105,8 @@ func TestRoutesShareEndpoints(t *testing.T) {
 	}
 }
 
-// TestRoutesAreBounded: names that come from callers cannot take the room of the cluster, nor that of configured routes.
+// TestRoutesAreBounded checks that route names chosen by clients can neither fill the cluster's
+// service slots nor displace configured routes.
 func TestRoutesAreBounded(t *testing.T) {
 	c := quick("a")
 	c.Routes = map[string]failover.Route{"reports": {MaxAttempts: 1}, "search": {}}
@@ -141,7 +144,8 @@ func (s services) CoordService(name string) coord.Service {
 	return s[name]
 }
 
-// TestRoutesInCluster: each route has its own advice, and an operator who moves calls away means all of them.
+// TestRoutesInCluster checks that each route has its own advice, and that a routing override
+// applies to all routes.
 func TestRoutesInCluster(t *testing.T) {
 	all := services{}
 	c := quick("a", "b")

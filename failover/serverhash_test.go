@@ -2,9 +2,9 @@ package failover
 
 import "testing"
 
-// TestServer: the same server has the same number however its URL is written, and what leads
-// to a proxy on this machine has none.
-func TestServer(t *testing.T) {
+// TestServerHash checks that a server has the same hash however its URL is written, and that a
+// proxy on this machine has none.
+func TestServerHash(t *testing.T) {
 	for _, same := range [][]string{
 		{"http://payments.shop", "http://payments.shop:80/v1?x=y", "HTTP://Payments.Shop./", "http://u:p@payments.shop", "payments.shop:80", "dns:///payments.shop:80"},
 		{"https://payments.shop", "payments.shop:443"},

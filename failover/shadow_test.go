@@ -24,10 +24,11 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestShadowIsAlone checks on random histories that a group in shadow mode sends attempt for attempt
-// what a group without a cluster sends, whatever the cluster advises. Both follow only their breakers and budgets, since
-// which calls they refuse or divert by themselves is random; TestShadow in package script has the rest.
-func TestShadowIsAlone(t *testing.T) {
+// TestShadowActsStandalone checks on random histories that a group in shadow mode sends exactly the
+// attempts that a standalone group sends, whatever the cluster advises. Both follow only their
+// breakers and budgets here, since local throttling and spillover are random; TestShadow in package
+// script covers those.
+func TestShadowActsStandalone(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		seed := rapid.Uint64().Draw(r, "seed")
 		steps := rapid.IntRange(1, 150).Draw(r, "steps")
@@ -79,9 +80,10 @@ func TestShadowIsAlone(t *testing.T) {
 	})
 }
 
-// TestShadowForetells compares how many more calls fail when a group follows the cluster with what it had foretold in shadow mode. There
-// its own breaker sends nearly all calls elsewhere, and the cluster lets a fifth of them try the endpoint in trouble.
-func TestShadowForetells(t *testing.T) {
+// TestShadowPredictsFailures compares the additional failures of a group that follows the cluster
+// with its prediction in shadow mode. In shadow mode its own breaker sends nearly all calls
+// elsewhere, whereas the cluster lets a fifth of them try the unhealthy endpoint.
+func TestShadowPredictsFailures(t *testing.T) {
 	for name, spare := range map[string]coord.Mode{"another endpoint takes calls": coord.RetryAll, "no other endpoint takes calls": coord.RetryNone} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -117,7 +119,8 @@ func TestShadowForetells(t *testing.T) {
 	}
 }
 
-// shaded is a service of a cluster in which a group calls a server that answers at once or, if hangs is set, not at all.
+// shaded is a service of a cluster in which a group calls a server that answers at once or, if
+// hangs is set, not at all.
 type shaded struct {
 	service *upstream.Service
 	group   *failover.Group
@@ -160,9 +163,10 @@ func (x *shaded) run(t *testing.T, lasts time.Duration) (last error) {
 	return last
 }
 
-// TestShadowDims checks that a process in shadow mode dims an endpoint by what its own calls show, as without a cluster, and
-// says so; that its reports to the cluster do not depend on who decides; and that nothing is left of it when shadow mode ends.
-func TestShadowDims(t *testing.T) {
+// TestShadowThrottlesLocally checks that a process in shadow mode throttles an endpoint on its own
+// evidence, as without a cluster, and reports that. Its reports to the cluster must not depend on
+// the mode, and no state may remain when shadow mode ends.
+func TestShadowThrottlesLocally(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newShaded(t)
 		e := x.service.Endpoint("a")
@@ -205,8 +209,8 @@ func TestShadowDims(t *testing.T) {
 	})
 }
 
-// TestShadowUnderLoad turns shadow mode on and off while calls are under way, and checks that each attempt is counted once,
-// and that in the end the process follows the cluster.
+// TestShadowUnderLoad turns shadow mode on and off while calls are in flight, and checks that each
+// attempt is counted once, and that in the end the process follows the cluster.
 func TestShadowUnderLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newShaded(t)

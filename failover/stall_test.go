@@ -14,7 +14,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// delayedResponses is a transport that responds with 200 after the delay that it returns for a request.
+// delayedResponses is a transport that responds with 200 after the delay that it returns for a
+// request.
 type delayedResponses func() time.Duration
 
 func (delay delayedResponses) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -24,8 +25,8 @@ func (delay delayedResponses) RoundTrip(r *http.Request) (*http.Response, error)
 	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody, Request: r}, nil
 }
 
-// postEvery makes a POST request after each interval, for 20 s. It returns how many have failed, and
-// how many have taken over 100 ms.
+// postEvery makes a POST request after each interval, for 20 s. It returns how many have failed,
+// and how many have taken over 100 ms.
 func postEvery(t *testing.T, interval time.Duration, c failover.Config, server delayedResponses) (failed, delayed int64) {
 	c.Endpoints = []failover.Endpoint{{Name: "a", URL: "http://a.invalid"}}
 	g := group(t, c)

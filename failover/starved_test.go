@@ -9,8 +9,9 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// TestCallsWithoutTime has a process that notices late what has happened, as one does that gets little processor time. Some calls have a
-// millisecond, in which nobody can answer: they say nothing about the endpoint.
+// TestCallsWithoutTime has a process that notices events late, as one that is starved of CPU does.
+// Some calls have a deadline of one millisecond, which no server can meet, and must not count
+// against the endpoint.
 func TestCallsWithoutTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, err := failover.New("payments", failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})

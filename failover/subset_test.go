@@ -60,9 +60,9 @@ func pods(n int) (names []string) {
 
 func used(g *failover.Group) []string { return strings.Fields(endpoints(g)) }
 
-// The members of a cluster share out what a lookup finds, and hardly anything moves when a member or
-// an endpoint comes or goes.
-func TestMembersShareEndpointsOut(t *testing.T) {
+// The members of a cluster divide the discovered endpoints evenly, and few assignments change when
+// a member or an endpoint comes or goes.
+func TestSubsetsAreBalanced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const members, found = 50, 100
 		f := new(fleet)
@@ -115,7 +115,7 @@ func TestMembersShareEndpointsOut(t *testing.T) {
 	})
 }
 
-// An endpoint that is not in the subset any more gets no new calls, and calls under way finish there.
+// An endpoint that leaves the subset gets no new calls, and in-flight calls finish there.
 func TestEndpointLeavesTheSubset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := new(fleet)
@@ -203,8 +203,8 @@ func TestSizeOfTheSubset(t *testing.T) {
 	}
 }
 
-// TestDrainOutlastsSubset checks that an endpoint which was drained is still drained when it comes back into
-// the subset, until Update ends that.
+// TestDrainOutlastsSubset checks that an endpoint which was drained is still drained when it comes
+// back into the subset, until Update ends that.
 func TestDrainOutlastsSubset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := new(fleet)

@@ -38,9 +38,9 @@ func (g *Group) hasLeft(t *target) bool {
 	return now == nil || now.endpointStats != t.endpointStats
 }
 
-// followSwitch moves a call to the active entry after its attempt at a passive one has failed with err,
-// or was rejected. That failure says nothing about the new endpoint, so the call needs no backoff. It
-// returns false if the call must end or be retried as usual.
+// followSwitch moves a call to the active entry after its attempt at a passive one has failed with
+// err, or was rejected. That failure says nothing about the new endpoint, so the call needs no
+// backoff. It returns false if the call must end or be retried as usual.
 func (l *retryLoop) followSwitch(ctx context.Context, t *target, ran bool, err error) bool {
 	if ran {
 		switch limit, unreached := l.maxAttempts(), attempts.Unreached(err); {
@@ -60,7 +60,8 @@ func (l *retryLoop) followSwitch(ctx context.Context, t *target, ran bool, err e
 	return true
 }
 
-// movesAtFailover reports whether an attempt with the given timeout is cancelled and repeated when the group fails over.
+// movesAtFailover reports whether an attempt with the given timeout is cancelled and repeated when
+// the group fails over.
 func (t *target) movesAtFailover(terms *attempts.Terms, timeout time.Duration) bool {
 	return terms.Limit(timeout) <= 0 && terms.MayRepeat() && terms.Stopwatch == nil && !t.SingleAttempt.Load() && terms.Attempts != 1
 }
@@ -79,8 +80,8 @@ func newTenure() *tenure {
 // errFailedOver is the cause with which an attempt at the previous entry is cancelled.
 var errFailedOver = fmt.Errorf("failover: the attempt was cancelled because its endpoint is down, and the group has switched: %w", context.DeadlineExceeded)
 
-// untilFailover returns a context for an attempt without a timeout, which would otherwise hang at a dead
-// endpoint until its call's deadline. Call stop when the attempt is over.
+// untilFailover returns a context for an attempt without a timeout, which would otherwise hang at a
+// dead endpoint until its call's deadline. Call stop when the attempt is over.
 func (s *switcher) untilFailover(ctx context.Context, t *target) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	unwatch := context.AfterFunc(s.tenure.Load(), func() {

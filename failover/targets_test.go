@@ -85,7 +85,7 @@ func TestWeights(t *testing.T) {
 	}
 }
 
-func TestRetryPrefersTheUntried(t *testing.T) {
+func TestRetryPrefersUntriedEndpoints(t *testing.T) {
 	g := group(t, quick("a", "b", "c"))
 	wants(t, g, true, []string{"a"})
 	wants(t, g, true, []string{"a", "b"}, "a")
@@ -99,7 +99,7 @@ func TestRetryPrefersTheUntried(t *testing.T) {
 }
 
 // An endpoint whose local breaker is open is skipped, without a token or a wait.
-func TestOpenBreakerIsPassedOver(t *testing.T) {
+func TestOpenBreakerIsSkipped(t *testing.T) {
 	c := quick("a", "b", "c")
 	c.Budget = retry.BudgetConfig{Burst: -1, Ratio: -1} // no retries at all
 	g := group(t, c)

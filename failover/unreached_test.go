@@ -76,9 +76,9 @@ func TestUnreachedCostsNothing(t *testing.T) {
 	}
 }
 
-// TestUnreachedIsNotAskedAgain checks that a call which has not reached an endpoint does not go there again
-// for free because the breakers of all others refuse it.
-func TestUnreachedIsNotAskedAgain(t *testing.T) {
+// TestUnreachedIsNotTriedAgain checks that a call which has not reached an endpoint does not go
+// there again for free because the breakers of all others refuse it.
+func TestUnreachedIsNotTriedAgain(t *testing.T) {
 	for _, most := range []int{1, 2, 3, 5} {
 		c := quick("a", "b", "c")
 		c.Retry.MaxAttempts = most
@@ -97,9 +97,9 @@ func TestUnreachedIsNotAskedAgain(t *testing.T) {
 	}
 }
 
-// TestNotWorthATurn checks that a call which must not be made twice does not go to another
-// endpoint.
-func TestNotWorthATurn(t *testing.T) {
+// TestUnrepeatableCallDoesNotFailOver checks that a call which must not be made twice does not go
+// to another endpoint.
+func TestUnrepeatableCallDoesNotFailOver(t *testing.T) {
 	g, went := group(t, quick("a", "b")), 0
 	if err := g.Do(t.Context(), func(context.Context, failover.Endpoint) error { went++; return retry.Permanent(errClosedPort) }); err == nil || went != 1 {
 		t.Errorf("%d attempts: %v", went, err)
@@ -129,9 +129,9 @@ func TestAnyRateFailsOver(t *testing.T) {
 	}
 }
 
-// TestLostSibling has the cluster refuse all first attempts at one of three equals. A call moves on to another one, whether the
-// endpoint is unwell or a pod that has gone.
-func TestLostSibling(t *testing.T) {
+// TestRefusedSibling has the cluster refuse all first attempts at one of three siblings. A call
+// moves on to another one, whether the endpoint is unhealthy or a deleted pod.
+func TestRefusedSibling(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		err    error // of attempts at a
@@ -175,9 +175,9 @@ func TestLostSibling(t *testing.T) {
 	}
 }
 
-// TestPassesLost checks that a call which has met a pod that has gone tries no other that has gone too,
-// as long as there is one that is known to be there. Each may cost it an AttemptTimeout.
-func TestPassesLost(t *testing.T) {
+// TestSkipsUnreachablePods checks that a call which has hit a deleted pod tries no other
+// unreachable pod while one is known to be reachable. Each such attempt may cost an AttemptTimeout.
+func TestSkipsUnreachablePods(t *testing.T) {
 	g := group(t, failover.Config{Endpoints: named("a", "b", "c", "d", "e"), Breaker: breaker.Config{ConsecutiveFailures: 1000, MinRequests: -1}})
 	defer g.Close()
 	known := map[string]bool{}
@@ -207,8 +207,9 @@ func TestPassesLost(t *testing.T) {
 	}
 }
 
-// TestDivertedPastLost: a diverted call that does not reach an endpoint goes on to the next one with room.
-func TestDivertedPastLost(t *testing.T) {
+// TestDivertedPastUnreachable checks that a diverted call that cannot reach an endpoint goes on to
+// the next one with capacity.
+func TestDivertedPastUnreachable(t *testing.T) {
 	for _, lost := range [][]string{{"b"}, {"b", "c"}} {
 		c, s := inCluster("a", "b", "c")
 		g := group(t, c)
@@ -237,9 +238,9 @@ func TestDivertedPastLost(t *testing.T) {
 	}
 }
 
-// TestLostIsFoundAgain checks that a call which has met an endpoint that is gone goes to the next one again once
-// that is back, and not past it for ever.
-func TestLostIsFoundAgain(t *testing.T) {
+// TestUnreachableEndpointIsTriedLater checks that failover uses an unreachable endpoint again once
+// it is back, and does not skip it forever.
+func TestUnreachableEndpointIsTriedLater(t *testing.T) {
 	for _, every := range []time.Duration{time.Hour, time.Minute, time.Second, 20 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			g := group(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}, {Name: "b", Priority: 1}, {Name: "c", Priority: 2}}})

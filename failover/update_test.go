@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestUpdateKeepsTheBreakersOfThoseWhoStay(t *testing.T) {
+func TestUpdateKeepsBreakers(t *testing.T) {
 	g := group(t, quick("a", "b", "c"))
 	trip(g, "a")
 	trip(g, "b")
@@ -46,7 +46,7 @@ func TestUpdateKeepsTheBreakersOfThoseWhoStay(t *testing.T) {
 	}
 }
 
-func TestFaultyUpdateChangesNothing(t *testing.T) {
+func TestInvalidUpdateChangesNothing(t *testing.T) {
 	g := group(t, quick("a", "b"))
 	for _, list := range [][]failover.Endpoint{nil, named("c", "c"), {{Name: "c", Weight: -1}}} {
 		if err := g.Update(list); err == nil {
@@ -86,9 +86,9 @@ func TestDrain(t *testing.T) {
 	}
 }
 
-// A call under way finishes at the endpoint where it began, even if the group is updated or
+// An in-flight call finishes at the endpoint where it began, even if the group is updated or
 // closed.
-func TestCallUnderWayGoesOn(t *testing.T) {
+func TestInFlightCallContinues(t *testing.T) {
 	g := group(t, quick("a", "b"))
 	err := g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 		if err := g.Update(named("c")); err != nil {
@@ -105,8 +105,7 @@ func TestCallUnderWayGoesOn(t *testing.T) {
 	}
 }
 
-// A group takes room in the cluster for the endpoints that it has, and for none once it is
-// closed.
+// A group occupies slots in the cluster for its current endpoints, and none once it is closed.
 func TestEndpointsAreHeld(t *testing.T) {
 	s := upstream.NewService("svc")
 	c := quick("a", "b", "c")
@@ -209,7 +208,7 @@ func TestConcurrentUse(t *testing.T) {
 }
 
 // An endpoint that is being drained loses its calls gradually, by default over DefaultDrainOver.
-func TestDrainIsGentle(t *testing.T) {
+func TestDrainIsGradual(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := quick("a", "b")
 		c.DrainOver = 0

@@ -221,8 +221,8 @@ func (r *endpointTable) anyHealthy() bool {
 	return slices.ContainsFunc(r.targets, func(t *target) bool { return !t.off && t.Clean() })
 }
 
-// retriesInQueue reports whether the retry of a failed attempt should wait in the queue, because one
-// after the usual backoff would fail too.
+// retriesInQueue reports whether the retry of a failed attempt should wait in the queue, because
+// one after the usual backoff would fail too.
 func (l *retryLoop) retriesInQueue() bool {
 	w := l.waiter
 	if w == nil || w.reason == 0 {

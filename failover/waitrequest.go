@@ -155,7 +155,8 @@ func (l *retryLoop) pushbackDelay() (time.Duration, bool) {
 	return delay, true
 }
 
-// probeDelay returns how long the call backs off before it may be a probe. left is how long it may wait.
+// probeDelay returns how long the call backs off before it may be a probe. left is how long it may
+// wait.
 func (l *retryLoop) probeDelay(ran bool, left time.Duration) time.Duration {
 	w, p := l.waiter, &l.config.Retry
 	backoff := backoff.Backoff{Base: max(p.BaseDelay, firstProbeDelay), Max: p.MaxDelay}

@@ -38,8 +38,8 @@ func (s *Settings) UnmarshalYAML(unmarshal func(any) error) error {
 	return s.decode(tree)
 }
 
-// decode replaces s by the settings in a tree of objects, lists and scalars. All formats are converted
-// to such a tree, so that one set of rules applies to them.
+// decode replaces s by the settings in a tree of objects, lists and scalars. All formats are
+// converted to such a tree, so that one set of rules applies to them.
 func (s *Settings) decode(tree any) error {
 	var d decoder
 	var next Settings
@@ -84,8 +84,8 @@ func (d *decoder) fail(key string, tree any, format string, args ...any) {
 	d.faults = append(d.faults, &Error{Key: key, Value: show(tree), Problem: fmt.Sprintf(format, args...)})
 }
 
-// unknown reports an unknown key. It shows the value only if that is a number, a duration or a Boolean,
-// because any other may be a secret that was meant for a different part of the program.
+// unknown reports an unknown key. It shows the value only if that is a number, a duration or a
+// Boolean, because any other may be a secret that was meant for a different part of the program.
 func (d *decoder) unknown(key string, tree any, known []string) {
 	text := scalarText(tree)
 	_, notNumber := strconv.ParseFloat(text, 64)
@@ -202,8 +202,8 @@ func (d *decoder) boolean(key string, tree any, to reflect.Value) {
 	}
 }
 
-// quantity stores a number or a duration. It rejects zero unless the range includes it: in a Config,
-// zero selects the default, which is not what the author of "ratio: 0" intends.
+// quantity stores a number or a duration. It rejects zero unless the range includes it: in a
+// Config, zero selects the default, which is not what the author of "ratio: 0" intends.
 func (d *decoder) quantity(key string, tree any, to reflect.Value, limits string) {
 	limits, mayBeOff := strings.CutSuffix(limits, ",off")
 	lowest, highest, _ := strings.Cut(limits, ",")
@@ -256,8 +256,8 @@ func keysOf(t reflect.Type) (names []string) {
 	return names
 }
 
-// fold returns the form in which keys are compared. It also drops a byte order mark, which some YAML
-// libraries leave in the first key.
+// fold returns the form in which keys are compared. It also drops a byte order mark, which some
+// YAML libraries leave in the first key.
 func fold(key string) string { return keyPunctuation.Replace(strings.ToLower(key)) }
 
 var keyPunctuation = strings.NewReplacer("_", "", "-", "", byteOrderMark, "")
@@ -275,7 +275,8 @@ func join(path, key string) string {
 	return path + "." + key
 }
 
-// scalarText returns a string, number or Boolean as trimmed lower-case text, and "" for anything else.
+// scalarText returns a string, number or Boolean as trimmed lower-case text, and "" for anything
+// else.
 func scalarText(tree any) string {
 	switch tree.(type) {
 	case string, json.Number, bool, int, int64, uint64, float64:

@@ -8,16 +8,16 @@ import (
 	"strings"
 )
 
-// FromEnv reads the environment variables whose names begin with prefix and an underscore. The rest of
-// a name is the path of a key, so the prefix PAYMENTS gives:
+// FromEnv reads the environment variables whose names begin with prefix and an underscore. The rest
+// of a name is the path of a key, so the prefix PAYMENTS gives:
 //
 //	PAYMENTS_ENDPOINTS=https://eu.example,https://us.example
 //	PAYMENTS_RETRY_ATTEMPT_TIMEOUT=1s
 //	PAYMENTS_ROUTES={"reports": {"attempt_timeout": "30s"}}
 //
 // ENDPOINTS takes URLs separated by commas or a JSON list, and ROUTES takes a JSON object. An empty
-// variable is not set. Any other variable with the prefix is an error, except for those that Kubernetes
-// defines for Services, such as PAYMENTS_PORT and PAYMENTS_SERVICE_HOST.
+// variable is not set. Any other variable with the prefix is an error, except for those that
+// Kubernetes defines for Services, such as PAYMENTS_PORT and PAYMENTS_SERVICE_HOST.
 func FromEnv(prefix string) (Settings, error) { return fromEnv(prefix, os.Environ()) }
 
 func fromEnv(prefix string, environment []string) (Settings, error) {
@@ -106,8 +106,8 @@ func suggestions(prefix, unknown string, known []variable) []string {
 	return all
 }
 
-// isServiceLink reports whether Kubernetes may have defined a variable. It does so in every pod for each
-// Service in the namespace, and the name of a Service may well begin with the prefix.
+// isServiceLink reports whether Kubernetes may have defined a variable. It does so in every pod for
+// each Service in the namespace, and the name of a Service may well begin with the prefix.
 func isServiceLink(name string) bool {
 	return strings.HasSuffix(name, "SERVICE_HOST") || slices.Contains(strings.Split(name, "_"), "PORT")
 }

@@ -17,8 +17,8 @@ import (
 // maxFileBytes keeps a wrong path, such as that of a log, from filling the memory.
 const maxFileBytes = 1 << 20
 
-// Load reads a JSON file of at most 1 MiB, as Parse does. For YAML, pass a *Settings to the Unmarshal
-// function of your YAML library.
+// Load reads a JSON file of at most 1 MiB, as Parse does. For YAML, pass a *Settings to the
+// Unmarshal function of your YAML library.
 func Load(path string) (Settings, error) {
 	f, err := os.Open(path) //nolint:gosec // the program chooses the path
 	if err != nil {
@@ -43,8 +43,8 @@ func Load(path string) (Settings, error) {
 	return s, fmt.Errorf("%s: %w", path, err)
 }
 
-// Parse decodes a JSON document. Unlike json.Unmarshal, it accepts a byte order mark and UTF-16, which
-// Windows programs write, and gives the line of a syntax error.
+// Parse decodes a JSON document. Unlike json.Unmarshal, it accepts a byte order mark and UTF-16,
+// which Windows programs write, and gives the line of a syntax error.
 func Parse(data []byte) (s Settings, err error) {
 	data = toUTF8(data)
 	if text := string(bytes.TrimSpace(data)); text == "" || text == "null" {

@@ -7,9 +7,9 @@
 //	err = payments.Reconfigure(s.Config(base))
 //
 // Settings also decodes with encoding/json, gopkg.in/yaml.v3, sigs.k8s.io/yaml and
-// github.com/goccy/go-yaml, alone or as a named field of a larger struct. Decoding is strict with all
-// of them: an unknown key, a duration without a unit or a value out of range is an *Error. Keys are
-// matched without regard to letter case, underscores and hyphens.
+// github.com/goccy/go-yaml, alone or as a named field of a larger struct. Decoding is strict with
+// all of them: an unknown key, a duration without a unit or a value out of range is an *Error. Keys
+// are matched without regard to letter case, underscores and hyphens.
 //
 // The keys are listed in docs/settings.md.
 package settings
@@ -22,11 +22,11 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// Settings are the fields of a failover.Config that can be written as text. Each field has the meaning
-// of the one with the same name there. A zero field is not set.
+// Settings are the fields of a failover.Config that can be written as text. Each field has the
+// meaning of the one with the same name there. A zero field is not set.
 //
-// The tag "range" gives the lowest and the highest value that decoding accepts, and whether it accepts
-// "off", which is stored as Off.
+// The tag "range" gives the lowest and the highest value that decoding accepts, and whether it
+// accepts "off", which is stored as Off.
 type Settings struct {
 	Endpoints []Endpoint       `json:"endpoints,omitempty" yaml:"endpoints,omitempty"`
 	Zone      string           `json:"zone,omitempty" yaml:"zone,omitempty"`
@@ -42,8 +42,8 @@ type Settings struct {
 // Off turns a feature off, in the fields that allow it.
 const Off = -1
 
-// Endpoint has the fields of a failover.Endpoint. In a file, a string may stand for an endpoint that
-// has only a URL.
+// Endpoint has the fields of a failover.Endpoint. In a file, a string may stand for an endpoint
+// that has only a URL.
 type Endpoint struct {
 	Name     string  `json:"name,omitempty" yaml:"name,omitempty"`
 	URL      string  `json:"url,omitempty" yaml:"url,omitempty"`
@@ -95,8 +95,8 @@ type Route struct {
 	AttemptTimeout Duration `json:"attempt_timeout,omitempty" yaml:"attempt_timeout,omitempty" range:"1ms,24h,off"`
 }
 
-// Config returns base with the fields replaced that are set in s. base holds what only the program can
-// provide, such as the Cluster and hooks, and the program's own defaults. It is not modified.
+// Config returns base with the fields replaced that are set in s. base holds what only the program
+// can provide, such as the Cluster and hooks, and the program's own defaults. It is not modified.
 //
 // Endpoints replace the whole list of base, whereas Routes are merged by name. failover.New and
 // Group.Reconfigure validate the result.

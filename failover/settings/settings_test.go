@@ -102,7 +102,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 	}
 }
 
-func TestFaultsNameTheKeyAndTheValue(t *testing.T) {
+func TestErrorsNameTheKeyAndTheValue(t *testing.T) {
 	for _, tc := range [][]string{
 		{`{"retry": {"attempt_timeout": 1000}}`, "retry.attempt_timeout is 1000", "unit"},
 		{`{"retry": {"attemptTimeout": "1000"}}`, `retry.attemptTimeout is "1000"`, "unit"},

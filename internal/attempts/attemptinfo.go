@@ -57,7 +57,8 @@ func (t *Terms) Repeats() bool {
 // Previous returns how many attempts came before; see retry.Previous.
 func (t *Terms) Previous() int { return int(t.attempt.current().previous) }
 
-// Number returns the number of the attempt, so that a breaker inside a retry loop can tell retries from first attempts.
+// Number returns the number of the attempt, so that a breaker inside a retry loop can tell retries
+// from first attempts.
 func (t *Terms) Number() int { return max(int(t.attempt.current().number), 1) }
 
 // serving is the context of a request that is being served.

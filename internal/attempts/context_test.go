@@ -11,8 +11,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
-// TestBounded checks that the context always behaves like that of context.WithTimeoutCause,
-// whoever asks and whenever.
+// TestBounded checks that the context behaves like that of context.WithTimeoutCause, for any order
+// and timing of method calls.
 func TestBounded(t *testing.T) {
 	type key struct{}
 	for name, ask := range map[string]func(ctx context.Context){
@@ -66,8 +66,8 @@ func TestBounded(t *testing.T) {
 	}
 }
 
-// TestOneContext checks that a probe which is a retry and has a timeout has one context for all of that, and that a call
-// made within it leaves that context alone.
+// TestOneContext checks that a probe which is a retry and has a timeout has one context for all of
+// that, and that a call made within it leaves that context alone.
 func TestOneContext(t *testing.T) {
 	call := t.Context()
 	if n := testing.AllocsPerRun(100, func() {
@@ -92,8 +92,9 @@ func TestOneContext(t *testing.T) {
 	}
 }
 
-// TestEndsForAllWhoWait checks that those who begin to wait at the same time, and while the attempt ends, get the same channel.
-func TestEndsForAllWhoWait(t *testing.T) {
+// TestConcurrentDone checks that concurrent calls to Done, also while the attempt ends, return the
+// same channel.
+func TestConcurrentDone(t *testing.T) {
 	for range 1000 {
 		ctx, own := Of(t.Context()).Begin(t.Context(), t.Context(), 1, time.Hour, clock.Now())
 		var done [2]<-chan struct{}

@@ -10,8 +10,8 @@ import (
 // such as a stream, must not exempt all later calls from the breaker.
 const permitLifetime = 10 * time.Second
 
-// Permit says that an endpoint has admitted an attempt while it was restricting calls. Calls to the same
-// endpoint that are made with the attempt's context need no admission of their own.
+// Permit says that an endpoint has admitted an attempt while it was restricting calls. Calls to the
+// same endpoint that are made with the attempt's context need no admission of their own.
 type Permit struct {
 	endpoint any
 	group    any // to which the endpoint belongs; may be nil
@@ -42,8 +42,8 @@ func WithPermit(ctx context.Context, p *Permit) context.Context {
 // Nested reports whether the calls are made within an attempt that has had a Permit.
 func (t *Terms) Nested() bool { return t.permit != nil }
 
-// Permits reports whether the calls are made within an attempt whose Permit still holds, at the given
-// endpoint or at any endpoint of the given group.
+// Permits reports whether the calls are made within an attempt whose Permit still holds, at the
+// given endpoint or at any endpoint of the given group.
 func (t *Terms) Permits(at any, now time.Duration) bool {
 	for p := t.permit; p != nil; p = p.outer {
 		if (p.endpoint == at || p.group == at) && !p.ended.Load() && now-p.began < permitLifetime {

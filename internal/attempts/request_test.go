@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestWaited checks that each moment counts once, however many calls a server has under way.
+// TestWaited checks that overlapping waits count once, however many calls a server has in flight.
 func TestWaited(t *testing.T) {
 	const ms = time.Millisecond
 	r := new(Request)

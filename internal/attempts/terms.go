@@ -127,7 +127,8 @@ func IsHedge(ctx, call context.Context) bool {
 	return n != 0 && n != Of(call).attempt.hedges
 }
 
-// WithProbe returns the context of an attempt with which a breaker tests whether its endpoint has recovered.
+// WithProbe returns the context of an attempt with which a breaker tests whether its endpoint has
+// recovered.
 func WithProbe(ctx context.Context) context.Context {
 	c := &Context{Context: ctx, terms: *Of(ctx)}
 	c.terms.attempt.probes.deepen()

@@ -18,7 +18,7 @@ func TestNumber(t *testing.T) {
 }
 
 // A call made within a hedge is not a hedge itself, but may have one of its own.
-func TestWhoseHedge(t *testing.T) {
+func TestNestedHedge(t *testing.T) {
 	ctx := context.Background()
 	if IsHedge(nth(ctx, 2), ctx) || !IsHedge(nth(WithHedge(ctx), 2), ctx) {
 		t.Error("a hedge is not told from a retry")
@@ -37,8 +37,9 @@ func nth(ctx context.Context, n int) context.Context {
 	return ctx
 }
 
-// TestTermsAddUp checks that a context keeps what those before it have said, and says nothing to them.
-func TestTermsAddUp(t *testing.T) {
+// TestTermsAreInherited checks that a context inherits the Terms of its parents, and does not
+// change them.
+func TestTermsAreInherited(t *testing.T) {
 	end, stop := context.WithCancel(t.Context())
 	first := With(t.Context(), func(t *Terms) { t.Attempts = 2 })
 	timed := NewStopwatch(new(Until).Begin(first, end, nil), false)

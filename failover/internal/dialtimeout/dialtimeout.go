@@ -59,7 +59,8 @@ func (u *peakDialTime) timeout(ctx context.Context) time.Duration {
 // failover sets it.
 var Several func(group any) bool
 
-// SingleAttempt reports whether a *failover.Group allows the calls of a context only one attempt. Package failover sets it.
+// SingleAttempt reports whether a *failover.Group allows the calls of a context only one attempt.
+// Package failover sets it.
 var SingleAttempt func(ctx context.Context, group any) bool
 
 // Dial makes a connection.

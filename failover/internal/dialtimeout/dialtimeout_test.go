@@ -12,8 +12,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 )
 
-// TestTimeToAccept checks that the limit for connecting does not include the look-up of the name.
-func TestTimeToAccept(t *testing.T) {
+// TestTimeoutExcludesDNS checks that the dial timeout does not include name resolution.
+func TestTimeoutExcludesDNS(t *testing.T) {
 	for name, tc := range map[string]struct {
 		lookup, accept time.Duration
 		ok             bool

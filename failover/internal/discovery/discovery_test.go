@@ -13,9 +13,10 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/discovery"
 )
 
-// TestTimelines plays answers, failures and time. A step is "<seconds> <event>"; the events are a
-// list of names (an answer), "fails" (a lookup), and "!name" (a call has not reached it). What is in
-// use then is written as name or name=share; a missing pod has a ? behind its name.
+// TestTimelines plays lookup results and failures over time. A step is "<seconds> <event>", where
+// the event is a list of names (a result), "fails" (a failed lookup) or "!name" (a call could not
+// reach that pod). The pods then in use are written as name or name=share, with a ? after a missing
+// pod.
 func TestTimelines(t *testing.T) {
 	for _, tc := range []struct{ name, steps string }{
 		{"the first answer counts at once", `
@@ -139,8 +140,9 @@ func TestTimelines(t *testing.T) {
 	}
 }
 
-// TestEightOfMany has a name server that tells eight of twenty pods, as Route 53 does, and other ones each minute.
-func TestEightOfMany(t *testing.T) {
+// TestSampledResults has a name server that returns eight of twenty pods, as Route 53 does, and
+// different ones each minute.
+func TestSampledResults(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var p discovery.Pods
 	var names []string
@@ -165,9 +167,9 @@ func TestEightOfMany(t *testing.T) {
 	}
 }
 
-// TestWhen checks the times of lookups: every 5 s, sooner after a failure or if a call has not
-// reached a pod, and less and less soon as long as that brings no news.
-func TestWhen(t *testing.T) {
+// TestLookupSchedule checks that lookups run every 5 s, sooner after a failure or an unreachable
+// pod, and that these early lookups back off while nothing changes.
+func TestLookupSchedule(t *testing.T) {
 	var p discovery.Pods
 	names := []string{"a", "b", "c", "d"}
 	now := time.Duration(0)
@@ -199,10 +201,11 @@ func TestWhen(t *testing.T) {
 	}
 }
 
-// TestPromises checks the rules in any history: there are pods once there was an answer; all that
-// the latest one lists are in use; none stays that answers have lacked for longer than Doubt, or
-// than Absence if there may be more than they say, and none that a call did not reach since; no pod has more than half as much again as its even share.
-func TestPromises(t *testing.T) {
+// TestInvariants checks the rules on random histories. There are pods once there has been a result,
+// and all pods of the latest result are in use. A missing pod stays no longer than MissingGrace, or
+// SampledGrace if results may be samples, and not after a call has failed to reach it. No pod gets
+// more than 1.5 times an even share.
+func TestInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var p discovery.Pods
 		lacked := map[string]time.Duration{} // since when answers lack a pod

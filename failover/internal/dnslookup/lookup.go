@@ -137,8 +137,8 @@ func (n *Name) rank(records []*net.SRV) []Server {
 	return list
 }
 
-// addresses looks up the IPv4 and the IPv6 addresses of a name, sorted. Both come from one lookup: two might find them in
-// different search domains.
+// addresses looks up the IPv4 and the IPv6 addresses of a name, sorted. Both come from one lookup:
+// two might find them in different search domains.
 func addresses(ctx context.Context, r Resolver, host string, in family) (four, six []netip.Addr, err error) {
 	list, err := r.LookupNetIP(ctx, "ip", host)
 	for _, network := range in.fallbackNetworks(host) {

@@ -160,8 +160,9 @@ func TestFamilies(t *testing.T) {
 	}
 }
 
-// TestSearchDomains checks what is asked if the lookup of both families fails. With search domains the addresses of one
-// family may come from another name, for which the one that failed says nothing.
+// TestSearchDomains checks the fallback queries after the lookup of both families fails. With
+// search domains, the addresses of one family may belong to another name than the one whose query
+// failed.
 func TestSearchDomains(t *testing.T) {
 	both := []string{"127.0.0.1", "::1"}
 	for _, tc := range []struct {
@@ -188,7 +189,8 @@ func TestSearchDomains(t *testing.T) {
 	}
 }
 
-// TestUnreachedFamily checks that there is a way back to the other family.
+// TestUnreachedFamily checks that lookups switch to the other IP family if the one in use is
+// unreachable.
 func TestUnreachedFamily(t *testing.T) {
 	n, err := Parse("dns+http://a")
 	if err != nil {

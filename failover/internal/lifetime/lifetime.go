@@ -107,8 +107,8 @@ func (j *joined) Value(key any) any {
 	return j.values.Value(key)
 }
 
-// causeKey is the context key by which context.Cause finds out why a context has ended. The values come from another
-// context, which may have ended before, and for another reason.
+// causeKey is the context key by which context.Cause finds out why a context has ended. The values
+// come from another context, which may have ended before, and for another reason.
 var causeKey = KeyOf(context.Cause)
 
 // KeyOf returns the key by which a function of another package looks for its value in a context.

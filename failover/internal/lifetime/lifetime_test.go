@@ -95,7 +95,7 @@ func TestLifeThatLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestLifeOfItsOwn(t *testing.T) {
+func TestCancellableLife(t *testing.T) {
 	loop := context.WithValue(t.Context(), key{}, "v")
 	l := lifetime.BeginOwn(t.Context(), loop)
 	ctx := l.Context()
@@ -108,7 +108,8 @@ func TestLifeOfItsOwn(t *testing.T) {
 	l.EndUnlessKept()
 }
 
-// TestCause checks that the context tells why the caller's has ended. The retry loop has ended long before.
+// TestCause checks that the context reports the cause of the caller's context, long after the retry
+// loop has ended.
 func TestCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		caller, leave := context.WithTimeout(t.Context(), time.Minute)

@@ -30,8 +30,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// names are the situations of TestOrdinaryNames: what two name servers, 0 and 1, answer for a name in a domain. The
-// domains are "shop", "corp" and "", in the order in which they are asked.
+// names are the situations of TestOrdinaryNames: what two name servers, 0 and 1, answer for a name
+// in a domain. The domains are "shop", "corp" and "", in the order in which they are asked.
 var names = []struct {
 	name   string
 	answer func(server int, domain string, q testserver.Question) testserver.Reply
@@ -119,8 +119,8 @@ func of(four, six testserver.Reply) answer {
 	}
 }
 
-// own reports whether the test runs in a network of its own, with two name servers and two search domains. If not, it runs
-// the test there, and the caller has nothing more to do.
+// own reports whether the test runs in a network of its own, with two name servers and two search
+// domains. If not, it runs the test there, and the caller has nothing more to do.
 func own(t *testing.T) bool {
 	t.Helper()
 	const inside = "PARITY_INSIDE"
@@ -150,7 +150,7 @@ func own(t *testing.T) bool {
 	return false
 }
 
-// TestOrdinaryNames compares the first calls of a process, whatever name servers say.
+// TestOrdinaryNames compares the first calls of a process under various name server behaviours.
 func TestOrdinaryNames(t *testing.T) {
 	if !own(t) {
 		return
@@ -239,7 +239,8 @@ func serve(t testing.TB, ip string, cert tls.Certificate) (end func()) {
 	return end
 }
 
-// TestChangingNames compares the later calls of a process, after the answers for a name have changed or servers have ended.
+// TestChangingNames compares the later calls of a process, after DNS records have changed or
+// servers have stopped.
 func TestChangingNames(t *testing.T) {
 	testenv.SlowOnly(t, "takes ten seconds")
 	if !own(t) {

@@ -284,7 +284,8 @@ func short(s string) string {
 	return s
 }
 
-// run returns what the server and the caller of a shape got. The caller calls the server by host, or by its address.
+// run returns what the server and the caller of a shape got. The caller calls the server by host,
+// or by its address.
 func (s *shape) run(t *testing.T, group func(base *http.Transport, url, host string) http.RoundTripper, host string) string {
 	t.Helper()
 	var mu sync.Mutex

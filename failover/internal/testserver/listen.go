@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Listen listens on one port of n loopback addresses, as the pods of a service do. It skips the test
-// where the system has only one such address.
+// Listen listens on one port of n loopback addresses, as the pods of a service do. It skips the
+// test where the system has only one such address.
 func Listen(tb testing.TB, n int) (listeners []net.Listener, ips []string, port int) {
 	tb.Helper()
 	for range 10 { // the port may be in use at another address

@@ -51,7 +51,8 @@ func Piped() *DNS {
 	return &DNS{records: map[string][]dnsmessage.ResourceBody{}, asked: map[string]int{}, changed: make(chan struct{})}
 }
 
-// Package net makes a channel at the first lookup of a process, which must not belong to a synctest bubble.
+// Package net makes a channel at the first lookup of a process, which must not belong to a synctest
+// bubble.
 func init() {
 	r := net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }}
 	_, _ = r.LookupHost(context.Background(), "first.test.")

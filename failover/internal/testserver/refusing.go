@@ -7,8 +7,8 @@ import (
 	"golang.org/x/net/http2"
 )
 
-// ServeRefusing refuses all requests on a connection until it is closed, and calls request for each of
-// them.
+// ServeRefusing refuses all requests on a connection until it is closed, and calls request for each
+// of them.
 func ServeRefusing(c net.Conn, request func()) {
 	serve(c, func(f *http2.Framer, got http2.Frame) error {
 		if _, ok := got.(*http2.HeadersFrame); !ok {

@@ -64,8 +64,8 @@ func timeoutValue(ctx context.Context) string {
 // maxDuration caps the durations that are read from headers.
 const maxDuration = 24 * time.Hour
 
-// ReadTime reads the values of the header Timeout or Waited. It returns the shortest time among the valid ones, and
-// false if there is none.
+// ReadTime reads the values of the header Timeout or Waited. It returns the shortest time among the
+// valid ones, and false if there is none.
 func ReadTime(values []string) (shortest time.Duration, ok bool) {
 	for _, v := range values {
 		ms, err := strconv.ParseUint(v, 10, 64)

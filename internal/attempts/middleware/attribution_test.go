@@ -24,7 +24,7 @@ func of(ctx context.Context) *attempts.Request { return attempts.Of(ctx).Request
 
 func fails(ctx context.Context, service string) { of(ctx).Failed(attempts.Failure{Service: service}) }
 
-func TestWhoseFaultItIs(t *testing.T) {
+func TestAttribution(t *testing.T) {
 	for name, tc := range map[string]struct {
 		calls func(context.Context)
 		fails bool
@@ -57,10 +57,10 @@ func TestWhoseFaultItIs(t *testing.T) {
 	}
 }
 
-// TestWhatRequestsCanDoWithout: requests get on without recommendations, which are down, until the server gets a bug and answers all with
-// an error. That is no fault of recommendations, and an answer must not send people there. An hour later nobody knows whether they are still
-// of no consequence.
-func TestWhatRequestsCanDoWithout(t *testing.T) {
+// TestOptionalDependency has requests succeed although recommendations are down, until a bug in the
+// server fails them all. The responses must not blame recommendations. An hour later, the
+// dependency no longer counts as optional.
+func TestOptionalDependency(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dependencies = dependencyTracker{}
 		blamed := func(requests int, fails bool) (n int) {
@@ -89,8 +89,9 @@ func TestWhatRequestsCanDoWithout(t *testing.T) {
 	})
 }
 
-// TestSomeRequestsNeedIt: six of ten requests fail without payments. The server is excused although the others get on.
-func TestSomeRequestsNeedIt(t *testing.T) {
+// TestPartlyRequiredDependency has six of ten requests fail without payments. The dependency is
+// blamed although the others succeed.
+func TestPartlyRequiredDependency(t *testing.T) {
 	dependencies = dependencyTracker{}
 	random := rand.New(rand.NewPCG(1, 2))
 	failed, excused := 0, 0
@@ -106,8 +107,9 @@ func TestSomeRequestsNeedIt(t *testing.T) {
 	}
 }
 
-// TestClientsThatHaveGone: a handler that returns without an answer, since its client has gone, has not got on without payments.
-func TestClientsThatHaveGone(t *testing.T) {
+// TestCancelledRequests checks that a handler which returns because its client has gone does not
+// count as having succeeded without payments.
+func TestCancelledRequests(t *testing.T) {
 	dependencies = dependencyTracker{}
 	for range 100 {
 		ctx, r := request(t)
@@ -144,7 +146,7 @@ func TestWithoutARequest(t *testing.T) {
 	}
 }
 
-// Work that goes on after the answer says nothing about the request.
+// Background work that outlives the response does not affect the request.
 func TestCallsAfterTheEnd(t *testing.T) {
 	ctx, _ := request(t)
 	End(ctx, false)
@@ -154,8 +156,8 @@ func TestCallsAfterTheEnd(t *testing.T) {
 	}
 }
 
-// Calls for one request may be made side by side.
-func TestSideBySide(t *testing.T) {
+// Calls for one request may be concurrent.
+func TestConcurrentCalls(t *testing.T) {
 	dependencies = dependencyTracker{}
 	ctx, _ := request(t)
 	var calls sync.WaitGroup
@@ -177,7 +179,7 @@ func TestSideBySide(t *testing.T) {
 	}
 }
 
-func TestThereAreOnlySoManyServices(t *testing.T) {
+func TestTrackedServicesAreBounded(t *testing.T) {
 	var n dependencyTracker
 	for i := range 3 * maxTracked {
 		n.record(0, failureKind{service: string(rune(0x4e00 + i))}, true)
@@ -194,8 +196,8 @@ func TestCallsThatSucceedCostNothing(t *testing.T) {
 	}
 }
 
-// TestWhatAnAnswerSays checks whom an answer names, and when it must name nobody.
-func TestWhatAnAnswerSays(t *testing.T) { synctest.Test(t, whatAnAnswerSays) }
+// TestCauseInTheResponse checks which dependencies a response names, and when it must name none.
+func TestCauseInTheResponse(t *testing.T) { synctest.Test(t, whatAnAnswerSays) }
 
 func whatAnAnswerSays(t *testing.T) {
 	const timeout = 300 * time.Millisecond
@@ -247,8 +249,9 @@ func whatAnAnswerSays(t *testing.T) {
 	}
 }
 
-// TestNamesOnlyWhatIsNeeded checks that an answer does not name a service without which every second request succeeds.
-func TestNamesOnlyWhatIsNeeded(t *testing.T) {
+// TestNamesOnlyRequiredDependencies checks that a response does not name a service without which
+// every second request succeeds.
+func TestNamesOnlyRequiredDependencies(t *testing.T) {
 	dependencies = dependencyTracker{}
 	named := 0
 	for i := range 100 {
@@ -263,8 +266,8 @@ func TestNamesOnlyWhatIsNeeded(t *testing.T) {
 	}
 }
 
-// TestLost: a later success makes up for an attempt that has failed, and not for a call that is lost.
-func TestLost(t *testing.T) {
+// TestFinalFailure checks that a later success clears a failed attempt, but not a failed call.
+func TestFinalFailure(t *testing.T) {
 	for name, tc := range map[string]struct {
 		lost, below bool
 		word        string

@@ -55,7 +55,8 @@ func inBubble(t *testing.T, f func(*testing.T)) {
 	synctest.Test(t, f)
 }
 
-// TestCallsWaitOutAStall: as many calls succeed as would without a group, and the server keeps only those of the first seconds.
+// TestCallsWaitOutAStall checks that as many calls succeed as without a group, while the server
+// receives only those of the first seconds.
 func TestCallsWaitOutAStall(t *testing.T) {
 	for name, c := range map[string]struct {
 		leaves time.Duration // after which callers go away
@@ -94,7 +95,8 @@ func TestCallsWaitOutAStall(t *testing.T) {
 	}
 }
 
-// TestAllCallersWait: no new call comes that could find out that the server is back, and those that were sent meanwhile are lost.
+// TestAllCallersWait has all callers wait, so that no new call can detect the server's recovery.
+// The requests sent during the stall are lost.
 func TestAllCallersWait(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		g, s := group(t, failover.Config{}), stalls(15*time.Second)
@@ -122,9 +124,9 @@ func TestAllCallersWait(t *testing.T) {
 	})
 }
 
-// TestWhoWaitsWithExplicitSettings makes a call ten seconds into a stall that does not end. The group
-// has a MaxAttempts, so only calls without any timeout wait.
-func TestWhoWaitsWithExplicitSettings(t *testing.T) {
+// TestWaitingWithExplicitSettings makes a call ten seconds into a stall that does not end. The
+// group has a MaxAttempts, so only calls without any timeout wait.
+func TestWaitingWithExplicitSettings(t *testing.T) {
 	type with = func(context.Context) (context.Context, context.CancelFunc)
 	marked := func(mark func(context.Context) context.Context) with {
 		return func(ctx context.Context) (context.Context, context.CancelFunc) { return context.WithCancel(mark(ctx)) }
@@ -200,8 +202,9 @@ func TestWhoWaitsWithExplicitSettings(t *testing.T) {
 	}
 }
 
-// TestLineHasAnEnd: of many calls at once 10,000 wait, and the others are refused.
-func TestLineHasAnEnd(t *testing.T) {
+// TestQueueIsBoundedByDefault checks that 10,000 of many simultaneous calls wait, and the others
+// are refused.
+func TestQueueIsBoundedByDefault(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		g, s := group(t, failover.Config{}), stalls(never)
 		ctx, end := context.WithCancel(t.Context())

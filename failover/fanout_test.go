@@ -12,9 +12,10 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestLostCallOfSeveral: a request needs the answers to several calls that are made at the same time. If one of them fails for
-// good, the fault lies below, although others succeed later. If a retry has made up for a failure, it does not.
-func TestLostCallOfSeveral(t *testing.T) {
+// TestFailedCallInAFanOut has a request that needs several concurrent calls. If one of them finally
+// fails, the dependency is at fault even if others succeed later. It is not if a retry has
+// succeeded.
+func TestFailedCallInAFanOut(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		first error // of the first attempt

@@ -5,9 +5,9 @@ import (
 	"testing"
 )
 
-// A group that has had one endpoint only keeps nothing to compare it with others. While it gets a second one, a call may find that
-// it compares already, although the routes are still the old ones.
-func TestCallWhileTheFirstSiblingComes(t *testing.T) {
+// A group that has only ever had one endpoint keeps no state for outlier detection. While a second
+// one is added, a call may find detection enabled although it still uses the old endpoint table.
+func TestCallWhileTheSecondEndpointIsAdded(t *testing.T) {
 	g, err := New("svc", Config{Endpoints: []Endpoint{{Name: "a"}}})
 	if err != nil {
 		t.Fatal(err)

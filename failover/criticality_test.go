@@ -13,9 +13,10 @@ import (
 	"github.com/murmuration-go/murmuration/retry/priority"
 )
 
-// TestRoomElsewhereGoesToHigherClasses has an endpoint fail all calls, while another one has room for a few, three of which are
-// under way. Sheddable calls leave the rest to others.
-func TestRoomElsewhereGoesToHigherClasses(t *testing.T) {
+// TestSpilloverPrefersHigherCriticality has one endpoint fail all calls, while another has a small
+// concurrency limit and three calls in flight. Sheddable calls leave the remaining capacity to
+// others.
+func TestSpilloverPrefersHigherCriticality(t *testing.T) {
 	s := upstream.NewService("svc")
 	g := group(t, failover.Config{Cluster: clustertest.Of(s), Endpoints: []failover.Endpoint{{Name: "near"}, {Name: "far", Priority: 1}}})
 	call := func(c priority.Class) error {

@@ -13,8 +13,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// If the cluster refuses a call, all members would, so the tier above is told not to retry. It is
-// not told so if only this process's own breaker refuses.
+// If the cluster refuses a call, all members would, so the upstream client is asked not to retry.
+// That does not happen if only this process's own breaker refuses.
 func TestRefusalsDiscourageByVerdict(t *testing.T) {
 	operator := dimmedOut
 	operator.Source = model.SourceOperator
@@ -62,9 +62,9 @@ func TestRefusalsDiscourageByVerdict(t *testing.T) {
 	}
 }
 
-// The hooks and the function given to Do learn how many attempts came before, and whether the
-// endpoint is internal and may be told.
-func TestAttemptsSayWhoIsInternal(t *testing.T) {
+// The hooks and the function given to Do receive the number of previous attempts, and whether the
+// endpoint is internal and may be sent that number.
+func TestAttemptsReportInternalEndpoints(t *testing.T) {
 	var told []string
 	c := quick("a", "b")
 	c.Endpoints[1].Internal = true

@@ -16,8 +16,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
-// accounts returns a group of providers, each of which allows the account there 20 calls a second. refusals counts the calls of
-// Hooks.Refused.
+// accounts returns a group of providers, each of which allows the account there 20 calls a second.
+// refusals counts the calls of Hooks.Refused.
 func accounts(t *testing.T, refusals *atomic.Int64, names ...string) (*failover.Group, map[string]*quota.Limiter) {
 	t.Helper()
 	limits := map[string]*quota.Limiter{}
@@ -39,8 +39,9 @@ func accounts(t *testing.T, refusals *atomic.Int64, names ...string) (*failover.
 	return g, limits
 }
 
-// TestAccounts: who has room takes the call. If nobody has, it waits, and that is no latency of the endpoint.
-func TestAccounts(t *testing.T) {
+// TestEndpointQuotas checks that a call goes to an endpoint with quota left. If there is none it
+// waits, and the wait does not count as latency.
+func TestEndpointQuotas(t *testing.T) {
 	for _, tc := range []struct{ wanted, least int }{{15, 900}, {30, 1800}, {60, 2300}} {
 		t.Run(fmt.Sprint(tc.wanted), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -80,8 +81,9 @@ func TestAccounts(t *testing.T) {
 	}
 }
 
-// TestAccountsFull: a call that no account has room for in time ends with the error of the one that would have it first.
-func TestAccountsFull(t *testing.T) {
+// TestEndpointQuotasExhausted checks that a call which no quota can admit in time fails with the
+// error of the quota that would be available first.
+func TestEndpointQuotasExhausted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, limits := accounts(t, new(atomic.Int64), "a", "b")
 		for name, wait := range map[string]time.Duration{"a": time.Hour, "b": time.Minute} {

@@ -42,7 +42,8 @@ func (w *witness) told() (string, []failover.Incident) {
 	return log, records
 }
 
-// alone returns a group without a cluster that has a server which answers at once or, if hangs is set, not at all.
+// alone returns a group without a cluster that has a server which answers at once or, if hangs is
+// set, not at all.
 func (w *witness) alone(t *testing.T, c failover.Config, hangs *atomic.Bool) (g *failover.Group, run func(time.Duration)) {
 	c.Endpoints = []failover.Endpoint{{Name: "eu"}}
 	c.Retry = retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}
@@ -71,9 +72,9 @@ func (w *witness) alone(t *testing.T, c failover.Config, hangs *atomic.Bool) (g 
 	}
 }
 
-// TestIncidentWithoutCluster checks that a process without a cluster tells of an incident as members of a cluster do: by a
-// log line when it begins, a record, and a line when it is over. Shadow mode changes nothing about that
-// if the program has failed to join its cluster.
+// TestIncidentWithoutCluster checks that a standalone process reports an incident as members of a
+// cluster do: with a log line when it begins, a record, and a line when it ends. Shadow mode does
+// not change that if the program has failed to join its cluster.
 func TestIncidentWithoutCluster(t *testing.T) {
 	for _, shadow := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -112,8 +113,8 @@ func TestIncidentWithoutCluster(t *testing.T) {
 	}
 }
 
-// TestIncidentEndsWithTheCalls checks that there is a record of an incident when the process makes no more calls, or closes
-// the group.
+// TestIncidentEndsWithTheCalls checks that there is a record of an incident when the process makes
+// no more calls, or closes the group.
 func TestIncidentEndsWithTheCalls(t *testing.T) {
 	for _, closes := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

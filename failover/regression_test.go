@@ -72,7 +72,8 @@ func TestHangingDependencyIsSparedIfCallersHangUpFirst(t *testing.T) {
 	})
 }
 
-// Workers go on to their next item when a call fails, so a call that returns at once raises the load.
+// Workers go on to their next item when a call fails, so a call that returns at once raises the
+// load.
 func TestEmptyBudgetKeepsRequestedPauses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const workers, lasts, pause = 64, 40 * time.Second, 2 * time.Second

@@ -17,9 +17,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// If a call was diverted and its last attempt failed there too, the error says why the call left
-// home: because of what the cluster has found there, or only because its first attempt had
-// failed.
+// If a call spilled over and failed there too, the error says why it left its preferred endpoint:
+// because of the cluster's verdict, or only because its first attempt had failed.
 func TestDivertedErrorSaysWhy(t *testing.T) {
 	why := model.Evidence{Steward: "m", Reporters: 5, Failures: 30, Outcomes: 40}
 	cluster := func(a model.Advice) model.Advice {
@@ -79,8 +78,8 @@ func TestDivertedErrorSaysWhy(t *testing.T) {
 	}
 }
 
-// The error still says so if the caller has given up.
-func TestDivertedErrorOfACallerThatHasGone(t *testing.T) {
+// The error gives the reason even if the caller has cancelled.
+func TestDivertedErrorAfterCancellation(t *testing.T) {
 	c, s := inCluster("a", "b")
 	g := group(t, c)
 	advise(s, "b", allWell)
@@ -97,8 +96,9 @@ func TestDivertedErrorOfACallerThatHasGone(t *testing.T) {
 	}
 }
 
-// TestRefusalSaysWhereToLook checks that calls which are not sent say for whom the endpoint fails, as the log does, whoever has decided.
-func TestRefusalSaysWhereToLook(t *testing.T) {
+// TestRefusalNamesTheFailingDependency checks that the error of a refused call names the endpoint's
+// failing dependency, as the log does, whatever the source of the refusal.
+func TestRefusalNamesTheFailingDependency(t *testing.T) {
 	for name, full := range map[string]bool{"by this process": true, "by the cluster": false} {
 		synctest.Test(t, func(t *testing.T) {
 			c, s := inCluster("a")

@@ -14,9 +14,10 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestCallersWhoGiveUpEarly has callers wait for 800 ms, which no setting says. For 20 s requests take a second in place of 30 ms, so
-// that plain calls would leave each pod with minutes of work.
-func TestCallersWhoGiveUpEarly(t *testing.T) {
+// TestEarlyCancellation has callers cancel after 800 ms, with no configured timeout. For 20 s
+// requests take a second instead of 30 ms, so that unprotected calls would leave each pod with
+// minutes of backlog.
+func TestEarlyCancellation(t *testing.T) {
 	t.Parallel()
 	const waits = 800 * time.Millisecond
 	type call func(ctx context.Context, do func(context.Context) error) error
@@ -84,9 +85,9 @@ func TestCallersWhoGiveUpEarly(t *testing.T) {
 	}
 }
 
-// TestStrangerWhoGivesUp has a stranger ask a quiet server for something that takes long, again and again, and go away after a moment.
-// Others make two calls a second.
-func TestStrangerWhoGivesUp(t *testing.T) {
+// TestUntrustedClientCancels has an untrusted client repeatedly send a slow request to a quiet
+// server and cancel it after a moment. Other clients make two calls a second.
+func TestUntrustedClientCancels(t *testing.T) {
 	t.Parallel()
 	for _, every := range []time.Duration{20 * time.Millisecond, 200 * time.Millisecond, time.Second} {
 		for _, timeout := range []time.Duration{0, time.Second} {

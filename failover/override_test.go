@@ -22,8 +22,7 @@ func an(kind model.OverrideKind) *model.Override {
 	return &model.Override{ID: "1f", Kind: kind, Author: "ada", Reason: "the deploy went wrong", Expires: time.Now().Add(time.Hour)}
 }
 
-// TestOperatorRoutes checks that calls move where an operator's order wants them, and back when
-// it ends.
+// TestOperatorRoutes checks that calls follow a routing override, and return when it ends.
 func TestOperatorRoutes(t *testing.T) {
 	svc := upstream.NewService("svc")
 	c := quick("a", "b", "c")
@@ -67,7 +66,7 @@ func TestOperatorRoutes(t *testing.T) {
 	wants(t, g2, true, []string{"a"})
 }
 
-// TestOperatorDrainsAll checks that orders to drain are ignored if they would leave no endpoint,
+// TestOperatorDrainsAll checks that drain overrides are ignored if they would leave no endpoint,
 // but that endpoints which the program itself has drained stay drained.
 func TestOperatorDrainsAll(t *testing.T) {
 	svc := upstream.NewService("svc")
@@ -88,9 +87,9 @@ func TestOperatorDrainsAll(t *testing.T) {
 	}
 }
 
-// TestOrderBeforeTheGroup checks that a new group follows an order that is already in force from
-// its first call on.
-func TestOrderBeforeTheGroup(t *testing.T) {
+// TestOverrideBeforeTheGroup checks that a new group follows an existing override from its first
+// call.
+func TestOverrideBeforeTheGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		svc := upstream.NewService("svc")
 		svc.BeginWith(func(e *upstream.Endpoint) model.Advice {
@@ -109,8 +108,8 @@ func TestOrderBeforeTheGroup(t *testing.T) {
 	})
 }
 
-// TestSiblingsOfAForcedOpen checks that the calls of an endpoint that an operator forces open go
-// to the other endpoints of home at once, with a cluster or without.
+// TestSiblingsOfAForcedOpen checks that the calls of an endpoint that an operator forces open go to
+// its siblings at once, with or without a cluster.
 func TestSiblingsOfAForcedOpen(t *testing.T) {
 	svc := upstream.NewService("svc")
 	c := quick("a", "b", "c")
@@ -127,9 +126,9 @@ func TestSiblingsOfAForcedOpen(t *testing.T) {
 	}
 }
 
-// TestRetriesOffByOrder checks that an order can turn retries off. Calls that fail are still
-// diverted if there is room, and the breaker of a process without a cluster decides as usual.
-func TestRetriesOffByOrder(t *testing.T) {
+// TestRetriesOffByOverride checks that an override can turn retries off. Failed calls still spill
+// over if there is capacity, and the breaker of a standalone process decides as usual.
+func TestRetriesOffByOverride(t *testing.T) {
 	svc := upstream.NewService("svc")
 	c := quick("a", "b")
 	c.Cluster = clustertest.Of(svc)
@@ -155,9 +154,8 @@ func TestRetriesOffByOrder(t *testing.T) {
 	wants(t, group(t, c), true, []string{"a", "b"}, "a")
 }
 
-// TestFreeze checks an order to freeze while no decision of the cluster is in force. Each
-// process's breaker then stays as it is: an open one refuses calls, and a closed one does not
-// open.
+// TestFreeze checks a freeze override while no verdict of the cluster is in force. Each process's
+// breaker keeps its state: an open one refuses calls, and a closed one does not open.
 func TestFreeze(t *testing.T) {
 	svc := upstream.NewService("svc")
 	c := quick("a", "b")
@@ -187,9 +185,9 @@ func TestFreeze(t *testing.T) {
 	}
 }
 
-// TestOperatorDrainIsGentle checks that an order to drain moves calls away over some seconds, and
-// that they come back as gradually.
-func TestOperatorDrainIsGentle(t *testing.T) {
+// TestOperatorDrainIsGradual checks that a drain override moves calls away over some seconds, and
+// that they return as gradually.
+func TestOperatorDrainIsGradual(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		svc := upstream.NewService("svc")
 		c := quick("a", "b")
@@ -221,9 +219,9 @@ func TestOperatorDrainIsGentle(t *testing.T) {
 	})
 }
 
-// TestOperatorCloses checks that an endpoint which an operator forces open gets no calls. They go
-// to the next endpoint. If that is closed as well, the refusal names the operator and the reason.
-func TestOperatorCloses(t *testing.T) {
+// TestOperatorForcesOpen checks that the calls of an endpoint which an operator forces open go to
+// the next endpoint. If that is forced open too, the refusal names the operator and the reason.
+func TestOperatorForcesOpen(t *testing.T) {
 	svc := upstream.NewService("svc")
 	c := quick("a", "b")
 	c.Cluster = clustertest.Of(svc)

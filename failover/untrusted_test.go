@@ -98,9 +98,10 @@ func unavailable(err error) error {
 	return nil
 }
 
-// TestStrangers has one request in ten come from a stranger, ten at the same moment, for something that takes half a second where all
-// else is there at once. Whatever he says about them, others get what they would get anyway: a retry of each twentieth attempt.
-func TestStrangers(t *testing.T) {
+// TestUntrustedClients has one request in ten come from an untrusted client, in bursts of ten, for
+// an operation that takes half a second while all others are instant. Whatever that client's
+// headers claim, other clients still get a retry for one attempt in twenty.
+func TestUntrustedClients(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		serve public
@@ -135,9 +136,10 @@ func TestStrangers(t *testing.T) {
 	}
 }
 
-// TestStrangersBesideAFleet has the replicas of a public service share what they see: one that makes many calls, and one that makes so
-// few that it goes by what the others see, too. Others lose no more than beside a stranger who says nothing.
-func TestStrangersBesideAFleet(t *testing.T) {
+// TestUntrustedClientsInACluster has two replicas of a public service in a cluster: a busy one, and
+// a low-traffic one that relies on the cluster's evidence. Other clients lose no more calls than if
+// the untrusted client sent no headers.
+func TestUntrustedClientsInACluster(t *testing.T) {
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
@@ -197,8 +199,8 @@ func fleetOfThree(t *testing.T) (members []*gossip.Cluster) {
 	return members
 }
 
-// besideAStranger makes 2,700 requests, one after each gap, and returns how many fail. They are spread over the replicas: one for each
-// member of a fleet, or a single one that is alone.
+// besideAStranger makes 2,700 requests, one after each gap, and returns how many fail. They are
+// spread over the replicas: one for each member of a fleet, or a single one that is alone.
 func besideAStranger(t *testing.T, serve public, s said, timeout, gap time.Duration, fleet ...*gossip.Cluster) (failed int) {
 	var replicas []*failover.Group
 	for i := range max(len(fleet), 1) {
@@ -246,9 +248,9 @@ func besideAStranger(t *testing.T, serve public, s said, timeout, gap time.Durat
 	return failed
 }
 
-// TestStrangersAfterAnOutage checks that a stranger cannot have his requests make the probes, and then see to it that none of
-// them succeeds: a service that hung for ten seconds is back for others shortly after.
-func TestStrangersAfterAnOutage(t *testing.T) {
+// TestUntrustedClientsAfterAnOutage checks that an untrusted client cannot take over the probes and
+// make them all fail. A service that hung for ten seconds is available to others shortly after.
+func TestUntrustedClientsAfterAnOutage(t *testing.T) {
 	t.Parallel()
 	for _, s := range []said{
 		nil,
@@ -305,9 +307,10 @@ func afterAnOutage(t *testing.T, s said) (failed int) {
 	return int(after.Load())
 }
 
-// TestStrangersInAnOverload has a server take twenty times as long for half a minute, and keep its queue. The program gives each request a
-// second. Whatever time a stranger chooses, the window closes, so that the queue is gone soon after.
-func TestStrangersInAnOverload(t *testing.T) {
+// TestUntrustedClientsInAnOverload has a server take twenty times as long for half a minute, and
+// keep its queue. The program gives each request a second. Whatever timeout an untrusted client
+// sends, the concurrency limit falls, so that the queue is gone soon after.
+func TestUntrustedClientsInAnOverload(t *testing.T) {
 	t.Parallel()
 	for _, s := range []said{nil, {retryhttp.Timeout: {"200"}}, {retryhttp.Timeout: {"900"}}, {retryhttp.Timeout: {"86400000"}}} {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {

@@ -44,9 +44,9 @@ func TestRollingRestart(t *testing.T) {
 	}
 }
 
-// While no endpoint answers, they are probed in turn: each at most twice a second, and all
+// While all endpoints are down, they are probed in rotation: each at most twice a second, and all
 // together at most four times a second.
-func TestDeadEndpointsAreProbedFewTimes(t *testing.T) {
+func TestEarlyProbesAreRateLimited(t *testing.T) {
 	for _, names := range [][]string{{"a", "b"}, {"a", "b", "c", "d", "e", "f", "g", "h", "i", "j"}} {
 		synctest.Test(t, func(t *testing.T) {
 			g := group(t, quick(names...))
@@ -73,7 +73,8 @@ func TestDeadEndpointsAreProbedFewTimes(t *testing.T) {
 	}
 }
 
-// TestLoneEndpointIsProbed checks that a single endpoint that refuses everything is found to be back within a second.
+// TestLoneEndpointIsProbed checks that a single endpoint that refuses everything is found to be
+// back within a second.
 func TestLoneEndpointIsProbed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := group(t, quick("a"))
@@ -92,8 +93,8 @@ func TestLoneEndpointIsProbed(t *testing.T) {
 	})
 }
 
-// There are no early probes in a group with one endpoint if its user has chosen the open time.
-func TestNoLastResort(t *testing.T) {
+// A group with one endpoint sends no early probes if OpenTimeout is set.
+func TestNoEarlyProbeWithOpenTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := quick("a")
 		c.Breaker.OpenTimeout = 10 * time.Second
@@ -106,8 +107,8 @@ func TestNoLastResort(t *testing.T) {
 	})
 }
 
-// A call that comes while the probe is under way is refused, and does not wait for its result.
-func TestOneLastResortAtATime(t *testing.T) {
+// A call that arrives while the probe is in flight is refused, and does not wait for its result.
+func TestOneEarlyProbeAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := group(t, quick("a", "b"))
 		trip(g, "a")

@@ -15,8 +15,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestBursts: a server takes any number of calls, and about a third of the timeout for each, so that some answers are late by chance. Now and
-// then a hundred calls come at once. That is so on an ordinary day, and as well a while after a stall.
+// TestBursts has a server with unlimited capacity whose latency is about a third of the timeout, so
+// that some responses exceed the target by chance. Now and then a hundred calls arrive at once,
+// both in normal operation and a while after a stall.
 func TestBursts(t *testing.T) {
 	for _, stalls := range []bool{false, true} {
 		inBubble(t, func(t *testing.T) {
@@ -53,8 +54,9 @@ func TestBursts(t *testing.T) {
 	}
 }
 
-// TestLongAnswersAfterTrouble: nine of ten answers take over half of the timeout by their nature. The window opens again all the same.
-func TestLongAnswersAfterTrouble(t *testing.T) {
+// TestLongResponsesAfterAnOutage has nine of ten responses take over half of the timeout at any
+// load. The concurrency limit must still be lifted.
+func TestLongResponsesAfterAnOutage(t *testing.T) {
 	t.Parallel()
 	day{rate: 5, timeout: 5 * time.Second, from: 100 * time.Second, to: 3 * time.Minute, serve: func(ctx context.Context, r request) error {
 		switch {
@@ -67,7 +69,7 @@ func TestLongAnswersAfterTrouble(t *testing.T) {
 	}}.wants(t, .99)
 }
 
-// TestBehindAProxy: a proxy answers 504 after a second, and the server works on.
+// TestBehindAProxy has a proxy return 504 after a second, while the server keeps working.
 func TestBehindAProxy(t *testing.T) {
 	t.Parallel()
 	proxy := func(ctx context.Context, takes time.Duration) error {

@@ -86,13 +86,15 @@ func between(least, most time.Duration) func(context.Context, request) error {
 	}
 }
 
-// TestClusterLongAnswers: nothing is wrong. Answers take seconds whatever the load, and there is no AttemptTimeout.
-func TestClusterLongAnswers(t *testing.T) {
+// TestClusterLongResponses has a healthy endpoint whose responses take seconds at any load, and no
+// AttemptTimeout.
+func TestClusterLongResponses(t *testing.T) {
 	t.Run("no deadline", seldomDay{from: time.Minute, to: 3 * time.Minute, serve: between(time.Second/2, 6*time.Second)}.notBehind)
 	t.Run("a minute", seldomDay{deadline: time.Minute, from: time.Minute, to: 3 * time.Minute, serve: between(8*time.Second, 24*time.Second)}.notBehind)
 }
 
-// TestClusterFirstAnswers: nothing is wrong. The replicas have just started, and the first answer takes 8 s.
-func TestClusterFirstAnswers(t *testing.T) {
+// TestClusterFirstResponses has replicas that have just started, and a healthy endpoint whose first
+// response takes 8 s.
+func TestClusterFirstResponses(t *testing.T) {
 	seldomDay{to: 30 * time.Second, serve: between(8*time.Second, 9*time.Second)}.notBehind(t)
 }

@@ -15,8 +15,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestMovedCallsAreNoSurge has five of six pods go down. The last one has room for all calls, but stands still for a moment now and then.
-func TestMovedCallsAreNoSurge(t *testing.T) {
+// TestMovedCallsAreNoTrafficSpike has five of six pods go down. The last one has capacity for all
+// calls, but pauses briefly now and then.
+func TestMovedCallsAreNoTrafficSpike(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cfg := failover.Config{Retry: retry.Policy{AttemptTimeout: time.Second}}

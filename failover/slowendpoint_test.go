@@ -11,9 +11,9 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// TestSlowByNature checks that nobody is refused at an endpoint that takes one to three seconds by itself, if callers wait for it, whether or
-// not they say for how long.
-func TestSlowByNature(t *testing.T) {
+// TestHighBaselineLatency checks that no call is refused at an endpoint whose baseline latency is
+// one to three seconds, if callers wait that long, with or without a timeout.
+func TestHighBaselineLatency(t *testing.T) {
 	for _, deadline := range []time.Duration{0, 10 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			g := group(t, failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})

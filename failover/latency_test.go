@@ -33,7 +33,8 @@ type request struct {
 // troubled reports whether it is sent in the 20 s of the fault.
 func (r request) troubled() bool { return 40*time.Second < r.at && r.at < time.Minute }
 
-// work takes so long during the fault, and otherwise 30 ms. It returns when the pod will have done it.
+// work takes so long during the fault, and otherwise 30 ms. It returns when the pod will have done
+// it.
 func (r request) work(troubled time.Duration) time.Duration {
 	if r.troubled() {
 		return r.pod.add(troubled)
@@ -114,16 +115,18 @@ func always(d time.Duration) func(request) time.Duration {
 	return func(request) time.Duration { return d }
 }
 
-// TestLongAnswers: nothing is wrong: answers take 8 to 24 s whatever the load, as those of a language model do, and callers have no deadline.
-func TestLongAnswers(t *testing.T) {
+// TestLongResponses has a healthy endpoint whose responses take 8 to 24 s at any load, like those
+// of a language model. Callers have no deadline.
+func TestLongResponses(t *testing.T) {
 	t.Parallel()
 	day{rate: 5, from: time.Minute, to: 5 * time.Minute, serve: func(ctx context.Context, r request) error {
 		return answerIn(ctx, 8*time.Second+time.Duration(r.luck*float64(16*time.Second)), nil)
 	}}.wants(t, .95)
 }
 
-// TestBlackHoleIsOver: what is sent during the fault is lost. From its end on the server answers at once.
-func TestBlackHoleIsOver(t *testing.T) {
+// TestRecoveryFromBlackHole drops all requests during the fault. Afterwards the server responds at
+// once.
+func TestRecoveryFromBlackHole(t *testing.T) {
 	t.Parallel()
 	for _, timeout := range []time.Duration{0, 10 * time.Second, 30 * time.Second} {
 		t.Run(fmt.Sprint(timeout), func(t *testing.T) {
@@ -137,8 +140,9 @@ func TestBlackHoleIsOver(t *testing.T) {
 	}
 }
 
-// TestSomeAnswersPassTheQueue: one request in five is answered from a cache, and passes the queue in which all others wait.
-func TestSomeAnswersPassTheQueue(t *testing.T) {
+// TestCachedResponsesBypassTheQueue serves one request in five from a cache, bypassing the server's
+// queue.
+func TestCachedResponsesBypassTheQueue(t *testing.T) {
 	t.Parallel()
 	day{rate: 20, deadline: always(time.Second), from: 2 * time.Minute, to: 3 * time.Minute, serve: func(ctx context.Context, r request) error {
 		if r.luck < .2 {
@@ -148,7 +152,8 @@ func TestSomeAnswersPassTheQueue(t *testing.T) {
 	}}.wants(t, .7)
 }
 
-// TestSomeDeadlinesAreLong: callers wait for a second, but one in twenty for 30. During the fault requests take a second.
+// TestSomeDeadlinesAreLong gives calls a deadline of one second, but one in twenty 30 s. During the
+// fault requests take a second.
 func TestSomeDeadlinesAreLong(t *testing.T) {
 	t.Parallel()
 	day{rate: 20, from: 150 * time.Second, to: 3 * time.Minute,
@@ -162,7 +167,8 @@ func TestSomeDeadlinesAreLong(t *testing.T) {
 	}.wants(t, .9)
 }
 
-// TestGatewayTimeout: a proxy before each pod answers 504 after a second, and the pod works on.
+// TestGatewayTimeout has a proxy in front of each pod return 504 after a second, while the pod
+// keeps working.
 func TestGatewayTimeout(t *testing.T) {
 	t.Parallel()
 	for i := range 2 { // it depends on chance
@@ -175,8 +181,9 @@ func TestGatewayTimeout(t *testing.T) {
 	}
 }
 
-// TestSomeRequestsNeverMakeIt: one request in twenty takes longer than its timeout, wherever and however often it is sent.
-func TestSomeRequestsNeverMakeIt(t *testing.T) {
+// TestSomeRequestsAlwaysTimeOut has one request in twenty exceed its timeout, wherever and however
+// often it is sent.
+func TestSomeRequestsAlwaysTimeOut(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
 	sent := map[float64]int{}
@@ -198,7 +205,8 @@ func TestSomeRequestsNeverMakeIt(t *testing.T) {
 	}
 }
 
-// TestBatchAfterAnOutage: calls come fifty at a time, once a minute. One batch fails, and the server is well for the next.
+// TestBatchAfterAnOutage sends fifty calls at a time, once a minute. One batch fails, and the
+// server has recovered before the next.
 func TestBatchAfterAnOutage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -225,7 +233,8 @@ func TestBatchAfterAnOutage(t *testing.T) {
 	})
 }
 
-// TestTimeoutAndThenRefusal: one call in thirty times out, is then refused, and succeeds at last. None times out twice, so all are retried.
+// TestTimeoutAndThenRefusal: one call in thirty times out, is then refused, and succeeds at last.
+// None times out twice, so all are retried.
 func TestTimeoutAndThenRefusal(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex

@@ -12,9 +12,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// TestShakyPods checks that a pod at which the cluster has just held back calls takes neither those of its sibling nor retries, and that
-// the error says on what evidence.
-func TestShakyPods(t *testing.T) {
+// TestRecentlyThrottledPods checks that a pod which the cluster has recently throttled takes
+// neither its sibling's calls nor retries, and that the error gives the evidence.
+func TestRecentlyThrottledPods(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := inCluster("a", "b")
 		c.Endpoints[1].Priority, c.Endpoints[1].Zone = c.Endpoints[0].Priority, c.Endpoints[0].Zone

@@ -12,8 +12,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestAllStartAtOnce has 60 processes start together, without a cluster, and read their settings from a store that could answer them all
-// within five seconds. It does not notice who has gone: if all went on asking, it would answer nobody any more.
+// TestAllStartAtOnce has 60 standalone processes start together and read their settings from a
+// store that could serve them all within five seconds. The store does not notice cancelled
+// requests, so if all kept retrying, none would succeed.
 func TestAllStartAtOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -16,13 +16,12 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// Guarantee G2: a member whose cluster is silent goes by local rules. It decides like a member without a cluster that has
-// the same burst and is in shadow mode, attempt for attempt.
-//
-// The test avoids everything that members decide at random. The budget holds whole tokens, there
-// are no waits, and a breaker's open time, which is random between 10 s and 11 s, is longer than
-// all short steps together and shorter than one long step.
-func TestHearingNobodyIsLikeBeingAlone(t *testing.T) {
+// Guarantee G2: a member that receives nothing from its cluster follows local rules. Attempt for
+// attempt, it decides like a standalone member in shadow mode with the same burst.  The test avoids
+// all random decisions: the budget holds whole tokens, there are no waits, and a breaker's open
+// time, which is random between 10 s and 11 s, is longer than all short steps together and shorter
+// than one long step.
+func TestIsolatedMemberActsStandalone(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		var failure any
 		synctest.Test(t, func(t *testing.T) {
@@ -89,9 +88,10 @@ func TestHearingNobodyIsLikeBeingAlone(t *testing.T) {
 	})
 }
 
-// TestAloneInVirtualTime checks that a group without a cluster helps the calls of a test in virtual time as it does in
-// production: of an endpoint that fails 30 % of its attempts, and is as quick as ever, few calls are lost.
-func TestAloneInVirtualTime(t *testing.T) {
+// TestStandaloneInVirtualTime checks that a group without a cluster works in virtual time as it
+// does in production: few calls are lost at an endpoint that fails 30 % of its attempts with normal
+// latency.
+func TestStandaloneInVirtualTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := group(t, failover.Config{})
 		random := rand.New(rand.NewPCG(1, 2))
