@@ -31,7 +31,7 @@ func TestDimmingByClass(t *testing.T) {
 	}
 	var refusal *breaker.OpenError
 	err := b.Do(priority.With(t.Context(), priority.Sheddable), func(context.Context) error { return nil })
-	if !errors.As(err, &refusal) || refusal.Class != priority.Sheddable || refusal.Classes.Sheddable != 0 || refusal.Classes.CriticalPlus != 1 || !strings.Contains(err.Error(), "only 50% of first attempts may go, and none that are sheddable") {
+	if !errors.As(err, &refusal) || refusal.Class != priority.Sheddable || refusal.Classes.Sheddable != 0 || refusal.Classes.CriticalPlus != 1 || !strings.Contains(err.Error(), "only 50% of first attempts are admitted, and none that are sheddable") {
 		t.Errorf("a sheddable call: %v", err)
 	}
 	if s := c.endpoint().Sample(); s.Totals.Demand != 3001 || s.Mix != (model.Mix{Plus: 42, Sheddable: 42}) || !s.Sorts {

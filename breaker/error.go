@@ -195,30 +195,32 @@ func (e *OpenError) decision() string {
 	if e.Source == SourceOperator {
 		by = "an operator"
 	}
-	s := fmt.Sprintf("breaker: %s to %s refused by ", what, target(e.Service, e.Endpoint))
+	s := fmt.Sprintf("breaker: %s to %s refused", what, target(e.Service, e.Endpoint))
 	switch {
 	case e.Surge:
-		return s + fmt.Sprintf("this process: it makes several times as many calls as usual while the service is strained, so only %.3g%% of them may go%s", 100*e.Phi, e.ofClass())
+		return s + fmt.Sprintf(": local traffic spike while the service is overloaded, so only %.3g%% of calls are admitted%s", 100*e.Phi, e.ofClass())
 	case e.Spillover > 0:
-		return s + fmt.Sprintf("this process: the endpoint's Capacity leaves it %.3g attempts a second for spillover", e.Spillover)
+		return s + fmt.Sprintf(": local spillover limit of %.3g attempts a second reached, which follows from the endpoint's Capacity", e.Spillover)
+	case e.Source == SourceLocal && e.Window > 0 && e.Retry:
+		return s + fmt.Sprintf(": local concurrency limit of %d leaves no capacity for retries (%v)%s", e.Window, e.Evidence, e.look)
 	case e.Source == SourceLocal && e.Window > 0:
-		return s + fmt.Sprintf("this process: more than %d at a time would not be answered in time (%v)%s", e.Window, e.Evidence, e.look)
+		return s + fmt.Sprintf(": local concurrency limit of %d reached (%v)%s", e.Window, e.Evidence, e.look)
 	case e.Source == SourceLocal:
-		s += "this process's own breaker: " + e.opened()
+		s += ": local circuit breaker is open: " + e.opened()
 		if e.RetryIn > 0 {
-			s += "; the next probe goes in about " + clock.Span(e.RetryIn)
+			s += "; next probe in about " + clock.Span(e.RetryIn)
 		}
 		return s
+	}
+	switch s += " by " + by; {
 	case e.Retry:
-		s += by + ": retries are off"
+		s += ": retries are off"
 	case e.Phi == 0 && e.Outage && e.Evidence.Outcomes == 0:
-		s += by + ": the shared circuit breaker has just closed, and waiting calls are released gradually"
+		s += ": the shared circuit breaker has just closed, and waiting calls are released gradually"
 	case e.Phi == 0 && e.Outage:
-		s += by + ": the shared circuit breaker is open"
-	case e.Phi == 0:
-		s += by
-	default:
-		s += fmt.Sprintf("%s: only %.3g%% of first attempts may go%s", by, 100*e.Phi, e.ofClass())
+		s += ": the shared circuit breaker is open"
+	case e.Phi > 0:
+		s += fmt.Sprintf(": only %.3g%% of first attempts are admitted%s", 100*e.Phi, e.ofClass())
 	}
 	if e.Override != nil {
 		s += " (" + model.Ordered(e.Override, e.Age) + ")"
@@ -250,7 +252,7 @@ func (e *OpenError) opened() string {
 	case v.Failures < v.Outcomes:
 		what = v.String()
 	case v.Failures == 1:
-		what = "the last attempt that it let through failed"
+		what = "the last probe failed"
 	}
 	return fmt.Sprintf("%s (%s ago)", what, clock.Span(e.Age))
 }

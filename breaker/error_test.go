@@ -62,7 +62,7 @@ func TestOpenErrorTellsWhatOpenedIt(t *testing.T) {
 			}
 			time.Sleep(11*time.Second + 1)
 			times(1, b, errDown) // the probe
-			if got := refusal(); !strings.Contains(got, "the last attempt that it let through failed (0 ms ago)") {
+			if got := refusal(); !strings.Contains(got, "the last probe failed (0 ms ago)") {
 				t.Errorf("%s, and a probe: %s", name, got)
 			}
 		})
@@ -76,22 +76,22 @@ func TestOpenErrorMessages(t *testing.T) {
 		want string
 	}{
 		{breaker.OpenError{Endpoint: "eu", RetryIn: 1500 * time.Millisecond},
-			"breaker: call to eu refused by this process's own breaker: too many attempts failed; the next probe goes in about 1.5 s"},
+			"breaker: call to eu refused: local circuit breaker is open: too many attempts failed; next probe in about 1.5 s"},
 		{breaker.OpenError{Service: "pay", Endpoint: "eu", Age: 2 * time.Second, Evidence: breaker.Evidence{Reporters: 1, Failures: 6, Outcomes: 10, Window: 10 * time.Second}},
-			"breaker: call to pay/eu refused by this process's own breaker: 6 of 10 attempts failed within 10 s (2 s ago)"},
+			"breaker: call to pay/eu refused: local circuit breaker is open: 6 of 10 attempts failed within 10 s (2 s ago)"},
 		{breaker.OpenError{Service: "pay", Endpoint: "eu", Age: 2 * time.Second, Evidence: breaker.Evidence{Reporters: 1, Failures: 10, Outcomes: 10, Window: 10 * time.Second}},
-			"breaker: call to pay/eu refused by this process's own breaker: the last 10 attempts failed (2 s ago)"},
+			"breaker: call to pay/eu refused: local circuit breaker is open: the last 10 attempts failed (2 s ago)"},
 		{breaker.OpenError{Service: "pay", Endpoint: "eu", Age: 2 * time.Second, Evidence: breaker.Evidence{Reporters: 1, Failures: 1, Outcomes: 1, Window: 10 * time.Second}},
-			"breaker: call to pay/eu refused by this process's own breaker: the last attempt that it let through failed (2 s ago)"},
-		{breaker.OpenError{Service: "pay"}, "breaker: call to pay refused by this process's own breaker: too many attempts failed"},
+			"breaker: call to pay/eu refused: local circuit breaker is open: the last probe failed (2 s ago)"},
+		{breaker.OpenError{Service: "pay"}, "breaker: call to pay refused: local circuit breaker is open: too many attempts failed"},
 		{breaker.OpenError{Service: "pay", Endpoint: "eu", Source: breaker.SourceCluster, Phi: .25, Age: time.Second, Evidence: evidence},
-			"breaker: call to pay/eu refused by the cluster: only 25% of first attempts may go (30 of 40 attempts failed within 5 s, reported by 4 members; the cluster's steward m7 decided 1 s ago)"},
+			"breaker: call to pay/eu refused by the cluster: only 25% of first attempts are admitted (30 of 40 attempts failed within 5 s, reported by 4 members; aggregator m7 decided 1 s ago)"},
 		{breaker.OpenError{Service: "pay", Endpoint: "eu", Phi: .25, Window: 12, Evidence: breaker.Evidence{Reporters: 1, Failures: 30, Outcomes: 40, Window: 5 * time.Second}},
-			"breaker: call to pay/eu refused by this process: more than 12 at a time would not be answered in time (30 of 40 attempts failed within 5 s)"},
+			"breaker: call to pay/eu refused: local concurrency limit of 12 reached (30 of 40 attempts failed within 5 s)"},
 		{breaker.OpenError{Service: "pay", Endpoint: "eu", Phi: 1, Window: 1, Retry: true, Evidence: breaker.Evidence{Reporters: 1, Failures: 3, Silent: 3, Outcomes: 4, Window: 5 * time.Second}},
-			"breaker: retry to pay/eu refused by this process: more than 1 at a time would not be answered in time (3 of 4 attempts got no answer in time)"},
+			"breaker: retry to pay/eu refused: local concurrency limit of 1 leaves no capacity for retries (3 of 4 attempts timed out)"},
 		{breaker.OpenError{Service: "pay", Endpoint: "eu", Surge: true, Phi: .25, Classes: breaker.ClassShares{CriticalPlus: .25, Critical: .25, SheddablePlus: .25, Sheddable: .25}},
-			"breaker: call to pay/eu refused by this process: it makes several times as many calls as usual while the service is strained, so only 25% of them may go"},
+			"breaker: call to pay/eu refused: local traffic spike while the service is overloaded, so only 25% of calls are admitted"},
 		{breaker.OpenError{Service: "pay", Endpoint: "eu", Source: breaker.SourceOperator, Retry: true},
 			"breaker: retry to pay/eu refused by an operator: retries are off"},
 	} {

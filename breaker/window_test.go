@@ -75,7 +75,7 @@ func TestNoRoom(t *testing.T) {
 			open.Retry || open.Surge || !open.ByVerdict() || open.RetryIn != 0 || open.Evidence.Outcomes != 10 {
 			t.Errorf("the refusal is %+v", open)
 		}
-		if want := fmt.Sprintf("breaker: call to svc/a refused by this process: more than %d at a time would not be answered in time (", fits); !strings.HasPrefix(err.Error(), want) {
+		if want := fmt.Sprintf("breaker: call to svc/a refused: local concurrency limit of %d reached (", fits); !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("it says %q", err)
 		}
 		if st := b.Status(); st.State != breaker.Dimmed || st.UnderWay != fits || st.Source != breaker.SourceLocal || st.Phi != open.Phi {
@@ -127,7 +127,7 @@ func TestNoRoomForRetries(t *testing.T) {
 		defer end()
 		err := b.DoAttempt(t.Context(), 2, func(context.Context) error { return nil })
 		var open *breaker.OpenError
-		if !errors.As(err, &open) || !open.Retry || open.Window == 0 || !strings.HasPrefix(err.Error(), "breaker: retry to svc/a refused by this process: ") {
+		if !errors.As(err, &open) || !open.Retry || open.Window == 0 || !strings.HasPrefix(err.Error(), "breaker: retry to svc/a refused: local concurrency limit") {
 			t.Errorf("a retry ended with %v", err)
 		}
 		if err := b.DoAttempt(t.Context(), 1, func(context.Context) error { return nil }); err != nil {

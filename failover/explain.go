@@ -17,6 +17,7 @@ import (
 // Explanation is the present state of a Group, with the reasons for it.
 type Explanation struct {
 	Service      string
+	Status       Status // what callers experience, and why
 	Zone         string
 	Shadow       bool    // in shadow mode; see EndpointState.Would
 	BudgetTokens float64 // tokens in the retry budget
@@ -63,7 +64,7 @@ type EndpointState struct {
 // Explain returns the state of every endpoint, nearest first: who decided it, on what evidence,
 // and how old that evidence is. It also returns the latest decisions that led there.
 func (g *Group) Explain() Explanation {
-	x := Explanation{Service: g.service, Zone: g.config.Zone, Shadow: g.shared.InShadow() != 0 || g.shared.WatchOnly(), BudgetTokens: g.current().Retry.Budget.Tokens(), BudgetEarns: g.current().Retry.Budget.Stats().Earns, Decisions: g.shared.Log().Decisions()}
+	x := Explanation{Service: g.service, Status: g.Status(), Zone: g.config.Zone, Shadow: g.shared.InShadow() != 0 || g.shared.WatchOnly(), BudgetTokens: g.current().Retry.Budget.Tokens(), BudgetEarns: g.current().Retry.Budget.Stats().Earns, Decisions: g.shared.Log().Decisions()}
 	queue := g.queue.Load().Status()
 	x.Waiting, x.WaitReason, x.LongestWait = queue.Waiting, queue.Reason(), queue.Longest
 	if a, ok := g.Active(); ok {
@@ -93,21 +94,20 @@ func would(a *model.Advice) string {
 	if a == nil || !a.InForce() && a.RetriesOff == nil {
 		return ""
 	}
-	state := breaker.Closed
-	phi := a.Phi.Float()
-	if a.Outage.State == model.Failing {
-		state, phi = breaker.Open, 0
-	} else if a.Phi < model.PhiFull {
-		state = breaker.Dimmed
-	}
+	followed := *a
+	followed.Told = false // the verdict is reported even if this process would rely on its concurrency limit
+	r := followed.Restriction(model.LocalState{Breaker: model.StateClosed, AdmitRatio: 1, InOutage: a.Outage.Down()})
 	return restriction{
-		by: a.Source, state: state.String(), phi: phi, classes: a.Cut.Told(), retries: a.RetryMode(), age: max(clock.Now()-a.AsOf, 0), evidence: &a.Evidence, order: cmp.Or(a.Override, a.RetriesOff),
+		by: r.DecidedBy, state: r.State, phi: r.AdmitRatio, classes: a.Cut.Told(), retries: r.Retries, age: max(clock.Now()-a.AsOf, 0), evidence: &a.Evidence, order: cmp.Or(a.Override, a.RetriesOff),
 	}.String()
 }
 
-// String tells all of it in sentences, with a line for each endpoint and each decision.
+// String returns the explanation as text: first what callers experience, and then a line for each endpoint and each decision.
 func (x Explanation) String() string {
 	var b strings.Builder
+	if x.Status.Summary != "" {
+		b.WriteString(x.Status.Summary + "\n")
+	}
 	fmt.Fprintf(&b, "%s has %.3g tokens for retries, and the next first attempt earns %.3g", x.Service, x.BudgetTokens, x.BudgetEarns)
 	if x.Shadow {
 		b.WriteString("; it is in shadow mode")
@@ -125,10 +125,10 @@ func (x Explanation) String() string {
 			by: e.Source, state: e.State.String(), phi: e.Phi, classes: e.Classes, retries: e.Retries, age: e.Age, evidence: &e.Evidence, began: e.Began, ago: e.For, order: cmp.Or(e.Override, e.RetriesOff),
 		})
 		if e.Window > 0 {
-			fmt.Fprintf(&b, "; of this process %d are under way, and %d are answered in time", e.UnderWay, e.Window)
+			fmt.Fprintf(&b, "; %d requests are in flight, with a concurrency limit of %d", e.UnderWay, e.Window)
 		}
 		if e.Surge > 0 {
-			fmt.Fprintf(&b, "; this process keeps to %.3g%% of its first attempts, because it suddenly makes several times as many", 100*e.Surge)
+			fmt.Fprintf(&b, "; this process admits %.3g%% of its first attempts because of a traffic spike", 100*e.Surge)
 		}
 		if e.Because.Answered > 0 {
 			fmt.Fprintf(&b, "; %v", e.Because)
@@ -188,16 +188,16 @@ type restriction struct {
 
 func (r restriction) String() string {
 	own := r.by == breaker.SourceLocal && r.state != breaker.Dimmed.String() && r.state != breaker.Closed.String()
-	may := fmt.Sprintf("%.3g%% of first attempts may go", 100*r.phi)
+	may := fmt.Sprintf("%.3g%% of first attempts are admitted", 100*r.phi)
 	switch {
 	case own:
 		may = "its breaker is " + r.state
 	case r.by == breaker.SourceCluster && r.state == breaker.Open.String():
 		may = "its shared circuit breaker is open"
 	case r.phi == 1 && r.retries == breaker.RetryAll && r.order == nil:
-		return "all calls may go"
+		return "all calls are admitted"
 	case r.phi == 1:
-		may = "all first attempts may go"
+		may = "all first attempts are admitted"
 	}
 	if r.classes != (breaker.ClassShares{}) {
 		may += fmt.Sprintf(" (by class: %v)", r.classes)

@@ -17,9 +17,9 @@ import (
 //	Service    string
 //	Impact     Impact           // calls succeed, are delayed, or fail
 //	Summary    string           // such as "eu is unresponsive; calls go to us and succeed"
-//	Cause      Cause            // what is wrong with the unhealthy endpoints; empty if there are none
+//	Cause      Cause            // what is wrong with the unhealthy endpoints, or else why calls fail
 //	DecidedBy  breaker.Source   // the highest authority that restricts one of them
-//	FailedOver bool             // calls succeed although some endpoints are unhealthy
+//	FailedOver bool             // calls succeed although a preferred endpoint is unhealthy
 //	Serving    []string         // the healthy endpoints at which attempts have recently succeeded
 //	Calls      CallCounts       // the calls within Window
 //	Window     time.Duration    // the last 3 s, or up to 10 s if there are few calls
@@ -38,6 +38,7 @@ type Status = model.ServiceStatus
 //	Retries          breaker.Mode   // which retries may be sent
 //	RetriesDecidedBy breaker.Source // who restricts them
 //	Ejected          bool           // outlier detection sends its first attempts to its siblings
+//	Spare            bool           // it is not one of the endpoints that this process prefers
 //	Serving          bool           // an attempt has succeeded there within the last 10 s
 type EndpointStatus = model.EndpointStatus
 
@@ -57,7 +58,7 @@ type Impact = model.Impact
 const (
 	ImpactIdle       = model.ImpactIdle       // no call has completed recently
 	ImpactSucceeding = model.ImpactSucceeding // calls succeed, possibly at another endpoint
-	ImpactDelayed    = model.ImpactDelayed    // at least a tenth of the calls wait in the queue
+	ImpactDelayed    = model.ImpactDelayed    // at least a tenth of the calls wait, or all are being retried
 	ImpactFailing    = model.ImpactFailing    // at least a tenth of the calls fail
 )
 

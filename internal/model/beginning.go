@@ -46,7 +46,7 @@ func Decided(reason string, e *Evidence, age time.Duration) string {
 	if e.Steward == "" {
 		return fmt.Sprintf("%s; this process decided %s ago", reason, clock.Span(age))
 	}
-	return fmt.Sprintf("%s, reported by %d members; the cluster's steward %s decided %s ago", reason, e.Reporters, e.Steward, clock.Span(age))
+	return fmt.Sprintf("%s, reported by %d members; aggregator %s decided %s ago", reason, e.Reporters, e.Steward, clock.Span(age))
 }
 
 // Reason says on what evidence an endpoint is restricted: on that with which it began, if there is any.

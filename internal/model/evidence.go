@@ -34,7 +34,7 @@ func (e *Evidence) Late() bool { return e.Reporters > 0 && (e.Strained() || 2*e.
 func (e Evidence) String() string {
 	s := fmt.Sprintf("%d of %d attempts failed", e.Failures, e.Outcomes)
 	if e.Failures > 0 && e.Silent*10 >= e.Failures*9 {
-		s = fmt.Sprintf("%d of %d attempts got no answer in time", e.Failures, e.Outcomes)
+		s = fmt.Sprintf("%d of %d attempts timed out", e.Failures, e.Outcomes)
 	} else if e.Window > 0 {
 		s += " within " + clock.Span(e.Window)
 	}
@@ -42,7 +42,7 @@ func (e Evidence) String() string {
 	case e.Strained() && e.Latency >= time.Millisecond: // nobody would notice less
 		s += ", " + Speed{e.Latency, e.Baseline}.String()
 	case e.State == "dim" && 10*e.Failures < e.Outcomes: // otherwise nothing here would explain a restriction
-		s += ", and calls return step by step"
+		s += ", and traffic is restored gradually"
 	}
 	return s
 }

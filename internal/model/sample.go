@@ -8,7 +8,7 @@ type Sample struct {
 	Phi      Phi  // the dimmer now applied
 	Ordered  bool // Phi is an operator's
 	Implicit bool `json:",omitempty"` // the attempts are those of retry.Do without a breaker; not sent to stewards
-	Sorts    bool // not all first attempts may go, and those of higher classes go first
+	Sorts    bool // not all first attempts are admitted, and those of higher classes go first
 	Mix      Mix  // of the first attempts since the last reading that found any
 	Tag      uint64
 	Timeout  time.Duration

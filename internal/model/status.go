@@ -39,7 +39,7 @@ type Impact string
 const (
 	ImpactIdle       Impact = "idle"       // no call has completed recently
 	ImpactSucceeding Impact = "succeeding" // calls succeed, possibly at another endpoint
-	ImpactDelayed    Impact = "delayed"    // at least a tenth of the calls wait in the queue
+	ImpactDelayed    Impact = "delayed"    // at least a tenth of the calls wait, or all are being retried
 	ImpactFailing    Impact = "failing"    // at least a tenth of the calls fail
 )
 
@@ -101,6 +101,7 @@ type EndpointStatus struct {
 	Restriction
 
 	Ejected bool `json:"ejected,omitzero"` // outlier detection sends its first attempts to its siblings
+	Spare   bool `json:"spare,omitzero"`   // it is not one of the endpoints that this process prefers
 	Serving bool `json:"serving"`          // an attempt has succeeded there within the last 10 s
 }
 
@@ -112,12 +113,12 @@ type ServiceStatus struct {
 	// Summary is one sentence for people, such as "eu is unresponsive; calls go to us and succeed".
 	Summary string `json:"summary"`
 
-	// Cause is what is wrong with the unhealthy endpoints. DecidedBy is the highest authority that
-	// restricts one of them, and local if none is restricted.
+	// Cause is what is wrong with the unhealthy endpoints or, if there are none, why calls fail.
+	// DecidedBy is the highest authority that restricts one of them, and local if none is restricted.
 	Cause     Cause  `json:"cause,omitempty"`
 	DecidedBy Source `json:"decided_by"`
 
-	// FailedOver says that calls succeed at the endpoints in Serving although others are unhealthy.
+	// FailedOver says that calls succeed at the endpoints in Serving although a preferred one is unhealthy.
 	// Serving lists the healthy endpoints at which attempts have recently succeeded.
 	FailedOver bool     `json:"failed_over,omitzero"`
 	Serving    []string `json:"serving,omitempty"`
@@ -130,48 +131,78 @@ type ServiceStatus struct {
 	Endpoints []EndpointStatus `json:"endpoints"` // those in use, in the order of their first use
 }
 
-// maxNamedEndpoints is how many endpoints a sentence names. It only counts them if there are more.
-const maxNamedEndpoints = 2
+// FailedAttempts counts the attempts that have failed within the window of a ServiceStatus.
+type FailedAttempts struct{ TimedOut, Other uint64 }
 
 // Conclude derives the other fields from Service, Calls, Waiting and Endpoints.
-func (s *ServiceStatus) Conclude() {
+func (s *ServiceStatus) Conclude(failed FailedAttempts) {
 	var unhealthy []string
+	preferred := false
 	for i := range s.Endpoints {
 		switch e := &s.Endpoints[i]; {
 		case e.Cause != "":
-			if s.Cause == "" || s.Cause != CauseUnresponsive && e.Cause == CauseFailing || e.Cause == CauseUnresponsive {
+			if e.Cause.severity() > s.Cause.severity() {
 				s.Cause = e.Cause
 			}
-			unhealthy, s.DecidedBy = append(unhealthy, e.Name), max(s.DecidedBy, e.DecidedBy)
+			unhealthy, preferred = append(unhealthy, e.Name), preferred || !e.Spare
+			s.DecidedBy = max(s.DecidedBy, e.DecidedBy)
 		case e.Serving:
 			s.Serving = append(s.Serving, e.Name)
 		}
 	}
-	s.Impact = s.Calls.Impact()
-	if s.Impact != ImpactFailing && s.Waiting > 0 && (s.Impact == ImpactIdle || s.Waiting >= minAffectedCalls) {
+	switch s.Impact = s.Calls.Impact(); {
+	case s.Impact == ImpactIdle && (s.Waiting > 0 || failed.TimedOut+failed.Other >= minAffectedCalls),
+		s.Impact == ImpactSucceeding && s.Waiting >= minAffectedCalls:
 		s.Impact = ImpactDelayed
+	case s.Impact == ImpactFailing && s.Cause == "" && failed.TimedOut > failed.Other:
+		s.Cause = CauseSlow // no endpoint is unresponsive, so some responses do come in time
+	case s.Impact == ImpactFailing && s.Cause == "" && s.Calls.Failed > s.Calls.Rejected:
+		s.Cause = CauseFailing
 	}
-	s.FailedOver = s.Impact == ImpactSucceeding && len(unhealthy) > 0 && len(s.Serving) > 0
-	subject := s.Service + " is "
+	s.FailedOver = s.Impact == ImpactSucceeding && preferred && len(s.Serving) > 0
+
+	subject, others := s.Service+" is", s.Serving
 	switch n := len(unhealthy); {
-	case n == 0 && s.Impact != ImpactSucceeding:
+	case s.Cause == "" && s.Impact != ImpactSucceeding:
 		s.Summary = CallerClause(s.Impact, s.Calls, nil)
 		return
 	case n == 0 || n == len(s.Endpoints):
+		others = nil
 	case n == 1:
-		subject = unhealthy[0] + " is "
+		subject = unhealthy[0] + " is"
 	default:
-		subject = strconv.Itoa(n) + " of " + strconv.Itoa(len(s.Endpoints)) + " endpoints are "
+		subject = strconv.Itoa(n) + " of " + strconv.Itoa(len(s.Endpoints)) + " endpoints are"
 	}
-	var others []string
-	if s.FailedOver {
-		others = s.Serving
-	}
-	s.Summary = subject + s.Cause.String() + "; " + CallerClause(s.Impact, s.Calls, others)
+	s.Summary = Sentence(subject, s.Cause, s.Impact, s.Calls, others)
 }
 
-// CallerClause says what callers experience, such as "calls go to us and succeed". others are the
-// endpoints that serve calls in place of an unhealthy one.
+// severity ranks the causes. The most severe one describes a service whose endpoints differ.
+func (c Cause) severity() int {
+	switch c {
+	case "":
+		return 0
+	case CauseFailing:
+		return 2
+	case CauseUnresponsive:
+		return 3
+	}
+	return 1
+}
+
+// Sentence says what is wrong and what callers experience. subject includes the verb, as in "eu is".
+// others are the endpoints that serve calls in place of the unhealthy ones.
+func Sentence(subject string, cause Cause, impact Impact, calls CallCounts, others []string) string {
+	clause := CallerClause(impact, calls, others)
+	if cause == CauseOverloaded && impact == ImpactSucceeding && len(others) > 0 {
+		clause = "excess " + clause
+	}
+	return subject + " " + cause.String() + "; " + clause
+}
+
+// maxNamedEndpoints is how many endpoints a sentence names.
+const maxNamedEndpoints = 2
+
+// CallerClause says what callers experience, such as "calls go to us and succeed".
 func CallerClause(impact Impact, calls CallCounts, others []string) string {
 	switch {
 	case impact == ImpactFailing && calls.Succeeded > calls.Failed:

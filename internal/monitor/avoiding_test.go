@@ -34,13 +34,13 @@ func TestAvoidedIsToldTwice(t *testing.T) {
 		in(.5, 3*time.Second)
 		in(0, 9*time.Second) // the others have no room for its calls
 	}
-	const begins = `level=DEBUG msg="gossip: first attempts avoid an endpoint, because others that are as near do much better" ` +
+	const begins = `level=DEBUG msg="gossip: an endpoint is ejected, because its siblings perform much better" ` +
 		`service=payments endpoint=10.0.0.7:80 fault=hangs decided_by=cluster steward=web-1 failures=3 outcomes=4 reporters=5`
 	if log.count("\n") != 1 || log.count(begins) != 1 {
 		t.Errorf("told\n%s", log)
 	}
 	in(0, 2*time.Second)
-	if log.count("\n") != 2 || log.count(`level=DEBUG msg="gossip: first attempts no longer avoid an endpoint" service=payments endpoint=10.0.0.7:80 after=1m5.75s`) != 1 {
+	if log.count("\n") != 2 || log.count(`level=DEBUG msg="gossip: an endpoint is no longer ejected" service=payments endpoint=10.0.0.7:80 after=1m5.75s`) != 1 {
 		t.Errorf("told\n%s", log)
 	}
 

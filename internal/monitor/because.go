@@ -27,14 +27,14 @@ func (w *Watcher) tellBecause(now time.Duration, e *Endpoint) {
 				w.because = map[blamed]*period{}
 			}
 			w.because[k] = &period{told: true, since: now, last: now}
-			w.log(slog.LevelDebug, "requests fail at a service whose own calls to another one fail; look there first",
+			w.log(slog.LevelDebug, "a service fails because of a downstream dependency; check that first",
 				e.attrs(slog.String("because", b.Services), slog.Uint64("named", b.Named), slog.Uint64("answered", b.Answered))...)
 		}
 	}
 	for k, t := range w.because {
 		if k.service == service && t.over(now) {
 			delete(w.because, k)
-			w.log(slog.LevelDebug, "a service no longer says that its calls to another one fail",
+			w.log(slog.LevelDebug, "a service no longer reports that a downstream dependency fails",
 				slog.String("service", service), slog.String("because", k.because), t.after())
 		}
 	}

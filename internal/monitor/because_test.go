@@ -33,11 +33,11 @@ func TestWhoseCallFailed(t *testing.T) {
 		t.Errorf("told of nothing: %s", log)
 	}
 	run(20*time.Second, "payments ledger")
-	if log.count("\n") != 1 || log.count(`level=DEBUG msg="gossip: requests fail at a service whose own calls to another one fail; look there first" service=payments endpoint=1 because="payments > ledger" named=`) != 1 {
+	if log.count("\n") != 1 || log.count(`level=DEBUG msg="gossip: a service fails because of a downstream dependency; check that first" service=payments endpoint=1 because="payments > ledger" named=`) != 1 {
 		t.Errorf("told\n%s", log)
 	}
 	run(time.Minute)
-	if log.count("\n") != 2 || log.count(`level=DEBUG msg="gossip: a service no longer says that its calls to another one fail" service=payments because="payments > ledger" after=`) != 1 || w.Blamed() != 0 {
+	if log.count("\n") != 2 || log.count(`level=DEBUG msg="gossip: a service no longer reports that a downstream dependency fails" service=payments because="payments > ledger" after=`) != 1 || w.Blamed() != 0 {
 		t.Errorf("told\n%s", log)
 	}
 }

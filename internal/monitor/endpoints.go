@@ -56,7 +56,7 @@ type Line struct {
 }
 
 // HoldsBack is what the log says of a process whose own window has no room for some calls.
-const HoldsBack = "this process lets only part of the calls to an endpoint through"
+const HoldsBack = "this process throttles calls to an endpoint"
 
 // Tell logs what has begun at an endpoint and what is over. a is what the cluster advises, or this process by itself.
 func (w *Watcher) Tell(now time.Duration, e *Endpoint, a *model.Advice) {
@@ -74,7 +74,7 @@ func (w *Watcher) Tell(now time.Duration, e *Endpoint, a *model.Advice) {
 func (w *Watcher) tellTrouble(now time.Duration, e *Endpoint, a *model.Advice) {
 	l, aside := Line{Level: slog.LevelDebug, Dims: a.Phi < model.PhiFull}, Line{}
 	if surge := e.Window(now).Surge; surge > 0 {
-		l.What = "this process holds back calls to an endpoint, because it suddenly wants to make several times as many as usual"
+		l.What = "this process throttles a spike in its own traffic to an endpoint"
 		l.Attrs, l.Alarm = []slog.Attr{slog.Float64("keeps_to", surge)}, true
 	}
 	switch {
@@ -85,7 +85,7 @@ func (w *Watcher) tellTrouble(now time.Duration, e *Endpoint, a *model.Advice) {
 		l.What, l.Attrs = HoldsBack, Restriction(a)
 	case e.Breaker() != "closed" && w.at.Sub(e.ails().incidents.Began()) >= ownFor:
 		v := opened(e, e.past.incidents.Began())
-		l.What, l.Attrs = "this process's own breaker lets only probes through to an endpoint", counted(&v)
+		l.What, l.Attrs = "the local circuit breaker of an endpoint is open", counted(&v)
 	}
 	if l.What != "" {
 		l.Attrs = append(l.Attrs, becauseOf(now, e)...)
@@ -101,7 +101,7 @@ func (w *Watcher) say(now time.Duration, e *Endpoint, t *period, l *Line) {
 	switch goesOn := t.told && now-t.last < Abandoned; {
 	case l.What == "":
 		if (t.own || !l.Unsure) && t.over(now) {
-			w.log(l.Level, "the trouble with calls to an endpoint is over", append(e.attrs(t.after()), l.Attrs...)...)
+			w.log(l.Level, "calls to an endpoint are no longer restricted", append(e.attrs(t.after()), l.Attrs...)...)
 		}
 	case goesOn && (t.dims || !l.Dims || !w.troubles.Allow()):
 		t.last = now
@@ -142,7 +142,7 @@ func (w *Watcher) tellAvoided(now time.Duration, e *Endpoint) {
 	}
 	switch t := &e.ails().avoided; {
 	case a.Share == 0 && t.over(now):
-		w.log(slog.LevelDebug, "first attempts no longer avoid an endpoint", e.attrs(t.after())...)
+		w.log(slog.LevelDebug, "an endpoint is no longer ejected", e.attrs(t.after())...)
 	case a.Share > 0 && t.told:
 		t.last = now
 	case a.Share > 0 && tellable(&a) && w.avoided.Allow():
@@ -151,7 +151,7 @@ func (w *Watcher) tellAvoided(now time.Duration, e *Endpoint) {
 		if a.Source == model.SourceCluster && a.Evidence.Outcomes > 0 { // of a pod that hangs there may be none
 			attrs = append(attrs, Grounds(&a.Evidence)...)
 		}
-		w.log(slog.LevelDebug, "first attempts avoid an endpoint, because others that are as near do much better", e.attrs(attrs...)...)
+		w.log(slog.LevelDebug, "an endpoint is ejected, because its siblings perform much better", e.attrs(attrs...)...)
 	}
 }
 
@@ -186,7 +186,7 @@ func counted(e *model.Evidence) (all []slog.Attr) {
 func (w *Watcher) Gone(e *Endpoint) {
 	w.End(e)
 	if p := e.past; p != nil && (p.trouble.told || p.aside.told || p.avoided.told) {
-		w.log(slog.LevelDebug, "this process does not use an endpoint any more with which there was trouble", e.attrs()...)
+		w.log(slog.LevelDebug, "this process no longer uses an endpoint that was restricted or ejected", e.attrs()...)
 		p.trouble, p.aside, p.avoided = period{}, period{}, period{}
 	}
 }

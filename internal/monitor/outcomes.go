@@ -20,7 +20,7 @@ type outcomes struct {
 }
 
 // reading is an endpoint's counts. They may wrap around.
-type reading struct{ ok, silent, failed, unsent, below, again uint32 }
+type reading struct{ ok, silent, failed, unsent, below uint32 }
 
 type attempts struct{ ok, unsuccessful uint32 }
 
@@ -28,14 +28,14 @@ type attempts struct{ ok, unsuccessful uint32 }
 func (e *Endpoint) read() counts {
 	n, t, no, below := &e.outcomes, &e.Totals, e.Tally(), e.Excused()
 	unsent := no.Refused + no.ByBreaker - min(no.Diverted, no.Refused)
-	is, was := reading{uint32(t.OK), uint32(t.FailSlow), uint32(t.FailFast + below), uint32(unsent), uint32(below), uint32(t.Retries)}, n.was
+	is, was := reading{uint32(t.OK), uint32(t.FailSlow), uint32(t.FailFast + below), uint32(unsent), uint32(below)}, n.was
 	if !n.known {
 		was = is
 	}
 	n.known, n.was = true, is
 	more := func(is, was uint32) uint64 { return uint64(max(int32(is-was), 0)) } // a call is refused before it is diverted, so unsent may fall
 	return counts{ok: more(is.ok, was.ok), silent: more(is.silent, was.silent), failed: more(is.failed, was.failed),
-		unsent: more(is.unsent, was.unsent), below: more(is.below, was.below), again: more(is.again, was.again)}
+		unsent: more(is.unsent, was.unsent), below: more(is.below, was.below)}
 }
 
 // note takes in the attempts of a tick. It returns those of the last ticks, as far as they belong to the trouble of the service.
@@ -62,23 +62,23 @@ func (e *Endpoint) note(d *counts) (since counts) {
 
 // begin begins to hear the endpoints of a service in a tick. It reads the service's counters now, and not when the tick ends, so that
 // they are of the same time as those of the endpoints.
-func (w *Watcher) begin(s *Service) {
-	is, was := s.Repeats(), s.repeats
+func (w *Watcher) begin(now time.Duration, s *Service) {
+	calls := s.Calls(now)
+	d := calls.Since(s.logged)
 	if !s.listed {
-		w.services = append(w.services, s)
-	} else if is != was {
-		x := s.ails()
-		x.again, x.tick.passed, x.tick.queued = is.Again-was.Again, is.Passed-was.Passed, is.Queued-was.Queued
-		x.tick.expired, x.tick.dropped = is.Expired-was.Expired, is.Dropped-was.Dropped
+		w.services, d = append(w.services, s), model.CallCounts{}
 	}
-	s.listed, s.heard, s.repeats = true, true, is
+	if d.Failed+d.Waited > 0 {
+		s.ails().tick.calls = d
+	}
+	s.listed, s.heard, s.logged, s.succeeded = true, true, calls, d.Succeeded
 }
 
 // hear takes in how attempts at an endpoint have ended in this tick.
 func (w *Watcher) hear(now time.Duration, e *Endpoint) {
 	s, n := e.Service, &e.outcomes
 	if !s.heard {
-		w.begin(s)
+		w.begin(now, s)
 	}
 	if n.known && n.tick == w.tick {
 		return
@@ -88,7 +88,7 @@ func (w *Watcher) hear(now time.Duration, e *Endpoint) {
 	d := e.read()
 	since := e.note(&d)
 	if s.ok += d.ok; d.ok > 0 {
-		s.answered = now
+		s.answered = true
 	}
 	if d != (counts{ok: d.ok}) {
 		s.ails().tick.add(d)

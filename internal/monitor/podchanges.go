@@ -55,12 +55,12 @@ func (m *podChanges) tell(w *Watcher, service string) {
 		m.went = 0
 		return
 	}
-	what := fmt.Sprintf("%s replaced by others", pods(min(m.came, m.went)))
+	what := fmt.Sprintf("%s replaced", pods(min(m.came, m.went)))
 	switch {
 	case m.went == 0:
-		what = fmt.Sprintf("%s more", pods(m.came))
+		what = fmt.Sprintf("%s added", pods(m.came))
 	case m.came == 0:
-		what = fmt.Sprintf("%s fewer", pods(m.went))
+		what = fmt.Sprintf("%s removed", pods(m.went))
 	case m.came != m.went:
 		what += fmt.Sprintf(", now there are %d", m.present)
 	}

@@ -14,9 +14,10 @@ const timeOfDay = "15:04:05"
 
 // trouble is what is wrong with a service.
 type trouble struct {
-	verb    string
-	below   bool     // a service that it calls is to blame
-	because []string // that one, then the one that that has called; nil if nobody has named them
+	cause   model.Cause // from the service's status; empty if calls have spilled over, or if it is unknown
+	spilled bool        // see census.spilled
+	below   bool        // a service that it calls is to blame
+	because []string    // that one, then the one that that has called; nil if nobody has named them
 	reach   reach
 }
 
@@ -29,7 +30,7 @@ const (
 )
 
 func (t *trouble) like(other *trouble) bool {
-	return (t.verb == other.verb || t.below) && t.below == other.below && slices.Equal(t.because, other.because) &&
+	return (t.cause == other.cause || t.below) && t.spilled == other.spilled && t.below == other.below && slices.Equal(t.because, other.because) &&
 		(t.reach == other.reach || t.reach == 0 || other.reach == 0)
 }
 
@@ -43,7 +44,7 @@ func (t *trouble) excuses(said *trouble) bool {
 func (s *Service) what() trouble {
 	t := s.fault()
 	switch {
-	case t.below || s.bad == 0:
+	case t.below || t.spilled || s.bad == 0:
 		t.reach = 0
 	case s.bad < s.pods:
 		t.reach = somePods
@@ -53,39 +54,37 @@ func (s *Service) what() trouble {
 	return t
 }
 
+// fault takes the cause from the status of the service, and adds whether a downstream dependency is to blame.
 func (s *Service) fault() trouble {
-	c := &s.recent
-	hangs := c.ok < c.silent || s.bad > 0 && s.out >= s.bad // the answers may be those of pods that are well
+	c, cause := &s.recent, s.status(clock.Now()).Cause
 	switch failures := c.silent + c.failed; {
-	case s.said > 0 && failures == 0 && !s.avoided: // there have been no calls that tell anything else
+	case s.spilled:
+		return trouble{spilled: true}
+	case s.said > 0 && (failures == 0 && !s.avoided || cause == ""): // no attempt has shown anything new
 		return s.trouble
-	case s.because != nil && 4*c.below >= failures: // who waits for the same gets no answer
-		return trouble{verb: "fails", below: true, because: s.because}
-	case 2*c.below > failures:
-		return trouble{verb: "fails", below: true, because: s.below}
-	case 2*c.silent >= failures && c.silent > 0 && (hangs || s.below != nil):
-		fault := model.FaultHangs
-		if !hangs {
-			fault = model.FaultSlow
-		}
-		return trouble{verb: Does(fault), below: s.below != nil, because: s.below}
-	case c.failed > c.silent:
-		return trouble{verb: "fails"}
-	case s.avoided:
-		return trouble{verb: Does(s.worst.Avoided(clock.Now()).Fault)}
+	case s.because != nil && 4*c.below >= failures: // calls that wait for the same dependency time out
+		return trouble{cause: cause, below: true, because: s.because}
+	case 2*c.below > failures, 2*c.silent >= failures && c.silent > 0 && s.below != nil:
+		return trouble{cause: cause, below: true, because: s.below}
 	}
-	return trouble{verb: Does(model.FaultSlow)}
+	return trouble{cause: cause}
 }
 
-// Does says what a service does with which something is wrong.
+// Does returns the predicate of a sentence about an endpoint that was ejected for the fault f.
 func Does(f model.Fault) string {
-	return [...]string{"does badly", "fails", "hangs", "is slow", "does badly"}[min(f, model.LastFault+1)]
+	return [...]string{"is degraded", "is failing", "is unresponsive", "is slow", "is degraded"}[min(f, model.LastFault+1)]
 }
 
 // sentence says what is wrong with a service, since when, and what that costs.
 func (s *Service) sentence(w *Watcher, c *counts) string {
 	t, where, pod := &s.trouble, "", ""
+	state, since := "degraded", " since "+s.began.Format(timeOfDay)
+	if t.cause != "" {
+		state = t.cause.String()
+	}
 	switch {
+	case t.spilled:
+		return s.Name() + " has been " + state + since + ": " + s.status(clock.Now()).Summary + ". " + lostCalls(&c.calls)
 	case t.below || s.pods < 2:
 	case s.bad >= s.pods:
 		where = " on both pods"
@@ -101,7 +100,7 @@ func (s *Service) sentence(w *Watcher, c *counts) string {
 			pod = w.pod(s.worst.Name())
 		}
 	}
-	return s.Name() + " " + t.verb + where + " since " + s.began.Format(timeOfDay) + Why(t.below, t.because, pod) + ". " + lostCalls(c)
+	return s.Name() + " has been " + state + where + since + Why(t.below, t.because, pod) + ". " + lostCalls(&c.calls)
 }
 
 // Why ends what is said of a service in trouble: a service below may be to blame, which often has a name, or a single pod.
@@ -110,11 +109,11 @@ func Why(below bool, names []string, pod string) string {
 	case names != nil:
 		return causechain.Look(names)
 	case below:
-		return ", because of a service that it calls: its log may name that one"
+		return ", because of a downstream dependency, which its own log may name"
 	case pod != "":
 		return ": look at " + pod
 	}
-	return ", and no cause behind it is known"
+	return "; no downstream cause is known"
 }
 
 // pod returns what people call a pod, with its address.
@@ -130,14 +129,14 @@ func (w *Watcher) pod(address string) string {
 }
 
 // lostCalls says what became of calls.
-func lostCalls(c *counts) string {
-	lost := c.lost()
-	text := fmt.Sprintf("%d of %d calls failed", lost, c.ok+lost)
-	if n := c.refused(); n > 0 {
+func lostCalls(c *model.CallCounts) string {
+	lost := c.Failed
+	text := fmt.Sprintf("%d of %d calls failed", lost, c.Succeeded+lost)
+	if n := c.Rejected; n > 0 {
 		text += fmt.Sprintf(", %d of them not sent", n)
 	}
-	switch waited := fmt.Sprintf("%d calls had to wait in the queue", c.queued); {
-	case c.queued == 0:
+	switch waited := fmt.Sprintf("%d calls had to wait in the queue", c.Waited); {
+	case c.Waited == 0:
 		return text
 	case lost == 0:
 		return waited

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/causechain"
@@ -18,44 +19,46 @@ import (
 // about the calls and however many pods there are. The lines about single endpoints are for level debug.
 
 const (
-	lately   = 8  // ticks by which a pod is judged, or those since it began
-	fewLost  = 3  // calls that must have failed
-	someLost = .1 // and the share of all of them
-	begins   = 4  // ticks for which that must be so
-	doubts   = 7  // the same if another service may be to blame, and nobody has named it yet
-	lasts    = 60 // ticks for which calls must avoid single pods, if no calls fail: one that restarts is soon back
-	isWell   = 8  // attempts in a row that must succeed at a pod that calls avoid because it failed: the verdict is old
-	heals    = 6  // ticks with calls, in which hardly any fails, after which it is over
-	flaps    = 40 // the same if it had been over before
-	soon     = 2 * time.Minute
-	changes  = 20 // ticks for which something else must be wrong before the log says so
-	mostSaid = 3  // lines about one trouble, before the last one
+	lately       = 8                      // ticks by which a pod is judged, or those since it began
+	fewLost      = 3                      // calls that must have failed
+	someLost     = .1                     // and the share of all of them
+	begins       = 4                      // ticks for which that must be so
+	doubts       = 7                      // the same if another service may be to blame, and nobody has named it yet
+	lasts        = 60                     // ticks for which calls must avoid single pods, if no calls fail: one that restarts is soon back
+	isWell       = 8                      // attempts in a row that must succeed at a pod that calls avoid because it failed: the verdict is old
+	heals        = 6                      // ticks with calls, in which hardly any fails, after which it is over
+	flaps        = 40                     // the same if it had been over before
+	statusMaxAge = 100 * time.Millisecond // less than a tick; see Service.status
+	soon         = 2 * time.Minute
+	changes      = 20 // ticks for which something else must be wrong before the log says so
+	mostSaid     = 3  // lines about one trouble, before the last one
 )
 
-// counts are what became of attempts. Those that failed because of another service, below, are among the failed ones.
+// counts are the outcomes of the attempts and of the calls in some period. Attempts tell early that
+// something is wrong, and where. Calls tell what that means for callers.
 type counts struct {
-	ok, silent, failed, unsent, below uint64
-	again                             uint64 // failed ones after which their calls went on
-	passed                            uint64 // the same for those that were not sent
-	queued                            uint64 // calls that began to wait in the queue
-	expired, dropped                  uint64 // calls that gave up there, after an attempt and without one
+	ok, silent, failed, unsent uint64 // attempts that succeeded, timed out, failed otherwise, or were rejected
+	below                      uint64 // of failed, those that failed because of a downstream dependency
+	calls                      model.CallCounts
 }
 
 func (c *counts) add(d counts) {
-	*c = counts{c.ok + d.ok, c.silent + d.silent, c.failed + d.failed, c.unsent + d.unsent, c.below + d.below, c.again + d.again, c.passed + d.passed, c.queued + d.queued,
-		c.expired + d.expired, c.dropped + d.dropped}
+	c.ok, c.silent, c.failed, c.unsent, c.below = c.ok+d.ok, c.silent+d.silent, c.failed+d.failed, c.unsent+d.unsent, c.below+d.below
+	c.calls.Add(d.calls)
 }
 
-// unsuccessful returns how many attempts have failed or were refused.
+// unsuccessful returns how many attempts have failed or were rejected.
 func (c *counts) unsuccessful() uint64 { return c.silent + c.failed + c.unsent }
 
-// lost returns how many calls have failed for good.
-func (c *counts) lost() uint64 {
-	return c.silent + c.failed - min(c.again, c.silent+c.failed) + c.expired + c.refused()
+// affected returns how many calls have failed or waited. While no attempt succeeds it is at least the
+// number of failed attempts, since their calls may go on retrying for a long time.
+func (c *counts) affected() uint64 {
+	n := c.calls.Failed + c.calls.Waited
+	if c.ok == 0 {
+		return max(n, c.silent+c.failed)
+	}
+	return n
 }
-
-// refused returns how many calls were not sent anywhere.
-func (c *counts) refused() uint64 { return c.unsent - min(c.passed, c.unsent) + c.dropped }
 
 // many reports whether n of the attempts or calls that did not succeed are so many that somebody should look.
 func (c *counts) many(n uint64) bool { return n > 0 && float64(n) >= someLost*float64(c.ok+n) }
@@ -64,9 +67,10 @@ func (c *counts) many(n uint64) bool { return n > 0 && float64(n) >= someLost*fl
 type Service struct {
 	*upstream.Service
 	changes  *podChanges      // nil unless it has pods
-	repeats  upstream.Repeats // as of this tick
-	answered time.Duration    // when an attempt at any endpoint last succeeded
+	logged   model.CallCounts // the cumulative calls that the log has accounted for
+	answered bool             // an attempt at any endpoint has ever succeeded
 
+	succeeded uint64 // calls that have succeeded in this tick
 	ok        uint64 // attempts that have succeeded in this tick
 	all, pods int    // endpoints in use, and those that were called lately
 
@@ -94,12 +98,12 @@ func (s *Service) countCalls(tick uint16, now time.Duration) (before, calls mode
 	return s.callsBefore, calls
 }
 
-// status returns the status of a service at which something is wrong. It is computed at most once a tick,
+// status returns the status of a service at which something is wrong. It is computed about once a tick,
 // however many endpoints are unhealthy.
 func (s *Service) status(now time.Duration) *model.ServiceStatus {
 	x := s.ails()
-	if x.current == nil || x.currentTick != s.callsTick {
-		x.current, x.currentTick = new(s.Status(now)), s.callsTick
+	if x.current == nil || now-x.currentAt >= statusMaxAge {
+		x.current, x.currentAt = new(s.Status(now)), now
 	}
 	return x.current
 }
@@ -115,14 +119,14 @@ type ailment struct {
 	run     int       // ticks since the trouble began; 0 while there is none
 	episode
 
-	current     *model.ServiceStatus // see Service.status
-	currentTick uint16
+	current   *model.ServiceStatus // see Service.status
+	currentAt time.Duration
 }
 
 // census is what has gone wrong at the endpoints of a service in one tick.
 type census struct {
 	tick    counts
-	again   uint64            // retries, where the calls are not those of a group
+	spilled bool              // calls succeed, but only at endpoints that this process does not prefer
 	bad     int               // pods
 	out     int               // those in use that have not answered since they failed
 	hurt    int               // those at which many calls fail, such as all those of one route
@@ -220,16 +224,17 @@ func (s *Service) forget(now time.Time) {
 // next takes the story of a service one tick further.
 func (s *Service) next(w *Watcher) {
 	s.because, s.below = Agreed(s.names, fewLost), Agreed(s.belows, uint64(s.hurt+1)/2)
-	s.tick.ok, s.tick.again = s.ok, max(s.tick.again, s.again)
+	status := s.status(clock.Now())
+	s.tick.ok, s.tick.calls.Succeeded, s.spilled = s.ok, s.succeeded, spilled(status)
 	if s.awaited && s.out == 0 && s.all > 0 {
 		s.awaited = false
-		w.log(slog.LevelInfo, s.Name()+" has all its pods back", slog.String("service", s.Name()), slog.Int("pods", s.all))
+		w.log(slog.LevelInfo, s.Name()+": all pods have recovered", slog.String("service", s.Name()), slog.Int("pods", s.all))
 	}
 	calm := heals
 	if w.at.Sub(s.ended) < soon {
 		calm = flaps
 	}
-	fails := s.tick.many(s.tick.silent + s.tick.failed + s.tick.refused() + s.tick.expired + s.tick.queued)
+	fails := s.spilled || s.tick.many(max(s.tick.silent+s.tick.failed+s.tick.calls.Rejected, s.tick.calls.Failed)+s.tick.calls.Waited)
 	switch bad := fails || s.avoided && (s.run == 0 || !s.whole); {
 	case bad && s.run == 0:
 		if !fails && w.at.Sub(s.ended) < soon { // pods that come back step by step
@@ -267,20 +272,27 @@ func (s *Service) next(w *Watcher) {
 	}
 }
 
+// spilled reports whether calls succeed only because they go to endpoints that this process does not prefer.
+func spilled(st *model.ServiceStatus) bool {
+	return st.FailedOver && !slices.ContainsFunc(st.Endpoints, func(e model.EndpointStatus) bool { return !e.Spare && e.Serving && e.Cause == "" })
+}
+
 // tellable reports whether people should know of trouble of which the log has not told yet.
 func (s *Service) tellable(w *Watcher, is *trouble) bool {
 	least := begins
 	if is.because == nil && (is.below || s.recent.silent > 0) {
 		least = doubts
 	}
-	lost := s.sum.lost() + s.sum.queued
-	return s.run >= least && lost >= fewLost && s.sum.many(lost) || s.run >= lasts && s.avoided && w.at.Sub(s.ended) >= soon
+	lost := s.sum.affected()
+	return s.run >= least && (lost >= fewLost && s.sum.many(lost) || s.spilled) || s.run >= lasts && s.avoided && w.at.Sub(s.ended) >= soon
 }
 
 func (s *Service) tell(w *Watcher) {
 	names := s.trouble.because
 	s.Cause.Store(&names)
-	w.log(slog.LevelWarn, s.sentence(w, &s.recent), append(s.attrs(&s.recent), slog.Int("pods", s.pods), slog.Int("bad", s.bad))...)
+	st := s.status(clock.Now())
+	w.log(slog.LevelWarn, s.sentence(w, &s.recent), append(s.attrs(&s.recent), slog.Int("pods", s.pods), slog.Int("bad", s.bad),
+		slog.String("impact", string(st.Impact)), slog.String("cause", string(st.Cause)), slog.String("decided_by", st.DecidedBy.String()))...)
 }
 
 func (s *Service) over(w *Watcher) {
@@ -289,21 +301,21 @@ func (s *Service) over(w *Watcher) {
 	}
 	s.ended = w.at
 	s.Cause.Store(nil)
-	what := " answers again. From "
+	what := " has recovered. From "
 	if s.healed == 0 {
 		what = " has not been called for a minute. From "
 	}
-	text := s.Name() + what + s.began.Format(timeOfDay) + " to " + s.last.Format(timeOfDay) + " " + lostCalls(&s.cost)
+	text := s.Name() + what + s.began.Format(timeOfDay) + " to " + s.last.Format(timeOfDay) + " " + lostCalls(&s.cost.calls)
 	if s.awaited = s.healed > 0 && !s.trouble.below && s.out > 0; s.awaited {
-		text += fmt.Sprintf(". No answer yet from %d of %d pods", s.out, s.all)
+		text += fmt.Sprintf(". No response yet from %d of %d pods", s.out, s.all)
 	}
 	w.log(slog.LevelInfo, text, append(s.attrs(&s.cost), slog.Duration("after", s.last.Sub(s.began).Round(time.Second)))...)
 }
 
 func (s *Service) attrs(c *counts) []slog.Attr {
-	all := []slog.Attr{slog.String("service", s.Name()), slog.Uint64("failures", c.lost()), slog.Uint64("refused", c.refused()), slog.Uint64("silent", c.silent)}
-	if c.queued > 0 {
-		all = append(all, slog.Uint64("waited", c.queued))
+	all := []slog.Attr{slog.String("service", s.Name()), slog.Uint64("failures", c.calls.Failed), slog.Uint64("refused", c.calls.Rejected), slog.Uint64("silent", c.silent)}
+	if c.calls.Waited > 0 {
+		all = append(all, slog.Uint64("waited", c.calls.Waited))
 	}
 	if s.trouble.below && len(s.trouble.because) > 0 {
 		all = append(all, slog.String("because", strings.Join(s.trouble.because, model.Calls)))
@@ -325,7 +337,7 @@ func (w *Watcher) Below() (word string) {
 		if s.ailment == nil || s.run < begins || !s.whole {
 			continue
 		}
-		if lost := s.sum.lost(); lost >= fewLost && s.sum.many(lost) && (worst == nil || lost > worst.sum.lost()) {
+		if lost := s.sum.affected(); lost >= fewLost && s.sum.many(lost) && (worst == nil || lost > worst.sum.affected()) {
 			worst = s
 		}
 	}

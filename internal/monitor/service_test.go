@@ -3,7 +3,6 @@ package monitor_test
 import (
 	"fmt"
 	"log/slog"
-	"math"
 	"regexp"
 	"testing"
 	"testing/synctest"
@@ -46,12 +45,24 @@ func (v *evening) run(lasts time.Duration, ok, silent, failed uint64, do ...func
 		time.Sleep(tick)
 		v.w.Next()
 		for _, e := range v.pods {
-			e.Totals.OK, e.Totals.FailSlow, e.Totals.FailFast = e.Totals.OK+ok, e.Totals.FailSlow+silent, e.Totals.FailFast+failed
+			send(e, ok, model.Success)
+			send(e, silent, model.Slow)
+			send(e, failed, model.Failure)
 			for _, f := range do {
 				f(e)
 			}
+			e.Totals = e.Sample().Totals
+		}
+		for _, e := range v.pods {
 			v.w.Tell(clock.Now(), e, &model.Advice{Phi: model.PhiFull, Fresh: 3})
 		}
+	}
+}
+
+// send makes n first attempts with the same outcome.
+func send(e *monitor.Endpoint, n uint64, o model.Outcome) {
+	for range n {
+		e.Send(e.Advice(), time.Second, false, 0).End(o, time.Millisecond)
 	}
 }
 
@@ -79,12 +90,12 @@ func TestOneStory(t *testing.T) {
 		v.wants()
 		v.run(2*time.Second, 0, 2, 0)
 		v.run(18*time.Second, 0, 2, 0)
-		v.wants(`level=WARN msg="gossip: payments hangs on all 3 pods since ` + at + `, and no cause behind it is known\. 42 of 42 calls failed" service=payments failures=42 refused=0 silent=42`)
-		if all := v.w.Troubles(); len(all) != 1 || !regexp.MustCompile(`^payments hangs on all 3 pods since `+at+`, and no cause behind it is known\. 474 of 474 calls failed$`).MatchString(all[0].Says) {
+		v.wants(`level=WARN msg="gossip: payments has been unresponsive on all 3 pods since ` + at + `; no downstream cause is known\. 42 of 42 calls failed" service=payments failures=42 refused=0 silent=42`)
+		if all := v.w.Troubles(); len(all) != 1 || !regexp.MustCompile(`^payments has been unresponsive on all 3 pods since `+at+`; no downstream cause is known\. 474 of 474 calls failed$`).MatchString(all[0].Says) {
 			t.Errorf("Troubles returned %+v", all)
 		}
 		v.run(2*time.Second, 5, 0, 0)
-		v.wants(`level=INFO msg="gossip: payments answers again\. From ` + at + ` to ` + at + ` 480 of 480 calls failed"`)
+		v.wants(`level=INFO msg="gossip: payments has recovered\. From ` + at + ` to ` + at + ` 480 of 480 calls failed"`)
 		v.run(time.Minute, 5, 0, 0)
 		v.run(time.Minute, 50, 0, 1) // one of fifty fails
 		if v.wants(); v.w.Troubles() != nil {
@@ -100,22 +111,22 @@ func TestPodByPod(t *testing.T) {
 		v := newEvening(t, "payments")
 		first := func(e *monitor.Endpoint) {
 			if e == v.pods[0] {
-				e.Totals.OK += 20
+				send(e, 20, model.Success)
 			} else {
-				e.Totals.FailSlow += 2
+				send(e, 2, model.Slow)
 			}
 		}
 		v.run(time.Minute, 5, 0, 0)
 		v.run(10*time.Second, 0, 2, 0)
-		v.wants(`payments hangs on all 3 pods`)
+		v.wants(`payments has been unresponsive on all 3 pods`)
 		v.run(6*time.Second, 0, 0, 0, first)
-		v.wants(`payments hangs on 2 of 3 pods since .* pods=3 bad=2`)
+		v.wants(`payments has been unresponsive on 2 of 3 pods since .* pods=3 bad=2`)
 		v.run(time.Minute, 0, 0, 0, first)
 		v.wants()
 		v.run(10*time.Second, 0, 2, 0)
-		v.wants(`payments hangs on all 3 pods`)
+		v.wants(`payments has been unresponsive on all 3 pods`)
 		v.run(2*time.Second, 5, 0, 0)
-		v.wants(`payments answers again\. From .* calls failed"`)
+		v.wants(`payments has recovered\. From .* calls failed"`)
 		v.run(time.Minute, 5, 0, 0)
 		v.wants()
 	})
@@ -127,10 +138,10 @@ func TestFieldsAgree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
 		v.run(time.Minute, 5, 0, 0)
-		v.run(10*time.Second, 0, 2, 0, func(e *monitor.Endpoint) {
-			e.Totals.Retries++
+		v.run(10*time.Second, 0, 1, 0, func(e *monitor.Endpoint) {
+			e.Send(e.Advice(), time.Second, true, 0).End(model.Slow, time.Second)
 		})
-		v.wants(`since ` + at + `, and no cause behind it is known\. 21 of 21 calls failed" service=payments failures=21 refused=0 silent=42`)
+		v.wants(`since ` + at + `; no downstream cause is known\. 21 of 21 calls failed" service=payments failures=21 refused=0 silent=42`)
 	})
 }
 
@@ -151,9 +162,9 @@ func TestNobodyElseIsBlamed(t *testing.T) {
 			}
 		}
 		v.run(20*time.Second, 0, 2, 0, say("payments bank", "payments"))
-		v.wants(`gossip: orders fails since ` + at + `, because its calls to payments fail, and those of payments to bank fail: look at bank\. .*because="payments > bank"`)
+		v.wants(`gossip: orders has been unresponsive since ` + at + `, because its calls to payments fail, and those of payments to bank fail: look at bank\. .*because="payments > bank"`)
 		v.run(2*time.Second, 5, 0, 0)
-		v.wants(`orders answers again`)
+		v.wants(`orders has recovered`)
 
 		v = newEvening(t, "orders") // no answer ever comes, but its pods are members of the cluster
 		below := ""
@@ -165,7 +176,7 @@ func TestNobodyElseIsBlamed(t *testing.T) {
 		}
 		below = "payments bank"
 		v.run(10*time.Second, 0, 3, 0)
-		v.wants(`gossip: orders hangs since ` + at + `, because its calls to payments fail, and those of payments to bank fail: look at bank\. `)
+		v.wants(`gossip: orders has been unresponsive since ` + at + `, because its calls to payments fail, and those of payments to bank fail: look at bank\. `)
 		if v.w.Below() != "orders payments bank" {
 			t.Errorf("others hear of %q", v.w.Below())
 		}
@@ -174,7 +185,7 @@ func TestNobodyElseIsBlamed(t *testing.T) {
 		}
 		below = "payments bank ledger" // its pods have found out more
 		v.run(2*time.Second, 0, 3, 0)
-		v.wants(`orders hangs since ` + at + `, because its calls to payments fail, and those of payments to bank fail, and those of bank to ledger fail: look at ledger\. `)
+		v.wants(`orders has been unresponsive since ` + at + `, because its calls to payments fail, and those of payments to bank fail, and those of bank to ledger fail: look at ledger\. `)
 
 		if v.run(10*time.Second, 5, 0, 0); v.pods[0].Look(clock.Now()) != "" {
 			t.Error("refusals still say where to look")
@@ -183,9 +194,9 @@ func TestNobodyElseIsBlamed(t *testing.T) {
 		v = newEvening(t, "orders") // the first answer that names somebody comes late
 		v.run(time.Minute, 5, 0, 0)
 		v.run(3*time.Second, 0, 3, 0)
-		v.wants(`gossip: orders hangs on all 3 pods`)
+		v.wants(`gossip: orders has been unresponsive on all 3 pods`)
 		v.run(3*time.Second, 0, 0, 0, say("payments"))
-		v.wants(`gossip: orders fails since ` + at + `, because its calls to payments fail: look at payments\. `)
+		v.wants(`gossip: orders has been unresponsive since ` + at + `, because its calls to payments fail: look at payments\. `)
 	})
 }
 
@@ -207,10 +218,10 @@ func TestOneBadPod(t *testing.T) {
 		v.wants()
 		avoid(.99)
 		v.run(20*time.Second, 5, 0, 0)
-		v.wants(`payments is slow on 1 of 3 pods since ` + at + `: look at payments-1 \(10\.0\.0\.1:80\)\. 0 of \d+ calls failed"`)
+		v.wants(`payments has been slow on 1 of 3 pods since ` + at + `: look at payments-1 \(10\.0\.0\.1:80\)\. 0 of \d+ calls failed"`)
 		avoid(0)
 		v.run(2*time.Second, 5, 0, 0)
-		v.wants(`payments answers again`)
+		v.wants(`payments has recovered`)
 	})
 }
 
@@ -221,10 +232,10 @@ func TestBadPodAfterAnOutage(t *testing.T) {
 		v.run(time.Minute, 5, 0, 0)
 		v.run(10*time.Second, 0, 0, 2)
 		v.run(3*time.Minute, 5, 0, 0)
-		v.wants(`payments fails on all 3 pods`, `payments answers again`)
+		v.wants(`payments has been failing on all 3 pods`, `payments has recovered`)
 		v.pods[0].Publish(model.Advice{Phi: model.PhiFull, Fresh: 3, Avoid: model.PhiOf(.99), Fault: model.FaultSlow})
 		v.run(20*time.Second, 5, 0, 0)
-		v.wants(`payments is slow on 1 of 3 pods`)
+		v.wants(`payments has been slow on 1 of 3 pods`)
 	})
 }
 
@@ -239,7 +250,7 @@ func TestOldVerdict(t *testing.T) {
 		v.wants()
 		v.pods[0].Publish(model.Advice{Phi: model.PhiFull, Fresh: 3})
 		v.run(5*time.Second, 0, 0, 2)
-		v.wants(`payments fails on all 3 pods since`)
+		v.wants(`payments has been failing on all 3 pods since`)
 		v.run(70*time.Second, 0, 0, 0)
 		v.wants(`payments has not been called for a minute\. From ` + at + ` to ` + at + ` 120 of 120 calls failed`)
 	})
@@ -264,10 +275,10 @@ func TestPodsComeAndGo(t *testing.T) {
 		}
 		v.wants()
 		v.run(time.Minute, 5, 0, 0)
-		v.wants(`level=INFO msg="gossip: payments: 3 pods replaced by others" service=payments came=3 went=3 pods=3`)
+		v.wants(`level=INFO msg="gossip: payments: 3 pods replaced" service=payments came=3 went=3 pods=3`)
 		users[v.pods[5]].Leave()
 		v.run(time.Minute, 5, 0, 0)
-		v.wants(`payments: 1 pod fewer" service=payments came=0 went=1 pods=2`)
+		v.wants(`payments: 1 pod removed" service=payments came=0 went=1 pods=2`)
 	})
 }
 
@@ -276,15 +287,12 @@ func TestPodsComeAndGo(t *testing.T) {
 func TestTroubleIsForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
-		for _, e := range v.pods {
-			e.Totals.OK = math.MaxUint32 - 100 // the readings wrap around
-		}
 		if v.run(time.Minute, 5, 0, 0); v.service.Ails() || v.pods[0].Ails() {
 			t.Error("a healthy service has notes of trouble")
 		}
 		v.run(10*time.Second, 1, 0, 2)
 		v.run(time.Minute, 5, 0, 0)
-		v.wants(`payments fails on all 3 pods`, `payments answers again\. From .* 240 of 360 calls failed`)
+		v.wants(`payments has been failing on all 3 pods`, `payments has recovered\. From .* 240 of 360 calls failed`)
 		if v.run(2*time.Minute, 5, 0, 0); v.service.Ails() {
 			t.Error("the service still has notes of trouble")
 		}

@@ -50,7 +50,7 @@ func TestShadowIsTold(t *testing.T) {
 			t.Errorf("told of nothing\n%s", log)
 		}
 		run(true, well, 5*time.Second)
-		const itDoes = `level=DEBUG msg="gossip: this process lets only part of the calls to an endpoint through" service=payments endpoint=eu phi=0.`
+		const itDoes = `level=DEBUG msg="gossip: this process throttles calls to an endpoint" service=payments endpoint=eu phi=0.`
 		if log.count("\n") != 1 || log.count(itDoes) != 1 {
 			t.Errorf("told\n%s", log)
 		}
@@ -58,12 +58,12 @@ func TestShadowIsTold(t *testing.T) {
 			Phi: model.PhiOf(.1), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "web-1", Failures: 41, Outcomes: 60, Reporters: 3},
 		}
 		run(true, would, 2*time.Second)
-		const itWould = `level=WARN msg="gossip: the cluster lets only part of the calls to an endpoint through" service=payments endpoint=eu phi=0.1`
+		const itWould = `level=WARN msg="gossip: the cluster throttles calls to an endpoint" service=payments endpoint=eu phi=0.1`
 		if log.count("\n") != 2 || log.count(itWould) != 1 || log.count("followed_here=false") != 1 {
 			t.Errorf("told\n%s", log)
 		}
 		run(false, well, time.Minute)
-		if len(records) != 1 || log.count("the trouble with calls to an endpoint is over") != 2 {
+		if len(records) != 1 || log.count("calls to an endpoint are no longer restricted") != 2 {
 			t.Fatalf("%d records, and\n%s", len(records), log)
 		}
 		if r := records[0]; !r.Shadow || r.FoundBy != model.SourceLocal || r.Decided.Sub(r.Began) < 2*time.Second || r.LowestPhi != .1 {
@@ -103,14 +103,14 @@ func testOwnWindowIsTold(t *testing.T) {
 	}
 	calls(5*time.Second, model.Success, time.Millisecond)
 	calls(5*time.Second, model.Slow, time.Second)
-	if log.count("\n") != 1 || log.count("gossip: this process lets only part of the calls to an endpoint through") != 1 {
+	if log.count("\n") != 1 || log.count("gossip: this process throttles calls to an endpoint") != 1 {
 		t.Errorf("told\n%s", log)
 	}
 	calls(time.Minute, model.Success, time.Millisecond)
 	if len(records) != 1 || records[0].FoundBy != model.SourceLocal || records[0].LowestPhi > .5 || records[0].Dimmed < 3*time.Second || records[0].Evidence.State != "dim" {
 		t.Errorf("recorded: %+v", records)
 	}
-	if log.count("\n") != 3 || log.count("the trouble with calls to an endpoint is over") != 1 {
+	if log.count("\n") != 3 || log.count("calls to an endpoint are no longer restricted") != 1 {
 		t.Errorf("told\n%s", log)
 	}
 }

@@ -11,9 +11,8 @@ import (
 )
 
 const (
-	unansweredFor   = 10 * time.Second // how long attempts must get no answer before the log says so
-	unansweredAgain = time.Minute      // the same if the endpoint has answered before: then it is more likely to hang
-	unansweredFrom  = 5                // and how many of them
+	unansweredFor  = 10 * time.Second // how long attempts must get no answer before the log says so
+	unansweredFrom = 5                // and how many of them
 
 	// tryTimes is how many times the AttemptTimeout the log recommends to try where nothing is answered within it. How long the
 	// answers take shows only once some come.
@@ -41,25 +40,20 @@ func (e *Endpoint) countUnanswered(now time.Duration, was *model.Totals) {
 	}
 }
 
-// tellUnanswered logs once for a service if the AttemptTimeout may be too short for an endpoint that does not answer within it.
-// Where some answers come in time, tellMisfit says what suits.
+// tellUnanswered logs once for a service that the AttemptTimeout may be too short, if no attempt has ever
+// succeeded. If one has, the timeout was long enough, and the endpoint is simply unresponsive. Where some
+// responses come in time, tellMisfit suggests a timeout.
 func (w *Watcher) tellUnanswered(now time.Duration, e *Endpoint) {
-	if e.past == nil {
+	s := e.Service
+	if e.past == nil || s.saidUnanswered || s.answered || e.Totals.OK > 0 {
 		return
 	}
-	v, timeout, s := &e.past.unanswered, e.AttemptTimeout(), e.Service
-	least, what := unansweredFor, "no attempt at an endpoint has ever been answered within the AttemptTimeout"
-	if e.Totals.OK > 0 {
-		if now-s.answered < unansweredAgain || s.told() && s.trouble.below { // others answer in time, or the cause is known
-			return
-		}
-		least, what = unansweredAgain, "no attempt at an endpoint has been answered within the AttemptTimeout for a minute"
-	}
-	if s.saidUnanswered || timeout == 0 || v.silent < unansweredFrom || v.last-v.since < least || now-v.last >= Abandoned || !w.troubles.Allow() {
+	v, timeout := &e.past.unanswered, e.AttemptTimeout()
+	if timeout == 0 || v.silent < unansweredFrom || v.last-v.since < unansweredFor || now-v.last >= Abandoned || !w.troubles.Allow() {
 		return
 	}
 	s.saidUnanswered = true
-	w.log(slog.LevelWarn, what+"; if the endpoint is up, that is too short",
+	w.log(slog.LevelWarn, "an endpoint has never responded within the AttemptTimeout; if the endpoint is up, the timeout is too short",
 		e.attrs(slog.Duration("timeout", timeout), slog.Uint64("attempts", v.silent), slog.Duration("try", tryTimes*timeout))...)
 }
 
@@ -67,7 +61,7 @@ func (w *Watcher) tellUnanswered(now time.Duration, e *Endpoint) {
 func (w *Watcher) tellMisfit(s *Service) {
 	if m := s.Timing().Misfit(); !s.saidMisfit && m != (upstream.Misfit{}) && !slices.ContainsFunc(w.services, (*Service).told) {
 		s.saidMisfit = true
-		w.log(slog.LevelInfo, "the AttemptTimeout of a service does not suit",
+		w.log(slog.LevelInfo, "the AttemptTimeout of a service is unsuitable",
 			slog.String("service", s.Name()), slog.Duration("timeout", m.Timeout), slog.String("why", Misfit(m.Takes, m.Waits)))
 	}
 }
@@ -76,9 +70,9 @@ func (w *Watcher) tellMisfit(s *Service) {
 // in takes, so it allows for twice as much. Two attempts fit into what callers wait, with some time to spare.
 func Misfit(takes, waits time.Duration) string {
 	if takes > 0 {
-		return fmt.Sprintf("it is too short: one answer in twenty takes over %v; %v would do", rough(takes), rough(2*takes))
+		return fmt.Sprintf("it is too short: one response in twenty takes over %v; try %v", rough(takes), rough(2*takes))
 	}
-	return fmt.Sprintf("it is too long: callers wait for %v, so that no time is left for another attempt if one hangs; %v would do", rough(waits), rough(waits*2/5))
+	return fmt.Sprintf("it is too long: callers wait for %v, so no time is left for a retry after a timeout; try %v", rough(waits), rough(waits*2/5))
 }
 
 // rough leaves two or three digits.

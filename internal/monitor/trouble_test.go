@@ -55,14 +55,14 @@ func TestTroubleIsToldTwice(t *testing.T) {
 		in(1, coord.RetryRatio, time.Second)
 		in(1, coord.RetryAll, 9*time.Second)
 	}
-	const begins = `level=DEBUG msg="gossip: the cluster lets only part of the calls to an endpoint through" service=payments endpoint=eu phi=0.25`
+	const begins = `level=DEBUG msg="gossip: the cluster throttles calls to an endpoint" service=payments endpoint=eu phi=0.25`
 	if log.count("\n") != 1 || log.count(begins) != 1 || log.count("retries=none steward=web-1 failures=30 outcomes=40 reporters=5") != 1 {
 		t.Errorf("told\n%s", log)
 	}
 	a = &model.Advice{Phi: model.PhiFull} // this member is cut off
 	w.TellTrouble(now+time.Minute, e, a)
 	in(1, coord.RetryAll, 2*time.Second)
-	if log.count("\n") != 2 || log.count(`level=DEBUG msg="gossip: the trouble with calls to an endpoint is over" service=payments endpoint=eu after=55.75s`) != 1 {
+	if log.count("\n") != 2 || log.count(`level=DEBUG msg="gossip: calls to an endpoint are no longer restricted" service=payments endpoint=eu after=55.75s`) != 1 {
 		t.Errorf("told\n%s", log)
 	}
 	in(1, coord.RetryNone, time.Second)
@@ -83,7 +83,7 @@ func TestTroubleIsToldTwice(t *testing.T) {
 	}
 	in(.1, coord.RetryNone, time.Second)
 	in(.05, coord.RetryNone, time.Second)
-	if log.count(`lets only part of the calls to an endpoint through" service=payments endpoint=us phi=0.1`) != 1 || log.count("phi=0.05") != 0 {
+	if log.count(`throttles calls to an endpoint" service=payments endpoint=us phi=0.1`) != 1 || log.count("phi=0.05") != 0 {
 		t.Errorf("did not tell once that it became worse\n%s", log)
 	}
 	for range 100 {
@@ -131,11 +131,11 @@ func TestAvoidedIsNoOtherTrouble(t *testing.T) {
 	}
 	in(.5, model.PhiFull/4, coord.RetryNone, time.Minute)
 	in(.5, model.PhiFull, coord.RetryRatio, time.Minute)
-	if log.count("\n") != 1 || log.count("lets only part of the calls to an endpoint through") != 1 {
+	if log.count("\n") != 1 || log.count("throttles calls to an endpoint") != 1 {
 		t.Errorf("told\n%s", log)
 	}
 	in(0, model.PhiFull, coord.RetryAll, time.Minute)
-	if log.count("\n") != 2 || log.count("is over") != 1 {
+	if log.count("\n") != 2 || log.count("no longer restricted") != 1 {
 		t.Errorf("told\n%s", log)
 	}
 }
@@ -159,7 +159,7 @@ func TestSurgeIsTold(t *testing.T) {
 	calls(time.Minute, 20, time.Millisecond)
 	calls(time.Second, 20, 900*time.Millisecond)
 	calls(5*time.Second, 500, time.Millisecond)
-	if log.count("\n") != 1 || log.count(`level=WARN msg="gossip: this process holds back calls to an endpoint, because`) != 1 || log.count("keeps_to=0.") != 1 {
+	if log.count("\n") != 1 || log.count(`level=WARN msg="gossip: this process throttles a spike in its own traffic to an endpoint`) != 1 || log.count("keeps_to=0.") != 1 {
 		t.Errorf("told\n%s", log)
 	}
 }

@@ -33,6 +33,7 @@ type callCounter struct {
 type callBucket struct {
 	second                              int32
 	succeeded, failed, rejected, waited uint32
+	timedOutAttempts, failedAttempts    uint32
 }
 
 func secondOf(now time.Duration) int32 { return int32(now / time.Second) }
@@ -51,20 +52,20 @@ func (s *Service) CallFailed(sent bool) {
 }
 
 // Queue counts a call that joins a wait queue for the first time.
-func (s *Service) Queue() { s.queued.Add(1); s.calls.waited.Add(1) }
+func (s *Service) Queue() { s.calls.waited.Add(1) }
 
 // Calls returns the cumulative counts. Successes are included up to the last tick.
 func (s *Service) Calls(now time.Duration) model.CallCounts {
-	return s.calls.add(now, model.CallCounts{})
+	return s.calls.add(now, model.CallCounts{}, model.FailedAttempts{})
 }
 
 // add adds d and the pending counts to the current second, and returns the totals.
-func (c *callCounter) add(now time.Duration, d model.CallCounts) model.CallCounts {
+func (c *callCounter) add(now time.Duration, d model.CallCounts, failed model.FailedAttempts) model.CallCounts {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	rejected := c.rejected.Swap(0)
 	d.Add(model.CallCounts{Failed: c.failed.Swap(0) + rejected, Rejected: rejected, Waited: c.waited.Swap(0)})
-	if d == (model.CallCounts{}) {
+	if d == (model.CallCounts{}) && failed == (model.FailedAttempts{}) {
 		return c.total
 	}
 	if c.seconds == nil {
@@ -78,6 +79,8 @@ func (c *callCounter) add(now time.Duration, d model.CallCounts) model.CallCount
 	b.failed += uint32(d.Failed)
 	b.rejected += uint32(d.Rejected)
 	b.waited += uint32(d.Waited)
+	b.timedOutAttempts += uint32(failed.TimedOut)
+	b.failedAttempts += uint32(failed.Other)
 	c.total.Add(d)
 	return c.total
 }
@@ -86,13 +89,13 @@ func (c *callCounter) bucket(second int32) *callBucket {
 	return &c.seconds[(second%windowSeconds+windowSeconds)%windowSeconds]
 }
 
-// recent returns the calls in the rolling window, and its length.
-func (c *callCounter) recent(now time.Duration) (n model.CallCounts, window time.Duration) {
-	c.add(now, model.CallCounts{})
+// recent returns the calls and the failed attempts in the rolling window, and its length.
+func (c *callCounter) recent(now time.Duration) (n model.CallCounts, failed model.FailedAttempts, window time.Duration) {
+	c.add(now, model.CallCounts{}, model.FailedAttempts{})
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.seconds == nil {
-		return n, windowSeconds * time.Second
+		return n, failed, windowSeconds * time.Second
 	}
 	for age := range int32(windowSeconds) {
 		if age >= minWindowSeconds && n.Succeeded+n.Failed >= minWindowCalls {
@@ -100,16 +103,18 @@ func (c *callCounter) recent(now time.Duration) (n model.CallCounts, window time
 		}
 		if b := c.bucket(secondOf(now) - age); b.second == secondOf(now)-age {
 			n.Add(model.CallCounts{Succeeded: uint64(b.succeeded), Failed: uint64(b.failed), Rejected: uint64(b.rejected), Waited: uint64(b.waited)})
+			failed.TimedOut += uint64(b.timedOutAttempts)
+			failed.Other += uint64(b.failedAttempts)
 		}
 		window += time.Second
 	}
-	return n, window
+	return n, failed, window
 }
 
 // recentOutcomes is what an endpoint remembers of its latest attempts. The counts are readings of
 // cumulative counters and may wrap, since only their differences matter.
 type recentOutcomes struct {
-	ok, timedOut, failed, rejected, retries uint32
+	ok, timedOut, failed, rejected, retries, excused uint32
 
 	okAt, failedAt int32 // the seconds of the last success and of the last failure
 	streak         uint8 // failures since the last reading with a success, up to failureStreak
@@ -139,11 +144,12 @@ func (e *Endpoint) countOutcomes(now time.Duration) {
 		r.okAt, r.everOK, r.streak = secondOf(now), true, 0
 	}
 	d, c := model.CallCounts{Succeeded: ok}, &e.service.calls
+	failed += grown(&r.excused, e.Excused()) // failures of a downstream dependency are not part of a streak
 	if !c.exact.Load() {
 		d.Failed, d.Rejected = timedOut+failed-min(retries, timedOut+failed)+rejected, rejected
 	}
-	if d != (model.CallCounts{}) || c.failed.Load()|c.rejected.Load()|c.waited.Load() != 0 {
-		c.add(now, d)
+	if d != (model.CallCounts{}) || timedOut|failed|c.failed.Load()|c.rejected.Load()|c.waited.Load() != 0 {
+		c.add(now, d, model.FailedAttempts{TimedOut: timedOut, Other: failed})
 	}
 }
 

@@ -13,20 +13,16 @@ import (
 // Service is a member's shared state for one upstream service: its endpoints and the advice
 // about them. It is safe for concurrent use.
 type Service struct {
-	name             string
-	burns            atomic.Uint64            // how often advice has emptied the retry budget
-	watchOnly        bool                     // see SetWatchOnly
-	shadow           atomic.Uint32            // a ShadowBy
-	again            atomic.Uint64            // see Again
-	passed           atomic.Uint64            // see Pass
-	queued           atomic.Uint64            // see Queue
-	expired, dropped atomic.Uint64            // see GiveUp
-	Cause            atomic.Pointer[[]string] // the services for which this one fails, each for the next, by the log; nil: none
-	company          coord.Company
-	policy           *Policy // nil without a cluster, since there is nobody to compare it with
-	timing           Timing
-	log              Log
-	calls            callCounter
+	name      string
+	burns     atomic.Uint64            // how often advice has emptied the retry budget
+	watchOnly bool                     // see SetWatchOnly
+	shadow    atomic.Uint32            // a ShadowBy
+	Cause     atomic.Pointer[[]string] // the services for which this one fails, each for the next, by the log; nil: none
+	company   coord.Company
+	policy    *Policy // nil without a cluster, since there is nobody to compare it with
+	timing    Timing
+	log       Log
+	calls     callCounter
 
 	routing  watchers
 	implicit *implicitEndpoint // nil unless ReportAttempts was called
@@ -69,29 +65,10 @@ func (s *Service) CoordService(string) coord.Service { return s }
 // Name returns the service's name.
 func (s *Service) Name() string { return s.name }
 
-// Again counts n attempts that failed, after which their calls went on. So those that are left have failed for good.
-func (s *Service) Again(n uint64) { s.again.Add(n) }
-
-// Pass counts a first attempt that was refused, after which its call asks again, mostly at another endpoint.
-func (s *Service) Pass() { s.passed.Add(1) }
-
-// GiveUp counts a call that has failed after a wait, without a further attempt. sent says whether it had
-// made one before.
-func (s *Service) GiveUp(sent bool) {
-	if sent {
-		s.expired.Add(1)
-	} else {
-		s.dropped.Add(1)
-	}
-}
-
-// Repeats is how many Again, Pass, Queue and GiveUp have counted.
-type Repeats struct{ Again, Passed, Queued, Expired, Dropped uint64 }
-
-// Repeats returns the counts.
-func (s *Service) Repeats() Repeats {
-	return Repeats{s.again.Load(), s.passed.Load(), s.queued.Load(), s.expired.Load(), s.dropped.Load()}
-}
+// Again, Pass and GiveUp do nothing. Package failover is about to stop calling them.
+func (s *Service) Again(uint64) {}
+func (s *Service) Pass()        {}
+func (s *Service) GiveUp(bool)  {}
 
 // Company returns what is known about the other members that call the service; nil in shadow mode, in which there are none.
 func (s *Service) Company() *coord.Company {

@@ -23,8 +23,9 @@ func (s *Service) Status(now time.Duration) model.ServiceStatus {
 			st.Endpoints = append(st.Endpoints, e.Status(now))
 		}
 	}
-	st.Calls, st.Window = s.calls.recent(now)
-	st.Conclude()
+	var failed model.FailedAttempts
+	st.Calls, failed, st.Window = s.calls.recent(now)
+	st.Conclude(failed)
 	return st
 }
 
@@ -44,6 +45,9 @@ func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
 	st := model.EndpointStatus{
 		Name: e.name, Restriction: e.Restriction(now, a, w, e.Breaker()),
 		Ejected: ejected.Share > 0, Serving: recent.serving(now),
+	}
+	if p := told(e, func(u *User) *model.Place { return u.place.Load() }); p != nil {
+		st.Spare = p.Away
 	}
 	st.Cause = cause(st.Restriction, a, &w, &ejected, recent.cause(now))
 	if st.Ejected && !st.Restricted() {

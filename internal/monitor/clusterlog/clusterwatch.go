@@ -42,9 +42,10 @@ func (Cluster) See(now time.Duration, e *upstream.Endpoint, s incident.Seen) inc
 
 // Lines implements monitor.Cluster.
 func (Cluster) Lines(now time.Duration, e *upstream.Endpoint, a *model.Advice, l monitor.Line, told bool) (_, aside monitor.Line) {
-	what, here, full := restricts(now, a), e.Advice(), holdsBack(now, e)
+	here, full := e.Advice(), holdsBack(now, e)
+	what := restricts(now, a, e.Restriction(now, a, e.Window(now), model.StateClosed), here.Shadow != nil)
 	shadow, itself := here.Shadow != nil, full && what == "" && here.Shadow == nil
-	l.Dims, l.Own = l.Dims || itself && !told, itself || a.InForce() && a.Source == model.SourceLocal
+	l.Dims, l.Own = l.Dims && (what != "" || l.What != "") || itself && !told, itself || a.InForce() && a.Source == model.SourceLocal
 	l.Unsure = !a.Coordinated() // too few verdicts, as when nobody calls the endpoint any more
 	switch {
 	case l.What != "":
@@ -54,7 +55,7 @@ func (Cluster) Lines(now time.Duration, e *upstream.Endpoint, a *model.Advice, l
 	case itself:
 		l.What, l.Attrs = monitor.HoldsBack, seenBy(now, e)
 	case e.OwnPathBroken():
-		l.What = "calls to an endpoint fail for this member but succeed for others; look for the cause at this member or on its way there"
+		l.What = "calls to an endpoint fail for this member but succeed for others; check this member and its network path"
 		l.Attrs, l.Alarm = monitor.Restriction(a), true
 	}
 	switch notHere := slog.Bool("followed_here", false); {
@@ -71,17 +72,21 @@ func (Cluster) Lines(now time.Duration, e *upstream.Endpoint, a *model.Advice, l
 	return l, aside
 }
 
-// restricts says how the advice restricts calls, or "" if it does not.
-func restricts(now time.Duration, a *model.Advice) string {
+// restricts says how the advice a restricts calls, or "" if it does not. r is what a amounts to in this
+// process. In shadow mode a verdict counts even if the process would rely on its own concurrency limit.
+func restricts(now time.Duration, a *model.Advice, r model.Restriction, shadow bool) string {
 	who := "the cluster"
-	if a.Source == model.SourceLocal { // a member that hears nobody else decides for itself
+	switch {
+	case a.Source == model.SourceLocal: // a member that receives no verdicts decides for itself
 		who = "this process"
+	case !shadow && r.DecidedBy == model.SourceLocal:
+		return ""
 	}
 	switch {
 	case a.Outage.State == model.Failing:
 		return "the cluster has opened the circuit breaker of an endpoint"
 	case a.Phi < model.PhiFull, a.Outage.Down():
-		return who + " lets only part of the calls to an endpoint through"
+		return who + " throttles calls to an endpoint"
 	case a.Begun != nil && now-a.Begun.At < retriesFor:
 	case a.Mode == coord.RetryRatio: // by verdicts of earlier releases
 		return who + " limits retries to an endpoint to a share of its first attempts"

@@ -20,6 +20,9 @@ type causeTime struct {
 func (x *run) noteStatus(took time.Duration, s *Seen) {
 	if st := &s.Status; st.Restricted() || st.Ejected {
 		x.sources[min(st.DecidedBy, model.SourceOperator)] += took
+		if !s.Shadow { // a record in shadow mode has what the cluster advises
+			x.record.Retries = max(x.record.Retries, st.Retries)
+		}
 	}
 	if s.Status.Cause == "" {
 		return
@@ -60,9 +63,8 @@ func (x *run) conclude(r *Record, calls model.CallCounts) {
 // Summarize returns the sentence of a Record. subject is the name of the endpoint, or of the service if
 // it has no other endpoint.
 func Summarize(subject string, cause model.Cause, c *Callers) string {
-	state := cause.String()
 	if cause == "" {
-		state = "restricted"
+		cause = "restricted"
 	}
-	return subject + " is " + state + "; " + model.CallerClause(c.Impact, c.Counts(), c.ServedBy)
+	return model.Sentence(subject+" is", cause, c.Impact, c.Counts(), c.ServedBy)
 }
