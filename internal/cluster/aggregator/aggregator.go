@@ -1,7 +1,6 @@
 package aggregator
 
 import (
-	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -14,91 +13,99 @@ import (
 )
 
 const (
-	freshReport  = 5 * time.Second  // how long a reporter counts as present
-	lingers      = 2 * time.Second  // how long after its last traffic a reporter's reports still make it present
-	freshVerdict = 5 * time.Second  // how long another steward's phi counts
-	forgotten    = 30 * time.Second // after which a silent reporter is dropped; if it comes back, it counts as a new member
+	// presenceExpiry is how long a reporter counts as present after its last report with traffic.
+	presenceExpiry = 5 * time.Second
+	// trafficLinger is how long after a reporter's last traffic its reports still count as having
+	// traffic.
+	trafficLinger = 2 * time.Second
+	// peerVerdictExpiry is how long the admit ratio of a peer aggregator counts.
+	peerVerdictExpiry = 5 * time.Second
+	// reporterExpiry is how long a reporter is kept without reports. If it returns later, it is
+	// treated as a new member.
+	reporterExpiry = 30 * time.Second
 )
 
-// MaxReporters is the number of members whose reports one steward keeps for one endpoint.
-// Reports from any others are refused.
+// MaxReporters is the number of members whose reports one aggregator keeps for one endpoint.
+// Reports from further members are refused.
 const MaxReporters = 16384
 
-// Steward is the state of the law for one endpoint. Create it with New; the zero value is not
-// usable. It is not safe for concurrent use.
-type Steward struct {
-	born      time.Duration
+// Aggregator pools the reports about one endpoint and decides on them. Create it with New; the zero
+// value is not usable. It is not safe for concurrent use.
+type Aggregator struct {
+	createdAt time.Duration
 	reporters container.SortedTable[*reporter]
-	peers     []heard
+	peers     []peerVerdict
 
-	demand  ewma
-	usual   baseline // how long answers take when all is well
-	timeout float64  // seconds; the median of how long the reporters' callers wait
+	demand   ewma
+	baseline baseline // mean latency while the endpoint is healthy
+	timeout  float64  // median of the reporters' caller timeouts, in seconds
 
-	homeLoad float64 // attempts a second of the members that are at home here; see Spillover
+	preferredLoad float64 // attempts per second of members that prefer the endpoint; see Spillover
 
-	breaker *breaker // nil unless attempts have failed lately
+	breaker *sharedBreaker // nil unless attempts have failed recently
 
-	room    room
-	ended   ended          // in the last tick
-	blamed  *quorum.Voices // the members that have seen attempts fail; nil until one has
-	until   time.Duration  // until when retries wait; see delayRetries
-	classes *classes       // nil until a member uses any
-	last    decided
+	controller       controller
+	previous         completed      // of the previous tick
+	failureWitnesses *quorum.Voices // members that have seen failures; nil until one has
+	pushbackUntil    time.Duration  // end of the shared pushback; see sharePushback
+	classes          *classes       // nil until a member uses criticality classes
+	last             lastDecision
 }
 
-// decided is what the next step needs of a decision.
-type decided struct {
+// lastDecision is the part of a Decision that the next Step needs.
+type lastDecision struct {
 	state     wire.State
 	reporters int32
 	evidence
 }
 
-// heard is what another steward has said last.
-type heard struct {
-	from wire.Origin
-	phi  model.Phi
-	at   time.Duration
+// peerVerdict is the latest admit ratio that a peer aggregator has decided.
+type peerVerdict struct {
+	from       wire.Origin
+	admitRatio model.Phi
+	at         time.Duration
 }
 
-// New returns the state for an endpoint of which a member has just been appointed steward.
-func New(now time.Duration) Steward {
-	return Steward{born: now, until: now, timeout: coord.DefaultAttemptTimeout.Seconds(), room: newRoom()}
+// New returns an aggregator for an endpoint that the member has just become responsible for.
+func New(now time.Duration) Aggregator {
+	return Aggregator{createdAt: now, pushbackUntil: now, timeout: coord.DefaultAttemptTimeout.Seconds(), controller: newController()}
 }
 
-// Intake says what Report did with a row.
+// Intake is the result of Aggregator.Report.
 type Intake uint8
 
 // The results of Report.
 const (
-	Taken Intake = iota
-	Stale        // not newer than the member's last row: replayed, repeated or reordered
-	Full         // MaxReporters other members report already
+	Recorded Intake = iota
+	Stale           // not newer than the member's last row: replayed, repeated or reordered
+	Full            // MaxReporters other members are already reporting
 )
 
-// Report takes in a member's row. Only a row that is newer than the member's last one counts,
-// so reports may be lost, repeated or reordered.
-func (s *Steward) Report(now time.Duration, from wire.Origin, row *wire.ReportRow) Intake {
+// Report records a member's row. A row counts only if it is newer than the member's last one, so
+// reports may be lost, repeated or reordered.
+func (s *Aggregator) Report(now time.Duration, from wire.Origin, row *wire.ReportRow) Intake {
 	r := s.reporters.Get(from.Member)
 	switch {
 	case r == nil && s.reporters.Len() >= MaxReporters:
 		return Full
 	case r == nil:
 		r = new(reporter)
-		r.take(now, from, row, true)
+		r.record(now, from, row, true)
 		s.reporters.Set(r)
 	case from.Newer(r.origin):
-		r.take(now, from, row, from.Incarnation > r.origin.Incarnation) // after a restart it has new counters
+		r.record(now, from, row, from.Incarnation > r.origin.Incarnation) // a restart resets the counters
 	default:
 		return Stale
 	}
-	return Taken
+	return Recorded
 }
 
-// Heard takes in the phi of another steward's verdict, if it is newer than the last one. at is when it was decided.
-func (s *Steward) Heard(at time.Duration, from wire.Origin, phi model.Phi) {
-	h := heard{from, max(phi, 1), at} // phi 0 would stop the probes too, and so never end
-	switch i := slices.IndexFunc(s.peers, func(p heard) bool { return p.from.Member == from.Member }); {
+// RecordPeer records the admit ratio from a peer aggregator's verdict, if the verdict is newer than
+// that peer's last one. at is the local time at which it was decided.
+func (s *Aggregator) RecordPeer(at time.Duration, from wire.Origin, admitRatio model.Phi) {
+	// An admit ratio of 0 would also stop the probes, so the endpoint could never recover.
+	h := peerVerdict{from, max(admitRatio, 1), at}
+	switch i := slices.IndexFunc(s.peers, func(p peerVerdict) bool { return p.from.Member == from.Member }); {
 	case i < 0:
 		s.peers = append(s.peers, h)
 	case from.Newer(s.peers[i].from):
@@ -106,69 +113,74 @@ func (s *Steward) Heard(at time.Duration, from wire.Origin, phi model.Phi) {
 	}
 }
 
-// Appoint sets who the other stewards of the service are. What former stewards said is
-// forgotten.
-func (s *Steward) Appoint(stewards []string) {
-	s.peers = slices.DeleteFunc(s.peers, func(p heard) bool { return !slices.Contains(stewards, p.from.Member) })
+// SetPeers sets the service's current aggregators, and forgets the verdicts of former ones.
+func (s *Aggregator) SetPeers(aggregators []string) {
+	s.peers = slices.DeleteFunc(s.peers, func(p peerVerdict) bool { return !slices.Contains(aggregators, p.from.Member) })
 }
 
-// Idle reports whether the state can be dropped, because no member has reported for a while.
-func (s *Steward) Idle(now time.Duration) bool {
-	return now-s.born > time.Minute && s.reporters.Len() == 0
+// Idle reports whether the aggregator can be dropped because no member has reported for a while.
+func (s *Aggregator) Idle(now time.Duration) bool {
+	return now-s.createdAt > time.Minute && s.reporters.Len() == 0
 }
 
 // Reporters returns the number of members whose reports are kept.
-func (s *Steward) Reporters() int { return s.reporters.Len() }
+func (s *Aggregator) Reporters() int { return s.reporters.Len() }
 
-// Step takes one tick and returns the decision. relief is which share of the endpoint's calls its siblings take at present.
-func (s *Steward) Step(now time.Duration, relief model.Share, t *Pool) Decision {
-	s.reporters.DropFunc(func(r *reporter) bool { return now-r.heard >= forgotten })
+// Step advances the aggregator by one tick and returns its decision. rebalanced is the share of the
+// endpoint's calls that rebalancing currently moves to its siblings.
+func (s *Aggregator) Step(now time.Duration, rebalanced model.Share, t *Pool) Decision {
+	s.reporters.DropFunc(func(r *reporter) bool { return now-r.receivedAt >= reporterExpiry })
 	t.begin(now, s.reporters.All())
 	s.pool(t)
 	s.demand.add(t.demand / Tick.Seconds())
-	s.delayRetries(t)
-	// While most reporters follow an operator's order, nobody would apply a decision. All starts afresh when the order ends.
-	if 2*t.count(func(r *part) bool { return r.present(now) && r.ordered }) > t.present {
-		s.room, s.breaker = newRoom(), nil
-		return s.decide(t, Rested, model.Outage{}, 0)
+	s.sharePushback(t)
+	// While most reporters follow an operator's override, they would not apply a decision. Reset
+	// the state, so that the aggregator starts afresh when the override ends.
+	if 2*t.count(func(r *contribution) bool { return r.present(now) && r.overridden }) > t.present {
+		s.controller, s.breaker = newController(), nil
+		return s.decide(t, Overridden, model.Outage{}, 0)
 	}
-	x := s.see(t, relief)
-	why := s.room.step(now, &x)
+	x := s.observe(t, rebalanced)
+	reason := s.controller.step(now, &x)
 	outage := s.stepBreaker(t, &x)
-	lately := &s.room.refusal // by some ticks, since in a single one there may be no failure by chance
-	if s.last.state == wire.Closed && t.latency.n > 0 && t.slow+t.fast < failing*t.ok && lately.fast < failing*lately.ok {
-		s.usual.add(t.latency.value())
+	// Use the smoothed counts, since a single tick may have no failure by chance.
+	recent := &s.controller.shedding
+	if s.last.state == wire.Closed && t.latency.n > 0 && t.slow+t.fast < unhealthyFailureRate*t.ok && recent.fast < unhealthyFailureRate*recent.ok {
+		s.baseline.add(t.latency.value())
 	}
-	if t.present == 0 && s.last.state != wire.Closed { // in trouble the evidence comes from the last members that were present
+	// While the endpoint is unhealthy, the evidence is that of the last reporters that were
+	// present.
+	if t.present == 0 && s.last.state != wire.Closed {
 		t.present = int(s.last.reporters)
 	}
-	return s.decide(t, why, outage, x.missing)
+	return s.decide(t, reason, outage, x.missing)
 }
 
-// see sums up a tick for the law. With what got no answer no reporter counts for more than the one that has the second most.
-func (s *Steward) see(t *Pool, relief model.Share) seen {
+// observe summarizes a tick for the admission controller. The missed responses of the reporter with
+// the most are capped at those of the reporter with the second most.
+func (s *Aggregator) observe(t *Pool, rebalanced model.Share) observation {
 	now := t.now
-	x := seen{
-		relief: relief.Float(), wanted: s.demand.value, timeout: s.timeout, present: t.present, inForce: s.inForce(now),
+	x := observation{
+		rebalanced: rebalanced.Float(), demand: s.demand.value, timeout: s.timeout, present: t.present, effectiveRatio: s.effectiveRatio(now),
 		ok: t.ok, slow: t.slow, fast: t.fast, latency: t.latency.value(),
 	}
 	var most quorum.Largest[float64]
 	for r := range t.all {
-		if r.ok > 0 || s.room.silent > 0 && r.tookAt > s.room.silent && now-r.tookAt < lately {
-			x.answered++
+		if r.ok > 0 || s.controller.unresponsiveSince > 0 && r.lastSuccess > s.controller.unresponsiveSince && now-r.lastSuccess < confirmWithin {
+			x.succeeding++
 		}
 		if r.fast > 0 {
-			x.refused++
+			x.rejected++
 		}
-		waited, late := r.inVain.Get(), r.trouble.Get().late
-		if waited.misses += r.slow; t.ok > 0 {
-			waited.misses = 0
+		missed, late := r.missed.Get(), r.distress.Get().overdue
+		if missed.misses += r.slow; t.ok > 0 {
+			missed.misses = 0
 		}
-		if r.inVain.Set(waited); !r.present(now) {
+		if r.missed.Set(missed); !r.present(now) {
 			continue
 		}
-		x.under += sub(r.waiting, late)
-		n := waited.misses + float64(late)
+		x.inFlight += sub(r.inFlight, late)
+		n := missed.misses + float64(late)
 		x.missing += n
 		most.Add(n)
 		if late > 0 || r.slow > 0 {
@@ -181,101 +193,63 @@ func (s *Steward) see(t *Pool, relief model.Share) seen {
 	return x
 }
 
-// inForce returns the share that members apply: the second most restrictive of the stewards'.
-func (s *Steward) inForce(now time.Duration) float64 {
-	held := quorum.Largest[model.Phi]{First: model.PhiFull - model.PhiOf(s.room.phi)}
+// effectiveRatio returns the admit ratio that members apply: the second most restrictive one among
+// the aggregators, or this aggregator's own if it has no fresh verdict from a peer.
+func (s *Aggregator) effectiveRatio(now time.Duration) float64 {
+	held := quorum.Largest[model.Phi]{First: model.PhiFull - model.PhiOf(s.controller.admitRatio)}
 	alone := true
 	for _, h := range s.peers {
-		if now-h.at < freshVerdict {
-			held.Add(model.PhiFull - h.phi)
+		if now-h.at < peerVerdictExpiry {
+			held.Add(model.PhiFull - h.admitRatio)
 			alone = false
 		}
 	}
 	if alone {
-		return s.room.phi
+		return s.controller.admitRatio
 	}
 	return (model.PhiFull - held.Second).Float()
 }
 
-// decide puts the state of the law into a decision. missing attempts have had no response in time.
-func (s *Steward) decide(t *Pool, why Why, outage model.Outage, missing float64) Decision {
-	w := s.ended.and(t.ended)
-	s.ended = t.ended
+// decide builds the Decision from the aggregator's state. missing is the number of attempts that
+// have had no response in time.
+func (s *Aggregator) decide(t *Pool, reason Why, outage model.Outage, missing float64) Decision {
+	w := s.previous.plus(t.completed)
+	s.previous = t.completed
 	d := Decision{
-		Phi: max(model.PhiOf(s.room.phi), 1), Why: why, Outage: outage,
-		L0: seconds(s.usual.value), SlowFrom: seconds(s.thr()), Demand: s.demand.value, Reporters: t.present,
-		Failing: t.count(func(r *part) bool { return r.failed > 0 }), Pushback: s.until - t.now, Mix: s.classify(t), Target: t.target,
+		Phi: max(model.PhiOf(s.controller.admitRatio), 1), Why: reason, Outage: outage,
+		L0: seconds(s.baseline.value), SlowFrom: seconds(s.slowThreshold()), Demand: s.demand.value, Reporters: t.present,
+		Failing: t.count(func(r *contribution) bool { return r.failingTicks > 0 }), Pushback: s.pushbackUntil - t.now, Mix: s.updateMix(t), Target: t.target,
 	}
 	switch {
 	case d.Phi < model.PhiFull:
 		d.State, d.Mode, d.Patience = wire.Dim, coord.RetryNone, seconds(s.timeout)
-	case why == Rested:
-	case s.room.refusal.bars():
+	case reason == Overridden:
+	case s.controller.shedding.bansRetries():
 		d.State, d.Mode = wire.NotLoad, coord.RetryNone
-	case w.slow+w.fast > failing*w.outcomes() && w.outcomes() >= nobody:
-		d.State, d.Grant = wire.NotLoad, math.Round(2*granted*w.ok/w.outcomes())/2
+	case w.slow+w.fast > unhealthyFailureRate*w.outcomes() && w.outcomes() >= minSampleSize:
+		d.State, d.Grant = wire.NotLoad, math.Round(2*retriesPerSuccess*w.ok/w.outcomes())/2
 	}
 	if outage.State != model.NoOutage && d.State == wire.Closed {
-		d.State = wire.NotLoad // members of earlier releases ignore the outage, and keep their local breakers
+		// Members of earlier releases ignore the outage and use their local breakers.
+		d.State = wire.NotLoad
 	}
 	if outage.State == model.Unresponsive {
 		d.Patience = seconds(s.timeout)
 	}
-	if why != Rested {
-		d.Back = model.ShareOf(s.room.refusal.back)
+	if reason != Overridden {
+		d.Back = model.ShareOf(s.controller.shedding.shedRatio)
 	}
 	e := s.evidence(t, &w, &d, count(missing))
 	d.Failures, d.Outcomes, d.Silent = e.failures, e.outcomes, e.silent
 	d.Latency, d.Window = e.latency, min(t.now-e.from, wire.MaxSpan)
-	s.last = decided{d.State, int32(d.Reporters), e}
+	s.last = lastDecision{d.State, int32(d.Reporters), e}
 	return d
 }
 
-// evidence is the outcomes on which a decision rests.
-type evidence struct {
-	failures, outcomes uint64
-	silent             uint64        // of the failures, those that took long
-	latency            time.Duration // mean latency of the successes
-	from               time.Duration
-}
-
-// evidence returns the outcomes of the last window. If the endpoint is in trouble and no attempt has ended, it keeps the
-// previous evidence, on which the decision still rests, and the window grows. If there is none, the decision rests on what other
-// stewards have seen, or on attempts that are still under way and wait in vain.
-func (s *Steward) evidence(t *Pool, w *ended, d *Decision, missing uint64) evidence {
-	switch n := count(w.outcomes()); {
-	case n == 0 && d.State != wire.Closed && s.last.outcomes > 0:
-		return s.last.evidence
-	case n == 0 && (d.State == wire.Dim || d.Outage.Down()):
-		return cmp.Or(t.inherited(), evidence{missing, missing, missing, 0, t.now - 2*Tick})
-	default:
-		return evidence{count(w.slow + w.fast), n, count(w.slow), seconds(w.latency.value()), t.now - 2*Tick}
-	}
-}
-
-// inherited returns the evidence, if any, for what other stewards have decided before an attempt has ended under this one. It is what
-// the median reporter was told, so that no single reporter can make it up.
-func (t *Pool) inherited() evidence {
-	var all []model.Grounds
-	for r := range t.all {
-		if g := r.trouble.Get().grounds; g.Outcomes > 0 {
-			all = append(all, g)
-		}
-	}
-	if len(all) == 0 {
-		return evidence{}
-	}
-	slices.SortFunc(all, func(a, b model.Grounds) int {
-		return cmp.Or(cmp.Compare(a.Outcomes, b.Outcomes), cmp.Compare(a.Failures, b.Failures))
-	})
-	g := all[(len(all)-1)/2]
-	return evidence{g.Failures, g.Outcomes, 0, g.Latency, t.now - g.Window}
-}
-
-// thr returns the mean latency above which successes are slow: the healthy mean plus a tenth of
-// the timeout, but at most eleven times the healthy mean.
-func (s *Steward) thr() float64 {
-	base := max(s.usual.value, s.room.base)
+// slowThreshold returns the mean latency in seconds above which successes count as slow: the
+// healthy mean plus a tenth of the timeout, but at most eleven times the healthy mean.
+func (s *Aggregator) slowThreshold() float64 {
+	base := max(s.baseline.value, s.controller.baseline)
 	if base == 0 {
 		return s.timeout / 4
 	}

@@ -10,12 +10,12 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// bench drives one steward as a cluster would: members report each tick and follow the decision
-// from the next tick on, and the two other stewards decide the same.
+// bench drives one aggregator as a cluster would: members report in each tick and follow the
+// decision from the next tick on, and the two peer aggregators decide the same.
 type bench struct {
 	t       *testing.T
 	now     time.Duration
-	s       aggregator.Steward
+	s       aggregator.Aggregator
 	pool    aggregator.Pool
 	relief  model.Share
 	members []*member
@@ -74,8 +74,8 @@ func (b *bench) report(m *member) aggregator.Intake {
 	return b.s.Report(b.now, m.origin, &m.row)
 }
 
-// tick gives each member its load (the last one also goes to all remaining members) and lets
-// the steward decide.
+// tick gives each member its load (the last load also goes to all remaining members) and steps the
+// aggregator.
 func (b *bench) tick(loads ...load) aggregator.Decision {
 	b.now += aggregator.Tick
 	for i, m := range b.members {
@@ -88,7 +88,7 @@ func (b *bench) tick(loads ...load) aggregator.Decision {
 	}
 	if b.fellows {
 		for _, fellow := range []string{"fellow-1", "fellow-2"} {
-			b.s.Heard(b.now, wire.Origin{Member: fellow, Seq: uint64(b.now)}, b.d.Phi)
+			b.s.RecordPeer(b.now, wire.Origin{Member: fellow, Seq: uint64(b.now)}, b.d.Phi)
 		}
 	}
 	b.step()
@@ -98,11 +98,11 @@ func (b *bench) tick(loads ...load) aggregator.Decision {
 
 func (b *bench) step() { b.d = b.s.Step(b.now, b.relief, &b.pool) }
 
-// follow makes all members apply a phi.
-func (b *bench) follow(phi model.Phi) {
+// follow makes all members apply an admit ratio.
+func (b *bench) follow(admitRatio model.Phi) {
 	for _, m := range b.members {
-		if m.row.Phi != phi {
-			m.row.Phi, m.row.Tagged = phi, model.TagCounts{}
+		if m.row.Phi != admitRatio {
+			m.row.Phi, m.row.Tagged = admitRatio, model.TagCounts{}
 			m.row.Tag++
 		}
 	}

@@ -2,17 +2,17 @@ package aggregator
 
 import "slices"
 
-// Members of one cluster may call different servers under the same name of an endpoint: staging
-// and production that share a cluster's name and key, for example. What one of them meets says
-// nothing about the other's server, so only the reports about the server that most reporters
-// call are pooled.
+// Members of one cluster may call different servers under the same endpoint name, for example if
+// staging and production share a cluster name and key. Outcomes at one server say nothing about the
+// other, so only the reports about the server that most reporters call are pooled.
 //
-// A member says by a number which server it calls (model.Place.Target); members of the released
-// format say nothing, and are pooled. If most reporters name a server of their own, as they do
-// where each host has its own proxy, the servers are one endpoint all the same.
+// A member identifies its server by a number (model.Place.Target). Members of earlier releases send
+// none, and are always pooled. If most reporters name a different server each, as when every host
+// has its own proxy, the servers are treated as one endpoint.
 
-// usualTarget returns the server whose reports are pooled while others are left out. It returns 0 if all are pooled, which is the rule.
-func usualTarget(all []*reporter) (most uint16) {
+// majorityTarget returns the server whose reports are pooled while the others are left out. It
+// returns 0 if all reports are pooled, which is the normal case.
+func majorityTarget(all []*reporter) (most uint16) {
 	first := slices.IndexFunc(all, func(r *reporter) bool { return r.target != 0 })
 	if !slices.ContainsFunc(all[first+1:], func(r *reporter) bool { return r.target != 0 && r.target != all[first].target }) {
 		return 0
@@ -24,7 +24,7 @@ func usualTarget(all []*reporter) (most uint16) {
 			named++
 		}
 	}
-	if len(count) > 2 && 2*len(count) > named { // most have a server of their own
+	if len(count) > 2 && 2*len(count) > named { // most reporters have their own server
 		return 0
 	}
 	for t, n := range count {

@@ -16,8 +16,8 @@ func (b *bench) called(first int) {
 	}
 }
 
-// TestTwoEnvironments: what those meet who call another server than most dims nothing; what most
-// meet does, and the verdict says which server it is about.
+// TestTwoEnvironments checks that only failures at the server that most members call throttle the
+// endpoint, and that the verdict names that server.
 func TestTwoEnvironments(t *testing.T) {
 	down := load{slow: 100}
 	for name, test := range map[string]struct {
@@ -36,8 +36,8 @@ func TestTwoEnvironments(t *testing.T) {
 	}
 }
 
-// TestOwnServers: where each host has a proxy of its own they are one endpoint, and so they are
-// once all members call the same server.
+// TestOwnServers checks that per-host proxies count as one endpoint, as does a server that all
+// members call.
 func TestOwnServers(t *testing.T) {
 	b := newBench(t, 4)
 	for i, m := range b.members {

@@ -8,59 +8,60 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 )
 
-// Pool adds up the reports about an endpoint for one step. A Steward keeps nothing of it, so a member needs only one for all of its
-// endpoints, which saves memory and allocations. The zero Pool is ready for use.
+// Pool is the scratch space in which one Step sums the reports about an endpoint. An Aggregator
+// keeps no reference to it, so a member needs only one for all endpoints, which saves memory and
+// allocations. The zero value is ready for use.
 type Pool struct {
 	Traffic Traffic // of the last step; the next one overwrites it
 
-	now     time.Duration
-	parts   []part  // of the reporters that count; see environment.go
-	target  uint16  // the server that they call, if others were left out
-	present int     // of them, those with traffic in the last 5 s
-	ended           // after the clamps
-	demand  float64 // first attempts that callers wanted to send, after the clamps
+	now           time.Duration
+	contributions []contribution // of the reporters that are pooled; see environment.go
+	target        uint16         // the server that they call, if others were left out
+	present       int            // pooled reporters with traffic in the last 5 s
+	completed                    // after clamping
+	demand        float64        // first attempts that callers wanted to send, after clamping
 
-	// Room for lists, of which medians are taken.
+	// Reusable buffers for medians and trimmed means.
 	numbers []float64
 	means   []mean
 }
 
-// ended is the attempts that ended in some time.
-type ended struct {
+// completed counts the attempts that completed in some period.
+type completed struct {
 	ok, slow, fast float64
 	latency        mean
 }
 
-func (e *ended) outcomes() float64 { return e.ok + e.slow + e.fast }
+func (e *completed) outcomes() float64 { return e.ok + e.slow + e.fast }
 
-func (e *ended) and(o ended) ended {
-	return ended{e.ok + o.ok, e.slow + o.slow, e.fast + o.fast, mean{e.latency.n + o.latency.n, e.latency.sum + o.latency.sum}}
+func (e *completed) plus(o completed) completed {
+	return completed{e.ok + o.ok, e.slow + o.slow, e.fast + o.fast, mean{e.latency.n + o.latency.n, e.latency.sum + o.latency.sum}}
 }
 
-// begin empties the pool, and chooses the reporters that count.
+// begin resets the pool and selects the reporters to pool.
 func (t *Pool) begin(now time.Duration, all []*reporter) {
-	clear(t.parts)
-	*t = Pool{Traffic: Traffic{Zones: t.Traffic.Zones[:0]}, now: now, parts: t.parts[:0], numbers: t.numbers, means: t.means[:0]}
-	t.target = usualTarget(all)
+	clear(t.contributions)
+	*t = Pool{Traffic: Traffic{Zones: t.Traffic.Zones[:0]}, now: now, contributions: t.contributions[:0], numbers: t.numbers, means: t.means[:0]}
+	t.target = majorityTarget(all)
 	for _, r := range all {
 		if t.target == 0 || r.target == 0 || r.target == t.target {
-			t.parts = append(t.parts, part{reporter: r})
+			t.contributions = append(t.contributions, contribution{reporter: r})
 		}
 	}
-	t.present = t.count(func(r *part) bool { return r.present(now) })
+	t.present = t.count(func(r *contribution) bool { return r.present(now) })
 }
 
-// all yields the parts of the reporters that count.
-func (t *Pool) all(yield func(*part) bool) {
-	for i := range t.parts {
-		if !yield(&t.parts[i]) {
+// all yields the contributions of the pooled reporters.
+func (t *Pool) all(yield func(*contribution) bool) {
+	for i := range t.contributions {
+		if !yield(&t.contributions[i]) {
 			return
 		}
 	}
 }
 
-// count returns of how many reporters something is true.
-func (t *Pool) count(is func(*part) bool) (n int) {
+// count returns the number of pooled reporters that satisfy a predicate.
+func (t *Pool) count(is func(*contribution) bool) (n int) {
 	for r := range t.all {
 		if is(r) {
 			n++
@@ -69,8 +70,8 @@ func (t *Pool) count(is func(*part) bool) (n int) {
 	return n
 }
 
-// list returns a number for each reporter that has one. The next call overwrites the list.
-func (t *Pool) list(of func(*part) (x float64, has bool)) []float64 {
+// list returns a value for each reporter that has one. The next call overwrites the list.
+func (t *Pool) list(of func(*contribution) (x float64, has bool)) []float64 {
 	t.numbers = t.numbers[:0]
 	for r := range t.all {
 		if x, has := of(r); has {
@@ -80,21 +81,22 @@ func (t *Pool) list(of func(*part) (x float64, has bool)) []float64 {
 	return t.numbers
 }
 
-// pool adds up what is new in the reports. Demand and outcomes are clamped separately, each reporter at clampAt.
-func (s *Steward) pool(t *Pool) {
-	if timeouts := t.list(func(r *part) (float64, bool) { return r.timeout.Seconds(), r.present(t.now) && r.timeout > 0 }); len(timeouts) > 0 {
+// pool sums what the reporters have counted since the last tick. Each reporter's demand and
+// outcomes are clamped separately; see clampAt.
+func (s *Aggregator) pool(t *Pool) {
+	if timeouts := t.list(func(r *contribution) (float64, bool) { return r.timeout.Seconds(), r.present(t.now) && r.timeout > 0 }); len(timeouts) > 0 {
 		s.timeout = median(timeouts)
 	}
 	for r := range t.all {
 		r.difference(s.timeout)
-		if r.failed = max(r.failed-1, 0); r.slow+r.fast > 0 {
-			r.failed = 2 // as long as the window of the evidence
+		if r.failingTicks = max(r.failingTicks-1, 0); r.slow+r.fast > 0 {
+			r.failingTicks = 2 // ticks, the length of the evidence's rolling window
 		}
 	}
-	t.Traffic.Compared = s.compare(t)
+	t.Traffic.Outlier = s.outlierStats(t)
 	demandMax := t.demandMax(s.demand.value * Tick.Seconds())
-	outcomeMax := clampAt(t.list(func(r *part) (float64, bool) { return r.outcomes(), r.demand+r.outcomes() > 0 }))
-	longest, doubted := t.listen()
+	outcomeMax := clampAt(t.list(func(r *contribution) (float64, bool) { return r.outcomes(), r.demand+r.outcomes() > 0 }))
+	longest, doubted := t.crossCheck()
 	for r := range t.all {
 		r.demand = min(r.demand, demandMax)
 		t.demand += r.demand
@@ -106,53 +108,57 @@ func (s *Steward) pool(t *Pool) {
 		}
 	}
 	t.latency = trimmed(t.means)
-	t.flow()
+	t.sumTraffic()
 }
 
-// demandMax returns the most first attempts that count of one reporter, if all together usually want so many in a tick.
+// demandMax returns the cap on one reporter's first attempts. usual is the average demand of all
+// reporters in a tick.
 func (t *Pool) demandMax(usual float64) float64 {
-	home := t.count(func(r *part) bool { return r.present(t.now) && !r.away })
-	demands := t.list(func(r *part) (float64, bool) { // members that divert calls here do not show what those at home want
-		return r.demand, r.demand+r.outcomes() > 0 && (home == 0 || !r.away)
+	preferred := t.count(func(r *contribution) bool { return r.present(t.now) && !r.spillover })
+	// Spillover traffic says nothing about the demand of members that prefer the endpoint.
+	demands := t.list(func(r *contribution) (float64, bool) {
+		return r.demand, r.demand+r.outcomes() > 0 && (preferred == 0 || !r.spillover)
 	})
-	return clampDemand(demands, cmp.Or(home, t.present), usual)
+	return clampDemand(demands, cmp.Or(preferred, t.present), usual)
 }
 
-// lately is the time in which two reporters must get answers, or none, to confirm each other.
-const lately = 2 * time.Second
+// confirmWithin is the period within which two reporters must see successes, or timeouts, to
+// confirm each other.
+const confirmWithin = 2 * time.Second
 
-// listen finds out what one reporter says and no other confirms: how many seconds answers take at most, and that there are any
-// while at least two others get none.
-func (t *Pool) listen() (longest float64, doubted *part) {
-	var took quorum.Largest[float64]
-	now, voices, answered, missing := t.now, 0, 0, 0
+// crossCheck limits claims that no second reporter confirms. longest is the second highest latency
+// of any reporter, in seconds. doubted is the only reporter with successes while at least two
+// others get no response, or nil.
+func (t *Pool) crossCheck() (longest float64, doubted *contribution) {
+	var latencies quorum.Largest[float64]
+	now, witnesses, succeeding, missing := t.now, 0, 0, 0
 	for r := range t.all {
 		if r.ok > 0 {
-			r.took, r.tookAt = r.latency/r.ok, now
+			r.lastLatency, r.lastSuccess = r.latency/r.ok, now
 		}
-		waited := r.inVain.Get()
-		if r.slow > 0 || r.trouble.Get().late > 0 {
-			waited.at = now
-		} else if now-waited.at >= lately {
-			waited.at = 0
+		missed := r.missed.Get()
+		if r.slow > 0 || r.distress.Get().overdue > 0 {
+			missed.at = now
+		} else if now-missed.at >= confirmWithin {
+			missed.at = 0
 		}
-		r.inVain.Set(waited)
-		if r.took > 0 && now-r.tookAt < freshReport {
-			took.Add(r.took)
-			voices++
+		r.missed.Set(missed)
+		if r.lastLatency > 0 && now-r.lastSuccess < presenceExpiry {
+			latencies.Add(r.lastLatency)
+			witnesses++
 		}
 		switch {
-		case r.tookAt > 0 && now-r.tookAt < lately: // also if it says that they took no time
-			answered++
+		case r.lastSuccess > 0 && now-r.lastSuccess < confirmWithin: // even if it reports zero latency
+			succeeding++
 			doubted = r
-		case waited.at > 0:
+		case missed.at > 0:
 			missing++
 		}
 	}
-	if longest = took.Second; voices < 2 {
+	if longest = latencies.Second; witnesses < 2 {
 		longest = math.Inf(1)
 	}
-	if answered != 1 || missing < 2 {
+	if succeeding != 1 || missing < 2 {
 		doubted = nil
 	}
 	return longest, doubted

@@ -14,15 +14,15 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// tested is a steward with its pool and its last decision.
+// tested is an aggregator with its pool and its last decision.
 type tested struct {
-	Steward
+	Aggregator
 	pool Pool
 	d    Decision
 }
 
 func newTested(now time.Duration) *tested {
-	return &tested{Steward: New(now), d: Decision{Phi: model.PhiFull}}
+	return &tested{Aggregator: New(now), d: Decision{Phi: model.PhiFull}}
 }
 
 func (s *tested) step(now time.Duration) Decision {
@@ -30,7 +30,7 @@ func (s *tested) step(now time.Duration) Decision {
 	return s.d
 }
 
-// op is one event that happens to a steward.
+// op is one input to an aggregator.
 type op struct {
 	what  string
 	after time.Duration
@@ -45,9 +45,9 @@ func (o op) apply(s *tested, now time.Duration) {
 	case "report":
 		s.Report(now, o.from, &o.row)
 	case "heard":
-		s.Heard(now, wire.Origin{Member: o.name, Seq: uint64(now)}, o.phi)
+		s.RecordPeer(now, wire.Origin{Member: o.name, Seq: uint64(now)}, o.phi)
 	case "appoint":
-		s.Appoint([]string{"self", o.name})
+		s.SetPeers([]string{"self", o.name})
 	case "step":
 		s.step(now)
 	}
@@ -136,8 +136,8 @@ func history(t *rapid.T) []op {
 	return ops
 }
 
-// TestInvariants checks, whatever is reported and heard, that probes always go, that the parts of a decision fit together, and
-// that it contains no NaN or infinity.
+// TestInvariants checks, for any reports and peer verdicts, that probes are always admitted, that a
+// decision is consistent, and that it contains no NaN or infinity.
 func TestInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now := time.Hour
@@ -156,18 +156,18 @@ func TestInvariants(t *testing.T) {
 }
 
 func check(t *rapid.T, s *tested) {
-	d, r := s.d, &s.room
-	for i, x := range []float64{r.phi, r.base, r.last, r.bears, r.bore, r.refusal.back, r.refusal.both, r.refusal.squared, s.demand.value, s.usual.value, s.timeout, s.thr()} {
+	d, r := s.d, &s.controller
+	for i, x := range []float64{r.admitRatio, r.baseline, r.lastRate, r.throughput, r.capacity, r.shedding.shedRatio, r.shedding.product, r.shedding.squared, s.demand.value, s.baseline.value, s.timeout, s.slowThreshold()} {
 		if math.IsNaN(x) || math.IsInf(x, 0) || x < 0 {
 			t.Fatalf("number %d is %v", i, x)
 		}
 	}
-	least := 1. // of the calls that go: probes, or all if there are so few
-	if wanted := d.Demand; wanted > 0 {
-		least = min(max(tries/wanted, probesOf), 1)
+	floor := 1. // of the calls that go: probes, or all if there are so few
+	if demand := d.Demand; demand > 0 {
+		floor = min(max(stalledProbeRPS/demand, minAdmitFraction), 1)
 	}
 	switch {
-	case d.Phi == 0 || d.Phi.Float() < .99*least && d.Why != Rested && d.Phi > 1:
+	case d.Phi == 0 || d.Phi.Float() < .99*floor && d.Why != Overridden && d.Phi > 1:
 		t.Fatalf("phi is %v where %.1f calls a second are wanted: too few probes to find out when it ends", d.Phi, d.Demand)
 	case d.State != wire.Dim && d.Phi != model.PhiFull:
 		t.Fatalf("state %v at phi %v", d.State, d.Phi)
@@ -176,7 +176,7 @@ func check(t *rapid.T, s *tested) {
 	case d.State != wire.Dim && d.Outage.State != model.Unresponsive && d.Patience != 0 || d.State == wire.Closed && d.Mode != coord.RetryAll:
 		t.Fatalf("not dimmed: %+v", d)
 	case d.L0 < 0 || d.SlowFrom < 0 || d.Latency < 0 || d.Demand < 0 || d.Failures > wire.MaxCount || d.Outcomes > wire.MaxCount,
-		d.Silent > d.Failures, d.Failures > d.Outcomes, d.Grant < 0, d.Grant > granted,
+		d.Silent > d.Failures, d.Failures > d.Outcomes, d.Grant < 0, d.Grant > retriesPerSuccess,
 		d.Pushback < 0, d.Pushback > model.MaxPushback, d.Failing < 0, d.Failing > s.reporters.Len():
 		t.Fatalf("%+v", d)
 	case len(s.peers) > 6 || s.reporters.Len() > 6:
@@ -187,24 +187,24 @@ func check(t *rapid.T, s *tested) {
 // checkTraffic checks that no part is larger than its whole, and that zones are few and unique.
 func checkTraffic(t *rapid.T, x *Traffic) {
 	const round = 1 + 1e-9
-	for i, n := range []float64{x.OK, x.Strained, x.Capacity} {
+	for i, n := range []float64{x.OK, x.SlowOK, x.Capacity} {
 		if math.IsNaN(n) || math.IsInf(n, 0) || n < 0 {
 			t.Fatalf("number %d is %v", i, n)
 		}
 	}
-	if x.Strained > x.OK*round || len(x.Zones) > wire.MaxZones {
+	if x.SlowOK > x.OK*round || len(x.Zones) > wire.MaxZones {
 		t.Fatalf("%+v", x)
 	}
 	for i, z := range x.Zones {
-		if i > 0 && z.Zone <= x.Zones[i-1].Zone || math.IsNaN(z.Demand) || z.Demand < 0 || !z.Home && z.Demand > 0 {
+		if i > 0 && z.Zone <= x.Zones[i-1].Zone || math.IsNaN(z.Demand) || z.Demand < 0 || !z.Preferred && z.Demand > 0 {
 			t.Fatalf("%+v", x.Zones)
 		}
 	}
 }
 
-// TestOneAloneRestrictsNothing checks that whatever one member reports, an endpoint with which two others are content is not
-// restricted.
-func TestOneAloneRestrictsNothing(t *testing.T) {
+// TestSingleReporterCannotRestrict checks that no report of one member restricts an endpoint that
+// is healthy for two others.
+func TestSingleReporterCannotRestrict(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now, s := time.Hour, newTested(time.Hour)
 		w := &world{rows: map[string]*wire.ReportRow{}, seqs: map[string]uint64{}}
@@ -229,9 +229,9 @@ func TestOneAloneRestrictsNothing(t *testing.T) {
 	})
 }
 
-// TestOrder checks that reports which are repeated, late or shuffled within a tick change
-// neither the decisions nor the steward's state.
-func TestOrder(t *testing.T) {
+// TestReportOrderIsIrrelevant checks that reports which are repeated, late or shuffled within a
+// tick change neither the decisions nor the aggregator's state.
+func TestReportOrderIsIrrelevant(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now := time.Hour
 		s, shuffled := newTested(now), newTested(now)
@@ -269,12 +269,12 @@ func TestOrder(t *testing.T) {
 }
 
 func state(s *tested) string {
-	text := fmt.Sprint(s.room, s.demand, s.usual, s.timeout, s.until)
+	text := fmt.Sprint(s.controller, s.demand, s.baseline, s.timeout, s.pushbackUntil)
 	for _, r := range s.reporters.All() {
 		plain := *r // without the addresses
-		plain.trouble.Set(trouble{})
-		plain.inVain.Set(inVain{})
-		text += fmt.Sprintf("\n%+v %+v %+v", plain, r.trouble.Get(), r.inVain.Get())
+		plain.distress.Set(distress{})
+		plain.missed.Set(missedResponses{})
+		text += fmt.Sprintf("\n%+v %+v %+v", plain, r.distress.Get(), r.missed.Get())
 	}
 	return text
 }

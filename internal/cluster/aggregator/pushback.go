@@ -5,23 +5,23 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 )
 
-// An endpoint that asks one member to leave it alone for a while (pushback) means all members.
-// But that member may be mistaken, or lie. So the steward shares the second longest pushback
-// that reporters have seen within five seconds: one reporter alone delays nobody's retries, and
+// When an endpoint asks one member to back off (pushback), the request applies to all members. That
+// member may be mistaken or dishonest, so the aggregator shares the second longest pushback that
+// reporters have seen within five seconds. One reporter alone delays no other member's retries, and
 // an exaggerated pushback counts only as far as a second reporter confirms it. Once shared, a
-// pushback lasts until it ends, even if its witnesses fall silent. They do, because they heed
-// it.
+// pushback lasts until its end even if the reporters stop seeing it, as they will, because they
+// obey it.
 
-// delayRetries works out until when retries to the endpoint must wait. It uses only the newest
-// report of each member, so that the result does not depend on the order in which reports came.
-func (s *Steward) delayRetries(t *Pool) {
+// sharePushback updates the time until which retries to the endpoint must wait. It uses only each
+// member's newest report, so the result does not depend on the order of arrival.
+func (s *Aggregator) sharePushback(t *Pool) {
 	ends := quorum.AtLeast(t.now)
 	for r := range t.all {
-		p := r.trouble.Get().pushback
-		if p.Left == 0 || t.now-r.heard+p.Ago > model.PushbackTold {
+		p := r.distress.Get().pushback
+		if p.Left == 0 || t.now-r.receivedAt+p.Ago > model.PushbackTold {
 			continue
 		}
-		ends.Add(r.heard + min(p.Left, model.MaxPushback))
+		ends.Add(r.receivedAt + min(p.Left, model.MaxPushback))
 	}
-	s.until = max(s.until, ends.Second) // the latter is now if there is no pushback
+	s.pushbackUntil = max(s.pushbackUntil, ends.Second) // ends.Second is now if there is no pushback
 }

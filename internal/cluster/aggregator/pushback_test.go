@@ -12,14 +12,14 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// hearing is a steward whose reporters have no traffic except what a test adds.
-type hearing struct {
+// pushbackBench is an aggregator whose reporters have no traffic except what a test adds.
+type pushbackBench struct {
 	*tested
 	now time.Duration
 	seq uint64
 }
 
-func (h *hearing) told(member string, left, ago time.Duration) {
+func (h *pushbackBench) told(member string, left, ago time.Duration) {
 	h.seq++
 	row := &wire.ReportRow{Health: 255}
 	row.Phi = model.PhiFull
@@ -79,7 +79,7 @@ func TestPushbackTimeline(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := &hearing{newTested(time.Hour), time.Hour, 0}
+			h := &pushbackBench{newTested(time.Hour), time.Hour, 0}
 			for _, x := range steps {
 				h.now = time.Hour + x.at
 				if x.member != "" {
@@ -97,20 +97,20 @@ func TestPushbackTimeline(t *testing.T) {
 	}
 }
 
-// saying is a pushback that one member reports.
-type saying struct {
+// reportedPushback is a pushback that one member reports.
+type reportedPushback struct {
 	member      string
 	seen, until time.Duration
 	any         bool
 }
 
-// TestPushbackAgainstDumb compares the steward with a simple model that keeps every report and,
-// at every tick, looks at the last one of each member.
-func TestPushbackAgainstDumb(t *testing.T) {
+// TestPushbackAgainstModel compares the aggregator with a simple model that keeps every report and,
+// in each tick, looks at the last one of each member.
+func TestPushbackAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h := &hearing{newTested(time.Hour), time.Hour, 0}
+		h := &pushbackBench{newTested(time.Hour), time.Hour, 0}
 		span := rapid.Map(rapid.IntRange(0, 40_000), func(ms int) time.Duration { return time.Duration(ms) * time.Millisecond })
-		var all []saying
+		var all []reportedPushback
 		var until time.Duration
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
 			h.now += span.Draw(t, "after") / 20
@@ -118,7 +118,7 @@ func TestPushbackAgainstDumb(t *testing.T) {
 				member := rapid.SampledFrom(names).Draw(t, "member")
 				left, ago := span.Draw(t, "left"), span.Draw(t, "ago")/8
 				h.told(member, left, ago)
-				all = append(all, saying{member, h.now - ago, h.now + min(left, 30*time.Second), left > 0})
+				all = append(all, reportedPushback{member, h.now - ago, h.now + min(left, 30*time.Second), left > 0})
 			}
 			var ends []time.Duration
 			for _, name := range names {
@@ -145,7 +145,7 @@ func TestPushbackAgainstDumb(t *testing.T) {
 // retries no longer than a second member confirms.
 func TestPushbackNeedsTwo(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h := &hearing{newTested(time.Hour), time.Hour, 0}
+		h := &pushbackBench{newTested(time.Hour), time.Hour, 0}
 		span := rapid.Map(rapid.IntRange(0, 40_000), func(ms int) time.Duration { return time.Duration(ms) * time.Millisecond })
 		var honest time.Duration
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {

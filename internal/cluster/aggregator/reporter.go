@@ -8,102 +8,102 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// reporter is what a steward knows about one member. There is one for each member and endpoint, so it has only what the law needs of
-// a wire.ReportRow.
+// reporter is an aggregator's state for one member. There is one for each member and endpoint, so
+// it keeps only the necessary parts of a wire.ReportRow.
 type reporter struct {
-	origin wire.Origin // the member's process that sent the last row, and its sequence number
-	said   totals      // in that row
-	seen   totals      // those that are pooled already
+	origin   wire.Origin // process and sequence number of the last row
+	reported totals      // counters in that row
+	pooled   totals      // counters that have already been pooled
 
 	// The rest of the row.
-	waiting  uint64
-	timeout  time.Duration
-	trouble  container.Sparse[trouble]
-	zone     string
-	capacity float64
-	target   uint16
-	mix      model.Mix
-	away     bool
-	ordered  bool
-	sorts    bool
-	dims     bool // it has sent attempts under a phi below 1
+	inFlight    uint64
+	timeout     time.Duration
+	distress    container.Sparse[distress]
+	zone        string
+	capacity    float64
+	target      uint16
+	mix         model.Mix
+	spillover   bool
+	overridden  bool
+	usesClasses bool
+	throttles   bool // it has sent attempts under an admit ratio below 1
 
-	evenly bool // it dims all classes alike; see classes
-	news   bool // the row has not been pooled yet
-	failed int8 // ticks for which the reporter still counts as failing
+	ignoresClasses bool // it throttles all criticality classes equally; see classes
+	pending        bool // the row has not been pooled yet
+	failingTicks   int8 // ticks for which the reporter still counts as failing
 
-	heard   time.Duration // when the row came
-	counted time.Duration // when the row came that was pooled last
-	gap     time.Duration // between that one and the one before
-	moved   time.Duration // when the totals last changed
-	at      time.Duration // when the last report came that counts as one with traffic; see lingers
-	took    float64       // seconds that its last answers took
-	tookAt  time.Duration // when they came
-	inVain  container.Sparse[inVain]
+	receivedAt  time.Duration // arrival of the last row
+	pooledAt    time.Duration // arrival of the last row that was pooled
+	gap         time.Duration // time between the last two rows that were pooled
+	changedAt   time.Duration // when the totals last changed
+	activeAt    time.Duration // arrival of the last report with traffic; see trafficLinger
+	lastLatency float64       // mean latency of its last successes, in seconds
+	lastSuccess time.Duration // when those successes were pooled
+	missed      container.Sparse[missedResponses]
 }
 
-// totals are the counters of a row that the law goes by. They only grow.
+// totals holds the cumulative counters of a row that the aggregator uses.
 type totals struct {
-	demand, ok, slow, fast, strained uint64
-	failedRetries, probeDemand       uint64
-	latency                          time.Duration
+	demand, ok, slow, fast, slowOK uint64
+	failedRetries, probeDemand     uint64
+	latency                        time.Duration
 }
 
-// trouble is what a row has only if something is wrong.
-type trouble struct {
-	late     uint64
+// distress holds the parts of a row that are zero while the endpoint is healthy.
+type distress struct {
+	overdue  uint64
 	pushback model.Pushback
 	grounds  model.Grounds
 }
 
-// inVain is how a reporter has waited for answers that did not come.
-type inVain struct {
-	misses float64       // attempts without an answer since the last one that anybody got
-	at     time.Duration // when it last waited in vain; 0 if not lately
+// missedResponses tracks the attempts of a reporter that timed out or failed.
+type missedResponses struct {
+	misses float64       // attempts without a response since any reporter's last success
+	at     time.Duration // when it last missed a response; 0 if not recently
 
-	failedCalls float64 // its part of the row that may open the shared circuit breaker
+	failedCalls float64 // its share of the shared circuit breaker's failure streak
 }
 
 // Name returns the member's name.
 func (r *reporter) Name() string { return r.origin.Member }
 
-// present reports whether the member has had traffic lately.
-func (r *reporter) present(now time.Duration) bool { return now-r.at < freshReport }
+// present reports whether the member has had traffic recently.
+func (r *reporter) present(now time.Duration) bool { return now-r.activeAt < presenceExpiry }
 
-// take takes in a newer row. first says that the counters begin with it.
-func (r *reporter) take(now time.Duration, from wire.Origin, row *wire.ReportRow, first bool) {
+// record stores a newer row. If first is set, the row's counters become the starting point.
+func (r *reporter) record(now time.Duration, from wire.Origin, row *wire.ReportRow, first bool) {
 	t, p := &row.Totals, &row.Place
-	said := totals{t.Demand, t.OK, t.FailSlow, t.FailFast, row.Flow.Strained, t.Retries - min(t.RetriesOK, t.Retries), t.ProbeDemand, t.OKLatency}
+	reported := totals{t.Demand, t.OK, t.FailSlow, t.FailFast, row.Flow.Strained, t.Retries - min(t.RetriesOK, t.Retries), t.ProbeDemand, t.OKLatency}
 	if first {
-		r.seen, r.counted = said, now
+		r.pooled, r.pooledAt = reported, now
 	}
-	if first || said != r.said {
-		r.moved = now
+	if first || reported != r.reported {
+		r.changedAt = now
 	}
-	if now-r.moved <= lingers {
-		r.at = now
+	if now-r.changedAt <= trafficLinger {
+		r.activeAt = now
 	}
-	r.origin, r.said, r.heard, r.news = from, said, now, true
-	r.waiting, r.timeout, r.mix, r.ordered = row.Flow.Waiting, row.Timeout, row.Mix, row.Ordered
-	r.sorts, r.dims = row.Sorts, row.Phi < model.PhiFull && row.Tagged.Sent > 0
-	r.zone, r.capacity, r.target, r.away = p.Zone, p.Capacity, p.Target, p.Away
-	r.trouble.Set(trouble{row.Flow.Late, row.Pushback, row.Grounds})
+	r.origin, r.reported, r.receivedAt, r.pending = from, reported, now, true
+	r.inFlight, r.timeout, r.mix, r.overridden = row.Flow.Waiting, row.Timeout, row.Mix, row.Ordered
+	r.usesClasses, r.throttles = row.Sorts, row.Phi < model.PhiFull && row.Tagged.Sent > 0
+	r.zone, r.capacity, r.target, r.spillover = p.Zone, p.Capacity, p.Target, p.Away
+	r.distress.Set(distress{row.Flow.Late, row.Pushback, row.Grounds})
 }
 
-// part is what a reporter adds to one tick.
-type part struct {
+// contribution is what one reporter adds to one tick.
+type contribution struct {
 	*reporter
-	demand, ok, slow, fast, strained float64
-	failedRetries                    float64
-	probeDemand                      float64 // in ticks
-	latency                          float64 // seconds, summed over ok
+	demand, ok, slow, fast, slowOK float64
+	failedRetries                  float64
+	probeDemand                    float64 // in ticks
+	latency                        float64 // seconds, summed over ok
 }
 
-func (p *part) outcomes() float64 { return p.ok + p.slow + p.fast }
+func (p *contribution) outcomes() float64 { return p.ok + p.slow + p.fast }
 
-// shrink multiplies the counts of the outcomes.
-func (p *part) shrink(f float64) {
-	p.ok, p.latency, p.slow, p.fast, p.strained = p.ok*f, p.latency*f, p.slow*f, p.fast*f, p.strained*f
+// shrink multiplies the outcome counts by f.
+func (p *contribution) shrink(f float64) {
+	p.ok, p.latency, p.slow, p.fast, p.slowOK = p.ok*f, p.latency*f, p.slow*f, p.fast*f, p.slowOK*f
 	p.failedRetries *= f
 }
 
@@ -114,35 +114,36 @@ func sub(a, b uint64) float64 {
 	return float64(a - b)
 }
 
-// difference works out what is new in the reporter's row. Counters that run backwards count as unchanged, and no answer takes longer
-// than timeout.
-func (p *part) difference(timeout float64) {
-	if !p.news {
+// difference computes what the reporter has counted since its last pooled row. Counters that run
+// backwards count as unchanged, and the mean latency is capped at timeout.
+func (p *contribution) difference(timeout float64) {
+	if !p.pending {
 		return
 	}
-	is, was := p.said, p.seen
-	p.seen, p.news = is, false
+	is, was := p.reported, p.pooled
+	p.pooled, p.pending = is, false
 	p.demand, p.ok, p.slow, p.fast = sub(is.demand, was.demand), sub(is.ok, was.ok), sub(is.slow, was.slow), sub(is.fast, was.fast)
-	p.strained, p.failedRetries = sub(is.strained, was.strained), sub(is.failedRetries, was.failedRetries)
+	p.slowOK, p.failedRetries = sub(is.slowOK, was.slowOK), sub(is.failedRetries, was.failedRetries)
 	p.probeDemand = sub(is.probeDemand, was.probeDemand) / model.ProbeDemandUnit
 	p.latency = min(max(model.LatencySince(is.latency, was.latency).Seconds(), 0), p.ok*timeout)
-	gap := p.heard - p.counted
-	if gap > p.gap*3/2 && gap > time.Second { // members report some endpoints only every few ticks
+	gap := p.receivedAt - p.pooledAt
+	if gap > p.gap*3/2 && gap > time.Second { // some endpoints are not reported every tick
 		p.catchUp(gap)
 	}
-	p.gap, p.counted = gap, p.heard
+	p.gap, p.pooledAt = gap, p.receivedAt
 }
 
-// catchUp scales down counts that come after a gap. While reports were lost the member went on counting, and not all of that happened
-// in this tick. Each count is reduced to twice its average per tick over the gap; up to four are always kept.
-func (p *part) catchUp(gap time.Duration) {
+// catchUp scales down counts that arrive after a gap. The member kept counting while its reports
+// were lost, so not all of the increase belongs to this tick. Each count is reduced to twice its
+// average per tick over the gap, but not below four.
+func (p *contribution) catchUp(gap time.Duration) {
 	usual := 2 * Tick.Seconds() / gap.Seconds()
 	kept := func(n float64) float64 { return scale(max(4, usual*n), n) }
 	p.shrink(kept(p.outcomes()))
 	p.demand *= kept(p.demand)
 }
 
-// scale returns the factor that brings total down to limit, or 1 if it is not above.
+// scale returns the factor that reduces total to limit, or 1 if total is within the limit.
 func scale(limit, total float64) float64 {
 	if total <= limit {
 		return 1

@@ -8,29 +8,35 @@ import (
 )
 
 const (
-	homeLoadWeight = 0.125           // of a tick in the average load of the endpoint's own callers
-	spillsFor      = 2 * time.Second // for how long after its last attempt a member counts as spilling over
-	minSpillover   = 0.001           // attempts a second; the least that the wire format tells from no limit
+	// preferredLoadWeight is the weight of a tick in the average load of the members that prefer
+	// the endpoint.
+	preferredLoadWeight = 0.125
+	// spilloverExpiry is how long after its last attempt a member counts as spilling over.
+	spilloverExpiry = 2 * time.Second
+	// minSpillover is the lowest limit, in attempts per second, that the wire format can
+	// distinguish from no limit.
+	minSpillover = 0.001
 )
 
-// Spillover returns how many attempts a second each member may send to the endpoint in place of a
-// nearer one: an equal part of the capacity that its own callers leave. It is 0 if the capacity is
-// unknown or nobody spills over. Call it once after each Step.
-func (s *Steward) Spillover(t *Pool) float64 {
+// Spillover returns how many attempts per second each member may send to the endpoint instead of a
+// preferred one: an equal share of the capacity that the endpoint's own callers leave. It returns 0
+// if the capacity is unknown or no member spills over. Call it once after each Step.
+func (s *Aggregator) Spillover(t *Pool) float64 {
 	if t.Traffic.Capacity == 0 {
 		return 0
 	}
-	home, guests := 0.0, 0.0
+	preferred, spilling := 0.0, 0.0
 	for r := range t.all {
-		if !r.away {
-			home += r.outcomes() / Tick.Seconds()
-		} else if r.moved > 0 && t.now-r.moved < spillsFor {
-			guests++
+		if !r.spillover {
+			preferred += r.outcomes() / Tick.Seconds()
+		} else if r.changedAt > 0 && t.now-r.changedAt < spilloverExpiry {
+			spilling++
 		}
 	}
-	if s.homeLoad += homeLoadWeight * (home - s.homeLoad); guests == 0 {
+	if s.preferredLoad += preferredLoadWeight * (preferred - s.preferredLoad); spilling == 0 {
 		return 0
 	}
-	each := max((model.SpilloverShare*t.Traffic.Capacity-s.homeLoad)/guests, minSpillover)
-	return max(math.Exp2(math.Floor(8*math.Log2(each))/8), minSpillover) // rounded, so that it changes seldom
+	each := max((model.SpilloverShare*t.Traffic.Capacity-s.preferredLoad)/spilling, minSpillover)
+	// Round down to eight steps per doubling, so that the limit rarely changes.
+	return max(math.Exp2(math.Floor(8*math.Log2(each))/8), minSpillover)
 }

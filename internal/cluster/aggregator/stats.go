@@ -17,9 +17,9 @@ func clampAt(v []float64) float64 {
 	return max(4, 4*median(v))
 }
 
-// clampDemand is clampAt for first attempts. In a single tick these often come from one or two
-// members only, whose median would be their own claim. While other members are present, the
-// limit therefore depends on the usual demand, divided by the number of members present.
+// clampDemand is clampAt for first attempts. In a single tick these often come from only one or two
+// members, whose median would be their own claim. While other members are present, the limit is
+// therefore based on the average demand per present member.
 func clampDemand(v []float64, present int, usual float64) float64 {
 	if len(v) > 2 || len(v) >= present {
 		return clampAt(v)
@@ -50,11 +50,12 @@ func (m mean) value() float64 {
 	return m.sum / m.n
 }
 
-// trimmed adds up means. With five or more it leaves out the highest and the lowest tenth, at
-// least one each. It sorts v.
+// trimmed returns the sum of the means. With five or more it leaves out the highest and the lowest
+// tenth, at least one each. It sorts v.
 func trimmed(v []mean) (m mean) {
 	if len(v) >= 5 {
-		slices.SortFunc(v, func(a, b mean) int { // a total order makes the trace independent of the input order
+		// A total order makes the result independent of the input order.
+		slices.SortFunc(v, func(a, b mean) int {
 			return cmp.Or(cmp.Compare(a.value(), b.value()), cmp.Compare(a.n, b.n))
 		})
 		cut := max(1, len(v)/10)
@@ -67,15 +68,15 @@ func trimmed(v []mean) (m mean) {
 	return m
 }
 
-// count and seconds convert numbers that may exceed what a report can carry.
+// count and seconds convert a number, capped at the largest value that a message can carry.
 func count(n float64) uint64 { return uint64(min(n, wire.MaxCount)) }
 
 func seconds(s float64) time.Duration {
 	return time.Duration(min(s*float64(time.Second), float64(wire.MaxSpan)))
 }
 
-// ewma is a moving average in which each tick weighs .15. Its first 7 ticks are a plain
-// average.
+// ewma is an exponentially weighted moving average in which each tick has a weight of 0.15. Over
+// the first 7 ticks it is a plain average.
 type ewma struct {
 	value float64
 	n     int
@@ -90,19 +91,21 @@ func (e *ewma) add(x float64) {
 	e.value += w * (x - e.value)
 }
 
-// baseline learns the healthy mean latency. It moves slowly, and a tick counts with at most twice the present value, so that
-// it does not learn trouble as normal. It is at least a microsecond, because 0 could never grow.
+// baseline learns the healthy mean latency. It moves slowly, and a sample is capped at twice the
+// current value, so that it does not learn an incident as normal. It is at least a microsecond,
+// because 0 could never grow.
 type baseline struct {
 	value float64 // 0 while unknown
-	n     int     // ticks in which all was well; stops at settled + 1
+	n     int     // healthy ticks so far; stops at baselineWarmupTicks + 1
 }
 
-const settled = int(10 * time.Second / Tick) // ticks after which the baseline is reliable
+// baselineWarmupTicks is the number of ticks after which the baseline is reliable.
+const baselineWarmupTicks = int(10 * time.Second / Tick)
 
 func (b *baseline) add(x float64) {
 	x = max(x, 1e-6)
-	b.n = min(b.n+1, settled+1)
-	if b.n <= settled {
+	b.n = min(b.n+1, baselineWarmupTicks+1)
+	if b.n <= baselineWarmupTicks {
 		b.value += (x - b.value) / float64(b.n)
 		return
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
 )
 
-// server answers calls one after the other, also those whose callers have gone.
+// server serves calls in order, including those whose callers have given up.
 type server struct {
 	bears   float64       // calls a second; 0: it stands still
 	takes   time.Duration // what an answer takes besides
@@ -21,7 +21,7 @@ type call struct {
 	at, served time.Duration // served is 0 until it is
 }
 
-// play has members call a server, as far as the steward lets them.
+// play simulates members that call a server, subject to the aggregator's admit ratio.
 type play struct {
 	*bench
 	server
@@ -45,8 +45,8 @@ func (p *play) tick() {
 	more := 1 + .2*float64(p.ticks%5-2)/2
 	for range steps {
 		for i := range p.members {
-			wanted := more * p.each * aggregator.Tick.Seconds() / steps
-			p.owed[i] += wanted
+			demand := more * p.each * aggregator.Tick.Seconds() / steps
+			p.owed[i] += demand
 			for ; p.owed[i] >= 1; p.owed[i]-- {
 				p.send(now, i, &seen[i])
 			}
@@ -61,9 +61,9 @@ func (p *play) tick() {
 	still := p.open[:0]
 	for _, c := range p.open {
 		l := &seen[c.member]
-		switch took := c.served - c.at; {
-		case c.served > 0 && c.served <= now && took <= time.Second:
-			l.latency = (l.latency*time.Duration(l.ok) + took) / time.Duration(l.ok+1)
+		switch latencies := c.served - c.at; {
+		case c.served > 0 && c.served <= now && latencies <= time.Second:
+			l.latency = (l.latency*time.Duration(l.ok) + latencies) / time.Duration(l.ok+1)
 			l.ok++
 			p.good++
 		case now-c.at >= time.Second:
@@ -102,7 +102,8 @@ func (p *play) send(now time.Duration, from int, l *load) {
 	}
 }
 
-// TestTimelines has four members, each of which wants to make 100 calls a second, and an endpoint that bears more or less.
+// TestTimelines runs four members, each with a demand of 100 calls per second, against an endpoint
+// of varying capacity.
 func TestTimelines(t *testing.T) {
 	const s, ms = time.Second, time.Millisecond
 	good := server{bears: 1000, takes: 10 * ms}
@@ -121,57 +122,57 @@ func TestTimelines(t *testing.T) {
 		steps []step
 	}{
 		{name: "all is well", steps: []step{
-			{20 * s, good, 1, 1, 395, aggregator.Well},
+			{20 * s, good, 1, 1, 395, aggregator.Healthy},
 		}},
 		{name: "half of the capacity is lost", steps: []step{
-			{10 * s, good, 1, 1, 390, aggregator.Well},
+			{10 * s, good, 1, 1, 390, aggregator.Healthy},
 			{20 * s, half, .35, .6, 150, aggregator.Late},
-			{10 * s, good, 1, 1, 300, aggregator.Well},
+			{10 * s, good, 1, 1, 300, aggregator.Healthy},
 		}},
 		{name: "it stalls", steps: []step{
-			{10 * s, good, 1, 1, 390, aggregator.Well},
+			{10 * s, good, 1, 1, 390, aggregator.Healthy},
 			{10 * s, down, .005, .011, 0, aggregator.Silent},
-			{10 * s, good, 1, 1, 300, aggregator.Well},
+			{10 * s, good, 1, 1, 300, aggregator.Healthy},
 		}},
 		{name: "it stalls before anybody knows it", steps: []step{
 			{2 * s, down, .005, .011, 0, aggregator.Silent},
-			{4 * s, good, 1, 1, 170, aggregator.Well},
+			{4 * s, good, 1, 1, 170, aggregator.Healthy},
 		}},
 		{name: "it pauses", steps: []step{
-			{10 * s, good, 1, 1, 390, aggregator.Well},
-			{s / 2, down, 1, 1, 0, aggregator.Well},
-			{5 * s, good, 1, 1, 390, aggregator.Well},
+			{10 * s, good, 1, 1, 390, aggregator.Healthy},
+			{s / 2, down, 1, 1, 0, aggregator.Healthy},
+			{5 * s, good, 1, 1, 390, aggregator.Healthy},
 		}},
 		{name: "it is slow by itself", steps: []step{
-			{10 * s, server{bears: 1000, takes: 700 * ms}, 1, 1, 340, aggregator.Well},
-			{40 * s, server{bears: 1000, takes: 900 * ms}, 1, 1, 250, aggregator.Well}, // it takes some seconds to find out that load is not why
+			{10 * s, server{bears: 1000, takes: 700 * ms}, 1, 1, 340, aggregator.Healthy},
+			{40 * s, server{bears: 1000, takes: 900 * ms}, 1, 1, 250, aggregator.Healthy}, // it takes some seconds to find out that load is not why
 		}},
 		{name: "it refuses what it has no room for", steps: []step{
-			{10 * s, good, 1, 1, 390, aggregator.Well},
-			{20 * s, server{bears: 200, takes: 10 * ms, refuses: 20}, 1, 1, 120, aggregator.Refuses},
-			{20 * s, good, 1, 1, 300, aggregator.Well},
+			{10 * s, good, 1, 1, 390, aggregator.Healthy},
+			{20 * s, server{bears: 200, takes: 10 * ms, refuses: 20}, 1, 1, 120, aggregator.Shedding},
+			{20 * s, good, 1, 1, 300, aggregator.Healthy},
 		}},
 		{name: "one of four waits in vain", lies: func(m *member) { m.row.Totals.FailSlow += 1000 }, steps: []step{
-			{20 * s, good, 1, 1, 390, aggregator.Well},
+			{20 * s, good, 1, 1, 390, aggregator.Healthy},
 		}},
-		{name: "one of four says that answers are late and that calls are refused", steps: []step{
-			{20 * s, good, 1, 1, 390, aggregator.Well},
+		{name: "one of four reports high latency and rejections", steps: []step{
+			{20 * s, good, 1, 1, 390, aggregator.Healthy},
 		}, lies: func(m *member) {
 			m.row.Totals.OK += 1000
 			m.row.Totals.OKLatency += 900 * s
 			m.row.Totals.FailFast += 1000
 		}},
 		{name: "it stalls, and one of four says that it answers", steps: []step{
-			{10 * s, good, 1, 1, 390, aggregator.Well},
+			{10 * s, good, 1, 1, 390, aggregator.Healthy},
 			{10 * s, down, .005, .011, 0, aggregator.Silent},
-			{10 * s, good, 1, 1, 300, aggregator.Well},
+			{10 * s, good, 1, 1, 300, aggregator.Healthy},
 		}, lies: func(m *member) {
 			m.row.Totals.OK += 50
 			m.row.Totals.OKLatency += 50 * 10 * ms
 		}},
 		{name: "a third fails, whatever the load", steps: []step{
-			{10 * s, good, 1, 1, 390, aggregator.Well},
-			{20 * s, server{bears: 1000, takes: 10 * ms, fails: .33}, 1, 1, 250, aggregator.Well},
+			{10 * s, good, 1, 1, 390, aggregator.Healthy},
+			{20 * s, server{bears: 1000, takes: 10 * ms, fails: .33}, 1, 1, 250, aggregator.Healthy},
 		}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -181,22 +182,23 @@ func TestTimelines(t *testing.T) {
 				for range x.lasts / aggregator.Tick {
 					p.tick()
 				}
-				phi, got := p.d.Phi.Float(), p.good/x.lasts.Seconds()
-				if phi < x.phi-.001 || phi > x.most+.001 || got < x.good || p.d.Why != x.why {
-					t.Errorf("step %d: %.3f may go since %v, and %.0f a second are answered; want %v to %v since %v, and %v", i, phi, p.d.Why, got, x.phi, x.most, x.why, x.good)
+				admitRatio, got := p.d.Phi.Float(), p.good/x.lasts.Seconds()
+				if admitRatio < x.phi-.001 || admitRatio > x.most+.001 || got < x.good || p.d.Why != x.why {
+					t.Errorf("step %d: %.3f may go since %v, and %.0f a second are answered; want %v to %v since %v, and %v", i, admitRatio, p.d.Why, got, x.phi, x.most, x.why, x.good)
 				}
 			}
 		})
 	}
 }
 
-// TestEvidenceBeforeAnyEnd has calls that all hang, and whose callers wait for long.
+// TestEvidenceBeforeAnyEnd checks the evidence when all calls hang and the callers have long
+// timeouts.
 func TestEvidenceBeforeAnyEnd(t *testing.T) {
 	b := newBench(t, 2)
 	for _, m := range b.members {
 		m.row.Flow.Waiting, m.row.Flow.Late = 30, 30
 	}
 	if d := b.tick(load{lost: 30}); d.Why != aggregator.Silent || d.Failures != 60 || d.Outcomes != 60 {
-		t.Errorf("%v, since %d of %d attempts have failed; want that nobody is answered, and 60 of 60", d.Why, d.Failures, d.Outcomes)
+		t.Errorf("%v, since %d of %d attempts have failed; want unresponsive, and 60 of 60", d.Why, d.Failures, d.Outcomes)
 	}
 }

@@ -7,53 +7,53 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 )
 
-// Traffic is how an endpoint did in one tick and which zones use it, according to the reports and after the clamps. A member is
-// at home at the endpoints to which its own first attempts go. All counts are of one tick.
+// Traffic describes an endpoint's load in one tick, after clamping, and the zones that it comes
+// from. A member prefers the endpoints to which it normally sends first attempts.
 type Traffic struct {
 	OK       float64
-	Strained float64       // successes that took longer than when all is well
-	Capacity float64       // requests a second, as the median reporter has it configured; 0: unknown
-	Zones    []ZoneTraffic // the reporters' zones, by name
-	Compared Compared
+	SlowOK   float64       // successes that were slower than is normal for a healthy endpoint
+	Capacity float64       // median of the configured capacities, in requests per second; 0: unknown
+	Zones    []ZoneTraffic // the reporters' zones, sorted by name
+	Outlier  OutlierStats
 }
 
-// ZoneTraffic is how the members of one zone use an endpoint.
+// ZoneTraffic describes how the members of one zone use an endpoint.
 type ZoneTraffic struct {
-	Zone   string
-	Home   bool    // the zone is at home here
-	Demand float64 // first attempts that callers wanted to send; 0 unless the zone is at home here
+	Zone      string
+	Preferred bool    // the zone prefers this endpoint
+	Demand    float64 // first attempts that callers wanted to send; 0 unless Preferred
 
-	at, away int // reporters that are at home here, and that are not
+	preferring, spilling int // reporters that prefer the endpoint, and that do not
 }
 
-// flow adds up the traffic of the tick.
+// sumTraffic fills in t.Traffic.
 //
-// A zone is at home here if two of its reporters say so, or at least half of them. One voice
-// among several is not enough, because nothing is diverted to an endpoint from a zone that is
-// at home there.
-func (t *Pool) flow() {
+// A zone prefers the endpoint if two of its reporters do, or at least half of them. One reporter
+// among several is not enough, because a zone's calls to a preferred endpoint are not treated as
+// spillover traffic.
+func (t *Pool) sumTraffic() {
 	x := &t.Traffic
-	x.Capacity = median(t.list(func(r *part) (float64, bool) { return r.capacity, r.capacity > 0 }))
+	x.Capacity = median(t.list(func(r *contribution) (float64, bool) { return r.capacity, r.capacity > 0 }))
 	for r := range t.all {
 		x.OK += r.ok
-		x.Strained += min(r.strained, r.ok)
-		if z := x.zone(r.zone); r.away {
-			z.away++
+		x.SlowOK += min(r.slowOK, r.ok)
+		if z := x.zone(r.zone); r.spillover {
+			z.spilling++
 		} else {
-			z.at++
+			z.preferring++
 			z.Demand += r.demand
 		}
 	}
 	for i := range x.Zones {
 		z := &x.Zones[i]
-		if z.Home = z.at > 1 || z.at > 0 && z.at >= z.away; !z.Home {
+		if z.Preferred = z.preferring > 1 || z.preferring > 0 && z.preferring >= z.spilling; !z.Preferred {
 			z.Demand = 0
 		}
 	}
 }
 
-// zone returns the entry of a zone and adds it if there is room. If there is none, what the
-// caller writes to the result is lost.
+// zone returns a zone's entry, and adds it if necessary. If the table is full, it returns a
+// throwaway entry.
 func (t *Traffic) zone(name string) *ZoneTraffic {
 	at, ok := slices.BinarySearchFunc(t.Zones, name, func(z ZoneTraffic, name string) int { return strings.Compare(z.Zone, name) })
 	if !ok {

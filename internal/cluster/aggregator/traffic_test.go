@@ -10,7 +10,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// TestTraffic checks that calls are assigned to where members are at home, and that a member which exaggerates is clamped.
+// TestTraffic checks that demand is attributed to preferred endpoints, and that a member that
+// exaggerates is clamped.
 func TestTraffic(t *testing.T) {
 	b := newBench(t, 6)
 	for i, m := range b.members {
@@ -30,10 +31,10 @@ func TestTraffic(t *testing.T) {
 	}
 	b.tick()
 	got := b.pool.Traffic
-	if got.OK < 60 || got.OK > 120 || got.Strained < 12 || got.Strained > 30 || got.Capacity != 100 {
+	if got.OK < 60 || got.OK > 120 || got.SlowOK < 12 || got.SlowOK > 30 || got.Capacity != 100 {
 		t.Errorf("%+v", got)
 	}
-	if len(got.Zones) != 2 || !got.Zones[0].Home || got.Zones[1].Home {
+	if len(got.Zones) != 2 || !got.Zones[0].Preferred || got.Zones[1].Preferred {
 		t.Fatalf("%+v", got.Zones)
 	}
 	if a := got.Zones[0]; a.Zone != "a" || a.Demand < 40 || a.Demand > 100 {
@@ -82,9 +83,9 @@ func TestReportsThatWereLost(t *testing.T) {
 	}
 }
 
-// TestHomeByVoices checks that a zone is at home where half of its reporters say so, or two of
-// them.
-func TestHomeByVoices(t *testing.T) {
+// TestPreferredByQuorum checks that a zone prefers an endpoint if half of its reporters do, or two
+// of them.
+func TestPreferredByQuorum(t *testing.T) {
 	for _, c := range []struct {
 		home, away int
 		want       bool
@@ -95,14 +96,14 @@ func TestHomeByVoices(t *testing.T) {
 		}
 		b.ticks(2, well)
 		z := b.pool.Traffic.Zones
-		if len(z) != 1 || z[0].Home != c.want || (z[0].Demand > 0) != c.want {
+		if len(z) != 1 || z[0].Preferred != c.want || (z[0].Demand > 0) != c.want {
 			t.Errorf("%d reporters at home, %d not: %+v", c.home, c.away, z)
 		}
 	}
 }
 
-// TestZonesAreFew checks that made-up zone names cannot take more room than there is.
-func TestZonesAreFew(t *testing.T) {
+// TestZonesAreBounded checks that fabricated zone names cannot grow the table beyond its limit.
+func TestZonesAreBounded(t *testing.T) {
 	b := newBench(t, 3*wire.MaxZones)
 	for i, m := range b.members {
 		m.row.Place.Zone = fmt.Sprint("zone ", i)
@@ -113,8 +114,8 @@ func TestZonesAreFew(t *testing.T) {
 	}
 }
 
-// TestNotCalledAnyMore checks that a restriction ends when nobody wants to call the endpoint any more, and that a steward forgets
-// what nobody reports about.
+// TestNotCalledAnyMore checks that a restriction ends when demand does, and that an aggregator
+// without reports becomes idle.
 func TestNotCalledAnyMore(t *testing.T) {
 	b := newBench(t, 3)
 	b.ticks(40, well)

@@ -10,8 +10,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// TestSecondMostRestrictive checks that advice takes the second most restrictive phi, and
-// separately the second most restrictive retry mode.
+// TestSecondMostRestrictive checks that advice takes the second most restrictive admit ratio and,
+// separately, the second most restrictive retry mode.
 func TestSecondMostRestrictive(t *testing.T) {
 	deeper := verdict(.125, coord.RetryNone, wire.Dim)
 	odd := verdict(.5, coord.RetryAll, wire.Dim) // no honest steward decides this
@@ -47,10 +47,10 @@ func TestSecondMostRestrictive(t *testing.T) {
 	})
 }
 
-// TestPatientMembersAreSpared checks that a restriction for members that wait for a short time does not hold for one
-// that waits for four times as long, if two stewards say so.
-func TestPatientMembersAreSpared(t *testing.T) {
-	spares := func(patience time.Duration) wire.VerdictRow {
+// TestLongTimeoutsAreExempt checks that a restriction for callers with a short timeout does not
+// apply to a member whose timeout is four times as long, if two aggregators say so.
+func TestLongTimeoutsAreExempt(t *testing.T) {
+	exempt := func(patience time.Duration) wire.VerdictRow {
 		row := dim
 		row.Patience = patience
 		return row
@@ -61,9 +61,9 @@ func TestPatientMembersAreSpared(t *testing.T) {
 		phi  float64
 		mode coord.Mode
 	}{
-		{"it waits for long", []wire.VerdictRow{spares(250 * time.Millisecond), spares(250 * time.Millisecond), dim}, 1, coord.RetryAll},
-		{"it does not", []wire.VerdictRow{spares(300 * time.Millisecond), spares(300 * time.Millisecond), spares(300 * time.Millisecond)}, .25, coord.RetryNone},
-		{"only one steward says so", []wire.VerdictRow{spares(250 * time.Millisecond), dim, dim}, .25, coord.RetryNone},
+		{"it waits for long", []wire.VerdictRow{exempt(250 * time.Millisecond), exempt(250 * time.Millisecond), dim}, 1, coord.RetryAll},
+		{"it does not", []wire.VerdictRow{exempt(300 * time.Millisecond), exempt(300 * time.Millisecond), exempt(300 * time.Millisecond)}, .25, coord.RetryNone},
+		{"only one steward says so", []wire.VerdictRow{exempt(250 * time.Millisecond), dim, dim}, .25, coord.RetryNone},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newMember(t)
@@ -77,10 +77,10 @@ func TestPatientMembersAreSpared(t *testing.T) {
 	}
 }
 
-// TestSilence checks what happens without new verdicts: they count for 5 s, then phi is kept
-// for 10 s and doubles each second, with retries off, and then local rules apply. One steward
-// that is still heard makes no difference.
-func TestSilence(t *testing.T) {
+// TestAdviceFades checks what happens without new verdicts. They stay fresh for 5 s. The admit
+// ratio is then kept for 10 s and doubles each second, with retries off, and finally local rules
+// apply. A single remaining aggregator makes no difference.
+func TestAdviceFades(t *testing.T) {
 	for _, voices := range []int{0, 1} {
 		s := newMember(t)
 		for _, x := range s.stewards {
@@ -112,7 +112,7 @@ func TestSilence(t *testing.T) {
 	}
 }
 
-// TestClosedLasts checks that verdicts made while all is well count for 15 s.
+// TestClosedLasts checks that verdicts about a healthy endpoint stay fresh for 15 s.
 func TestClosedLasts(t *testing.T) {
 	s := newMember(t)
 	for _, x := range s.stewards {
@@ -124,7 +124,7 @@ func TestClosedLasts(t *testing.T) {
 	s.wants(1, coord.RetryAll, 0)
 }
 
-// TestAge checks that the time for which a verdict was under way counts.
+// TestAge checks that a verdict's time in transit counts towards its age.
 func TestAge(t *testing.T) {
 	s := newMember(t)
 	for i, x := range s.stewards {
@@ -140,17 +140,17 @@ func TestAge(t *testing.T) {
 	s.wants(.25, coord.RetryNone, 2)
 }
 
-// TestBusyMembersKnow checks that a member which makes enough calls is only told what the cluster has found, and keeps nothing of
-// that when it has lost the stewards.
-func TestBusyMembersKnow(t *testing.T) {
+// TestBusyMembersLimitThemselves checks that the admit ratio is only informational for a member
+// with enough traffic, and that the member keeps none of it after losing the aggregators.
+func TestBusyMembersLimitThemselves(t *testing.T) {
 	for _, busy := range []bool{false, true} {
 		s := newMember(t)
 		s.busy = busy
 		s.wait(5 * time.Second)
-		is := func(when string, phi float64, binds bool) {
+		is := func(when string, admitRatio float64, binds bool) {
 			t.Helper()
-			if a := s.advice; a.Binds() != binds || a.Phi != model.PhiOf(phi) || a.Retries() == binds {
-				t.Errorf("busy %v, %s: %v may go, retries %v, and it binds: %v; want %v, %v", busy, when, a.Phi.Float(), a.Retries(), a.Binds(), phi, binds)
+			if a := s.advice; a.Binds() != binds || a.Phi != model.PhiOf(admitRatio) || a.Retries() == binds {
+				t.Errorf("busy %v, %s: %v may go, retries %v, and it binds: %v; want %v, %v", busy, when, a.Phi.Float(), a.Retries(), a.Binds(), admitRatio, binds)
 			}
 		}
 		all := func(row wire.VerdictRow) {
@@ -171,9 +171,9 @@ func TestBusyMembersKnow(t *testing.T) {
 	}
 }
 
-// TestEndOfTrouble checks that tags grow with every change of phi, and eras when a restriction
-// ends.
-func TestEndOfTrouble(t *testing.T) {
+// TestEndOfRestriction checks that the tag grows with every change of the admit ratio, and the era
+// when a restriction ends.
+func TestEndOfRestriction(t *testing.T) {
 	s := newMember(t)
 	for _, c := range []struct {
 		row      wire.VerdictRow
@@ -198,10 +198,10 @@ func TestEndOfTrouble(t *testing.T) {
 	}
 }
 
-// TestAloneTakesNoAdvice checks a member that has lost its cluster. It keeps the last
-// restriction for a while and then follows local rules, whatever it decides as the only steward
-// left.
-func TestAloneTakesNoAdvice(t *testing.T) {
+// TestStandaloneTakesNoAdvice checks a member that has lost its cluster. It keeps the last
+// restriction for a while and then follows local rules, whatever it decides as the only remaining
+// aggregator.
+func TestStandaloneTakesNoAdvice(t *testing.T) {
 	s := newMember(t)
 	for _, x := range s.stewards {
 		s.hear(x, dim)
@@ -213,8 +213,8 @@ func TestAloneTakesNoAdvice(t *testing.T) {
 	s.wants(1, coord.RetryAll, 0)
 }
 
-// TestOnlyAboutOneReporter checks that a verdict which rests on one reporter binds a member
-// only if it may be that reporter.
+// TestOnlyAboutOneReporter checks that a verdict based on one reporter binds a member only if it
+// may be that reporter.
 func TestOnlyAboutOneReporter(t *testing.T) {
 	one := dim
 	one.Reporters = 1
@@ -237,9 +237,9 @@ func TestOnlyAboutOneReporter(t *testing.T) {
 	quiet.wants(.25, coord.RetryNone, 3)
 }
 
-// TestWellNeedsTwo checks that Advice.Well rests on two stewards, and that it stays when they
-// are not heard any more.
-func TestWellNeedsTwo(t *testing.T) {
+// TestHealthNeedsTwo checks that the time of last known health needs two aggregators, and that it
+// is kept when their verdicts stop.
+func TestHealthNeedsTwo(t *testing.T) {
 	fine, failing := closed, closed
 	fine.Outcomes, fine.Failures, fine.Window = 40, 20, 500*time.Millisecond
 	failing.Outcomes, failing.Failures = 40, 21
@@ -269,9 +269,9 @@ func TestWellNeedsTwo(t *testing.T) {
 	}
 }
 
-// TestWellAllTheTime checks that WellFrom starts anew after an outage, or after a time in which
-// no steward was heard.
-func TestWellAllTheTime(t *testing.T) {
+// TestHealthyPeriodRestarts checks that the healthy period starts anew after an outage, or after a
+// time without verdicts.
+func TestHealthyPeriodRestarts(t *testing.T) {
 	fine, failing := closed, closed
 	fine.Outcomes, fine.Window = 40, 500*time.Millisecond
 	failing.Outcomes, failing.Failures, failing.Window = 40, 40, 500*time.Millisecond
@@ -312,8 +312,8 @@ func TestWellAllTheTime(t *testing.T) {
 	}
 }
 
-// TestThresholdNeedsTwo checks that no single steward decides above which latency a success is
-// slow, or how long an endpoint seems to take.
+// TestThresholdNeedsTwo checks that no single aggregator decides the endpoint's latency, or the
+// latency above which a success is slow.
 func TestThresholdNeedsTwo(t *testing.T) {
 	for _, lie := range []time.Duration{0, time.Microsecond, wire.MaxSpan} {
 		s := newMember(t)

@@ -13,7 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// flooded is a member that hears a great many names.
+// flooded is a member that receives a great many names.
 type flooded struct {
 	t    *testing.T
 	n    *Member
@@ -22,7 +22,7 @@ type flooded struct {
 	last *Output
 }
 
-// flood returns the member "self" with two others, so that all three are stewards of every
+// flood returns the member "self" with two others, so that all three are aggregators of every
 // service.
 func flood(t *testing.T) *flooded {
 	f := &flooded{t: t, n: New("self", 1), now: time.Hour}
@@ -50,9 +50,9 @@ func (f *flooded) report(from, service, endpoint string) *Output {
 	return f.deliver(wire.AppendReport(nil, &wire.Report{Origin: f.origin(from), Rows: []wire.ReportRow{row}}))
 }
 
-func (f *flooded) verdict(from, service, endpoint string, phi float64, state wire.State) *Output {
+func (f *flooded) verdict(from, service, endpoint string, admitRatio float64, state wire.State) *Output {
 	f.t.Helper()
-	row := wire.VerdictRow{Service: service, Endpoint: endpoint, Phi: model.PhiOf(phi), State: state, Reporters: 2}
+	row := wire.VerdictRow{Service: service, Endpoint: endpoint, Phi: model.PhiOf(admitRatio), State: state, Reporters: 2}
 	if state == wire.Dim {
 		row.Mode = coord.RetryNone
 	}
@@ -74,22 +74,22 @@ func (f *flooded) tick(samples ...Samples) *Output {
 // bounded checks the documented limits.
 func (f *flooded) bounded() {
 	f.t.Helper()
-	if f.n.services.Len() > MaxKnown || f.n.used > MaxUsed || len(f.n.sole) > 3 {
-		f.t.Fatalf("%d services, %d used, %d speakers", f.n.services.Len(), f.n.used, len(f.n.sole))
+	if f.n.services.Len() > MaxKnown || f.n.used > MaxUsed || len(f.n.soleMentions) > 3 {
+		f.t.Fatalf("%d services, %d used, %d speakers", f.n.services.Len(), f.n.used, len(f.n.soleMentions))
 	}
 	for _, s := range f.n.services.All() {
-		if s.views.Len() > model.MaxJudged+2*model.MaxEndpoints || s.judged() > model.MaxJudged {
-			f.t.Fatalf("%d views, %d duties", s.views.Len(), s.judged())
+		if s.views.Len() > model.MaxJudged+2*model.MaxEndpoints || s.aggregatedCount() > model.MaxJudged {
+			f.t.Fatalf("%d views, %d duties", s.views.Len(), s.aggregatedCount())
 		}
 		for _, v := range s.views.All() {
-			if len(v.held) > quorum.Stewards {
-				f.t.Fatalf("verdicts of %d stewards", len(v.held))
+			if len(v.verdicts) > quorum.Stewards {
+				f.t.Fatalf("verdicts of %d stewards", len(v.verdicts))
 			}
 		}
-		for _, crew := range s.crews {
+		for _, crew := range s.programs {
 			for _, c := range crew.callers.All() {
-				if len(c.endpoints) > crew.duties.Len() {
-					f.t.Fatalf("a caller about %d endpoints of %d", len(c.endpoints), crew.duties.Len())
+				if len(c.endpoints) > crew.endpoints.Len() {
+					f.t.Fatalf("a caller about %d endpoints of %d", len(c.endpoints), crew.endpoints.Len())
 				}
 			}
 		}
@@ -141,9 +141,9 @@ func TestInventedNames(t *testing.T) {
 	}
 }
 
-// TestRoomForOthers checks that names which other members mention, or which this member uses,
-// find room and get advice, however many names one member has made up.
-func TestRoomForOthers(t *testing.T) {
+// TestFloodDisplacesNoOthers checks that names which other members mention, or which this member
+// uses, are tracked and get advice, however many names one member has fabricated.
+func TestFloodDisplacesNoOthers(t *testing.T) {
 	f := flood(t)
 	for i := range 3000 {
 		f.report("liar", "svc", fmt.Sprint("reported-", i))
@@ -181,7 +181,7 @@ func TestRoomForOthers(t *testing.T) {
 	s := f.n.services.Get("svc")
 	watched := 0
 	for i, e := range names {
-		if s.judges(e) {
+		if s.aggregates(e) {
 			watched++
 		}
 		if i < model.MaxEndpoints/2 && s.views.Get(e) == nil {
@@ -191,23 +191,22 @@ func TestRoomForOthers(t *testing.T) {
 	if least := model.MaxEndpoints/2 - 1; watched < least {
 		t.Errorf("%d of %d real endpoints are watched over", watched, least)
 	}
-	if !s.judges("mine-0") || !s.judges("mine-1") || s.views.Get("mine-1") == nil {
+	if !s.aggregates("mine-0") || !s.aggregates("mine-1") || s.views.Get("mine-1") == nil {
 		t.Error("there is no room for this member's own endpoints")
 	}
 	if advised == 0 {
 		t.Error("no advice on this member's own endpoint")
 	}
-	if r := f.n.services.Get("real"); r == nil || !r.judges("e") {
+	if r := f.n.services.Get("real"); r == nil || !r.aggregates("e") {
 		t.Error("there is no room for another service")
 	}
 }
 
-// TestAgreedNamesStay checks that a name which two members mention never makes room for
-// another.
+// TestAgreedNamesStay checks that a name which two members mention is never evicted.
 func TestAgreedNamesStay(t *testing.T) {
 	f := flood(t)
 	f.n.SetMembers(NewRoster([]string{"self", "honest", "liar", "other"}))
-	if !f.n.add("svc").mine {
+	if !f.n.add("svc").isAggregator {
 		t.Fatal("self is no steward of svc: choose other names")
 	}
 	for i := range model.MaxEndpoints {
@@ -218,28 +217,28 @@ func TestAgreedNamesStay(t *testing.T) {
 		f.report("liar", "svc", fmt.Sprint("lie-", i))
 	}
 	for i := range model.MaxEndpoints {
-		if !f.n.services.Get("svc").judges(fmt.Sprint("e", i)) {
+		if !f.n.services.Get("svc").aggregates(fmt.Sprint("e", i)) {
 			t.Errorf("e%d has given way", i)
 		}
 	}
 	// A minute after its last mention any name makes room.
 	f.now += time.Minute
 	f.report("liar", "svc", "late")
-	if !f.n.services.Get("svc").judges("late") {
+	if !f.n.services.Get("svc").aggregates("late") {
 		t.Error("no room a minute after")
 	}
 	f.tick()
 }
 
-// TestManyPods checks that a steward judges more endpoints of a service than any one member uses, and that
-// the limit for all services together holds.
+// TestManyPods checks that an aggregator tracks more endpoints of a service than any one member
+// uses, and that the limit across all services holds.
 func TestManyPods(t *testing.T) {
 	f := flood(t)
 	for i := range 400 {
 		f.report([]string{"honest", "liar"}[i%2], "svc", fmt.Sprint("pod-", i))
 	}
 	f.tick()
-	if n := f.n.services.Get("svc").judged(); n != 400 {
+	if n := f.n.services.Get("svc").aggregatedCount(); n != 400 {
 		t.Errorf("%d of 400 endpoints are judged", n)
 	}
 	for s := range 40 {
@@ -249,15 +248,15 @@ func TestManyPods(t *testing.T) {
 	}
 	all, most := 0, 0
 	for _, s := range f.n.services.All() {
-		all += max(s.judged()-model.MaxEndpoints, 0)
-		most = max(most, s.judged())
+		all += max(s.aggregatedCount()-model.MaxEndpoints, 0)
+		most = max(most, s.aggregatedCount())
 	}
-	if all > maxBeyond || most > model.MaxJudged || most < 400 {
+	if all > maxExtraEndpoints || most > model.MaxJudged || most < 400 {
 		t.Errorf("%d endpoints beyond the first, %d of one service", all, most)
 	}
 }
 
-// TestForget checks that names which nobody mentions any more are forgotten.
+// TestForget checks that names which no member mentions any more are forgotten.
 func TestForget(t *testing.T) {
 	f := flood(t)
 	f.report("honest", "others", "e")
@@ -274,8 +273,7 @@ func TestForget(t *testing.T) {
 	}
 }
 
-// TestTooManyOwn checks that nothing is kept about services above the limit, and that they take
-// no room from others.
+// TestTooManyOwn checks that services above the limit keep no state and displace no others.
 func TestTooManyOwn(t *testing.T) {
 	f := flood(t)
 	var all []Samples
@@ -292,8 +290,7 @@ func TestTooManyOwn(t *testing.T) {
 	}
 }
 
-// TestForgottenAdviceIsTakenBack checks that advice is withdrawn when its endpoint has to make
-// room.
+// TestForgottenAdviceIsTakenBack checks that advice is withdrawn when its endpoint is evicted.
 func TestForgottenAdviceIsTakenBack(t *testing.T) {
 	f := flood(t)
 	inForce := map[string]bool{}
@@ -321,9 +318,9 @@ func TestForgottenAdviceIsTakenBack(t *testing.T) {
 	}
 }
 
-// TestReleased checks that a service without samples makes room, that its counters may start
-// anew when it is used again, and that the number of services known only from others stays
-// within its limit.
+// TestReleased checks that a service without samples is released, that its counters may start anew
+// when it is used again, and that the number of services known only from others stays within its
+// limit.
 func TestReleased(t *testing.T) {
 	f := flood(t)
 	for i := range MaxKnown {
@@ -354,8 +351,8 @@ func TestReleased(t *testing.T) {
 	}
 }
 
-// TestEndpointsReleased checks that an endpoint without samples makes room, as a service does,
-// and that one which comes back counts from zero.
+// TestEndpointsReleased checks that an endpoint without samples is released, as a service is, and
+// that one which comes back counts from zero.
 func TestEndpointsReleased(t *testing.T) {
 	f := flood(t)
 	for round := range 40 {

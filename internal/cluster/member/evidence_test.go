@@ -10,7 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// TestEvidence checks that advice in force says who decided, on what evidence, and as of when.
+// TestEvidence checks that advice in force names its aggregator, its evidence and its time.
 func TestEvidence(t *testing.T) {
 	s := newMember(t)
 	row := dim
@@ -26,9 +26,9 @@ func TestEvidence(t *testing.T) {
 	}
 }
 
-// TestEvidenceIsTheDecision checks that the steward named in the advice has decided the phi in
-// force (or the retry mode, if phi is 1) on the numbers quoted. If any such steward has seen
-// outcomes, the one named has.
+// TestEvidenceIsTheDecision checks that the aggregator named in the advice decided the admit ratio
+// in force (or the retry mode, if the ratio is 1) on the cited numbers. If any such aggregator has
+// seen outcomes, the named one has.
 func TestEvidenceIsTheDecision(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := newMember(t)

@@ -21,8 +21,8 @@ type tester interface {
 	Errorf(format string, args ...any)
 }
 
-// single is one member that is a member or a steward of service "svc". All other members exist in
-// name only.
+// single is one member that uses or aggregates the service "svc". All other members exist in name
+// only.
 type single struct {
 	t        tester
 	node     *member.Member
@@ -41,7 +41,7 @@ type single struct {
 	all      []model.Advice
 }
 
-func newSingle(t tester, steward bool) *single { return newAmong(t, names(6), steward) }
+func newSingle(t tester, aggregatorName bool) *single { return newAmong(t, names(6), aggregatorName) }
 
 // names returns a, b and so on, and then longer names.
 func names(count int) (names []string) {
@@ -55,7 +55,7 @@ func names(count int) (names []string) {
 	return names
 }
 
-func newAmong(t tester, names []string, steward bool) *single {
+func newAmong(t tester, names []string, aggregatorName bool) *single {
 	top := quorum.Top(quorum.List(names), "svc")
 	self := top[0]
 	s := &single{t: t, now: time.Hour, ep: upstream.NewService("svc").Endpoint("e"), advice: model.Advice{Phi: model.PhiFull}}
@@ -66,7 +66,7 @@ func newAmong(t tester, names []string, steward bool) *single {
 		s.others = append(s.others, name)
 	}
 	s.stewards = top
-	if steward {
+	if aggregatorName {
 		s.stewards = top[1:]
 	} else {
 		self, s.others = s.others[0], s.others[1:]
@@ -78,8 +78,7 @@ func newAmong(t tester, names []string, steward bool) *single {
 	return s
 }
 
-// newMember returns a member that uses svc, is not a steward of it, and has had traffic for a
-// while.
+// newMember returns a member that uses svc, does not aggregate it, and has had traffic for a while.
 func newMember(t tester) *single {
 	s := newSingle(t, false)
 	for range 8 {
@@ -88,8 +87,8 @@ func newMember(t tester) *single {
 	return s
 }
 
-// newSteward returns a member that is a steward of svc and does not use it.
-func newSteward(t tester) *single {
+// newAggregator returns a member that aggregates svc and does not use it.
+func newAggregator(t tester) *single {
 	s := newSingle(t, true)
 	s.samples = nil
 	return s
@@ -138,10 +137,10 @@ func (s *single) wait(d time.Duration) {
 	}
 }
 
-// verdict returns a verdict that rests on several reporters.
-func verdict(phi float64, mode coord.Mode, state wire.State) wire.VerdictRow {
+// verdict returns a verdict that is based on several reporters.
+func verdict(admitRatio float64, mode coord.Mode, state wire.State) wire.VerdictRow {
 	return wire.VerdictRow{
-		Service: "svc", Endpoint: "e", Phi: model.PhiOf(phi), Mode: mode, State: state, Reporters: 5,
+		Service: "svc", Endpoint: "e", Phi: model.PhiOf(admitRatio), Mode: mode, State: state, Reporters: 5,
 		L0: 10 * time.Millisecond, SlowFrom: 110 * time.Millisecond,
 	}
 }
@@ -176,15 +175,15 @@ func (s *single) report(from string, rows ...wire.ReportRow) *member.Output {
 	return s.take(s.node.Deliver(s.now, data))
 }
 
-// wants checks phi, the retry mode and the number of fresh stewards.
-func (s *single) wants(phi float64, mode coord.Mode, fresh int) {
+// wants checks the admit ratio, the retry mode and the number of fresh verdicts.
+func (s *single) wants(admitRatio float64, mode coord.Mode, fresh int) {
 	s.t.Helper()
 	a := s.advice
-	if a.Phi != model.PhiOf(phi) || a.Mode != mode || a.Fresh != fresh {
-		s.t.Fatalf("at %v: phi %.4f, retries %v, %d fresh; want %.4f, %v, %d", s.now-time.Hour, a.Phi.Float(), a.Mode, a.Fresh, phi, mode, fresh)
+	if a.Phi != model.PhiOf(admitRatio) || a.Mode != mode || a.Fresh != fresh {
+		s.t.Fatalf("at %v: phi %.4f, retries %v, %d fresh; want %.4f, %v, %d", s.now-time.Hour, a.Phi.Float(), a.Mode, a.Fresh, admitRatio, mode, fresh)
 	}
 	source := model.SourceLocal
-	if phi < 1 || mode != coord.RetryAll {
+	if admitRatio < 1 || mode != coord.RetryAll {
 		source = model.SourceCluster
 	}
 	if a.Source != source || a.InForce() != (source == model.SourceCluster) {
@@ -203,7 +202,7 @@ func (s *single) dropped(d member.Drop, n uint64) {
 }
 
 func TestSingles(t *testing.T) {
-	m, s := newMember(t), newSteward(t)
+	m, s := newMember(t), newAggregator(t)
 	if len(m.stewards) != 3 || len(m.others) != 2 || len(s.stewards) != 2 || len(s.others) != 3 {
 		t.Fatalf("%+v, %+v", m, s)
 	}

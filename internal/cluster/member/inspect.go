@@ -7,19 +7,19 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 )
 
-// Verdict is a steward's verdict as this member holds it.
+// Verdict is an aggregator's verdict as this member has stored it.
 type Verdict struct {
 	Origin wire.Origin
-	Row    *Said         // valid until the member's next call
+	Row    *Said         // valid until the next call of a Member method
 	Age    time.Duration // since the verdict was decided
 	Fresh  bool          // it has not expired
-	// Elsewhere says that it is about another server than the one that this member calls under the
-	// endpoint's name.
+	// Elsewhere is set if the verdict is about a different server than the one that this member
+	// calls under the endpoint's name.
 	Elsewhere bool
 }
 
-// Verdicts returns the verdicts about an endpoint that the member holds, expired ones included.
-// There is at most one per steward, in the order in which the stewards were first heard.
+// Verdicts returns the stored verdicts about an endpoint, including expired ones. There is at most
+// one per aggregator, in the order in which the aggregators' first verdicts arrived.
 func (n *Member) Verdicts(now time.Duration, service, endpoint string) iter.Seq[Verdict] {
 	return func(yield func(Verdict) bool) {
 		s := n.services.Get(service)
@@ -30,48 +30,58 @@ func (n *Member) Verdicts(now time.Duration, service, endpoint string) iter.Seq[
 		if v == nil {
 			return
 		}
-		for i := range v.held {
-			if h := &v.held[i]; !yield(Verdict{h.origin, &h.row, now - h.asOf, h.fresh(now), h.elsewhere(v.target)}) {
+		for i := range v.verdicts {
+			if h := &v.verdicts[i]; !yield(Verdict{h.origin, &h.row, now - h.asOf, h.fresh(now), h.elsewhere(v.target)}) {
 				return
 			}
 		}
 	}
 }
 
-// Heard is what a member knows of another member's health.
+// Contact describes the last message from another member.
 type Heard struct {
-	At    time.Duration // when its last message came
-	Trust float64       // how far it trusted its own view then, 0 to 1; -1 if it has never said
+	At    time.Duration // when the message arrived
+	Trust float64       // its confidence in its own observations, 0 to 1; -1 if never reported
 }
 
-// Heard returns what is known about a member. It returns false if the member has never heard from
-// it. That is normal: members write only to the stewards of the services that they use.
+// LastContact returns the last contact with a member. It returns false if no message has arrived
+// from that member. That is normal: members write only to the aggregators of the services that they
+// use.
 func (n *Member) Heard(member string) (Heard, bool) {
-	h, ok := n.heard[member]
+	h, ok := n.contacts[member]
 	return h, ok
 }
 
-// Sizes counts what a member keeps. Every number has a bound, so messages cannot make a member grow
+// Sizes measures a member's state. Every number is bounded, so messages cannot make a member grow
 // without limit.
 type Sizes struct {
-	Services  int // services used or heard of; at most MaxKnown
-	Views     int // most endpoints known of any one service; at most facts.MaxJudged + 2 * facts.MaxEndpoints
-	Duties    int // most endpoints of any one service that the member is a steward for, those of each program added up; at most facts.MaxJudged
-	Callers   int // most members that report about any one service; at most all members
-	Reporters int // most reporters of any one endpoint; at most law.MaxReporters
+	// Services counts the services that are used or known. It is at most MaxKnown.
+	Services int
+	// Views is the largest number of known endpoints of one service. It is at most model.MaxJudged
+	// + 2*model.MaxEndpoints.
+	Views int
+	// Aggregated is the largest number of endpoints of one service that the member aggregates,
+	// summed over programs. It is at most model.MaxJudged.
+	Duties int
+	// Callers is the largest number of members that report about one service. It is at most the
+	// cluster size.
+	Callers int
+	// Reporters is the largest number of reporters of one endpoint. It is at most
+	// aggregator.MaxReporters.
+	Reporters int
 }
 
-// Sizes returns the present sizes.
+// Sizes returns the current sizes.
 func (n *Member) Sizes() (z Sizes) {
 	z.Services = n.services.Len()
 	for _, s := range n.services.All() {
 		z.Views = max(z.Views, s.views.Len())
-		z.Duties = max(z.Duties, s.judged())
+		z.Duties = max(z.Duties, s.aggregatedCount())
 		callers := 0
-		for _, c := range s.crews {
+		for _, c := range s.programs {
 			callers += c.callers.Len()
-			for _, d := range c.duties.All() {
-				z.Reporters = max(z.Reporters, d.law.Reporters())
+			for _, d := range c.endpoints.All() {
+				z.Reporters = max(z.Reporters, d.agg.Reporters())
 			}
 		}
 		z.Callers = max(z.Callers, callers)

@@ -11,10 +11,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 )
 
-// Limits on a member's memory. Whatever exceeds them is refused and counted.
+// Limits on a member's memory. Services beyond them are dropped and counted.
 const (
-	MaxUsed  = 256  // services that this member uses; also the most that rest on one other member alone
-	MaxKnown = 2048 // all services that it knows
+	// MaxUsed limits the services that this member uses. It also limits the services that are known
+	// only from any one other member.
+	MaxUsed = 256
+	// MaxKnown limits all services that this member tracks.
+	MaxKnown = 2048
 )
 
 // Member is one member of the cluster. It is not safe for concurrent use.
@@ -24,55 +27,58 @@ type Member struct {
 	seq         uint64
 
 	roster   *Roster
-	replicas int // members on it that run the same program
+	replicas int // members on the roster that run the same program
 
 	services container.SortedTable[*service]
 	used     int
-	sole     map[string]int // number of services that only this member mentions, as of the last tick; may be too high since
+	// soleMentions counts, for each member, the services that only it mentions. It is exact as of
+	// the last tick, and may be too high until the next.
+	soleMentions map[string]int
 
 	ticked   bool
 	tickedAt time.Duration
 	ticks    uint64
 	measured time.Duration // when the load was last measured
 
-	heard map[string]Heard // by member
+	contacts map[string]Heard // by member name
 
-	pools  container.SortedTable[*pool] // the quotas for which this member is a steward
-	levels map[string]wire.Origin       // of the newest answer about quotas, by steward
+	quotas container.SortedTable[*quotaState] // the quotas that this member aggregates
+	levels map[string]wire.Origin             // origin of the newest quota response, by aggregator
 
-	retryPools container.SortedTable[*retryPool] // the retry budgets for which this member is a steward
+	retryPools container.SortedTable[*retryPool] // the retry budgets that this member aggregates
 
-	stats Stats
-	out   Output
-	hears Listener // nil: nobody
-	lists bool     // see ListDecisions
+	stats         Stats
+	out           Output
+	listener      Listener // may be nil
+	listDecisions bool     // see ListDecisions
 
-	// These hold nothing between calls but memory, which saves allocating it on every tick and for every message.
-	mail    mail
+	// Scratch buffers. They hold no state between calls, and avoid allocations for every tick and
+	// message.
+	reports reportQueue
 	picked  []bool
-	tally   aggregator.Pool
-	rulings []ruling
+	pool    aggregator.Pool
+	results []tickResult
 	encoder wire.Encoder
 	decoder wire.Decoder
 }
 
-// service is what a member knows about one service, as a member and as a steward.
+// service is a member's state for one service, both as a reporter and as an aggregator.
 type service struct {
-	name     string
-	stewards []string      // the three stewards, best first
-	voices   quorum.Voices // members that report about it if this member is a steward, and its other stewards
-	mine     bool          // this member is one of the stewards
+	name         string
+	aggregators  []string      // the three aggregators, highest rank first
+	mentions     quorum.Voices // its other aggregators, and its reporters if isAggregator
+	isAggregator bool          // this member is one of the aggregators
 
 	used    bool
 	policy  uint32 // hash of this member's policy, if it uses the service
-	idle    ticks  // in which this member has called none of its endpoints
+	idle    ticks  // since this member last called any of its endpoints
 	own     int32  // number of views of endpoints that this member uses
-	sampled uint64 // the last tick with samples of it
-	wanted  uint64 // first attempts since the load was measured
+	sampled uint64 // the last tick with samples for it
+	demand  uint64 // first attempts since the load was last measured
 	views   container.SortedTable[*view]
 
-	crews  []*crew // if this member is a steward, by program
-	claims []claim // the newest of each other steward
+	programs []*programState // sorted by program; empty unless isAggregator
+	claims   []claim         // the newest from each other aggregator
 }
 
 // Name returns the service's name.
@@ -81,42 +87,44 @@ func (s *service) Name() string { return s.name }
 // New returns a member that knows only itself. incarnation orders processes that share a name,
 // but a name should be used for one process only.
 func New(self string, incarnation uint64) *Member {
-	n := &Member{self: self, incarnation: incarnation, heard: map[string]Heard{}, sole: map[string]int{}, levels: map[string]wire.Origin{}}
+	n := &Member{self: self, incarnation: incarnation, contacts: map[string]Heard{}, soleMentions: map[string]int{}, levels: map[string]wire.Origin{}}
 	n.encoder = wire.Encoder{Size: wire.MaxMessage, NextSeq: n.nextSeq}
 	n.SetMembers(NewRoster([]string{self}))
 	return n
 }
 
-// FitInto makes the member split messages that have more bytes than this.
+// FitInto makes the member split messages that are larger than the given number of bytes.
 func (n *Member) FitInto(bytes int) { n.encoder.Size = bytes }
 
-// Output is what the member's caller must do. It is valid until the member's next call.
+// Output lists the effects that the caller must carry out. It is valid until the next call of a
+// Member method.
 type Output struct {
-	Sends  []Send   // messages to one member each
-	Casts  []Cast   // messages to all members
-	Advice []Advice // to be published in this process
+	Sends  []Send      // messages to one member each
+	Casts  []Broadcast // messages to all members
+	Advice []Advice    // to be published in this process
 
-	Decisions []Decision // all that this member has decided as a steward in a tick; see ListDecisions
+	Decisions []Decision // this tick's decisions as an aggregator; see ListDecisions
 	Loads     []Load     // for the services in use, once a second
 
 	Levels []Level // for the quotas of this process
 }
 
-// reset empties the output. The lists that most ticks fill keep their memory.
+// reset empties the output. The slices that most ticks fill keep their capacity.
 func (o *Output) reset() {
 	clear(o.Sends)
 	clear(o.Advice)
 	*o = Output{Sends: o.Sends[:0], Advice: o.Advice[:0], Decisions: o.Decisions[:0]}
 }
 
-// Decision is what this member, as a steward, decides about an endpoint for the replicas of a program.
+// Decision is what this member, as an aggregator, has decided about an endpoint for the replicas of
+// one program.
 type Decision struct {
 	Service, Endpoint, Program string
 	Is                         aggregator.Decision
 }
 
-// ListDecisions makes the member fill in Output.Decisions, which only those need who study it.
-func (n *Member) ListDecisions() { n.lists = true }
+// ListDecisions makes the member fill in Output.Decisions, which only simulations and tests need.
+func (n *Member) ListDecisions() { n.listDecisions = true }
 
 // Send is a message to one member.
 type Send struct {
@@ -124,20 +132,22 @@ type Send struct {
 	Data []byte
 }
 
-// Cast is a message to all members. It replaces an older one with the same key that is still
+// Broadcast is a message to all members. It replaces an older one with the same key that is still
 // queued.
-type Cast struct {
+type Broadcast struct {
 	Key  string
 	Data []byte
 }
 
-// Advice is a change of the advice about an endpoint. Nobody may change what it points to.
+// Advice is a change of the advice about an endpoint. The value that it points to is shared and
+// must not be modified.
 type Advice struct {
 	Service, Endpoint string
 	*model.Advice
 }
 
-// Listener hears of each call into a member and of the answer, as package recording does. It must copy what it keeps.
+// Listener observes each call into a member, with its output; see package replay. It must copy any
+// argument that it keeps.
 type Listener interface {
 	Began(self string, incarnation uint64)
 	Met(*Roster)
@@ -146,9 +156,10 @@ type Listener interface {
 	Delivered(now time.Duration, data []byte, out *Output)
 }
 
-// Listen sets who hears of all further calls, or nobody if that is nil. Call it before the first Tick or Deliver.
+// Listen sets the listener for all further calls, or none if l is nil. Call it before the first
+// Tick or Deliver.
 func (n *Member) Listen(l Listener) {
-	if n.hears = l; l != nil {
+	if n.listener = l; l != nil {
 		n.ListDecisions()
 		l.Began(n.self, n.incarnation)
 		l.Met(n.roster)
@@ -159,82 +170,83 @@ func (n *Member) Listen(l Listener) {
 // not a copy.
 func (n *Member) SetMembers(r *Roster) {
 	n.roster, n.replicas = r, r.replicas(n.self)
-	if n.hears != nil {
-		n.hears.Met(r)
+	if n.listener != nil {
+		n.listener.Met(r)
 	}
-	for name := range n.heard {
+	for name := range n.contacts {
 		if !r.Has(name) {
-			delete(n.heard, name)
+			delete(n.contacts, name)
 		}
 	}
 	for _, s := range n.services.All() {
 		n.appoint(s)
 	}
-	n.share()
+	n.syncQuotaRoster()
 }
 
-// appoint works out the stewards of a service. If this member is not one of them, it forgets what
-// it knew as a steward.
+// appoint chooses a service's aggregators. If this member is not one of them, it drops its
+// aggregator state for the service.
 func (n *Member) appoint(s *service) {
-	s.stewards = n.roster.Top(s.name)
-	s.mine = slices.Contains(s.stewards, n.self)
-	if !s.mine {
+	s.aggregators = n.roster.Top(s.name)
+	s.isAggregator = slices.Contains(s.aggregators, n.self)
+	if !s.isAggregator {
 		s.resign()
 	}
-	for _, c := range s.crews {
-		for _, d := range c.duties.All() {
-			d.law.Appoint(s.stewards)
+	for _, c := range s.programs {
+		for _, d := range c.endpoints.All() {
+			d.agg.SetPeers(s.aggregators)
 		}
 	}
 	for _, v := range s.views.All() {
-		v.keep(s.stewards)
+		v.keep(s.aggregators)
 	}
-	s.claims = slices.DeleteFunc(s.claims, func(c claim) bool { return !slices.Contains(s.stewards, c.origin.Member) })
+	s.claims = slices.DeleteFunc(s.claims, func(c claim) bool { return !slices.Contains(s.aggregators, c.origin.Member) })
 }
 
-// resign forgets what the member knows as a steward of the service.
-func (s *service) resign() { s.crews = nil }
+// resign drops the member's aggregator state for the service.
+func (s *service) resign() { s.programs = nil }
 
-// Overslept is how long a member may be suspended, with its process or the whole machine, and
-// still continue as a steward with what it knew. After a longer pause it starts afresh.
-// Otherwise it could announce an incident that is over.
+// MaxProcessPause is the longest pause of the process or machine after which a member keeps its
+// aggregator state. After a longer one it starts afresh, because it might otherwise announce an
+// incident that is over.
 const Overslept = 5 * time.Second
 
 // Samples holds the counters of one service, read by the caller.
 type Samples struct {
 	Service   string
-	Policy    uint32 `json:",omitempty"` // see board.Service
+	Policy    uint32 `json:",omitempty"` // see upstream.Service
 	Endpoints []model.Sample
 }
 
-// Tick does the work of one tick, every aggregator.Tick: it reports, decides, and works out advice.
-// samples must cover all services and endpoints that this member uses; those that are missing
-// count as not used any more. health is how far the member trusts its own view, 0 to 255. quotas has what this member has to
-// say about those that it uses, by name.
+// Tick sends reports, makes decisions and updates the advice. Call it every aggregator.Tick.
+//
+// samples must cover all services and endpoints that this member uses; those that are missing count
+// as no longer used. health is the member's confidence in its own observations, from 0 to 255.
+// quotas holds its reports about the quotas that it uses, sorted by name.
 func (n *Member) Tick(now time.Duration, samples []Samples, health uint8, quotas ...wire.QuotaRow) *Output {
 	n.out.reset()
-	if !n.ticked { // the first tick: load is measured from here
+	if !n.ticked { // load is measured from the first tick
 		n.ticked, n.measured = true, now
 	} else if now-n.tickedAt > Overslept {
 		for _, s := range n.services.All() {
 			s.resign()
 		}
-		n.pools = container.SortedTable[*pool]{}
+		n.quotas = container.SortedTable[*quotaState]{}
 	}
 	n.tickedAt = now
 	n.release(samples)
 	n.report(now, samples, health, quotas)
 	n.measure(now)
 	n.decide(now)
-	n.level(now)
+	n.stepQuotas(now)
 	n.expire(now)
-	if n.hears != nil {
-		n.hears.Ticked(now, samples, health, quotas, &n.out)
+	if n.listener != nil {
+		n.listener.Ticked(now, samples, health, quotas, &n.out)
 	}
 	return &n.out
 }
 
-// Deliver takes in one message as it came from the network. It does not keep data.
+// Deliver processes one message from the network. It does not retain data.
 func (n *Member) Deliver(now time.Duration, data []byte) *Output {
 	n.out.reset()
 	n.stats.Received++
@@ -242,33 +254,35 @@ func (n *Member) Deliver(now time.Duration, data []byte) *Output {
 	switch {
 	case err != nil:
 		n.stats.malformed(err)
-	case m.Kind == wire.KindReport && m.Report.Origin.Member == n.self: // this member's own reports do not come over the network
+	// This member's own reports never arrive over the network.
+	case m.Kind == wire.KindReport && m.Report.Origin.Member == n.self:
 		n.stats.Drop(DropStale)
 	case m.Kind == wire.KindReport:
-		n.heardReport(now, m.Report)
+		n.receiveReport(now, m.Report)
 	case m.Kind == wire.KindVerdicts:
-		n.heardVerdicts(now, m.Verdicts)
-	case m.Kind == wire.KindAsk: // members of earlier releases ask for loans of tokens, and do without them if nobody answers
+		n.receiveVerdicts(now, m.Verdicts)
+	// Members of earlier releases ask for token loans, and do without if there is no response.
+	case m.Kind == wire.KindAsk:
 	}
 	if err == nil {
-		n.noteHeard(now, &m)
+		n.recordContact(now, &m)
 	}
-	if n.hears != nil {
-		n.hears.Delivered(now, data, &n.out)
+	if n.listener != nil {
+		n.listener.Delivered(now, data, &n.out)
 	}
 	return &n.out
 }
 
-// noteHeard records that a member has been heard.
-func (n *Member) noteHeard(now time.Duration, m *wire.Message) {
+// recordContact records that a message has arrived from a member.
+func (n *Member) recordContact(now time.Duration, m *wire.Message) {
 	from, told := m.From(), Heard{At: now, Trust: -1}
 	if r := m.Report; r != nil && len(r.Rows) > 0 {
 		told.Trust = float64(r.Rows[0].Health) / 255
-	} else if was, ok := n.heard[from]; ok {
+	} else if was, ok := n.contacts[from]; ok {
 		told.Trust = was.Trust
 	}
 	if from != n.self && n.roster.Has(from) {
-		n.heard[from] = told
+		n.contacts[from] = told
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// TestHealthyTick checks what a steward allocates in a tick while all is well: messages and new advice, but nothing for each service
-// or reporter.
+// TestHealthyTick checks what an aggregator allocates in a healthy tick: messages and new advice,
+// but nothing per service or reporter.
 func TestHealthyTick(t *testing.T) {
 	if testenv.RaceDetector {
 		t.Skip("the race detector allocates")

@@ -34,8 +34,8 @@ var anyVerdict = rapid.Custom(func(t *rapid.T) wire.VerdictRow {
 // pushbacks are lengths below the limit.
 var pushbacks = rapid.Map(rapid.IntRange(1, 30_000), func(ms int) time.Duration { return time.Duration(ms) * time.Millisecond })
 
-// said is a verdict under way.
-type said struct {
+// sentVerdict is a verdict in transit.
+type sentVerdict struct {
 	origin wire.Origin
 	row    wire.VerdictRow
 }
@@ -45,11 +45,11 @@ type said struct {
 func TestMergeLaws(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, shuffled := newMember(t), newMember(t)
-		var all []said
+		var all []sentVerdict
 		for i := range rapid.IntRange(1, 12).Draw(t, "verdicts") {
-			steward := rapid.SampledFrom(s.stewards).Draw(t, "steward")
-			o := wire.Origin{Member: steward, Incarnation: uint64(i / 8), Seq: uint64(i)}
-			all = append(all, said{o, anyVerdict.Draw(t, "row")})
+			aggregatorName := rapid.SampledFrom(s.stewards).Draw(t, "steward")
+			o := wire.Origin{Member: aggregatorName, Incarnation: uint64(i / 8), Seq: uint64(i)}
+			all = append(all, sentVerdict{o, anyVerdict.Draw(t, "row")})
 		}
 		for _, v := range all {
 			s.hearAs(v.origin, 0, v.row)
@@ -69,8 +69,8 @@ func TestMergeLaws(t *testing.T) {
 	})
 }
 
-// TestStaleOnlyFades (G4) checks that without new verdicts phi never falls, and that soon no
-// restriction is left.
+// TestStaleOnlyFades (G4) checks that without new verdicts the admit ratio never falls, and that
+// soon no restriction is left.
 func TestStaleOnlyFades(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := newMember(t)
@@ -97,10 +97,10 @@ func TestStaleOnlyFades(t *testing.T) {
 	})
 }
 
-// TestNoSingleVoice (G3) checks that advice stays between what two stewards say, whatever a
-// third one says and however often. With only one other steward, the advice is no more
-// restrictive than that one.
-func TestNoSingleVoice(t *testing.T) {
+// TestNoSingleAggregatorDecides (G3) checks that advice stays between the verdicts of two
+// aggregators, whatever a third one sends and however often. With only one other aggregator, the
+// advice is no more restrictive than its verdict.
+func TestNoSingleAggregatorDecides(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := newMember(t)
 		liar, b, c := s.stewards[0], s.stewards[1], s.stewards[2]
@@ -140,9 +140,9 @@ var honest = rapid.Custom(func(t *rapid.T) wire.VerdictRow {
 	return verdict(rapid.Float64Range(.001, 1).Draw(t, "phi"), coord.RetryNone, wire.Dim)
 })
 
-// TestHearsNobody (G2) checks that a member which hears none of the other members never restricts anything, whatever it
-// counts itself. If there are no others it follows its own verdict, which says so, and else it goes by local rules.
-func TestHearsNobody(t *testing.T) {
+// TestIsolatedMember (G2) checks that a member which receives nothing from the other members never
+// restricts anything, whatever it counts itself.
+func TestIsolatedMember(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := member.New("self", 1)
 		var members []string

@@ -9,24 +9,26 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 )
 
-// The names of services and endpoints come from other members, and one member could make up any
-// number of them. Three rules keep made-up names from crowding out real ones. Names that this
-// member uses have room of their own. A name that two members have mentioned lately never makes
-// room for one that only one member has. Among names that rest on one member each, the member
-// with the most of them loses one when another needs room.
+// Service and endpoint names come from other members, and one member could fabricate any number of
+// them. Three rules keep fabricated names from crowding out real ones:
+//   - Names that this member uses have reserved capacity.
+//   - A name that two members have mentioned recently is never evicted for one that only one member
+//     mentions.
+//   - Among names that only one member mentions, the member with the most loses one when another
+//     member needs the space.
 
-// spokenFor is how long a mention of a name counts.
-const spokenFor = time.Minute
+// mentionExpiry is how long a mention of a name counts.
+const mentionExpiry = time.Minute
 
-// yields picks the name that makes room for a new one from member by. It picks a name that
-// nobody has mentioned lately. If there is none, it finds the member with the most names that
-// only it mentions, and picks the one mentioned longest ago. It picks nothing if by would then
-// have as many such names as that member.
-func yields[N any](now time.Duration, by string, names []N, heard func(name N) *quorum.Voices) (victim N, ok bool) {
+// pickVictim picks the name to evict for a new one from member by. It prefers a name that no member
+// has mentioned recently. Otherwise it finds the member with the most names that only it mentions,
+// and picks the least recently mentioned of them. It picks nothing if by would then have as many
+// such names as that member.
+func pickVictim[N any](now time.Duration, by string, names []N, heard func(name N) *quorum.Voices) (victim N, ok bool) {
 	count := map[string]int{}
 	most := by
 	for _, name := range names {
-		switch v := heard(name); v.Since(now - spokenFor) {
+		switch v := heard(name); v.Since(now - mentionExpiry) {
 		case 0:
 			return name, true
 		case 1:
@@ -40,33 +42,34 @@ func yields[N any](now time.Duration, by string, names []N, heard func(name N) *
 	}
 	var since time.Duration
 	for _, name := range names {
-		if v := heard(name); v.Since(now-spokenFor) == 1 && v.Last == most && (!ok || v.At < since) {
+		if v := heard(name); v.Since(now-mentionExpiry) == 1 && v.Last == most && (!ok || v.At < since) {
 			victim, since, ok = name, v.At, true
 		}
 	}
 	return victim, ok
 }
 
-// known returns the state of a service that member by mentions, and creates it if there is
-// room. It returns nil unless the member called steward is a steward of the service.
-func (n *Member) known(now time.Duration, name, by, steward string, otherwise Drop) *service {
+// serviceFor returns the state of a service that member by mentions, and creates it if the limits
+// allow. It returns nil, and counts a drop, unless aggregatorName is one of the service's
+// aggregators.
+func (n *Member) serviceFor(now time.Duration, name, by, aggregatorName string, otherwise Drop) *service {
 	s := n.services.Get(name)
 	if s == nil {
-		if !slices.Contains(n.roster.Top(name), steward) {
+		if !slices.Contains(n.roster.Top(name), aggregatorName) {
 			n.stats.Drop(otherwise)
 			return nil
 		}
-		if n.services.Len()-n.used >= MaxKnown-MaxUsed || n.sole[by] >= MaxUsed {
+		if n.services.Len()-n.used >= MaxKnown-MaxUsed || n.soleMentions[by] >= MaxUsed {
 			n.stats.Drop(DropFull)
 			return nil
 		}
 		s = n.add(name)
-		n.sole[by]++
-	} else if !slices.Contains(s.stewards, steward) {
+		n.soleMentions[by]++
+	} else if !slices.Contains(s.aggregators, aggregatorName) {
 		n.stats.Drop(otherwise)
 		return nil
 	}
-	s.voices.Hear(now, by)
+	s.mentions.Hear(now, by)
 	return s
 }
 
@@ -77,24 +80,24 @@ func (n *Member) add(name string) *service {
 	return s
 }
 
-// expire forgets services that nobody has mentioned for a while, so that names seen once do not
-// fill the table. It also counts how many of the remaining names rest on each member alone.
+// expire forgets services that no member has mentioned for a while, so that names seen once do not
+// fill the table. It also recounts the names that only one member mentions.
 func (n *Member) expire(now time.Duration) {
-	clear(n.sole)
+	clear(n.soleMentions)
 	n.services.DropFunc(func(s *service) bool {
 		if s.used {
 			return false
 		}
-		heard := s.voices.Since(now - spokenFor)
+		heard := s.mentions.Since(now - mentionExpiry)
 		if heard == 1 {
-			n.sole[s.voices.Last]++
+			n.soleMentions[s.mentions.Last]++
 		}
 		return heard == 0
 	})
 }
 
-// ownView returns the view of an endpoint that this member uses. There is always room, because
-// a process has at most model.MaxEndpoints of them.
+// ownView returns the view of an endpoint that this member uses. Capacity for model.MaxEndpoints of
+// them is reserved, which is the most that a process can have.
 func (n *Member) ownView(s *service, endpoint string) *view {
 	v := s.views.Get(endpoint)
 	if v == nil {
@@ -111,35 +114,36 @@ func (n *Member) ownView(s *service, endpoint string) *view {
 	return v
 }
 
-// heardRoom returns for how many more endpoints of a service there is room that this member does not use. It keeps those
-// for which it is a steward, and model.MaxEndpoints for other stewards.
-func (s *service) heardRoom() int {
-	return max(s.judged(), model.MaxEndpoints) + model.MaxEndpoints - (s.views.Len() - int(s.own))
+// spareViews returns how many more views the service can hold for endpoints that this member does
+// not use. The capacity covers the endpoints that it aggregates, plus model.MaxEndpoints for other
+// aggregators.
+func (s *service) spareViews() int {
+	return max(s.aggregatedCount(), model.MaxEndpoints) + model.MaxEndpoints - (s.views.Len() - int(s.own))
 }
 
-// heardView returns the view of an endpoint that a steward mentions, and creates it if there is
-// room.
-func (n *Member) heardView(now time.Duration, s *service, endpoint, steward string) *view {
+// remoteView returns the view of an endpoint that an aggregator mentions, and creates it if the
+// limits allow.
+func (n *Member) remoteView(now time.Duration, s *service, endpoint, aggregatorName string) *view {
 	v := s.views.Get(endpoint)
 	if v == nil {
-		if s.heardRoom() <= 0 && !n.makeRoom(now, s, steward, s.judges(endpoint)) {
+		if s.spareViews() <= 0 && !n.evictView(now, s, aggregatorName, s.aggregates(endpoint)) {
 			n.stats.Drop(DropFull)
 			return nil
 		}
 		v = s.addView(endpoint)
 	}
-	v.voices.Hear(now, steward)
+	v.mentions.Hear(now, aggregatorName)
 	return v
 }
 
-// makeRoom forgets an endpoint that this member neither uses nor is a steward for. With need
-// set it forgets any such endpoint if no other rule finds one; there are at least
-// model.MaxEndpoints of them.
-func (n *Member) makeRoom(now time.Duration, s *service, by string, need bool) bool {
-	others := slices.DeleteFunc(slices.Clone(s.views.All()), func(v *view) bool { return v.own || s.judges(v.endpoint) })
-	victim, ok := yields(now, by, others, func(v *view) *quorum.Voices { return &v.voices })
-	if !ok && need && len(others) > 0 {
-		victim, ok = slices.MinFunc(others, func(a, b *view) int { return cmp.Compare(a.voices.At, b.voices.At) }), true
+// evictView forgets an endpoint that this member neither uses nor aggregates. If force is set and
+// pickVictim finds none, it forgets the least recently mentioned one; there are at least
+// model.MaxEndpoints candidates.
+func (n *Member) evictView(now time.Duration, s *service, by string, force bool) bool {
+	others := slices.DeleteFunc(slices.Clone(s.views.All()), func(v *view) bool { return v.own || s.aggregates(v.endpoint) })
+	victim, ok := pickVictim(now, by, others, func(v *view) *quorum.Voices { return &v.mentions })
+	if !ok && force && len(others) > 0 {
+		victim, ok = slices.MinFunc(others, func(a, b *view) int { return cmp.Compare(a.mentions.At, b.mentions.At) }), true
 	}
 	if ok {
 		n.forgetView(s, victim)
@@ -148,7 +152,7 @@ func (n *Member) makeRoom(now time.Duration, s *service, by string, need bool) b
 }
 
 func (s *service) addView(endpoint string) *view {
-	v := &view{endpoint: endpoint, advice: usual}
+	v := &view{endpoint: endpoint, advice: defaultAdvice}
 	s.views.Set(v)
 	return v
 }
@@ -157,6 +161,6 @@ func (s *service) addView(endpoint string) *view {
 func (n *Member) forgetView(s *service, v *view) {
 	s.views.Drop(v.endpoint)
 	if s.used && v.advice.InForce() {
-		n.out.Advice = append(n.out.Advice, Advice{s.name, v.endpoint, usual})
+		n.out.Advice = append(n.out.Advice, Advice{s.name, v.endpoint, defaultAdvice})
 	}
 }

@@ -10,16 +10,16 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 )
 
-// Each program may call a service with settings of its own, but all its replicas should have the
-// same. If some have others, that is policy drift. Members report a hash of their settings.
-// Stewards count them program by program, and tell each member which hash most replicas of its
-// program have. Only what they write to the replicas themselves says so: members of the first two releases take it for
-// something about all members.
+// Each program may call a service with its own settings, but all its replicas should have the same.
+// A difference between replicas is policy drift. Members report a hash of their settings.
+// Aggregators count the hashes per program, and send each member the majority hash of its program.
+// They send it only in direct responses and never in broadcasts, because members of the first two
+// releases would apply it to all programs.
 
-// count brings up to date how many replicas have each policy. If two policies have the same number, the
-// smaller hash wins, so that stewards with the same reports agree. Members that have reported
-// no policy are left out.
-func (s *crew) count() {
+// countPolicies updates the majority policy and the number of replicas that differ from it. In a
+// tie the smaller hash wins, so that aggregators with the same reports agree. Members that have
+// reported no policy are left out.
+func (s *programState) countPolicies() {
 	if !s.recount {
 		return
 	}
@@ -36,10 +36,10 @@ func (s *crew) count() {
 			most = policy
 		}
 	}
-	s.policy, s.odd = most, uint16(min(told-replicas[most], math.MaxUint16))
+	s.policy, s.drifted = most, uint16(min(told-replicas[most], math.MaxUint16))
 }
 
-// claim is what a steward has said about the policies of the replicas of this member's program.
+// claim is an aggregator's statement about policy drift in this member's program.
 type claim struct {
 	origin wire.Origin
 	asOf   time.Duration
@@ -47,8 +47,8 @@ type claim struct {
 	drift  int32
 }
 
-// claimed takes in what another steward says, if it is news.
-func (s *service) claimed(o wire.Origin, asOf time.Duration, row *wire.VerdictRow) {
+// recordClaim stores another aggregator's claim if it is newer than the last one.
+func (s *service) recordClaim(o wire.Origin, asOf time.Duration, row *wire.VerdictRow) {
 	is := claim{o, asOf, row.Policy, int32(min(row.Drift, math.MaxInt32))}
 	i := slices.IndexFunc(s.claims, func(c claim) bool { return c.origin.Member == o.Member })
 	switch {
@@ -62,11 +62,11 @@ func (s *service) claimed(o wire.Origin, asOf time.Duration, row *wire.VerdictRo
 // Drift is what a member knows about the policies of the replicas of one program for one service.
 type Drift struct {
 	Service string
-	Program string   // "" for members that do not tell theirs
+	Program string   // "" for members that do not announce theirs
 	Own     uint32   // this member's hash; 0 if it does not use the service, or runs another program
 	Policy  uint32   // hash that most replicas have; 0 if there is no known difference
 	Members int      // number of replicas that have another one
-	Odd     []string // some of their names, if this member is a steward of the service
+	Odd     []string // some of their names, if this member is an aggregator of the service
 }
 
 // IsOdd reports whether this member's policy differs from that of most replicas of its program.
@@ -75,10 +75,10 @@ func (d *Drift) IsOdd() bool { return d.Policy != 0 && d.Own != 0 && d.Own != d.
 // maxOdd is the largest number of names in a Drift.
 const maxOdd = 16
 
-// Drifts returns what the member knows about the policies for each service, by name. For services
-// that it uses, and its own program, that is what two stewards agree on, and nothing if it hears
-// fewer than two. A steward adds the other programs whose replicas differ, by its own count, which
-// it also goes by for services that it does not use.
+// Drifts returns the known policy drift of each service, sorted by name. For the member's own
+// program and a service that it uses, that is what two aggregators agree on, or nothing if fewer
+// than two have responded. An aggregator uses its own count for services that it does not use, and
+// adds the other programs whose replicas differ.
 func (n *Member) Drifts(now time.Duration) iter.Seq[Drift] {
 	return func(yield func(Drift) bool) {
 		own := n.roster.Program(n.self)
@@ -87,8 +87,8 @@ func (n *Member) Drifts(now time.Duration) iter.Seq[Drift] {
 			if ok && !yield(d) {
 				return
 			}
-			for _, c := range s.crews {
-				if c.program != own && c.odd > 0 && !yield(c.drift(s.name)) {
+			for _, c := range s.programs {
+				if c.program != own && c.drifted > 0 && !yield(c.drift(s.name)) {
 					return
 				}
 			}
@@ -96,12 +96,12 @@ func (n *Member) Drifts(now time.Duration) iter.Seq[Drift] {
 	}
 }
 
-func (s *crew) drift(service string) Drift {
+func (s *programState) drift(service string) Drift {
 	d := Drift{Service: service, Program: s.program}
-	if s.odd == 0 {
+	if s.drifted == 0 {
 		return d
 	}
-	d.Policy, d.Members = s.policy, int(s.odd)
+	d.Policy, d.Members = s.policy, int(s.drifted)
 	for _, c := range s.callers.All() {
 		if c.policy != 0 && c.policy != s.policy && len(d.Odd) < maxOdd {
 			d.Odd = append(d.Odd, c.member)
@@ -112,9 +112,9 @@ func (s *crew) drift(service string) Drift {
 
 // drift returns what the member knows about its own program.
 func (s *service) drift(now time.Duration, program string) (d Drift, ok bool) {
-	t := &crew{program: program}
+	t := &programState{program: program}
 	if i, ok := s.find(program); ok {
-		t = s.crews[i]
+		t = s.programs[i]
 	}
 	d = t.drift(s.name)
 	d.Own = s.policy
@@ -124,21 +124,21 @@ func (s *service) drift(now time.Duration, program string) (d Drift, ok bool) {
 	if d.Policy == 0 || d.Policy != t.policy {
 		d.Odd = nil
 	}
-	return d, ok || !s.used && s.mine
+	return d, ok || !s.used && s.isAggregator
 }
 
-// agreed returns what two stewards confirm: which policy most replicas of this member's program
-// have, and how many have another. It returns false if fewer than two are heard. own is what this
-// member has counted, if it is a steward.
-func (s *service) agreed(now time.Duration, own *crew) (policy uint32, members int, ok bool) {
+// agreed returns what two aggregators confirm: the majority policy of this member's program, and
+// the number of replicas with another. It returns false if fewer than two claims are fresh. own is
+// this member's count, if it is an aggregator.
+func (s *service) agreed(now time.Duration, own *programState) (policy uint32, members int, ok bool) {
 	fresh := make([]claim, 0, quorum.Stewards)
 	for _, c := range s.claims {
 		if now-c.asOf < validClosed {
 			fresh = append(fresh, c)
 		}
 	}
-	if len(s.crews) > 0 {
-		fresh = append(fresh, claim{policy: own.policy, drift: int32(own.odd)})
+	if len(s.programs) > 0 {
+		fresh = append(fresh, claim{policy: own.policy, drift: int32(own.drifted)})
 	}
 	for _, c := range fresh {
 		var drift quorum.Largest[int32]

@@ -40,7 +40,7 @@ func (s *single) uses(policy uint32) {
 	s.tick()
 }
 
-func TestDriftTakesTwoStewards(t *testing.T) {
+func TestDriftNeedsTwoAggregators(t *testing.T) {
 	s := newMember(t)
 	s.uses(7)
 	if d := s.drift(); d != nil {
@@ -73,7 +73,7 @@ func TestDriftTakesTwoStewards(t *testing.T) {
 	}
 }
 
-// A steward's newest verdict counts for the whole service, whichever endpoint it is about.
+// An aggregator's newest verdict counts for the whole service, whichever endpoint it is about.
 func TestDriftIsOfTheService(t *testing.T) {
 	s := newMember(t)
 	other := drifting(3, 2)
@@ -86,15 +86,15 @@ func TestDriftIsOfTheService(t *testing.T) {
 	}
 }
 
-// Which policy most members have, and how many have another, must be confirmed by two stewards.
-func TestNoStewardAloneClaimsDrift(t *testing.T) {
+// Two aggregators must confirm the majority policy and the number of members that differ.
+func TestNoSingleAggregatorClaimsDrift(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := newMember(t)
 		s.uses(1)
 		count := map[uint32][]uint64{}
-		for _, steward := range s.stewards {
+		for _, aggregatorName := range s.stewards {
 			row := drifting(rapid.Uint32Range(1, 3).Draw(t, "policy"), rapid.Uint64Range(0, 3).Draw(t, "drift"))
-			s.hear(steward, row)
+			s.hear(aggregatorName, row)
 			count[row.Policy] = append(count[row.Policy], row.Drift)
 		}
 		var want member.Drift
@@ -111,7 +111,7 @@ func TestNoStewardAloneClaimsDrift(t *testing.T) {
 	})
 }
 
-// lastVerdict returns the last verdict that the steward has sent in this tick.
+// lastVerdict returns the last verdict that the aggregator has sent in this tick.
 func (s *single) lastVerdict() (row wire.VerdictRow) {
 	s.t.Helper()
 	for _, send := range s.out.Sends {
@@ -132,8 +132,8 @@ func (s *single) reportPolicy(from string, policy uint32) {
 	s.report(from, row)
 }
 
-func TestStewardCountsPolicies(t *testing.T) {
-	s := newSteward(t)
+func TestAggregatorCountsPolicies(t *testing.T) {
+	s := newAggregator(t)
 	s.reportPolicy(s.others[0], 5)
 	s.reportPolicy(s.others[1], 0)
 	s.tick()
@@ -180,8 +180,8 @@ func TestStewardCountsPolicies(t *testing.T) {
 	}
 }
 
-// Stewards that have had the same reports, in any order, get the same counts.
-func TestStewardsCountTheSame(t *testing.T) {
+// Aggregators that have had the same reports, in any order, get the same counts.
+func TestAggregatorsCountTheSame(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		all := names(12)
 		policies := rapid.MapOf(rapid.SampledFrom(all), rapid.Uint32Range(1, 4)).Draw(t, "policies")
@@ -190,7 +190,7 @@ func TestStewardsCountTheSame(t *testing.T) {
 		for range 2 {
 			s := newAmong(t, all, true)
 			s.samples = nil
-			s.hires(all, programs...)
+			s.assignPrograms(all, programs...)
 			for _, member := range rapid.Permutation(all).Draw(t, "order") {
 				if policy, ok := policies[member]; ok && member != s.self {
 					s.reportPolicy(member, rapid.Uint32Range(0, 4).Draw(t, "before"))
@@ -207,8 +207,8 @@ func TestStewardsCountTheSame(t *testing.T) {
 	})
 }
 
-// hires gives the members programs, in turn.
-func (s *single) hires(all []string, programs ...string) (runs map[string]string) {
+// assignPrograms assigns programs to the members, round robin.
+func (s *single) assignPrograms(all []string, programs ...string) (runs map[string]string) {
 	runs = map[string]string{}
 	for i, name := range all {
 		if program := programs[i%len(programs)]; program != "" {
@@ -219,8 +219,8 @@ func (s *single) hires(all []string, programs ...string) (runs map[string]string
 	return runs
 }
 
-// firstRows returns what the steward has said in this tick about policies: for each member the first row
-// that it was sent, and under "" what all members were.
+// firstRows returns the rows that carry the aggregator's policy counts in this tick: the first row
+// sent to each member, and under "" the first one that was broadcast.
 func (s *single) firstRows() (rows map[string]wire.VerdictRow) {
 	s.t.Helper()
 	rows = map[string]wire.VerdictRow{}
@@ -242,16 +242,16 @@ func (s *single) firstRows() (rows map[string]wire.VerdictRow) {
 	return rows
 }
 
-// Each program may have a policy of its own. Only replicas of one program that differ from each other
-// are drift, and each member is told about its own program. Members that do not tell theirs are compared
-// with each other.
+// Each program may have its own policy. Only differences between replicas of one program are drift,
+// and each member is informed about its own program. Members that do not announce theirs are
+// compared with each other.
 func TestPoliciesAreComparedWithinAProgram(t *testing.T) {
 	all := names(12)
 	s := newAmong(t, all, true)
 	s.samples = nil
 	tape := &replay.Tape{}
 	s.node.Listen(tape)
-	runs := s.hires(all, "checkout", "nightly", "")
+	runs := s.assignPrograms(all, "checkout", "nightly", "")
 	by := map[string][]string{}
 	for _, name := range all {
 		if name != s.self {
@@ -325,17 +325,17 @@ func TestPoliciesAreComparedWithinAProgram(t *testing.T) {
 	}
 }
 
-// What all members are told of an endpoint says nothing about policies, because members of the first two
-// releases would take it for something about themselves.
-func TestCastsSayNothingOfPolicies(t *testing.T) {
+// Broadcasts carry no policy, because members of the first two releases would apply it to
+// themselves.
+func TestBroadcastsCarryNoPolicy(t *testing.T) {
 	all := names(12)
 	s := newAmong(t, all, false)
-	s.hires(all, "checkout")
+	s.assignPrograms(all, "checkout")
 	s.uses(1)
-	for i, steward := range s.stewards[:2] {
+	for i, aggregatorName := range s.stewards[:2] {
 		row := dim
 		row.Program, row.Policy, row.Drift = wire.ProgramOf("checkout"), 9, 1
-		s.hear(steward, row)
+		s.hear(aggregatorName, row)
 		casts := s.firstRows()
 		if row, ok := casts[""]; !ok || row.Phi != dim.Phi || row.Program != wire.ProgramOf("checkout") || row.Policy != 0 || row.Drift != 0 {
 			t.Errorf("%d: passed on %+v", i, casts)
@@ -353,12 +353,12 @@ func TestCastsSayNothingOfPolicies(t *testing.T) {
 	}
 }
 
-// A member goes by what stewards say about its own program. Stewards of earlier releases compare all
-// members with each other, so they are not believed.
+// A member uses only claims about its own program. Aggregators of earlier releases compare all
+// members with each other, so their claims are ignored.
 func TestDriftOfOtherProgramsIsNotOwn(t *testing.T) {
 	all := names(12)
 	s := newAmong(t, all, false)
-	s.hires(all, "checkout", "nightly")
+	s.assignPrograms(all, "checkout", "nightly")
 	s.uses(1)
 	own, other := "checkout", "nightly"
 	if slices.Index(all, s.self)%2 == 1 {
@@ -381,8 +381,8 @@ func TestDriftOfOtherProgramsIsNotOwn(t *testing.T) {
 		{"the other program, later", about(other, 9, 0), &member.Drift{Policy: 9, Members: 2}},
 		{"it is over", about(own, 9, 0), &member.Drift{}},
 	} {
-		for _, steward := range s.stewards {
-			s.hear(steward, x.row)
+		for _, aggregatorName := range s.stewards {
+			s.hear(aggregatorName, x.row)
 		}
 		if x.want != nil {
 			x.want.Service, x.want.Program, x.want.Own = "svc", own, 1
@@ -393,7 +393,7 @@ func TestDriftOfOtherProgramsIsNotOwn(t *testing.T) {
 	}
 }
 
-// A steward that uses the service counts itself too. It names at most 16 of the members that
+// An aggregator that uses the service counts itself too. It names at most 16 of the members that
 // differ.
 func TestOddNamesAreBounded(t *testing.T) {
 	s := newAmong(t, names(60), true)
@@ -413,8 +413,8 @@ func TestOddNamesAreBounded(t *testing.T) {
 	}
 }
 
-// Reports carry the policy of each service to its stewards, in one row for each service.
-func TestReportsTellThePolicy(t *testing.T) {
+// Reports carry the policy of each service to its aggregators, in one row for each service.
+func TestReportsCarryThePolicy(t *testing.T) {
 	s := newMember(t)
 	s.samples = append(s.samples, member.Samples{Service: "other", Policy: 4, Endpoints: []model.Sample{{Endpoint: "x"}}})
 	s.samples[0].Endpoints = append(s.samples[0].Endpoints, model.Sample{Endpoint: "z", Totals: model.Totals{Demand: 1}})
@@ -444,9 +444,10 @@ func TestReportsTellThePolicy(t *testing.T) {
 	}
 }
 
-// TestDriftNamesWhomItCounts checks that a steward names the replicas that differ, also in the tick in which it forgets one.
-func TestDriftNamesWhomItCounts(t *testing.T) {
-	s, drifts := newSteward(t), 0
+// TestDriftNamesMatchCount checks that an aggregator names the replicas that differ, also in the
+// tick in which it forgets one.
+func TestDriftNamesMatchCount(t *testing.T) {
+	s, drifts := newAggregator(t), 0
 	for i := range 140 {
 		for j, from := range s.others {
 			row := wire.ReportRow{Service: "svc", Policy: 7, Sample: model.Sample{Endpoint: "e", Phi: model.PhiFull}}

@@ -9,60 +9,62 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 )
 
-// An endpoint that pushes back usually goes on doing so, and every refusal moves the end of the
+// An endpoint that pushes back usually keeps doing so, and every rejection moves the end of the
 // pushback. Gossiping each move would cost more than all other verdicts, because every member
-// passes on what is new to it. So there are three levels. Reporters learn at once when a
-// pushback begins or jumps, from the answers that they get anyway. They learn further moves
-// once a second. All other members learn only when the end moves far beyond what they were
-// told.
+// relays what is new to it. Updates therefore spread at three speeds. Reporters are sent a response
+// immediately when a pushback begins or jumps. They learn of smaller moves once a second. All other
+// members are informed only when the end moves far beyond the last broadcast one.
 const (
-	pushJump = time.Second     // reporters learn at once if a pushback grows by more than this
-	pushNews = 5 * time.Second // all members learn if its end moves by more than this
-	pushKeep = aggregator.Tick // advice stays the same if the end moves by less than this
+	// pushbackJump is the growth of a pushback above which reporters are informed immediately.
+	pushbackJump = time.Second
+	// pushbackBroadcastStep is the move of its end above which all members are informed.
+	pushbackBroadcastStep = 5 * time.Second
+	// pushbackTolerance is the move of its end below which the advice stays the same.
+	pushbackTolerance = aggregator.Tick
 )
 
 // until returns the local time at which the pushback in the verdict ends. If there is none,
 // that is the time of the verdict.
-func (h *held) until() time.Duration { return h.asOf + min(h.row.Pushback, model.MaxPushback) }
+func (h *storedVerdict) until() time.Duration { return h.asOf + min(h.row.Pushback, model.MaxPushback) }
 
-// prolongs reports whether a verdict extends a pushback far beyond the latest end that the same steward
-// has mentioned before. It records the latest end in h.
-func (h *held) prolongs(was time.Duration) bool {
+// prolongs reports whether a verdict extends a pushback far beyond was, the latest end that the
+// same aggregator has announced. It records the new latest end in h.
+func (h *storedVerdict) prolongs(was time.Duration) bool {
 	h.ends = was
 	if h.row.Pushback > 0 {
 		h.ends = max(h.ends, h.until())
 	}
-	return h.ends-was > pushNews
+	return h.ends-was > pushbackBroadcastStep
 }
 
-// pushback is when the pushback of an endpoint ends: as a steward has decided last, and as it has last sent to all members.
-type pushback struct{ until, cast time.Duration }
+// pushback holds the end of an endpoint's pushback, as last decided and as last broadcast.
+type pushback struct{ until, broadcastUntil time.Duration }
 
-// pushed records the pushback that was decided. It reports whether reporters must learn of it
-// at once, and whether all other members must.
-func (d *duty) pushed(now, left time.Duration) (reporters, all bool) {
+// recordPushback records the decided pushback. It reports whether reporters must be informed
+// immediately, and whether all other members must be.
+func (d *endpointState) recordPushback(now, left time.Duration) (reporters, all bool) {
 	if left == 0 {
 		return false, false
 	}
 	if d.pushback == nil {
-		d.pushback = &pushback{now, now - pushNews}
+		d.pushback = &pushback{now, now - pushbackBroadcastStep}
 	}
 	p, until := d.pushback, now+left
-	reporters = p.until <= now || until-p.until > pushJump
+	reporters = p.until <= now || until-p.until > pushbackJump
 	p.until = until
-	return reporters, until-p.cast > pushNews
+	return reporters, until-p.broadcastUntil > pushbackBroadcastStep
 }
 
-// until returns until when retries wait: the second latest end in the fresh verdicts. If the
-// end moves ahead by less than a tick, it returns the former one. Such moves come from rounded
-// ages, and would otherwise cause new advice every tick.
-func (v *view) until(now time.Duration, fresh []*held) time.Duration {
+// until returns the time until which retries wait: the second latest end in the fresh verdicts. If
+// the end advances by less than a tick, it returns the previous one. Such moves come from rounded
+// ages, and would otherwise cause new advice in every tick.
+func (v *view) until(now time.Duration, fresh []*storedVerdict) time.Duration {
 	ends := quorum.AtLeast(now)
 	for _, h := range fresh {
 		ends.Add(h.until())
 	}
 	second := ends.Second
-	if was := v.advice.Until; was != 0 && was > now && second >= was && second-was < pushKeep {
+	if was := v.advice.Until; was != 0 && was > now && second >= was && second-was < pushbackTolerance {
 		second = was
 	}
 	return notYet(now, second)
@@ -76,9 +78,9 @@ func notYet(now, until time.Duration) time.Duration {
 	return until
 }
 
-// scale rounds a number of members down to a power of two. Retries are spread by its logarithm,
-// and the advice should not change with every count.
-func scale(failing uint64) int {
+// floorPowerOfTwo rounds a number of members down to a power of two. Retries are spread by its
+// logarithm, and the advice should not change with every count.
+func floorPowerOfTwo(failing uint64) int {
 	if failing == 0 {
 		return 0
 	}

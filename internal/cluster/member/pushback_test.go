@@ -20,9 +20,9 @@ func pushback(d time.Duration) wire.VerdictRow {
 	return row
 }
 
-// TestPushbackNeedsTwoStewards checks that retries wait as long as the second longest of the
-// stewards' pushbacks, and never more than thirty seconds.
-func TestPushbackNeedsTwoStewards(t *testing.T) {
+// TestPushbackNeedsTwoAggregators checks that retries wait as long as the second longest of the
+// aggregators' pushbacks, and never more than thirty seconds.
+func TestPushbackNeedsTwoAggregators(t *testing.T) {
 	const s = time.Second
 	for name, c := range map[string]struct{ says, wants []time.Duration }{
 		"one":           {[]time.Duration{10 * s}, []time.Duration{0}},
@@ -47,8 +47,8 @@ func TestPushbackNeedsTwoStewards(t *testing.T) {
 	}
 }
 
-// TestPushbackRunsOut checks that a pushback ends on time, whether or not verdicts are still
-// heard. Repeated verdicts neither prolong it nor cause new advice.
+// TestPushbackRunsOut checks that a pushback ends on time, whether or not verdicts still arrive.
+// Repeated verdicts neither prolong it nor cause new advice.
 func TestPushbackRunsOut(t *testing.T) {
 	for _, heard := range []time.Duration{time.Second, 20 * time.Second} { // verdicts while CLOSED count for 15 s
 		m := newMember(t)
@@ -78,8 +78,8 @@ func TestPushbackRunsOut(t *testing.T) {
 	}
 }
 
-// TestFailingNeedsTwoStewards also checks that the number is rounded.
-func TestFailingNeedsTwoStewards(t *testing.T) {
+// TestFailingNeedsTwoAggregators also checks that the number is rounded.
+func TestFailingNeedsTwoAggregators(t *testing.T) {
 	m := newMember(t)
 	for i, c := range []struct {
 		says uint64
@@ -105,10 +105,10 @@ func pushed(calls uint64, d time.Duration) wire.ReportRow {
 	return row
 }
 
-// TestPushbackIsTold checks that reporters learn of a pushback with the tick after the second
-// report and then once a second while it lasts, and that all other members are told once.
-func TestPushbackIsTold(t *testing.T) {
-	s := newSteward(t)
+// TestPushbackIsPublished checks that reporters learn of a pushback in the tick after the second
+// report and then once a second while it lasts, and that it is broadcast once.
+func TestPushbackIsPublished(t *testing.T) {
+	s := newAggregator(t)
 	told := func(to string) (rows []wire.VerdictRow) {
 		for _, x := range s.out.Sends {
 			if m, err := wire.Decode(x.Data); err == nil && m.Verdicts != nil && x.To == to {
@@ -133,19 +133,19 @@ func TestPushbackIsTold(t *testing.T) {
 	if d := s.out.Decisions[0].Is; d.Pushback != 0 || len(s.out.Casts) > 0 {
 		t.Fatalf("%v by one report, %d casts", d.Pushback, len(s.out.Casts))
 	}
-	var casts, answers int
+	var casts, responses int
 	for i := range 40 {
 		step(10*time.Second, 10*time.Second)
 		casts += len(s.out.Casts)
 		rows := told(b)
-		answers += len(rows)
+		responses += len(rows)
 		if i == 0 && (len(rows) != 1 || rows[0].Pushback < 9*time.Second) {
 			t.Errorf("at once: %+v", rows)
 		}
 	}
 	// The pushback goes on for ten seconds, and its end moves with each report.
-	if casts < 2 || casts > 3 || answers < 9 || answers > 12 {
-		t.Errorf("%d casts and %d answers in ten seconds", casts, answers)
+	if casts < 2 || casts > 3 || responses < 9 || responses > 12 {
+		t.Errorf("%d casts and %d answers in ten seconds", casts, responses)
 	}
 	step(30*time.Second, 30*time.Second)
 	if rows := told(a); len(s.out.Casts) != 1 || len(rows) != 1 || rows[0].Pushback < 29*time.Second {
@@ -239,8 +239,8 @@ func TestPushbackIsSharedBetweenNodes(t *testing.T) {
 	})
 }
 
-// TestNoSinglePushback (G3) checks that retries wait no longer than a second steward says,
-// whatever the first one says.
+// TestNoSinglePushback (G3) checks that retries wait no longer than a second aggregator confirms,
+// whatever the first one sends.
 func TestNoSinglePushback(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newMember(t)
@@ -261,14 +261,14 @@ func TestNoSinglePushback(t *testing.T) {
 	})
 }
 
-// TestPushbackIsHandedOverWhole checks that a member that joins gets all of a verdict with a pushback. It passes that on, and members of
-// earlier releases put it in the place of the one they have.
+// TestPushbackIsHandedOverWhole checks that a joining member gets all fields of a verdict with a
+// pushback. It relays that verdict, and members of earlier releases replace their copy with it.
 func TestPushbackIsHandedOverWhole(t *testing.T) {
 	m := newMember(t)
 	row := closed
 	row.Pushback, row.Zones = 2*time.Second, []wire.ZoneShare{{Name: "west", Sigma: model.ShareOf(.25)}}
-	for _, steward := range m.stewards {
-		m.hearAs(wire.Origin{Member: steward, Incarnation: 1, Seq: 1000}, 0, row)
+	for _, aggregatorName := range m.stewards {
+		m.hearAs(wire.Origin{Member: aggregatorName, Incarnation: 1, Seq: 1000}, 0, row)
 	}
 	handed := m.node.Standing(m.now)[0].Verdicts
 	if len(handed) != len(m.stewards) {

@@ -9,34 +9,35 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota"
 )
 
-// A member passes the reports of its process about quotas on to their stewards, with the reports about services if there are
-// any. As a steward it runs quota.Steward on them, and answers.
+// A member forwards its process's quota reports to the quotas' aggregators, in the same messages as
+// its service reports where possible. As an aggregator it feeds them to package quota and responds.
 
-// maxQuotas limits for how many quotas a member is a steward.
+// maxQuotas limits the number of quotas that a member aggregates.
 const maxQuotas = 1024
 
-// Level is what a steward has answered about a quota of this process.
+// Level is an aggregator's response about a quota of this process.
 type Level struct {
 	Quota, Steward string
 	quota.Answer
 }
 
-// pool is what a member knows about a quota as one of its stewards.
-type pool struct {
-	name   string
-	law    *quota.Steward
-	voices quorum.Voices // members that report about it
+// quotaState is an aggregator's state for one quota.
+type quotaState struct {
+	name     string
+	agg      *quota.Steward
+	mentions quorum.Voices // members that report about it
 }
 
 // Name returns the quota's name.
-func (p *pool) Name() string { return p.name }
+func (p *quotaState) Name() string { return p.name }
 
-// share tells the stewards of quotas who is there, or ends their work here.
-func (n *Member) share() {
-	n.pools.DropFunc(func(p *pool) bool {
-		live, missing, stewards := n.roster.Sharers(p.name)
-		p.law.Meet(live, missing, n.roster.Has)
-		return !slices.Contains(stewards, n.self)
+// syncQuotaRoster passes a new roster to the quota state, and drops the quotas and retry budgets
+// that this member no longer aggregates.
+func (n *Member) syncQuotaRoster() {
+	n.quotas.DropFunc(func(p *quotaState) bool {
+		live, missing, aggregators := n.roster.Sharers(p.name)
+		p.agg.Meet(live, missing, n.roster.Has)
+		return !slices.Contains(aggregators, n.self)
 	})
 	n.retryPools.DropFunc(func(p *retryPool) bool { return !slices.Contains(n.roster.BudgetStewards(p.quota), n.self) })
 	for from := range n.levels {
@@ -46,105 +47,108 @@ func (n *Member) share() {
 	}
 }
 
-// Ask reports about quotas for which a call waits, without waiting for the next tick.
+// Ask sends quota reports ahead of the next tick, because a call is waiting for them.
 func (n *Member) Ask(now time.Duration, quotas ...wire.QuotaRow) *Output {
 	n.out.reset()
-	n.post(now, quotas)
-	if n.hears != nil {
-		n.hears.Asked(now, quotas, &n.out)
+	n.flushReports(now, quotas)
+	if n.listener != nil {
+		n.listener.Asked(now, quotas, &n.out)
 	}
 	return &n.out
 }
 
-// heardQuotas takes in another member's reports about quotas, or this one's, and answers what is urgent.
-func (n *Member) heardQuotas(now time.Duration, from wire.Origin, rows []wire.QuotaRow) {
-	var answers []wire.LevelRow
-	var places []*pool
+// receiveQuotas records a member's quota reports, which may be this member's own, and responds to
+// the urgent ones.
+func (n *Member) receiveQuotas(now time.Duration, from wire.Origin, rows []wire.QuotaRow) {
+	var responses []wire.LevelRow
+	var places []*quotaState
 	for i := range rows {
 		row := &rows[i]
 		if isBudget(row) {
-			if a, ok := n.heardBudget(now, from, row); ok {
-				answers = append(answers, wire.LevelRow{Name: row.Name, Answer: a})
+			if a, ok := n.receiveBudget(now, from, row); ok {
+				responses = append(responses, wire.LevelRow{Name: row.Name, Answer: a})
 			}
 			continue
 		}
-		p := n.pool(now, row.Name, from.Member)
+		p := n.quotaFor(now, row.Name, from.Member)
 		if p == nil {
 			continue
 		}
-		p.law.Report(now, from.Member, from.Incarnation, from.Seq, row.Report)
+		p.agg.Report(now, from.Member, from.Incarnation, from.Seq, row.Report)
 		if !row.Urgent {
 			continue
 		}
-		if a, ok := p.law.Answer(now, from.Member); ok {
-			answers = append(answers, wire.LevelRow{Name: p.name, Answer: a})
+		if a, ok := p.agg.Answer(now, from.Member); ok {
+			responses = append(responses, wire.LevelRow{Name: p.name, Answer: a})
 		}
-		if row.Held { // others may wait for a place that is free now
+		if row.Held { // other members may be waiting for a slot that is now free
 			places = append(places, p)
 		}
 	}
-	n.tellLevels(from.Member, answers)
-	n.tellChanges(now, places)
+	n.sendLevels(from.Member, responses)
+	n.sendQuotaChanges(now, places)
 }
 
-// pool returns what the member knows about a quota that a member reports about. It returns nil if the member is not one of the
-// quota's stewards, and if there is no room.
-func (n *Member) pool(now time.Duration, name, by string) *pool {
-	p := n.pools.Get(name)
+// quotaFor returns the state of a quota that a member reports about. It returns nil if this member
+// is not one of the quota's aggregators, or if the table is full.
+func (n *Member) quotaFor(now time.Duration, name, by string) *quotaState {
+	p := n.quotas.Get(name)
 	if p == nil {
-		live, missing, stewards := n.roster.Sharers(name)
-		if !slices.Contains(stewards, n.self) {
+		live, missing, aggregators := n.roster.Sharers(name)
+		if !slices.Contains(aggregators, n.self) {
 			n.stats.Drop(DropNotMine)
 			return nil
 		}
-		if n.pools.Len() >= maxQuotas {
-			victim, ok := yields(now, by, n.pools.All(), func(p *pool) *quorum.Voices { return &p.voices })
+		if n.quotas.Len() >= maxQuotas {
+			victim, ok := pickVictim(now, by, n.quotas.All(), func(p *quotaState) *quorum.Voices { return &p.mentions })
 			if !ok {
 				n.stats.Drop(DropFull)
 				return nil
 			}
-			n.pools.Drop(victim.name)
+			n.quotas.Drop(victim.name)
 		}
-		p = &pool{name: name, law: quota.NewSteward(now)}
-		p.law.Meet(live, missing, n.roster.Has)
-		n.pools.Set(p)
+		p = &quotaState{name: name, agg: quota.NewSteward(now)}
+		p.agg.Meet(live, missing, n.roster.Has)
+		n.quotas.Set(p)
 	}
-	p.voices.Hear(now, by)
+	p.mentions.Hear(now, by)
 	return p
 }
 
-// level tells members what has changed about the quotas for which this member is a steward.
-func (n *Member) level(now time.Duration) {
-	n.pools.DropFunc(func(p *pool) bool { return now-p.voices.At >= spokenFor })
-	n.tellChanges(now, n.pools.All())
+// stepQuotas advances the quotas and retry budgets that this member aggregates, and sends the
+// changes.
+func (n *Member) stepQuotas(now time.Duration) {
+	n.quotas.DropFunc(func(p *quotaState) bool { return now-p.mentions.At >= mentionExpiry })
+	n.sendQuotaChanges(now, n.quotas.All())
 	n.shareBudgets(now)
 }
 
-// tellChanges does that for some of these quotas.
-func (n *Member) tellChanges(now time.Duration, pools []*pool) {
+// sendQuotaChanges advances the given quotas and sends the changed levels to their members.
+func (n *Member) sendQuotaChanges(now time.Duration, pools []*quotaState) {
 	var post outbox[wire.LevelRow]
 	for _, p := range pools {
-		p.law.Tick(now, func(member string, a quota.Answer) { post.add(member, wire.LevelRow{Name: p.name, Answer: a}) })
+		p.agg.Tick(now, func(member string, a quota.Answer) { post.add(member, wire.LevelRow{Name: p.name, Answer: a}) })
 	}
 	for _, member := range post.order {
-		n.tellLevels(member, post.rows[member])
+		n.sendLevels(member, post.rows[member])
 	}
 }
 
-func (n *Member) tellLevels(to string, rows []wire.LevelRow) {
+func (n *Member) sendLevels(to string, rows []wire.LevelRow) {
 	if len(rows) == 0 {
 		return
 	}
 	v := &wire.Verdicts{Origin: n.origin(), Levels: rows}
 	if to == n.self {
-		n.heardLevels(v)
+		n.receiveLevels(v)
 		return
 	}
 	n.sendVerdicts(to, v)
 }
 
-// heardLevels passes on what a steward has answered, unless it was overtaken. Whoever uses the quota knows its stewards.
-func (n *Member) heardLevels(m *wire.Verdicts) {
+// receiveLevels outputs an aggregator's response, unless a newer one has already arrived. The
+// consumer checks that the sender is an aggregator of the quota.
+func (n *Member) receiveLevels(m *wire.Verdicts) {
 	if len(m.Levels) == 0 {
 		return
 	}

@@ -18,7 +18,7 @@ func wants(name string, urgent bool) wire.QuotaRow {
 	return wire.QuotaRow{Name: name, Report: quota.Report{Want: 10, Next: 1, Urgent: urgent, Limit: 100, Burst: 100}}
 }
 
-// reported returns the quotas in the reports that the member sends, by steward.
+// reported returns the quotas in the reports that the member sends, by aggregator.
 func reported(t tester, out *member.Output) map[string][]string {
 	t.Helper()
 	all := map[string][]string{}
@@ -63,16 +63,17 @@ func levels(t tester, out *member.Output) map[string][]wire.LevelRow {
 	return all
 }
 
-// TestQuotaReports: reports about quotas go to their stewards, together with those about services.
+// TestQuotaReports checks that quota reports go to their aggregators, together with service
+// reports.
 func TestQuotaReports(t *testing.T) {
 	s := newMember(t)
 	s.now += aggregator.Tick
 	s.samples[0].Endpoints[0].Totals.Demand++
 	out := s.take(s.node.Tick(s.now, s.samples, 255, wants("svc", false)))
 	got := reported(t, out)
-	for _, steward := range s.stewards {
-		if !slices.Equal(got[steward], []string{"svc"}) {
-			t.Errorf("%s heard of %v", steward, got[steward])
+	for _, aggregatorName := range s.stewards {
+		if !slices.Equal(got[aggregatorName], []string{"svc"}) {
+			t.Errorf("%s heard of %v", aggregatorName, got[aggregatorName])
 		}
 	}
 	if len(got) != 3 || len(out.Sends) != 3 {
@@ -80,15 +81,15 @@ func TestQuotaReports(t *testing.T) {
 	}
 }
 
-// TestUnableMembers: members that know nothing of quotas cannot be their stewards.
-func TestUnableMembers(t *testing.T) {
+// TestMembersWithoutQuotas checks that members without quota support cannot be quota aggregators.
+func TestMembersWithoutQuotas(t *testing.T) {
 	s := newMember(t)
 	all := append([]string{s.self}, append(s.others, s.stewards...)...)
 	s.node.SetMembers(member.List{Names: all, Unable: s.stewards}.Roster())
 	got := reported(t, s.take(s.node.Ask(s.now, wants("svc", true))))
-	for _, steward := range s.stewards {
-		if got[steward] != nil {
-			t.Errorf("%s heard of %v", steward, got[steward])
+	for _, aggregatorName := range s.stewards {
+		if got[aggregatorName] != nil {
+			t.Errorf("%s heard of %v", aggregatorName, got[aggregatorName])
 		}
 	}
 	if len(got) < 2 {
@@ -96,10 +97,10 @@ func TestUnableMembers(t *testing.T) {
 	}
 }
 
-// TestQuotaSteward: a steward answers urgent reports at once, and others when its level has changed, or after a second. At first
-// it knows too little.
-func TestQuotaSteward(t *testing.T) {
-	s := newSteward(t)
+// TestQuotaAggregator checks that an aggregator responds to urgent reports immediately, and to
+// others when its level has changed or after a second. At first it has too little data to respond.
+func TestQuotaAggregator(t *testing.T) {
+	s := newAggregator(t)
 	if got := levels(t, s.reportQuota("a1", wants("svc", true))); len(got) > 0 {
 		t.Errorf("a stranger got %v", got)
 	}
@@ -124,7 +125,7 @@ func TestQuotaSteward(t *testing.T) {
 	}
 }
 
-// TestLevels: what stewards answer is passed on, unless it was overtaken.
+// TestLevels checks that an aggregator's response is output unless a newer one has arrived.
 func TestLevels(t *testing.T) {
 	s := newMember(t)
 	say := func(seq uint64, level float64) []member.Level {
@@ -144,7 +145,7 @@ func TestLevels(t *testing.T) {
 
 // TestMadeUpQuotas: one member cannot crowd out the quotas of others, however many names it makes up.
 func TestMadeUpQuotas(t *testing.T) {
-	s := newSteward(t)
+	s := newAggregator(t)
 	s.reportQuota(s.others[0], wants("svc", false))
 	for i := range 20000 {
 		s.reportQuota(s.others[1], wants(fmt.Sprint("made up ", i), false))
@@ -159,8 +160,9 @@ func TestMadeUpQuotas(t *testing.T) {
 	}
 }
 
-// TestQuotasAlone: a member that is alone is the only steward, and tells itself.
-func TestQuotasAlone(t *testing.T) {
+// TestQuotasStandalone checks that a member without peers is the only aggregator, and responds to
+// itself.
+func TestQuotasStandalone(t *testing.T) {
 	n := member.New("a", 1)
 	var got []member.Level
 	for i := range 8 {

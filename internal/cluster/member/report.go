@@ -12,50 +12,52 @@ import (
 // ticks is a number of ticks.
 type ticks int32
 
-// usage is how this member uses an endpoint, and what it has reported of that.
+// usage tracks how this member uses an endpoint, and what it has reported about it.
 type usage struct {
-	sampled      uint64 // the last tick with a sample of it
+	sampled      uint64 // the last tick with a sample for it
 	lastTotals   model.Totals
-	calls        float64       // first attempts a second, over about knowsOver
-	timeout      time.Duration // the shortest one lately of this member's attempts
+	calls        float64       // first attempts per second, averaged over rateAveragingSeconds
+	timeout      time.Duration // the shortest recent timeout of this member's attempts
 	timeoutAt    time.Duration
 	trafficSince time.Duration
-	turn         *turn // nil unless endpoints take turns
-	silent       ticks // without traffic
-	untold       ticks // until the endpoint is reported even without traffic
+	rotation     *rotationState // nil unless endpoints are reported in rotation
+	quiet        ticks          // since the last traffic
+	untilReport  ticks          // until the endpoint is reported even without traffic
 
-	target      uint16 // of facts.Place
-	own         bool   // this member uses the endpoint
-	knows       bool   // it makes enough calls to know by itself how many may be under way
-	seenTraffic bool
-	news        bool // the totals have changed since they were reported
+	target       uint16 // see model.Place
+	own          bool   // this member uses the endpoint
+	selfLimiting bool   // it has enough traffic to find its own concurrency limit
+	seenTraffic  bool
+	unreported   bool // the totals have changed since they were reported
 }
 
-// turn is what amiss keeps of the last tick.
-type turn struct {
-	calm                    ticks // without anything amiss
+// rotationState is what urgent remembers of the previous tick.
+type rotationState struct {
+	healthy                 ticks // since the last sign of a problem
 	failed, denied, waiting uint64
 }
 
-// A member that makes at least so many calls a second to an endpoint knows sooner and better than the cluster how many of
-// them may be under way. It ceases to if it makes clearly fewer.
+// A member that makes at least selfLimitingRPS calls per second to an endpoint finds its
+// concurrency limit faster and more accurately than the cluster. It remains self-limiting until the
+// rate falls to selfLimitingExitRPS.
 const (
-	knowsFrom  = 2.5
-	knowsUntil = 2.
-	knowsOver  = 5. // seconds over which they are counted
+	selfLimitingRPS      = 2.5
+	selfLimitingExitRPS  = 2.
+	rateAveragingSeconds = 5. // time constant of the average call rate
 )
 
-// count takes in a tick with so many first attempts.
-func (v *view) count(wanted uint64) {
-	v.calls += (float64(wanted)/aggregator.Tick.Seconds() - v.calls) * aggregator.Tick.Seconds() / knowsOver
-	v.knows = v.calls >= knowsFrom || v.knows && v.calls > knowsUntil
+// updateRate records a tick with the given number of first attempts.
+func (v *view) updateRate(wanted uint64) {
+	v.calls += (float64(wanted)/aggregator.Tick.Seconds() - v.calls) * aggregator.Tick.Seconds() / rateAveragingSeconds
+	v.selfLimiting = v.calls >= selfLimitingRPS || v.selfLimiting && v.calls > selfLimitingExitRPS
 }
 
-// silentTicks is the number of ticks without traffic that are still reported, so that stewards
-// hear the last outcomes and see that no more follow.
-const silentTicks = ticks(2 * time.Second / aggregator.Tick)
+// trailingTicks is the number of ticks without traffic that are still reported, so that aggregators
+// receive the last outcomes and see that no more follow.
+const trailingTicks = ticks(2 * time.Second / aggregator.Tick)
 
-// report sends this member's counters to the stewards of every service in use, and what it has to say about quotas.
+// report sends this member's counters to the aggregators of every service in use, together with its
+// quota reports.
 func (n *Member) report(now time.Duration, samples []Samples, health uint8, quotas []wire.QuotaRow) {
 	for _, u := range samples {
 		s := n.use(u.Service)
@@ -64,62 +66,64 @@ func (n *Member) report(now time.Duration, samples []Samples, health uint8, quot
 		}
 		s.policy = u.Policy
 		policy := u.Policy
-		for i, picked := range n.worthTelling(now, s, u.Endpoints) {
+		for i, picked := range n.selectSamples(now, s, u.Endpoints) {
 			if !picked {
 				continue
 			}
 			e := &u.Endpoints[i]
-			row := wire.ReportRow{Service: s.name, Health: health, L0: s.views.Get(e.Endpoint).plain.speed.Usually, Policy: policy, Sample: *e}
-			n.mailRow(now, s, &row)
-			policy = 0 // the same for all rows, so one carries it and saves five bytes in the others
+			row := wire.ReportRow{Service: s.name, Health: health, L0: s.views.Get(e.Endpoint).compact.speed.Usually, Policy: policy, Sample: *e}
+			n.queueRow(now, s, &row)
+			policy = 0 // only the first row carries it, which saves five bytes in each other row
 		}
 	}
-	n.post(now, quotas)
+	n.flushReports(now, quotas)
 }
 
-// idleTicks is how often a member reports an endpoint that it does not call but may divert
-// calls to, while it calls other endpoints of the service. Stewards must know which members are
-// at home elsewhere before anything fails.
+// idleTicks is the interval at which a member reports an endpoint that it does not call but may
+// spill over to, while it calls other endpoints of the service. Aggregators must know which members
+// prefer other endpoints before anything fails.
 const idleTicks = ticks(10 * time.Second / aggregator.Tick)
 
-// A member reports endpoints with traffic every tick. If a service has more than fewEndpoints, it reports
-// those where nothing is amiss in turn, inTurn of them each tick. Otherwise gossip would grow with the
-// number of pods, although each gets fewer calls.
+// A member reports each endpoint with traffic in every tick. If a service has more than rotateAbove
+// endpoints, it reports the healthy ones in rotation, endpointsPerTick at a time. Otherwise gossip
+// would grow with the number of pods, although each pod gets fewer calls.
 const (
-	fewEndpoints = 10
-	inTurn       = 4
+	rotateAbove      = 10
+	endpointsPerTick = 4
 )
 
-// timeoutFor is how long the shortest timeout of a member's attempts counts.
-const timeoutFor = 10 * time.Second
+// timeoutMemory is how long a member remembers the shortest timeout of its attempts.
+const timeoutMemory = 10 * time.Second
 
-// worthTelling picks the samples to report: those with traffic and, from time to time, those of
-// endpoints to which calls may be diverted. The result has an element for each sample, and is valid until the next call.
-func (n *Member) worthTelling(now time.Duration, s *service, samples []model.Sample) []bool {
+// selectSamples picks the samples to report: those with traffic and, occasionally, those of
+// endpoints that calls may spill over to. The result has an element for each sample, and is valid
+// until the next call.
+func (n *Member) selectSamples(now time.Duration, s *service, samples []model.Sample) []bool {
 	n.picked = append(n.picked[:0], make([]bool, len(samples))...)
 	told, active := n.picked, false
 	turns := uint64(1)
-	if len(samples) > fewEndpoints {
-		turns = uint64(len(samples)+inTurn-1) / inTurn
+	if len(samples) > rotateAbove {
+		turns = uint64(len(samples)+endpointsPerTick-1) / endpointsPerTick
 	}
 	for i := range samples {
 		e := &samples[i]
 		if v := n.ownView(s, e.Endpoint); v != nil {
 			v.target = e.Place.Target
-			if v.timeout == 0 || e.Timeout <= v.timeout || now-v.timeoutAt > timeoutFor { // it may be what a deadline left, which varies
+			// The timeout may be the remainder of a deadline, which varies from call to call.
+			if v.timeout == 0 || e.Timeout <= v.timeout || now-v.timeoutAt > timeoutMemory {
 				v.timeout, v.timeoutAt = e.Timeout, now
 			}
 			wanted := e.Totals.Demand - min(v.lastTotals.Demand, e.Totals.Demand)
-			v.count(wanted)
-			v.knows = v.knows || e.Implicit // nothing there could apply phi
-			s.wanted += wanted
+			v.updateRate(wanted)
+			v.selfLimiting = v.selfLimiting || e.Implicit // implicit endpoints cannot apply an admit ratio
+			s.demand += wanted
 			told[i] = v.traffic(now, e)
 			if turns > 1 {
 				turn := (n.ticks+uint64(i))%turns == 0
-				told[i] = v.amiss(e) && told[i] || turn && (told[i] || v.news)
+				told[i] = v.urgent(e) && told[i] || turn && (told[i] || v.unreported)
 			}
-			v.news = v.news && !told[i]
-			active = active || v.seenTraffic && v.silent <= silentTicks
+			v.unreported = v.unreported && !told[i]
+			active = active || v.seenTraffic && v.quiet <= trailingTicks
 		}
 	}
 	if s.idle++; active {
@@ -130,19 +134,19 @@ func (n *Member) worthTelling(now time.Duration, s *service, samples []model.Sam
 		if v == nil {
 			continue
 		}
-		avoided := v.advice.Avoid > 0 && s.idle <= askedTicks
-		if avoided {
-			v.untold = min(v.untold, avoidedTicks)
+		ejected := v.advice.Avoid > 0 && s.idle <= pollDurationTicks
+		if ejected {
+			v.untilReport = min(v.untilReport, ejectedPollTicks)
 		}
-		if told[i] || v.untold <= 0 && (avoided || active && samples[i].Place.Away) {
-			told[i], v.untold = true, idleTicks
+		if told[i] || v.untilReport <= 0 && (ejected || active && samples[i].Place.Away) {
+			told[i], v.untilReport = true, idleTicks
 		}
-		v.untold--
+		v.untilReport--
 	}
 	return told
 }
 
-// use returns the state of a service that this member uses. Room for MaxUsed of them is
+// use returns the state of a service that this member uses. Capacity for MaxUsed services is
 // reserved, whatever names other members mention.
 func (n *Member) use(name string) *service {
 	s := n.services.Get(name)
@@ -161,9 +165,8 @@ func (n *Member) use(name string) *service {
 	return s
 }
 
-// release forgets, for services and endpoints that this member has stopped using, what it knew
-// as their user. If it uses one again, the counters start anew. What the member knows as a
-// steward stays if there is room.
+// release drops the reporter state of services and endpoints that this member no longer uses. If it
+// uses one again, the counters start anew. Aggregator state is kept if MaxKnown allows.
 func (n *Member) release(samples []Samples) {
 	n.ticks++
 	still := 0
@@ -183,7 +186,7 @@ func (n *Member) release(samples []Samples) {
 			return false
 		}
 		n.used--
-		s.used, s.own, s.policy, s.wanted = false, 0, 0, 0
+		s.used, s.own, s.policy, s.demand = false, 0, 0, 0
 		for _, v := range s.views.All() {
 			v.release()
 		}
@@ -209,7 +212,7 @@ func (n *Member) releaseEndpoints(s *service, samples []model.Sample) {
 	for _, v := range slices.Clone(s.views.All()) {
 		if v.own && v.sampled != n.ticks {
 			v.release()
-			if s.own--; s.heardRoom() < 0 {
+			if s.own--; s.spareViews() < 0 {
 				n.forgetView(s, v)
 			}
 		}
@@ -217,61 +220,62 @@ func (n *Member) releaseEndpoints(s *service, samples []model.Sample) {
 }
 
 func (v *view) release() {
-	*v = view{endpoint: v.endpoint, held: v.held, voices: v.voices, advice: usual}
+	*v = view{endpoint: v.endpoint, verdicts: v.verdicts, mentions: v.mentions, advice: defaultAdvice}
 }
 
-// amiss reports whether the sample must be reported without waiting for its turn: attempts have failed
-// or pile up, or something is in force at the endpoint. That goes on for a while, so that stewards also
-// hear how it gets better.
-func (v *view) amiss(e *model.Sample) bool {
-	if v.turn == nil {
-		v.turn = new(turn)
+// urgent reports whether the sample must be reported ahead of the rotation, because attempts have
+// failed or are piling up, or a restriction is in force. It stays true for a while, so that
+// aggregators also see the recovery.
+func (v *view) urgent(e *model.Sample) bool {
+	if v.rotation == nil {
+		v.rotation = new(rotationState)
 	}
-	t, failed := v.turn, e.Totals.FailSlow+e.Totals.FailFast
+	t, failed := v.rotation, e.Totals.FailSlow+e.Totals.FailFast
 	news := failed != t.failed || e.Flow.Denied != t.denied || e.Pushback.Left > 0 || !v.seenTraffic
-	moves := e.Flow.Waiting != t.waiting // stewards go by the last number that they have heard
+	moves := e.Flow.Waiting != t.waiting // aggregators use the last value that they received
 	t.failed, t.denied, t.waiting = failed, e.Flow.Denied, e.Flow.Waiting
-	if t.calm++; news || v.advice.InForce() || v.advice.Avoid > 0 {
-		t.calm = 0
+	if t.healthy++; news || v.advice.InForce() || v.advice.Avoid > 0 {
+		t.healthy = 0
 	}
-	return moves || t.calm <= silentTicks
+	return moves || t.healthy <= trailingTicks
 }
 
-// A member without calls still reports while its endpoint is restricted, once a second for a
-// minute, to get the stewards' answers. Its next call may come at any time. Without answers it
-// would keep the last restriction for ten seconds and then relax it. While the shared circuit breaker
-// is open, it asks for as long as the outage lasts.
+// While an endpoint is restricted, a member without calls keeps reporting once a second for a
+// minute, in order to get the aggregators' verdicts. Its next call may come at any time, and
+// without verdicts it would relax the restriction after ten seconds. While the shared circuit
+// breaker is open, it polls for as long as the outage lasts.
 const (
-	askTicks   = ticks(time.Second / aggregator.Tick)
-	askedTicks = ticks(time.Minute / aggregator.Tick) // ticks without traffic
+	pollIntervalTicks = ticks(time.Second / aggregator.Tick)
+	pollDurationTicks = ticks(time.Minute / aggregator.Tick) // counted from the last traffic
 )
 
-// A member also reports an endpoint that its next first attempt should avoid, although it does not call it:
-// stewards answer about the endpoints that a member reports, and what it has heard by gossip counts for a few
-// seconds only. It does so for a minute after its last call to any endpoint of the service.
-const avoidedTicks = ticks(4 * time.Second / aggregator.Tick)
+// ejectedPollTicks is the interval at which a member reports an ejected endpoint although it does
+// not call it. Aggregators respond only about the endpoints that a member reports, and a gossiped
+// verdict expires within seconds. The member polls for a minute after its last call to any endpoint
+// of the service.
+const ejectedPollTicks = ticks(4 * time.Second / aggregator.Tick)
 
-// traffic reports whether the sample must be reported: there was traffic lately, or this member
-// needs an answer from the stewards.
+// traffic reports whether the sample must be reported, because there was recent traffic or this
+// member needs fresh verdicts.
 func (v *view) traffic(now time.Duration, e *model.Sample) bool {
 	if e.Totals == v.lastTotals {
-		v.silent++
-		return v.seenTraffic && v.silent <= silentTicks ||
-			v.advice.InForce() && (v.silent <= askedTicks || v.advice.Outage.Down()) && v.silent%askTicks == 0
+		v.quiet++
+		return v.seenTraffic && v.quiet <= trailingTicks ||
+			v.advice.InForce() && (v.quiet <= pollDurationTicks || v.advice.Outage.Down()) && v.quiet%pollIntervalTicks == 0
 	}
-	if !v.seenTraffic || v.silent > presentTicks {
+	if !v.seenTraffic || v.quiet > presentTicks {
 		v.trafficSince = now
 	}
-	v.lastTotals, v.silent, v.seenTraffic, v.news = e.Totals, 0, true, true
+	v.lastTotals, v.quiet, v.seenTraffic, v.unreported = e.Totals, 0, true, true
 	return true
 }
 
-// presentTicks is how long after its last traffic a member still counts as a reporter: 5 s
+// presentTicks is how long after its last traffic a member still counts as a reporter: until 5 s
 // after its last report.
-const presentTicks = silentTicks + ticks(5*time.Second/aggregator.Tick)
+const presentTicks = trailingTicks + ticks(5*time.Second/aggregator.Tick)
 
-// reporting reports whether this member's reports influence the stewards, and have done so for
+// reporting reports whether this member's reports influence the aggregators, and have done so for
 // at least a second.
 func (v *view) reporting(now time.Duration) bool {
-	return v.seenTraffic && v.silent <= presentTicks && now-v.trafficSince >= time.Second
+	return v.seenTraffic && v.quiet <= presentTicks && now-v.trafficSince >= time.Second
 }

@@ -26,8 +26,8 @@ func manySamples(services, endpoints int) (all []member.Samples) {
 	return all
 }
 
-// TestSplitReports checks that a member that uses many services reports all of them, each row
-// to the three stewards of its service, in messages within the size limit.
+// TestSplitReports checks that a member that uses many services reports all of them, each row to
+// the three aggregators of its service, in messages within the size limit.
 func TestSplitReports(t *testing.T) {
 	const services, endpoints = 40, 20
 	names := []string{"self", "a", "b", "c", "d", "e", "f", "g"}
@@ -137,9 +137,9 @@ func TestUnusedIsNotReported(t *testing.T) {
 	}
 }
 
-// TestIdleElsewhereIsReported checks that a member which calls its home endpoint also reports
-// the others from time to time, so that stewards know who is at home where. It does not report
-// a home endpoint that it does not call.
+// TestIdleElsewhereIsReported checks that a member which calls its preferred endpoint also reports
+// the others occasionally, so that aggregators know each member's preference. It does not report a
+// preferred endpoint that it does not call.
 func TestIdleElsewhereIsReported(t *testing.T) {
 	for _, away := range []bool{false, true} {
 		s := newMember(t)
@@ -188,8 +188,8 @@ func TestIdleElsewhereIsReported(t *testing.T) {
 	}
 }
 
-// TestReportCarriesWhatIsApplied checks that a report carries phi, tag, timeout, health and the
-// last baseline heard.
+// TestReportCarriesWhatIsApplied checks that a report carries the admit ratio, tag, timeout, health
+// and the last baseline received.
 func TestReportCarriesWhatIsApplied(t *testing.T) {
 	s := newMember(t)
 	for _, x := range s.stewards {

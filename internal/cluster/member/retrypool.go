@@ -13,14 +13,14 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota"
 )
 
-// Retry budgets travel as quotas with reserved names. As a steward, a member keeps a quota.RetryPool
-// for each of them and each program, since other programs decide nothing for this one.
+// Retry budgets travel as quotas with reserved names. An aggregator keeps a quota.RetryPool for
+// each budget and program, so that programs do not affect each other.
 
-// budgetPrefix begins the name of a quota that is a retry budget.
+// budgetPrefix marks a quota name as a retry budget.
 const budgetPrefix = "\x00"
 
-// poolExpiry is how long a pool is kept without reports. A new pool is full, so a short time would give
-// tokens to a fleet that calls seldom.
+// poolExpiry is how long a pool is kept without reports. A new pool starts full, so a short expiry
+// would give extra tokens to a fleet that rarely calls.
 const poolExpiry = 10 * time.Minute
 
 // BudgetName returns the name of the quota that is the retry budget of a service.
@@ -33,24 +33,26 @@ func BudgetName(service string) string {
 	return budgetPrefix + strconv.FormatUint(h.Sum64(), 16)
 }
 
-// isBudget reports whether a report is about a retry budget. A vendor's quota has no Capacity, whatever its name.
+// isBudget reports whether a report is about a retry budget. An API provider's quota has no
+// Capacity, whatever its name.
 func isBudget(row *wire.QuotaRow) bool {
 	return row.Retries.Capacity > 0 && strings.HasPrefix(row.Name, budgetPrefix)
 }
 
-// retryPool is what a steward knows about the retry budget of one program for one service.
+// retryPool is an aggregator's state for the retry budget of one program and one service.
 type retryPool struct {
 	key, quota string
 	pool       *quota.RetryPool
-	voices     quorum.Voices
+	mentions   quorum.Voices
 }
 
-// Name returns the names of the quota and the program.
+// Name returns the key, which combines the names of the program and the quota.
 func (p *retryPool) Name() string { return p.key }
 
-// heardBudget takes in a report about a retry budget, and returns the answer if the report is urgent.
-func (n *Member) heardBudget(now time.Duration, from wire.Origin, row *wire.QuotaRow) (quota.Answer, bool) {
-	key := n.roster.Program(from.Member) + " " + row.Name // the name of a program has no space
+// receiveBudget records a report about a retry budget, and returns the response if the report is
+// urgent.
+func (n *Member) receiveBudget(now time.Duration, from wire.Origin, row *wire.QuotaRow) (quota.Answer, bool) {
+	key := n.roster.Program(from.Member) + " " + row.Name // program names contain no space
 	p := n.retryPools.Get(key)
 	if p == nil {
 		if !slices.Contains(n.roster.BudgetStewards(row.Name), n.self) {
@@ -58,7 +60,7 @@ func (n *Member) heardBudget(now time.Duration, from wire.Origin, row *wire.Quot
 			return quota.Answer{}, false
 		}
 		if n.retryPools.Len() >= maxQuotas {
-			victim, ok := yields(now, from.Member, n.retryPools.All(), func(p *retryPool) *quorum.Voices { return &p.voices })
+			victim, ok := pickVictim(now, from.Member, n.retryPools.All(), func(p *retryPool) *quorum.Voices { return &p.mentions })
 			if !ok {
 				n.stats.Drop(DropFull)
 				return quota.Answer{}, false
@@ -68,23 +70,24 @@ func (n *Member) heardBudget(now time.Duration, from wire.Origin, row *wire.Quot
 		p = &retryPool{key: key, quota: row.Name, pool: quota.NewRetryPool(now)}
 		n.retryPools.Set(p)
 	}
-	p.voices.Hear(now, from.Member)
+	p.mentions.Hear(now, from.Member)
 	if p.pool.Report(now, from.Member, from.Incarnation, from.Seq, row.Report); !row.Urgent {
 		return quota.Answer{}, false
 	}
 	return p.pool.Answer(now, from.Member)
 }
 
-// shareBudgets lets each pool share its tokens, and tells the members.
+// shareBudgets lets each pool distribute its tokens, and sends the results to the members.
 func (n *Member) shareBudgets(now time.Duration) {
-	n.retryPools.DropFunc(func(p *retryPool) bool { return now-p.voices.At >= poolExpiry })
+	n.retryPools.DropFunc(func(p *retryPool) bool { return now-p.mentions.At >= poolExpiry })
 	var post outbox[wire.LevelRow]
 	for _, p := range n.retryPools.All() {
 		p.pool.Tick(now, func(member string, a quota.Answer) { post.add(member, wire.LevelRow{Name: p.quota, Answer: a}) })
 	}
 	for _, member := range post.order {
 		if n.roster.Has(member) {
-			n.tellLevels(member, post.rows[member]) // a member runs one program, so the rows are in the order of their names
+			// A member runs one program, so its rows are already sorted by name.
+			n.sendLevels(member, post.rows[member])
 		}
 	}
 }

@@ -7,31 +7,31 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 )
 
-// List says who is in the cluster.
+// List describes the cluster's membership.
 type List struct {
 	Names    []string          // of the live members, in any order
-	Programs map[string]string // by member, for those that tell theirs
-	Unable   []string          // the members that know nothing of quotas, because of their release
+	Programs map[string]string // by member, for those that announce theirs
+	Unable   []string          // members whose release does not support quotas
 	Unpooled []string          // the members whose release has no shared retry budget
-	Missing  int               // how many members crashed lately or were cut off, and did not leave
+	Missing  int               // members that recently crashed or were cut off without leaving
 }
 
-// Roster is a List that is prepared for use. It is made once per change and shared by any number of
-// members. It never changes, so any goroutine may read it. For that reason it does not remember
-// stewards either: members ask for them only once per service and change, and a cache would need
-// a lock. The zero value is an empty list.
+// Roster is an indexed List. It is built once per change and shared by any number of members. It is
+// immutable, so any goroutine may read it. For that reason it does not cache aggregators: members
+// look them up only once per service and change, and a cache would need a lock. The zero value is
+// an empty list.
 type Roster struct {
-	List                    // with the names sorted, and each once
+	List                    // with Names sorted and deduplicated
 	members []quorum.Member // in the same order
 	sharers []quorum.Member // those that share quotas
 	poolers []quorum.Member // those that share retry budgets
-	has     map[string]bool // the names of members, since every message is checked against them
+	has     map[string]bool // indexed, since every message's sender is looked up
 }
 
 // NewRoster returns the Roster of a List that has only names.
 func NewRoster(names []string) *Roster { return List{Names: names}.Roster() }
 
-// Roster prepares the list. It keeps all of it but the slice of names.
+// Roster indexes the list. It copies Names and retains the other fields.
 func (l List) Roster() *Roster {
 	l.Names = slices.Compact(slices.Sorted(slices.Values(l.Names)))
 	r := &Roster{List: l, members: quorum.List(l.Names), has: make(map[string]bool, len(l.Names))}
@@ -47,13 +47,14 @@ func (l List) Roster() *Roster {
 	return r
 }
 
-// BudgetStewards returns the stewards of a retry budget, given its BudgetName. Unless releases are
-// mixed they are those of its service, so one message carries the reports about both.
+// BudgetAggregators returns the aggregators of a retry budget, given its BudgetName. Unless
+// releases are mixed they are those of its service, so one message carries both reports.
 func (r *Roster) BudgetStewards(name string) []string {
 	return quorum.Top(r.poolers, strings.TrimPrefix(name, budgetPrefix))
 }
 
-// BudgetSharers returns how many members share their retry budgets with one of them, itself included.
+// BudgetSharers returns how many members share their retry budgets with the given member, including
+// that member.
 func (r *Roster) BudgetSharers(with string) (n int) {
 	for _, m := range r.poolers {
 		if r.Programs[m.Name] == r.Programs[with] {
@@ -63,13 +64,13 @@ func (r *Roster) BudgetSharers(with string) (n int) {
 	return n
 }
 
-// Sharers returns how many live members share quotas, how many members are missing that did not leave, and the stewards of
-// a quota.
-func (r *Roster) Sharers(quota string) (live, missing int, stewards []string) {
+// Sharers returns the number of live members that share quotas, the number of members that went
+// missing without leaving, and the aggregators of a quota.
+func (r *Roster) Sharers(quota string) (live, missing int, aggregators []string) {
 	return len(r.sharers), r.Missing, quorum.Top(r.sharers, quota)
 }
 
-// Program returns the name of a member's program, or "" if the member does not tell it.
+// Program returns the name of a member's program, or "" if the member does not announce it.
 func (r *Roster) Program(member string) string { return r.Programs[member] }
 
 // Has reports whether the name is on the list.
@@ -78,10 +79,11 @@ func (r *Roster) Has(name string) bool { return r.has[name] }
 // Len returns the number of members.
 func (r *Roster) Len() int { return len(r.members) }
 
-// Top returns the stewards of a service, best first.
+// Top returns the aggregators of a service, highest rank first.
 func (r *Roster) Top(service string) []string { return quorum.Top(r.members, service) }
 
-// replicas returns how many of the members run the program of one of them, itself included. Members that do not tell theirs may run any.
+// replicas returns how many members run the same program as the given member, including that
+// member. A member that does not announce its program matches any.
 func (r *Roster) replicas(of string) (n int) {
 	own := r.Programs[of]
 	for _, m := range r.members {

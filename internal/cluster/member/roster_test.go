@@ -60,9 +60,9 @@ func TestSharedRoster(t *testing.T) {
 			for _, s := range out.Sends {
 				to[s.To] = true
 			}
-			for _, steward := range r.Top("svc") {
-				if !to[steward] && steward != name {
-					t.Errorf("%s does not report to %s", name, steward)
+			for _, aggregatorName := range r.Top("svc") {
+				if !to[aggregatorName] && aggregatorName != name {
+					t.Errorf("%s does not report to %s", name, aggregatorName)
 				}
 			}
 		})

@@ -11,12 +11,12 @@ type Drop uint8
 
 // The reasons to ignore a message or row.
 const (
-	DropStale      Drop = iota // not newer than what is held: replayed, repeated or late
-	DropStranger               // the sender is not a live member
-	DropNotSteward             // a verdict from a member that is not a steward of the service
-	DropNotMine                // a report about a service that this member is not a steward of
-	DropFull                   // there is no room for another service, endpoint or reporter
-	DropPaced                  // nothing is; releases before this one limited requests for loans
+	DropStale         Drop = iota // not newer than what is stored: replayed, repeated or late
+	DropStranger                  // the sender is not a live member
+	DropNotAggregator             // a verdict from a member that is not an aggregator of the service
+	DropNotMine                   // a report about a service that this member does not aggregate
+	DropFull                      // the limit on services, endpoints or reporters is reached
+	DropPaced                     // unused; earlier releases rate-limited loan requests
 	NumDrops
 )
 
@@ -27,9 +27,9 @@ func (d Drop) String() string {
 // Stats counts what a member has handled since it started.
 type Stats struct {
 	Received  uint64 // messages received
-	Reports   uint64 // rows of reports taken in
-	Verdicts  uint64 // rows of verdicts taken in
-	Repeated  uint64 // rows of verdicts that were known already: gossip brings each several times
+	Reports   uint64 // report rows recorded
+	Verdicts  uint64 // verdict rows recorded
+	Repeated  uint64 // verdict rows that were already known: gossip delivers each several times
 	Dropped   [NumDrops]uint64
 	Malformed [wire.NumErrorKinds]uint64
 }

@@ -11,11 +11,11 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// TestNewsIsAnsweredAtOnce checks that a member gets the verdict about an endpoint as soon as it first
-// reports it, however seldom verdicts are repeated because the service has many endpoints.
-func TestNewsIsAnsweredAtOnce(t *testing.T) {
+// TestFirstReportGetsVerdict checks that a member gets the verdict about an endpoint as soon as it
+// first reports it, even if many endpoints make refreshes rare.
+func TestFirstReportGetsVerdict(t *testing.T) {
 	for _, endpoints := range []int{2, model.MaxEndpoints} {
-		s := newSteward(t)
+		s := newAggregator(t)
 		about := func(i int) wire.ReportRow {
 			return wire.ReportRow{Service: "svc", Health: 255, Sample: model.Sample{
 				Endpoint: fmt.Sprint("pod-", i), Phi: model.PhiFull, Timeout: time.Second, Totals: model.Totals{Demand: 1, OK: 1},
@@ -34,12 +34,12 @@ func TestNewsIsAnsweredAtOnce(t *testing.T) {
 	}
 }
 
-// TestVerdictsAreRepeatedInTime checks that members hear again about each endpoint before the last verdict has
-// expired, also after an incident, and however many endpoints the service has.
+// TestVerdictsAreRepeatedInTime checks that each verdict is refreshed before it expires, also after
+// an incident, and however many endpoints the service has.
 func TestVerdictsAreRepeatedInTime(t *testing.T) {
 	const expires = 15 * time.Second // while nothing is amiss
 	for _, endpoints := range []int{2, model.MaxEndpoints} {
-		s := newSteward(t)
+		s := newAggregator(t)
 		totals := make([]model.Totals, endpoints)
 		heard := map[string]time.Duration{}
 		states := map[wire.State]bool{}

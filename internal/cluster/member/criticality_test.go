@@ -8,7 +8,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// TestMix checks that no single steward decides which classes go.
+// TestMix checks that no single aggregator decides which classes are admitted.
 func TestMix(t *testing.T) {
 	mostPlus, few, none := model.Mix{Plus: 120}, model.Mix{Plus: 40, Sheddable: 40}, model.Mix{}
 	for name, c := range map[string]struct {
@@ -22,10 +22,10 @@ func TestMix(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newMember(t)
-			for i, steward := range s.stewards {
+			for i, aggregatorName := range s.stewards {
 				row := verdict(.25, coord.RetryNone, wire.Dim)
 				row.Mix = c.told[i]
-				s.hear(steward, row)
+				s.hear(aggregatorName, row)
 			}
 			if s.wants(.25, coord.RetryNone, 3); s.advice.Mix != c.want {
 				t.Errorf("got %v, want %v", s.advice.Mix, c.want)

@@ -10,16 +10,19 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// held is the newest verdict of one steward about an endpoint.
-type held struct {
+// storedVerdict is the newest verdict of one aggregator about an endpoint.
+type storedVerdict struct {
 	origin wire.Origin
 	asOf   time.Duration // local time at which the verdict was decided
-	ends   time.Duration // the latest end of a pushback that this steward has mentioned
+	ends   time.Duration // the latest end of a pushback that this aggregator has announced
 	row    Said
-	whole  *wire.VerdictRow // nil if it is no news to anybody. A member that joins passes news on, and those of earlier releases need all of it
+	// whole is the complete row, or nil if the verdict restricts nothing. A joining member relays
+	// such verdicts, and members of earlier releases need all their fields.
+	whole *wire.VerdictRow
 }
 
-// Said is what a member needs of a wire.VerdictRow, which explains the fields. It keeps three for each endpoint.
+// CompactVerdict holds the fields of a wire.VerdictRow that a member needs; see there for their
+// meaning. A member keeps three for each endpoint.
 type Said struct {
 	L0, SlowFrom, Latency, Window, Pushback, Patience      time.Duration
 	Demand, Reporters, Failures, Outcomes, Failing, Silent uint64
@@ -36,22 +39,22 @@ type Said struct {
 	Spillover    float32
 }
 
-func hold(by wire.Origin, asOf time.Duration, r *wire.VerdictRow) held {
-	h := held{origin: by, asOf: asOf, row: Said{
+func newStoredVerdict(by wire.Origin, asOf time.Duration, r *wire.VerdictRow) storedVerdict {
+	h := storedVerdict{origin: by, asOf: asOf, row: Said{
 		r.L0, r.SlowFrom, r.Latency, r.Window, r.Pushback, r.Patience, r.Demand, r.Reporters, r.Failures, r.Outcomes, r.Failing, r.Silent,
 		r.Program, r.Target, r.Phi, r.Avoid, r.Mode, r.State, r.Fault, r.Relief, r.Back, r.Mix, r.Outage, float32(r.Spillover),
 	}}
-	if h.row.Outage.State > model.Failing { // a later release has added it
+	if h.row.Outage.State > model.Failing { // a state from a later release
 		h.row.Outage = model.Outage{}
 	}
-	if !h.usual() || r.Pushback > 0 {
+	if !h.unrestricted() || r.Pushback > 0 {
 		h.whole = new(*r)
 	}
 	return h
 }
 
 // verdict returns the verdict as a row of a message.
-func (h *held) verdict(service, endpoint string) wire.VerdictRow {
+func (h *storedVerdict) verdict(service, endpoint string) wire.VerdictRow {
 	if h.whole != nil {
 		return *h.whole
 	}
@@ -64,30 +67,30 @@ func (h *held) verdict(service, endpoint string) wire.VerdictRow {
 	}
 }
 
-func (h *held) fresh(now time.Duration) bool {
-	valid := validTrouble
-	if h.usual() {
+func (h *storedVerdict) fresh(now time.Duration) bool {
+	valid := validUnhealthy
+	if h.unrestricted() {
 		valid = validClosed
 	}
 	return now-h.asOf < valid
 }
 
-// usual reports whether the verdict restricts nothing and grants nothing.
-func (h *held) usual() bool {
+// unrestricted reports whether the verdict restricts nothing and grants nothing.
+func (h *storedVerdict) unrestricted() bool {
 	return h.row.State == wire.Closed && h.row.Phi == model.PhiFull && h.row.Mode == coord.RetryAll && h.row.Avoid == 0 &&
 		h.row.Outage.State == model.NoOutage
 }
 
 // elsewhere reports whether a verdict is about another server than the one that this member
 // calls under the endpoint's name.
-func (h *held) elsewhere(target uint16) bool {
+func (h *storedVerdict) elsewhere(target uint16) bool {
 	return h.row.Target != 0 && target != 0 && h.row.Target != target
 }
 
-// decisive returns the verdict to quote as the reason for the advice: one with the same phi or,
-// if phi is 1, the same retry mode. It prefers a verdict whose steward has seen outcomes, if need be one with
-// another phi below 1.
-func decisive(fresh []*held, a *model.Advice) (by *held) {
+// decisive returns the verdict to cite as the reason for the advice: one with the same admit ratio
+// or, if that is 1, the same retry mode. It prefers a verdict whose aggregator has seen outcomes,
+// if necessary one with a different admit ratio below 1.
+func decisive(fresh []*storedVerdict, a *model.Advice) (by *storedVerdict) {
 	for _, h := range fresh {
 		same := h.row.Phi == a.Phi || h.row.Back > 0 && a.Mode == coord.RetryNone
 		if a.Phi == model.PhiFull {
@@ -100,7 +103,7 @@ func decisive(fresh []*held, a *model.Advice) (by *held) {
 			by = h
 		}
 	}
-	for _, h := range fresh { // a steward that has just been appointed goes by the others
+	for _, h := range fresh { // a newly appointed aggregator only follows its peers
 		if by != nil && by.row.Outcomes == 0 && by.row.Phi < model.PhiFull && h.row.Phi < model.PhiFull && h.row.Outcomes > 0 {
 			by = h
 		}
@@ -109,7 +112,7 @@ func decisive(fresh []*held, a *model.Advice) (by *held) {
 }
 
 // evidence returns the evidence that the verdict carries.
-func (h *held) evidence() model.Evidence {
+func (h *storedVerdict) evidence() model.Evidence {
 	r := &h.row
 	return model.Evidence{
 		Steward: h.origin.Member, State: r.State.String(), Reporters: int(min(r.Reporters, math.MaxInt32)),
@@ -118,8 +121,9 @@ func (h *held) evidence() model.Evidence {
 	}
 }
 
-// outage returns the state of the shared circuit breaker in the verdict. Stewards of earlier releases
-// have no such state, and show an unresponsive endpoint by a low phi and their evidence.
+// outage returns the state of the shared circuit breaker in the verdict. Aggregators of earlier
+// releases have no such state, so an unresponsive endpoint is inferred from a low admit ratio and
+// the evidence.
 func (r *Said) outage() model.Outage {
 	stalled := r.Outcomes > 0 && 10*r.Failures > 9*r.Outcomes && 2*r.Silent > r.Failures
 	switch {

@@ -9,9 +9,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// TestShaky checks that one of several endpoints gets no retries for a while after the cluster has held back calls there, from a member
-// that calls too seldom to have a window.
-func TestShaky(t *testing.T) {
+// TestRecentlyThrottled checks that one of several endpoints gets no retries for a while after the
+// cluster has throttled it, from a member with too little traffic to have a concurrency limit.
+func TestRecentlyThrottled(t *testing.T) {
 	for _, tc := range []struct{ siblings, busy, want bool }{{true, false, true}, {false, false, false}, {true, true, false}} {
 		s := newMember(t)
 		if s.busy = tc.busy; tc.siblings {

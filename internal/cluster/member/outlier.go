@@ -9,31 +9,31 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 )
 
-// compare lets package avoid take its step for each set of siblings of a service: the endpoints at
-// which the same zones are at home.
-func (s *crew) compare(now time.Duration) {
-	if s.tiers == nil && s.duties.Len() < 2 {
+// detectOutliers steps outlier detection and rebalancing for each set of siblings in a service.
+// Siblings are endpoints that the same zones prefer.
+func (s *programState) detectOutliers(now time.Duration) {
+	if s.tiers == nil && s.endpoints.Len() < 2 {
 		return
 	}
-	sets, joined := map[string][]outlier.Endpoint{}, joinZones(s.duties.All())
+	sets, joined := map[string][]outlier.Endpoint{}, joinZones(s.endpoints.All())
 	var order []string // the keys of sets
-	for _, d := range s.duties.All() {
-		x, c := &d.traffic, &d.traffic.Compared
+	for _, d := range s.endpoints.All() {
+		x, c := &d.traffic, &d.traffic.Outlier
 		e := outlier.Endpoint{
-			Name: d.endpoint, OK: c.OK, Failed: c.Failed, Slow: c.Slow, Long: c.Long, Waiting: c.Waiting, Capacity: x.Capacity,
-			Dimmed: d.row.State == wire.Dim, Strained: 2*x.Strained > x.OK,
+			Name: d.endpoint, OK: c.OK, Failed: c.Failed, Slow: c.Slow, Long: c.Long, Waiting: c.InFlight, Capacity: x.Capacity,
+			Dimmed: d.row.State == wire.Dim, Strained: 2*x.SlowOK > x.OK,
 		}
-		first, home := "", false
+		first, preferred := "", false
 		for _, z := range x.Zones {
-			if z.Home {
-				first, home = joined[z.Zone], true
+			if z.Preferred {
+				first, preferred = joined[z.Zone], true
 				e.Wanted += z.Demand
 			}
 		}
-		if home {
+		if preferred {
 			if sets[first] == nil {
 				order = append(order, first)
-				sets[first] = make([]outlier.Endpoint, 0, s.duties.Len()) // mostly all are siblings
+				sets[first] = make([]outlier.Endpoint, 0, s.endpoints.Len()) // usually all endpoints are siblings
 			}
 			sets[first] = append(sets[first], e)
 		}
@@ -42,7 +42,8 @@ func (s *crew) compare(now time.Duration) {
 	s.tiers = nil
 	for _, first := range order {
 		endpoints, t := sets[first], new(rebalance.Tier)
-		// The zones do not tell which set it was before, because members of other zones come and go.
+		// Match sets by their endpoints and not by zones, because members of other zones come and
+		// go.
 		if at := slices.IndexFunc(was, func(t *rebalance.Tier) bool { return t.HasAny(endpoints) }); at >= 0 {
 			t = was[at]
 			was = slices.Delete(was, at, at+1)
@@ -50,30 +51,30 @@ func (s *crew) compare(now time.Duration) {
 		t.Step(now, endpoints)
 		s.tiers = append(s.tiers, t)
 		for i := range endpoints {
-			d := s.duties.Get(endpoints[i].Name)
+			d := s.endpoints.Get(endpoints[i].Name)
 			d.row.Avoid, d.row.Fault = t.Avoid(d.endpoint)
 			d.row.Relief = t.Relief(d.endpoint)
 		}
 	}
 }
 
-// joinZones returns, for each zone that is at home at any endpoint, the first of the zones that share
-// endpoints with it, directly or through others.
-func joinZones(duties []*duty) map[string]string {
+// joinZones groups the zones that share a preferred endpoint, directly or transitively. It maps
+// each zone that prefers any endpoint to the alphabetically first zone of its group.
+func joinZones(endpoints []*endpointState) map[string]string {
 	joined := map[string]string{}
-	each := func(d *duty, f func(zone string)) {
+	each := func(d *endpointState, f func(zone string)) {
 		for _, z := range d.traffic.Zones {
-			if z.Home {
+			if z.Preferred {
 				f(z.Zone)
 			}
 		}
 	}
-	for _, d := range duties {
+	for _, d := range endpoints {
 		each(d, func(zone string) { joined[zone] = zone })
 	}
 	for changed := len(joined) > 1; changed; {
 		changed = false
-		for _, d := range duties {
+		for _, d := range endpoints {
 			first, some := "", false
 			each(d, func(zone string) {
 				if !some || joined[zone] < first {

@@ -9,9 +9,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// TestManyEndpointsTakeTurns checks that a member which calls 64 endpoints reports a few of them each tick,
-// none less often than every four seconds, and one that begins to fail at once.
-func TestManyEndpointsTakeTurns(t *testing.T) {
+// TestManyEndpointsRotate checks that a member which calls 64 endpoints reports a few of them in
+// each tick, each at least every four seconds, and one that starts to fail immediately.
+func TestManyEndpointsRotate(t *testing.T) {
 	n := New("self", 1)
 	n.SetMembers(NewRoster([]string{"self", "a", "b", "c", "d"}))
 	samples := []Samples{{Service: "svc"}}
@@ -38,8 +38,8 @@ func TestManyEndpointsTakeTurns(t *testing.T) {
 	}
 	for i := range 100 {
 		rows := tick(i)
-		if i > int(silentTicks) && len(rows) > inTurn {
-			t.Fatalf("tick %d: %d endpoints are reported, want %d", i, len(rows), inTurn)
+		if i > int(trailingTicks) && len(rows) > endpointsPerTick {
+			t.Fatalf("tick %d: %d endpoints are reported, want %d", i, len(rows), endpointsPerTick)
 		}
 		for j := range model.MaxEndpoints {
 			if at := told[fmt.Sprint("pod-", j)]; i-at > 16 {

@@ -8,7 +8,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// TestMix checks how stewards pool what members say about the classes of their calls.
+// TestMix checks how an aggregator pools the criticality classes that members report.
 func TestMix(t *testing.T) {
 	b := newBench(t, 4)
 	if b.ticks(8, well); b.d.Mix != (model.Mix{}) {
@@ -24,8 +24,8 @@ func TestMix(t *testing.T) {
 	}
 }
 
-// TestMixWithoutOldMembers checks that members that dim all classes alike are left out, since they leave others as much
-// room as they take.
+// TestMixWithoutOldMembers checks that members that throttle all classes equally are left out,
+// since they take no capacity from others.
 func TestMixWithoutOldMembers(t *testing.T) {
 	b := newBench(t, 4)
 	for i, m := range b.members {
@@ -45,9 +45,9 @@ func TestMixWithoutOldMembers(t *testing.T) {
 	}
 }
 
-// TestSheddableMembersAreNotSilent checks that a member which sends nothing, because all of its calls are sheddable,
-// still counts with what it wants.
-func TestSheddableMembersAreNotSilent(t *testing.T) {
+// TestFullyShedMembersCount checks that the demand of a member still counts when it sends nothing
+// because all its calls are sheddable.
+func TestFullyShedMembersCount(t *testing.T) {
 	b := newBench(t, 3)
 	for i, m := range b.members {
 		if m.row.Mix = (model.Mix{Plus: model.MixFull}); i == 2 {
@@ -67,9 +67,9 @@ func TestSheddableMembersAreNotSilent(t *testing.T) {
 	}
 }
 
-// TestRefusals checks that there are no retries to an endpoint which refuses some calls for being too many, and that others get
-// them.
-func TestRefusals(t *testing.T) {
+// TestLoadSheddingBansRetries checks that an endpoint that sheds load gets no retries, and that one
+// that fails for other reasons does.
+func TestLoadSheddingBansRetries(t *testing.T) {
 	refused, failed := func(n int) load { return load{ok: 40, latency: 5 * healthy, fast: n} }, func(n int) load { return load{ok: 4 * n, latency: healthy, fast: 6 * n} }
 	for name, c := range map[string]struct {
 		some, more load

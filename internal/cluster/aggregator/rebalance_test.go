@@ -7,8 +7,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// TestRelief checks that late answers hold nothing back while siblings take a good part of the calls, and that no answers do.
-func TestRelief(t *testing.T) {
+// TestRebalancingPrecedesThrottling checks that high latency throttles nothing while siblings take
+// a large share of the calls, but that an unresponsive endpoint is still throttled.
+func TestRebalancingPrecedesThrottling(t *testing.T) {
 	late, none := load{ok: 10, dimmed: 30, latency: 800 * time.Millisecond}, load{slow: 40}
 	for _, tc := range []struct {
 		relief float64

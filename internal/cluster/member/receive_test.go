@@ -27,7 +27,7 @@ func TestDrops(t *testing.T) {
 		s.dropped(member.DropStranger, 1)
 	})
 	t.Run("report by a stranger", func(t *testing.T) {
-		s := newSteward(t)
+		s := newAggregator(t)
 		s.report("stranger", reportRow("e", 1))
 		s.dropped(member.DropStranger, 1)
 	})
@@ -38,7 +38,7 @@ func TestDrops(t *testing.T) {
 		}
 		s.tick()
 		s.wants(1, coord.RetryAll, 0)
-		s.dropped(member.DropNotSteward, 3)
+		s.dropped(member.DropNotAggregator, 3)
 	})
 	t.Run("report to a member that is no steward", func(t *testing.T) {
 		s := newMember(t)
@@ -91,7 +91,7 @@ func TestDrops(t *testing.T) {
 // TestEchoIsOutranked checks that if a verdict under this member's own name has a higher
 // sequence number than its own last one, its next verdicts have still higher ones.
 func TestEchoIsOutranked(t *testing.T) {
-	s := newSteward(t)
+	s := newAggregator(t)
 	s.hearAs(wire.Origin{Member: s.self, Incarnation: 1, Seq: 1 << 40}, 0, dim)
 	s.report(s.others[0], reportRow("e", 1))
 	s.tick()
@@ -106,8 +106,8 @@ func TestEchoIsOutranked(t *testing.T) {
 	}
 }
 
-// TestRelay checks that every member passes on a change once, when it first hears it, with the
-// original author and age, and passes on nothing else.
+// TestRelay checks that a member relays a change once, when it first receives it, with the original
+// author and age, and relays nothing else.
 func TestRelay(t *testing.T) {
 	s := newMember(t)
 	from := s.stewards[0]
@@ -146,18 +146,18 @@ func TestRelay(t *testing.T) {
 	}
 }
 
-// TestCastKeys checks that a cast replaces only casts of the same steward about the same
-// endpoint, whatever bytes the names contain.
-func TestCastKeys(t *testing.T) {
+// TestBroadcastKeys checks that a broadcast replaces only broadcasts of the same aggregator about
+// the same endpoint, whatever bytes the names contain.
+func TestBroadcastKeys(t *testing.T) {
 	keys := map[string]string{}
 	for _, service := range []string{"a", "a\x00b", "a\x00", "ab", "aa"} {
 		for _, endpoint := range []string{"b\x00c", "c", "\x00c", "bc", "a"} {
-			for _, steward := range []string{"b", "b\x00", "ba"} {
+			for _, aggregatorName := range []string{"b", "b\x00", "ba"} {
 				n := member.New("self", 1)
-				n.SetMembers(member.NewRoster([]string{"self", steward}))
+				n.SetMembers(member.NewRoster([]string{"self", aggregatorName}))
 				row := dim
 				row.Service, row.Endpoint = service, endpoint
-				data, err := wire.AppendVerdicts(nil, &wire.Verdicts{Origin: wire.Origin{Member: steward, Seq: 1}, Rows: []wire.VerdictRow{row}})
+				data, err := wire.AppendVerdicts(nil, &wire.Verdicts{Origin: wire.Origin{Member: aggregatorName, Seq: 1}, Rows: []wire.VerdictRow{row}})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -165,7 +165,7 @@ func TestCastKeys(t *testing.T) {
 				if len(out.Casts) != 1 {
 					t.Fatalf("%d casts", len(out.Casts))
 				}
-				what := fmt.Sprintf("%q of %q by %q", endpoint, service, steward)
+				what := fmt.Sprintf("%q of %q by %q", endpoint, service, aggregatorName)
 				if other, ok := keys[out.Casts[0].Key]; ok {
 					t.Errorf("%s has the key of %s", what, other)
 				}
@@ -175,11 +175,11 @@ func TestCastKeys(t *testing.T) {
 	}
 }
 
-// TestFellowsAreTold checks that stewards which do not use a service still learn from each
-// other which endpoints are not CLOSED, at every change and once a second.
-func TestFellowsAreTold(t *testing.T) {
-	s := newSteward(t)
-	trouble := s.now + 10*time.Second
+// TestPeerAggregatorsAreInformed checks that aggregators which do not use a service still learn
+// from each other which endpoints are not CLOSED, at every change and once a second.
+func TestPeerAggregatorsAreInformed(t *testing.T) {
+	s := newAggregator(t)
+	unhealthy := s.now + 10*time.Second
 	told := func() (rows int) {
 		for _, x := range s.out.Sends {
 			if x.To == s.stewards[0] || x.To == s.stewards[1] {
@@ -188,7 +188,7 @@ func TestFellowsAreTold(t *testing.T) {
 					t.Fatal(err)
 				}
 				for _, row := range m.Verdicts.Rows {
-					if row.Endpoint == "e" || s.now < trouble { // in trouble verdicts about other endpoints come too, because their shares change
+					if row.Endpoint == "e" || s.now < unhealthy { // in trouble verdicts about other endpoints come too, because their shares change
 						rows++
 					}
 				}
@@ -222,10 +222,10 @@ func TestFellowsAreTold(t *testing.T) {
 	}
 }
 
-// TestSameTroubleIsNoNews checks that stewards do not gossip about an endpoint where a part of the calls fails that varies, from
-// callers whose patience varies.
-func TestSameTroubleIsNoNews(t *testing.T) {
-	s := newSteward(t)
+// TestSteadyFailuresAreNotBroadcast checks that aggregators do not gossip about an endpoint when
+// only its failure rate and its callers' timeouts fluctuate.
+func TestSteadyFailuresAreNotBroadcast(t *testing.T) {
+	s := newAggregator(t)
 	var totals model.Totals
 	casts := 0
 	for i := range uint64(80) {

@@ -32,13 +32,13 @@ func TestLeftAlone(t *testing.T) {
 	}
 }
 
-// TestOverslept checks that a process which was suspended until after an incident neither acts
-// on what it knew about it nor tells others.
-func TestOverslept(t *testing.T) {
-	s := newSteward(t)
+// TestProcessPause checks that a process which was suspended until after an incident neither acts
+// on its stale state nor sends it to others.
+func TestProcessPause(t *testing.T) {
+	s := newAggregator(t)
 	counts := map[string]*model.Sample{}
-	round := func(well bool) (phi model.Phi) {
-		phi = model.PhiFull
+	round := func(well bool) (admitRatio model.Phi) {
+		admitRatio = model.PhiFull
 		for _, from := range append(s.others, s.stewards...) {
 			c := counts[from]
 			if c == nil {
@@ -67,10 +67,10 @@ func TestOverslept(t *testing.T) {
 				t.Fatal(m, err)
 			}
 			for _, row := range m.Verdicts.Rows {
-				phi = min(phi, row.Phi)
+				admitRatio = min(admitRatio, row.Phi)
 			}
 		}
-		return phi
+		return admitRatio
 	}
 	least := model.PhiFull
 	for range 20 {
@@ -81,8 +81,8 @@ func TestOverslept(t *testing.T) {
 	}
 	s.now += 20*time.Second - aggregator.Tick
 	for i := range 20 {
-		if phi := round(true); phi < model.PhiFull {
-			t.Fatalf("in tick %d after a sleep it tells of phi %.3f", i, phi.Float())
+		if admitRatio := round(true); admitRatio < model.PhiFull {
+			t.Fatalf("in tick %d after a sleep it tells of phi %.3f", i, admitRatio.Float())
 		}
 	}
 }

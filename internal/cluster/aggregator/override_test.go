@@ -9,24 +9,24 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// TestOrdersRest checks that stewards find nothing while an operator's order is in force, that
-// a new steward takes nothing over from that time, and that all starts afresh when the order
-// ends. A single member that claims an order changes nothing.
-func TestOrdersRest(t *testing.T) {
+// TestOverrideSuspendsDecisions checks that aggregators decide nothing while an override is in
+// force, that a new aggregator inherits nothing from that time, and that the state starts afresh
+// when the override ends. A single member that claims an override changes nothing.
+func TestOverrideSuspendsDecisions(t *testing.T) {
 	b := newBench(t, 5)
 	b.ticks(40, well)
 	b.ticks(8, load{slow: 100})
-	order(b, 1)
+	applyOverride(b, 1)
 	if d := b.ticks(4, load{slow: 3}); d.State != wire.Dim || d.Phi == model.PhiFull {
 		t.Fatalf("with an order that only one member claims: %+v", d)
 	}
-	order(b, 5)
+	applyOverride(b, 5)
 	for range 20 {
-		if d := b.ticks(1, load{slow: 3}); d.State != wire.Closed || d.Phi != model.PhiFull || d.Mode != coord.RetryAll || d.Why != aggregator.Rested {
+		if d := b.ticks(1, load{slow: 3}); d.State != wire.Closed || d.Phi != model.PhiFull || d.Mode != coord.RetryAll || d.Why != aggregator.Overridden {
 			t.Fatalf("under an order: %+v", d)
 		}
 	}
-	order(b, 0)
+	applyOverride(b, 0)
 	if d := b.ticks(40, well); d.State != wire.Closed || d.Phi != model.PhiFull {
 		t.Errorf("after the order, nothing failing: %+v", d)
 	}
@@ -39,22 +39,22 @@ func TestOrdersRest(t *testing.T) {
 
 	// A steward is appointed while an order lets nothing through.
 	b = newBench(t, 5)
-	order(b, 5)
+	applyOverride(b, 5)
 	for range 8 {
 		for _, m := range b.members {
 			m.row.Phi = 0
 		}
 		b.tick(load{dimmed: 10})
 	}
-	order(b, 0)
+	applyOverride(b, 0)
 	b.follow(model.PhiFull)
 	if d := b.ticks(4, well); d.State != wire.Closed || d.Phi != model.PhiFull {
 		t.Errorf("a steward appointed under an order: %+v", d)
 	}
 }
 
-// order puts the first n members under an operator's order.
-func order(b *bench, n int) {
+// applyOverride puts the first n members under an operator's override.
+func applyOverride(b *bench, n int) {
 	for i, m := range b.members {
 		m.row.Ordered = i < n
 	}

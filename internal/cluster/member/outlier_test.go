@@ -10,13 +10,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// TestZonesComeAndGo checks that a bad pod stays avoided when a member of another zone begins to call the
-// same pods, and when it ceases to.
+// TestZonesComeAndGo checks that an outlier stays ejected when a member of another zone starts or
+// stops calling the same pods.
 func TestZonesComeAndGo(t *testing.T) {
 	const pods = 5
 	s := newAmong(t, names(8), true)
 	totals := map[string]*[pods]model.Totals{}
-	avoided := model.Phi(0) // the share as last told
+	ejected := model.Phi(0) // the share as last told
 	tick := func(zones ...string) {
 		for i, zone := range zones {
 			from := s.others[i]
@@ -45,7 +45,7 @@ func TestZonesComeAndGo(t *testing.T) {
 			}
 			for _, row := range m.Verdicts.Rows {
 				if row.Endpoint == "pod-0" {
-					avoided = row.Avoid
+					ejected = row.Avoid
 				}
 			}
 		}
@@ -53,7 +53,7 @@ func TestZonesComeAndGo(t *testing.T) {
 	for range 20 {
 		tick("b", "b", "b")
 	}
-	if avoided == 0 {
+	if ejected == 0 {
 		t.Fatal("the bad pod is not avoided")
 	}
 	for i := range 200 {
@@ -62,15 +62,15 @@ func TestZonesComeAndGo(t *testing.T) {
 		} else {
 			tick(zones[:3]...)
 		}
-		if avoided == 0 {
+		if ejected == 0 {
 			t.Fatalf("not avoided any more %d ticks after a member of another zone has come", i)
 		}
 	}
 }
 
-// TestAvoidsWhileStewardsChange checks that first attempts go on to avoid an endpoint for a moment when its
-// stewards fall silent, and that a member which is alone follows none of what they said.
-func TestAvoidsWhileStewardsChange(t *testing.T) {
+// TestEjectionSurvivesAggregatorChange checks that an ejection lasts for a moment after the
+// verdicts stop, and that a member without peers drops it.
+func TestEjectionSurvivesAggregatorChange(t *testing.T) {
 	s := newMember(t)
 	row := closed
 	row.Avoid, row.Fault = model.PhiOf(.9), model.FaultHangs
@@ -97,9 +97,10 @@ func TestAvoidsWhileStewardsChange(t *testing.T) {
 	}
 }
 
-// TestAvoidsThoughFewReport checks that members go on to avoid an endpoint when only one of them still reports
-// about it, as happens once they all avoid it. What one member alone has seen binds no other.
-func TestAvoidsThoughFewReport(t *testing.T) {
+// TestEjectionSurvivesFewReporters checks that an endpoint stays ejected when only one member still
+// reports about it, as happens once all have ejected it. One member's observation starts no
+// ejection at the others.
+func TestEjectionSurvivesFewReporters(t *testing.T) {
 	row := closed
 	row.Avoid, row.Fault = model.PhiOf(.9), model.FaultFails
 	alone := row
@@ -129,8 +130,8 @@ func TestAvoidsThoughFewReport(t *testing.T) {
 	}
 }
 
-// TestRelief checks that a member follows the relief that two stewards want, and none that one of them alone does.
-func TestRelief(t *testing.T) {
+// TestRebalancingNeedsTwo checks that a member rebalances as far as two aggregators agree.
+func TestRebalancingNeedsTwo(t *testing.T) {
 	relieved := func(share float64) wire.VerdictRow {
 		row := closed
 		row.Relief = model.ShareOf(share)
@@ -155,8 +156,9 @@ func TestRelief(t *testing.T) {
 	}
 }
 
-// TestSlowerPodIsRelieved checks that a steward tells the reporters, and nobody else, of a pod where calls pile up.
-func TestSlowerPodIsRelieved(t *testing.T) {
+// TestSlowerPodIsRebalanced checks that an aggregator informs the reporters, and no other member,
+// of a pod where calls pile up.
+func TestSlowerPodIsRebalanced(t *testing.T) {
 	const pods = 4
 	s := newAmong(t, names(8), true)
 	told := map[string]model.Share{} // to a reporter
@@ -192,9 +194,9 @@ func TestSlowerPodIsRelieved(t *testing.T) {
 	}
 }
 
-// TestAsksWhatToAvoid checks that a member which makes no calls for a while still knows which endpoint its next
-// one should avoid, and that it does not ask for ever.
-func TestAsksWhatToAvoid(t *testing.T) {
+// TestIdleMemberPollsEjections checks that a member without calls keeps track of ejected endpoints
+// for a while, but does not poll forever.
+func TestIdleMemberPollsEjections(t *testing.T) {
 	s := newMember(t)
 	row := closed
 	row.Avoid, row.Fault = model.PhiOf(.9), model.FaultHangs

@@ -1,0 +1,287 @@
+package aggregator
+
+import (
+	"math"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/quorum"
+)
+
+// This file implements the circuit breaker that the fleet shares.
+//
+//	closed ──failure streak──> failing or unresponsive ──one success──> recovering ──> closed
+//
+// The streak counts the failed calls of all reporters since any reporter's last success. The
+// reporter with the most failures is capped at the one with the second most, so a single member
+// cannot open the breaker.
+
+const (
+	// minFailedCalls is the length of the shortest failure streak that opens the breaker.
+	minFailedCalls = 8
+	// maxFailedCalls is the length needed if nearly all calls have been failing anyway.
+	maxFailedCalls = 400
+	// falseAlarmRate is the accepted probability that a streak is due to chance.
+	falseAlarmRate = 1e-6
+	// rateSamples is the number of attempts over which the failure rate is averaged.
+	rateSamples = 64
+	// maxStreakWeight caps the failures of one streak that count in the failure rate, so that an
+	// outage does not dominate it.
+	maxStreakWeight = 32
+	// negligibleRate is the failure rate below which the breaker keeps no state.
+	negligibleRate = 0.01
+	// evidenceExpiry is the time without a failure after which a streak or outage is forgotten.
+	evidenceExpiry = 10 * time.Second
+	// retestAfter is the time after which a breaker that only blocks retries closes, so that
+	// retries are tested again.
+	retestAfter = 40 * time.Second
+	// busyLatencies is how long, in multiples of the current latency, in-flight requests may still
+	// disprove a streak of rejections.
+	busyLatencies = 2
+	// queuedTimeouts is how long, in multiples of the caller timeout, a queue at the server
+	// explains a streak of timeouts.
+	queuedTimeouts = 5
+	// distrustFor is how long a reporter that has closed the breaker on its own cannot do so again.
+	distrustFor = time.Minute
+	// probeRate is the number of probes per second from the whole fleet.
+	probeRate = 3.2
+	// minStalledRate is the lowest probe rate, per second, at an unresponsive endpoint, which may
+	// queue the probes.
+	minStalledRate = 1.0
+	// longStall is the duration of an outage after which minStalledRate no longer applies.
+	longStall = 15 * time.Second
+	// minRecovery is the shortest recovery: long enough for every member to learn of it.
+	minRecovery = time.Second
+	// maxRecovery is the time after which all members release their waiting calls.
+	maxRecovery = 5 * time.Second
+	// minReleases is the least number of members that may start to release calls in the first tick
+	// of a recovery.
+	minReleases = 8
+	// contendersRise is the weight of a tick in the average number of contenders, if it rises.
+	contendersRise = 0.7
+	// contendersDecay is the weight of a tick in that average, if it falls.
+	contendersDecay = 0.25
+)
+
+// sharedBreaker is an aggregator's state of the shared circuit breaker. It exists only while
+// attempts fail.
+type sharedBreaker struct {
+	state model.OutageState
+	since time.Duration // when the breaker opened, or began to recover
+
+	streakBegan time.Duration // the last success, or the first failure if that is much later
+	lastFailure time.Duration
+	fast, slow  float64 // failed attempts in the streak
+	failureRate float64 // before the streak
+	calls       float64 // calls of the whole fleet since the breaker opened
+
+	// last is the latest tick with a success. It counts in failureRate only after the next success,
+	// because its failures may be the beginning of an outage.
+	last struct{ ok, failed float64 }
+
+	contenders float64 // average number of members that want to send in a tick
+	releases   float64 // members that may begin to release their calls in this tick
+
+	distrusted      string // the last reporter that closed the breaker against the others' evidence
+	distrustedUntil time.Duration
+}
+
+// stepBreaker advances the shared circuit breaker by one tick.
+func (s *Aggregator) stepBreaker(t *Pool, x *observation) model.Outage {
+	// Attempts without a timeout never fail on their own, so overdue attempts count too.
+	stalled := t.ok == 0 && x.missing >= minSampleSize && x.waiting >= 2
+	if s.breaker == nil {
+		if t.fast+t.slow == 0 && !stalled {
+			return model.Outage{}
+		}
+		s.breaker = &sharedBreaker{streakBegan: t.now}
+	}
+	b := s.breaker
+	b.countContenders(t)
+	for r := range t.all {
+		b.calls += r.demand
+	}
+	if t.fast+t.slow > 0 || stalled {
+		b.lastFailure = t.now
+	}
+	switch {
+	case t.ok > 0 || b.acceptsLoneSuccess(t):
+		b.succeeded(t, x)
+	case t.now-b.lastFailure > evidenceExpiry, b.onlyBlocksRetries(t):
+		b.endStreak(t)
+		b.state, b.last.failed = model.NoOutage, 0
+	default:
+		b.fast, b.slow = b.fast+t.fast, b.slow+t.slow
+		b.extendStreak(t, x, stalled, &s.controller)
+	}
+	if b.state == model.Recovering {
+		b.recover(t.now, x, s.slowThreshold())
+	}
+	if b.state == model.NoOutage && b.fast+b.slow+b.last.failed == 0 && b.failureRate < negligibleRate && t.now >= b.distrustedUntil {
+		s.breaker = nil
+	}
+	if b.state == model.NoOutage && b.slow > 0 {
+		// A nonzero probe chance keeps members from inferring an outage from the timeouts.
+		return model.Outage{ProbeChance: model.PhiFull}
+	}
+	return b.outage(t.now, x.demand)
+}
+
+// onlyBlocksRetries reports whether the breaker has been open for a long time for a fleet with so
+// few calls that nearly all are probes. The breaker then closes until the next failure streak.
+// Otherwise it would never close for a server that fails the first request after an idle period but
+// would serve the retry.
+func (b *sharedBreaker) onlyBlocksRetries(t *Pool) bool {
+	return (model.Outage{State: b.state}).Down() && t.now-b.since > retestAfter && t.fast > 0 && t.slow == 0 && b.calls <= probeRate*(t.now-b.since).Seconds()
+}
+
+// MayInherit reports whether the aggregator has no evidence of its own against an outage that began
+// before it was appointed.
+func (s *Aggregator) MayInherit() bool {
+	return s.controller.lastSuccess == 0 && (s.breaker == nil || s.breaker.since == 0)
+}
+
+// Inherit opens the breaker because the other two aggregators have opened theirs. The fleet sends
+// only a few probes during an outage, so a new streak would take seconds to build, and a rolling
+// restart would close the breaker in the meantime.
+func (s *Aggregator) Inherit(now time.Duration, o model.Outage) {
+	contenders := probeRate * Tick.Seconds() / max(o.ProbeChance, 1).Float()
+	b := &sharedBreaker{state: o.State, since: now, streakBegan: now, lastFailure: now, contenders: contenders}
+	if o.State == model.Unresponsive {
+		b.slow = minFailedCalls
+	} else {
+		b.fast = minFailedCalls
+	}
+	s.breaker = b
+}
+
+// confirmedSum sums a value over the reporters, with the largest capped at the second largest.
+func confirmedSum(t *Pool, of func(*contribution) float64) (sum float64) {
+	var most quorum.Largest[float64]
+	for r := range t.all {
+		sum += of(r)
+		most.Add(of(r))
+	}
+	return sum - most.First + most.Second
+}
+
+// extendStreak adds a tick without a success to the failure streak, and opens the breaker if the
+// streak is long enough.
+func (b *sharedBreaker) extendStreak(t *Pool, x *observation, stalled bool, r *controller) {
+	for p := range t.all {
+		v := p.missed.Get()
+		// Retries of one bad request are no further evidence.
+		v.failedCalls += max(p.fast+p.slow-p.failedRetries, 0)
+		p.missed.Set(v)
+	}
+	streak := confirmedSum(t, func(p *contribution) float64 { return p.missed.Get().failedCalls })
+	kind := model.Failing
+	if b.slow > b.fast || stalled {
+		kind = model.Unresponsive
+	}
+	// A saturated server rejects requests while it works on others, and may complete none for a
+	// while.
+	busy := kind == model.Failing && x.inFlight >= 1 && t.now-b.streakBegan < busyLatencies*seconds(r.latency)
+	// An overloaded server misses all timeouts until the concurrency limits have drained its queue.
+	queued := kind == model.Unresponsive && r.lastQueued > 0 && r.lastQueued == r.lastSuccess && t.now-r.lastQueued < queuedTimeouts*seconds(x.timeout)
+	switch {
+	case (model.Outage{State: b.state}).Down():
+		b.state = kind
+	case queued:
+	case stalled || streak >= streakThreshold(b.failureRate) && !busy:
+		b.state, b.since, b.calls = kind, t.now, 0
+	}
+}
+
+// streakThreshold returns the number of consecutive failures that chance does not explain at the
+// given failure rate.
+func streakThreshold(rate float64) float64 {
+	return min(max(math.Log(falseAlarmRate)/math.Log(min(rate, 0.99)), minFailedCalls), maxFailedCalls)
+}
+
+// acceptsLoneSuccess reports whether the outage is ended by a success that the pool ignored because
+// all other reporters time out. A dishonest member can therefore close the breaker at most once per
+// distrustFor.
+func (b *sharedBreaker) acceptsLoneSuccess(t *Pool) bool {
+	if !(model.Outage{State: b.state}).Down() {
+		return false
+	}
+	for r := range t.all {
+		if r.ok > 0 && (r.Name() != b.distrusted || t.now >= b.distrustedUntil) {
+			b.distrusted, b.distrustedUntil = r.Name(), t.now+distrustFor
+			return true
+		}
+	}
+	return false
+}
+
+// succeeded records a tick with a success.
+func (b *sharedBreaker) succeeded(t *Pool, x *observation) {
+	if n := b.last.ok + b.last.failed; n > 0 {
+		b.addOutcomes(n, b.last.failed/n)
+	}
+	b.addOutcomes(min(b.fast+b.slow, maxStreakWeight), 1)
+	b.last.ok, b.last.failed = t.ok, t.fast+t.slow
+	b.endStreak(t)
+	if (model.Outage{State: b.state}).Down() {
+		b.state, b.since, b.releases = model.Recovering, t.now, max(minReleases, x.demand*Tick.Seconds())
+	}
+}
+
+// addOutcomes adds n attempts, of which the given share has failed, to the failure rate.
+func (b *sharedBreaker) addOutcomes(n, share float64) {
+	b.failureRate = share + (b.failureRate-share)*math.Exp(-n/rateSamples)
+}
+
+func (b *sharedBreaker) endStreak(t *Pool) {
+	b.streakBegan, b.fast, b.slow = t.now, 0, 0
+	for r := range t.all {
+		v := r.missed.Get()
+		v.failedCalls = 0
+		r.missed.Set(v)
+	}
+}
+
+// recover implements the fleet's slow start. Each member's wait queue paces its own calls by the
+// latency that it sees. Its first call has no such feedback, so the members must not all start at
+// once.
+func (b *sharedBreaker) recover(now time.Duration, x *observation, slowFrom float64) {
+	switch age := now - b.since; {
+	case age >= maxRecovery, age >= minRecovery && b.releases >= b.contenders:
+		b.state = model.NoOutage
+	case age > 0 && x.latency <= slowFrom:
+		b.releases *= 2
+	}
+}
+
+// countContenders updates the average number of members that have a call to send in a tick.
+func (b *sharedBreaker) countContenders(t *Pool) {
+	n := 0.0
+	for r := range t.all {
+		n += max(min(r.demand, 1), min(r.probeDemand, 2)) // a report can cover over one tick
+	}
+	weight := contendersDecay
+	if n > b.contenders {
+		weight = contendersRise
+	}
+	b.contenders += weight * (n - b.contenders)
+}
+
+// outage returns the breaker's part of the verdict. demand is the fleet's calls per second.
+func (b *sharedBreaker) outage(now time.Duration, demand float64) model.Outage {
+	perTick := probeRate * Tick.Seconds()
+	switch b.state {
+	case model.NoOutage:
+		return model.Outage{}
+	case model.Recovering:
+		perTick = b.releases
+	case model.Unresponsive:
+		floor := minStalledRate
+		if now-b.since > longStall {
+			floor = stalledProbeRPS
+		}
+		perTick = min(max(stalledProbeFraction*demand, floor), probeRate) * Tick.Seconds()
+	case model.Failing:
+	}
+	return model.Outage{State: b.state, ProbeChance: max(model.PhiOf(perTick/max(b.contenders, 0.01)), 1)}
+}

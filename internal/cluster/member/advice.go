@@ -1,0 +1,253 @@
+package member
+
+import (
+	"cmp"
+	"math"
+	"math/bits"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/cluster/aggregator"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/model/quorum"
+)
+
+// advise updates the advice about every endpoint of a service in use.
+func (n *Member) advise(now time.Duration, s *service) {
+	if !s.used {
+		return
+	}
+	for _, v := range s.views.All() {
+		n.adviseOn(now, s, v)
+	}
+}
+
+func (n *Member) adviseOn(now time.Duration, s *service, v *view) {
+	next := s.nextAdvice(now, v, n.roster.Len())
+	// While a restriction is in force, the advice is published in every tick, because errors report
+	// the age of its evidence. Otherwise only changes are published.
+	if !next.InForce() && next == v.last() {
+		return
+	}
+	// Copy next here, so that only published advice is allocated.
+	v.compact, v.advice = compactOf(&next), new(next)
+	n.out.Advice = append(n.out.Advice, Advice{s.name, v.endpoint, v.advice})
+	if next == v.compact.advice() {
+		v.advice = defaultAdvice
+	}
+}
+
+// nextAdvice derives advice from the fresh verdicts. It takes the second most restrictive admit
+// ratio and retry mode, so that no single aggregator decides anything. A verdict that is based on a
+// single reporter binds only that reporter.
+func (s *service) nextAdvice(now time.Duration, v *view, members int) model.Advice {
+	if members < 2 {
+		return v.fade(now, 0, true)
+	}
+	var fresh [quorum.Stewards]*storedVerdict
+	var relaxed [quorum.Stewards]storedVerdict // relaxed copies of verdicts that do not bind this member
+	n := 0
+	for i := range v.verdicts {
+		h := &v.verdicts[i]
+		if !h.fresh(now) || n == len(fresh) || h.elsewhere(v.target) {
+			continue
+		}
+		if alone, exempt := h.row.Reporters == 1 && !v.reporting(now), aggregator.Exempt(h.row.Patience, v.timeout); !h.unrestricted() && (alone || exempt) {
+			other := &relaxed[n]
+			*other = *h
+			other.row.Phi, other.row.Mode, other.row.Outage = model.PhiFull, coord.RetryAll, model.Outage{}
+			// If the endpoint is already ejected, the ejection explains why there is only one
+			// reporter.
+			if alone && v.advice.Avoid == 0 {
+				other.row.Avoid = 0
+			}
+			h = other
+		}
+		fresh[n] = h
+		n++
+	}
+	if n < 2 {
+		return v.fade(now, n, false)
+	}
+	v.fading.Set(fadeState{})
+	// Whatever the order, no single aggregator can determine the second value.
+	f := fresh[:n]
+	second := func(less func(a, b *Said) int) *storedVerdict {
+		// This stable insertion sort is much cheaper than package slices for three elements.
+		for i := 1; i < len(f); i++ {
+			for j := i; j > 0 && less(&f[j].row, &f[j-1].row) < 0; j-- {
+				f[j], f[j-1] = f[j-1], f[j]
+			}
+		}
+		return f[1]
+	}
+	l0 := second(func(a, b *Said) int { return cmp.Compare(a.L0, b.L0) }).row.L0
+	a := model.Advice{Fresh: n, Lately: true}
+	a.Well, a.WellFrom = v.healthyPeriod(f)
+	a.Answers, a.Told = seenResponding(f, v.selfLimiting), v.selfLimiting
+	v.coordinated, v.coordinatedAt = true, now
+	a.Speed = model.Speed{Lately: second(func(a, b *Said) int { return cmp.Compare(b.Latency, a.Latency) }).row.Latency, Usually: l0}
+	a.SlowFrom = second(func(a, b *Said) int { return cmp.Compare(a.SlowFrom, b.SlowFrom) }).row.SlowFrom
+	a.Mode = second(func(a, b *Said) int { return cmp.Compare(b.Mode, a.Mode) }).row.Mode
+	a.Failing = floorPowerOfTwo(second(func(a, b *Said) int { return cmp.Compare(b.Failing, a.Failing) }).row.Failing)
+	a.Phi = second(func(a, b *Said) int { return cmp.Compare(a.Phi, b.Phi) }).row.Phi
+	a.Outage = second(func(a, b *Said) int { return b.outage().Compare(a.outage()) }).row.outage()
+	back := shedRatio(f)
+	if back > 0 && a.Phi == model.PhiFull && mixOf(f, model.PhiFull-back) != (model.Mix{}) {
+		// No member can see on its own how many more critical calls the others make.
+		a.Phi, a.Told = model.PhiFull-back, false
+	}
+	// The member's own concurrency limit decides how many retries fit.
+	if a.Told && a.Phi < model.PhiFull && back == 0 {
+		a.Mode = coord.RetryAll
+	}
+	if a.InForce() {
+		a.Mix = mixOf(f, a.Phi)
+	}
+	ejection := second(func(a, b *Said) int { return cmp.Compare(b.Avoid, a.Avoid) })
+	if was := v.advice; ejection.row.Avoid > 0 {
+		a.Avoid, a.Fault, a.Avoiding = ejection.row.Avoid, ejection.row.Fault, was.Avoiding
+		if was.Avoid == 0 {
+			a.Avoiding = &model.Avoiding{AvoidedOn: ejection.evidence(), AvoidedAt: now}
+		}
+	}
+	a.Usual = meanRateOf(&second(func(a, b *Said) int { return cmp.Compare(a.Demand, b.Demand) }).row)
+	a.Fleet = fleetOf(&second(func(a, b *Said) int { return cmp.Compare(b.Reporters, a.Reporters) }).row)
+	a.Spillover = second(func(a, b *Said) int { return cmp.Compare(b.Spillover, a.Spillover) }).row.Spillover
+	a.Relief = v.rebalancing(now, f)
+	a.Until = v.until(now, f)
+	if a.InForce() {
+		by := decisive(f, &a)
+		a.Source, a.AsOf, a.Evidence = model.SourceCluster, by.asOf, by.evidence()
+	}
+	if a.Phi == model.PhiFull && !a.Told && s.own > 1 {
+		a.Shaky = v.recentThrottling(now)
+	}
+	return a
+}
+
+// recentThrottling returns the last advice that throttled calls, or nil if that was not recent.
+func (v *view) recentThrottling(now time.Duration) *model.Advice {
+	last := cmp.Or(v.advice.Shaky, v.advice)
+	if last.Phi == model.PhiFull || now-last.AsOf > throttleMemory {
+		return nil
+	}
+	return last
+}
+
+// meanRateOf returns the calls per second of the average member, rounded to a power of two so that
+// it rarely changes.
+func meanRateOf(row *Said) float64 {
+	if row.Demand == 0 || row.Reporters == 0 {
+		return 0
+	}
+	return math.Exp2(math.Round(math.Log2(float64(row.Demand) / 1000 / float64(row.Reporters))))
+}
+
+// fleetOf returns the number of members that call the endpoint, rounded up to a power of two so
+// that it rarely changes.
+func fleetOf(row *Said) int {
+	if row.Reporters == 0 {
+		return 0
+	}
+	return 1 << bits.Len(uint(row.Reporters-1))
+}
+
+// seenResponding reports whether two aggregators see the endpoint respond. That signal would make a
+// self-limiting member slower to notice a queue. For such a member the aggregators must therefore
+// also see that calls are lost: a fifth get no response, while the rest have normal latency.
+func seenResponding(fresh []*storedVerdict, selfLimiting bool) bool {
+	n := 0
+	for _, h := range fresh {
+		r := &h.row
+		lossy := r.Phi == model.PhiFull && r.Latency <= r.SlowFrom && r.Silent*5 >= r.Outcomes
+		if r.Outcomes > 0 && r.Failures*10 < r.Outcomes*9 && (!selfLimiting || lossy) {
+			n++
+		}
+	}
+	return n > 1
+}
+
+// rebalancing returns the second largest share of calls that the aggregators want moved to the
+// endpoint's siblings. A verdict that is based on a single reporter binds only that reporter.
+// Aggregators of earlier releases always send 0.
+func (v *view) rebalancing(now time.Duration, fresh []*storedVerdict) model.Share {
+	var told quorum.Largest[model.Share]
+	for _, h := range fresh {
+		if h.row.Reporters != 1 || v.reporting(now) {
+			told.Add(h.row.Relief)
+		}
+	}
+	return told.Second
+}
+
+// healthyPeriod returns the latest time as of which two aggregators have seen most attempts
+// succeed, and the start of the uninterrupted period in which they have. The result advances in
+// steps, because the advice would otherwise change in every tick.
+func (v *view) healthyPeriod(fresh []*storedVerdict) (at, from time.Duration) {
+	var seen quorum.Largest[time.Duration]
+	failing := 0
+	for _, h := range fresh {
+		switch {
+		case h.row.Outcomes == 0:
+		case h.row.Failures > h.row.Outcomes/2:
+			failing++
+		default:
+			seen.Add(h.asOf - h.row.Window) // all its outcomes are later than this
+		}
+	}
+	second := seen.Second
+	v.failedSinceHealthy = v.failedSinceHealthy || failing > 1
+	was := &v.compact
+	switch {
+	case second-was.healthyAt < healthyStep:
+		return was.healthyAt, was.healthySince
+	case v.failedSinceHealthy || second-was.healthyAt > maxHealthyGap:
+		v.failedSinceHealthy = false
+		return second, second
+	}
+	return second, was.healthySince
+}
+
+// fade returns the advice while fewer than two verdicts are fresh.
+//
+// The last admit ratio is kept for ten seconds and then doubles every second until it reaches 1.
+// Retries are off in the meantime. A member without peers lifts the restriction sooner if some of
+// its own calls have succeeded and none has failed. An admit ratio that was only informational is
+// not kept. A pushback ends on schedule. An ejection lasts as long as new aggregators may need to
+// send verdicts. After that the member decides on its own, like a process without a cluster.
+func (v *view) fade(now time.Duration, fresh int, alone bool) model.Advice {
+	a := model.Advice{
+		Phi: model.PhiFull, Fresh: fresh, SlowFrom: v.compact.slowFrom, Speed: v.compact.speed, Well: v.compact.healthyAt, WellFrom: v.compact.healthySince, Until: notYet(now, v.advice.Until),
+		Lately: v.coordinated && now-v.coordinatedAt < aggregatorGrace,
+	}
+	if was := v.advice; a.Lately && !alone {
+		a.Avoid, a.Fault, a.Avoiding = was.Avoid, was.Fault, was.Avoiding
+	}
+	ok, failed := v.lastTotals.OK, v.lastTotals.FailSlow+v.lastTotals.FailFast
+	lost := v.fading.Get()
+	if !lost.active {
+		lost = fadeState{true, v.advice.Phi, now, ok, failed}
+		if v.compact.informational {
+			lost.admitRatio = model.PhiFull
+		}
+	}
+	if alone && ok >= lost.ok+successesToLift && failed == lost.failed {
+		lost.at = min(lost.at, now-holdFor)
+	}
+	v.fading.Set(lost)
+	admitRatio := lost.admitRatio
+	if gone := now - lost.at; gone > holdFor {
+		doublings := min(int((gone-holdFor)/time.Second)+1, 17)
+		admitRatio = model.PhiOf(min(admitRatio.Float()*float64(uint32(1)<<doublings), 1))
+	}
+	if admitRatio == model.PhiFull {
+		if !a.Lately {
+			a.Told, a.Lately = true, true
+		}
+		return a
+	}
+	a.Phi, a.Mode, a.Source, a.Mix = admitRatio, coord.RetryNone, v.advice.Source, v.advice.Mix
+	a.AsOf, a.Evidence = v.advice.AsOf, v.advice.Evidence
+	return a
+}

@@ -1,0 +1,50 @@
+package member
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/quorum"
+)
+
+// mixOf returns the distribution of all members' first attempts over the criticality classes. Among
+// the verdicts that carry a mix, it picks the second most restrictive one at the given admit ratio,
+// so that no single aggregator decides. It returns the zero Mix if there are fewer than two.
+func mixOf(fresh []*storedVerdict, admitRatio model.Phi) model.Mix {
+	type word struct {
+		mix  model.Mix
+		lets int // sum of the admitted shares of all classes
+	}
+	// Pointers keep binaries small, because the code that sorts them is already linked.
+	words := make([]*word, 0, quorum.Stewards)
+	for _, h := range fresh {
+		if h.row.Mix == (model.Mix{}) {
+			continue
+		}
+		w := &word{mix: h.row.Mix}
+		for _, q := range w.mix.Cut(admitRatio) {
+			w.lets += int(q)
+		}
+		words = append(words, w)
+	}
+	if len(words) < 2 {
+		return model.Mix{}
+	}
+	// The order is total, so that all members choose the same mix.
+	slices.SortFunc(words, func(a, b *word) int {
+		return cmp.Or(cmp.Compare(a.lets, b.lets), cmp.Compare(a.mix.Plus, b.mix.Plus),
+			cmp.Compare(a.mix.SheddablePlus, b.mix.SheddablePlus), cmp.Compare(a.mix.Sheddable, b.mix.Sheddable))
+	})
+	return words[1].mix
+}
+
+// shedRatio returns the share of first attempts to shed for an endpoint that is itself shedding
+// load. It applies only if calls have criticality classes.
+func shedRatio(fresh []*storedVerdict) model.Phi {
+	var back quorum.Largest[model.Share]
+	for _, h := range fresh {
+		back.Add(h.row.Back)
+	}
+	return model.PhiOf(back.Second.Float())
+}
