@@ -1,7 +1,7 @@
-// Package network opens the transports over which members gossip. Tests, examples and the
-// incident lab can replace the sockets by a network of their own, which loses or delays messages
-// or splits the members. Users of the library cannot, since the guarantees that hold over sockets
-// may not hold over other transports.
+// Package network opens the transports over which members gossip. Tests, examples and the incident
+// lab can replace the sockets with a simulated network that loses or delays messages, or partitions
+// the members. Users of the library cannot, since the guarantees that hold over sockets may not
+// hold over other transports.
 package network
 
 import (
@@ -17,13 +17,13 @@ type Opener func(host string, port int, logger *log.Logger) (memberlist.Transpor
 
 type key struct{}
 
-// With returns a context that makes members which join with it gossip over the transports of open.
+// With returns a context that makes members that join with it use open for their transport.
 func With(ctx context.Context, open Opener) context.Context {
 	return context.WithValue(ctx, key{}, open)
 }
 
-// Open opens a transport with the Opener that With has put into the context. Without one it opens
-// sockets.
+// Open opens a transport with the Opener that With has stored in the context, or with Sockets if
+// there is none.
 func Open(ctx context.Context, host string, port int, logger *log.Logger) (memberlist.Transport, int, error) {
 	if open, ok := ctx.Value(key{}).(Opener); ok {
 		return open(host, port, logger)

@@ -6,89 +6,91 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// Enforcer combines the cluster's advice about one endpoint with operators' orders into the
-// advice in force. In the zero value there has been no order yet.
+// Enforcer combines the cluster's advice about one endpoint with operators' overrides into the
+// advice in force. The zero value is ready for use.
 type Enforcer struct {
-	orders model.Orders
-	asOf   time.Duration // when orders.Admission came into force here
-	offAt  time.Duration // the same of orders.Retries
-	frozen *model.Advice // what was in force when a freeze began
-	since  time.Duration // when the freeze began
+	overrides model.Orders
+	asOf      time.Duration // when the admission override took effect here
+	offAt     time.Duration // when the retry override took effect here
+	frozen    *model.Advice // the advice in force when a freeze began
+	since     time.Duration // when the freeze began
 
-	held  *model.Override // the last order that held phi below 1; nil when phi is back
-	phi   model.Phi       // phi under that order
-	ended time.Duration   // when that order ended
+	throttledBy *model.Override // the last override that throttled calls; nil after the ramp-up
+	admitRatio  model.Phi       // the admit ratio under that override
+	ended       time.Duration   // when that override ended
 }
 
-// freezeAtLast is how long a freeze waits until the member has heard verdicts.
-const freezeAtLast = 15 * time.Second
+// maxFreezeDelay is the longest time that a freeze waits for the member's first verdicts.
+const maxFreezeDelay = 15 * time.Second
 
 // Enforce returns the advice in force. a is the cluster's advice.
-func (x *Enforcer) Enforce(now time.Duration, a model.Advice, orders model.Orders) model.Advice {
-	freeze := freezes(orders)
-	if orders != x.orders {
-		if !freeze || !freezes(x.orders) {
-			x.frozen, x.since = nil, now // a freeze that follows a freeze keeps what was frozen
+func (x *Enforcer) Enforce(now time.Duration, a model.Advice, overrides model.Orders) model.Advice {
+	freeze := freezes(overrides)
+	if overrides != x.overrides {
+		if !freeze || !freezes(x.overrides) {
+			// A freeze that follows another freeze keeps the frozen advice.
+			x.frozen, x.since = nil, now
 		}
-		if orders.Admission != x.orders.Admission {
+		if overrides.Admission != x.overrides.Admission {
 			x.asOf = now
 		}
-		if orders.Retries != x.orders.Retries {
+		if overrides.Retries != x.overrides.Retries {
 			x.offAt = now
 		}
-		x.orders = orders
+		x.overrides = overrides
 	}
 	if freeze && x.frozen == nil {
-		if a.Coordinated() || now-x.since >= freezeAtLast {
-			frozen := a // a copy, because a would be allocated at each call
+		if a.Coordinated() || now-x.since >= maxFreezeDelay {
+			frozen := a // copy, so that a does not escape to the heap on every call
 			x.frozen = &frozen
-		} else { // a member that has just joined does not know yet what to freeze
-			orders.Admission = nil
+		} else { // a member that has just joined has no advice to freeze yet
+			overrides.Admission = nil
 		}
 	}
 	was := a
 	if x.frozen != nil {
 		was = *x.frozen
 	}
-	is := orders.Apply(a, was, x.asOf)
+	is := overrides.Apply(a, was, x.asOf)
 	if is.RetriesOff != nil {
 		is.RetriesOffAt = x.offAt
 	}
-	if orders.Admission == nil {
+	if overrides.Admission == nil {
 		return x.reopen(now, is)
 	}
-	if x.held = nil; is.Phi < model.PhiFull {
-		x.held, x.phi, x.ended = orders.Admission, is.Phi, now
+	if x.throttledBy = nil; is.Phi < model.PhiFull {
+		x.throttledBy, x.admitRatio, x.ended = overrides.Admission, is.Phi, now
 	}
 	return is
 }
 
 func freezes(o model.Orders) bool { return o.Admission != nil && o.Admission.Kind == model.Freeze }
 
-// Reopening reports whether an order that held back first attempts has ended and phi is still
-// rising.
-func (x *Enforcer) Reopening() bool { return x.held != nil }
+// Reopening reports whether an override that throttled first attempts has ended and the admit ratio
+// is still ramping up.
+func (x *Enforcer) Reopening() bool { return x.throttledBy != nil }
 
-const reopens = 5 // doublings from a thirty-second to 1
+// rampDoublings is the number of doublings that take the admit ratio from 1/32 to 1.
+const rampDoublings = 5
 
-// reopen raises phi step by step after an order has held it down. Phi starts at its value under
-// the order, at least a thirty-second, and doubles every second until it reaches the cluster's.
-// Without this the load of all members would return at the same instant.
+// reopen ramps up the admit ratio after an override has held it down. The ratio starts at its value
+// under the override, but at least 1/32, and doubles every second until it reaches the cluster's.
+// Without this slow start the load of all members would return at the same instant.
 func (x *Enforcer) reopen(now time.Duration, a model.Advice) model.Advice {
-	if x.held == nil {
+	if x.throttledBy == nil {
 		return a
 	}
-	if !x.held.Revoked { // an expired order counts as revoked too: it is not in force
-		ended := *x.held
+	if !x.throttledBy.Revoked { // an expired override is marked as revoked too, since it is not in force
+		ended := *x.throttledBy
 		ended.Revoked = true
-		x.held = &ended
+		x.throttledBy = &ended
 	}
-	step := min(max(now-x.ended, 0)/time.Second, reopens)
-	phi := model.Phi(min(uint32(max(x.phi, model.PhiFull/32))<<step, uint32(model.PhiFull)))
-	if step == reopens || phi >= a.Phi {
-		x.held = nil
+	step := min(max(now-x.ended, 0)/time.Second, rampDoublings)
+	admitRatio := model.Phi(min(uint32(max(x.admitRatio, model.PhiFull/32))<<step, uint32(model.PhiFull)))
+	if step == rampDoublings || admitRatio >= a.Phi {
+		x.throttledBy = nil
 		return a
 	}
-	a.Phi, a.Source, a.Override, a.AsOf, a.Evidence, a.Told = phi, model.SourceOperator, x.held, x.ended, model.Evidence{}, false
+	a.Phi, a.Source, a.Override, a.AsOf, a.Evidence, a.Told = admitRatio, model.SourceOperator, x.throttledBy, x.ended, model.Evidence{}, false
 	return a
 }

@@ -9,9 +9,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// TestEnforce checks that after an order which let nothing through first attempts come back
-// over several seconds, still under the order's name, and that a freeze which follows a freeze
-// keeps what was frozen.
+// TestEnforce checks that first attempts return over several seconds after an override that blocked
+// them all, still attributed to that override, and that a second freeze keeps the frozen advice.
 func TestEnforce(t *testing.T) {
 	x, now := override.Enforcer{}, time.Hour
 	well := model.Advice{Phi: model.PhiFull, Fresh: 3}
@@ -54,32 +53,32 @@ func TestEnforce(t *testing.T) {
 	}
 }
 
-// TestAgeOfOrders checks that an order does not look as if it had just come into force because one of
-// another sort begins or ends.
-func TestAgeOfOrders(t *testing.T) {
+// TestAgeOfOverrides checks that an override's age is not reset when one of another category begins
+// or ends.
+func TestAgeOfOverrides(t *testing.T) {
 	var x override.Enforcer
-	orders, want := model.Orders{}, model.Advice{}
+	overrides, want := model.Orders{}, model.Advice{}
 	for now := time.Hour; now < time.Hour+time.Minute; now += time.Second {
 		switch now {
 		case time.Hour:
-			orders.Admission, want.AsOf = &model.Override{Kind: model.ForceOpen}, now
+			overrides.Admission, want.AsOf = &model.Override{Kind: model.ForceOpen}, now
 		case time.Hour + 10*time.Second:
-			orders.Retries, want.RetriesOffAt = &model.Override{Kind: model.RetriesOff}, now
+			overrides.Retries, want.RetriesOffAt = &model.Override{Kind: model.RetriesOff}, now
 		case time.Hour + 20*time.Second:
-			orders.Routing = &model.Override{Kind: model.Drain}
+			overrides.Routing = &model.Override{Kind: model.Drain}
 		case time.Hour + 30*time.Second:
-			orders.Routing = nil
+			overrides.Routing = nil
 		case time.Hour + 40*time.Second:
-			orders.Admission, want.AsOf = &model.Override{Kind: model.ForceOpen}, now
+			overrides.Admission, want.AsOf = &model.Override{Kind: model.ForceOpen}, now
 		}
-		if a := x.Enforce(now, model.Advice{Phi: model.PhiFull, Fresh: 3}, orders); a.AsOf != want.AsOf || a.RetriesOffAt != want.RetriesOffAt {
+		if a := x.Enforce(now, model.Advice{Phi: model.PhiFull, Fresh: 3}, overrides); a.AsOf != want.AsOf || a.RetriesOffAt != want.RetriesOffAt {
 			t.Errorf("%v: in force since %v, and retries off since %v; want %v and %v", now, a.AsOf, a.RetriesOffAt, want.AsOf, want.RetriesOffAt)
 		}
 	}
 }
 
-// TestReopens checks that phi doubles every second after an order that held it down, and never
-// exceeds the cluster's value.
+// TestReopens checks that the admit ratio doubles every second after an override that held it down,
+// and never exceeds the cluster's value.
 func TestReopens(t *testing.T) {
 	for _, tc := range []struct {
 		from, cluster float64
@@ -95,8 +94,8 @@ func TestReopens(t *testing.T) {
 			held.Kind = model.ForceOpen
 		}
 		var x override.Enforcer
-		says := func(phi float64) model.Advice {
-			return model.Advice{Phi: model.PhiOf(phi), Source: model.SourceCluster, Fresh: 3}
+		says := func(admitRatio float64) model.Advice {
+			return model.Advice{Phi: model.PhiOf(admitRatio), Source: model.SourceCluster, Fresh: 3}
 		}
 		x.Enforce(time.Minute, says(tc.from), model.Orders{Admission: held})
 		advice := says(tc.cluster)
@@ -110,7 +109,8 @@ func TestReopens(t *testing.T) {
 	}
 }
 
-// TestBusyMembersObey checks that orders bind members that otherwise go by their own window, also while calls return after an order.
+// TestBusyMembersObey checks that overrides bind members that otherwise use their own concurrency
+// limit, also during the ramp-up afterwards.
 func TestBusyMembersObey(t *testing.T) {
 	told := model.Advice{Phi: model.PhiFull / 2, Source: model.SourceCluster, Fresh: 3, Lately: true, Told: true}
 	for _, kind := range []model.OverrideKind{model.Freeze, model.ForceClosed, model.ForceOpen} {

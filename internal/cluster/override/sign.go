@@ -1,15 +1,3 @@
-// Package override manages operators' orders: who may give them, which are in force, and which
-// were refused. It is pure: signed bytes and the time go in, orders come out.
-//
-// An order is signed with ed25519. The signature covers the name of the cluster and the order,
-// so the gossip key alone is not enough to place an order, and an order for another cluster is
-// not valid. The signed form is
-//
-//	signed = key ID (8 bytes) | signature (64 bytes) | order
-//
-// where the key ID is the beginning of the public key's SHA-256. Each order has an ID and a
-// version. A revocation is the same order, marked as revoked, with the next version. So orders
-// may arrive any number of times and in any sequence (guarantee G8).
 package override
 
 import (
@@ -52,7 +40,7 @@ func idOf(key ed25519.PublicKey) (id keyID) {
 	return id
 }
 
-// KeyName returns what Override.Key says of an override that is signed with this operator's key.
+// KeyName returns the value of Override.Key for overrides that are signed with this operator key.
 func KeyName(key ed25519.PublicKey) string {
 	id := idOf(key)
 	return hex.EncodeToString(id[:])
@@ -65,8 +53,8 @@ func NewID() string {
 	return hex.EncodeToString(b[:])
 }
 
-// check returns all faults of an override in one error. With known set, a kind of a later
-// release is a fault too.
+// check returns all problems of an override in one error. If known is set, a kind from a later
+// release is a problem too.
 func check(o *model.Override, known bool) error {
 	var errs []error
 	fault := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
@@ -89,7 +77,7 @@ func check(o *model.Override, known bool) error {
 	text := func(what, s string, limit int) {
 		switch {
 		case strings.TrimSpace(s) == "":
-			fault("%s is empty; others must be able to see who gave this order and why", what)
+			fault("%s is empty; others must be able to see who placed this override and why", what)
 		case len(s) > limit:
 			fault("%s is %d bytes long; the limit is %d", what, len(s), limit)
 		case !utf8.ValidString(s) || strings.ContainsFunc(s, unicode.IsControl):
@@ -124,23 +112,24 @@ func Sign(key ed25519.PrivateKey, cluster string, o model.Override) ([]byte, err
 	if err := check(&o, !o.Revoked); err != nil {
 		return nil, err
 	}
-	order, err := wire.AppendOrder(nil, &o)
+	body, err := wire.AppendOrder(nil, &o)
 	if err != nil {
 		return nil, err
 	}
-	return Sealed(key, cluster, order), nil
+	return Sealed(key, cluster, body), nil
 }
 
-// Sealed puts the key ID and the signature in front of an order that package wire has encoded.
-func Sealed(key ed25519.PrivateKey, cluster string, order []byte) []byte {
+// Sealed prepends the key ID and the signature to an override body that package wire has encoded.
+func Sealed(key ed25519.PrivateKey, cluster string, body []byte) []byte {
 	id := idOf(key.Public().(ed25519.PublicKey))
-	return slices.Concat(id[:], ed25519.Sign(key, text(cluster, order)), order)
+	return slices.Concat(id[:], ed25519.Sign(key, signedText(cluster, body)), body)
 }
 
-// text returns the signed text. It starts with its purpose and the name of the cluster.
-func text(cluster string, order []byte) []byte {
+// signedText returns the bytes that the signature covers. They start with a domain separator and
+// the name of the cluster.
+func signedText(cluster string, body []byte) []byte {
 	b := []byte("murmuration override 1\x00")
 	b = binary.AppendUvarint(b, uint64(len(cluster)))
 	b = append(b, cluster...)
-	return append(b, order...)
+	return append(b, body...)
 }

@@ -10,17 +10,29 @@ import (
 // This file decides on switches.
 
 const (
-	pollTimeout     = 300 * time.Millisecond // how long a poll waits for replies
-	pollInterval    = 500 * time.Millisecond // between two polls of a member
-	refutedInterval = 2 * time.Second        // the same after one that has found the endpoint working
-	lateSuccess     = 250 * time.Millisecond // after the first failure, until when a success may have been in flight
-	freshSuccess    = 5 * time.Second        // for how long a success of another member refutes an outage
-	loneGrace       = 5 * time.Second        // the least grace period for a member whose peers have no evidence
-	idleAfter       = 30 * time.Second       // without a success, after which a peer has no evidence
-	holdDown        = time.Minute            // after a failover, before the fleet returns to an endpoint on chance
-	relapseWindow   = 5 * time.Minute        // after a failback, in which a failover counts as a relapse
-	maxRelapses     = 6                      // from which the time before a failback no longer doubles
-	overrideSettles = time.Second            // in which all members hear of an override that replaces another
+	pollTimeout  = 300 * time.Millisecond // how long a poll waits for replies
+	pollInterval = 500 * time.Millisecond // between two polls of a member
+	// refutedInterval replaces pollInterval after a poll has found the endpoint working.
+	refutedInterval = 2 * time.Second
+	// lateSuccess is the time after the first failure within which a success may have been in
+	// flight already, and so proves nothing.
+	lateSuccess = 250 * time.Millisecond
+	// freshSuccess is how long another member's success refutes an outage.
+	freshSuccess = 5 * time.Second
+	// loneGrace is the minimum grace period for a member whose peers have no evidence.
+	loneGrace = 5 * time.Second
+	// idleAfter is the time without a success after which a peer has no evidence.
+	idleAfter = 30 * time.Second
+	// holdDown is the time after a failover in which the fleet does not return to an endpoint
+	// without evidence that it works.
+	holdDown = time.Minute
+	// relapseWindow is the time after a failback in which a failover counts as a relapse.
+	relapseWindow = 5 * time.Minute
+	// maxRelapses is the number of relapses at which the failback delay stops doubling.
+	maxRelapses = 6
+	// overrideSettles is the time that all members need to learn of an override that replaces
+	// another.
+	overrideSettles = time.Second
 )
 
 // poll collects the evidence of the peers.
@@ -55,8 +67,9 @@ func (p *poll) votes(endpoint string) (passing, failing int) {
 	return passing, failing
 }
 
-// failbackVotes counts the members that prefer an endpoint, and whose checks of it have been passing for the
-// given time. Without the first condition, members with opposite rankings would switch back and forth.
+// failbackVotes counts the members that prefer an endpoint, and whose checks of it have been
+// passing for the given time. Without the first condition, members with opposite rankings would
+// switch back and forth.
 func (p *poll) failbackVotes(endpoint string, passingFor time.Duration) (n int) {
 	key := hash(endpoint)
 	for _, r := range p.replies {
@@ -75,7 +88,7 @@ func (m *Machine) decide(now time.Duration) {
 		return
 	}
 	if m.poll == nil {
-		if !m.evidence.row.current(now) {
+		if !m.evidence.streak.current(now) {
 			m.blocked = ""
 		}
 		if now < m.nextPoll || !m.suspects(now) && !m.mayFailBack(now) {
@@ -102,7 +115,7 @@ func (m *Machine) decide(now time.Duration) {
 	}
 }
 
-// obey carries out an operator's override, and reports whether it leaves nothing else to decide.
+// obey applies an operator's override, and reports whether it suspends all other decisions.
 func (m *Machine) obey(now time.Duration) bool {
 	to := m.view.Prefer
 	if to == "" && slices.Contains(m.view.Drained, m.Active()) {
@@ -129,22 +142,22 @@ func (m *Machine) available(endpoint string) bool {
 
 // suspects reports whether this member has had only failures for the grace period.
 func (m *Machine) suspects(now time.Duration) bool {
-	r := &m.evidence.row
+	r := &m.evidence.streak
 	return r.current(now) && !r.refuted && now-r.first >= m.config.Grace
 }
 
-// findings are what a poll says about the active endpoint.
+// findings summarizes a poll's evidence about the active endpoint.
 type findings struct {
-	weight      uint64        // of the failures of all members
+	weight      uint64        // total weight of all members' failures
 	witnesses   int           // members that have only failures
-	lastFailure time.Duration // of any of them
+	lastFailure time.Duration // the latest failure of any witness
 	succeeds    bool          // a peer has had a success since this member's first failure
-	worked      bool          // a peer without failures has had one lately
+	worked      bool          // a peer without failures has had a recent success
 	checksPass  bool          // the health checks of a peer without failures pass
 }
 
 func (m *Machine) findings(now time.Duration, p *poll) (f findings) {
-	f.lastFailure = m.evidence.row.last
+	f.lastFailure = m.evidence.streak.last
 	key := hash(m.Active())
 	for _, r := range p.replies {
 		if r.Failures > 0 {
@@ -155,18 +168,18 @@ func (m *Machine) findings(now time.Duration, p *poll) (f findings) {
 		}
 		// A member that has failed since its success refutes an outage only for the grace period.
 		fresh := r.SuccessAge < m.config.Grace || r.Failures == 0 && now-(r.at-r.SuccessAge) < freshSuccess
-		f.succeeds = f.succeeds || r.Succeeded && fresh && r.at-r.SuccessAge > m.evidence.row.first+lateSuccess
+		f.succeeds = f.succeeds || r.Succeeded && fresh && r.at-r.SuccessAge > m.evidence.streak.first+lateSuccess
 	}
 	return f
 }
 
 // failOver leaves the active endpoint if the poll confirms that it is down.
 func (m *Machine) failOver(now time.Duration, p *poll) {
-	f, own := m.findings(now, p), &m.evidence.row
+	f, own := m.findings(now, p), &m.evidence.streak
 	alone := f.witnesses < 2
 	if f.succeeds || alone && f.checksPass {
 		own.refuted, m.nextPoll = true, now+refutedInterval
-		if !m.astray() && own.weight >= m.evidence.significant(1) && (alone || f.worked) {
+		if !m.choiceUnknown() && own.weight >= m.evidence.significant(1) && (alone || f.worked) {
 			m.blocked = model.BlockedByOwnPath
 		}
 		return
@@ -199,17 +212,18 @@ func (m *Machine) failOver(now time.Duration, p *poll) {
 	}
 }
 
-// standby returns the endpoint to fail over to: the first whose health checks pass, or else the next
-// of which nothing is known. It returns "" if there is none.
+// standby returns the endpoint to fail over to: the first whose health checks pass, or else the
+// next one without failing checks. It returns "" if there is none.
 func (m *Machine) standby(now time.Duration, p *poll) string {
 	at := slices.Index(m.endpoints, m.Active())
 	passing, failing := p.votes(m.Active())
-	checksTell := failing > passing // otherwise a passing check elsewhere proves nothing either
+	// Unless the checks detect this outage, a passing check elsewhere proves nothing.
+	checksDetect := failing > passing
 	held := func(i int) bool {
 		return m.choice.Reason == model.SwitchFailure && now-m.since < holdDown && (i < at || m.endpoints[i] == m.choice.Previous)
 	}
 	for i, name := range m.endpoints {
-		if passing, failing := p.votes(name); m.available(name) && passing > failing && (checksTell || !held(i)) {
+		if passing, failing := p.votes(name); m.available(name) && passing > failing && (checksDetect || !held(i)) {
 			return name
 		}
 	}
@@ -224,7 +238,7 @@ func (m *Machine) standby(now time.Duration, p *poll) string {
 
 func (m *Machine) hasMajority(p *poll) bool { return 2*len(p.replies) > m.config.FleetSize }
 
-// failbackDelay returns for how long the checks of a preferred endpoint must have been passing.
+// failbackDelay returns how long the checks of a preferred endpoint must have been passing.
 func (m *Machine) failbackDelay() time.Duration {
 	if n := min(m.choice.Relapses, maxRelapses); n > 0 {
 		return max(m.config.FailbackAfter, holdDown<<(n-1))
@@ -235,7 +249,7 @@ func (m *Machine) failbackDelay() time.Duration {
 // preferred returns the endpoints that rank before the active one.
 func (m *Machine) preferred() []string { return m.endpoints[:slices.Index(m.endpoints, m.Active())] }
 
-// mayFailBack reports whether this member's own checks speak for a failback.
+// mayFailBack reports whether this member's own checks support a failback.
 func (m *Machine) mayFailBack(now time.Duration) bool {
 	delay := m.failbackDelay()
 	return m.config.FailbackAfter > 0 && now-m.since >= delay && slices.ContainsFunc(m.preferred(), func(name string) bool {
@@ -260,7 +274,7 @@ func (m *Machine) failBack(now time.Duration, p *poll) {
 	}
 }
 
-// switchTo makes c the next Choice, and tells all peers.
+// switchTo makes c the next Choice, and announces it to all peers.
 func (m *Machine) switchTo(now time.Duration, c Choice) {
 	c.Epoch, c.Previous = m.choice.Epoch+1, m.Active()
 	m.adopt(now, c, now)

@@ -14,7 +14,7 @@ import (
 // detectionDelay is how long memberlist takes in the model to notice a partition, or its end.
 const detectionDelay = 8 * time.Second
 
-// world is a fleet of machines on a lossy network, whose faults a seed decides.
+// world is a fleet of machines on a lossy network, with faults drawn from a seed.
 type world struct {
 	t         *testing.T
 	random    *rand.Rand

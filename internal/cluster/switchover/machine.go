@@ -10,13 +10,13 @@ import (
 // Tick is how often Machine.Step must be called.
 const Tick = 100 * time.Millisecond
 
-// JoinWait is how long a member that starts waits at most for the Choice of its peers.
+// JoinWait is the longest time that a starting member waits for its peers' Choice.
 const JoinWait = time.Second
 
 const (
-	fanout          = 3                      // peers that get a Join, or a Choice that is news, in each tick
-	gossipInterval  = 500 * time.Millisecond // of anti-entropy otherwise
-	newsFor         = time.Second            // how long a Choice is news
+	fanout          = 3                      // peers per tick that get a Join or a new Choice
+	gossipInterval  = 500 * time.Millisecond // between anti-entropy messages at other times
+	announceFor     = time.Second            // how long a new Choice is sent in every tick
 	vetoWindow      = time.Second            // how long an unconfirmed Choice waits for a veto
 	workingEvidence = 10 * time.Second       // how recent a success must be for a veto
 )
@@ -24,12 +24,12 @@ const (
 // Config is the configuration of a Machine.
 type Config struct {
 	Self, Service string
-	Grace         time.Duration // without a success, after which the active endpoint counts as down
-	FailbackAfter time.Duration // of passing health checks; 0 means no automatic failback
+	Grace         time.Duration // time without a success after which the active endpoint is down
+	FailbackAfter time.Duration // how long health checks must pass; 0 means no automatic failback
 	FleetSize     int           // 0 means that a switch needs no majority
 }
 
-// View is what a Machine is told of its surroundings in each tick.
+// View holds the external inputs to a Machine for one tick.
 type View struct {
 	Down    bool     // the circuit breakers of the active endpoint are open
 	Prefer  string   // the endpoint that an operator has pinned, if any
@@ -38,11 +38,11 @@ type View struct {
 	Random  uint64
 }
 
-// Peers are the other members that take part for a service. A Peers is never changed.
+// Peers lists the other members that take part for a service. It is immutable.
 type Peers struct {
 	Live     []string
-	Lost     []string // they have been declared dead, and may be on the other side of a partition
-	Checkers []string // the members that run the health checks, of which this one may be one
+	Lost     []string // declared dead, but possibly on the other side of a partition
+	Checkers []string // the members that run the health checks, possibly including this one
 }
 
 // Machine is the state of one member for one service. It is not safe for concurrent use.
@@ -56,7 +56,7 @@ type Machine struct {
 	view      View
 
 	started time.Duration
-	joined  bool // it has learned the Choice of its peers, or has given up on that
+	joined  bool // it has learned its peers' Choice, or has given up waiting
 
 	choice     Choice
 	since      time.Duration // when the Choice was made
@@ -75,9 +75,9 @@ type Machine struct {
 	outbox []Send
 }
 
-// New returns the Machine of a member that starts. endpoints must not be empty.
+// New returns the Machine of a starting member. endpoints must not be empty.
 func New(now time.Duration, c Config, endpoints []string) *Machine {
-	m := &Machine{config: c, endpoints: endpoints, started: now, since: now, adopted: now - newsFor, checks: map[string]checkState{}}
+	m := &Machine{config: c, endpoints: endpoints, started: now, since: now, adopted: now - announceFor, checks: map[string]checkState{}}
 	m.choice.Active = endpoints[0]
 	m.SetPeers(&Peers{Checkers: []string{c.Self}}, false)
 	return m
@@ -96,9 +96,9 @@ func (m *Machine) SetEndpoints(endpoints []string) {
 	}
 }
 
-// SetPeers replaces the other members that take part. The Machine keeps the slices. siblings says
-// that this process has another Machine for the service, as while a group is being replaced. That one
-// gets the Choice too, but is no witness.
+// SetPeers replaces the other members that take part. The Machine retains the slices. siblings says
+// that this process has another Machine for the service, as it does while a group is being
+// replaced. That Machine gets the Choice too, but does not count as a witness.
 func (m *Machine) SetPeers(p *Peers, siblings bool) {
 	m.peers, m.lost, m.checkers, m.siblings = p.Live, p.Lost, p.Checkers, siblings
 	if !m.isChecker() {
@@ -106,20 +106,21 @@ func (m *Machine) SetPeers(p *Peers, siblings bool) {
 	}
 }
 
-// Active returns the endpoint to call. If the Choice names an endpoint that this member does not have,
-// it is the first one, apart from the one that the fleet has left.
+// Active returns the endpoint to call. If the Choice names an endpoint that this member does not
+// have, Active returns the first endpoint other than the one that the fleet has left.
 func (m *Machine) Active() string {
-	if !m.astray() {
+	if !m.choiceUnknown() {
 		return m.choice.Active
 	}
 	return m.endpoints[max(slices.IndexFunc(m.endpoints, func(name string) bool { return name != m.choice.Previous }), 0)]
 }
 
-// astray reports whether the Choice names an endpoint that this member does not have. Its evidence is
-// then about another endpoint than that of its peers.
-func (m *Machine) astray() bool { return !slices.Contains(m.endpoints, m.choice.Active) }
+// choiceUnknown reports whether the Choice names an endpoint that this member does not have. Its
+// evidence is then about a different endpoint than its peers' evidence.
+func (m *Machine) choiceUnknown() bool { return !slices.Contains(m.endpoints, m.choice.Active) }
 
-// Joined reports whether Active is known, as far as that can be found out within JoinWait.
+// Joined reports whether the member has learned the active endpoint from its peers, has no peers,
+// or has waited for JoinWait.
 func (m *Machine) Joined() bool { return m.joined }
 
 // Status describes the state. It leaves Service and Since to the caller, and returns the time of the Choice.
@@ -159,7 +160,7 @@ func (m *Machine) Step(now time.Duration, v View) {
 	m.decide(now)
 	m.sendToSiblings(now, Announce)
 	switch {
-	case now-m.adopted < newsFor:
+	case now-m.adopted < announceFor:
 		m.sendToSome(now, Announce, m.peers, fanout)
 	case now >= m.nextGossip:
 		m.nextGossip = now + gossipInterval
@@ -168,10 +169,10 @@ func (m *Machine) Step(now time.Duration, v View) {
 	}
 }
 
-// Deliver takes in a message from another member.
+// Deliver processes a message from another member.
 func (m *Machine) Deliver(now time.Duration, in *Message) {
 	switch {
-	case in.Kind < Join || in.Kind > Forward: // a later release has added it
+	case in.Kind < Join || in.Kind > Forward: // a kind from a later release
 		return
 	case in.Kind == Join:
 		if m.joined {

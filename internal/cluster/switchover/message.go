@@ -40,7 +40,7 @@ const (
 	Join     Kind = iota + 1 // the sender has started, has no Choice yet, and asks for one
 	Announce                 // the sender's Choice; a receiver with a newer one sends that back
 	Poll                     // asks for a Reply
-	Reply                    // has a Report
+	Reply                    // carries a Report
 	Forward                  // an unconfirmed Choice of a third member, so that the receiver can veto it
 )
 
@@ -56,10 +56,10 @@ type Message struct {
 
 // Report is a member's evidence.
 type Report struct {
-	Failures   uint64        // weight of its failures at the active endpoint since its last success there
-	FailureAge time.Duration // of the latest of them
+	Failures   uint64        // weight of its failure streak at the active endpoint
+	FailureAge time.Duration // time since the latest failure
 	Succeeded  bool          // a call has succeeded there since the switch
-	SuccessAge time.Duration // of the latest such call
+	SuccessAge time.Duration // time since the latest success
 	Pinned     bool          // it knows of an override that forbids a switch
 	Checks     []Check
 }

@@ -9,13 +9,13 @@ import (
 // Decode reads one message, which shares no memory with b. Every error is an *Error.
 func Decode(b []byte) (Message, error) { return new(Decoder).Decode(b) }
 
-// Decoder reads one message after the other into the same memory. The zero value is ready for use. It is not safe for
-// concurrent use.
+// Decoder decodes successive messages into the same memory. The zero value is ready for use. It is
+// not safe for concurrent use.
 type Decoder struct {
 	report   Report
 	verdicts Verdicts
 	row      codec // reads the rows
-	names    names
+	names    nameCache
 	envelope
 }
 
@@ -45,7 +45,7 @@ func (d *Decoder) Decode(b []byte) (Message, error) {
 	case KindAsk, KindLoan:
 		m.Loan = new(Loan)
 		_, err = d.readLoan(m.Kind, rest, m.Loan)
-	default: // also an override, which no member has written; see Override
+	default: // including overrides, which have no origin; see Override
 		err = errorf(UnknownKind, "%d", m.Kind)
 	}
 	if err != nil {
@@ -54,11 +54,12 @@ func (d *Decoder) Decode(b []byte) (Message, error) {
 	return m, nil
 }
 
-// names holds some names that were read lately. Most messages repeat them, and then need no memory for them.
-type names [16]string
+// nameCache interns recently decoded names. Most messages repeat them, which then allocates
+// nothing.
+type nameCache [16]string
 
-// of returns b as a string. A nil receiver makes a new one each time.
-func (n *names) of(b []byte) string {
+// of returns b as a string. A nil receiver allocates a new one each time.
+func (n *nameCache) of(b []byte) string {
 	if n == nil || len(b) == 0 {
 		return string(b)
 	}
@@ -142,9 +143,10 @@ func (e *envelope) readOrigin(payload []byte) *Error {
 	return c.err
 }
 
-// readSections reads a message with rows about services, of which the shortest has least bytes, and about quotas.
-func readSections[R, Q any, PR row[R], PQ row[Q]](d *Decoder, b []byte, least int, rows *[]R, quotas *[]Q) *Error {
-	before := "" // the service of the last section
+// readSections reads a message with rows about services and quotas. minRowSize is the size of the
+// shortest possible service row.
+func readSections[R, Q any, PR row[R], PQ row[Q]](d *Decoder, b []byte, minRowSize int, rows *[]R, quotas *[]Q) *Error {
+	before := "" // the service of the previous section
 	return d.message(b, func(tag uint64, repeated bool, payload []byte) (bool, *Error) {
 		switch {
 		case tag == tagService:
@@ -156,7 +158,7 @@ func readSections[R, Q any, PR row[R], PQ row[Q]](d *Decoder, b []byte, least in
 				return true, errorf(NonCanonical, "two neighbouring sections of one service")
 			}
 			before = service
-			return true, readRows[R, PR](d, rows, r.b, least, service)
+			return true, readRows[R, PR](d, rows, r.b, minRowSize, service)
 		case tag != tagQuotas:
 			return false, nil
 		case repeated:
@@ -166,10 +168,10 @@ func readSections[R, Q any, PR row[R], PQ row[Q]](d *Decoder, b []byte, least in
 	})
 }
 
-// readRows appends the rows of a section, which is that of a service or that of the quotas.
-func readRows[R any, PR row[R]](d *Decoder, rows *[]R, b []byte, least int, service string) *Error {
+// readRows appends the rows of a service section or of the quota section.
+func readRows[R any, PR row[R]](d *Decoder, rows *[]R, b []byte, minRowSize int, service string) *Error {
 	first := len(*rows)
-	n, err := countRows(b, first, least)
+	n, err := countRows(b, first, minRowSize)
 	if err != nil {
 		return err
 	}
@@ -196,17 +198,18 @@ func readRows[R any, PR row[R]](d *Decoder, rows *[]R, b []byte, least int, serv
 	return nil
 }
 
-// countRows counts the rows of a section by their lengths alone, so that a message with too
-// many or too short rows costs no memory. The message has so many rows already, and the shortest has least bytes.
-func countRows(b []byte, already, least int) (n int, err *Error) {
+// countRows counts the rows of a section by their lengths alone, so that a message with too many or
+// too short rows costs no memory. already is the number of rows in earlier sections, and minRowSize
+// is the size of the shortest possible row.
+func countRows(b []byte, already, minRowSize int) (n int, err *Error) {
 	r := codec{b: b, reads: true}
 	for len(r.b) > 0 {
 		row := r.block("row")
 		switch {
 		case r.err != nil:
 			return 0, r.err.in(already + n)
-		case len(row) < least:
-			return 0, errorf(Truncated, "%d bytes; the shortest has %d", len(row), least).in(already + n)
+		case len(row) < minRowSize:
+			return 0, errorf(Truncated, "%d bytes; the shortest has %d", len(row), minRowSize).in(already + n)
 		}
 		n++
 	}

@@ -7,46 +7,46 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// Echo is a message that tests the path to another member, or the answer to one. Both can be made
-// as large as a message may be, and the answer also tells the policies and the clock of the member that
-// wrote it.
+// Echo is a request that tests the network path to another member, or the response to one. Both can
+// be padded to the maximum message size. The response also carries its sender's policies and clock.
 //
-// It travels as a request for a loan, and as the answer to one, for a service that nobody uses, with
-// a section for the rest. A member of the first release skips that section and answers that it has
-// nothing to lend. So it is known that the message has arrived there, and nothing more.
+// An Echo travels as a loan request or response for a reserved service name, with an extra section
+// for its other fields. A member of the first release skips that section and responds that it has
+// nothing to lend, which proves only that the request arrived.
 type Echo struct {
 	Answer bool
-	Member string    // that wrote it
-	Nonce  uint64    // an answer repeats that of the question
-	Clock  time.Time // of the member, in milliseconds
+	Member string    // the sender
+	Nonce  uint64    // a response repeats the request's nonce
+	Clock  time.Time // the sender's clock, with millisecond precision
 
-	// Connect asks, in a question, for a connection to the member that asks. The answer then says how
-	// that went.
+	// Connect, in a request, asks the receiver to connect back to the sender. In the response it
+	// holds the result.
 	Connect Connect
 
-	// To makes such a question one about the path to another member, by name: for a connection and, if
-	// that succeeds, a probe by UDP. The answer says NoConnect if its writer does not know that member.
+	// To names another member to connect to instead of the sender. If the connection succeeds, the
+	// receiver also probes that member by UDP. The response has NoConnect if the receiver does not
+	// know the member.
 	To string
 
-	// Policies are those for the services of the member from number First on, in the order of their
-	// names, as many as there was room for. It has Total services. A question says only First.
+	// Policies holds the policies of the sender's services, sorted by name and starting at index
+	// First, as many as fit. Total is the number of its services. A request sets only First.
 	First, Total int
 	Policies     []PolicyOf
 
-	// FirstRelease says that the answer has no such section.
+	// FirstRelease is set if the response has no echo section.
 	FirstRelease bool
 }
 
-// Connect is about a connection to the member that has sent an Echo, or to the one that Echo.To names.
+// Connect requests or reports a connection to the sender of an Echo, or to the member in Echo.To.
 type Connect uint8
 
 // The values of Connect.
 const (
 	NoConnect     Connect = iota
-	ConnectWanted         // in a question
-	ConnectDone           // in an answer
-	ConnectFailed         // in an answer: it has failed
-	ProbeFailed           // in an answer: it has succeeded, but the member named by Echo.To does not answer by UDP
+	ConnectWanted         // in a request
+	ConnectDone           // in a response: the connection succeeded
+	ConnectFailed         // in a response: the connection failed
+	ProbeFailed           // in a response: it succeeded, but Echo.To ignored the UDP probe
 )
 
 // PolicyOf holds the hashes of a member's policy for a service.
@@ -58,11 +58,11 @@ type PolicyOf struct {
 // maxServices is the largest number of services in an Echo.
 const maxServices = 1 << 12
 
-// echoService is the name of the service in the request for a loan.
+// echoService is the reserved service name of an Echo. It is part of the wire format.
 const echoService = "(a test of the path)"
 
 // AppendEcho appends an encoded Echo of size bytes. It leaves out the last policies if they do not
-// fit. Without any, an Echo needs 50 bytes and those of the names, and has them even if size is less.
+// fit. An Echo without policies needs 50 bytes plus its names, even if size is smaller.
 func AppendEcho(dst []byte, e *Echo, size int) ([]byte, error) {
 	kind, start := KindAsk, len(dst)
 	if e.Answer {
@@ -72,12 +72,13 @@ func AppendEcho(dst []byte, e *Echo, size int) ([]byte, error) {
 	if err != nil {
 		return dst, err
 	}
-	room := size - (len(b) - start) - 1 - uvarintLen(uint64(size)) // without the tag and the length of the section
+	// Subtract the section's tag and length.
+	space := size - (len(b) - start) - 1 - uvarintLen(uint64(size))
 	var c codec
 	e.fields(&c)
 	for i := range e.Policies {
 		before := len(c.b)
-		if e.Policies[i].fields(&c); len(c.b) > room {
+		if e.Policies[i].fields(&c); len(c.b) > space {
 			c.b = c.b[:before]
 			break
 		}
@@ -85,7 +86,7 @@ func AppendEcho(dst []byte, e *Echo, size int) ([]byte, error) {
 	if c.err != nil {
 		return dst, c.err
 	}
-	if pad := room - len(c.b); pad > 0 {
+	if pad := space - len(c.b); pad > 0 {
 		c.b = append(c.b, make([]byte, pad)...)
 	}
 	return appendSection(b, tagEcho, c.b), nil
@@ -129,7 +130,7 @@ func DecodeEcho(b []byte) (e Echo, ok bool) {
 func (e *Echo) read(payload []byte) *Error {
 	c := codec{b: payload, reads: true}
 	e.fields(&c)
-	for c.err == nil && len(c.b) > 0 && c.b[0] > 0 { // no name is empty: what follows a zero is padding
+	for c.err == nil && len(c.b) > 0 && c.b[0] > 0 { // names are never empty, so a zero starts the padding
 		var p PolicyOf
 		p.fields(&c)
 		e.Policies = append(e.Policies, p)

@@ -17,8 +17,8 @@ func policies(n int) (all []PolicyOf) {
 	return all
 }
 
-// TestEcho checks that an Echo has the wanted size, and arrives unchanged except for the policies
-// for which there is no room.
+// TestEcho checks that an Echo has the requested size, and arrives unchanged except for the
+// policies that do not fit.
 func TestEcho(t *testing.T) {
 	for _, test := range []struct {
 		size, policies, want int
@@ -49,8 +49,8 @@ func TestEcho(t *testing.T) {
 	}
 }
 
-// TestEchoIsALoan checks that members of the first release take an Echo for a request for a loan or
-// its answer, and that their answer is understood.
+// TestEchoIsALoan checks that members of the first release read an Echo as a loan request or
+// response, and that their response is understood.
 func TestEchoIsALoan(t *testing.T) {
 	for _, answer := range []bool{false, true} {
 		b, err := AppendEcho(nil, &Echo{Answer: answer, Member: "m", Nonce: 7, Clock: time.UnixMilli(1), Total: 1, Policies: policies(1)}, MaxMessage)

@@ -17,8 +17,9 @@ const (
 	tagQuotas  = 5
 )
 
-// AppendReport appends the report to dst as one message. On error it returns dst unchanged. TooLarge and TooManyRows mean that the
-// report must be split. BadName and BadValue (a negative duration) mean that it cannot be sent at all.
+// AppendReport appends the report to dst as one message. On error it returns dst unchanged.
+// TooLarge and TooManyRows mean that the report must be split. BadName and BadValue (a negative
+// duration) mean that it cannot be sent.
 func AppendReport(dst []byte, r *Report) ([]byte, error) {
 	var e Encoder
 	e.begin(KindReport, 0, r.Origin)
@@ -34,41 +35,46 @@ func AppendVerdicts(dst []byte, v *Verdicts) ([]byte, error) {
 	return e.appendTo(dst)
 }
 
-// Encoder encodes one report or set of verdicts after the other, each in as many messages as it needs, with the rows in order. Each
-// message is complete in itself. If one row has an error, BadName or BadValue, there is only that error.
+// Encoder encodes successive reports and verdicts, each in as many messages as necessary, with the
+// rows in order. Each message is self-contained. If a row has a BadName or BadValue error, the
+// Encoder returns that error and no messages.
 //
-// An Encoder allocates nothing but the messages. The caller may keep these, but the next call overwrites the list of them. It is not
-// safe for concurrent use.
+// An Encoder allocates only the messages. The caller may keep these, but the next call overwrites
+// the slice that lists them. It is not safe for concurrent use.
 type Encoder struct {
-	Size    int           // most bytes of a message, unless a single row needs more
-	NextSeq func() uint64 // is called once for each message; nil: there is one only, which keeps the Seq of its origin
+	// Size is the maximum size of a message in bytes, unless a single row needs more.
+	Size int
+	// NextSeq is called once for each message. If it is nil, there is only one message, which keeps
+	// the Seq of its origin.
+	NextSeq func() uint64
 
 	shared    []sharedRow
-	sharedAll []byte // those rows, one after the other
+	sharedAll []byte // the encoded shared rows, concatenated
 
 	kind   Kind
 	age    time.Duration // in verdicts only
 	origin Origin
 	parts  [][]byte // the finished messages
-	rows   int      // that were added
-	quota  string   // of the last row about one
-	err    *Error   // the first one
+	rows   int      // number of rows added so far
+	quota  string   // name in the last quota row
+	err    *Error   // the first error
 
-	msg     []byte  // the present message, without its open section; empty if none is begun
-	open    heading // of that section
-	payload []byte  // of that
-	tagged  int     // rows in all sections with its tag
-	row     codec   // has the row that is being added
-	head    []byte  // room to encode what a section begins with
+	msg     []byte     // the current message without its open section; empty if there is none
+	open    sectionKey // the open section
+	payload []byte     // payload of the open section
+	tagged  int        // rows in all sections with the open section's tag
+	row     codec      // holds the row that is being added
+	head    []byte     // buffer for the start of a new section
 }
 
-// heading says in which section a row belongs: that of its service, or that of all quotas.
-type heading struct {
+// sectionKey identifies the section that a row belongs in: that of its service, or that of the
+// quotas.
+type sectionKey struct {
 	tag     uint64
 	service string
 }
 
-// sharedRow is a row of reports that an Encoder has encoded.
+// sharedRow locates an encoded report row in Encoder.sharedAll.
 type sharedRow struct {
 	service  string
 	from, to uint32
@@ -86,15 +92,16 @@ func (e *Encoder) Share(row *ReportRow) (int, error) {
 	return len(e.shared) - 1, nil
 }
 
-// Reset forgets the rows that were shared. The next one has the number 0.
+// Reset forgets the shared rows. The next one gets the number 0.
 func (e *Encoder) Reset() { e.shared, e.sharedAll = e.shared[:0], e.sharedAll[:0] }
 
-// Report encodes a report that has the shared rows with the given numbers. Without rows and quotas it needs no message.
+// Report encodes a report from the shared rows with the given numbers. It returns no message if
+// there are neither rows nor quotas.
 func (e *Encoder) Report(from Origin, rows []int, quotas []QuotaRow) ([][]byte, error) {
 	e.begin(KindReport, 0, from)
 	for _, number := range rows {
 		row := &e.shared[number]
-		e.pack(heading{tagService, row.service}, e.sharedAll[row.from:row.to], nil)
+		e.pack(sectionKey{tagService, row.service}, e.sharedAll[row.from:row.to], nil)
 	}
 	add(e, quotas)
 	return e.end()
@@ -115,7 +122,7 @@ func (e *Encoder) verdicts(v *Verdicts) {
 func (e *Encoder) begin(kind Kind, age time.Duration, from Origin) {
 	clear(e.parts)
 	e.kind, e.age, e.origin, e.parts, e.rows, e.quota, e.err, e.msg = kind, age, from, e.parts[:0], 0, "", nil, e.msg[:0]
-	if e.NextSeq == nil { // it has a message even without rows
+	if e.NextSeq == nil { // in single-message mode there is a message even without rows
 		e.err = e.next()
 	}
 }
@@ -141,7 +148,7 @@ func (e *Encoder) appendTo(dst []byte) ([]byte, error) {
 type row[R any] interface {
 	*R
 	fields(c *codec)
-	about() (tag uint64, name *string) // of its section, and of the service or quota
+	about() (tag uint64, name *string) // its section's tag, and its service or quota
 }
 
 // add encodes rows and packs them.
@@ -150,7 +157,7 @@ func add[R any, PR row[R]](e *Encoder, rows []R) {
 		e.row = codec{b: e.row.b[:0]}
 		PR(&rows[i]).fields(&e.row)
 		tag, name := PR(&rows[i]).about()
-		to := heading{tag, *name}
+		to := sectionKey{tag, *name}
 		if tag == tagQuotas {
 			if *name <= e.quota {
 				e.row.fail(BadValue, "quotas are not in order")
@@ -161,8 +168,9 @@ func add[R any, PR row[R]](e *Encoder, rows []R) {
 	}
 }
 
-// pack adds a row to the present message, or to a new one if it does not fit. err says why the row could not be encoded.
-func (e *Encoder) pack(to heading, row []byte, err *Error) {
+// pack adds a row to the current message, or to a new one if it does not fit. err is the error from
+// encoding the row, if any.
+func (e *Encoder) pack(to sectionKey, row []byte, err *Error) {
 	switch {
 	case e.err != nil:
 		return
@@ -172,7 +180,8 @@ func (e *Encoder) pack(to heading, row []byte, err *Error) {
 	case len(e.msg) == 0 || e.fit(to, row, min(e.Size, MaxMessage)) != nil:
 		e.origin.Seq = e.NextSeq()
 		if err = e.next(); err == nil {
-			err = e.fit(to, row, MaxMessage) // the limits on names and numbers are such that any single row fits
+			// The limits on names and numbers guarantee that any single row fits.
+			err = e.fit(to, row, MaxMessage)
 		}
 	}
 	if err != nil {
@@ -193,7 +202,7 @@ func (e *Encoder) next() *Error {
 	}
 	c := codec{b: e.payload[:0]}
 	e.origin.fields(&c)
-	e.open, e.payload = heading{tag: tagOrigin}, c.b
+	e.open, e.payload = sectionKey{tag: tagOrigin}, c.b
 	return c.err
 }
 
@@ -203,15 +212,16 @@ func (o *Origin) fields(c *codec) {
 	c.number("seq", &o.Seq)
 }
 
-// These errors are made once, since they are usual: mostly a new message begins.
+// These errors are preallocated because they are routine: they usually just start a new message.
 var (
 	errTooManyRows = errorf(TooManyRows, "the limit is %d", MaxRows)
 	errTooLarge    = errorf(TooLarge, "the limit is %d bytes", MaxMessage)
 )
 
-// fit adds a row to the present message. If that would then have more than most bytes, fit returns an error and leaves it as it was.
-func (e *Encoder) fit(to heading, row []byte, most int) *Error {
-	head := codec{b: e.head[:0]} // what a new section begins with
+// fit adds a row to the current message. If the message would exceed maxSize bytes or MaxRows rows,
+// fit returns an error and leaves it unchanged.
+func (e *Encoder) fit(to sectionKey, row []byte, maxSize int) *Error {
+	head := codec{b: e.head[:0]} // the start of a new section
 	before, payload, rows := len(e.msg), len(e.payload), e.tagged
 	if to != e.open {
 		if to.tag == tagService {
@@ -227,7 +237,7 @@ func (e *Encoder) fit(to heading, row []byte, most int) *Error {
 		return head.err
 	case rows == MaxRows:
 		return errTooManyRows
-	case size > most:
+	case size > maxSize:
 		return errTooLarge
 	}
 	if to != e.open {
@@ -241,7 +251,7 @@ func (e *Encoder) fit(to heading, row []byte, most int) *Error {
 // close ends the open section.
 func (e *Encoder) close() { e.msg = appendSection(e.msg, e.open.tag, e.payload) }
 
-// finish ends the present message, if there is one.
+// finish ends the current message, if there is one.
 func (e *Encoder) finish() {
 	if len(e.msg) > 0 {
 		e.close()

@@ -4,11 +4,11 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// enum describes a kind of value, such as a mode, to which later releases may add. The first
-// release refuses a whole message if it does not know one of the values. Therefore a row holds
-// such a value twice. In the old place, which every release reads, any value added after the
-// first release is replaced by the most restrictive one of the first release. The exact value
-// follows among the optional numbers at the end, if it was added later.
+// enum describes an enumeration, such as the retry mode, to which later releases may add values.
+// The first release refuses a whole message with an unknown value, so a row holds the value twice.
+// In the original field, which every release reads, a later value is replaced by the most
+// restrictive one of the first release. The exact value follows among the optional numbers at the
+// end, if it was added later.
 type enum struct {
 	what   string
 	strict uint64 // the last value of the first release, which is its most restrictive one
@@ -20,8 +20,8 @@ var (
 	states = enum{"state", uint64(Dim), uint64(LastState)}
 )
 
-// careful is the value in the old place. An unknown one reads as the most restrictive.
-func (e enum) careful(c *codec, v *uint64) {
+// compatible reads or writes the original field. An unknown value reads as the most restrictive.
+func (e enum) compatible(c *codec, v *uint64) {
 	n := min(*v, e.strict)
 	switch {
 	case !c.reads && *v > e.last:
@@ -36,8 +36,9 @@ func (e enum) careful(c *codec, v *uint64) {
 	}
 }
 
-// exact is a value that was added after the first release, and 0 for any other. When it is read, v has the one from the old place, and
-// keeps it if there is no other, or if this build does not know that.
+// exact reads or writes the optional field, which holds a value added after the first release and
+// is 0 for any other. When reading, v holds the value of the original field, and keeps it if the
+// optional one is 0 or unknown to this build.
 func (e enum) exact(c *codec, v *uint64) {
 	if !c.reads {
 		if *v <= e.strict {

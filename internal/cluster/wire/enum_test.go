@@ -24,10 +24,10 @@ func readEnum(e enum, b []byte) (v uint64, unknown bool, err *Error) {
 }
 
 func enumFields(c *codec, e enum, v *uint64) {
-	e.careful(c, v)
+	e.compatible(c, v)
 	c.optional()
 	e.exact(c, v)
-	c.trimmed()
+	c.trimZeros()
 }
 
 // TestValuesOfLaterReleases checks that a build which knows a value reads it exactly, and that

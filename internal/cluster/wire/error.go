@@ -8,7 +8,7 @@ type ErrorKind uint8
 
 // The kinds of error.
 const (
-	Truncated    ErrorKind = iota // it ends in the middle of something
+	Truncated    ErrorKind = iota // the message ends in the middle of a field or section
 	TooLarge                      // larger than MaxMessage
 	Future                        // of a later version of the format
 	UnknownKind                   // of a kind that this build does not know
@@ -28,7 +28,7 @@ var kindNames = [NumErrorKinds]string{
 	"bad-name", "bad-value", "too-many-rows", "trailing", "missing",
 }
 
-// String returns the kind's name, which is fit for a metric attribute.
+// String returns the kind's name, which is suitable as a metric attribute.
 func (k ErrorKind) String() string {
 	if int(k) < len(kindNames) {
 		return kindNames[k]
@@ -36,8 +36,8 @@ func (k ErrorKind) String() string {
 	return "unknown"
 }
 
-// Error is the error type of this package. Detail says, for people, what is wrong and where. It
-// never quotes the message.
+// Error is the error type of this package. Detail is a human-readable description of what is wrong
+// and where. It never quotes the message.
 type Error struct {
 	Kind   ErrorKind
 	Detail string

@@ -10,20 +10,21 @@ import (
 // MaxLoan is the largest amount of a loan: one token.
 const MaxLoan = model.TokenUnit
 
-// Loan is a member's request for a loan, or the answer to one.
+// Loan is a member's request to borrow a retry token, or the response. Only earlier releases lend
+// tokens; current ones use the message to carry an Echo.
 type Loan struct {
 	Origin  Origin
 	Service string
-	// Nonce is drawn for each member that is asked, and the answer repeats it. A loan that
-	// nobody asked for is not credited.
+	// Nonce is random for each request, and the response repeats it. An unsolicited loan is not
+	// credited.
 	Nonce uint64
 	// Amount is the amount lent in units of model.TokenUnit, 0 to MaxLoan. Requests do not have
 	// one.
 	Amount uint64
 }
 
-// AppendLoan appends to dst a request for a loan, which has no Amount, or the answer to one, as kind says. If that fails, with
-// BadName or BadValue, it returns dst unchanged.
+// AppendLoan appends to dst a loan request, which has no Amount, or a response, depending on kind.
+// On error (BadName or BadValue) it returns dst unchanged.
 func AppendLoan(dst []byte, kind Kind, l *Loan) ([]byte, error) {
 	var e Encoder
 	var c codec
@@ -44,7 +45,8 @@ func (l *Loan) fields(c *codec, kind Kind) {
 	}
 }
 
-// readLoan reads a request for a loan, or an answer. echo is the payload of that section, as a part of b; nil if there is none.
+// readLoan reads a loan request or response. echo is the payload of the echo section, as a subslice
+// of b, or nil if there is none.
 func (e *envelope) readLoan(kind Kind, b []byte, l *Loan) (echo []byte, err *Error) {
 	err = e.message(b, func(tag uint64, repeated bool, payload []byte) (bool, *Error) {
 		switch {

@@ -17,15 +17,15 @@ const (
 	maxUnixTime = 1 << 40
 )
 
-// An override travels as the kind and version of any message, followed by one block that its
-// author has signed. Members pass it on byte for byte.
+// An override message consists of the usual kind and version, followed by one block that its author
+// has signed. Members relay it byte for byte.
 
 // AppendOverride appends a message that carries a signed override.
 func AppendOverride(dst, signed []byte) []byte {
 	return append(append(dst, byte(KindOverride), Version), signed...)
 }
 
-// Override returns the signed override in a message, as a part of b. It returns false if b is
+// Override returns the signed override in a message, as a subslice of b. It returns false if b is
 // not an override.
 func Override(b []byte) (signed []byte, ok bool) {
 	if checkHeader(b) != nil || Kind(b[0]) != KindOverride {
@@ -34,21 +34,21 @@ func Override(b []byte) (signed []byte, ok bool) {
 	return b[headerSize:], true
 }
 
-// AppendOrder appends the part of an override that is signed, whatever its kind. Times lose
-// fractions of a second.
+// AppendOverrideBody appends the part of an override that is signed, whatever its kind. Times are
+// truncated to seconds.
 func AppendOrder(dst []byte, o *model.Override) ([]byte, error) {
 	id, err := hex.DecodeString(o.ID)
 	if err != nil || len(id) != overrideID || hex.EncodeToString(id) != o.ID {
 		return dst, errorf(BadName, "ID is not %d lower-case hexadecimal digits; leave it empty for a new override", 2*overrideID)
 	}
 	c := codec{b: append(dst, id...)}
-	if orderFields(&c, o); c.err != nil {
+	if overrideFields(&c, o); c.err != nil {
 		return dst, c.err
 	}
 	return c.b, nil
 }
 
-func orderFields(c *codec, o *model.Override) {
+func overrideFields(c *codec, o *model.Override) {
 	c.number("version", &o.Version)
 	upTo(c, "kind", &o.Kind, math.MaxUint8)
 	c.name("service", &o.Service, coord.MaxName)
@@ -67,7 +67,7 @@ func orderFields(c *codec, o *model.Override) {
 	}
 }
 
-// unix is a time in whole seconds.
+// unix reads or writes a time in whole seconds.
 func (c *codec) unix(what string, t *time.Time) {
 	s := uint64(t.Unix())
 	if c.reads {
@@ -78,22 +78,22 @@ func (c *codec) unix(what string, t *time.Time) {
 	}
 }
 
-// DecodeOrder reads what AppendOrder has written. It skips fields that a later release has
-// added.
-func DecodeOrder(b []byte) (*model.Override, error) {
-	o, _, err := decodeOrder(b)
+// DecodeOverrideBody reads what AppendOverrideBody has written. It skips fields that a later
+// release has added.
+func DecodeOverrideBody(b []byte) (*model.Override, error) {
+	o, _, err := decodeOverrideBody(b)
 	return o, err
 }
 
-// decodeOrder is DecodeOrder; it also reports whether anything was unknown to this build, or
-// not written as this build would.
-func decodeOrder(b []byte) (o *model.Override, unknown bool, err error) {
+// decodeOverrideBody is like DecodeOverrideBody, but also reports whether anything was unknown to
+// this build or not in its canonical form.
+func decodeOverrideBody(b []byte) (o *model.Override, unknown bool, err error) {
 	if len(b) < overrideID {
 		return nil, false, errorf(Truncated, "ID")
 	}
 	o = &model.Override{ID: hex.EncodeToString(b[:overrideID])}
 	c := codec{b: b[overrideID:], reads: true}
-	if orderFields(&c, o); c.err != nil {
+	if overrideFields(&c, o); c.err != nil {
 		return nil, false, c.err
 	}
 	return o, c.unknown || len(c.b) > 0, nil

@@ -10,23 +10,23 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-func anOrder() *model.Override {
+func sampleOverride() *model.Override {
 	return &model.Override{
 		ID: "000102030405060708090a0b0c0d0e0f", Version: 2, Kind: model.Drain, Service: "payments", Endpoint: "eu",
 		Author: "ada", Reason: "deploy", Issued: time.Unix(1_790_000_000, 0).UTC(), Expires: time.Unix(1_790_003_600, 0).UTC(), Revoked: true,
 	}
 }
 
-// goldenOrder is the signed part of anOrder. If this encoding changed, all existing signatures
-// would be invalid.
-const goldenOrder = "000102030405060708090a0b0c0d0e0f" + "02" + "04" + "087061796d656e7473" + "026575" + "03616461" + "066465706c6f79" + "80f7c4d506" + "9093c5d506" + "01"
+// goldenBody is the signed part of sampleOverride. If this encoding changed, all existing
+// signatures would be invalid.
+const goldenBody = "000102030405060708090a0b0c0d0e0f" + "02" + "04" + "087061796d656e7473" + "026575" + "03616461" + "066465706c6f79" + "80f7c4d506" + "9093c5d506" + "01"
 
-func TestOrderGolden(t *testing.T) {
-	b, err := AppendOrder(nil, anOrder())
-	if err != nil || hex.EncodeToString(b) != goldenOrder {
-		t.Errorf("%x, %v, want\n%s", b, err, goldenOrder)
+func TestOverrideGolden(t *testing.T) {
+	b, err := AppendOrder(nil, sampleOverride())
+	if err != nil || hex.EncodeToString(b) != goldenBody {
+		t.Errorf("%x, %v, want\n%s", b, err, goldenBody)
 	}
-	if o, err := DecodeOrder(b); err != nil || !reflect.DeepEqual(o, anOrder()) {
+	if o, err := DecodeOverrideBody(b); err != nil || !reflect.DeepEqual(o, sampleOverride()) {
 		t.Errorf("%+v, %v", o, err)
 	}
 	m := AppendOverride(nil, []byte("signed"))
@@ -38,7 +38,7 @@ func TestOrderGolden(t *testing.T) {
 	}
 }
 
-func TestBadOrders(t *testing.T) {
+func TestBadOverrides(t *testing.T) {
 	for what, change := range map[string]func(o *model.Override){
 		"no ID":          func(o *model.Override) { o.ID = "" },
 		"upper case ID":  func(o *model.Override) { o.ID = "0A0102030405060708090a0b0c0d0e0f" },
@@ -49,7 +49,7 @@ func TestBadOrders(t *testing.T) {
 		"no reason":      func(o *model.Override) { o.Reason = "" },
 		"before all was": func(o *model.Override) { o.Issued = time.Unix(-5, 0) },
 	} {
-		o := anOrder()
+		o := sampleOverride()
 		change(o)
 		if b, err := AppendOrder([]byte{1}, o); err == nil || len(b) != 1 {
 			t.Errorf("%s: %x", what, b)
@@ -57,10 +57,10 @@ func TestBadOrders(t *testing.T) {
 	}
 }
 
-// TestLaterOrders checks that an order of a later release, with an unknown kind or unknown
+// TestLaterOverrides checks that an override of a later release, with an unknown kind or unknown
 // fields, is read as far as it is known.
-func TestLaterOrders(t *testing.T) {
-	want := anOrder()
+func TestLaterOverrides(t *testing.T) {
+	want := sampleOverride()
 	want.Kind, want.Endpoint = 200, ""
 	b, err := AppendOrder(nil, want)
 	if err != nil {
@@ -74,22 +74,22 @@ func TestLaterOrders(t *testing.T) {
 		{append(bytes.Clone(b), 5, 0xff), true},
 		{append(bytes.Clone(b[:len(b)-1]), 7), true}, // revoked
 	} {
-		o, unknown, err := decodeOrder(tc.order)
+		o, unknown, err := decodeOverrideBody(tc.order)
 		if err != nil || unknown != tc.unknown || !reflect.DeepEqual(o, want) {
 			t.Errorf("%x: %+v, unknown %t, %v", tc.order, o, unknown, err)
 		}
 	}
 }
 
-// FuzzDecodeOrder checks that whatever is accepted without unknown parts has only one form.
-func FuzzDecodeOrder(f *testing.F) {
-	b, err := hex.DecodeString(goldenOrder)
+// FuzzDecodeOverrideBody checks that whatever is accepted without unknown parts has only one form.
+func FuzzDecodeOverrideBody(f *testing.F) {
+	b, err := hex.DecodeString(goldenBody)
 	if err != nil {
 		f.Fatal(err)
 	}
 	f.Add(b)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		o, unknown, err := decodeOrder(b)
+		o, unknown, err := decodeOverrideBody(b)
 		if err != nil || unknown {
 			return
 		}

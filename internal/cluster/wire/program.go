@@ -2,8 +2,8 @@ package wire
 
 import "hash/fnv"
 
-// ProgramOf returns the number that stands for a program in verdicts. It is never 0. For members that do not tell their
-// program, whose name is empty here, it is 1.
+// ProgramOf returns the number that identifies a program in verdicts. It is never 0. It is 1 for
+// the empty name, which stands for members that do not announce their program.
 func ProgramOf(name string) uint32 {
 	if name == "" {
 		return 1
@@ -13,8 +13,8 @@ func ProgramOf(name string) uint32 {
 	return max(h.Sum32(), 2)
 }
 
-// Concerns reports whether the verdict is for the members that run a program. Stewards of earlier releases decide for all
-// members, and name no program or that of whom they write to.
+// Concerns reports whether the verdict applies to the members that run a program. Aggregators of
+// earlier releases decide for all members, and name either no program or that of the recipient.
 func (row *VerdictRow) Concerns(program string) bool {
 	return row.Program == 0 || row.Program == ProgramOf(program)
 }

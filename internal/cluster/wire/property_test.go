@@ -242,7 +242,7 @@ func TestRoundTrip(t *testing.T) {
 	})
 }
 
-// TestAppend checks that Append writes the same to a slice with room as to any other.
+// TestAppend checks that Append writes the same bytes whether or not dst has spare capacity.
 func TestAppend(t *testing.T) {
 	for name, m := range goldenMessages() {
 		want := "before" + string(mustEncode(t, m))
@@ -253,9 +253,9 @@ func TestAppend(t *testing.T) {
 	}
 }
 
-// TestSplit checks that every part is a complete message within the limits with its own
-// sequence number, that together they hold all rows in order, and that no part had room for the
-// first row of the next.
+// TestSplit checks that every part is a complete message within the limits with its own sequence
+// number, that together they hold all rows in order, and that no part could have held the first row
+// of the next.
 func TestSplit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := genTable(90).Draw(t, "message")

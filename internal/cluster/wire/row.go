@@ -7,8 +7,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// The functions below have the fields of rows in the order of the format. New fields
-// go at the end, are optional, and are zero when they are missing.
+// The fields methods below list the fields of each row in wire order. New fields go at the end, are
+// optional, and read as zero when they are missing.
 
 // These are the sizes of the shortest possible rows: one byte for each field, two for a name,
 // and none for optional fields.
@@ -53,10 +53,10 @@ func (row *ReportRow) fields(c *codec) {
 	c.zone("zone", &row.Place.Zone)
 	c.retired("policy")
 	c.flag("ordered", &row.Ordered)
-	c.count("failures of the grounds", &row.Grounds.Failures)
-	c.count("outcomes of the grounds", &row.Grounds.Outcomes)
-	c.duration("window of the grounds", &row.Grounds.Window, MaxSpan)
-	c.duration("latency of the grounds", &row.Grounds.Latency, MaxSpan)
+	c.count("failures of the evidence", &row.Grounds.Failures)
+	c.count("outcomes of the evidence", &row.Grounds.Outcomes)
+	c.duration("window of the evidence", &row.Grounds.Window, MaxSpan)
+	c.duration("latency of the evidence", &row.Grounds.Latency, MaxSpan)
 	upTo(c, "policy", &row.Policy, math.MaxUint32)
 	c.count("denied", &row.Flow.Denied)
 	upTo(c, "target", &row.Place.Target, math.MaxUint16)
@@ -66,7 +66,7 @@ func (row *ReportRow) fields(c *codec) {
 	c.flag("sorts", &row.Sorts)
 	c.flag("yields", &row.Place.Yields)
 	c.count("probe demand", &t.ProbeDemand)
-	c.trimmed()
+	c.trimZeros()
 }
 
 func (row *VerdictRow) about() (uint64, *string) { return tagService, &row.Service }
@@ -75,8 +75,8 @@ func (row *VerdictRow) fields(c *codec) {
 	mode, state := uint64(row.Mode), uint64(row.State)
 	c.name("endpoint", &row.Endpoint, coord.MaxName)
 	below(c, "phi", &row.Phi, model.PhiFull)
-	modes.careful(c, &mode)
-	states.careful(c, &state)
+	modes.compatible(c, &mode)
+	states.compatible(c, &state)
 	c.duration("L0", &row.L0, MaxSpan)
 	c.duration("threshold", &row.SlowFrom, MaxSpan)
 	c.duration("latency", &row.Latency, MaxSpan)
@@ -102,7 +102,7 @@ func (row *VerdictRow) fields(c *codec) {
 	upTo(c, "avoid", &row.Avoid, uint64(model.PhiFull))
 	upTo(c, "fault", &row.Fault, math.MaxUint8)
 	upTo(c, "program", &row.Program, math.MaxUint32)
-	c.duration("patience", &row.Patience, MaxSpan)
+	c.duration("caller timeout", &row.Patience, MaxSpan)
 	upTo(c, "relief", &row.Relief, math.MaxUint8)
 	c.mix(&row.Mix)
 	upTo(c, "back", &row.Back, math.MaxUint8)
@@ -112,19 +112,19 @@ func (row *VerdictRow) fields(c *codec) {
 	upTo(c, "outage", &row.Outage.State, math.MaxUint8)
 	upTo(c, "probe chance", &row.Outage.ProbeChance, uint64(model.PhiFull))
 	c.rate("spillover", &row.Spillover)
-	c.trimmed()
+	c.trimZeros()
 	if c.reads {
 		row.Mode, row.State = coord.Mode(mode), State(state)
 	}
 }
 
-// zones are the zones of a verdict. None of their fields may be missing.
+// zones reads or writes the zones of a verdict. None of their fields may be missing.
 func (row *VerdictRow) zones(c *codec) {
 	n := len(row.Zones)
 	if upTo(c, "zones", &n, MaxZones); n == 0 || c.err != nil {
 		return
 	}
-	if c.needed(); c.reads {
+	if c.required(); c.reads {
 		row.Zones = make([]ZoneShare, n)
 	}
 	for i := range row.Zones {
@@ -133,14 +133,14 @@ func (row *VerdictRow) zones(c *codec) {
 		upTo(c, "sigma", &z.Sigma, math.MaxUint8)
 		c.rate("memory", &z.Memory)
 		if i > 0 && z.Name <= row.Zones[i-1].Name {
-			c.fail(c.disorder(), "zones are not in order")
+			c.fail(c.unsortedKind(), "zones are not in order")
 		}
 	}
 	c.optional()
 }
 
-// disorder is the kind of error of a list that is not in order.
-func (c *codec) disorder() ErrorKind {
+// unsortedKind returns the kind of error for a list that is not sorted.
+func (c *codec) unsortedKind() ErrorKind {
 	if c.reads {
 		return NonCanonical
 	}
@@ -153,8 +153,8 @@ func (c *codec) mix(m *model.Mix) {
 	}
 }
 
-// The quotas of a report or of verdicts have one section, which members of earlier releases skip. In it the rows come in the
-// order of their names, and no name comes twice. All fields after the name are optional.
+// The quotas of a message share one section, which members of earlier releases skip. Its rows are
+// sorted by name, and names are unique. All fields after the name are optional.
 
 func (row *QuotaRow) about() (uint64, *string) { return tagQuotas, &row.Name }
 
@@ -162,14 +162,14 @@ func (row *QuotaRow) fields(c *codec) {
 	c.name("quota", &row.Name, coord.MaxName)
 	c.optional()
 	c.amount("want", &row.Want)
-	next, lately := max(row.Next, 0), max(row.Lately, 0)
+	next, recent := max(row.Next, 0), max(row.Lately, 0)
 	upTo(c, "next", &next, math.MaxUint8)
 	c.flags("flags", &row.Urgent, &row.Held, &row.Safe, &row.Opens, &row.Windows)
 	c.amount("limit", &row.Limit)
 	c.amount("burst", &row.Burst)
 	c.whole("used", &row.Used)
 	c.whole("refused", &row.Refused)
-	c.whole("used lately", &lately)
+	c.whole("used lately", &recent)
 	c.duration("pause", &row.Pause, MaxSpan)
 	c.left(&row.HasLeft, &row.Left)
 	c.whole("unit", &row.Unit)
@@ -181,9 +181,9 @@ func (row *QuotaRow) fields(c *codec) {
 	c.whole("denied", &r.Denied)
 	c.count("request", &r.Request)
 	c.whole("waiting", &r.Waiting)
-	c.trimmed()
+	c.trimZeros()
 	if c.reads {
-		row.Next, row.Lately = next, lately
+		row.Next, row.Lately = next, recent
 	}
 }
 
@@ -206,23 +206,23 @@ func (row *LevelRow) fields(c *codec) {
 	c.tokens("denied", &r.Denied)
 	c.whole("allowance", &r.Allowance)
 	c.count("request", &r.Request)
-	c.trimmed()
+	c.trimZeros()
 }
 
-// maxAmount is the limit of what a quota counts, and a second of it.
+// maxAmount is the limit of a quota amount, and of an amount per second.
 const maxAmount = 1e9
 
-// amount is an amount, or one a second, in millionths: a limit may be ten a day.
-func (c *codec) amount(what string, v *float64) { c.part(what, v, 1e6, maxAmount*1e6) }
+// amount reads or writes a quota amount or rate, in millionths: a limit may be as low as ten a day.
+func (c *codec) amount(what string, v *float64) { c.fixedPoint(what, v, 1e6, maxAmount*1e6) }
 
-// tokens is a number of retry tokens, or one a second, in hundredths.
-func (c *codec) tokens(what string, v *float64) { c.part(what, v, 100, MaxCount) }
+// tokens reads or writes a number or rate of retry tokens, in hundredths.
+func (c *codec) tokens(what string, v *float64) { c.fixedPoint(what, v, 100, MaxCount) }
 
-// whole is an amount without its fraction.
-func (c *codec) whole(what string, v *float64) { c.part(what, v, 1, MaxCount) }
+// whole reads or writes an amount that is rounded to an integer.
+func (c *codec) whole(what string, v *float64) { c.fixedPoint(what, v, 1, MaxCount) }
 
-// left is what a vendor has left, which may be below 0: twice the amount plus 1, or just that if it is negative. 0 says
-// that it is not known.
+// left reads or writes the quota that remains at an API provider, which may be negative. An amount
+// x is encoded as 2x+1, or as -2x if it is negative. 0 means unknown.
 func (c *codec) left(known *bool, v *float64) {
 	n := uint64(0)
 	switch x := math.Round(min(max(*v, -maxAmount), maxAmount)); {

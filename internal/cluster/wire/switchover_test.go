@@ -53,7 +53,8 @@ func TestSwitchoverEncodesLongDurations(t *testing.T) {
 	}
 }
 
-// Whatever is decoded can be encoded again, and does not make the state machine panic or fall silent.
+// Whatever is decoded can be encoded again, and does not make the state machine panic or stop
+// sending.
 func FuzzDecodeSwitchover(f *testing.F) {
 	seed, _ := AppendSwitchover(nil, switchoverReply())
 	f.Add(seed)

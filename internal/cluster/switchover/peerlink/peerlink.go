@@ -9,7 +9,8 @@ import (
 
 // Cluster is a cluster whose members can agree on an active endpoint.
 type Cluster interface {
-	// CoordSwitchover makes this member take part for a service. The Link is nil if the cluster is closed.
+	// CoordSwitchover makes this member take part in the switchover of a service. The Link is nil
+	// if the cluster is closed.
 	CoordSwitchover(service string) (Link, error)
 }
 
@@ -17,7 +18,9 @@ type Cluster interface {
 type Link interface {
 	Self() string
 	Peers() *switchover.Peers // returns the same pointer as long as nothing changes
-	Siblings() bool           // this process has another group for the service, to which messages to Self go
+	// Siblings reports whether this process has another group for the service, which receives the
+	// messages to Self.
+	Siblings() bool
 	Inbox() <-chan *switchover.Message
 	Send(switchover.Send)
 	Orders(endpoint string) model.Orders

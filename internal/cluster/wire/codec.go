@@ -10,18 +10,19 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// codec writes fields to the end of b or, if reads is set, reads them from its front. So whatever has fields lists them once, for both
-// directions. A codec keeps its first error. After that, what was written is useless, and every field reads as zero.
+// codec appends fields to b or, if reads is set, consumes them from its front. Each type therefore
+// lists its fields once, for both directions. A codec keeps its first error. After an error its
+// output is useless, and every field reads as zero.
 type codec struct {
 	b     []byte
 	reads bool
 	err   *Error
-	names *names // reading: those of earlier messages; may be nil
+	names *nameCache // reading: interns names; may be nil
 
 	begin   int    // writing: where the optional numbers begin
 	rest    bool   // reading: numbers missing from here on are zero
 	last    uint64 // reading: the last number
-	unknown bool   // reading: something was unknown to this build, or not written as this build would
+	unknown bool   // reading: something was unknown to this build, or not in its canonical form
 }
 
 func (c *codec) fail(kind ErrorKind, format string, args ...any) {
@@ -33,14 +34,15 @@ func (c *codec) fail(kind ErrorKind, format string, args ...any) {
 	}
 }
 
-// optional says that the numbers that follow may be missing: zeros at the end are left out.
+// optional starts a run of optional numbers, whose trailing zeros are left out.
 func (c *codec) optional() { c.begin, c.rest, c.last = len(c.b), true, 1 }
 
-// needed ends that for the fields that follow.
-func (c *codec) needed() { c.rest = false }
+// required makes the following fields mandatory again.
+func (c *codec) required() { c.rest = false }
 
-// trimmed ends the optional numbers. No number except zero ends in a zero byte.
-func (c *codec) trimmed() {
+// trimZeros ends a run of optional numbers. It can trim bytewise, because zero is the only number
+// whose encoding ends in a zero byte.
+func (c *codec) trimZeros() {
 	for !c.reads && len(c.b) > c.begin && c.b[len(c.b)-1] == 0 {
 		c.b = c.b[:len(c.b)-1]
 	}
@@ -78,7 +80,7 @@ func (c *codec) beyond(what string, n, limit uint64) {
 	c.fail(BadValue, "%s is %d; the limit is %d", what, n, limit)
 }
 
-// upTo is a number with a limit.
+// upTo reads or writes a number with a limit.
 func upTo[T ~uint8 | ~uint16 | ~uint32 | ~uint64 | ~int](c *codec, what string, v *T, limit uint64) {
 	switch n := uint64(*v); {
 	case c.reads:
@@ -92,7 +94,7 @@ func upTo[T ~uint8 | ~uint16 | ~uint32 | ~uint64 | ~int](c *codec, what string, 
 
 func (c *codec) number(what string, v *uint64) { upTo(c, what, v, math.MaxUint64) }
 
-// below is a number that is mostly full, and is sent as the difference.
+// below reads or writes a number that usually equals full, as its difference from full.
 func below[T ~uint8 | ~uint16](c *codec, what string, v *T, full T) {
 	n := full - *v
 	if upTo(c, what, &n, uint64(full)); c.reads {
@@ -119,25 +121,25 @@ func (c *codec) duration(what string, d *time.Duration, limit time.Duration) {
 	}
 }
 
-// part is a number that is sent in so many parts of 1, up to a limit in these.
-func (c *codec) part(what string, v *float64, of, limit float64) {
+// fixedPoint reads or writes a nonnegative number in units of 1/scale. limit is in these units.
+func (c *codec) fixedPoint(what string, v *float64, scale, limit float64) {
 	if !(*v >= 0) && !c.reads {
 		c.fail(BadValue, "%s is negative", what)
 		return
 	}
-	n := uint64(min(*v*of+.5, limit))
+	n := uint64(min(*v*scale+.5, limit))
 	if upTo(c, what, &n, uint64(limit)); c.reads {
-		*v = float64(n) / of
+		*v = float64(n) / scale
 	}
 }
 
-// maxRate, in thousandths, is a number that a float64 can represent exactly.
+// maxRate is the limit of a rate, in thousandths. A float64 can represent it exactly.
 const maxRate = 1 << 40
 
-// rate is a number per second, in thousandths.
-func (c *codec) rate(what string, v *float64) { c.part(what, v, 1000, maxRate) }
+// rate reads or writes a number per second, in thousandths.
+func (c *codec) rate(what string, v *float64) { c.fixedPoint(what, v, 1000, maxRate) }
 
-// flags are one number. Any bit that this build does not know is ignored.
+// flags reads or writes booleans as the bits of one number. Unknown bits are ignored.
 func (c *codec) flags(what string, flags ...*bool) {
 	if c.reads {
 		n := c.next(what)
@@ -156,7 +158,7 @@ func (c *codec) flags(what string, flags ...*bool) {
 	c.put(n)
 }
 
-// flag is a number of which any except zero means true.
+// flag reads or writes a boolean as a number. Any nonzero value means true.
 func (c *codec) flag(what string, v *bool) {
 	n := uint64(0)
 	if *v {
@@ -167,31 +169,31 @@ func (c *codec) flag(what string, v *bool) {
 	}
 }
 
-// retired is a number that only members of the first release write, and is ignored. It was a
-// hash of the policy's text, which cannot be compared with the present hashes.
+// retired writes zero for a field that only the first release uses, and ignores it when reading.
+// The field was a hash of the policy's text, which is not comparable with the current hashes.
 func (c *codec) retired(what string) {
 	n := uint64(0)
 	c.count(what, &n)
 	c.unknown = c.unknown || n > 0
 }
 
-// name is a name of 1 to limit bytes.
+// name reads or writes a name of 1 to limit bytes.
 func (c *codec) name(what string, s *string, limit int) { c.text(what, s, 1, limit) }
 
-// zone is a name that may be empty.
+// zone reads or writes a name that may be empty.
 func (c *codec) zone(what string, s *string) { c.text(what, s, 0, coord.MaxName) }
 
-func (c *codec) text(what string, s *string, least, most int) {
+func (c *codec) text(what string, s *string, minLen, maxLen int) {
 	n := uint64(len(*s))
 	if c.reads {
 		n = c.next(what)
 	}
 	switch {
 	case c.err != nil:
-	case n < uint64(least):
+	case n < uint64(minLen):
 		c.fail(BadName, "%s is empty", what)
-	case n > uint64(most): // also if the bytes are missing
-		c.fail(BadName, "%s is over %d bytes", what, most)
+	case n > uint64(maxLen): // takes precedence over truncation
+		c.fail(BadName, "%s is over %d bytes", what, maxLen)
 	case c.reads && n > uint64(len(c.b)):
 		c.fail(Truncated, "%s has %d bytes of %d", what, len(c.b), n)
 	case c.reads && !utf8.Valid(c.b[:n]), !c.reads && !utf8.ValidString(*s):
@@ -201,7 +203,7 @@ func (c *codec) text(what string, s *string, least, most int) {
 	default:
 		if c.put(n); n > 0 {
 			c.b = append(c.b, *s...)
-			c.begin = len(c.b) // a name may end in a zero byte, which must not be left out
+			c.begin = len(c.b) // a name may end in a zero byte, which trimZeros must keep
 		}
 	}
 }

@@ -49,8 +49,9 @@ func is(err error, r Refusal) bool {
 	return errors.As(err, &e) && e.Refusal == r
 }
 
-// TestPlacedLate places an order at a member whose clock is ahead of the operator's. It is refused, so no other member may get it
-// from there, while one that comes from a member is kept for those that join.
+// TestPlacedLate places an override at a member whose clock is ahead of the operator's. It is
+// refused, so no other member may get it from there. An expired override that comes from a member
+// is kept for those that join.
 func TestPlacedLate(t *testing.T) {
 	b := NewBook("shop", []ed25519.PublicKey{public(1)})
 	short := order()
@@ -72,9 +73,9 @@ func TestPlacedLate(t *testing.T) {
 
 func TestTaken(t *testing.T) {
 	b := NewBook("shop", []ed25519.PublicKey{public(1), public(2)})
-	o, news, err := b.Take(now, sign(t, key(2), order()))
-	if err != nil || !news {
-		t.Fatal(news, err)
+	o, isNew, err := b.Take(now, sign(t, key(2), order()))
+	if err != nil || !isNew {
+		t.Fatal(isNew, err)
 	}
 	want := order()
 	id := idOf(public(2))
@@ -178,8 +179,8 @@ func TestRevoked(t *testing.T) {
 		for _, seq := range [][][]byte{{first, last}, {last}} {
 			b := NewBook("shop", keys)
 			for _, x := range seq {
-				if _, news, err := b.Take(now.Add(time.Minute-1), x); !news || err != nil {
-					t.Fatal(news, err)
+				if _, isNew, err := b.Take(now.Add(time.Minute-1), x); !isNew || err != nil {
+					t.Fatal(isNew, err)
 				}
 			}
 			for _, at := range []time.Duration{time.Minute, time.Hour, MaxLife - 1, MaxLife, MaxLife + Skew, 2 * MaxLife} {
@@ -225,8 +226,8 @@ func TestRevoked(t *testing.T) {
 
 func second(_ *model.Override, _ bool, err error) error { return err }
 
-// TestLaterKinds checks that an order of a later release, with an unknown kind or unknown
-// fields, is kept and passed on byte for byte. This release can revoke it but not create it.
+// TestLaterKinds checks that an override of a later release, with an unknown kind or unknown
+// fields, is kept and relayed byte for byte. This release can revoke it but not create it.
 func TestLaterKinds(t *testing.T) {
 	later := order()
 	later.Kind, later.Endpoint = 200, ""
@@ -235,9 +236,9 @@ func TestLaterKinds(t *testing.T) {
 	}
 	signed := forced(t, key(1), later, 9, 0xff, 0)
 	b := NewBook("shop", []ed25519.PublicKey{public(1)})
-	o, news, err := b.Take(now, signed)
-	if err != nil || !news || o.Kind != later.Kind || o.Author != "ada" {
-		t.Fatalf("%+v, %t, %v", o, news, err)
+	o, isNew, err := b.Take(now, signed)
+	if err != nil || !isNew || o.Kind != later.Kind || o.Author != "ada" {
+		t.Fatalf("%+v, %t, %v", o, isNew, err)
 	}
 	if held := b.Signed(); len(held) != 1 || !bytes.Equal(held[0], signed) || len(b.Active(now)) != 1 {
 		t.Errorf("holds %x, want %x", held, signed)
@@ -245,8 +246,8 @@ func TestLaterKinds(t *testing.T) {
 	if _, _, err := b.Take(now, append(bytes.Clone(signed), 0)); !is(err, BadSignature) && !is(err, Superseded) {
 		t.Errorf("with a byte more: %v", err)
 	}
-	if _, news, err := b.Take(now, sign(t, key(1), o.Revocation("bob", "all is well", now))); err != nil || !news || len(b.Active(now)) != 0 {
-		t.Errorf("revoked: %t, %v", news, err)
+	if _, isNew, err := b.Take(now, sign(t, key(1), o.Revocation("bob", "all is well", now))); err != nil || !isNew || len(b.Active(now)) != 0 {
+		t.Errorf("revoked: %t, %v", isNew, err)
 	}
 	if _, _, err := b.Take(now, signed); !is(err, Superseded) {
 		t.Errorf("replayed: %v", err)
@@ -277,9 +278,9 @@ func TestExpires(t *testing.T) {
 	}
 }
 
-// TestRoom checks that overrides which have ended do not take the room of new ones, and that
-// the most harmless of them are dropped first.
-func TestRoom(t *testing.T) {
+// TestEviction checks that ended overrides do not displace new ones, and that the most harmless of
+// them are dropped first.
+func TestEviction(t *testing.T) {
 	b := NewBook("shop", []ed25519.PublicKey{public(1)})
 	var first []byte
 	for i := range MaxHeld + 10 {
@@ -307,7 +308,7 @@ func TestRoom(t *testing.T) {
 	}
 }
 
-// TestBounded checks that memory stays bounded however many orders come and go.
+// TestBounded checks that memory stays bounded however many overrides come and go.
 func TestBounded(t *testing.T) {
 	b := NewBook("shop", []ed25519.PublicKey{public(1)})
 	at := now
@@ -328,8 +329,8 @@ func TestBounded(t *testing.T) {
 	}
 }
 
-// TestPaced checks that only a few signatures are verified per second, however many overrides
-// are gossiped, and that orders get through again afterwards. Meanwhile they do by the other ways.
+// TestPaced checks that only a few signatures are verified per second, however many overrides are
+// gossiped, and that gossip works again afterwards. The other sources work throughout.
 func TestPaced(t *testing.T) {
 	b := NewBook("shop", []ed25519.PublicKey{public(1)})
 	forged := sign(t, key(1), order())
@@ -344,10 +345,10 @@ func TestPaced(t *testing.T) {
 	if _, _, err := b.Take(now, forged); !is(err, Paced) {
 		t.Errorf("gossiped meanwhile: %v", err)
 	}
-	if _, news, err := b.Accept(now, sign(t, key(1), order()), Placed); !news || err != nil {
+	if _, isNew, err := b.Accept(now, sign(t, key(1), order()), Placed); !isNew || err != nil {
 		t.Errorf("placed meanwhile: %v", err)
 	}
-	if _, news, err := b.Accept(now, sign(t, key(1), order()), Exchanged); !news || err != nil {
+	if _, isNew, err := b.Accept(now, sign(t, key(1), order()), Exchanged); !isNew || err != nil {
 		t.Errorf("out of another member's state: %v", err)
 	}
 	if _, _, err := b.Take(now.Add(time.Second), forged); err != nil {
@@ -355,7 +356,7 @@ func TestPaced(t *testing.T) {
 	}
 }
 
-// TestAnySequence checks that members which have heard the same overrides, any number of times
+// TestAnySequence checks that members which have received the same overrides, any number of times
 // and in any sequence, hold the same ones (guarantee G8).
 func TestAnySequence(t *testing.T) {
 	ids := []string{NewID(), NewID()}
@@ -396,7 +397,7 @@ func TestAnySequence(t *testing.T) {
 	})
 }
 
-func TestSignTellsEveryFault(t *testing.T) {
+func TestSignReportsEveryProblem(t *testing.T) {
 	_, err := Sign(key(1), "shop", model.Override{Kind: model.Drain, Reason: "a\nb", Issued: now, Expires: now})
 	if err == nil {
 		t.Fatal("signed")

@@ -16,29 +16,30 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// MaxHeld is the number of overrides in force that a member keeps. It keeps as many more that
-// have ended, because an older version of one of these could still be replayed.
+// MaxHeld is the number of active overrides that a member keeps. It keeps the same number of ended
+// ones, because an older version of these could still be replayed.
 const MaxHeld = 256
 
-// looksPerSecond limits how many signatures of gossiped overrides are checked, after a burst of as many
-// as a member can hold. One check takes about 80 us, and whoever has the gossip key can send any number.
-const looksPerSecond = 50
+// verificationsPerSecond limits the signature checks of gossiped overrides, after a burst of as
+// many as a member can hold. A check takes about 80 µs, and anyone with the gossip key can send any
+// number of overrides.
+const verificationsPerSecond = 50
 
 // Refusal is the reason why an override was refused.
 type Refusal uint8
 
 // The reasons to refuse an override.
 const (
-	Malformed    Refusal = iota // cannot be read
+	Malformed    Refusal = iota // cannot be decoded
 	NoOperators                 // this member has no operator keys
 	UnknownKey                  // signed with a key that is not configured for an operator
 	BadSignature                // altered, made for another cluster, or not signed with that key
-	Expired                     // it has expired
-	FromFuture                  // issued more than a minute from now
-	TooLong                     // in force for more than a day
+	Expired                     // past its expiry time
+	FromFuture                  // issued more than a minute in the future
+	TooLong                     // valid for more than a day
 	Superseded                  // revoked, or replaced by a newer version
 	Full                        // there are too many overrides
-	Paced                       // too many were gossiped within a short time to check them all
+	Paced                       // not verified, because too many were gossiped in a short time
 )
 
 // NumRefusals is the number of refusals.
@@ -57,46 +58,49 @@ var refusals = [NumRefusals]struct{ name, text string }{
 	{"paced", "too many came from other members within a short while, so it was not checked; members exchange it again"},
 }
 
-// String returns the refusal's name, which is fit for a metric attribute.
+// String returns the refusal's name, which is suitable as a metric attribute.
 func (r Refusal) String() string { return refusals[r].name }
 
-// Error is the type of every error of Accept.
+// Error is the type of every error that Accept returns.
 type Error struct {
-	Refusal Refusal // why
+	Refusal Refusal // the reason
 }
 
 func (e *Error) Error() string { return "override refused: " + refusals[e.Refusal].text }
 
-// Book holds the overrides that a member knows. It is not safe for concurrent use.
+// Store holds the overrides that a member knows. It is not safe for concurrent use.
 type Book struct {
-	cluster string
-	keys    map[keyID]ed25519.PublicKey
-	held    map[string]entry // by ID
-	looks   *rate.Limiter
-	refused [NumRefusals]uint64
+	cluster       string
+	keys          map[keyID]ed25519.PublicKey
+	held          map[string]entry // by ID
+	verifications *rate.Limiter
+	refused       [NumRefusals]uint64
 }
 
 type entry struct {
-	order  *model.Override
-	signed []byte
-	until  time.Time // after this no version of it can be in force, however far the clocks differ
+	override *model.Override
+	signed   []byte
+	until    time.Time // after this no version can be in force, even with the maximum clock skew
 }
 
 // ended reports whether the override has expired or been revoked.
-func (e *entry) ended(now time.Time) bool { return e.order.Revoked || !now.Before(e.order.Expires) }
+func (e *entry) ended(now time.Time) bool {
+	return e.override.Revoked || !now.Before(e.override.Expires)
+}
 
-// NewBook returns a book for a cluster. It accepts overrides that are signed with one of the
+// NewStore returns a store for a cluster. It accepts overrides that are signed with one of the
 // given keys.
 func NewBook(cluster string, operators []ed25519.PublicKey) *Book {
 	b := &Book{
 		cluster: cluster, held: map[string]entry{},
-		looks: rate.NewLimiter(looksPerSecond, 2*MaxHeld),
+		verifications: rate.NewLimiter(verificationsPerSecond, 2*MaxHeld),
 	}
 	b.SetOperators(operators)
 	return b
 }
 
-// SetOperators replaces the keys, and drops the overrides that are signed with others.
+// SetOperators replaces the operator keys, and drops the overrides that were signed with other
+// keys.
 func (b *Book) SetOperators(operators []ed25519.PublicKey) {
 	b.keys = map[keyID]ed25519.PublicKey{}
 	for _, key := range operators {
@@ -108,26 +112,28 @@ func (b *Book) SetOperators(operators []ed25519.PublicKey) {
 	})
 }
 
-// Way is how an override has come.
+// Source says how an override has reached this member.
 type Way uint8
 
 const (
-	// Gossiped overrides come from anybody. So while somebody floods the members with forged ones, most are refused as Paced without a
-	// look, and a genuine one has to come another way.
+	// Gossiped overrides can come from any member, so their verification is rate-limited. During a
+	// flood of forgeries most are refused as Paced without a check, and a genuine override has to
+	// arrive from another Source.
 	Gossiped Way = iota
 
-	// Exchanged overrides are out of another member's full state. The caller must not read on in a state in which one has a
-	// BadSignature: members hold only what they have checked, so the sender is none. Then each forged state costs one check, which is
-	// less than to receive it.
+	// Exchanged overrides come from another member's full state. The caller must stop reading a
+	// state after a BadSignature: members hold only verified overrides, so the sender is not a
+	// genuine member. Each forged state then costs one check, which is cheaper than receiving it.
 	Exchanged
 
-	// Placed overrides come from their operator, whose request costs as much to receive as the signature to check. One that has expired
-	// is not kept: the operator is told that it was refused, so members whose clocks are behind must not get it from here and obey it.
+	// Placed overrides come directly from their operator, whose request costs as much to receive as
+	// the signature does to verify. An expired one is not kept: the operator is told that it was
+	// refused, so members whose clocks are behind must not get it from here and obey it.
 	Placed
 )
 
 // Take is Accept for an override that was Gossiped.
-func (b *Book) Take(now time.Time, signed []byte) (o *model.Override, news bool, err error) {
+func (b *Book) Take(now time.Time, signed []byte) (o *model.Override, isNew bool, err error) {
 	return b.Accept(now, signed, Gossiped)
 }
 
@@ -137,18 +143,18 @@ func (b *Book) refuse(r Refusal) error {
 	return &Error{r}
 }
 
-// Accept checks a signed override, and keeps it. If news is true the override must be passed on to other members; otherwise the book
-// held it already. Every error is an *Error.
-func (b *Book) Accept(now time.Time, signed []byte, came Way) (o *model.Override, news bool, err error) {
+// Accept verifies a signed override and stores it. If isNew is true, the caller must relay the
+// override to other members; otherwise the store already held it. Every error is an *Error.
+func (b *Book) Accept(now time.Time, signed []byte, source Way) (o *model.Override, isNew bool, err error) {
 	if len(signed) <= overhead || len(signed) > MaxSigned {
 		return nil, false, b.refuse(Malformed)
 	}
-	if o, err = wire.DecodeOrder(signed[overhead:]); err != nil {
+	if o, err = wire.DecodeOverrideBody(signed[overhead:]); err != nil {
 		return nil, false, b.refuse(Malformed)
 	}
 	was, known := b.held[o.ID]
 	if known && bytes.Equal(was.signed, signed) {
-		return was.order, false, nil
+		return was.override, false, nil
 	}
 	id := keyID(signed[:keyIDSize])
 	key, ok := b.keys[id]
@@ -167,9 +173,9 @@ func (b *Book) Accept(now time.Time, signed []byte, came Way) (o *model.Override
 		return nil, false, b.refuse(Superseded)
 	case now.After(o.Issued.Add(MaxLife + Skew)): // expired, whatever its signature
 		return nil, false, b.refuse(Expired)
-	case came == Gossiped && !b.looks.AllowN(now, 1):
+	case source == Gossiped && !b.verifications.AllowN(now, 1):
 		return nil, false, b.refuse(Paced)
-	case !ed25519.Verify(key, text(b.cluster, signed[overhead:]), signed[keyIDSize:overhead]):
+	case !ed25519.Verify(key, signedText(b.cluster, signed[overhead:]), signed[keyIDSize:overhead]):
 		return nil, false, b.refuse(BadSignature)
 	}
 	o.Key = hex.EncodeToString(id[:])
@@ -178,22 +184,22 @@ func (b *Book) Accept(now time.Time, signed []byte, came Way) (o *model.Override
 		e.until = was.until
 	}
 	over := e.ended(now)
-	if over && !o.Revoked && came == Placed {
+	if over && !o.Revoked && source == Placed {
 		return nil, false, b.refuse(Expired)
 	}
-	if !known && !b.room(now, over) {
+	if !known && !b.reserve(now, over) {
 		return nil, false, b.refuse(Full)
 	}
 	b.held[o.ID] = e
-	if over && !o.Revoked { // kept, so that older versions are refused
+	if over && !o.Revoked { // stored anyway, so that older versions are refused
 		return nil, false, b.refuse(Expired)
 	}
 	return o, true, nil
 }
 
-// room makes room for one more override. over says that it has ended: then it replaces another
-// one that has. Overrides in force are never replaced, so for these there may be no room.
-func (b *Book) room(now time.Time, over bool) bool {
+// reserve makes space for one more override, and reports whether it could. An override that is over
+// may evict another ended one. Active overrides are never evicted, so a new active one may not fit.
+func (b *Book) reserve(now time.Time, over bool) bool {
 	if over {
 		b.trim(now, MaxHeld-1)
 		return true
@@ -201,51 +207,51 @@ func (b *Book) room(now time.Time, over bool) bool {
 	return len(b.Active(now)) < MaxHeld
 }
 
-// trim keeps at most so many overrides that have ended. It drops those first whose older
-// versions soonest cannot be in force any more.
-func (b *Book) trim(now time.Time, most int) {
+// trim keeps at most limit ended overrides. It first drops those whose older versions can be
+// replayed for the shortest time.
+func (b *Book) trim(now time.Time, limit int) {
 	var ended []entry
 	for _, e := range b.held {
 		if e.ended(now) {
 			ended = append(ended, e)
 		}
 	}
-	if len(ended) <= most {
+	if len(ended) <= limit {
 		return
 	}
 	slices.SortFunc(ended, func(a, b entry) int {
-		return cmp.Or(a.until.Compare(b.until), strings.Compare(a.order.ID, b.order.ID))
+		return cmp.Or(a.until.Compare(b.until), strings.Compare(a.override.ID, b.override.ID))
 	})
-	for _, e := range ended[:len(ended)-most] {
-		delete(b.held, e.order.ID)
+	for _, e := range ended[:len(ended)-limit] {
+		delete(b.held, e.override.ID)
 	}
 }
 
-// newer reports whether o replaces the entry. It is a total order, so that all members end up
-// with the same override, whichever they hear first.
+// newer reports whether o replaces the entry. The ordering is total, so all members end up with the
+// same override, whichever they receive first.
 func newer(o *model.Override, signed []byte, was entry) bool {
 	switch {
-	case o.Version != was.order.Version:
-		return o.Version > was.order.Version
-	case o.Revoked != was.order.Revoked:
+	case o.Version != was.override.Version:
+		return o.Version > was.override.Version
+	case o.Revoked != was.override.Revoked:
 		return o.Revoked
 	}
 	return bytes.Compare(signed, was.signed) > 0
 }
 
-// Forget drops every override of which no version can be in force any more and, of the others
-// that have ended, all beyond MaxHeld.
+// Forget drops every override of which no version can be in force any more, and limits the
+// remaining ended ones to MaxHeld.
 func (b *Book) Forget(now time.Time) {
 	maps.DeleteFunc(b.held, func(_ string, e entry) bool { return now.After(e.until) })
 	b.trim(now, MaxHeld)
 }
 
-// Active returns the overrides in force, the latest issued first.
+// Active returns the overrides in force, most recently issued first.
 func (b *Book) Active(now time.Time) []*model.Override {
 	var all []*model.Override
 	for _, e := range b.held {
 		if !e.ended(now) {
-			all = append(all, e.order)
+			all = append(all, e.override)
 		}
 	}
 	slices.SortFunc(all, func(a, b *model.Override) int {
@@ -254,8 +260,8 @@ func (b *Book) Active(now time.Time) []*model.Override {
 	return all
 }
 
-// Signed returns all overrides in their signed form, for a member that joins. It includes those
-// that have ended, so that nobody can replay an older version to the new member.
+// Signed returns all overrides in their signed form, for a joining member. It includes ended ones,
+// so that an older version cannot be replayed to the new member.
 func (b *Book) Signed() [][]byte {
 	all := make([][]byte, 0, len(b.held))
 	for _, e := range b.held {
