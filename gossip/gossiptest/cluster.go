@@ -1,11 +1,12 @@
-// Package gossiptest has a cluster for the tests of programs. It is in memory and has no other members: it says what the test
-// wants, at once.
+// Package gossiptest provides a fake cluster for testing how a program handles throttling, outages
+// and outlier ejection. The cluster is in memory and has no other members. The test sets the state
+// of each endpoint, which takes effect immediately.
 //
 //	cluster := gossiptest.For(t)
 //	payments, err := failover.New("payments", failover.Config{Cluster: cluster, Endpoints: ...})
-//	cluster.Dim("payments", "primary", .25) // three of four calls are refused
+//	cluster.Dim("payments", "primary", 0.25) // three of four calls are refused
 //
-// It starts no goroutine and waits for nothing, so it works in testing/synctest too.
+// The cluster starts no goroutines and never waits, so it also works with testing/synctest.
 package gossiptest
 
 import (
@@ -19,25 +20,28 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// Cluster takes the place of a *gossip.Cluster in the Config of a failover.Group, a breaker.Breaker or a retry.Budget. What it says
-// about an endpoint holds until it says something else. At first all is well, and a retry budget has ten tokens. It is safe for
-// concurrent use.
+// Cluster is a fake that replaces a *gossip.Cluster in the Config of a failover.Group, a
+// breaker.Breaker or a retry.Budget. The state that a test sets for an endpoint holds until the
+// test sets another. Initially all endpoints are healthy, and a retry budget has ten tokens. A
+// Cluster is safe for concurrent use.
 //
-// An endpoint that has no Name in the failover.Config goes by its URL, and one that was looked up by its address. So an empty name
-// stands for all endpoints of the service, also for those that are yet to come.
+// An endpoint without a Name in the failover.Config is identified by its URL, and a discovered one
+// by its address. For convenience, an empty endpoint name means all endpoints of the service,
+// including future ones.
 type Cluster struct {
 	mu       sync.Mutex
 	services map[string]*upstream.Service
 	used     map[string]bool // services that a group, a breaker or a budget has asked for
-	said     []about
+	targets  []target
 }
 
-// New returns a cluster that finds everything well. It cannot tell a misspelt name from one that is yet to be used: see For.
+// New returns a cluster in which all endpoints are healthy. It does not detect misspelled names;
+// use For to check them.
 func New() *Cluster {
 	return &Cluster{services: map[string]*upstream.Service{}, used: map[string]bool{}}
 }
 
-// CoordService is for the other packages of this module.
+// CoordService is for use by this module's other packages only.
 func (c *Cluster) CoordService(name string) coord.Service {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -49,50 +53,57 @@ func (c *Cluster) service(name string) *upstream.Service {
 	s := c.services[name]
 	if s == nil {
 		s = upstream.NewService(name)
-		s.BeginWith(func(*upstream.Endpoint) model.Advice { return well() })
+		s.BeginWith(func(*upstream.Endpoint) model.Advice { return healthy() })
 		s.Company().BeginAlone()
 		c.services[name] = s
 	}
 	return s
 }
 
-// Well says that an endpoint is well: all calls may go, with retries, and it takes calls that leave other endpoints. The retry
-// budget is empty after Dim and RetriesOff, and earns new tokens with the calls.
-func (c *Cluster) Well(service, endpoint string) { c.say(service, endpoint, well()) }
+// Well marks an endpoint as healthy: all calls and retries are admitted, and it accepts spillover
+// traffic from other endpoints. The retry budget is empty after Dim and RetriesOff, and earns new
+// tokens from later calls.
+func (c *Cluster) Well(service, endpoint string) { c.set(service, endpoint, healthy()) }
 
-// Dim lets only a share of the first attempts through, from 0 to 1, as while an endpoint is overloaded. With 0 the endpoint is down.
-// Retries are off. Calls that may not go end with a *breaker.OpenError, or go to another endpoint that is well.
-// They do not wait in the queue of a group, so the test sees at once what callers get when waiting has not helped.
+// Dim throttles an endpoint as if it were overloaded. through is the admit ratio: the share of
+// first attempts that are admitted, from 0 to 1. With 0 the endpoint is down. Retries are off.
 //
-// If calls have classes (see package retry/priority), those above critical all go, and those below it are all refused, unless the
-// share is 0 or 1.
+// Calls that are not admitted go to another healthy endpoint, or end with a *breaker.OpenError.
+// They do not wait in a group's queue, so the test immediately sees what callers get when waiting
+// has not helped.
+//
+// If calls have criticality classes (see package retry/priority), those above critical are all
+// admitted and those below it are all refused, unless through is 0 or 1.
 func (c *Cluster) Dim(service, endpoint string, through float64) {
 	a := restricted()
-	if a.Phi = model.PhiOf(min(max(through, 0), 1)); a.Phi == 0 { // nobody is answered, so siblings take the calls
+	if a.Phi = model.PhiOf(min(max(through, 0), 1)); a.Phi == 0 { // an outage, so siblings take the calls
 		a.Evidence.Failures = a.Evidence.Outcomes
 	}
-	a.Mix = model.Mix{Plus: 1, SheddablePlus: 1, Sheddable: 1} // next to none, so that the share is that of critical calls
-	c.say(service, endpoint, a)
+	// The other classes are negligible, so the admit ratio applies to critical calls.
+	a.Mix = model.Mix{Plus: 1, SheddablePlus: 1, Sheddable: 1}
+	c.set(service, endpoint, a)
 }
 
-// RetriesOff turns retries to an endpoint off, as while they only make things worse. First attempts go on.
-func (c *Cluster) RetriesOff(service, endpoint string) { c.say(service, endpoint, restricted()) }
+// RetriesOff turns off retries to an endpoint, as the cluster does when they cannot help. First
+// attempts are still admitted.
+func (c *Cluster) RetriesOff(service, endpoint string) { c.set(service, endpoint, restricted()) }
 
-// Fault is what is wrong with one of several endpoints. Package breaker has names for them, such as breaker.FaultHangs.
+// Fault is the reason why an endpoint is ejected. Package breaker has constants for the values,
+// such as breaker.FaultHangs.
 type Fault = model.Fault
 
-// Avoid has nearly all first attempts go to the endpoint's siblings, as if it alone were in trouble.
+// Avoid ejects an endpoint as an outlier: nearly all first attempts go to its siblings.
 func (c *Cluster) Avoid(service, endpoint string, fault Fault) {
-	a := well()
+	a := healthy()
 	a.Avoid, a.Fault = model.PhiOf(.97), fault
 	a.Avoiding = &model.Avoiding{AvoidedOn: evidence(), AvoidedAt: clock.Now()}
-	c.say(service, endpoint, a)
+	c.set(service, endpoint, a)
 }
 
-func (c *Cluster) say(service, endpoint string, a model.Advice) {
+func (c *Cluster) set(service, endpoint string, a model.Advice) {
 	c.mu.Lock()
-	if x := (about{service, endpoint}); !slices.Contains(c.said, x) {
-		c.said = append(c.said, x)
+	if x := (target{service, endpoint}); !slices.Contains(c.targets, x) {
+		c.targets = append(c.targets, x)
 	}
 	s := c.service(service)
 	c.mu.Unlock()
@@ -106,7 +117,7 @@ func (c *Cluster) say(service, endpoint string, a model.Advice) {
 	}
 }
 
-func well() model.Advice {
+func healthy() model.Advice {
 	return model.Advice{Phi: model.PhiFull, Fresh: 3, Lately: true}
 }
 

@@ -81,7 +81,7 @@ func TestCluster(t *testing.T) {
 	})
 }
 
-// TestAllEndpoints has a service down whose endpoints have no names, as those that were looked up.
+// TestAllEndpoints takes down a service whose endpoints have no names, like discovered ones.
 func TestAllEndpoints(t *testing.T) {
 	cluster := gossiptest.New()
 	group := func(urls ...string) *failover.Group {
@@ -115,7 +115,8 @@ func TestAllEndpoints(t *testing.T) {
 	}
 }
 
-// TestClasses checks that a checkout goes while its service is dimmed, and that a suggestion does not.
+// TestClasses checks that a checkout is admitted while its service is throttled, and that a
+// suggestion is not.
 func TestClasses(t *testing.T) {
 	cluster := gossiptest.New()
 	b := breaker.New("eu", breaker.Config{Service: "payments", Cluster: cluster})

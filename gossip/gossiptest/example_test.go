@@ -13,7 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/gossiptest"
 )
 
-// A page shows no suggestions while their service is dimmed, and everything else all the same.
+// A page omits its suggestions while their service is throttled, and still shows everything else.
 func Example() {
 	cluster := gossiptest.New() // in a test use For(t), which fails it if a name is misspelt
 	suggestions, err := failover.New("suggestions", failover.Config{

@@ -11,27 +11,28 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// about is what the test has said something about. An empty endpoint stands for all.
-type about struct{ service, endpoint string }
+// target is an endpoint whose state the test has set. An empty endpoint means all endpoints.
+type target struct{ service, endpoint string }
 
-// For returns a cluster that finds everything well. At the end of the test it fails the test if that has said something about a
-// service or an endpoint that nothing has used, since such words have no effect: the name may be misspelt, or the calls take a route.
+// For returns a cluster in which all endpoints are healthy. During cleanup it fails the test if the
+// test has set the state of a service or an endpoint that nothing used. Such a call has no effect:
+// the name may be misspelled, or the calls may take a route.
 func For(t testing.TB) *Cluster {
 	c := New()
 	t.Cleanup(func() {
 		t.Helper()
-		for _, problem := range c.unheard() {
+		for _, problem := range c.unusedTargets() {
 			t.Error("gossiptest: " + problem)
 		}
 	})
 	return c
 }
 
-// unheard returns what was said without any effect, in words.
-func (c *Cluster) unheard() (problems []string) {
+// unusedTargets describes each target whose state was set without any effect.
+func (c *Cluster) unusedTargets() (problems []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, x := range c.said {
+	for _, x := range c.targets {
 		routes := c.routesOf(x.service)
 		var endpoints []string
 		for _, e := range c.services[x.service].Endpoints() {
@@ -41,11 +42,11 @@ func (c *Cluster) unheard() (problems []string) {
 		}
 		switch {
 		case !c.used[x.service]:
-			problems = append(problems, fmt.Sprintf("the test speaks of the service %q, which nothing uses; used are %s", x.service, quoted(slices.Sorted(maps.Keys(c.used)))))
+			problems = append(problems, fmt.Sprintf("the test refers to the service %q, which nothing uses; in use: %s", x.service, quoted(slices.Sorted(maps.Keys(c.used)))))
 		case x.endpoint != "" && !slices.Contains(endpoints, x.endpoint):
-			problems = append(problems, fmt.Sprintf("the test speaks of the endpoint %q of %s, which nothing uses; used are %s", x.endpoint, x.service, quoted(endpoints)))
+			problems = append(problems, fmt.Sprintf("the test refers to the endpoint %q of %s, which nothing uses; in use: %s", x.endpoint, x.service, quoted(endpoints)))
 		case len(routes) > 0 && !called(c.services[x.service]):
-			problems = append(problems, fmt.Sprintf("the test speaks of the service %q, but all calls took a route, which is a service of its own: %s", x.service, quoted(routes)))
+			problems = append(problems, fmt.Sprintf("the test refers to the service %q, but all calls took a route, which is a service of its own: %s", x.service, quoted(routes)))
 		}
 	}
 	return problems

@@ -21,7 +21,7 @@ func (u *user) Helper()           {}
 func (u *user) Cleanup(f func())  { u.cleanup = f }
 func (u *user) Error(args ...any) { u.failed = append(u.failed, fmt.Sprint(args...)) }
 
-// TestNames has users' tests that speak of names which nothing uses, and of such that are used later.
+// TestNames runs users' tests that refer to unused names, and to names that are used only later.
 func TestNames(t *testing.T) {
 	for name, tt := range map[string]struct {
 		before, after func(*gossiptest.Cluster)
@@ -31,8 +31,8 @@ func TestNames(t *testing.T) {
 		"right":            {after: func(c *gossiptest.Cluster) { c.Dim("payments", "eu", .5); c.Avoid("payments", "us", 1) }},
 		"before its group": {before: func(c *gossiptest.Cluster) { c.RetriesOff("payments", "eu") }},
 		"all endpoints":    {before: func(c *gossiptest.Cluster) { c.Dim("payments", "", .5) }},
-		"a service":        {after: func(c *gossiptest.Cluster) { c.Dim("payment", "", 0) }, says: `the service "payment", which nothing uses; used are "payments"`},
-		"an endpoint":      {before: func(c *gossiptest.Cluster) { c.Dim("payments", "EU", 0) }, says: `the endpoint "EU" of payments, which nothing uses; used are "eu", "us"`},
+		"a service":        {after: func(c *gossiptest.Cluster) { c.Dim("payment", "", 0) }, says: `the service "payment", which nothing uses; in use: "payments"`},
+		"an endpoint":      {before: func(c *gossiptest.Cluster) { c.Dim("payments", "EU", 0) }, says: `the endpoint "EU" of payments, which nothing uses; in use: "eu", "us"`},
 		"a route":          {after: func(c *gossiptest.Cluster) { c.Dim("payments/reports", "eu", .5) }, route: "reports"},
 		"not its route":    {after: func(c *gossiptest.Cluster) { c.Dim("payments", "eu", 0) }, route: "reports", says: `a service of its own: "payments/reports"`},
 	} {

@@ -1,4 +1,5 @@
-// Package keychain chooses the key that a member encrypts with.
+// Package keychain manages the gossip encryption keys. It chooses the key that a member encrypts
+// with while keys are rotated, and reads key files.
 package keychain
 
 import (
@@ -19,12 +20,12 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/criticality/userhash"
 )
 
-// Keys that Set leaves out are still held, so that keys can be replaced in one step although the
-// members get the new ones at different times. They are dropped when nobody needs them, and in any
-// case after some minutes, since somebody else may have got hold of them.
+// A key that Set leaves out is retained for a while, so that keys can be replaced in one step
+// although members get the new ones at different times. It is dropped when no member needs it, and
+// after a deadline in any case, since it may be compromised.
 const (
-	dropSettled = 10 * time.Second // after all live members have come to hold a wanted key that is in use
-	dropAnyway  = 10 * time.Minute
+	dropSettled  = 10 * time.Second // after all live members hold the wanted key that is in use
+	dropDeadline = 10 * time.Minute
 )
 
 // Keychain holds this member's keys and the choice among them. It is nil for a member without
@@ -32,18 +33,20 @@ const (
 type Keychain struct {
 	ring   *memberlist.Keyring
 	roster *roster.Roster
-	sealed []byte // the cluster's name, which is authenticated together with each packet
+	label  []byte // the cluster's name, which is authenticated together with each packet
 	log    *slog.Logger
 
-	mu      sync.Mutex
-	given   [][]byte      // the wanted keys
-	set     time.Duration // when they were given
-	keys    []key         // those to choose from, each once: first the wanted ones, in the order of Config.Keys
-	wanted  int           // how many of them are wanted
+	mu    sync.Mutex
+	given [][]byte      // the wanted keys, as last configured
+	set   time.Duration // when they were configured
+	// keys holds the distinct keys to choose from: the wanted ones first, in the order of
+	// Config.Keys, and then the retained ones.
+	keys    []key
+	wanted  int // how many of them are wanted
 	inUse   int
 	since   time.Duration // when inUse last changed
-	joining bool          // this member is alone and is trying its keys on the seeds
-	told    string        // the fingerprint of the key that was last logged as being in use
+	joining bool          // this member has no peers and is trying its keys on the seeds
+	logged  string        // fingerprint of the key that was last logged as being in use
 }
 
 type key struct {
@@ -57,16 +60,16 @@ func New(cluster string, keys [][]byte, r *roster.Roster, log *slog.Logger) *Key
 	if len(keys) == 0 {
 		return nil
 	}
-	k := &Keychain{roster: r, sealed: []byte(cluster), log: log}
+	k := &Keychain{roster: r, label: []byte(cluster), log: log}
 	k.ring, _ = memberlist.NewKeyring(keys, keys[0])
 	k.given, k.keys = keys, choices(keys)
-	k.wanted, k.told = len(k.keys), k.keys[0].fingerprint
+	k.wanted, k.logged = len(k.keys), k.keys[0].fingerprint
 	userhash.Share(k.keys[0].bytes)
 	r.SetKeys(k.fingerprints())
 	return k
 }
 
-// choices returns the keys to choose from, each once.
+// choices returns the distinct keys, at most roster.MaxKeys.
 func choices(all [][]byte) (list []key) {
 	for _, b := range all {
 		f := roster.Fingerprint(b)
@@ -90,7 +93,7 @@ func (k *Keychain) Set(now time.Duration, keys [][]byte) bool {
 	for _, b := range keys {
 		_ = k.ring.AddKey(b) // cannot fail, because the key is valid
 	}
-	// One place is kept for the key in use, which the others may be reading.
+	// Reserve a slot for the current key, which other members may depend on.
 	used := k.keys[k.inUse]
 	list = list[:min(len(list), roster.MaxKeys-1)]
 	wanted := len(list)
@@ -165,31 +168,31 @@ func (k *Keychain) use(now time.Duration, i int) {
 	}
 }
 
-// Try switches to the key for the given turn, counted from 0, while a member that is alone asks its
-// seeds. It reports false when all keys have had their turn. The last key comes first, because it is
-// the one that most members can read while a key is being replaced.
-func (k *Keychain) Try(turn int) bool {
+// Try switches to the key for the given attempt, counted from 0, while a member without peers
+// contacts its seeds. It reports false when all keys have been tried. The last key comes first,
+// because most members can read it during a rotation.
+func (k *Keychain) Try(attempt int) bool {
 	if k == nil {
-		return turn == 0
+		return attempt == 0
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if turn >= len(k.keys) {
+	if attempt >= len(k.keys) {
 		return false
 	}
 	k.joining = k.several()
-	k.use(clock.Now(), len(k.keys)-1-turn)
+	k.use(clock.Now(), len(k.keys)-1-attempt)
 	return true
 }
 
-// Tried ends the turns of Try. A member that is still alone goes back to its first key.
-func (k *Keychain) Tried(alone bool) {
+// Tried ends a sequence of Try calls. A member that still has no peers returns to its first key.
+func (k *Keychain) Tried(standalone bool) {
 	if k == nil {
 		return
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.joining && alone {
+	if k.joining && standalone {
 		k.use(clock.Now(), 0)
 	}
 	k.joining = false
@@ -201,22 +204,22 @@ func (k *Keychain) Choose(now time.Duration) (changed bool) {
 	if k == nil {
 		return false
 	}
-	alone := k.roster.Len() < 2
+	standalone := k.roster.Len() < 2
 	k.mu.Lock()
-	if !k.several() || alone && k.joining {
+	if !k.several() || standalone && k.joining {
 		k.mu.Unlock()
 		return false
 	}
 	c := k.roster.ChooseKey(now, k.inUse, k.since)
 	k.use(now, c.Key)
-	if !alone && k.inUse < k.wanted && c.Stays && c.Lacking == 0 && now-max(k.since, k.set) >= dropSettled || now-k.set >= dropAnyway {
+	if !standalone && k.inUse < k.wanted && c.Stays && c.Lacking == 0 && now-max(k.since, k.set) >= dropSettled || now-k.set >= dropDeadline {
 		changed = k.drop(now)
 	}
-	was := k.told
+	was := k.logged
 	if c.Stays || changed {
-		k.told = k.keys[k.inUse].fingerprint
+		k.logged = k.keys[k.inUse].fingerprint
 	}
-	is := k.told
+	is := k.logged
 	k.mu.Unlock()
 	if is != was {
 		k.log.Info("gossip: this member now encrypts with another of its keys", "key", hex.EncodeToString([]byte(is)),
@@ -225,8 +228,8 @@ func (k *Keychain) Choose(now time.Duration) (changed bool) {
 	return changed
 }
 
-// Listen must be called with every packet, without its label. It finds out which key a member uses
-// that does not say so.
+// Listen must be called with every packet, without its label. It identifies the key of members that
+// do not publish their keys.
 func (k *Keychain) Listen(from netip.AddrPort, packet []byte) {
 	if k == nil || !k.roster.Unheard() || !k.roster.Awaits(clock.Now(), from) {
 		return
@@ -234,15 +237,15 @@ func (k *Keychain) Listen(from netip.AddrPort, packet []byte) {
 	k.mu.Lock()
 	keys := k.keys // never changed in place
 	k.mu.Unlock()
-	if i := slices.IndexFunc(keys, func(key key) bool { return opens(key.bytes, packet, k.sealed) }); i >= 0 {
+	if i := slices.IndexFunc(keys, func(key key) bool { return decrypts(key.bytes, packet, k.label) }); i >= 0 {
 		k.roster.Heard(from, keys[i].fingerprint)
 	}
 }
 
-// opens reports whether a memberlist packet is encrypted with the key. It is needed because
-// memberlist does not say which of its keys decrypted a packet. A packet is a version byte, a nonce,
-// and the content sealed by AES-GCM.
-func opens(key, packet, label []byte) bool {
+// decrypts reports whether a memberlist packet is encrypted with the key. It is needed because
+// memberlist does not say which of its keys decrypted a packet. A packet is a version byte, a
+// nonce, and the content sealed by AES-GCM.
+func decrypts(key, packet, label []byte) bool {
 	block, err := aes.NewCipher(key)
 	if err != nil {
 		return false

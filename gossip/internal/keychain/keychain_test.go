@@ -55,7 +55,7 @@ func TestReplacedKeyIsDropped(t *testing.T) {
 	if !k.Set(now, [][]byte{after}) || k.Set(now, [][]byte{after}) {
 		t.Fatal("only the first time are the keys other ones")
 	}
-	if k.Choose(now+dropAnyway-1) || len(k.Ring().GetKeys()) != 2 || !bytes.Equal(k.Ring().GetPrimaryKey(), before) {
+	if k.Choose(now+dropDeadline-1) || len(k.Ring().GetKeys()) != 2 || !bytes.Equal(k.Ring().GetPrimaryKey(), before) {
 		t.Error("the other member cannot read the key in use")
 	}
 	peer.Meta = meta(after, before)
@@ -70,7 +70,7 @@ func TestReplacedKeyIsDropped(t *testing.T) {
 	k, r = newTest(before)
 	r.NotifyJoin(&memberlist.Node{Name: "a", Addr: net.IP{10, 0, 0, 1}, Port: 1, Meta: meta(before)})
 	k.Set(now, [][]byte{after})
-	if !k.Choose(now+dropAnyway) || !bytes.Equal(k.Ring().GetPrimaryKey(), after) || len(k.Ring().GetKeys()) != 1 {
+	if !k.Choose(now+dropDeadline) || !bytes.Equal(k.Ring().GetPrimaryKey(), after) || len(k.Ring().GetKeys()) != 1 {
 		t.Error("the old key is still held after ten minutes")
 	}
 }

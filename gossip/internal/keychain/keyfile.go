@@ -1,4 +1,3 @@
-// Package keychain reads files that hold a secret key.
 package keychain
 
 import (

@@ -9,30 +9,31 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
-// A key is replaced member by member, so for a while some members hold a key that others do not. All
-// members decrypt with every key that they hold. Each member chooses for itself which key to encrypt
-// with, from what it knows about the others:
-//
+// Keys are rotated member by member, so for a while some members hold a key that others do not. All
+// members decrypt with every key that they hold. Each member chooses its encryption key from what
+// it knows about the others:
 //   - Members publish the fingerprints of their keys in their metadata.
-//   - Members of older releases do not. They are known to hold a key once a packet from them has
-//     arrived that is encrypted with it.
-//   - A member about which neither is known counts as holding every key. It may be unable to answer
-//     until somebody uses a key that it can read. So for a while the keys that are equally good take
-//     turns.
+//   - Members of older releases do not. They are known to hold a key once a packet encrypted with
+//     it has arrived from them.
+//   - Any other member is assumed to hold every key. It may be unable to respond until a peer uses
+//     a key that it can read, so for a while the member alternates between equally good keys.
 //
-// If some members cannot read the key in use, and fewer lack another one, the member switches at
-// once. If the key in use is merely not the first one, it stays for some more seconds: a member
-// that has just left still sends for a moment, and the next member of a rolling restart may be
-// about to join.
+// If some members cannot read the current key, and fewer lack another one, the member switches
+// immediately. If the current key is merely not the first one, the member keeps it for a few more
+// seconds: a member that has just left still sends for a moment, and the next member of a rolling
+// restart may be about to join.
 
 const (
-	// MaxKeys is how many keys a member publishes and chooses from.
+	// MaxKeys is the maximum number of keys that a member publishes and chooses from.
 	MaxKeys = 32
 
-	fingerprintSize = 4                // bytes
-	keyTurn         = 2 * time.Second  // how long a key stays in use if another one is as good
-	keyTurns        = 15 * time.Second // how long keys take turns after a member has joined that publishes none
-	keyTrials       = time.Second      // between two packets from the same member on which the keys are tried
+	fingerprintSize = 4 // bytes
+	// keyDwellTime is how long a key stays in use if another one is equally good.
+	keyDwellTime = 2 * time.Second
+	// keySearchPeriod is how long keys alternate after a member has joined that publishes none.
+	keySearchPeriod = 15 * time.Second
+	// keyTrialInterval is the minimum time between trial decryptions of one member's packets.
+	keyTrialInterval = time.Second
 )
 
 // Fingerprint identifies a key without revealing it.
@@ -44,11 +45,12 @@ func Fingerprint(key []byte) string {
 // keyChoice holds everything that the choice of a key depends on.
 type keyChoice struct {
 	lacking []int // for each of Config.Keys, how many live members are known not to hold it
-	unheard bool  // a member has joined lately that may hold any of them
+	unknown bool  // a member whose keys are unknown has joined recently
 }
 
-// best returns the key that the fewest members lack. Of several it is the first if nobody lacks them, and otherwise the last,
-// which is the oldest: a member that starts with the new key alone must not cut off one that still waits for that.
+// best returns the key that the fewest members lack. In a tie it returns the first key if no member
+// lacks it, and otherwise the last, which is the oldest: a member that starts with only the new key
+// must not cut off one that is still waiting for it.
 func (c keyChoice) best() int {
 	best := slices.Index(c.lacking, slices.Min(c.lacking))
 	if c.lacking[best] > 0 {
@@ -69,9 +71,9 @@ func (c keyChoice) next(inUse int, used time.Duration) int {
 	switch {
 	case c.lacking[inUse] > fewest:
 		return best
-	case used < keyTurn:
+	case used < keyDwellTime:
 		return inUse
-	case !c.unheard:
+	case !c.unknown:
 		return best
 	}
 	for i := range c.lacking {
@@ -87,27 +89,28 @@ type keyset uint32
 
 func (s keyset) has(i int) bool { return s>>i&1 != 0 }
 
-// holders is what a roster knows about which members hold which of this member's keys. It stays empty
-// if there are fewer than two keys, because then there is nothing to choose.
+// holders tracks which members hold which of this member's keys. It stays empty if there are fewer
+// than two keys, because then there is nothing to choose.
 type holders struct {
-	own     []string // fingerprints of this member's keys
-	lacking []int    // as in keyChoice
-	unheard map[netip.AddrPort]*unheard
-	came    time.Duration // when a member was last added to unheard
-	changed time.Duration // when lacking last changed
+	own         []string // fingerprints of this member's keys
+	lacking     []int    // as in keyChoice
+	unknown     map[netip.AddrPort]*unknownHolder
+	lastUnknown time.Duration // when a member was last added to unknown
+	changed     time.Duration // when lacking last changed
 }
 
-// unheard is a live member that does not publish its keys and from which no packet has been read yet.
-type unheard struct {
-	name  string
-	again time.Duration // when the keys may next be tried on a packet from it
+// unknownHolder is a live member that does not publish its keys, and from which no packet has been
+// decrypted yet.
+type unknownHolder struct {
+	name      string
+	nextTrial time.Duration // earliest time of the next trial decryption
 }
 
 func newHolders(own []string) holders {
 	if len(own) < 2 {
 		return holders{own: own}
 	}
-	return holders{own: own, lacking: make([]int, len(own)), unheard: map[netip.AddrPort]*unheard{}}
+	return holders{own: own, lacking: make([]int, len(own)), unknown: map[netip.AddrPort]*unknownHolder{}}
 }
 
 // SetKeys replaces the fingerprints of this member's keys.
@@ -128,10 +131,10 @@ func (r *Roster) SetKeys(keys []string) {
 	r.touch()
 }
 
-// told returns which of this member's keys are among the given fingerprints.
-func (h *holders) told(fingerprints string) (s keyset) {
-	for told := range slices.Chunk([]byte(fingerprints), fingerprintSize) {
-		if i := slices.Index(h.own, string(told)); i >= 0 {
+// match returns which of this member's keys are among the given fingerprints.
+func (h *holders) match(fingerprints string) (s keyset) {
+	for fingerprint := range slices.Chunk([]byte(fingerprints), fingerprintSize) {
+		if i := slices.Index(h.own, string(fingerprint)); i >= 0 {
 			s |= 1 << i
 		}
 	}
@@ -152,10 +155,10 @@ func (h *holders) add(at netip.AddrPort, p *peer) {
 	switch {
 	case len(h.own) < 2 || p.Self:
 	case p.keys != "":
-		h.count(h.told(p.keys), 1)
+		h.count(h.match(p.keys), 1)
 	default:
-		h.unheard[at] = &unheard{name: p.Name}
-		h.came = clock.Now()
+		h.unknown[at] = &unknownHolder{name: p.Name}
+		h.lastUnknown = clock.Now()
 	}
 }
 
@@ -164,34 +167,35 @@ func (h *holders) remove(at netip.AddrPort, p *peer) {
 		return
 	}
 	if p.keys != "" {
-		h.count(h.told(p.keys), -1)
-	} else if u := h.unheard[at]; u != nil && u.name == p.Name {
-		delete(h.unheard, at)
+		h.count(h.match(p.keys), -1)
+	} else if u := h.unknown[at]; u != nil && u.name == p.Name {
+		delete(h.unknown, at)
 	}
 }
 
-// Awaits reports whether it is worth trying the keys on a packet that has just come from this
-// address.
+// Awaits reports whether a packet that has just arrived from this address should be decrypted on
+// trial to identify the sender's key.
 func (r *Roster) Awaits(now time.Duration, from netip.AddrPort) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	u := r.holders.unheard[from]
-	if u == nil || now < u.again {
+	u := r.holders.unknown[from]
+	if u == nil || now < u.nextTrial {
 		return false
 	}
-	u.again = now + keyTrials
+	u.nextTrial = now + keyTrialInterval
 	return true
 }
 
-// Heard notes that a packet from this address was encrypted with the key with this fingerprint.
+// RecordKey records that a packet from this address was encrypted with the key that has this
+// fingerprint.
 func (r *Roster) Heard(from netip.AddrPort, key string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	u := r.holders.unheard[from]
+	u := r.holders.unknown[from]
 	if u == nil {
 		return
 	}
-	delete(r.holders.unheard, from)
+	delete(r.holders.unknown, from)
 	if p, ok := r.live[u.name]; ok {
 		p.keys = key
 		r.live[u.name] = p
@@ -200,7 +204,7 @@ func (r *Roster) Heard(from netip.AddrPort, key string) {
 	r.touch()
 }
 
-// KeyChoice is the answer of ChooseKey.
+// KeyChoice is the result of ChooseKey.
 type KeyChoice struct {
 	Key          int  // the key to encrypt with
 	Stays        bool // it will stay in use unless the members change
@@ -214,10 +218,10 @@ func (r *Roster) ChooseKey(now time.Duration, inUse int, since time.Duration) Ke
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	h := &r.holders
-	c := keyChoice{h.lacking, len(h.unheard) > 0 && now-h.came < keyTurns}
-	key := c.next(inUse, now-max(since, h.came, h.changed))
+	c := keyChoice{h.lacking, len(h.unknown) > 0 && now-h.lastUnknown < keySearchPeriod}
+	key := c.next(inUse, now-max(since, h.lastUnknown, h.changed))
 	return KeyChoice{Key: key, Stays: key == c.best(), Lacking: h.lacking[key], LackingFirst: h.lacking[0]}
 }
 
-// Unheard reports whether there may be members whose keys are not known yet.
-func (r *Roster) Unheard() bool { return r.unheard.Load() > 0 }
+// HasUnknownKeys reports whether there may be members whose keys are not known yet.
+func (r *Roster) Unheard() bool { return r.unknownKeys.Load() > 0 }

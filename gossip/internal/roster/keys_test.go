@@ -20,18 +20,18 @@ func TestNextKey(t *testing.T) {
 		used    time.Duration
 		want    int
 	}{
-		{"all hold all", []int{0, 0}, false, 1, keyTurn, 0},
-		{"all hold all since a moment ago", []int{0, 0}, false, 1, keyTurn - 1, 1},
+		{"all hold all", []int{0, 0}, false, 1, keyDwellTime, 0},
+		{"all hold all since a moment ago", []int{0, 0}, false, 1, keyDwellTime - 1, 1},
 		{"some lack the first", []int{1, 0}, false, 0, time.Hour, 1},
 		{"some lack the second", []int{0, 3}, false, 1, 0, 0},
 		{"no key suits all", []int{3, 2, 2}, false, 0, 0, 2},
 		{"as many lack either", []int{2, 2}, false, 1, time.Hour, 1},
 		{"as many lack either, and the first is in use", []int{2, 2}, false, 0, time.Hour, 1},
-		{"unheard, at first", []int{0, 0}, true, 1, keyTurn - 1, 1},
-		{"unheard, the next one's turn", []int{0, 0}, true, 0, keyTurn, 1},
-		{"unheard, the first one's turn", []int{0, 0}, true, 1, keyTurn, 0},
-		{"unheard, one is out of the question", []int{0, 1, 0}, true, 0, keyTurn, 2},
-		{"unheard, nothing to choose", []int{0, 1}, true, 0, keyTurn, 0},
+		{"unheard, at first", []int{0, 0}, true, 1, keyDwellTime - 1, 1},
+		{"unheard, the next one's turn", []int{0, 0}, true, 0, keyDwellTime, 1},
+		{"unheard, the first one's turn", []int{0, 0}, true, 1, keyDwellTime, 0},
+		{"unheard, one is out of the question", []int{0, 1, 0}, true, 0, keyDwellTime, 2},
+		{"unheard, nothing to choose", []int{0, 1}, true, 0, keyDwellTime, 0},
 		{"unheard, others need another", []int{1, 0}, true, 0, 0, 1},
 	} {
 		c := keyChoice{test.lacking, test.unheard}
@@ -41,8 +41,8 @@ func TestNextKey(t *testing.T) {
 	}
 }
 
-// TestHolders checks that the counts are always those of the live members, whatever members arrive,
-// change, are heard and go.
+// TestHolders checks that the counts always match the live members, as members join, change, send
+// packets and leave.
 func TestHolders(t *testing.T) {
 	var all []string
 	for _, key := range []string{"a", "b", "c", "of others"} {
@@ -77,7 +77,7 @@ func TestHolders(t *testing.T) {
 		want := make([]int, len(own))
 		for _, p := range r.live {
 			for i := range own {
-				if p.keys != "" && !p.Self && !r.holders.told(p.keys).has(i) {
+				if p.keys != "" && !p.Self && !r.holders.match(p.keys).has(i) {
 					want[i]++
 				}
 			}
@@ -85,7 +85,7 @@ func TestHolders(t *testing.T) {
 		if !slices.Equal(r.holders.lacking, want) {
 			t.Errorf("lacking %v, want %v", r.holders.lacking, want)
 		}
-		for at, u := range r.holders.unheard {
+		for at, u := range r.holders.unknown {
 			if p, ok := r.live[u.name]; !ok || p.keys != "" || p.Addr != at.String() {
 				t.Errorf("%s at %v is still to be heard; on the list %v: %+v", u.name, at, ok, p)
 			}

@@ -14,28 +14,32 @@ const (
 	MaxProgram = 64
 )
 
-// Meta is what a member tells the others about itself. It is encoded as a version byte and sections
-// of tag, length and payload. Unknown tags are skipped.
+// Meta is the metadata that a member publishes about itself. It is encoded as a version byte
+// followed by sections of tag, length and payload. Unknown tags are skipped.
 type Meta struct {
 	Zone    string
 	Leaving bool
-	Keys    string // the fingerprints of its keys, one after the other
+	Keys    string // the concatenated fingerprints of its keys
 	Version string // of this module in its program; empty if unknown
-	Program string // the name of its program; empty if its release does not tell it
-	Shares  bool   // it shares quotas, and can be a steward of them; members of earlier releases cannot
-	Pools   bool   // it shares retry budgets, and can be a steward of them; members of earlier releases cannot
-	Below   string // the service for which its own calls fail now, as package because writes it; mostly empty
-	Uses    string // marks of the services and quotas that it uses; empty if it uses none or too many, or its release does not tell
+	Program string // the name of its program; empty if its release does not publish it
+	Shares  bool   // it shares quotas and can aggregate them, unlike earlier releases
+	Pools   bool   // it shares retry budgets and can aggregate them, unlike earlier releases
+	// Below is the downstream dependency that currently makes its calls fail, in the format of
+	// package causechain. It is usually empty.
+	Below string
+	// Uses holds the marks (see UsesOf) of the services and quotas that it uses. It is empty if it
+	// uses none or too many, or if its release does not publish them.
+	Uses string
 
 	CanSwitch   bool   // its release has active/passive groups
 	Switchovers string // marks of the services for which it has such a group
 }
 
-// InProgram reports whether a character may be in the name of a program. Such names end up in logs and on
-// terminals.
+// InProgram reports whether a character is allowed in a program name. Such names end up in logs and
+// on terminals.
 func InProgram(c rune) bool { return c != utf8.RuneError && c != ' ' && unicode.IsPrint(c) }
 
-// IsProgram reports whether a member may tell the name of its program.
+// IsProgram reports whether s is a valid program name.
 func IsProgram(s string) bool {
 	return s != "" && len(s) <= MaxProgram && !strings.ContainsFunc(s, func(c rune) bool { return !InProgram(c) })
 }
@@ -74,7 +78,7 @@ func (m Meta) Encode() []byte {
 	section(metaProgram, m.Program != "", m.Program)
 	section(metaShares, m.Shares, "")
 	section(metaUses, m.Uses != "", m.Uses)
-	const headers = 6 // of the last three sections, of which only Below can be done without
+	const headers = 6 // bytes for the last three sections, of which only Below may be omitted
 	section(metaBelow, m.Below != "" && len(m.Below) <= min(maxBelow, maxMeta-len(b)-len(m.Switchovers)-headers), m.Below)
 	section(metaPools, m.Pools, "")
 	section(metaSwitches, m.CanSwitch, m.Switchovers)
@@ -103,7 +107,7 @@ func decodeMeta(b []byte) (m Meta) {
 		case metaPools:
 			m.Pools = true
 		case metaSwitches:
-			if m.CanSwitch = true; n <= MaxSwitchovers*useSize && n%useSize == 0 {
+			if m.CanSwitch = true; n <= MaxSwitchovers*markSize && n%markSize == 0 {
 				m.Switchovers = string(b[2 : 2+n])
 			}
 		case metaVersionOf:
@@ -115,7 +119,7 @@ func decodeMeta(b []byte) (m Meta) {
 				m.Program = p
 			}
 		case metaUses:
-			if n <= mostUses*useSize && n%useSize == 0 {
+			if n <= maxMarks*markSize && n%markSize == 0 {
 				m.Uses = string(b[2 : 2+n])
 			}
 		case metaBelow:

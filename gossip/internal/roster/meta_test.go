@@ -51,7 +51,7 @@ func TestMetaSkipsWhatItDoesNotKnow(t *testing.T) {
 			t.Errorf("%v: %q, want %q", test.meta, got, test.want)
 		}
 	}
-	if n := len(Meta{strings.Repeat("z", MaxZone), true, strings.Repeat("k", MaxKeys*fingerprintSize), strings.Repeat("v", maxVersion), strings.Repeat("p", MaxProgram), true, true, strings.Repeat("b", maxBelow), strings.Repeat("u", mostUses*useSize), true, strings.Repeat("s", MaxSwitchovers*useSize)}.Encode()); n > memberlist.MetaMaxSize {
+	if n := len(Meta{strings.Repeat("z", MaxZone), true, strings.Repeat("k", MaxKeys*fingerprintSize), strings.Repeat("v", maxVersion), strings.Repeat("p", MaxProgram), true, true, strings.Repeat("b", maxBelow), strings.Repeat("u", maxMarks*markSize), true, strings.Repeat("s", MaxSwitchovers*markSize)}.Encode()); n > memberlist.MetaMaxSize {
 		t.Errorf("%d bytes of metadata", n)
 	}
 }

@@ -6,45 +6,49 @@ import (
 )
 
 const (
-	missingFor   = 5 * time.Minute  // how long a dead member counts as missing
-	gettingKnown = 3 * time.Second  // for this long after the first contact, members that appear may be old ones that this member did not know yet
-	replacesFor  = 20 * time.Second // how long a new member can make up for a death that is noticed later
+	missingFor = 5 * time.Minute // how long a dead member counts as missing
+	// discoveryPeriod is the time after the first contact in which members that appear may be
+	// existing ones that this member did not know yet.
+	discoveryPeriod = 3 * time.Second
+	// replacesFor is how long a new member can offset a death that is detected later.
+	replacesFor = 20 * time.Second
 )
 
-// losses are the members that are missing: they were found dead, had not left, and neither came back
-// nor were replaced. They crashed or were cut off.
+// losses tracks the missing members: those that were declared dead without having left, and have
+// neither returned nor been replaced. They crashed or were cut off.
 //
-// A restarted replica has another name. It replaces the member that was at its address. If there was
-// none, for example because a whole node died, it replaces any missing member. Often the new replica
-// appears before the death of the old one is noticed.
+// A restarted replica has a new name. It replaces the member that was at its address. If there was
+// none, for example because a whole node died, it replaces any missing member. The new replica
+// often appears before the old one's death is detected.
 //
-// A member that has just started is told about members that have just died as if they were alive. It
-// never hears them. Since it most likely is one of those that replace them, they are not missing.
+// A member that has just started is told of recently dead members as if they were alive, but never
+// receives a packet from them. It is most likely one of their replacements, so they do not count as
+// missing.
 type losses struct {
 	dead      map[string]death
 	met       time.Duration   // when this member first met another one; 0 if never
-	newcomers []time.Duration // when each new member arrived that has not replaced anybody yet
+	newcomers []time.Duration // arrival times of new members that have not replaced one yet
 }
 
-// death says when a member was found dead, and at which address it was.
+// death records when a member was declared dead, and its address.
 type death struct {
 	at   time.Duration
 	addr string
 }
 
-// company notes that there is another member. This member counts as a newcomer itself, because it may
-// replace one whose death has not been noticed yet.
-func (l *losses) company(now time.Duration) {
+// firstContact records that there is another member. This member counts as a newcomer itself,
+// because it may replace one whose death has not been detected yet.
+func (l *losses) firstContact(now time.Duration) {
 	if l.met == 0 {
 		l.met, l.newcomers = now, []time.Duration{now}
 	}
 }
 
-// comes notes that a member is alive that was not on the list.
-func (l *losses) comes(now time.Duration, name, addr string) {
+// joins records a live member that was not on the list.
+func (l *losses) joins(now time.Duration, name, addr string) {
 	had := len(l.dead)
 	maps.DeleteFunc(l.dead, func(n string, d death) bool { return n == name || d.addr == addr })
-	if len(l.dead) < had || l.met == 0 || now-l.met < gettingKnown {
+	if len(l.dead) < had || l.met == 0 || now-l.met < discoveryPeriod {
 		return
 	}
 	if oldest, ok := l.oldest(); ok {
@@ -57,7 +61,7 @@ func (l *losses) comes(now time.Duration, name, addr string) {
 	}
 }
 
-// leaves notes that a member has left. It reports whether a newcomer has already replaced it.
+// leaves records that a member has left. It reports whether a newcomer has already replaced it.
 func (l *losses) leaves(now time.Duration) (replaced bool) {
 	if l.forget(now); len(l.newcomers) == 0 {
 		return false
@@ -66,9 +70,10 @@ func (l *losses) leaves(now time.Duration) (replaced bool) {
 	return true
 }
 
-// dies notes that a member was found dead, and whether this member has ever heard it.
-func (l *losses) dies(now time.Duration, name, addr string, heard bool) {
-	if !heard && now-l.met < replacesFor {
+// dies records that a member was declared dead. contacted says whether a packet has ever arrived
+// from it.
+func (l *losses) dies(now time.Duration, name, addr string, contacted bool) {
+	if !contacted && now-l.met < replacesFor {
 		return
 	}
 	if !l.leaves(now) && len(l.dead) < MaxLive {
@@ -90,7 +95,7 @@ func (l *losses) oldest() (name string, ok bool) {
 	return name, ok
 }
 
-// forget forgets newcomers that arrived too long ago to replace anybody.
+// forget drops newcomers that arrived too long ago to replace a member.
 func (l *losses) forget(now time.Duration) {
 	for len(l.newcomers) > 0 && now-l.newcomers[0] > replacesFor {
 		l.newcomers = l.newcomers[1:]

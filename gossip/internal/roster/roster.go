@@ -1,5 +1,6 @@
-// Package roster keeps the list of live members from memberlist's events. It also knows which members
-// died without leaving, whether a split is healing, and which keys the members hold.
+// Package roster maintains the list of live members from memberlist's events. It also tracks which
+// members died without leaving, whether a network partition is healing, and which encryption keys
+// the members hold.
 package roster
 
 import (
@@ -20,41 +21,41 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 )
 
-// MaxLive is the largest number of live members. Messages that a further member is alive are ignored.
+// MaxLive is the maximum number of live members. Alive messages about further members are ignored.
 const MaxLive = 4096
 
 // Member is a live member.
 type Member struct {
 	Name, Addr string
 	Self       bool
-	Meta       // what it says about itself
+	Meta       // the metadata that it publishes
 }
 
-// peer is what the roster knows about a live member.
+// peer is the roster's state for a live member.
 type peer struct {
 	Member
-	keys string // fingerprints of keys that it holds, one after the other; empty if unknown
+	keys string // concatenated fingerprints of the keys that it holds; empty if unknown
 }
 
 // Roster is the list of live members. memberlist calls its Notify methods with memberlist's own lock
 // held, so no method calls memberlist.
 type Roster struct {
-	self    string
-	count   atomic.Int64
-	met     atomic.Bool // there has been another member
-	refused atomic.Uint64
-	unheard atomic.Int64    // the length of holders.unheard
-	Changed syncutil.Signal // given when the list has changed
-	Healing syncutil.Signal // given when a split begins to heal
+	self        string
+	count       atomic.Int64
+	met         atomic.Bool // there has been another member at some time
+	refused     atomic.Uint64
+	unknownKeys atomic.Int64    // the length of holders.unknown
+	Changed     syncutil.Signal // signaled when the list has changed
+	Healing     syncutil.Signal // signaled when a partition begins to heal
 
-	mu      sync.Mutex
-	live    map[string]peer
-	addrs   map[netip.AddrPort]int // number of live members at each address
-	losses  losses
-	healing healing
-	gaveUp  map[netip.AddrPort]time.Duration // when the member at an address was found dead, unless there is another one now
-	frozen  bool                             // this member has left, so nobody else counts any more
-	heard   func(netip.AddrPort) bool
+	mu           sync.Mutex
+	live         map[string]peer
+	addrs        map[netip.AddrPort]int // number of live members at each address
+	losses       losses
+	healing      healing
+	declaredDead map[netip.AddrPort]time.Duration // when the member at an address was declared dead
+	frozen       bool                             // this member has left, so it ignores all others
+	contacted    func(netip.AddrPort) bool
 
 	holders holders
 }
@@ -63,13 +64,13 @@ type Roster struct {
 func New(self string) *Roster {
 	return &Roster{
 		self: self, Changed: syncutil.NewSignal(), Healing: syncutil.NewSignal(),
-		healing: healing{born: clock.Now()},
-		live:    map[string]peer{}, addrs: map[netip.AddrPort]int{}, losses: losses{dead: map[string]death{}}, gaveUp: map[netip.AddrPort]time.Duration{},
+		healing: healing{startedAt: clock.Now()},
+		live:    map[string]peer{}, addrs: map[netip.AddrPort]int{}, losses: losses{dead: map[string]death{}}, declaredDead: map[netip.AddrPort]time.Duration{},
 	}
 }
 
-// NotifyAlive refuses members with a bad name or address, and members for which there is no room. By
-// returning an error it keeps memberlist from adding them.
+// NotifyAlive refuses members with an invalid name or address, and members beyond MaxLive.
+// Returning an error keeps memberlist from adding them.
 func (r *Roster) NotifyAlive(n *memberlist.Node) error {
 	if why := badMember(n); why != "" {
 		r.refused.Add(1)
@@ -112,25 +113,26 @@ func (r *Roster) put(n *memberlist.Node) {
 	if r.frozen {
 		return
 	}
-	r.arrives(m.Name)
+	r.recordArrival(m.Name)
 	p, known := r.live[m.Name]
 	r.drop(m.Name)
-	if !known && !m.Self && r.addrs[addr] == 0 { // otherwise it takes the place of the member at that address
-		r.losses.comes(clock.Now(), m.Name, m.Addr)
-		r.losses.company(clock.Now())
+	// If the address is in use, the new member simply replaces the one there.
+	if !known && !m.Self && r.addrs[addr] == 0 {
+		r.losses.joins(clock.Now(), m.Name, m.Addr)
+		r.losses.firstContact(clock.Now())
 	}
 	p.Member, p.keys = m, cmp.Or(m.Keys, p.keys)
 	r.holders.add(addr, &p)
 	r.live[m.Name] = p
 	r.addrs[addr]++
-	delete(r.gaveUp, addr)
+	delete(r.declaredDead, addr)
 	r.touch()
 }
 
-// NotifyLeave removes a member that has left or died. This member itself stays on its own list.
+// NotifyLeave removes a member that has left or died. This member always stays on its own list.
 //
-// memberlist does not say whether the member left or died, because the State of the Node is not set
-// here. So members announce in their metadata that they are leaving.
+// memberlist does not say whether the member left or died, because it does not set Node.State here.
+// Members therefore announce in their metadata that they are leaving.
 func (r *Roster) NotifyLeave(n *memberlist.Node) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -144,22 +146,22 @@ func (r *Roster) NotifyLeave(n *memberlist.Node) {
 	case m.Leaving:
 		r.losses.leaves(clock.Now())
 	case r.addrs[AddrOf(n)] == 0:
-		r.giveUp(clock.Now(), AddrOf(n))
-		r.losses.dies(clock.Now(), m.Name, m.Addr, r.heard == nil || r.heard(AddrOf(n)))
+		r.recordDeath(clock.Now(), AddrOf(n))
+		r.losses.dies(clock.Now(), m.Name, m.Addr, r.contacted == nil || r.contacted(AddrOf(n)))
 	}
 	r.touch()
 }
 
-// Hear tells the roster how to find out whether a packet has ever come from the address of a live
-// member. Without it every member counts as heard.
-func (r *Roster) Hear(heard func(netip.AddrPort) bool) {
+// SetContactCheck sets the function that reports whether a packet has ever arrived from the address
+// of a live member. Without it, the roster assumes that one has.
+func (r *Roster) Hear(contacted func(netip.AddrPort) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.heard = heard
+	r.contacted = contacted
 }
 
-// Missing returns how many members were found dead within the last five minutes, without having left
-// and without a replacement. Their load may come back.
+// Missing returns how many members were declared dead within the last five minutes, without having
+// left and without a replacement. Their load may come back.
 func (r *Roster) Missing(now time.Duration) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -182,14 +184,14 @@ func (r *Roster) drop(name string) {
 
 func (r *Roster) touch() {
 	r.count.Store(int64(len(r.live)))
-	r.unheard.Store(int64(len(r.holders.unheard)))
+	r.unknownKeys.Store(int64(len(r.holders.unknown)))
 	if len(r.live) > 1 {
 		r.met.Store(true)
 	}
 	r.Changed.Give()
 }
 
-// Freeze removes all other members for good.
+// Freeze permanently removes all other members.
 func (r *Roster) Freeze() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -197,7 +199,7 @@ func (r *Roster) Freeze() {
 	r.forget()
 }
 
-// Forget removes all other members until they are heard of again.
+// Forget removes all other members until memberlist reports them again.
 func (r *Roster) Forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

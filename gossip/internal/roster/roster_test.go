@@ -69,9 +69,9 @@ func TestRoster(t *testing.T) {
 	}
 }
 
-// TestWhoIsMissing checks that a member which died without leaving is missing for a while, and that
-// one which announced that it was leaving is not.
-func TestWhoIsMissing(t *testing.T) {
+// TestMissing checks that a member which died without leaving is missing for a while, and that one
+// which announced that it was leaving is not.
+func TestMissing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := New("self")
 		node := func(name string, port uint16, m Meta) *memberlist.Node {
@@ -164,16 +164,17 @@ func TestReplaced(t *testing.T) {
 	})
 }
 
-// TestDeadOnArrival checks that a member which has just started does not miss those that had died
-// before, whose death is noticed only now, however many they are. Those that it has heard are missing.
+// TestDeadOnArrival checks that a member which has just started does not count members that died
+// before its start as missing, however many there are. Dead members that it has received packets
+// from do count.
 func TestDeadOnArrival(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := New("self")
 		node := func(i int) *memberlist.Node {
 			return &memberlist.Node{Name: fmt.Sprint("m", i), Addr: net.IPv4(10, 0, 0, byte(i)).To4(), Port: 1}
 		}
-		heard := map[netip.AddrPort]bool{AddrOf(node(5)): true, AddrOf(node(6)): true, AddrOf(node(7)): true}
-		r.Hear(func(a netip.AddrPort) bool { return heard[a] })
+		contacted := map[netip.AddrPort]bool{AddrOf(node(5)): true, AddrOf(node(6)): true, AddrOf(node(7)): true}
+		r.Hear(func(a netip.AddrPort) bool { return contacted[a] })
 		for i := range 10 {
 			r.NotifyJoin(node(i))
 		}

@@ -7,17 +7,21 @@ import (
 )
 
 const (
-	useSize  = 2  // bytes of a mark; two names in 65,536 have the same by chance, and then seem to be one
-	mostUses = 32 // marks for which metadata have room
+	// markSize is the size in bytes of a mark, which is a short hash of a name. Two names collide
+	// with a probability of 1 in 65,536, and are then treated as one.
+	markSize = 2
+	// maxMarks is the number of marks that fit into the metadata.
+	maxMarks = 32
 )
 
-// MaxSwitchovers is for how many services a member can have an active/passive group.
-const MaxSwitchovers = mostUses
+// MaxSwitchovers is the maximum number of services for which a member can have an active/passive
+// group.
+const MaxSwitchovers = maxMarks
 
 // HasMark reports whether the result of UsesOf for several names includes that for one name.
 func HasMark(marks, mark string) bool {
-	for ; len(marks) >= useSize; marks = marks[useSize:] {
-		if marks[:useSize] == mark {
+	for ; len(marks) >= markSize; marks = marks[markSize:] {
+		if marks[:markSize] == mark {
 			return true
 		}
 	}
@@ -34,43 +38,44 @@ func UsesOf(names []string) string {
 		all[i] = string([]byte{byte(sum>>8 ^ sum>>24), byte(sum ^ sum>>16)})
 	}
 	slices.Sort(all)
-	if all = slices.Compact(all); len(all) > mostUses {
+	if all = slices.Compact(all); len(all) > maxMarks {
 		return ""
 	}
 	return strings.Join(all, "")
 }
 
-// Strangers returns the programs among the members, sorted, that have nothing to do with this one: nothing that they use is used by
-// this program, by one that has to do with it, or has the name of such a program, which then seems to serve it. A program of which a
-// replica has not told what it uses is none.
-func Strangers(members []Member, program, own string) (strangers []string) {
+// UnrelatedPrograms returns the sorted names of the members' programs that are unrelated to this
+// one. Two programs are related if they use the same service or quota, or if one uses a service
+// with the other's name, which the other presumably serves. The relation is transitive. A program
+// counts as related if any of its replicas has not published what it uses.
+func Strangers(members []Member, program, own string) (unrelated []string) {
 	if own == "" {
 		return nil
 	}
-	marks := map[string]string{program: own} // of each program
+	marks := map[string]string{program: own} // by program
 	for _, m := range members {
-		if !m.Self && !strings.HasSuffix(marks[m.Program], m.Uses) { // most replicas of a program use the same
+		if !m.Self && !strings.HasSuffix(marks[m.Program], m.Uses) { // most replicas of a program have the same marks
 			marks[m.Program] += m.Uses
 		}
 	}
-	with := map[string][]string{} // the programs that have a mark
+	with := map[string][]string{} // programs by mark
 	for name, all := range marks {
 		all += UsesOf([]string{"service " + name})
 		marks[name] = all
-		for i := 0; i+useSize <= len(all); i += useSize {
-			with[all[i:i+useSize]] = append(with[all[i:i+useSize]], name)
+		for i := 0; i+markSize <= len(all); i += markSize {
+			with[all[i:i+markSize]] = append(with[all[i:i+markSize]], name)
 		}
 	}
 	related, queue := map[string]bool{program: true, "": true}, []string{program}
 	for ; len(queue) > 0; queue = queue[1:] {
 		all := marks[queue[0]]
-		for i := 0; i+useSize <= len(all); i += useSize {
-			for _, name := range with[all[i:i+useSize]] {
+		for i := 0; i+markSize <= len(all); i += markSize {
+			for _, name := range with[all[i:i+markSize]] {
 				if !related[name] {
 					related[name], queue = true, append(queue, name)
 				}
 			}
-			delete(with, all[i:i+useSize])
+			delete(with, all[i:i+markSize])
 		}
 	}
 	for _, m := range members {
@@ -80,9 +85,9 @@ func Strangers(members []Member, program, own string) (strangers []string) {
 	}
 	for _, m := range members {
 		if !m.Self && !related[m.Program] {
-			strangers = append(strangers, m.Program)
+			unrelated = append(unrelated, m.Program)
 		}
 	}
-	slices.Sort(strangers)
-	return slices.Compact(strangers)
+	slices.Sort(unrelated)
+	return slices.Compact(unrelated)
 }

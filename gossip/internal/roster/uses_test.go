@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
-// TestStrangers checks that programs belong together that use the same, that serve each other, and whoever has to do with those.
-func TestStrangers(t *testing.T) {
+// TestUnrelatedPrograms checks that programs are related if they use the same service or serve each
+// other, also transitively.
+func TestUnrelatedPrograms(t *testing.T) {
 	uses := func(services ...string) string {
 		for i := range services {
 			services[i] = "service " + services[i]

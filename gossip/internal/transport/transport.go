@@ -1,4 +1,5 @@
-// Package transport adds to memberlist's network transport what package gossip needs.
+// Package transport wraps memberlist's network transport with a cluster-name filter, traffic
+// counters, reachability tracking and prompt shutdown.
 package transport
 
 import (
@@ -24,16 +25,17 @@ import (
 type Transport struct {
 	inner memberlist.Transport
 	label string
-	heard func(from netip.AddrPort, packet []byte) // called with every packet of this cluster; may be nil
-	ctx   context.Context                          //nolint:containedctx // ends dials when the member closes; it belongs to no request
-	end   context.CancelFunc
+	// onPacket is called with every packet of this cluster. It may be nil.
+	onPacket func(from netip.AddrPort, packet []byte)
+	ctx      context.Context //nolint:containedctx // ends dials when the member closes; it belongs to no request
+	end      context.CancelFunc
 
 	packets chan *memberlist.Packet
 	streams chan net.Conn
 	stop    chan struct{} // ends the pump
 	done    sync.WaitGroup
 
-	packetsIn, packetsOut, bytesIn, bytesOut, strangers atomic.Uint64
+	packetsIn, packetsOut, bytesIn, bytesOut, foreign atomic.Uint64
 
 	// Paths records which packets and connections succeed or fail.
 	Paths reachability.Book
@@ -45,30 +47,30 @@ type Transport struct {
 
 var _ memberlist.NodeAwareTransport = (*Transport)(nil)
 
-// Open listens on host and port, and returns the port, because port 0 picks a free one. It opens
-// sockets unless package network has put another way to open transports into ctx.
-func Open(ctx context.Context, label, host string, port uint16, heard func(netip.AddrPort, []byte), logger *log.Logger) (*Transport, uint16, error) {
+// Open listens on host and port, and returns the bound port, since port 0 picks a free one. It
+// opens sockets unless ctx carries another network.Opener.
+func Open(ctx context.Context, label, host string, port uint16, onPacket func(netip.AddrPort, []byte), logger *log.Logger) (*Transport, uint16, error) {
 	inner, bound, err := network.Open(ctx, host, int(port), logger)
 	if err != nil {
 		return nil, 0, err
 	}
 	t := &Transport{
-		inner:   inner,
-		label:   label,
-		heard:   heard,
-		packets: make(chan *memberlist.Packet, 64),
-		streams: make(chan net.Conn),
-		stop:    make(chan struct{}),
-		open:    map[*trackedConn]struct{}{},
+		inner:    inner,
+		label:    label,
+		onPacket: onPacket,
+		packets:  make(chan *memberlist.Packet, 64),
+		streams:  make(chan net.Conn),
+		stop:     make(chan struct{}),
+		open:     map[*trackedConn]struct{}{},
 	}
 	t.ctx, t.end = context.WithCancel(context.Background())
 	t.done.Go(t.pump)
 	return t, uint16(bound), nil
 }
 
-// pump passes on packets and connections that come in. After ctx has ended it drops them, until the
-// inner transport has shut down. It must go on reading until then, because the inner transport may
-// wait for somebody to take its last packet.
+// pump forwards incoming packets and connections. After ctx has ended it drops them, until the
+// inner transport has shut down. It must keep reading until then, because the inner transport may
+// block on delivering its last packet.
 func (t *Transport) pump() {
 	for {
 		select {
@@ -76,14 +78,14 @@ func (t *Transport) pump() {
 			t.packetsIn.Add(1)
 			t.bytesIn.Add(uint64(len(p.Buf)))
 			content, label, err := memberlist.RemoveLabelHeaderFromPacket(p.Buf)
-			if err != nil || label != t.label { // from another cluster, or without a cluster's name
-				t.strangers.Add(1)
+			if err != nil || label != t.label { // from another cluster, or without a cluster name
+				t.foreign.Add(1)
 				continue
 			}
 			from := addrOf(p.From)
 			t.Paths.Heard(clock.Now(), from)
-			if t.heard != nil {
-				t.heard(from, content)
+			if t.onPacket != nil {
+				t.onPacket(from, content)
 			}
 			select {
 			case t.packets <- p:
@@ -101,7 +103,7 @@ func (t *Transport) pump() {
 	}
 }
 
-// Sockets reports whether this host's own network carries the traffic.
+// Sockets reports whether the transport uses real sockets.
 func (t *Transport) Sockets() bool {
 	_, ok := t.inner.(*memberlist.NetTransport)
 	return ok
@@ -179,7 +181,7 @@ func (t *Transport) Shutdown() error {
 	t.end()
 	var errs []error
 	for c := range open {
-		if err := c.Conn.Close(); !errors.Is(err, net.ErrClosed) { // who uses it may have closed it just now
+		if err := c.Conn.Close(); !errors.Is(err, net.ErrClosed) { // its user may just have closed it
 			errs = append(errs, err)
 		}
 	}
@@ -214,14 +216,14 @@ func (c *trackedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// inboundConn is a connection that another host has opened. It begins with the name of the other
-// side's cluster. If the other side hangs up before it has sent that, it does not count as a
-// stranger: it may be a member that has just crashed, or a check whether the port is open.
+// inboundConn is a connection that another host has opened. It starts with the name of that host's
+// cluster. A connection that is closed before the name arrives is not counted as foreign: it may
+// come from a member that has just crashed, or from a port check.
 type inboundConn struct {
 	net.Conn
-	t    *Transport
-	head []byte // what has arrived so far, until it contains the cluster's name
-	told bool   // the name has been read
+	t         *Transport
+	head      []byte // what has arrived so far, until it contains the cluster's name
+	labelRead bool   // the name has been read
 }
 
 // maxLabelHeader is the longest header with a cluster's name: two bytes and the name.
@@ -229,7 +231,7 @@ const maxLabelHeader = 2 + memberlist.LabelMaxSize
 
 func (c *inboundConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if c.told || n <= 0 {
+	if c.labelRead || n <= 0 {
 		return n, err
 	}
 	c.head = append(c.head, b[:min(n, maxLabelHeader)]...)
@@ -237,28 +239,28 @@ func (c *inboundConn) Read(b []byte) (int, error) {
 	if part != nil && len(c.head) < maxLabelHeader {
 		return n, err
 	}
-	if c.told = true; label != c.t.label {
-		c.t.strangers.Add(1)
+	if c.labelRead = true; label != c.t.label {
+		c.t.foreign.Add(1)
 	}
 	c.head = nil
 	return n, err
 }
 
-// Traffic is what has passed since Open, including memberlist's own messages.
+// Traffic counts the traffic since Open, including memberlist's own messages.
 type Traffic struct {
 	PacketsIn, PacketsOut uint64
 	BytesIn, BytesOut     uint64
 	Strangers             uint64 // packets and connections that named another cluster, or none
-	Connections           int    // connections that are open at present
+	Connections           int    // connections that are currently open
 }
 
-// Traffic returns what has passed so far.
+// Traffic returns the counts so far.
 func (t *Transport) Traffic() Traffic {
 	t.mu.Lock()
 	open := len(t.open)
 	t.mu.Unlock()
 	return Traffic{
 		PacketsIn: t.packetsIn.Load(), PacketsOut: t.packetsOut.Load(), BytesIn: t.bytesIn.Load(), BytesOut: t.bytesOut.Load(),
-		Strangers: t.strangers.Load(), Connections: open,
+		Strangers: t.foreign.Load(), Connections: open,
 	}
 }

@@ -2,7 +2,7 @@ package roster
 
 import "testing"
 
-// TestAt checks that a pod has the name by which people know it, unless that is not certain.
+// TestAt checks that At returns a pod's name unless it is ambiguous.
 func TestAt(t *testing.T) {
 	r := New("payments-7d9f-x2x4b-0123456789abcdef")
 	for name, addr := range map[string]string{

@@ -15,8 +15,8 @@ func peers(n int) (all []Peer) {
 	return all
 }
 
-// TestFaults lets packets and connections succeed or fail for two minutes, and checks which faults
-// are reported, in which words.
+// TestFaults lets packets and connections succeed or fail for two minutes, and checks the reported
+// faults and their descriptions.
 func TestFaults(t *testing.T) {
 	down := errors.New("i/o timeout")
 	all := func(Peer) bool { return true }
@@ -54,7 +54,7 @@ func TestFaults(t *testing.T) {
 				b.Answered(now, p.Name)
 			}
 			faults, _ = b.Faults(now, live)
-			if now < time.Hour+silence && len(faults) > 0 {
+			if now < time.Hour+minFaultTime && len(faults) > 0 {
 				t.Errorf("%s: told of %+v after %v", name, faults, now-time.Hour)
 			}
 		}
@@ -69,32 +69,32 @@ func TestFaults(t *testing.T) {
 		if faults, again := b.Faults(opened, live); len(faults) > 0 || again.IsValid() {
 			t.Errorf("%s: %+v are left", name, faults)
 		}
-		if _, _ = b.Faults(time.Hour, nil); len(b.known)+len(b.heard)+len(b.failed)+len(b.answered)+len(b.unprobed) > 0 {
+		if _, _ = b.Faults(time.Hour, nil); len(b.known)+len(b.received)+len(b.failed)+len(b.acked)+len(b.unprobed) > 0 {
 			t.Errorf("%s: it keeps what is known of members that are gone", name)
 		}
 	}
 }
 
-// TestAnswerEndsFault checks that a member that answers again by UDP is no fault any more.
-func TestAnswerEndsFault(t *testing.T) {
+// TestAckEndsFault checks that a fault ends when the member responds by UDP again.
+func TestAckEndsFault(t *testing.T) {
 	var b Book
 	live := peers(1)
-	for now := time.Hour; now <= time.Hour+silence; now += time.Second {
+	for now := time.Hour; now <= time.Hour+minFaultTime; now += time.Second {
 		b.Heard(now, live[0].Addr)
 		b.Unprobed(now, live[0].Name)
 	}
-	if faults, _ := b.Faults(time.Hour+silence, live); len(faults) != 1 {
+	if faults, _ := b.Faults(time.Hour+minFaultTime, live); len(faults) != 1 {
 		t.Errorf("faults %+v, want one", faults)
 	}
-	b.Answered(time.Hour+silence, live[0].Name)
-	if faults, _ := b.Faults(time.Hour+silence, live); len(faults) > 0 {
+	b.Answered(time.Hour+minFaultTime, live[0].Name)
+	if faults, _ := b.Faults(time.Hour+minFaultTime, live); len(faults) > 0 {
 		t.Errorf("faults %+v are left", faults)
 	}
 }
 
-// TestAnswersGetLost checks that probes without an answer are blamed on the way here if nothing else
-// arrives from the member either, and that the other direction is never blamed meanwhile.
-func TestAnswersGetLost(t *testing.T) {
+// TestLostAcks checks that failed probes are attributed to the inbound direction if nothing else
+// arrives from the member either, and never to the outbound one in the meantime.
+func TestLostAcks(t *testing.T) {
 	var b Book
 	live := peers(5)
 	const want = "no UDP packets from any other member arrive here: open UDP port 7961 to this host"
@@ -122,7 +122,7 @@ func TestOneFailure(t *testing.T) {
 		b.Heard(now, live[0].Addr)
 		b.Heard(now, live[1].Addr)
 		faults, again := b.Faults(now, live)
-		if late := now-time.Hour >= silence; len(faults) > 0 || again.IsValid() != late {
+		if late := now-time.Hour >= minFaultTime; len(faults) > 0 || again.IsValid() != late {
 			t.Fatalf("after %v: faults %+v, to try again %v", now-time.Hour, faults, again)
 		}
 	}
@@ -132,8 +132,8 @@ func TestOneFailure(t *testing.T) {
 	}
 }
 
-// TestClosedPathsAreTriedAgain checks that all paths that are closed are tried again in turn, one at a
-// time, so that they are known to be open soon after somebody has opened them.
+// TestClosedPathsAreTriedAgain checks that all blocked paths are retried, one at a time, so that a
+// repair is noticed soon.
 func TestClosedPathsAreTriedAgain(t *testing.T) {
 	var b Book
 	live := peers(3)
@@ -142,13 +142,13 @@ func TestClosedPathsAreTriedAgain(t *testing.T) {
 	for now := time.Hour; ; now += time.Second {
 		for _, p := range live {
 			b.Heard(now, p.Addr)
-			if now <= time.Hour+silence { // after that nobody has another reason to connect
+			if now <= time.Hour+minFaultTime { // after that nobody has another reason to connect
 				b.Dialled(now, p.Addr, refused)
 			}
 		}
 		faults, again := b.Faults(now, live)
 		switch {
-		case now < open && now >= time.Hour+silence && len(faults) != len(live):
+		case now < open && now >= time.Hour+minFaultTime && len(faults) != len(live):
 			t.Fatalf("after %v: faults %+v", now-time.Hour, faults)
 		case now < open && again.IsValid():
 			b.Dialled(now, again, refused)
@@ -156,29 +156,29 @@ func TestClosedPathsAreTriedAgain(t *testing.T) {
 			b.Dialled(now, again, nil)
 		case now >= open && len(faults) == 0:
 			return
-		case now > open+2*silence:
+		case now > open+2*minFaultTime:
 			t.Fatalf("%v after they were opened: faults %+v", now-open, faults)
 		}
 	}
 }
 
-// TestBounded checks that a Book does not keep any number of made-up addresses.
+// TestBounded checks that fabricated addresses cannot grow a Tracker without limit.
 func TestBounded(t *testing.T) {
 	var b Book
-	for i := range 2 * mostKept {
+	for i := range 2 * maxEntries {
 		a := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)}), 1)
 		b.Heard(1, a)
 		b.Dialled(1, a, errors.New("down"))
 		b.Unprobed(1, a.String())
 		b.Answered(1, fmt.Sprint("another ", a)) // not the same, because an answer removes what Unprobed notes
 	}
-	if len(b.heard) > mostKept || len(b.failed) > mostKept || len(b.unprobed) > mostKept || len(b.answered) > mostKept {
-		t.Errorf("%d, %d, %d and %d are kept", len(b.heard), len(b.failed), len(b.unprobed), len(b.answered))
+	if len(b.received) > maxEntries || len(b.failed) > maxEntries || len(b.unprobed) > maxEntries || len(b.acked) > maxEntries {
+		t.Errorf("%d, %d, %d and %d are kept", len(b.received), len(b.failed), len(b.unprobed), len(b.acked))
 	}
 }
 
-// TestStoodStill checks that a process which has not run for a while does not take that for closed ports.
-func TestStoodStill(t *testing.T) {
+// TestProcessPause checks that a process pause is not mistaken for blocked ports.
+func TestProcessPause(t *testing.T) {
 	var b Book
 	live := peers(3)
 	now := time.Hour

@@ -6,18 +6,18 @@ import (
 	"strings"
 )
 
-// Words says which paths do not work and which ports to open. It returns "" if there are no faults.
-// peers is the number of other members, and own the port of this one.
+// Describe says which paths are broken and which ports to open. It returns "" if there are no
+// faults. peers is the number of other members, and own is this member's port.
 func Words(faults []Fault, peers int, own uint16) string {
-	type way struct {
+	type kind struct {
 		protocol string
 		inbound  bool
 		bytes    int
 	}
-	count, first := map[way]int{}, map[way]Fault{}
-	var order []way
+	count, first := map[kind]int{}, map[kind]Fault{}
+	var order []kind
 	for _, f := range faults {
-		w := way{f.Protocol, f.Inbound, f.Bytes}
+		w := kind{f.Protocol, f.Inbound, f.Bytes}
 		if count[w]++; count[w] == 1 {
 			first[w] = f
 			order = append(order, w)

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// TestBehind checks that one wrong clock among others moves nothing, and that half the round trip
-// counts.
+// TestBehind checks that one wrong clock among several does not affect the result, and that half
+// the round trip is accounted for.
 func TestBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b Book
@@ -36,18 +36,18 @@ func TestBehind(t *testing.T) {
 		}
 		b.NotifyPingComplete(&memberlist.Node{Name: "old"}, 0, nil)
 		b.NotifyPingComplete(&memberlist.Node{Name: "odd"}, 0, []byte("text"))
-		if len(b.heard) != 3 {
-			t.Errorf("%d clocks are known, want 3", len(b.heard))
+		if len(b.readings) != 3 {
+			t.Errorf("%d clocks are known, want 3", len(b.readings))
 		}
-		for i := range 2 * mostKept {
+		for i := range 2 * maxReadings {
 			hear(fmt.Sprint(i), 0)
 		}
-		if len(b.heard) != mostKept {
-			t.Errorf("%d clocks are kept", len(b.heard))
+		if len(b.readings) != maxReadings {
+			t.Errorf("%d clocks are kept", len(b.readings))
 		}
 		time.Sleep(validFor + time.Second)
-		if d := b.Behind(); d != 0 || len(b.heard) != 0 {
-			t.Errorf("of long ago: %v, %d", d, len(b.heard))
+		if d := b.Behind(); d != 0 || len(b.readings) != 0 {
+			t.Errorf("of long ago: %v, %d", d, len(b.readings))
 		}
 	})
 }
