@@ -13,14 +13,15 @@ import (
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
 
-// Cluster is the cluster that a budget can take part in; *gossip.Cluster implements it.
-// Nil, or a nil pointer, means that the budget works alone.
+// Cluster is the cluster that a budget can take part in; *gossip.Cluster implements it. Nil, or a
+// nil pointer, means that the budget is standalone.
 type Cluster = coord.Cluster
 
 // BudgetConfig configures a Budget. If a field has a default, zero means the default and a
 // negative number means none.
 //
-// Two settings state a hard limit for the whole fleet, which also covers failover to other endpoints:
+// Two settings state a hard limit for the whole fleet, which also covers failover to other
+// endpoints:
 //
 //	BudgetConfig{Ratio: 0.1, Stipend: -1} // at most 10 % of the calls
 //	BudgetConfig{PerSecond: 50}           // at most 50 retries a second
@@ -31,63 +32,64 @@ type BudgetConfig struct {
 	Service string
 
 	// Cluster makes this a part of one budget for all replicas of the program; see Budget. The
-	// cluster also empties it when it restricts calls to the service.
+	// cluster also empties the budget when it restricts calls to the service.
 	Cluster Cluster
 
 	// Ratio is how many retries each first attempt earns. The default is 0.1.
 	//
-	// With a Cluster, and in a failover.Group, each call that succeeds pays for one and a half
-	// retries more. That is not so if you set Ratio, Burst or MaxMembers, because what you set
-	// is a limit. The Stipend still comes in addition, unless it is negative.
+	// With a Cluster, and in a failover.Group, each successful call earns another 1.5 retries.
+	// Setting Ratio, Burst or MaxMembers turns that off, because these state a limit. The base rate
+	// (Stipend) is still added, unless it is negative.
 	Ratio float64
 
-	// MaxRatio is the most that a call can earn, what its success pays included. The default is
-	// 3, or Ratio if either Ratio or MaxMembers is set. A negative value means that successes pay
-	// nothing.
+	// MaxRatio is the most that a call can earn, including the credit for its success. The default
+	// is 3, or Ratio if either Ratio or MaxMembers is set. A negative value means that successes
+	// earn nothing.
 	MaxRatio float64
 
 	// Burst is the maximum number of tokens in the budget, and the number it starts with. A
 	// negative value means that the budget starts empty and holds at most one token.
 	//
-	// The default is 20 where calls that succeed pay for retries, and 10 for a budget without a
-	// Cluster, because a client must be able to retry its first calls. Otherwise it is lower,
-	// because bursts add up over the members: the maximum is 2, and the budget starts with 1.
-	// Among more than 100 members the maximum is the number of first attempts per second,
-	// but at least 1 and at most 2. Until this member has met another one, it has
+	// The default is 20 if successes earn tokens, and 10 for a budget without a Cluster, because a
+	// client must be able to retry its first calls. Otherwise it is lower, because bursts add up
+	// over the members: the maximum is 2, and the budget starts with 1. Among more than 100 members
+	// the maximum is the number of first attempts per second, but at least 1 and at most 2. Until
+	// this member has met another one, it uses the default for a budget without a Cluster, unless
+	// MaxMembers is set.
 	// the default without a Cluster, unless MaxMembers is set.
 	//
 	// A Burst that you set applies to each member, so the fleet's burst then grows with its size.
 	Burst float64
 
-	// Stipend is the number of tokens per second that all members together receive in
-	// addition, so that services with too little traffic to earn tokens can retry too. Each
-	// member creates its share. The default is 10 per second.
+	// Stipend is the base retry rate: the number of tokens per second that all members together
+	// receive regardless of traffic, so that services with too little traffic to earn tokens can
+	// retry too. Each member adds its share. The default is 10 per second.
 	//
-	// If MaxMembers is set, the share is Stipend / MaxMembers, and the limit holds in any
-	// network partition (strict mode).
+	// If MaxMembers is set, the share is Stipend / MaxMembers, and the limit holds in any network
+	// partition (strict mode).
 	//
-	// Otherwise the share is Stipend divided by the largest number of members in the last
-	// 10 minutes, but at most half of the member's own rate of first attempts, and nothing
-	// in a member's first 5 seconds (elastic mode). If a partition lasts longer than 10
-	// minutes, each side then creates the whole Stipend. A member that has lost all others
-	// keeps its last share. Without a Cluster there is a stipend only if MaxMembers is set.
+	// Otherwise the share is Stipend divided by the largest number of members in the last 10
+	// minutes, but at most half of the member's own rate of first attempts, and nothing in a
+	// member's first 5 seconds (elastic mode). If a partition lasts longer than 10 minutes, each
+	// side gets the whole base rate. A member that has lost all others keeps its last share.
+	// Without a Cluster there is a base rate only if MaxMembers is set.
 	Stipend float64
 
-	// MaxMembers is the largest number of members that the cluster can have, or 0 if
-	// unknown. If it is set, the limit on the stipend holds in any partition.
+	// MaxMembers is the largest number of members that the cluster can have, or 0 if unknown. If it
+	// is set, the limit on the base rate holds in any partition.
 	MaxMembers int
 
-	// PerSecond is the most retries a second that all members together make, however many
-	// tokens they have earned. A fifth of it may be spent at once. The default is no such limit.
-	// A member that cannot reach the stewards keeps to an equal part of it.
+	// PerSecond is the most retries per second that all members together make, however many tokens
+	// they have earned. A fifth of it may be spent at once. The default is no such limit. A member
+	// that cannot reach the aggregators keeps to an equal share of it.
 	PerSecond float64
 
-	// Hooks are called when the budget is made, and when tokens move.
+	// Hooks are called when the budget is created, and when tokens move.
 	Hooks BudgetHooks
 }
 
-// Validate reports all faults of the configuration at once: a *ConfigError for each, joined
-// by errors.Join.
+// Validate reports all problems of the configuration at once: a *ConfigError for each, joined by
+// errors.Join.
 func (c BudgetConfig) Validate() error {
 	var faults []error
 	bad := func(field, format string, args ...any) {
@@ -113,30 +115,31 @@ func (c BudgetConfig) Validate() error {
 	return errors.Join(faults...)
 }
 
-// Budget limits the retries to one service: first attempts and calls that succeed earn tokens, and retries spend
-// them. It is safe for concurrent use. A nil *Budget allows every retry.
+// Budget is a retry budget: a token bucket that limits the retries to one service, to prevent retry
+// storms. First attempts and successful calls earn tokens, and retries spend them. It is safe for
+// concurrent use. A nil *Budget allows every retry.
 //
-// A token pays for one retry. If the budget holds less than one token, it allows a retry
-// with a probability equal to its balance. It then goes into debt, by at most one token,
-// and new tokens repay the debt first. A client with little traffic can therefore retry now
-// and then, and still, over any period of time
+// A retry costs one token. If the budget holds less than one, it allows a retry with a probability
+// equal to its balance. It then goes into debt, by at most one token, and new tokens repay the debt
+// first. A client with little traffic can therefore retry occasionally, and over any period
 //
-//	retries <= Ratio * first attempts + 1.5 * successes + stipend + Burst + 1
+//	retries <= Ratio * first attempts + 1.5 * successes + base rate * seconds + Burst + 1
 //
-// where the successes count only if they pay; see BudgetConfig.Ratio. So where one call in two fails all may be retried, and where
-// hardly anything succeeds there are hardly any retries.
+// Successes count only if they earn tokens; see BudgetConfig.Ratio. Every failure can then be
+// retried at a 50 % error rate, and few in a total outage.
 //
-// A retry within another retry of the same process costs two tokens, and the first attempt there one.
+// If a call is made within another retry of the same process, its first attempt costs one token,
+// and each retry two.
 //
 // In a cluster the replicas of a program pool their tokens, so the formula holds for their sum with
-// one burst of about 16, and a member can spend what others have earned. A retry for which its
-// process has no token asks the stewards after its backoff, which takes one round trip. If they do
-// not answer within 250 ms, the process falls back to its own bucket. No retry is paid for while the
-// shared circuit breakers of all endpoints are open.
+// one burst of about 16, and a member can spend what others have earned. If a process has no token
+// for a retry, it asks the aggregators after the backoff delay, which takes one round trip. If they
+// do not respond within 250 ms, the process falls back to its own bucket. No retry is paid for
+// while the shared circuit breakers of all endpoints are open.
 type Budget struct {
 	service     string
 	shared      coord.Service
-	account     *budget.Account
+	budget      *budget.Account
 	coordinator coord.Coordinator
 	reports     bool // it has a cluster, to which Do and Value report their attempts
 	latency     quantile.Median
@@ -145,8 +148,8 @@ type Budget struct {
 
 type budgetKey struct{}
 
-// NewBudget returns a new budget or, in a cluster, the one that this process already has
-// for the service. It panics if c.Validate reports a fault.
+// NewBudget returns a new budget or, in a cluster, the one that this process already has for the
+// service. It panics if c.Validate reports a problem.
 func NewBudget(c BudgetConfig) *Budget {
 	if err := c.Validate(); err != nil {
 		panic(err)
@@ -157,7 +160,7 @@ func NewBudget(c BudgetConfig) *Budget {
 		made = true
 		return newBudget(c, shared)
 	}).(*Budget)
-	b.shared.Attach(budget.AccountKey{}, func() any { return b.account }) // for the cluster's driver
+	b.shared.Attach(budget.AccountKey{}, func() any { return b.budget }) // for the cluster's driver
 	if f := c.Hooks.Made; f != nil && made {
 		f(c.Service, b)
 	}
@@ -166,7 +169,7 @@ func NewBudget(c BudgetConfig) *Budget {
 
 func newBudget(c BudgetConfig, shared coord.Service) *Budget {
 	rules := budget.Rules{Ratio: c.Ratio, MaxRatio: c.MaxRatio, Burst: c.Burst, Stipend: c.Stipend, MaxMembers: c.MaxMembers, PerSecond: max(c.PerSecond, 0)}
-	b := &Budget{service: c.Service, shared: cmp.Or[coord.Service](shared, coord.Nobody), account: budget.NewAccount(clock.Now(), rules, shared)}
+	b := &Budget{service: c.Service, shared: cmp.Or[coord.Service](shared, coord.Nobody), budget: budget.NewAccount(clock.Now(), rules, shared)}
 	b.coordinator, b.reports = coord.CoordinatorOf(b.shared), shared != nil
 	hook := func(f func(string, float64)) func(budget.Tokens) {
 		if f == nil {
@@ -174,28 +177,28 @@ func newBudget(c BudgetConfig, shared coord.Service) *Budget {
 		}
 		return func(t budget.Tokens) { f(b.service, t.Float()) }
 	}
-	b.account.Burned, b.account.Lent, b.account.Borrowed = hook(c.Hooks.Burned), hook(c.Hooks.Lent), hook(c.Hooks.Borrowed)
+	b.budget.Burned, b.budget.Lent, b.budget.Borrowed = hook(c.Hooks.Burned), hook(c.Hooks.Lent), hook(c.Hooks.Borrowed)
 	b.shared.TellBudget(rules.Values(coord.ValuesOf("budget")), b.Stats)
 	return b
 }
 
-// ledger returns what decides about the tokens, or nil if there is no budget.
-func (b *Budget) ledger() *budget.Account {
+// core returns the internal budget that makes the decisions, or nil if b is nil.
+func (b *Budget) core() *budget.Account {
 	if b == nil {
 		return nil
 	}
-	return b.account
+	return b.budget
 }
 
-// denied tells the cluster that the budget could not pay for a retry.
-func (b *Budget) denied(to Route) {
+// reportDenied reports to the cluster that the budget could not pay for a retry.
+func (b *Budget) reportDenied(to Route) {
 	if b != nil && to.Mode != ModeNone {
 		b.shared.Denied(to.Endpoint)
 	}
 }
 
-// held tells the cluster of a retry that was not made because none are allowed.
-func (b *Budget) held(to Route) {
+// reportRetriesOff reports to the cluster a retry that was skipped because retries are off.
+func (b *Budget) reportRetriesOff(to Route) {
 	if b != nil && to.Endpoint != "" {
 		b.shared.Held(to.Endpoint)
 	}
@@ -225,14 +228,15 @@ func (b *Budget) Tokens() float64 {
 	if b == nil {
 		return math.Inf(1)
 	}
-	return b.account.Tokens(clock.Now())
+	return b.budget.Tokens(clock.Now())
 }
 
-// Hard reports whether the budget states an upper limit for all retries; see BudgetConfig. An attempt
-// at another endpoint then needs a token too, if the attempt before it has reached a server.
-func (b *Budget) Hard() bool { return b != nil && b.account.Hard() }
+// Hard reports whether the budget states an upper limit for all retries; see BudgetConfig. An
+// attempt at another endpoint then needs a token too, if the attempt before it has reached a
+// server.
+func (b *Budget) Hard() bool { return b != nil && b.budget.Hard() }
 
-// Service returns the name of the service that the budget was made for.
+// Service returns the name of the service that the budget was created for.
 func (b *Budget) Service() string {
 	if b == nil {
 		return ""
@@ -255,9 +259,9 @@ func (b *Budget) observe(latency time.Duration) {
 	}
 }
 
-// slow returns the estimate of how long the slowest first attempts by Do and Value take,
-// for hedging.
-func (b *Budget) slow() *quantile.P95 {
+// tailLatency returns the estimate of the 95th percentile latency of first attempts by Do and
+// Value, which sets the hedge delay.
+func (b *Budget) tailLatency() *quantile.P95 {
 	if b == nil {
 		return nil
 	}

@@ -145,7 +145,7 @@ func TestTokenComesBackWhenTheWaitIsCancelled(t *testing.T) {
 	})
 }
 
-func TestStipend(t *testing.T) {
+func TestBaseRate(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		config  retry.BudgetConfig
@@ -183,8 +183,8 @@ func TestStipend(t *testing.T) {
 	}
 }
 
-// TestVerdictEmptiesTheBudget checks that a verdict empties the bucket, and that no stipend
-// is minted for the time in trouble.
+// TestVerdictEmptiesTheBudget checks that a verdict empties the bucket, and that the base rate adds
+// nothing while retries are off.
 func TestVerdictEmptiesTheBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := newCluster()
@@ -216,9 +216,9 @@ func TestVerdictEmptiesTheBudget(t *testing.T) {
 	})
 }
 
-// TestDoHeedsTheVerdict checks that Do does not retry while the cluster has turned retries
-// off for every endpoint.
-func TestDoHeedsTheVerdict(t *testing.T) {
+// TestDoObeysTheVerdict checks that Do does not retry while the cluster has turned retries off for
+// every endpoint.
+func TestDoObeysTheVerdict(t *testing.T) {
 	cl := newCluster()
 	a, b := cl.Service.Endpoint("a"), cl.Service.Endpoint("b")
 	p := retry.Policy{MaxAttempts: 3, BaseDelay: -1, Budget: retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl, Ratio: 10, Burst: 50})}
@@ -240,9 +240,9 @@ func TestDoHeedsTheVerdict(t *testing.T) {
 	}
 }
 
-// TestBudgetsMadeAreToldOf checks that the hook Made is called once for each budget,
-// however often NewBudget returns it.
-func TestBudgetsMadeAreToldOf(t *testing.T) {
+// TestMadeHook checks that the hook Made is called once for each budget, however often NewBudget
+// returns it.
+func TestMadeHook(t *testing.T) {
 	var told []*retry.Budget
 	c := retry.BudgetConfig{Service: "svc", Hooks: retry.BudgetHooks{Made: func(service string, b *retry.Budget) {
 		if service != "svc" || b.Tokens() <= 0 {
@@ -258,9 +258,9 @@ func TestBudgetsMadeAreToldOf(t *testing.T) {
 	}
 }
 
-// TestSuccessesPay checks how many retries a call that succeeds pays for, itself a first attempt, and that what the user sets is a
-// hard limit.
-func TestSuccessesPay(t *testing.T) {
+// TestSuccessesEarnTokens checks how many tokens a successful first attempt earns, and that the
+// user's settings are a hard limit.
+func TestSuccessesEarnTokens(t *testing.T) {
 	for _, tc := range []struct {
 		config retry.BudgetConfig
 		earns  float64

@@ -26,7 +26,7 @@ func fields(err error) (names []string) {
 	return names
 }
 
-func TestPolicyFaults(t *testing.T) {
+func TestPolicyValidate(t *testing.T) {
 	for _, tc := range []struct {
 		policy retry.Policy
 		want   []string
@@ -46,7 +46,7 @@ func TestPolicyFaults(t *testing.T) {
 	}
 }
 
-func TestBudgetFaults(t *testing.T) {
+func TestBudgetConfigValidate(t *testing.T) {
 	long := strings.Repeat("x", 65)
 	for _, tc := range []struct {
 		config retry.BudgetConfig

@@ -10,24 +10,24 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/causechain"
 )
 
-// ErrBudgetExhausted is among the causes of an Error if the call wanted to retry but the
-// budget had no token for it.
-// A default budget also gives hardly any after a timeout while calls that time out do so again.
+// ErrBudgetExhausted is among the causes of an Error if the call wanted to retry but the budget had
+// no token for it. A default budget also denies most retries after a timeout while recent ones have
+// timed out too.
 var ErrBudgetExhausted = errors.New("retry: budget exhausted: retries are limited to a share of all calls")
 
-// ErrRetriesOff is among the causes of an Error if retries are turned off: by the cluster,
-// because the endpoint is in trouble and retries would not help, or by an operator.
+// ErrRetriesOff is among the causes of an Error if retries are turned off: by the cluster, because
+// the endpoint is failing and retries would not help, or by an operator.
 var ErrRetriesOff = errors.New("retry: the cluster or an operator has turned retries off")
 
 // ErrSuperseded is the cause with which the context of an attempt ends when the other
 // attempt of a hedged call has decided the call (see Hedge). It counts as a cancellation.
 // Calls never return it.
-var ErrSuperseded = fmt.Errorf("retry: this attempt is not needed any more, since a parallel one has ended the call: %w", context.Canceled)
+var ErrSuperseded = fmt.Errorf("retry: attempt superseded by a parallel attempt that has ended the call: %w", context.Canceled)
 
 var (
-	errNoTime = fmt.Errorf("retry: the deadline leaves no time for another attempt and the wait before it: %w", context.DeadlineExceeded)
-	errFutile = fmt.Errorf("%w, and calls that time out have lately done so again", ErrBudgetExhausted)
-	errPushed = fmt.Errorf("retry: the endpoint asked for a pause in retries, which leaves no time for another attempt before the deadline: %w", context.DeadlineExceeded)
+	errNoTime           = fmt.Errorf("retry: the deadline leaves no time for another attempt and the wait before it: %w", context.DeadlineExceeded)
+	errRepeatedTimeouts = fmt.Errorf("%w; retries after timeouts are suppressed because recent ones also timed out", ErrBudgetExhausted)
+	errSharedPause      = fmt.Errorf("retry: the endpoint asked for a pause in retries, which leaves no time for another attempt before the deadline: %w", context.DeadlineExceeded)
 )
 
 // Error is what Do returns if it has made at least one attempt and none succeeded.
@@ -37,25 +37,26 @@ type Error struct {
 	Attempts int
 	// Err is the error of the last attempt.
 	Err error
-	// Stop says why there was no further attempt: ErrBudgetExhausted, ErrRetriesOff, a
-	// refusal by a breaker, a diversion (see package failover), the deadline, a requested
-	// wait above Policy.MaxRetryAfter, or the caller's cancellation. It is nil if the call
-	// has used all its attempts, if Err is not worth a retry, or if Err already says the
-	// same.
+	// Stop is the reason why there was no further attempt: ErrBudgetExhausted, ErrRetriesOff, a
+	// refusal by a breaker, a diversion (see package failover), the deadline, a requested delay
+	// above Policy.MaxRetryAfter, or the caller's cancellation. It is nil if the call has used all
+	// its attempts, if Err is not retryable, or if Err already matches it.
 	Stop error
 	// Endpoint is the name of the endpoint that Err comes from. It is set if a failover.Group made
 	// the call, and empty otherwise.
 	Endpoint string
-	// Waited says how long the call waited in the queue of a failover.Group, and why.
+	// Waited is how long the call waited in the queue of a failover.Group, and why.
 	Waited QueueWait
-	// Earlier is set if a timeout, a cancellation or the rejection of a call within it has ended the last attempt.
-	// It is the error of the latest attempt that has failed for another reason, or nil if there was none.
+	// Earlier is set if the last attempt was ended by a timeout, a cancellation or the rejection of
+	// a nested call. It is the error of the latest attempt that failed for another reason, or nil
+	// if there was none.
 	Earlier error
 }
 
-// Because returns the services for which the last attempt failed, as its answer said: the one that the endpoint called,
-// then the one that that called, and so on. Of two calls it is the first. It returns nil if the answer did not say; see
-// retryhttp.Internal. The text of the error has it too.
+// Because returns the cause chain that the last attempt's response reported: the failed service
+// that the endpoint called, then the service that this one called, and so on. If the response
+// reported two chains, it returns the first, and if none, nil; see retryhttp.Internal. The text of
+// the error includes the chain.
 func (e *Error) Because() []string { return causechain.Services(attempts.MarkOf(e.Err).Because) }
 
 func (e *Error) Error() string {
@@ -99,14 +100,14 @@ func (e *Error) Unwrap() []error {
 // and conclude that the whole call was never sent.
 func (e *Error) NotSent() bool { return false }
 
-// Pushback returns 0: a failed call asks nobody to wait, even if its attempts were asked to
-// (see After). Without this method, a breaker around a function that makes this call would
-// find the request of the inner endpoint and take it for one of its own endpoint. This is
-// why a breaker belongs inside the retry loop, around each attempt.
+// Pushback returns 0: a failed call requests no delay, even if its attempts were asked for one (see
+// After). Without this method, a breaker around a function that makes this call would attribute the
+// inner endpoint's request to its own endpoint. This is why a breaker belongs inside the retry
+// loop, around each attempt.
 func (e *Error) Pushback() time.Duration { return 0 }
 
-// Timeout reports whether the last attempt timed out or the deadline ended the call. A
-// *url.Error around this error calls it to answer its own Timeout.
+// Timeout reports whether the last attempt timed out or the deadline ended the call. The Timeout
+// method of a *url.Error that wraps this error calls it.
 func (e *Error) Timeout() bool { return timeout(e.Err) || timeout(e.Stop) }
 
 func timeout(err error) bool {
@@ -114,23 +115,25 @@ func timeout(err error) bool {
 	return errors.As(err, &t) && t.Timeout()
 }
 
-// Temporary reports whether the error of the last attempt says that it is temporary. Many clients look for that in a *url.Error
-// before they send a request again.
+// Temporary reports whether the error of the last attempt is temporary. Many clients check that on
+// a *url.Error before they send a request again.
 func (e *Error) Temporary() bool {
 	var t interface{ Temporary() bool }
 	return errors.As(e.Err, &t) && t.Temporary()
 }
 
-// NotSent reports whether a call that ended with err has sent nothing, because a breaker, the cluster, a window or a quota refused
-// it, or because net/http found the request invalid. It is false if there was an attempt, and for nil.
+// NotSent reports whether a call that ended with err has sent nothing, because a breaker, the
+// cluster, a concurrency limit or a quota refused it, or because net/http found the request
+// invalid. It is false if there was an attempt, and for nil.
 //
-// Once a breaker, a group or a quota has run your function, it is false even if that function returns the rejection of
-// another call. For joined errors it is true only if it is true for all of them.
+// Once a breaker, a group or a quota has run your function, it is false even if that function
+// returns the rejection of another call. For joined errors it is true only if it is true for all of
+// them.
 func NotSent(err error) bool { return attempts.NotSent(err) }
 
-// Permanent marks an error as not worth a retry. The result unwraps to err; Permanent(nil)
-// is nil. Only the retry loop that runs the attempt heeds the mark. A loop around the whole
-// call ignores marks inside the *Error that the call returned.
+// Permanent marks an error as not retryable. The result unwraps to err; Permanent(nil) is nil. Only
+// the retry loop that runs the attempt obeys the mark. A loop around the whole call ignores marks
+// inside the *Error that the call returned.
 func Permanent(err error) error {
 	if err == nil {
 		return nil
@@ -138,15 +141,15 @@ func Permanent(err error) error {
 	return &markedError{err: err, after: -1}
 }
 
-// After marks an error as the server's request to wait for d before a retry (Retry-After,
-// or gRPC's retry pushback). The next attempt then comes after d at the earliest; if d
-// exceeds Policy.MaxRetryAfter, there is none. A negative d means that the server wants no
-// retry at all, which is passed on to the tier above (see Discouraged). The result unwraps
-// to err; After(nil, d) is nil.
+// After marks an error as the server's request to wait for d before a retry (Retry-After, or gRPC's
+// retry pushback). The next attempt then comes after d at the earliest; if d exceeds
+// Policy.MaxRetryAfter, there is none. A negative d means that the server wants no retry, which is
+// passed on to this service's own caller (see Discouraged). The result unwraps to err; After(nil,
+// d) is nil.
 //
-// In a cluster, the breaker around the attempt tells the other members of the request. Once
-// two members have received one within 5 s, all members pause their retries (see
-// Route.Pushback). A breaker around the whole call does not see the request (see
+// In a cluster, the breaker around the attempt reports the request to the other members. Once two
+// members have received one within 5 s, all members pause their retries to the endpoint; first
+// attempts do not wait. A breaker around the whole call does not see the request (see
 // Error.Pushback).
 func After(err error, d time.Duration) error {
 	if err == nil {
@@ -167,9 +170,8 @@ func (e *markedError) Unwrap() error { return e.err }
 // Marked returns the error without the mark; see attempts.Bare.
 func (e *markedError) Marked() error { return e.err }
 
-// Pushback returns how long the server wants retries to wait, or 0 or less if it did not
-// ask for a wait. A mark that the error is not worth a retry does not hide such a request
-// in the error below it.
+// Pushback returns how long the server wants retries to wait, or 0 or less if it did not request a
+// delay. A Permanent mark does not hide such a request in the error that it wraps.
 func (e *markedError) Pushback() time.Duration {
 	if wait, ok := attempts.Pushback(e.err); ok && e.after < 0 {
 		return wait
@@ -177,18 +179,47 @@ func (e *markedError) Pushback() time.Duration {
 	return e.after
 }
 
-// refusesRetries reports whether a server has asked for no retry at all (see After). That
-// may also be a server that the attempt itself has called: where a retry is useless there,
-// it is useless here.
+// refusesRetries reports whether a server has asked for no retry (see After). That may also be the
+// server of a nested call: if a retry is useless there, it is useless here.
 func refusesRetries(err error) bool {
 	m, ok := errors.AsType[*markedError](err)
 	return ok && (m.pushback || refusesRetries(m.err))
 }
 
-// ConfigError describes one fault of a Policy or BudgetConfig.
+// ConfigError describes one problem of a Policy or BudgetConfig.
 type ConfigError struct {
-	Field   string // name of the faulty field
+	Field   string // name of the invalid field
 	Problem string // what is wrong, and what would be right
 }
 
 func (e *ConfigError) Error() string { return "retry: " + e.Field + " " + e.Problem }
+
+// classify returns the delay that the server has requested, and whether err is retryable.
+func (p *Policy) classify(err error) (retryAfter time.Duration, ok bool) {
+	if retryAfter, ok = p.classifyByMarks(err); !ok || p.Retryable != nil && !p.Retryable(err) {
+		return 0, false
+	}
+	return retryAfter, true
+}
+
+// classifyByMarks is like classify, but considers only the marks of Permanent and After.
+func (p *Policy) classifyByMarks(err error) (retryAfter time.Duration, ok bool) {
+	if m, ok := attempts.Within[*markedError](err); ok {
+		retryAfter = m.after
+	}
+	return retryAfter, retryAfter >= 0 && !refusesRetries(err)
+}
+
+// contextError returns the error for a caller's context that has ended. It matches ctx.Err(), by
+// which callers tell a cancellation from a timeout, and also the cause if that is a different
+// error.
+func contextError(ctx context.Context) error {
+	err, cause := ctx.Err(), context.Cause(ctx)
+	if err == nil { // ctx itself has not ended, but attempts.End has
+		return context.Canceled
+	}
+	if errors.Is(cause, err) {
+		return cause
+	}
+	return fmt.Errorf("%w: %w", err, cause)
+}

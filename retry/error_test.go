@@ -46,8 +46,8 @@ func TestErrorShowsTheLastErrorAndTheStop(t *testing.T) {
 	}
 }
 
-// TestCancelledBecauseOfAnother checks that a call counts as sent if the refusal of another one is the cause with which it
-// was cancelled, and that its own refusal still means that it was not sent.
+// TestCancelledBecauseOfAnother checks that a call counts as sent if the refusal of another one is
+// the cause with which it was cancelled, and that its own refusal still means that it was not sent.
 func TestCancelledBecauseOfAnother(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	err := retry.Do(ctx, retry.Policy{}, func(ctx context.Context) error {
@@ -146,7 +146,7 @@ func TestValueIsTheLastAttempts(t *testing.T) {
 	}
 }
 
-func TestPanicGoesOn(t *testing.T) {
+func TestPanicPropagates(t *testing.T) {
 	defer func() {
 		if got := recover(); got != "boom" {
 			t.Errorf("recovered %v", got)

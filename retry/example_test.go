@@ -30,6 +30,53 @@ func ExampleDo_permanent() {
 	// Output: failed after 1 attempt: no such account
 }
 
+// A server's Retry-After sets the minimum delay. If it exceeds MaxRetryAfter, the call ends at
+// once.
+func ExampleAfter() {
+	policy := retry.Policy{MaxRetryAfter: time.Second}
+	err := retry.Do(context.Background(), policy, func(ctx context.Context) error {
+		return retry.After(errors.New("too many requests"), time.Minute)
+	})
+	var e *retry.Error
+	errors.As(err, &e)
+	fmt.Println(e.Attempts, e.Err)
+	// Output: 1 too many requests
+}
+
+// A Policy sets the number of attempts, their timeout, the backoff, and which errors are retried.
+func ExamplePolicy() {
+	errBusy := errors.New("busy")
+	policy := retry.Policy{
+		MaxAttempts:    4,
+		AttemptTimeout: time.Second,
+		BaseDelay:      time.Millisecond,
+		MaxDelay:       10 * time.Millisecond,
+		Retryable:      func(err error) bool { return errors.Is(err, errBusy) },
+	}
+	for _, failure := range []error{errBusy, errors.New("invalid request")} {
+		fmt.Println(retry.Do(context.Background(), policy, func(ctx context.Context) error { return failure }))
+	}
+	// Output:
+	// failed after 4 attempts: busy
+	// failed after 1 attempt: invalid request
+}
+
+func ExampleHooks() {
+	policy := retry.Policy{BaseDelay: time.Millisecond}
+	policy.Hooks.AttemptEnd = func(ctx context.Context, a retry.Attempt, err error) {
+		fmt.Println("attempt", a.Number, "ended with", err)
+	}
+	_ = retry.Do(context.Background(), policy, func(ctx context.Context) error {
+		if retry.Previous(ctx) == 0 {
+			return errors.New("connection reset")
+		}
+		return nil
+	})
+	// Output:
+	// attempt 1 ended with connection reset
+	// attempt 2 ended with <nil>
+}
+
 func ExampleValue() {
 	greeting, err := retry.Value(context.Background(), retry.Policy{}, func(ctx context.Context) (string, error) {
 		return "hello", nil
@@ -60,8 +107,8 @@ func ExampleNewBudget() {
 	// 1 true
 }
 
-// If the first attempt takes long, the call sends a second one beside it and takes the
-// answer that comes first.
+// If the first attempt is slow, the call sends a second one in parallel, and takes the first
+// success.
 func ExampleHedge() {
 	policy := retry.Policy{
 		Budget: retry.NewBudget(retry.BudgetConfig{Service: "search"}),

@@ -8,31 +8,31 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/quantile"
 )
 
-// Hedge makes a call send a second attempt while its first one is still running. The call
-// takes the first success. It cancels the other attempt, with ErrSuperseded as the cause,
-// and returns once both have ended. If one attempt fails, the call waits for the other,
-// unless the error is not worth another attempt: such an error ends the call.
+// Hedge makes a call send a second attempt while its first one is still running. The call takes the
+// first success. It cancels the other attempt, with ErrSuperseded as the cause, and returns once
+// both have ended. If one attempt fails, the call waits for the other, unless the error is not
+// retryable: such an error ends the call.
 //
-// Only the first attempt of a call can have a hedge beside it. The hedge counts towards
-// MaxAttempts as attempt 2, and costs a token of the Budget like a retry. No hedge is sent
-// if the budget has no token, if too little time is left before the deadline, or while the
-// cluster restricts retries in any way. The call then goes on without one.
+// Only the first attempt of a call can be hedged. The hedge counts towards MaxAttempts as attempt
+// 2, and costs a token of the Budget like a retry. No hedge is sent if the budget has no token, if
+// too little time is left before the deadline, or while the cluster restricts retries in any way.
+// The call then continues without one.
 //
-// If both attempts succeed, the value that comes second is discarded, and closed if it is
-// an io.Closer. The contexts of both attempts end with the call at the latest, so the value
-// that fn returns must not depend on its context.
+// If both attempts succeed, the second value is discarded, and closed if it is an io.Closer. The
+// contexts of both attempts end with the call at the latest, so the value that fn returns must not
+// depend on its context.
 type Hedge struct {
-	// Delay is how long the first attempt runs alone. Zero means the 95th percentile of the
-	// latency of first attempts, but at least 1 ms. A failover.Group measures that for each
-	// endpoint, Do and Value for each Budget; without a Budget, they then send no hedge.
-	// There is none either until 65 first attempts have succeeded.
+	// Delay is how long the first attempt runs before the hedge is sent. Zero means the 95th
+	// percentile of the latency of first attempts, but at least 1 ms. A failover.Group measures
+	// that for each endpoint, and Do and Value for each Budget. There is no estimate, and so no
+	// hedge, without a Budget or until 65 first attempts have succeeded.
 	Delay time.Duration
 }
 
 const shortestDelay = time.Millisecond // timers are too coarse for less
 
-// after returns how long the first attempt runs alone, or 0 if there is to be no hedge.
-func (h *Hedge) after(tail *quantile.P95) time.Duration {
+// delay returns how long the first attempt runs before the hedge, or 0 if there is to be none.
+func (h *Hedge) delay(tail *quantile.P95) time.Duration {
 	switch {
 	case h.Delay != 0:
 		return max(h.Delay, 0)
@@ -48,8 +48,7 @@ func WithoutHedge(ctx context.Context) context.Context {
 	return attempts.With(ctx, func(t *attempts.Terms) { t.Unhedged = true })
 }
 
-// MayHedge reports whether the current attempt may have a hedge beside it, in which case a
-// race has to run it.
+// MayHedge reports whether the current attempt may be hedged, in which case Hedged must run it.
 func (c *Call) MayHedge(ctx context.Context) bool { return c.policy.Hedge != nil && c.mayHedge(ctx) }
 
 func (c *Call) mayHedge(ctx context.Context) bool {

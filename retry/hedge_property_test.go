@@ -11,7 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestHedgedCallsKeepTheBooks checks hedged calls whose attempts take random times and end
+// TestHedgedCallAccounting checks hedged calls whose attempts take random times and end
 // at random:
 //
 //   - No attempt outlives its call (see play).
@@ -19,7 +19,7 @@ import (
 //   - The error counts the attempts that were sent, and a successful attempt makes the call
 //     succeed.
 //   - ErrSuperseded is never returned.
-func TestHedgedCallsKeepTheBooks(t *testing.T) {
+func TestHedgedCallAccounting(t *testing.T) {
 	ends := []error{nil, errDown, retry.Permanent(errDown), refusal{}, deaf{}, deaf{errDown}}
 	rapid.Check(t, func(rt *rapid.T) {
 		steps := make([]step, 4)

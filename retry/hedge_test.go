@@ -271,8 +271,9 @@ func TestNoHedge(t *testing.T) {
 	}
 }
 
-// Below a retry the first attempt costs a token, and the hedge two.
-func TestHedgeBelowARetryCostsDouble(t *testing.T) {
+// TestHedgeWithinARetryCostsDouble checks that, within a retry, the first attempt costs a token,
+// and the hedge two.
+func TestHedgeWithinARetryCostsDouble(t *testing.T) {
 	for previous, want := range []float64{3, 1} {
 		synctest.Test(t, func(t *testing.T) {
 			b := retry.NewBudget(retry.BudgetConfig{Ratio: -1, Burst: 4})

@@ -8,8 +8,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/quantile"
 )
 
-// Tail estimates how long the slowest first attempts take: the 95th percentile of their
-// latency. The zero Tail is ready to use.
+// Tail estimates the 95th percentile of the latency of first attempts. The zero Tail is ready to
+// use.
 //
 // Deprecated: Do, Value and failover.Group keep it for you.
 type Tail = quantile.P95
@@ -19,41 +19,41 @@ type Tail = quantile.P95
 // Deprecated: set Policy.Hedge, and Do, Value and failover.Group do this for you.
 func Hedged[T any](ctx context.Context, c *Call, tail *Tail, to func() Route, run func(context.Context, *Call) (T, error)) (v T, hedge bool, err error) {
 	var got [2]struct { // by the number of the attempt
-		v    T
-		well bool
+		v  T
+		ok bool
 	}
-	var seen any
-	defer func() { // after a panic nobody sees either value
+	var returned any
+	defer func() { // after a panic, the caller gets neither value
 		for i := range got {
-			if got[i].well {
-				discard(got[i].v, seen)
+			if got[i].ok {
+				discard(got[i].v, returned)
 			}
 		}
 	}()
 	hedge, err = c.hedged(ctx, tail, to, func(ctx context.Context, c *Call) (err error) {
-		mine := &got[c.Number()-1]
-		mine.v, err = run(ctx, c)
-		mine.well = err == nil
+		result := &got[c.Number()-1]
+		result.v, err = run(ctx, c)
+		result.ok = err == nil
 		return err
 	})
-	counts, other := &got[0], &got[1]
+	winner, other := &got[0], &got[1]
 	if hedge {
-		counts, other = other, counts
+		winner, other = other, winner
 	}
-	if counts.well = false; other.well {
-		seen = counts.v
+	if winner.ok = false; other.ok {
+		returned = winner.v
 	}
-	return counts.v, hedge, err
+	return winner.v, hedge, err
 }
 
-// discard closes a value that nobody will see. It leaves alone nil, and the value that the
-// caller does see.
-func discard(v, seen any) {
+// discard closes a value that the caller will not get, unless it is nil or is the same as the
+// returned value.
+func discard(v, returned any) {
 	c, ok := v.(io.Closer)
 	if !ok {
 		return
 	}
-	if p := reflect.ValueOf(v); p.Kind() == reflect.Pointer && (p.IsNil() || v == seen) {
+	if p := reflect.ValueOf(v); p.Kind() == reflect.Pointer && (p.IsNil() || v == returned) {
 		return
 	}
 	_ = c.Close()

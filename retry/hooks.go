@@ -29,9 +29,9 @@ type Hooks struct {
 	// returned. If err has a method NotSent() bool that returns true, the attempt was
 	// refused and not sent.
 	AttemptEnd func(ctx context.Context, a Attempt, err error)
-	// Wait is called before the wait that precedes a retry. a is the attempt that failed
-	// with err. If the retry waits in the queue of a failover.Group, wait is only the least
-	// time that it will spend there.
+	// Wait is called before the backoff delay that precedes a retry. a is the attempt that failed
+	// with err. If the retry waits in the queue of a failover.Group, wait is only the minimum time
+	// that it will spend there.
 	Wait func(ctx context.Context, a Attempt, err error, wait time.Duration)
 	// Queued is called each time that a call leaves the wait queue of a failover.Group, with
 	// the reason for that wait and its duration. CallInfo has the total.
@@ -47,8 +47,8 @@ type Attempt struct {
 	Number            int    // starting at 1
 	Internal          bool   // the endpoint belongs to the caller's organisation
 
-	// HedgedAfter is set only for a hedge: how long the first attempt ran alone before the
-	// hedge was sent.
+	// HedgedAfter is set only for a hedge: how long the first attempt had run when the hedge was
+	// sent.
 	HedgedAfter time.Duration
 
 	// Token says how the budget paid for the attempt. First attempts and diverted attempts
@@ -83,7 +83,7 @@ func (s TokenSource) String() string {
 
 // Attempt describes the current attempt for the hooks.
 func (c *Call) Attempt(service, endpoint string) Attempt {
-	return Attempt{Service: service, Endpoint: endpoint, Number: c.Number(), HedgedAfter: c.hedgedAfter, Token: TokenSource(c.tries.Source())}
+	return Attempt{Service: service, Endpoint: endpoint, Number: c.Number(), HedgedAfter: c.hedgedAfter, Token: TokenSource(c.attempts.Source())}
 }
 
 // CallInfo describes how a call ended.
@@ -95,11 +95,15 @@ type CallInfo struct {
 	Waited   QueueWait // the part of Took that the call spent in a wait queue
 }
 
-// Calls reports whether there is a hook for calls.
+// Calls reports whether there is a hook for the start or end of calls.
+//
+// Deprecated: Calls is for the library's own use.
 func (h *Hooks) Calls() bool { return h.CallStart != nil || h.CallEnd != nil }
 
-// Begin calls the CallStart hook. It returns the context for the call, and the start time
-// to pass to End. Only code that drives a Call itself needs it.
+// Begin calls the CallStart hook. It returns the context for the call, and the start time to pass
+// to End.
+//
+// Deprecated: Begin is for the library's own use.
 func (h *Hooks) Begin(ctx context.Context, service string) (_ context.Context, start time.Duration) {
 	if h.CallStart != nil {
 		ctx = h.CallStart(ctx, service)
@@ -111,6 +115,8 @@ func (h *Hooks) Begin(ctx context.Context, service string) (_ context.Context, s
 }
 
 // End calls the CallEnd hook. ctx and start are what Begin returned.
+//
+// Deprecated: End is for the library's own use.
 func (h *Hooks) End(ctx context.Context, start time.Duration, service string, attempts int, err error) {
 	if h.CallEnd != nil {
 		h.CallEnd(ctx, CallInfo{Service: service, Attempts: attempts, Err: err, Took: clock.Now() - start})
@@ -118,9 +124,13 @@ func (h *Hooks) End(ctx context.Context, start time.Duration, service string, at
 }
 
 // Attempts reports whether there is a hook for the start or end of attempts.
+//
+// Deprecated: Attempts is for the library's own use.
 func (h *Hooks) Attempts() bool { return h.AttemptStart != nil || h.AttemptEnd != nil }
 
 // Attempt runs fn as an attempt, and calls the hooks for its start and end.
+//
+// Deprecated: Attempt is for the library's own use.
 func (h *Hooks) Attempt(ctx context.Context, a Attempt, fn func(context.Context) error) (err error) {
 	if h.AttemptStart != nil {
 		ctx = h.AttemptStart(ctx, a)

@@ -70,9 +70,9 @@ func TestHooksInOrder(t *testing.T) {
 	})
 }
 
-// TestContextTellsTheAttempt checks that a breaker inside the loop learns the number of the
+// TestContextCarriesTheAttempt checks that a breaker inside the loop learns the number of the
 // attempt from its context.
-func TestContextTellsTheAttempt(t *testing.T) {
+func TestContextCarriesTheAttempt(t *testing.T) {
 	var numbers []int
 	_ = retry.Do(t.Context(), retry.Policy{MaxAttempts: 3, BaseDelay: -1}, func(ctx context.Context) error {
 		numbers = append(numbers, attempts.Of(ctx).Number())
@@ -109,9 +109,9 @@ func TestCallByHand(t *testing.T) {
 	}
 }
 
-// TestNoRoomForATypicalAnswer checks that there is no retry if the deadline leaves less
-// time than the endpoint typically takes.
-func TestNoRoomForATypicalAnswer(t *testing.T) {
+// TestNoTimeForATypicalResponse checks that there is no retry if the deadline leaves less time than
+// the endpoint's median latency.
+func TestNoTimeForATypicalResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -150,9 +150,9 @@ func TestBackoffKnowsTheLatency(t *testing.T) {
 	})
 }
 
-// TestNoTimeIsNobodysPause checks the error of a call that has less time left than an answer
-// usually takes: no endpoint asked for a pause.
-func TestNoTimeIsNobodysPause(t *testing.T) {
+// TestNoTimeErrorMentionsNoPause checks the error of a call that has less time left than the median
+// latency. It must not claim that an endpoint requested a pause.
+func TestNoTimeErrorMentionsNoPause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := retry.NewBudget(retry.BudgetConfig{Burst: 100})
 		p := retry.Policy{Budget: b}

@@ -10,21 +10,22 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
-// keepTryingDelay is the base of the backoff once a call with Policy.KeepTrying has used up its usual
-// attempts, unless BaseDelay is longer. These attempts cost no token, so their pace limits the load.
+// keepTryingDelay is the base of the backoff once a call with Policy.KeepTrying has used up its
+// usual attempts, unless BaseDelay is longer. These attempts cost no token, so only the backoff
+// limits their load.
 const keepTryingDelay = 250 * time.Millisecond
 
-// minKeepTryingDelay is the least MaxDelay for these attempts.
+// minKeepTryingDelay is the lowest MaxDelay for these attempts.
 const minKeepTryingDelay = 50 * time.Millisecond
 
-// keepTrying continues a call that Next has ended after an attempt with err, if only the number of
-// attempts, the budget or a breaker has ended it. It waits for the backoff, and reports whether there
-// is another attempt. To the budget and the breaker that is the first attempt of a new call, so it
-// can be the probe of an open breaker.
+// keepTrying continues a call that Next has ended after an attempt with err, if the only reason was
+// the number of attempts, the budget or a breaker. It waits for the backoff, and reports whether
+// there is another attempt. The budget and the breaker treat that as the first attempt of a new
+// call, so it can be the probe of an open breaker.
 func (c *Call) keepTrying(ctx context.Context, err error) bool {
 	p, t := c.policy, attempts.Of(ctx)
-	least, ok := c.resumable(err)
-	if most := t.Max(p.MaxAttempts); !ok || t.FailFast || ctx.Err() != nil || most != 0 && max(c.Sent(), 1) >= most {
+	minDelay, ok := c.resumable(err)
+	if limit := t.Max(p.MaxAttempts); !ok || t.FailFast || ctx.Err() != nil || limit != 0 && max(c.Sent(), 1) >= limit {
 		return false
 	}
 	to, backoff := p.Budget.route(), p.backoff()
@@ -34,11 +35,11 @@ func (c *Call) keepTrying(ctx context.Context, err error) bool {
 	}
 	c.rounds++
 	longest := backoff.Longest(int(c.rounds), to.Latency)
-	least = max(least, to.Pushback)
-	wait := least + longest/2 + rand.N(longest/2+1)
-	if left := room(ctx, to.Latency); wait >= left {
+	minDelay = max(minDelay, to.Pushback)
+	wait := minDelay + longest/2 + rand.N(longest/2+1)
+	if left := timeRemaining(ctx, to.Latency); wait >= left {
 		// One last attempt fits if it comes sooner than usual.
-		if wait = left / 2; wait < max(least, keepTryingDelay/2) {
+		if wait = left / 2; wait < max(minDelay, keepTryingDelay/2) {
 			if c.Sent() > 0 && c.stop == nil {
 				c.stop = errNoTime
 			}
@@ -57,26 +58,26 @@ func (c *Call) keepTrying(ctx context.Context, err error) bool {
 	switch {
 	case waited:
 		c.stop = nil
-		c.tries.Restart()
+		c.attempts.Restart()
 	case c.Sent() == 0:
-		c.stop = attempts.Abandoned(gone(ctx), c.stop)
+		c.stop = attempts.Abandoned(contextError(ctx), c.stop)
 	default:
-		c.stop = gone(ctx)
+		c.stop = contextError(ctx)
 	}
 	return waited
 }
 
-// resumable reports whether a later attempt may succeed where one has ended with err, and for how long
-// the server has asked the call to wait.
-func (c *Call) resumable(err error) (least time.Duration, ok bool) {
+// resumable reports whether a later attempt may succeed after one has ended with err, and returns
+// the delay that the server has requested.
+func (c *Call) resumable(err error) (minDelay time.Duration, ok bool) {
 	if attempts.Rejected(err) {
 		r, is := errors.AsType[attempts.Rejection](err)
-		_, worth := c.policy.marked(err)
-		return 0, is && r.Temporary() && worth
+		_, retryable := c.policy.classifyByMarks(err)
+		return 0, is && r.Temporary() && retryable
 	}
-	asked, ok := c.policy.worth(err)
+	retryAfter, ok := c.policy.classify(err)
 	if !ok {
 		return 0, false
 	}
-	return c.policy.backoff().LeastWait(asked)
+	return c.policy.backoff().LeastWait(retryAfter)
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// several is a list of errors that shows them to errors.As only, as that of hashicorp/go-multierror does.
+// several is a list of errors that shows them to errors.As only, as that of hashicorp/go-multierror
+// does.
 type several []error
 
 func (s several) Error() string      { return errors.Join(s...).Error() }

@@ -14,52 +14,51 @@ import (
 // exponential backoff and full jitter, and has no budget. If a field has a default, zero
 // means the default and a negative value turns the feature off.
 type Policy struct {
-	// MaxAttempts is the maximum number of attempts per call, including the first. The
-	// default is 3, and 5 where calls that succeed pay for retries (see BudgetConfig.Ratio). 1 or
-	// a negative value means no retries.
+	// MaxAttempts is the maximum number of attempts per call, including the first. The default is
+	// 3, or 5 if successes earn tokens (see BudgetConfig.Ratio). 1 or a negative value means no
+	// retries.
 	MaxAttempts int
 
-	// KeepTrying makes Do and Value go on until the context ends, where they would otherwise give up
-	// because the default number of attempts is used up, the Budget is empty, or a breaker rejects
-	// the attempt. From then on they make one attempt after each backoff, which grows from 250 ms
-	// (or BaseDelay, if that is longer) to MaxDelay. Such an attempt costs no token, and may probe an
-	// open breaker early unless that has an OpenTimeout.
+	// KeepTrying makes Do and Value go on until the context ends, where they would otherwise give
+	// up because the default number of attempts is used up, the Budget is empty, or a breaker
+	// rejects the attempt. From then on they make one attempt after each backoff, which grows from
+	// 250 ms (or BaseDelay, if that is longer) to MaxDelay. Such an attempt costs no token, and may
+	// probe an open breaker early unless that has an OpenTimeout.
 	//
 	// While the cluster or an operator has turned retries off for the Budget, the call only waits.
-	// Errors that are not worth a retry still end the call, and so does a MaxAttempts that you set.
-	// A failover.Group does not accept KeepTrying; it has a wait queue instead.
+	// Errors that are not retryable still end the call, and so does a MaxAttempts that you set. A
+	// failover.Group does not accept KeepTrying; it has a wait queue instead.
 	KeepTrying bool
 
-	// BaseDelay and MaxDelay determine the wait before the n-th retry: a random duration
-	// between 0 and min(MaxDelay, BaseDelay * 2^(n-1)). This is full jitter (Brooker,
-	// "Exponential backoff and jitter", 2015). BaseDelay defaults to 10 ms; a negative
-	// value means no wait. MaxDelay defaults to 2 s, or to BaseDelay if that is longer.
+	// BaseDelay and MaxDelay configure the exponential backoff. The delay before the n-th retry is
+	// a random duration between 0 and min(MaxDelay, BaseDelay * 2^(n-1)). This is full jitter
+	// (Brooker, "Exponential backoff and jitter", 2015). BaseDelay defaults to 10 ms; a negative
+	// value means no delay. MaxDelay defaults to 2 s, or to BaseDelay if that is longer.
 	//
 	// With a Budget, the base is at least the median latency observed so far. In a cluster
 	// in which m members see failures, the base is 1 + log2(m) times as long, as far as the
 	// caller's deadline allows.
 	BaseDelay, MaxDelay time.Duration
 
-	// MaxRetryAfter is the longest wait that an endpoint may ask for by Retry-After or
-	// gRPC's retry pushback (see After). If it asks for more, the call ends at once, unless
-	// there is another endpoint to try. A wait that the cluster shares is not subject to
-	// this limit (see Route.Pushback). The default is 10 s, or MaxDelay if that is longer.
-	// A negative value means that the endpoint's request is ignored.
+	// MaxRetryAfter is the longest delay that an endpoint may request by Retry-After or gRPC's
+	// retry pushback (see After). If it requests more, the call ends at once, unless there is
+	// another endpoint to try. A pause that the cluster shares is not subject to this limit. The
+	// default is 10 s, or MaxDelay if that is longer. A negative value means that the endpoint's
+	// request is ignored.
 	MaxRetryAfter time.Duration
 
-	// AttemptTimeout limits the duration of each attempt, in addition to the caller's own
-	// deadline. It ends the attempt's context, so the function must heed that. The default is
-	// no limit.
+	// AttemptTimeout limits the duration of each attempt, in addition to the caller's own deadline.
+	// It ends the attempt's context, so the function must observe that. The default is no limit.
 	AttemptTimeout time.Duration
 
 	// Budget limits the retries of all calls together. If it is nil, only MaxAttempts
 	// limits them.
 	Budget *Budget
 
-	// Retryable reports whether an error is worth another attempt. If it is nil, every
-	// error is. It is not asked about errors marked by Permanent, after the caller's
-	// context has ended, or about refusals that never reached the endpoint: none of these
-	// is retried. It must be safe for concurrent use.
+	// Retryable reports whether an error should be retried. If it is nil, every error is. It is not
+	// called for errors marked by Permanent, after the caller's context has ended, or for refusals
+	// that never reached the endpoint: none of these is retried. It must be safe for concurrent
+	// use.
 	Retryable func(error) bool
 
 	// Hedge sends a second attempt while a slow first one is still running, which shortens
@@ -72,8 +71,8 @@ type Policy struct {
 	Hooks Hooks
 }
 
-// Validate reports all faults of the policy at once: a *ConfigError for each, joined by
-// errors.Join. Do does not call Validate; it follows a faulty policy as far as it can.
+// Validate reports all problems of the policy at once: a *ConfigError for each, joined by
+// errors.Join. Do does not call Validate; it follows an invalid policy as far as it can.
 func (p Policy) Validate() error {
 	var faults []error
 	bad := func(field, format string, args ...any) {
@@ -120,8 +119,10 @@ func (p Policy) String() string {
 	return fmt.Sprintf("attempts %d backoff %v timeout %s hedge %s", p.maxAttempts(), p.backoff(), timeout, hedge)
 }
 
-// Values adds the numbers that String returns to those that a failover.Group reports to the
-// cluster as its policy.
+// Values adds the numbers that String returns to those that a failover.Group reports to the cluster
+// as its policy.
+//
+// Deprecated: Values is for the library's own use.
 func (p Policy) Values(v coord.Values) coord.Values {
 	v = p.backoff().Values(v.Number("attempts", float64(p.maxAttempts()))).Number("attempt timeout", float64(p.AttemptTimeout))
 	if p.Hedge == nil {
@@ -133,8 +134,8 @@ func (p Policy) Values(v coord.Values) coord.Values {
 // maxAttempts returns the maximum without regard to the budget.
 func (p *Policy) maxAttempts() int { return budget.Most(p.MaxAttempts, nil) }
 
-// attemptsNow returns the current maximum.
-func (p *Policy) attemptsNow() int { return budget.Most(p.MaxAttempts, p.Budget.ledger()) }
+// currentMaxAttempts returns the maximum, whose default depends on the budget.
+func (p *Policy) currentMaxAttempts() int { return budget.Most(p.MaxAttempts, p.Budget.core()) }
 
 func (p *Policy) backoff() backoff.Backoff {
 	return backoff.Backoff{Base: p.BaseDelay, Max: p.MaxDelay, MaxAsked: p.MaxRetryAfter}
@@ -146,6 +147,6 @@ type Mode = coord.Mode
 // The retry modes, from the least to the most restrictive.
 const (
 	ModeAll   = coord.RetryAll   // all that the budget can pay for
-	ModeRatio = coord.RetryRatio // as RetryAll; members of earlier releases kept to what they had earned themselves
+	ModeRatio = coord.RetryRatio // like ModeAll; earlier releases spent only their own tokens in this mode
 	ModeNone  = coord.RetryNone  // no retries
 )

@@ -44,8 +44,7 @@ func TestPolicyText(t *testing.T) {
 	}
 }
 
-// TestPolicyValues checks that the cluster is told exactly the settings that make a
-// difference to a call.
+// TestPolicyValues checks that exactly the settings that affect a call are reported to the cluster.
 func TestPolicyValues(t *testing.T) {
 	tell := func(p retry.Policy) string { return string(p.Values(nil)) }
 	plain := tell(retry.Policy{})
@@ -67,7 +66,7 @@ func TestPolicyValues(t *testing.T) {
 	}
 }
 
-func TestBudgetTellsItsPolicy(t *testing.T) {
+func TestBudgetReportsItsPolicy(t *testing.T) {
 	tell := func(c retry.BudgetConfig) uint32 {
 		s := upstream.NewService("svc")
 		c.Service, c.Cluster = "svc", clustertest.Of(s)

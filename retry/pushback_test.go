@@ -64,9 +64,9 @@ func TestSharedPushback(t *testing.T) {
 	}
 }
 
-// TestDoHeedsThePushback checks that Do waits for the pause of the endpoint that takes
-// retries soonest, and that first attempts do not wait.
-func TestDoHeedsThePushback(t *testing.T) {
+// TestDoObeysThePushback checks that Do waits for the pause of the endpoint that accepts retries
+// soonest, and that first attempts do not wait.
+func TestDoObeysThePushback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := newCluster()
 		p := retry.Policy{Budget: retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl, Burst: 50})}
@@ -86,10 +86,10 @@ func TestDoHeedsThePushback(t *testing.T) {
 	})
 }
 
-// TestErrorsTellThePushback checks that an error tells for how long the server wants no
-// retry, whether or not the error is worth one. The error of a whole call tells nothing,
-// because nobody could know which endpoint asked.
-func TestErrorsTellThePushback(t *testing.T) {
+// TestErrorsReportThePushback checks that an error reports for how long the server wants no retry,
+// whether or not it is retryable. The error of a whole call reports nothing, because the pause
+// could not be attributed to an endpoint.
+func TestErrorsReportThePushback(t *testing.T) {
 	for _, tc := range []struct {
 		err  error
 		want time.Duration

@@ -28,6 +28,6 @@ const (
 	WaitUnavailable      = waitqueue.Unavailable // the service is down or unresponsive, or its breaker is open
 	WaitConcurrencyLimit = waitqueue.Limited     // the concurrency limit is reached, or the cluster throttles calls
 	WaitTrafficSpike     = waitqueue.Spike       // this process throttles its own traffic spike
-	WaitThrottled        = waitqueue.Throttled   // the server answers 429, or has asked for a pause
+	WaitThrottled        = waitqueue.Throttled   // the server responds with 429, or has requested a pause
 	WaitDependency       = waitqueue.Dependency  // the server reports a short outage of a service that it calls
 )

@@ -237,7 +237,8 @@ func TestAttemptTimeoutIsNotTheCallers(t *testing.T) {
 	})
 }
 
-// TestNothingAfterTheEnd checks that a call makes no further attempt once its End is over, with and without waits.
+// TestNothingAfterTheEnd checks that a call makes no further attempt once its End is over, with and
+// without waits.
 func TestNothingAfterTheEnd(t *testing.T) {
 	for _, delay := range []time.Duration{-1, time.Minute} {
 		synctest.Test(t, func(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 // usual is a Backoff with numbers that do not change with the defaults.
 var usual = Backoff{Base: 10 * time.Millisecond, Max: 2 * time.Second}
 
-func TestLongestWait(t *testing.T) {
+func TestLongestDelay(t *testing.T) {
 	const ms, forever = time.Millisecond, time.Duration(math.MaxInt64)
 	for _, tc := range []struct {
 		backoff Backoff
@@ -47,8 +47,8 @@ func TestLongestWait(t *testing.T) {
 	}
 }
 
-// TestWait checks that waits are uniform within [0, Longest], both ends included.
-func TestWait(t *testing.T) {
+// TestFullJitter checks that delays are uniform within [0, Longest], both ends included.
+func TestFullJitter(t *testing.T) {
 	wait := func(b Backoff, u float64) time.Duration {
 		d, _ := Pause{Backoff: b, Retry: 1, Room: NoDeadline}.Draw(u, 0)
 		return d

@@ -1,5 +1,3 @@
-// Package backoff computes the delay before a retry: exponential backoff with jitter, bounded by
-// the caller's deadline and by any delay that the server asked for.
 package backoff
 
 import (
@@ -16,13 +14,13 @@ const (
 	DefaultMaxRetryAfter = 10 * time.Second
 )
 
-// Values adds the longest waits before the first and before the last retry. It adds the
-// longest wait that an endpoint may ask for, unless that is the default; -1 means that the
-// endpoint's request is ignored.
+// Values adds the longest delays before the first and the last retry to v. It also adds
+// MaxRetryAfter, unless that is the default; -1 means that the endpoint's request is ignored. The
+// names are hashed and compared between releases, and must not change.
 func (b Backoff) Values(v coord.Values) coord.Values {
-	v = v.Number("first wait", float64(b.Longest(1, 0))).Number("last wait", float64(b.Longest(many, 0)))
-	if most := b.maxAsked(); most != b.defaultAsked() {
-		v = v.Number("asked", float64(most))
+	v = v.Number("first wait", float64(b.Longest(1, 0))).Number("last wait", float64(b.Longest(maxDoublings, 0)))
+	if limit := b.maxRetryAfter(); limit != b.defaultMaxRetryAfter() {
+		v = v.Number("asked", float64(limit))
 	}
 	return v
 }

@@ -2,14 +2,15 @@ package backoff
 
 import "fmt"
 
-const many = 64 // after so many doublings even a nanosecond is longer than any wait
+// maxDoublings is a retry number at which even a base of 1 ns has reached any maximum.
+const maxDoublings = 64
 
-// String returns the longest waits before the first and before the last retry. It adds the
-// longest wait that an endpoint may ask for, unless that is the default.
+// String returns the longest delays before the first and the last retry. It adds MaxRetryAfter,
+// unless that is the default.
 func (b Backoff) String() string {
-	s := fmt.Sprintf("%v to %v", b.Longest(1, 0), b.Longest(many, 0))
-	if most := b.maxAsked(); most != b.defaultAsked() {
-		s += fmt.Sprintf(" asked %v", max(most, 0))
+	s := fmt.Sprintf("%v to %v", b.Longest(1, 0), b.Longest(maxDoublings, 0))
+	if limit := b.maxRetryAfter(); limit != b.defaultMaxRetryAfter() {
+		s += fmt.Sprintf(" asked %v", max(limit, 0))
 	}
 	return s
 }

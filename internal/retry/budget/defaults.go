@@ -1,31 +1,29 @@
 package budget
 
-// The defaults below are in this package because the simulator's client needs them too.
-// Members report most of them to each other as part of their policy. While a release with
-// another default is being rolled out, they therefore find that their policies differ.
+// The defaults below are in this package because the simulator's client needs them too. Members
+// report most of them to each other as part of their policy, so a release that changes one is
+// reported as configuration drift during its rollout.
 
 // The defaults of retry.Policy.
 const (
 	DefaultMaxAttempts = 3
-	GrantedAttempts    = 5 // instead of DefaultMaxAttempts, where successes pay for retries
+	GrantedAttempts    = 5 // replaces DefaultMaxAttempts if successes earn tokens
 )
 
 // The defaults of retry.BudgetConfig. The golden traces in internal/sim/script depend on
 // some of them.
 const (
-	DefaultRatio    = .1
-	DefaultMaxRatio = 3
-	DefaultBurst    = 10 // without a cluster
-	DefaultStipend  = 10
+	DefaultRatio    = 0.1 // tokens that a first attempt earns
+	DefaultMaxRatio = 3   // most tokens that a call earns
+	DefaultBurst    = 10  // bucket size without a cluster, in tokens
+	DefaultStipend  = 10  // tokens per second for the whole cluster
 
-	// Where successes pay for retries, each pays for so many, and so many are saved up.
-	SuccessPays = 1.5
-	PaidBurst   = 20
+	SuccessPays = 1.5 // tokens that a success earns
+	PaidBurst   = 20  // bucket size if successes earn tokens
 
-	successPays = Tokens(SuccessPays * (1 << 20))
-	paidBurst   = PaidBurst * One
+	creditBurst = PaidBurst * One
 
-	// In a cluster, the default for Burst is within these limits. See Rules.Burst.
+	// These bound the default bucket size in a cluster if successes earn nothing; see Rules.Burst.
 	LeastClusterBurst = 1
 	MostClusterBurst  = 2
 )

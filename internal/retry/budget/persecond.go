@@ -7,21 +7,21 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// burstSeconds is how much of Rules.PerSecond may be spent at once.
+// burstSeconds is how many seconds' worth of Rules.PerSecond may be spent at once.
 const burstSeconds = 0.2
 
 // PerSecond returns Rules.PerSecond, or 0 if there is no such limit.
-func (a *Account) PerSecond() float64 { return a.rules.Load().perSecond }
+func (b *Account) PerSecond() float64 { return b.rules.Load().perSecond }
 
-// withinRate applies Rules.PerSecond to a retry that the account's own bucket has paid for, and gives
-// the token back if the retry exceeds it. A member that is cut off keeps to an equal part of the limit.
-func (a *Account) withinRate(now time.Duration, t Token) bool {
-	r := a.rules.Load()
+// withinRate applies Rules.PerSecond to a retry that the local bucket has paid for, and refunds the
+// token if the retry exceeds it. A member that is cut off keeps to an equal share of the limit.
+func (b *Account) withinRate(now time.Duration, t Token) bool {
+	r := b.rules.Load()
 	if r.limiter == nil {
 		return true
 	}
 	at := time.Unix(0, int64(now))
-	share := r.perSecond / float64(max(r.max, a.shared.Company().Width(now), 1))
+	share := r.perSecond / float64(max(r.maxMembers, b.shared.Company().Width(now), 1))
 	if r.limiter.Limit() != rate.Limit(share) {
 		r.limiter.SetLimitAt(at, rate.Limit(share))
 		r.limiter.SetBurstAt(at, burstAt(share))
@@ -29,7 +29,7 @@ func (a *Account) withinRate(now time.Duration, t Token) bool {
 	if r.limiter.AllowN(at, 1) {
 		return true
 	}
-	a.GiveBack(t)
+	b.Refund(t)
 	return false
 }
 

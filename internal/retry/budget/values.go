@@ -4,8 +4,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// Values adds the rules with their defaults filled in; see coord.Values. A burst of 0
-// follows the traffic, and one of -1 means none.
+// Values adds the rules to v, with their defaults filled in; see coord.Values. A burst of 0 follows
+// the traffic, and one of -1 means none. The names are hashed and compared between releases, and
+// must not change.
 func (r Rules) Values(v coord.Values) coord.Values {
 	burst := r.Burst
 	if burst < 0 {

@@ -1,4 +1,4 @@
-// Package retryafter reads how long a server asks callers to wait, and the times in its other headers.
+// Package retryafter parses the Retry-After header, and the durations and dates in related headers.
 package retryafter
 
 import (
@@ -26,8 +26,9 @@ func Read(h map[string][]string, now time.Time) (time.Duration, bool) {
 	if d, ok := readValue(v, h, now); ok {
 		return d, true
 	}
-	// A proxy may join repeated headers into a list. As with separate headers, the first one counts.
-	// It ends at the first comma, or at the second if it is a date that starts with a weekday.
+	// A proxy may join repeated headers into a list. As with separate headers, the first one
+	// counts. It ends at the first comma, or at the second if it is a date that starts with a
+	// weekday.
 	items := strings.SplitN(v, ", ", 3)
 	for n := 1; n < len(items); n++ {
 		if d, ok := readValue(strings.Join(items[:n], ", "), h, now); ok {
@@ -40,7 +41,7 @@ func Read(h map[string][]string, now time.Time) (time.Duration, bool) {
 // readValue reads one value of the Retry-After header of a response with the headers h.
 func readValue(v string, h map[string][]string, now time.Time) (time.Duration, bool) {
 	if n, ok := Seconds(v); ok {
-		if n >= firstUnix {
+		if n >= minUnixTime {
 			now = ServerTime(h, now)
 		}
 		return FromNow(n, now), true
@@ -76,7 +77,8 @@ func ServerTime(h map[string][]string, now time.Time) time.Time {
 	return now
 }
 
-// Header returns the first value of a header, whose name is written as in HTTP or as in the metadata of gRPC.
+// Header returns the first value of a header, given its name in canonical HTTP form and in the
+// lower case of gRPC metadata.
 func Header(h map[string][]string, http, grpc string) string {
 	for _, name := range [...]string{http, grpc} {
 		if lines := h[name]; len(lines) > 0 {
@@ -86,21 +88,23 @@ func Header(h map[string][]string, http, grpc string) string {
 	return ""
 }
 
-// firstUnix is from where on a number is a Unix time: as seconds it would be over three years, and nobody asks for that.
-const firstUnix = 1e8
+// minUnixTime is the smallest number that is read as a Unix time. As a number of seconds it would
+// be over three years, which no server requests.
+const minUnixTime = 1e8
 
-// FromNow returns the time that a number means: so many seconds, or until that Unix time in seconds or milliseconds.
+// FromNow converts n to a duration. Depending on its size, n is a number of seconds, or a Unix time
+// in seconds or milliseconds.
 func FromNow(n float64, now time.Time) time.Duration {
 	switch {
 	case n >= 1e11:
 		n = (n - float64(now.UnixMilli())) / 1e3
-	case n >= firstUnix:
+	case n >= minUnixTime:
 		n -= float64(now.UnixMilli()) / 1e3
 	}
 	return Duration(n)
 }
 
-// Duration returns a number of seconds, or 0 if it is negative.
+// Duration converts a number of seconds. It returns 0 for a negative number, and saturates.
 func Duration(seconds float64) time.Duration {
 	const longest = math.MaxInt64 / int64(time.Second)
 	if seconds >= float64(longest) {

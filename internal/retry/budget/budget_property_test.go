@@ -14,9 +14,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// bound returns the most that the rules allow an account in a cluster of width members:
-// tokens per first attempt, per success and per second, and tokens saved up. It is written
-// from the design and not from the code.
+// bound returns the most that the rules allow a budget in a cluster of width members: tokens per
+// first attempt, per success and per second, and tokens saved up. It is written from the design and
+// not from the code.
 func bound(r Rules, cluster bool, width int) (ratio, success, stipend, saved float64) {
 	ratio, stipend, saved = r.Ratio, r.Stipend, r.Burst
 	if ratio == 0 {
@@ -51,14 +51,14 @@ func bound(r Rules, cluster bool, width int) (ratio, success, stipend, saved flo
 	return ratio, success, max(stipend, 0), saved
 }
 
-// TestAccountBoundHoldsInEveryWindow checks the local form of guarantee G1 for all rules,
+// TestBudgetBoundHoldsInEveryPeriod checks the local form of guarantee G1 for all rules,
 // whatever the cluster says. In any period of any history,
 //
-//	retries sent <= ratio * first attempts + 1.5 * successes + stipend minted + cap + 1
+//	retries sent <= ratio * first attempts + 1.5 * successes + base rate * seconds + burst + 1
 //
 // First attempts under a verdict that stops retries earn nothing. A token that was taken
 // before the period and given back in it counts as the period's too.
-func TestAccountBoundHoldsInEveryWindow(t *testing.T) {
+func TestBudgetBoundHoldsInEveryPeriod(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		given := func(most float64) *rapid.Generator[float64] {
 			return rapid.OneOf(rapid.SampledFrom([]float64{0, -1}), rapid.Float64Range(0, most))
@@ -116,8 +116,8 @@ func TestAccountBoundHoldsInEveryWindow(t *testing.T) {
 				}
 			case 6:
 				if last := len(out) - 1; last >= 0 {
-					a.GiveBack(out[last])
-					twin.GiveBack(twinOut[last])
+					a.Refund(out[last])
+					twin.Refund(twinOut[last])
 					out, twinOut = out[:last], twinOut[:last]
 					m.ret++
 				}
@@ -166,9 +166,9 @@ func TestAccountBoundHoldsInEveryWindow(t *testing.T) {
 	})
 }
 
-// TestAccountBoundHoldsConcurrently checks the same limit over a whole history with many
+// TestBudgetBoundHoldsConcurrently checks the same limit over a whole history with many
 // goroutines, retries at double the price, and verdicts that come and go.
-func TestAccountBoundHoldsConcurrently(t *testing.T) {
+func TestBudgetBoundHoldsConcurrently(t *testing.T) {
 	const hands, steps, width = 8, 4000, 10
 	rules := Rules{Burst: 3, Stipend: 500}
 	service := upstream.NewService("svc")
@@ -197,7 +197,7 @@ func TestAccountBoundHoldsConcurrently(t *testing.T) {
 					switch token, ok := a.Take(now, w, r.Float64()); {
 					case !ok:
 					case r.IntN(8) == 0:
-						a.GiveBack(token)
+						a.Refund(token)
 					default:
 						sent.Add(int64(w.price()))
 					}

@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestClusterFactor checks that the base grows with the number of members that see
-// failures, up to the longest wait of all.
+// TestClusterFactor checks that the base grows with the number of members that see failures, up to
+// the maximum delay.
 func TestClusterFactor(t *testing.T) {
 	const ms, forever = time.Millisecond, time.Duration(math.MaxInt64)
 	for _, tc := range []struct {
@@ -43,10 +43,10 @@ func TestClusterFactor(t *testing.T) {
 	}
 }
 
-// TestPause checks that the longest of three waits counts: the backoff, the one that the
-// server asked this call for, and the one that the cluster shares. It must fit the room, or
-// there is no retry.
-func TestPause(t *testing.T) {
+// TestDelay checks that the longest of three delays applies: the backoff, the one that the server
+// has requested, and the cluster's shared pause. It must fit before the deadline, or there is no
+// retry.
+func TestDelay(t *testing.T) {
 	const s, ms = time.Second, time.Millisecond
 	const last = 1 - 1.0/(1<<53)
 	for name, c := range map[string]struct {
@@ -94,10 +94,10 @@ func TestPause(t *testing.T) {
 	}
 }
 
-// TestPauseProperties checks that an accepted wait fits the room, is never shorter than
-// what was asked for or shared, and never longer than any of the reasons for it. Spreading
-// the retries never ends a call that would otherwise have gone on.
-func TestPauseProperties(t *testing.T) {
+// TestDelayProperties checks that an accepted delay fits before the deadline, is never shorter than
+// the requested delay or the shared pause, and is never longer than its inputs justify. Spreading
+// the retries never ends a call that would otherwise have continued.
+func TestDelayProperties(t *testing.T) {
 	span := rapid.Map(rapid.IntRange(0, 60_000), func(ms int) time.Duration { return time.Duration(ms) * time.Millisecond })
 	rapid.Check(t, func(t *rapid.T) {
 		p := Pause{
@@ -121,13 +121,13 @@ func TestPauseProperties(t *testing.T) {
 		case wait > max(p.Floor+p.Floor/4, p.Shared+max(2*time.Second, p.Shared/2)):
 			t.Fatalf("%v is longer than anything asks for", wait)
 		}
-		alone := p
-		alone.Backoff.Failing = 0
-		if _, fits := alone.Draw(u, v); fits && !ok {
+		standalone := p
+		standalone.Backoff.Failing = 0
+		if _, fits := standalone.Draw(u, v); fits && !ok {
 			t.Fatal("being spread has ended the call")
 		}
-		if alone.Shared = 0; p.Shared < p.Room {
-			if _, fits := alone.Draw(u, v); fits && !ok {
+		if standalone.Shared = 0; p.Shared < p.Room {
+			if _, fits := standalone.Draw(u, v); fits && !ok {
 				t.Fatal("what is shared has ended the call, though there is room for it")
 			}
 		}

@@ -62,8 +62,8 @@ func TestNumberOfEarlierAttempts(t *testing.T) {
 	}
 }
 
-// TestNestedCallsAdd checks that a call made within an attempt of another call counts as a
-// tier of its own.
+// TestNestedCallsAdd checks that a call made within an attempt of another call counts as a hop of
+// its own.
 func TestNestedCallsAdd(t *testing.T) {
 	var got [][]int
 	p := retry.Policy{MaxAttempts: 2, BaseDelay: -1}
@@ -76,9 +76,9 @@ func TestNestedCallsAdd(t *testing.T) {
 	}
 }
 
-// TestRetriesBelowARetryCostDouble checks that two retries cost two tokens, and four below
-// a retry, where the first attempt costs one.
-func TestRetriesBelowARetryCostDouble(t *testing.T) {
+// TestRetriesWithinARetryCostDouble checks that two retries cost two tokens, and four within a
+// retry, where the first attempt costs one.
+func TestRetriesWithinARetryCostDouble(t *testing.T) {
 	b := retry.NewBudget(retry.BudgetConfig{Burst: 7, Ratio: -1})
 	p := retry.Policy{MaxAttempts: 3, Budget: b, BaseDelay: -1}
 	for _, step := range []struct {
@@ -98,9 +98,10 @@ func TestRetriesBelowARetryCostDouble(t *testing.T) {
 	}
 }
 
-// TestWordOfAClient checks that a request which is a retry by the word of its client has no retries itself, and costs the budget
-// nothing. A server that knows it to be true says so, and then pays for it.
-func TestWordOfAClient(t *testing.T) {
+// TestRetryClaimOfUntrustedClient checks that a request that an untrusted client marks as a retry
+// gets no retries itself, and costs the budget nothing. A server that trusts the claim pays for its
+// retries.
+func TestRetryClaimOfUntrustedClient(t *testing.T) {
 	for name, tc := range map[string]struct {
 		ctx      context.Context
 		attempts int
@@ -124,9 +125,9 @@ func TestWordOfAClient(t *testing.T) {
 	}
 }
 
-// TestWhatLastsIsNoRetry checks that calls cost what they usually do once a consumer that has connected again, or a stream
-// that was opened again, has lasted for a while.
-func TestWhatLastsIsNoRetry(t *testing.T) {
+// TestLongLivedRetryExpires checks that calls have their usual cost once a reconnected consumer or
+// a reopened stream has lasted for a while.
+func TestLongLivedRetryExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := retry.NewBudget(retry.BudgetConfig{Burst: 5, Ratio: -1})
 		call := func(ctx context.Context) error {
@@ -153,9 +154,9 @@ func TestWhatLastsIsNoRetry(t *testing.T) {
 	})
 }
 
-// TestDoubleIsGivenBack checks that the double price of a retry that was not sent is given
-// back in full.
-func TestDoubleIsGivenBack(t *testing.T) {
+// TestDoublePriceIsRefunded checks that the double price of a retry that was not sent is refunded
+// in full.
+func TestDoublePriceIsRefunded(t *testing.T) {
 	b := retry.NewBudget(retry.BudgetConfig{Burst: 6, Ratio: -1})
 	n := 0
 	_ = retry.Do(retry.WithPrevious(t.Context(), 1), retry.Policy{Budget: b, BaseDelay: -1}, func(context.Context) error {
@@ -169,7 +170,7 @@ func TestDoubleIsGivenBack(t *testing.T) {
 	}
 }
 
-func TestWhatDiscouragesTheTierAbove(t *testing.T) {
+func TestReasonsToDiscourageTheCaller(t *testing.T) {
 	empty := func() *retry.Budget { return retry.NewBudget(retry.BudgetConfig{Burst: -1, Ratio: -1}) }
 	off := func() *retry.Budget {
 		cl := newCluster()
@@ -217,8 +218,9 @@ func TestWhatDiscouragesTheTierAbove(t *testing.T) {
 	}
 }
 
-// TestHungCall checks that the tier above may retry a call that has hung only while nobody has retried it.
-func TestHungCall(t *testing.T) {
+// TestTimedOutCall checks that the caller may retry a call that has timed out only if no hop has
+// retried it yet.
+func TestTimedOutCall(t *testing.T) {
 	for _, tc := range []struct {
 		attempts, before int
 		want             bool
@@ -252,9 +254,9 @@ func TestRouteThatIsOff(t *testing.T) {
 	}
 }
 
-// TestStreamsOutlastWhatDiscourages checks that the client of a stream may open it again when it ends, whatever became of
-// the calls that were made for it long before.
-func TestStreamsOutlastWhatDiscourages(t *testing.T) {
+// TestDiscouragementExpires checks that the client of a stream may reopen it when it ends, whatever
+// happened to the calls that were made for it long before.
+func TestDiscouragementExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := retry.WithPrevious(t.Context(), 0)
 		retry.Discourage(ctx)
@@ -268,9 +270,9 @@ func TestStreamsOutlastWhatDiscourages(t *testing.T) {
 	})
 }
 
-// TestGoneIsNotDiscouraged checks that a client that has cancelled its request is not
+// TestCancelledClientIsNotDiscouraged checks that a client that has cancelled its request is not
 // discouraged.
-func TestGoneIsNotDiscouraged(t *testing.T) {
+func TestCancelledClientIsNotDiscouraged(t *testing.T) {
 	ctx, cancel := context.WithCancel(retry.WithPrevious(t.Context(), 0))
 	_ = retry.Do(ctx, retry.Policy{}, func(context.Context) error { cancel(); return retry.After(errDown, -1) })
 	if retry.Discouraged(ctx) {
@@ -306,7 +308,7 @@ func TestDiscourageReachesTheServer(t *testing.T) {
 	})
 }
 
-func TestTiersCostNothingWhileHealthy(t *testing.T) {
+func TestPropagationCostsNothingWhileHealthy(t *testing.T) {
 	p := retry.Policy{Budget: retry.NewBudget(retry.BudgetConfig{})}
 	fn := func(context.Context) error { return nil }
 	allocs := func(ctx context.Context) float64 {

@@ -22,25 +22,25 @@ import (
 //     been paid for.
 //  2. The timer's goroutine ends before the caller's goroutine continues, even if that
 //     panics.
-//  3. An attempt that decides the call cancels the other one. A success decides the call,
-//     and so does an error that is not worth another attempt.
+//  3. An attempt that decides the call cancels the other one. A success decides the call, and so
+//     does an error that is not retryable.
 type race struct {
-	call  Call          // of the hedge
+	call  Call          // the hedge's own Call
 	took  time.Duration // duration of the first attempt
 	ended sync.WaitGroup
 
-	mu      sync.Mutex
-	over    bool                    // the first attempt has ended
-	cancel  context.CancelCauseFunc // cancels the hedge; nil until that is sent
-	decided int                     // number of the attempt that decided the call, or 0
+	mu        sync.Mutex
+	firstDone bool                    // the first attempt has ended
+	cancel    context.CancelCauseFunc // cancels the hedge; nil until that is sent
+	decided   int                     // number of the attempt that decided the call, or 0
 
 	// Only the hedge writes the fields below. Read them after it has ended.
-	sent     bool
-	err      error
-	cut      bool // the hedge has cancelled the first attempt
-	later    bool // the hedge ended after the first attempt
-	panicked error
-	exited   bool // the hedge has ended its goroutine
+	sent           bool
+	err            error
+	cancelledFirst bool // the hedge has cancelled the first attempt
+	later          bool // the hedge ended after the first attempt
+	panicked       error
+	exited         bool // the hedge has ended its goroutine
 }
 
 // runner runs an attempt.
@@ -56,7 +56,7 @@ type runner = func(context.Context, *Call) error
 // c, the two together are the current attempt. A panic of the hedge continues on the
 // caller's goroutine.
 func (c *Call) hedged(ctx context.Context, tail *quantile.P95, to func() Route, run runner) (hedge bool, err error) {
-	r := &race{call: Call{policy: c.policy, hedgedAfter: c.policy.Hedge.after(tail)}}
+	r := &race{call: Call{policy: c.policy, hedgedAfter: c.policy.Hedge.delay(tail)}}
 	err = r.run(ctx, c, to, run)
 	if r.panicked != nil {
 		panic(r.panicked)
@@ -64,19 +64,19 @@ func (c *Call) hedged(ctx context.Context, tail *quantile.P95, to func() Route, 
 	if r.exited {
 		runtime.Goexit()
 	}
-	if tail != nil && (err == nil || r.cut && r.err == nil) { // a cancelled attempt would have taken even longer
+	if tail != nil && (err == nil || r.cancelledFirst && r.err == nil) { // a cancelled attempt would have taken even longer
 		tail.Add(r.took)
 	}
 	if r.sent {
-		c.tries.Raced(attempts.NotSent(err))
+		c.attempts.Raced(attempts.NotSent(err))
 	}
-	if r.hedgeCounts(err) {
+	if r.hedgeWins(err) {
 		return true, r.err
 	}
 	return false, err
 }
 
-// run runs the first attempt, and the hedge if it comes to that.
+// run runs the first attempt, and the hedge if that becomes due.
 func (r *race) run(ctx context.Context, c *Call, to func() Route, run runner) (err error) {
 	start := clock.Now()
 	if r.call.hedgedAfter == 0 {
@@ -121,12 +121,12 @@ func (r *race) hedge(ctx context.Context, cancelFirst context.CancelCauseFunc, t
 	if token, ok := r.pay(ctx, to()); ok {
 		own, cancel := context.WithCancelCause(attempts.WithHedge(ctx))
 		defer cancel(nil)
-		r.call.tries = budget.HedgeFor(token)
+		r.call.attempts = budget.HedgeFor(token)
 		if r.begin(cancel) {
 			r.hedgeEnded(run(own, &r.call), cancelFirst)
 		}
 		if !r.sent {
-			r.call.tries.Refused(r.call.policy.Budget.ledger())
+			r.call.attempts.Refused(r.call.policy.Budget.core())
 		}
 	}
 	returned = true
@@ -135,7 +135,7 @@ func (r *race) hedge(ctx context.Context, cancelFirst context.CancelCauseFunc, t
 // pay takes a token for the hedge. It returns false if the hedge must not be sent or cannot
 // be paid for.
 func (r *race) pay(ctx context.Context, to Route) (budget.Token, bool) {
-	if to.Mode != ModeAll || to.Pushback > 0 || ctx.Err() != nil || room(ctx, to.Latency) <= 0 {
+	if to.Mode != ModeAll || to.Pushback > 0 || ctx.Err() != nil || timeRemaining(ctx, to.Latency) <= 0 {
 		return budget.Token{}, false
 	}
 	b := r.call.policy.Budget
@@ -152,7 +152,7 @@ func (r *race) begin(cancel context.CancelCauseFunc) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.cancel = cancel
-	return !r.over
+	return !r.firstDone
 }
 
 func (r *race) hedgeEnded(err error, cancelFirst context.CancelCauseFunc) {
@@ -160,10 +160,10 @@ func (r *race) hedgeEnded(err error, cancelFirst context.CancelCauseFunc) {
 	decides := r.sent && r.call.policy.decides(err)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.later = r.over
+	r.later = r.firstDone
 	if decides && r.decided == 0 {
 		r.decided = 2
-		r.cut = !r.over
+		r.cancelledFirst = !r.firstDone
 		cancelFirst(ErrSuperseded)
 	}
 }
@@ -171,7 +171,7 @@ func (r *race) hedgeEnded(err error, cancelFirst context.CancelCauseFunc) {
 func (r *race) firstEnded(decides bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.over = true
+	r.firstDone = true
 	if decides && r.decided == 0 {
 		r.decided = 1
 		if r.cancel != nil {
@@ -185,14 +185,14 @@ func (p *Policy) decides(err error) bool {
 	if err == nil {
 		return true
 	}
-	_, again := p.worth(err)
+	_, again := p.classify(err)
 	return !again
 }
 
-// hedgeCounts reports whether the call takes the outcome of the hedge rather than that of
-// the first attempt, which is err. The call takes the attempt that succeeded, or else the
-// one that decided the call, or else the one that ended later.
-func (r *race) hedgeCounts(err error) bool {
+// hedgeWins reports whether the call takes the outcome of the hedge rather than that of the first
+// attempt, which is err. The call takes the attempt that succeeded, or else the one that decided
+// the call, or else the one that ended later.
+func (r *race) hedgeWins(err error) bool {
 	switch {
 	case !r.sent:
 		return false

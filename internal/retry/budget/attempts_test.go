@@ -9,10 +9,11 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// certain draws numbers with which nothing is left to chance: waits are as long as can be, and no debts are made.
+// certain returns a number that leaves nothing to chance: delays are as long as possible, and no
+// debt arises.
 func certain() float64 { return 1 - 1e-9 }
 
-func TestVerdicts(t *testing.T) {
+func TestDecisions(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		burst float64
@@ -52,7 +53,8 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-// TestTakenOver checks that attempts which reached nobody cost a call nothing, as long as another endpoint is reached.
+// TestTakenOver checks that attempts that reached no server cost a call nothing, as long as another
+// endpoint is reached.
 func TestTakenOver(t *testing.T) {
 	var c Tries
 	c.Unreached()
@@ -71,7 +73,7 @@ func TestTakenOver(t *testing.T) {
 	}
 }
 
-func TestMost(t *testing.T) {
+func TestMaxAttempts(t *testing.T) {
 	for _, tc := range []struct {
 		configured, alone, cluster int
 	}{{0, DefaultMaxAttempts, GrantedAttempts}, {1, 1, 1}, {7, 7, 7}, {-1, 1, 1}} {
@@ -84,9 +86,9 @@ func TestMost(t *testing.T) {
 	}
 }
 
-// TestRepeated checks that a request which is itself a retry takes a token from the retries that this tier would make,
-// but is never refused, and does not make the debt larger than a token.
-func TestRepeated(t *testing.T) {
+// TestNestedFirstAttempt checks that a first attempt within a retry costs a token, is never
+// refused, and does not make the debt larger than a token.
+func TestNestedFirstAttempt(t *testing.T) {
 	a := NewAccount(0, Rules{Burst: 2}, nil)
 	for _, want := range []Tokens{One, 0, -One, -One} {
 		if a.Repeated(0, coord.RetryAll); a.Balance() != want {
@@ -98,7 +100,8 @@ func TestRepeated(t *testing.T) {
 	}
 }
 
-// TestOnlyAttempt checks that a call which may make one attempt makes another one only if the first has reached nobody.
+// TestOnlyAttempt checks that a call that is limited to one attempt makes another only if the first
+// reached no server.
 func TestOnlyAttempt(t *testing.T) {
 	var c Tries
 	if c.More(1) || !c.More(2) || c.Moves(1, false, false) || !c.Moves(1, false, true) || !c.Moves(2, false, false) || !c.Moves(1, true, false) {

@@ -216,9 +216,9 @@ func TestLosingValueIsClosed(t *testing.T) {
 	})
 }
 
-// TestWhatIsNotLost checks that the value that the caller gets is not closed, nor is a nil
-// one, and that the value of a hedge is closed if the first attempt panics.
-func TestWhatIsNotLost(t *testing.T) {
+// TestReturnedValueIsNotClosed checks that the value that the caller gets is not closed, nor is a
+// nil one, and that the value of a hedge is closed if the first attempt panics.
+func TestReturnedValueIsNotClosed(t *testing.T) {
 	var made closer
 	for _, tc := range []struct {
 		name   string

@@ -8,9 +8,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// TestEarns checks what a first attempt and a success earn, alone and in a cluster: as much as Earns says, nothing beyond the
-// limits that a user has set, and nothing while retries are off.
-func TestEarns(t *testing.T) {
+// TestEarnedTokens checks what a first attempt and a success earn, with and without a cluster: as
+// much as Ratio reports, nothing beyond the limits that a user has set, and nothing while retries
+// are off.
+func TestEarnedTokens(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		rules   Rules

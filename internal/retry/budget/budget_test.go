@@ -19,7 +19,7 @@ const (
 	unlucky = 1 - 1e-9 // with this coin only whole tokens pay for a retry
 )
 
-// scene is an account in the middle of a timeline, with its cluster.
+// scene is a budget in the middle of a timeline, with its cluster.
 type scene struct {
 	t       *testing.T
 	account *Account
@@ -28,7 +28,8 @@ type scene struct {
 	out     []Token // taken and neither sent nor given back
 }
 
-// joined returns the service as what an account knows of it; a nil one means that there is no cluster.
+// joined returns the service as the interface that a budget uses; nil means that there is no
+// cluster.
 func joined(s *upstream.Service) coord.Service {
 	if s == nil {
 		return nil
@@ -62,7 +63,7 @@ func take(m coord.Mode, coin float64, want bool) act {
 
 func back(s *scene) {
 	last := len(s.out) - 1
-	s.account.GiveBack(s.out[last])
+	s.account.Refund(s.out[last])
 	s.out = s.out[:last]
 }
 
@@ -85,7 +86,7 @@ func inTurn(acts ...act) act {
 
 func nothing(*scene) {}
 
-func TestAccountTimelines(t *testing.T) {
+func TestBudgetTimelines(t *testing.T) {
 	const s, ms = time.Second, time.Millisecond
 	const least, most = LeastClusterBurst, MostClusterBurst
 	type step struct {
@@ -105,7 +106,7 @@ func TestAccountTimelines(t *testing.T) {
 			{0, nothing, 10, 0},
 			{0, first(1, all), 10, 0}, // full
 			{0, take(all, unlucky, true), 9, 1},
-			{0, func(s *scene) { s.account.GiveBack(Token{}) }, 9, 1}, // a retry that cost nothing
+			{0, func(s *scene) { s.account.Refund(Token{}) }, 9, 1}, // a retry that cost nothing
 			{s, first(3, all), 9.3, 1},
 			{time.Hour, take(all, unlucky, true), 8.3, 2}, // no stipend
 		}},
@@ -318,9 +319,9 @@ func TestBurst(t *testing.T) {
 	}
 }
 
-// TestQuietMember has three members that make a call every three seconds each. Of the calls that fail, a third or less, each can have
-// a retry.
-func TestQuietMember(t *testing.T) {
+// TestLowTrafficMember has three members that each make a call every three seconds. If at most a
+// third of the calls fail, each of those can be retried.
+func TestLowTrafficMember(t *testing.T) {
 	const s = time.Second
 	service := upstream.NewService("svc")
 	a := NewAccount(0, Rules{}, service)
@@ -351,14 +352,14 @@ func TestRatio(t *testing.T) {
 	}
 }
 
-// TestAccountAllocatesNothing checks that neither a first attempt nor a retry allocates.
-func TestAccountAllocatesNothing(t *testing.T) {
+// TestBudgetAllocatesNothing checks that neither a first attempt nor a retry allocates.
+func TestBudgetAllocatesNothing(t *testing.T) {
 	a := NewAccount(0, Rules{}, upstream.NewService("svc"))
 	if n := testing.AllocsPerRun(100, func() {
 		a.FirstTry(0, all)
 		a.Succeeded(new(Tries))
 		if token, ok := a.Take(0, Want{Mode: all}, 0); ok {
-			a.GiveBack(token)
+			a.Refund(token)
 		}
 		a.FirstTry(0, none)
 	}); n != 0 {
@@ -366,9 +367,9 @@ func TestAccountAllocatesNothing(t *testing.T) {
 	}
 }
 
-// TestElasticStipendInAPartition checks that in elastic mode a partition mints no more than
-// the whole cluster did for ten minutes, and the whole stipend on each side after that.
-func TestElasticStipendInAPartition(t *testing.T) {
+// TestElasticBaseRateInAPartition checks that in elastic mode the sides of a partition together
+// keep to the base rate for ten minutes, and that each side gets all of it after that.
+func TestElasticBaseRateInAPartition(t *testing.T) {
 	const members, rate = 12, 1000
 	services := make([]*upstream.Service, members)
 	accounts := make([]*Account, members)

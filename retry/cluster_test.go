@@ -48,7 +48,8 @@ func inBudgetFleet(t *testing.T, test func(testing.TB, *budgetFleet)) {
 	})
 }
 
-// run starts 50 calls a second in all for d, whose attempts end with answer. It first resets the counts.
+// run starts 50 calls per second in total for d, whose attempts return the result of answer. It
+// first resets the counts.
 func (f *budgetFleet) run(d time.Duration, answer func() error) {
 	const gap = 20 * time.Millisecond
 	for _, n := range []*atomic.Int64{&f.calls, &f.first, &f.retries} {
@@ -69,7 +70,8 @@ func (f *budgetFleet) run(d time.Duration, answer func() error) {
 	}
 }
 
-// failOnce makes a call of the idle member whose first attempt fails, and returns when each attempt began.
+// failOnce makes a call of the idle member whose first attempt fails, and returns when each attempt
+// began.
 func (f *budgetFleet) failOnce(ctx context.Context) (began []time.Time, err error) {
 	err = retry.Do(ctx, f.idle, func(context.Context) error {
 		if began = append(began, time.Now()); len(began) == 1 {
@@ -82,7 +84,8 @@ func (f *budgetFleet) failOnce(ctx context.Context) (began []time.Time, err erro
 
 func TestSharedOutageStopsRetriesOfDo(t *testing.T) {
 	inBudgetFleet(t, func(t testing.TB, f *budgetFleet) {
-		// A Budget learns of an outage only once it has been used, because its first attempt creates the endpoint.
+		// A Budget learns of an outage only once it has been used, because its first attempt
+		// creates the endpoint.
 		if err := retry.Do(t.Context(), f.idle, func(context.Context) error { return nil }); err != nil {
 			t.Fatal(err)
 		}

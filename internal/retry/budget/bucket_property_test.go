@@ -10,11 +10,11 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestBoundHoldsInEveryWindow checks the local form of guarantee G1. In any period of any
-// history, the retries sent are at most what first attempts earned in it, plus the stipend
-// minted in it, plus the cap, plus a debt of one. A token that was taken before the period
-// and given back in it counts as the period's too.
-func TestBoundHoldsInEveryWindow(t *testing.T) {
+// TestBoundHoldsInEveryPeriod checks the local form of guarantee G1. In any period of any history,
+// the retries sent are at most what first attempts earned in it, plus the base rate for it, plus
+// the burst, plus a debt of one. A token that was taken before the period and refunded in it counts
+// for the period too.
+func TestBoundHoldsInEveryPeriod(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ratio := Of(rapid.Float64Range(0, 1.5).Draw(t, "ratio"))
 		top := Of(rapid.Float64Range(0, 5).Draw(t, "cap")) + 1
@@ -24,7 +24,7 @@ func TestBoundHoldsInEveryWindow(t *testing.T) {
 			sent int
 		}
 		var now, minted time.Duration
-		l := New(now, Tokens(rapid.Int64Range(0, int64(top)).Draw(t, "start")))
+		l := NewBucket(now, Tokens(rapid.Int64Range(0, int64(top)).Draw(t, "start")))
 		var out []uint64 // burns of the tokens that are out
 		marks := []mark{{}}
 		m := mark{}
@@ -34,23 +34,23 @@ func TestBoundHoldsInEveryWindow(t *testing.T) {
 				l.Earn(ratio, top)
 				m.in += float64(ratio)
 			case 2, 3, 4:
-				burns := l.Burns()
+				burns := l.Drains()
 				if l.Take(One, rapid.Float64Range(0, .999999).Draw(t, "coin")) {
 					out = append(out, burns)
 					m.sent++
 				}
 			case 5:
 				now += time.Duration(rapid.Int64Range(0, int64(time.Second)).Draw(t, "step"))
-				l.Mint(now, rate, top)
+				l.Refill(now, rate, top)
 				m.in += rate * (now - minted).Seconds() * float64(One)
 				minted = now
 			case 6:
 				if n := len(out); n > 0 && rapid.Bool().Draw(t, "back") {
-					l.GiveBack(One, out[n-1], top)
+					l.Refund(One, out[n-1], top)
 					out = out[:n-1]
 					m.in += float64(One)
 				} else {
-					l.Burn(rapid.Uint64Range(0, 3).Draw(t, "burns"), 0)
+					l.Drain(rapid.Uint64Range(0, 3).Draw(t, "burns"), 0)
 				}
 			}
 			if b := l.Balance(); b < -One || b > top {
@@ -74,7 +74,7 @@ func TestBoundHoldsInEveryWindow(t *testing.T) {
 func TestBoundHoldsConcurrently(t *testing.T) {
 	const hands, steps = 8, 4000
 	ratio, top, rate := Of(.1), Of(3), 50.
-	l := New(0, top)
+	l := NewBucket(0, top)
 	var clock atomic.Int64
 	var sent, firsts atomic.Int64
 	var wg sync.WaitGroup
@@ -86,11 +86,11 @@ func TestBoundHoldsConcurrently(t *testing.T) {
 					firsts.Add(1)
 					l.Earn(ratio, top)
 				} else {
-					l.Mint(time.Duration(clock.Add(1000)), rate, top)
-					burns := l.Burns()
+					l.Refill(time.Duration(clock.Add(1000)), rate, top)
+					burns := l.Drains()
 					if l.Take(One, r.Float64()) {
 						if r.IntN(8) == 0 {
-							l.GiveBack(One, burns, top)
+							l.Refund(One, burns, top)
 						} else {
 							sent.Add(1)
 						}
@@ -108,7 +108,7 @@ func TestBoundHoldsConcurrently(t *testing.T) {
 	if got := float64(sent.Load()); got > limit || got < limit/2 {
 		t.Errorf("%v retries; the bound is %v, and half of it should be reached", got, limit)
 	}
-	books := l.Books()
+	books := l.Totals()
 	if got := books.Balance(); got != l.Balance() {
 		t.Errorf("by the books there are %v tokens, not %v: %+v", got.Float(), l.Balance().Float(), books)
 	}

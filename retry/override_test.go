@@ -12,9 +12,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestOrdersMintNothing checks that operators' orders, however often they change, never
+// TestOverridesCreateNoTokens checks that operators' overrides, however often they change, never
 // allow more retries than first attempts have earned (guarantee G1).
-func TestOrdersMintNothing(t *testing.T) {
+func TestOverridesCreateNoTokens(t *testing.T) {
 	kinds := []model.OverrideKind{0, model.Freeze, model.ForceClosed, model.ForceOpen, model.RetriesOff, model.Drain, model.Prefer}
 	rapid.Check(t, func(t *rapid.T) {
 		const ratio, most, debt = .5, 2, 1

@@ -12,8 +12,8 @@ import (
 // name of the service and the number of tokens. They should return quickly and must not
 // call the Budget, because the code that moves the tokens waits for them.
 type BudgetHooks struct {
-	// Made is called for each new budget, before NewBudget returns it. It must not keep the
-	// Budget alive, or the budgets of closed groups would stay in memory.
+	// Made is called for each new budget, before NewBudget returns it. It must not keep the Budget
+	// alive, or the budgets of closed groups would stay in memory.
 	Made func(service string, b *Budget)
 	// Lent is called with the tokens that the budget gives to the fleet's pool, up to four times a
 	// second on the cluster's goroutine. Borrowed is called when the pool pays for a retry.
@@ -23,21 +23,21 @@ type BudgetHooks struct {
 	Burned func(service string, tokens float64)
 }
 
-// BudgetStats accounts for all tokens of a budget since it was made:
+// BudgetStats accounts for all tokens of a budget since it was created:
 //
-//	Tokens   float64 // held now; negative is a debt
-//	Start    float64 // held when it was made
-//	Earned   float64 // by first attempts, and by calls that succeeded
-//	Minted   float64 // of the stipend
+//	Tokens   float64 // current balance; negative is a debt
+//	Start    float64 // initial balance
+//	Earned   float64 // by first attempts and successes
+//	Minted   float64 // added at the base rate (BudgetConfig.Stipend)
 //	Borrowed float64 // from the fleet's pool
 //	Spent    float64 // on retries that were sent, or are about to be
 //	Lent     float64 // to the fleet's pool
-//	Burned   float64 // by the cluster's verdicts
-//	Cut      float64 // beyond what the budget may hold, and not lent
-//	Asked    uint64  // requests to the stewards for tokens
-//	Short    uint64  // those of them that were not granted in full
-//	Earns    float64 // by the next first attempt, without what its success pays; 0 while there are no retries
-//	Reserve  float64 // the part of Tokens that is spent only if the stewards cannot be reached
+//	Burned   float64 // drained by the cluster's verdicts
+//	Cut      float64 // discarded because they exceeded the burst and were not lent
+//	Asked    uint64  // requests to the aggregators for tokens
+//	Short    uint64  // such requests that were not granted in full
+//	Earns    float64 // what the next first attempt earns by itself; 0 while retries are off
+//	Reserve  float64 // part of Tokens that is spent only if the aggregators are unreachable
 //	Fleet    FleetBudget
 //
 // The numbers add up, except for changes while they are read:
@@ -45,17 +45,17 @@ type BudgetHooks struct {
 //	Tokens = Start + Earned + Minted + Borrowed - Spent - Lent - Burned - Cut
 type BudgetStats = coord.BudgetStats
 
-// FleetBudget describes the retry budget that the replicas of a program share, as a steward last
-// reported it. It is zero without a cluster, and while this process makes no calls. The rates are
-// averages over about a second.
+// FleetBudget describes the retry budget that the replicas of a program share, as an aggregator
+// last reported it. It is zero without a cluster, and while this process makes no calls. The rates
+// are averages over about a second.
 //
 //	Members   int           // replicas that have reported within the last minute
 //	Tokens    float64       // in the pool, without those that members may spend by themselves
 //	PerSecond float64       // BudgetConfig.PerSecond of most replicas; 0 if there is none
-//	LendRate  float64       // tokens a second that the replicas have to spare
-//	RetryRate float64       // tokens a second that they spend on retries
-//	DenyRate  float64       // retries a second that could not be paid for
-//	Age       time.Duration // of these figures
+//	LendRate  float64       // tokens per second that the replicas have to spare
+//	RetryRate float64       // tokens per second that they spend on retries
+//	DenyRate  float64       // retries per second that could not be paid for
+//	Age       time.Duration // age of these figures
 type FleetBudget = coord.FleetBudget
 
 // decimal removes the error that a binary fraction adds to a ratio.
@@ -67,15 +67,15 @@ func (b *Budget) Stats() BudgetStats {
 		return BudgetStats{}
 	}
 	tokens := b.Tokens() // also brings the budget up to date
-	k := b.account.Books()
-	fleet, asked, short := b.account.Figures(clock.Now())
-	if excess := k.Balance() - budget.Of(tokens); excess > 0 && b.account.Pooled() { // the next tick lends it
+	k := b.budget.Books()
+	fleet, asked, short := b.budget.Figures(clock.Now())
+	if excess := k.Balance() - budget.Of(tokens); excess > 0 && b.budget.Pooled() { // the next tick lends it
 		k.Lent += excess
 	}
 	return BudgetStats{
 		Lent: k.Lent.Float(), Borrowed: k.Borrowed.Float(), Asked: asked, Short: short,
-		Reserve: min(b.account.Reserve().Float(), max(tokens, 0)), Fleet: fleet,
-		Earns:  decimal(b.account.Earns()),
+		Reserve: min(b.budget.Reserve().Float(), max(tokens, 0)), Fleet: fleet,
+		Earns:  decimal(b.budget.Earns()),
 		Tokens: tokens, Start: k.Start.Float(), Earned: k.Earned.Float(), Minted: k.Minted.Float(),
 		Spent: k.Spent.Float(), Burned: k.Burned.Float(), Cut: k.Cut.Float(),
 	}

@@ -1,0 +1,183 @@
+package retry
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/retry/budget"
+)
+
+// This file holds the parts of a call that apply only in a cluster.
+
+const (
+	// maxTokenWait is how long a retry waits for the aggregators to grant it a token. After that it
+	// uses the budget's own reserve. maxHedgeTokenWait is the same for a hedge, which is then not
+	// sent.
+	maxTokenWait      = 250 * time.Millisecond
+	maxHedgeTokenWait = 20 * time.Millisecond
+
+	// maxOutageWait is the age of an outage beyond which calls no longer wait for it to end.
+	maxOutageWait = 10 * time.Second
+
+	// pauseRecheckDelay is the minimum base of the backoff in an outage if the server has requested
+	// a pause.
+	pauseRecheckDelay = 250 * time.Millisecond
+)
+
+// Decision describes how the cluster or an operator has affected a call, in ways that its error
+// does not show.
+//
+//	Kind      DecisionKind
+//	Service   string
+//	Endpoint  string        // empty if the decision is about the whole service
+//	Operator  bool          // an operator's override has decided, and not the cluster
+//	Wait      time.Duration // how long the call is delayed
+//	Age       time.Duration // age of the evidence
+//	Reporters int           // members that have reported the evidence; 0 if unknown
+//	Failures  uint64        // attempts that have failed
+//	Outcomes  uint64        // attempts that have ended in any way
+//	Fleet     FleetBudget   // for decisions about tokens
+type Decision = coord.Decision
+
+// DecisionKind identifies what a Decision is about.
+type DecisionKind = coord.DecisionKind
+
+// The kinds of decision.
+const (
+	DecisionRetriesOff   DecisionKind = "retries_off"   // the call gets no retry
+	DecisionSharedPause  DecisionKind = "shared_pause"  // its retry waits for a pause that the server requested of other members
+	DecisionOutageWait   DecisionKind = "outage_wait"   // it backs off unsent, because the shared circuit breaker is open
+	DecisionTokenGranted DecisionKind = "token_granted" // the fleet's budget pays for its retry
+	DecisionTokenDenied  DecisionKind = "token_denied"  // the fleet's budget has no token for its retry
+	DecisionEjected      DecisionKind = "ejected"       // it goes to another endpoint, because its own is ejected as an outlier
+)
+
+// notifyDecision calls the Decided hook for a decision about the endpoint.
+func (c *Call) notifyDecision(ctx context.Context, kind DecisionKind, endpoint string, wait time.Duration) {
+	h, b := c.policy.Hooks.Decided, c.policy.Budget
+	if h == nil || b == nil {
+		return
+	}
+	var d Decision
+	if kind == DecisionTokenGranted || kind == DecisionTokenDenied {
+		d.Fleet, _, _ = b.budget.Figures(clock.Now())
+		d.Age, d.Reporters = d.Fleet.Age, d.Fleet.Members
+	} else if d = b.coordinator.Grounds(endpoint); d.Endpoint == "" && kind == DecisionRetriesOff {
+		return // the decision was local
+	}
+	d.Kind, d.Service, d.Wait = kind, b.service, wait
+	h(ctx, d)
+}
+
+// borrow gets the token for a retry from the fleet. It waits for the aggregators for up to limit,
+// and reports whether that wait has timed out.
+func (b *Budget) borrow(ctx context.Context, want budget.Want, limit time.Duration) (t budget.Token, ok, timedOut bool) {
+	var timeout <-chan time.Time
+	for {
+		if t, ok = b.budget.Take(clock.Now(), want, rand.Float64()); ok {
+			return t, true, false
+		}
+		responded := b.budget.Request(clock.Now(), want)
+		if responded == nil {
+			return t, false, false
+		}
+		if timeout == nil {
+			timeout = time.After(limit)
+		}
+		select {
+		case <-responded:
+		case <-timeout:
+			return t, false, true
+		case <-ctx.Done():
+			return t, false, false
+		}
+	}
+}
+
+// payFromFleet pays for a retry whose backoff has ended, and for which the budget had no token
+// before. If it returns false, it has set c.stop.
+func (c *Call) payFromFleet(ctx context.Context, want budget.Want, to Route) bool {
+	b := c.policy.Budget
+	t, ok, timedOut := b.borrow(ctx, want, min(maxTokenWait, timeRemaining(ctx, to.Latency)/2))
+	if timedOut {
+		t, ok = b.budget.TakeReserve(clock.Now(), want)
+	}
+	switch {
+	case ok:
+		c.attempts.Paid(t)
+		return true
+	case ctx.Err() != nil:
+		c.stop = contextError(ctx)
+	case b.budget.InOutage():
+		c.stop = ErrRetriesOff
+		c.notifyDecision(ctx, DecisionRetriesOff, to.Endpoint, 0)
+	default:
+		b.budget.Deny(want)
+		c.notifyDecision(ctx, DecisionTokenDenied, to.Endpoint, 0)
+		c.stopExhausted(to)
+	}
+	return false
+}
+
+// waitOutOutage backs off without sending anything while the shared circuit breakers of all
+// endpoints are open, and reports whether one has closed. Each backoff uses up one of the call's
+// attempts, so the call lasts as long as it would if the server itself had failed them.
+//
+// Without this, a program whose BaseDelay carries its calls through a short outage would lose them
+// by joining a cluster. The default backoff is too short for that, so such calls fail at once.
+func (c *Call) waitOutOutage(ctx context.Context, t *attempts.Terms, err error, paused bool) bool {
+	b, backoff := c.policy.Budget, c.policy.backoff()
+	if paused {
+		backoff.Base = max(backoff.Base, pauseRecheckDelay)
+	}
+	if b == nil || backoff.Base <= 0 || t.FailFast {
+		return false
+	}
+	limit := t.Max(c.policy.currentMaxAttempts())
+	if c.Sent() > 0 {
+		limit-- // the retry that is due must remain
+	}
+	for waited := false; ; waited = true {
+		since, down := b.coordinator.Outage()
+		if !down {
+			return waited
+		}
+		longest := backoff.Longest(c.Try()+c.attempts.Skipped(), 0)
+		wait := longest/2 + rand.N(longest/2+1)
+		if clock.Now()-since > maxOutageWait || !c.attempts.More(limit) || wait >= timeRemaining(ctx, b.Latency()) {
+			return false
+		}
+		c.notifyDecision(ctx, DecisionOutageWait, "", wait)
+		if !c.sleep(ctx, t, err, wait) {
+			return false
+		}
+		c.attempts.Skip()
+	}
+}
+
+// Outlast is for a call whose attempt a breaker has rejected with err. If the cluster has opened
+// that breaker and the Policy sets a BaseDelay, the call backs off as if its attempts were failing.
+// Outlast reports whether the outage has ended meanwhile, so that the attempt can be made.
+func (c *Call) Outlast(ctx context.Context, err error) bool {
+	return attempts.NotSent(err) && c.Sent() == 0 && c.waitOutOutage(ctx, attempts.Of(ctx), err, false)
+}
+
+// report sends the outcome of an attempt of Do or Value to the cluster. ctx is the caller's
+// context.
+func (c *Call) report(ctx context.Context, err error, took time.Duration) {
+	b, p := c.policy.Budget, c.policy
+	if b == nil || !b.reports || err != nil && (ctx.Err() != nil || attempts.Rejected(err) || errors.Is(err, context.Canceled)) {
+		return
+	}
+	at := coord.Attempt{Number: c.Try(), Took: took, Timeout: p.AttemptTimeout}
+	if err != nil {
+		at.Pause, at.Failed = p.classifyByMarks(err) // a permanent error shows a working server
+		at.TimedOut = errors.Is(err, context.DeadlineExceeded)
+	}
+	b.coordinator.Attempted(at)
+}
