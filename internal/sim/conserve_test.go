@@ -58,7 +58,7 @@ func (c *audited) check(ok bool, format string, args ...any) {
 func (c *audited) lives() {
 	for _, other := range c.a.clients {
 		if other.member == c.member {
-			c.check(!other.newer(c), "a process that is no more goes on calling")
+			c.check(!other.newer(c), "a process that has ended keeps calling")
 		}
 	}
 	c.check(c.a.w.Members()[c.member].Alive(), "calls though it has crashed")
@@ -136,30 +136,30 @@ func (a *auditor) lost(w *sim.World) (n int) {
 	return n
 }
 
-// look regularly checks the counts of dimmed and restricted members.
+// look periodically checks the counts of throttled and restricted members.
 func (a *auditor) look(w *sim.World) {
 	w.After(300*ms, func() { a.look(w) })
-	dimmed, restricted := 0, 0
+	throttled, restricted := 0, 0
 	for _, m := range w.Live() {
 		for e := range w.Service(0).Servers {
 			if m.Node() == nil {
 				return
 			}
 			if m.Advice(0, e).Phi < model.PhiFull {
-				dimmed++
+				throttled++
 			}
 			if m.Advice(0, e).InForce() {
 				restricted++
 			}
 		}
 	}
-	if c := w.Service(0).Count; a.wrong == "" && (c.Throttled != dimmed || c.Restricted != restricted) {
-		a.wrong = fmt.Sprintf("%d are dimmed and %d restricted, not %d and %d", dimmed, restricted, c.Throttled, c.Restricted)
+	if c := w.Service(0).Count; a.wrong == "" && (c.Throttled != throttled || c.Restricted != restricted) {
+		a.wrong = fmt.Sprintf("%d are throttled and %d restricted, not %d and %d", throttled, restricted, c.Throttled, c.Restricted)
 	}
 }
 
-// trouble is everything that may happen to a world, to a member or to a server.
-var trouble = map[string]func(*sim.World, *sim.Member, *sim.Server){
+// faults are all events that may happen to a world, a member or a server.
+var faults = map[string]func(*sim.World, *sim.Member, *sim.Server){
 	"crash":   func(w *sim.World, m *sim.Member, _ *sim.Server) { w.Crash(m) },
 	"leave":   func(w *sim.World, m *sim.Member, _ *sim.Server) { w.Leave(m) },
 	"restart": func(w *sim.World, m *sim.Member, _ *sim.Server) { w.Restart(m) },
@@ -224,13 +224,13 @@ func TestConservation(t *testing.T) {
 		a.look(w)
 		s := w.Service(0)
 		for range rapid.IntRange(0, 8).Draw(t, "troubles") {
-			what := rapid.SampledFrom(sortedKeys(trouble)).Draw(t, "what")
+			what := rapid.SampledFrom(sortedKeys(faults)).Draw(t, "what")
 			at := time.Duration(rapid.Int64Range(0, 10_000).Draw(t, "when")) * ms
 			who, where := rapid.IntRange(0, 99).Draw(t, "who"), rapid.IntRange(0, len(s.Servers)-1).Draw(t, "where")
 			a.paused = a.paused || what == "pause"
 			w.After(at, func() {
 				if live := w.Live(); len(live) > 0 {
-					trouble[what](w, live[who%len(live)], s.Servers[where])
+					faults[what](w, live[who%len(live)], s.Servers[where])
 				}
 			})
 		}

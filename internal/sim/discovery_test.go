@@ -26,7 +26,7 @@ func TestUnlisted(t *testing.T) {
 		w.List(w.Members()[1], 0, 0, true)
 		w.Run(10 * time.Second)
 		if a.Arrived(21, 30) > 0 || b.Arrived(31, 40) > 0 || w.Service(0).Count.Goodput(0, 38) < 1 {
-			t.Errorf("%s: %d go where nobody lists an endpoint, and %d elsewhere after that", strategy.Name, a.Arrived(21, 30), b.Arrived(31, 40))
+			t.Errorf("%s: %d go to an unlisted endpoint, and %d elsewhere after that", strategy.Name, a.Arrived(21, 30), b.Arrived(31, 40))
 		}
 	}
 }

@@ -10,10 +10,10 @@ import (
 	"pgregory.net/rapid"
 )
 
-// step is something that happens in a test of lines.
+// step is an event in a test of delay queues.
 type step struct {
 	at   time.Duration
-	line int // the line that an outcome is put into, or -1: the attempt ends instead
+	line int // the queue that an outcome is added to, or -1: the attempt ends instead
 	call int
 }
 
@@ -26,21 +26,21 @@ type happened struct {
 
 func (h happened) String() string { return fmt.Sprintf("%v: call %d %v", h.at, h.call, h.o) }
 
-// ear is a client that records the outcomes of its attempts.
-type ear struct {
+// recordingClient records the outcomes of its attempts.
+type recordingClient struct {
 	noRetryClient
-	heard []happened
+	outcomes []happened
 }
 
-func (e *ear) End(now time.Duration, a *Attempt, o Outcome, _ time.Duration) {
-	e.heard = append(e.heard, happened{now - Start, a.N, o})
+func (e *recordingClient) End(now time.Duration, a *Attempt, o Outcome, _ time.Duration) {
+	e.outcomes = append(e.outcomes, happened{now - Start, a.N, o})
 }
 
 const testCalls = 8
 
-// byLines runs the steps with two lines.
-func byLines(steps []step, delays [2]time.Duration) []happened {
-	e := &ear{}
+// byDelayQueues runs the steps with two delay queues.
+func byDelayQueues(steps []step, delays [2]time.Duration) []happened {
+	e := &recordingClient{}
 	w := New(Config{
 		Members: 1, Services: []ServiceConfig{{Load: -1}},
 		Strategy: Strategy{New: func(time.Duration, Env) Client { return e }},
@@ -62,7 +62,7 @@ func byLines(steps []step, delays [2]time.Duration) []happened {
 		})
 	}
 	w.Run(time.Hour)
-	return e.heard
+	return e.outcomes
 }
 
 // byList runs the steps with one list of all outcomes, which it sorts again each time.
@@ -106,10 +106,10 @@ func byList(steps []step, delays [2]time.Duration) (heard []happened) {
 	return heard
 }
 
-// TestLines checks that outcomes in lines, of which only the heads are in the agenda, happen at
-// the same times and in the same order as if all were in the agenda. Outcomes of attempts that
-// have ended must not happen.
-func TestLines(t *testing.T) {
+// TestDelayQueues checks that outcomes in delay queues, of which only the heads are in the event
+// queue, happen at the same times and in the same order as if all were in the event queue. Outcomes
+// of attempts that have ended must not happen.
+func TestDelayQueues(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		var delays [2]time.Duration
@@ -123,17 +123,17 @@ func TestLines(t *testing.T) {
 				call: rapid.IntRange(0, testCalls-1).Draw(t, "call"),
 			}
 		}), 0, 100).Draw(t, "steps")
-		if got, want := byLines(steps, delays), byList(steps, delays); !slices.Equal(got, want) {
+		if got, want := byDelayQueues(steps, delays), byList(steps, delays); !slices.Equal(got, want) {
 			t.Fatalf("%v, want %v", got, want)
 		}
 	})
 }
 
-// TestLongLine checks that nothing is lost or late after a line has dropped its first thousands of
-// items.
-func TestLongLine(t *testing.T) {
+// TestLongDelayQueue checks that no outcome is lost or late after a queue has compacted its first
+// thousands of items.
+func TestLongDelayQueue(t *testing.T) {
 	t.Parallel()
-	e := &ear{}
+	e := &recordingClient{}
 	w := New(Config{
 		Members: 1, Services: []ServiceConfig{{Load: -1}},
 		Strategy: Strategy{New: func(time.Duration, Env) Client { return e }},
@@ -160,8 +160,8 @@ func TestLongLine(t *testing.T) {
 		})
 	}
 	w.Run(time.Hour)
-	if !slices.Equal(e.heard, want) {
-		t.Errorf("%d outcomes, want %d, or not in order", len(e.heard), len(want))
+	if !slices.Equal(e.outcomes, want) {
+		t.Errorf("%d outcomes, want %d, or not in order", len(e.outcomes), len(want))
 	}
 	if len(l.items) > 0 || longest > 2*10000+1 {
 		t.Errorf("%d items are left; the line was %d long", len(l.items), longest)

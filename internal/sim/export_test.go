@@ -19,8 +19,8 @@ func (w *World) CrashNoticed(m *Member, d time.Duration) {
 	w.membership.change(w, d)
 }
 
-// Cast makes the member spread a message by gossip.
-func (w *World) Cast(m *Member, key string, data []byte) { m.broadcasts.queue(w, m, key, data) }
+// Broadcast makes the member spread a message by gossip.
+func (w *World) Broadcast(m *Member, key string, data []byte) { m.broadcasts.queue(w, m, key, data) }
 
 // Busy returns how many of the server's workers are serving a request.
 func (s *Server) Busy() (n int) {
@@ -32,7 +32,7 @@ func (s *Server) Busy() (n int) {
 	return n
 }
 
-// Pending returns how many attempts have an answer or a timeout to come.
+// Pending returns how many attempts are waiting for a response or a timeout.
 func (w *World) Pending() (n int) {
 	lines := []*delayQueue{&w.responses}
 	for _, s := range w.services {
@@ -80,8 +80,8 @@ func (w *World) Advise(endpoint int, a Advice) {
 func (w *World) Pass(d time.Duration) { w.now += d }
 
 // Call makes the first member call the first service, without events in the world, and returns the
-// endpoints to which the attempts go. fate says what happens there to an attempt: it is Queued, and succeeds,
-// Rejected or Unreached.
+// endpoints to which the attempts go. fate says what happens there to an attempt: it is Queued, and
+// succeeds, Rejected or Unreached.
 func (w *World) Call(fate func(endpoint int) Fate) (went []int) {
 	c, a := w.members[0].clients[0], &Attempt{N: 1}
 	for c.Admit(w.now, a) {

@@ -6,7 +6,7 @@ import "time"
 // the service's load. They are drawn from the random stream of the arrivals, so that all strategies
 // see the same ones.
 func (w *World) Flood(service int, m *Member, load float64, d time.Duration) {
-	w.Tracef("%s makes %.0f first tries a second more", m.Name, load)
+	w.Tracef("%s makes %.0f extra first attempts per second", m.Name, load)
 	m.floods = true
 	w.after(w.gap(load/w.services[service].callsPerArrival()), &flood{w.services[service], m, load, w.now + d})
 }

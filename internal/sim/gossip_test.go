@@ -15,13 +15,12 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// fleet is a cluster in which nobody makes calls, and one steward changes its verdict now and
-// then.
+// fleet is a cluster without calls, in which one aggregator changes its verdict from time to time.
 type fleet struct {
-	blind
-	w     *sim.World
-	seq   uint64
-	heard map[*sim.Member]time.Duration // when each member first heard the latest verdict
+	nopWatch
+	w        *sim.World
+	seq      uint64
+	received map[*sim.Member]time.Duration // when each member first received the latest verdict
 }
 
 func newFleet(seed uint64, n int, net sim.Network) *fleet {
@@ -37,22 +36,23 @@ func (f *fleet) Delivered(w *sim.World, m *sim.Member, data []byte) {
 	if err != nil || msg.Verdicts == nil || msg.Verdicts.Origin.Seq != f.seq {
 		return
 	}
-	if _, ok := f.heard[m]; !ok {
-		f.heard[m] = w.Now()
+	if _, ok := f.received[m]; !ok {
+		f.received[m] = w.Now()
 	}
 }
 
-// cast makes the steward change its verdict. It returns how long it took until each of the others
-// heard it, in ascending order, without those that did not hear it within some seconds.
-func (f *fleet) cast(t *testing.T) (late []time.Duration) {
+// broadcast makes the aggregator change its verdict. It returns how long the verdict took to reach
+// each other member, in ascending order, leaving out those that it did not reach within some
+// seconds.
+func (f *fleet) broadcast(t *testing.T) (late []time.Duration) {
 	t.Helper()
-	steward := f.w.Aggregators(0)[0]
+	agg := f.w.Aggregators(0)[0]
 	f.seq++
-	f.heard = map[*sim.Member]time.Duration{}
+	f.received = map[*sim.Member]time.Duration{}
 	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{
-		Origin: wire.Origin{Member: steward.Name, Incarnation: 1, Seq: f.seq},
+		Origin: wire.Origin{Member: agg.Name, Incarnation: 1, Seq: f.seq},
 		Rows: []wire.VerdictRow{{
-			Service: "svc", Endpoint: "a", Phi: model.Phi(1) << (f.seq % 15), // smaller changes are no news
+			Service: "svc", Endpoint: "a", Phi: model.Phi(1) << (f.seq % 15), // smaller changes are not broadcast
 			Mode: coord.RetryNone, State: wire.Dim, Reporters: 5,
 			L0: 3 * ms, SlowFrom: 30 * ms, Latency: 40 * ms, Window: 500 * ms, Demand: 800_000, Failures: 40, Outcomes: 50,
 		}},
@@ -61,10 +61,10 @@ func (f *fleet) cast(t *testing.T) (late []time.Duration) {
 		t.Fatal(err)
 	}
 	at := f.w.Now()
-	f.w.Cast(steward, "steward/svc/a", data)
+	f.w.Broadcast(agg, "steward/svc/a", data)
 	f.w.Run(4 * time.Second)
-	delete(f.heard, steward)
-	for _, when := range f.heard {
+	delete(f.received, agg)
+	for _, when := range f.received {
 		late = append(late, when-at)
 	}
 	slices.Sort(late)
@@ -77,16 +77,16 @@ func median(l []time.Duration) time.Duration {
 }
 
 // disseminated returns how long gossip takes to reach the last of n members. It is the formula of
-// an epidemic in which each member that knows the news tells some others in each interval:
-// 0.144 ln N s for memberlist's defaults of 200 ms and 3 nodes, and 0.062 ln N s for the
-// library's settings of 100 ms and 4 nodes. On real sockets the last of 100 members heard the news
-// after 576 ms and 281 ms, respectively.
+// an epidemic in which each informed member infects some others in each interval: 0.144 ln N s for
+// memberlist's defaults of 200 ms and 3 nodes, and 0.062 ln N s for the library's settings of 100
+// ms and 4 nodes. On real sockets the last of 100 members was reached after 576 ms and 281 ms,
+// respectively.
 func disseminated(n int) time.Duration {
 	return time.Duration(.1 / math.Log(1+4) * math.Log(float64(n)) * float64(time.Second))
 }
 
-// TestDissemination checks that a steward's new verdict reaches half, 99 % and all of the members
-// in about the time that memberlist takes with the library's settings, as measured on real
+// TestDissemination checks that an aggregator's new verdict reaches half, 99 % and all of the
+// members in about the time that memberlist takes with the library's settings, as measured on real
 // sockets.
 func TestDissemination(t *testing.T) {
 	t.Parallel()
@@ -110,7 +110,7 @@ func TestDissemination(t *testing.T) {
 			var half, most, last []time.Duration
 			for range c.casts {
 				f.w.Run(time.Duration(rng.Int64N(int64(time.Second))))
-				late := f.cast(t)
+				late := f.broadcast(t)
 				half = append(half, late[len(late)/2])
 				most = append(most, late[len(late)*99/100-1])
 				last = append(last, late[len(late)-1])
@@ -155,7 +155,7 @@ func TestMissed(t *testing.T) {
 			f := newFleet(2, c.n, sim.Network{Loss: c.loss})
 			missed, stuck := 0., 0.
 			for range c.casts {
-				late := f.cast(t)
+				late := f.broadcast(t)
 				if len(late) < c.n/2 {
 					stuck++
 					continue
@@ -170,24 +170,24 @@ func TestMissed(t *testing.T) {
 			for range 100 {
 				x = math.Exp(-r * (1 - x))
 			}
-			t.Logf("missed %.2f on average, want %.2f (the short formula: %.2f); %.3f of the casts do not get away, want %.3f", missed, float64(c.n)*x, formula, stuck, x)
+			t.Logf("missed %.2f on average, want %.2f (the short formula: %.2f); %.3f of the broadcasts die out, want %.3f", missed, float64(c.n)*x, formula, stuck, x)
 			if want := float64(c.n) * x; missed < want/2 || missed > 1.5*want {
 				t.Errorf("%.2f missed, want %.2f", missed, want)
 			}
 			if math.Abs(stuck-x) > .01+3*math.Sqrt(x/float64(c.casts)) {
-				t.Errorf("%.3f of the casts do not get away, want %.3f", stuck, x)
+				t.Errorf("%.3f of the broadcasts die out, want %.3f", stuck, x)
 			}
 		})
 	}
 }
 
-// news records when each member gets a new list of members.
-type news struct {
-	blind
-	told map[*sim.Member]time.Duration
+// membershipWatch records when each member gets a new list of members.
+type membershipWatch struct {
+	nopWatch
+	changedAt map[*sim.Member]time.Duration
 }
 
-func (n *news) MembersChanged(w *sim.World, m *sim.Member) { n.told[m] = w.Now() }
+func (n *membershipWatch) MembersChanged(w *sim.World, m *sim.Member) { n.changedAt[m] = w.Now() }
 
 // TestMembership checks how long members take to notice a change of the membership. For a crash,
 // it is about as long as with memberlist, measured in virtual time (for 1,000 members: estimated).
@@ -232,14 +232,14 @@ func TestMembership(t *testing.T) {
 	}
 }
 
-// TestSplitIsNoticed checks that the sides of a split take as long to give each other up as with
-// memberlist, measured in virtual time.
+// TestSplitIsNoticed checks that the sides of a partition take as long to declare each other dead
+// as with memberlist, measured in virtual time.
 func TestSplitIsNoticed(t *testing.T) {
 	testenv.SlowOnly(t, "checks the simulator itself, with millions of events")
 	t.Parallel()
 	for _, c := range []struct {
 		n               int
-		large, largeEnd float64 // seconds until the larger side has given up half of the others, and all; measured
+		large, largeEnd float64 // measured seconds until the larger side has declared half, and all, of the others dead
 		small, smallEnd float64 // the same for the smaller side
 	}{
 		{16, 8.6, 13, 16, 36},
@@ -295,18 +295,18 @@ func TestSplitIsNoticed(t *testing.T) {
 // noticed returns how long after do the first and the last member get a new list of members.
 func noticed(t *testing.T, seed uint64, n int, do func(*sim.World)) (first, last time.Duration) {
 	t.Helper()
-	x := &news{told: map[*sim.Member]time.Duration{}}
+	x := &membershipWatch{changedAt: map[*sim.Member]time.Duration{}}
 	w := sim.New(sim.Config{Seed: seed, Members: n, Services: quiet(sim.ServerConfig{}), Strategy: sim.Ours(sim.Options{}), Watch: x})
 	w.Run(time.Second)
 	was := w.Now()
 	do(w)
-	clear(x.told) // a member that starts gets its list at once, which does not count
+	clear(x.changedAt) // a member that starts gets its list at once, which does not count
 	w.Run(20 * time.Second)
 	first = time.Hour
 	for _, m := range w.Members()[:n] {
-		at, ok := x.told[m]
+		at, ok := x.changedAt[m]
 		if !ok && m.Alive() {
-			t.Fatalf("%d members: %s has not been told", n, m.Name)
+			t.Fatalf("%d members: %s has not got a new list", n, m.Name)
 		}
 		if ok {
 			first, last = min(first, at-was), max(last, at-was)

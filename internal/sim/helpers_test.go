@@ -19,24 +19,24 @@ type outcome struct {
 }
 
 // retrying returns a strategy whose clients send every first attempt and up to n retries, without
-// waiting. It calls told, if that is not nil, with how each attempt ended.
-func retrying(n int, told func(outcome)) sim.Strategy {
+// backoff. If onEnd is not nil, it is called with the outcome of each attempt.
+func retrying(n int, onEnd func(outcome)) sim.Strategy {
 	return sim.Strategy{Name: "retries", New: func(_ time.Duration, e sim.Env) sim.Client {
-		return &retrier{n: n, member: e.Member, told: told}
+		return &retrier{n: n, member: e.Member, onEnd: onEnd}
 	}}
 }
 
 type retrier struct {
 	n      int
 	member int
-	told   func(outcome)
+	onEnd  func(outcome)
 }
 
 func (*retrier) Admit(time.Duration, *sim.Attempt) bool { return true }
 
 func (r *retrier) End(now time.Duration, a *sim.Attempt, o sim.Outcome, took time.Duration) {
-	if r.told != nil {
-		r.told(outcome{r.member, a.N, now - sim.Start, took, o})
+	if r.onEnd != nil {
+		r.onEnd(outcome{r.member, a.N, now - sim.Start, took, o})
 	}
 }
 
@@ -44,16 +44,17 @@ func (r *retrier) Retry(_ time.Duration, a *sim.Attempt, _ sim.Outcome) (time.Du
 	return 0, a.N <= r.n
 }
 
-// blind is a sim.Watch that does nothing. Tests embed it and override the methods that they need.
-type blind struct{}
+// nopWatch is a sim.Watch that does nothing. Tests embed it and override the methods that they
+// need.
+type nopWatch struct{}
 
-func (blind) After(*sim.World)                                        {}
-func (blind) Sent(*sim.World, *sim.Member, int, *sim.Attempt)         {}
-func (blind) Delivered(*sim.World, *sim.Member, []byte)               {}
-func (blind) Published(*sim.World, *sim.Member, int, int, sim.Advice) {}
-func (blind) Decided(*sim.World, *sim.Member, *sim.Decision)          {}
-func (blind) Ticked(*sim.World, *sim.Member)                          {}
-func (blind) MembersChanged(*sim.World, *sim.Member)                  {}
+func (nopWatch) After(*sim.World)                                        {}
+func (nopWatch) Sent(*sim.World, *sim.Member, int, *sim.Attempt)         {}
+func (nopWatch) Delivered(*sim.World, *sim.Member, []byte)               {}
+func (nopWatch) Published(*sim.World, *sim.Member, int, int, sim.Advice) {}
+func (nopWatch) Decided(*sim.World, *sim.Member, *sim.Decision)          {}
+func (nopWatch) Ticked(*sim.World, *sim.Member)                          {}
+func (nopWatch) MembersChanged(*sim.World, *sim.Member)                  {}
 
 // brief reports whether tests must be quick: slow tests are off, or the race detector, which makes
 // tests ten times slower, is on. It would find little here, since a world runs on one goroutine.
@@ -66,10 +67,10 @@ func quiet(c sim.ServerConfig) []sim.ServiceConfig {
 
 func sortedKeys[T any](m map[string]T) []string { return slices.Sorted(maps.Keys(m)) }
 
-// cluster is a world whose members use the shipped client to call one endpoint.
+// cluster is a world whose members use the library's client to call one endpoint.
 type cluster struct {
 	*sim.World
-	blind
+	nopWatch
 }
 
 func newCluster(seed uint64, members int, capacity, load float64, net sim.Network) *cluster {
@@ -81,7 +82,7 @@ func newCluster(seed uint64, members int, capacity, load float64, net sim.Networ
 	return c
 }
 
-func (c *cluster) After(*sim.World) {} // resolves the conflict between the After methods of World and blind
+func (c *cluster) After(*sim.World) {} // resolves the conflict between World.After and nopWatch.After
 
 func (c *cluster) server() *sim.Server { return c.Service(0).Servers[0] }
 

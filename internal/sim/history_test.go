@@ -13,25 +13,25 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// scribe hashes everything that a Watch sees.
-type scribe struct {
-	blind
+// hashWatch hashes everything that a Watch sees.
+type hashWatch struct {
+	nopWatch
 	sum hash.Hash
 }
 
-func (s *scribe) Sent(w *sim.World, m *sim.Member, service int, a *sim.Attempt) {
+func (s *hashWatch) Sent(w *sim.World, m *sim.Member, service int, a *sim.Attempt) {
 	fmt.Fprintln(s.sum, w.Now(), m.Name, service, a.Endpoint, a.N)
 }
 
-func (s *scribe) Delivered(w *sim.World, m *sim.Member, data []byte) {
+func (s *hashWatch) Delivered(w *sim.World, m *sim.Member, data []byte) {
 	fmt.Fprintf(s.sum, "%v %s %x\n", w.Now(), m.Name, data)
 }
 
-func (s *scribe) Published(w *sim.World, m *sim.Member, service, endpoint int, a sim.Advice) {
+func (s *hashWatch) Published(w *sim.World, m *sim.Member, service, endpoint int, a sim.Advice) {
 	fmt.Fprintln(s.sum, w.Now(), m.Name, service, endpoint, a.Phi, a.Mode, a.Tag)
 }
 
-func (s *scribe) MembersChanged(w *sim.World, m *sim.Member) {
+func (s *hashWatch) MembersChanged(w *sim.World, m *sim.Member) {
 	fmt.Fprintln(s.sum, w.Now(), m.Name, m.Peers())
 }
 
@@ -39,7 +39,7 @@ func (s *scribe) MembersChanged(w *sim.World, m *sim.Member) {
 // happens.
 func eventful(seed uint64, strategy sim.Strategy) (trace []byte, sum string, w *sim.World) {
 	var b bytes.Buffer
-	watch := &scribe{sum: sha256.New()}
+	watch := &hashWatch{sum: sha256.New()}
 	servers := []sim.ServerConfig{{Capacity: 400, Work: sim.Exponential}, {Capacity: 300, Zone: 1, Workers: 5, Order: sim.NewestFirst, Queue: 50}}
 	w = sim.New(sim.Config{
 		Seed: seed, Members: 15, Zones: 2, Strategy: strategy, Trace: &b, Watch: watch,

@@ -55,8 +55,8 @@ func TestRecovery(t *testing.T) {
 		{"96 % are not", steadily(20, 100), join(steadily(13, 0), steadily(7, 96)), 10, 20, -1},
 		{"over the five seconds together", steadily(20, 100), join(steadily(13, 0), []int{85}, steadily(6, 100)), 10, 20, 3},
 		{"not for four seconds", steadily(20, 100), join(steadily(10, 0), steadily(4, 100), steadily(2, 0), steadily(4, 100)), 10, 20, -1},
-		{"only what counts counts", steadily(30, 100), join(steadily(13, 0), steadily(17, 100)), 10, 17, -1},
-		{"not while nobody calls", join(steadily(10, 100), steadily(10, 0)), steadily(10, 0), 10, 20, -1},
+		{"only within the range", steadily(30, 100), join(steadily(13, 0), steadily(17, 100)), 10, 17, -1},
+		{"not without calls", join(steadily(10, 100), steadily(10, 0)), steadily(10, 0), 10, 20, -1},
 		{"nothing yet", nil, nil, 0, 20, -1},
 	} {
 		c := sim.Counts{Wanted: x.wanted, OK: x.ok}

@@ -12,7 +12,8 @@ type refuser struct{ retrier }
 
 func (*refuser) Admit(time.Duration, *sim.Attempt) bool { return false }
 
-// TestNeedless has a server that takes 100 ms for a request. Member 0 sends its calls, and member 1 refuses to.
+// TestNeedless checks the count of needless refusals at a server that takes 100 ms per request.
+// Member 0 sends its calls, and member 1 refuses its own.
 func TestNeedless(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -22,7 +23,7 @@ func TestNeedless(t *testing.T) {
 		want          int // calls that were refused needlessly
 	}{
 		{"an idle server", nil, all(3, 0), nil, 3},
-		{"has time for ten in a second", nil, all(20, 0), nil, 9}, // the tenth answer would come with the timeout
+		{"has time for ten in a second", nil, all(20, 0), nil, 9}, // the tenth response would come with the timeout
 		{"after those that were sent", all(5, 0), all(20, 0), nil, 4},
 		{"a busy server", all(20, 0), all(3, 0), nil, 0},
 		{"a stalled one", all(1, 0), all(3, ms), func(w *sim.World, s *sim.Server) {
@@ -63,7 +64,8 @@ func TestNeedless(t *testing.T) {
 	}
 }
 
-// TestUnretried has a server reject every other request. A client without retries does not send them again, though it would have answered.
+// TestUnretried checks the count of retries that would have succeeded, with a client that never
+// retries and a server that rejects every other request.
 func TestUnretried(t *testing.T) {
 	w := sim.New(sim.Config{Members: 1, Services: quiet(sim.ServerConfig{Capacity: 10}), Strategy: sim.NoRetries()})
 	asked := 0
@@ -73,7 +75,7 @@ func TestUnretried(t *testing.T) {
 		}
 		return sim.Queued
 	}
-	for _, at := range []time.Duration{0, 200 * time.Millisecond, 400 * time.Millisecond, time.Second} { // time is given away as the next one comes
+	for _, at := range []time.Duration{0, 200 * time.Millisecond, 400 * time.Millisecond, time.Second} { // idle time is allocated when the next call arrives
 		w.After(at, func() { w.Begin(0, w.Members()[0]) })
 	}
 	w.Run(2 * time.Second)

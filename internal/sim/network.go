@@ -151,12 +151,12 @@ func (c *broadcastQueue) gossip(w *World, m *Member) {
 
 // packet fills and sends one packet.
 func (c *broadcastQueue) packet(w *World, m, to *Member, limit int) {
-	room := gossipPacketBytes
+	remaining := gossipPacketBytes
 	var fill []*broadcast
-	for room > 0 {
+	for remaining > 0 {
 		var best *broadcast
 		for _, q := range c.queued {
-			if q.sent < limit && len(q.data)+broadcastOverhead <= room && !in(fill, q) && (best == nil || q.before(best)) {
+			if q.sent < limit && len(q.data)+broadcastOverhead <= remaining && !in(fill, q) && (best == nil || q.before(best)) {
 				best = q
 			}
 		}
@@ -164,13 +164,13 @@ func (c *broadcastQueue) packet(w *World, m, to *Member, limit int) {
 			break
 		}
 		fill = append(fill, best)
-		room -= len(best.data) + broadcastOverhead
+		remaining -= len(best.data) + broadcastOverhead
 	}
 	if len(fill) == 0 {
 		return
 	}
 	w.messages.Packets++
-	w.messages.GossipSent += uint64(gossipPacketBytes - room)
+	w.messages.GossipSent += uint64(gossipPacketBytes - remaining)
 	lost := w.membership.blocked(m, to) || w.netRand.Float64() < w.net.Loss
 	late := w.latency()
 	for _, q := range fill {

@@ -10,7 +10,7 @@ import (
 )
 
 // pushed is a cluster whose server refuses a share of the requests for 20 s, with a RetryAfter.
-// Another share fails without an answer.
+// Another share fails without a response.
 type pushed struct {
 	*cluster
 	firsts  int         // first attempts sent
@@ -57,12 +57,12 @@ func (p *pushed) burst() (most int) {
 	return most
 }
 
-// TestSharedPushback lets some requests be refused with a RetryAfter while others fail without an
-// answer. If members share the pushback, fewer retries reach the server during the fault. They
-// come back without a stampede, and first attempts are not held back unless all fail.
+// TestSharedPushback refuses some requests with a RetryAfter while others fail without a response.
+// If members share the pushback, fewer retries reach the server during the fault. Retries resume
+// without a thundering herd, and first attempts are not shed unless all fail.
 func TestSharedPushback(t *testing.T) {
 	t.Parallel()
-	budget := budget.Rules{Ratio: .1, MaxRatio: 3, Stipend: 10} // on which the bounds rest
+	budget := budget.Rules{Ratio: .1, MaxRatio: 3, Stipend: 10} // the bounds depend on these values
 	seeds := uint64(3)
 	if brief() {
 		seeds = 1
@@ -110,10 +110,10 @@ func TestSharedPushback(t *testing.T) {
 	}
 }
 
-// diary records the advice of all members. It counts the retries that came earlier than the advice
-// allowed that was in force when the attempt before them failed.
-type diary struct {
-	blind
+// adviceLog records the advice of all members. It counts the retries that were sent before the end
+// of the pushback that was in force when the previous attempt failed.
+type adviceLog struct {
+	nopWatch
 	sentAt      map[*sim.Attempt]time.Duration
 	advised     map[*sim.Member][]advisedAt
 	sent, early int
@@ -121,11 +121,11 @@ type diary struct {
 
 type advisedAt struct{ at, until time.Duration }
 
-func (d *diary) Published(w *sim.World, m *sim.Member, _, _ int, a sim.Advice) {
+func (d *adviceLog) Published(w *sim.World, m *sim.Member, _, _ int, a sim.Advice) {
 	d.advised[m] = append(d.advised[m], advisedAt{w.Now(), a.Until})
 }
 
-func (d *diary) Sent(w *sim.World, m *sim.Member, _ int, a *sim.Attempt) {
+func (d *adviceLog) Sent(w *sim.World, m *sim.Member, _ int, a *sim.Attempt) {
 	if a.N > 1 {
 		failed := d.sentAt[a] + 2*time.Millisecond // after a round trip
 		until := time.Duration(0)
@@ -146,7 +146,7 @@ func (d *diary) Sent(w *sim.World, m *sim.Member, _ int, a *sim.Attempt) {
 func TestPushbackWaits(t *testing.T) {
 	t.Parallel()
 	for _, unshared := range []bool{false, true} {
-		d := &diary{sentAt: map[*sim.Attempt]time.Duration{}, advised: map[*sim.Member][]advisedAt{}}
+		d := &adviceLog{sentAt: map[*sim.Attempt]time.Duration{}, advised: map[*sim.Member][]advisedAt{}}
 		w := sim.New(sim.Config{
 			Seed: 1, Members: 30, Strategy: sim.Ours(sim.Options{Unshared: unshared}), Watch: d,
 			Services: []sim.ServiceConfig{{Load: 300, Servers: []sim.ServerConfig{{Capacity: 1000, RetryAfter: 5 * time.Second}}}},
@@ -168,8 +168,8 @@ func TestPushbackWaits(t *testing.T) {
 	}
 }
 
-// TestLyingPushback checks that nobody waits for a pushback that one member invents. If the
-// endpoint also asks another member to wait, nobody waits longer than it asked.
+// TestLyingPushback checks that no member waits for a pushback that one member invents. If the
+// endpoint also sends a pushback to another member, no member waits longer than that.
 func TestLyingPushback(t *testing.T) {
 	t.Parallel()
 	for _, lie := range sim.Lies() {
@@ -192,7 +192,7 @@ func TestLyingPushback(t *testing.T) {
 		}
 		for range 40 {
 			if c.Run(time.Second); longest() > 0 {
-				t.Fatalf("retries wait for %v by one member's word", longest())
+				t.Fatalf("retries wait for %v because of one member's report", longest())
 			}
 		}
 		c.server().RetryAfter = 2 * time.Second
@@ -208,7 +208,7 @@ func TestLyingPushback(t *testing.T) {
 			most = max(most, longest())
 		}
 		if most == 0 || most > 2*time.Second+100*time.Millisecond {
-			t.Errorf("retries wait for %v; one member is told 2s, another one claims an hour", most)
+			t.Errorf("retries wait for %v; one member receives 2s, another one claims an hour", most)
 		}
 	}
 }

@@ -52,7 +52,7 @@ var queues = []struct {
 
 // gauge integrates over time the number of waiting requests and of busy workers.
 type gauge struct {
-	blind
+	nopWatch
 	last            time.Duration
 	waiting, busy   float64
 	waits, servings int
@@ -96,7 +96,7 @@ func TestQueues(t *testing.T) {
 			want := q.wait * service
 			utilisation := g.busy / float64(q.seconds) / float64(max(q.server.Workers, 1))
 			rate := float64(n) / float64(q.seconds)
-			t.Logf("rho %.1f: %d requests, mean wait %.3f ms, by the books %.3f ms (%+.1f %%); busy %.3f of the time, %.2f wait",
+			t.Logf("rho %.1f: %d requests, mean wait %.3f ms, in theory %.3f ms (%+.1f %%); busy %.3f of the time, %.2f wait",
 				q.rho, n, 1e3*wait, 1e3*want, 100*(wait/want-1), utilisation, g.waiting/float64(q.seconds))
 			near(t, "the mean wait", wait, want, q.within)
 			near(t, "the utilisation", utilisation, q.rho, .01)

@@ -13,9 +13,9 @@ const (
 	rtt = 2 * ms // round trip of a request, without its time at the server
 )
 
-// fair is a world in which a test makes every call itself: member i makes call i at calls[i],
-// unless then does something else at that time.
-type fair struct {
+// scripted is a world in which a test makes every call itself: member i makes call i at calls[i].
+// then holds further actions, by time.
+type scripted struct {
 	server  sim.ServerConfig
 	timeout time.Duration // default 1 s
 	calls   []time.Duration
@@ -23,7 +23,7 @@ type fair struct {
 }
 
 // run returns how the calls ended, in the order in which they ended.
-func (f *fair) run() (ends []outcome, s *sim.Server) {
+func (f *scripted) run() (ends []outcome, s *sim.Server) {
 	w := sim.New(sim.Config{
 		Members: max(len(f.calls), 1), Timeout: f.timeout, RTT: rtt, Services: quiet(f.server),
 		Strategy: retrying(0, func(o outcome) { ends = append(ends, o) }),
@@ -60,46 +60,46 @@ func TestServer(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name string
-		fair
+		scripted
 		want []end
 	}{
-		{"one after the other", fair{server: ten(sim.ServerConfig{}), calls: all(3, ms)},
+		{"one after the other", scripted{server: ten(sim.ServerConfig{}), calls: all(3, ms)},
 			[]end{{0, 101 * ms, sim.OK}, {1, 201 * ms, sim.OK}, {2, 301 * ms, sim.OK}}},
-		{"an idle server waits for nobody", fair{server: ten(sim.ServerConfig{}), calls: []time.Duration{0, 500 * ms}},
+		{"an idle server serves at once", scripted{server: ten(sim.ServerConfig{}), calls: []time.Duration{0, 500 * ms}},
 			[]end{{0, 100 * ms, sim.OK}, {1, 600 * ms, sim.OK}}},
-		{"newest first", fair{server: ten(sim.ServerConfig{Order: sim.NewestFirst}), calls: []time.Duration{0, ms, 2 * ms, 150 * ms}},
+		{"newest first", scripted{server: ten(sim.ServerConfig{Order: sim.NewestFirst}), calls: []time.Duration{0, ms, 2 * ms, 150 * ms}},
 			[]end{{0, 100 * ms, sim.OK}, {2, 200 * ms, sim.OK}, {3, 300 * ms, sim.OK}, {1, 400 * ms, sim.OK}}},
-		{"a full queue refuses", fair{server: ten(sim.ServerConfig{Queue: 1}), calls: []time.Duration{0, ms, 2 * ms}},
+		{"a full queue refuses", scripted{server: ten(sim.ServerConfig{Queue: 1}), calls: []time.Duration{0, ms, 2 * ms}},
 			[]end{{2, 2 * ms, sim.Failed}, {0, 100 * ms, sim.OK}, {1, 200 * ms, sim.OK}}},
-		{"or drops", fair{server: ten(sim.ServerConfig{Queue: 1, Drops: true}), calls: []time.Duration{0, ms, 2 * ms}},
+		{"or drops", scripted{server: ten(sim.ServerConfig{Queue: 1, Drops: true}), calls: []time.Duration{0, ms, 2 * ms}},
 			[]end{{0, 100 * ms, sim.OK}, {1, 200 * ms, sim.OK}, {2, 1002*ms - rtt, sim.TimedOut}}},
-		{"refusing costs work", fair{server: ten(sim.ServerConfig{Queue: 1, RefusalCost: .5}), calls: []time.Duration{0, ms, 2 * ms, 3 * ms, 250 * ms}},
+		{"refusing costs work", scripted{server: ten(sim.ServerConfig{Queue: 1, RefusalCost: .5}), calls: []time.Duration{0, ms, 2 * ms, 3 * ms, 250 * ms}},
 			[]end{{2, 2 * ms, sim.Failed}, {3, 3 * ms, sim.Failed}, {0, 100 * ms, sim.OK}, {1, 300 * ms, sim.OK}, {4, 400 * ms, sim.OK}}},
-		{"four workers share the capacity", fair{server: sim.ServerConfig{Capacity: 40, Workers: 4}, calls: all(5, 0)},
+		{"four workers share the capacity", scripted{server: sim.ServerConfig{Capacity: 40, Workers: 4}, calls: all(5, 0)},
 			[]end{{0, 100 * ms, sim.OK}, {1, 100 * ms, sim.OK}, {2, 100 * ms, sim.OK}, {3, 100 * ms, sim.OK}, {4, 200 * ms, sim.OK}}},
-		{"a slow worker", fair{server: sim.ServerConfig{Capacity: 20, Workers: 2, SlowWorkers: 1, Slowdown: 2.5}, calls: all(4, 0)},
+		{"a slow worker", scripted{server: sim.ServerConfig{Capacity: 20, Workers: 2, SlowWorkers: 1, Slowdown: 2.5}, calls: all(4, 0)},
 			[]end{{1, 100 * ms, sim.OK}, {2, 200 * ms, sim.OK}, {0, 250 * ms, sim.OK}, {3, 300 * ms, sim.OK}}},
-		{"a stall keeps the backlog, and what is being served", fair{server: ten(sim.ServerConfig{}), calls: []time.Duration{0, ms, 2 * ms, 300 * ms},
+		{"a stall keeps the backlog, and what is being served", scripted{server: ten(sim.ServerConfig{}), calls: []time.Duration{0, ms, 2 * ms, 300 * ms},
 			then: map[time.Duration]func(*sim.World, *sim.Server){50 * ms: stall, 500 * ms: resume}},
 			[]end{{0, 100 * ms, sim.OK}, {1, 600 * ms, sim.OK}, {2, 700 * ms, sim.OK}, {3, 800 * ms, sim.OK}}},
-		{"what nobody waits for is served all the same", fair{server: ten(sim.ServerConfig{}), calls: []time.Duration{0, 0, 2 * time.Second},
+		{"abandoned requests are still served", scripted{server: ten(sim.ServerConfig{}), calls: []time.Duration{0, 0, 2 * time.Second},
 			then: map[time.Duration]func(*sim.World, *sim.Server){0: stall, 2 * time.Second: resume}},
 			[]end{{0, 1000*ms - rtt, sim.TimedOut}, {1, 1000*ms - rtt, sim.TimedOut}, {2, 2300 * ms, sim.OK}}},
-		{"unless the server cancels", fair{server: ten(sim.ServerConfig{Cancels: true}), calls: []time.Duration{0, 0, 2 * time.Second},
+		{"unless the server cancels", scripted{server: ten(sim.ServerConfig{Cancels: true}), calls: []time.Duration{0, 0, 2 * time.Second},
 			then: map[time.Duration]func(*sim.World, *sim.Server){0: stall, 2 * time.Second: resume}},
 			[]end{{0, 1000*ms - rtt, sim.TimedOut}, {1, 1000*ms - rtt, sim.TimedOut}, {2, 2100 * ms, sim.OK}}},
-		{"an answer that comes too late is none", fair{server: ten(sim.ServerConfig{}), timeout: 150 * ms, calls: all(2, 0)},
+		{"a late response is a timeout", scripted{server: ten(sim.ServerConfig{}), timeout: 150 * ms, calls: all(2, 0)},
 			[]end{{0, 100 * ms, sim.OK}, {1, 150*ms - rtt, sim.TimedOut}}},
-		{"a new capacity holds for the next request", fair{server: ten(sim.ServerConfig{}), calls: all(3, 0),
+		{"a new capacity holds for the next request", scripted{server: ten(sim.ServerConfig{}), calls: all(3, 0),
 			then: map[time.Duration]func(*sim.World, *sim.Server){50 * ms: func(w *sim.World, s *sim.Server) { s.SetCapacity(w, 20) }}},
 			[]end{{0, 100 * ms, sim.OK}, {1, 150 * ms, sim.OK}, {2, 200 * ms, sim.OK}}},
-		{"no capacity is a stall", fair{server: ten(sim.ServerConfig{}), calls: all(2, 0),
+		{"no capacity is a stall", scripted{server: ten(sim.ServerConfig{}), calls: all(2, 0),
 			then: map[time.Duration]func(*sim.World, *sim.Server){
 				50 * ms:  func(w *sim.World, s *sim.Server) { s.SetCapacity(w, 0) },
 				300 * ms: func(w *sim.World, s *sim.Server) { s.SetCapacity(w, 10) },
 			}},
 			[]end{{0, 100 * ms, sim.OK}, {1, 400 * ms, sim.OK}}},
-		{"fates cost the server nothing", fair{server: ten(sim.ServerConfig{}), calls: all(3, 0),
+		{"fates cost the server nothing", scripted{server: ten(sim.ServerConfig{}), calls: all(3, 0),
 			then: map[time.Duration]func(*sim.World, *sim.Server){0: func(_ *sim.World, s *sim.Server) {
 				s.Fate = func(m *sim.Member) sim.Fate { return []sim.Fate{sim.Rejected, sim.Dropped, sim.Queued}[m.Index] }
 			}}},

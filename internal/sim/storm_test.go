@@ -10,8 +10,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// stalled is a server with a capacity of mu requests a second that stalls for a while, as in
-// scenario S1, after a time without trouble.
+// stalled is a server with a capacity of mu requests per second that stalls after a healthy period,
+// as in scenario S1.
 type stalled struct {
 	members  int
 	strategy sim.Strategy
@@ -58,9 +58,9 @@ func TestDrain(t *testing.T) {
 	}{{800, 10}, {500, 10}, {300, 10}, {900, 10}, {800, 5}, {800, 20}} {
 		want := (c.lambda*c.D - mu) / (mu - c.lambda)
 		got := stalled{10, sim.NoRetries(), c.lambda, time.Duration(c.D) * time.Second, 200 * time.Second}.run(1)
-		t.Logf("load %.1f, stall of %.0f s: recovered in %d s, by the law in %.1f s", c.lambda/mu, c.D, got, want)
+		t.Logf("load %.1f, stall of %.0f s: recovered in %d s, by the formula in %.1f s", c.lambda/mu, c.D, got, want)
 		if got < 0 || math.Abs(float64(got)-want) > allowed(c.lambda, mu-c.lambda, c.D+want) {
-			t.Errorf("load %.1f, stall of %.0f s: recovered in %d s, by the law in %.1f s", c.lambda/mu, c.D, got, want)
+			t.Errorf("load %.1f, stall of %.0f s: recovered in %d s, by the formula in %.1f s", c.lambda/mu, c.D, got, want)
 		}
 	}
 }
@@ -109,9 +109,9 @@ func TestDrainWithBudgets(t *testing.T) {
 		// The first retries come a second after the stall.
 		want := (sent*D - c.lambda*c.beta + float64(c.n)*c.burst - mu) / (mu - sent)
 		got := stalled{c.n, budgeted(c.beta, c.burst), c.lambda, D * time.Second, 400 * time.Second}.run(1)
-		t.Logf("load %.1f, %d clients with a budget of %.1f and a burst of %.0f: recovered in %d s, by the law in %.1f s", c.lambda/mu, c.n, c.beta, c.burst, got, want)
+		t.Logf("load %.1f, %d clients with a budget of %.1f and a burst of %.0f: recovered in %d s, by the formula in %.1f s", c.lambda/mu, c.n, c.beta, c.burst, got, want)
 		if got < 0 || math.Abs(float64(got)-want) > allowed(sent, mu-sent, D+want) {
-			t.Errorf("load %.1f, %d clients with a budget of %.1f and a burst of %.0f: recovered in %d s, by the law in %.1f s", c.lambda/mu, c.n, c.beta, c.burst, got, want)
+			t.Errorf("load %.1f, %d clients with a budget of %.1f and a burst of %.0f: recovered in %d s, by the formula in %.1f s", c.lambda/mu, c.n, c.beta, c.burst, got, want)
 		}
 	}
 }
@@ -140,10 +140,10 @@ func TestVulnerableLoad(t *testing.T) {
 			c := stalled{10, s.strategy, .93 * s.load * mu, 10 * time.Second, 300 * time.Second}
 			below := c.run(seed)
 			c.load = 1.05 * s.load * mu
-			origin := c.run(seed)
-			t.Logf("%s: vulnerable from %.3f; recovered in %d s at .93 of that, in %d s at 1.05", s.name, s.load, below, origin)
-			if below < 0 || origin >= 0 {
-				t.Errorf("%s, seed %d: recovered in %d s at .93 of the vulnerable load, in %d s at 1.05 of it", s.name, seed, below, origin)
+			above := c.run(seed)
+			t.Logf("%s: vulnerable from %.3f; recovered in %d s at .93 of that, in %d s at 1.05", s.name, s.load, below, above)
+			if below < 0 || above >= 0 {
+				t.Errorf("%s, seed %d: recovered in %d s at .93 of the vulnerable load, in %d s at 1.05 of it", s.name, seed, below, above)
 			}
 		}
 	}

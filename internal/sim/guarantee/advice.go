@@ -220,11 +220,11 @@ func (c *Checker) checkAdvice(w *sim.World, m *sim.Member, p place) {
 		mode = coord.RetryAll
 	}
 	c.check(w, "G3", a.Phi >= ratio && a.Mode <= mode,
-		"%s: phi %.4f, retries %v; no two of its stewards' fresh verdicts agree on more than %.4f, %v", m.Name, a.Phi.Float(), a.Mode, ratio.Float(), mode)
+		"%s: admit ratio %.4f, retries %v; no two of its aggregators' fresh verdicts agree on more than %.4f, %v", m.Name, a.Phi.Float(), a.Mode, ratio.Float(), mode)
 	c.check(w, "G3", partial || a.Phi == ratio && a.Mode == mode,
-		"%s: phi %.4f, retries %v; the second most restrictive of its stewards' fresh verdicts is %.4f, %v", m.Name, a.Phi.Float(), a.Mode, ratio.Float(), mode)
+		"%s: admit ratio %.4f, retries %v; the second most restrictive of its aggregators' fresh verdicts is %.4f, %v", m.Name, a.Phi.Float(), a.Mode, ratio.Float(), mode)
 	c.check(w, "G3", c.unhealthy || liars(w) > 1 || !m.Honest() || m.Tampered() || a.Phi == model.PhiFull,
-		"%s: phi %.4f of an endpoint that has been healthy all the time, with %d member(s) broken", m.Name, a.Phi.Float(), liars(w))
+		"%s: admit ratio %.4f of an endpoint that has been healthy all the time, with %d member(s) broken", m.Name, a.Phi.Float(), liars(w))
 }
 
 // checkEvidence checks that advice in force names its source and its evidence. It checks nothing
@@ -236,7 +236,7 @@ func (c *Checker) checkEvidence(w *sim.World, m *sim.Member, p place) {
 	a, now := m.Advice(p.service, p.endpoint), m.Local(w.Now())
 	why := &a.Evidence
 	c.check(w, "why", w.Forged() || !a.InForce() || (why.Steward != "") == (a.Source == model.SourceCluster) && why.State != wire.Closed.String() && why.Reporters > 0 && why.Outcomes > 0 && a.AsOf <= now,
-		"%s: phi %.4f, retries %v as of %v, %v, because of %+v", m.Name, a.Phi.Float(), a.Mode, a.AsOf, now, *why)
+		"%s: admit ratio %.4f, retries %v as of %v, %v, because of %+v", m.Name, a.Phi.Float(), a.Mode, a.AsOf, now, *why)
 }
 
 // checkFading checks G4. Without two fresh verdicts, the last admit ratio is held for ten seconds
@@ -262,7 +262,7 @@ func (c *Checker) checkFading(w *sim.World, m *sim.Member, p place, now time.Dur
 			guarantee = "G3" // a single verdict must not restrict
 		}
 		c.check(w, guarantee, a.Phi == model.PhiFull && a.Mode == coord.RetryAll,
-			"%s: phi %.4f, retries %v, with fewer than two fresh verdicts", m.Name, a.Phi.Float(), a.Mode)
+			"%s: admit ratio %.4f, retries %v, with fewer than two fresh verdicts", m.Name, a.Phi.Float(), a.Mode)
 		return
 	}
 	least := was.held.Float()
@@ -270,9 +270,9 @@ func (c *Checker) checkFading(w *sim.World, m *sim.Member, p place, now time.Dur
 		least = min(least*math.Exp2(steps), 1)
 	}
 	c.check(w, "G4", a.Phi >= was.admitRatio && a.Phi.Float() >= least-1./65535,
-		"%s: phi %.4f after %.4f, %v after the last two fresh verdicts; at least %.4f is due", m.Name, a.Phi.Float(), was.admitRatio.Float(), gone, least)
+		"%s: admit ratio %.4f after %.4f, %v after the last two fresh verdicts; at least %.4f is due", m.Name, a.Phi.Float(), was.admitRatio.Float(), gone, least)
 	c.check(w, "G4", gone >= holdFor || was.proven || a.Phi == was.held,
-		"%s: phi %.4f, %v after the last two fresh verdicts; %.4f is to be held", m.Name, a.Phi.Float(), gone, was.held.Float())
+		"%s: admit ratio %.4f, %v after the last two fresh verdicts; %.4f is to be held", m.Name, a.Phi.Float(), gone, was.held.Float())
 	c.check(w, "G4", a.Phi == model.PhiFull || a.Told || a.Mode == coord.RetryNone,
 		"%s: retries %v while advice fades", m.Name, a.Mode)
 }

@@ -41,7 +41,7 @@ func (c *Checker) checkRetries(w *sim.World, service int) {
 	}
 	bound := c.budget.ratio*float64(sent) + c.budget.perSuccess*float64(ok) + c.budget.baseRate*since + c.budget.burst*float64(w.Processes())
 	turned, turns := float64(n.FreeRetries), float64(w.Processes())*(1+since)
-	c.check(w, "G1", turned <= turns, "%d retries elsewhere cost nothing; at most %.1f may", n.FreeRetries, turns)
+	c.check(w, "G1", turned <= turns, "%d retries at other endpoints were free; the limit is %.1f", n.FreeRetries, turns)
 	bound += turned
 	c.used = max(c.used, float64(n.Retries)/bound)
 	c.check(w, "G1", float64(n.Retries) <= bound, "%d retries for %d first attempts and %d successes; the budget is %.1f", n.Retries, sent, ok, bound)
@@ -58,6 +58,6 @@ func (c *Checker) checkBalances(w *sim.World, m *sim.Member) {
 		books := a.Books()
 		balance := a.Balance()
 		c.check(w, "G1", balance == books.Balance() && balance >= -budget.One && balance.Float() <= c.budget.burst-1,
-			"%s: the balance is %.3f, and by the books %.3f: %+v", m.Name, balance.Float(), books.Balance().Float(), books)
+			"%s: the balance is %.3f, but credits and debits give %.3f: %+v", m.Name, balance.Float(), books.Balance().Float(), books)
 	}
 }

@@ -135,7 +135,7 @@ func (c *Checker) Ended(w *sim.World) {
 		}
 	}
 	c.check(w, "harm", excused || float64(needless) <= maxNeedlessShare*float64(calls)+needlessAllowance,
-		"%d of %d calls were refused though they would have been answered in time", needless, calls)
+		"%d of %d calls were refused although they would have succeeded in time", needless, calls)
 }
 
 // needlessAllowance is the number of further needless refusals that are allowed, for histories with
@@ -194,13 +194,13 @@ func (c *Checker) After(w *sim.World) {
 	c.dirty = c.dirty[:0]
 }
 
-// Published notes that a member's advice changes. After checks the advice when the event is over, since
-// one event may change it several times.
+// Published notes that a member's advice changes. After checks the advice when the event is over,
+// since one event may change it several times.
 //
-// G5 counts from the time at which the last member got its first advice about an endpoint that is down.
-// If local breakers opened before the stewards of a side knew each other, only the breakers' probes get
-// through, and the stewards find out late. Their advice then replaces the breakers, and it takes them a
-// moment to see the load that this lets through.
+// G5 counts from the time at which the last member got its first advice about an endpoint that is
+// down. If local breakers opened before the aggregators of a side knew each other, only the
+// breakers' probes get through, and the aggregators detect the outage late. Their advice then
+// replaces the breakers, and it takes them a moment to see the load that this lets through.
 func (c *Checker) Published(w *sim.World, m *sim.Member, service, endpoint int, a sim.Advice) {
 	t := memberEndpoint{m, place{service, endpoint}}
 	c.dirty = append(c.dirty, t)
@@ -256,8 +256,8 @@ func (c *Checker) Ticked(w *sim.World, m *sim.Member) {
 	c.merge.ticked(c, w, m)
 }
 
-// liars returns the number of members that lie. If the network changes messages, all members may, and
-// the result is larger than their number.
+// liars returns the number of members that lie. If the network changes messages, all members may,
+// and the result is larger than their number.
 func liars(w *sim.World) (n int) {
 	if w.Network().Garble > 0 {
 		return len(w.Live()) + 1

@@ -16,11 +16,12 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// lowTrafficCalls is a service that each of n members calls once a second. So they follow what the cluster decides.
-func lowTrafficCalls(n int) []sim.ServiceConfig { return []sim.ServiceConfig{{Load: float64(n)}} }
+// lowTraffic is a service that each of n members calls once per second, so that they apply the
+// cluster's admit ratio.
+func lowTraffic(n int) []sim.ServiceConfig { return []sim.ServiceConfig{{Load: float64(n)}} }
 
-// TestStall checks that all guarantees are kept during a long stall, whether members call often or seldom, and that each of them
-// was checked.
+// TestStall checks that all guarantees are kept during a long stall, with high and low traffic, and
+// that each of them was checked.
 func TestStall(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{1, 2, 3, 5, 12, 50} {
@@ -38,7 +39,7 @@ func TestStall(t *testing.T) {
 				c := guarantee.New()
 				config := sim.Config{Seed: seed, Members: n, Strategy: sim.Ours(sim.Options{}), Watch: c}
 				if seed%2 == 0 {
-					config.Services = lowTrafficCalls(n)
+					config.Services = lowTraffic(n)
 				}
 				w := sim.New(config)
 				w.Run(10 * time.Second)
@@ -58,7 +59,7 @@ func TestStall(t *testing.T) {
 				}
 				t.Logf("%v, probes %.2f of what is meant by few", c.Checks(), c.Probes)
 				for _, g := range guarantee.Guarantees() {
-					if n == 1 && (g == "G3" || g == "G6") || g == "G4" || g == "G7" { // there are no others; verdicts stay fresh, so nothing fades; there are no guests
+					if n == 1 && (g == "G3" || g == "G6") || g == "G4" || g == "G7" { // no peers; verdicts stay fresh, so nothing fades; no spillover
 						continue
 					}
 					if c.Checks()[g] == 0 {
@@ -70,9 +71,9 @@ func TestStall(t *testing.T) {
 	}
 }
 
-// TestGuests checks that the guarantees are kept while the endpoint of one of two zones stalls, and the other one has no room for
-// all.
-func TestGuests(t *testing.T) {
+// TestSpillover checks that the guarantees are kept while the endpoint of one of two zones stalls,
+// and the other one lacks the capacity for all calls.
+func TestSpillover(t *testing.T) {
 	t.Parallel()
 	for _, load := range []float64{100, 1000} {
 		t.Run(fmt.Sprint(load), func(t *testing.T) {
@@ -93,7 +94,7 @@ func TestGuests(t *testing.T) {
 	}
 }
 
-// rigged is a checker that sees something else than what happens.
+// rigged is a checker whose observations the test can falsify.
 type rigged struct {
 	*guarantee.Checker
 	before func(*sim.World, *sim.Member) // runs before the checker sees a member's tick
@@ -130,7 +131,7 @@ func (h *heedless) Retry(now time.Duration, a *sim.Attempt, o sim.Outcome) (time
 	return h.Client.Retry(now, a, o)
 }
 
-// timid is a client that refuses one of four calls, whatever is the matter.
+// timid is a client that always refuses one of four calls.
 type timid struct {
 	sim.Client
 	calls int
@@ -161,15 +162,15 @@ func cutOff(w *sim.World, x *rigged) (far *sim.Member) {
 	return far
 }
 
-// says lets the checker, and not the member's node, hear a verdict of a steward.
-func says(t *testing.T, w *sim.World, x *rigged, member, steward *sim.Member, ratio model.Phi) {
+// injectVerdict delivers an aggregator's verdict to the checker, and not to the member's node.
+func injectVerdict(t *testing.T, w *sim.World, x *rigged, member, agg *sim.Member, ratio model.Phi) {
 	t.Helper()
 	state := wire.Dim
 	if ratio == model.PhiFull {
 		state = wire.Closed
 	}
 	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{
-		Origin: wire.Origin{Member: steward.Name, Incarnation: 1, Seq: 1 << 40},
+		Origin: wire.Origin{Member: agg.Name, Incarnation: 1, Seq: 1 << 40},
 		Rows:   []wire.VerdictRow{{Service: "svc", Endpoint: "a", Phi: ratio, Mode: coord.RetryAll, State: state}},
 	})
 	if err != nil {
@@ -178,22 +179,22 @@ func says(t *testing.T, w *sim.World, x *rigged, member, steward *sim.Member, ra
 	x.Delivered(w, member, data)
 }
 
-// rises shows the checker that a steward lets phi rise from what is in force.
-func rises(t *testing.T, w *sim.World, x *rigged, from, to float64, why aggregator.Why) {
+// injectRise shows the checker an aggregator that raises the admit ratio above the one in force.
+func injectRise(t *testing.T, w *sim.World, x *rigged, from, to float64, why aggregator.Why) {
 	t.Helper()
-	steward := w.Aggregators(0)[0]
+	agg := w.Aggregators(0)[0]
 	for _, other := range w.Aggregators(0)[1:] {
-		says(t, w, x, steward, other, model.PhiOf(from))
+		injectVerdict(t, w, x, agg, other, model.PhiOf(from))
 	}
-	x.Decided(w, steward, &sim.Decision{
+	x.Decided(w, agg, &sim.Decision{
 		Service: "svc", Endpoint: "a",
 		Was: aggregator.Decision{Phi: model.PhiOf(from), State: wire.Dim},
 		Is:  aggregator.Decision{Phi: model.PhiOf(to), State: wire.Dim, Demand: 800, Why: why},
 	})
 }
 
-// TestNotices checks that the checker notices when a guarantee is broken, and names it.
-func TestNotices(t *testing.T) {
+// TestDetectsViolations checks that the checker detects a violated guarantee, and names it.
+func TestDetectsViolations(t *testing.T) {
 	t.Parallel()
 	spender := sim.Ours(sim.Options{Rules: budget.Rules{Ratio: 4, Burst: 100}})
 	careless := sim.Ours(sim.Options{})
@@ -223,7 +224,7 @@ func TestNotices(t *testing.T) {
 			x.Unhealthy()
 			w.Service(0).Servers[0].Fate = oneOfThree(w)
 		}, false},
-		{"advice that nobody has given", "G3", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
+		{"advice that no aggregator has given", "G3", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
 			x.before = func(_ *sim.World, m *sim.Member) { m.Advice(0, 0).Phi = 1000 }
 		}, false},
 		{"advice that is laxer than two have given", "G3", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
@@ -232,7 +233,7 @@ func TestNotices(t *testing.T) {
 		{"advice that gives no reasons", "why", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
 			x.before = func(_ *sim.World, m *sim.Member) { m.Advice(0, 0).Evidence.Outcomes = 0 }
 		}, true},
-		{"a healthy endpoint is dimmed while one lies", "G3", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
+		{"a healthy endpoint is throttled while one lies", "G3", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
 			w.Members()[0].LieInReports(sim.Lies()[0].Report)
 			w.Service(0).Servers[0].Stall() // the checker does not know it
 		}, false},
@@ -255,13 +256,13 @@ func TestNotices(t *testing.T) {
 		}, true},
 		{"calls are refused though all is well", "harm", hesitant, func(*testing.T, *sim.World, *rigged) {}, false},
 		{"first attempts that heed no advice", "G5", careless, func(*testing.T, *sim.World, *rigged) {}, true},
-		{"phi rises by leaps", "G6", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
-			rises(t, w, x, .3, .65, aggregator.Returns)
+		{"admit ratio rises by leaps", "G6", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
+			injectRise(t, w, x, .3, .65, aggregator.Returns)
 		}, false},
-		{"phi rises though nobody is answered", "G6", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
-			rises(t, w, x, .01, .05, aggregator.Silent)
+		{"admit ratio rises at an unresponsive endpoint", "G6", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
+			injectRise(t, w, x, .01, .05, aggregator.Silent)
 		}, false},
-		{"guests stay where answers are late", "G7", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
+		{"spillover continues at an overloaded endpoint", "G7", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
 			for _, m := range w.Members() {
 				if a := m.Advice(0, 1); !m.Prefers(0, 1) {
 					was := *a
@@ -274,11 +275,11 @@ func TestNotices(t *testing.T) {
 			}
 		}, false},
 		{"a verdict that one of two nodes does not keep", "G8", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
-			steward, member := w.Aggregators(0)[0], w.Members()[len(w.Members())/2]
-			if steward == member {
-				steward = w.Aggregators(0)[1]
+			agg, member := w.Aggregators(0)[0], w.Members()[len(w.Members())/2]
+			if agg == member {
+				agg = w.Aggregators(0)[1]
 			}
-			says(t, w, x, member, steward, model.PhiFull)
+			injectVerdict(t, w, x, member, agg, model.PhiFull)
 		}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -286,7 +287,7 @@ func TestNotices(t *testing.T) {
 			if c.strategy.New == nil {
 				c.strategy = sim.Ours(sim.Options{})
 			}
-			x, services := &rigged{Checker: guarantee.New()}, lowTrafficCalls(12)
+			x, services := &rigged{Checker: guarantee.New()}, lowTraffic(12)
 			if c.want == "G7" {
 				services[0].Servers = []sim.ServerConfig{{}, {Zone: 1}}
 			}

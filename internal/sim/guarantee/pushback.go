@@ -48,13 +48,13 @@ func (c *Checker) checkPushback(w *sim.World, m *sim.Member, p place, now time.D
 		return
 	}
 	c.check(w, "G3", a.Until <= second,
-		"%s: retries wait for %v; the second of its stewards' fresh verdicts is %v", m.Name, a.Until-now, second-now)
+		"%s: retries wait for %v; the second of its aggregators' fresh verdicts is %v", m.Name, a.Until-now, second-now)
 	c.check(w, "G3", second <= now || second-a.Until < aggregator.Tick+time.Microsecond, // verdicts have whole microseconds
-		"%s: retries wait for %v only; the second of its stewards' fresh verdicts is %v", m.Name, max(a.Until-now, 0), second-now)
+		"%s: retries wait for %v only; the second of its aggregators' fresh verdicts is %v", m.Name, max(a.Until-now, 0), second-now)
 }
 
-// recentLiars returns the number of members that lie, or that lied so recently that a pushback which they
-// invented may still be in force.
+// recentLiars returns the number of members that lie, or that lied so recently that a pushback
+// which they invented may still be in force.
 func (c *Checker) recentLiars(w *sim.World) int {
 	n := 0
 	for _, at := range c.lied {

@@ -21,15 +21,15 @@ var All = slices.Concat(
 		{ID: "S1s", Title: "the server stalls for 5 s", Lasts: 5 * time.Second, fault: stallFor(5 * time.Second)},
 		{ID: "S2", Title: "hard down for 30 s: instant refusals", Lasts: 30 * time.Second, fault: refuse(30 * time.Second)},
 		{ID: "S3", Title: "capacity halved for 30 s, deep queue", Lasts: 30 * time.Second, fault: halve},
-		{ID: "S3w", Title: "twelve workers take so long for each request for 30 s that half of the load fits", Lasts: 30 * time.Second, configure: server(func(c *sim.ServerConfig) { c.Workers = 12 }), fault: halfOfLoad},
-		{ID: "S3q", Title: "a service with room for all of its calls takes 3 s for each for 20 s", Lasts: 20 * time.Second, configure: server(unqueued), fault: slowResponses},
+		{ID: "S3w", Title: "twelve workers slow down for 30 s, to a capacity of half the load", Lasts: 30 * time.Second, configure: server(func(c *sim.ServerConfig) { c.Workers = 12 }), fault: halfOfLoad},
+		{ID: "S3q", Title: "a service with ample capacity takes 3 s per request for 20 s", Lasts: 20 * time.Second, configure: server(unqueued), fault: slowResponses},
 		{ID: "S3r", Title: "capacity halved for 30 s, short queue that refuses", Lasts: 30 * time.Second, configure: useShortQueue, fault: halve},
 		{ID: "S4-30f", Title: "30 % errors for 60 s, fast", Lasts: time.Minute, fault: failRequests(.3, sim.Rejected, time.Minute)},
 		{ID: "S4-60f", Title: "60 % errors for 60 s, fast", Lasts: time.Minute, fault: failRequests(.6, sim.Rejected, time.Minute)},
 		{ID: "S4-30b", Title: "30 % of requests vanish for 60 s", Lasts: time.Minute, fault: failRequests(.3, sim.Dropped, time.Minute)},
 		{ID: "S4-60b", Title: "60 % of requests vanish for 60 s", Lasts: time.Minute, fault: failRequests(.6, sim.Dropped, time.Minute)},
-		{ID: "S4-30c", Title: "30 % errors for 60 s that cost as much as answers", Lasts: time.Minute, fault: failRequests(.3, sim.FailsAfterWork, time.Minute)},
-		{ID: "S4-60c", Title: "60 % errors for 60 s that cost as much as answers", Lasts: time.Minute, fault: failRequests(.6, sim.FailsAfterWork, time.Minute)},
+		{ID: "S4-30c", Title: "30 % errors for 60 s that cost as much as successes", Lasts: time.Minute, fault: failRequests(.3, sim.FailsAfterWork, time.Minute)},
+		{ID: "S4-60c", Title: "60 % errors for 60 s that cost as much as successes", Lasts: time.Minute, fault: failRequests(.6, sim.FailsAfterWork, time.Minute)},
 		{ID: "S5", Title: "flapping, 10 s refusing, 10 s up, for 2 min", Lasts: 2 * time.Minute, fault: flap},
 		{ID: "S6", Title: "refuses for 10 s, comes back at 30 % of capacity, full after 60 s, deep queue", Lasts: 70 * time.Second, fault: cold},
 		{ID: "S6r", Title: "the same with a short queue that refuses", Lasts: 70 * time.Second, configure: useShortQueue, fault: cold},
@@ -38,8 +38,8 @@ var All = slices.Concat(
 			stall(r)
 			sixtyForty(r)
 		}},
-		{ID: "S9-closed", Title: "S1 while one steward says: closed to all", Lasts: 10 * time.Second, begin: lyingAggregator(sim.RefuseAll), fault: stall},
-		{ID: "S9-well", Title: "S1 while one steward says: all is well", Lasts: 10 * time.Second, begin: lyingAggregator(sim.ClaimHealthy), fault: stall},
+		{ID: "S9-closed", Title: "S1 while one aggregator lies: refuse all calls", Lasts: 10 * time.Second, begin: lyingAggregator(sim.RefuseAll), fault: stall},
+		{ID: "S9-well", Title: "S1 while one aggregator lies: the endpoint is healthy", Lasts: 10 * time.Second, begin: lyingAggregator(sim.ClaimHealthy), fault: stall},
 	},
 	lyingReporters(),
 	[]Scenario{
@@ -47,7 +47,7 @@ var All = slices.Concat(
 		{ID: "S11", Title: "demand surges to 1.5 x capacity for 60 s", Lasts: time.Minute, fault: surge},
 		{ID: "S11r", Title: "the same with a short queue that refuses", Lasts: time.Minute, configure: useShortQueue, fault: surge},
 		{ID: "S12", Title: "10 % of the members see 50 % fast failures for 60 s", Lasts: time.Minute, fault: partialFailures},
-		{ID: "S13", Title: "very low traffic, .1 a second and member: hard down for 5 min", Lasts: 5 * time.Minute, configure: lowTraffic, fault: refuse(5 * time.Minute)},
+		{ID: "S13", Title: "very low traffic, 0.1 calls per second and member: hard down for 5 min", Lasts: 5 * time.Minute, configure: lowTraffic, fault: refuse(5 * time.Minute)},
 		{ID: "S34", Title: "30 % of requests vanish and capacity is halved, for 30 s", Lasts: 30 * time.Second, fault: func(r *run) {
 			failRequests(.3, sim.Dropped, 30*time.Second)(r)
 			halve(r)
@@ -203,8 +203,8 @@ func greedy(members int) func(*run) {
 	}
 }
 
-// flush empties the server's cache. It is full again after as many successful requests as the server
-// handles in 20 s at full capacity.
+// flush empties the server's cache. It is full again after as many successful requests as the
+// server handles in 20 s at full capacity.
 func flush(r *run) {
 	s := r.server()
 	before := s.Succeeded

@@ -31,8 +31,8 @@ var Chains = slices.Concat(
 )
 
 var chainFaults = []Scenario{
-	{ID: "slow", Title: "does half of its work for 20 s", Lasts: 20 * time.Second, fault: halveFor(20 * time.Second)},
-	{ID: "hang", Title: "answers nobody for 20 s", Lasts: 20 * time.Second, fault: failRequests(1, sim.Dropped, 20*time.Second)},
+	{ID: "slow", Title: "has half of its capacity for 20 s", Lasts: 20 * time.Second, fault: halveFor(20 * time.Second)},
+	{ID: "hang", Title: "is unresponsive for 20 s", Lasts: 20 * time.Second, fault: failRequests(1, sim.Dropped, 20*time.Second)},
 	{ID: "stall", Title: "stalls for 10 s, its backlog intact", Lasts: 10 * time.Second, fault: stall},
 	{ID: "refuse", Title: "refuses everything for 20 s", Lasts: 20 * time.Second, fault: refuse(20 * time.Second)},
 	{ID: "half", Title: "refuses half of the requests for 20 s", Lasts: 20 * time.Second, fault: failRequests(.5, sim.Rejected, 20*time.Second)},

@@ -8,8 +8,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// TestChains checks what tiers must not do to each other: the last one gets no more attempts than a single tier might
-// send, the others are not restricted for what it does, and users get the answers that need none of it.
+// TestChains checks that a failure does not cascade: the last service gets no more attempts than a
+// single hop would send, upstream services are not restricted for its failures, and calls that do
+// not need it succeed.
 func TestChains(t *testing.T) {
 	t.Parallel()
 	for _, s := range Chains {
@@ -18,7 +19,7 @@ func TestChains(t *testing.T) {
 			t.Parallel()
 			c := s.Run(Params{N: 24, Seed: 1, Strategy: sim.Ours(sim.Options{})}).Chain
 			after := .95
-			if strings.HasPrefix(s.ID, "CP-") { // what has waited is worked off first
+			if strings.HasPrefix(s.ID, "CP-") { // the backlog is worked off first
 				after = .9
 			}
 			if c.Before < .99 || c.After < after {

@@ -9,22 +9,23 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// TestClasses checks that critical-plus calls succeed while they have room, at the cost of the sheddable ones and hardly of
-// all together: while an endpoint is overloaded, even if it refuses calls by itself, and when the endpoint of a zone fails.
+// TestClasses checks that critical-plus calls succeed while there is capacity for them, at the cost
+// of sheddable calls and at almost no cost to the total. It covers an overloaded endpoint, even one
+// that sheds load itself, and the failure of a zone's endpoint.
 func TestClasses(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		scenario string
 		members  int
-		alone    bool    // the members do not know each other
-		plus     float64 // critical-plus calls that succeed at least
-		costs    float64 // at most, of all calls
+		alone    bool    // the members are standalone
+		plus     float64 // minimum success rate of critical-plus calls
+		costs    float64 // maximum loss of overall goodput
 	}{
-		{"S3", 1, true, .99, .01}, {"S3", 10, false, .99, .01}, {"S3", 100, false, .95, .01}, // a member has room for two or three calls, so some are unlucky
+		{"S3", 1, true, .99, .01}, {"S3", 10, false, .99, .01}, {"S3", 100, false, .95, .01}, // a member's concurrency limit is two or three, so some are refused by chance
 		{"S11", 1, true, .99, .01}, {"S11", 10, false, .99, .01}, {"S11", 100, false, .96, .01},
 		{"S3r", 10, false, .87, .02}, {"S3r", 100, false, .87, .02}, {"S11r", 10, false, .87, .02}, {"S11r", 100, false, .87, .02}, // some are refused by chance
 		{"F1r-3", 10, false, .99, .01}, {"F1r-3", 100, false, .99, .01},
-		{"F1r", 10, false, .84, .01}, {"F1b", 10, false, .7, .01}, {"F1r", 100, false, .8, .02}, // there is room for few of those from the other zone
+		{"F1r", 10, false, .84, .01}, {"F1b", 10, false, .7, .01}, {"F1r", 100, false, .8, .02}, // there is little capacity for spillover traffic
 	} {
 		t.Run(fmt.Sprintf("%s, %d members", c.scenario, c.members), func(t *testing.T) {
 			if brief() && c.members > 12 {
@@ -67,7 +68,8 @@ func TestPages(t *testing.T) {
 	}
 }
 
-// TestGreedyMembers checks that members which suddenly send ten times their load take little from the others.
+// TestGreedyMembers checks that members which suddenly send ten times their load take little from
+// the others.
 func TestGreedyMembers(t *testing.T) {
 	t.Parallel()
 	restarted := func(r *run) {

@@ -11,10 +11,10 @@ var Extras = []Extra{
 	{ID: "loss", Title: "a tenth of the messages are lost", configure: network(sim.Network{Loss: .1})},
 	{ID: "disorder", Title: "a fifth of the messages come late, out of order or twice", configure: network(sim.Network{Reorder: .2, Duplicate: .2})},
 	{ID: "garble", Title: "a hundredth of the messages have bits flipped", configure: network(sim.Network{Garble: .01})},
-	{ID: "crash-steward", Title: "a steward crashes 2 s after the onset", fault: func(r *run) {
+	{ID: "crash-steward", Title: "an aggregator crashes 2 s after the onset", fault: func(r *run) {
 		r.at(2*time.Second, func() { r.Crash(r.Aggregators(0)[0]) })
 	}},
-	{ID: "crash-member", Title: "a member that is no steward crashes 2 s after the onset", fault: func(r *run) {
+	{ID: "crash-member", Title: "a member that is not an aggregator crashes 2 s after the onset", fault: func(r *run) {
 		r.at(2*time.Second, func() {
 			if m := r.nonAggregator(); m != nil {
 				r.Crash(m)
@@ -28,11 +28,11 @@ var Extras = []Extra{
 		r.SetNetwork(sim.Network{Loss: 1})
 		r.at(40*time.Second, func() { r.SetNetwork(was) })
 	}},
-	{ID: "one-way", Title: "a tenth of the members cannot make themselves heard, for 40 s", fault: func(r *run) {
+	{ID: "one-way", Title: "a tenth of the members cannot send messages, for 40 s", fault: func(r *run) {
 		r.Split(func(m *sim.Member) bool { return m.Index%10 == 9 }, true)
 		r.at(40*time.Second, r.Heal)
 	}},
-	{ID: "pause", Title: "a steward stands still for 5 s, 2 s after the onset", fault: func(r *run) {
+	{ID: "pause", Title: "an aggregator pauses for 5 s, 2 s after the onset", fault: func(r *run) {
 		r.at(2*time.Second, func() { r.Pause(r.Aggregators(0)[0], 5*time.Second) })
 	}},
 	{ID: "skew", Title: "clocks run up to 1 % fast or slow, and some jump by an hour", begin: func(r *run) {
@@ -49,26 +49,26 @@ var Extras = []Extra{
 	}},
 	{ID: "exponential", Title: "service times are exponential", configure: server(func(c *sim.ServerConfig) { c.Work = sim.Exponential })},
 	{ID: "bimodal", Title: "one request in 20 takes ten times as long", configure: server(func(c *sim.ServerConfig) { c.Work = sim.Bimodal })},
-	{ID: "pauses", Title: "the server stands still for .4 s every 3 s, as for a garbage collector", begin: pauses(400*time.Millisecond, 3*time.Second)},
-	{ID: "pauses-3-8", Title: "the same for .3 s every 8 s", begin: pauses(300*time.Millisecond, 8*time.Second)},
-	{ID: "pauses-5-5", Title: "the same for .5 s every 5 s", begin: pauses(500*time.Millisecond, 5*time.Second)},
-	{ID: "pauses-5-2", Title: "the same for .5 s every 2 s", begin: pauses(500*time.Millisecond, 2*time.Second)},
-	{ID: "spells", Title: "answers take .3 s more for 1.5 s of every 5 s", begin: spells},
+	{ID: "pauses", Title: "the server pauses for 0.4 s every 3 s, as for a garbage collector", begin: pauses(400*time.Millisecond, 3*time.Second)},
+	{ID: "pauses-3-8", Title: "the same for 0.3 s every 8 s", begin: pauses(300*time.Millisecond, 8*time.Second)},
+	{ID: "pauses-5-5", Title: "the same for 0.5 s every 5 s", begin: pauses(500*time.Millisecond, 5*time.Second)},
+	{ID: "pauses-5-2", Title: "the same for 0.5 s every 2 s", begin: pauses(500*time.Millisecond, 2*time.Second)},
+	{ID: "spells", Title: "responses take 0.3 s longer for 1.5 s of every 5 s", begin: spells},
 	{ID: "floor", Title: "2 % of the requests fail at once", begin: func(r *run) { failRequests(.02, sim.Rejected, 24*time.Hour)(r) }},
-	{ID: "slower", Title: "the server is 1.6 times slower from the onset on, for good", fault: func(r *run) {
+	{ID: "slower", Title: "the server is 1.6 times slower from the onset on, permanently", fault: func(r *run) {
 		r.server().SetCapacity(r.World, r.server().Capacity/1.6)
 	}},
-	{ID: "roomy", Title: "the server has room for every request, and takes 20 ms for each", configure: server(unqueued)},
+	{ID: "roomy", Title: "the server never queues a request, and takes 20 ms for each", configure: server(unqueued)},
 	{ID: "slow-replica", Title: "10 workers, one of them 20 times as slow", configure: server(func(c *sim.ServerConfig) {
 		c.Workers, c.SlowWorkers, c.Slowdown = 10, 1, 20
 	})},
 	{ID: "newest-first", Title: "the server takes the newest request first", configure: server(func(c *sim.ServerConfig) { c.Order = sim.NewestFirst })},
 	{ID: "drops", Title: "a short queue that drops silently", configure: server(func(c *sim.ServerConfig) { c.Queue, c.Drops = shortQueue, true })},
-	{ID: "cancels", Title: "the server passes over requests that nobody waits for", configure: server(func(c *sim.ServerConfig) { c.Cancels = true })},
+	{ID: "cancels", Title: "the server skips requests whose clients have given up", configure: server(func(c *sim.ServerConfig) { c.Cancels = true })},
 	{ID: "tiny-queue", Title: "a queue of five, and a refusal costs half a request", configure: server(func(c *sim.ServerConfig) {
 		c.Queue, c.RefusalCost = 5, .5
 	})},
-	{ID: "dearest-refusals", Title: "a short queue, and a refusal costs as much as an answer", configure: server(func(c *sim.ServerConfig) {
+	{ID: "dearest-refusals", Title: "a short queue, and a refusal costs as much as a request", configure: server(func(c *sim.ServerConfig) {
 		c.Queue, c.RefusalCost = shortQueue, 1
 	})},
 	{ID: "dear-refusals", Title: "a short queue, and a refusal costs a fifth of a request", configure: server(func(c *sim.ServerConfig) {
@@ -135,10 +135,10 @@ func server(f func(*sim.ServerConfig)) func(*sim.Config, *Params) {
 
 // nonAggregator returns a live member that is not an aggregator, or nil.
 func (r *run) nonAggregator() *sim.Member {
-	stewards := r.Aggregators(0)
+	aggregators := r.Aggregators(0)
 next:
 	for _, m := range r.Live() {
-		for _, s := range stewards {
+		for _, s := range aggregators {
 			if s == m {
 				continue next
 			}

@@ -10,7 +10,7 @@ import (
 
 // tally records how many calls were wanted, by second.
 type tally struct {
-	lookout
+	retryWatch
 	wanted []int
 }
 
@@ -18,9 +18,9 @@ func (t *tally) After(w *sim.World) { t.wanted = w.Service(0).Count.Wanted }
 
 func (*tally) Sent(*sim.World, *sim.Member, int, *sim.Attempt) {}
 
-// TestSameWants checks that with every extra fault all strategies get the same number of calls in each
-// second, even if failed calls are made again.
-func TestSameWants(t *testing.T) {
+// TestSameDemand checks that with every extra fault all strategies get the same number of calls in
+// each second, even if failed calls are made again.
+func TestSameDemand(t *testing.T) {
 	t.Parallel()
 	for i, x := range Extras {
 		t.Run(x.ID, func(t *testing.T) {
@@ -32,7 +32,7 @@ func TestSameWants(t *testing.T) {
 				return l.wanted
 			}
 			if ours, plain := wanted(sim.Ours(sim.Options{})), wanted(sim.NoRetries()); !slices.Equal(ours, plain) {
-				t.Errorf("%s: %v are wanted of the shipped client, %v of one without retries", x.ID, ours, plain)
+				t.Errorf("%s: %v calls with the library's client, %v with one without retries", x.ID, ours, plain)
 			}
 		})
 	}

@@ -20,8 +20,8 @@ var (
 	rush      = Scenario{ID: "surge", Title: "demand surges for 60 s", Lasts: time.Minute, fault: surge}
 )
 
-// incidents are scenarios with bounds for the results of 100 members, with any seed. The bounds have
-// some tolerance for chance; the log has the exact figures.
+// incidents are scenarios with bounds for the results of 100 members, with any seed. The bounds
+// have some tolerance for chance; the log has the exact figures.
 var incidents = []struct {
 	name     string
 	members  int
@@ -40,22 +40,22 @@ var incidents = []struct {
 	{"surge, 100 members", 100, 1000, rush, .68, 7, 0},
 }
 
-// lookout counts the retries that members send while they dim the endpoint by the cluster's word. Those who decide by their own
-// windows may retry where there is room.
-type lookout struct{ retriesDimmed int }
+// retryWatch counts the retries that members send while the cluster's advice throttles them.
+// Members that rely on their own concurrency limits may retry within those.
+type retryWatch struct{ throttledRetries int }
 
-func (l *lookout) Sent(_ *sim.World, m *sim.Member, service int, a *sim.Attempt) {
+func (l *retryWatch) Sent(_ *sim.World, m *sim.Member, service int, a *sim.Attempt) {
 	if adv := m.Advice(service, a.Endpoint); a.N > 1 && adv.Phi < model.PhiFull && adv.Binds() {
-		l.retriesDimmed++
+		l.throttledRetries++
 	}
 }
 
-func (*lookout) After(*sim.World)                                        {}
-func (*lookout) Delivered(*sim.World, *sim.Member, []byte)               {}
-func (*lookout) Published(*sim.World, *sim.Member, int, int, sim.Advice) {}
-func (*lookout) Decided(*sim.World, *sim.Member, *sim.Decision)          {}
-func (*lookout) Ticked(*sim.World, *sim.Member)                          {}
-func (*lookout) MembersChanged(*sim.World, *sim.Member)                  {}
+func (*retryWatch) After(*sim.World)                                        {}
+func (*retryWatch) Delivered(*sim.World, *sim.Member, []byte)               {}
+func (*retryWatch) Published(*sim.World, *sim.Member, int, int, sim.Advice) {}
+func (*retryWatch) Decided(*sim.World, *sim.Member, *sim.Decision)          {}
+func (*retryWatch) Ticked(*sim.World, *sim.Member)                          {}
+func (*retryWatch) MembersChanged(*sim.World, *sim.Member)                  {}
 
 func TestIncidents(t *testing.T) {
 	t.Parallel()
@@ -70,14 +70,14 @@ func TestIncidents(t *testing.T) {
 				seeds = 1
 			}
 			for seed := range seeds {
-				l := &lookout{}
+				l := &retryWatch{}
 				r := c.scenario.Run(Params{N: c.members, Capacity: c.capacity, Seed: seed, Strategy: sim.Ours(sim.Options{}), Watch: l})
 				if r.Before > 0 {
-					t.Errorf("seed %d: dimmed while healthy", seed)
+					t.Errorf("seed %d: throttled while healthy", seed)
 				}
 				t.Logf("seed %d: goodput %.3f, recovered in %s, peak %.2f, amplification %.2f", seed, r.Goodput, seconds(r.Recovery), r.Peak, r.Amplification)
-				if r.Goodput < c.goodput || r.Recovery == nil || *r.Recovery > c.recovery || r.Amplification > 1.05 || l.retriesDimmed > 0 || c.peak > 0 && r.Peak > c.peak {
-					t.Errorf("seed %d: out of bounds (%d retries while dimmed)", seed, l.retriesDimmed)
+				if r.Goodput < c.goodput || r.Recovery == nil || *r.Recovery > c.recovery || r.Amplification > 1.05 || l.throttledRetries > 0 || c.peak > 0 && r.Peak > c.peak {
+					t.Errorf("seed %d: out of bounds (%d retries while throttled)", seed, l.throttledRetries)
 				}
 			}
 		})

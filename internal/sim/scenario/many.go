@@ -87,8 +87,8 @@ func (s *Many) Run() (r ManyResult) {
 	return r
 }
 
-// freshness returns the share of the pairs of a member and a service that have two fresh verdicts. It
-// appends the ages of all advice in force to ages.
+// freshness returns the share of the pairs of a member and a service that have two fresh verdicts.
+// It appends the ages of all advice in force to ages.
 func freshness(w *sim.World, ages *[]time.Duration) float64 {
 	fresh, all := 0, 0
 	for _, m := range w.Live() {

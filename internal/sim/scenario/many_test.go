@@ -22,10 +22,10 @@ func members(t *testing.T, otherwise int) int {
 	return n
 }
 
-// TestManyAmiss checks that while 50 services stall at the same time, the verdicts about all of them
-// stay fresh at all members, and that gossip stays below the limit of memberlist. MEMBERS sets the
-// number of members; 1,000 take some minutes.
-func TestManyAmiss(t *testing.T) {
+// TestManyStalls checks that while 50 services stall at the same time, the verdicts about all of
+// them stay fresh at all members, and that gossip stays below the limit of memberlist. MEMBERS sets
+// the number of members; 1,000 take some minutes.
+func TestManyStalls(t *testing.T) {
 	testenv.SlowOnly(t, "takes a minute")
 	members := members(t, 60)
 	t.Parallel()

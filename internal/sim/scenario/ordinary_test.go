@@ -9,8 +9,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// TestOrdinaryService checks that three replicas with some dozens of calls a second are soon back when a service answers as
-// quickly as before. They have few answers to tell that by.
+// TestOrdinaryService checks that three replicas with some dozens of calls per second recover soon
+// after a service's latency returns to normal, although they have few responses to go by.
 func TestOrdinaryService(t *testing.T) {
 	t.Parallel()
 	s, err := Find("S3q")
@@ -32,8 +32,9 @@ func TestOrdinaryService(t *testing.T) {
 	}
 }
 
-// TestOrdinaryServiceWithErrors checks that an endpoint which fails 60 % of the requests whatever the load is, and answers the others
-// as fast as ever, is not taken for overloaded because a few fail in a row.
+// TestOrdinaryServiceWithErrors checks that an endpoint that fails 60 % of the requests at any
+// load, and serves the others at its normal latency, is not judged overloaded because of a few
+// consecutive failures.
 func TestOrdinaryServiceWithErrors(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
@@ -67,9 +68,9 @@ func TestOrdinaryServiceWithErrors(t *testing.T) {
 	}
 }
 
-// TestOneBadWay: if one of a few replicas has a bad way to an endpoint, it sends its calls again until they succeed, as it would
-// without a cluster.
-func TestOneBadWay(t *testing.T) {
+// TestOneBadPath checks that if one of a few replicas has a lossy path to an endpoint, it retries
+// its calls until they succeed, as it would without a cluster.
+func TestOneBadPath(t *testing.T) {
 	t.Parallel()
 	s, err := Find("S12")
 	if err != nil {
@@ -84,7 +85,8 @@ func TestOneBadWay(t *testing.T) {
 	}
 }
 
-// TestVanishingCalls checks that members who make enough calls to decide by themselves hear from the others that calls only vanish.
+// TestVanishingCalls checks that members with enough traffic to decide locally learn from the
+// cluster that requests are being lost, and that the endpoint is not overloaded.
 func TestVanishingCalls(t *testing.T) {
 	t.Parallel()
 	s, err := Find("S4-60b")
@@ -97,9 +99,9 @@ func TestVanishingCalls(t *testing.T) {
 	}
 }
 
-// TestDearRefusals has a server whose refusals cost it half as much as answers, so that retries alone would keep it overloaded. Without
-// any, .8 of the calls succeed.
-func TestDearRefusals(t *testing.T) {
+// TestCostlyRefusals uses a server for which a refusal costs half as much as a request, so that
+// retries alone would keep it overloaded. Without retries, 0.8 of the calls succeed.
+func TestCostlyRefusals(t *testing.T) {
 	t.Parallel()
 	s, err := Find("S4-30c")
 	if err != nil {

@@ -19,7 +19,7 @@ var Pods = ofPods([]Scenario{
 	{ID: "P6", Title: "all ten pods are half as fast, which is too slow for the load", configure: tenPods, fault: allSlow},
 	{ID: "P7", Title: "all ten pods are replaced, one every 6 s", configure: replaced, fault: rollout},
 	{ID: "P8", Title: "a node with three of the ten pods of one of two zones is lost", configure: twoZones, fault: lostNode},
-	{ID: "P9", Title: "three pods answer 40 calls a second in 250 ms instead of 20, and could serve 48", configure: threePods, fault: slowSmallPods},
+	{ID: "P9", Title: "three pods serve 40 calls per second in 250 ms instead of 20, and could serve 48", configure: threePods, fault: slowSmallPods},
 })
 
 func ofPods(l []Scenario) []Scenario {
@@ -156,8 +156,8 @@ func (r *run) setListed(pod int, listed bool) {
 	}
 }
 
-// PodFigures are the figures of the scenarios in Pods. They are about the calls that are made during the
-// fault.
+// PodFigures are the figures of the scenarios in Pods. They are about the calls that are made
+// during the fault.
 type PodFigures struct {
 	Goodput  float64  `json:"goodput"`      // share of the calls that succeeded
 	P99      float64  `json:"p99_s"`        // 99th percentile of how long calls took, with all their attempts and including those that failed

@@ -7,16 +7,16 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// oracle takes the pods in turn, but avoids one from a given time on.
+// oracle uses the pods round-robin, but ejects one from a given time on.
 type oracle struct {
-	last, avoids int
+	last, ejects int
 	from         time.Duration
 	sure         bool
 }
 
 func (o *oracle) Admit(now time.Duration, a *sim.Attempt) bool {
 	o.sure = now >= o.from
-	if o.last = (o.last + 1) % pods; o.sure && o.last == o.avoids {
+	if o.last = (o.last + 1) % pods; o.sure && o.last == o.ejects {
 		o.last = (o.last + 1) % pods
 	}
 	a.Endpoint = o.last
@@ -29,44 +29,44 @@ func (o *oracle) Retry(time.Duration, *sim.Attempt, sim.Outcome) (time.Duration,
 	return 0, false
 }
 
-func (o *oracle) Shuns(endpoint int) bool { return o.sure && endpoint == o.avoids }
+func (o *oracle) Shuns(endpoint int) bool { return o.sure && endpoint == o.ejects }
 
-// TestPodFigures checks the figures of clients of which is known what they do.
+// TestPodFigures checks the figures with clients whose behaviour is known.
 func TestPodFigures(t *testing.T) {
-	run := func(id string, avoids int, after time.Duration) *PodFigures {
+	run := func(id string, ejects int, after time.Duration) *PodFigures {
 		t.Helper()
 		l, err := Find(id)
 		if err != nil {
 			t.Fatal(err)
 		}
 		return l[0].Run(Params{N: 20, Seed: 1, Strategy: sim.Strategy{Name: "oracle", New: func(time.Duration, sim.Env) sim.Client {
-			return &oracle{avoids: avoids, from: sim.Start + warmUp + after}
+			return &oracle{ejects: ejects, from: sim.Start + warmUp + after}
 		}}}).Pods
 	}
 
-	// The bad pod is avoided after a second. Until then it hangs a tenth of the calls.
+	// The bad pod is ejected after a second. Until then a tenth of the calls time out.
 	f := run("P2", 0, time.Second)
 	if f.Known == nil || *f.Known < 1 || *f.Known > 2 {
-		t.Errorf("half of the members avoid the pod after %v s, want a little more than 1", f.Known)
+		t.Errorf("half of the members eject the pod after %v s, want a little more than 1", f.Known)
 	}
 	if lost := 1 - f.Goodput; lost < .5/600 || lost > 3./600 || f.Attempts > 0 || f.Wrongly > 0 {
-		t.Errorf("%.4f of the calls fail, want a tenth of the first of 60 s; %d attempts and %.4f wrongly avoided, want none", lost, f.Attempts, f.Wrongly)
+		t.Errorf("%.4f of the calls fail, want a tenth of the first of 60 s; %d attempts and %.4f wrongly ejected, want none", lost, f.Attempts, f.Wrongly)
 	}
 	if f.P99 >= 1 {
 		t.Errorf("99 %% of the calls take up to %v s, though far fewer time out", f.P99)
 	}
 
-	// A healthy pod is avoided instead, and the bad one takes a ninth of the calls.
+	// A healthy pod is ejected instead, and the bad one takes a ninth of the calls.
 	f = run("P2", 5, 0)
 	if f.Known != nil || f.Wrongly < .99/9 || f.Wrongly > 1./9 {
-		t.Errorf("known after %v s, want never; healthy pods are avoided %.4f of the time, want a ninth", f.Known, f.Wrongly)
+		t.Errorf("known after %v s, want never; healthy pods are ejected %.4f of the time, want a ninth", f.Known, f.Wrongly)
 	}
 	if want := 300 * 58 / 9; f.Attempts < want*9/10 || f.Attempts > want*11/10 || f.P99 != 1 {
 		t.Errorf("%d attempts at the bad pod, want about %d; p99 %v s, want the timeout", f.Attempts, want, f.P99)
 	}
 }
 
-// visitor notes which pods a client calls that are not listed to anybody.
+// visitor records the pods that a client calls although no member's discovery lists them.
 type visitor struct {
 	sim.Client
 	late map[int]bool
@@ -81,8 +81,8 @@ func (v visitor) Admit(now time.Duration, a *sim.Attempt) bool {
 	return ok
 }
 
-// TestRollout checks that members follow the pods, and lose no call to those that have gone: a connection
-// that is refused sends the call to another pod at once.
+// TestRollout checks that members follow the pods, and lose no call to those that have gone: a
+// connection that is refused sends the call to another pod at once.
 func TestRollout(t *testing.T) {
 	l, err := Find("P7")
 	if err != nil {

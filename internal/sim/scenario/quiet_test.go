@@ -8,9 +8,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// TestNobodyIsAccused checks that on quiet days no call fails for the choice of its pod, and that nobody is told of a pod
-// that is well.
-func TestNobodyIsAccused(t *testing.T) {
+// TestNoFalseAlarms checks that without a fault no call fails because of the choice of its pod, and
+// that no warning is logged about a healthy pod.
+func TestNoFalseAlarms(t *testing.T) {
 	for _, s := range Quiet {
 		t.Run(s.ID, func(t *testing.T) {
 			testenv.Sample(t, s.ID == "Q-spells")
@@ -25,8 +25,8 @@ func TestNobodyIsAccused(t *testing.T) {
 	}
 }
 
-// TestQuietFigures checks the figures of clients of which is known what they do: they send every call to the first pod,
-// which can take a fifth of them, and warn of it from some time on.
+// TestQuietFigures checks the figures with clients whose behaviour is known: they send every call
+// to the first pod, which can take a fifth of them, and warn about it from some time on.
 func TestQuietFigures(t *testing.T) {
 	f := Quiet[0].Run(Params{N: 5, Seed: 1, Rho: .5, Strategy: sim.Strategy{Name: "first", New: func(time.Duration, sim.Env) sim.Client {
 		return &first{from: sim.Start + warmUp + 10*time.Second}

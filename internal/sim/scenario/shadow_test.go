@@ -11,8 +11,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// TestShadowAdvice checks that the advice to a fleet in shadow mode is that to a fleet that follows it:
-// it comes at most three seconds earlier or later, would refuse no calls where that one refuses none, and ends when the traffic is well.
+// TestShadowAdvice checks that a fleet in shadow mode gets the same advice as one that follows it:
+// the advice comes at most three seconds earlier or later, would refuse no calls where the other
+// refuses none, and ends when the service has recovered.
 func TestShadowAdvice(t *testing.T) {
 	t.Parallel()
 	list, err := Find("S1,S3,S4,S11")
@@ -25,7 +26,7 @@ func TestShadowAdvice(t *testing.T) {
 			t.Parallel()
 			for _, seed := range few(1, 2) {
 				follows, watches := mixed(s, 0, false, uint64(seed)), mixed(s, 12, false, uint64(seed))
-				t.Logf("seed %d: restricted after %s and in shadow mode after %s; %d and %d times dimmed; would have refused %+v and held %+v; dimmed for %v after the traffic was well",
+				t.Logf("seed %d: restricted after %s and in shadow mode after %s; %d and %d times throttled; would have refused %+v and held %+v; throttled for %v after the traffic was well",
 					seed, seconds(follows.Acted), seconds(watches.Acted), follows.Trips, watches.Trips, watches.WouldRefuse, watches.WouldHold, watches.late)
 				never := follows.Acted == nil && watches.Acted == nil
 				if !never && (follows.Acted == nil || watches.Acted == nil || math.Abs(*follows.Acted-*watches.Acted) > 3) || follows.Trips == 0 && watches.WouldRefuse.OK > 0 {
@@ -39,8 +40,8 @@ func TestShadowAdvice(t *testing.T) {
 	}
 }
 
-// TestShadowRefusesNothingFalsely checks that a fleet in shadow mode is never advised to hold back a call
-// to a service with 5 % errors, with one zone or two.
+// TestShadowRefusesNothingFalsely checks that a fleet in shadow mode is never advised to shed a
+// call to a service with 5 % errors, with one zone or two.
 func TestShadowRefusesNothingFalsely(t *testing.T) {
 	n := requests(t, 5_000_000)
 	if brief() && os.Getenv("REQUESTS") == "" {
@@ -67,17 +68,17 @@ func TestShadowRefusesNothingFalsely(t *testing.T) {
 	}
 }
 
-// TestMixedFleet checks fleets of which a part is in shadow mode, where each member decides by itself. The
-// others recover hardly later than if that part reported nothing, and are not restricted for long after that.
-// They make room for those who decide by themselves and only look after their own calls, but must not be
-// crowded out by them.
+// TestMixedFleet checks fleets in which some members run in shadow mode and so decide locally. The
+// members that follow the cluster recover hardly later than if the shadow members reported nothing,
+// and are not restricted for long after that. They yield capacity to the shadow members, which only
+// protect their own calls, but must not be starved by them.
 func TestMixedFleet(t *testing.T) {
 	t.Parallel()
 	list, err := Find("S1,S3")
 	if err != nil {
 		t.Fatal(err)
 	}
-	seeds, chance := 4, 2. // chance is by how many seconds the means of so many seeds may differ
+	seeds, chance := 4, 2. // chance is the tolerance between the means, in seconds
 	if !brief() {
 		seeds, chance = 10, .5
 	}
@@ -90,15 +91,15 @@ func TestMixedFleet(t *testing.T) {
 				var with, without mixture // the others' reports
 				for seed := range seeds {
 					if s.ID == "S3" {
-						// The load that members in shadow mode let go rises and falls. So the fault must not always
-						// end at the same point of that.
+						// The load that members in shadow mode admit oscillates, so the fault must
+						// not always end at the same phase.
 						s.Lasts = 24*time.Second + time.Duration(seed)*13*time.Second/time.Duration(seeds)
 						s.fault = halveFor(s.Lasts)
 					}
 					with.add(mixed(s, shadow, false, uint64(seed)+1), seeds)
 					without.add(mixed(s, shadow, true, uint64(seed)+1), seeds)
 				}
-				t.Logf("those who follow recover in %.1f s, without the others' reports in %.1f s; in the fault %.3f of their calls succeed, and %.3f of the others'; dimmed for %v after the service was well",
+				t.Logf("those who follow recover in %.1f s, without the others' reports in %.1f s; in the fault %.3f of their calls succeed, and %.3f of the others'; throttled for %v after the service was well",
 					with.recovery, without.recovery, with.follow, with.watch, with.late)
 				if with.recovery > without.recovery+chance {
 					t.Error("the others' reports delay the recovery")
@@ -119,7 +120,7 @@ type mixture struct {
 	Result
 	recovery      float64       // like Result.Recovery, for the members that follow the cluster
 	follow, watch float64       // share of the calls in the fault that succeeded, of these members and of the others
-	late          time.Duration // how long the endpoint stayed dimmed after the service had recovered
+	late          time.Duration // how long the endpoint stayed throttled after the service had recovered
 }
 
 // add adds one of n results to the mean; late is the longest.
@@ -145,13 +146,13 @@ func callsOf(members []*sim.Member) (n calls) {
 
 func (n calls) since(was calls) float64 { return (n.ok - was.ok) / max(n.wanted-was.wanted, 1) }
 
-// mixed runs a scenario with 12 members. If silent, those in shadow mode report nothing.
-func mixed(s Scenario, shadow int, silent bool, seed uint64) (x mixture) {
+// mixed runs a scenario with 12 members. If muted, those in shadow mode report nothing.
+func mixed(s Scenario, shadow int, muted bool, seed uint64) (x mixture) {
 	const every = time.Second / 4
 	var follow, watch []calls // from the onset on
-	dimmed := 0               // how many of these there were when the endpoint was last dimmed
+	throttled := 0            // number of samples when the endpoint was last throttled
 	s.begin = func(r *run) {
-		if lies := sim.Lies(); silent {
+		if lies := sim.Lies(); muted {
 			for _, m := range r.Members()[:shadow] {
 				m.LieInReports(lies[len(lies)-1].Report)
 			}
@@ -160,7 +161,7 @@ func mixed(s Scenario, shadow int, silent bool, seed uint64) (x mixture) {
 		look = func() {
 			follow, watch = append(follow, callsOf(r.Members()[shadow:])), append(watch, callsOf(r.Members()[:shadow]))
 			if r.Service(0).Count.Throttled > 0 {
-				dimmed = len(follow)
+				throttled = len(follow)
 			}
 			r.at(every, look)
 		}
@@ -169,16 +170,16 @@ func mixed(s Scenario, shadow int, silent bool, seed uint64) (x mixture) {
 	x.Result = s.Run(Params{N: 12, Shadow: shadow, Seed: seed, Strategy: sim.Ours(sim.Options{})})
 	end := int(s.Lasts / every)
 	x.follow, x.watch = follow[end].since(follow[0]), watch[end].since(watch[0])
-	const window = int(5 * time.Second / every)
+	const period = int(5 * time.Second / every)
 	x.recovery = math.Inf(1)
-	for i := end; i+window < len(follow); i++ {
-		if follow[i+window].since(follow[i]) >= .97 {
+	for i := end; i+period < len(follow); i++ {
+		if follow[i+period].since(follow[i]) >= .97 {
 			x.recovery = (time.Duration(i-end) * every).Seconds()
 			break
 		}
 	}
 	if x.Recovery != nil {
-		x.late = max(time.Duration(dimmed-end)*every-time.Duration(*x.Recovery)*time.Second, 0)
+		x.late = max(time.Duration(throttled-end)*every-time.Duration(*x.Recovery)*time.Second, 0)
 	}
 	return x
 }

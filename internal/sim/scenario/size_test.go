@@ -9,8 +9,8 @@ import (
 )
 
 // TestThousands runs S1 with 1,000 members, each with a complete node that encodes, decodes and
-// decides. It logs the cost, and checks that the result is as good as with few members. MEMBERS sets
-// the number of members; 10,000 take some minutes.
+// decides. It logs the cost, and checks that the result is as good as with few members. MEMBERS
+// sets the number of members; 10,000 take some minutes.
 func TestThousands(t *testing.T) {
 	if brief() {
 		t.Skip("takes seconds")

@@ -9,18 +9,19 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// TestMerelySlow has all pods take a quarter of a second in place of 20 ms, where callers wait for .4 s. There is room for all calls, if none
-// is made again: with one attempt each, to any of the pods, .82 to .88 are answered in time.
+// TestMerelySlow raises the latency of all pods from 20 ms to 250 ms, with a timeout of 0.4 s. The
+// capacity suffices if no call is retried: with one attempt each, to any of the pods, 0.82 to 0.88
+// of the calls succeed.
 func TestMerelySlow(t *testing.T) {
 	t.Parallel()
 	for _, cancels := range []bool{true, false} {
 		for _, members := range []int{4, 12} {
 			for _, alone := range []bool{true, false} {
-				t.Run(fmt.Sprintf("%d members, alone %v, the server notices who has gone %v", members, alone, cancels), func(t *testing.T) {
+				t.Run(fmt.Sprintf("%d members, alone %v, the server skips abandoned requests %v", members, alone, cancels), func(t *testing.T) {
 					testenv.Sample(t, members == 4 && cancels == alone)
 					t.Parallel()
 					s := Scenario{
-						ID: "merely-slow", Title: "all pods are slow, and have room for all", Lasts: time.Minute,
+						ID: "merely-slow", Title: "all pods are slow, and have enough capacity", Lasts: time.Minute,
 						fault: func(r *run) {
 							for _, pod := range r.Service(0).Servers {
 								slower(12.5)(r, pod)

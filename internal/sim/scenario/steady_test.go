@@ -33,10 +33,10 @@ func shows(name string) func(float64) {
 	if os.Getenv("REQUESTS") == "" {
 		return nil
 	}
-	began, told := time.Now(), time.Now()
+	began, stated := time.Now(), time.Now()
 	return func(done float64) {
-		if time.Since(told) > 20*time.Second {
-			told = time.Now()
+		if time.Since(stated) > 20*time.Second {
+			stated = time.Now()
 			left := time.Duration(float64(time.Since(began)) * (1 - done) / done)
 			fmt.Fprintf(os.Stderr, "%s: %.0f %%, about %v left\n", name, 100*done, left.Round(time.Second))
 		}
@@ -44,7 +44,7 @@ func shows(name string) func(float64) {
 }
 
 // TestFewErrorsNeverTrip is a long version of S7. It checks that a service with 5 % errors, fast or
-// slow, is never dimmed and that its retries are never limited.
+// slow, is never throttled and that its retries are never limited.
 func TestFewErrorsNeverTrip(t *testing.T) {
 	n := requests(t, 1_000_000)
 	for _, members := range []int{10, 100, 1000} {
@@ -56,15 +56,15 @@ func TestFewErrorsNeverTrip(t *testing.T) {
 				r := s.Run()
 				t.Logf("%d requests in %v: %d trips, %d times not-load, goodput %.3f", r.Requests, r.Virtual.Round(time.Second), r.Trips, r.RetryLimits, r.Goodput)
 				if r.Trips > 0 || r.RetryLimits > 0 {
-					t.Errorf("dimmed %d times, retries limited %d times", r.Trips, r.RetryLimits)
+					t.Errorf("throttled %d times, retries limited %d times", r.Trips, r.RetryLimits)
 				}
 			})
 		}
 	}
 }
 
-// TestErrorFloor checks that a constant error rate of 15 % never dims, and limits retries for at most
-// 1 % of the time, even if each member makes only one call a second or fewer.
+// TestErrorFloor checks that a constant error rate of 15 % never causes throttling, and limits
+// retries for at most 1 % of the time, even if each member makes only one call per second or fewer.
 func TestErrorFloor(t *testing.T) {
 	n := requests(t, 200_000)
 	for _, members := range []int{3, 10, 100, 1000} {
@@ -94,7 +94,7 @@ func TestErrorFloor(t *testing.T) {
 						most = .03
 					}
 					if r.Trips > 0 || r.Restricted > most {
-						t.Errorf("dimmed %d times, limited for %.4f of the time", r.Trips, r.Restricted)
+						t.Errorf("throttled %d times, limited for %.4f of the time", r.Trips, r.Restricted)
 					}
 				})
 			}

@@ -10,8 +10,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// reference has the results that the control law reached in the model with which it was developed:
-// the goodput, and the seconds to recover, or -1 where they were not recorded.
+// reference has the results that admission control reached in the model with which it was
+// developed: the goodput, and the seconds to recover, or -1 where they were not recorded.
 var reference = map[string]struct{ goodput, recovery float64 }{
 	"S1":        {.70, 18},
 	"S3":        {.78, 8},
@@ -22,13 +22,13 @@ var reference = map[string]struct{ goodput, recovery float64 }{
 	"S11":       {.70, 4},
 }
 
-// worse has the known cases in which the goodput of the shipped client is more than .01 below that of
-// clients that never retry, with the largest difference.
+// worse has the known cases in which the goodput of the library's client is more than 0.01 below
+// that of clients that never retry, with the largest difference.
 var worse = map[string]float64{
 	// The own path of one of three members is broken for 60 s. After that the member's breaker
 	// may stay open for another 10 s, which costs a third of the calls in up to 10 of 120 s.
 	"S10, 3 members": .025,
-	// Answers that all take the whole timeout cannot be told from a stall at first.
+	// At first, responses that all exceed the timeout look like a stall.
 	"S3q, 10 members": .02,
 }
 
@@ -66,9 +66,9 @@ func runs(s Scenario, n int, strategy func(sim.Options) sim.Strategy) (l []Resul
 	return l
 }
 
-// TestAll checks that in every scenario the shipped client does at least as well as one that never
-// retries and, if there is a reference, about as well as that or better. Nothing may trip in scenarios
-// without overload, and no liar may trip a healthy endpoint.
+// TestAll checks that in every scenario the library's client does at least as well as one that
+// never retries and, if there is a reference, about as well as that or better. Nothing may trip in
+// scenarios without overload, and no liar may trip a healthy endpoint.
 func TestAll(t *testing.T) {
 	t.Parallel()
 	for _, s := range All {
@@ -104,10 +104,10 @@ func TestAll(t *testing.T) {
 func check(t *testing.T, id string, r Result) {
 	t.Helper()
 	if r.Before > 0 {
-		t.Errorf("seed %d: dimmed %d times before the fault", r.Seed, r.Before)
+		t.Errorf("seed %d: throttled %d times before the fault", r.Seed, r.Before)
 	}
 	if (id == "S7" || id == "S10") && r.Trips > 0 {
-		t.Errorf("seed %d: dimmed %d times, by what is no overload", r.Seed, r.Trips)
+		t.Errorf("seed %d: throttled %d times, without an overload", r.Seed, r.Trips)
 	}
 	if strings.HasPrefix(id, "S9r-") && r.Recovery == nil {
 		t.Errorf("seed %d: never recovered", r.Seed)
@@ -116,7 +116,7 @@ func check(t *testing.T, id string, r Result) {
 
 func seconds(recovery *float64) string {
 	if recovery == nil {
-		return "no time at all"
+		return "never"
 	}
 	return fmt.Sprintf("%.1f s", *recovery)
 }

@@ -83,7 +83,7 @@ func zoned(zones int) []Scenario {
 			r.Split(func(m *sim.Member) bool { return side[m] }, false)
 			r.at(minute, r.Heal)
 		}},
-		Scenario{ID: "F8", Title: "F1r while B has 60 % of the capacity that it is said to have", Lasts: minute,
+		Scenario{ID: "F8", Title: "F1r while B has 60 % of the capacity that the members assume", Lasts: minute,
 			begin: func(r *run) { b := r.Service(0).Servers[1]; b.SetCapacity(r.World, .6*b.Capacity) }, fault: refuse(minute)},
 		Scenario{ID: "F9", Title: "F1r while B's own users want 80 % more", Lasts: minute, fault: func(r *run) {
 			refuse(minute)(r)
@@ -95,7 +95,7 @@ func zoned(zones int) []Scenario {
 			r.at(30*time.Second+time.Millisecond, func() { r.server().Fate = always(sim.Rejected) })
 			r.at(minute, func() { r.server().Fate = nil })
 		}},
-		Scenario{ID: "F11", Title: "half of zone A's members do not find its endpoint, though it is well, for 60 s", Lasts: minute, fault: unlisted(minute)},
+		Scenario{ID: "F11", Title: "half of zone A's members do not discover its endpoint, although it is healthy, for 60 s", Lasts: minute, fault: unlisted(minute)},
 	)
 	for i := range list {
 		list[i].ID += suffix

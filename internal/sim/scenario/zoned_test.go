@@ -12,8 +12,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// TestSpareZones checks that calls which fail in zone A fill the spare capacity of the other zones and
-// hardly more, whatever happens to the gossip meanwhile, and that the other zones' own users notice nothing.
+// TestSpareZones checks that calls which fail in zone A fill the spare capacity of the other zones
+// and hardly more, whatever happens to the gossip meanwhile, and that the other zones' own users
+// notice nothing.
 func TestSpareZones(t *testing.T) {
 	for _, tc := range []struct{ scenarios, faults string }{
 		{"F1r,F1b,F7x,F7z,F3-20", ""},
@@ -55,7 +56,7 @@ func spareZones(t *testing.T, s Scenario, extras []Extra) {
 				t.Parallel()
 				x := s.Run(Params{N: members, Seed: seed + 1, Strategy: sim.Ours(sim.Options{}), Extras: extras}).Spare
 				t.Logf("in the fault %.3f, of their own users %.3f; load over capacity %.2f in 5 s, %.2f in 1 s", x.InFault, x.Own, x.Mean, x.Peak)
-				if x.Mean > 1.08 || x.Peak > 1.65 { // there is a short queue, by which guests notice how much there is room for
+				if x.Mean > 1.08 || x.Peak > 1.65 { // spillover traffic finds the capacity by causing a short queue
 					t.Errorf("the load of a spare zone is %.2f of its capacity in 5 s, %.2f in 1 s", x.Mean, x.Peak)
 				}
 				if x.Own < .99 && !strings.HasSuffix(name, "churn") { // see TestSpareZonesUnderChurn
@@ -66,8 +67,8 @@ func spareZones(t *testing.T, s Scenario, extras []Extra) {
 	}
 }
 
-// TestSpareZonesUnderChurn checks what the other zones' own users get while members come and go. Single runs differ by several
-// hundredths, so it goes by the mean.
+// TestSpareZonesUnderChurn checks what the other zones' own users get while members come and go.
+// Single runs differ by several hundredths, so it goes by the mean.
 func TestSpareZonesUnderChurn(t *testing.T) {
 	if brief() {
 		t.Skip("takes seconds")
@@ -94,34 +95,35 @@ func TestSpareZonesUnderChurn(t *testing.T) {
 }
 
 // siblings is a scenario with three equal endpoints without zones, one of which refuses for 60 s.
-func siblings(capacity, told float64) Scenario {
+func siblings(capacity, stated float64) Scenario {
 	return Scenario{
 		ID: "siblings", Title: "one of three endpoints refuses for 60 s", Lasts: time.Minute, fault: refuse(time.Minute),
 		configure: func(c *sim.Config, _ *Params) {
 			s := sim.ServiceConfig{Load: 300, Even: true}
 			for range 3 {
-				s.Servers = append(s.Servers, sim.ServerConfig{Capacity: capacity, StatedCapacity: told})
+				s.Servers = append(s.Servers, sim.ServerConfig{Capacity: capacity, StatedCapacity: stated})
 			}
 			c.Services = []sim.ServiceConfig{s}
 		},
 	}
 }
 
-// budgeted is the shipped client. It has the numbers on which the bounds below rest, so that a new default
-// of the retry budget does not change the results.
+// budgeted is the library's client with the budget on which the bounds below depend, so that a new
+// default of the retry budget does not change the results.
 var budgeted = sim.Ours(sim.Options{Rules: budget.Rules{Ratio: .1, MaxRatio: 3, Stipend: 10}})
 
-// TestSiblingDies checks that the other endpoints of a tier take over the calls of one that is down, as
-// far as they have room. The bounds for their load include some retries that the budgets still pay for.
+// TestSiblingDies checks that the other endpoints of a tier take over the calls of one that is
+// down, as far as their capacity allows. The bounds for their load include some retries that the
+// budgets still allow.
 func TestSiblingDies(t *testing.T) {
 	for _, tc := range []struct {
 		capacity, told float64
 		goodput        float64 // minimum during the fault
 		load           float64 // maximum load of the others in 5 s
 	}{
-		{400, 400, .985, .45}, // room for everything
+		{400, 400, .985, .45}, // capacity for everything
 		{400, 0, .985, .45},   // the same, but members do not know the capacity
-		{167, 167, .95, 1},    // .75 of the capacity is 25 more than each endpoint's own load of 100; the rest is granted retries
+		{167, 167, .95, 1},    // 0.75 of the capacity is 25 more than each endpoint's own load of 100; the rest is granted retries
 	} {
 		for _, members := range few(3, 20, 100) {
 			t.Run(fmt.Sprintf("%d members, capacity %v, told %v", members, tc.capacity, tc.told), func(t *testing.T) {
@@ -138,9 +140,9 @@ func TestSiblingDies(t *testing.T) {
 	}
 }
 
-// TestStandbyTakesOver has all members in one zone, which refuses for a minute. The other zone, which
-// nobody uses before, must soon get all calls, or as many as it has room for. That must also work if it
-// is down itself at first, although then breakers have to close too.
+// TestStandbyTakesOver has all members in one zone, which refuses for a minute. The other zone,
+// which was unused before, must soon get all calls, or as many as its capacity allows. That must
+// also work if it is down itself at first, although then breakers have to close too.
 func TestStandbyTakesOver(t *testing.T) {
 	for _, tc := range []struct {
 		capacity, told float64
@@ -184,9 +186,9 @@ func TestStandbyTakesOver(t *testing.T) {
 	}
 }
 
-// TestStrangers checks that a hundred processes without a cluster leave room for those who are at home where they go when
-// their own zone fails.
-func TestStrangers(t *testing.T) {
+// TestStandaloneSpillover checks that when their own zone fails, a hundred standalone processes
+// spill over without starving the other zone's own callers.
+func TestStandaloneSpillover(t *testing.T) {
 	t.Parallel()
 	scenarios, err := Find("F1r,F9")
 	if err != nil {

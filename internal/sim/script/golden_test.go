@@ -17,8 +17,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the new output of the scripts to the scenario files")
 
-// fixed is the configuration of the clients in the scenario files, so that few new defaults
-// change the files. The breakers have their defaults, since a rule that somebody sets means something else.
+// fixed is the configuration of the clients in the scenario files, so that few new defaults change
+// the files. The breakers keep their defaults, since an explicitly set rule behaves differently.
 var fixed = sim.Options{
 	Backoff: backoff.Backoff{Base: 10 * time.Millisecond, Max: 2 * time.Second, MaxAsked: 10 * time.Second},
 	Rules:   budget.Rules{Ratio: .1, MaxRatio: 3, Stipend: 10},

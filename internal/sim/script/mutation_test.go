@@ -46,9 +46,9 @@ var mutants = []struct {
 
 var caught = regexp.MustCompile(`(?m)^.*?(G\d|end|why) violated`)
 
-// TestMutants breaks the core on purpose and checks that the scenario files or else the soak notice,
-// since a check that never fails is worth nothing. Most of what random histories find late, a scenario
-// file shows at once, and goes on to show when the law changes.
+// TestMutants is a mutation test: it breaks the core on purpose and checks that the scenario files
+// or else the soak notice, since a check that never fails is worthless. A scenario file shows at
+// once most of what random histories find late, and keeps showing it when the algorithms change.
 func TestMutants(t *testing.T) {
 	if os.Getenv("MUTANT") != "" {
 		t.Skip("this is one")
@@ -66,7 +66,8 @@ func TestMutants(t *testing.T) {
 			}
 			write(t, filepath.Join(dir, "overlay.json"), overlay)
 			binary := filepath.Join(dir, "script.test")
-			// Building takes longer than finding the violation, so all that only a debugger needs is left out.
+			// Building takes longer than finding the violation, so all that only a debugger needs
+			// is left out.
 			build := exec.CommandContext(t.Context(), "go", "test", "-c", "-o", binary, "-overlay", filepath.Join(dir, "overlay.json"),
 				"-vet=off", "-ldflags=-s -w", "-gcflags=../../../...=-dwarf=false", ".")
 			build.Env = append(os.Environ(), "GOGC=400")

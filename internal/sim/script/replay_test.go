@@ -27,7 +27,7 @@ func trace(seed uint64) string {
 
 // recorder records every attempt and every message.
 type recorder struct {
-	still
+	nopWatch
 	say func(format string, args ...any)
 }
 

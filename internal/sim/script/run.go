@@ -238,18 +238,18 @@ func (r *run) show() {
 	firsts := o.Calls.Firsts - was.calls.Firsts
 	var b bytes.Buffer
 	say := func(format string, args ...any) { fmt.Fprintf(&b, "  "+format+"\n", args...) }
-	say("%.1f s: %d members, %d of them dimmed, %d restricted, %d with a full window", o.Elapsed.Seconds(), o.Members, s.Count.Throttled, s.Count.Restricted, r.limitedMembers())
-	say("%d calls, %.1f %% of them answered; %d turned away; %d attempts, %d of them retries", firsts,
+	say("%.1f s: %d members, %d of them throttled, %d restricted, %d at their concurrency limit", o.Elapsed.Seconds(), o.Members, s.Count.Throttled, s.Count.Restricted, r.limitedMembers())
+	say("%d calls, %.1f %% of them succeeded; %d refused; %d attempts, %d of them retries", firsts,
 		100*float64(o.Calls.OK-was.calls.OK)/float64(max(firsts, 1)), o.Calls.Refused-was.calls.Refused,
 		o.Calls.Attempts-was.calls.Attempts, o.Calls.Retries-was.calls.Retries)
-	say("%d reports and answers, %d packets of gossip; %d messages lost", o.Messages.Sends-was.messages.Sends,
+	say("%d reports and replies, %d packets of gossip; %d messages lost", o.Messages.Sends-was.messages.Sends,
 		o.Messages.Packets-was.messages.Packets, o.Messages.Lost-was.messages.Lost)
 	for i, m := range r.deciders() {
 		for _, e := range s.Servers {
 			if d, ok := m.Decided(s.Name, e.Name); ok {
-				say("%s of %s: %v, phi %.4f, retries %v%s (%v)", m.Name, e.Name, d.State, d.Phi.Float(), d.Mode, wait(d.Pushback), d.Why)
+				say("%s of %s: %v, admit ratio %.4f, retries %v%s (%v)", m.Name, e.Name, d.State, d.Phi.Float(), d.Mode, wait(d.Pushback), d.Why)
 			} else if i < quorum.Stewards {
-				say("%s of %s: has heard nothing", m.Name, e.Name)
+				say("%s of %s: has no reports", m.Name, e.Name)
 			}
 		}
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// subject says which original to play a trace on, and how to handle the jitter of its open time. The test
-// cannot set the source of that jitter.
+// subject says which original to play a trace on, and how to handle the jitter of its open time.
+// The test cannot set the source of that jitter.
 type subject struct {
 	original func(breaker.Config) original
 	jitter   jitter
@@ -30,12 +30,12 @@ const (
 	// The test reads from the original's refusals how long it stays open, and sets the stand-in's
 	// open time to that. Then both must agree to the nanosecond.
 	jitterRead jitter = iota
-	// Each machine has its own jitter, and no step ends where the two may differ: from OpenTimeout to
-	// 1.1 OpenTimeout after an opening. Nothing else may depend on the jitter, so the open time must
-	// be so short that a probe is given up after 10 s in any case.
+	// Each machine has its own jitter, and no step ends where the two may differ: from OpenTimeout
+	// to 1.1 OpenTimeout after an opening. Nothing else may depend on the jitter, so the open time
+	// must be so short that a probe is given up after 10 s in any case.
 	jitterSkipped
-	// The original has no jitter, and never begins a new life because of a slow probe or because nobody
-	// has asked it. So each probe ends in time, and the stand-in is kept from expiring.
+	// The original has no jitter, and never begins a new life because of a slow probe or because it
+	// was unused. So each probe ends in time, and the stand-in is kept from expiring.
 	jitterNone
 )
 
@@ -61,8 +61,9 @@ var (
 	}
 )
 
-// forever is a timeout with which every answer is quick, so that the window of calls under way, which the stand-in lacks, has
-// room for all. It still closes if many attempts in a row fail after a long time; see twins.run.
+// forever is a timeout so long that the concurrency limit, which the stand-in lacks, admits all
+// attempts. The limit still closes if many consecutive attempts fail after a long time; see
+// twins.run.
 const forever = 1e6 * time.Hour
 
 // follows checks that the stand-in behaves like a subject on random traces.
@@ -87,8 +88,8 @@ type machine interface {
 	State(now time.Duration, a *model.Advice) State
 }
 
-// play plays a trace on a subject and on a stand-in, in virtual time, and reports the first difference.
-// wrong, if not nil, replaces the stand-in by a faulty one.
+// play plays a trace on a subject and on a stand-in, in virtual time, and reports the first
+// difference. wrong, if not nil, replaces the stand-in by a faulty one.
 func play(t *testing.T, s subject, tr trace, wrong func(*Breaker) machine) (difference error) {
 	t.Helper()
 	synctest.Test(t, func(*testing.T) {

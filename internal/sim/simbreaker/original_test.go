@@ -12,32 +12,32 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// original is an implementation with which the stand-in is compared. It uses the virtual time of its
-// bubble.
+// original is an implementation with which the stand-in is compared. It uses the virtual time of
+// its bubble.
 type original interface {
 	// begin starts an attempt. If the attempt is allowed, end ends it.
-	begin(s step) (got answer, end func(result))
+	begin(s step) (got decision, end func(result))
 	// call begins and ends an attempt at once.
-	call(s step) answer
+	call(s step) decision
 	state() State
 	hasten() bool
-	// openFor returns how long an open machine stays open, counted from its opening. It is called only
-	// while the machine refuses attempts.
+	// openFor returns how long an open machine stays open, counted from its opening. It is called
+	// only while the machine refuses attempts.
 	openFor() time.Duration
 }
 
-// answer is a machine's answer to an attempt.
-type answer uint8
+// decision is a machine's decision about an attempt.
+type decision uint8
 
 const (
-	went    answer = iota
-	refused        // by the local machine
-	dimmed         // by advice, before the local machine was asked
+	went      decision = iota
+	refused            // by the local machine
+	throttled          // by advice, before the local machine was asked
 )
 
-func (a answer) String() string { return [...]string{"went", "refused", "dimmed"}[a] }
+func (a decision) String() string { return [...]string{"went", "refused", "dimmed"}[a] }
 
-func answerOf(err error) answer {
+func decisionOf(err error) decision {
 	var e *breaker.OpenError
 	switch {
 	case !errors.As(err, &e):
@@ -45,13 +45,13 @@ func answerOf(err error) answer {
 	case e.Source == breaker.SourceLocal:
 		return refused
 	}
-	return dimmed
+	return throttled
 }
 
 // doer is a Breaker that is used through DoAttempt, which runs the whole attempt.
 type doer struct{ b *breaker.Breaker }
 
-func (m doer) do(n int, end func() result) (got answer) {
+func (m doer) do(n int, end func() result) (got decision) {
 	ran := false
 	defer func() {
 		if ran {
@@ -59,7 +59,7 @@ func (m doer) do(n int, end func() result) (got answer) {
 			got = went
 		}
 	}()
-	return answerOf(m.b.DoAttempt(context.Background(), n, func(context.Context) error {
+	return decisionOf(m.b.DoAttempt(context.Background(), n, func(context.Context) error {
 		ran = true
 		r := end()
 		if r.Err == errPanic {
@@ -69,10 +69,10 @@ func (m doer) do(n int, end func() result) (got answer) {
 	}))
 }
 
-func (m doer) call(s step) answer { return m.do(s.Attempt, func() result { return s.Result }) }
+func (m doer) call(s step) decision { return m.do(s.Attempt, func() result { return s.Result }) }
 
-func (m doer) begin(s step) (answer, func(result)) {
-	how, done := make(chan result), make(chan answer, 1)
+func (m doer) begin(s step) (decision, func(result)) {
+	how, done := make(chan result), make(chan decision, 1)
 	go func() { done <- m.do(s.Attempt, func() result { return <-how }) }()
 	synctest.Wait()
 	select {
@@ -95,19 +95,19 @@ func (m doer) openFor() time.Duration {
 	return e.RetryIn + e.Age
 }
 
-// allower is a Breaker that is used through Allow, and through DoAttempt for retries and where a step
-// asks for it. Both use the same machine.
+// allower is a Breaker that is used through Allow, and through DoAttempt for retries and where a
+// step asks for it. Both use the same machine.
 type allower struct{ doer }
 
-func (m allower) begin(s step) (answer, func(result)) {
+func (m allower) begin(s step) (decision, func(result)) {
 	if !s.Once || s.Attempt > 1 {
 		return m.doer.begin(s)
 	}
 	done, err := m.b.Allow()
-	return answerOf(err), func(r result) { done(r.Err); done(errDown) } // the second call has no effect
+	return decisionOf(err), func(r result) { done(r.Err); done(errDown) } // the second call has no effect
 }
 
-func (m allower) call(s step) answer {
+func (m allower) call(s step) decision {
 	got, end := m.begin(s)
 	if got == went {
 		end(s.Result)
@@ -145,7 +145,7 @@ func newPlain(from breaker.Config) original {
 	})}
 }
 
-func (m plain) begin(step) (answer, func(result)) {
+func (m plain) begin(step) (decision, func(result)) {
 	done, err := m.g.Allow()
 	if err != nil {
 		return refused, nil
@@ -162,7 +162,7 @@ func (m plain) begin(step) (answer, func(result)) {
 	}
 }
 
-func (m plain) call(s step) answer {
+func (m plain) call(s step) decision {
 	got, end := m.begin(s)
 	if got == went {
 		end(s.Result)

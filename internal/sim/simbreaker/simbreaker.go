@@ -103,8 +103,8 @@ func (s State) String() string {
 	return "unknown"
 }
 
-// Ticket identifies an attempt that was allowed, and says where to count its outcome. The outcome of
-// the zero Ticket is not counted.
+// Ticket identifies an attempt that was allowed, and says where to count its outcome. The outcome
+// of the zero Ticket is not counted.
 type Ticket struct {
 	generation uint64
 	age        int64 // number of the bucket
@@ -145,7 +145,8 @@ type Breaker struct {
 // jitter. In all functions of this package, a nil Advice means that the member has no cluster.
 //
 // New panics if breaker.New would not accept the Window, OpenTimeout or FailureRatio. Unlike
-// breaker.New, it always allows both rules to be turned off, which gives a breaker that never opens.
+// breaker.New, it always allows both rules to be turned off, which gives a breaker that never
+// opens.
 func New(c Config, r *rand.Rand, a *model.Advice) *Breaker { return NewAt(0, c, r, a) }
 
 // NewAt is like New, for a breaker that is created at time now. The buckets of the first generation
@@ -203,8 +204,8 @@ func (b *Breaker) AllowRetry(now time.Duration, a *model.Advice) (Ticket, bool) 
 	return t, ok
 }
 
-// Done counts the outcome of an attempt that Allow admitted. a is the advice that is in force when the
-// attempt ends. Done must not be called more than once for a Ticket.
+// Done counts the outcome of an attempt that Allow admitted. a is the advice that is in force when
+// the attempt ends. Done must not be called more than once for a Ticket.
 func (b *Breaker) Done(now time.Duration, t Ticket, o model.Outcome, a *model.Advice) {
 	if t.generation < b.born {
 		return
@@ -236,9 +237,9 @@ func (b *Breaker) Done(now time.Duration, t Ticket, o model.Outcome, a *model.Ad
 	}
 }
 
-// State returns the state of the local machine under advice a, which must not be in force. It does not
-// look at the Era of a: if the end of advice should begin a new life, State returns the old state until
-// the next Allow.
+// State returns the state of the local machine under advice a, which must not be in force. It does
+// not look at the Era of a: if the end of advice should begin a new life, State returns the old
+// state until the next Allow.
 //
 // It changes nothing.
 func (b *Breaker) State(now time.Duration, a *model.Advice) State {
@@ -251,8 +252,8 @@ func (b *Breaker) State(now time.Duration, a *model.Advice) State {
 	return b.state
 }
 
-// OpenFor returns how long the local machine has been open. It returns 0 if the machine is not open, or if
-// advice a is in force.
+// OpenFor returns how long the local machine has been open. It returns 0 if the machine is not
+// open, or if advice a is in force.
 func (b *Breaker) OpenFor(now time.Duration, a *model.Advice) time.Duration {
 	if orNoAdvice(a).Binds() || b.State(now, a) != Open {
 		return 0

@@ -66,8 +66,8 @@ func openTime(b *Breaker, now time.Duration) time.Duration {
 	}
 }
 
-// The open time is drawn once in each life, uniformly from OpenTimeout to a tenth above it. The same
-// source gives the same times, and without a source there is no jitter.
+// The open time is drawn once in each life, uniformly from OpenTimeout to a tenth above it. The
+// same source gives the same times, and without a source there is no jitter.
 func TestJitter(t *testing.T) {
 	const timeout = time.Second
 	times := func(r *rand.Rand) (drawn []time.Duration) {
@@ -108,9 +108,9 @@ func TestJitter(t *testing.T) {
 	}
 }
 
-// Without advice, the zero Config behaves like the breaker's defaults. The outcome of the zero Ticket is
-// never counted, whatever the state.
-func TestAlone(t *testing.T) {
+// Without advice, the zero Config behaves like the breaker's defaults. The outcome of the zero
+// Ticket is never counted, whatever the state.
+func TestStandalone(t *testing.T) {
 	b := New(Config{}, nil, nil)
 	if n := trip(b, 0); n != 10 {
 		t.Errorf("it opened after %d failures", n)

@@ -14,8 +14,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// trace is a history to play on two machines. It is data, so that rapid can draw and shrink it, and so
-// that the same trace can be played on a faulty machine.
+// trace is a history to play on two machines. It is data, so that rapid can draw and shrink it, and
+// so that the same trace can be played on a faulty machine.
 type trace struct {
 	Config  Config
 	Born    time.Duration  // the stand-in's time when both machines are created
@@ -50,9 +50,9 @@ func (s step) String() string {
 	case edge:
 		return fmt.Sprintf("wait for edge %d and %v", s.Which, s.Wait)
 	case publish:
-		return fmt.Sprintf("publish phi %.3g, retries %v, by %v, lately %v, told %v, others fare well %v",
+		return fmt.Sprintf("publish admit ratio %.3g, retries %v, by %v, lately %v, told %v, others fare well %v",
 			s.Advice.Phi.Float(), s.Advice.Mode, s.Advice.Source, s.Advice.Lately, s.Advice.Told, s.Advice.Well > 0)
-	case hasten:
+	case probeEarly:
 		return "hasten"
 	default:
 		return "look"
@@ -62,14 +62,14 @@ func (s step) String() string {
 type what uint8
 
 const (
-	call    what = iota // makes attempts that take no time
-	begin               // begins an attempt, which land ends
-	land                // ends an attempt
-	wait                // lets time pass
-	edge                // lets time pass until the machine is about to change
-	publish             // changes the advice
-	hasten              // makes an open machine allow the next attempt
-	look                // compares State
+	call       what = iota // makes attempts that take no time
+	begin                  // begins an attempt, which land ends
+	land                   // ends an attempt
+	wait                   // lets time pass
+	edge                   // lets time pass until the machine is about to change
+	publish                // changes the advice
+	probeEarly             // makes an open machine allow the next attempt
+	look                   // compares State
 )
 
 // result says how an attempt ends: what the guarded function does, and the outcome that this means.
@@ -94,7 +94,8 @@ var (
 	}
 )
 
-// advices are the kinds of advice that a cluster may publish. The number of fresh stewards is drawn.
+// advices are the kinds of advice that a cluster may publish. The number of fresh verdicts is
+// drawn.
 var advices = []model.Advice{
 	{Phi: model.PhiFull}, {Phi: model.PhiFull}, {Phi: model.PhiFull}, {Phi: model.PhiFull},
 	{Phi: model.PhiFull, Mode: coord.RetryRatio, Source: model.SourceCluster},
@@ -107,7 +108,7 @@ var advices = []model.Advice{
 
 func drawConfig(t *rapid.T, openTimes []time.Duration) Config {
 	return Config{
-		// The last three windows have an eleventh bucket.
+		// The last three rolling windows have an eleventh bucket.
 		Window: rapid.SampledFrom([]time.Duration{
 			0, time.Second, 10 * time.Millisecond, 3300 * time.Millisecond,
 			time.Second + 7, 10*time.Second - 1, 10*time.Millisecond + 9,
@@ -134,8 +135,8 @@ func drawTrace(t *rapid.T, sub subject) trace {
 	if tr.Alone {
 		kinds = kinds[:len(kinds)-2]
 	}
-	if sub.jitter != jitterNone { // gobreaker itself cannot be hastened
-		kinds = append(kinds, hasten, hasten)
+	if sub.jitter != jitterNone { // gobreaker itself has no early probes
+		kinds = append(kinds, probeEarly, probeEarly)
 	}
 	if !tr.Alone {
 		for range rapid.IntRange(0, sub.before).Draw(t, "before") {

@@ -30,7 +30,8 @@ type flight struct {
 
 func (w *twins) now() time.Duration { return w.born + time.Since(w.began) }
 
-// run returns the first difference, unless the original's window has closed by then: the stand-in has none.
+// run returns the first difference, unless the original's concurrency limit, which the stand-in
+// lacks, has closed by then.
 func (w *twins) run(tr trace) (difference error) {
 	defer func() { // no attempt may be left waiting after a difference
 		if w.cluster != nil && w.cluster.endpoint().Window(clock.Now()).NoRetry {
@@ -87,7 +88,7 @@ func (w *twins) step(s step) error {
 		return w.sleep(w.due(s.Which) + s.Wait - w.now())
 	case publish:
 		w.publish(s.Advice)
-	case hasten:
+	case probeEarly:
 		if ours, theirs := w.standIn.ProbeEarly(w.now(), w.advice), w.original.hasten(); ours != theirs {
 			return fmt.Errorf("the original is hastened: %v; the stand-in: %v", theirs, ours)
 		}
@@ -97,12 +98,12 @@ func (w *twins) step(s step) error {
 	return nil
 }
 
-// ask asks the stand-in about an attempt and compares its answer with the original's. Attempts that
-// advice refuses never reach the local machine.
-func (w *twins) ask(got answer, retry bool) (Ticket, error) {
-	if got == dimmed {
+// ask offers an attempt to the stand-in and compares its decision with the original's. Attempts
+// that advice refuses never reach the local machine.
+func (w *twins) ask(got decision, retry bool) (Ticket, error) {
+	if got == throttled {
 		if w.advice == nil || !w.advice.InForce() {
-			return Ticket{}, fmt.Errorf("the original was dimmed by advice that is not in force")
+			return Ticket{}, fmt.Errorf("the original was throttled by advice that is not in force")
 		}
 		return Ticket{}, nil
 	}
@@ -124,12 +125,12 @@ func (w *twins) land(i int, r result) error {
 	return w.done(f.ticket, r)
 }
 
-// done ends an attempt on the stand-in. If that opens the stand-in, done reads the open time from the
-// original.
+// done ends an attempt on the stand-in. If that opens the stand-in, done reads the open time from
+// the original.
 func (w *twins) done(ticket Ticket, r result) error {
 	w.machine.Done(w.now(), ticket, r.Outcome, w.advice)
 	b := w.standIn
-	if w.jitter != jitterRead || b.state != Open || b.since != w.now() || !w.speaks() {
+	if w.jitter != jitterRead || b.state != Open || b.since != w.now() || !w.stateIsLocal() {
 		return nil
 	}
 	openFor, shortest := w.read(), b.config.OpenTimeout
@@ -154,14 +155,14 @@ func (w *twins) read() time.Duration {
 	return w.original.openFor()
 }
 
-// speaks reports whether State means the local machine for both: no advice binds them, and the stand-in
-// has seen the end of the last advice that was.
-func (w *twins) speaks() bool {
+// stateIsLocal reports whether State means the local machine for both: no advice binds them, and
+// the stand-in has seen the end of the last advice that did.
+func (w *twins) stateIsLocal() bool {
 	return w.advice == nil || !w.advice.Binds() && w.advice.Era <= w.standIn.era
 }
 
 func (w *twins) look() error {
-	if !w.speaks() {
+	if !w.stateIsLocal() {
 		return nil
 	}
 	if ours, theirs := w.machine.State(w.now(), w.advice), w.original.state(); ours != theirs {

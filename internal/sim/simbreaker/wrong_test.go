@@ -17,7 +17,7 @@ type wrong struct {
 	first  func(b *Breaker)                                                    // runs once, after New
 	before func(b *Breaker, now time.Duration)                                 // runs before each use
 	hear   func(b *Breaker, a model.Advice) model.Advice                       // replaces the advice
-	allow  func(b *Breaker, t Ticket, ok bool, a *model.Advice) (Ticket, bool) // replaces the answer of Allow
+	allow  func(b *Breaker, t Ticket, ok bool, a *model.Advice) (Ticket, bool) // replaces the result of Allow
 	end    func(b *Breaker, t Ticket, o model.Outcome) (Ticket, model.Outcome) // replaces the outcome
 	after  func(b *Breaker, o model.Outcome, was Breaker)                      // runs after Done
 }
@@ -187,8 +187,8 @@ func TestRareTraces(t *testing.T) {
 	looks := step{Do: look}
 	advances := step{Do: call, Times: 1, Attempt: 1, Result: result{Err: breaker.Neutral(errDown), Outcome: model.Neutral}} // moves the window on, and counts nothing
 	// Two failures in the second bucket, then a success and a failure of attempts that began in the
-	// first one. That gives a row of one consecutive failure. When either bucket leaves the window, the
-	// row is not all the failures in the window, and so it stays.
+	// first one. That gives a row of one consecutive failure. When either bucket leaves the window,
+	// the row is not all the failures in the window, and so it stays.
 	inRow := Config{Window: 10 * second, MinRequests: -1, ConsecutiveFailures: 3}
 	crossed := []step{
 		begins, begins, waits(second), begins, begins,
@@ -219,8 +219,8 @@ func TestRareTraces(t *testing.T) {
 			}},
 		},
 		{
-			// A success whose bucket has left the window is not counted, but it still shows
-			// that the endpoint answers.
+			// A success whose bucket has expired is not counted, but it still shows that the
+			// endpoint responds.
 			name: "an uncounted success ends the wariness",
 			trace: trace{
 				Config: Config{Window: second, OpenTimeout: 9, ConsecutiveFailures: 2},

@@ -26,7 +26,8 @@ type Faulty struct {
 	side      map[int]int // by port; a port that is not here is on side 0
 }
 
-// NewFaulty returns a network without faults. The seed determines which packets later faults affect.
+// NewFaulty returns a network without faults. The seed determines which packets later faults
+// affect.
 func NewFaulty(seed uint64) *Faulty {
 	return &Faulty{rng: rand.New(rand.NewPCG(seed, 1)), side: map[int]int{}}
 }

@@ -25,15 +25,15 @@ func (t *Tape) Write(w io.Writer) error {
 	b := bufio.NewWriter(w)
 	e := json.NewEncoder(b)
 	if err := e.Encode(head{version, t.Name, t.Incarnation, len(t.Calls), t.Lost}); err != nil {
-		return fmt.Errorf("recording: %w", err)
+		return fmt.Errorf("replay: %w", err)
 	}
 	for i := range t.Calls {
 		if err := e.Encode(&t.Calls[i]); err != nil {
-			return fmt.Errorf("recording: call %d: %w", i, err)
+			return fmt.Errorf("replay: call %d: %w", i, err)
 		}
 	}
 	if err := b.Flush(); err != nil {
-		return fmt.Errorf("recording: %w", err)
+		return fmt.Errorf("replay: %w", err)
 	}
 	return nil
 }
@@ -45,10 +45,10 @@ func Read(r io.Reader) (*Tape, error) {
 	d.DisallowUnknownFields()
 	var h head
 	if err := d.Decode(&h); err != nil {
-		return nil, fmt.Errorf("recording: cannot read the first line, so this is no tape, or one of another version: %w", err)
+		return nil, fmt.Errorf("replay: cannot read the first line, so this is no tape, or one of another version: %w", err)
 	}
 	if h.Version != version {
-		return nil, fmt.Errorf("recording: it has version %d; this build reads version %d", h.Version, version)
+		return nil, fmt.Errorf("replay: the tape has version %d; this build reads version %d", h.Version, version)
 	}
 	t := &Tape{Name: h.Name, Incarnation: h.Incarnation}
 	for {
@@ -64,7 +64,7 @@ func Read(r io.Reader) (*Tape, error) {
 			err = errors.New("the tape is too long")
 		}
 		if err != nil {
-			return nil, fmt.Errorf("recording: after %d calls of %d: %w", len(t.Calls), h.Calls, err)
+			return nil, fmt.Errorf("replay: after %d calls of %d: %w", len(t.Calls), h.Calls, err)
 		}
 		t.Calls = append(t.Calls, c)
 	}

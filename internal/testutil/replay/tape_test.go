@@ -15,8 +15,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/replay"
 )
 
-// incidentTapes returns the tapes of twelve simulated members. Their server stalls, and then
-// one of its stewards crashes.
+// incidentTapes returns the tapes of twelve simulated members. Their server stalls, and then one of
+// its aggregators crashes.
 func incidentTapes() []*replay.Tape {
 	w := sim.New(sim.Config{
 		Seed: 1, Members: 12, Strategy: sim.Ours(sim.Options{}),
@@ -47,7 +47,7 @@ func written(t testing.TB, tape *replay.Tape) []byte {
 
 // TestSimulatedRunReplays also checks that a tape can be written and read back.
 func TestSimulatedRunReplays(t *testing.T) {
-	dimmed, decided, changes := 0, 0, 0
+	throttled, decided, changes := 0, 0, 0
 	for _, tape := range incidentTapes() {
 		file := written(t, tape)
 		read, err := replay.Read(bytes.NewReader(file))
@@ -67,13 +67,13 @@ func TestSimulatedRunReplays(t *testing.T) {
 			decided += len(c.Decisions)
 			for _, a := range c.Advice {
 				if a.Phi < model.PhiFull {
-					dimmed++
+					throttled++
 				}
 			}
 		}
 	}
-	if dimmed == 0 || decided == 0 || changes != 12+11 { // the crashed member is not told
-		t.Errorf("%d times dimmed, %d decisions, %d lists of members", dimmed, decided, changes)
+	if throttled == 0 || decided == 0 || changes != 12+11 { // the crashed member gets no new list
+		t.Errorf("%d times throttled, %d decisions, %d lists of members", throttled, decided, changes)
 	}
 }
 
@@ -114,7 +114,7 @@ func TestFullTape(t *testing.T) {
 	for range 100 {
 		n.Deliver(time.Hour, noise)
 	}
-	n.Deliver(time.Hour, nil) // a call for which there would be room
+	n.Deliver(time.Hour, nil) // a call that would fit
 	if held := len(tape.Calls); held < 32 || held > 64 || held+tape.Lost != 102 {
 		t.Fatalf("%d calls on the tape, %d lost", held, tape.Lost)
 	}

@@ -64,8 +64,8 @@ func TestTimed(t *testing.T) {
 	}
 }
 
-// TestSaid checks that the text of a failure says where and why the test failed.
-func TestSaid(t *testing.T) {
+// TestFailureOutput checks that the text of a failure says where and why the test failed.
+func TestFailureOutput(t *testing.T) {
 	a := run(t, func(t testing.TB) {
 		t.Errorf("%d is too many", 7)
 		t.Fatal("the end")

@@ -2,8 +2,8 @@ package simbreaker
 
 import "time"
 
-// maxBuckets is the largest number of buckets. gobreaker divides the window into buckets of a tenth, in
-// whole nanoseconds. If the division has a remainder, that takes an eleventh bucket.
+// maxBuckets is the largest number of buckets. gobreaker divides the window into buckets of a
+// tenth, in whole nanoseconds. If the division has a remainder, that takes an eleventh bucket.
 const maxBuckets = 11
 
 // rollingWindow is gobreaker's rollingCounts, without the counters that the local rule never reads
@@ -30,8 +30,8 @@ func buckets(whole time.Duration) (period time.Duration, n int64) {
 
 func (w *rollingWindow) clear() { *w = rollingWindow{n: w.n} }
 
-// success and failure count an outcome in the bucket in which its attempt began, if that is still in the
-// window.
+// success and failure count an outcome in the bucket in which its attempt began, if that is still
+// in the window.
 func (w *rollingWindow) success(age int64) {
 	if w.age-age < w.n {
 		w.sum.success()

@@ -8,24 +8,24 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-func providerServer(t *testing.T, name string) *quotasim.Provider {
+func provider(t *testing.T, name string) *quotasim.Provider {
 	t.Helper()
 	for _, v := range quotasim.Vendors(1) {
 		if v.Name == name {
 			return v
 		}
 	}
-	t.Fatalf("there is no vendor %q", name)
+	t.Fatalf("there is no provider %q", name)
 	return nil
 }
 
-// TestVendors checks some cells of the tables that benchmarks/quota/tables prints. Time is virtual, so a change here comes from the code
-// alone.
-func TestVendors(t *testing.T) {
+// TestProviders checks some cells of the tables that benchmarks/quota/tables prints. Time is
+// virtual, so only a change of the code can change the results.
+func TestProviders(t *testing.T) {
 	for i, tc := range []struct {
 		vendor, load string
 		members      int
-		good         float64 // of what is possible, at least
+		good         float64 // minimum, as a share of what is possible
 		refused      float64 // at most
 	}{
 		{"bucket 100/s", "over", 1, .98, .01},
@@ -60,7 +60,7 @@ func TestVendors(t *testing.T) {
 		t.Run(tc.vendor+", "+tc.load, func(t *testing.T) {
 			testenv.Sample(t, tc.members < 20 || i%4 == 1)
 			t.Parallel()
-			c := quotasim.Config{Vendor: providerServer(t, tc.vendor), Load: tc.load, Members: tc.members, Limiter: "ours", Seed: 1}
+			c := quotasim.Config{Vendor: provider(t, tc.vendor), Load: tc.load, Members: tc.members, Limiter: "ours", Seed: 1}
 			r := quotasim.Run(c)
 			if good := r.Good / quotasim.Possible(c); good < tc.good || r.Refused > tc.refused {
 				t.Errorf("%d members: %.3f of what is possible, and %.1f %% refused; want %v and %.1f %%", tc.members, good, 100*r.Refused, tc.good, 100*tc.refused)
@@ -69,15 +69,15 @@ func TestVendors(t *testing.T) {
 	}
 }
 
-// TestCut checks a fleet of which a part is cut off from the others for a minute.
-func TestCut(t *testing.T) {
+// TestPartition checks a fleet of which a part is cut off from the others for a minute.
+func TestPartition(t *testing.T) {
 	for _, tc := range []struct{ members, off int }{{20, 10}, {20, 1}, {3, 1}} {
 		t.Run(fmt.Sprintf("%d of %d", tc.off, tc.members), func(t *testing.T) {
 			testenv.Sample(t, tc.members == 3)
 			t.Parallel()
 			good, refused := 0., 0.
 			for seed := range uint64(3) {
-				c := quotasim.Config{Vendor: providerServer(t, "bucket 100/s"), Load: "over", Members: tc.members, Cut: tc.off, Limiter: "ours", Seed: seed + 1}
+				c := quotasim.Config{Vendor: provider(t, "bucket 100/s"), Load: "over", Members: tc.members, Cut: tc.off, Limiter: "ours", Seed: seed + 1}
 				r := quotasim.Run(c)
 				good, refused = good+r.Good/quotasim.Possible(c)/3, refused+r.Refused/3
 			}
@@ -90,7 +90,7 @@ func TestCut(t *testing.T) {
 
 // TestSameSeed checks that a simulation depends on its seed only.
 func TestSameSeed(t *testing.T) {
-	c := quotasim.Config{Vendor: providerServer(t, "strangers take half"), Load: "waves", Members: 5, Limiter: "ours", Seed: 7}
+	c := quotasim.Config{Vendor: provider(t, "strangers take half"), Load: "waves", Members: 5, Limiter: "ours", Seed: 7}
 	if a, b := quotasim.Run(c), quotasim.Run(c); a != b {
 		t.Errorf("%+v\n%+v", a, b)
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// TestHealthyErrors checks that an error rate of 5 % never dims, whether errors are fast or slow.
+// TestHealthyErrors checks that an error rate of 5 % never causes throttling, whether errors are
+// fast or slow.
 func TestHealthyErrors(t *testing.T) {
 	t.Parallel()
 	for _, how := range []sim.Fate{sim.Rejected, sim.Dropped} {
@@ -24,18 +25,18 @@ func TestHealthyErrors(t *testing.T) {
 		}
 		c.Run(3 * time.Minute)
 		if n := c.count().Trips; n > 0 {
-			t.Errorf("%v: dimmed %d times at 5 %% errors", how, n)
+			t.Errorf("%v: throttled %d times at 5 %% errors", how, n)
 		}
 	}
 }
 
-// TestShortPause checks that an endpoint with room to spare is hardly ever dimmed when it pauses for slightly
-// longer than the attempt timeout, whenever in a tick it does so. If a steward's tick falls into the moment in
-// which only timeouts have been reported, it cannot know better.
+// TestShortPause checks that an endpoint with spare capacity is hardly ever throttled when it
+// pauses for slightly longer than the attempt timeout, at any phase of a tick. It cannot be avoided
+// if an aggregator's tick falls into the moment in which only timeouts have been reported.
 func TestShortPause(t *testing.T) {
 	t.Parallel()
 	const phases = 8
-	dimmed := 0
+	throttled := 0
 	for _, n := range []int{8, 30} {
 		for phase := range phases {
 			c := newCluster(uint64(phase)+1, n, 4000, 800, sim.Network{})
@@ -43,17 +44,17 @@ func TestShortPause(t *testing.T) {
 			c.stall(c.Timeout() + 80*time.Millisecond)
 			c.Run(5 * time.Second)
 			if c.count().Trips > 0 {
-				dimmed++
+				throttled++
 			}
 		}
 	}
-	if dimmed > 2 {
-		t.Errorf("%d of %d short pauses dimmed the endpoint", dimmed, 2*phases)
+	if throttled > 2 {
+		t.Errorf("%d of %d short pauses throttled the endpoint", throttled, 2*phases)
 	}
 }
 
-// TestHardDown checks that an endpoint which refuses everything at once is not dimmed, since
-// the shared circuit breaker handles it. Nothing succeeds, so nothing pays for retries. Calls succeed
+// TestHardDown checks that an endpoint that refuses everything at once is not throttled, since the
+// shared circuit breaker handles it. Nothing succeeds, so no retry tokens are earned. Calls succeed
 // again within a second of the server's return.
 func TestHardDown(t *testing.T) {
 	t.Parallel()
@@ -62,7 +63,7 @@ func TestHardDown(t *testing.T) {
 	c.server().Fate = func(*sim.Member) sim.Fate { return sim.Rejected }
 	c.Run(10 * time.Second)
 	if c.count().Trips > 0 {
-		t.Error("dimmed on refusals")
+		t.Error("throttled on refusals")
 	}
 	if n := c.server().Retried(12, 20); n > 8 {
 		t.Errorf("%d retries while everything is refused", n)
@@ -78,7 +79,8 @@ func TestHardDown(t *testing.T) {
 	}
 }
 
-// TestBrokenPath checks that one member whose own path is broken dims the endpoint for nobody else.
+// TestBrokenPath checks that one member's broken network path does not throttle the endpoint for
+// the others.
 func TestBrokenPath(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{3, 10, 50} {
@@ -91,14 +93,15 @@ func TestBrokenPath(t *testing.T) {
 		}
 		c.Run(time.Minute)
 		if trips := c.count().Trips; trips > 0 {
-			t.Errorf("n=%d: one member's broken path dimmed the endpoint %d times", n, trips)
+			t.Errorf("n=%d: one member's broken path throttled the endpoint %d times", n, trips)
 		}
 	}
 }
 
-// TestLyingSteward checks that a steward that always says "closed to all" does not dim a healthy
-// endpoint, and that one that always says "all is well" does not keep a stalled one undimmed.
-func TestLyingSteward(t *testing.T) {
+// TestLyingAggregator checks that an aggregator that always refuses all calls does not throttle a
+// healthy endpoint, and that one that always claims health does not prevent the throttling of a
+// stalled one.
+func TestLyingAggregator(t *testing.T) {
 	t.Parallel()
 	for name, lie := range map[string]func(*wire.VerdictRow){"closed to all": sim.RefuseAll, "all is well": sim.ClaimHealthy} {
 		t.Run(name, func(t *testing.T) {
@@ -107,7 +110,7 @@ func TestLyingSteward(t *testing.T) {
 			c.Aggregators(0)[0].LieInVerdicts(lie)
 			c.Run(30 * time.Second)
 			if n := c.count().Trips; n > 0 {
-				t.Errorf("dimmed %d times while healthy", n)
+				t.Errorf("throttled %d times while healthy", n)
 			}
 			from := c.Second()
 			c.stall(10 * time.Second)
@@ -125,8 +128,8 @@ func TestLyingSteward(t *testing.T) {
 	}
 }
 
-// TestLyingReporter checks that one member with wrong reports neither dims a healthy endpoint nor
-// keeps a stalled one undimmed.
+// TestLyingReporter checks that one member with false reports neither throttles a healthy endpoint
+// nor prevents the throttling of a stalled one.
 func TestLyingReporter(t *testing.T) {
 	t.Parallel()
 	sizes := []int{3, 5, 12, 50}
@@ -142,7 +145,7 @@ func TestLyingReporter(t *testing.T) {
 				c.Members()[0].LieInReports(lie.Report)
 				c.Run(30 * time.Second)
 				if trips := c.count().Trips; trips > 0 {
-					t.Errorf("dimmed %d times while healthy", trips)
+					t.Errorf("throttled %d times while healthy", trips)
 				}
 				from := c.Second()
 				c.stall(10 * time.Second)
@@ -159,8 +162,8 @@ func TestLyingReporter(t *testing.T) {
 	}
 }
 
-// TestCrashes lets a steward and then another member crash in the middle of an incident, and a new
-// member join. The others must carry on.
+// TestCrashes crashes an aggregator and then another member in the middle of an incident, and adds
+// a new member. The others must carry on.
 func TestCrashes(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(3) {
@@ -169,11 +172,11 @@ func TestCrashes(t *testing.T) {
 		from := c.Second()
 		c.stall(10 * time.Second)
 		c.Run(3 * time.Second)
-		stewards := c.Aggregators(0)
-		c.Crash(stewards[1])
+		aggs := c.Aggregators(0)
+		c.Crash(aggs[1])
 		c.Run(time.Second)
 		for _, m := range c.Live() {
-			if m != stewards[0] && m != stewards[2] {
+			if m != aggs[0] && m != aggs[2] {
 				c.Crash(m)
 				break
 			}
@@ -184,7 +187,7 @@ func TestCrashes(t *testing.T) {
 		r := c.recovered(from + 10)
 		t.Logf("seed %d: goodput %.3f, recovered in %d s", seed, c.count().Goodput(from, from+70), r)
 		if n := c.server().Retried(from+3, from+10); r < 0 || r > 20 || n > 3 {
-			t.Errorf("seed %d: recovered in %d s, %d retries while nobody was answered", seed, r, n)
+			t.Errorf("seed %d: recovered in %d s, %d retries while the endpoint was unresponsive", seed, r, n)
 		}
 	}
 }
@@ -236,7 +239,7 @@ func TestLoss(t *testing.T) {
 	c := newCluster(1, 12, 500, 400, sim.Network{Loss: .1})
 	c.Run(30 * time.Second)
 	if n := c.count().Trips; n > 0 {
-		t.Errorf("dimmed %d times while healthy", n)
+		t.Errorf("throttled %d times while healthy", n)
 	}
 	from := c.Second()
 	c.stall(10 * time.Second)

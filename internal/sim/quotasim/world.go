@@ -16,7 +16,7 @@ import (
 
 type scheduler struct {
 	now time.Duration
-	q   eventqueue.Agenda[func()]
+	q   eventqueue.Queue[func()]
 	seq uint64
 	r   *rand.Rand
 }

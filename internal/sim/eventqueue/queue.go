@@ -19,15 +19,15 @@ func (e *Event[T]) before(f *Event[T]) bool { return e.At < f.At || e.At == f.At
 // Most events schedule another one that is due soon, so Take leaves the root vacant until the next
 // call. A new event then sifts down from the root by a level or two. Otherwise the last event would
 // sift all the way down, and the new one up.
-type Agenda[T any] struct {
+type Queue[T any] struct {
 	events []Event[T]
 	vacant bool // the root has been taken and not yet refilled
 }
 
 // Add adds an event.
-func (q *Agenda[T]) Add(e Event[T]) {
+func (q *Queue[T]) Add(e Event[T]) {
 	if q.vacant {
-		q.sink(e)
+		q.siftDown(e)
 		return
 	}
 	q.events = append(q.events, e)
@@ -45,13 +45,13 @@ func (q *Agenda[T]) Add(e Event[T]) {
 }
 
 // Take removes and returns the earliest event. It returns false if no event is due by until.
-func (q *Agenda[T]) Take(until time.Duration) (e Event[T], ok bool) {
+func (q *Queue[T]) Take(until time.Duration) (e Event[T], ok bool) {
 	if q.vacant {
 		n := len(q.events) - 1
 		last := q.events[n]
 		q.events[n] = Event[T]{}
 		if q.events, q.vacant = q.events[:n], false; n > 0 {
-			q.sink(last)
+			q.siftDown(last)
 		}
 	}
 	if len(q.events) == 0 || q.events[0].At > until {
@@ -62,7 +62,7 @@ func (q *Agenda[T]) Take(until time.Duration) (e Event[T], ok bool) {
 }
 
 // siftDown places e at the root and moves it down to its position.
-func (q *Agenda[T]) sink(e Event[T]) {
+func (q *Queue[T]) siftDown(e Event[T]) {
 	all, i := q.events, 0
 	for first := 1; first < len(all); first = 4*i + 1 {
 		least := first

@@ -7,10 +7,11 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// TestStewardsWhoDoNotUseIt checks that it makes no difference whether the stewards use the
-// service themselves. They must hear each other's decisions even if nothing changes for a long
-// time. Otherwise no steward would know which advice is in force, and none would raise phi again.
-func TestStewardsWhoDoNotUseIt(t *testing.T) {
+// TestAggregatorsThatDoNotCall checks that it makes no difference whether the aggregators use the
+// service themselves. They must receive each other's decisions even if nothing changes for a long
+// time. Otherwise no aggregator would know which advice is in force, and none would raise the admit
+// ratio again.
+func TestAggregatorsThatDoNotCall(t *testing.T) {
 	t.Parallel()
 	for _, lasts := range []time.Duration{10 * time.Second, time.Minute} {
 		for seed := range uint64(2) {
@@ -25,7 +26,7 @@ func TestStewardsWhoDoNotUseIt(t *testing.T) {
 			c.stall(lasts)
 			c.Run(5 * time.Second)
 			if n := c.count().Throttled; n < len(users) {
-				t.Errorf("seed %d: only %d of %d users are dimmed", seed, n, len(users))
+				t.Errorf("seed %d: only %d of %d users are throttled", seed, n, len(users))
 			}
 			c.Run(lasts + 35*time.Second)
 			if r := c.recovered(from + int(lasts/time.Second)); r < 0 || r > 13 {
@@ -38,14 +39,14 @@ func TestStewardsWhoDoNotUseIt(t *testing.T) {
 	}
 }
 
-// others returns the members that are not stewards.
+// others returns the members that are not aggregators.
 func (c *cluster) others() (l []*sim.Member) {
-	steward := map[*sim.Member]bool{}
+	agg := map[*sim.Member]bool{}
 	for _, m := range c.Aggregators(0) {
-		steward[m] = true
+		agg[m] = true
 	}
 	for _, m := range c.Live() {
-		if !steward[m] {
+		if !agg[m] {
 			l = append(l, m)
 		}
 	}
@@ -62,9 +63,9 @@ func (c *cluster) calls(members []*sim.Member, load float64) {
 	})
 }
 
-// TestOneBusyOneBroken checks a member that makes nearly all of the calls and whose own path is
-// broken. The cluster's advice or its own breaker must hold back its calls, and not those of the
-// members that call once in a while.
+// TestOneBusyOneBroken checks a member that makes nearly all of the calls and whose own network
+// path is broken. The cluster's advice or its own breaker must shed its calls, and not those of the
+// members that rarely call.
 func TestOneBusyOneBroken(t *testing.T) {
 	t.Parallel()
 	c := newCluster(3, 4, 1000, -1, sim.Network{})
@@ -100,10 +101,10 @@ func TestOneBusyOneBroken(t *testing.T) {
 	}
 }
 
-// TestNewStewards replaces two of three stewards in the middle of an incident. The new ones must
-// continue where the old ones left off, so that the load does not jump to its full value, however
-// long it takes until the old ones are missed.
-func TestNewStewards(t *testing.T) {
+// TestNewAggregators replaces two of three aggregators in the middle of an incident. The new ones
+// must continue where the old ones left off, so that the load does not jump to its full value,
+// however long it takes to detect that the old ones are gone.
+func TestNewAggregators(t *testing.T) {
 	t.Parallel()
 	seeds := uint64(3)
 	if brief() {

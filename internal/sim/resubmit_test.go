@@ -8,9 +8,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// TestReturns checks that a failed call is made again, as a new first attempt, until it succeeds,
+// TestResubmit checks that a failed call is made again, as a new first attempt, until it succeeds,
 // and that it is counted in the second in which it was made for the first time.
-func TestReturns(t *testing.T) {
+func TestResubmit(t *testing.T) {
 	t.Parallel()
 	var at []time.Duration
 	services := quiet(sim.ServerConfig{})

@@ -14,16 +14,16 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// still is a sim.Watch that does nothing.
-type still struct{}
+// nopWatch is a sim.Watch that does nothing.
+type nopWatch struct{}
 
-func (still) After(*sim.World)                                        {}
-func (still) Sent(*sim.World, *sim.Member, int, *sim.Attempt)         {}
-func (still) Delivered(*sim.World, *sim.Member, []byte)               {}
-func (still) Published(*sim.World, *sim.Member, int, int, sim.Advice) {}
-func (still) Decided(*sim.World, *sim.Member, *sim.Decision)          {}
-func (still) Ticked(*sim.World, *sim.Member)                          {}
-func (still) MembersChanged(*sim.World, *sim.Member)                  {}
+func (nopWatch) After(*sim.World)                                        {}
+func (nopWatch) Sent(*sim.World, *sim.Member, int, *sim.Attempt)         {}
+func (nopWatch) Delivered(*sim.World, *sim.Member, []byte)               {}
+func (nopWatch) Published(*sim.World, *sim.Member, int, int, sim.Advice) {}
+func (nopWatch) Decided(*sim.World, *sim.Member, *sim.Decision)          {}
+func (nopWatch) Ticked(*sim.World, *sim.Member)                          {}
+func (nopWatch) MembersChanged(*sim.World, *sim.Member)                  {}
 
 // sent is an attempt that was sent. Refused attempts are missing, which shows in a comparison,
 // since both worlds have the same arrivals.
@@ -35,7 +35,7 @@ type sent struct {
 }
 
 type attempts struct {
-	still
+	nopWatch
 	list []sent
 	w    *sim.World
 }
@@ -45,10 +45,10 @@ func (x *attempts) Sent(w *sim.World, m *sim.Member, _ int, a *sim.Attempt) {
 	x.list = append(x.list, sent{w.Now(), m.Index, a.N, a.Endpoint})
 }
 
-// TestHearingNobody checks G2: members of a cluster that hear nobody make exactly the same decisions
-// as members without a cluster that go by local rules. The test sets the budgets' burst, whose default depends on the
-// cluster, and turns the stipend off, which exists only in a cluster.
-func TestHearingNobody(t *testing.T) {
+// TestIsolatedMembers checks G2: members that receive no messages make exactly the same decisions
+// as standalone members under local rules. The test sets the budgets' burst, whose default depends
+// on the cluster, and disables the base rate, which exists only in a cluster.
+func TestIsolatedMembers(t *testing.T) {
 	decideAlike(t, budget.Rules{Burst: 5, Stipend: -1}, 0, func(s script.Script) script.Script {
 		s = slices.DeleteFunc(honest(s), func(l script.Line) bool { return l.Name == "network" })
 		for i := range s {
@@ -60,15 +60,16 @@ func TestHearingNobody(t *testing.T) {
 	})
 }
 
-// TestShadow checks that members in shadow mode make exactly the same decisions as members without a
-// cluster, whatever the others advise.
+// TestShadow checks that members in shadow mode make exactly the same decisions as members without
+// a cluster, whatever the others advise.
 func TestShadow(t *testing.T) { decideAlike(t, budget.Rules{}, math.MaxInt, honest) }
 
-// decideAlike runs random histories, changed by edit, with and without a cluster, and compares every
-// attempt. Members without a cluster are in shadow mode if the others are not, so that they go by local rules.
+// decideAlike runs random histories, changed by edit, with and without a cluster, and compares
+// every attempt. Members without a cluster are in shadow mode if the others are not, so that they
+// go by local rules.
 func decideAlike(t *testing.T, rules budget.Rules, shadow int, edit func(script.Script) script.Script) {
 	t.Helper()
-	refused, retries, dimmed := 0, 0, 0
+	refused, retries, throttled := 0, 0, 0
 	seeds := uint64(10)
 	if testenv.Tests() {
 		seeds = 30
@@ -100,7 +101,7 @@ func decideAlike(t *testing.T, rules budget.Rules, shadow int, edit func(script.
 		}
 		for i, service := range a.w.Services() {
 			with, without := service.Count, b.w.Services()[i].Count
-			dimmed += with.Trips
+			throttled += with.Trips
 			// What members were advised does not count: without a cluster there is no advice.
 			with.LowestAdmitRatio, with.Trips, with.RetryLimits, with.Throttled, with.Restricted = 0, 0, 0, 0, 0
 			if !reflect.DeepEqual(with, without) {
@@ -109,17 +110,17 @@ func decideAlike(t *testing.T, rules budget.Rules, shadow int, edit func(script.
 			refused, retries = refused+with.Refused, retries+with.Retries
 		}
 	}
-	t.Log(fmt.Sprint(refused, " first attempts refused and ", retries, " retries made, by both alike; advised to dim ", dimmed, " times"))
+	t.Log(fmt.Sprint(refused, " first attempts refused and ", retries, " retries made, by both alike; advised to dim ", throttled, " times"))
 	if refused == 0 || retries == 0 {
 		t.Error("nothing was refused, or nothing sent again: there was nothing to tell them apart")
 	}
-	if (dimmed > 0) != (shadow > 0) {
-		t.Errorf("members were advised to dim %d times", dimmed)
+	if (throttled > 0) != (shadow > 0) {
+		t.Errorf("members were advised to dim %d times", throttled)
 	}
 }
 
-// honest removes all lies from a history, since they use the random numbers of faults and would change
-// what happens to the servers. The network flips no bits, for the same reason.
+// honest removes all lies from a history, since they use the random numbers of faults and would
+// change what happens to the servers. The network flips no bits, for the same reason.
 func honest(s script.Script) script.Script {
 	s = slices.DeleteFunc(slices.Clone(s), func(l script.Line) bool {
 		return l.Name == "lie" || l.Name == "poison" || l.Name == "garble" || l.Name == "mend"

@@ -8,9 +8,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// duo returns a process without a cluster that makes 200 calls a second to two pods, which answer in 5 ms on average.
-func duo(seed uint64) (w *sim.World, pods []*sim.Server) {
-	pod := sim.ServerConfig{Capacity: duoWorkers * 200, Workers: duoWorkers, Work: sim.Exponential}
+// twoPods returns a standalone process that makes 200 calls per second to two pods with a mean
+// latency of 5 ms.
+func twoPods(seed uint64) (w *sim.World, pods []*sim.Server) {
+	pod := sim.ServerConfig{Capacity: podWorkers * 200, Workers: podWorkers, Work: sim.Exponential}
 	w = sim.New(sim.Config{
 		Seed: seed, Members: 1, RTT: 100 * time.Microsecond, Strategy: sim.Ours(sim.Options{Alone: true}),
 		Services: []sim.ServiceConfig{{Load: 200, Even: true, Servers: slices.Repeat([]sim.ServerConfig{pod}, 2)}},
@@ -18,16 +19,16 @@ func duo(seed uint64) (w *sim.World, pods []*sim.Server) {
 	return w, w.Service(0).Servers
 }
 
-const duoWorkers = 20
+const podWorkers = 20
 
-// TestEqualPodsShareCalls checks that two pods which are equally quick share the calls of a process soon after both have become
-// quick, and from then on.
+// TestEqualPodsShareCalls checks that two equally fast pods share the calls of a process soon after
+// both have become fast, and from then on.
 func TestEqualPodsShareCalls(t *testing.T) {
 	for seed := range uint64(5) {
-		w, pods := duo(seed)
+		w, pods := twoPods(seed)
 		w.Run(5 * time.Second)
 		for _, pod := range pods {
-			pod.SetCapacity(w, duoWorkers*5000)
+			pod.SetCapacity(w, podWorkers*5000)
 		}
 		w.Run(25 * time.Second)
 		for s := 7; s < 30; s++ {
@@ -39,11 +40,11 @@ func TestEqualPodsShareCalls(t *testing.T) {
 	}
 }
 
-// TestSlowPodGetsFewCalls checks that a process seldom tries whether a pod is still slow.
+// TestSlowPodGetsFewCalls checks that a process only rarely probes a slow pod.
 func TestSlowPodGetsFewCalls(t *testing.T) {
 	for _, times := range []float64{10, 100} {
-		w, pods := duo(1)
-		pods[0].SetCapacity(w, duoWorkers*200/times)
+		w, pods := twoPods(1)
+		pods[0].SetCapacity(w, podWorkers*200/times)
 		w.Run(30 * time.Second)
 		if slow, quick := pods[0].Arrived(5, 30), pods[1].Arrived(5, 30); 25*slow > quick {
 			t.Errorf("a pod that takes %v times as long gets %d calls, the other %d", times, slow, quick)

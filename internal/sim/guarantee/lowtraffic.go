@@ -44,8 +44,8 @@ func (c *Checker) checkLowTraffic(w *sim.World, m *sim.Member, p place) {
 		return
 	}
 	if n := x.last(shortTicks); n >= highTrafficCalls {
-		c.check(w, "G3", a.Told, "%s follows phi %.4f although it has made %d calls in the last %d ticks", m.Name, a.Phi.Float(), n, shortTicks)
+		c.check(w, "G3", a.Told, "%s applies admit ratio %.4f although it has made %d calls in the last %d ticks", m.Name, a.Phi.Float(), n, shortTicks)
 	}
 	n := x.last(longTicks)
-	c.check(w, "G3", n >= lowTrafficCalls || !a.Told || a.Phi == model.PhiFull, "%s is only told phi %.4f although it has made only %d calls in the last %d ticks", m.Name, a.Phi.Float(), n, longTicks)
+	c.check(w, "G3", n >= lowTrafficCalls || !a.Told || a.Phi == model.PhiFull, "%s does not apply admit ratio %.4f although it has made only %d calls in the last %d ticks", m.Name, a.Phi.Float(), n, longTicks)
 }

@@ -11,7 +11,7 @@ import (
 
 type event = Event[struct{}]
 
-// sorted is the simplest possible agenda: a sorted list.
+// sorted is the reference implementation: a sorted list.
 type sorted []event
 
 func (q *sorted) push(e event) {
@@ -30,9 +30,9 @@ func (q *sorted) pop() event {
 	return e
 }
 
-// TestAgenda checks that events come out in the order of their times, and those of the same time
-// in the order in which they were planned.
-func TestAgenda(t *testing.T) {
+// TestQueue checks that events come out in the order of their times, and those with the same time
+// in the order in which they were scheduled.
+func TestQueue(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		keep(t, rapid.SliceOfN(rapid.Int64Range(-1, 20), 0, 200).Draw(t, "instants; -1 takes one out"))
@@ -45,9 +45,9 @@ func TestAgenda(t *testing.T) {
 	keep(t, long)
 }
 
-// keep puts an event for each time into both agendas. For a negative time it takes one out.
+// keep adds an event for each time to both queues. For a negative time it takes one out.
 func keep(t interface{ Fatalf(string, ...any) }, instants []int64) {
-	var heap Agenda[struct{}]
+	var heap Queue[struct{}]
 	var list sorted
 	n := uint64(0)
 	pop := func() {

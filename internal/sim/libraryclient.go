@@ -212,7 +212,7 @@ func (c *ours) try(now time.Duration, a *Attempt) (sent bool, by balancer.Refusa
 		return false, balancer.Refusal{By: adv.Source, Some: adv.Phi > 0}
 	}
 	asker := upstream.Asker{Class: a.Class, Turn: a.UserHash, Retry: !first && !diverted, Diverted: diverted, Probe: gate == upstream.AsProbe, Only: len(c.eps) == 1, Timeout: t.timeout, Spread: c.rand.Uint32()}
-	room, full := ep.Enter(now, adv, asker)
+	remaining, full := ep.Enter(now, adv, asker)
 	if full != limiter.None {
 		if first && !diverted {
 			ep.Refused(a.Class, spread>>16)
@@ -230,7 +230,7 @@ func (c *ours) try(now time.Duration, a *Attempt) (sent bool, by balancer.Refusa
 			if first && !diverted {
 				ep.RefusedByBreaker(a.Class, spread)
 			}
-			ep.Leave(room)
+			ep.Leave(remaining)
 			return false, by
 		}
 	}
@@ -240,7 +240,7 @@ func (c *ours) try(now time.Duration, a *Attempt) (sent bool, by balancer.Refusa
 	} else if !first {
 		n = 2
 	}
-	t.permit = room
+	t.permit = remaining
 	t.counted = ep.SendClassed(adv, a.Class, t.timeout, n, spread)
 	t.calls = c.inFlight[at].Begin()
 	t.tries.Taken()

@@ -82,7 +82,7 @@ func (x *mergeChecker) ticked(c *Checker, w *sim.World, m *sim.Member) {
 		}
 		for _, e := range s.Servers {
 			ours, twins := held(m.Node(), s.Name, e.Name, m.Name), held(x.twin, s.Name, e.Name, m.Name)
-			c.check(w, "G8", ours == twins, "%s holds %s; having heard the same in another order it would hold %s", m.Name, ours, twins)
+			c.check(w, "G8", ours == twins, "%s holds %s; with the same messages in another order it would hold %s", m.Name, ours, twins)
 		}
 	}
 }
@@ -92,7 +92,7 @@ func held(n *member.Member, service, endpoint, self string) string {
 	var l []string
 	for v := range n.Verdicts(0, service, endpoint) {
 		if o := v.Origin; o.Member != self {
-			l = append(l, fmt.Sprintf("%s:%d.%d phi %d, %v, %v", o.Member, o.Incarnation, o.Seq, v.Row.Phi, v.Row.Mode, v.Row.Pushback))
+			l = append(l, fmt.Sprintf("%s:%d.%d admit ratio %d, %v, %v", o.Member, o.Incarnation, o.Seq, v.Row.Phi, v.Row.Mode, v.Row.Pushback))
 		}
 	}
 	slices.Sort(l)

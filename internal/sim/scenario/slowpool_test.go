@@ -6,8 +6,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// TestSlowPool checks that a service with a pool of connections serves a good part of what it can when each answer takes
-// many times as long. Half of the load fits, so at best .83 of the calls succeed in the fault and the minute after it.
+// TestSlowPool checks that a service with a connection pool serves a good part of its capacity when
+// its latency grows many times. The capacity is half of the load, so at best 0.83 of the calls
+// succeed during the fault and the minute after it.
 func TestSlowPool(t *testing.T) {
 	t.Parallel()
 	s, err := Find("S3w")
