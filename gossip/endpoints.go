@@ -3,41 +3,28 @@ package gossip
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/murmuration-go/murmuration/internal/base/clock"
-	"github.com/murmuration-go/murmuration/internal/limiter"
 	"github.com/murmuration-go/murmuration/internal/model"
-	"github.com/murmuration-go/murmuration/internal/model/coord"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
+
+func (c *cluster) Services() []ServiceStatus {
+	var all []ServiceStatus
+	now := clock.Now()
+	for _, s := range c.using() {
+		all = append(all, s.Status(now))
+	}
+	return all
+}
 
 func (c *cluster) Endpoints() []Endpoint {
 	var all []Endpoint
 	now := clock.Now()
 	for _, s := range c.using() {
 		for _, ep := range s.Endpoints() {
-			a, w := ep.Advice(), ep.Window(now)
-			e := Endpoint{
-				Service: s.Name(), Name: ep.Name(), Opinion: Opinion{Phi: through(a, &w), Retries: a.RetryMode().String()}, DecidedBy: a.Source.String(),
-				Override: a.Override, Routing: a.Routing, Fresh: a.Given().Fresh, OwnPathBroken: ep.OwnPathBroken(),
-				Classes: a.Given().Cut.Told(), Surge: w.Surge, Window: int(w.Limit), UnderWay: w.UnderWay, Reason: reason(a, &w), Pushback: a.Pushback(now), Breaker: ep.Breaker(), Avoided: ep.Avoided(now), Speed: a.Given().Speed, Part: ep.Part(), Because: model.Most(ep.Because(now)),
-			}
-			if a.Shadow != nil {
-				would := opinion(a.Shadow.Phi, a.Shadow.RetryMode())
-				e.Shadow = &would
-			}
-			e.Override = cmp.Or(e.Override, a.RetriesOff)
-			if e.Override != nil {
-				e.DecidedBy = model.SourceOperator.String()
-			}
-			if a.Phi == model.PhiFull && e.Breaker == "closed" && ep.HasRoom(now, a, upstream.Asker{}) {
-				e.Spill = 1
-			}
-			if a.InForce() {
-				e.Evidence, e.Age = a.Evidence, max(now-a.AsOf, 0)
-				e.Began, e.For = a.Began(now)
-			}
-			all = append(all, e)
+			all = append(all, describeEndpoint(now, s.Name(), ep))
 		}
 	}
 	slices.SortFunc(all, func(a, b Endpoint) int {
@@ -46,30 +33,54 @@ func (c *cluster) Endpoints() []Endpoint {
 	return all
 }
 
-// through returns the share of the first attempts that may go: as the cluster or an operator decides, or else this process's window.
-func through(a *model.Advice, w *limiter.State) float64 {
-	if a.Ordered() || a.Phi < model.PhiFull {
-		return a.Phi.Float()
+// describeEndpoint takes the state, the admit ratio, the retry mode and who decided them from the
+// endpoint's Status, as errors, metrics and the log do. The other fields are supporting detail.
+func describeEndpoint(now time.Duration, service string, ep *upstream.Endpoint) Endpoint {
+	status, a, limit := ep.Status(now), ep.Advice(), ep.Window(now)
+	given := a.Given()
+	e := Endpoint{
+		Service: service, Name: ep.Name(),
+		Opinion: Opinion{Phi: status.AdmitRatio, Retries: status.Retries.String()},
+		State:   status.State, SharedBreaker: status.Shared, Cause: status.Cause, Reason: reason(&status, a),
+		DecidedBy: status.DecidedBy.String(), RetriesDecidedBy: status.RetriesDecidedBy.String(),
+		Override: cmp.Or(a.Override, a.RetriesOff), Routing: a.Routing,
+		Window: int(limit.Limit), UnderWay: limit.UnderWay, Surge: limit.Surge,
+		Breaker: ep.Breaker(), Pushback: a.Pushback(now), OwnPathBroken: ep.OwnPathBroken(),
+		Avoided: ep.Avoided(now), Part: ep.Part(), Because: model.Most(ep.Because(now)),
+		Fresh: given.Fresh, Classes: given.Cut.Told(), Speed: given.Speed,
 	}
-	return w.Through
+	if e.Breaker != model.StateClosed && status.DecidedBy == model.SourceLocal {
+		e.Phi = 1 // Phi has never included the local breaker, and programs rely on that
+	}
+	if a.Shadow != nil {
+		would := opinion(a.Shadow.Phi, a.Shadow.RetryMode())
+		e.Shadow = &would
+	}
+	if a.Phi == model.PhiFull && e.Breaker == model.StateClosed && ep.HasRoom(now, a, upstream.Asker{}) {
+		e.Spill = 1
+	}
+	if a.InForce() {
+		e.Evidence, e.Age = a.Evidence, max(now-a.AsOf, 0)
+		e.Began, e.For = a.Began(now)
+	}
+	return e
 }
 
-// reason returns what Endpoint.Reason is.
-func reason(a *model.Advice, w *limiter.State) string {
-	held := a.Binds() && a.Phi < model.PhiFull
+// reason translates a status to the released values of Endpoint.Reason.
+func reason(s *model.EndpointStatus, a *model.Advice) string {
 	switch {
 	case a.Ordered():
 		return "an operator decides"
-	case a.Outage.State == model.Failing:
+	case !s.Restricted() || s.Cause == "":
+		return "well"
+	case s.Cause == model.CauseFailing:
 		return "all attempts fail"
-	case a.Source == model.SourceCluster && a.Phi == model.PhiFull && a.Mode == coord.RetryNone:
-		return "refused for load"
-	case w.Surge > 0:
-		return "many calls at once"
-	case a.Outage.Down(), w.Silent && w.Limit > 0, held && a.Evidence.Stalled():
+	case s.Cause == model.CauseUnresponsive:
 		return "nobody is answered"
-	case w.Through < 1, held:
-		return "answers are late"
+	case s.Cause == model.CauseTrafficSpike:
+		return "many calls at once"
+	case s.Cause == model.CauseOverloaded && s.State == model.StateClosed:
+		return "refused for load"
 	}
-	return "well"
+	return "answers are late"
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/model/quorum"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
@@ -94,15 +95,32 @@ type verdictSummary struct {
 	apart []Disagreement
 }
 
-// add takes a verdict about an endpoint, and the advice in force there.
-func (t *verdictSummary) add(service, endpoint string, a *model.Advice, v *member.Verdict) {
-	t.ages = append(t.ages, v.Age)
-	if !v.Fresh || v.Elsewhere || !a.Coordinated() {
-		return // there is no decision of the cluster that it could disagree with
+// add takes all verdicts about one endpoint.
+//
+// It compares them with each other, and not with the advice in force. A member that has enough
+// traffic follows its own concurrency limit instead of the verdicts, so its advice can differ from
+// verdicts that are unanimous.
+func (t *verdictSummary) add(service, endpoint string, verdicts []member.Verdict) {
+	counts := func(v *member.Verdict) bool { return v.Fresh && !v.Elsewhere }
+	phis, modes := make([]model.Phi, 0, quorum.Stewards), make([]coord.Mode, 0, quorum.Stewards)
+	for i := range verdicts {
+		v := &verdicts[i]
+		t.ages = append(t.ages, v.Age)
+		if counts(v) {
+			phis, modes = append(phis, v.Row.Phi), append(modes, v.Row.Mode)
+		}
 	}
-	says, is := opinion(v.Row.Phi, v.Row.Mode), opinion(a.Phi, a.Mode)
-	if differ(says, is) {
-		t.apart = append(t.apart, Disagreement{Service: service, Endpoint: endpoint, Steward: v.Origin.Member, Says: says, InForce: is})
+	if len(phis) < 2 {
+		return // the cluster has decided nothing
+	}
+	slices.Sort(phis)
+	slices.Sort(modes)
+	agreed := opinion(phis[1], modes[len(modes)-2]) // the second most restrictive of each
+	for i := range verdicts {
+		v := &verdicts[i]
+		if says := opinion(v.Row.Phi, v.Row.Mode); counts(v) && differ(says, agreed) {
+			t.apart = append(t.apart, Disagreement{Service: service, Endpoint: endpoint, Steward: v.Origin.Member, Says: says, InForce: agreed})
+		}
 	}
 }
 

@@ -13,12 +13,37 @@ func (c *cluster) Incidents() []Incident {
 	return c.incidents.list()
 }
 
+func (c *cluster) OngoingIncidents() []Incident {
+	c.incidents.mu.Lock()
+	defer c.incidents.mu.Unlock()
+	return slices.Clone(c.incidents.ongoing)
+}
+
+// recordOngoing replaces the interim records of the incidents that are not over.
+func (w *watcher) recordOngoing(k *known) {
+	var all []Incident
+	for u := range k.endpoints {
+		if r := w.endpoint.Ongoing(&u.notes.Endpoint); r != nil {
+			r.ID = r.Member + "/ongoing/" + r.Service + "/" + r.Endpoint
+			if all = append(all, *r); len(all) == maxIncidents {
+				break
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Incident) int { return b.Began.Compare(a.Began) })
+	x := &w.c.incidents
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.ongoing = all
+}
+
 // incidents are those that this member knows of.
 type incidents struct {
 	self string // this member's name
 
-	mu  sync.Mutex
-	all []*Incident // the newest first
+	mu      sync.Mutex
+	all     []*Incident // the newest first
+	ongoing []Incident  // interim records of this member, the newest first
 }
 
 func (x *incidents) list() []Incident {
@@ -35,6 +60,9 @@ func (x *incidents) list() []Incident {
 func (x *incidents) add(r *Incident) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	x.ongoing = slices.DeleteFunc(x.ongoing, func(o Incident) bool {
+		return o.Member == r.Member && o.Service == r.Service && o.Endpoint == r.Endpoint
+	})
 	if slices.ContainsFunc(x.all, func(o *Incident) bool { return o.ID == r.ID }) {
 		return
 	}

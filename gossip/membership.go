@@ -18,7 +18,7 @@ type (
 	Trouble = membership.Trouble
 	// Seed is the result of the last round of joining for one of Config.Seeds.
 	Seed = membership.Seed
-	// Disagreement is a fresh verdict that asks for something else than what is in force.
+	// Disagreement is a fresh verdict that differs from what two aggregators agree on.
 	Disagreement = membership.Disagreement
 	// Drift is a service for which the replicas of a program have different policies.
 	Drift = membership.Drift
@@ -30,6 +30,8 @@ type (
 	Probed = membership.Probed
 	// Endpoint is an endpoint that this process uses, and what it does about it.
 	Endpoint = membership.Endpoint
+	// ServiceStatus says what the callers of a service experience; see failover.Status.
+	ServiceStatus = membership.ServiceStatus
 	// Opinion says which calls may go to an endpoint.
 	Opinion = membership.Opinion
 	// Verdict is what a steward has decided about an endpoint.
@@ -70,6 +72,8 @@ type (
 	Incident = membership.Incident
 	// IncidentCalls counts what became of the calls during an incident.
 	IncidentCalls = membership.IncidentCalls
+	// IncidentCallers says what the callers of the service experienced during an incident.
+	IncidentCallers = membership.IncidentCallers
 	// IncidentWould counts what would have become of calls that were made in shadow mode.
 	IncidentWould = membership.IncidentWould
 	// IncidentPoint is a part of the course of an incident.

@@ -15,37 +15,44 @@ import (
 )
 
 func TestDisagreements(t *testing.T) {
-	full := model.Advice{Phi: model.PhiFull, Fresh: 3}
-	dim := model.Advice{Phi: model.PhiOf(.1), Mode: coord.RetryNone, Fresh: 3}
+	verdict := func(phi float64, mode coord.Mode) member.Verdict {
+		return member.Verdict{Row: &member.Said{Phi: model.PhiOf(phi), Mode: mode}, Fresh: true}
+	}
+	healthy, throttled := verdict(1, coord.RetryAll), verdict(.1, coord.RetryNone)
+	stale, elsewhere := throttled, throttled
+	stale.Fresh, elsewhere.Elsewhere = false, true
 	for _, test := range []struct {
-		name   string
-		advice model.Advice
-		phi    float64
-		mode   coord.Mode
-		stale  bool
-		want   int
+		name         string
+		others, last member.Verdict // two aggregators have the former
+		want         int
 	}{
-		{"the same", full, 1, coord.RetryAll, false, 0},
-		{"dim alone", full, .9, coord.RetryAll, false, 1},
-		{"no retries alone", full, 1, coord.RetryRatio, false, 1},
-		{"not fresh", full, .1, coord.RetryNone, true, 0},
-		{"a step further", dim, .19, coord.RetryNone, false, 0},
-		{"a step behind", dim, .055, coord.RetryNone, false, 0},
-		{"far ahead", dim, .25, coord.RetryNone, false, 1},
-		{"far behind", dim, .01, coord.RetryNone, false, 1},
-		{"full while others dim", dim, 1, coord.RetryAll, false, 1},
-		{"nothing in force", model.Advice{Phi: model.PhiFull, Fresh: 1}, .1, coord.RetryNone, false, 0},
+		{"unanimously healthy", healthy, healthy, 0},
+		{"unanimously throttled", throttled, throttled, 0},
+		{"one throttles", healthy, verdict(.9, coord.RetryAll), 1},
+		{"one limits retries", healthy, verdict(1, coord.RetryRatio), 1},
+		{"not fresh", healthy, stale, 0},
+		{"about another server", healthy, elsewhere, 0},
+		{"a step ahead", throttled, verdict(.19, coord.RetryNone), 0},
+		{"a step behind", throttled, verdict(.055, coord.RetryNone), 0},
+		{"far ahead", throttled, verdict(.25, coord.RetryNone), 1},
+		{"far behind", throttled, verdict(.01, coord.RetryNone), 1},
+		{"one does not throttle", throttled, healthy, 1},
+		{"no quorum", stale, healthy, 0},
 	} {
 		var s verdictSummary
-		v := member.Verdict{Origin: wire.Origin{Member: "m"}, Row: &member.Said{Phi: model.PhiOf(test.phi), Mode: test.mode}, Fresh: !test.stale}
-		s.add("svc", "a", &test.advice, &v)
+		test.last.Origin.Member = "m"
+		s.add("svc", "a", []member.Verdict{test.others, test.others, test.last})
 		var h Health
 		s.tell(&h)
 		if h.Disagree != test.want || len(h.Disagreements) != test.want {
 			t.Errorf("%s: %d disagree: %+v", test.name, h.Disagree, h.Disagreements)
 		}
+		want := Disagreement{
+			Service: "svc", Endpoint: "a", Steward: "m",
+			Says: opinion(test.last.Row.Phi, test.last.Row.Mode), InForce: opinion(test.others.Row.Phi, test.others.Row.Mode),
+		}
 		for _, d := range h.Disagreements {
-			if d.Service != "svc" || d.Endpoint != "a" || d.Steward != "m" || d.Says.Retries != test.mode.String() || d.InForce.Retries != test.advice.Mode.String() {
+			if d != want {
 				t.Errorf("%s: %+v", test.name, d)
 			}
 		}
@@ -59,13 +66,13 @@ func TestStanding(t *testing.T) {
 		t.Errorf("of no verdicts: %+v", h)
 	}
 	var s verdictSummary
-	advice := model.Advice{Phi: model.PhiFull, Fresh: 2}
 	for i := 200; i > 0; i-- {
 		v := member.Verdict{
 			Origin: wire.Origin{Member: fmt.Sprintf("m%03d", i)}, Row: &member.Said{Phi: 1},
 			Age: time.Duration(i) * time.Millisecond, Fresh: true,
 		}
-		s.add("svc", "a", &advice, &v)
+		healthy := member.Verdict{Row: &member.Said{Phi: model.PhiFull}, Age: v.Age, Fresh: true}
+		s.add("svc", "a", []member.Verdict{healthy, healthy, v})
 	}
 	s.tell(&h)
 	if h.VerdictAgeP50 != 100*time.Millisecond || h.VerdictAgeP99 != 198*time.Millisecond {
@@ -105,9 +112,9 @@ func TestEndpoints(t *testing.T) {
 		}
 	}
 	want := []Endpoint{
-		{Service: "a", Name: "x", Opinion: Opinion{Phi: 1, Retries: "all"}, Breaker: "closed", DecidedBy: "local", Spill: 1, Reason: "well"},
-		{Service: "a", Name: "y", Opinion: Opinion{Phi: 1, Retries: "all"}, Breaker: "closed", DecidedBy: "local", Spill: 1, Fresh: 2, Reason: "well"},
-		{Service: "b", Name: "x", Opinion: opinion(1, coord.RetryNone), Breaker: "closed", DecidedBy: "cluster", Fresh: 3, Evidence: why, Reason: "answers are late"},
+		{Service: "a", Name: "x", Opinion: Opinion{Phi: 1, Retries: "all"}, Breaker: "closed", State: "closed", DecidedBy: "local", RetriesDecidedBy: "local", Spill: 1, Reason: "well"},
+		{Service: "a", Name: "y", Opinion: Opinion{Phi: 1, Retries: "all"}, Breaker: "closed", State: "closed", DecidedBy: "local", RetriesDecidedBy: "local", Spill: 1, Fresh: 2, Reason: "well"},
+		{Service: "b", Name: "x", Opinion: opinion(1, coord.RetryNone), Breaker: "closed", State: "dimmed", Cause: model.CauseOverloaded, DecidedBy: "cluster", RetriesDecidedBy: "cluster", Fresh: 3, Evidence: why, Reason: "answers are late"},
 	}
 	if !slices.Equal(all, want) {
 		t.Errorf("endpoints %+v, want %+v", all, want)

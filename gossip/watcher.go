@@ -10,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/internal/reachability"
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/cluster/member"
 	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/monitor"
 	"github.com/murmuration-go/murmuration/internal/monitor/clusterlog"
@@ -157,6 +158,7 @@ func (w *watcher) observe(now time.Duration, k *known) {
 // how many of those in use fewer than two stewards are heard.
 func (w *watcher) endpoints(now time.Duration, k *known, h *Health) (short int) {
 	var t verdictSummary
+	var verdicts []member.Verdict // reused for each endpoint
 	fresh := 0
 	for u := range k.endpoints {
 		w.endpoint.Tell(now, &u.notes.Endpoint, u.advice)
@@ -169,10 +171,12 @@ func (w *watcher) endpoints(now time.Duration, k *known, h *Health) (short int) 
 			continue
 		}
 		mixed := false
+		verdicts = verdicts[:0]
 		for v := range k.node.Verdicts(now, u.service, u.ep.Name()) {
-			t.add(u.service, u.ep.Name(), u.advice, &v)
+			verdicts = append(verdicts, v)
 			mixed = mixed || v.Fresh && v.Row.Target != 0
 		}
+		t.add(u.service, u.ep.Name(), verdicts)
 		if mixed {
 			h.MixedEndpoints = append(h.MixedEndpoints, u.service+"/"+u.ep.Name())
 		}

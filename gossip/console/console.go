@@ -109,6 +109,7 @@ func Handler(c *gossip.Cluster, o Options) http.Handler {
 		"api/v1/snapshot":  h.snapshot,
 		"api/v1/health":    func(w http.ResponseWriter, _ *http.Request) { h.json(w, c.Health()) },
 		"api/v1/members":   func(w http.ResponseWriter, _ *http.Request) { h.json(w, list(c.Members())) },
+		"api/v1/services":  h.few(func(w http.ResponseWriter, _ *http.Request) { h.json(w, list(c.Services())) }),
 		"api/v1/endpoints": h.few(func(w http.ResponseWriter, _ *http.Request) { h.json(w, list(endpoints(c, c.Decisions(allDecisions)))) }),
 		"api/v1/decisions": h.few(h.decisions),
 		"api/v1/history":   h.few(h.history),

@@ -24,6 +24,8 @@
 //	    cluster, zone  as in gossip.Config
 //	    health         a gossip.Health
 //	    members        at most 512 of gossip.Member; members_left_out counts the others
+//	    services       as in api/v1/services. If endpoints are left out, their lists of endpoints
+//	                   are empty, and serving has at most three names
 //	    endpoints      at most 512 entries as in api/v1/endpoints; endpoints_left_out counts the
 //	                   others. If any are left out, those in trouble come first
 //	    decisions      the last 200 of gossip.Decision, the newest first
@@ -47,12 +49,14 @@
 //	    signs          whether this console signs overrides itself
 //	    history_without  number of endpoints without a history: only the first 256 have one
 //	    incidents      number of incidents in api/v1/incidents
+//	    ongoing_incidents  a list of gossip.Incident that are not over, without their course
 //	    last_incident  ID of the newest of them; missing if there is none
 //	api/v1/health      a gossip.Health
 //	api/v1/members     all of gossip.Member
+//	api/v1/services    a gossip.ServiceStatus for each service: what its callers experience
 //	api/v1/endpoints   all endpoints, each as {gossip.Endpoint, load, last, verdicts}:
-//	    load           the last second as {phi, wanted, ok, failed, retries, demand}, see
-//	                   gossip.Point, or null
+//	    load           the last second as {phi, wanted, ok, failed, rejected, retries, demand},
+//	                   see gossip.Point, or null
 //	    last           the last gossip.Decision about which calls may go to the endpoint, or null
 //	    verdicts       a list of gossip.Verdict: what each steward says
 //	    window         part of gossip.Endpoint: how many calls this member may have under way there, or
@@ -66,12 +70,13 @@
 //	api/v1/decisions   the last 200 of gossip.Decision; with ?service= all that are kept about
 //	                   that service
 //	api/v1/history     {without, series}: one series for each endpoint, {service, endpoint, at, phi,
-//	                   wanted, ok, failed, retries, demand}. The last seven are columns with one
-//	                   number for each second; at is in Unix milliseconds. ?service= selects one
+//	                   wanted, ok, failed, rejected, retries, demand}. The last eight are columns with
+//	                   one number for each second; at is in Unix milliseconds. ?service= selects one
 //	                   service, and ?since= (Unix milliseconds) only what is newer
 //	api/v1/incidents   the last 100 of gossip.Incident, the newest first, those of other members
 //	                   included that this one was told of when it joined. They lack their course,
-//	                   unless there is ?courses=true; ?id= selects one, which has it
+//	                   unless there is ?courses=true; ?id= selects one, which has it. ?ongoing=true puts
+//	                   this member's incidents that are not over in front, each with ongoing: true
 //	api/v1/overrides   {cluster, overrides, later_overrides, writable, signs}; see Overrides below. With
 //	                   ?kind=, service=, endpoint=, author= and key= also question, {text, over}, if such an
 //	                   override needs a confirmation; sender, the author according to Options.Authorize;

@@ -34,27 +34,29 @@ var quiet = console.Options{Logger: slog.New(slog.DiscardHandler)}
 
 // snapshot has the fields that the package comment documents for api/v1/snapshot.
 type snapshot struct {
-	Seq              uint64            `json:"seq"`
-	At               time.Time         `json:"at"`
-	Cluster          string            `json:"cluster"`
-	Zone             string            `json:"zone"`
-	Health           gossip.Health     `json:"health"`
-	Members          []gossip.Member   `json:"members"`
-	MembersLeftOut   int               `json:"members_left_out"`
-	Endpoints        []endpoint        `json:"endpoints"`
-	EndpointsLeftOut int               `json:"endpoints_left_out"`
-	Decisions        []gossip.Decision `json:"decisions"`
-	Budgets          []gossip.Budget   `json:"budgets"`
-	Queues           []gossip.Queue    `json:"queues"`
-	Active           []gossip.Active   `json:"active"`
-	Quotas           []quotaRow        `json:"quotas"`
-	Overrides        []gossip.Override `json:"overrides"`
-	Later            []laterOverride   `json:"later_overrides"`
-	Writable         bool              `json:"writable"`
-	Signs            bool              `json:"signs"`
-	HistoryWithout   int               `json:"history_without"`
-	Incidents        int               `json:"incidents"`
-	LastIncident     string            `json:"last_incident"`
+	Seq              uint64                 `json:"seq"`
+	At               time.Time              `json:"at"`
+	Cluster          string                 `json:"cluster"`
+	Zone             string                 `json:"zone"`
+	Health           gossip.Health          `json:"health"`
+	Members          []gossip.Member        `json:"members"`
+	MembersLeftOut   int                    `json:"members_left_out"`
+	Services         []gossip.ServiceStatus `json:"services"`
+	Ongoing          []gossip.Incident      `json:"ongoing_incidents"`
+	Endpoints        []endpoint             `json:"endpoints"`
+	EndpointsLeftOut int                    `json:"endpoints_left_out"`
+	Decisions        []gossip.Decision      `json:"decisions"`
+	Budgets          []gossip.Budget        `json:"budgets"`
+	Queues           []gossip.Queue         `json:"queues"`
+	Active           []gossip.Active        `json:"active"`
+	Quotas           []quotaRow             `json:"quotas"`
+	Overrides        []gossip.Override      `json:"overrides"`
+	Later            []laterOverride        `json:"later_overrides"`
+	Writable         bool                   `json:"writable"`
+	Signs            bool                   `json:"signs"`
+	HistoryWithout   int                    `json:"history_without"`
+	Incidents        int                    `json:"incidents"`
+	LastIncident     string                 `json:"last_incident"`
 }
 
 // quotaRow has the fields that the package comment documents for quotas.
@@ -77,7 +79,7 @@ type laterOverride struct {
 type endpoint struct {
 	gossip.Endpoint
 	Load *struct {
-		Phi, Wanted, OK, Failed, Retries, Demand float64
+		Phi, Wanted, OK, Failed, Rejected, Retries, Demand float64
 	} `json:"load"`
 	Last     *gossip.Decision `json:"last"`
 	Verdicts []gossip.Verdict `json:"verdicts"`
@@ -86,9 +88,9 @@ type endpoint struct {
 type history struct {
 	Without int `json:"without"`
 	Series  []struct {
-		Service, Endpoint                        string
-		At                                       []int64
-		Phi, Wanted, OK, Failed, Retries, Demand []float64
+		Service, Endpoint                                  string
+		At                                                 []int64
+		Phi, Wanted, OK, Failed, Rejected, Retries, Demand []float64
 	} `json:"series"`
 }
 

@@ -20,6 +20,7 @@ type series struct {
 	Wanted   []float32 `json:"wanted"`
 	OK       []float32 `json:"ok"`
 	Failed   []float32 `json:"failed"`
+	Rejected []float32 `json:"rejected"`
 	Retries  []float32 `json:"retries"`
 	Demand   []float32 `json:"demand"`
 }
@@ -38,12 +39,13 @@ func (h *handler) history(w http.ResponseWriter, r *http.Request) {
 	all := history{Without: was.Without, Series: make([]series, len(was.Series))}
 	for i, s := range was.Series {
 		n := len(s.Points)
-		rates := make([]float32, 6*n)
+		rates := make([]float32, 7*n)
 		column := func(i int) []float32 { return rates[i*n : (i+1)*n : (i+1)*n] }
-		q := series{s.Service, s.Endpoint, make([]int64, n), column(0), column(1), column(2), column(3), column(4), column(5)}
+		q := series{s.Service, s.Endpoint, make([]int64, n), column(0), column(1), column(2), column(3), column(4), column(5), column(6)}
 		for j, p := range s.Points {
 			q.At[j] = p.At.UnixMilli()
 			q.Phi[j], q.Wanted[j], q.OK[j] = float32(p.Phi), float32(p.Wanted), float32(p.OK)
+			q.Rejected[j] = float32(p.Rejected)
 			q.Failed[j], q.Retries[j], q.Demand[j] = float32(p.Failed), float32(p.Retries), float32(p.Demand)
 		}
 		all.Series[i] = q

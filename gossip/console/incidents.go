@@ -7,9 +7,12 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 )
 
-// incidents answers with the incidents that are over.
+// incidents answers with the incidents that are over and, on request, those that are not.
 func (h *handler) incidents(w http.ResponseWriter, r *http.Request) {
 	q, all := r.URL.Query(), h.c.Incidents()
+	if q.Get("ongoing") == "true" || q.Has("id") {
+		all = append(h.c.OngoingIncidents(), all...)
+	}
 	if id := q.Get("id"); id != "" {
 		all = slices.DeleteFunc(all, func(x gossip.Incident) bool { return x.ID != id })
 	} else if q.Get("courses") != "true" {

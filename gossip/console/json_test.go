@@ -32,7 +32,7 @@ const (
 
 var paths = []string{
 	"", "app.js", "page.js", "fate.js", "incidents.js", "overrides.js", "plots.js", "words.js", "style.css", "icon.svg", "uplot/uPlot.iife.min.js", "uplot/uPlot.min.css", "uplot/LICENSE",
-	"api/v1/snapshot", "api/v1/health", "api/v1/members", "api/v1/endpoints", "api/v1/decisions", "api/v1/history", "api/v1/incidents", "api/v1/overrides",
+	"api/v1/snapshot", "api/v1/health", "api/v1/members", "api/v1/services", "api/v1/endpoints", "api/v1/decisions", "api/v1/history", "api/v1/incidents", "api/v1/overrides",
 }
 
 // TestJSON has three members dim an endpoint, and finds that in the answers of all paths.

@@ -17,32 +17,35 @@ const (
 	every        = time.Second // shortest time between two snapshots
 	mostShown    = 512         // most members, and most endpoints, in a snapshot
 	mostDecided  = 200         // most decisions in a snapshot
+	mostServing  = 3           // most serving endpoints of a service in a snapshot that leaves out endpoints
 	allDecisions = math.MaxInt
 	loadIsOld    = 3 * time.Second // older loads are not shown
 )
 
 // snapshot is everything that the page shows.
 type snapshot struct {
-	Seq              uint64            `json:"seq"`
-	At               time.Time         `json:"at"`
-	Cluster          string            `json:"cluster"`
-	Zone             string            `json:"zone"`
-	Health           gossip.Health     `json:"health"`
-	Members          []gossip.Member   `json:"members"`
-	MembersLeftOut   int               `json:"members_left_out"`
-	Endpoints        []endpoint        `json:"endpoints"`
-	EndpointsLeftOut int               `json:"endpoints_left_out"`
-	Decisions        []gossip.Decision `json:"decisions"`
-	Budgets          []gossip.Budget   `json:"budgets"`
-	Queues           []gossip.Queue    `json:"queues"`
-	Active           []gossip.Active   `json:"active"`
-	Quotas           []quota           `json:"quotas"`
+	Seq              uint64                 `json:"seq"`
+	At               time.Time              `json:"at"`
+	Cluster          string                 `json:"cluster"`
+	Zone             string                 `json:"zone"`
+	Health           gossip.Health          `json:"health"`
+	Members          []gossip.Member        `json:"members"`
+	MembersLeftOut   int                    `json:"members_left_out"`
+	Services         []gossip.ServiceStatus `json:"services"`
+	Endpoints        []endpoint             `json:"endpoints"`
+	EndpointsLeftOut int                    `json:"endpoints_left_out"`
+	Decisions        []gossip.Decision      `json:"decisions"`
+	Budgets          []gossip.Budget        `json:"budgets"`
+	Queues           []gossip.Queue         `json:"queues"`
+	Active           []gossip.Active        `json:"active"`
+	Quotas           []quota                `json:"quotas"`
 	overrides
-	Writable       bool   `json:"writable"`
-	Signs          bool   `json:"signs"`
-	HistoryWithout int    `json:"history_without"`
-	Incidents      int    `json:"incidents"`
-	LastIncident   string `json:"last_incident,omitempty"`
+	Writable       bool              `json:"writable"`
+	Signs          bool              `json:"signs"`
+	HistoryWithout int               `json:"history_without"`
+	Incidents      int               `json:"incidents"`
+	Ongoing        []gossip.Incident `json:"ongoing_incidents"`
+	LastIncident   string            `json:"last_incident,omitempty"`
 }
 
 // endpoint is an endpoint with its load, the last decision about it and the stewards' verdicts.
@@ -55,21 +58,25 @@ type endpoint struct {
 
 // load is a gossip.Point without its time.
 type load struct {
-	Phi     float64 `json:"phi"`
-	Wanted  float64 `json:"wanted"`
-	OK      float64 `json:"ok"`
-	Failed  float64 `json:"failed"`
-	Retries float64 `json:"retries"`
-	Demand  float64 `json:"demand"`
+	Phi      float64 `json:"phi"`
+	Wanted   float64 `json:"wanted"`
+	OK       float64 `json:"ok"`
+	Failed   float64 `json:"failed"`
+	Rejected float64 `json:"rejected"`
+	Retries  float64 `json:"retries"`
+	Demand   float64 `json:"demand"`
 }
 
 func look(c *gossip.Cluster, seq uint64, now time.Time) *snapshot {
 	decisions := c.Decisions(allDecisions)
 	s := &snapshot{
 		Seq: seq, At: now, Cluster: c.Name(), Zone: c.Zone(), Health: c.Health(),
-		Members: list(c.Members()), Endpoints: list(endpoints(c, decisions)),
+		Members: list(c.Members()), Services: list(c.Services()), Ongoing: list(c.OngoingIncidents()), Endpoints: list(endpoints(c, decisions)),
 		Decisions: list(decisions[:min(len(decisions), mostDecided)]), Budgets: list(c.Budgets()), Quotas: quotas(c), overrides: toldOverrides(c.Overrides()),
 		Queues: list(c.Queues()), Active: list(c.Active()), HistoryWithout: c.History("", now).Without,
+	}
+	for i := range s.Ongoing {
+		s.Ongoing[i].Course = nil
 	}
 	if all := c.Incidents(); len(all) > 0 {
 		s.Incidents, s.LastIncident = len(all), all[0].ID
@@ -80,13 +87,17 @@ func look(c *gossip.Cluster, seq uint64, now time.Time) *snapshot {
 	if n := len(s.Endpoints) - mostShown; n > 0 {
 		slices.SortStableFunc(s.Endpoints, func(a, b endpoint) int { return cmp.Compare(a.trouble(), b.trouble()) })
 		s.Endpoints, s.EndpointsLeftOut = s.Endpoints[:mostShown], n
+		for i := range s.Services {
+			status := &s.Services[i]
+			status.Endpoints, status.Serving = status.Endpoints[:0], status.Serving[:min(len(status.Serving), mostServing)]
+		}
 	}
 	return s
 }
 
 // trouble is the sort key of an endpoint: 0 if a person should look at it, else 1.
 func (e *endpoint) trouble() int {
-	if e.DecidedBy != "local" || e.Phi < 1 || e.OwnPathBroken || e.Breaker != "closed" || e.Pushback > 0 || e.Avoided.Share > 0 {
+	if e.Cause != "" || e.DecidedBy != "local" || e.Phi < 1 || e.OwnPathBroken || e.Breaker != "closed" || e.Pushback > 0 || e.Avoided.Share > 0 {
 		return 0
 	}
 	return 1
@@ -105,7 +116,7 @@ func endpoints(c *gossip.Cluster, decisions []gossip.Decision) []endpoint {
 	for _, s := range c.History("", time.Now().Add(-loadIsOld)).Series {
 		if n := len(s.Points); n > 0 {
 			p := &s.Points[n-1]
-			loads[key{s.Service, s.Endpoint}] = &load{p.Phi, p.Wanted, p.OK, p.Failed, p.Retries, p.Demand}
+			loads[key{s.Service, s.Endpoint}] = &load{p.Phi, p.Wanted, p.OK, p.Failed, p.Rejected, p.Retries, p.Demand}
 		}
 	}
 	verdicts := map[key][]gossip.Verdict{}

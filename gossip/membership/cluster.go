@@ -152,6 +152,15 @@ func (c *Cluster) Health() Health { return c.self().Health() }
 // ends. Health.Unreachable has what the member notices by itself, after half a minute or more.
 func (c *Cluster) Probe(ctx context.Context) Probed { return c.open().Probe(ctx) }
 
+// Services returns what the callers of each service experience in this process, sorted by service.
+// There are none if the cluster is closed or nil.
+func (c *Cluster) Services() []ServiceStatus {
+	if m, ok := c.self().(interface{ Services() []ServiceStatus }); ok {
+		return m.Services()
+	}
+	return nil
+}
+
 // Endpoints returns the endpoints that this process uses, sorted by service and name. There are
 // none if the cluster is closed or nil.
 func (c *Cluster) Endpoints() []Endpoint { return c.self().Endpoints() }
@@ -201,7 +210,7 @@ func (c *Cluster) Active() []Active {
 
 // History returns what has happened after since at the endpoints of a service, or at all endpoints
 // if service is empty. Recording begins with the first call of History. It covers at most 256
-// endpoints of services that are in use, and the last 15 minutes of each, in 29 kB. A nil Cluster
+// endpoints of services that are in use, and the last 15 minutes of each, in 36 kB. A nil Cluster
 // has no history.
 func (c *Cluster) History(service string, since time.Time) History {
 	return c.self().History(service, since)
@@ -216,6 +225,16 @@ func (c *Cluster) Verdicts() []Verdict { return c.self().Verdicts() }
 // of other members, which this one was told of when it joined; Incident.Member says whose they are.
 // Do not change their Course.
 func (c *Cluster) Incidents() []Incident { return c.self().Incidents() }
+
+// OngoingIncidents returns interim records of at most 100 of this member's incidents that are not
+// over, the newest first. They are at most a second old, and recorded from the first call of
+// History on. The final record of an incident has another ID. Do not change their Course.
+func (c *Cluster) OngoingIncidents() []Incident {
+	if m, ok := c.open().(interface{ OngoingIncidents() []Incident }); ok {
+		return m.OngoingIncidents()
+	}
+	return nil
+}
 
 // Suspend makes this process follow its local rules only, for all services and at once, until Resume. It
 // then decides by itself, as without a cluster.

@@ -12,10 +12,21 @@ type Endpoint struct {
 	Service string `json:"service"`
 	Name    string `json:"name"`
 
-	// Opinion is what the cluster or an operator has decided. If they restrict nothing, its Phi is the share of the first
-	// attempts that have found room in the Window lately. A process that makes several calls a second to the endpoint goes by
-	// its Window whatever the cluster says.
+	// Opinion has the admit ratio and the retry mode that apply to the calls of this process,
+	// whoever has decided them. Phi stays 1 while only the local breaker is open; see State.
 	Opinion
+
+	// State is the state of the circuit breaker as callers meet it, whoever has decided it: closed,
+	// half-open, open or dimmed (throttled). SharedBreaker says that the breaker that the members
+	// share is open.
+	State         string `json:"state"`
+	SharedBreaker bool   `json:"shared_breaker,omitzero"`
+
+	// Cause is what is wrong with the endpoint. It is empty if the endpoint is healthy.
+	Cause Cause `json:"cause,omitempty"`
+
+	// RetriesDecidedBy is who restricts retries: "local", "cluster" or "operator".
+	RetriesDecidedBy string `json:"retries_decided_by"`
 
 	// Window is how many calls this process may have under way there, so that they are answered in time. It is 0 while there is
 	// no limit: until answers are late. UnderWay is how many there are, without those that wait by their nature, like streams.
@@ -38,9 +49,9 @@ type Endpoint struct {
 	// Spill is 1 if a call of this process may come here now after it failed or was refused at another endpoint, and else 0.
 	Spill float64 `json:"spill"`
 
-	// DecidedBy is "cluster" or "operator", or "local" if this process decides by itself. Evidence
-	// says what the decision is based on, and Age how old that is, unless it is that of this
-	// process's own breaker.
+	// DecidedBy is who restricts or ejects the endpoint, as in errors and metrics: "cluster",
+	// "operator" or "local". It is "local" if nothing is restricted. Evidence is what the cluster has
+	// observed, and Age is how old that is.
 	DecidedBy string        `json:"decided_by"`
 	Evidence  Evidence      `json:"evidence,omitzero"`
 	Age       time.Duration `json:"age,omitzero"`
@@ -85,6 +96,13 @@ type Endpoint struct {
 	// recent reports about it and finds nothing wrong.
 	OwnPathBroken bool `json:"own_path_broken"`
 }
+
+// ServiceStatus says what the callers of a service experience in this process, and why. See
+// failover.Status for its fields.
+type ServiceStatus = model.ServiceStatus
+
+// Cause is what is wrong with an endpoint. See failover.Cause for its values.
+type Cause = model.Cause
 
 // Opinion says which calls may go to an endpoint.
 type Opinion struct {

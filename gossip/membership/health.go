@@ -49,9 +49,9 @@ type Health struct {
 	VerdictAgeP50 time.Duration `json:"verdict_age_p50"`
 	VerdictAgeP99 time.Duration `json:"verdict_age_p99"`
 
-	// Disagreements are fresh verdicts about endpoints in use that ask for something else than
-	// what is in force. At most 64 are listed; Disagree is how many there are. They are normal
-	// for a second or so whenever advice changes.
+	// Disagreements are fresh verdicts about endpoints in use that differ from what two
+	// aggregators agree on, so unanimous verdicts never count. At most 64 are listed; Disagree is
+	// how many there are. They are normal for about a second whenever verdicts change.
 	Disagreements []Disagreement `json:"disagreements,omitempty"`
 	Disagree      int            `json:"disagree"`
 
@@ -155,8 +155,8 @@ type Seed struct {
 	Error     string `json:"error,omitempty"` // why the lookup failed
 }
 
-// Disagreement is a fresh verdict about an endpoint that asks for something else than what is in
-// force, which is what two stewards agree on.
+// Disagreement is a fresh verdict about an endpoint that differs from InForce, which is what two
+// aggregators agree on.
 type Disagreement struct {
 	Service  string  `json:"service"`
 	Endpoint string  `json:"endpoint"`

@@ -24,11 +24,12 @@ type Point struct {
 	At  time.Time // end of that second
 	Phi float64   // fraction of first attempts that may go, at that time; 0 unless this process's own breaker is closed
 
-	Wanted  float64 // first attempts of this process, including dimmed ones
-	OK      float64 // attempts of this process that succeeded
-	Failed  float64 // attempts of this process that failed
-	Retries float64 // retries among the attempts of this process
-	Demand  float64 // first attempts of the whole cluster; 0 while unknown
+	Wanted   float64 // first attempts of this process, including dimmed ones
+	OK       float64 // attempts of this process that succeeded
+	Failed   float64 // attempts of this process that failed
+	Rejected float64 // first attempts of this process that were not sent to this endpoint
+	Retries  float64 // retries among the attempts of this process
+	Demand   float64 // first attempts of the whole cluster; 0 while unknown
 }
 
 // Incident is what one process saw of an incident of one endpoint. It begins when the cluster, an
@@ -62,6 +63,11 @@ type Point struct {
 //	Avoided     time.Duration  // for how long first attempts avoided it, because others that are as near did much better
 //	Fault       breaker.Fault  // what was wrong with it then
 //	Because     []Blame        // what failed answers said about whose call failed, the most frequent first, four at most
+//	Ongoing     bool           // the incident is not over; see Cluster.OngoingIncidents
+//	Summary     string         // one sentence: what was wrong, and what callers experienced
+//	Cause       failover.Cause // what was wrong for most of the time
+//	DecidedBy   breaker.Source // who restricted the endpoint for most of the time
+//	Callers     IncidentCallers
 //	Calls       IncidentCalls
 //	Would       IncidentWould
 //	Borrowed    float64         // tokens for retries, for the whole service
@@ -89,6 +95,17 @@ type Blame = model.Blame
 //	Diverted  uint64      // calls that made their last attempt at another endpoint
 //	ByClass   ClassCounts // of the others of Refused; zero if all of these were critical
 type IncidentCalls = incident.Calls
+
+// IncidentCallers says what the callers of the whole service experienced during an incident, after
+// retries, waiting and failover. Overlapping records of one member count the same calls.
+//
+//	Impact    failover.Impact
+//	Succeeded uint64
+//	Failed    uint64
+//	Rejected  uint64   // of Failed, those of which no attempt was sent
+//	Waited    uint64   // calls that joined the wait queue, however they ended
+//	ServedBy  []string // up to three healthy endpoints that served calls meanwhile
+type IncidentCallers = incident.Callers
 
 // IncidentWould counts what would have become of calls that were made in shadow mode.
 //
