@@ -10,17 +10,12 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// This file builds the error of a failed call, and reports the failure to counters, hooks and the
+// This file builds the error of a failed call, and reports the failure to hooks and to the
 // incoming request for which the call was made.
 
 // fail ends a call that makes no further attempt, and returns its error. ran is false if its last
 // attempt was refused.
 func (l *retryLoop) fail(ctx context.Context, ran bool) error {
-	if l.failures > 1 {
-		l.group.shared.Again(l.failures - 1)
-	} else if l.failures == 0 && l.waiter.hasWaited() {
-		l.group.shared.GiveUp(l.sentErr != nil)
-	}
 	l.postpone()
 	err := l.finalError(ctx, ran)
 	l.group.reportDownstreamFailure(ctx, l.terms, l.lastErr)

@@ -37,9 +37,9 @@ func ExampleNew_invalid() {
 		Endpoints: []failover.Endpoint{{Name: "eu", Weight: -1}, {Name: "eu"}},
 	})
 	fmt.Println(err)
-	// Output: failover: Endpoints[0].Weight is -1; it must be finite and not negative (0 means 1)
-	// failover: Endpoints[1].Name "eu" is also the name of Endpoints[0]; names must differ (the URL
-	// is the name if none is set)
+	// Output:
+	// failover: Endpoints[0].Weight is -1; it must be finite and not negative (0 means 1)
+	// failover: Endpoints[1].Name "eu" is also the name of Endpoints[0]; names must differ (the URL is the name if none is set)
 }
 
 func ExampleGroup_Do() {

@@ -164,14 +164,9 @@ func (l *retryLoop) beginWait(ctx context.Context, now time.Duration, ran bool, 
 			w.at.Reject(ctx, l.terms, w.held)
 			l.undivertedErr, l.lastErr, l.refusal = w.held, w.held, w.held
 		}
-		if l.sentErr == nil || l.firstRefused { // its rejection no longer counts as a failed call
-			g.shared.Pass()
-		}
-		w.since, l.firstRefused = now, false
+		w.since = now
 		g.shared.Queue()
 	}
-	g.shared.Again(l.failures) // nor do its failed attempts
-	l.failures = 0
 	if holder := attempts.MarkOf(l.sentErr).Holder; holder != nil {
 		holder.Release()
 	}

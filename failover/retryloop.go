@@ -36,11 +36,6 @@ type retryLoop struct {
 	failedAt      *target   // the endpoint of the last attempt that was sent and failed
 	callEnded     bool      // call has ended, and has recorded why
 
-	// The service's counters tell failed calls from failed attempts. These fields hold what the
-	// call has yet to report to them.
-	failures     uint64 // attempts that were sent and failed
-	firstRefused bool   // a first attempt was refused, and no other has followed
-
 	// sentErr is the error of the last attempt that was sent and failed, and checkpoint is the
 	// state of call just after it. A call that has waited in the queue resumes from there.
 	sentErr       error
@@ -88,7 +83,6 @@ func runRetryLoop[T any](ctx context.Context, l *retryLoop, call *retry.Call, re
 
 		// 2. A success ends the call.
 		if result.err == nil {
-			l.recordSuccess()
 			return result.value, nil
 		}
 
@@ -116,14 +110,8 @@ func (l *retryLoop) prepareAttempt(ctx context.Context) (context.Context, error)
 	if l.group.hasLeft(l.targets[l.step.At]) {
 		l.reroute()
 	}
-	if t := l.targets[l.step.At]; l.step.For != balancer.Diverted {
-		if l.firstRefused {
-			l.firstRefused = false
-			l.group.shared.Pass()
-		}
-		if t.placeholder || l.needsLookup(t) {
-			l.awaitLookup(ctx)
-		}
+	if t := l.targets[l.step.At]; l.step.For != balancer.Diverted && (t.placeholder || l.needsLookup(t)) {
+		l.awaitLookup(ctx)
 	}
 	if l.innerQuotas == nil && !l.group.HasQuotas() {
 		return ctx, nil
@@ -172,13 +160,6 @@ func (l *retryLoop) attemptTimeout() time.Duration {
 		return l.Patience(l.endpointTable, l.step.At, timeout)
 	}
 	return timeout
-}
-
-// recordSuccess reports that the call's failed attempts did not end in a failed call.
-func (l *retryLoop) recordSuccess() {
-	if l.failures > 0 {
-		l.group.shared.Again(l.failures)
-	}
 }
 
 // planNextAttempt records an attempt at t that failed with err, or was refused with err if ran is
@@ -236,7 +217,6 @@ func (l *retryLoop) recordFailure(ctx context.Context, t *target, err error) {
 		l.failedAt = t
 	}
 	l.noteFailure(ctx, t, err)
-	l.failures++
 	l.lastErr = err
 	if !diverted {
 		l.undivertedErr = err
@@ -261,7 +241,6 @@ func (l *retryLoop) recordRefusal(ctx context.Context, t *target, err error) {
 	open, _ := err.(*breaker.OpenError)
 	if l.step.For != balancer.Diverted {
 		l.undivertedErr, l.lastErr = err, err
-		l.firstRefused = l.call.Try() == 1 && !l.waiter.hasWaited()
 		l.noteRejection(ctx, t, err)
 		if l.refusal == nil {
 			l.refusal = err

@@ -52,9 +52,6 @@ func (l *retryLoop) followSwitch(ctx context.Context, t *target, ran bool, err e
 			l.reachedServer++
 		}
 		l.checkpoint, l.sentErr, l.undivertedErr, l.lastErr, l.failedAt = l.call, err, err, err, t
-		l.failures++
-	} else if l.call.Try() == 1 && !l.waiter.hasWaited() {
-		l.firstRefused = true
 	}
 	l.reroute()
 	return true

@@ -27,7 +27,8 @@ func Example() {
 		}
 		fmt.Println(err)
 	}
-	// Output: <nil> settings: retry.max_attempts is 1000: it must be from 1 to 100; leave the key
-	// out for the default failover: Breaker.Window is 1m0s and was 10s, but it cannot change while
-	// the group runs; undo the change, or make a new group
+	// Output:
+	// <nil>
+	// settings: retry.max_attempts is 1000: it must be from 1 to 100; leave the key out for the default
+	// failover: Breaker.Window is 1m0s and was 10s, but it cannot change while the group runs; undo the change, or make a new group
 }
