@@ -2,9 +2,6 @@ package aggregator
 
 import "time"
 
-// Tick is the interval at which members report and aggregators decide.
-const Tick = 250 * time.Millisecond
-
 const (
 	// targetFraction places the target latency between the baseline (0) and the caller timeout (1),
 	// as in package limiter.
@@ -99,76 +96,76 @@ type observation struct {
 }
 
 // step updates the admit ratio for one tick and returns the reason for its value.
-func (r *controller) step(now time.Duration, t *observation) Why {
-	demand, dt := max(t.demand, .01), Tick.Seconds()
-	if t.ok > 0 {
-		r.lastSuccess = now
+func (c *controller) step(now time.Duration, obs *observation) Why {
+	demand, dt := max(obs.demand, .01), Tick.Seconds()
+	if obs.ok > 0 {
+		c.lastSuccess = now
 	}
-	floor := r.minRatio(now, demand)
-	x := r.measureThroughput(t)
-	t.latency = r.smoothLatency(t)
-	if t.ok > 0 && (r.baseline == 0 || t.latency < r.baseline) {
-		r.baseline = t.latency
+	floor := c.minRatio(now, demand)
+	throughput := c.measureThroughput(obs)
+	obs.latency = c.smoothLatency(obs)
+	if obs.ok > 0 && (c.baseline == 0 || obs.latency < c.baseline) {
+		c.baseline = obs.latency
 	}
-	target, queue := r.baseline+targetFraction*(t.timeout-r.baseline), r.baseline+queueingFraction*(t.timeout-r.baseline)
-	if t.ok > 0 && t.latency > queue {
-		r.lastQueued = now
+	target, queueing := c.baseline+targetFraction*(obs.timeout-c.baseline), c.baseline+queueingFraction*(obs.timeout-c.baseline)
+	if obs.ok > 0 && obs.latency > queueing {
+		c.lastQueued = now
 	}
 	// Cap the in-flight count at twice what Little's law predicts. The rest are streams and other
 	// long-lived calls.
-	inFlight := min(t.inFlight, 2*t.latency*x+1)
+	inFlight := min(obs.inFlight, 2*obs.latency*throughput+1)
 	// If latency is within the target, attempts that get no response are lost rather than queued.
-	if r.lossRate += (t.slow/dt - r.lossRate) * .1; t.latency <= target {
-		inFlight = max(inFlight-r.lossRate*t.timeout, 0)
+	if c.lossRate += (obs.slow/dt - c.lossRate) * .1; obs.latency <= target {
+		inFlight = max(inFlight-c.lossRate*obs.timeout, 0)
 	}
-	if r.admitRatio = t.effectiveRatio; r.admitRatio > 2*floor {
-		r.probingSince = 0
-	} else if r.probingSince == 0 {
-		r.probingSince = now
+	if c.admitRatio = obs.effectiveRatio; c.admitRatio > 2*floor {
+		c.probingSince = 0
+	} else if c.probingSince == 0 {
+		c.probingSince = now
 	}
 	reason := Healthy
-	if r.contradicted(now, t) {
+	if c.contradicted(now, obs) {
 		return Returns
 	}
-	switch late := t.rebalanced < rebalancingThreshold && (t.latency > target || t.latency > queue && (r.admitRatio < 1 || inFlight > target*x)); {
-	case t.ok == 0 && t.missing >= minSampleSize && hasQuorum(t.waiting, t.present):
-		if r.unresponsiveSince == 0 {
-			r.unresponsiveSince = now
+	switch late := obs.rebalanced < rebalancingThreshold && (obs.latency > target || obs.latency > queueing && (c.admitRatio < 1 || inFlight > target*throughput)); {
+	case obs.ok == 0 && obs.missing >= minSampleSize && hasQuorum(obs.waiting, obs.present):
+		if c.unresponsiveSince == 0 {
+			c.unresponsiveSince = now
 		}
-		floor = r.minRatio(now, demand)
-		r.admitRatio, reason = floor, Silent
-		r.soleWitness = t.present == 1
-	case t.ok == 0:
-		if r.admitRatio < 1 {
+		floor = c.minRatio(now, demand)
+		c.admitRatio, reason = floor, Silent
+		c.soleWitness = obs.present == 1
+	case obs.ok == 0:
+		if c.admitRatio < 1 {
 			reason = Silent
 		}
-	case r.unresponsiveSince > 0 && t.latency <= target && hasQuorum(t.succeeding, t.present):
-		r.unresponsiveSince, r.recoveredAt, r.admitRatio, reason = 0, now, max(r.admitRatio, resumeFraction*r.capacity/demand), Returns
-	case late && r.probingSince > 0:
-		if reason = Late; now-r.probingSince > rebaselineAfter+time.Duration(t.latency*float64(time.Second)) {
-			r.baseline, reason = t.latency, Returns
+	case c.unresponsiveSince > 0 && obs.latency <= target && hasQuorum(obs.succeeding, obs.present):
+		c.unresponsiveSince, c.recoveredAt, c.admitRatio, reason = 0, now, max(c.admitRatio, resumeFraction*c.capacity/demand), Returns
+	case late && c.probingSince > 0:
+		if reason = Late; now-c.probingSince > rebaselineAfter+time.Duration(obs.latency*float64(time.Second)) {
+			c.baseline, reason = obs.latency, Returns
 		}
-	case late && r.recoveredAt > 0 && (now-r.recoveredAt).Seconds() < t.timeout: // these calls were sent before the recovery
+	case late && c.recoveredAt > 0 && (now-c.recoveredAt).Seconds() < obs.timeout: // these calls were sent before the recovery
 		reason = Late
-	case late && r.admitRatio == 1 && !r.wasSlow: // one slow tick may be only a pause
-		r.wasSlow, reason = true, Late
+	case late && c.admitRatio == 1 && !c.wasSlow: // one slow tick may be only a pause
+		c.wasSlow, reason = true, Late
 	case late:
-		r.wasSlow, r.capacity, reason = true, x, Late
-		r.admitRatio = (x + (targetUtilization*target*x-inFlight)/max(1, t.timeout)) / demand
-	case r.admitRatio < 1:
-		by := fastGrowth
+		c.wasSlow, c.capacity, reason = true, throughput, Late
+		c.admitRatio = (throughput + (targetUtilization*target*throughput-inFlight)/max(1, obs.timeout)) / demand
+	case c.admitRatio < 1:
+		growth := fastGrowth
 		// While the capacity is unknown, assume that the endpoint can take all calls.
-		if r.capacity > 0 && r.admitRatio*demand > resumeFraction*r.capacity {
-			by = slowGrowth
+		if c.capacity > 0 && c.admitRatio*demand > resumeFraction*c.capacity {
+			growth = slowGrowth
 		}
-		r.admitRatio *= 1 + (by-1)*dt/(feedbackDelay+t.latency)
+		c.admitRatio *= 1 + (growth-1)*dt/(feedbackDelay+obs.latency)
 		reason = Returns
 	default:
-		r.wasSlow = false
-		r.capacity += (x - r.capacity) * .1
+		c.wasSlow = false
+		c.capacity += (throughput - c.capacity) * .1
 	}
-	r.admitRatio = min(max(r.admitRatio, floor), 1)
-	if r.shedding.step(t); reason == Healthy && r.shedding.bansRetries() {
+	c.admitRatio = min(max(c.admitRatio, floor), 1)
+	if c.shedding.step(obs); reason == Healthy && c.shedding.bansRetries() {
 		reason = Shedding
 	}
 	return reason
@@ -176,9 +173,9 @@ func (r *controller) step(now time.Duration, t *observation) Why {
 
 // minRatio returns the floor of the admit ratio. The floor rises as soon as one call succeeds,
 // because two members must see a success to confirm a recovery.
-func (r *controller) minRatio(now time.Duration, demand float64) float64 {
+func (c *controller) minRatio(now time.Duration, demand float64) float64 {
 	n := max(minAdmitRPS, minAdmitFraction*demand)
-	if r.unresponsiveSince > 0 && now-r.lastSuccess > stalledProbeAfter {
+	if c.unresponsiveSince > 0 && now-c.lastSuccess > stalledProbeAfter {
 		n = min(n, max(stalledProbeRPS, stalledProbeFraction*demand))
 	}
 	return min(n/demand, 1)
@@ -186,43 +183,43 @@ func (r *controller) minRatio(now time.Duration, demand float64) float64 {
 
 // measureThroughput updates and returns the endpoint's responses per second, including fast
 // failures.
-func (r *controller) measureThroughput(t *observation) float64 {
-	n := t.ok + t.fast
+func (c *controller) measureThroughput(obs *observation) float64 {
+	n := obs.ok + obs.fast
 	now := n / Tick.Seconds()
-	x := (now + r.lastRate) / 2
-	if n < smoothingSamples && r.throughput > 0 {
-		x = r.throughput + (now-r.throughput)*max(n, 1)/(2*smoothingSamples)
+	throughput := (now + c.lastRate) / 2
+	if n < smoothingSamples && c.throughput > 0 {
+		throughput = c.throughput + (now-c.throughput)*max(n, 1)/(2*smoothingSamples)
 	}
-	r.lastRate, r.throughput = now, x
-	return x
+	c.lastRate, c.throughput = now, throughput
+	return throughput
 }
 
 // contradicted handles an endpoint that was unresponsive according to its only reporter, when a
 // second reporter appears and a call succeeds. It then admits all calls for long enough that all
 // aggregators agree, and reports true during that time.
-func (r *controller) contradicted(now time.Duration, t *observation) bool {
-	if r.soleWitness && r.unresponsiveSince > 0 && t.present > 1 && t.ok > 0 {
-		r.unresponsiveSince, r.admitAllUntil = 0, now+time.Second
+func (c *controller) contradicted(now time.Duration, obs *observation) bool {
+	if c.soleWitness && c.unresponsiveSince > 0 && obs.present > 1 && obs.ok > 0 {
+		c.unresponsiveSince, c.admitAllUntil = 0, now+time.Second
 	}
-	if now >= r.admitAllUntil {
+	if now >= c.admitAllUntil {
 		return false
 	}
-	r.admitRatio = 1
+	c.admitRatio = 1
 	return true
 }
 
 // smoothLatency updates and returns the current latency. A tick with few successes is averaged with
 // earlier ones, because some requests are slow at any endpoint.
-func (r *controller) smoothLatency(t *observation) float64 {
-	if r.latency == 0 || r.unresponsiveSince > 0 {
-		r.latency = t.latency
+func (c *controller) smoothLatency(obs *observation) float64 {
+	if c.latency == 0 || c.unresponsiveSince > 0 {
+		c.latency = obs.latency
 	}
-	n := t.ok
-	if t.latency < r.latency { // a fast response is strong evidence that there is no queue
+	n := obs.ok
+	if obs.latency < c.latency { // a fast response is strong evidence that there is no queue
 		n *= 3
 	}
-	r.latency += (t.latency - r.latency) * min(n/smoothingSamples, 1)
-	return r.latency
+	c.latency += (obs.latency - c.latency) * min(n/smoothingSamples, 1)
+	return c.latency
 }
 
 // hasQuorum reports whether an observation is confirmed by two reporters, or by the only one.

@@ -12,6 +12,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 )
 
+// Tick is the interval at which members report and aggregators decide.
+const Tick = 250 * time.Millisecond
+
 const (
 	// presenceExpiry is how long a reporter counts as present after its last report with traffic.
 	presenceExpiry = 5 * time.Second
@@ -83,15 +86,15 @@ const (
 
 // Report records a member's row. A row counts only if it is newer than the member's last one, so
 // reports may be lost, repeated or reordered.
-func (s *Aggregator) Report(now time.Duration, from wire.Origin, row *wire.ReportRow) Intake {
-	r := s.reporters.Get(from.Member)
+func (agg *Aggregator) Report(now time.Duration, from wire.Origin, row *wire.ReportRow) Intake {
+	r := agg.reporters.Get(from.Member)
 	switch {
-	case r == nil && s.reporters.Len() >= MaxReporters:
+	case r == nil && agg.reporters.Len() >= MaxReporters:
 		return Full
 	case r == nil:
 		r = new(reporter)
 		r.record(now, from, row, true)
-		s.reporters.Set(r)
+		agg.reporters.Set(r)
 	case from.Newer(r.origin):
 		r.record(now, from, row, from.Incarnation > r.origin.Incarnation) // a restart resets the counters
 	default:
@@ -102,71 +105,71 @@ func (s *Aggregator) Report(now time.Duration, from wire.Origin, row *wire.Repor
 
 // RecordPeer records the admit ratio from a peer aggregator's verdict, if the verdict is newer than
 // that peer's last one. at is the local time at which it was decided.
-func (s *Aggregator) RecordPeer(at time.Duration, from wire.Origin, admitRatio model.Phi) {
+func (agg *Aggregator) RecordPeer(at time.Duration, from wire.Origin, admitRatio model.Phi) {
 	// An admit ratio of 0 would also stop the probes, so the endpoint could never recover.
 	h := peerVerdict{from, max(admitRatio, 1), at}
-	switch i := slices.IndexFunc(s.peers, func(p peerVerdict) bool { return p.from.Member == from.Member }); {
+	switch i := slices.IndexFunc(agg.peers, func(p peerVerdict) bool { return p.from.Member == from.Member }); {
 	case i < 0:
-		s.peers = append(s.peers, h)
-	case from.Newer(s.peers[i].from):
-		s.peers[i] = h
+		agg.peers = append(agg.peers, h)
+	case from.Newer(agg.peers[i].from):
+		agg.peers[i] = h
 	}
 }
 
 // SetPeers sets the service's current aggregators, and forgets the verdicts of former ones.
-func (s *Aggregator) SetPeers(aggregators []string) {
-	s.peers = slices.DeleteFunc(s.peers, func(p peerVerdict) bool { return !slices.Contains(aggregators, p.from.Member) })
+func (agg *Aggregator) SetPeers(aggregators []string) {
+	agg.peers = slices.DeleteFunc(agg.peers, func(p peerVerdict) bool { return !slices.Contains(aggregators, p.from.Member) })
 }
 
 // Idle reports whether the aggregator can be dropped because no member has reported for a while.
-func (s *Aggregator) Idle(now time.Duration) bool {
-	return now-s.createdAt > time.Minute && s.reporters.Len() == 0
+func (agg *Aggregator) Idle(now time.Duration) bool {
+	return now-agg.createdAt > time.Minute && agg.reporters.Len() == 0
 }
 
 // Reporters returns the number of members whose reports are kept.
-func (s *Aggregator) Reporters() int { return s.reporters.Len() }
+func (agg *Aggregator) Reporters() int { return agg.reporters.Len() }
 
 // Step advances the aggregator by one tick and returns its decision. rebalanced is the share of the
 // endpoint's calls that rebalancing currently moves to its siblings.
-func (s *Aggregator) Step(now time.Duration, rebalanced model.Share, t *Pool) Decision {
-	s.reporters.DropFunc(func(r *reporter) bool { return now-r.receivedAt >= reporterExpiry })
-	t.begin(now, s.reporters.All())
-	s.pool(t)
-	s.demand.add(t.demand / Tick.Seconds())
-	s.sharePushback(t)
+func (agg *Aggregator) Step(now time.Duration, rebalanced model.Share, t *Pool) Decision {
+	agg.reporters.DropFunc(func(r *reporter) bool { return now-r.receivedAt >= reporterExpiry })
+	t.begin(now, agg.reporters.All())
+	agg.pool(t)
+	agg.demand.add(t.demand / Tick.Seconds())
+	agg.sharePushback(t)
 	// While most reporters follow an operator's override, they would not apply a decision. Reset
 	// the state, so that the aggregator starts afresh when the override ends.
 	if 2*t.count(func(r *contribution) bool { return r.present(now) && r.overridden }) > t.present {
-		s.controller, s.breaker = newController(), nil
-		return s.decide(t, Overridden, model.Outage{}, 0)
+		agg.controller, agg.breaker = newController(), nil
+		return agg.decide(t, Overridden, model.Outage{}, 0)
 	}
-	x := s.observe(t, rebalanced)
-	reason := s.controller.step(now, &x)
-	outage := s.stepBreaker(t, &x)
+	x := agg.observe(t, rebalanced)
+	reason := agg.controller.step(now, &x)
+	outage := agg.stepBreaker(t, &x)
 	// Use the smoothed counts, since a single tick may have no failure by chance.
-	recent := &s.controller.shedding
-	if s.last.state == wire.Closed && t.latency.n > 0 && t.slow+t.fast < unhealthyFailureRate*t.ok && recent.fast < unhealthyFailureRate*recent.ok {
-		s.baseline.add(t.latency.value())
+	recent := &agg.controller.shedding
+	if agg.last.state == wire.Closed && t.latency.n > 0 && t.slow+t.fast < unhealthyFailureRate*t.ok && recent.fast < unhealthyFailureRate*recent.ok {
+		agg.baseline.add(t.latency.value())
 	}
 	// While the endpoint is unhealthy, the evidence is that of the last reporters that were
 	// present.
-	if t.present == 0 && s.last.state != wire.Closed {
-		t.present = int(s.last.reporters)
+	if t.present == 0 && agg.last.state != wire.Closed {
+		t.present = int(agg.last.reporters)
 	}
-	return s.decide(t, reason, outage, x.missing)
+	return agg.decide(t, reason, outage, x.missing)
 }
 
 // observe summarizes a tick for the admission controller. The missed responses of the reporter with
 // the most are capped at those of the reporter with the second most.
-func (s *Aggregator) observe(t *Pool, rebalanced model.Share) observation {
+func (agg *Aggregator) observe(t *Pool, rebalanced model.Share) observation {
 	now := t.now
 	x := observation{
-		rebalanced: rebalanced.Float(), demand: s.demand.value, timeout: s.timeout, present: t.present, effectiveRatio: s.effectiveRatio(now),
+		rebalanced: rebalanced.Float(), demand: agg.demand.value, timeout: agg.timeout, present: t.present, effectiveRatio: agg.effectiveRatio(now),
 		ok: t.ok, slow: t.slow, fast: t.fast, latency: t.latency.value(),
 	}
 	var most quorum.Largest[float64]
 	for r := range t.all {
-		if r.ok > 0 || s.controller.unresponsiveSince > 0 && r.lastSuccess > s.controller.unresponsiveSince && now-r.lastSuccess < confirmWithin {
+		if r.ok > 0 || agg.controller.unresponsiveSince > 0 && r.lastSuccess > agg.controller.unresponsiveSince && now-r.lastSuccess < confirmWithin {
 			x.succeeding++
 		}
 		if r.fast > 0 {
@@ -195,36 +198,36 @@ func (s *Aggregator) observe(t *Pool, rebalanced model.Share) observation {
 
 // effectiveRatio returns the admit ratio that members apply: the second most restrictive one among
 // the aggregators, or this aggregator's own if it has no fresh verdict from a peer.
-func (s *Aggregator) effectiveRatio(now time.Duration) float64 {
-	held := quorum.Largest[model.Phi]{First: model.PhiFull - model.PhiOf(s.controller.admitRatio)}
+func (agg *Aggregator) effectiveRatio(now time.Duration) float64 {
+	held := quorum.Largest[model.Phi]{First: model.PhiFull - model.PhiOf(agg.controller.admitRatio)}
 	alone := true
-	for _, h := range s.peers {
+	for _, h := range agg.peers {
 		if now-h.at < peerVerdictExpiry {
 			held.Add(model.PhiFull - h.admitRatio)
 			alone = false
 		}
 	}
 	if alone {
-		return s.controller.admitRatio
+		return agg.controller.admitRatio
 	}
 	return (model.PhiFull - held.Second).Float()
 }
 
 // decide builds the Decision from the aggregator's state. missing is the number of attempts that
 // have had no response in time.
-func (s *Aggregator) decide(t *Pool, reason Why, outage model.Outage, missing float64) Decision {
-	w := s.previous.plus(t.completed)
-	s.previous = t.completed
+func (agg *Aggregator) decide(t *Pool, reason Why, outage model.Outage, missing float64) Decision {
+	w := agg.previous.plus(t.completed)
+	agg.previous = t.completed
 	d := Decision{
-		Phi: max(model.PhiOf(s.controller.admitRatio), 1), Why: reason, Outage: outage,
-		L0: seconds(s.baseline.value), SlowFrom: seconds(s.slowThreshold()), Demand: s.demand.value, Reporters: t.present,
-		Failing: t.count(func(r *contribution) bool { return r.failingTicks > 0 }), Pushback: s.pushbackUntil - t.now, Mix: s.updateMix(t), Target: t.target,
+		Phi: max(model.PhiOf(agg.controller.admitRatio), 1), Why: reason, Outage: outage,
+		L0: seconds(agg.baseline.value), SlowFrom: seconds(agg.slowThreshold()), Demand: agg.demand.value, Reporters: t.present,
+		Failing: t.count(func(r *contribution) bool { return r.failingTicks > 0 }), Pushback: agg.pushbackUntil - t.now, Mix: agg.updateMix(t), Target: t.target,
 	}
 	switch {
 	case d.Phi < model.PhiFull:
-		d.State, d.Mode, d.Patience = wire.Dim, coord.RetryNone, seconds(s.timeout)
+		d.State, d.Mode, d.Patience = wire.Dim, coord.RetryNone, seconds(agg.timeout)
 	case reason == Overridden:
-	case s.controller.shedding.bansRetries():
+	case agg.controller.shedding.bansRetries():
 		d.State, d.Mode = wire.NotLoad, coord.RetryNone
 	case w.slow+w.fast > unhealthyFailureRate*w.outcomes() && w.outcomes() >= minSampleSize:
 		d.State, d.Grant = wire.NotLoad, math.Round(2*retriesPerSuccess*w.ok/w.outcomes())/2
@@ -234,24 +237,24 @@ func (s *Aggregator) decide(t *Pool, reason Why, outage model.Outage, missing fl
 		d.State = wire.NotLoad
 	}
 	if outage.State == model.Unresponsive {
-		d.Patience = seconds(s.timeout)
+		d.Patience = seconds(agg.timeout)
 	}
 	if reason != Overridden {
-		d.Back = model.ShareOf(s.controller.shedding.shedRatio)
+		d.Back = model.ShareOf(agg.controller.shedding.shedRatio)
 	}
-	e := s.evidence(t, &w, &d, count(missing))
+	e := agg.evidence(t, &w, &d, count(missing))
 	d.Failures, d.Outcomes, d.Silent = e.failures, e.outcomes, e.silent
 	d.Latency, d.Window = e.latency, min(t.now-e.from, wire.MaxSpan)
-	s.last = lastDecision{d.State, int32(d.Reporters), e}
+	agg.last = lastDecision{d.State, int32(d.Reporters), e}
 	return d
 }
 
 // slowThreshold returns the mean latency in seconds above which successes count as slow: the
 // healthy mean plus a tenth of the timeout, but at most eleven times the healthy mean.
-func (s *Aggregator) slowThreshold() float64 {
-	base := max(s.baseline.value, s.controller.baseline)
+func (agg *Aggregator) slowThreshold() float64 {
+	base := max(agg.baseline.value, agg.controller.baseline)
 	if base == 0 {
-		return s.timeout / 4
+		return agg.timeout / 4
 	}
-	return base + min(s.timeout/10, 10*base)
+	return base + min(agg.timeout/10, 10*base)
 }

@@ -87,16 +87,16 @@ type sharedBreaker struct {
 }
 
 // stepBreaker advances the shared circuit breaker by one tick.
-func (s *Aggregator) stepBreaker(t *Pool, x *observation) model.Outage {
+func (agg *Aggregator) stepBreaker(t *Pool, x *observation) model.Outage {
 	// Attempts without a timeout never fail on their own, so overdue attempts count too.
 	stalled := t.ok == 0 && x.missing >= minSampleSize && x.waiting >= 2
-	if s.breaker == nil {
+	if agg.breaker == nil {
 		if t.fast+t.slow == 0 && !stalled {
 			return model.Outage{}
 		}
-		s.breaker = &sharedBreaker{streakBegan: t.now}
+		agg.breaker = &sharedBreaker{streakBegan: t.now}
 	}
-	b := s.breaker
+	b := agg.breaker
 	b.countContenders(t)
 	for r := range t.all {
 		b.calls += r.demand
@@ -112,13 +112,13 @@ func (s *Aggregator) stepBreaker(t *Pool, x *observation) model.Outage {
 		b.state, b.last.failed = model.NoOutage, 0
 	default:
 		b.fast, b.slow = b.fast+t.fast, b.slow+t.slow
-		b.extendStreak(t, x, stalled, &s.controller)
+		b.extendStreak(t, x, stalled, &agg.controller)
 	}
 	if b.state == model.Recovering {
-		b.recover(t.now, x, s.slowThreshold())
+		b.recover(t.now, x, agg.slowThreshold())
 	}
 	if b.state == model.NoOutage && b.fast+b.slow+b.last.failed == 0 && b.failureRate < negligibleRate && t.now >= b.distrustedUntil {
-		s.breaker = nil
+		agg.breaker = nil
 	}
 	if b.state == model.NoOutage && b.slow > 0 {
 		// A nonzero probe chance keeps members from inferring an outage from the timeouts.
@@ -137,14 +137,14 @@ func (b *sharedBreaker) onlyBlocksRetries(t *Pool) bool {
 
 // MayInherit reports whether the aggregator has no evidence of its own against an outage that began
 // before it was appointed.
-func (s *Aggregator) MayInherit() bool {
-	return s.controller.lastSuccess == 0 && (s.breaker == nil || s.breaker.since == 0)
+func (agg *Aggregator) MayInherit() bool {
+	return agg.controller.lastSuccess == 0 && (agg.breaker == nil || agg.breaker.since == 0)
 }
 
 // Inherit opens the breaker because the other two aggregators have opened theirs. The fleet sends
 // only a few probes during an outage, so a new streak would take seconds to build, and a rolling
 // restart would close the breaker in the meantime.
-func (s *Aggregator) Inherit(now time.Duration, o model.Outage) {
+func (agg *Aggregator) Inherit(now time.Duration, o model.Outage) {
 	contenders := probeRate * Tick.Seconds() / max(o.ProbeChance, 1).Float()
 	b := &sharedBreaker{state: o.State, since: now, streakBegan: now, lastFailure: now, contenders: contenders}
 	if o.State == model.Unresponsive {
@@ -152,7 +152,7 @@ func (s *Aggregator) Inherit(now time.Duration, o model.Outage) {
 	} else {
 		b.fast = minFailedCalls
 	}
-	s.breaker = b
+	agg.breaker = b
 }
 
 // confirmedSum sums a value over the reporters, with the largest capped at the second largest.

@@ -15,15 +15,15 @@ const mixDecay = .7071
 
 // updateMix records the criticality classes of a tick and returns the mix. It keeps no state until
 // a member uses classes.
-func (s *Aggregator) updateMix(t *Pool) model.Mix {
-	if s.classes == nil {
+func (agg *Aggregator) updateMix(t *Pool) model.Mix {
+	if agg.classes == nil {
 		if t.count(func(r *contribution) bool { return r.mix != model.Mix{} }) == 0 {
 			return model.Mix{}
 		}
-		s.classes = new(classes)
+		agg.classes = new(classes)
 	}
-	for i := range s.classes {
-		s.classes[i] *= mixDecay
+	for i := range agg.classes {
+		agg.classes[i] *= mixDecay
 	}
 	for r := range t.all {
 		if r.throttles {
@@ -33,8 +33,8 @@ func (s *Aggregator) updateMix(t *Pool) model.Mix {
 			continue
 		}
 		for i, share := range r.mix.Shares() {
-			s.classes[i] += r.demand * share
+			agg.classes[i] += r.demand * share
 		}
 	}
-	return model.MixOf(*s.classes)
+	return model.MixOf(*agg.classes)
 }

@@ -47,8 +47,8 @@ const (
 	Overridden            // an operator's override is in force, so aggregators decide nothing
 )
 
-func (y Why) String() string {
-	return [...]string{"healthy", "unresponsive", "overloaded", "recovering", "shedding load", "overridden"}[y]
+func (r Why) String() string {
+	return [...]string{"healthy", "unresponsive", "overloaded", "recovering", "shedding load", "overridden"}[r]
 }
 
 // Exempt reports whether a member with the given attempt timeout is exempt from a restriction that

@@ -21,10 +21,10 @@ type evidence struct {
 // has completed, it returns the previous evidence, on which the decision is still based, so the
 // rolling window grows. Without previous evidence it uses what other aggregators have seen, or else
 // the overdue in-flight attempts.
-func (s *Aggregator) evidence(t *Pool, w *completed, d *Decision, missing uint64) evidence {
+func (agg *Aggregator) evidence(t *Pool, w *completed, d *Decision, missing uint64) evidence {
 	switch n := count(w.outcomes()); {
-	case n == 0 && d.State != wire.Closed && s.last.outcomes > 0:
-		return s.last.evidence
+	case n == 0 && d.State != wire.Closed && agg.last.outcomes > 0:
+		return agg.last.evidence
 	case n == 0 && (d.State == wire.Dim || d.Outage.Down()):
 		return cmp.Or(t.inherited(), evidence{missing, missing, missing, 0, t.now - 2*Tick})
 	default:

@@ -22,7 +22,7 @@ const failureMemory = 10 * time.Second
 
 // outlierStats computes the OutlierStats of the current tick. Call it before the reporters' counts
 // are clamped.
-func (s *Aggregator) outlierStats(t *Pool) (c OutlierStats) {
+func (agg *Aggregator) outlierStats(t *Pool) (c OutlierStats) {
 	defer func() { c.Slow = min(c.Slow, c.Failed) }()
 	var failed, waiting quorum.Largest[float64]
 	for r := range t.all {
@@ -32,10 +32,10 @@ func (s *Aggregator) outlierStats(t *Pool) (c OutlierStats) {
 		c.OK += r.ok
 		c.Long += min(r.slowOK, r.ok)
 		if n := r.slow + r.fast; n > 0 {
-			if s.failureWitnesses == nil {
-				s.failureWitnesses = new(quorum.Voices)
+			if agg.failureWitnesses == nil {
+				agg.failureWitnesses = new(quorum.Voices)
 			}
-			s.failureWitnesses.Hear(t.now, r.Name())
+			agg.failureWitnesses.Hear(t.now, r.Name())
 			c.Failed += n
 			c.Slow += r.slow
 			failed.Add(n)
@@ -44,11 +44,11 @@ func (s *Aggregator) outlierStats(t *Pool) (c OutlierStats) {
 		c.InFlight += n
 		waiting.Add(n)
 	}
-	if s.last.reporters < 2 {
+	if agg.last.reporters < 2 {
 		return c
 	}
 	c.InFlight -= waiting.First - waiting.Second
-	if s.failureWitnesses == nil || s.failureWitnesses.Since(t.now-failureMemory) < 2 {
+	if agg.failureWitnesses == nil || agg.failureWitnesses.Since(t.now-failureMemory) < 2 {
 		c.Failed = 0
 	} else if most := max(failed.Second, 1); failed.First > most {
 		c.Failed -= failed.First - most

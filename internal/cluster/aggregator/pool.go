@@ -83,18 +83,18 @@ func (t *Pool) list(of func(*contribution) (x float64, has bool)) []float64 {
 
 // pool sums what the reporters have counted since the last tick. Each reporter's demand and
 // outcomes are clamped separately; see clampAt.
-func (s *Aggregator) pool(t *Pool) {
+func (agg *Aggregator) pool(t *Pool) {
 	if timeouts := t.list(func(r *contribution) (float64, bool) { return r.timeout.Seconds(), r.present(t.now) && r.timeout > 0 }); len(timeouts) > 0 {
-		s.timeout = median(timeouts)
+		agg.timeout = median(timeouts)
 	}
 	for r := range t.all {
-		r.difference(s.timeout)
+		r.difference(agg.timeout)
 		if r.failingTicks = max(r.failingTicks-1, 0); r.slow+r.fast > 0 {
 			r.failingTicks = 2 // ticks, the length of the evidence's rolling window
 		}
 	}
-	t.Traffic.Outlier = s.outlierStats(t)
-	demandMax := t.demandMax(s.demand.value * Tick.Seconds())
+	t.Traffic.Outlier = agg.outlierStats(t)
+	demandMax := t.demandMax(agg.demand.value * Tick.Seconds())
 	outcomeMax := clampAt(t.list(func(r *contribution) (float64, bool) { return r.outcomes(), r.demand+r.outcomes() > 0 }))
 	longest, doubted := t.crossCheck()
 	for r := range t.all {

@@ -14,7 +14,7 @@ import (
 
 // sharePushback updates the time until which retries to the endpoint must wait. It uses only each
 // member's newest report, so the result does not depend on the order of arrival.
-func (s *Aggregator) sharePushback(t *Pool) {
+func (agg *Aggregator) sharePushback(t *Pool) {
 	ends := quorum.AtLeast(t.now)
 	for r := range t.all {
 		p := r.distress.Get().pushback
@@ -23,5 +23,5 @@ func (s *Aggregator) sharePushback(t *Pool) {
 		}
 		ends.Add(r.receivedAt + min(p.Left, model.MaxPushback))
 	}
-	s.pushbackUntil = max(s.pushbackUntil, ends.Second) // ends.Second is now if there is no pushback
+	agg.pushbackUntil = max(agg.pushbackUntil, ends.Second) // ends.Second is now if there is no pushback
 }

@@ -41,52 +41,52 @@ type shedDetector struct {
 	product, squared float64 // means of attempts * successes, and of attempts squared
 }
 
-func (r *shedDetector) step(t *observation) {
-	r.ok += (t.ok - r.ok) * .3
-	r.fast += (t.fast - r.fast) * .3
-	share := r.fast / (r.ok + r.fast + .01)
-	if r.ticks++; share < minRejectionRate/3 {
-		r.ticks = 1
+func (d *shedDetector) step(obs *observation) {
+	d.ok += (obs.ok - d.ok) * .3
+	d.fast += (obs.fast - d.fast) * .3
+	share := d.fast / (d.ok + d.fast + .01)
+	if d.ticks++; share < minRejectionRate/3 {
+		d.ticks = 1
 	}
-	sent, counts := t.ok+t.fast+t.slow, max(1/r.ticks, minTickWeight)
-	r.sent += (sent - r.sent) * counts
-	r.succeeded += (t.ok - r.succeeded) * counts
-	r.product += (sent*t.ok - r.product) * counts
-	r.squared += (sent*sent - r.squared) * counts
-	before := priorTicks*counts*r.sent + .01
+	sent, weight := obs.ok+obs.fast+obs.slow, max(1/d.ticks, minTickWeight)
+	d.sent += (sent - d.sent) * weight
+	d.succeeded += (obs.ok - d.succeeded) * weight
+	d.product += (sent*obs.ok - d.product) * weight
+	d.squared += (sent*sent - d.squared) * weight
+	prior := priorTicks*weight*d.sent + .01
 	// slope is the number of successes that one more attempt brings.
-	slope := (r.product - r.sent*r.succeeded + before*(1-share)) / (r.squared - r.sent*r.sent + before)
-	excess := min(max(1-sheddingUtilization*r.ok/Tick.Seconds()/max(t.demand, .01), .01), .99)
-	r.ticksLeft = max(r.ticksLeft-1, 0)
+	slope := (d.product - d.sent*d.succeeded + prior*(1-share)) / (d.squared - d.sent*d.sent + prior)
+	excess := min(max(1-sheddingUtilization*d.ok/Tick.Seconds()/max(obs.demand, .01), .01), .99)
+	d.ticksLeft = max(d.ticksLeft-1, 0)
 	switch {
 	case share > outageRejectionRate:
-		r.shedRatio, r.ticksLeft = 0, 0
-	case share > minRejectionRate && slope < (1-share)/4 && hasQuorum(min(t.succeeding, t.rejected), t.present),
-		r.shedRatio > 0 && share > minRejectionRate/3 && slope < (1-share)/4:
-		r.begin()
-		r.shedRatio = excess
+		d.shedRatio, d.ticksLeft = 0, 0
+	case share > minRejectionRate && slope < (1-share)/4 && hasQuorum(min(obs.succeeding, obs.rejected), obs.present),
+		d.shedRatio > 0 && share > minRejectionRate/3 && slope < (1-share)/4:
+		d.begin()
+		d.shedRatio = excess
 	// While retries are off, only shedding at the client protects the more critical calls.
-	case r.ticksLeft > relapseTicks+r.banTicks && share > minRejectionRate/3:
-		r.shedRatio = excess
+	case d.ticksLeft > relapseTicks+d.banTicks && share > minRejectionRate/3:
+		d.shedRatio = excess
 	default:
-		r.shedRatio = max(r.shedRatio-shedDecay, 0)
+		d.shedRatio = max(d.shedRatio-shedDecay, 0)
 	}
 }
 
 // begin records that the endpoint sheds load. If a rejection costs the endpoint some work, retries
 // alone can keep it overloaded: the rejections end when retries are off, and return soon after
 // retries do. Each such relapse lengthens the ban on retries.
-func (r *shedDetector) begin() {
+func (d *shedDetector) begin() {
 	switch {
-	case r.ticksLeft == 0:
-		r.banTicks = 0
-	case r.shedRatio == 0:
-		r.banTicks = min(max(2*r.banTicks, minRetryBanTicks), maxRetryBanTicks)
+	case d.ticksLeft == 0:
+		d.banTicks = 0
+	case d.shedRatio == 0:
+		d.banTicks = min(max(2*d.banTicks, minRetryBanTicks), maxRetryBanTicks)
 	}
-	r.ticksLeft = r.banTicks + relapseTicks + r.banTicks
+	d.ticksLeft = d.banTicks + relapseTicks + d.banTicks
 }
 
 // bansRetries reports whether retries are off because they would only be rejected.
-func (r *shedDetector) bansRetries() bool {
-	return r.shedRatio > 0 || r.ticksLeft > relapseTicks+r.banTicks
+func (d *shedDetector) bansRetries() bool {
+	return d.shedRatio > 0 || d.ticksLeft > relapseTicks+d.banTicks
 }

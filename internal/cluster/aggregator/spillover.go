@@ -21,7 +21,7 @@ const (
 // Spillover returns how many attempts per second each member may send to the endpoint instead of a
 // preferred one: an equal share of the capacity that the endpoint's own callers leave. It returns 0
 // if the capacity is unknown or no member spills over. Call it once after each Step.
-func (s *Aggregator) Spillover(t *Pool) float64 {
+func (agg *Aggregator) Spillover(t *Pool) float64 {
 	if t.Traffic.Capacity == 0 {
 		return 0
 	}
@@ -33,10 +33,10 @@ func (s *Aggregator) Spillover(t *Pool) float64 {
 			spilling++
 		}
 	}
-	if s.preferredLoad += preferredLoadWeight * (preferred - s.preferredLoad); spilling == 0 {
+	if agg.preferredLoad += preferredLoadWeight * (preferred - agg.preferredLoad); spilling == 0 {
 		return 0
 	}
-	each := max((model.SpilloverShare*t.Traffic.Capacity-s.preferredLoad)/spilling, minSpillover)
+	each := max((model.SpilloverShare*t.Traffic.Capacity-agg.preferredLoad)/spilling, minSpillover)
 	// Round down to eight steps per doubling, so that the limit rarely changes.
 	return max(math.Exp2(math.Floor(8*math.Log2(each))/8), minSpillover)
 }

@@ -86,10 +86,10 @@ func (f *flooded) bounded() {
 				f.t.Fatalf("verdicts of %d stewards", len(v.verdicts))
 			}
 		}
-		for _, crew := range s.programs {
-			for _, c := range crew.callers.All() {
-				if len(c.endpoints) > crew.endpoints.Len() {
-					f.t.Fatalf("a caller about %d endpoints of %d", len(c.endpoints), crew.endpoints.Len())
+		for _, program := range s.programs {
+			for _, c := range program.callers.All() {
+				if len(c.endpoints) > program.endpoints.Len() {
+					f.t.Fatalf("a caller about %d endpoints of %d", len(c.endpoints), program.endpoints.Len())
 				}
 			}
 		}

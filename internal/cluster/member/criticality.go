@@ -12,31 +12,31 @@ import (
 // the verdicts that carry a mix, it picks the second most restrictive one at the given admit ratio,
 // so that no single aggregator decides. It returns the zero Mix if there are fewer than two.
 func mixOf(fresh []*storedVerdict, admitRatio model.Phi) model.Mix {
-	type word struct {
-		mix  model.Mix
-		lets int // sum of the admitted shares of all classes
+	type candidate struct {
+		mix      model.Mix
+		admitted int // sum of the admitted shares of all classes
 	}
 	// Pointers keep binaries small, because the code that sorts them is already linked.
-	words := make([]*word, 0, quorum.Stewards)
+	candidates := make([]*candidate, 0, quorum.Stewards)
 	for _, h := range fresh {
 		if h.row.Mix == (model.Mix{}) {
 			continue
 		}
-		w := &word{mix: h.row.Mix}
-		for _, q := range w.mix.Cut(admitRatio) {
-			w.lets += int(q)
+		c := &candidate{mix: h.row.Mix}
+		for _, q := range c.mix.Cut(admitRatio) {
+			c.admitted += int(q)
 		}
-		words = append(words, w)
+		candidates = append(candidates, c)
 	}
-	if len(words) < 2 {
+	if len(candidates) < 2 {
 		return model.Mix{}
 	}
 	// The order is total, so that all members choose the same mix.
-	slices.SortFunc(words, func(a, b *word) int {
-		return cmp.Or(cmp.Compare(a.lets, b.lets), cmp.Compare(a.mix.Plus, b.mix.Plus),
+	slices.SortFunc(candidates, func(a, b *candidate) int {
+		return cmp.Or(cmp.Compare(a.admitted, b.admitted), cmp.Compare(a.mix.Plus, b.mix.Plus),
 			cmp.Compare(a.mix.SheddablePlus, b.mix.SheddablePlus), cmp.Compare(a.mix.Sheddable, b.mix.Sheddable))
 	})
-	return words[1].mix
+	return candidates[1].mix
 }
 
 // shedRatio returns the share of first attempts to shed for an endpoint that is itself shedding

@@ -123,7 +123,8 @@ func (m *Machine) choiceUnknown() bool { return !slices.Contains(m.endpoints, m.
 // or has waited for JoinWait.
 func (m *Machine) Joined() bool { return m.joined }
 
-// Status describes the state. It leaves Service and Since to the caller, and returns the time of the Choice.
+// Status describes the state and returns the time of the Choice. It leaves Service and Since for
+// the caller to fill in.
 func (m *Machine) Status() (s model.Active, since time.Duration) {
 	c := &m.choice
 	s = model.Active{

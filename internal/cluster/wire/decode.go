@@ -19,7 +19,8 @@ type Decoder struct {
 	envelope
 }
 
-// Decode is like the function Decode, but the next call overwrites the message and its Rows. A copy of a row stays valid.
+// Decode is like the function Decode, but the next call overwrites the message and its Rows. A copy
+// of a row stays valid.
 func (d *Decoder) Decode(b []byte) (Message, error) {
 	if err := checkHeader(b); err != nil {
 		return Message{}, err
