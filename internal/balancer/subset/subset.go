@@ -1,6 +1,8 @@
-// Package subset decides which pods a process talks to if there are more than it should. It is pure.
+// Package subset implements subsetting: it decides which pods a process connects to if a service
+// has too many for all. It is pure.
 //
-// A process by itself chooses at random. The members of a cluster share the pods out, by package deal.
+// A standalone process chooses by a hash. The members of a cluster divide the pods evenly; see
+// package assign.
 package subset
 
 import (
@@ -13,8 +15,8 @@ import (
 // Member is a process that calls the pods.
 type Member struct{ Name, Zone string }
 
-// Pod is one of the pods that a process may talk to. How near it is follows balancer.Compare, which a program
-// with a cluster but no group does not link.
+// Pod is a pod that a process may connect to. Its distance is defined as in balancer.Compare, which
+// is not used here because a program with a cluster but no group does not link it.
 type Pod struct {
 	Name, Zone string
 	Priority   int
@@ -28,18 +30,19 @@ func (p *Pod) far(zone string) int {
 	return 0
 }
 
-// Rule returns the indices of the pods that a process in a zone talks to: size of them, or up to most if the members
-// are few. They are in an order that differs between processes, so that not all of them turn to the
-// same pod first. One pod more or less changes few of the choices.
+// Rule returns the indices of the pods that a process in a zone connects to: size of them, or up to
+// most in a small cluster. Their order differs between processes, so that not all use the same pod
+// first. Adding or removing one pod changes few of the choices.
 type Rule func(zone string, pods []Pod, size, most int) []int
 
-// Cluster is a cluster whose members share the pods out.
+// Cluster is a cluster whose members divide the pods among them.
 type Cluster interface {
-	// CoordSubset returns a new Rule for one service of this member, or nil if it stands for no cluster.
+	// CoordSubset returns a new Rule for one service of this member, or nil if there is no cluster.
 	CoordSubset() Rule
 }
 
-// Alone returns the Rule of a process that knows no others. In each tier it takes the pods for which the hash of both names is lowest.
+// Standalone returns the Rule of a process without a cluster. In each tier it takes the pods with
+// the lowest hash of the process's and the pod's name.
 func Alone(self string) Rule {
 	return func(zone string, pods []Pod, size, _ int) (chosen []int) {
 		if len(pods) == 0 {
@@ -60,8 +63,8 @@ func Alone(self string) Rule {
 	}
 }
 
-// Tiers returns the indices of the pods, those that are equally near to a zone together and the
-// nearest first. Within a tier they are in the order of their names.
+// Tiers returns the indices of the pods, grouped by their distance from a zone, nearest first.
+// Within a tier they are sorted by name.
 func Tiers(zone string, pods []Pod) [][]int {
 	all := make([]int, len(pods))
 	for i := range all {
@@ -81,9 +84,10 @@ func Tiers(zone string, pods []Pod) [][]int {
 	return list
 }
 
-// Parts returns how many of a process's n pods are in each tier. Three quarters of them are the nearest
-// pods, which get the first attempts. The others are for failover, in another zone for example. Either
-// part is larger if there is not enough of the other. n is at most the number of all pods.
+// TierSizes returns how many of a process's n pods are in each tier. Three quarters of them are the
+// nearest pods, which get the first attempts. The others are for failover, for example in another
+// zone. Either part is larger if there are too few pods for the other. n is at most the number of
+// all pods.
 func Parts(n int, tiers [][]int) []int {
 	far := 0
 	for _, t := range tiers[1:] {

@@ -11,8 +11,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/balancer"
 )
 
-// TestTiersAreThoseOfRoutes checks that pods are as near here as they are when calls are routed.
-func TestTiersAreThoseOfRoutes(t *testing.T) {
+// TestTiersMatchTheBalancer checks that this package and the balancer agree on how near pods are.
+func TestTiersMatchTheBalancer(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		zone := rapid.SampledFrom([]string{"", "a", "b"})
 		pods := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Pod {
@@ -35,9 +35,9 @@ func TestTiersAreThoseOfRoutes(t *testing.T) {
 	})
 }
 
-// TestAloneSpreadsAndStays checks that processes which do not know each other use all pods, and that each of them replaces
-// only the pod that has gone.
-func TestAloneSpreadsAndStays(t *testing.T) {
+// TestStandaloneSpreadsAndStays checks that standalone processes together use all pods, and that
+// each replaces only a pod that has gone.
+func TestStandaloneSpreadsAndStays(t *testing.T) {
 	var pods []Pod
 	for i := range 100 {
 		pods = append(pods, Pod{Name: fmt.Sprintf("10.4.0.%d:8080", i)})

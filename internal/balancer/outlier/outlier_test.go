@@ -31,7 +31,7 @@ type pod struct {
 	dimmed  bool
 }
 
-// fleet calls its pods as members do that follow a Tier.
+// fleet calls its pods like members that follow a Detector.
 type fleet struct {
 	t      rebalance.Tier
 	now    time.Duration
@@ -120,7 +120,7 @@ func (f *fleet) count(i int) float64 {
 	return n
 }
 
-func TestOneBadPodIsAvoided(t *testing.T) {
+func TestOneBadPodIsEjected(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		goes  func(*pod)
@@ -165,8 +165,8 @@ func TestOneBadPodIsAvoided(t *testing.T) {
 	}
 }
 
-// TestRare checks a service that is seldom called: a bad pod is found after a few calls.
-func TestRare(t *testing.T) {
+// TestLowTraffic checks that a bad pod of a rarely called service is found after a few calls.
+func TestLowTraffic(t *testing.T) {
 	f := newFleet(5, 5)
 	f.run(time.Minute)
 	f.pods[0].fails = 1
@@ -181,7 +181,7 @@ func TestRare(t *testing.T) {
 	}
 }
 
-func TestWhatIsNoFaultOfOne(t *testing.T) {
+func TestSharedFaultsEjectNothing(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		goes func(*pod)
@@ -210,8 +210,8 @@ func TestWhatIsNoFaultOfOne(t *testing.T) {
 	}
 }
 
-// TestRoom checks that the others get no more than they have room for.
-func TestRoom(t *testing.T) {
+// TestHeadroom checks that the siblings get no more than their spare capacity.
+func TestHeadroom(t *testing.T) {
 	load := func(told float64, change func(*fleet)) float64 {
 		f := newFleet(10, 300)
 		for i := range f.pods {
@@ -240,9 +240,9 @@ func TestRoom(t *testing.T) {
 	}
 }
 
-// TestRoomIsWhatTheyHaveTaken checks that a pod which is avoided for long does not let its siblings count
-// as able to take more than they ever got.
-func TestRoomIsWhatTheyHaveTaken(t *testing.T) {
+// TestHeadroomIsBoundedByNeed checks that a long ejection does not raise the headroom far above the
+// traffic that the siblings have really handled.
+func TestHeadroomIsBoundedByNeed(t *testing.T) {
 	bad := func() *fleet {
 		f := newFleet(10, 300)
 		f.run(time.Minute)
@@ -272,7 +272,7 @@ func TestRoomIsWhatTheyHaveTaken(t *testing.T) {
 	}
 }
 
-// TestScale checks that the part of the calls that an avoided pod is meant to have follows the number of
+// TestScale checks that the share of the calls that belongs to an ejected pod follows the number of
 // pods.
 func TestScale(t *testing.T) {
 	f := newFleet(2, 300)
@@ -295,9 +295,8 @@ func TestScale(t *testing.T) {
 	}
 }
 
-// TestOneOfTwo checks that the better one of two pods takes over, slowly, since nobody knows what it can take.
-// TestOneOfThree checks that the calls of one of three pods all go to the others as soon as it is known to fail, and
-// that fewer do if another one is in trouble too.
+// TestOneOfThree checks that all calls of one of three pods go to the others as soon as it is known
+// to fail, and that fewer do if another pod is unhealthy too.
 func TestOneOfThree(t *testing.T) {
 	for strained, want := range map[bool]float64{false: .9, true: 0} {
 		f := newFleet(3, 30)
@@ -314,6 +313,8 @@ func TestOneOfThree(t *testing.T) {
 	}
 }
 
+// TestOneOfTwo checks that the better of two pods takes over slowly, because its capacity is
+// unknown.
 func TestOneOfTwo(t *testing.T) {
 	f := newFleet(2, 60)
 	f.run(time.Minute)
@@ -328,8 +329,8 @@ func TestOneOfTwo(t *testing.T) {
 	}
 }
 
-// TestLongPolls checks that pods with many long polls are not taken for pods that hang when others start,
-// which have none, and that one is still found if it does.
+// TestLongPolls checks that pods with many long polls are not mistaken for hung ones when new pods
+// without any start, and that a pod that does hang is still found.
 func TestLongPolls(t *testing.T) {
 	f := newFleet(1, 100)
 	f.pods[0].polls = 100
@@ -359,8 +360,8 @@ func TestLongPolls(t *testing.T) {
 	}
 }
 
-// TestPause checks that a pod which pauses now and then, as for a garbage collector, is soon trusted to
-// come back by itself.
+// TestPause checks that a pod that pauses occasionally, as for garbage collection, is soon
+// tolerated.
 func TestPause(t *testing.T) {
 	f := newFleet(10, 300)
 	for i := range 50 {
@@ -375,7 +376,7 @@ func TestPause(t *testing.T) {
 	}
 }
 
-// TestBacklog checks that a pod is left alone while it works off what has come in a moment in which it stood still.
+// TestBacklog checks that a pod is not ejected while it works off the backlog of a brief pause.
 func TestBacklog(t *testing.T) {
 	f := newFleet(10, 300)
 	for i := range f.pods {
@@ -391,7 +392,8 @@ func TestBacklog(t *testing.T) {
 	}
 }
 
-// TestFirstReports checks that a pod is not avoided because the members' first reports say only what is under way.
+// TestFirstReports checks that a pod is not ejected because the members' first reports contain only
+// in-flight attempts.
 func TestFirstReports(t *testing.T) {
 	f := newFleet(10, 300)
 	f.run(time.Minute)
@@ -406,8 +408,8 @@ func TestFirstReports(t *testing.T) {
 	}
 }
 
-// TestStragglers checks that a process which calls each pod about once a second does not avoid one for a
-// single slow answer.
+// TestStragglers checks that a process that calls each pod about once a second does not eject one
+// for a single slow response.
 func TestStragglers(t *testing.T) {
 	const pods = 24
 	random := rand.New(rand.NewPCG(1, 2))

@@ -8,9 +8,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// TestPace checks what one process makes of how long its attempts take: a pod that is slower gets noticed, requests that
-// take long wherever they go accuse none, and a pod without calls is soon taken to be like the others.
-func TestPace(t *testing.T) {
+// TestLatencyAverage checks that a slower pod is noticed, that requests that are slow everywhere
+// single out no pod, and that the average of a pod without calls soon approaches that of the
+// others.
+func TestLatencyAverage(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	var o Own
 	siblings := make([]Sibling, 5)
@@ -60,8 +61,9 @@ func TestPace(t *testing.T) {
 	}
 }
 
-// TestPart checks that a pod which gets fewer calls than its weight says is shown with its part, if it is slower.
-func TestPart(t *testing.T) {
+// TestTrafficShare checks that the share of a slower pod is reported if it gets fewer calls than
+// its weight implies.
+func TestTrafficShare(t *testing.T) {
 	for _, tc := range []struct {
 		got, weight int
 		took        time.Duration
@@ -100,8 +102,9 @@ func TestPart(t *testing.T) {
 	}
 }
 
-// TestPaceWhenNoTimePasses checks that nothing is forgotten between two steps at the same time, as after a clock has jumped back.
-func TestPaceWhenNoTimePasses(t *testing.T) {
+// TestLatencyWhenNoTimePasses checks that nothing decays between two steps at the same time, as
+// after a clock has jumped back.
+func TestLatencyWhenNoTimePasses(t *testing.T) {
 	var o Own
 	siblings := []Sibling{{Name: "a", Calls: new(Calls), Weight: 1}, {Name: "b", Calls: new(Calls), Weight: 1}}
 	for i, s := range siblings {

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// TestFindRoom: the nearest healthy endpoint with room takes the attempt, or else the one that will have room first.
-func TestFindRoom(t *testing.T) {
+// TestFindQuota checks that the nearest healthy endpoint with quota takes the attempt, or else the
+// one with the shortest wait.
+func TestFindQuota(t *testing.T) {
 	table := NewTable("", []Place{{Weight: 1}, {Weight: 1, Priority: 1}, {Weight: 1, Priority: 2}, {Weight: 1, Priority: 3, Off: true}})
 	const never = time.Hour
 	for _, tc := range []struct {

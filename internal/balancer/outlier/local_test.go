@@ -12,9 +12,10 @@ const tick = 250 * time.Millisecond
 
 func name(i int) string { return fmt.Sprintf("pod-%03d", i) }
 
-// TestOwnForgets checks that a process which makes no calls for a while does not go on saying that it avoids
-// an endpoint, and does not avoid it when it calls again: the endpoint may have been well for hours.
-func TestOwnForgets(t *testing.T) {
+// TestLocalEjectionExpires checks that a process that makes no calls for a while stops reporting an
+// ejection, and does not apply it when it calls again: the endpoint may have been healthy for
+// hours.
+func TestLocalEjectionExpires(t *testing.T) {
 	var o Own
 	siblings := []Sibling{{Name: "a", Calls: new(Calls)}, {Name: "b", Calls: new(Calls)}, {Name: "c", Calls: new(Calls)}}
 	bad := siblings[0].Calls
@@ -50,8 +51,9 @@ func TestOwnForgets(t *testing.T) {
 	}
 }
 
-// TestOwnSparesStrained checks that a process avoids no endpoint whose siblings have a queue too: they lack what it does.
-func TestOwnSparesStrained(t *testing.T) {
+// TestLocalEjectsNothingInOverload checks that a process ejects no endpoint whose siblings have a
+// queue too, because they need its capacity.
+func TestLocalEjectsNothingInOverload(t *testing.T) {
 	for took, avoids := range map[time.Duration]bool{time.Millisecond: true, 200 * time.Millisecond: false} {
 		var o Own
 		var siblings []Sibling

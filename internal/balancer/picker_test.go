@@ -11,8 +11,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// TestSteps has calls follow what becomes of their attempts. Endpoints 0 and 1 are home, 2 and 3 are away; r is a
-// refusal by the breaker, d one by the cluster, f a failure, u an attempt that reaches nobody, and w a wait.
+// TestSteps checks the steps that follow each sequence of outcomes. Endpoints 0 and 1 are
+// preferred, and 2 and 3 are not. r is a refusal by the breaker, d one by the cluster, f a failure,
+// u an attempt that reaches no server, and w a backoff.
 func TestSteps(t *testing.T) {
 	trips := []time.Duration{1, 4, 3, 2}
 	for _, tc := range []struct {
@@ -77,8 +78,8 @@ func told(s Step) string {
 	return [...]string{"end", fmt.Sprint("send ", s.At), "retry", fmt.Sprint("probe ", s.At)}[s.Do]
 }
 
-// TestCallsEnd checks that a call always ends if its retries do, that it is diverted at most once, and that it asks no
-// endpoint forever.
+// TestCallsEnd checks that a call always ends if its retries do, that it is diverted at most once,
+// and that it asks no endpoint forever.
 func TestCallsEnd(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		n := rapid.IntRange(1, 6).Draw(r, "endpoints")
@@ -111,8 +112,9 @@ func TestCallsEnd(t *testing.T) {
 	})
 }
 
-// TestTurns checks which retries may go without a token: those that leave an endpoint which is not well.
-func TestTurns(t *testing.T) {
+// TestFailoverRetries checks which retries may go without a token: those that leave a failing
+// endpoint.
+func TestFailoverRetries(t *testing.T) {
 	for _, tc := range []struct {
 		name      string
 		endpoints int
@@ -133,9 +135,9 @@ func TestTurns(t *testing.T) {
 	}
 }
 
-// TestDims checks which refusals are those of a dimmed endpoint: of first attempts by the cluster, or by an operator or
-// this process if some may still go.
-func TestDims(t *testing.T) {
+// TestThrottledRefusals checks which refusals count as throttling: those of first attempts by the
+// cluster, and by an operator or this process if some are still admitted.
+func TestThrottledRefusals(t *testing.T) {
 	for r, want := range map[Refusal]bool{
 		{}:                                     false,
 		{By: model.SourceLocal, Some: true}:    true, // without a cluster
@@ -151,8 +153,9 @@ func TestDims(t *testing.T) {
 	}
 }
 
-// TestSurgesStay checks that a call which this member holds back goes nowhere else, and is not made again.
-func TestSurgesStay(t *testing.T) {
+// TestSpikeDoesNotSpillOver checks that a call that is refused as part of a traffic spike is
+// neither diverted nor retried.
+func TestSpikeDoesNotSpillOver(t *testing.T) {
 	table, c, v := NewTable("", tier(3, 0)), Course{}, &known{}
 	c.Begin(&table, v)
 	if s := c.Refused(&table, v, Refusal{Some: true, Surge: true}); s != (Step{}) {

@@ -9,9 +9,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// TestSlowerPodIsRelieved checks that a pod which cannot take its part of the calls gets what it can, and is
-// not avoided, and that it gets its part again once it can take it.
-func TestSlowerPodIsRelieved(t *testing.T) {
+// TestSlowerPodIsRebalanced checks that a pod that cannot handle its share gets as much as it can
+// handle, is not ejected, and gets its full share again once it recovers.
+func TestSlowerPodIsRebalanced(t *testing.T) {
 	f := newFleet(10, 1000)
 	f.run(time.Minute)
 	f.pods[3].serves = 60 // of the 100 that are its part
@@ -49,8 +49,8 @@ func TestPollsAreNoLoad(t *testing.T) {
 	}
 }
 
-// TestTimeoutsAreNoLoad checks that only failures that cost an endpoint no time count as load: attempts that time out have been
-// counted while they were under way.
+// TestTimeoutsAreNoLoad checks that only fast failures count as load. Attempts that time out have
+// been counted while they were in flight.
 func TestTimeoutsAreNoLoad(t *testing.T) {
 	for slow, relieved := range map[float64]bool{0: true, 5: false} {
 		var tier rebalance.Tier

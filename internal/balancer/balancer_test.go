@@ -14,7 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// known is a View whose answers are set by a test, with one bit for each endpoint.
+// known is a View whose results are set by a test, with one bit for each endpoint.
 type known struct {
 	off, alone, trouble, takes uint64
 	calls                      [MaxEndpoints]int // under way
@@ -76,7 +76,7 @@ func tier(n, away int) (all []Place) {
 	return all
 }
 
-func TestHome(t *testing.T) {
+func TestPreferredEndpoints(t *testing.T) {
 	places := []Place{
 		{Zone: "us", Weight: 1}, {Zone: "eu", Priority: 1, Weight: 1}, {Weight: 1}, {Zone: "eu", Weight: 1},
 	}
@@ -104,13 +104,13 @@ func TestHome(t *testing.T) {
 		{"another is preferred", "eu", change(func(p []Place) { p[0].Preferred = true }), []int{0}, []int{2, 3, 1}},
 	} {
 		table := NewTable(tc.zone, tc.places)
-		if !reflect.DeepEqual(table.home, tc.home) || !reflect.DeepEqual(table.away(), tc.away) {
-			t.Errorf("%s: home %v, away %v; want %v, %v", tc.name, table.home, table.away(), tc.home, tc.away)
+		if !reflect.DeepEqual(table.preferred, tc.home) || !reflect.DeepEqual(table.away(), tc.away) {
+			t.Errorf("%s: home %v, away %v; want %v, %v", tc.name, table.preferred, table.away(), tc.home, tc.away)
 		}
 	}
 }
 
-// TestRetry checks where retries go, with three endpoints at home, 0 to 2, and two elsewhere.
+// TestRetry checks where retries go, with three preferred endpoints, 0 to 2, and two others.
 func TestRetry(t *testing.T) {
 	const home, all = 1<<0 | 1<<1 | 1<<2, 1<<5 - 1
 	for _, tc := range []struct {
@@ -136,9 +136,9 @@ func TestRetry(t *testing.T) {
 	}
 }
 
-// TestElsewhere checks which endpoints accept a call that leaves endpoint 0. Home is endpoints 0
-// and 1.
-func TestElsewhere(t *testing.T) {
+// TestSpillover checks which endpoints accept a call that leaves endpoint 0. Endpoints 0 and 1 are
+// preferred.
+func TestSpillover(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		view known
@@ -150,13 +150,13 @@ func TestElsewhere(t *testing.T) {
 		{"no sibling, to which retries turn", known{takes: 1<<1 | 1<<2}, []int{2}},
 		{"siblings of one in trouble", known{takes: 1<<1 | 1<<2, trouble: 1 << 0}, []int{1, 2}},
 	} {
-		table, w := NewTable("", tier(2, 2)), way{}
+		table, w := NewTable("", tier(2, 2)), selection{}
 		w.begin(&table, &tc.view)
-		if !w.mayLeave(&table) {
+		if !w.maySpillOver(&table) {
 			t.Fatalf("%s: it may not leave home", tc.name)
 		}
 		var got []int
-		for others := w.leave(&table, &tc.view, tc.view.InTrouble(w.at), true); ; {
+		for others := w.startSpillover(&table, &tc.view, tc.view.InTrouble(w.at), true); ; {
 			i, ok := others.next(&tc.view)
 			if !ok {
 				break
@@ -166,7 +166,7 @@ func TestElsewhere(t *testing.T) {
 		if !slices.Equal(got, tc.want) {
 			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
 		}
-		if w.mayLeave(&table) {
+		if w.maySpillOver(&table) {
 			t.Errorf("%s: it may leave home a second time", tc.name)
 		}
 	}
@@ -174,7 +174,7 @@ func TestElsewhere(t *testing.T) {
 
 func TestLastResort(t *testing.T) {
 	const second = time.Second
-	table, w := NewTable("", tier(1, 2)), way{}
+	table, w := NewTable("", tier(1, 2)), selection{}
 	v := &known{openFor: []time.Duration{second, 3 * second, 2 * second}}
 	w.begin(&table, v)
 	for range 2 {
@@ -187,9 +187,10 @@ func TestLastResort(t *testing.T) {
 	}
 }
 
-// TestDimmedStaysAtHome checks that a dimmed first attempt does not move on to another endpoint.
-func TestDimmedStaysAtHome(t *testing.T) {
-	table, v, w := NewTable("", tier(2, 2)), &known{}, way{}
+// TestThrottledAttemptStays checks that a throttled first attempt does not move on to another
+// endpoint.
+func TestThrottledAttemptStays(t *testing.T) {
+	table, v, w := NewTable("", tier(2, 2)), &known{}, selection{}
 	w.begin(&table, v)
 	if w.refused(&table, v, true) {
 		t.Errorf("it turns to %d", w.at)
@@ -205,7 +206,7 @@ func TestWeights(t *testing.T) {
 	places[1].Weight, places[2].Weight = 2.5, .5
 	table, v, got := NewTable("", places), &known{rand: random.Float64}, make([]int, 4)
 	for range n {
-		var w way
+		var w selection
 		w.begin(&table, v)
 		got[w.at]++
 	}
@@ -216,7 +217,7 @@ func TestWeights(t *testing.T) {
 	}
 	one := NewTable("", tier(1, 3))
 	v.draws = 0
-	new(way).begin(&one, v)
+	new(selection).begin(&one, v)
 	if v.draws > 0 {
 		t.Error("a number is drawn where there is no choice")
 	}
@@ -238,10 +239,10 @@ func TestRules(t *testing.T) {
 			rand: func() float64 { return rapid.Float64Range(0, .999).Draw(r, "rand") },
 		}
 		table := NewTable("a", places)
-		if len(table.home)+len(table.away())+table.unused() != len(places) {
-			r.Fatalf("home %v, away %v of %d", table.home, table.away(), len(places))
+		if len(table.preferred)+len(table.away())+table.unused() != len(places) {
+			r.Fatalf("home %v, away %v of %d", table.preferred, table.away(), len(places))
 		}
-		var w way
+		var w selection
 		w.begin(&table, v)
 		if !table.IsHome(w.at) {
 			r.Errorf("the first try goes to %d, which is not home", w.at)
@@ -276,4 +277,4 @@ func TestRules(t *testing.T) {
 }
 
 // begin chooses the endpoint for the first attempt.
-func (w *way) begin(t *Table, v View) { *w = way{at: t.First(v).At} }
+func (w *selection) begin(t *Table, v View) { *w = selection{at: t.First(v).At} }

@@ -9,7 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// fleet is a View of endpoints with calls under way.
+// fleet is a View of endpoints with calls in flight.
 type fleet struct {
 	known
 	ends [][]float64 // when the calls under way at each endpoint end, the next one first
@@ -24,7 +24,7 @@ func (f *fleet) UnderWay(i int) int {
 }
 
 // shares makes calls at random times, and returns the share of them that each endpoint gets. If all
-// have a latency of 1, on average as many as busy are under way at each endpoint.
+// have a latency of 1, each has busy calls in flight on average.
 func shares(weights, latency []float64, busy float64) []float64 {
 	const calls = 400_000
 	random := rand.New(rand.NewPCG(1, 2))
@@ -37,7 +37,7 @@ func shares(weights, latency []float64, busy float64) []float64 {
 	got := make([]float64, len(weights))
 	for range calls {
 		f.now += random.ExpFloat64() / busy / float64(len(weights))
-		var w way
+		var w selection
 		w.begin(&table, f)
 		f.ends[w.at] = append(f.ends[w.at], f.now+latency[w.at])
 		got[w.at] += 1. / calls
@@ -45,8 +45,8 @@ func shares(weights, latency []float64, busy float64) []float64 {
 	return got
 }
 
-// TestSharesFollowWeights checks that endpoints which are equally quick get their shares, however
-// different their weights are and however much is under way.
+// TestSharesFollowWeights checks that equally fast endpoints get their shares, whatever their
+// weights and their load.
 func TestSharesFollowWeights(t *testing.T) {
 	for _, weights := range [][]float64{{1, 1}, {1, 3}, {1, 2, 3}, {3, 1, 1, 1, 1, 1, 1, 1, 1, 1}, {1, 10}} {
 		sum, quick := 0.0, make([]float64, len(weights))
@@ -64,9 +64,9 @@ func TestSharesFollowWeights(t *testing.T) {
 	}
 }
 
-// TestInTurn checks that first attempts go to each endpoint in turn, and that none gets all of the calls of one kind if the kinds take
-// turns as well.
-func TestInTurn(t *testing.T) {
+// TestRoundRobin checks that first attempts go to each endpoint in turn, and that none gets all
+// calls of one kind if the kinds alternate too.
+func TestRoundRobin(t *testing.T) {
 	const n = 4
 	table := NewTable("", tier(n, 0))
 	v := &known{rand: func() float64 { return .5 }}
@@ -76,7 +76,7 @@ func TestInTurn(t *testing.T) {
 		if got[at]++; i%2 == 0 {
 			second[at]++
 		}
-		if i < rounds*n && got[at] != i/n+1 {
+		if i < roundsPerOffset*n && got[at] != i/n+1 {
 			t.Errorf("after %d calls %v have gone to the endpoints", i+1, got)
 		}
 	}
@@ -85,8 +85,8 @@ func TestInTurn(t *testing.T) {
 	}
 }
 
-// TestSlowEndpointGetsLess checks that the share of an endpoint that is ten times slower falls, and
-// the more so the more calls there are to see it by.
+// TestSlowEndpointGetsLess checks that an endpoint that is ten times slower gets a smaller share,
+// which falls further with more traffic.
 func TestSlowEndpointGetsLess(t *testing.T) {
 	for _, n := range []int{2, 10} {
 		weights, latency := make([]float64, n), make([]float64, n)
@@ -108,7 +108,7 @@ func TestSlowEndpointGetsLess(t *testing.T) {
 	}
 }
 
-// TestMoves checks to which endpoints attempts move from one that has much to do.
+// TestMoves checks to which endpoints attempts move from a busy one.
 func TestMoves(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
@@ -136,25 +136,25 @@ func TestMoves(t *testing.T) {
 			}
 			return .01
 		}
-		var w way
+		var w selection
 		if w.begin(&table, &v); (w.at == 1) != tc.moves {
 			t.Errorf("%s: the attempt goes to %d", tc.name, w.at)
 		}
 	}
 }
 
-// TestEqualsElsewhere checks that calls which leave their endpoint are shared out by weight among
-// the next nearest ones, whether they are retries, refused or diverted, and that they too avoid
-// one that has more to do.
-func TestEqualsElsewhere(t *testing.T) {
+// TestNextTierIsBalanced checks that calls that leave their endpoint are divided by weight among
+// the next tier, whether they are retries, refused or diverted, and that they too prefer less busy
+// endpoints.
+func TestNextTierIsBalanced(t *testing.T) {
 	places := []Place{{Weight: 1}, {Priority: 1, Weight: 1}, {Priority: 1, Weight: 3}, {Priority: 1, Weight: 1, Off: true}, {Priority: 2, Weight: 9}}
 	table := NewTable("", places)
-	for name, leave := range map[string]func(*way, View) int{
-		"retried":   func(w *way, v View) int { at, _ := w.failed(&table, v); return at },
-		"refused":   func(w *way, v View) int { w.refused(&table, v, false); return w.at },
-		"unreached": func(w *way, v View) int { w.unreached(&table, v); return w.at },
-		"diverted": func(w *way, v View) int {
-			others := w.leave(&table, v, v.InTrouble(w.at), true)
+	for name, leave := range map[string]func(*selection, View) int{
+		"retried":   func(w *selection, v View) int { at, _ := w.failed(&table, v); return at },
+		"refused":   func(w *selection, v View) int { w.refused(&table, v, false); return w.at },
+		"unreached": func(w *selection, v View) int { w.unreached(&table, v); return w.at },
+		"diverted": func(w *selection, v View) int {
+			others := w.startSpillover(&table, v, v.InTrouble(w.at), true)
 			at, _ := others.next(v)
 			return at
 		},
@@ -164,7 +164,7 @@ func TestEqualsElsewhere(t *testing.T) {
 		count := func() (got [5]float64) {
 			const n = 50_000
 			for range n {
-				var w way
+				var w selection
 				w.begin(&table, v)
 				got[leave(&w, v)] += 1. / n
 			}
@@ -180,7 +180,7 @@ func TestEqualsElsewhere(t *testing.T) {
 	}
 }
 
-func TestHasEqual(t *testing.T) {
+func TestHasSibling(t *testing.T) {
 	table := NewTable("", []Place{{}, {Priority: 1}, {Priority: 1}, {Priority: 1, Off: true}, {Priority: 2}})
 	for i, want := range []bool{false, true, true, false, false} {
 		if got := table.HasEqual(i); got != want {
@@ -189,16 +189,16 @@ func TestHasEqual(t *testing.T) {
 	}
 }
 
-// TestRelief checks that an endpoint leaves the share of its calls to others that it should, and none to those
-// that are avoided.
-func TestRelief(t *testing.T) {
+// TestRebalancing checks that an endpoint gives up the requested share of its calls, and none of
+// them to ejected endpoints.
+func TestRebalancing(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	table := NewTable("", tier(4, 0))
 	v := &known{rand: random.Float64, relief: map[int]model.Share{0: model.ShareOf(.5)}, avoid: map[int]model.Phi{3: model.PhiFull - 1}}
 	var got [4]float64
 	const n = 100_000
 	for range n {
-		var w way
+		var w selection
 		w.begin(&table, v)
 		got[w.at] += 1. / n
 	}

@@ -53,8 +53,8 @@ func links(members []Member, pods []Pod, size, most int) map[link]bool {
 			continue
 		}
 		done[m.Zone] = true
-		mates := alike(m, members, pods)
-		for i, chosen := range share(m.Zone, mates, pods, size, most) {
+		mates := peersInZone(m, members, pods)
+		for i, chosen := range assignTiers(m.Zone, mates, pods, size, most) {
 			if mate := names[mates[i]]; mate.Zone == m.Zone {
 				for _, p := range chosen {
 					all[link{mate.Name, pods[p].Name}] = true
@@ -191,8 +191,9 @@ func TestChoose(t *testing.T) {
 	})
 }
 
-// TestAlone checks that a process without a cluster takes as many pods of each tier as the only member of a cluster does.
-func TestAlone(t *testing.T) {
+// TestStandalone checks that a process without a cluster takes as many pods of each tier as the
+// only member of a cluster does.
+func TestStandalone(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		members, pods, size, most := drawFleet(t)
 		self := members[0]
@@ -208,9 +209,9 @@ func TestAlone(t *testing.T) {
 	})
 }
 
-// TestDeal checks that all members get their parts, that the number of members of each pod is less
-// than two from the mean, and that no pod has none if that can be.
-func TestDeal(t *testing.T) {
+// TestMatch checks that all members get their quotas, that each pod's number of members differs
+// from the mean by less than two, and that no pod is left without members unnecessarily.
+func TestMatch(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		number := func(label string, most int) []uint64 {
 			return rapid.SliceOfNDistinct(rapid.Uint64(), 1, most, rapid.ID[uint64]).Draw(t, label)
@@ -223,7 +224,7 @@ func TestDeal(t *testing.T) {
 			sum += quota[i]
 		}
 		load := make([]int, len(pods))
-		for i, dealt := range deal(members, pods, quota) {
+		for i, dealt := range match(members, pods, quota) {
 			slices.Sort(dealt)
 			if len(dealt) != quota[i] || len(slices.Compact(slices.Clone(dealt))) != quota[i] {
 				t.Fatalf("%d pods, want %d: %d", len(dealt), quota[i], dealt)
@@ -241,14 +242,15 @@ func TestDeal(t *testing.T) {
 	})
 }
 
-// TestDealsByScore compares deal with one that looks at all pairs in the order of their scores.
-func TestDealsByScore(t *testing.T) {
+// TestMatchesByScore compares match with a simple version that examines all pairs in the order of
+// their scores.
+func TestMatchesByScore(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		members := rapid.SliceOfNDistinct(rapid.Uint64(), 1, 60, rapid.ID[uint64]).Draw(t, "members")
 		pods := rapid.SliceOfNDistinct(rapid.Uint64(), 1, 60, rapid.ID[uint64]).Draw(t, "pods")
 		quota := slices.Repeat([]int{rapid.IntRange(0, len(pods)).Draw(t, "each")}, len(members))
 		mean := float64(quota[0]*len(members)) / float64(len(pods))
-		d := dealer{members: members, pods: pods, quota: quota, dealt: make([][]int, len(members)), load: make([]int, len(pods)), room: make([]int, len(pods))}
+		d := matcher{members: members, pods: pods, quota: quota, assigned: make([][]int, len(members)), load: make([]int, len(pods)), limit: make([]int, len(pods))}
 		var pairs [][2]int
 		for i := range members {
 			for j := range pods {
@@ -259,18 +261,18 @@ func TestDealsByScore(t *testing.T) {
 			return cmp.Compare(score(members[b[0]], pods[b[1]]), score(members[a[0]], pods[a[1]]))
 		})
 		for _, most := range []float64{mean - 1, mean + 1} {
-			d.allow(most)
+			d.setLimits(most)
 			for _, p := range pairs {
-				if i, j := p[0], p[1]; d.wants(i) && d.free(j) && !slices.Contains(d.dealt[i], j) {
-					d.dealt[i] = append(d.dealt[i], j)
+				if i, j := p[0], p[1]; d.wants(i) && d.free(j) && !slices.Contains(d.assigned[i], j) {
+					d.assigned[i] = append(d.assigned[i], j)
 					d.load[j]++
 				}
 			}
 			d.swap()
 		}
-		for i, dealt := range deal(members, pods, quota) {
-			if !slices.Equal(dealt, d.dealt[i]) {
-				t.Fatalf("member %d has %d, want %d", i, dealt, d.dealt[i])
+		for i, dealt := range match(members, pods, quota) {
+			if !slices.Equal(dealt, d.assigned[i]) {
+				t.Fatalf("member %d has %d, want %d", i, dealt, d.assigned[i])
 			}
 		}
 	})
@@ -304,8 +306,8 @@ func TestMembersThatKnowDifferentFleets(t *testing.T) {
 	}
 }
 
-// TestFewMembers: each pod has Watchers members as soon as the limit lets it, and a member that knows
-// nobody uses as many pods as it may.
+// TestFewMembers checks that each pod has MinMembersPerPod members as soon as the limit allows, and
+// that a member that knows no others uses as many pods as it may.
 func TestFewMembers(t *testing.T) {
 	for members, want := range map[int]int{1: 64, 3: 64, 7: 64, 20: 60, 40: 30, 50: 24, 1000: 24} {
 		m, p := fleet(members, 400)

@@ -7,7 +7,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-func TestTrial(t *testing.T) {
+func TestProbeTimeout(t *testing.T) {
 	table := NewTable("", tier(3, 1))
 	k := known{
 		avoid:   map[int]model.Phi{0: model.PhiFull - 1},

@@ -1,0 +1,160 @@
+package outlier
+
+import (
+	"math"
+	"slices"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// Limits on the share of all first attempts that belongs to ejected endpoints.
+const (
+	weakEvidenceShare = 0.2  // below this share, weaker evidence suffices for an ejection
+	maxEjectedShare   = 0.55 // the maximum; above 0.5 so that one of two endpoints can always be ejected
+)
+
+// Thresholds for an ejection.
+const (
+	failureMargin           = 0.2  // failure ratio above the siblings' median, over the rolling window
+	minFailures             = 3    // minimum number of failures in the rolling window
+	shortFailureMargin      = 0.25 // failure ratio above the siblings' median, over the last two ticks
+	minShortFailures        = 3.0  // minimum number of failures in the last two ticks
+	minConsecutiveFailures  = 3    // minimum number of consecutive failures
+	maxStreakProbability    = 2e-4 // highest probability of such a streak at the siblings' failure ratio
+	maxBaselineFailureRatio = 0.25 // siblings' failure ratio above which no endpoint is an outlier
+	slowMargin              = 0.4  // share of slow successes, above the siblings', that makes an endpoint slow
+	maxInFlightPerSuccess   = 4    // in-flight attempts per success of the last two ticks that are a normal queue
+	maxToleratedTicks       = 8    // most ticks for which a pile-up is tolerated; see sibling.toleratedTicks
+)
+
+// baseline describes a typical sibling: the median failure ratio over the rolling window and over
+// the last two ticks, the share of slow successes, and the median in-flight count.
+type baseline struct{ failureRatio, shortFailureRatio, slowRatio, inFlight float64 }
+
+func (d *Tier) baseline() (base baseline) {
+	var failing, short []float64
+	inFlight := make([]float64, 0, d.siblings.Len())
+	var all outcomes
+	for _, s := range d.siblings.All() {
+		inFlight = append(inFlight, s.inFlight)
+		if o := s.lastTwoTicks(); o.ended() >= 1 {
+			short = append(short, o.failureRatio())
+		}
+		if s.recent.ended() >= 1 {
+			failing = append(failing, s.recent.failureRatio())
+		}
+		all.ok += s.recent.ok
+		all.slowOK += s.recent.slowOK
+	}
+	base = baseline{median(failing), median(short), all.slowRatio(), median(inFlight)}
+	base.shortFailureRatio = max(base.shortFailureRatio, base.failureRatio)
+	return base
+}
+
+// median returns the middle value, or the lower of two middle values. It sorts v.
+func median(v []float64) float64 {
+	if len(v) == 0 {
+		return 0
+	}
+	slices.Sort(v)
+	return v[(len(v)-1)/2]
+}
+
+// poolState summarizes the endpoints that are not ejected.
+type poolState struct {
+	ejected            float64 // see Detector.ejectedShare
+	throttled          bool
+	highLatency, count int
+}
+
+func (d *Tier) poolState() (o poolState) {
+	o.ejected = d.ejectedShare()
+	for _, s := range d.siblings.All() {
+		if s.admitted < 1 {
+			continue
+		}
+		o.count++
+		o.throttled = o.throttled || s.throttled
+		if s.highLatency {
+			o.highLatency++
+		}
+	}
+	return o
+}
+
+// maybeEject ejects an endpoint if it has a fault, and if rule 4 allows that.
+func (d *Tier) maybeEject(s *sibling, base *baseline, o *poolState) {
+	fault := d.findFault(s, base, o.ejected < weakEvidenceShare)
+	highLatency, throttled := o.highLatency, o.throttled
+	if s.highLatency {
+		highLatency--
+	}
+	if s.throttled {
+		throttled = slices.ContainsFunc(d.siblings.All(), func(x *sibling) bool { return x != s && x.admitted == 1 && x.throttled })
+	}
+	if fault == model.FaultNone || base.shortFailureRatio > maxBaselineFailureRatio || throttled || 3*highLatency > o.count || o.ejected+s.share > maxEjectedShare {
+		return
+	}
+	if o.ejected == 0 && fault != model.FaultSlow && highLatency == 0 {
+		d.headroom = max(initialHeadroom, min(s.share/(1-s.share), maxInitialHeadroom))
+	}
+	o.ejected += s.share
+	o.count--
+	s.fault, s.persistent = fault, false
+	d.setAdmitted(s, d.probeShare(s))
+}
+
+// findFault compares an endpoint with the baseline of its siblings. If little traffic is redirected
+// so far, weakEvidence is set, and a pile-up is a fault even if responses are fast.
+func (d *Tier) findFault(s *sibling, base *baseline, weakEvidence bool) model.Fault {
+	if s.pileUpTicks++; !d.pilesUp(s, base, weakEvidence) {
+		s.pileUpTicks = 0
+	}
+	short, least := s.lastTwoTicks(), minShortFailures
+	if base.failureRatio > 0 { // three failures in a row then happen by chance
+		least++
+	}
+	switch {
+	case s.pileUpTicks > s.toleratedTicks:
+		if short.slowOK > 0 { // it has responded a moment ago
+			return model.FaultSlow
+		}
+		return model.FaultHangs
+	case short.failed >= least && short.failureRatio() > failureThreshold(base.shortFailureRatio, shortFailureMargin, short.ended()):
+		return model.FaultFails
+	case s.failureStreak >= minConsecutiveFailures && math.Pow(max(base.shortFailureRatio, .02), s.failureStreak) < maxStreakProbability:
+		return model.FaultFails
+	case s.recent.failed >= minFailures && s.recent.failureRatio() > failureThreshold(base.failureRatio, failureMargin, s.recent.ended()):
+		return model.FaultFails
+	}
+	return model.FaultNone
+}
+
+// pilesUp reports whether an endpoint has many more attempts in flight than it serves. Waiting for
+// a tick without any success would cost the callers of a slow endpoint another 0.3 s. An endpoint
+// that serves more is slow but working, and is left to rebalancing: ejecting it would waste
+// capacity that the others may lack. No endpoint is judged in this way in its first second, because
+// a member's first report includes its in-flight attempts, but not those that have ended.
+func (d *Tier) pilesUp(s *sibling, base *baseline, weakEvidence bool) bool {
+	last := &s.last[1]
+	switch {
+	case d.now-s.since < minWindow:
+		return false
+	case s.inFlight <= maxInFlightPerSuccess*s.lastTwoTicks().ok:
+		return false
+	}
+	fast := last.ok > 0 && last.slowRatio() <= base.slowRatio+slowMargin
+	return !fast && s.inFlight > 5+2*base.inFlight || weakEvidence && s.inFlight > 10+4*base.inFlight
+}
+
+// failureThreshold returns the failure ratio among n outcomes above which an endpoint is worse than
+// its siblings, whose ratio is usual. It adds margin, and three standard deviations for chance.
+func failureThreshold(usual, margin, n float64) float64 {
+	return usual + margin + 3*math.Sqrt(usual*(1-usual)/max(n, 1))
+}
+
+// setAdmitted sets the share of its first attempts that an endpoint gets, and resets its counts.
+func (d *Tier) setAdmitted(s *sibling, share float64) {
+	s.admitted, s.since, s.recent, s.pileUpTicks = min(share, 1), d.now, outcomes{}, 0
+	s.last, s.failureStreak = [2]outcomes{}, 0
+}

@@ -1,0 +1,204 @@
+package outlier
+
+import (
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// Local runs a Detector on the calls of this process only. The zero value is ready to use. Its
+// methods and those of Stats are safe for concurrent use.
+type Own struct {
+	due        atomic.Int64
+	anyEjected atomic.Bool
+	mu         sync.Mutex // guards detector, and the last readings of each Stats
+	detector   *Tier      // nil until the first Step
+}
+
+// Stats counts the outcomes of this process's attempts at one endpoint.
+type Calls struct {
+	ok       atomic.Uint64 // successes in the lower 32 bits, and the slow ones among them in the upper
+	failed   atomic.Uint64
+	ejection atomic.Pointer[ejection]
+	latency  latencyAverage
+	traffic  trafficShare
+
+	seenOK, seenFailed uint64
+	inFlight           int
+	ended              float64 // attempts that ended between the last two Steps
+	onlyLocal          bool    // at the last Step, this process had ejected the endpoint and the cluster had not
+}
+
+// ejection describes this process's ejection of an endpoint.
+type ejection struct {
+	share model.Phi
+	fault model.Fault
+	since time.Duration
+	last  time.Duration // when Step last confirmed it
+}
+
+// staleAfter is the time without calls after which a process forgets what it knew about the
+// endpoints.
+const staleAfter = time.Minute
+
+func (a *ejection) isStale(now time.Duration) bool { return now-a.last >= staleAfter }
+
+// at returns the public description of the ejection at the given time.
+func (a *ejection) at(now time.Duration) model.Avoidance {
+	return model.Avoidance{Share: a.share.Float(), Fault: a.fault, Source: model.SourceLocal, Age: max(now-a.since, 0)}
+}
+
+// slowShift is the position of the count of slow successes in Stats.ok.
+const slowShift = 32
+
+// Add counts an attempt that has ended. On a nil Stats it does nothing.
+func (c *Calls) Add(o model.Outcome, took time.Duration) {
+	switch {
+	case c == nil || o == model.Neutral:
+	case o == model.Success:
+		if c.latency.add(took) {
+			c.ok.Add(1<<slowShift + 1)
+		} else {
+			c.ok.Add(1)
+		}
+	default:
+		if c.failed.Add(1); o == model.Slow {
+			c.latency.add(took)
+		}
+	}
+}
+
+// EjectedShare returns the share of the endpoint's first attempts that this process's own detector
+// sends to its siblings. On a nil Stats it returns 0.
+func (c *Calls) Avoid() model.Phi {
+	if c == nil {
+		return 0
+	}
+	if a := c.ejection.Load(); a != nil {
+		return a.share
+	}
+	return 0
+}
+
+// Ejection returns whether, and why, this process's own detector has ejected the endpoint.
+func (c *Calls) Avoided(now time.Duration) model.Avoidance {
+	if c == nil {
+		return model.Avoidance{}
+	}
+	a := c.ejection.Load()
+	if a == nil || a.isStale(now) {
+		return model.Avoidance{}
+	}
+	return a.at(now)
+}
+
+// Sibling is one of the endpoints of a service.
+type Sibling struct {
+	Name     string
+	Calls    *Calls
+	Waiting  int           // attempts in flight
+	Weight   float64       // its configured weight
+	Relief   model.Share   // share that the cluster redirects; see package rebalance
+	Capacity float64       // requests per second; 0 if unknown
+	SlowFrom time.Duration // the latency above which a success is slow; 0 if unknown
+	Judged   bool          // the cluster or an operator restricts it
+	Away     bool          // it is farther away than the others, and is not compared with them
+	Led      bool          // the cluster has ejected it, whatever this process finds
+	Forced   bool          // an operator has forbidden its ejection
+}
+
+// Change reports that this process has ejected an endpoint that the cluster has not, or has
+// restored it. In the second case Share is 0, and Age is how long the ejection lasted.
+type Change struct {
+	Name    string
+	Avoided model.Avoidance
+}
+
+// stepInterval is how often Local evaluates the endpoints.
+const stepInterval = 250 * time.Millisecond
+
+// Due reports whether Step should be called. It returns true once per stepInterval.
+func (l *Own) Due(now time.Duration) bool {
+	due := l.due.Load()
+	wait := time.Duration(due) - now
+	// The second condition covers the first call, when due is not yet set.
+	return (wait <= 0 || wait > stepInterval) && l.due.CompareAndSwap(due, int64(now+stepInterval))
+}
+
+// AnyEjected reports whether this process had ejected any endpoint at the last Step.
+func (l *Own) Some() bool { return l.anyEjected.Load() }
+
+// Step evaluates the siblings' outcomes since the previous Step, and returns the changes.
+func (l *Own) Step(now time.Duration, siblings []Sibling) (changes []Change) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.detector == nil {
+		l.detector = new(Tier)
+	}
+	all := make([]Endpoint, 0, len(siblings))
+	dt := max(now-l.detector.now, 0).Seconds()
+	for _, s := range siblings {
+		e := s.Calls.read(s.Waiting)
+		s.Calls.traffic.count(e.Wanted, dt)
+		s.Calls.ended = e.OK + e.Failed
+		e.Strained = s.SlowFrom > 0 && math.Abs(s.Calls.latency.read()) > s.SlowFrom.Seconds()
+		if e.Name, e.Capacity, e.Dimmed = s.Name, s.Capacity, s.Judged; !s.Away {
+			all = append(all, e)
+		}
+	}
+	if now-l.detector.now >= staleAfter {
+		*l.detector = Tier{}
+	}
+	l.detector.Step(now, all)
+	decayLatencies(siblings, dt)
+	updateTrafficShares(siblings)
+	anyEjected := false
+	for _, s := range siblings {
+		was := s.Calls.ejection.Load()
+		share, fault := l.detector.Avoid(s.Name)
+		if s.Forced {
+			share = 0
+		}
+		switch {
+		case share == 0:
+			s.Calls.ejection.Store(nil)
+		case was == nil || was.isStale(now):
+			s.Calls.ejection.Store(&ejection{share, fault, now, now})
+		default:
+			s.Calls.ejection.Store(&ejection{share, fault, was.since, now})
+		}
+		anyEjected = anyEjected || share > 0
+		onlyLocal := share > 0 && !s.Led
+		switch {
+		case onlyLocal && !s.Calls.onlyLocal:
+			changes = append(changes, Change{s.Name, s.Calls.Avoided(now)})
+		case s.Calls.onlyLocal && share == 0:
+			until := now
+			if was.isStale(now) {
+				until = was.last
+			}
+			over := was.at(until)
+			over.Share = 0
+			changes = append(changes, Change{s.Name, over})
+		}
+		s.Calls.onlyLocal = onlyLocal // if the cluster has taken over, its own decision reports that
+	}
+	l.anyEjected.Store(anyEjected)
+	return changes
+}
+
+// read returns the counts since the previous reading. Retries count as first attempts here, because
+// only the endpoints' shares matter.
+func (c *Calls) read(inFlight int) Endpoint {
+	ok, failed := c.ok.Load(), c.failed.Load()
+	d := ok - c.seenOK
+	e := Endpoint{
+		OK: float64(uint32(d)), Long: float64(d >> slowShift), Failed: float64(failed - c.seenFailed), Waiting: float64(inFlight),
+	}
+	e.Wanted = max(e.OK+e.Failed+float64(inFlight-c.inFlight), 0)
+	c.seenOK, c.seenFailed, c.inFlight = ok, failed, inFlight
+	return e
+}

@@ -1,0 +1,289 @@
+// Package outlier implements outlier detection and ejection. It finds endpoints that do much worse
+// than their siblings, such as one pod of many that refuses, hangs or barely works, and ejects
+// them: their first attempts go to the siblings instead. Siblings are endpoints that are equally
+// near. An endpoint that is merely slower is not ejected, but gets less traffic; see package
+// rebalance. The public API calls ejection avoidance.
+//
+// A Detector is pure. On each tick it takes the counts of a set of siblings, and returns for each
+// the share of its first attempts that should go to the others. The aggregators of a service run
+// one on the reports of all members, so that the whole fleet ejects a bad pod within half a second,
+// although each member has made only a few calls to it. Each member also runs one on its own calls
+// (see Local), which finds pods that only this member cannot reach, and works without a cluster.
+//
+// # Rules
+//
+//  1. An endpoint is ejected if its siblings show that the fault is its own: attempts pile up or
+//     fail there, and not at the others. High latency alone is no fault, as long as the endpoint
+//     can work off its backlog in two seconds.
+//  2. An ejected endpoint still gets one probe every two seconds, from all members together. When a
+//     few in a row are as good as the siblings' attempts, its traffic doubles, and so on until it
+//     is fully restored. A bad result takes it back to the start.
+//  3. The siblings get no more than their spare capacity. If their capacity is unknown, they first
+//     get a third more than their own traffic, or half more if one of three endpoints fails and the
+//     others are healthy. That grows for as long as their latency stays normal.
+//  4. No further endpoint is ejected while the siblings are overloaded, or if about half of the
+//     traffic is already redirected. That case is left to admission control; see package
+//     aggregator.
+//
+// # Rejected alternatives
+//
+//   - Comparing mean latencies: in a small sample, one expensive request dominates the mean. A
+//     healthy pod was ejected a fifth of the time.
+//   - Ejecting a slow endpoint: it still did half of its work, and without it the others were
+//     overloaded.
+//   - Weighting endpoints by latency: an endpoint that refuses at once is fast, and attracts calls.
+//   - Using the state of admission control as evidence: that needs timeouts to find a hung
+//     endpoint, and an endpoint that had refused stayed out for half a minute after its recovery.
+//   - Ejecting every bad endpoint: with half of ten pods refusing, the others broke down too.
+package outlier
+
+import (
+	"math"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/container"
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// Averaging periods.
+const (
+	minWindow      = time.Second      // shortest rolling window of outcomes
+	maxWindow      = 10 * time.Second // longest one, for endpoints with little traffic
+	windowOutcomes = 30.0             // outcomes that the rolling window should hold
+	ratePeriod     = 2 * time.Second  // for the rate of first attempts
+	inFlightPeriod = 10 * time.Second // for an endpoint's usual in-flight count
+
+	// sharePeriod is the period for an endpoint's share of the traffic. It is long, because
+	// a bad endpoint loses traffic even before it is ejected.
+	sharePeriod = 30 * time.Second
+)
+
+// Endpoint holds one endpoint's counts and state for one tick.
+type Endpoint struct {
+	Name       string
+	Wanted     float64 // first attempts that it received
+	Relief     float64 // share of its first attempts that went elsewhere; see package rebalance
+	OK, Failed float64 // attempts that ended
+	Slow       float64 // those of Failed that took long
+	Long       float64 // successes that took clearly longer than usual
+	Waiting    float64 // attempts in flight at the end of the tick
+	Capacity   float64 // requests per second; 0 if unknown
+	Dimmed     bool    // the cluster throttles it because it is overloaded
+	Strained   bool    // most successes took longer than they do when it is healthy
+}
+
+// Detector is the outlier detector for one set of siblings. The zero value is ready to use. It is
+// not safe for concurrent use.
+type Tier struct {
+	siblings container.SortedTable[*sibling]
+	now      time.Duration
+	ticked   bool
+	rate     float64 // first attempts per second at all siblings
+	headroom float64 // redirected traffic that the others may get, as a share of their own
+}
+
+// sibling is the detector's state for one endpoint.
+type sibling struct {
+	name           string
+	seen           bool        // it was listed in the current tick
+	share          float64     // its share of all first attempts if it is not ejected
+	recent         outcomes    // the rolling window
+	last           [2]outcomes // the last two ticks
+	failureStreak  float64     // failures since the last tick with a success
+	inFlight       float64     // attempts in flight
+	usualInFlight  float64     // mean attempts in flight over the last seconds before an ejection
+	pileUpTicks    int         // consecutive ticks with too many attempts in flight
+	toleratedTicks int         // how many of those are tolerated, since earlier pile-ups cleared by themselves
+	capacity       float64
+	throttled      bool
+	highLatency    bool
+
+	fault      model.Fault
+	admitted   float64       // share of its first attempts that it gets; 1 if it is not ejected
+	since      time.Duration // when admitted last changed
+	persistent bool          // the fault is known to be more than a brief pause
+	redirected model.Phi     // share of its first attempts that goes to the siblings
+}
+
+// Name returns the endpoint's name.
+func (s *sibling) Name() string { return s.name }
+
+type outcomes struct {
+	ok, slowOK, failed float64
+	fastFailed         float64 // failures that did not take long
+}
+
+func (o *outcomes) ended() float64 { return o.ok + o.failed }
+
+func (o *outcomes) failureRatio() float64 { return o.failed / max(o.ended(), 1) }
+
+func (o *outcomes) slowRatio() float64 { return o.slowOK / max(o.ok, 1) }
+
+// Step processes one tick, and forgets endpoints that are not listed. It returns the length of the
+// tick in seconds. If no time has passed, it returns 0 and changes nothing.
+func (d *Tier) Step(now time.Duration, endpoints []Endpoint) (dt float64) {
+	dt = (now - d.now).Seconds()
+	if !d.ticked {
+		dt = .25
+	}
+	if dt <= 0 {
+		return 0
+	}
+	d.ticked, d.now = true, now
+	d.record(endpoints, dt)
+	if d.siblings.Len() < 2 {
+		for _, s := range d.siblings.All() { // it may have been ejected before the others went away
+			s.admitted, s.redirected = 1, 0
+		}
+		return dt
+	}
+	base, o := d.baseline(), d.poolState()
+	for _, s := range d.siblings.All() {
+		// Discount long polls: they are no pile-up, and an endpoint that has just started has none.
+		s.inFlight = max(s.inFlight-max(s.usualInFlight-base.inFlight, 0), 0)
+		if s.admitted == 1 {
+			d.maybeEject(s, &base, &o)
+		} else {
+			d.evaluateProbes(s, &base)
+		}
+	}
+	d.redistribute(dt)
+	return dt
+}
+
+// Ejection returns the share of the endpoint's first attempts that should go to its siblings, and
+// the reason.
+func (d *Tier) Avoid(name string) (model.Phi, model.Fault) {
+	if s := d.siblings.Get(name); s != nil && s.redirected > 0 {
+		return s.redirected, s.fault
+	}
+	return 0, model.FaultNone
+}
+
+// Status is the detector's view of one endpoint.
+type Standing struct {
+	Share        float64 // its share of all first attempts if it is not ejected
+	Ejected      bool    // it has a fault, whether or not the others have capacity for its traffic
+	FastFailures float64 // fast failures in the last two ticks
+}
+
+// Status returns the status of an endpoint that was listed in the last Step.
+func (d *Tier) Standing(name string) Standing {
+	s := d.siblings.Get(name)
+	return Standing{s.share, s.admitted != 1, s.lastTwoTicks().fastFailed}
+}
+
+// Rate returns how many first attempts per second all siblings get.
+func (d *Tier) Rate() float64 { return d.rate }
+
+// record adds the counts of a tick that took dt seconds.
+func (d *Tier) record(endpoints []Endpoint, dt float64) {
+	for _, s := range d.siblings.All() {
+		s.seen = false
+	}
+	total := 0.
+	for i := range endpoints {
+		e := &endpoints[i]
+		s := d.siblings.Get(e.Name)
+		if s == nil {
+			s = d.add(e)
+		}
+		s.seen = true
+		total += e.Wanted
+	}
+	d.dropUnseen()
+	d.rate += (total/dt - d.rate) * (1 - math.Exp(-dt/ratePeriod.Seconds()))
+	ejected := d.ejectedShare()
+	for i := range endpoints {
+		e := &endpoints[i]
+		d.siblings.Get(e.Name).record(e, d.rate, dt)
+	}
+	d.updateShares(endpoints, dt, ejected)
+}
+
+// add adds an endpoint, with the average share of the first attempts.
+func (d *Tier) add(e *Endpoint) *sibling {
+	n := float64(d.siblings.Len() + 1)
+	for _, s := range d.siblings.All() {
+		s.share *= (n - 1) / n
+	}
+	s := &sibling{name: e.Name, admitted: 1, share: 1 / n, usualInFlight: e.Waiting, since: d.now}
+	d.siblings.Set(s)
+	return s
+}
+
+// dropUnseen forgets the endpoints that are gone, and divides their share among the others.
+func (d *Tier) dropUnseen() {
+	had, left := d.siblings.Len(), 0.
+	d.siblings.DropFunc(func(s *sibling) bool { return !s.seen })
+	if d.siblings.Len() == had {
+		return
+	}
+	for _, s := range d.siblings.All() {
+		left += s.share
+	}
+	for _, s := range d.siblings.All() {
+		s.share /= max(left, .001)
+	}
+}
+
+// record adds the endpoint's counts of one tick. rate is that of first attempts at all siblings.
+func (s *sibling) record(e *Endpoint, rate, dt float64) {
+	if s.admitted == 1 {
+		window := min(max(windowOutcomes/(s.share*rate+.001), minWindow.Seconds()), maxWindow.Seconds())
+		keep := math.Exp(-dt / window)
+		s.recent.ok *= keep
+		s.recent.failed *= keep
+		s.recent.slowOK *= keep
+		s.usualInFlight += (e.Waiting - s.usualInFlight) * (1 - math.Exp(-dt/inFlightPeriod.Seconds()))
+	}
+	s.last[0], s.last[1] = s.last[1], outcomes{e.OK, e.Long, e.Failed, e.Failed - e.Slow}
+	s.recent.ok += e.OK
+	s.recent.failed += e.Failed
+	s.recent.slowOK += e.Long
+	if s.failureStreak += e.Failed; e.OK > 0 {
+		s.failureStreak = 0
+	}
+	s.inFlight = e.Waiting
+	s.capacity, s.throttled, s.highLatency = e.Capacity, e.Dimmed, e.Strained
+}
+
+// updateShares updates each endpoint's share of the first attempts. Ejected endpoints keep theirs,
+// and the others divide the rest.
+func (d *Tier) updateShares(endpoints []Endpoint, dt, ejected float64) {
+	total := 0.
+	for i := range endpoints {
+		if s := d.siblings.Get(endpoints[i].Name); s.admitted == 1 {
+			total += endpoints[i].beforeRebalancing()
+		}
+	}
+	if total == 0 {
+		return
+	}
+	weight := (1 - math.Exp(-dt/sharePeriod.Seconds())) * min(total/(d.rate*dt+.001), 1)
+	for i := range endpoints {
+		if s := d.siblings.Get(endpoints[i].Name); s.admitted == 1 {
+			s.share += (endpoints[i].beforeRebalancing()/total*(1-ejected) - s.share) * weight
+		}
+	}
+}
+
+// beforeRebalancing returns how many first attempts the endpoint would have had without
+// rebalancing.
+func (e *Endpoint) beforeRebalancing() float64 { return e.Wanted / (1 - e.Relief) }
+
+// ejectedShare returns the share of all first attempts that belongs to ejected endpoints.
+func (d *Tier) ejectedShare() (sum float64) {
+	for _, s := range d.siblings.All() {
+		if s.admitted < 1 {
+			sum += s.share
+		}
+	}
+	return min(sum, 1)
+}
+
+// lastTwoTicks returns the outcomes of the last two ticks.
+func (s *sibling) lastTwoTicks() outcomes {
+	a, b := &s.last[0], &s.last[1]
+	return outcomes{a.ok + b.ok, a.slowOK + b.slowOK, a.failed + b.failed, a.fastFailed + b.fastFailed}
+}

@@ -1,0 +1,57 @@
+package balancer
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+const (
+	// probeEjectedShare is the ejected share from which an endpoint's remaining first
+	// attempts count as probes.
+	probeEjectedShare = model.PhiFull / 4 * 3
+
+	probeTimeoutFactor     = 10                    // probe timeout, as a multiple of the siblings' latency
+	minProbeTimeout        = 50 * time.Millisecond // shortest probe timeout
+	probeTimeoutAgeDivisor = 100                   // the timeout is at least the ejection's age divided by this
+)
+
+// ProbeTimeout returns the timeout for a probe of an ejected endpoint. It is well above what the
+// siblings need, but short enough that the caller barely notices if the endpoint still hangs. limit
+// is the timeout of other attempts, or 0 if there is none. The timeout grows with the age of the
+// ejection, so that an endpoint that is slower than its siblings, or has to warm up, can still
+// recover.
+func (t *Table) Patience(v View, endpoint int, limit time.Duration) time.Duration {
+	usual := time.Duration(0)
+	for _, i := range t.preferred {
+		if i != endpoint && v.Avoid(i) == 0 {
+			usual = max(usual, v.Latency(i))
+		}
+	}
+	if usual == 0 {
+		return limit
+	}
+	d := max(probeTimeoutFactor*usual, minProbeTimeout, v.AvoidedFor(endpoint)/probeTimeoutAgeDivisor)
+	if limit > 0 {
+		d = min(d, limit)
+	}
+	return d
+}
+
+// earlyProbeInterval is the shortest time between two early probes by a member. It limits the load
+// on dead endpoints, however many calls and endpoints there are.
+const earlyProbeInterval = 250 * time.Millisecond
+
+// EarlyProbeLimiter limits the rate of a member's early probes; see rule 5. It is safe for
+// concurrent use.
+type Resort struct{ last atomic.Int64 }
+
+// Begin sets the time from which the first early probe has to wait.
+func (r *Resort) Begin(now time.Duration) { r.last.Store(int64(now)) }
+
+// Due reports whether a call may be an early probe now. If so, it starts a new interval.
+func (r *Resort) Due(now time.Duration) bool {
+	last := r.last.Load()
+	return now-time.Duration(last) >= earlyProbeInterval && r.last.CompareAndSwap(last, int64(now))
+}
