@@ -1,20 +1,21 @@
-// Package priority says how much calls matter. When there is not room for all calls to an endpoint, those that matter most
-// go first:
+// Package priority assigns a criticality to calls, for load shedding. If an endpoint lacks the
+// capacity for all calls, the least critical ones are shed first:
 //
 //	ctx = priority.With(ctx, priority.Sheddable)
 //	resp, err := client.Do(req.WithContext(ctx))
 //
-// Classes say which calls go, and not how many. They work with everything that a failover.Group sends, and with any
-// breaker that has a cluster. Retries have less room than first attempts, whatever their class.
+// Classes decide which calls are admitted, and not how many. They apply to everything that a
+// failover.Group sends, and to any breaker that has a cluster. Retries may use less capacity than
+// first attempts, whatever their class.
 //
 // # Between services
 //
-// The class travels with the calls to endpoints that are marked as Internal. The servers take it over if they
-// use retryhttp.Handler or the interceptors of retrygrpc, and make their own calls with the request's context. A call
-// that is made for another one has at most its class: nothing that is done for a sheddable call can push others aside.
+// The class is propagated with calls to endpoints that are marked as Internal. A server adopts it
+// if it uses retryhttp.Handler or the interceptors of retrygrpc, and makes its own calls with the
+// request's context. A call that is made on behalf of a request has at most that request's class,
+// so work for a sheddable request cannot displace other calls.
 //
-// Nobody can give a request to somebody else's server the class CriticalPlus, unless that server trusts its
-// clients. See Trust.
+// A server ignores the class CriticalPlus unless it trusts its clients; see [Trust].
 package priority
 
 import (
@@ -26,19 +27,19 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/criticality/userhash"
 )
 
-// Class says how much a call matters. The zero Class is Critical.
+// Class is the criticality of a call. The zero Class is Critical.
 type Class = criticality.Class
 
 // The classes, the highest first.
 const (
-	CriticalPlus  = criticality.CriticalPlus  // what the business lives on, and a small part of all calls, such as a checkout
-	Critical      = criticality.Critical      // all that users wait for, and every call without a class
-	SheddablePlus = criticality.SheddablePlus // what can wait for minutes, such as a job that is tried again
-	Sheddable     = criticality.Sheddable     // what nobody misses, such as prefetching
+	CriticalPlus  = criticality.CriticalPlus  // the few calls that the business depends on, such as a checkout
+	Critical      = criticality.Critical      // calls that users wait for, and every call without a class
+	SheddablePlus = criticality.SheddablePlus // calls that can wait for minutes, such as a job that is retried
+	Sheddable     = criticality.Sheddable     // optional calls, such as prefetching
 )
 
-// With returns a context whose calls have a class. In the context of a request that has a class itself, calls get at
-// most that one.
+// With returns a context whose calls have the class c. In the context of a request that has a class
+// itself, calls get at most that one.
 func With(ctx context.Context, c Class) context.Context {
 	return attempts.WithPriority(ctx, func(p *attempts.Priority) { p.Class, p.Given = min(max(c, p.Most), Sheddable), true })
 }
@@ -46,14 +47,18 @@ func With(ctx context.Context, c Class) context.Context {
 // Of returns the class of the calls that are made with a context.
 func Of(ctx context.Context) Class { return attempts.Of(ctx).Priority.Class }
 
-// ForUser says for whom the calls of a context are made. While only a part of the calls of a class may go, all calls of a
-// user go, or none does: a page that needs ten calls is of no use if five of them are refused. Which users that are changes
-// every hour, and is the same in all processes with the same gossip key. user can be any text that is the same for all calls of a
-// user, and does not leave this process. Users may choose it: nobody can tell without the key which ones come first.
+// ForUser returns a context whose calls are made for the given user. While a class is partly shed,
+// either all calls of a user are admitted or none, because a page that needs ten calls is useless
+// if five are refused. The choice of users changes every hour, and is the same in all processes
+// with the same gossip key.
 //
-// Without ForUser, the calls that a server makes for the same request go or are refused together, if it uses
-// retryhttp.Handler or the interceptors of retrygrpc. In the context of a request for which a client that is
-// trusted with CriticalPlus has said this already, ForUser changes nothing.
+// user can be any text that is the same for all calls of a user. It does not leave this process. It
+// may be chosen by the user, because without the key it is impossible to tell which values are
+// favored.
+//
+// Without ForUser, the calls that a server makes for one request are admitted or refused together,
+// if it uses retryhttp.Handler or the interceptors of retrygrpc. ForUser has no effect in the
+// context of a request whose user was already set by a client that is trusted with CriticalPlus.
 func ForUser(ctx context.Context, user string) context.Context {
 	return attempts.WithPriority(ctx, func(p *attempts.Priority) {
 		if !p.Told {
@@ -62,15 +67,16 @@ func ForUser(ctx context.Context, user string) context.Context {
 	})
 }
 
-// Trust returns a context for a server whose clients may give their requests classes up to most. Without it they can
-// only lower them. Use it where only your own services get through, such as at a listener of their own:
+// Trust returns a context for a server whose clients may give their requests classes up to most.
+// Without it they can only lower the class. Use it where only your own services can connect, such
+// as on a separate listener:
 //
 //	server := &http.Server{
 //		Handler:     retryhttp.Handler(mux),
 //		BaseContext: func(net.Listener) context.Context { return priority.Trust(context.Background(), priority.CriticalPlus) },
 //	}
 //
-// With a most below Critical, requests without a class get that one.
+// If most is below Critical, requests without a class get the class most.
 func Trust(ctx context.Context, most Class) context.Context {
 	return attempts.WithPriority(ctx, func(p *attempts.Priority) { p.Trusted = min(max(most, CriticalPlus), Sheddable) })
 }

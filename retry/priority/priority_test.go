@@ -35,7 +35,8 @@ func TestWith(t *testing.T) {
 	}
 }
 
-// serve returns the class of the calls that a server makes for a request if it gives them the class own.
+// serve returns the class of the calls that a server makes for a request if it gives them the class
+// own.
 func serve(server context.Context, own priority.Class, told ...string) (got priority.Class) {
 	r := httptest.NewRequestWithContext(server, http.MethodGet, "/", nil)
 	r.Header[retryhttp.Priority] = told
@@ -45,7 +46,8 @@ func serve(server context.Context, own priority.Class, told ...string) (got prio
 	return got
 }
 
-// TestServers checks that calls made for a request have at most its class, and that clients cannot raise themselves.
+// TestServers checks that calls made for a request have at most its class, and that clients cannot
+// raise themselves.
 func TestServers(t *testing.T) {
 	outside := t.Context()
 	inside, partner := priority.Trust(outside, plus), priority.Trust(outside, job)
@@ -78,7 +80,8 @@ func TestServers(t *testing.T) {
 	}
 }
 
-// TestForUser checks that all calls for a user have the same turn, which clients can only tell if they are trusted.
+// TestForUser checks that all calls for a user have the same user hash, which only trusted clients
+// can set.
 func TestForUser(t *testing.T) {
 	ann, bob := attempts.Of(priority.ForUser(t.Context(), "ann")).Turn(), attempts.Of(priority.ForUser(t.Context(), "bob")).Turn()
 	if ann == 0 || ann == bob || attempts.Of(t.Context()).Turn() != 0 {

@@ -27,7 +27,7 @@ var (
 	dead    = status.Error(codes.Unavailable, "dead")
 )
 
-// tier is a server of the health service, which has a unary call and a stream. serve answers both.
+// tier is a server of the health service, which has a unary call and a stream. serve handles both.
 // The tier records how many earlier attempts each call was sent with.
 type tier struct {
 	grpc_health_v1.UnimplementedHealthServer

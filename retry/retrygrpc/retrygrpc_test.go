@@ -78,7 +78,7 @@ func TestServerReadsTheNumber(t *testing.T) {
 	}
 }
 
-func TestServerTellsTheClient(t *testing.T) {
+func TestServerDiscouragesTheClient(t *testing.T) {
 	for kind, try := range kinds {
 		for _, tc := range []struct {
 			name       string
@@ -106,8 +106,8 @@ func TestServerTellsTheClient(t *testing.T) {
 	}
 }
 
-// When a tier has no budget left for a retry, the tier above does not retry either, and tells the
-// one above it the same.
+// TestGivingUpIsPassedOn checks that if a service has no budget left for a retry, its caller does
+// not retry either, and passes that on to its own caller.
 func TestGivingUpIsPassedOn(t *testing.T) {
 	for kind, try := range kinds {
 		back := newTier(t, true, func(context.Context) error { return dead })
@@ -229,8 +229,9 @@ func TestEndOfAStream(t *testing.T) {
 	}
 }
 
-// A server whose own calls fail says that the fault lies below it, and its client's breaker lets the next call go.
-func TestServerTellsWhoseFaultItIs(t *testing.T) {
+// TestDownstreamFault checks that a server whose own calls fail attributes that to its dependency,
+// and that its client's breaker admits the next call.
+func TestDownstreamFault(t *testing.T) {
 	for kind, try := range kinds {
 		for _, tc := range []struct {
 			name  string
@@ -261,7 +262,8 @@ func TestServerTellsWhoseFaultItIs(t *testing.T) {
 	}
 }
 
-// A server ends a little before its client gives up, so that its answer still arrives.
+// TestServerEndsBeforeItsClient checks that a server's deadline is a little earlier than its
+// client's, so that its response still arrives.
 func TestServerEndsBeforeItsClient(t *testing.T) {
 	for _, left := range []time.Duration{time.Minute, 0} {
 		ctx := t.Context()

@@ -12,7 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-// TestBecause checks which answers say whose call failed.
+// TestBecause checks which responses carry a cause chain.
 func TestBecause(t *testing.T) {
 	down := func(context.Context) error { return errDown }
 	well := func(context.Context) error { return nil }

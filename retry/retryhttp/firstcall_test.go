@@ -15,9 +15,10 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-// TestFirstCalls checks that retries do not multiply while payments hangs, also for the first calls,
-// when little is known yet. A gateway that does not wait makes no retry at all. One that waits sends the
-// request again at the pace of its queue, and orders then retries only as far as its budget pays double.
+// TestFirstCalls checks that retries do not multiply while payments hangs, even for the first
+// calls, when little is known. A gateway without a wait queue makes no retry. One with a queue
+// resends the request at the queue's pace, and the orders service then retries only as far as its
+// budget pays the double price.
 func TestFirstCalls(t *testing.T) {
 	for range 50 {
 		synctest.Test(t, func(t *testing.T) { firstCalls(t, false) })

@@ -8,7 +8,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-// A connection that is taken over behind a middleware's writer belongs to the handler for as long as it likes.
+// TestHijackBehindAMiddleware checks that a connection that is hijacked through a middleware's
+// writer has no deadline.
 func TestHijackBehindAMiddleware(t *testing.T) {
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
 	r.Header.Set(retryhttp.Timeout, "950")

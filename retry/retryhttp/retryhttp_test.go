@@ -46,7 +46,7 @@ func TestHandlerReadsTheNumber(t *testing.T) {
 	}
 }
 
-func TestHandlerAnswers(t *testing.T) {
+func TestResponseHeaders(t *testing.T) {
 	for _, tc := range []struct {
 		status     int
 		discourage bool
@@ -84,8 +84,9 @@ func TestHandlerAnswers(t *testing.T) {
 	}
 }
 
-// If a call that the handler makes has no budget for a retry, the response says not to retry.
-func TestHandlerAnswersForItsCalls(t *testing.T) {
+// TestExhaustedBudgetDiscouragesTheClient checks that the response forbids a retry if a call of the
+// handler had no budget for one.
+func TestExhaustedBudgetDiscouragesTheClient(t *testing.T) {
 	budget := retry.NewBudget(retry.BudgetConfig{Burst: 1, Ratio: -1})
 	fail := func(w http.ResponseWriter, r *http.Request) {
 		p := retry.Policy{MaxAttempts: 2, BaseDelay: -1, Budget: budget}

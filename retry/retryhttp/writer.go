@@ -14,94 +14,99 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// writer adds the headers Retry, Fault and Because when the handler writes a status that needs them. A handler that
-// writes no status sends 200, which never needs them. The writer also notes when the answer begins.
+// writer adds the headers Retry, Fault and Because when the handler writes a status that needs
+// them. A handler that writes no status sends 200, which never does. The writer also records when
+// the response begins.
 type writer struct {
 	http.ResponseWriter
 	ctx      context.Context //nolint:containedctx // the request's; the writer lasts no longer
-	patience *patience       // of the client; nil if it has told none
+	deadline *clientDeadline // nil if the client has sent no timeout
 	internal bool            // the client may know the names of services
 }
 
 func (w *writer) WriteHeader(status int) {
 	if status >= 500 || status == http.StatusTooManyRequests {
-		w.fails(status)
+		w.setFailureHeaders(status)
 	}
-	if status >= 200 || status == http.StatusSwitchingProtocols { // all others only announce the answer
-		w.begins()
+	// Other 1xx statuses only precede the response.
+	if status >= 200 || status == http.StatusSwitchingProtocols {
+		w.beginResponse()
 	}
 	w.ResponseWriter.WriteHeader(status)
 }
 
-// fails tells the client why the request fails.
-func (w *writer) fails(status int) {
+// setFailureHeaders sets the headers that explain a failure to the client.
+func (w *writer) setFailureHeaders(status int) {
 	h := w.Header()
 	if retry.Discouraged(w.ctx) {
 		h.Set(Retry, httpheader.No)
 	}
-	lies, word := middleware.End(w.ctx, true)
-	if lies && status >= 500 {
+	downstream, chain := middleware.End(w.ctx, true)
+	if downstream && status >= 500 {
 		h.Set(Fault, httpheader.Below)
 		if attempts.Of(w.ctx).Request().Postponed() {
 			h.Add(Retry, httpheader.Later)
 		}
 	}
-	delete(h, Because)                                                              // a proxy may have copied it
-	if w.internal && word != "" && (word != causechain.Own || w.ctx.Err() == nil) { // a call may still be under way
-		h.Set(Because, word)
+	delete(h, Because) // a proxy may have copied it
+	// Once the context has ended, a downstream call may still be in flight, so the server does not
+	// claim the failure as its own.
+	if w.internal && chain != "" && (chain != causechain.Own || w.ctx.Err() == nil) {
+		h.Set(Because, chain)
 	}
 }
 
-// begins notes that the answer begins.
-func (w *writer) begins() {
-	if w.patience != nil {
-		w.patience.tell(w.ctx, w.Header())
-		w.patience.answers()
+// beginResponse records that the response begins.
+func (w *writer) beginResponse() {
+	if w.deadline != nil {
+		w.deadline.setWaited(w.ctx, w.Header())
+		w.deadline.stop()
 	}
 }
 
 func (w *writer) Write(b []byte) (int, error) {
-	w.begins()
+	w.beginResponse()
 	return w.ResponseWriter.Write(b)
 }
 
-// Unwrap returns what is behind the writer, for http.ResponseController.
-func (w *writer) Unwrap() http.ResponseWriter { return &behind{w.ResponseWriter, w.patience} }
+// Unwrap returns the underlying writer, for http.ResponseController.
+func (w *writer) Unwrap() http.ResponseWriter { return &unwrapped{w.ResponseWriter, w.deadline} }
 
-// behind notices when a connection is taken over although a middleware hides that the server's writer can do that.
-type behind struct {
+// unwrapped detects that a connection is hijacked through an http.ResponseController, which is
+// possible even if a middleware hides the http.Hijacker of the server's writer.
+type unwrapped struct {
 	http.ResponseWriter
-	patience *patience
+	deadline *clientDeadline
 }
 
-func (b *behind) Unwrap() http.ResponseWriter { return b.ResponseWriter }
+func (u *unwrapped) Unwrap() http.ResponseWriter { return u.ResponseWriter }
 
 // Hijack implements http.Hijacker.
-func (b *behind) Hijack() (net.Conn, *bufio.ReadWriter, error) {
-	b.patience.answers()
-	return http.NewResponseController(b.ResponseWriter).Hijack()
+func (u *unwrapped) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	u.deadline.stop()
+	return http.NewResponseController(u.ResponseWriter).Hijack()
 }
 
 // ReadFrom lets the server's writer send files its own way (sendfile), if it has one.
 func (w *writer) ReadFrom(r io.Reader) (int64, error) {
-	w.begins()
+	w.beginResponse()
 	return io.Copy(w.ResponseWriter, r)
 }
 
 func (w *writer) WriteString(s string) (int, error) {
-	w.begins()
+	w.beginResponse()
 	return io.WriteString(w.ResponseWriter, s)
 }
 
-// FlushError is what an http.ResponseController calls. Every writer has it, since the server's may be able to flush
-// although a middleware between them hides that.
+// FlushError is called by http.ResponseController. Every writer has it, because the server's writer
+// may be able to flush even if a middleware hides that.
 func (w *writer) FlushError() error {
-	w.begins()
+	w.beginResponse()
 	return http.NewResponseController(w.ResponseWriter).Flush()
 }
 
-// These writers add what only some servers can do. Handlers find out by type assertion, and some
-// tell HTTP/1.1 from HTTP/2 by it, so a writer must not have more methods than the server's.
+// These writers add the optional interfaces. Handlers detect them by type assertion, and some use
+// that to tell HTTP/1.1 from HTTP/2, so a writer must not have more methods than the server's.
 type (
 	flusher  struct{ writer }
 	hijacker struct {
@@ -118,33 +123,33 @@ type (
 	}
 )
 
-// hijack takes over a connection, which is then the handler's for as long as it likes.
+// hijack hands the connection to the handler, and lifts the deadline.
 type hijack struct {
 	inner    http.Hijacker
-	patience *patience
+	deadline *clientDeadline
 }
 
 func (h hijack) Hijack() (net.Conn, *bufio.ReadWriter, error) {
-	h.patience.answers()
+	h.deadline.stop()
 	return h.inner.Hijack()
 }
 
 func (w *flusher) Flush() { _ = w.FlushError() }
 
-func wrap(ctx context.Context, client *patience, w http.ResponseWriter, internal bool) http.ResponseWriter {
-	own := writer{w, ctx, client, internal}
+func wrap(ctx context.Context, deadline *clientDeadline, w http.ResponseWriter, internal bool) http.ResponseWriter {
+	own := writer{w, ctx, deadline, internal}
 	_, flushes := w.(http.Flusher)
 	h, hijacks := w.(http.Hijacker)
 	p, pushes := w.(http.Pusher)
 	switch {
 	case flushes && hijacks:
-		return &http1{flusher{own}, hijack{h, client}}
+		return &http1{flusher{own}, hijack{h, deadline}}
 	case flushes && pushes:
 		return &http2{flusher{own}, p}
 	case flushes:
 		return &flusher{own}
 	case hijacks:
-		return &hijacker{own, hijack{h, client}}
+		return &hijacker{own, hijack{h, deadline}}
 	}
-	return &writer{w, ctx, client, internal} // &own would allocate own in the other cases too
+	return &writer{w, ctx, deadline, internal} // &own would allocate own in the other cases too
 }

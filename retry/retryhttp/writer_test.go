@@ -40,9 +40,9 @@ func (b both) Header() http.Header         { return b.flushes.Header() }
 func (b both) Write(p []byte) (int, error) { return b.flushes.Write(p) }
 func (b both) WriteHeader(status int)      { b.flushes.WriteHeader(status) }
 
-// Handlers choose what to do by the interfaces that the writer has, so it must have exactly those of
-// the server's writer.
-func TestWriterIsWhatTheServersIs(t *testing.T) {
+// TestWriterHasTheServersInterfaces checks that the writer has exactly the optional interfaces of
+// the server's writer, because handlers act on them.
+func TestWriterHasTheServersInterfaces(t *testing.T) {
 	kinds := func(w http.ResponseWriter) string {
 		_, f := w.(http.Flusher)
 		_, h := w.(http.Hijacker)
@@ -118,7 +118,8 @@ func TestWriterCanBeHijacked(t *testing.T) {
 	}
 }
 
-// hiding is a middleware's writer from which only an http.ResponseController can get at the server's.
+// hiding is a middleware's writer from which only an http.ResponseController can get at the
+// server's.
 type hiding struct{ bare }
 
 func (h hiding) Unwrap() http.ResponseWriter { return h.ResponseWriter }

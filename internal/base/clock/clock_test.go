@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// TestNow checks that no time is near 0, which stands for never, in virtual time as well as in real time.
+// TestNow checks that no time is near 0, which stands for never, in virtual time as well as in real
+// time.
 func TestNow(t *testing.T) {
 	check := func(t *testing.T) {
 		if now := Now(); now < 365*24*time.Hour {
@@ -17,8 +18,9 @@ func TestNow(t *testing.T) {
 	synctest.Test(t, check)
 }
 
-// TestVirtualTimeRepeats: buckets and samples go by the reading. If that depended on when the process began, a test could pass a thousand
-// times in one process, and fail each time in the next.
+// TestVirtualTimeRepeats checks that virtual time reads the same in each run. Buckets and samples
+// depend on the reading, so otherwise a test could always pass in one process and always fail in
+// the next.
 func TestVirtualTimeRepeats(t *testing.T) {
 	if now := Now(); now < Real {
 		t.Errorf("real time reads %v, like virtual time", now)

@@ -17,8 +17,8 @@ type quantile struct {
 	samples  atomic.Uint32 // after the first, which sets the estimate
 }
 
-// pace determines the size of the steps: the estimate is divided by up or down.
-type pace struct{ up, down int64 }
+// stepSize holds the divisors of the estimate that give the size of a step up and down.
+type stepSize struct{ up, down int64 }
 
 // Warmup is how many samples it takes until an estimate is Warm. Steps are small from then on.
 const Warmup = 65
@@ -29,7 +29,7 @@ func (q *quantile) Warm() bool { return q.samples.Load() >= Warmup-1 }
 
 // add moves the estimate towards d. If several goroutines add samples at the same time,
 // some may be lost.
-func (q *quantile) add(d time.Duration, early, late pace) {
+func (q *quantile) add(d time.Duration, early, late stepSize) {
 	d = max(d, 1)
 	have := q.estimate.Load()
 	if have == 0 {
@@ -58,11 +58,11 @@ func (q *quantile) Value() time.Duration { return time.Duration(q.estimate.Load(
 type Median struct{ quantile }
 
 // Add moves the estimate towards d.
-func (m *Median) Add(d time.Duration) { m.add(d, pace{8, 8}, pace{64, 64}) }
+func (m *Median) Add(d time.Duration) { m.add(d, stepSize{8, 8}, stepSize{64, 64}) }
 
 // P95 estimates the 95th percentile. If a duration is known only to be at least d, and d is
 // not below the estimate, it may be added as d.
 type P95 struct{ quantile }
 
 // Add moves the estimate towards d.
-func (p *P95) Add(d time.Duration) { p.add(d, pace{4, 4 * 19}, pace{32, 32 * 19}) }
+func (p *P95) Add(d time.Duration) { p.add(d, stepSize{4, 4 * 19}, stepSize{32, 32 * 19}) }

@@ -1,13 +1,13 @@
-// Package syncutil provides a channel that tells a goroutine to look, however often it is told.
 package syncutil
 
-// Signal holds at most one signal until somebody receives it.
+// Signal is a channel that wakes a goroutine. It holds at most one notification until that is
+// received.
 type Signal chan struct{}
 
 // NewSignal returns an empty Signal.
 func NewSignal() Signal { return make(Signal, 1) }
 
-// Give leaves a signal, unless there is one already. It never blocks.
+// Notify sends a notification, unless one is pending. It never blocks.
 func (s Signal) Give() {
 	select {
 	case s <- struct{}{}:

@@ -1,4 +1,6 @@
-// Package textutil makes text of others safe to show in a log, on a terminal or in an error.
+// Package textutil cleans up text from outside the program. It makes untrusted text safe for logs,
+// terminals and errors, and trims what editors, shells and Kubernetes Secrets add to short values
+// such as tokens and addresses.
 package textutil
 
 import (
@@ -6,8 +8,8 @@ import (
 	"unicode"
 )
 
-// Printable returns a text in which a replacement character stands for all that cannot be seen. So it neither ends the line, nor steers a
-// terminal, nor turns the direction of what follows, as U+202E does.
+// Printable replaces every unprintable character in text with U+FFFD. The result cannot end a line,
+// control a terminal, or change the direction of the following text, as U+202E does.
 func Printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
@@ -17,5 +19,5 @@ func Printable(text string) string {
 	}, text)
 }
 
-// PrintableLine is Of for a text that may have several lines. It returns them as one.
+// PrintableLine is like Printable, but first joins the lines of text with spaces.
 func PrintableLine(text string) string { return Printable(strings.Join(strings.Fields(text), " ")) }

@@ -1,4 +1,3 @@
-// Package textutil removes what editors, shells and Secrets add to a short text, such as a token or the address of a seed.
 package textutil
 
 import (
@@ -7,16 +6,16 @@ import (
 	"unicode"
 )
 
-// mark is the byte-order mark.
-const mark = '\ufeff'
+// byteOrderMark is what some editors put at the start of a file.
+const byteOrderMark = '\ufeff'
 
 // TrimSpace returns the text without the white space and byte-order marks around it.
 func TrimSpace(text string) string {
-	return strings.TrimFunc(text, func(r rune) bool { return unicode.IsSpace(r) || r == mark })
+	return strings.TrimFunc(text, func(r rune) bool { return unicode.IsSpace(r) || r == byteOrderMark })
 }
 
-// TrimVariable returns the value of an environment variable without white space and quotes around it: some tools take those that a
-// file of variables has around a value for a part of it.
+// TrimVariable returns the value of an environment variable without surrounding white space and
+// quotes. Some tools keep the quotes of an env file as part of the value.
 func TrimVariable(value string) string {
 	value = TrimSpace(value)
 	for _, quote := range []string{`"`, "'"} {
@@ -27,15 +26,16 @@ func TrimVariable(value string) string {
 	return value
 }
 
-// SplitList returns the parts of a list of addresses, which commas or white space separate.
+// SplitList splits a list of addresses at commas and white space.
 func SplitList(list string) []string {
-	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == mark || unicode.IsSpace(r) })
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == byteOrderMark || unicode.IsSpace(r) })
 }
 
-// TrimKey returns the key in a file that may also have a byte-order mark or a line break at its end. These are part of the
-// key if it is valid only with them: the bytes of a key are random. If no part of the file is valid, Key returns all of it.
+// TrimKey returns the key in a file that may start with a byte-order mark or end with a line break.
+// Since the bytes of a key are random, these are kept if the key is valid with them. If no part of
+// the file is valid, TrimKey returns all of it.
 func TrimKey(file []byte, valid func(key []byte) bool) []byte {
-	for _, before := range []string{"", string(mark)} {
+	for _, before := range []string{"", string(byteOrderMark)} {
 		for _, after := range []string{"", "\n", "\r\n"} {
 			key, marked := bytes.CutPrefix(file, []byte(before))
 			key, ended := bytes.CutSuffix(key, []byte(after))

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestSpace(t *testing.T) {
+func TestTrimSpace(t *testing.T) {
 	for text, want := range map[string]string{"": "", "a b": "a b", "\ufeff a\r\n": "a", "\u00a0a\t\n\n": "a"} {
 		if got := TrimSpace(text); got != want {
 			t.Errorf("Space(%q) is %q, want %q", text, got, want)
@@ -13,7 +13,7 @@ func TestSpace(t *testing.T) {
 	}
 }
 
-func TestVariable(t *testing.T) {
+func TestTrimVariable(t *testing.T) {
 	for value, want := range map[string]string{
 		"": "", "shop\r\n": "shop", `"shop"`: "shop", " 'a b ' ": "a b", `"`: `"`, `""`: "", `"a'`: `"a'`, `a "b"`: `a "b"`,
 	} {
@@ -23,7 +23,7 @@ func TestVariable(t *testing.T) {
 	}
 }
 
-func TestList(t *testing.T) {
+func TestSplitList(t *testing.T) {
 	for list, want := range map[string]string{"": "", "a": "a", "a,b": "a|b", "a, b\r\n\tc,\n": "a|b|c"} {
 		if got := strings.Join(SplitList(list), "|"); got != want {
 			t.Errorf("List(%q) is %q, want %q", list, got, want)
@@ -31,8 +31,8 @@ func TestList(t *testing.T) {
 	}
 }
 
-// TestKey has keys of four bytes.
-func TestKey(t *testing.T) {
+// TestTrimKey uses keys of four bytes.
+func TestTrimKey(t *testing.T) {
 	for file, want := range map[string]string{
 		"abcd": "abcd", "abcd\n": "abcd", "abcd\r\n": "abcd", "abc\r\n": "abc\r", "abc\n": "abc\n",
 		"\ufeffabcd\n": "abcd", "\ufeffa": "\ufeffa", "abcd\n\n": "abcd\n\n", "": "",

@@ -17,7 +17,7 @@ type entry struct {
 
 func (e *entry) Name() string { return e.name }
 
-// TestTableIsAMapInOrder compares a Table with a map.
+// TestTableIsAMapInOrder compares a SortedTable with a map.
 func TestTableIsAMapInOrder(t *testing.T) {
 	names := rapid.SampledFrom([]string{"", "a", "ab", "b", "c", "d", "e", "f", "g", "h", "i", "j"})
 	rapid.Check(t, func(t *rapid.T) {
@@ -50,7 +50,8 @@ func TestTableIsAMapInOrder(t *testing.T) {
 	})
 }
 
-// TestHintsMayBeStale checks that Get finds what is there, and nothing else, while a large Table grows and shrinks.
+// TestHintsMayBeStale checks that Get finds exactly the stored values while a large table grows and
+// shrinks.
 func TestHintsMayBeStale(t *testing.T) {
 	var table SortedTable[*entry]
 	all := map[string]*entry{}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Span writes a duration as people say it.
+// Format formats a duration with one unit and little precision, such as "250 ms" or "3 min".
 func Span(d time.Duration) string {
 	switch {
 	case d > 0 && d < time.Millisecond:

@@ -1,4 +1,3 @@
-// Package syncutil has a map that every call reads, and that seldom changes.
 package syncutil
 
 import (
@@ -7,13 +6,14 @@ import (
 	"sync/atomic"
 )
 
-// CopyOnWriteMap is replaced with each change, so that readers take no lock. The zero Map is empty.
+// CopyOnWriteMap is a map for frequent reads and rare changes. Each change replaces the map, so
+// that readers take no lock. The zero value is empty.
 type CopyOnWriteMap[K comparable, V any] struct {
 	mu  sync.Mutex // serialises changes
 	all atomic.Pointer[map[K]V]
 }
 
-// All returns what the Map has. Do not change that.
+// All returns the current map. The caller must not change it.
 func (m *CopyOnWriteMap[K, V]) All() map[K]V {
 	if all := m.all.Load(); all != nil {
 		return *all
@@ -21,7 +21,7 @@ func (m *CopyOnWriteMap[K, V]) All() map[K]V {
 	return nil
 }
 
-// Change has a function change a copy, which then takes the place of what the Map has. One such function runs at a time.
+// Update calls change with a copy of the map, which then replaces it. One update runs at a time.
 func (m *CopyOnWriteMap[K, V]) Change(change func(map[K]V)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -11,9 +11,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-// TestSilentHandlers checks that a handler which returns without an answer once its context has ended does not
-// send 200, as net/http does for handlers that write nothing.
-func TestSilentHandlers(t *testing.T) {
+// TestHandlerWithoutResponse checks that a handler that returns without a response after its
+// context has ended does not send 200, which net/http would do.
+func TestHandlerWithoutResponse(t *testing.T) {
 	for name, tc := range map[string]struct {
 		handle http.HandlerFunc
 		want   int

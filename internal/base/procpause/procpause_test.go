@@ -15,7 +15,8 @@ import (
 
 const child = "AWAKE_CHILD"
 
-// TestMain is also the process that stands still. It says how much of its time was lost: as soon as it wakes, and later.
+// TestMain also acts as the process that is paused. It prints for how long it was paused, once on
+// resuming and once later.
 func TestMain(m *testing.M) {
 	if os.Getenv(child) == "" {
 		os.Exit(m.Run())
@@ -25,12 +26,12 @@ func TestMain(m *testing.M) {
 	_, _ = os.Stdout.WriteString("ready\n")
 	_, _ = os.Stdin.Read(make([]byte, 1)) // until somebody has written, which is while it stands still
 	first := Lost(clock.Now() - start)
-	time.Sleep(5 * every)
+	time.Sleep(5 * checkInterval)
 	then := Lost(clock.Now() - start)
 	_, _ = os.Stdout.WriteString(first.String() + " " + then.String() + "\n")
 }
 
-// TestStopped stops a process for a second, as while a machine is moved.
+// TestStopped stops a process for a second, as a live migration does.
 func TestStopped(t *testing.T) {
 	self, err := os.Executable()
 	if err != nil {
@@ -78,51 +79,51 @@ func TestStopped(t *testing.T) {
 	if err := errors.Join(err1, err2); err != nil {
 		t.Fatalf("it said %q: %v", said, err)
 	}
-	if first < stood-every-late || then < stood-every-late {
+	if first < stood-checkInterval-pauseThreshold || then < stood-checkInterval-pauseThreshold {
 		t.Errorf("of a pause of %v it knew of %v at once, and of %v later", stood, first, then)
 	}
 }
 
-// TestPauses goes through a day of a process: looks that are in time, a pause, its end, and a time without calls.
+// TestPauses runs a timeline: checks that are on time, a pause, its end, and a time without calls.
 func TestPauses(t *testing.T) {
-	var c watcher
+	var c detector
 	at := func(ms int) time.Duration { return clock.Real + time.Duration(ms)*time.Millisecond }
 	c.called.Store(int64(at(0)))
-	next := c.see(0, at(0))
+	next := c.observe(0, at(0))
 	for i := range 10 {
-		next = c.see(next, next+time.Duration(i)*time.Millisecond)
+		next = c.observe(next, next+time.Duration(i)*time.Millisecond)
 	}
-	if c.since(next) != 0 || c.lost(next, time.Second) != 0 {
+	if c.lastEnd(next) != 0 || c.pausedWithin(next, time.Second) != 0 {
 		t.Errorf("a pause without any: %v", c.pauses)
 	}
 	stood := next + 3*time.Second
 	check := func(when string) {
 		t.Helper()
 		for of, want := range map[time.Duration]time.Duration{time.Second: time.Second, 3500 * time.Millisecond: 3 * time.Second} {
-			if lost := c.lost(stood, of); lost != want {
+			if lost := c.pausedWithin(stood, of); lost != want {
 				t.Errorf("%s: of the last %v %v were lost, want %v", when, of, lost, want)
 			}
 		}
-		if c.since(stood) != stood {
-			t.Errorf("%s: awake since %v, want %v", when, c.since(stood), stood)
+		if c.lastEnd(stood) != stood {
+			t.Errorf("%s: awake since %v, want %v", when, c.lastEnd(stood), stood)
 		}
 	}
 	check("before it has looked")
 	old := next
-	next = c.see(next, stood)
+	next = c.observe(next, stood)
 	check("afterwards")
-	if c.see(old, stood) != 0 {
+	if c.observe(old, stood) != 0 {
 		t.Error("two look")
 	}
-	if lost := c.lost(stood+every, every); lost != 0 {
+	if lost := c.pausedWithin(stood+checkInterval, checkInterval); lost != 0 {
 		t.Errorf("%v were lost after it", lost)
 	}
-	if next = c.see(next, at(0)+rests+time.Second); next != 0 || c.since(at(0)+time.Hour) != at(0)+rests+time.Second {
+	if next = c.observe(next, at(0)+idleTimeout+time.Second); next != 0 || c.lastEnd(at(0)+time.Hour) != at(0)+idleTimeout+time.Second {
 		t.Errorf("it looks at %v, without a call", next)
 	}
 }
 
-// TestVirtualTime checks that a test's own time never stands still.
+// TestVirtualTime checks that no pause is detected in a test's virtual time.
 func TestVirtualTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := clock.Now()

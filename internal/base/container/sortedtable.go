@@ -1,4 +1,5 @@
-// Package container keeps values by their names.
+// Package container provides generic containers that save memory: a table sorted by name, and a
+// holder for values that are usually zero.
 package container
 
 import (
@@ -7,29 +8,29 @@ import (
 	"strings"
 )
 
-// Named is a value that can be in a Table. Its name must not change meanwhile.
+// Named is a value that can be stored in a SortedTable. Its name must not change while it is.
 type Named interface{ Name() string }
 
-// SortedTable holds values in the order of their names. It has no map, which would take several times the memory, and
-// would be slower for those who ask for all values in turn. The zero Table is empty. It is not safe for concurrent
-// use, not even by readers alone.
+// SortedTable holds values sorted by name. A map would take several times the memory, and would be
+// slower for callers that look up all values in order. The zero value is empty. It is not safe for
+// concurrent use, not even by readers only.
 type SortedTable[V Named] struct {
 	all  []V
-	last int // the place where Get has found a value last; mostly the next one is wanted, or the same again
+	last int // index of the last value found; the next lookup is usually for it or its successor
 
-	hints *hints // nil until Get has had to search among many
+	hints *hints // nil until Get has had to search a large table
 }
 
-// few is the number of values among which a search costs no more than a hash.
-const few = 8
+// maxUnhinted is the number of values up to which a binary search costs no more than a hash.
+const maxUnhinted = 8
 
-// hints has, by the hash of a name, the place where a search has found such a name last. That may be another name, or have
-// moved since, so changes of the Table need not care for it.
+// hints maps the hash of a name to the index at which such a name was last found. Get verifies each
+// hint, so changes of the table need not update them.
 type hints []uint16
 
-// hint returns the element for a name.
+// hint returns the entry of hints for a name.
 func (t *SortedTable[V]) hint(name string) *uint16 {
-	if t.hints == nil || len(*t.hints) < 4*len(t.all) { // with less room many names would share one
+	if t.hints == nil || len(*t.hints) < 4*len(t.all) { // in a smaller table many names would collide
 		t.hints = new(make(hints, 4<<bits.Len(uint(len(t.all)))))
 	}
 	hash := uint32(2166136261) // FNV-1a
@@ -39,7 +40,8 @@ func (t *SortedTable[V]) hint(name string) *uint16 {
 	return &(*t.hints)[int((hash^hash>>16)>>1)&(len(*t.hints)-1)]
 }
 
-// All returns all values. The caller must not change the slice, and may use it only until the Table changes.
+// All returns all values. The caller must not change the slice, and may use it only until the table
+// changes.
 func (t *SortedTable[V]) All() []V { return t.all }
 
 // Len returns the number of values.
@@ -54,7 +56,7 @@ func (t *SortedTable[V]) Get(name string) (v V) {
 		}
 	}
 	hint := new(uint16)
-	if len(t.all) > few {
+	if len(t.all) > maxUnhinted {
 		if hint = t.hint(name); int(*hint) < len(t.all) && t.all[*hint].Name() == name {
 			t.last = int(*hint)
 			return t.all[t.last]
@@ -88,5 +90,5 @@ func (t *SortedTable[V]) Drop(name string) {
 	}
 }
 
-// DropFunc removes the values of which gone says so.
+// DropFunc removes the values for which gone returns true.
 func (t *SortedTable[V]) DropFunc(gone func(V) bool) { t.all = slices.DeleteFunc(t.all, gone) }

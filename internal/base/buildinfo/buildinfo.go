@@ -1,4 +1,4 @@
-// Package buildinfo knows which release of this module a program was built with.
+// Package buildinfo reports which release of this module a program was built with.
 package buildinfo
 
 import (
@@ -8,8 +8,8 @@ import (
 
 const module = "github.com/murmuration-go/murmuration"
 
-// Version returns the version of this module in the running program, such as "v1.2.3", or "" if it was
-// built from a checkout: then nobody can tell what was in it.
+// Version returns the version of this module in the running program, such as "v1.2.3". It returns
+// "" for a build from a checkout, whose contents are unknown.
 var Version = sync.OnceValue(func() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {

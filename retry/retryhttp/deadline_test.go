@@ -16,8 +16,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-// within has fn serve a request whose client waits for as long as the values of the header Timeout say. allowed
-// is the limit that the request has anyway; 0 means none.
+// within has fn serve a request with the given values of the header Timeout. allowed is the limit
+// that the request has anyway; 0 means none.
 func within(t *testing.T, allowed time.Duration, fn func(w http.ResponseWriter, ctx context.Context), values ...string) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
@@ -33,7 +33,7 @@ func within(t *testing.T, allowed time.Duration, fn func(w http.ResponseWriter, 
 	})
 }
 
-func TestHandlerEndsWithThePatienceOfItsClient(t *testing.T) {
+func TestHandlerEndsAtTheClientTimeout(t *testing.T) {
 	const none = -1
 	for _, tc := range []struct {
 		values  []string
@@ -79,8 +79,8 @@ func TestHandlerEndsWithThePatienceOfItsClient(t *testing.T) {
 	}
 }
 
-// A client that reads an answer reads on, however long that takes.
-func TestAnswersMayTakeLonger(t *testing.T) {
+// TestResponsesMayTakeLonger checks that the deadline is lifted once the response has begun.
+func TestResponsesMayTakeLonger(t *testing.T) {
 	for name, tc := range map[string]struct {
 		begin func(http.ResponseWriter)
 		lifts bool
@@ -106,7 +106,8 @@ func TestAnswersMayTakeLonger(t *testing.T) {
 	}
 }
 
-// A client that goes away is told from one that has waited for long enough.
+// TestClientsThatGoAway checks that a client that disconnects is distinguished from one whose
+// timeout has expired.
 func TestClientsThatGoAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, leave := context.WithCancel(t.Context())
@@ -139,8 +140,9 @@ func TestDerivedContextsAreCheap(t *testing.T) {
 	})).ServeHTTP(httptest.NewRecorder(), r)
 }
 
-// A client keeps a part of its time for the way of the answer.
-func TestSetTellsTheTimeLeft(t *testing.T) {
+// TestSetSendsTheTimeLeft checks that a client reserves a part of its time for the response to
+// arrive.
+func TestSetSendsTheTimeLeft(t *testing.T) {
 	for left, want := range map[time.Duration]string{
 		0:                      "",
 		time.Second:            "950",
@@ -165,7 +167,8 @@ func TestSetTellsTheTimeLeft(t *testing.T) {
 	}
 }
 
-// No value fails a request that is answered at once, or gives it more time than it had.
+// FuzzTimeout checks that no value fails a request that gets an immediate response, or extends its
+// deadline.
 func FuzzTimeout(f *testing.F) {
 	for _, v := range []string{"", "0", "1", "950", "-1", "+5", "0x10", "1_000", "86400001", "18446744073709551617", "1e3", "2 ", "1,2", "\x00", "١"} {
 		f.Add(v)

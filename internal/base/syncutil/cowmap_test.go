@@ -7,8 +7,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/syncutil"
 )
 
-// TestChange checks that no change is lost, and that what a reader has stays as it is.
-func TestChange(t *testing.T) {
+// TestUpdate checks that no update is lost, and that a reader's map does not change.
+func TestUpdate(t *testing.T) {
 	var m syncutil.CopyOnWriteMap[string, int]
 	m.Change(func(all map[string]int) { all["n"] = 1 })
 	before := m.All()

@@ -1,0 +1,53 @@
+package procpause
+
+import (
+	"slices"
+	"sync"
+	"time"
+)
+
+// delays records scheduling delays of this process, for example from a lack of CPU. A call that was
+// due during such a delay appears slow, whichever endpoint it went to.
+type delays struct {
+	mu  sync.Mutex
+	all []delay // oldest first; each is longer than those after it
+}
+
+type delay struct{ at, by time.Duration }
+
+var processDelays delays
+
+const (
+	LongAgo  = 10 * time.Second      // how long a delay is remembered
+	minDelay = 10 * time.Millisecond // shorter delays are ignored
+)
+
+// RecordDelay records that an event in this process ran late by the given time.
+func Late(now, by time.Duration) {
+	if by >= minDelay {
+		processDelays.add(now, by)
+	}
+}
+
+func (d *delays) add(now, by time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.all = append(slices.DeleteFunc(d.all, func(x delay) bool { return x.by <= by || !x.counts(now, LongAgo) }), delay{now, by})
+}
+
+// LongestDelay returns the longest delay that was recorded within the given time, which must not
+// exceed DelayMemory.
+func HeldUp(now, within time.Duration) time.Duration { return processDelays.longest(now, within) }
+
+func (d *delays) longest(now, since time.Duration) time.Duration {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, x := range d.all {
+		if x.counts(now, since) {
+			return x.by
+		}
+	}
+	return 0
+}
+
+func (x delay) counts(now, since time.Duration) bool { return x.at <= now && now-x.at < since }
