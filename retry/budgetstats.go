@@ -69,7 +69,8 @@ func (b *Budget) Stats() BudgetStats {
 	tokens := b.Tokens() // also brings the budget up to date
 	k := b.budget.Books()
 	fleet, asked, short := b.budget.Figures(clock.Now())
-	if excess := k.Balance() - budget.Of(tokens); excess > 0 && b.budget.Pooled() { // the next tick lends it
+	// The next tick lends the excess.
+	if excess := k.Balance() - budget.Of(tokens); excess > 0 && b.budget.Pooled() {
 		k.Lent += excess
 	}
 	return BudgetStats{

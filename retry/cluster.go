@@ -50,11 +50,11 @@ type DecisionKind = coord.DecisionKind
 // The kinds of decision.
 const (
 	DecisionRetriesOff   DecisionKind = "retries_off"   // the call gets no retry
-	DecisionSharedPause  DecisionKind = "shared_pause"  // its retry waits for a pause that the server requested of other members
-	DecisionOutageWait   DecisionKind = "outage_wait"   // it backs off unsent, because the shared circuit breaker is open
+	DecisionSharedPause  DecisionKind = "shared_pause"  // its retry waits for a cluster-wide pause
+	DecisionOutageWait   DecisionKind = "outage_wait"   // it backs off unsent; the shared breaker is open
 	DecisionTokenGranted DecisionKind = "token_granted" // the fleet's budget pays for its retry
 	DecisionTokenDenied  DecisionKind = "token_denied"  // the fleet's budget has no token for its retry
-	DecisionEjected      DecisionKind = "ejected"       // it goes to another endpoint, because its own is ejected as an outlier
+	DecisionEjected      DecisionKind = "ejected"       // it is redirected from an ejected outlier
 )
 
 // notifyDecision calls the Decided hook for a decision about the endpoint.

@@ -64,7 +64,8 @@ func (c *Call) hedged(ctx context.Context, tail *quantile.P95, to func() Route, 
 	if r.exited {
 		runtime.Goexit()
 	}
-	if tail != nil && (err == nil || r.cancelledFirst && r.err == nil) { // a cancelled attempt would have taken even longer
+	// A cancelled attempt would have taken even longer.
+	if tail != nil && (err == nil || r.cancelledFirst && r.err == nil) {
 		tail.Add(r.took)
 	}
 	if r.sent {

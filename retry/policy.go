@@ -147,6 +147,6 @@ type Mode = coord.Mode
 // The retry modes, from the least to the most restrictive.
 const (
 	ModeAll   = coord.RetryAll   // all that the budget can pay for
-	ModeRatio = coord.RetryRatio // like ModeAll; earlier releases spent only their own tokens in this mode
+	ModeRatio = coord.RetryRatio // like ModeAll; earlier releases spent only their own tokens
 	ModeNone  = coord.RetryNone  // no retries
 )

@@ -67,7 +67,8 @@ func (c *Call) discourageCaller(t *attempts.Terms) {
 // they cannot help, and not for a reason that concerns only this call. before is how many attempts
 // the earlier hops had made.
 func (c *Call) retriesUseless(before int) bool {
-	timedOut := c.timedOutAttempt > 0 || errors.Is(c.last, context.DeadlineExceeded) // another replica of this service would wait as long
+	// After a timeout, another replica of this service would wait just as long.
+	timedOut := c.timedOutAttempt > 0 || errors.Is(c.last, context.DeadlineExceeded)
 	if timedOut && (c.Sent()+before > 1 || c.unresponsive) && (c.stop == nil || errors.Is(c.stop, context.DeadlineExceeded)) {
 		return true
 	}

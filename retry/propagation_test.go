@@ -298,7 +298,7 @@ func TestDiscourageReachesTheServer(t *testing.T) {
 		t.Error("another request is discouraged as well")
 	}
 
-	retry.Discourage(t.Context()) // nobody is being served
+	retry.Discourage(t.Context()) // no request is being served
 	_ = retry.Do(t.Context(), retry.Policy{BaseDelay: -1}, func(ctx context.Context) error {
 		retry.Discourage(ctx)
 		if retry.Discouraged(ctx) {

@@ -17,7 +17,7 @@ import (
 // known is a View whose results are set by a test, with one bit for each endpoint.
 type known struct {
 	off, alone, trouble, takes uint64
-	calls                      [MaxEndpoints]int // under way
+	calls                      [MaxEndpoints]int // in flight
 	failed                     uint64            // the endpoints that are not clean
 	openFor                    []time.Duration
 	lost                       uint64

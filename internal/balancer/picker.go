@@ -60,7 +60,7 @@ const (
 	Usual    Reason = iota
 	Diverted        // it spills over at once to another endpoint that has spare capacity
 	TakeOver        // it takes over one that did not reach its endpoint
-	InVain          // no endpoint accepts the retry any more; the refusal of this attempt gives the reason
+	InVain          // no endpoint accepts the retry any more; its refusal gives the reason
 	Trial           // it tests whether an ejected endpoint has recovered; see Table.ProbeTimeout
 )
 

@@ -12,9 +12,9 @@ const (
 	// attempts count as probes.
 	probeEjectedShare = model.PhiFull / 4 * 3
 
-	probeTimeoutFactor     = 10                    // probe timeout, as a multiple of the siblings' latency
+	probeTimeoutFactor     = 10                    // as a multiple of the siblings' latency
 	minProbeTimeout        = 50 * time.Millisecond // shortest probe timeout
-	probeTimeoutAgeDivisor = 100                   // the timeout is at least the ejection's age divided by this
+	probeTimeoutAgeDivisor = 100                   // at least the ejection's age divided by this
 )
 
 // ProbeTimeout returns the timeout for a probe of an ejected endpoint. It is well above what the

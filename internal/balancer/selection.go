@@ -13,7 +13,7 @@ type selection struct {
 	at          int    // the current endpoint
 	tried       uint64 // bit set of the endpoints that attempts were sent to
 	refusedBy   uint64 // bit set of the endpoints that have refused since the last attempt was sent
-	unreachedAt uint64 // bit of the endpoint that the previous attempt did not reach, if this one takes it over
+	unreachedAt uint64 // bit of the unreached endpoint whose attempt this one takes over
 	spilledOver bool   // startSpillover has been called
 }
 

@@ -12,7 +12,7 @@ import (
 // fleet is a View of endpoints with calls in flight.
 type fleet struct {
 	known
-	ends [][]float64 // when the calls under way at each endpoint end, the next one first
+	ends [][]float64 // when the calls in flight at each endpoint end, the next one first
 	now  float64
 }
 
@@ -112,7 +112,7 @@ func TestSlowEndpointGetsLess(t *testing.T) {
 func TestMoves(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
-		calls  int // under way at endpoint 1; endpoint 0 has 100
+		calls  int // in flight at endpoint 1; endpoint 0 has 100
 		weight float64
 		view   known
 		moves  bool

@@ -23,21 +23,21 @@ const (
 // Request describes a request that asks to be admitted.
 type Caller struct {
 	Patience time.Duration // how long the caller waits for a response
-	Chosen   bool          // the timeout comes from a client of this process, which is untrusted
+	Chosen   bool          // the timeout comes from an untrusted client
 	Unsaid   bool          // the program has not configured a timeout
 	Retry    bool
-	Queued   bool          // the request has asked before, so it does not add to the request rate
+	Queued   bool          // it has asked before, and is no new demand
 	Ahead    int           // number of waiting requests for which it must leave slots free
 	Part     float64       // share of the limit that it may use; 0 means all. It may exceed 1
 	Answered bool          // other processes currently get responses from the endpoint
-	Follows  bool          // the cluster decides on admission, as this process has too little traffic
+	Follows  bool          // low-traffic process: the cluster decides on admission
 	Fewer    bool          // the cluster's admit ratio is below 1
 	Strained bool          // the cluster sees slow responses, so spillover traffic backs off
 	Usual    float64       // usual requests per second of similar processes; 0 if unknown
-	Moved    bool          // traffic has moved here from other endpoints, and has not grown in total
-	Probe    bool          // the request is one of the cluster's probes, which the cluster paces
+	Moved    bool          // traffic has only moved here from other endpoints
+	Probe    bool          // it is a probe, which the cluster paces
 	Only     bool          // no other endpoint could take the request
-	Lenient  bool          // apply the limit only after a streak of timeouts, and during recovery
+	Lenient  bool          // limit only after a streak of timeouts, and in recovery
 	Fleet    int           // number of processes that call the endpoint; 0 if unknown
 	Chance   float64       // uniform in [0, 1)
 	Awake    time.Duration // when the last process pause ended
@@ -83,7 +83,8 @@ func (l *Window) acquire(now time.Duration, req Caller) (Sent, Refusal) {
 	}
 	l.timeout = max(req.Patience, l.timeout-(l.timeout-req.Patience)/timeoutSmoothingSamples)
 	l.fleetSize = cmp.Or(req.Fleet, defaultFleetSize)
-	if l.lastOnTarget == never || now-l.lastRequest > idleReset { // the old state may be hours out of date
+	// The old state may be hours out of date.
+	if l.lastOnTarget == never || now-l.lastRequest > idleReset {
 		l.missStreak, l.lastOnTarget, l.rate = 0, now, requestRate{}
 		l.resetLimit()
 	}
@@ -132,7 +133,8 @@ func (l *Window) Room(now time.Duration, req Caller) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.hasCapacity(now, req) || !req.Retry && !l.unresponsive && now-l.lastRequest > idleReset // Acquire would reset the limit
+	// After an idle period, Acquire would reset the limit.
+	return l.hasCapacity(now, req) || !req.Retry && !l.unresponsive && now-l.lastRequest > idleReset
 }
 
 // hasCapacity checks a request against its share of the limit, and spaces out the probes of an
@@ -149,7 +151,8 @@ func (l *Window) hasCapacity(now time.Duration, req Caller) bool {
 	if req.Retry && l.unresponsive {
 		return false
 	}
-	if l.unresponsive && limit >= 1 && now-l.lastSent >= maxProbeInterval { // the in-flight requests may all be lost
+	// The in-flight requests may all be lost.
+	if l.unresponsive && limit >= 1 && now-l.lastSent >= maxProbeInterval {
 		return true
 	}
 	switch {

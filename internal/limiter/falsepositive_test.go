@@ -59,7 +59,7 @@ func TestNoLimitWithoutQueueing(t *testing.T) {
 			for _, burst := range []int{1, 8} {
 				atFirst, later := refusedShare(takes, false, rate, burst)
 				most := .05
-				if name == "slow" && rate == 1000 { // hundreds of answers are late before a process knows that load is not why
+				if name == "slow" && rate == 1000 { // hundreds of responses are slow before the baseline has adapted
 					most = .5
 				}
 				if atFirst > most || later > .05 {

@@ -26,7 +26,7 @@ func TestIdle(t *testing.T) {
 	if n := run(time.Millisecond, true); n > 0 {
 		t.Errorf("%d calls were refused while all was well", n)
 	}
-	for range 200 { // nobody is answered
+	for range 200 { // the endpoint is unresponsive
 		now += 10 * time.Millisecond
 		s, _ := w.Enter(now, limiter.Caller{Patience: time.Second})
 		w.End(now+time.Second, s, limiter.Ending{Took: time.Second, Patience: time.Second})
@@ -44,7 +44,7 @@ func TestIdle(t *testing.T) {
 // elsewhere, has a limit like any other.
 func TestOnlyRetries(t *testing.T) {
 	w, now, sent := limiter.New(), time.Hour, 0
-	for range 6000 { // 100 a second, and nobody is answered
+	for range 6000 { // 100 a second, and the endpoint is unresponsive
 		now += 10 * time.Millisecond
 		if _, no := w.Enter(now, limiter.Caller{Patience: time.Second, Retry: true}); no == limiter.None {
 			sent++

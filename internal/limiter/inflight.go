@@ -9,7 +9,7 @@ const (
 	// healthy. The requests in between take the fast path.
 	trackingInterval = 100 * time.Microsecond
 
-	abandonFactor     = 2         // multiple of the caller timeout after which a request stops counting as in flight
+	abandonFactor     = 2         // caller timeouts after which a request stops counting
 	retainedRequests  = 256       // entries of the request queue that stay allocated when it is empty
 	maxPermitInFlight = 1<<16 - 1 // largest in-flight count that fits into a Permit
 )
@@ -71,7 +71,8 @@ func (l *Window) untracked() int {
 
 // track appends a request to the queue. n is the number of requests in flight, including this one.
 func (l *Window) track(now time.Duration, n int) Sent {
-	if live := len(l.queue) - l.head; len(l.queue) == cap(l.queue) && live <= l.head { // reclaim the space before head
+	// Reclaim the space before head.
+	if live := len(l.queue) - l.head; len(l.queue) == cap(l.queue) && live <= l.head {
 		if most := max(live, retainedRequests); cap(l.queue) > 8*most {
 			l.queue, l.head = append(make([]trackedRequest, 0, 2*most), l.queue[l.head:]...), 0
 		} else {

@@ -58,9 +58,9 @@ const (
 	// With a larger value, the queue is already too long when the limiter notices it.
 	targetFraction = 0.5
 
-	limitExpiry      = 30 * time.Second // the limit is lifted this long after the last response above the target
-	refusalMemory    = 2 * time.Second  // how long after a refusal the limiter counts as restricting requests
-	defaultFleetSize = 5                // number of processes assumed to call the endpoint if that is unknown
+	limitExpiry      = 30 * time.Second // after the last response above the target
+	refusalMemory    = 2 * time.Second  // how long a refusal shows in the admit ratio
+	defaultFleetSize = 5                // processes that call the endpoint, if unknown
 )
 
 // Limiter is the concurrency limiter of one endpoint. Create one with New. It is safe for
@@ -73,7 +73,7 @@ type Window struct {
 	healthy         atomic.Bool   // see Healthy
 	lastTracked     atomic.Int64  // when a request last took the slow path
 	fastPathTarget  atomic.Int64  // the target latency
-	untrackedCounts atomic.Uint64 // untracked requests: in flight in the lower 32 bits, and the total in the upper
+	untrackedCounts atomic.Uint64 // untracked requests: in flight (low 32 bits), total (high)
 
 	mu        sync.Mutex
 	limit     float64       // in requests; infinite if there is none. Below 1, requests are spaced out
@@ -83,19 +83,19 @@ type Window struct {
 	rate      requestRate
 
 	// In-flight requests; see inflight.go.
-	tracked       int              // tracked requests that have not ended, been overtaken or been abandoned
+	tracked       int              // tracked requests that still count as in flight
 	peak          float64          // recent peak of the in-flight count
 	queue         []trackedRequest // tracked requests in the order in which they were sent
 	head          int              // index in queue of the oldest request that still counts
 	headSequence  uint64           // sequence number of that request
-	scanSequence  uint64           // sequence number of the oldest request that may still meet the target
+	scanSequence  uint64           // sequence number of the oldest one not yet overdue
 	abandoned     int              // untracked requests that were abandoned; see dropAbandoned
 	healthChanged time.Duration    // when healthy last changed
 
 	// The baseline; see updateBaseline.
 	baseline         time.Duration // latency without load; 0 before the first response
 	soloLatency      time.Duration // latency of the last request that was alone in flight
-	baselineInFlight int           // in-flight count of the request that has just raised the baseline, or 0
+	baselineInFlight int           // in-flight count when the baseline was just raised, or 0
 
 	// Missed responses; see unresponsive.go.
 	missStreak     int  // missed responses since the last one within the target
@@ -119,7 +119,7 @@ type Window struct {
 	lastSpikeRefusal  time.Duration // a first attempt was refused as part of a spike
 
 	// Copied from the latest Request.
-	pauseEnd     time.Duration // end of the last process pause; waiting time is measured from then at most
+	pauseEnd     time.Duration // end of the last process pause; earlier waiting does not count
 	fleetSize    int
 	onlyEndpoint bool
 
@@ -203,14 +203,14 @@ func (l *Window) setLimit(limit float64) {
 type State struct {
 	Limit    float64       // the concurrency limit; 0 if there is none in effect
 	UnderWay int           // in-flight requests, excluding overtaken and abandoned ones
-	Through  float64       // share of recent first attempts that were admitted; 1 if none was refused
+	Through  float64       // share of recent first attempts that were admitted
 	Surge    float64       // the admit ratio if a traffic spike is being throttled; otherwise 0
 	Silent   bool          // several responses are missing, and none has met the target lately
-	Missed   int           // length of the current streak of missed responses, or else of the last one
-	Spare    bool          // extra requests may still use up stale connections; see harmlessMisses
+	Missed   int           // length of the current or last streak of missed responses
+	Spare    bool          // misses do not yet cut the limit; see harmlessMisses
 	NoRetry  bool          // retries are refused because the endpoint is unresponsive
 	Own      time.Duration // latency without load
-	Slow     bool          // the baseline exceeds half the caller timeout, leaving no time for a retry
+	Slow     bool          // the baseline exceeds half the timeout: no time to retry
 }
 
 // State returns a snapshot of the limiter. A nil Limiter has no limit.

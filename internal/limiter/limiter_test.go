@@ -15,8 +15,8 @@ const ms = time.Millisecond
 // second.
 type queue struct {
 	bears float64
-	takes time.Duration // what an answer takes besides
-	free  time.Duration // when it has answered what it has begun
+	takes time.Duration // latency without queueing
+	free  time.Duration // when its queue is empty
 }
 
 // respondsAt returns when a request gets its response. It never does while the endpoint's capacity
@@ -83,8 +83,8 @@ func TestTimelines(t *testing.T) {
 	type step struct {
 		lasts       time.Duration
 		rate, bears float64
-		ok          float64 // share of what can be answered that is, at least
-		least, most float64 // the limit in the end; 0: there is none that anybody notices
+		ok          float64 // minimum goodput, as a share of the capacity
+		least, most float64 // bounds of the final limit; 0 means none in effect
 	}
 	for _, tc := range []struct {
 		name  string
@@ -96,7 +96,7 @@ func TestTimelines(t *testing.T) {
 		}},
 		{"half of the capacity is lost", false, []step{
 			{20 * time.Second, 100, 1000, .99, 0, 0},
-			{30 * time.Second, 100, 50, .9, 20, 30}, // 25 calls are answered in half a second
+			{30 * time.Second, 100, 50, .9, 20, 30}, // 25 requests are served in half a second
 			{time.Minute, 100, 50, .95, 20, 30},
 			{30 * time.Second, 100, 1000, .95, 0, 0},
 		}},
@@ -218,7 +218,7 @@ func TestIsolatedMisses(t *testing.T) {
 	p.bears, p.takes = 1000, 5*ms
 	for range 1000 {
 		p.run(200*ms, 50, limiter.Caller{})
-		p.free = p.now // the endpoint has forgotten what it was about to answer
+		p.free = p.now // the endpoint has dropped its queue
 		if s, no := p.Enter(p.now, limiter.Caller{Patience: time.Second}); no == limiter.None {
 			p.open.add(ending{at: p.now + time.Second, took: time.Second, sent: s})
 		} else {

@@ -10,11 +10,11 @@ const (
 	negligibleBurstRPS = 25.0 // requests per second that such a process may reach briefly
 
 	spikeFactor         = 3                // multiple of the usual request rate that is a spike
-	spikeMarginRPS      = 10               // requests per second added to that threshold; fewer can be chance
-	rateWarmup          = 20 * time.Second // how long a process must have sent requests to know its usual rate
+	spikeMarginRPS      = 10               // requests per second added to that, to rule out chance
+	rateWarmup          = 20 * time.Second // time until a process knows its usual rate
 	rateAveragingPeriod = 5 * time.Minute  // time over which the usual rate is averaged
 	spikeThrottlePeriod = 30 * time.Second // how long after a slow response a spike is throttled
-	spikeRampPerSecond  = 1.05             // factor by which the admitted rate grows each second meanwhile
+	spikeRampPerSecond  = 1.05             // growth of the admitted rate meanwhile, as a factor
 )
 
 // requestRate measures the rate of first attempts, including refused ones, in intervals of about a

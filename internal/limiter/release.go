@@ -88,7 +88,8 @@ func (l *Window) End(now time.Duration, p Sent, r Ending) {
 		l.lastSlowFailure = now
 		l.checkUnresponsive(now, r.Answered)
 	case !r.OK: // a fast failure says nothing about a queue
-		if l.unresponsive && now-l.lastSlowFailure > queuedProbeBackoffAfter { // but the endpoint responds again, so allow retries
+		// However, it shows that the endpoint responds again, so retries may resume.
+		if l.unresponsive && now-l.lastSlowFailure > queuedProbeBackoffAfter {
 			l.lastOnTarget, l.missStreak, l.unresponsive = now, 0, false
 		}
 	case r.Took <= target:
@@ -139,7 +140,8 @@ func (l *Window) queueTooLong(n, busy int, latency, target time.Duration) bool {
 // one was sent, and busy are now. Any faster response lowers the baseline. Only a request that had
 // few or no others ahead of it can raise it.
 func (l *Window) updateBaseline(n, busy int, latency time.Duration) {
-	if l.baseline == 0 && l.timeout == coldStartTimeout { // replace the guess made before the first response
+	// Replace the guess made before the first response.
+	if l.baseline == 0 && l.timeout == coldStartTimeout {
 		l.timeout = l.estimator.assumedTimeout(latency)
 	}
 	alone, previous := busy == 1 && n == 1, l.soloLatency

@@ -10,7 +10,7 @@ const (
 	// defaultTimeout is the caller timeout assumed if none is configured. With a shorter one,
 	// inherently slow responses would exceed the target.
 	defaultTimeout       = 10 * time.Second
-	defaultTimeoutFactor = 4                // the assumed timeout is at least this multiple of the median latency
+	defaultTimeoutFactor = 4                // its minimum, as a multiple of the median latency
 	coldStartTimeout     = 30 * time.Second // the assumed timeout before the first response
 
 	// minInformativeWait is the shortest wait that counts as evidence of how long other callers

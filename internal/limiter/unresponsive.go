@@ -5,7 +5,7 @@ import (
 )
 
 const (
-	unresponsiveAfter = 5 // missed responses in a row that make an endpoint unresponsive; fewer can be chance
+	unresponsiveAfter = 5 // missed responses in a row; fewer can be chance
 	peerSuccessFactor = 4 // multiplies unresponsiveAfter while other processes get responses
 
 	// probeBackoffAfter is the time without a response after which probes are spaced out.
@@ -27,7 +27,7 @@ const (
 	// of requests that it is processing for all callers.
 	maxIdleUtilization = 0.8
 
-	maxBacklogSeconds  = 2.0 // seconds that an idle endpoint may need to work off missed requests one by one
+	maxBacklogSeconds  = 2.0 // time that an idle endpoint may need to work off missed requests
 	maxBacklogRequests = 500 // upper limit of that backlog, in requests
 )
 

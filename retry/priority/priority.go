@@ -32,9 +32,9 @@ type Class = criticality.Class
 
 // The classes, the highest first.
 const (
-	CriticalPlus  = criticality.CriticalPlus  // the few calls that the business depends on, such as a checkout
-	Critical      = criticality.Critical      // calls that users wait for, and every call without a class
-	SheddablePlus = criticality.SheddablePlus // calls that can wait for minutes, such as a job that is retried
+	CriticalPlus  = criticality.CriticalPlus  // a few vital calls, such as a checkout
+	Critical      = criticality.Critical      // calls that users wait for; the default
+	SheddablePlus = criticality.SheddablePlus // calls that can wait minutes, such as jobs
 	Sheddable     = criticality.Sheddable     // optional calls, such as prefetching
 )
 

@@ -10,7 +10,7 @@ import (
 // Limits on the share of all first attempts that belongs to ejected endpoints.
 const (
 	weakEvidenceShare = 0.2  // below this share, weaker evidence suffices for an ejection
-	maxEjectedShare   = 0.55 // the maximum; above 0.5 so that one of two endpoints can always be ejected
+	maxEjectedShare   = 0.55 // above 0.5, so that one of two endpoints can always be ejected
 )
 
 // Thresholds for an ejection.
@@ -20,11 +20,11 @@ const (
 	shortFailureMargin      = 0.25 // failure ratio above the siblings' median, over the last two ticks
 	minShortFailures        = 3.0  // minimum number of failures in the last two ticks
 	minConsecutiveFailures  = 3    // minimum number of consecutive failures
-	maxStreakProbability    = 2e-4 // highest probability of such a streak at the siblings' failure ratio
+	maxStreakProbability    = 2e-4 // most chance of such a streak at the siblings' ratio
 	maxBaselineFailureRatio = 0.25 // siblings' failure ratio above which no endpoint is an outlier
-	slowMargin              = 0.4  // share of slow successes, above the siblings', that makes an endpoint slow
-	maxInFlightPerSuccess   = 4    // in-flight attempts per success of the last two ticks that are a normal queue
-	maxToleratedTicks       = 8    // most ticks for which a pile-up is tolerated; see sibling.toleratedTicks
+	slowMargin              = 0.4  // share of slow successes above the siblings'
+	maxInFlightPerSuccess   = 4    // a normal queue, per success of the last two ticks
+	maxToleratedTicks       = 8    // most ticks for which a pile-up is tolerated
 )
 
 // baseline describes a typical sibling: the median failure ratio over the rolling window and over

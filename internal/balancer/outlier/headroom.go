@@ -8,8 +8,8 @@ import (
 
 // Headroom is how much redirected traffic the siblings get, as a share of their own traffic.
 const (
-	initialHeadroom        = 0.35 // initial headroom
-	maxInitialHeadroom     = 0.5  // the most for a first ejection among healthy siblings; one pod of three needs it
+	initialHeadroom        = 0.35 // at the first ejection
+	maxInitialHeadroom     = 0.5  // if all siblings are healthy; enough for one pod of three
 	headroomGrowth         = 0.05 // added each second
 	throttledHeadroomDecay = 0.5  // factor per second while a sibling is throttled
 	slowHeadroomDecay      = 0.85 // factor per second while half of the siblings have high latency

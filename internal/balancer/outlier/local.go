@@ -29,7 +29,7 @@ type Calls struct {
 	seenOK, seenFailed uint64
 	inFlight           int
 	ended              float64 // attempts that ended between the last two Steps
-	onlyLocal          bool    // at the last Step, this process had ejected the endpoint and the cluster had not
+	onlyLocal          bool    // at the last Step, ejected locally but not by the cluster
 }
 
 // ejection describes this process's ejection of an endpoint.

@@ -93,7 +93,7 @@ type sibling struct {
 	inFlight       float64     // attempts in flight
 	usualInFlight  float64     // mean attempts in flight over the last seconds before an ejection
 	pileUpTicks    int         // consecutive ticks with too many attempts in flight
-	toleratedTicks int         // how many of those are tolerated, since earlier pile-ups cleared by themselves
+	toleratedTicks int         // those tolerated, as earlier pile-ups cleared by themselves
 	capacity       float64
 	throttled      bool
 	highLatency    bool

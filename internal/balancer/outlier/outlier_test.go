@@ -16,7 +16,7 @@ import (
 
 const (
 	tick = 250 * time.Millisecond
-	long = .12 // seconds from which an answer took long
+	long = .12 // seconds above which a response is slow
 )
 
 // pod is an endpoint of a fleet.
@@ -25,7 +25,7 @@ type pod struct {
 	hangs   bool
 	latency float64 // default 20 ms
 	waiting float64
-	polls   float64 // long polls and the like, which are under way all the time
+	polls   float64 // long polls and the like, which are in flight all the time
 	serves  float64 // calls a second; the others wait in a queue. 0: any number
 	told    float64 // capacity
 	dimmed  bool

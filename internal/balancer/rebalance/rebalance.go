@@ -25,7 +25,7 @@ const (
 	minSpeed          = 1.0 / 20 // lowest speed, relative to the siblings
 	maxSpeed          = 3.0      // highest speed, relative to the siblings
 
-	longPollPeriod = 15 * time.Second // attempts that stay in flight this long are long polls or streams
+	longPollPeriod = 15 * time.Second // attempts that last this long are long polls or streams
 
 	// maxLongPollShare is the number of long polls, as a share of one second's calls, above which
 	// an endpoint's load cannot be measured.

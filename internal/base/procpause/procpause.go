@@ -13,7 +13,7 @@ import (
 
 const (
 	checkInterval  = 100 * time.Millisecond // how often a timer checks the clock while calls are made
-	pauseThreshold = 100 * time.Millisecond // timer delay that counts as a pause; load causes a few milliseconds
+	pauseThreshold = 100 * time.Millisecond // timer delay that is a pause; load causes a few ms
 	idleTimeout    = 10 * time.Second       // time without calls after which the checks stop
 	maxPauses      = 4                      // number of pauses that are remembered
 )

@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 	start := clock.Now()
 	Calling(start)
 	_, _ = os.Stdout.WriteString("ready\n")
-	_, _ = os.Stdin.Read(make([]byte, 1)) // until somebody has written, which is while it stands still
+	_, _ = os.Stdin.Read(make([]byte, 1)) // the test writes while this process is stopped
 	first := Lost(clock.Now() - start)
 	time.Sleep(5 * checkInterval)
 	then := Lost(clock.Now() - start)

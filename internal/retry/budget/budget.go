@@ -173,7 +173,8 @@ func (b *Account) SetRules(now time.Duration, r Rules) {
 	if r == old.given {
 		return
 	}
-	b.bucket.Refill(now, b.baseRate(now, b.shared.Mode()), b.limit()) // the old base rate applies until now
+	// The old base rate applies until now.
+	b.bucket.Refill(now, b.baseRate(now, b.shared.Mode()), b.limit())
 	rules := r.resolve(old.noCluster)
 	if old.limiter != nil && rules.limiter != nil {
 		rules.limiter = old.limiter // a new one would start full; withinRate adjusts the rate

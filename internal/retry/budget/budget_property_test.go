@@ -137,7 +137,7 @@ func TestBudgetBoundHoldsInEveryPeriod(t *testing.T) {
 					if a.Tokens(m.now) > 0 && service.Burns() > burns {
 						t.Fatalf("a verdict left %v tokens", a.Tokens(m.now))
 					}
-				} else { // alone or in company
+				} else { // standalone or in a cluster
 					members := rapid.SampledFrom([]int{1, width, width + 3}).Draw(t, "members")
 					service.SetLoad(m.now, rapid.Uint64Range(0, 50).Draw(t, "load"), members)
 				}

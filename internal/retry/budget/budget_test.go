@@ -108,7 +108,7 @@ func TestBudgetTimelines(t *testing.T) {
 			{0, take(all, unlucky, true), 9, 1},
 			{0, func(s *scene) { s.account.Refund(Token{}) }, 9, 1}, // a retry that cost nothing
 			{s, first(3, all), 9.3, 1},
-			{time.Hour, take(all, unlucky, true), 8.3, 2}, // no stipend
+			{time.Hour, take(all, unlucky, true), 8.3, 2}, // no base rate
 		}},
 		{name: "empty to start with, one at most", rules: Rules{Burst: -1}, steps: []step{
 			{0, take(all, 0, false), 0, 0},
@@ -198,7 +198,7 @@ func TestBudgetTimelines(t *testing.T) {
 			{0, advise(model.PhiFull, ratioOnly), 1, 1}, // does not empty
 			{s, first(1, ratioOnly), 1.1, 1},
 			{s, take(ratioOnly, unlucky, true), 1, 2},
-			{s + 50*ms, take(all, unlucky, true), .5, 3}, // the stipend goes on
+			{s + 50*ms, take(all, unlucky, true), .5, 3}, // the base rate continues
 		}},
 		{name: "emptied by a verdict", rules: Rules{Ratio: 1, Burst: 50, MaxMembers: 1}, cluster: true, steps: []step{
 			{0, take(all, unlucky, true), 49, 1},
@@ -209,7 +209,7 @@ func TestBudgetTimelines(t *testing.T) {
 			{120 * s, first(1, none), 0, 1},
 			{120 * s, advise(model.PhiFull, all), 0, 1},
 			{120 * s, first(3, all), 3, 1},
-			{121 * s, take(all, unlucky, true), 12, 2}, // the stipend since
+			{121 * s, take(all, unlucky, true), 12, 2}, // the base rate since then
 			{122 * s, advise(model.PhiFull/2, all), 0, 2},
 			{123 * s, take(all, unlucky, true), 9, 3},
 		}},
@@ -217,7 +217,7 @@ func TestBudgetTimelines(t *testing.T) {
 			{s, inTurn(advise(model.PhiFull, none), advise(model.PhiFull, all), first(1, all)), 1, 0},
 			{2 * s, inTurn(advise(model.PhiFull, none), advise(model.PhiFull, all), take(all, unlucky, false)), 0, 0},
 			{3 * s, inTurn(advise(model.PhiFull, none), advise(model.PhiFull, all), first(3, none)), 0, 0},
-			{4 * s, take(all, unlucky, true), 9, 1}, // the stipend of a second
+			{4 * s, take(all, unlucky, true), 9, 1}, // one second of the base rate
 		}},
 		{name: "a verdict forgives no debt", rules: Rules{Burst: -1}, cluster: true, steps: []step{
 			{0, first(5, all), .5, 0},

@@ -29,7 +29,7 @@ func TestEarnedTokens(t *testing.T) {
 		{"nothing beyond the ratio", Rules{MaxRatio: -1}, DefaultRatio, 0},
 	} {
 		earned := func(a *Account, by func()) float64 {
-			for range 100 { // room for what comes
+			for range 100 { // make space in the bucket
 				a.Repeated(0, coord.RetryAll)
 			}
 			before := a.Books().Earned

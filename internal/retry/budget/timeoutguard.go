@@ -6,9 +6,9 @@ import (
 )
 
 const (
-	suppressThreshold = 12               // repeated timeouts, net of successes, at which retries are suppressed
+	suppressThreshold = 12               // repeated timeouts, net of successes, that trigger it
 	successWeight     = 5                // repeated timeouts that one successful retry offsets
-	probeFraction     = 1. / 16          // share of suppressed retries that are still sent, to detect recovery
+	probeFraction     = 1.0 / 16         // share of retries still sent, to detect recovery
 	suppressFor       = 30 * time.Second // how long after the last repeated timeout suppression lasts
 )
 
