@@ -131,6 +131,7 @@ func (i *interceptor) stream(ctx context.Context, desc *grpc.StreamDesc, cc *grp
 	i.checkEndpoints()
 	open := func(o *opened, _ failover.Endpoint, opts []grpc.CallOption) (grpc.ClientStream, error) {
 		o.use(cc)
+		o.exposeTimeout()
 		return next(o, desc, cc, method, opts...)
 	}
 	call := i.options.newCall(ctx, i.group, method, opts)

@@ -79,11 +79,12 @@ type attempt struct {
 	trace  *connTrace      // what the base has reported about its connections
 	quotas *quotaContext   // nil unless the base has quotas
 
-	endpoint string
-	conns    *conns            // of all endpoints with the same Host
-	trust    *trust            // in connections to the endpoint
-	via      http.RoundTripper // sends the attempt: the base or a copy of it
-	full     bool              // the server has refused the request, which can be sent again; see askedOne
+	endpoint  string
+	conns     *conns            // of all endpoints with the same Host
+	trust     *trust            // in connections to the endpoint
+	via       http.RoundTripper // sends the attempt: the base or a copy of it
+	full      bool              // the server has refused the request, which can be sent again; see askedOne
+	retryable bool              // the response allows another attempt
 }
 
 // send sends the request through the group.
@@ -159,8 +160,12 @@ func (x *exchange) try(loop context.Context, e *failover.Endpoint, asked int) (_
 	}
 	life := begin(x.req.Context(), loop)
 	defer life.EndUnlessKept()
+	ctx := life.Context()
+	if life.Cut() != nil && x.t.mayBeInstrumented() && !x.t.untraced() {
+		ctx = &timeoutContext{Context: ctx, loop: loop}
+	}
 	var out *http.Request
-	out, a.trace = r.copied(&life, x.req, to, a.conns, x.t.untraced())
+	out, a.trace = r.copied(ctx, life.Cut(), x.req, to, a.conns, x.t.untraced())
 	if a.trace != nil && a.conns.plain == nil && e.URL != "" {
 		a.trace.at = at
 	}
@@ -214,6 +219,9 @@ func (x *exchange) try(loop context.Context, e *failover.Endpoint, asked int) (_
 		a.quotas.free()
 	} else if resp.Body != http.NoBody && x.group.HasQuotas() {
 		r.body.cancel = limits.Keep(loop)
+	}
+	if a.retryable {
+		resp = a.prefetch(resp)
 	}
 	x.keep(resp, &r.body, &life, e.Name)
 	return resp, false, err

@@ -1,10 +1,9 @@
 package failoverhttp
 
 import (
+	"context"
 	"net/http"
 	"net/url"
-
-	"github.com/murmuration-go/murmuration/failover/internal/lifetime"
 )
 
 // request holds the request that an attempt sends and the body of its response, so that both need
@@ -24,11 +23,10 @@ func (x *exchange) newRequest() *request {
 
 // copied returns a shallow copy of a request to a URL with the context of an attempt, and the connTrace
 // that watches its connections. The connTrace is nil if untraced says that the base does not report them.
-func (r *request) copied(life *lifetime.Life, from *http.Request, to *url.URL, conns *conns, untraced bool) (*http.Request, *connTrace) {
-	ctx := life.Context()
+func (r *request) copied(ctx context.Context, cut context.CancelFunc, from *http.Request, to *url.URL, conns *conns, untraced bool) (*http.Request, *connTrace) {
 	switch {
 	case !untraced:
-		s := &connTrace{Context: ctx, cut: life.Cut(), conns: conns, secure: to.Scheme == "https"}
+		s := &connTrace{Context: ctx, cut: cut, conns: conns, secure: to.Scheme == "https"}
 		r.Request = *from.WithContext(s)
 		return &r.Request, s
 	case same(ctx, from.Context()):

@@ -1,0 +1,123 @@
+package failoverhttp
+
+import (
+	"bytes"
+	"io"
+	"maps"
+	"math"
+	"net/http"
+	"sync"
+	"time"
+)
+
+const (
+	// prefetchWait is how long an attempt waits for the prefetch of a body of known length. The body
+	// of an error usually arrives with the headers, so the wait normally takes microseconds.
+	prefetchWait = 5 * time.Millisecond
+
+	prefetchChunkBytes = 4 << 10 // size of one read
+)
+
+// prefetch starts to buffer the body of a response that may be retried, and returns the response
+// to use from now on.
+//
+// Instrumentation such as otelhttp ends its client span when the body ends. The response cannot be
+// discarded yet, because the caller gets it if no retry follows. Without the prefetch, the span
+// would therefore include the backoff. A bare *http.Transport has no such span.
+func (a *attempt) prefetch(resp *http.Response) *http.Response {
+	limit := min(orDefault(a.t.DrainBytes, defaultDrainBytes), math.MaxInt64-1)
+	if !a.t.mayBeInstrumented() || resp.Body == http.NoBody || resp.ContentLength > limit ||
+		limit == 0 || a.t.DrainTimeout < 0 {
+		return resp
+	}
+	// net/http writes the trailer when a read reaches the end of the body. The caller may be looking
+	// at the response at that time, so it gets a copy.
+	copied := *resp
+	copied.Trailer = resp.Trailer.Clone()
+	b := &prefetchedBody{source: resp, trailer: &copied.Trailer, filling: true}
+	b.changed.L = &b.mu
+	copied.Body = b
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		b.fill(limit + 1) // The extra byte finds the end of a body that is exactly at the limit.
+	}()
+	if copied.ContentLength >= 0 {
+		await(done, prefetchWait)
+	}
+	return &copied
+}
+
+// mayBeInstrumented reports whether the base is anything other than a bare *http.Transport.
+func (t *Transport) mayBeInstrumented() bool { return t.wraps || t.conns.plain == nil }
+
+// prefetchedBody is a response body whose beginning is buffered in the background. Read returns
+// data as it arrives, and continues with the source after the buffered part, so nothing is lost.
+type prefetchedBody struct {
+	source  *http.Response
+	trailer *http.Header // receives the source's trailer when Read reaches the end
+
+	mu      sync.Mutex
+	changed sync.Cond // signals changes to the fields below
+	buf     bytes.Buffer
+	err     error // the error that ended fill, or nil if fill reached its limit
+	filling bool
+	closed  bool
+}
+
+// fill buffers up to limit bytes.
+func (b *prefetchedBody) fill(limit int64) {
+	chunk := make([]byte, prefetchChunkBytes)
+	for more := true; more; {
+		n, err := b.source.Body.Read(chunk[:min(limit, prefetchChunkBytes)])
+		limit -= int64(n)
+		b.mu.Lock()
+		b.buf.Write(chunk[:n])
+		more = err == nil && limit > 0 && !b.closed
+		b.err, b.filling = err, more
+		b.changed.Broadcast()
+		b.mu.Unlock()
+	}
+}
+
+func (b *prefetchedBody) Read(p []byte) (int, error) {
+	n, buffered, err := b.readBuffered(p)
+	if !buffered {
+		n, err = b.source.Body.Read(p)
+	}
+	switch {
+	case err != io.EOF:
+	case *b.trailer == nil:
+		*b.trailer = b.source.Trailer
+	default:
+		maps.Copy(*b.trailer, b.source.Trailer)
+	}
+	return n, err
+}
+
+// readBuffered returns buffered data or the source's error. buffered is false if the rest of the
+// body must be read from the source.
+func (b *prefetchedBody) readBuffered(p []byte) (n int, buffered bool, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for b.buf.Len() == 0 && b.filling && !b.closed {
+		b.changed.Wait()
+	}
+	switch {
+	case b.closed:
+		return 0, true, http.ErrBodyReadAfterClose
+	case b.buf.Len() > 0:
+		n, err = b.buf.Read(p)
+		return n, true, err
+	}
+	return 0, b.err != nil, b.err
+}
+
+// Close closes the source, which interrupts a read by fill.
+func (b *prefetchedBody) Close() error {
+	b.mu.Lock()
+	b.closed = true
+	b.changed.Broadcast()
+	b.mu.Unlock()
+	return b.source.Body.Close()
+}
