@@ -8,8 +8,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// TestOpenStreamCounts checks that a stream counts as a call under way after its first answer too: until
-// it ends, other calls go to the other endpoint.
+// TestOpenStreamCounts checks that a stream still counts as an in-flight request after its first
+// response, so that other calls go to the other endpoint until it ends.
 func TestOpenStreamCounts(t *testing.T) {
 	one, two := newServer(t, nil), newServer(t, nil)
 	s := newSetup(t, failover.Config{}, nil, one.addr, two.addr)

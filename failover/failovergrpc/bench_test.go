@@ -15,13 +15,13 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// stubbed answers every call at once, so that a benchmark measures only what is above it.
+// stubbed responds to every call at once, so that a benchmark measures only the layers above it.
 var stubbed = grpc.WithUnaryInterceptor(func(context.Context, string, any, any, *grpc.ClientConn, grpc.UnaryInvoker, ...grpc.CallOption) error {
 	return nil
 })
 
-// BenchmarkHealthy measures what a Conn adds to the cost of a call. The connection does nothing here,
-// so compare the results with "base". BenchmarkServer shows the share of a real call.
+// BenchmarkHealthy measures what a Conn adds to the cost of a call. The connection does nothing
+// here, so compare the results with "base". BenchmarkServer shows the share of a real call.
 func BenchmarkHealthy(b *testing.B) {
 	timed := failover.Config{Retry: retry.Policy{AttemptTimeout: time.Second}}
 	marked := metadata.AppendToOutgoingContext(context.Background(), "authorization", "secret")

@@ -22,8 +22,8 @@ import (
 )
 
 // This test makes calls and streams while servers die, come back and change their names, and then
-// closes everything. Only requests that may be repeated arrive twice, no stream that has begun moves
-// to another server, and no goroutine is left behind (see TestMain).
+// closes everything. Only requests that may be repeated arrive twice, no stream that has begun
+// moves to another server, and no goroutine is left behind (see TestMain).
 func TestEverythingAtOnce(t *testing.T) {
 	seen := newRegister()
 	start := func() *server {
@@ -91,7 +91,7 @@ func TestEverythingAtOnce(t *testing.T) {
 	}
 }
 
-// register counts how often each request arrives; every one has one message.
+// register counts how often each request arrives. Every request has one message.
 type register struct {
 	mu   sync.Mutex
 	seen map[string]int

@@ -13,8 +13,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 )
 
-// TestClassThroughTiers checks that the class of a call arrives at the last of three servers, and that nobody outside can
-// raise it.
+// TestClassThroughTiers checks that the criticality of a call reaches the last of three servers,
+// and that an external client cannot raise it.
 func TestClassThroughTiers(t *testing.T) {
 	inside := func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, h grpc.UnaryHandler) (any, error) {
 		return h(priority.Trust(ctx, priority.CriticalPlus), req)

@@ -89,7 +89,8 @@ func (c conns) want(t *testing.T, all ...string) {
 	}
 }
 
-// A connection is kept if its endpoint stays, and is otherwise closed when the calls on it have ended.
+// A connection is kept if its endpoint stays, and is otherwise closed when the calls on it have
+// ended.
 func TestUpdate(t *testing.T) {
 	a, b := newServer(t, nil), newServer(t, nil)
 	c := make(conns, 16)
@@ -240,8 +241,8 @@ func TestCloseBetweenAttempts(t *testing.T) {
 	}
 }
 
-// refuser is a server that refuses to look at the first stream of a connection, and
-// answers NOT_FOUND to the others once it has their request.
+// refuser is a server that refuses the first stream of a connection unprocessed, and returns
+// NOT_FOUND for the others once it has their request.
 func refuser(t *testing.T) (addr string) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -279,7 +280,8 @@ func refuse(c net.Conn) {
 			refused = h.StreamID
 			_ = f.WriteRSTStream(refused, http2.ErrCodeRefusedStream)
 		}
-		// To a unary call that is answered before its request is sent, gRPC does not tell the status.
+		// To a unary call that is answered before its request is sent, gRPC does not tell the
+		// status.
 		request, ok := frame.(*http2.DataFrame)
 		if !ok || !request.StreamEnded() || request.StreamID == refused {
 			continue
@@ -293,7 +295,8 @@ func refuse(c net.Conn) {
 	}
 }
 
-// Transparent retries of gRPC are counted in Stats. They are not attempts, and no evidence.
+// TestTransparentRetries checks that gRPC's transparent retries are counted in Stats, but neither
+// as attempts nor against the endpoint.
 func TestTransparentRetries(t *testing.T) {
 	s := newSetup(t, failover.Config{}, nil, refuser(t))
 	tokens := s.group.Explain().BudgetTokens

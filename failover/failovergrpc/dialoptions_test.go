@@ -35,7 +35,7 @@ type memoryNetwork struct {
 	arrivals []string // for each request, the server's name and the values of the metadata "via"
 }
 
-// newMemoryNetwork starts servers that answer the nth request on the network with act.
+// newMemoryNetwork starts servers that handle the nth request on the network with act.
 func newMemoryNetwork(t *testing.T, act func(context.Context, int) error, names ...string) *memoryNetwork {
 	n := &memoryNetwork{listeners: map[string]*bufconn.Listener{}}
 	for _, name := range names {

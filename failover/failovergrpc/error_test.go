@@ -19,8 +19,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// A call that ended before its deadline is not a timeout, even if there was no time left for another
-// attempt.
+// A call that ended before its deadline is not a timeout, even if there was no time left for
+// another attempt.
 func TestNoTimeIsNoTimeout(t *testing.T) {
 	a := newServer(t, pushes(codes.ResourceExhausted, "9000"))
 	s := newSetup(t, failover.Config{}, nil, a.addr)
@@ -37,9 +37,9 @@ func TestNoTimeIsNoTimeout(t *testing.T) {
 	}
 }
 
-// The status says no more than gRPC's own would, because a server may pass it on to its client. The
-// error behind it has the details.
-func TestStatusTellsNoCause(t *testing.T) {
+// TestStatusRevealsNoCause checks that the status reveals no more than gRPC's own would, because a
+// server may forward it to its client. The wrapped error has the details.
+func TestStatusRevealsNoCause(t *testing.T) {
 	a := newServer(t, hold)
 	s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: 50 * time.Millisecond}}, nil, a.addr)
 	_, err := s.client.EmptyCall(bounded(t), &testpb.Empty{})
@@ -66,7 +66,8 @@ func TestStatusTellsNoCause(t *testing.T) {
 	}
 }
 
-// TestTextHasTheCode: the text of an error has the code where gRPC puts it, even if gRPC knows nothing of the error.
+// TestTextHasTheCode checks that the text of an error has the code in gRPC's format, even if the
+// error does not come from gRPC.
 func TestTextHasTheCode(t *testing.T) {
 	a := newServer(t, hold)
 	s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: 50 * time.Millisecond}, Breaker: breaker.Config{ConsecutiveFailures: 1, OpenTimeout: time.Hour}}, nil, a.addr)
@@ -83,8 +84,9 @@ func TestTextHasTheCode(t *testing.T) {
 	}
 }
 
-// TestNobodyReady: a call that has waited in vain for several endpoints says what is wrong with them.
-func TestNobodyReady(t *testing.T) {
+// TestNoEndpointReady checks that a call that has timed out waiting for several endpoints reports
+// their connection error.
+func TestNoEndpointReady(t *testing.T) {
 	away := grpc.WithContextDialer(func(context.Context, string) (net.Conn, error) { return nil, errors.New("away") })
 	s := newSetup(t, failover.Config{}, []grpc.DialOption{away}, nobody(t), nobody(t))
 	for name, call := range map[string]func(context.Context) error{
@@ -112,8 +114,9 @@ func TestNobodyReady(t *testing.T) {
 	}
 }
 
-// TestStatusAfterAnAnswer: the context that a Conn makes for a stream ends with the stream. That is not the caller's doing.
-func TestStatusAfterAnAnswer(t *testing.T) {
+// TestStatusAfterAResponse checks that the end of the context that a Conn creates for a stream is
+// not attributed to the caller.
+func TestStatusAfterAResponse(t *testing.T) {
 	for _, code := range []codes.Code{codes.Canceled, codes.DeadlineExceeded} {
 		t.Run(code.String(), func(t *testing.T) {
 			s := newSetup(t, failover.Config{}, nil, newServer(t, nil).addr)

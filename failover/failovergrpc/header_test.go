@@ -51,8 +51,9 @@ func TestStreamWithHeadersIsNotReopened(t *testing.T) {
 	e.Want(t, failure, failure)
 }
 
-// A server that sends its headers at once has answered, however long it is silent afterwards.
-func TestSilenceAfterHeaders(t *testing.T) {
+// TestIdleAfterHeaders checks that headers count as a response, however long the stream is idle
+// afterwards.
+func TestIdleAfterHeaders(t *testing.T) {
 	testenv.Punctual(t)
 	a := newServer(t, func(ctx context.Context, _ int) error {
 		_ = grpc.SendHeader(ctx, nil)
@@ -74,8 +75,8 @@ func TestSilenceAfterHeaders(t *testing.T) {
 	}
 }
 
-// TestSubscription: a stream on which nothing happens after the headers is no attempt that waits for an answer. Many of
-// them would make an endpoint look as if it hangs.
+// TestSubscription checks that a stream that is idle after its headers does not count as waiting
+// for a response. Many such streams would make an endpoint seem unresponsive.
 func TestSubscription(t *testing.T) {
 	a := newServer(t, func(ctx context.Context, _ int) error {
 		_ = grpc.SendHeader(ctx, nil)

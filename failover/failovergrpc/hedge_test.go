@@ -17,8 +17,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// A unary call that may be repeated is hedged, and the caller gets everything from the attempt that
-// answered. Other unary calls are not hedged, and streams never are.
+// TestHedge checks that a repeatable unary call is hedged, and that the caller gets all results
+// from the winning attempt. Other unary calls and streams are not hedged.
 func TestHedge(t *testing.T) {
 	t.Parallel()
 	slow := func(ctx context.Context, _ int) error {
@@ -80,7 +80,8 @@ func TestHedgeHasItsOwnReply(t *testing.T) {
 	}
 }
 
-// If only the caller can make a reply there are no hedges, because they would write to the same one.
+// If only the caller can make a reply there are no hedges, because they would write to the same
+// one.
 func TestNoHedgeWithoutAReply(t *testing.T) {
 	for _, reply := range []any{&holder{}, &struct{ *testpb.SimpleResponse }{new(testpb.SimpleResponse)}, map[string]int{}, nil} {
 		synctest.Test(t, func(t *testing.T) {

@@ -15,8 +15,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// For the hooks of a stream the attempt ends with the first answer, and the call ends with the
-// stream. So CallEnd gets the error of a stream that broke long after it was opened.
+// TestHooksOfAStream checks that for hooks, the attempt ends with a stream's first response, and
+// the call ends with the stream. So CallEnd gets the error of a stream that broke long after it was
+// opened.
 func TestHooksOfAStream(t *testing.T) {
 	a := newServer(t, nil)
 	attempts, calls := make(chan error, 1), make(chan retry.CallInfo, 1)

@@ -16,8 +16,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 )
 
-// TestRareCalls: a balancer forgets connections after four minutes without traffic. Rare calls use new ones, unless
-// the application says how long connections last.
+// TestRareCalls has a load balancer drop connections after four idle minutes. Infrequent calls use
+// new connections, unless the application sets its own idle timeout.
 func TestRareCalls(t *testing.T) {
 	for name, tc := range map[string]struct {
 		opts  []grpc.DialOption

@@ -21,7 +21,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// spanRecorder is a stats.Handler that records the end of each attempt, where otelgrpc ends its span.
+// spanRecorder is a stats.Handler that records the end of each attempt, where otelgrpc ends its
+// span.
 type spanRecorder struct {
 	mu   sync.Mutex
 	ends []*stats.End

@@ -34,7 +34,7 @@ func DialOptions(g *failover.Group) []grpc.DialOption { return Options{}.DialOpt
 // Options holds the settings of a Conn for a client that keeps its own connection. The functions
 // must be safe for concurrent use. The zero value has the defaults of a Conn.
 type Options struct {
-	// Resend reports whether calls of a method ("/package.Service/Method") may be carried out more
+	// Resend reports whether calls of a method ("/package.Service/Method") may be executed more
 	// than once. See Conn.Resend.
 	Resend func(method string) bool
 
@@ -59,13 +59,13 @@ func (o Options) DialOptions(g *failover.Group) []grpc.DialOption {
 }
 
 // UnaryClientInterceptor returns an interceptor that sends the unary calls of a grpc.ClientConn
-// through a group. Prefer DialOptions: the interceptor alone does not retry a call that the server
-// answers with UNAVAILABLE, unless the call may be repeated (see WithResend).
+// through a group. Prefer DialOptions: the interceptor alone does not retry a call for which the
+// server returns UNAVAILABLE, unless the call is repeatable (see WithResend).
 //
-// The reason is that only the stats.Handler of DialOptions can tell the server's own UNAVAILABLE
-// from a connection that broke while the server was carrying out the call. Without the handler, a
-// call counts as sent once gRPC has created a stream for it. Calls that found no connection are
-// retried in either case.
+// The reason is that only the stats.Handler of DialOptions can distinguish the server's own
+// UNAVAILABLE from a connection that broke while the server was executing the call. Without the
+// handler, a call counts as sent once gRPC has created a stream for it. Calls that found no
+// connection are retried in either case.
 //
 // Add grpc.WithDisableRetry, or the retryPolicy of a service config applies to each attempt. The
 // rules of DialOptions for endpoints and for other interceptors apply here too.
@@ -91,7 +91,7 @@ type interceptor struct {
 
 func newInterceptor(g *failover.Group, o Options, hasStats bool) *interceptor {
 	i := &interceptor{group: g, options: o, hasStats: hasStats}
-	if g != nil { // A nil group has always been accepted until the first call.
+	if g != nil { // A nil group is accepted until the first call.
 		i.checkEndpoints()
 	}
 	return i
@@ -119,9 +119,9 @@ func (i *interceptor) unary(ctx context.Context, method string, args, reply any,
 		defer cancel()
 	}
 	if i.hasStats {
-		u.waitLong()
+		u.excludeConnectWait()
 		if u.pending != nil {
-			u.deferWaiting(u.waitLong)
+			u.deferWaiting(u.excludeConnectWait)
 		}
 	}
 	return u.run()
@@ -129,7 +129,7 @@ func (i *interceptor) unary(ctx context.Context, method string, args, reply any,
 
 func (i *interceptor) stream(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, next grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	i.checkEndpoints()
-	open := func(o *opened, _ failover.Endpoint, opts []grpc.CallOption) (grpc.ClientStream, error) {
+	open := func(o *streamAttempt, _ failover.Endpoint, opts []grpc.CallOption) (grpc.ClientStream, error) {
 		o.use(cc)
 		o.exposeTimeout()
 		return next(o, desc, cc, method, opts...)
@@ -139,16 +139,16 @@ func (i *interceptor) stream(ctx context.Context, desc *grpc.StreamDesc, cc *grp
 	if stopTimeout := call.configure(i.configs.of(cc)); stopTimeout != nil {
 		ctx, cancel := context.WithCancelCause(call.ctx)
 		call.ctx, release = ctx, func() {
-			cancel(errOver)
+			cancel(errStreamEnded)
 			stopTimeout()
 		}
 	}
 	s := newStream(call, desc, open)
 	s.release = release
 	if i.hasStats {
-		s.waitLong()
+		s.excludeConnectWait()
 		if s.pending != nil {
-			s.deferWaiting(s.waitLong)
+			s.deferWaiting(s.excludeConnectWait)
 		}
 	}
 	return s.start()

@@ -250,7 +250,8 @@ func specialStatusMessage(t *testing.T, c testpb.TestServiceClient, opts ...grpc
 	wantStatus(t, c, codes.Unknown, "\t\ntest with whitespace\r\nand Unicode BMP ☺ and non-BMP 😈\t\n", opts...)
 }
 
-// wantStatus asks the server for a status and checks that the client gets the same code and message.
+// wantStatus asks the server for a status and checks that the client gets the same code and
+// message.
 func wantStatus(t *testing.T, c testpb.TestServiceClient, code codes.Code, message string, opts ...grpc.CallOption) {
 	t.Helper()
 	want := status.Error(code, message)

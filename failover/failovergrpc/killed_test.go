@@ -16,7 +16,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 )
 
-// hold is an act that does not answer a call until its server dies.
+// hold is an act that holds a call until its server dies.
 func hold(ctx context.Context, _ int) error {
 	<-ctx.Done()
 	return ctx.Err()

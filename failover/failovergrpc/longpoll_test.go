@@ -15,7 +15,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 )
 
-// A call or stream that is marked as a long poll may end by its deadline without counting as a failure.
+// A call or stream that is marked as a long poll may end by its deadline without counting as a
+// failure.
 func TestLongPoll(t *testing.T) {
 	testenv.Punctual(t)
 	a := newServer(t, hold)
@@ -51,8 +52,8 @@ func TestLongPoll(t *testing.T) {
 	}
 }
 
-// A stream that waits for news usually ends by its caller's deadline. With the interceptors of retrygrpc the server
-// ends it a little earlier, which is no failure either.
+// TestWatchesEndByTheirDeadline checks that a watch stream that ends by its caller's deadline is
+// not a failure, even if the interceptors of retrygrpc end it slightly earlier at the server.
 func TestWatchesEndByTheirDeadline(t *testing.T) {
 	testenv.Punctual(t)
 	a := newServer(t, func(ctx context.Context, _ int) error {

@@ -45,7 +45,7 @@ type setup struct {
 	client testpb.TestServiceClient
 }
 
-// newSetup makes endpoints a, b, ... at the addresses, a the nearest.
+// newSetup creates endpoints a, b, ... at the addresses, in order of preference.
 func newSetup(tb testing.TB, c failover.Config, opts []grpc.DialOption, addrs ...string) *setup {
 	tb.Helper()
 	s := &setup{Recorder: new(outcometest.Recorder)}
@@ -91,8 +91,8 @@ func nobody(tb testing.TB) string {
 	return clustertest.Nobody(tb)
 }
 
-// says returns an act that fails calls with a code. If n is above 0, the n-th call and all later ones
-// succeed.
+// says returns an act that fails calls with a code. If n is above 0, the n-th call and all later
+// ones succeed.
 func says(code codes.Code, n int) func(context.Context, int) error {
 	return func(_ context.Context, k int) error {
 		if n > 0 && k >= n {

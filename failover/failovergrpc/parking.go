@@ -12,21 +12,23 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// A grpc.ClientConn that has failed to connect redials by itself, and nothing but closing it stops that. During
-// an outage, the dials of a fleet would therefore grow with the number of replicas, although its probes do not.
+// A grpc.ClientConn that has failed to connect redials by itself, and nothing but closing it stops
+// that. During an outage, the dials of a fleet would therefore grow with the number of replicas,
+// although its probes do not.
 //
-// So while the shared circuit breaker of an endpoint is open, a Conn replaces a link that has failed with a parked
-// one, which is idle and dials only for an attempt. A parked link connects when that breaker is no longer open.
+// So while the shared circuit breaker of an endpoint is open, a Conn replaces a link that has
+// failed with a parked one, which is idle and dials only for an attempt. A parked link connects
+// when that breaker is no longer open.
 
-// parkEvery is how often a Conn checks its failing links. It is shorter than gRPC's first reconnect
-// backoff, so that the link of a failed probe is parked before it redials.
-const parkEvery = 500 * time.Millisecond
+// parkInterval is how often a Conn checks its failing links. It is shorter than gRPC's first
+// reconnect backoff, so that the link of a failed probe is parked before it redials.
+const parkInterval = 500 * time.Millisecond
 
-// suspects holds the places whose links may be failing or are parked.
+// suspects holds the keys of the links that may be failing or are parked.
 type suspects struct {
 	mu       sync.Mutex
-	groups   map[place]*failover.Group // the group or route whose breaker applies
-	watching bool                      // Conn.watchSuspects is running
+	groups   map[linkKey]*failover.Group // the group or route whose breaker applies
+	watching bool                        // Conn.watchSuspects is running
 }
 
 // suspect makes the Conn watch a link on which an attempt has failed, unless the link is connected.
@@ -38,9 +40,9 @@ func (c *Conn) suspect(l *link, g *failover.Group) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.groups == nil {
-		s.groups = map[place]*failover.Group{}
+		s.groups = map[linkKey]*failover.Group{}
 	}
-	s.groups[l.place] = g
+	s.groups[l.key] = g
 	if !s.watching && c.begin() {
 		s.watching = true
 		go c.watchSuspects()
@@ -50,7 +52,7 @@ func (c *Conn) suspect(l *link, g *failover.Group) {
 // watchSuspects runs until no link is failing or parked, or until the Conn is closed.
 func (c *Conn) watchSuspects() {
 	defer c.calls.Done()
-	tick := time.NewTicker(parkEvery)
+	tick := time.NewTicker(parkInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -73,7 +75,7 @@ func (c *Conn) checkSuspects() bool {
 	s.mu.Unlock()
 
 	states := map[*failover.Group][]failover.EndpointState{}
-	maps.DeleteFunc(remaining, func(p place, g *failover.Group) bool {
+	maps.DeleteFunc(remaining, func(p linkKey, g *failover.Group) bool {
 		if states[g] == nil {
 			states[g] = g.Explain().Endpoints
 		}
@@ -90,7 +92,8 @@ func (c *Conn) checkSuspects() bool {
 	return s.watching
 }
 
-// checkLink parks or reconnects a link, and reports whether it needs further checks. The link may be nil.
+// checkLink parks or reconnects a link, and reports whether it needs further checks. The link may
+// be nil.
 func (c *Conn) checkLink(l *link, outage bool) bool {
 	if l == nil {
 		return false
@@ -109,14 +112,16 @@ func (c *Conn) checkLink(l *link, outage bool) bool {
 	return state == connectivity.TransientFailure || state == connectivity.Connecting
 }
 
-// awaitsReady reports whether calls with WaitForReady are waiting for a connection. They rely on gRPC's redials.
+// awaitsReady reports whether calls with WaitForReady are waiting for a connection. They rely on
+// gRPC's redials.
 func (c *Conn) awaitsReady() bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	return c.ready != nil
 }
 
-// state is GetState, except that a parked link has the state of the failed link that it has replaced.
+// state is GetState, except that a parked link has the state of the failed link that it has
+// replaced.
 func (l *link) state() connectivity.State {
 	state := l.GetState()
 	if state == connectivity.Idle && l.parked.Load() {

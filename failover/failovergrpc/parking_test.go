@@ -73,7 +73,8 @@ func inRefusedFleet(t *testing.T, n int, route string, test func(testing.TB, *re
 	})
 }
 
-// load makes 60 calls a second in all for d, each with a deadline of 1 s, and returns how many have failed.
+// load makes a total of 60 calls per second for d, each with a deadline of 1 s, and returns how
+// many failed.
 func (f *refusedFleet) load(d time.Duration) int64 {
 	var calls sync.WaitGroup
 	var failed atomic.Int64
@@ -122,7 +123,8 @@ func TestOnlyProbesDialDuringSharedOutage(t *testing.T) {
 	}
 }
 
-// A replica whose readiness check reads States gets no requests, and so makes no calls, until it has reconnected.
+// A replica whose readiness check reads States gets no requests, and so makes no calls, until it
+// has reconnected.
 func TestParkedConnectionsReturnWithoutCalls(t *testing.T) {
 	inRefusedFleet(t, 4, "", func(t testing.TB, f *refusedFleet) {
 		f.load(5 * time.Second)

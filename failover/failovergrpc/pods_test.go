@@ -22,7 +22,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// pod answers calls and records whom they were addressed to.
+// pod serves calls and records their authority.
 type pod struct {
 	testpb.UnimplementedTestServiceServer
 	mu    sync.Mutex
@@ -43,9 +43,9 @@ func (p *pod) EmptyCall(ctx context.Context, _ *testpb.Empty) (*testpb.Empty, er
 	return new(testpb.Empty), nil
 }
 
-// TestPods calls the pods behind a name: each has a connection of its own, on which calls are
-// addressed to the name, and their certificate is for that name alone. A pod that DNS does not
-// list any more loses its connection, and no call is lost.
+// TestPods calls the pods behind a DNS name. Each pod has its own connection and gets calls that
+// are addressed to the name, which is the only one in its certificate. A pod that DNS no longer
+// lists loses its connection, and no call fails.
 func TestPods(t *testing.T) {
 	testenv.Punctual(t)
 	cert, pool := testserver.Certificate(t, "payments.test")

@@ -16,7 +16,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// A half-open breaker lets one stream through as a probe, and refuses others until that has an answer.
+// TestStreamAsAProbe checks that a half-open breaker admits one stream as a probe, and rejects
+// others until that has a response.
 func TestStreamAsAProbe(t *testing.T) {
 	answer := make(chan struct{})
 	a := newServer(t, func(ctx context.Context, _ int) error {
@@ -55,8 +56,9 @@ func TestStreamAsAProbe(t *testing.T) {
 	}
 }
 
-// A probe on which neither side says anything does not keep other streams out for long.
-func TestSilentStreamAsAProbe(t *testing.T) {
+// TestIdleStreamAsAProbe checks that a probe on which neither side sends anything does not block
+// other streams for long.
+func TestIdleStreamAsAProbe(t *testing.T) {
 	t.Parallel()
 	a := newServer(t, nil)
 	c := failover.Config{Breaker: breaker.Config{ConsecutiveFailures: 1, OpenTimeout: time.Millisecond}}

@@ -11,57 +11,59 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
-// tellQuotas tells the group's quotas what the vendor says with its answer to an attempt, if there was one.
-func (c *call) tellQuotas(a *attempt, err error) {
-	if !c.group.HasQuotas() || err != nil && !a.gotAnswer() {
+// reportToQuotas passes the rate limit metadata of an attempt's response, if it got one, to the
+// group's quotas.
+func (c *call) reportToQuotas(a *attempt, err error) {
+	if !c.group.HasQuotas() || err != nil && !a.gotResponse() {
 		return
 	}
-	said := metadata.Join(a.header, a.trailer)
+	md := metadata.Join(a.header, a.trailer)
 	s := status.Convert(err)
-	refused := s.Code() == codes.ResourceExhausted && !a.failedHere(s.Code())
-	if wait, told := pushback(a, s); refused && told && wait > 0 {
-		said.Set("retry-after", strconv.FormatFloat(wait.Seconds(), 'f', 3, 64))
+	refused := s.Code() == codes.ResourceExhausted && !a.failedLocally(s.Code())
+	if wait, hasPushback := pushback(a, s); refused && hasPushback && wait > 0 {
+		md.Set("retry-after", strconv.FormatFloat(wait.Seconds(), 'f', 3, 64))
 	}
-	tellTicket(a, said, refused)
+	reportToTicket(a, md, refused)
 }
 
-// gotAnswer reports whether the server has sent headers or a status. Without a statsHandler only their metadata show that.
-func (a *attempt) gotAnswer() bool {
+// gotResponse reports whether the server has sent headers or a status. Without a statsHandler only
+// their metadata shows that.
+func (a *attempt) gotResponse() bool {
 	return a.saw(seenHeaders|seenStatus) || len(a.header) > 0 || a.madeStream() && len(a.trailer) > 0
 }
 
-// tellQuotas does the same for the first answer on a stream, or its end.
-func (o *opened) tellQuotas(err error) {
+// reportToQuotas passes the first response of a stream, or its end, to the group's quotas.
+func (o *streamAttempt) reportToQuotas(err error) {
 	switch {
 	case !o.stream.group.HasQuotas():
 	case err != nil:
-		o.stream.tellQuotas(o.attempt, err)
+		o.stream.reportToQuotas(o.attempt, err)
 	default:
-		if said, err := o.inner.Header(); err == nil {
-			tellTicket(o, said, false)
+		if md, err := o.inner.Header(); err == nil {
+			reportToTicket(o, md, false)
 		}
 	}
 }
 
-// keepPlaces counts the stream in limits on calls at the same time until it ends.
-func (o *opened) keepPlaces() {
+// holdSlots keeps the stream's slots in concurrency quotas until it ends.
+func (o *streamAttempt) holdSlots() {
 	if !o.stream.group.HasQuotas() {
 		return
 	}
 	if end := limits.Keep(o); end != nil {
-		o.places.Store(&end)
+		o.slots.Store(&end)
 	}
 }
 
-func (o *opened) freePlaces() {
-	if end := o.places.Swap(nil); end != nil {
+func (o *streamAttempt) releaseSlots() {
+	if end := o.slots.Swap(nil); end != nil {
 		(*end)()
 	}
 }
 
-// tellTicket tells the Ticket that a context belongs to, if any, what the vendor says.
-func tellTicket(ctx context.Context, said map[string][]string, refused bool) {
+// reportToTicket passes a response's metadata to the Ticket of a context, if it has one.
+func reportToTicket(ctx context.Context, md map[string][]string, refused bool) {
 	if c := limits.TicketOf(ctx); c != nil {
-		c.Answered(said, refused)
+		c.Answered(md, refused)
 	}
 }

@@ -25,7 +25,7 @@ func limiter(t *testing.T, c quota.Config) (*quota.Limiter, failover.Config) {
 	return l, failover.Config{Quotas: []*quota.Limiter{l}}
 }
 
-// TestQuotaLearns: the metadata of answers tell of the limit, on streams too.
+// TestQuotaLearns checks that the limit is learned from response metadata, on streams too.
 func TestQuotaLearns(t *testing.T) {
 	for _, stream := range []bool{false, true} {
 		a := newServer(t, func(ctx context.Context, _ int) error {
@@ -52,7 +52,7 @@ func TestQuotaLearns(t *testing.T) {
 	}
 }
 
-// TestQuotaRefused: the vendor refuses a call, and then this process does.
+// TestQuotaRefused checks that this process rejects calls after the provider has rejected one.
 func TestQuotaRefused(t *testing.T) {
 	a := newServer(t, pushes(codes.ResourceExhausted, "60000"))
 	l, c := limiter(t, quota.Config{Limit: quota.Limit{Count: 1, Per: time.Minute}, MaxWait: -1})
@@ -75,7 +75,7 @@ func TestQuotaRefused(t *testing.T) {
 	}
 }
 
-// TestQuotaOfStreams: a stream has its place until it ends.
+// TestQuotaOfStreams checks that a stream holds its slot until it ends.
 func TestQuotaOfStreams(t *testing.T) {
 	a := newServer(t, func(ctx context.Context, _ int) error { return grpc.SendHeader(ctx, nil) })
 	l, c := limiter(t, quota.Config{Limit: quota.Limit{Count: 1}, MaxWait: -1})
@@ -104,8 +104,8 @@ func TestQuotaOfStreams(t *testing.T) {
 	}
 }
 
-// TestAccountOfEachEndpoint: a call goes to the endpoint whose account has room.
-func TestAccountOfEachEndpoint(t *testing.T) {
+// TestQuotaPerEndpoint checks that a call goes to the endpoint whose quota has capacity.
+func TestQuotaPerEndpoint(t *testing.T) {
 	a, b := newServer(t, pushes(codes.ResourceExhausted, "60000")), newServer(t, func(context.Context, int) error { return nil })
 	limits := map[string]*quota.Limiter{}
 	for _, addr := range []string{a.addr, b.addr} {
@@ -125,8 +125,9 @@ func TestAccountOfEachEndpoint(t *testing.T) {
 	}
 }
 
-// TestQuotaWithoutAnswer: a call that gets no answer does not show that the vendor accepts calls again. Any status does.
-func TestQuotaWithoutAnswer(t *testing.T) {
+// TestQuotaWithoutResponse checks that a call without a response does not end the quota's pause,
+// while any status does.
+func TestQuotaWithoutResponse(t *testing.T) {
 	for _, answers := range []bool{false, true} {
 		ctx, cancel := context.WithCancel(bounded(t))
 		defer cancel()

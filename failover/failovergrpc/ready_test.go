@@ -54,7 +54,8 @@ func TestConnect(t *testing.T) {
 	want(map[string]connectivity.State{})
 }
 
-// TestWaitForBreaker: a call with WaitForReady waits until an open breaker lets it through, and any other fails at once.
+// TestWaitForBreaker checks that a call with WaitForReady waits until an open breaker admits it,
+// while other calls fail at once.
 func TestWaitForBreaker(t *testing.T) {
 	testenv.Punctual(t)
 	for name, call := range map[string]func(context.Context, testpb.TestServiceClient, ...grpc.CallOption) error{
@@ -97,7 +98,8 @@ func TestWaitForBreaker(t *testing.T) {
 	}
 }
 
-// bothWait begins a call and a stream that wait for an endpoint, and returns where they say how they have ended.
+// bothWait starts a call and a stream that wait for an endpoint, and returns the channel for their
+// results.
 func bothWait(t *testing.T, s *setup) <-chan error {
 	ended := make(chan error, 2)
 	go func() {
@@ -111,8 +113,8 @@ func bothWait(t *testing.T, s *setup) <-chan error {
 	return ended
 }
 
-// TestReplacedWhileCallsWait: calls and streams wait for the only endpoint, and go to the one that takes its place. Until
-// then they make no retries, which others may need.
+// TestReplacedWhileCallsWait checks that calls and streams that wait for the only endpoint move to
+// its replacement. Until then they spend no retry tokens, which other calls may need.
 func TestReplacedWhileCallsWait(t *testing.T) {
 	tried := make(chan struct{}, 99)
 	var c failover.Config
@@ -134,7 +136,8 @@ func TestReplacedWhileCallsWait(t *testing.T) {
 	wantCode(t, <-ended, codes.OK)
 }
 
-// TestCloseWhileCallsWait: Close ends calls and streams that wait for an endpoint, and their callers have not cancelled them.
+// TestCloseWhileCallsWait checks that Close ends calls and streams that wait for an endpoint, with
+// an error that does not blame their callers.
 func TestCloseWhileCallsWait(t *testing.T) {
 	tried := make(chan struct{}, 99)
 	var c failover.Config

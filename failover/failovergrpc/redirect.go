@@ -37,9 +37,9 @@ func (c *Conn) redirectStream(ctx context.Context, desc *grpc.StreamDesc, _ *grp
 	return c.stream(ctx, desc, method, next, opts)
 }
 
-// resumeUnary is the last interceptor of a link. For a redirected call it runs the interceptors that
-// the client has chained after the redirection, which may add credentials, for example. That chain
-// ends in gRPC's own invoker, which sends the call on the connection that it is given.
+// resumeUnary is the last interceptor of a link. For a redirected call it runs the interceptors
+// that the client has chained after the redirection, which may add credentials, for example. That
+// chain ends in gRPC's own invoker, which sends the call on the connection that it is given.
 func resumeUnary(ctx context.Context, method string, args, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 	if a, ok := ctx.Value(attemptKey{}).(*attempt); ok && a.call.nextInvoker != nil {
 		next = a.call.nextInvoker

@@ -39,22 +39,21 @@ func newRaw(tb testing.TB, serve func(net.Listener, net.Conn)) string {
 	return l.Addr().String()
 }
 
-// once has calls that may be sent once, and not again. Only what costs nothing gets them to another
+// once configures calls with a single attempt, so that only a free failover reaches another
 // endpoint.
 func once() failover.Config {
 	return failover.Config{Retry: retry.Policy{MaxAttempts: 1}, Budget: retry.BudgetConfig{Burst: -1, Ratio: -1}}
 }
 
-// leaves is a pod that shuts down when it gets a call, and says that it has not looked at it. Then
-// nobody is there any more.
+// leaves is a pod that refuses a call unprocessed and shuts down, after which its port is closed.
 func leaves(l net.Listener, c net.Conn) { testserver.RefuseAndLeave(c, func() { _ = l.Close() }) }
 
 // drains is the same behind a proxy that goes on to accept connections while it shuts down.
 func drains(_ net.Listener, c net.Conn) { testserver.RefuseAndLeave(c, func() {}) }
 
-// TestLeavingPod: a call that is sent while its pod shuts down goes to another one for free, whatever
-// its method, if the pod has said that it has not looked at the call. By then gRPC has tried twice. That
-// the next pod is being replaced too changes nothing.
+// TestLeavingPod checks that a call to a pod that is shutting down fails over without a token,
+// whatever its method, if the pod has refused it unprocessed. By then gRPC has tried twice. The
+// same holds if the next pod is being replaced too.
 func TestLeavingPod(t *testing.T) {
 	for name, pods := range map[string][]func(net.Listener, net.Conn){
 		"gone":          {leaves},
@@ -77,8 +76,8 @@ func TestLeavingPod(t *testing.T) {
 	}
 }
 
-// TestFinishingPod: a call under way at a pod that shuts down is answered there, and later ones go to
-// another pod.
+// TestFinishingPod checks that an in-flight call completes at a pod that is shutting down, and that
+// later calls go to another pod.
 func TestFinishingPod(t *testing.T) {
 	finish := make(chan struct{})
 	old := newServer(t, func(_ context.Context, n int) error {
@@ -110,9 +109,10 @@ func TestFinishingPod(t *testing.T) {
 	<-stopped
 }
 
-// TestForgottenPod: a call has chosen a pod, and before it is sent the pod disappears from the group and
-// loses its connection. If the pod is still there it gets the call, and otherwise another one does.
-func TestForgottenPod(t *testing.T) {
+// TestRemovedPod removes a pod from the group and closes its connection after a call has chosen it,
+// but before the call is sent. The pod gets the call if it is still running, and otherwise another
+// one does.
+func TestRemovedPod(t *testing.T) {
 	for name, stays := range map[string]bool{"there": true, "gone": false} {
 		t.Run(name, func(t *testing.T) {
 			old, next := newServer(t, nil), newServer(t, nil)

@@ -71,9 +71,9 @@ func answers(reply proto.Message, whole bool) grpc.ServerOption {
 	})
 }
 
-// TestKilledBeforeTheStatus kills a server that has sent its reply to a call, but not the status. The
-// call is sent again if it may be repeated and nothing is left of the first reply. Only for a protocol
-// buffer is that certain.
+// TestKilledBeforeTheStatus kills a server that has sent its reply, but not the status. The call is
+// retried if it is repeatable and the first reply can be cleared completely, which is certain only
+// for a protocol buffer.
 func TestKilledBeforeTheStatus(t *testing.T) {
 	for _, tc := range []struct {
 		name   string

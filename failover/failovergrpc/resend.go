@@ -13,21 +13,21 @@ import (
 
 type resendKey struct{}
 
-// WithResend allows the unary calls and server-streaming calls made with the returned context to be
-// carried out more than once, whatever their method.
+// WithResend allows the unary and server-streaming calls made with the returned context to be
+// executed more than once, whatever their method.
 func WithResend(ctx context.Context) context.Context {
 	return context.WithValue(ctx, resendKey{}, true)
 }
 
-// WithoutResend prevents the unary calls and server-streaming calls made with the returned context
-// from being carried out twice. They are sent again only if the server cannot have carried them out,
-// whatever Conn.Resend, the method's idempotency_level or the server say.
+// WithoutResend prevents the unary and server-streaming calls made with the returned context from
+// being executed twice. They are retried only if the server cannot have executed them, regardless
+// of Conn.Resend, the method's idempotency_level and the server's response.
 func WithoutResend(ctx context.Context) context.Context {
 	return context.WithValue(ctx, resendKey{}, false)
 }
 
-// MayRepeat reports whether the caller, Conn.Resend or the method's idempotency_level says that the
-// call may be carried out more than once.
+// MayRepeat reports whether the caller, Conn.Resend or the method's idempotency_level allows the
+// call to be executed more than once.
 func (c *call) MayRepeat() bool {
 	if may, marked := c.ctx.Value(resendKey{}).(bool); marked {
 		return may
@@ -35,7 +35,7 @@ func (c *call) MayRepeat() bool {
 	return c.resend != nil && c.resend(c.method) || levels.idempotent(c.method)
 }
 
-// mustNotRepeat reports whether the caller forbids that with WithoutResend.
+// mustNotRepeat reports whether the caller has used WithoutResend.
 func (c *call) mustNotRepeat() bool {
 	may, marked := c.ctx.Value(resendKey{}).(bool)
 	return marked && !may
@@ -70,7 +70,7 @@ func describedIdempotent(method string) bool {
 	name := strings.ReplaceAll(strings.TrimPrefix(method, "/"), "/", ".")
 	d, err := protoregistry.GlobalFiles.FindDescriptorByName(protoreflect.FullName(name))
 	if err != nil {
-		return false // nobody has registered it
+		return false // the method is not registered
 	}
 	m, ok := d.(protoreflect.MethodDescriptor)
 	if !ok {

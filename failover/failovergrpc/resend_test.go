@@ -82,8 +82,8 @@ func TestWithResend(t *testing.T) {
 	a.wants(t, 2, 0)
 }
 
-// A call marked with WithoutResend is not repeated, even if the server asks for a retry and the method
-// may be repeated. It is sent again if nothing of it was sent.
+// A call marked with WithoutResend is not repeated, even if the server asks for a retry and the
+// method may be repeated. It is sent again if nothing of it was sent.
 func TestWithoutResend(t *testing.T) {
 	ctx := failovergrpc.WithoutResend(failovergrpc.WithResend(bounded(t)))
 	for name, act := range map[string]func(context.Context, int) error{
@@ -102,7 +102,8 @@ func TestWithoutResend(t *testing.T) {
 	}
 }
 
-// TestResetStream: a proxy ends streams without a status. Calls that may be repeated are, however it does that.
+// TestResetStream has a proxy end streams without a status. Repeatable calls are retried, however
+// the proxy ends them.
 func TestResetStream(t *testing.T) {
 	for _, code := range []http2.ErrCode{http2.ErrCodeNo, http2.ErrCodeProtocol, http2.ErrCodeInternal, http2.ErrCodeStreamClosed, http2.ErrCodeCancel} {
 		var sent atomic.Int64
@@ -130,9 +131,10 @@ func TestResetStream(t *testing.T) {
 	}
 }
 
-// TestPassedOnIsNotResent: a server that says UNAVAILABLE because a service below it does has carried out a part of the call.
-// So the call is not carried out again, unless it may be. Strangers are not believed.
-func TestPassedOnIsNotResent(t *testing.T) {
+// TestDownstreamFaultIsNotResent has a server return UNAVAILABLE because a downstream dependency
+// did. The server has executed part of the call, so only a repeatable call is retried. Only
+// internal endpoints are trusted to report that.
+func TestDownstreamFaultIsNotResent(t *testing.T) {
 	passesOn := func(ctx context.Context, _ int) error {
 		_ = grpc.SetTrailer(ctx, metadata.Pairs("murmuration-fault", "below"))
 		return status.Error(codes.Unavailable, "the stock service is down")

@@ -160,11 +160,11 @@ func (a *attempt) resolved(rpc context.Context) {
 }
 
 // returned does the work of resolved and adopt for an attempt that the stats handler has not seen,
-// either because the connection has none or because an interceptor has answered. err is the result
+// either because the connection has none or because an interceptor has responded. err is the result
 // of the unary attempt, or of opening the stream.
 func (a *attempt) returned(err error) {
 	p := a.call.pending
-	if p == nil || a.conn == nil || a.saw(seenAtAll) {
+	if p == nil || a.conn == nil || a.saw(seenHandler) {
 		return
 	}
 	timeout, waits := readMethodConfig(a.conn, a.call.method)

@@ -12,14 +12,15 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestSlowCall: a call that takes too long costs no connection on which later calls are answered.
+// TestSlowCall checks that a slow call does not replace a connection on which later calls get
+// responses.
 func TestSlowCall(t *testing.T) {
 	for timeout := 100 * time.Millisecond; !slowCall(t, timeout); timeout *= 2 {
 		t.Logf("no other call was answered within %v", timeout)
 	}
 }
 
-// slowCall reports whether a later call was answered before the slow one had timed out.
+// slowCall reports whether a later call got its response before the slow one timed out.
 func slowCall(t *testing.T, timeout time.Duration) bool {
 	a := newServer(t, func(ctx context.Context, n int) error {
 		if n == 2 {

@@ -17,23 +17,24 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 )
 
-// stream is a grpc.ClientStream that the group can open again until its first answer.
+// stream is a grpc.ClientStream that the group can reopen until its first response.
 //
-// Until then the group's retry loop runs on a goroutine of its own. It opens a stream, hands it to
-// the application, and waits for the first answer. If the stream dies before the application has
-// sent or seen anything, the loop may open another one in its place. After the first answer the
-// loop only waits for the stream to end, and only if there are hooks to tell about it.
+// Until then the group's retry loop runs on its own goroutine. It opens a stream, hands it to the
+// application, and waits for the first response. If the stream dies before the application has sent
+// or seen anything, the loop may open another one in its place. After the first response the loop
+// only waits for the stream to end, and only if hooks need to know.
 //
-// A stream is settled when the call must stay on it, because the server may have got something from
-// the application, or the application has seen something of the stream.
+// A stream is committed when the call must stay on it, because the server may have received
+// something from the application, or the application has seen something of the stream.
 //
 // Invariants:
-//  1. current is replaced only after it has died unsettled. A method that finds it dead waits in
-//     after until the loop has decided how to go on.
-//  2. A stream is settled under mu. Once it is dead, only a message that was being sent can
-//     still settle it. So the loop asks whether it is settled after it has died and when no message
-//     is being sent.
-//  3. finish runs once, when no attempt is under way any more.
+//
+//  1. current is replaced only after it has died uncommitted. A method that finds it dead waits in
+//     awaitNext until the loop has decided how to continue.
+//  2. A stream is committed under mu. Once it is dead, only a message that was being sent can still
+//     commit it. So the loop checks for a commit after the stream has died and while no message is
+//     being sent.
+//  3. finish runs once, when no attempt is in flight.
 type stream struct {
 	call
 	desc    *grpc.StreamDesc
@@ -45,28 +46,28 @@ type stream struct {
 	// of time. Take it only where SendMsg may block too.
 	sending sync.Mutex
 
-	// These fields are for a stream with a single request that may be carried out more than once.
-	// request is set once it was sent, and closed once the application has called CloseSend. A
-	// stream that is opened again gets both before it is handed to the application. mu guards them.
+	// These fields are for a repeatable stream with a single request. request is set once it was
+	// sent, and closed once the application has called CloseSend. A reopened stream gets both
+	// before it is handed to the application. mu guards them.
 	repeats bool
 	request any
 	closed  bool
 
-	mu      sync.Mutex    // taken while sending is held, never the other way round
-	current *opened       // nil while the loop is choosing an endpoint
-	turn    chan struct{} // closed when current or done changes
-	done    bool          // the loop has ended
-	err     error         // why it ended without a stream, or nil
-	crash   any           // the panic that ended it, or nil
+	mu      sync.Mutex     // taken while sending is held, never the other way round
+	current *streamAttempt // nil while the loop is choosing an endpoint
+	changed chan struct{}  // closed when current or done changes
+	done    bool           // the loop has ended
+	err     error          // why it ended without a stream, or nil
+	crash   any            // the panic that ended it, or nil
 
 	finishing sync.Once
 	parties   atomic.Int32 // how many of the loop and the stream have not ended: see release
 }
 
 func newStream(c call, desc *grpc.StreamDesc, o opener) *stream {
-	s := &stream{call: c, desc: desc, opener: o, turn: make(chan struct{})}
+	s := &stream{call: c, desc: desc, opener: o, changed: make(chan struct{})}
 	s.repeats = !desc.ClientStreams && c.MayRepeat() && !c.mustNotRepeat()
-	ctx := s.unmarked()
+	ctx := s.withoutReservedMetadata()
 	if !s.repeats {
 		ctx = attempts.Unrepeatable(ctx)
 	}
@@ -76,37 +77,37 @@ func newStream(c call, desc *grpc.StreamDesc, o opener) *stream {
 	return s
 }
 
-// waitLong does for a stream what it does for a unaryCall.
-func (s *stream) waitLong() {
+// excludeConnectWait is like unaryCall.excludeConnectWait.
+func (s *stream) excludeConnectWait() {
 	if s.waits() {
 		s.clock, s.watch.Bounds = s.watch, true
 	}
 }
 
-// start opens the stream. It does not wait for an answer.
+// start opens the stream. It does not wait for a response.
 func (s *stream) start() (grpc.ClientStream, error) {
 	go s.loop()
-	if _, err := s.after(nil); err != nil {
+	if _, err := s.awaitNext(nil); err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-// loop runs the call through the group up to the first answer.
+// loop runs the call through the group up to the first response.
 func (s *stream) loop() {
 	var err error = newStatusError(s.method, "", codes.Internal, "failovergrpc: a hook or an interceptor called runtime.Goexit")
-	var o *opened
+	var o *streamAttempt
 	defer func() {
 		s.conclude(o, err, recover())
 		s.leave()
 	}()
 	o, err = failover.Unhedged(s.ctx, s.group, s.attempt) // no hedges: the application sends each message once
-	for !o.isAnswered() && s.again(o.last(), err) {
+	for !o.hasResponse() && s.awaitRestart(o.last(), err) {
 		o, err = failover.Unhedged(s.ctx, s.group, s.attempt)
 	}
 	switch {
 	case err == nil:
-	case o.isAnswered(): // it broke later, which RecvMsg tells the application
+	case o.hasResponse(): // the stream broke later, and RecvMsg returns that error
 		err = nil
 	default:
 		err = s.result(err)
@@ -115,39 +116,39 @@ func (s *stream) loop() {
 
 // conclude records how the loop ended: with a stream, an error, or the panic of a hook or an
 // interceptor.
-func (s *stream) conclude(o *opened, err error, crash any) {
+func (s *stream) conclude(o *streamAttempt, err error, crash any) {
 	if crash != nil {
 		crash = fmt.Sprintf("%v\n\n%s", crash, debug.Stack())
 	}
 	if err != nil || crash != nil {
-		s.over(o, err)
+		s.endCall(o, err)
 	}
 	s.mu.Lock()
 	s.done, s.err, s.crash = true, err, crash
-	close(s.turn)
+	close(s.changed)
 	s.mu.Unlock()
-	if err == nil && o.state.Load() == unanswered { // the stream ended well without any message
-		s.over(o, nil)
+	if err == nil && o.state.Load() == stateEndedEarly { // the stream ended well without any message
+		s.endCall(o, nil)
 	}
 }
 
-// hand gives the application a new stream. With nil it takes the old one away while the loop opens
-// another.
-func (s *stream) hand(o *opened) {
+// setCurrent gives the application a new stream. With nil it takes the old one away while the loop
+// opens another.
+func (s *stream) setCurrent(o *streamAttempt) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.current = o; o != nil {
-		close(s.turn)
-		s.turn = make(chan struct{})
+		close(s.changed)
+		s.changed = make(chan struct{})
 	}
 }
 
-// after waits until there is a stream to use instead of old, and returns it. It returns nil and no
-// error if old was the last one, and the call ends as old ended.
-func (s *stream) after(old *opened) (*opened, error) {
+// awaitNext waits until there is a stream to use instead of old, and returns it. It returns nil and
+// no error if old was the last one, so that the call ends as old did.
+func (s *stream) awaitNext(old *streamAttempt) (*streamAttempt, error) {
 	for {
 		s.mu.Lock()
-		o, done, err, crash, turn := s.current, s.done, s.err, s.crash, s.turn
+		o, done, err, crash, changed := s.current, s.done, s.err, s.crash, s.changed
 		s.mu.Unlock()
 		switch {
 		case crash != nil:
@@ -159,12 +160,12 @@ func (s *stream) after(old *opened) (*opened, error) {
 		case done:
 			return nil, nil
 		}
-		<-turn
+		<-changed
 	}
 }
 
-// over ends the call. Its last attempt was o, which is nil if there was none.
-func (s *stream) over(o *opened, err error) {
+// endCall ends the call. Its last attempt was o, which is nil if there was none.
+func (s *stream) endCall(o *streamAttempt, err error) {
 	s.finishing.Do(func() {
 		var a *attempt
 		if o != nil {
@@ -175,7 +176,7 @@ func (s *stream) over(o *opened, err error) {
 	})
 }
 
-// leave notes that the loop or the stream has ended. The second of the two calls release.
+// leave records that the loop or the stream has ended. The second of the two calls release.
 func (s *stream) leave() {
 	if s.parties.Add(-1) == 0 && s.release != nil {
 		s.release()
@@ -184,29 +185,29 @@ func (s *stream) leave() {
 
 // RecvMsg implements grpc.ClientStream.
 func (s *stream) RecvMsg(m any) error {
-	var last *opened
+	var last *streamAttempt
 	var err error
 	for {
-		o, failed := s.after(last)
+		o, failed := s.awaitNext(last)
 		switch {
 		case failed != nil:
 			return failed
 		case o == nil:
 			return err
 		}
-		s.asked(o)
+		s.restartTimer(o)
 		switch err = o.inner.RecvMsg(m); {
 		case err == nil:
-			o.answered()
+			o.markResponded()
 			return nil
 		case err == io.EOF:
 			o.ended(nil)
-			s.over(o, nil)
+			s.endCall(o, nil)
 			return err
 		case !o.ended(err):
-			s.tellServed(o, status.Code(err))
-			err = s.broken(o, err)
-			s.over(o, err)
+			s.reportToInbound(o, status.Code(err))
+			err = s.streamError(o, err)
+			s.endCall(o, err)
 			return err
 		}
 		last = o
@@ -215,21 +216,21 @@ func (s *stream) RecvMsg(m any) error {
 
 // Header implements grpc.ClientStream.
 func (s *stream) Header() (metadata.MD, error) {
-	var last *opened
+	var last *streamAttempt
 	for {
-		o, _ := s.after(last)
-		if o == nil { // RecvMsg says why
+		o, _ := s.awaitNext(last)
+		if o == nil { // RecvMsg returns the error
 			if o = s.latest(); o == nil {
 				return nil, nil
 			}
 			return o.inner.Header()
 		}
-		s.asked(o)
+		s.restartTimer(o)
 		md, err := o.inner.Header()
 		if md != nil {
-			o.answered()
+			o.markResponded()
 		}
-		if md != nil || err != nil || !o.died() {
+		if md != nil || err != nil || !o.awaitDead() {
 			return md, err
 		}
 		last = o
@@ -238,9 +239,9 @@ func (s *stream) Header() (metadata.MD, error) {
 
 // SendMsg implements grpc.ClientStream.
 func (s *stream) SendMsg(m any) error {
-	var last *opened
+	var last *streamAttempt
 	for {
-		o, _ := s.after(last)
+		o, _ := s.awaitNext(last)
 		if o == nil {
 			return s.cannotSend()
 		}
@@ -254,18 +255,18 @@ func (s *stream) SendMsg(m any) error {
 
 // send sends a message. If the stream was dead before anything had happened on it, send reports
 // that instead, and the message can go to the next stream.
-func (s *stream) send(o *opened, m any) (dead bool, err error) {
+func (s *stream) send(o *streamAttempt, m any) (dead bool, err error) {
 	s.sending.Lock()
 	defer s.sending.Unlock()
 	if o.isDead() {
 		return true, nil
 	}
-	s.asked(o)
+	s.restartTimer(o)
 	err = o.inner.SendMsg(m)
-	if err == io.EOF && !o.isSettled() {
+	if err == io.EOF && !o.isCommitted() {
 		// gRPC returns io.EOF if the stream had already ended, so the message was not sent. If no
 		// headers arrived either, another stream can take this one's place unnoticed.
-		if md, bad := o.inner.Header(); md == nil && bad == nil && o.died() {
+		if md, bad := o.inner.Header(); md == nil && bad == nil && o.awaitDead() {
 			return true, nil
 		}
 	}
@@ -274,7 +275,7 @@ func (s *stream) send(o *opened, m any) (dead bool, err error) {
 	if s.repeats && err == nil {
 		s.request = m
 	} else {
-		o.settled = true
+		o.committed = true
 	}
 	return false, err
 }
@@ -297,7 +298,7 @@ func (s *stream) replay(inner grpc.ClientStream) error {
 	return nil
 }
 
-// cannotSend returns what grpc.ClientStream wants SendMsg to return on a stream that has failed.
+// cannotSend returns the error that grpc.ClientStream specifies for SendMsg on a failed stream.
 func (s *stream) cannotSend() error {
 	if s.desc.ClientStreams {
 		return io.EOF
@@ -321,8 +322,8 @@ func (s *stream) CloseSend() error {
 			return nil // replay calls CloseSend on the next stream
 		}
 	}
-	if o := s.settle(); o != nil {
-		s.asked(o)
+	if o := s.commit(); o != nil {
+		s.restartTimer(o)
 		return o.inner.CloseSend()
 	}
 	return nil
@@ -331,13 +332,13 @@ func (s *stream) CloseSend() error {
 // Trailer implements grpc.ClientStream.
 func (s *stream) Trailer() metadata.MD {
 	if o := s.latest(); o != nil {
-		return withoutBecause(o.inner.Trailer())
+		return withoutCauseChain(o.inner.Trailer())
 	}
 	return nil
 }
 
 // latest returns the stream of the last attempt, dead or not, or nil if that attempt opened none.
-func (s *stream) latest() *opened {
+func (s *stream) latest() *streamAttempt {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.current
@@ -345,7 +346,7 @@ func (s *stream) latest() *opened {
 
 // Context implements grpc.ClientStream.
 func (s *stream) Context() context.Context {
-	if o := s.settle(); o != nil {
+	if o := s.commit(); o != nil {
 		return o.inner.Context()
 	}
 	return s.ctx

@@ -41,7 +41,8 @@ func TestStreamOpensElsewhere(t *testing.T) {
 	}
 }
 
-// Of two endpoints at which nobody listens the second takes over the first attempt, which then does not count.
+// TestStreamOpensNowhere uses two endpoints that are not listening. The second takes over the first
+// attempt, which then does not count.
 func TestStreamOpensNowhere(t *testing.T) {
 	s := newSetup(t, failover.Config{}, nil, nobody(t), nobody(t))
 	ended := 0
@@ -56,8 +57,8 @@ func TestStreamOpensNowhere(t *testing.T) {
 	wantCode(t, err, codes.Unavailable)
 }
 
-// An endpoint that accepts no connections delays a stream by the attempt timeout at most. The stream
-// itself may last as long as it likes.
+// An endpoint that accepts no connections delays a stream by the attempt timeout at most. The
+// stream itself may last as long as it likes.
 func TestAttemptTimeoutOfAStream(t *testing.T) {
 	testenv.Punctual(t)
 	second := newServer(t, nil)

@@ -26,8 +26,8 @@ func two(t *testing.T, internal bool, first, second *server) *setup {
 	}, Retry: retry.Policy{MaxAttempts: 2}}, nil)
 }
 
-// Internal endpoints are told how many attempts came before. Other endpoints are not, even if a proxy
-// has copied the number from the call that it received.
+// TestPreviousAttempts checks that only internal endpoints receive the number of previous attempts,
+// even if a proxy has copied it from its inbound call.
 func TestPreviousAttempts(t *testing.T) {
 	for _, internal := range []bool{true, false} {
 		first, second := newServer(t, unavailable), newServer(t, nil)
@@ -54,7 +54,8 @@ func TestPreviousAttempts(t *testing.T) {
 	}
 }
 
-// A stream that is opened elsewhere because its first attempt has reached nobody is no retry.
+// TestPreviousAttemptsOfAStream checks that reopening a stream whose first attempt reached no
+// server does not count as a retry.
 func TestPreviousAttemptsOfAStream(t *testing.T) {
 	second := newServer(t, nil)
 	s := newSetup(t, failover.Config{Endpoints: []failover.Endpoint{
@@ -67,9 +68,9 @@ func TestPreviousAttemptsOfAStream(t *testing.T) {
 	}
 }
 
-// If an internal endpoint says that a retry is of no use, the tier above is told too. If another
-// endpoint says so, only the call ends.
-func TestPushbackIsPassedOn(t *testing.T) {
+// TestPushbackIsPropagated checks that an internal endpoint's signal that a retry is useless is
+// propagated upstream. From any other endpoint it only ends the call.
+func TestPushbackIsPropagated(t *testing.T) {
 	for _, internal := range []bool{true, false} {
 		first, second := newServer(t, pushes(codes.Unavailable, "-1")), newServer(t, nil)
 		s := two(t, internal, first, second)
@@ -115,7 +116,8 @@ func TestNothingMultiplies(t *testing.T) {
 	a.wants(t, 4, 1)
 }
 
-// Only internal endpoints are told the class of a call or a stream, and never one that was copied from another call.
+// TestClass checks that only internal endpoints receive the criticality of a call or a stream, and
+// never one that was copied from another call.
 func TestClass(t *testing.T) {
 	const key = "murmuration-priority"
 	for _, internal := range []bool{true, false} {

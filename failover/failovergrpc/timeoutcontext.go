@@ -12,7 +12,7 @@ import (
 // exposeTimeout makes an attempt timeout appear as DEADLINE_EXCEEDED to gRPC and its
 // instrumentation while a stream waits for a connection. With a ready connection, opening rarely
 // blocks, and a timeoutContext would only cost every healthy stream a goroutine.
-func (o *opened) exposeTimeout() {
+func (o *streamAttempt) exposeTimeout() {
 	if o.life.Cut() != nil && !o.ready() {
 		o.Context = &timeoutContext{Context: o.Context, loop: o.loop}
 	}

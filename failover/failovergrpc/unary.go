@@ -15,18 +15,18 @@ import (
 
 // call is what unary calls and streams have in common.
 type call struct {
-	ctx     context.Context //nolint:containedctx // the caller's, as long as the call lasts
-	group   *failover.Group
-	method  string
-	resend  func(method string) bool // Conn.Resend; may be nil
-	retries func(codes.Code) bool    // Conn.RetryCode; may be nil
-	opts    []grpc.CallOption        // the caller's options, without outputs
-	outputs []grpc.CallOption        // the caller's Header, Trailer, Peer and OnFinish
-	wait    waitMode                 // from the call options, or else from the service config
-	clock   *attempts.Stopwatch      // stopped while gRPC has the call wait for its only target; nil if it does not
-	owner   *Conn                    // nil if an interceptor makes the call
-	config  *serviceConfig           // nil if there is no connection to get one from
-	pending *pendingConfig           // set if the call started before the service config was known
+	ctx       context.Context //nolint:containedctx // It is the caller's context, kept as long as the call lasts.
+	group     *failover.Group
+	method    string
+	resend    func(method string) bool // Conn.Resend; may be nil
+	retryCode func(codes.Code) bool    // Conn.RetryCode; may be nil
+	opts      []grpc.CallOption        // the caller's options, without outputs
+	outputs   []grpc.CallOption        // the caller's Header, Trailer, Peer and OnFinish
+	wait      waitMode                 // from the call options, or else from the service config
+	clock     *attempts.Stopwatch      // stopped while gRPC waits for the only target; nil if it never does
+	owner     *Conn                    // nil if an interceptor makes the call
+	config    *serviceConfig           // nil if there is no connection to get one from
+	pending   *pendingConfig           // set if the call started before the service config was known
 
 	// One of these is the rest of the client's interceptor chain if Conn.DialOptions has redirected
 	// the call. Otherwise both are nil.
@@ -35,7 +35,9 @@ type call struct {
 
 	startWaiting func() // see deferWaiting; usually nil
 
-	unreached *StatusError // why there was no connection while the call waited for one until its end, or that of the Conn; nil if it did not
+	// connectErr is the last connection error of a call that waited for a connection until its
+	// context or the Conn ended. Otherwise it is nil.
+	connectErr *StatusError
 }
 
 // newCall returns a call that goes through a group, or through the route that o chooses.
@@ -43,16 +45,16 @@ func (o Options) newCall(ctx context.Context, g *failover.Group, method string, 
 	if o.Route != nil {
 		g = g.Route(o.Route(method))
 	}
-	c := call{ctx: ctx, group: g, method: method, resend: o.Resend, retries: o.RetryCode, wait: waitModeOf(waitUnset, opts)}
+	c := call{ctx: ctx, group: g, method: method, resend: o.Resend, retryCode: o.RetryCode, wait: waitModeOf(waitUnset, opts)}
 	c.opts, c.outputs = splitOptions(opts)
 	return c
 }
 
-// waitMode says what a call does while there is no connection.
+// waitMode determines what a call does while there is no connection.
 type waitMode uint8
 
 const (
-	waitUnset waitMode = iota // no option says, so the service config decides
+	waitUnset waitMode = iota // no option is set, so the service config decides
 	waitNever
 	waitUntilReady
 )
@@ -75,10 +77,10 @@ func (c *call) waits() bool {
 	return c.wait == waitUntilReady || c.wait == waitUnset && c.pending != nil && c.pending.waits.Load()
 }
 
-// unmarked returns the caller's context without the number of earlier attempts and the class in its outgoing
-// metadata. A proxy may have copied them from the call it received. Only begin sets them, and
-// only for internal endpoints.
-func (c *call) unmarked() context.Context {
+// withoutReservedMetadata returns the caller's context without the number of previous attempts and
+// the criticality in its outgoing metadata. A proxy may have copied them from its inbound call.
+// Only begin sets them, and only for internal endpoints.
+func (c *call) withoutReservedMetadata() context.Context {
 	md, ok := metadata.FromOutgoingContext(c.ctx)
 	if !ok || md[retrygrpc.PreviousAttempts] == nil && md[retrygrpc.Priority] == nil {
 		return c.ctx
@@ -105,32 +107,33 @@ type invoker func(a *attempt, e failover.Endpoint, method string, args, reply an
 
 // invoke is the invoker of a Conn.
 func (c *Conn) invoke(a *attempt, e failover.Endpoint, method string, args, reply any, opts []grpc.CallOption) error {
-	l, err := c.links.takeFor(a, e)
+	l, err := c.links.acquireFor(a, e)
 	if err != nil {
 		return &attempts.UnsentError{Err: err}
 	}
 	defer l.release()
-	a.turn = l.began.Add(1)
+	a.seq = l.started.Add(1)
 	err = l.Invoke(a, method, args, reply, opts...)
-	l.heard(a, err)
+	l.recordResult(a, err)
 	if err != nil {
 		c.suspect(l, a.group)
 	}
 	return err
 }
 
-// unaryCall is a unary call on its way through the group.
+// unaryCall is the state of a unary call.
 type unaryCall struct {
 	call
 	invoker     invoker
 	args, reply any
-	another     func() any     // makes the replies of hedges; nil if the call is not hedged
-	until       attempts.Until // the caller's context, and the Conn's, which ends with Close
+	newReply    func() any     // creates the replies of hedges; nil if the call is not hedged
+	until       attempts.Until // ends with the caller's context or with Conn.Close
 }
 
-// waitLong lets a call with WaitForReady to a single target wait there for as long as the caller allows.
-// Only a statsHandler knows when the waiting is over and the time of the attempt begins.
-func (u *unaryCall) waitLong() {
+// excludeConnectWait lets a call with WaitForReady wait for its single target as long as the caller
+// allows, by starting the attempt's clock only once there is a connection. This needs a
+// statsHandler.
+func (u *unaryCall) excludeConnectWait() {
 	if u.waits() {
 		u.clock = attempts.NewStopwatch(u.ctx, true)
 		u.ctx = u.clock
@@ -139,10 +142,10 @@ func (u *unaryCall) waitLong() {
 
 func (u *unaryCall) run() error {
 	if u.group.Hedges() && u.MayRepeat() {
-		u.another = repliesLike(u.reply)
+		u.newReply = replyFactory(u.reply)
 	}
 	a, err := u.do()
-	for u.again(a, err) {
+	for u.awaitRestart(a, err) {
 		a, err = u.do()
 	}
 	switch {
@@ -160,10 +163,10 @@ func (u *unaryCall) run() error {
 // do runs the call through the group. It calls the group's functions directly, because calling one
 // through a variable would move the method value u.attempt to the heap.
 func (u *unaryCall) do() (*attempt, error) {
-	if u.another != nil {
-		return failover.Value(u.unmarked(), u.group, u.attempt)
+	if u.newReply != nil {
+		return failover.Value(u.withoutReservedMetadata(), u.group, u.attempt)
 	}
-	return failover.Unhedged(u.unmarked(), u.group, u.attempt)
+	return failover.Unhedged(u.withoutReservedMetadata(), u.group, u.attempt)
 }
 
 // attempt sends the request once. The group runs it for each attempt. Attempts write to the
@@ -171,13 +174,13 @@ func (u *unaryCall) do() (*attempt, error) {
 // because another attempt may be writing at the same time.
 func (u *unaryCall) attempt(loop context.Context, e failover.Endpoint) (*attempt, error) {
 	a, reply := u.begin(loop, e), u.reply
-	if u.another != nil && attempts.IsHedge(loop, u.ctx) {
-		a.reply = u.another()
+	if u.newReply != nil && attempts.IsHedge(loop, u.ctx) {
+		a.reply = u.newReply()
 		reply = a.reply
 	}
 	err := u.invoker(a, e, u.method, u.args, reply, a.options(&u.call))
 	a.returned(err)
-	u.tellQuotas(a, err)
+	u.reportToQuotas(a, err)
 	if err == nil && a.internal {
 		if d := retrygrpc.ReadWaited(a.trailer); d > 0 {
 			attempts.Below(loop, d)
@@ -185,9 +188,9 @@ func (u *unaryCall) attempt(loop context.Context, e failover.Endpoint) (*attempt
 	}
 	if err != nil {
 		if a.saw(seenMessage) && u.MayRepeat() {
-			a.forgetReply(reply)
+			a.resetReply(reply)
 		}
-		err = u.judge(loop, a, stageUnary, err)
+		err = u.classify(loop, a, stageUnary, err)
 	}
 	return a, err
 }

@@ -97,7 +97,7 @@ func TestWhatIsResent(t *testing.T) {
 	}
 }
 
-// RetryCode decides about what servers answer, and about nothing else.
+// TestRetryCode checks that RetryCode applies only to codes that a server has returned.
 func TestRetryCode(t *testing.T) {
 	for code, want := range map[codes.Code]struct {
 		repeat bool
@@ -191,8 +191,8 @@ func TestGivingUpBetweenAttempts(t *testing.T) {
 	}
 }
 
-// If the server asks for a long wait, the call ends at once. Both gRPC's trailer and Google's RetryInfo
-// can ask for it.
+// If the server asks for a long wait, the call ends at once. Both gRPC's trailer and Google's
+// RetryInfo can ask for it.
 func TestPushbackThatIsTooLong(t *testing.T) {
 	inAnHour, _ := status.New(codes.ResourceExhausted, "as told").WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(time.Hour)})
 	for name, act := range map[string]func(context.Context, int) error{
@@ -270,8 +270,8 @@ func TestWhatIsReturned(t *testing.T) {
 	}
 }
 
-// TestNoConnection: an attempt that times out while gRPC is still connecting goes to another endpoint for
-// free.
+// TestNoConnection checks that an attempt that times out while gRPC is still connecting fails over
+// without a token.
 func TestNoConnection(t *testing.T) {
 	silent, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -288,10 +288,9 @@ func TestNoConnection(t *testing.T) {
 	t.Error(err)
 }
 
-// TestNoRoomForStream: a server may take only so many calls at a time on a connection. An attempt that times
-// out while it waits for others to end has found a server that is there, so it counts as an attempt. Later calls have
-// another connection.
-func TestNoRoomForStream(t *testing.T) {
+// TestStreamLimit times out an attempt while it waits for the server's limit of concurrent streams.
+// The server is reachable, so the attempt counts. Later calls get another connection.
+func TestStreamLimit(t *testing.T) {
 	busy, well := newServer(t, nil, grpc.MaxConcurrentStreams(1)), newServer(t, nil)
 	s := newSetup(t, failover.Config{
 		Retry: retry.Policy{AttemptTimeout: 50 * time.Millisecond, MaxAttempts: 1},

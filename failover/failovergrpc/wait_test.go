@@ -78,7 +78,8 @@ func TestCallWaitsForAServerThatStarts(t *testing.T) {
 	}
 }
 
-// TestChainWaitsOutAShortOutage has a gateway call orders, which needs payments for every other request.
+// TestChainWaitsOutAShortOutage has a gateway call orders, which needs payments for every other
+// request.
 func TestChainWaitsOutAShortOutage(t *testing.T) {
 	for _, protocol := range []string{"HTTP", "gRPC"} {
 		for _, fault := range []string{"fails", "hangs"} {

@@ -13,27 +13,29 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 )
 
-// waitsInConn reports whether the call waits in its Conn until an endpoint can be reached. gRPC
-// waits for one connection only, and would not notice that another endpoint is ready. So the
-// attempts of such a call fail at once without a connection, and the next endpoint is tried. If
-// none can be reached, the call waits in again and then goes through the group once more.
+// waitsInConn reports whether the call waits in its Conn until an endpoint is reachable. gRPC waits
+// for one connection only, and would not notice that another endpoint is ready. So the attempts of
+// such a call fail at once without a connection, and the next endpoint is tried. If none is
+// reachable, the call waits in awaitRestart and then goes through the group again.
 //
-// gRPC itself waits only on a grpc.ClientConn that the application owns; see waitLong.
+// gRPC itself waits only on a grpc.ClientConn that the application owns; see excludeConnectWait.
 func (c *call) waitsInConn() bool { return c.owner != nil && c.waits() }
 
-// deferWaiting prepares a call on the application's connection for a pending config that may say
-// waitForReady. gRPC must not wait before waitLong has run, or the wait would count as latency of
-// the endpoint. So attempts fail at once without a connection, and again then calls waitLong.
-func (c *call) deferWaiting(waitLong func()) {
+// deferWaiting prepares a call on the application's connection for a pending config that may set
+// waitForReady. gRPC must not wait before excludeConnectWait has run, or the wait would count as
+// latency of the endpoint. So attempts fail at once without a connection, and awaitRestart then
+// calls excludeConnectWait.
+func (c *call) deferWaiting(excludeConnectWait func()) {
 	if c.wait == waitUnset {
-		c.startWaiting = waitLong
+		c.startWaiting = excludeConnectWait
 	}
 }
 
-// again reports whether a call that has ended with err is to be made again, and waits before that. a is its last
-// attempt, if there was one.
-func (c *call) again(a *attempt, err error) bool {
-	if open, ok := err.(*breaker.OpenError); ok && c.waits() && open.Source == breaker.SourceLocal && open.Phi == 0 { // a call that asks again and again would undo a dimming
+// awaitRestart reports whether a call that has ended with err should go through the group again,
+// and waits until it may. a is its last attempt, if there was one.
+func (c *call) awaitRestart(a *attempt, err error) bool {
+	// Only if nothing is admitted, because repeated requests would defeat throttling.
+	if open, ok := err.(*breaker.OpenError); ok && c.waits() && open.Source == breaker.SourceLocal && open.Phi == 0 {
 		return c.awaitProbe(open.RetryIn)
 	}
 	if err != nil && a != nil && a.waitCutShort && !hasEnded(c.ctx) {
@@ -51,29 +53,29 @@ func (c *call) again(a *attempt, err error) bool {
 		c.owner.awaitReady(c.ctx)
 	}
 	if c.ctx.Err() != nil || c.owner.life.Err() != nil {
-		errors.As(err, &c.unreached)
+		errors.As(err, &c.connectErr)
 		return false
 	}
 	return true
 }
 
-// awaitProbe waits until a local breaker that has refused the call may let one through, or until others have closed it. It
-// returns false if the call has ended.
+// awaitProbe waits until a local breaker that has rejected the call may admit a probe, or may have
+// been closed by other calls. It returns false if the call has ended.
 func (c *call) awaitProbe(within time.Duration) bool {
-	const look = 250 * time.Millisecond
+	const maxPollInterval = 250 * time.Millisecond
 	select {
 	case <-c.ctx.Done():
 		return false
 	case <-attempts.Of(c.ctx).End():
 		return false
-	case <-time.After(min(max(within, readyEvery), look)):
+	case <-time.After(min(max(within, readyPollInterval), maxPollInterval)):
 		return true
 	}
 }
 
-// inVain reports whether the call waits for an endpoint, and none is ready or still to be tried. Further attempts would
-// only cost tokens.
-func (c *call) inVain() bool {
+// allUnreachable reports whether the call waits for an endpoint, and none is ready or still
+// untried. Further attempts would only cost tokens.
+func (c *call) allUnreachable() bool {
 	if !c.waitsInConn() {
 		return false
 	}
@@ -85,15 +87,15 @@ func (c *call) inVain() bool {
 	return true
 }
 
-// readyEvery is how often a Conn looks whether an endpoint can be reached again, while calls wait for that.
-const readyEvery = 20 * time.Millisecond
+// readyPollInterval is how often a Conn checks for a reachable endpoint while calls wait for one.
+const readyPollInterval = 20 * time.Millisecond
 
 // awaitReady waits until an endpoint can be reached, or until ctx or the Conn ends.
 func (c *Conn) awaitReady(ctx context.Context) {
 	c.mu.Lock()
 	if c.ready == nil && c.life.Err() == nil {
 		c.ready = make(chan struct{})
-		c.calls.Go(c.watchReady) // one for all calls that wait
+		c.calls.Go(c.watchReady) // one goroutine for all waiting calls
 	}
 	ready := c.ready
 	c.mu.Unlock()
@@ -117,7 +119,7 @@ func (c *Conn) watchReady() {
 		})
 		select {
 		case <-c.life.Done():
-		case <-time.After(readyEvery):
+		case <-time.After(readyPollInterval):
 		}
 	}
 	c.mu.Lock()

@@ -18,8 +18,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestBadPodBehindOneAddress: connections to one address lead to several pods in turn. The first one answers all calls
-// with an error. Calls leave it with a probe of the breaker, or without one after some failures.
+// TestBadPodBehindOneAddress has connections to one address lead to several pods in turn, of which
+// the first fails all calls. Calls leave that pod with a breaker's probe, or else after several
+// failures.
 func TestBadPodBehindOneAddress(t *testing.T) {
 	t.Parallel()
 	for name, b := range map[string]breaker.Config{

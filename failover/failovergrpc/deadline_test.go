@@ -13,7 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// expiring is a context whose time is over when over is closed.
+// expiring is a context whose deadline expires when over is closed.
 type expiring struct {
 	context.Context
 	over chan struct{}
@@ -30,8 +30,9 @@ func (e expiring) Err() error {
 	}
 }
 
-// TestAnswerBeforeTheDeadline: the caller's time ends just after the answer has come. That is the result, unless there would have been a retry.
-func TestAnswerBeforeTheDeadline(t *testing.T) {
+// TestResponseJustBeforeTheDeadline expires the caller's deadline just after the response. The call
+// returns that response, unless it would have been retried.
+func TestResponseJustBeforeTheDeadline(t *testing.T) {
 	for code := codes.OK; code <= codes.Unauthenticated; code++ {
 		t.Run(code.String(), func(t *testing.T) {
 			ctx := expiring{context.Background(), make(chan struct{})}
@@ -50,7 +51,7 @@ func TestAnswerBeforeTheDeadline(t *testing.T) {
 	}
 }
 
-// madeUp is a stream that gRPC knows nothing of, and that never answers.
+// madeUp is a stream that an interceptor has created without gRPC, and that never responds.
 type madeUp struct {
 	grpc.ClientStream
 	ctx context.Context
@@ -58,7 +59,8 @@ type madeUp struct {
 
 func (s madeUp) Header() (metadata.MD, error) { <-s.ctx.Done(); return nil, s.ctx.Err() }
 
-// TestCloseAfterStreamOfInterceptor: Close ends although nobody reports the end of a stream, whether or not its caller has given it up.
+// TestCloseAfterStreamOfInterceptor checks that Close returns although the end of a stream is never
+// reported, whether or not its caller has abandoned it.
 func TestCloseAfterStreamOfInterceptor(t *testing.T) {
 	own := grpc.WithStreamInterceptor(func(ctx context.Context, _ *grpc.StreamDesc, _ *grpc.ClientConn, _ string, _ grpc.Streamer, _ ...grpc.CallOption) (grpc.ClientStream, error) {
 		return madeUp{ctx: ctx}, nil

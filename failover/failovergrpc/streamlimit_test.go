@@ -15,8 +15,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestFullConnection: a server takes ten streams on a connection. Subscriptions have taken all of them, and further
-// calls and streams get another connection. That they had to wait says nothing about the server.
+// TestFullConnection fills the server's limit of ten streams per connection with subscriptions.
+// Further calls and streams get another connection, and their wait does not count against the
+// server.
 func TestFullConnection(t *testing.T) {
 	testenv.Punctual(t)
 	a := newServer(t, nil, grpc.MaxConcurrentStreams(10))

@@ -14,7 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// TestRouteByMethod: one broken method leaves the others alone.
+// TestRouteByMethod checks that a broken method does not affect the others.
 func TestRouteByMethod(t *testing.T) {
 	srv := newServer(t, func(ctx context.Context, _ int) error {
 		if m, _ := grpc.Method(ctx); m == testpb.TestService_UnaryCall_FullMethodName {

@@ -27,8 +27,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestProxySaysIt: a load balancer's answer in plain HTTP counts like an UNAVAILABLE of the server.
-func TestProxySaysIt(t *testing.T) {
+// TestProxyResponseCountsAsUnavailable checks that a load balancer's plain HTTP response is treated
+// like the server's UNAVAILABLE.
+func TestProxyResponseCountsAsUnavailable(t *testing.T) {
 	for _, code := range []int{429, 502, 503, 504} {
 		p := new(http.Protocols)
 		p.SetUnencryptedHTTP2(true)
@@ -46,8 +47,8 @@ func TestProxySaysIt(t *testing.T) {
 	}
 }
 
-// TestClosedPortCostsNothing: calls succeed although two of three replicas are gone and there is no
-// budget for retries.
+// TestClosedPortCostsNothing checks that calls succeed without a retry budget although two of three
+// replicas are gone.
 func TestClosedPortCostsNothing(t *testing.T) {
 	s := newSetup(t, failover.Config{Budget: retry.BudgetConfig{Burst: -1, Ratio: -1}}, nil, nobody(t), nobody(t), newServer(t, nil).addr)
 	for range 20 {
@@ -57,8 +58,8 @@ func TestClosedPortCostsNothing(t *testing.T) {
 	}
 }
 
-// TestRefusedStream: a call that a server refused without looking at it may go to another endpoint at
-// once, whatever its method, and without a token.
+// TestRefusedStream checks that a call that a server has refused unprocessed fails over at once and
+// without a token, whatever its method.
 func TestRefusedStream(t *testing.T) {
 	var refused atomic.Int64
 	full := newRaw(t, func(_ net.Listener, c net.Conn) { testserver.ServeRefusing(c, func() { refused.Add(1) }) })
@@ -72,8 +73,8 @@ func TestRefusedStream(t *testing.T) {
 	}
 }
 
-// TestEndedBeforeTheRequest: if a server ends a call before the request is written, gRPC returns io.EOF
-// instead of the server's status. Another attempt gets the status.
+// TestEndedBeforeTheRequest has a server end a call before the request is written. gRPC then
+// returns io.EOF instead of the server's status, which another attempt gets.
 func TestEndedBeforeTheRequest(t *testing.T) {
 	early := func(addr string, ends func(n int64) bool) []grpc.DialOption {
 		var calls atomic.Int64
@@ -110,10 +111,9 @@ func (mute) Marshal(any) ([]byte, error) { return nil, errors.New("mute") }
 func (mute) Unmarshal([]byte, any) error { return errors.New("mute") }
 func (mute) Name() string                { return "proto" }
 
-// TestCarriedOutOnce: a call that a server has worked on is not taken for one that nobody has looked at, though
-// the status has the words for that, as if the server passes on what became of a call of its own, or though
-// there is no reply.
-func TestCarriedOutOnce(t *testing.T) {
+// TestExecutedOnce checks that a call that a server has processed is not treated as refused, even
+// if the server forwards the message of a downstream refusal, or sends no reply.
+func TestExecutedOnce(t *testing.T) {
 	refused := status.Error(codes.Unavailable, "stream terminated by RST_STREAM with error code: REFUSED_STREAM")
 	noReply := grpc.WithUnaryInterceptor(func(ctx context.Context, method string, args, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		if err := next(ctx, method, args, reply, cc, opts...); err != nil {
@@ -141,8 +141,9 @@ func TestCarriedOutOnce(t *testing.T) {
 	}
 }
 
-// TestEndedInTime: if the attempt has timed out too, that is what io.EOF stands for.
-func TestEndedInTime(t *testing.T) {
+// TestEOFAfterTimeout checks that io.EOF is reported as a timeout if the attempt has also timed
+// out.
+func TestEOFAfterTimeout(t *testing.T) {
 	a := newServer(t, hold)
 	missed := grpc.WithUnaryInterceptor(func(ctx context.Context, method string, args, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		err := next(ctx, method, args, reply, cc, opts...)
@@ -159,8 +160,8 @@ func TestEndedInTime(t *testing.T) {
 	}
 }
 
-// TestOneCustomersQuota: RESOURCE_EXHAUSTED opens no breaker.
-func TestOneCustomersQuota(t *testing.T) {
+// TestResourceExhaustedIsNeutral checks that RESOURCE_EXHAUSTED opens no breaker.
+func TestResourceExhaustedIsNeutral(t *testing.T) {
 	a := newServer(t, func(_ context.Context, n int) error {
 		if n <= 30 {
 			return status.Error(codes.ResourceExhausted, "over quota")
@@ -177,7 +178,7 @@ func TestOneCustomersQuota(t *testing.T) {
 	}
 }
 
-// relay passes connections on to a server, and can make them fall silent.
+// relay forwards connections to a server, and can make them unresponsive.
 type relay struct {
 	net.Listener
 	made, dead atomic.Int64 // connections so far, and how many of these, from the first on, are silent
@@ -228,8 +229,8 @@ type writer func([]byte) (int, error)
 
 func (w writer) Write(b []byte) (int, error) { return w(b) }
 
-// TestDeadConnection: a connection that falls silent costs a single attempt if there is an attempt
-// timeout, and otherwise a few calls.
+// TestDeadConnection checks that an unresponsive connection costs a single attempt if there is an
+// attempt timeout, and otherwise a few calls.
 func TestDeadConnection(t *testing.T) {
 	testenv.Punctual(t)
 	for name, tc := range map[string]struct {
@@ -263,8 +264,8 @@ func TestDeadConnection(t *testing.T) {
 	}
 }
 
-// TestWaitForReady: a call with WaitForReady waits for its endpoints longer than the attempt timeout,
-// and that is no evidence. If another endpoint can be reached, it turns to that one.
+// TestWaitForReady checks that a call with WaitForReady may wait for longer than the attempt
+// timeout without counting against its endpoints, and fails over if another endpoint is reachable.
 func TestWaitForReady(t *testing.T) {
 	testenv.Punctual(t)
 	testenv.Timed(t, waitForReady)
@@ -326,7 +327,8 @@ func waitForReady(t testing.TB) {
 	t.Error(err)
 }
 
-// TestSeveralReadyAtLast: calls and streams wait for any of several endpoints, all of which are away at first.
+// TestSeveralReadyAtLast checks that calls and streams wait for any of several endpoints that are
+// all unreachable at first.
 func TestSeveralReadyAtLast(t *testing.T) {
 	t.Parallel()
 	ready := make(chan struct{})
@@ -357,8 +359,8 @@ func TestSeveralReadyAtLast(t *testing.T) {
 	calls.Wait()
 }
 
-// TestReadyAtLast: a call and a stream that have waited for longer than the attempt timeout are carried out like
-// any others, and a stream may then be silent for longer than that, too.
+// TestReadyAtLast checks that a call and a stream that have waited for longer than the attempt
+// timeout run normally, and that the stream may then be idle for longer than that too.
 func TestReadyAtLast(t *testing.T) {
 	testenv.Punctual(t)
 	const timeout = 200 * time.Millisecond
@@ -396,8 +398,8 @@ func TestReadyAtLast(t *testing.T) {
 	all.Wait()
 }
 
-// TestServerStreamIsRefused: a server that is shutting down refuses a stream after it has got its
-// request. If the call may be repeated, it is opened at another endpoint until its headers arrive.
+// TestServerStreamIsRefused has a server that is shutting down refuse a stream after receiving its
+// request. A repeatable call is reopened at another endpoint until its headers arrive.
 func TestServerStreamIsRefused(t *testing.T) {
 	drains := newServer(t, func(context.Context, int) error { return status.Error(codes.Unavailable, "draining") })
 	well := newServer(t, nil)
@@ -424,7 +426,8 @@ func TestServerStreamIsRefused(t *testing.T) {
 	}
 }
 
-// TestHeadersCommit: a server that has sent headers has accepted the call, whatever status follows.
+// TestHeadersCommit checks that a server that has sent headers has accepted the call, whatever
+// status follows.
 func TestHeadersCommit(t *testing.T) {
 	a := newServer(t, func(ctx context.Context, _ int) error {
 		_ = grpc.SendHeader(ctx, nil)
@@ -440,7 +443,7 @@ func TestHeadersCommit(t *testing.T) {
 	b.wants(t, 1, 0)
 }
 
-// slowToken gets an access token for each call. The first attempt to get it is never answered.
+// slowToken fetches an access token for each call. The first fetch never gets a response.
 type slowToken struct{ attempts int }
 
 func (s *slowToken) GetRequestMetadata(ctx context.Context, _ ...string) (map[string]string, error) {
@@ -455,7 +458,8 @@ func (s *slowToken) GetRequestMetadata(ctx context.Context, _ ...string) (map[st
 
 func (s *slowToken) RequireTransportSecurity() bool { return false }
 
-// While a call waits for a connection its time stands still, but not that of the calls made for it.
+// TestCallWithinACallThatWaits checks that a call's clock stops while it waits for a connection,
+// but not the clocks of the calls made on its behalf.
 func TestCallWithinACallThatWaits(t *testing.T) {
 	a := newServer(t, nil)
 	token := new(slowToken)
@@ -475,8 +479,8 @@ func (n *noToken) GetRequestMetadata(context.Context, ...string) (map[string]str
 
 func (n *noToken) RequireTransportSecurity() bool { return false }
 
-// TestNoCredentials: a call that is not sent because there is no access token for it is no evidence about its
-// endpoint. Calls go on as soon as there are tokens again.
+// TestNoCredentials checks that a call that is not sent for lack of an access token does not count
+// against its endpoint, and that calls resume as soon as tokens are available.
 func TestNoCredentials(t *testing.T) {
 	a := newServer(t, nil)
 	for _, code := range []codes.Code{codes.Unavailable, codes.DeadlineExceeded} {

@@ -19,17 +19,17 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 )
 
-// stage says what another attempt would repeat.
+// stage describes what a retry would repeat.
 type stage int
 
 const (
-	stageUnary   stage = iota // a whole unary call
-	stageOpening              // only the opening of a stream, on which the application has sent and seen nothing
-	stageOpen                 // more of a stream than its opening, which must not be repeated
+	stageUnary     stage = iota // a whole unary call
+	stageOpening                // only the opening of a stream; the application has sent and seen nothing
+	stageCommitted              // a committed stream, which must not be repeated
 )
 
-// isFailure reports whether a code says that the endpoint failed. What of that is no fault of the
-// endpoint's, such as RESOURCE_EXHAUSTED, judge sorts out.
+// isFailure reports whether a code means that the attempt failed. classify then separates the cases
+// that are not the endpoint's fault, such as RESOURCE_EXHAUSTED.
 func isFailure(code codes.Code) bool {
 	switch code {
 	case codes.Unavailable, codes.ResourceExhausted, codes.DeadlineExceeded, codes.Internal, codes.Unknown, codes.DataLoss:
@@ -39,15 +39,15 @@ func isFailure(code codes.Code) bool {
 	}
 }
 
-// judge turns the error of an attempt into a StatusError, and marks it for the retry loop and the
-// breaker: whether it may be retried and when, and whether it counts against the endpoint.
-func (c *call) judge(loop context.Context, a *attempt, at stage, err error) error {
+// classify turns the error of an attempt into a StatusError, and marks it for the retry loop and
+// the breaker: whether and when it may be retried, and whether it counts against the endpoint.
+func (c *call) classify(loop context.Context, a *attempt, at stage, err error) error {
 	var fault *attempts.UnsentError
 	if errors.As(err, &fault) {
 		return c.unconnected(a, fault)
 	}
 	cut := false
-	if err == io.EOF && at == stageUnary && a.saw(seenAtAll) {
+	if err == io.EOF && at == stageUnary && a.saw(seenHandler) {
 		switch {
 		case loop.Err() != nil:
 			err = status.FromContextError(loop.Err()).Err()
@@ -57,24 +57,24 @@ func (c *call) judge(loop context.Context, a *attempt, at stage, err error) erro
 			cut, err = true, errCutShort
 		}
 	}
-	queued := a.queued(loop)
+	queued := a.timedOutInQueue(loop)
 	if queued && a.link != nil {
 		a.link.links.renew(a.link)
 	}
 	e := &StatusError{Method: c.method, Endpoint: a.endpoint, status: status.Convert(err), err: err}
 	switch code := e.status.Code(); {
 	case hasEnded(c.ctx): // the retry loop checks the caller's context itself
-		e.becauseOf(c.ctx)
-		e.final = a.saw(seenStatus) && e.ctx == nil && !c.worth(a, at, e.status, false)
+		e.recordContextError(c.ctx)
+		e.final = a.saw(seenStatus) && e.ctx == nil && !c.shouldRetry(a, at, e.status, false)
 		return e
 	case code == codes.DeadlineExceeded || code == codes.Canceled && loop.Err() != nil:
-		e.late(loop)
+		e.markTimeout(loop)
 	}
 	code := e.status.Code()
 	var out error = e
 	var m attempts.Mark
 	switch {
-	case !isFailure(code) || a.failedHere(code):
+	case !isFailure(code) || a.failedLocally(code):
 		out = breaker.Neutral(e)
 	case a.internal && retrygrpc.FaultBelow(a.trailer):
 		m = attempts.Mark{NoFault: true, Below: true}
@@ -82,68 +82,73 @@ func (c *call) judge(loop context.Context, a *attempt, at stage, err error) erro
 	switch waited := code == codes.DeadlineExceeded && (c.waits() || a.saw(seenWaits)); {
 	case code == codes.ResourceExhausted: // it may be one customer's quota, like a 429 in HTTP
 		m = attempts.Mark{NoFault: true}
-	case cut && a.saw(seenStatus): // an unknown status, which may mean a fault of the caller, such as bad credentials
+	case cut && a.saw(seenStatus):
+		// An unknown status, which may mean a fault of the caller, such as bad credentials.
 		m = attempts.Mark{Unreached: true, NoFault: true}
-	case a.refusedUnseen(e.status):
+	case a.refusedUnprocessed(e.status):
 		m.Unreached = true
 	case !a.unsent() || a.saw(seenStatus):
-	case a.saw(seenAtAll) && !a.madeStream() && loop.Err() == nil && a.ready(): // there is a connection, but there were no credentials
+	case a.saw(seenHandler) && !a.madeStream() && loop.Err() == nil && a.ready():
+		// There is a connection, but no credentials were available.
 		m = attempts.Mark{NoFault: true}
-	case queued: // behind other calls of this process, which is no fault of the server
+	case queued: // it waited behind other calls of this process, which is not the server's fault
 		m = attempts.Mark{NoFault: true}
-	case waited, c.waitsInConn(), c.startWaiting != nil && c.waits(): // for a connection, as WaitForReady asked it to
+	case waited, c.waitsInConn(), c.startWaiting != nil && c.waits():
+		// It waited for a connection because of WaitForReady.
 		m = attempts.Mark{Unreached: true, NoFault: true}
-		if a.waitCutShort = c.startWaiting != nil && c.waits(); a.waitCutShort || c.inVain() {
+		if a.waitCutShort = c.startWaiting != nil && c.waits(); a.waitCutShort || c.allUnreachable() {
 			return retry.Permanent(m.On(out))
 		}
 	case code == codes.Unavailable, code == codes.DeadlineExceeded:
 		m.Unreached = true
 	}
-	m.Because, m.Unavailable = a.because(code), code == codes.Unavailable
-	m.Throttled = code == codes.ResourceExhausted && !a.failedHere(code)
+	m.Because, m.Unavailable = a.causeChain(code), code == codes.Unavailable
+	m.Throttled = code == codes.ResourceExhausted && !a.failedLocally(code)
 	m.Postponed = m.Below && slices.Contains(a.trailer[attempts.RetryTrailer], attempts.RetryLater) && dialtimeout.MayWait(c.ctx, c.group)
 	out = m.On(out)
-	wait, told := pushback(a, e.status)
+	wait, hasPushback := pushback(a, e.status)
 	if m.Postponed && wait < 0 {
-		wait, told = 0, false
+		wait, hasPushback = 0, false
 	}
 	switch {
-	case told && wait < 0 && a.internal:
+	case hasPushback && wait < 0 && a.internal:
 		return retry.After(out, -1)
-	case told && wait < 0, !c.worth(a, at, e.status, told):
+	case hasPushback && wait < 0, !c.shouldRetry(a, at, e.status, hasPushback):
 		return retry.Permanent(out)
-	case told:
+	case hasPushback:
 		return retry.After(out, wait)
 	}
 	return out
 }
 
-// worth reports whether another attempt makes sense after this status and is allowed. told says
-// whether the server said when to come back.
-func (c *call) worth(a *attempt, at stage, s *status.Status, told bool) bool {
+// shouldRetry reports whether a retry after this status is useful and allowed. hasPushback is
+// whether the server specified a retry delay.
+func (c *call) shouldRetry(a *attempt, at stage, s *status.Status, hasPushback bool) bool {
 	code := s.Code()
 	switch {
-	case at == stageOpen, a.saw(seenMessage): // the reply has been written; gRPC's own retries stop here too
+	case at == stageCommitted, a.saw(seenMessage):
+		// The reply has been written; gRPC's own retries stop here too.
 		return false
-	case c.retries != nil && a.saw(seenStatus) && !a.refusedUnseen(s):
-		if !c.retries(code) {
+	case c.retryCode != nil && a.saw(seenStatus) && !a.refusedUnprocessed(s):
+		if !c.retryCode(code) {
 			return false
 		}
 	case code == codes.ResourceExhausted:
-		if !told {
+		if !hasPushback {
 			return false
 		}
-	case code != codes.Unavailable && code != codes.DeadlineExceeded && !a.cutOff(s):
+	case code != codes.Unavailable && code != codes.DeadlineExceeded && !a.wasReset(s):
 		return false
 	}
 	switch {
-	case at == stageOpening, a.unsent(), a.refusedUnseen(s):
+	case at == stageOpening, a.unsent(), a.refusedUnprocessed(s):
 		return true
 	case c.mustNotRepeat():
 		return false
-	case a.saw(seenHeaders): // the server has begun its answer, so it has accepted the call
+	case a.saw(seenHeaders): // the server has begun its response, so it has accepted the call
 		return c.MayRepeat()
-	case !told && a.internal && retrygrpc.FaultBelow(a.trailer): // it has worked on the call, and passes on how a call of its own has ended
+	case !hasPushback && a.internal && retrygrpc.FaultBelow(a.trailer):
+		// The server has processed the call, and forwards a downstream failure.
 		return c.MayRepeat()
 	case code == codes.ResourceExhausted, code == codes.Unavailable && (a.saw(seenStatus) || byProxy(s)):
 		return true
@@ -151,15 +156,16 @@ func (c *call) worth(a *attempt, at stage, s *status.Status, told bool) bool {
 	return c.MayRepeat()
 }
 
-// byProxy reports whether gRPC made the status from an answer that does not speak gRPC, such as the
-// 503 of a load balancer without backends. Only the status message shows that.
+// byProxy reports whether gRPC derived the status from a response that is not gRPC, such as the 503
+// of a load balancer without backends. Only the status message shows that.
 func byProxy(s *status.Status) bool {
 	return strings.HasPrefix(s.Message(), "unexpected HTTP status code received from server")
 }
 
-// cutOff reports whether the answer was lost because the server, or a proxy in front of it, ended the stream without
-// a status. gRPC then makes one up, which depends on how it was ended. Only the status message shows that.
-func (a *attempt) cutOff(s *status.Status) bool {
+// wasReset reports whether the response was lost because the server, or a proxy in front of it,
+// ended the stream without a status. gRPC then synthesizes a status that depends on how the stream
+// ended. Only the status message shows that.
+func (a *attempt) wasReset(s *status.Status) bool {
 	return !a.saw(seenStatus) && (strings.HasPrefix(s.Message(), "stream terminated by RST_STREAM") ||
 		s.Message() == "server closed the stream without sending trailers")
 }
@@ -168,16 +174,16 @@ func (a *attempt) cutOff(s *status.Status) bool {
 // written. gRPC then returns io.EOF and does not say which status the server sent.
 var errCutShort = status.Error(codes.Unavailable, "the server ended the call before the request was sent; gRPC does not say why, but the log of the server may")
 
-// errNoReply is the error of a unary call that the server ended with OK, but without a reply. Old versions of
-// gRPC return io.EOF for that too, and later ones INTERNAL.
+// errNoReply is the error of a unary call that the server ended with OK, but without a reply. Old
+// versions of gRPC return io.EOF for that too, and later ones INTERNAL.
 var errNoReply = status.Error(codes.Internal, "the server ended the call with OK, but sent no reply")
 
-// refusedUnseen reports whether the server refused the call without looking at it, which HTTP/2
-// allows it to do: by REFUSED_STREAM, or by a GOAWAY when it shuts down. By then gRPC has already tried
-// twice. Only the status message shows the refusal. If the server itself has sent that message, it has worked
-// on the call, and passes on what another server has done to a call of its own.
-func (a *attempt) refusedUnseen(s *status.Status) bool {
-	if s.Code() != codes.Unavailable || !a.saw(seenAtAll) || a.saw(seenStatus) && a.saw(seenSent) {
+// refusedUnprocessed reports whether the server refused the call without processing it, by
+// REFUSED_STREAM or by a GOAWAY at shutdown. By then gRPC has already tried twice. Only the status
+// message shows the refusal. If the server itself has sent that message, it has processed the call,
+// and is forwarding the error of a downstream call.
+func (a *attempt) refusedUnprocessed(s *status.Status) bool {
+	if s.Code() != codes.Unavailable || !a.saw(seenHandler) || a.saw(seenStatus) && a.saw(seenSent) {
 		return false
 	}
 	switch s.Message() {
@@ -189,22 +195,22 @@ func (a *attempt) refusedUnseen(s *status.Status) bool {
 	return false
 }
 
-// failedHere reports whether the status comes from gRPC on this side and not from the endpoint: the
-// request could not be sent, or the answer is larger than the client accepts.
-func (a *attempt) failedHere(code codes.Code) bool {
+// failedLocally reports whether the status comes from the gRPC client and not from the endpoint:
+// the request could not be sent, or the response is larger than the client accepts.
+func (a *attempt) failedLocally(code codes.Code) bool {
 	switch {
 	case code == codes.Unavailable || code == codes.DeadlineExceeded:
 		return false
 	case a.saw(seenHeaders):
-		return code == codes.ResourceExhausted // a server that is short of resources sends no headers first
+		return code == codes.ResourceExhausted // an overloaded server sends no headers first
 	}
 	return a.unsent() && !a.saw(seenStatus)
 }
 
 // pushback returns how long the server asks clients to wait before a retry, by the trailer
-// grpc-retry-pushback-ms or by Google's RetryInfo. Negative means that it wants no retry.
-func pushback(a *attempt, s *status.Status) (wait time.Duration, told bool) {
-	if wait, told = retrygrpc.ReadPushback(a.trailer); told {
+// grpc-retry-pushback-ms or by Google's RetryInfo. A negative wait forbids the retry.
+func pushback(a *attempt, s *status.Status) (wait time.Duration, hasPushback bool) {
+	if wait, hasPushback = retrygrpc.ReadPushback(a.trailer); hasPushback {
 		return wait, true
 	}
 	for _, d := range s.Details() {
@@ -224,14 +230,14 @@ func hasEnded(ctx context.Context) bool {
 	return ctx.Err() != nil
 }
 
-// unconnected returns the error of an attempt for which there was no connection to use: the endpoint's
-// target is wrong, or the Conn is closed.
+// unconnected returns the error of an attempt for which there was no connection to use: the
+// endpoint's target is wrong, or the Conn is closed.
 func (c *call) unconnected(a *attempt, err *attempts.UnsentError) error {
 	code := codes.Internal
 	if errors.Is(err, errClosed) {
 		code = codes.Canceled
 	}
 	e := &StatusError{Method: c.method, Endpoint: a.endpoint, err: err}
-	e.own(code, err.Error())
+	e.setStatus(code, err.Error())
 	return e
 }

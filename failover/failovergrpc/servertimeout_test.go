@@ -16,9 +16,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 )
 
-// An attempt whose server gives up just before the AttemptTimeout is retried like one that gets no answer, whatever
-// code the server makes of that.
-func TestServersThatEndBeforeTheAttempt(t *testing.T) {
+// TestServerTimeoutIsRetried checks that an attempt whose server gives up just before the
+// AttemptTimeout is retried like a timeout, whatever code the server returns.
+func TestServerTimeoutIsRetried(t *testing.T) {
 	testenv.Punctual(t)
 	for _, code := range []codes.Code{codes.DeadlineExceeded, codes.Internal} {
 		hangs := newServer(t, func(ctx context.Context, _ int) error {

@@ -8,17 +8,18 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 )
 
-// because returns what the trailer of an attempt that failed says about whose call failed, if the endpoint is internal.
-func (a *attempt) because(code codes.Code) string {
+// causeChain returns the cause chain in the trailer of a failed attempt, if the endpoint is
+// internal.
+func (a *attempt) causeChain(code codes.Code) string {
 	if !a.internal || !isFailure(code) {
 		return ""
 	}
 	return causechain.Read(a.trailer[retrygrpc.Because])
 }
 
-// withoutBecause returns a trailer for the caller, without the names of services that the endpoint calls. A proxy may pass it
-// on to strangers.
-func withoutBecause(trailer metadata.MD) metadata.MD {
+// withoutCauseChain returns a trailer for the caller, without the names of the endpoint's
+// downstream dependencies. A proxy may forward the trailer to untrusted clients.
+func withoutCauseChain(trailer metadata.MD) metadata.MD {
 	if trailer[retrygrpc.Because] == nil {
 		return trailer
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// stalling answers nobody from a time on.
+// stalling stops responding at some point.
 type stalling struct {
 	testpb.UnimplementedTestServiceServer
 	from time.Time
@@ -33,8 +33,9 @@ func (s *stalling) EmptyCall(ctx context.Context, _ *testpb.Empty) (*testpb.Empt
 	return &testpb.Empty{}, ctx.Err()
 }
 
-// TestCallsInLineAreCancelled: calls that wait for room end as those do that wait for an answer. UNAVAILABLE would invite a retry.
-func TestCallsInLineAreCancelled(t *testing.T) {
+// TestQueuedCallsAreCancelled checks that calls that wait for capacity end like calls that wait for
+// a response. UNAVAILABLE would invite a retry.
+func TestQueuedCallsAreCancelled(t *testing.T) {
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}

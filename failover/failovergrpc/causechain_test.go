@@ -38,12 +38,14 @@ import (
 // serves is what a service does with a request.
 type serves func(ctx context.Context) error
 
-// link starts a service in memory that speaks a protocol, and returns how the tier above calls it.
+// link starts an in-memory service with a protocol, and returns the function by which the upstream
+// tier calls it.
 func link(t *testing.T, protocol, service string, timeout time.Duration, serve serves) serves {
 	return linkWith(t, protocol, service, failover.Config{Retry: retry.Policy{AttemptTimeout: timeout, MaxAttempts: 2}}, serve)
 }
 
-// withPath returns a context whose calls through a link tell the server a path, which pathOf returns there.
+// withPath returns a context whose calls through a link send a path, which pathOf returns at the
+// server.
 func withPath(ctx context.Context, path string) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, "path", path)
 }
@@ -136,8 +138,9 @@ func (r rpcs) StreamingOutputCall(_ *testpb.StreamingOutputCallRequest, s grpc.S
 	return err
 }
 
-// TestWhoseCallFailedInAStream checks that the error of a stream names the service, and its trailer does not.
-func TestWhoseCallFailedInAStream(t *testing.T) {
+// TestCauseChainOfAStream checks that the error of a stream names the failed service, and its
+// trailer does not.
+func TestCauseChainOfAStream(t *testing.T) {
 	for _, internal := range []bool{true, false} {
 		l := bufconn.Listen(1 << 16)
 		s := grpc.NewServer(grpc.ChainStreamInterceptor(retrygrpc.InternalStreamServerInterceptor))
@@ -164,7 +167,7 @@ func TestWhoseCallFailedInAStream(t *testing.T) {
 	}
 }
 
-// takes serves requests that take so long, unless their client gives up before.
+// takes serves requests with the given latency, unless the client gives up first.
 func takes(d time.Duration) serves {
 	return func(ctx context.Context) error {
 		select {
@@ -176,9 +179,9 @@ func takes(d time.Duration) serves {
 	}
 }
 
-// TestWhoseCallFailed breaks each tier of a chain in turn, and checks that errors at the top name the service whose call
-// failed, or nobody: never one that is well.
-func TestWhoseCallFailed(t *testing.T) {
+// TestCauseChain breaks each tier of a chain in turn, and checks that errors at the top name the
+// failed service or none, but never a healthy one.
+func TestCauseChain(t *testing.T) {
 	testenv.Meanwhile(t)
 	const second = time.Second
 	errBug := errors.New("a bug")
@@ -283,9 +286,10 @@ func TestWhoseCallFailed(t *testing.T) {
 	}
 }
 
-// TestStreamThatBreaksBelow: a server whose stream to another service breaks off tells its clients that the fault lies below.
-// And where the end of a stream says that, it does not count against the endpoint.
-func TestStreamThatBreaksBelow(t *testing.T) {
+// TestDownstreamStreamBreaks checks that a server whose downstream stream breaks reports a
+// downstream fault to its clients, and that a stream which ends with such a report does not count
+// against the endpoint.
+func TestDownstreamStreamBreaks(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		trailer metadata.MD
@@ -323,9 +327,9 @@ func TestStreamThatBreaksBelow(t *testing.T) {
 	}
 }
 
-// TestStreamThatStallsBelow: the same if a stream brings nothing more until the time of the request is over, but without a
-// name. If the server is busy with something else at that moment, the fault is its own.
-func TestStreamThatStallsBelow(t *testing.T) {
+// TestDownstreamStreamStalls checks the same for a stream that stalls until the request's deadline,
+// but without a name. If the server is doing something else at that moment, the fault is its own.
+func TestDownstreamStreamStalls(t *testing.T) {
 	for _, busy := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			s := inMemory(t, failover.Config{})
@@ -352,8 +356,8 @@ func TestStreamThatStallsBelow(t *testing.T) {
 	}
 }
 
-// TestStreamThatBreaksAtOnce: the first answer of a stream counts as a success on another goroutine. If the stream breaks
-// before that, the request that is being served hears of the failure last all the same.
+// TestStreamThatBreaksAtOnce breaks a stream before another goroutine has counted its first
+// response as a success. The inbound request must still record the failure last.
 func TestStreamThatBreaksAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := failover.Config{}
@@ -378,7 +382,8 @@ func TestStreamThatBreaksAtOnce(t *testing.T) {
 	})
 }
 
-// inMemory is a setup with a server that is reached without sockets, for tests in a bubble of synctest.
+// inMemory is a setup with a server that is reached without sockets, for tests in a bubble of
+// synctest.
 func inMemory(t *testing.T, c failover.Config) *setup {
 	l := bufconn.Listen(1 << 16)
 	srv := grpc.NewServer()

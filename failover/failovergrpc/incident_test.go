@@ -38,8 +38,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-// evening is a shop: a gateway that calls orders, which call payments and inventory. Payments ask a bank for charges. Each pod has an
-// address, and but for the bank's and the inventory's it is a member of one cluster.
+// evening simulates a shop: a gateway calls orders, which calls payments and inventory, and
+// payments calls a bank. Each pod has an address. All pods except those of the bank and the
+// inventory are members of one cluster.
 type evening struct {
 	*testing.T
 	ctx     context.Context
@@ -66,7 +67,7 @@ type replica struct {
 	fault            atomic.Pointer[func(ctx context.Context, route string) error]
 }
 
-// journal is a log that one may read while it is written.
+// journal is a log that can be read while it is written.
 type journal struct {
 	mu   sync.Mutex
 	text bytes.Buffer
@@ -78,7 +79,7 @@ func (j *journal) Write(b []byte) (int, error) {
 	return j.text.Write(b)
 }
 
-// take returns the text, and forgets it.
+// take returns the text, and clears it.
 func (j *journal) take() string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -291,7 +292,7 @@ func (p *replica) serve(ctx context.Context, route string) error {
 	return nil
 }
 
-// query uses one of the pod's connections to its database, whether or not somebody still waits for the answer.
+// query uses one of the pod's database connections, even if the caller has given up.
 func (p *replica) query(takes time.Duration) {
 	p.database <- struct{}{}
 	time.Sleep(takes)
@@ -365,7 +366,8 @@ func (s *evening) move() {
 	s.run(10 * time.Second)
 }
 
-// restart ends one pod after the other at once. Lookups hear of that a second late, and of the new one after another second.
+// restart stops the pods one after the other, without draining. Lookups show the removal one second
+// late, and the replacement after another second.
 func (s *evening) restart() {
 	s.harmed = true
 	for _, p := range s.pods["payments"] {
@@ -392,9 +394,9 @@ func (s *evening) unname(pods ...*replica) {
 	s.pods["payments"] = slices.DeleteFunc(slices.Clone(s.pods["payments"]), func(p *replica) bool { return slices.Contains(pods, p) })
 }
 
-// TestWhatTheGatewaySays plays an evening of each kind in a shop, over HTTP and gRPC. Somebody who reads the gateway's log alone finds a few
-// lines there, and in them the service that broke.
-func TestWhatTheGatewaySays(t *testing.T) {
+// TestGatewayLogNamesTheBrokenService runs each kind of incident in a shop, over HTTP and gRPC. The
+// gateway's log must have only a few lines, which name the broken service.
+func TestGatewayLogNamesTheBrokenService(t *testing.T) {
 	testenv.Meanwhile(t)
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")

@@ -1,0 +1,76 @@
+// Package failovergrpc sends gRPC calls through a failover.Group, which chooses the
+// endpoint, retries and fails over.
+//
+//	conn, err := failovergrpc.NewClient(group, grpc.WithTransportCredentials(creds))
+//	client := pb.NewPaymentsClient(conn)
+//
+// A client that creates its own grpc.ClientConn, as many SDKs do, needs only dial options. With
+// DialOptions or Options.DialOptions it keeps its connection. With Conn.DialOptions its calls fail
+// over between the group's endpoints.
+//
+// # Which calls are retried
+//
+// Within the group's policy and retry budget, a unary call is retried if an attempt ended in one of
+// these ways:
+//
+//   - with UNAVAILABLE or DEADLINE_EXCEEDED, before any part of the request was sent;
+//   - because the server refused it unprocessed, as a server does that is at its stream limit or
+//     shutting down;
+//   - with UNAVAILABLE as the entire response of the server, or of a proxy in front of it. If an
+//     Internal server adds that a downstream dependency has failed, it has processed the call,
+//     which is then retried only if it is repeatable;
+//   - with UNAVAILABLE or DEADLINE_EXCEEDED in any other way, or because a proxy reset its stream,
+//     if the call is repeatable;
+//   - with RESOURCE_EXHAUSTED, if the server specified how long to wait.
+//
+// A call is repeatable if its method has an idempotency_level in its .proto file, or if
+// Conn.Resend, Options.Resend or WithResend allows it.
+//
+// A server that returns UNAVAILABLE may still have executed the call. That is rare, and most retry
+// policies for gRPC accept the risk. So does this package: use WithoutResend for calls that must
+// not be executed twice.
+//
+// A stream may be reopened, at another endpoint if there is one, until its first message is sent or
+// its headers arrive. After that the call is committed to its endpoint. CloseSend and Context also
+// commit it. The new stream has the same metadata, and gets the first message if the old one did
+// not accept it. Generated code sends the request of a server-streaming call at once; if the call
+// is repeatable, such a stream may still be reopened until its headers arrive.
+//
+// gRPC's own retries are disabled, so that they do not multiply with these. Its transparent
+// retries, of calls that the server has not received or has refused, cannot be disabled. They cost
+// no token, and Stats counts them.
+//
+// # Service configs
+//
+// The timeout of a method's config limits the whole call, including all attempts, the waits between
+// them and the life of a stream. Its waitForReady acts like the call option WaitForReady, which
+// takes precedence. Its limits on message sizes apply to each attempt. The group's policy and
+// budget replace retryPolicy, hedgingPolicy and retryThrottling.
+//
+// The config may come from a resolver or from grpc.WithDefaultServiceConfig. Calls follow a change
+// within 100 ms. If the endpoints have different configs, a call takes its timeout and waitForReady
+// from an endpoint that was used recently. A timeout that xDS sets for a route limits only each
+// attempt, because gRPC does not expose it.
+//
+// # Internal endpoints
+//
+// An attempt at an endpoint marked Internal carries the number of previous attempts. If such a
+// server responds with a negative grpc-retry-pushback-ms, the call is not retried, and that signal
+// is propagated to the client of the inbound request; see package retrygrpc. Other endpoints never
+// receive the number, even if the caller's outgoing metadata has it. Their pushback is obeyed, but
+// not propagated.
+//
+// # What counts against an endpoint
+//
+//   - Failures are UNAVAILABLE, DEADLINE_EXCEEDED, INTERNAL, UNKNOWN and DATA_LOSS, like a 5xx in
+//     HTTP.
+//   - Neutral results are RESOURCE_EXHAUSTED, which like a 429 may concern only one customer's
+//     quota; any other code that Conn.RetryCode retries; a call that the caller cancels or whose
+//     credentials cannot be obtained; a response that gRPC rejects for its size; and the time that
+//     a call with WaitForReady waits for a connection.
+//   - Successes are all other codes. An endpoint that returns NOT_FOUND is healthy.
+//
+// The caller's deadline is a failure of the endpoint if it expires clearly later than the endpoint
+// usually responds. Mark calls and streams that normally end by their deadline, such as long polls,
+// with breaker.WithLongPoll.
+package failovergrpc
