@@ -12,8 +12,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// TestServerThatStartsLate sends a request to a port on which nobody listens yet. The request must not be sent twice, and
-// its body can be read only once.
+// TestServerThatStartsLate sends a request to a port that is not listening yet. The request must
+// not be sent twice, and its body can be read only once.
 func TestServerThatStartsLate(t *testing.T) {
 	at := nobody(t)
 	tried := make(chan struct{}, 100)

@@ -9,8 +9,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// TestOpenBodyCounts checks that a response counts as a call under way until its body is closed: until
-// then, other requests go to the other endpoint.
+// TestOpenBodyCounts checks that a response counts as an in-flight request until its body is
+// closed, so that other requests go to the other endpoint meanwhile.
 func TestOpenBodyCounts(t *testing.T) {
 	last := ""
 	base := stub(func(r *http.Request) (*http.Response, error) {

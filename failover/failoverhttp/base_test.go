@@ -14,8 +14,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestBaseWithACache checks that a base which answers some requests by itself is still understood: a request for
-// which it has no access token is no evidence about the endpoint.
+// TestBaseWithACache uses a base that serves some requests from a cache. A request for which it has
+// no access token must still not count against the endpoint.
 func TestBaseWithACache(t *testing.T) {
 	srv := server(t, statuses(http.StatusOK))
 	inner := new(http.Transport)
@@ -127,8 +127,9 @@ func TestLiteral(t *testing.T) {
 	c.CloseIdleConnections()
 }
 
-// TestBaseThatGetsTokens checks that a base may get access tokens with the context of the request. If it cannot,
-// that is no evidence about the endpoint, and if the endpoint cannot be reached, nothing has been sent there.
+// TestBaseThatGetsTokens checks that a base may fetch access tokens with the request's context. A
+// failure to do so does not count against the endpoint, and a request to an unreachable endpoint
+// still counts as not sent.
 func TestBaseThatGetsTokens(t *testing.T) {
 	srv, tokens := server(t, statuses(http.StatusOK)), server(t, statuses(http.StatusOK))
 	inner := new(http.Transport)

@@ -23,9 +23,9 @@ type chain struct {
 	call    func() *http.Response
 }
 
-// newChain makes a chain. Its clients send with the RoundTripper that transport returns for a
-// URL, and its servers use the handler that wrap returns. Each tier gets its own of both, as if
-// it were a process of its own.
+// newChain creates a chain. Its clients use the RoundTripper that transport returns for a URL, and
+// its servers use the handler that wrap returns. Each tier gets its own, as if it were a separate
+// process.
 func newChain(t *testing.T, transport func(url string) http.RoundTripper, wrap func(http.Handler) http.Handler) *chain {
 	t.Helper()
 	c := new(chain)
@@ -87,12 +87,11 @@ func plainly(base http.RoundTripper) http.RoundTripper {
 	})
 }
 
-// If each of three tiers makes three attempts, a dead last server gets 27 attempts for each call.
-// With retry budgets it gets 1.1^3, and a few more at first, since each budget starts with 11
-// retries. With tiers that know of each other it gets about 1.1: only the tier next to the dead
-// server retries, and tells the others that a retry is of no use.
-//
-// The breakers are kept closed here, since they would soon stop most of these attempts.
+// TestThreeTiers measures retry amplification. If each of three tiers makes three attempts, a dead
+// last server gets 27 attempts for each call. With retry budgets it gets 1.1^3, and a few more at
+// first, because each budget starts with 11 retries. If the tiers cooperate it gets about 1.1: only
+// the tier next to the dead server retries, and signals to the others that a retry is useless. The
+// breakers are kept closed, because they would soon stop most of these attempts.
 func TestThreeTiers(t *testing.T) {
 	testenv.Meanwhile(t)
 	const calls = 1000

@@ -24,7 +24,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-// tier starts a server on loopback. inside says that only the shop's own services reach it.
+// tier starts a server on loopback. inside means that only the shop's own services can reach it.
 func tier(t *testing.T, inside bool, h http.HandlerFunc) (url string) {
 	s := httptest.NewUnstartedServer(retryhttp.Handler(h))
 	if inside {
@@ -62,8 +62,8 @@ func calling(t *testing.T, url string, cluster failover.Cluster) func(context.Co
 	}
 }
 
-// shop has three tiers: a front that everybody reaches, payments, which the front calls, and the bank that payments calls.
-// A request to the front for /10/checkout makes ten calls, and is answered with how many have succeeded.
+// shop has three tiers: a public frontend, which calls payments, which calls a bank. A request to
+// the frontend for /10/checkout makes ten calls, and returns how many succeeded.
 type shop struct {
 	front string
 	bank  *upstream.Endpoint // as payments sees it
@@ -105,7 +105,7 @@ func newShop(t *testing.T) *shop {
 	return s
 }
 
-// get opens a page as somebody outside does, who may claim something about its class.
+// get requests a page as an external client, which may claim a criticality.
 func (s *shop) get(t *testing.T, path, user, claims string) (succeeded int) {
 	t.Helper()
 	req := request(t, http.MethodGet, s.front+path, "")
@@ -119,7 +119,8 @@ func (s *shop) get(t *testing.T, path, user, claims string) (succeeded int) {
 	return succeeded
 }
 
-// TestClassThroughTiers checks that the class arrives at the last of three tiers, and that nobody outside can raise it.
+// TestClassThroughTiers checks that the criticality reaches the last of three tiers, and that an
+// external client cannot raise it.
 func TestClassThroughTiers(t *testing.T) {
 	s := newShop(t)
 	for _, tc := range []struct {
@@ -140,7 +141,8 @@ func TestClassThroughTiers(t *testing.T) {
 	}
 }
 
-// TestPagesAreServedWhole dims the last of three tiers to a half: of the ten calls of a page all go, or none.
+// TestPagesAreServedWhole throttles the last of three tiers to 50 %. Either all ten calls of a page
+// are admitted, or none.
 func TestPagesAreServedWhole(t *testing.T) {
 	s := newShop(t)
 	s.bank.Publish(model.Advice{Phi: model.PhiFull / 2, Mode: coord.RetryNone, Source: model.SourceCluster, Fresh: 3})

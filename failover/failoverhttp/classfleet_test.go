@@ -17,8 +17,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry/priority"
 )
 
-// TestFleetServesHigherClassesFirst halves the capacity of a server that a fleet calls over real sockets: the critical-plus
-// calls go on, at the cost of the sheddable ones.
+// TestFleetServesHigherClassesFirst halves the capacity of a server that a fleet calls over real
+// sockets. Critical-plus calls continue at the expense of sheddable ones.
 func TestFleetServesHigherClassesFirst(t *testing.T) {
 	if testenv.RaceDetector {
 		t.Skip("its latencies matter")

@@ -132,9 +132,9 @@ func TestUnfitEndpointURL(t *testing.T) {
 	s.Want(t, neutral)
 }
 
-// If a retry finds an endpoint with an invalid URL, the caller must still get the response of the
-// first attempt.
-func TestUnfitEndpointURLOnRetry(t *testing.T) {
+// TestInvalidEndpointURLOnRetry checks that the caller still gets the first response if a retry
+// finds an endpoint with an invalid URL.
+func TestInvalidEndpointURLOnRetry(t *testing.T) {
 	srv := server(t, statuses(503))
 	s := newSetup(t, failover.Config{}, nil, srv.URL, "ftp://b")
 	if code, body := read2(s.client.Get("http://svc/"))(t); code != 503 || body != "answer 1" {
@@ -143,8 +143,9 @@ func TestUnfitEndpointURLOnRetry(t *testing.T) {
 	s.Want(t, failure, neutral)
 }
 
-// A request that net/http refuses to send does not count against the endpoint.
-func TestUnfitRequest(t *testing.T) {
+// TestInvalidRequest checks that a request that net/http refuses to send does not count against the
+// endpoint.
+func TestInvalidRequest(t *testing.T) {
 	srv := server(t, statuses(200))
 	for name, spoil := range map[string]func(*http.Request){
 		"no URL":       func(r *http.Request) { r.URL = nil },

@@ -3,11 +3,12 @@ package failoverhttp
 // Exported for the tests of package failoverhttp_test.
 const DefaultDrainTimeout = defaultDrainTimeout
 
-// StatusInBody returns the grpc-status in the body of a gRPC-Web response that comes in these parts.
+// StatusInBody returns the grpc-status in the body of a gRPC-Web response that comes in these
+// parts.
 func StatusInBody(parts ...[]byte) string {
-	var f frames
+	var f frameParser
 	for _, p := range parts {
-		f.follow(p)
+		f.feed(p)
 	}
 	return f.status()
 }

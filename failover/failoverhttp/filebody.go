@@ -10,18 +10,20 @@ import (
 	"sync/atomic"
 )
 
-// file is the body of a request that can be read at any place: an *os.File, or one that came with a form. So it can be
-// sent again, and by two attempts at the same time, although the request has no GetBody: http.NewRequest sets none for files.
-type file struct {
-	body  io.ReadCloser // the caller's
+// fileBody is a request body with random access: an *os.File or a file from a multipart form. It
+// can be resent, even by two attempts at the same time, although http.NewRequest sets no GetBody
+// for files.
+type fileBody struct {
+	body  io.ReadCloser // the caller's body
 	at    io.ReaderAt
-	from  int64        // where the caller's body was
-	users atomic.Int64 // the call, and each part that the base has not closed
+	from  int64        // its offset when the call began
+	users atomic.Int64 // one for the call, and one for each reader that the base has not closed
 }
 
-// fileOf returns the request's body if it is a file, or nil. A pipe has the methods of one, but no place. And a type that
-// embeds a file may have a Read of its own, which counts or encrypts what is sent: only that Read may be used.
-func fileOf(req *http.Request) *file {
+// fileOf returns the request's body if it is a file, or nil. A pipe is an *os.File, but cannot
+// seek. A type that embeds a file is not accepted either: its own Read may count or encrypt the
+// data, and must not be bypassed.
+func fileOf(req *http.Request) *fileBody {
 	if req.Body == nil || req.GetBody != nil {
 		return nil
 	}
@@ -37,14 +39,15 @@ func fileOf(req *http.Request) *file {
 	if err != nil {
 		return nil
 	}
-	f := &file{body: req.Body, at: at, from: from}
+	f := &fileBody{body: req.Body, at: at, from: from}
 	f.users.Store(1)
 	return f
 }
 
-// send sends the request with a GetBody. The file is closed when neither the call nor the base uses it any more.
-func (f *file) send(t *Transport, req *http.Request) (*http.Response, error) {
-	defer func() { _ = f.leave() }()
+// send sends the request with a GetBody. The file is closed once neither the call nor the base uses
+// it.
+func (f *fileBody) send(t *Transport, req *http.Request) (*http.Response, error) {
+	defer func() { _ = f.release() }()
 	out := req.WithContext(req.Context()) // a copy, because a RoundTripper must not change the caller's
 	out.Body, out.GetBody = f.open(), func() (io.ReadCloser, error) { return f.open(), nil }
 	resp, err := t.roundTrip(out)
@@ -54,22 +57,22 @@ func (f *file) send(t *Transport, req *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-func (f *file) open() io.ReadCloser {
+func (f *fileBody) open() io.ReadCloser {
 	f.users.Add(1)
-	return &filePart{Reader: io.NewSectionReader(f.at, f.from, math.MaxInt64-f.from), close: sync.OnceValue(f.leave)}
+	return &fileReader{Reader: io.NewSectionReader(f.at, f.from, math.MaxInt64-f.from), close: sync.OnceValue(f.release)}
 }
 
-func (f *file) leave() error {
+func (f *fileBody) release() error {
 	if f.users.Add(-1) > 0 {
 		return nil
 	}
 	return f.body.Close()
 }
 
-// filePart is the file as one attempt reads it.
-type filePart struct {
+// fileReader reads the file for one attempt.
+type fileReader struct {
 	io.Reader
 	close func() error
 }
 
-func (p *filePart) Close() error { return p.close() }
+func (p *fileReader) Close() error { return p.close() }

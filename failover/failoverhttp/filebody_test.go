@@ -16,7 +16,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// TestFileIsSentAgain uploads a file from the place where it stands. http.NewRequest sets no GetBody for it.
+// TestFileIsSentAgain uploads a file from its current offset. http.NewRequest sets no GetBody for
+// it.
 func TestFileIsSentAgain(t *testing.T) {
 	testenv.Punctual(t)
 	path := filepath.Join(t.TempDir(), "upload")
@@ -63,7 +64,7 @@ func TestFileIsSentAgain(t *testing.T) {
 	}
 }
 
-// TestPipeIsSentOnce has a body with the methods of a file, which can be read only once.
+// TestPipeIsSentOnce uses a body that has the methods of a file, but can be read only once.
 func TestPipeIsSentOnce(t *testing.T) {
 	srv := server(t, func(n int, w http.ResponseWriter, r *http.Request) {
 		if b, err := io.ReadAll(r.Body); err != nil || string(b) != "payload" {
@@ -101,8 +102,9 @@ func (e encrypted) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// TestReadOfItsOwn uploads what the Read of a body returns, whatever else the body can do.
-func TestReadOfItsOwn(t *testing.T) {
+// TestCustomReadIsUsed checks that the upload contains what the body's Read returns, whatever other
+// methods it has.
+func TestCustomReadIsUsed(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "upload")
 	if err := os.WriteFile(path, []byte("abab"), 0o600); err != nil {
 		t.Fatal(err)
@@ -126,7 +128,7 @@ func TestReadOfItsOwn(t *testing.T) {
 	}
 }
 
-// TestFileOfAForm passes a file on that came with a form.
+// TestFileOfAForm forwards a file from a multipart form.
 func TestFileOfAForm(t *testing.T) {
 	var form bytes.Buffer
 	w := multipart.NewWriter(&form)

@@ -32,8 +32,8 @@ func (o *told) add(err error) {
 	}
 }
 
-// since returns a function that returns which share of the calls that ended since then has
-// succeeded.
+// since returns a function that returns the success ratio of the calls that have ended since this
+// call.
 func (o *told) since() func() float64 {
 	count := func() (ok, all int) {
 		o.mu.Lock()

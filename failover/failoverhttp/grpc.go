@@ -9,9 +9,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
 )
 
-// Clients such as connect-go's send calls by gRPC's own protocol through a Transport. Their responses have HTTP status 200
-// also if the call has failed. How it has ended stands in grpc-status: in the header if there is no body, and otherwise
-// in the trailer behind it. Most calls that fail have an empty body, so that the trailer arrives together with the header.
+// Clients such as connect-go send gRPC calls through a Transport. Their responses have HTTP status
+// 200 even if the call has failed. The result is in grpc-status: in the header if there is no body,
+// and otherwise in the trailer. Most failed calls have an empty body, so the trailer arrives
+// together with the header.
 
 const grpcStatus = "Grpc-Status"
 
@@ -20,7 +21,8 @@ func isGRPC(resp *http.Response) bool {
 	return len(t) > 0 && strings.HasPrefix(t[0], "application/grpc")
 }
 
-// asHTTP returns the HTTP status that means the same as a grpc-status to the group. The failures are those of failovergrpc.
+// asHTTP returns the HTTP status that the group treats like the given grpc-status. The same codes
+// count as failures as in failovergrpc.
 func asHTTP(status string) int {
 	switch status {
 	case "", "0":
@@ -37,46 +39,47 @@ func asHTTP(status string) int {
 	return http.StatusBadRequest
 }
 
-// statusOfGRPC returns the grpc-status of a response, or nothing if its body has something in it, or has not begun after
-// drainGrace, as in a stream without news. If such a call fails in the end, the group is told then.
+// statusOfGRPC returns the grpc-status of a response. It returns "" if the body has a message, or
+// if nothing arrives within drainGrace, as on an idle stream. If such a call fails later, the
+// failure is reported to the group then.
 func (a *attempt) statusOfGRPC(resp *http.Response) string {
 	if status := resp.Header.Get(grpcStatus); status != "" || resp.Body == http.NoBody {
 		return status
 	}
-	b := &grpcBody{ReadCloser: resp.Body, trailer: &resp.Trailer, web: framesOf(resp), begun: make(chan struct{})}
+	b := &grpcBody{ReadCloser: resp.Body, trailer: &resp.Trailer, web: newFrameParser(resp), peeked: make(chan struct{})}
 	resp.Body = b
-	go b.begin()
-	if await(b.begun, drainGrace) && (b.web == nil && len(b.ahead) == 0 && b.err == io.EOF || b.web != nil && b.status() != "") {
+	go b.peek()
+	if await(b.peeked, drainGrace) && (b.web == nil && len(b.ahead) == 0 && b.err == io.EOF || b.web != nil && b.status() != "") {
 		return b.status()
 	}
 	x, endpoint := a.exchange, a.endpoint
-	b.failed = func(err error) { x.broke(endpoint, err) }
+	b.failed = func(err error) { x.reportBrokenBody(endpoint, err) }
 	return ""
 }
 
-// grpcBody is the body of a response whose trailer says how the call has ended.
+// grpcBody is the body of a response whose trailer has the result of the call.
 type grpcBody struct {
 	io.ReadCloser
 	trailer *http.Header
-	web     *frames     // has the trailer instead, if that is part of the body
-	failed  func(error) // is told if the call has failed; nil if that is known
+	web     *frameParser // for gRPC-Web, whose trailer is part of the body
+	failed  func(error)  // is called if the call fails; nil once the result is known
 
-	begun chan struct{} // closed by begin, whose results are below; nil once they are used up
-	ahead []byte
-	err   error
-	first [1]byte // is all of ahead, but for gRPC-Web
+	peeked chan struct{} // closed when peek has set ahead and err; nil once Read has consumed them
+	ahead  []byte
+	err    error
+	first  [1]byte // backs ahead, except for gRPC-Web
 }
 
-// begin reads until it is known whether a message comes first, or the trailer.
-func (b *grpcBody) begin() {
-	defer close(b.begun)
+// peek reads until it is known whether a message or the trailer comes first.
+func (b *grpcBody) peek() {
+	defer close(b.peeked)
 	var n int
 	if b.web == nil {
 		n, b.err = b.read(b.first[:])
 		b.ahead = b.first[:n]
 		return
 	}
-	for part := make([]byte, 512); b.err == nil && !b.web.known() && len(b.ahead) < webLongest; {
+	for part := make([]byte, 512); b.err == nil && !b.web.known() && len(b.ahead) < maxWebTrailerBytes; {
 		n, b.err = b.read(part)
 		b.ahead = append(b.ahead, part[:n]...)
 	}
@@ -85,12 +88,12 @@ func (b *grpcBody) begin() {
 func (b *grpcBody) read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if b.web != nil {
-		b.web.follow(p[:n])
+		b.web.feed(p[:n])
 	}
 	return n, err
 }
 
-// status returns the grpc-status in the trailer, or nothing.
+// status returns the grpc-status in the trailer, or "".
 func (b *grpcBody) status() string {
 	if b.web != nil {
 		return b.web.status()
@@ -100,19 +103,19 @@ func (b *grpcBody) status() string {
 
 func (b *grpcBody) Read(p []byte) (n int, err error) {
 	switch {
-	case b.begun == nil:
+	case b.peeked == nil:
 		n, err = b.read(p)
 	case len(p) == 0:
 		return 0, nil
 	default:
-		<-b.begun
+		<-b.peeked
 		n = copy(p, b.ahead)
 		if b.ahead = b.ahead[n:]; len(b.ahead) == 0 {
-			b.begun, err = nil, b.err
+			b.peeked, err = nil, b.err
 		}
 	}
 	if err == io.EOF {
-		delete(*b.trailer, httpheader.Because) // see takeBecause
+		delete(*b.trailer, httpheader.Because) // see takeCauseChain
 	}
 	if err == io.EOF && b.failed != nil {
 		if status := b.status(); isFailure(asHTTP(status)) {

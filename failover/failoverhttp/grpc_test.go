@@ -10,8 +10,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// TestGRPCStatus checks that responses by gRPC's protocol count by their grpc-status, wherever that is, and that the caller
-// gets them unchanged.
+// TestGRPCStatus checks that gRPC responses are classified by their grpc-status, in the header or
+// the trailer, and reach the caller unchanged.
 func TestGRPCStatus(t *testing.T) {
 	for name, tc := range map[string]struct {
 		header, body, trailer string

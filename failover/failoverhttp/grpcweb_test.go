@@ -37,8 +37,8 @@ func inBubble(t *testing.T, name string, f func(*testing.T)) {
 	t.Run(name, func(t *testing.T) { synctest.Test(t, f) })
 }
 
-// TestGRPCWeb checks that responses of gRPC-Web count by the grpc-status in their bodies, and that the caller gets them unchanged, in
-// however small parts they come.
+// TestGRPCWeb checks that gRPC-Web responses are classified by the grpc-status in their bodies, and
+// reach the caller unchanged, however they are fragmented.
 func TestGRPCWeb(t *testing.T) {
 	trailer := func(status string) string { return web(0x80, "grpc-status: "+status+"\r\ngrpc-message: x\r\n") }
 	for name, tc := range map[string]struct {
@@ -86,7 +86,8 @@ func TestGRPCWeb(t *testing.T) {
 	}
 }
 
-// TestQuotaOfGRPC: RESOURCE_EXHAUSTED is a refusal, although it comes with status 200.
+// TestQuotaOfGRPC checks that RESOURCE_EXHAUSTED is a quota rejection, although it comes with
+// status 200.
 func TestQuotaOfGRPC(t *testing.T) {
 	for status, want := range map[string]float64{"8": 1, "14": 0, "0": 0} {
 		for _, kind := range []string{"application/grpc", "application/grpc-web"} {
@@ -131,7 +132,7 @@ func TestGRPCWebStream(t *testing.T) {
 	_ = resp.Body.Close()
 }
 
-// FuzzFrames has servers send anything, in two parts.
+// FuzzFrames parses arbitrary bodies in two parts.
 func FuzzFrames(f *testing.F) {
 	f.Add([]byte(web(0, "a")+web(0x80, "grpc-status: 14\r\n")), 3)
 	f.Add([]byte(web(0x80, "")+"more"), 5)

@@ -23,8 +23,8 @@ func hedging() failover.Config {
 	return failover.Config{Retry: retry.Policy{MaxAttempts: 2, Hedge: &retry.Hedge{Delay: 10 * ms}}}
 }
 
-// reply says how an endpoint replies: after how long, with what status or error, and whether it
-// stops when the request's context ends.
+// reply describes an endpoint's response: its delay, its status or error, and whether it stops when
+// the request's context ends.
 type reply struct {
 	takes time.Duration
 	code  int

@@ -13,35 +13,36 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 )
 
-// of returns the conns for endpoints with a Host, and c itself if host is empty. net/http keeps the
-// connections of each address apart, but takes the name in the certificate and the proxy from the
-// address. So all endpoints with the same Host share a copy of the base that has another name.
-func (c *conns) of(host string) *conns {
-	if host == "" || c.plain == nil {
+// forHost returns the pools for endpoints with the given Host, or c itself if host is empty.
+// net/http pools connections by address, but also derives the TLS server name and the proxy from
+// the address. So all endpoints with the same Host share a copy of the base that uses the Host
+// instead.
+func (c *connPools) forHost(host string) *connPools {
+	if host == "" || c.httpTransport == nil {
 		return c
 	}
 	h := c.hosts.All()[host]
 	if h == nil {
-		c.hosts.Change(func(all map[string]*conns) {
+		c.hosts.Change(func(all map[string]*connPools) {
 			if h = all[host]; h == nil {
-				h = newConns(c.group, withServerName(c.plain, host))
-				put(all, host, h)
+				h = newConnPools(c.group, withServerName(c.httpTransport, host))
+				putBounded(all, host, h)
 			}
 		})
 	}
 	return h
 }
 
-// withServerName returns a copy of a transport that calls servers by the name host, whatever their
-// addresses.
+// withServerName returns a copy of a transport that uses host as the name of every server, whatever
+// its address.
 func withServerName(t *http.Transport, host string) *http.Transport {
 	c := clone(t)
 	proxies := secureProxies{base: t}
 	open := func(proxy *url.URL) *url.URL { return proxy }
 	if c.Dial == nil || c.DialContext != nil { //nolint:staticcheck // programs may still set Dial
 		c.DialContext = dialtimeout.Within(c.DialContext)
-		if !dialsTLS(c) { // otherwise that calls https proxies
-			c.DialContext, open = proxies.over(c.DialContext), proxies.open
+		if !dialsTLS(c) { // a custom TLS dialer connects to https proxies itself
+			c.DialContext, open = proxies.wrapDial(c.DialContext), proxies.asPlainHTTP
 		}
 	}
 	if c.TLSClientConfig == nil {
@@ -61,15 +62,15 @@ func withServerName(t *http.Transport, host string) *http.Transport {
 	return c
 }
 
-// dialsTLS reports whether the application makes the connections with TLS itself.
+// dialsTLS reports whether the transport has a custom TLS dialer.
 func dialsTLS(t *http.Transport) bool {
 	return t != nil && (t.DialTLSContext != nil || t.DialTLS != nil) //nolint:staticcheck // an application may still use the old DialTLS
 }
 
-// explainHost explains the error of an attempt that has failed because the base checks the certificate
-// of an endpoint with a Host against its address.
-func (c *conns) explainHost(err error, e *failover.Endpoint) error {
-	if e.Host == "" || c.plain != nil && !dialsTLS(c.plain) {
+// explainHost explains the error of an attempt that has failed because the base checks the
+// certificate of an endpoint with a Host against its address.
+func (c *connPools) explainHost(err error, e *failover.Endpoint) error {
+	if e.Host == "" || c.httpTransport != nil && !dialsTLS(c.httpTransport) {
 		return err
 	}
 	var wrong x509.HostnameError
@@ -77,6 +78,6 @@ func (c *conns) explainHost(err error, e *failover.Endpoint) error {
 		return err
 	}
 	return &attempts.UnsentError{Err: fmt.Errorf("failoverhttp: the base %T checks the certificate of endpoint %q for %q and not for its Host %q: "+
-		"use a *http.Transport without DialTLSContext as base, and put wrappers around it by failoverhttp.Wrap; or, if all endpoints have the same Host, set it as ServerName in the TLS configuration that the base uses: %w",
+		"use a *http.Transport without DialTLSContext as base, and add wrappers with failoverhttp.Wrap; or, if all endpoints have the same Host, set it as ServerName in the TLS configuration that the base uses: %w",
 		c.base, e.Name, wrong.Host, e.Host, err)}
 }

@@ -13,24 +13,26 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// This file has the hosts of a PerHost that are not configured: it makes their transports, decides which of them are
-// services of their own, and evicts them.
+// This file manages the hosts of a PerHost that are not configured. It creates their transports,
+// decides which of them get their own service name, and evicts them.
 
 const (
-	// otherHosts is the service name of all hosts that have none of their own.
+	// otherHosts is the service name of all hosts that have no name of their own.
 	otherHosts = "other_hosts"
 
-	// A name is never taken back, because metrics keep their labels. So the number of names is limited for the life of
-	// the cache, and most are kept for busy hosts, which the other replicas are likely to call too.
+	// A name is never taken back, because metrics keep their labels. So the number of names is
+	// limited for the life of the cache, and most are kept for busy hosts, which the other replicas
+	// are likely to call too.
 	earlyNames   = 8   // for the hosts that are called first
-	maxNames     = 32  // in all
+	maxNames     = 32  // in total
 	busyRequests = 100 // after which a host gets a name, if one is left
 
 	// idleSweeps is how many sweeps make up the idle timeout.
 	idleSweeps = 4
 )
 
-// serviceName returns the name of a host as a service. A long one is shortened, and ends with its hash.
+// serviceName returns the name of a host as a service. A long one is shortened, and ends with its
+// hash.
 func serviceName(o origin) string {
 	name := o.String()
 	if coord.CheckName(name) == nil {
@@ -45,11 +47,11 @@ func serviceName(o origin) string {
 type cachedHost struct {
 	origin    origin
 	transport *Transport
-	users     atomic.Int32 // requests in flight, and 1 for the cache; at 0 the group is closed for good
-	untilBusy atomic.Int32 // requests until the host may get a name; at most 0 if it has one, or has had its chance
-	sweeps    atomic.Int32 // since its last request
-	reused    atomic.Bool  // it has had a request since it was added, or since eviction last passed it over
-	slot      int          // in hostCache.ring
+	users     atomic.Int32 // in-flight requests, plus 1 for the cache; at 0 the group is closed
+	untilBusy atomic.Int32 // requests until the host may get a name; at most 0 once that is decided
+	sweeps    atomic.Int32 // sweeps since its last request
+	reused    atomic.Bool  // the CLOCK bit: it has had a request since the hand last passed it
+	slot      int          // index in hostCache.ring
 }
 
 func (h *cachedHost) retain() bool {
@@ -64,7 +66,7 @@ func (h *cachedHost) retain() bool {
 func (h *cachedHost) release() {
 	if h.users.Add(-1) == 0 {
 		_ = h.transport.group.Close()
-		h.transport.conns.closeCopies()
+		h.transport.pools.closeCopies()
 	}
 }
 
@@ -110,7 +112,8 @@ func (c *hostCache) acquire(o origin) (*cachedHost, error) {
 	return h, nil
 }
 
-// promote gives a busy host a name if one is left. It drops the host, so that it is made anew under that name.
+// promote gives a busy host a name if one is left. It drops the host, so that it is recreated under
+// that name.
 func (c *hostCache) promote(h *cachedHost) {
 	c.mu.Lock()
 	promoted := len(c.named) < maxNames && c.find(h.origin) == h
@@ -124,8 +127,8 @@ func (c *hostCache) promote(h *cachedHost) {
 	}
 }
 
-// add makes a host, and evicts another one if the cache is full. The program's hooks run without the lock, so two
-// requests may make the same host at once; one of the two is then dropped.
+// add makes a host, and evicts another one if the cache is full. The program's hooks run without
+// the lock, so two requests may make the same host at once; one of the two is then dropped.
 func (c *hostCache) add(o origin) (*cachedHost, error) {
 	o.name, o.port = strings.Clone(o.name), strings.Clone(o.port) // they may be parts of a long URL
 	c.mu.Lock()
@@ -153,8 +156,8 @@ func (c *hostCache) add(o origin) (*cachedHost, error) {
 	return kept, nil
 }
 
-// insert returns the retained host for the origin of h, which is nil if the cache is closed. dropped is the host that
-// must be released, if any.
+// insert returns the retained host for the origin of h, which is nil if the cache is closed.
+// dropped is the host that must be released, if any.
 func (c *hostCache) insert(h *cachedHost) (kept, dropped *cachedHost) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -208,7 +211,7 @@ func (c *hostCache) close() {
 	c.evict(func(*cachedHost) bool { return true })
 }
 
-// evict evicts the hosts for which due returns true, and plans the next sweep if any are left.
+// evict evicts the hosts for which due returns true, and schedules the next sweep if any are left.
 func (c *hostCache) evict(due func(*cachedHost) bool) {
 	c.mu.Lock()
 	gone := slices.DeleteFunc(slices.Clone(c.ring), func(h *cachedHost) bool { return !due(h) })

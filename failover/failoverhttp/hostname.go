@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// origin is a server as a request names it. The name is in lower case and has no dot at its end.
+// origin is the host and port in a request's URL. The name is in lower case, without a trailing
+// dot.
 type origin struct {
 	name string
 	port string // empty only in a pattern, which then matches every port
@@ -33,7 +34,8 @@ func originOf(u *url.URL) (origin, bool) {
 
 func canonicalName(name string) string { return strings.ToLower(strings.TrimSuffix(name, ".")) }
 
-// parseHostPattern reads a host name or address with an optional port, such as api.example.com or [::1]:8080.
+// parseHostPattern reads a host name or address with an optional port, such as api.example.com or
+// [::1]:8080.
 func parseHostPattern(pattern string) (origin, error) {
 	u, err := url.Parse("//" + pattern)
 	if err != nil || u.Host != pattern || u.Hostname() == "" || strings.Contains(pattern, "*") || strings.Count(pattern, ":") > 1 && pattern[0] != '[' {
@@ -45,7 +47,8 @@ func parseHostPattern(pattern string) (origin, error) {
 	return origin{name: canonicalName(u.Hostname()), port: u.Port()}, nil
 }
 
-// String returns the host, with its port unless that is the default of https or the origin is a pattern without one.
+// String returns the host, with its port unless that is the default of https or the origin is a
+// pattern without one.
 func (o origin) String() string {
 	name := o.name
 	if strings.Contains(name, ":") {
@@ -65,12 +68,12 @@ func lookUp[V any](patterns map[origin]V, o origin) (v V, ok bool) {
 	return v, ok
 }
 
-// Only limits the Transport to requests for the given hosts, and returns it. Other requests go to the base as they
-// are, without retries. Without Only, a request for any host is sent to the group's endpoints, together with its
-// credentials.
+// Only limits the Transport to requests for the given hosts, and returns it. Other requests go to
+// the base as they are, without retries. Without Only, a request for any host is sent to the
+// group's endpoints, together with its credentials.
 //
-// A host is the name in the URLs of your requests. Without a port it matches every port. Call Only before the first
-// request. It panics if a host is malformed, or if there is none.
+// A host is the name in the URLs of your requests. Without a port it matches every port. Call Only
+// before the first request. It panics if a host is malformed, or if there is none.
 func (t *Transport) Only(hosts ...string) *Transport {
 	if len(hosts) == 0 {
 		panic("failoverhttp: Only needs at least one host")

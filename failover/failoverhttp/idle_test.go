@@ -11,8 +11,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// TestOneConnectionIsClosed has a server close a connection just as a request comes by it, while 29 others are idle. Only that one is made
-// anew.
+// TestOneConnectionIsClosed has a server close a connection just as a request arrives on it, while
+// 29 others are idle. Only that connection is replaced.
 func TestOneConnectionIsClosed(t *testing.T) {
 	const all = 30
 	var opened, arrived atomic.Int64

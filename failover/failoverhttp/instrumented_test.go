@@ -112,7 +112,8 @@ func TestPrefetchIsBounded(t *testing.T) {
 	})
 }
 
-// A slow last response reaches the caller part by part, for longer than DrainTimeout, and with its error.
+// A slow last response reaches the caller part by part, for longer than DrainTimeout, and with its
+// error.
 func TestPrefetchedBodyStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		pr, pw := io.Pipe()

@@ -35,10 +35,10 @@ func isToken(s string) bool {
 	return s != "" && strings.TrimLeft(s, allowed) == ""
 }
 
-// refusals are parts of the error texts with which net/http rejects a request while writing it.
-// Only then does it know the limits of the connection, or how long the body is. The texts are
-// needed because net/http has no special errors for these cases.
-var refusals = []string{
+// writeErrorTexts are parts of the error texts with which net/http rejects a request while writing
+// it. Only then does it know the limits of the connection and the length of the body. The texts are
+// needed because net/http has no error values for these cases.
+var writeErrorTexts = []string{
 	"http: ContentLength=",
 	"http: Request.ContentLength=",
 	"request body larger than specified content length",
@@ -54,9 +54,10 @@ var refusals = []string{
 
 // unwritable reports whether an attempt has failed because net/http refused to write its request.
 func unwritable(r *http.Request, err error) bool {
-	if r.Body == nil && r.ContentLength > 0 && errors.Is(err, net.ErrClosed) { // net/http closes the connection if a body is missing, and may return that error
+	// net/http closes the connection if a body is missing, and may return that error.
+	if r.Body == nil && r.ContentLength > 0 && errors.Is(err, net.ErrClosed) {
 		return true
 	}
 	text := err.Error()
-	return slices.ContainsFunc(refusals, func(r string) bool { return strings.Contains(text, r) })
+	return slices.ContainsFunc(writeErrorTexts, func(r string) bool { return strings.Contains(text, r) })
 }

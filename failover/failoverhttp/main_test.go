@@ -72,7 +72,7 @@ func newSetup(tb testing.TB, c failover.Config, base http.RoundTripper, urls ...
 	return s
 }
 
-// server starts a server that answers with fn, which also gets the number of the request, from 1.
+// server starts a server that responds with fn, which also gets the number of the request, from 1.
 func server(tb testing.TB, fn func(n int, w http.ResponseWriter, r *http.Request)) *httptest.Server {
 	tb.Helper()
 	var mu sync.Mutex
@@ -88,8 +88,8 @@ func server(tb testing.TB, fn func(n int, w http.ResponseWriter, r *http.Request
 	return s
 }
 
-// statuses returns a handler that answers with the given statuses in turn, and then always with
-// the last one.
+// statuses returns a handler that responds with the given statuses in turn, and then repeats the
+// last one.
 func statuses(codes ...int) func(int, http.ResponseWriter, *http.Request) {
 	return func(n int, w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
@@ -98,7 +98,7 @@ func statuses(codes ...int) func(int, http.ResponseWriter, *http.Request) {
 	}
 }
 
-// nobody returns a URL at which nobody listens.
+// nobody returns a URL on which nothing listens.
 func nobody(tb testing.TB) string {
 	tb.Helper()
 	return "http://" + clustertest.Nobody(tb)

@@ -15,7 +15,8 @@ const (
 	defaultMaxHosts    = 1000
 	defaultIdleTimeout = 5 * time.Minute
 
-	// hostEndpoint is the name of the only endpoint of a host. It has no URL, so requests keep theirs.
+	// hostEndpoint is the name of the only endpoint of a host. It has no URL, so requests keep
+	// their own.
 	hostEndpoint = "origin"
 )
 
@@ -24,40 +25,43 @@ type PerHostConfig struct {
 	// Base sends the attempts. Nil means http.DefaultTransport.
 	Base http.RoundTripper
 
-	// Default has the settings of every host that is in neither Hosts nor Groups. Its Cluster, Retry, Hooks
-	// and so on apply to each of them separately. It cannot have Endpoints, Discover, ActivePassive or a Retry.Budget.
+	// Default has the settings of every host that is in neither Hosts nor Groups. Its Cluster,
+	// Retry, Hooks and so on apply to each of them separately. It cannot have Endpoints, Discover,
+	// ActivePassive or a Retry.Budget.
 	Default failover.Config
 
-	// Hosts has the settings of single hosts, which replace Default apart from its Cluster. A key is a host name,
-	// which matches every port, or a name with a port. With Endpoints, the requests for that host go to
-	// these and fail over between them.
+	// Hosts has the settings of single hosts, which replace Default apart from its Cluster. A key
+	// is a host name, which matches every port, or a name with a port. With Endpoints, the requests
+	// for that host go to these and fail over between them.
 	Hosts map[string]failover.Config
 
 	// Groups is like Hosts, for groups that you have made and will close yourself.
 	Groups map[string]*failover.Group
 
-	// Configure sets the fields of the Transport of each host before its first request, such as RetryStatus.
-	// It must be safe for concurrent use.
+	// Configure sets the fields of the Transport of each host before its first request, such as
+	// RetryStatus. It must be safe for concurrent use.
 	Configure func(host string, t *Transport)
 
-	// MaxHosts is how many hosts with the Default settings are remembered. Beyond that, one that has not
-	// been called lately is evicted, and starts afresh with its next request. Zero means 1000.
+	// MaxHosts is how many hosts with the Default settings are remembered. Beyond that, one that
+	// has not been called lately is evicted, and starts afresh with its next request. Zero means
+	// 1000.
 	MaxHosts int
 
-	// IdleTimeout is after how long without a request such a host is evicted, at the earliest. Zero means 5 min.
+	// IdleTimeout is the minimum time without a request after which such a host is evicted. Zero
+	// means 5 min.
 	IdleTimeout time.Duration
 }
 
-// PerHost is an http.RoundTripper for requests to any host. Each request keeps its URL, and each host has a circuit
-// breaker, a concurrency limit, a wait queue and a retry budget of its own. The package documentation says which
-// requests are retried. A PerHost is safe for concurrent use.
+// PerHost is an http.RoundTripper for requests to any host. Each request keeps its URL, and each
+// host has a circuit breaker, a concurrency limit, a wait queue and a retry budget of its own. The
+// package documentation says which requests are retried. A PerHost is safe for concurrent use.
 //
 // # Cluster, metrics and logs
 //
-// A host is a service of its own name if it is in Hosts, is one of the first 8 that are called, or is one of the
-// first 24 others that reach 100 requests. Only these share their state with the Cluster, appear in the log, and have
-// labels of their own. All other hosts are protected by this process alone, and metrics count them together
-// as the service "other_hosts".
+// A host gets its own service name if it is in Hosts, is one of the first 8 that are called, or is
+// one of the first 24 others that reach 100 requests. Only these hosts share their state with the
+// Cluster, appear in the log, and have their own metric labels. All other hosts are protected by
+// this process alone, and metrics count them together as the service "other_hosts".
 type PerHost struct {
 	base  http.RoundTripper
 	fixed map[origin]*Transport // of Hosts and Groups
@@ -67,11 +71,12 @@ type PerHost struct {
 
 // StandardClient returns a client with a PerHost that has the default settings.
 func StandardClient() *http.Client {
-	p, _ := NewPerHost(PerHostConfig{}) // which is valid
+	p, _ := NewPerHost(PerHostConfig{}) // the zero configuration is valid
 	return &http.Client{Transport: p}
 }
 
-// NewPerHost returns a transport for any host. If the configuration is invalid, the error lists every fault.
+// NewPerHost returns a transport for any host. If the configuration is invalid, the error lists
+// every fault.
 func NewPerHost(c PerHostConfig) (*PerHost, error) {
 	if c.Base == nil {
 		c.Base = http.DefaultTransport
@@ -122,7 +127,7 @@ func (c *PerHostConfig) check() error {
 	return nil
 }
 
-// add gives a host of the named field its Transport.
+// add creates the Transport for a host that is listed in the named field.
 func (p *PerHost) add(c *PerHostConfig, field, host string, group func(origin) (*failover.Group, error)) error {
 	o, err := parseHostPattern(host)
 	if err != nil {
@@ -149,8 +154,8 @@ func withHostEndpoint(c failover.Config) failover.Config {
 	return c
 }
 
-// transportFor returns a Transport with the Default settings. Unless named is set, the host takes no room in
-// the cluster, the log or the labels of metrics.
+// transportFor returns a Transport with the Default settings. Unless named is set, the host does
+// not appear in the cluster, the log or the labels of metrics.
 func (c *PerHostConfig) transportFor(o origin, named bool) (*Transport, error) {
 	settings, service := withHostEndpoint(c.Default), serviceName(o)
 	if !named {
@@ -168,7 +173,7 @@ func (c *PerHostConfig) transportFor(o origin, named bool) (*Transport, error) {
 
 func (c *PerHostConfig) newTransport(o origin, g *failover.Group) *Transport {
 	t := NewTransport(g, c.Base)
-	if t.conns.guest = true; c.Configure != nil {
+	if t.pools.sharedBase = true; c.Configure != nil {
 		c.Configure(o.String(), t)
 	}
 	return t
@@ -177,7 +182,7 @@ func (c *PerHostConfig) newTransport(o origin, g *failover.Group) *Transport {
 // RoundTrip implements http.RoundTripper.
 func (p *PerHost) RoundTrip(req *http.Request) (*http.Response, error) {
 	o, ok := originOf(req.URL)
-	if !ok { // the base reports what is wrong, or knows the scheme
+	if !ok { // the base rejects the URL, or supports its scheme
 		return p.base.RoundTrip(req)
 	}
 	if t, ok := lookUp(p.fixed, o); ok {
@@ -194,8 +199,8 @@ func (p *PerHost) RoundTrip(req *http.Request) (*http.Response, error) {
 	return h.transport.RoundTrip(req)
 }
 
-// Group returns the group that serves the requests for the host of req at present, for example to call its
-// method Explain. It returns nil if the host has not been called, or has been evicted.
+// Group returns the group that serves the requests for the host of req at present, for example to
+// call its method Explain. It returns nil if the host has not been called, or has been evicted.
 func (p *PerHost) Group(req *http.Request) *failover.Group {
 	o, _ := originOf(req.URL)
 	if t, ok := lookUp(p.fixed, o); ok {
@@ -216,7 +221,7 @@ func (p *PerHost) CloseIdleConnections() {
 		t.CloseIdleConnections()
 	}
 	for _, h := range p.cache.all() {
-		h.transport.conns.closeCopies()
+		h.transport.pools.closeCopies()
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// internet answers requests for any host. Those whose names begin with "dead" answer 503.
+// internet serves requests for any host. Hosts whose names begin with "dead" return 503.
 type internet struct {
 	mu       sync.Mutex
 	requests map[string]int // by URL
@@ -235,7 +235,8 @@ func TestPerHostAllocatesNoMoreThanATransport(t *testing.T) {
 	}
 }
 
-// BenchmarkHundredThousandHosts reports the heap that a webhook sender keeps. One host in ten fails.
+// BenchmarkHundredThousandHosts reports the heap that a webhook sender keeps. One host in ten
+// fails.
 func BenchmarkHundredThousandHosts(b *testing.B) {
 	heap := func() float64 {
 		var m runtime.MemStats

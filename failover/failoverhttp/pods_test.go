@@ -78,8 +78,8 @@ func found(t *testing.T, g *failover.Group, ips ...string) {
 	}
 }
 
-// TestPods calls the pods behind a name: each gets requests, on connections of its own, that are
-// addressed to the name, and their certificate is for that name alone.
+// TestPods calls the pods behind a DNS name. Each pod has its own connections and gets requests
+// that are addressed to the name, which is the only one in its certificate.
 func TestPods(t *testing.T) {
 	cert, pool := testserver.Certificate(t, "payments.test")
 	for _, tc := range []struct {
@@ -160,8 +160,9 @@ func TestPods(t *testing.T) {
 	}
 }
 
-// TestHostOfOtherBases: with a base that is no *http.Transport the certificate is checked for the
-// address, unless the base sees to the name. The error says so, and counts against nobody.
+// TestHostOfOtherBases checks that a base that is not an *http.Transport verifies the certificate
+// against the address, unless it sets the name itself. The error explains that, and counts against
+// no endpoint.
 func TestHostOfOtherBases(t *testing.T) {
 	cert, pool := testserver.Certificate(t, "payments.test")
 	_, _, ips, port := pods(t, 1, &cert, false, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
@@ -182,7 +183,7 @@ func TestHostOfOtherBases(t *testing.T) {
 	}
 }
 
-// TestProxyByHost: whether there is a proxy is decided by the name of a pod and not by its address.
+// TestProxyByHost checks that the proxy is chosen by a pod's name and not by its address.
 func TestProxyByHost(t *testing.T) {
 	srv := server(t, statuses(http.StatusOK))
 	var mu sync.Mutex
@@ -204,7 +205,8 @@ func TestProxyByHost(t *testing.T) {
 	}
 }
 
-// TestNewConnectionsKeepHTTP2: a copy of a base that speaks HTTP/2 by default does so too.
+// TestNewConnectionsKeepHTTP2 checks that the copy of a base that uses HTTP/2 by default also uses
+// it.
 func TestNewConnectionsKeepHTTP2(t *testing.T) {
 	cert, pool := testserver.Certificate(t, "payments.test")
 	_, _, ips, port := pods(t, 1, &cert, true, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -228,8 +230,8 @@ func TestNewConnectionsKeepHTTP2(t *testing.T) {
 	}
 }
 
-// TestRollingReplacement replaces pods one by one under load, while DNS lags behind: it lists
-// pods that have gone, and not yet those that have come. No call is lost.
+// TestRollingReplacement replaces pods one by one under load while DNS lags: it still lists removed
+// pods, and lacks new ones. No call fails.
 func TestRollingReplacement(t *testing.T) {
 	// Callers that never pause take all cores, and would disturb other tests.
 	n, pause := 10, time.Duration(0)

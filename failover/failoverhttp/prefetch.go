@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// prefetchWait is how long an attempt waits for the prefetch of a body of known length. The body
-	// of an error usually arrives with the headers, so the wait normally takes microseconds.
+	// prefetchWait is how long an attempt waits for the prefetch of a body of known length. The
+	// body of an error usually arrives with the headers, so the wait normally takes microseconds.
 	prefetchWait = 5 * time.Millisecond
 
 	prefetchChunkBytes = 4 << 10 // size of one read
@@ -21,8 +21,8 @@ const (
 // prefetch starts to buffer the body of a response that may be retried, and returns the response
 // to use from now on.
 //
-// Instrumentation such as otelhttp ends its client span when the body ends. The response cannot be
-// discarded yet, because the caller gets it if no retry follows. Without the prefetch, the span
+// Instrumentation such as otelhttp ends its client span at the end of the body. The response cannot
+// be discarded yet, because the caller gets it if no retry follows. Without the prefetch, the span
 // would therefore include the backoff. A bare *http.Transport has no such span.
 func (a *attempt) prefetch(resp *http.Response) *http.Response {
 	limit := min(orDefault(a.t.DrainBytes, defaultDrainBytes), math.MaxInt64-1)
@@ -30,8 +30,8 @@ func (a *attempt) prefetch(resp *http.Response) *http.Response {
 		limit == 0 || a.t.DrainTimeout < 0 {
 		return resp
 	}
-	// net/http writes the trailer when a read reaches the end of the body. The caller may be looking
-	// at the response at that time, so it gets a copy.
+	// net/http writes the trailer when a read reaches the end of the body. The caller may be
+	// looking at the response at that time, so it gets a copy.
 	copied := *resp
 	copied.Trailer = resp.Trailer.Clone()
 	b := &prefetchedBody{source: resp, trailer: &copied.Trailer, filling: true}
@@ -49,7 +49,7 @@ func (a *attempt) prefetch(resp *http.Response) *http.Response {
 }
 
 // mayBeInstrumented reports whether the base is anything other than a bare *http.Transport.
-func (t *Transport) mayBeInstrumented() bool { return t.wraps || t.conns.plain == nil }
+func (t *Transport) mayBeInstrumented() bool { return t.wraps || t.pools.httpTransport == nil }
 
 // prefetchedBody is a response body whose beginning is buffered in the background. Read returns
 // data as it arrives, and continues with the source after the buffered part, so nothing is lost.
@@ -65,7 +65,7 @@ type prefetchedBody struct {
 	closed  bool
 }
 
-// fill buffers up to limit bytes.
+// fill buffers up to limit bytes. It does not close the source.
 func (b *prefetchedBody) fill(limit int64) {
 	chunk := make([]byte, prefetchChunkBytes)
 	for more := true; more; {

@@ -12,17 +12,18 @@ import (
 	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
 )
 
-// secureProxies makes the connections of a transport to its https proxies. net/http would check their certificates for the
-// name in TLSClientConfig, which is that of the endpoint. So it is told that such a proxy speaks http, and gets a
-// connection on which the TLS handshake is over.
+// secureProxies connects a transport to its https proxies. net/http would verify their certificates
+// against the name in TLSClientConfig, which is the endpoint's. So net/http is given an http URL
+// for such a proxy, and a connection whose TLS handshake is already complete.
 type secureProxies struct {
 	base  *http.Transport // has the application's settings
-	known sync.Map        // by address
+	known sync.Map        // the addresses of the https proxies
 }
 
-// open returns the URL of a proxy as net/http is to see it.
-func (s *secureProxies) open(proxy *url.URL) *url.URL {
-	if proxy == nil || proxy.Scheme != "https" || strings.ContainsFunc(proxy.Host, func(r rune) bool { return r > '~' }) { // net/http would dial such a name in another form
+// asPlainHTTP returns the proxy URL that net/http should see.
+func (s *secureProxies) asPlainHTTP(proxy *url.URL) *url.URL {
+	// net/http would dial a non-ASCII name as Punycode.
+	if proxy == nil || proxy.Scheme != "https" || strings.ContainsFunc(proxy.Host, func(r rune) bool { return r > '~' }) {
 		return proxy
 	}
 	u := *proxy
@@ -34,8 +35,8 @@ func (s *secureProxies) open(proxy *url.URL) *url.URL {
 	return &u
 }
 
-// over returns a function that connects by dial, and by TLS to https proxies.
-func (s *secureProxies) over(dial dialtimeout.Dial) dialtimeout.Dial {
+// wrapDial returns a function that connects with dial, and adds TLS for https proxies.
+func (s *secureProxies) wrapDial(dial dialtimeout.Dial) dialtimeout.Dial {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		c, err := dial(ctx, network, addr)
 		if _, ok := s.known.Load(addr); !ok || err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// TestSecureProxy checks that an https proxy is called by its own name and not by that of the endpoint, whose certificate
-// is still checked for its Host.
+// TestSecureProxy checks that an https proxy is verified against its own name, while the endpoint's
+// certificate is still verified against its Host.
 func TestSecureProxy(t *testing.T) {
 	api := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, r.TLS.ServerName)

@@ -86,8 +86,8 @@ func until(t *testing.T, what string, calls func(), ok func() bool) {
 }
 
 // TestPushbackIsShared checks that members share a Retry-After. Two members get a 503 with
-// Retry-After. A third member, whose connection is cut off without an answer, also waits before
-// it retries. Its first attempts do not wait.
+// Retry-After. A third member, whose connection breaks without a response, also waits before it
+// retries. Its first attempts do not wait.
 func TestPushbackIsShared(t *testing.T) {
 	t.Parallel()
 	var down atomic.Bool

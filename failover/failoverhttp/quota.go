@@ -10,29 +10,33 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
-// tellQuotas tells the group's quotas of a response. code is its status, or what its grpc-status stands for.
-func (a *attempt) tellQuotas(resp *http.Response, code int) {
+// reportToQuotas passes a response to the group's quotas. code is its HTTP status, or the
+// equivalent of its grpc-status.
+func (a *attempt) reportToQuotas(resp *http.Response, code int) {
 	c := limits.TicketOf(a.loop)
-	if c == nil || a.quotas.taken() != nil && a.quotas.paid != nil { // the quotahttp.Transport has told the same Call
+	// The quotahttp.Transport has already reported to the same Call.
+	if c == nil || a.quotas.acquired() != nil && a.quotas.paid != nil {
 		return
 	}
-	if code != http.StatusTooManyRequests { // in gRPC nothing else is a refusal
+	if code != http.StatusTooManyRequests { // in gRPC no other code is a quota rejection
 		code = resp.StatusCode
 	}
 	c.AnsweredHTTP(code, resp.Header, &resp.Body, resp.ContentLength)
 }
 
-// quotaContext is the context of an attempt whose base has a quotahttp.Transport in it. It implements limits.Below. A nil quotaContext knows nothing.
+// quotaContext is the context of an attempt whose base contains a quotahttp.Transport. It
+// implements limits.Acquirer. The methods that the attempt calls accept a nil quotaContext.
 type quotaContext struct {
 	context.Context
 	trace *connTrace
-	loan  *requestBody      // the body, if it cannot be rewound
-	paid  []*limits.Limiter // what the group has taken for the attempt, after an earlier one had found no room
+	loan  *requestBody // the body, if it cannot be rewound
+	// The quotas that the group has acquired after an earlier attempt found them full.
+	paid []*limits.Limiter
 
-	mu    sync.Mutex
-	asked bool
-	call  limits.Ticket
-	full  error
+	mu     sync.Mutex
+	asked  bool
+	ticket limits.Ticket
+	full   error
 }
 
 // withQuotas gives the request of an attempt a quotaContext.
@@ -41,7 +45,8 @@ func (a *attempt) withQuotas(out *http.Request) {
 	if !a.canRewind() {
 		a.quotas.loan = a.body
 	}
-	if !attempts.IsHedge(a.loop, a.ctx) { // whose context comes from that of the first attempt
+	// A hedge inherits the context of the first attempt, but not its quota.
+	if !attempts.IsHedge(a.loop, a.ctx) {
 		a.quotas.paid, _ = a.loop.Value(limits.PaidKey{}).([]*limits.Limiter)
 	}
 	*out = *out.WithContext(a.quotas)
@@ -49,13 +54,14 @@ func (a *attempt) withQuotas(out *http.Request) {
 
 // Value implements context.Context.
 func (b *quotaContext) Value(key any) any {
-	if key == (limits.BelowKey{}) {
+	if key == (limits.AcquirerKey{}) {
 		return b
 	}
 	return b.Context.Value(key)
 }
 
-// Begin implements limits.Below. A request waits where it is if the group could not make the attempt anew, or does not know what it costs.
+// Begin implements limits.Acquirer. The request waits in the base instead if the group could not
+// restart the attempt, or does not know its cost.
 func (b *quotaContext) Begin(ctx context.Context, all []*limits.Limiter, sameCost func(a, b context.Context, all []*limits.Limiter) bool) (_ limits.Ticket, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -63,25 +69,27 @@ func (b *quotaContext) Begin(ctx context.Context, all []*limits.Limiter, sameCos
 	b.asked, b.full = true, nil
 	switch {
 	case first && slices.Equal(all, b.paid):
-		b.call = limits.TicketOf(b.Context)
+		b.ticket = limits.TicketOf(b.Context)
 	case first && b.paid == nil && b.untouched() && sameCost(ctx, b.Context, all):
-		if _, b.call, _, err = limits.Try(ctx, all); err != nil {
+		if _, b.ticket, _, err = limits.Try(ctx, all); err != nil {
 			b.full = &limits.FullError{Quotas: slices.Clone(all), Err: err}
 		}
 	default:
 		return nil, nil
 	}
-	return b.call, err
+	return b.ticket, err
 }
 
-// untouched reports whether the base has neither got a connection nor read a body that cannot be read again.
+// untouched reports whether the base has neither got a connection nor read a body that cannot be
+// read again.
 func (b *quotaContext) untouched() bool {
 	_, _, got := b.trace.seen()
 	return !got && (b.loan == nil || b.loan.unread())
 }
 
-// noRoom returns a *limits.FullError if that is why the attempt has failed, in whatever words the base says so.
-func (b *quotaContext) noRoom() error {
+// fullError returns a *limits.FullError if the attempt failed for that reason, however the base has
+// wrapped or replaced the error.
+func (b *quotaContext) fullError() error {
 	if b == nil || !b.untouched() {
 		return nil
 	}
@@ -90,19 +98,20 @@ func (b *quotaContext) noRoom() error {
 	return b.full
 }
 
-// taken returns the Call that Begin has returned, or nil.
-func (b *quotaContext) taken() limits.Ticket {
+// acquired returns the Ticket that Begin has returned, or nil.
+func (b *quotaContext) acquired() limits.Ticket {
 	if b == nil {
 		return nil
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.call
+	return b.ticket
 }
 
-// free frees the places of an attempt that has failed. Its body is closed only when the next one is sent, which may need them.
-func (b *quotaContext) free() {
-	if c := b.taken(); c != nil {
+// releaseSlots releases the concurrency slots of a failed attempt. Its body may stay open until the
+// next attempt is sent, which may need the slots.
+func (b *quotaContext) releaseSlots() {
+	if c := b.acquired(); c != nil {
 		if end := c.Keep(); end != nil {
 			end()
 		}

@@ -34,8 +34,9 @@ func withQuota(t *testing.T, c quota.Config, h http.HandlerFunc) (*http.Client, 
 	return &http.Client{Transport: failoverhttp.NewTransport(g, server.Client().Transport)}, l
 }
 
-// TestQuotaHeeded: what a response says about the limit is heeded, whatever its status.
-func TestQuotaHeeded(t *testing.T) {
+// TestQuotaFollowsHeaders checks that the rate limit headers of a response are honored, whatever
+// its status.
+func TestQuotaFollowsHeaders(t *testing.T) {
 	t.Parallel() // it waits for the vendor
 	calls := 0
 	client, l := withQuota(t, quota.Config{}, func(w http.ResponseWriter, _ *http.Request) {
@@ -56,8 +57,8 @@ func TestQuotaHeeded(t *testing.T) {
 	}
 }
 
-// TestQuotaUntilBodyEnds: a request is under way until its response has been read. An attempt that fails frees its place before the
-// next one needs it.
+// TestQuotaUntilBodyEnds checks that a request holds its slot until its response has been read, and
+// that a failed attempt releases its slot before the next one needs it.
 func TestQuotaUntilBodyEnds(t *testing.T) {
 	calls := 0
 	client, l := withQuota(t, quota.Config{Limit: quota.Limit{Count: 1}, MaxWait: -1}, func(w http.ResponseWriter, _ *http.Request) {
@@ -80,7 +81,8 @@ func TestQuotaUntilBodyEnds(t *testing.T) {
 	}
 }
 
-// TestQuotaWithStalledBody: looking for a refusal in a body that never comes does not keep a call from the next endpoint.
+// TestQuotaWithStalledBody checks that looking for a quota rejection in a stalled body does not
+// prevent failover.
 func TestQuotaWithStalledBody(t *testing.T) {
 	for _, below := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

@@ -11,32 +11,34 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
 )
 
-// An endpoint redirects to URLs with its own host, but the http.Client follows them as if they
-// came from the host that the caller asked for. So a Location below the endpoint's URL is changed
-// to one below the caller's URL. The next request then goes to the group again, and may reach
-// any of its endpoints. What was absolute stays absolute, since clients that poll such a URL insist on that. Only if the caller
-// has set a Host, and the endpoint names it, the Location becomes a path: the Client then keeps that Host.
+// An endpoint redirects to URLs with its own host, but the http.Client follows them as if they came
+// from the host that the caller requested. So a Location under the endpoint's URL is rewritten to
+// one under the caller's URL. The next request then goes to the group again, and may reach any of
+// its endpoints. An absolute URL stays absolute, because clients that poll such a URL require that.
+// The exception is a Location that names the Host which the caller has set: it becomes a path, so
+// that the Client keeps that Host.
 //
-// Any other Location stays as it is, and leads out of the group for good. A later redirect does
-// not lead back in, because the host cannot tell: the caller may use the host of an endpoint in
-// its URLs.
+// Any other Location is left unchanged, and leads out of the group permanently. A later redirect
+// does not lead back in, because its host is ambiguous: the caller may use the host of an endpoint
+// in its own URLs.
 
-// awayKey is the context key that marks Response.Request when the response redirects out of the
+// outsideKey is the context key that marks Response.Request when the response redirects out of the
 // group of a Transport.
-type awayKey struct{ t *Transport }
+type outsideKey struct{ t *Transport }
 
-// left reports whether a request follows a redirect out of the group, directly or after others.
-func (t *Transport) left(req *http.Request) bool {
+// leftGroup reports whether a request follows a redirect out of the group, directly or after
+// others.
+func (t *Transport) leftGroup(req *http.Request) bool {
 	from := req.Response
-	return from != nil && from.Request != nil && from.Request.Context().Value(awayKey{t}) != nil
+	return from != nil && from.Request != nil && from.Request.Context().Value(outsideKey{t}) != nil
 }
 
-func (t *Transport) leaving(req *http.Request) *http.Request {
-	return req.WithContext(context.WithValue(req.Context(), awayKey{t}, true))
+func (t *Transport) markOutside(req *http.Request) *http.Request {
+	return req.WithContext(context.WithValue(req.Context(), outsideKey{t}, true))
 }
 
-// away sends a request that has left the group.
-func (t *Transport) away(req *http.Request) (*http.Response, error) {
+// sendOutside sends a request that has left the group.
+func (t *Transport) sendOutside(req *http.Request) (*http.Response, error) {
 	x := exchange{t: t, req: req}
 	out := req.WithContext(req.Context())
 	out.Header = x.header(req.Context(), false, 1) // without the number of earlier attempts
@@ -46,40 +48,40 @@ func (t *Transport) away(req *http.Request) (*http.Response, error) {
 	} else if resp != nil {
 		delete(resp.Header, httpheader.Retry)
 		delete(resp.Header, httpheader.Because)
-		resp.Request = t.leaving(req)
+		resp.Request = t.markOutside(req)
 	}
 	return resp, err
 }
 
-// translate changes the URLs in the headers of an endpoint's response to what the caller can use.
+// translate rewrites the URLs in an endpoint's response headers so that the caller can use them.
 func (x *exchange) translate(resp *http.Response, e *failover.Endpoint, sent *url.URL, host string) {
 	if resp.Request = x.req; len(resp.Header) == 0 {
 		return
 	}
 	if l := resp.Header["Location"]; len(l) > 0 && l[0] != "" {
 		var stays bool
-		if l[0], stays = x.translated(l[0], e, sent, host); !stays {
-			resp.Request = x.t.leaving(x.req)
+		if l[0], stays = x.translateRef(l[0], e, sent, host); !stays {
+			resp.Request = x.t.markOutside(x.req)
 		}
 	}
 	if l := resp.Header["Content-Location"]; len(l) > 0 && l[0] != "" {
-		l[0], _ = x.translated(l[0], e, sent, host)
+		l[0], _ = x.translateRef(l[0], e, sent, host)
 	}
 	for i, l := range resp.Header["Link"] {
-		resp.Header["Link"][i] = x.links(l, e, sent, host)
+		resp.Header["Link"][i] = x.translateLinks(l, e, sent, host)
 	}
 	if e.URL != "" {
 		for i, cookie := range resp.Header["Set-Cookie"] {
-			resp.Header["Set-Cookie"][i] = x.t.parsed(e).cookie(cookie, x.req.URL.Hostname(), x.isOpen())
+			resp.Header["Set-Cookie"][i] = x.t.parsed(e).translateCookie(cookie, x.req.URL.Hostname(), x.callerUsesPlainHTTP())
 		}
 	}
 }
 
-// links returns a Link header (RFC 8288) with its references translated. These are the parts
-// between angle brackets that are not in quotes.
-func (x *exchange) links(l string, e *failover.Endpoint, sent *url.URL, host string) string {
+// translateLinks returns a Link header (RFC 8288) with its references translated. These are the
+// parts between angle brackets that are not in quotes.
+func (x *exchange) translateLinks(l string, e *failover.Endpoint, sent *url.URL, host string) string {
 	var b strings.Builder
-	quoted, last := false, strings.LastIndexByte(l, '>') // to search behind the last one again and again would take long
+	quoted, last := false, strings.LastIndexByte(l, '>') // avoids repeated scans past the last '>'
 	for i := 0; i < len(l); i++ {
 		end := -1
 		switch {
@@ -95,24 +97,25 @@ func (x *exchange) links(l string, e *failover.Endpoint, sent *url.URL, host str
 			b.WriteByte(l[i])
 			continue
 		}
-		ref, _ := x.translated(l[i+1:i+end], e, sent, host)
+		ref, _ := x.translateRef(l[i+1:i+end], e, sent, host)
 		b.WriteString("<" + ref + ">")
 		i += end
 	}
 	return b.String()
 }
 
-// isOpen reports whether the caller keeps cookies by an http URL, so that its client would not send back any that are
-// marked as Secure. A server that passes on the request of a client, as a reverse proxy does, passes on the cookies too,
-// and must not take the mark from them.
-func (x *exchange) isOpen() bool {
+// callerUsesPlainHTTP reports whether the caller stores cookies under an http URL, so that its
+// client would not send back cookies marked Secure. It is false for a server that forwards a
+// client's request, as a reverse proxy does, because that server also forwards the cookies and must
+// keep the mark.
+func (x *exchange) callerUsesPlainHTTP() bool {
 	return x.req.URL.Scheme == "http" && x.req.Context().Value(http.ServerContextKey) == nil
 }
 
-// cookie returns a Set-Cookie header for the caller, who uses another host than the endpoint's
-// and a path without the endpoint's prefix. It changes only the attributes Path and Domain, and takes away
-// Secure if the caller's URL is open while that of the endpoint is not.
-func (b *baseURL) cookie(header, caller string, open bool) string {
+// translateCookie rewrites a Set-Cookie header for the caller, which uses a different host and a
+// path without the endpoint's prefix. It changes only the attributes Path and Domain, and removes
+// Secure if the caller uses http and the endpoint https.
+func (b *baseURL) translateCookie(header, caller string, open bool) string {
 	parts := strings.Split(header, ";")
 	kept := parts[:1]
 	for _, part := range parts[1:] {
@@ -127,7 +130,7 @@ func (b *baseURL) cookie(header, caller string, open bool) string {
 			if path, below := strings.CutPrefix(value, b.prefix); b.prefix != "" && below && (path == "" || path[0] == '/') {
 				part = " Path=" + cmp.Or(path, "/")
 			}
-		case "domain": // a client refuses cookies for another host than it asked
+		case "domain": // a client rejects cookies for a host other than the one it requested
 			if d := strings.TrimPrefix(value, "."); inDomain(b.hostname(), d) && !inDomain(caller, d) {
 				continue
 			}
@@ -142,9 +145,9 @@ func inDomain(host, domain string) bool {
 	return host == domain || strings.HasSuffix(host, "."+domain)
 }
 
-// translated returns an endpoint's URL reference in the form for the caller, and whether it leads
-// to the group.
-func (x *exchange) translated(ref string, e *failover.Endpoint, sent *url.URL, host string) (string, bool) {
+// translateRef rewrites an endpoint's URL reference for the caller, and reports whether it leads to
+// the group.
+func (x *exchange) translateRef(ref string, e *failover.Endpoint, sent *url.URL, host string) (string, bool) {
 	u, err := url.Parse(ref)
 	if err != nil {
 		return ref, true // the http.Client reports the error
@@ -154,17 +157,17 @@ func (x *exchange) translated(ref string, e *failover.Endpoint, sent *url.URL, h
 	if e.URL == "" { // requests to this endpoint keep their own URL
 		return ref, sameHost(u, x.req.URL.Scheme, x.req.URL.Host)
 	}
-	b := x.t.parsed(e).of(x.req.URL)
+	b := x.t.parsed(e).forRequest(x.req.URL)
 	switch {
-	case b.isMeant(u, host):
+	case b.matches(u, host):
 		path, below := strings.CutPrefix(u.EscapedPath(), b.escaped)
 		switch {
 		case b.escaped == "" && (bare || !relative && u.Scheme == x.req.URL.Scheme && sameHost(u, u.Scheme, x.req.URL.Host)):
 			return ref, true
 		case below && (b.escaped == "" || strings.HasPrefix(path, "/")):
-			return x.reference(cmp.Or(path, "/"), u, relative || x.isCalled(u)), true
+			return x.reference(cmp.Or(path, "/"), u, relative || x.hasCallerHost(u)), true
 		case below && path == "" && b.slash == "":
-			return x.reference("", u, relative || x.isCalled(u)), true
+			return x.reference("", u, relative || x.hasCallerHost(u)), true
 		}
 		u.Scheme, u.Host = b.scheme, b.name
 	case u.Scheme == x.req.URL.Scheme && sameHost(u, x.req.URL.Scheme, x.req.URL.Host):
@@ -173,16 +176,18 @@ func (x *exchange) translated(ref string, e *failover.Endpoint, sent *url.URL, h
 	return u.String(), false
 }
 
-// isCalled reports whether a URL has the Host that the caller has set.
-func (x *exchange) isCalled(u *url.URL) bool {
+// hasCallerHost reports whether a URL has the Host that the caller has set.
+func (x *exchange) hasCallerHost(u *url.URL) bool {
 	return x.req.Host != "" && x.req.Host != x.req.URL.Host && sameHost(u, u.Scheme, x.req.Host)
 }
 
-// reference returns a reference below the caller's URL, with this path and the query and fragment of u.
+// reference returns a reference under the caller's URL, with this path and the query and fragment
+// of u.
 func (x *exchange) reference(path string, u *url.URL, relative bool) string {
 	if !relative {
 		path = x.req.URL.Scheme + "://" + x.req.URL.Host + path
-	} else if path == "" || strings.HasPrefix(path, "//") { // without a host, it would mean the present path, or be read as a host
+	} else if path == "" || strings.HasPrefix(path, "//") {
+		// Without a host it would mean the current path, or be parsed as a host.
 		path = "//" + x.req.URL.Host + path
 	}
 	if u.ForceQuery || u.RawQuery != "" {
@@ -194,10 +199,11 @@ func (x *exchange) reference(path string, u *url.URL, relative bool) string {
 	return path
 }
 
-// isMeant reports whether a URL names the endpoint, by its own host, by its name or by the Host
-// header that it got. An http URL may name an https endpoint: a server behind a proxy that ends TLS may believe
-// that it is called by http, and following that URL literally would only lose the encryption.
-func (b *baseURL) isMeant(u *url.URL, host string) bool {
+// matches reports whether a URL refers to the endpoint: by its address, its name, or the Host
+// header that it received. An http URL may refer to an https endpoint. A server behind a proxy that
+// terminates TLS may believe that it serves http, and following its URL literally would only lose
+// the encryption.
+func (b *baseURL) matches(u *url.URL, host string) bool {
 	return u.User == nil && (u.Scheme == b.scheme || u.Scheme == "http" && b.scheme == "https") &&
 		(sameHost(u, b.scheme, b.host) || sameHost(u, b.scheme, b.name) || sameHost(u, b.scheme, host))
 }

@@ -11,9 +11,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-// guide answers requests for /go, below any prefix, with a redirect to the URL in the query,
-// where SELF stands for the host that guide was called by. To all other requests it answers which
-// server was asked for what.
+// guide redirects requests for /go, under any prefix, to the URL in the query, in which SELF stands
+// for the requested host. For all other requests it returns the server's name and the request.
 func guide(tb testing.TB, name string) (url string) {
 	return server(tb, func(_ int, w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/go") {
@@ -66,8 +65,8 @@ func TestRedirects(t *testing.T) {
 	}
 }
 
-// A request that leaves the group by a redirect does not count against an endpoint, is not
-// retried, and does not tell how many attempts came before.
+// TestRedirectLeavesTheGroup checks that a request that leaves the group by a redirect does not
+// count against an endpoint, is not retried, and does not carry the number of previous attempts.
 func TestRedirectLeavesTheGroup(t *testing.T) {
 	tries := 0
 	other := server(t, func(n int, w http.ResponseWriter, r *http.Request) {
@@ -120,8 +119,9 @@ func TestRedirectToAnotherGroup(t *testing.T) {
 	}
 }
 
-// The URLs in a response are changed for the caller even if it is not a redirect.
-func TestLocationOfWhatWasMade(t *testing.T) {
+// TestLocationWithoutRedirect checks that the URLs in a response are rewritten for the caller even
+// if it is not a redirect.
+func TestLocationWithoutRedirect(t *testing.T) {
 	srv := server(t, func(_ int, w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Location", "http://"+r.Host+"/api/things/1")
 		w.Header().Set("Content-Location", "/api/things/1?full")
@@ -139,7 +139,8 @@ func TestLocationOfWhatWasMade(t *testing.T) {
 	}
 }
 
-// TestHostOfTheCaller has the caller set a Host. Within it redirects keep it, and to the endpoint's own name they do not, as with net/http.
+// TestHostOfTheCaller has the caller set a Host. As with net/http, redirects within that host keep
+// it, and redirects to the endpoint's own name do not.
 func TestHostOfTheCaller(t *testing.T) {
 	srv := server(t, func(_ int, w http.ResponseWriter, r *http.Request) {
 		if to := r.URL.Query().Get("to"); to != "" {

@@ -20,9 +20,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestRefusedStream checks what happens if an HTTP/2 server refuses a request without looking at
-// it: another endpoint gets the request at once, whatever its method, and none of MaxAttempts is
-// used up.
+// TestRefusedStream checks that a request that an HTTP/2 server refuses unprocessed fails over at
+// once, whatever its method, and does not count towards MaxAttempts.
 func TestRefusedStream(t *testing.T) {
 	var refused atomic.Int32
 	full := refuses(t, &refused)
@@ -57,8 +56,8 @@ func TestRefusedStream(t *testing.T) {
 	}
 }
 
-// TestFullConnection: an HTTP/2 server refuses what is too much for one connection, and takes it a moment later. That costs
-// no attempt, and does not count against it.
+// TestFullConnection has an HTTP/2 server refuse requests beyond its stream limit and accept them a
+// moment later. That costs no attempt, and does not count against the server.
 func TestFullConnection(t *testing.T) {
 	srv := newRaw(t, func(_ net.Listener, c net.Conn) { testserver.RefuseFirst(c, 2) })
 	for _, method := range []string{http.MethodGet, http.MethodPost} {
@@ -89,7 +88,7 @@ func newRaw(t *testing.T, serve func(net.Listener, net.Conn)) *httptest.Server {
 	return srv
 }
 
-// TestFullConnectionWithoutTLS has a base of another kind, which asks again by itself.
+// TestFullConnectionWithoutTLS uses another kind of base, which resends the request by itself.
 func TestFullConnectionWithoutTLS(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -112,9 +111,9 @@ func TestFullConnectionWithoutTLS(t *testing.T) {
 	}
 }
 
-// TestLeavingPod: a request that is sent while its pod shuts down goes to another one for free, whatever
-// its method, if the pod has said that it has not looked at it. A proxy may go on to accept connections
-// while it shuts down; it is asked three times.
+// TestLeavingPod checks that a request to a pod that is shutting down fails over without a token,
+// whatever its method, if the pod has refused it unprocessed. A proxy may keep accepting
+// connections while it shuts down; it gets the request three times.
 func TestLeavingPod(t *testing.T) {
 	well := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(well.Close)
@@ -153,10 +152,10 @@ func TestLeavingPod(t *testing.T) {
 	}
 }
 
-// TestBaseThatAsksTwice checks that a base may send two requests for one, on the same connection,
-// for example to get what it needs for signing the second one. This looks like a repetition after
-// a refused HTTP/2 stream, but must not be treated as one.
-func TestBaseThatAsksTwice(t *testing.T) {
+// TestBaseThatSendsTwoRequests checks that a base may send two requests for one on the same
+// connection, for example to get what it needs for signing the second. This resembles a resend
+// after a refused HTTP/2 stream, but must not be treated as one.
+func TestBaseThatSendsTwoRequests(t *testing.T) {
 	for _, http2 := range []bool{false, true} {
 		srv := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 			if r.ProtoMajor == 2 != http2 {

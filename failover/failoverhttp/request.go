@@ -15,21 +15,22 @@ type request struct {
 }
 
 func (x *exchange) newRequest() *request {
-	if x.begun.Swap(true) {
+	if x.firstInUse.Swap(true) {
 		return new(request)
 	}
 	return &x.first
 }
 
-// copied returns a shallow copy of a request to a URL with the context of an attempt, and the connTrace
-// that watches its connections. The connTrace is nil if untraced says that the base does not report them.
-func (r *request) copied(ctx context.Context, cut context.CancelFunc, from *http.Request, to *url.URL, conns *conns, untraced bool) (*http.Request, *connTrace) {
+// copyFrom returns a shallow copy of a request with the context ctx, and the connTrace that watches
+// its connections to the given URL. cut cancels ctx, and may be nil. The connTrace is nil if
+// untraced is set, which means that the base does not report its connections.
+func (r *request) copyFrom(ctx context.Context, cut context.CancelFunc, from *http.Request, to *url.URL, pools *connPools, untraced bool) (*http.Request, *connTrace) {
 	switch {
 	case !untraced:
-		s := &connTrace{Context: ctx, cut: cut, conns: conns, secure: to.Scheme == "https"}
+		s := &connTrace{Context: ctx, cut: cut, pools: pools, secure: to.Scheme == "https"}
 		r.Request = *from.WithContext(s)
 		return &r.Request, s
-	case same(ctx, from.Context()):
+	case samePointer(ctx, from.Context()):
 		r.Request = *from
 	default:
 		r.Request = *from.WithContext(ctx)
@@ -44,14 +45,15 @@ func (x *exchange) mayRepeat() bool {
 	case "", http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:
 		return true
 	}
-	return hasKey(x.req) || x.req.Context().Value(resendKey{}) != nil || x.t.Resend != nil && x.t.Resend(x.req)
+	return hasIdempotencyKey(x.req) || x.req.Context().Value(resendKey{}) != nil || x.t.Resend != nil && x.t.Resend(x.req)
 }
 
-// hasKey reports whether a request has an idempotency key, by which the server recognises
-// repetitions.
-func hasKey(r *http.Request) bool { return has(r, "Idempotency-Key", "X-Idempotency-Key") }
+// hasIdempotencyKey reports whether a request has a key by which the server detects duplicates.
+func hasIdempotencyKey(r *http.Request) bool {
+	return hasHeader(r, "Idempotency-Key", "X-Idempotency-Key")
+}
 
-// mayHedge reports whether two attempts of the request may be under way at the same time.
+// mayHedge reports whether two attempts of the request may be in flight at the same time.
 func (x *exchange) mayHedge() bool {
-	return x.idempotent && x.canRewind() && !has(x.req, "Upgrade", "Expect") && len(x.req.Trailer) == 0
+	return x.idempotent && x.canRewind() && !hasHeader(x.req, "Upgrade", "Expect") && len(x.req.Trailer) == 0
 }

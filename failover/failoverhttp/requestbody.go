@@ -10,15 +10,15 @@ import (
 	"sync"
 )
 
-var errBodySpent = errors.New("failoverhttp: cannot send the request again: its body has been read, it is no file, and Request.GetBody is not set")
+var errBodySpent = errors.New("failoverhttp: cannot send the request again: its body has been read, is not a file, and Request.GetBody is not set")
 
 // nextBody returns the body for the next attempt, and the same body as a *requestBody if it needs
-// to be watched. If the request has a GetBody, the base gets the body for good. Otherwise the
-// base gets it on loan, so that another attempt can send it as long as nobody has read any of it.
+// to be watched. If the request has a GetBody, the base owns the body. Otherwise the base gets it
+// on loan, so that another attempt can send it as long as none of it has been read.
 func (x *exchange) nextBody() (io.ReadCloser, *requestBody, error) {
 	body := x.req.Body
 	if body == nil || body == http.NoBody {
-		x.handed.Store(true)
+		x.bodyHandedOver.Store(true)
 		return body, nil, nil
 	}
 	if x.req.GetBody == nil {
@@ -29,17 +29,17 @@ func (x *exchange) nextBody() (io.ReadCloser, *requestBody, error) {
 		case !x.loan.recall():
 			return nil, nil, errBodySpent
 		}
-		x.handed.Store(true)
+		x.bodyHandedOver.Store(true)
 		x.loan = x.newBody(body, &upload{clock: x.clock})
 		return x.loan, x.loan, nil
 	}
-	if x.handed.Swap(true) {
+	if x.bodyHandedOver.Swap(true) {
 		var err error
 		if body, err = x.req.GetBody(); err != nil {
 			return nil, nil, err
 		}
 	}
-	if x.inOneGo(body) {
+	if x.isSmallBody(body) {
 		return body, nil, nil
 	}
 	b := x.newBody(body, &upload{clock: x.clock})
@@ -56,21 +56,21 @@ func (x *exchange) getBody(first *requestBody) func() (io.ReadCloser, error) {
 	return func() (io.ReadCloser, error) {
 		body, err := x.req.GetBody()
 		if err != nil {
-			first.up.got(0, false, true)
+			first.up.afterRead(0, false, true)
 			return nil, err
 		}
 		return x.newBody(body, first.up), nil
 	}
 }
 
-// oneGo is the largest size in bytes of a body that is assumed to take no time to send.
-const oneGo = 16 << 10
+// maxSmallBodyBytes is the size of the largest body that is assumed to take no time to send.
+const maxSmallBodyBytes = 16 << 10
 
-// inOneGo reports whether a body need not be watched: it is short and in memory, so that reading
-// it takes no time and cannot fail. It is better not to wrap such a body, since net/http sends it
-// together with the headers only if it is not wrapped.
-func (x *exchange) inOneGo(body io.ReadCloser) bool {
-	if x.req.ContentLength <= 0 || x.req.ContentLength > oneGo {
+// isSmallBody reports whether a body is short and in memory, so that reading it takes no time and
+// cannot fail. Such a body is not watched, because net/http sends it together with the headers only
+// if it is not wrapped.
+func (x *exchange) isSmallBody(body io.ReadCloser) bool {
+	if x.req.ContentLength <= 0 || x.req.ContentLength > maxSmallBodyBytes {
 		return false
 	}
 	t := reflect.TypeOf(body)
@@ -87,7 +87,7 @@ func (x *exchange) inOneGo(body io.ReadCloser) bool {
 // uploads reports whether the request has a body that may take time to send.
 func (x *exchange) uploads() bool {
 	body := x.req.Body
-	return body != nil && body != http.NoBody && (x.req.GetBody == nil || !x.inOneGo(body))
+	return body != nil && body != http.NoBody && (x.req.GetBody == nil || !x.isSmallBody(body))
 }
 
 var (
@@ -106,11 +106,11 @@ func (x *exchange) canRewind() bool {
 }
 
 // rewindable reports whether another attempt could send the whole body.
-func (a *attempt) rewindable(answered bool) bool {
+func (a *attempt) rewindable(responded bool) bool {
 	switch {
 	case a.canRewind(), a.body.isEmpty():
 		return true
-	case answered: // the transport may still be about to read the body
+	case responded: // the transport may still be about to read the body
 		return a.body.untouched()
 	}
 	return a.body.recall()
@@ -127,7 +127,7 @@ type requestBody struct {
 	mu    sync.Mutex
 	read  bool
 	size  int64 // bytes read so far
-	empty bool  // it has been read to its end, and there was nothing in it
+	empty bool  // the body has been read to its end, and was empty
 	ended bool  // closed by the base, or recalled
 	final bool  // not a loan: Close closes the body
 }
@@ -145,7 +145,7 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	}
 	b.read = true
 	b.mu.Unlock()
-	b.up.waits()
+	b.up.beforeRead()
 	n, err := b.inner.Read(p)
 	b.mu.Lock()
 	disturbed := b.ended
@@ -153,15 +153,15 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	wrong := b.length > 0 && (b.size > b.length || err == io.EOF && b.size < b.length)
 	b.empty = b.length <= 0 && err == io.EOF && b.size == 0
 	b.mu.Unlock()
-	b.up.got(n, err == io.EOF, wrong || err != nil && err != io.EOF && !disturbed)
+	b.up.afterRead(n, err == io.EOF, wrong || err != nil && err != io.EOF && !disturbed)
 	return n, err
 }
 
-// leave is called when the attempt ends. The base may read on, but that has no effect on the
-// clock of the call any more.
-func (b *requestBody) leave() {
+// detach is called when the attempt ends. The base may keep reading, but that no longer affects the
+// call's stopwatch.
+func (b *requestBody) detach() {
 	if b != nil {
-		b.up.leave()
+		b.up.detach()
 	}
 }
 
@@ -176,9 +176,9 @@ func (b *requestBody) Close() error {
 	return nil
 }
 
-// isEmpty reports whether the body has turned out to be empty, so that there is nothing to rewind. Only
-// reading tells: a server's GET request by HTTP/2 has a body without a length, and so has one that was
-// wrapped, by http.MaxBytesHandler for example.
+// isEmpty reports whether the body has turned out to be empty, so that there is nothing to rewind.
+// Only a read reveals that: an inbound HTTP/2 GET request has a body of unknown length, and so has
+// a request that was wrapped, for example by http.MaxBytesHandler.
 func (b *requestBody) isEmpty() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -210,9 +210,9 @@ func (b *requestBody) recall() bool {
 	return true
 }
 
-// settle ends lending, since there will be no further attempt. It closes the body if the base has
-// given it back unread.
-func (b *requestBody) settle() {
+// endLoan is called when there will be no further attempt. It closes the body if the base has
+// returned it unread.
+func (b *requestBody) endLoan() {
 	b.mu.Lock()
 	closing := b.ended && !b.read && !b.final
 	b.final = true
@@ -222,8 +222,8 @@ func (b *requestBody) settle() {
 	}
 }
 
-// brokeItself reports whether the attempt failed because of the request body and not because of
-// the endpoint: a Read failed, or the body was not as long as the request says. requestBody
-// checks the length itself because net/http does not always report a wrong one: it closes the
-// connection, and may return the error of that.
-func (b *requestBody) brokeItself() bool { return b != nil && b.up.hasFailed() }
+// causedFailure reports whether the attempt failed because of the request body and not because of
+// the endpoint: a Read failed, or the length differed from Request.ContentLength. requestBody
+// checks the length itself because net/http does not always report a mismatch: it closes the
+// connection, and may return the resulting error instead.
+func (b *requestBody) causedFailure() bool { return b != nil && b.up.hasFailed() }

@@ -94,8 +94,8 @@ func TestResend(t *testing.T) {
 	}
 }
 
-// Nothing was sent to an endpoint that cannot be reached. So any request may go to another
-// endpoint, with its body if nobody has read from that.
+// TestUnsentIsResent checks that any request may fail over from an unreachable endpoint, including
+// its body if that is unread.
 func TestUnsentIsResent(t *testing.T) {
 	srv := server(t, func(n int, w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) })
 	for _, rewind := range []bool{true, false} {
@@ -178,8 +178,8 @@ func TestTouchedBodyIsNotResent(t *testing.T) {
 	s.Want(t, failure)
 }
 
-// TestEmptyBodyIsResent has a proxy pass on requests with the body that its server gives it. A GET by HTTP/2
-// has a body too, and only reading it tells that nothing is in it.
+// TestEmptyBodyIsResent has a proxy forward requests with their inbound body. An HTTP/2 GET has a
+// body too, and only a read reveals that it is empty.
 func TestEmptyBodyIsResent(t *testing.T) {
 	var mu sync.Mutex
 	var got []string

@@ -42,9 +42,9 @@ func counting(t *testing.T, fn func(int, http.ResponseWriter, *http.Request)) (*
 	return s, &conns
 }
 
-// TestRetryHasItsOwnConnection checks that the retry after a 503 uses a new connection, since it
-// may reach another server behind the same address. The connections of first attempts are kept,
-// whatever the answer was.
+// TestRetryHasItsOwnConnection checks that the retry after a 503 uses a new connection, because
+// that may reach another server behind the same address. The connections of first attempts are
+// kept, whatever the response was.
 func TestRetryHasItsOwnConnection(t *testing.T) {
 	for _, size := range []int{0, 100, 64 << 10} {
 		srv, conns := counting(t, func(n int, w http.ResponseWriter, r *http.Request) {

@@ -18,8 +18,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-// Only internal endpoints are told how many attempts came before, whatever headers the request
-// already has.
+// TestNumberGoesToInternalEndpoints checks that only internal endpoints receive the number of
+// previous attempts, whatever headers the request already has.
 func TestNumberGoesToInternalEndpoints(t *testing.T) {
 	const none = "none"
 	for _, tc := range []struct {
@@ -75,8 +75,8 @@ func TestNumberWithoutHeaders(t *testing.T) {
 	}
 }
 
-// If an internal endpoint answers that a retry is of no use, the call ends, and the tier above is
-// told too. The same answer from any other endpoint is ignored.
+// TestEndpointsThatWantNoRetry checks that an internal endpoint's signal that a retry is useless
+// ends the call and is propagated upstream. The signal is ignored from any other endpoint.
 func TestEndpointsThatWantNoRetry(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
@@ -131,8 +131,8 @@ func TestNoRetryIsAFailureStill(t *testing.T) {
 	}
 }
 
-// Only internal endpoints are told how long an attempt waits for its answer, whatever headers the request
-// already has.
+// TestTimeLeftGoesToInternalEndpoints checks that only internal endpoints receive the attempt's
+// timeout, whatever headers the request already has.
 func TestTimeLeftGoesToInternalEndpoints(t *testing.T) {
 	for name, tc := range map[string]struct {
 		internal bool
@@ -183,9 +183,10 @@ func TestTimeLeftGoesToInternalEndpoints(t *testing.T) {
 	}
 }
 
-// If an internal endpoint says that the fault lies below it, its breaker does not count that. The server that has called
-// it says the same, since its own request fails for that reason.
-func TestFaultsBelowAnEndpoint(t *testing.T) {
+// TestDownstreamFaults checks that the breaker does not count a downstream fault that an internal
+// endpoint reports. The calling server reports a downstream fault too, because its own request
+// fails for that reason.
+func TestDownstreamFaults(t *testing.T) {
 	const calls, opens = 6, 3
 	for _, tc := range []struct {
 		name     string
@@ -232,7 +233,7 @@ func TestFaultsBelowAnEndpoint(t *testing.T) {
 	}
 }
 
-// served has a handler answer, which knows only by the headers of a request how long its caller waits.
+// served runs a handler that knows its caller's timeout only from the request's headers.
 func served(t *testing.T, h http.HandlerFunc) stub {
 	return func(r *http.Request) (*http.Response, error) {
 		w := httptest.NewRecorder()
@@ -241,9 +242,10 @@ func served(t *testing.T, h http.HandlerFunc) stub {
 	}
 }
 
-// A server ends a request a little before its caller stops waiting, and says that it has failed. If the caller
-// allowed less time than the server usually takes, that is no more the server's fault than a missed deadline.
-func TestServersThatEndForAnImpatientCaller(t *testing.T) {
+// TestServerTimeoutWithShortCallerDeadline has a server fail a request just before its caller's
+// deadline. If the caller allowed less than the server's usual latency, that is no more the
+// server's fault than a missed deadline.
+func TestServerTimeoutWithShortCallerDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const usual = 60 * time.Millisecond
 		base := served(t, func(w http.ResponseWriter, r *http.Request) {
@@ -278,9 +280,9 @@ func TestServersThatEndForAnImpatientCaller(t *testing.T) {
 	})
 }
 
-// An attempt whose server gives up just before the AttemptTimeout is retried like one that gets no answer, whatever
-// status the server makes of that.
-func TestServersThatEndBeforeTheAttempt(t *testing.T) {
+// TestServerTimeoutIsRetried checks that an attempt whose server gives up just before the
+// AttemptTimeout is retried like a timeout, whatever status the server returns.
+func TestServerTimeoutIsRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		base := served(t, func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Host == "b" {
@@ -300,7 +302,8 @@ func TestServersThatEndBeforeTheAttempt(t *testing.T) {
 	})
 }
 
-// Only internal endpoints are told the class of a request, and never one that was copied from another request.
+// TestClassGoesToInternalEndpoints checks that only internal endpoints receive the criticality of a
+// request, and never one that was copied from another request.
 func TestClassGoesToInternalEndpoints(t *testing.T) {
 	for _, internal := range []bool{true, false} {
 		var got []string

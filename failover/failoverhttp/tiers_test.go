@@ -18,9 +18,10 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-// TestTiersAbove has the last of three tiers fail for ten seconds, by a clock that no busy machine delays. Calls that need none of it go on,
-// the tiers above are not restricted for it, and it gets few attempts in vain. TestThreeTiers counts retries where no breaker opens.
-func TestTiersAbove(t *testing.T) {
+// TestUpstreamTiersDuringOutage fails the last of three tiers for ten seconds of virtual time.
+// Calls that do not need it continue, the upstream tiers are not throttled, and it gets few failed
+// attempts. TestThreeTiers counts retries where no breaker opens.
+func TestUpstreamTiersDuringOutage(t *testing.T) {
 	testenv.Meanwhile(t)
 	const tiers, replicas = 3, 4
 	const every, begins, ends, last = 10 * time.Millisecond, 4 * time.Second, 14 * time.Second, 30 * time.Second
@@ -121,7 +122,7 @@ func TestTiersAbove(t *testing.T) {
 // own is the path of requests that the first tier answers by itself.
 const own = "/own"
 
-// relay returns a server that needs the next tier for its answers.
+// relay returns a server whose responses depend on the next tier.
 func relay(t *testing.T, next http.RoundTripper) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != own {
@@ -130,7 +131,7 @@ func relay(t *testing.T, next http.RoundTripper) http.HandlerFunc {
 	}
 }
 
-// ask makes a call, and returns the status of its answer. Without one it is 502.
+// ask makes a call, and returns the status of its response, or 502 if there is none.
 func ask(ctx context.Context, t *testing.T, client http.RoundTripper, path string) int {
 	resp, err := client.RoundTrip(request(t, "GET", "http://svc"+path, "").WithContext(ctx))
 	if err != nil {
@@ -140,8 +141,8 @@ func ask(ctx context.Context, t *testing.T, client http.RoundTripper, path strin
 	return resp.StatusCode
 }
 
-// nearby sends requests to servers in the same process, by their hosts. These know of their clients what the headers say, and when a client
-// has gone.
+// nearby sends requests to in-process servers, chosen by host. The servers see only the request's
+// headers and its cancellation.
 type nearby map[string]http.Handler
 
 func (n nearby) RoundTrip(r *http.Request) (*http.Response, error) {

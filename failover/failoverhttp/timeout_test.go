@@ -39,7 +39,7 @@ func TestAttemptTimeout(t *testing.T) {
 	s.Want(t, failure, failure, failure)
 }
 
-// hangs never answers. Like any RoundTripper it returns an error when the request is canceled.
+// hangs never responds. Like any RoundTripper it returns an error when the request is canceled.
 func hangs(r *http.Request) (*http.Response, error) {
 	select {
 	case <-r.Context().Done():
@@ -244,9 +244,9 @@ func TestClientTimeoutReal(t *testing.T) {
 	}
 }
 
-// Some bases ignore the context of a request, and return a response after the attempt has timed
-// out.
-func TestAnswerAfterAttemptTimeout(t *testing.T) {
+// TestResponseAfterAttemptTimeout covers bases that ignore the request's context, and return a
+// response after the attempt has timed out.
+func TestResponseAfterAttemptTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var body closeCounter
 		c := failover.Config{Retry: retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}}
@@ -303,8 +303,8 @@ func TestTimeoutAllocatesLittle(t *testing.T) {
 	}
 }
 
-// TestCancelledBecauseOfAnother checks that a call which a server is working on counts as sent, also to hooks and with a hedge,
-// if the refusal of another call is the cause with which it is cancelled.
+// TestCancelledBecauseOfAnother checks that a call that a server is processing counts as sent, for
+// hooks and with a hedge too, if it is canceled with another call's rejection as the cause.
 func TestCancelledBecauseOfAnother(t *testing.T) {
 	other := breaker.New("orders", breaker.Config{ConsecutiveFailures: 1})
 	_ = other.Do(t.Context(), func(context.Context) error { return io.ErrUnexpectedEOF })
@@ -337,9 +337,10 @@ func TestCancelledBecauseOfAnother(t *testing.T) {
 	}
 }
 
-// TestConnectionOfAnother checks what the caller hears if net/http closes a connection for the request before, which had
-// been given up just when its answer came. The error of net/http says that the request was canceled.
-func TestConnectionOfAnother(t *testing.T) {
+// TestConnectionClosedForAnotherRequest checks the caller's error if net/http closes a connection
+// for the previous request, which was abandoned just as its response arrived. net/http reports that
+// as a cancellation.
+func TestConnectionClosedForAnotherRequest(t *testing.T) {
 	srv := server(t, statuses(200))
 	base := new(http.Transport)
 	t.Cleanup(base.CloseIdleConnections)

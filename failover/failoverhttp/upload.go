@@ -7,24 +7,24 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 )
 
-// When the base has read a part of a body, that part has not been sent yet: the kernel buffers
-// some megabytes, and accepts more only after it has sent a good part of them. As long as the
-// link may be busy sending them, the endpoint has not stalled. How long that takes is estimated
-// from how many bytes there can be in the buffers.
+// A part of a body that the base has read has not been sent yet: the kernel buffers several
+// megabytes, and accepts more only after it has sent a good part of them. While the network may
+// still be sending them, the endpoint has not stalled. These constants estimate that time from the
+// size of the buffers.
 const (
-	atOnce  = 64 << 10  // bytes that take practically no time to send
-	between = 2 << 20   // bytes that the kernel sends before it accepts more
-	atLast  = 8 << 20   // bytes that both kernels can hold once the whole body has been read
-	slow    = 512 << 10 // assumed bytes per second
+	instantBytes         = 64 << 10  // take practically no time to send
+	sendBufferBytes      = 2 << 20   // the kernel sends this much before it accepts more
+	finalBufferBytes     = 8 << 20   // both kernels can hold this much once the whole body has been read
+	uploadBytesPerSecond = 512 << 10 // assumed speed of the network
 )
 
-// sending is how long it may take to send the bytes that have been read so far.
-func (u *upload) sending() time.Duration {
-	most := between
+// flushTime estimates how long it may take to send the bytes that have been read so far.
+func (u *upload) flushTime() time.Duration {
+	most := sendBufferBytes
 	if u.all {
-		most = atLast
+		most = finalBufferBytes
 	}
-	return time.Duration(min(max(u.bytes-atOnce, 0), most)) * time.Second / slow
+	return time.Duration(min(max(u.bytes-instantBytes, 0), most)) * time.Second / uploadBytesPerSecond
 }
 
 // upload tracks how far the request body has been sent in one attempt, over all copies of the
@@ -39,8 +39,8 @@ type upload struct {
 	all     bool                // the whole body has been read
 }
 
-// waits is called before the base reads the next part.
-func (u *upload) waits() {
+// beforeRead is called before the base reads the next part.
+func (u *upload) beforeRead() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.reading = true
@@ -49,9 +49,9 @@ func (u *upload) waits() {
 	}
 }
 
-// got is called after the base has read a part of n bytes. last says that the body has ended, and
+// afterRead is called after the base has read n bytes. last means that the body has ended, and
 // failed that it could not be read.
-func (u *upload) got(n int, last, failed bool) {
+func (u *upload) afterRead(n int, last, failed bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.bytes += n
@@ -59,16 +59,16 @@ func (u *upload) got(n int, last, failed bool) {
 	u.resume()
 }
 
-// resume starts the clock again if this body has stopped it. The time begins when everything that
+// resume restarts the clock if this body has stopped it. The timeout starts once everything that
 // was read can have been sent.
 func (u *upload) resume() {
 	if u.reading && u.clock != nil {
-		u.clock.RestartAfter(u.sending())
+		u.clock.RestartAfter(u.flushTime())
 	}
 	u.reading = false
 }
 
-func (u *upload) leave() {
+func (u *upload) detach() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.resume()

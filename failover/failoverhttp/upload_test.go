@@ -76,8 +76,8 @@ func TestStalledUpload(t *testing.T) {
 	}
 }
 
-// TestSlowLink uploads 400 KiB a second. The kernel accepts more than a megabyte at once, and then nothing for
-// seconds.
+// TestSlowLink uploads 400 KiB per second. The kernel accepts more than a megabyte at once, and
+// then nothing for seconds.
 func TestSlowLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: time.Second}}, stub(func(r *http.Request) (*http.Response, error) {
@@ -197,8 +197,8 @@ func TestLateReaderIsNotTimed(t *testing.T) {
 	})
 }
 
-// A base may read the request body to sign it, and then get credentials. Only its own request has more time
-// for a long body.
+// A base may read the request body to sign it, and then get credentials. Only its own request has
+// more time for a long body.
 func TestCallWithinAnUpload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSetup(t, failover.Config{}, stub(func(r *http.Request) (*http.Response, error) {

@@ -16,23 +16,25 @@ import (
 
 // baseURL is an endpoint's URL, parsed once.
 type baseURL struct {
-	scheme, host    string
-	called          string      // the endpoint's Host
-	header          string      // the Host header: the endpoint's Host, or host
-	name            string      // the host in URLs that the endpoint gives: the header, with the port if that lacks it
-	prefix, escaped string      // the path without a slash at its end, decoded and escaped
-	slash           string      // the slash at its end, if there is one
-	addr            string      // host and port, as net/http tells httptrace
-	direct          atomic.Bool // a response came by a connection to addr, and not to a proxy
-	problem, shown  string      // why the URL cannot be used, if so, and the URL without secrets for the error
+	scheme, host string
+	endpointHost string // the endpoint's Host
+	header       string // the Host header: the endpoint's Host, or host
+	// The host in URLs that the endpoint returns: header, plus the port if missing.
+	name            string
+	prefix, escaped string      // the path without a trailing slash, decoded and escaped
+	slash           string      // the trailing slash, if there is one
+	addr            string      // host and port, as net/http reports them to httptrace
+	direct          atomic.Bool // a response has come from addr directly, and not through a proxy
+	problem, shown  string      // why the URL is unusable, if it is, and the redacted URL for the error
 
-	secure *baseURL // the same with https, if the endpoint has named no scheme
+	secure *baseURL // the https variant, if the endpoint's URL has no scheme
 
-	trust trust
+	health connHealth
 }
 
-// of returns the base URL for a request to u. An endpoint that names no scheme never takes a request's encryption away.
-func (b *baseURL) of(u *url.URL) *baseURL {
+// forRequest returns the base URL for a request to u. An endpoint without a scheme never downgrades
+// an https request to http.
+func (b *baseURL) forRequest(u *url.URL) *baseURL {
 	if b.secure != nil && u != nil && strings.EqualFold(u.Scheme, "https") {
 		return b.secure
 	}
@@ -42,33 +44,35 @@ func (b *baseURL) of(u *url.URL) *baseURL {
 // maxURLs limits how many parsed URLs are kept, since the endpoints of a group may keep changing.
 const maxURLs = 8 * failover.MaxEndpoints
 
-// put adds to a map, which begins anew once it has maxURLs keys.
-func put[V any](all map[string]V, key string, v V) {
+// putBounded adds an entry to a map, and first clears the map if it has maxURLs keys.
+func putBounded[V any](all map[string]V, key string, v V) {
 	if len(all) >= maxURLs {
 		clear(all)
 	}
 	all[key] = v
 }
 
-// parsed returns the URL of an endpoint, and keeps it. Those with the same URL differ by Host, which hardly any endpoint has.
+// parsed returns the parsed URL of an endpoint from a cache. Endpoints with the same URL can differ
+// only by Host, which is rare.
 func (t *Transport) parsed(e *failover.Endpoint) *baseURL {
 	same := t.urls.All()[e.URL]
 	for _, b := range same {
-		if b.called == e.Host {
+		if b.endpointHost == e.Host {
 			return b
 		}
 	}
 	b := parseBase(e.URL)
 	for b := b; b != nil; b = b.secure {
 		if e.Host != "" {
-			b.call(e.Host)
+			b.setHost(e.Host)
 		}
-		b.trust.begin(clock.Now())
+		b.health.reset(clock.Now())
 	}
 	if len(same) == failover.MaxEndpoints {
 		same = nil
 	}
-	t.urls.Change(func(all map[string][]*baseURL) { put(all, e.URL, append(slices.Clip(same), b)) }) // what another one has just parsed may be lost
+	// A concurrent addition may be lost, and is then parsed again.
+	t.urls.Change(func(all map[string][]*baseURL) { putBounded(all, e.URL, append(slices.Clip(same), b)) })
 	return b
 }
 
@@ -110,12 +114,13 @@ func parseBase(raw string) *baseURL {
 	return b
 }
 
-// isHost reports whether an endpoint's URL begins with a host, with or without a port, as in payments:8080/v1.
+// isHost reports whether an endpoint's URL begins with a host, with or without a port, as in
+// payments:8080/v1.
 func isHost(raw string) bool {
 	host, _, _ := strings.Cut(raw, "/")
 	name, port, err := net.SplitHostPort(host)
-	_, no := strconv.ParseUint(port, 10, 16)
-	return host != "" && !strings.Contains(host, ":") || err == nil && name != "" && (no == nil || isPortTooHigh(port))
+	_, portErr := strconv.ParseUint(port, 10, 16)
+	return host != "" && !strings.Contains(host, ":") || err == nil && name != "" && (portErr == nil || isPortTooHigh(port))
 }
 
 func isPortTooHigh(port string) bool {
@@ -123,9 +128,9 @@ func isPortTooHigh(port string) bool {
 	return errors.Is(err, strconv.ErrRange)
 }
 
-// call sets what requests call the endpoint; see failover.Endpoint.Host.
-func (b *baseURL) call(host string) {
-	b.called, b.header, b.name = host, host, host
+// setHost sets the name that requests use for the endpoint; see failover.Endpoint.Host.
+func (b *baseURL) setHost(host string) {
+	b.endpointHost, b.header, b.name = host, host, host
 	if port := (&url.URL{Host: b.host}).Port(); port != "" && (&url.URL{Host: host}).Port() == "" {
 		b.name = host + ":" + port
 	}
@@ -133,16 +138,16 @@ func (b *baseURL) call(host string) {
 
 func (b *baseURL) hostname() string { return (&url.URL{Host: b.name}).Hostname() }
 
-// target returns the URL and the Host header for sending a request to an endpoint, whose URL is b. It may store
-// the URL in room, which saves an allocation.
-func (t *Transport) target(r *http.Request, e *failover.Endpoint, b *baseURL, room *url.URL) (*url.URL, string, error) {
+// target returns the URL and the Host header for sending a request to an endpoint whose URL is b.
+// It may store the URL in storage, which saves an allocation.
+func (t *Transport) target(r *http.Request, e *failover.Endpoint, b *baseURL, storage *url.URL) (*url.URL, string, error) {
 	switch {
 	case r.URL == nil:
 		return nil, "", errors.New("failoverhttp: request has no URL")
 	case e.URL == "":
 		return r.URL, r.Host, nil
 	}
-	if b = b.of(r.URL); b.problem != "" {
+	if b = b.forRequest(r.URL); b.problem != "" {
 		return nil, "", t.urlError(e.Name, b)
 	}
 	host := r.Host
@@ -152,7 +157,7 @@ func (t *Transport) target(r *http.Request, e *failover.Endpoint, b *baseURL, ro
 	if !t.PreserveHost && host == r.URL.Host {
 		host = b.header
 	}
-	return b.join(r.URL, room), host, nil
+	return b.join(r.URL, storage), host, nil
 }
 
 // join sets u to the URL at the endpoint for a request to from, and returns u. It does not clean
@@ -165,12 +170,12 @@ func (b *baseURL) join(from, u *url.URL) *url.URL {
 		u.Opaque = "//" + b.host + b.escaped + "/" + path
 		return u
 	}
-	if b.escaped == "" || u.Opaque != "" || u.Path == "*" || b.isWhole(from) {
+	if b.escaped == "" || u.Opaque != "" || u.Path == "*" || b.isResolved(from) {
 		return u
 	}
 	slash := ""
 	switch {
-	case u.Path == "": // the endpoint's URL is meant, as it is
+	case u.Path == "": // the request is for the endpoint's URL itself
 		slash = b.slash
 	case u.Path[0] != '/':
 		slash = "/"
@@ -182,9 +187,9 @@ func (b *baseURL) join(from, u *url.URL) *url.URL {
 	return u
 }
 
-// isWhole reports whether a URL already has the host and the path of the endpoint. Callers get
-// such URLs from the bodies of responses.
-func (b *baseURL) isWhole(u *url.URL) bool {
+// isResolved reports whether a URL already has the host and the path prefix of the endpoint.
+// Callers get such URLs from response bodies.
+func (b *baseURL) isResolved(u *url.URL) bool {
 	if u.Scheme != b.scheme || !sameHost(u, b.scheme, b.host) && !sameHost(u, b.scheme, b.name) {
 		return false
 	}

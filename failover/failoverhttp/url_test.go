@@ -94,7 +94,8 @@ func FuzzJoin(f *testing.F) {
 	})
 }
 
-// TestURLWithoutScheme checks that a request keeps its https unless the endpoint's URL says http, and gets it at port 443.
+// TestURLWithoutScheme checks that a request keeps its https unless the endpoint's URL says http,
+// and gets it at port 443.
 func TestURLWithoutScheme(t *testing.T) {
 	for _, tc := range []struct{ base, from, want string }{
 		{"h", "http", "http://h/x"},
@@ -219,7 +220,7 @@ func TestTranslated(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, stays := x.translated(tc.ref, &e, sent, tc.host)
+		got, stays := x.translateRef(tc.ref, &e, sent, tc.host)
 		if !stays {
 			got = away + got
 		}
@@ -247,7 +248,7 @@ func FuzzTranslated(f *testing.F) {
 		if sameHost(want, "http", "caller") || sameHost(want, "https", "caller") {
 			return
 		}
-		got, stays := x.translated(ref, &e, sent, host)
+		got, stays := x.translateRef(ref, &e, sent, host)
 		next, err := x.req.URL.Parse(got)
 		if err != nil {
 			t.Fatalf("%q from %q becomes %q: %v", ref, sent, got, err)
@@ -279,12 +280,12 @@ func TestCookie(t *testing.T) {
 		{"http://e", "a=1; Domain=elsewhere.org", "a=1; Domain=elsewhere.org"},
 		{"https://e", "a=1; secure; HttpOnly", "a=1; HttpOnly"},
 	} {
-		if got := parseBase(tc.base).cookie(tc.header, "svc.internal", true); got != tc.want {
+		if got := parseBase(tc.base).translateCookie(tc.header, "svc.internal", true); got != tc.want {
 			t.Errorf("%s sets %q, which becomes %q, want %q", tc.base, tc.header, got, tc.want)
 		}
 	}
 	const secure = "a=1; Secure"
-	if got := parseBase("https://e").cookie(secure, "svc.internal", false); got != secure {
+	if got := parseBase("https://e").translateCookie(secure, "svc.internal", false); got != secure {
 		t.Errorf("a caller that uses https gets %q", got)
 	}
 }
@@ -304,18 +305,19 @@ func TestLinks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := x.links(header, &e, sent, "e"); got != want {
+		if got := x.translateLinks(header, &e, sent, "e"); got != want {
 			t.Errorf("%s becomes %s, want %s", header, got, want)
 		}
 	}
 }
 
-// TestLinkWithoutEnd checks that the time for a Link header does not grow with the square of its length.
+// TestLinkWithoutEnd checks that the time for a Link header does not grow with the square of its
+// length.
 func TestLinkWithoutEnd(t *testing.T) {
 	x := &exchange{t: new(Transport), req: &http.Request{URL: new(url.URL)}}
 	header := ">" + strings.Repeat("<", 4<<20) // takes minutes if each reference is searched for its end
 	began := time.Now()
-	if got := x.links(header, &failover.Endpoint{URL: "http://e/v1"}, new(url.URL), "e"); got != header {
+	if got := x.translateLinks(header, &failover.Endpoint{URL: "http://e/v1"}, new(url.URL), "e"); got != header {
 		t.Error("the header has changed")
 	}
 	if took := time.Since(began); took > 10*time.Second {

@@ -29,7 +29,8 @@ func waitingClient(t *testing.T, base stub) (*failover.Group, *failoverhttp.Tran
 	return g, failoverhttp.NewTransport(g, base)
 }
 
-// statusWithin makes a request with a deadline of 10 s, and returns its status, or 0 after an error.
+// statusWithin makes a request with a deadline of 10 s, and returns its status, or 0 after an
+// error.
 func statusWithin(t *testing.T, client http.RoundTripper, method, path string) int {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
@@ -41,7 +42,7 @@ func statusWithin(t *testing.T, client http.RoundTripper, method, path string) i
 	return resp.StatusCode
 }
 
-// TestPostWaitsBeforeItIsSent has a proxy answer 502 for 3 s. The GET requests find that out.
+// TestPostWaitsBeforeItIsSent has a proxy return 502 for 3 s, which the GET requests detect.
 func TestPostWaitsBeforeItIsSent(t *testing.T) {
 	inBubble(t, "502", func(t *testing.T) {
 		back := time.Now().Add(3 * time.Second)
@@ -92,8 +93,8 @@ func TestPostIsNotSentAgainFromTheQueue(t *testing.T) {
 	})
 }
 
-// TestWaitingCallHoldsNoConnection checks that the body of a failed attempt is closed during the wait,
-// and that the caller still gets the last one.
+// TestWaitingCallHoldsNoConnection checks that the body of a failed attempt is closed during the
+// wait, and that the caller still gets the last one.
 func TestWaitingCallHoldsNoConnection(t *testing.T) {
 	for name, size := range map[string]int{"a short body": 10, "a body beyond DrainBytes": 1 << 20} {
 		inBubble(t, name, func(t *testing.T) {
@@ -188,7 +189,8 @@ func TestFullServerKeepsTheBreakerClosed(t *testing.T) {
 	})
 }
 
-// TestPauseOfOnePathHoldsNoOthers has three requests for one path get a 503 with a long Retry-After.
+// TestPauseOfOnePathHoldsNoOthers has three requests for one path get a 503 with a long
+// Retry-After.
 func TestPauseOfOnePathHoldsNoOthers(t *testing.T) {
 	inBubble(t, "503", func(t *testing.T) {
 		_, client := waitingClient(t, func(r *http.Request) (*http.Response, error) {
@@ -212,8 +214,8 @@ func TestPauseOfOnePathHoldsNoOthers(t *testing.T) {
 	})
 }
 
-// TestRandomErrorsAreRetriedQuickly has a healthy server whose latencies differ much, which must not be
-// taken for a full one.
+// TestRandomErrorsAreRetriedQuickly uses a healthy server with widely varying latency, which must
+// not be mistaken for an overloaded one.
 func TestRandomErrorsAreRetriedQuickly(t *testing.T) {
 	inBubble(t, "503", func(t *testing.T) {
 		random := rand.New(rand.NewPCG(1, 2))

@@ -9,8 +9,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestWrap checks that a base which is wrapped by Wrap loses nothing: pods are called by the name in their certificate,
-// and a silent connection is given up. Each attempt passes each wrapper once.
+// TestWrap checks that a base loses no features through Wrap: pods are verified by the name in
+// their certificate, and an unresponsive connection is abandoned. Each attempt passes through each
+// wrapper once.
 func TestWrap(t *testing.T) {
 	url, silent, plain := muted(t)
 	passed := 0

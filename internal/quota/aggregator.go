@@ -8,187 +8,198 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/container"
 )
 
-// Steward is what a steward knows about one quota. It is not safe for concurrent use.
+// Aggregator divides one quota among the members that report to it. It is not safe for concurrent
+// use.
 type Steward struct {
-	limit float64 // a second; 0: unknown yet
-	burst float64 // that the vendor allows at once
-	held  bool    // it is one on calls at the same time
-	unit  float64 // what a usual call costs
-	law   Law
+	limit       float64 // units per second; 0 if unknown
+	burst       float64 // units that the provider allows at once
+	concurrency bool    // the limit is a concurrency limit
+	typicalCost float64 // the cost of a typical call
+	estimator   Estimator
 
-	at     time.Duration
-	openAt time.Duration // when the vendor began to accept calls again
-	moves  time.Duration // when the vendor last did not refuse everything
-	next   time.Duration // when to find out if it still does
-	saved  float64       // what was allowed and not used lately; below 0 if more was used
+	at          time.Duration
+	reopenedAt  time.Duration // when the provider began to accept calls again
+	acceptingAt time.Duration // the last time at which the provider was not blocking all calls
+	nextProbe   time.Duration // when to probe a provider that blocks all calls
+	balance     float64       // units recently allowed but not used; negative after overuse
 
-	rows   container.SortedTable[*row]
-	voters []*row
-	wants  []float64 // of the members that can be heard
-	began  time.Duration
-	grown  time.Duration // when there were more members last
-	ample  time.Duration // when there last was enough for all
+	members      container.SortedTable[*memberState]
+	voters       []*memberState
+	wants        []float64 // the demand of each reachable member
+	began        time.Duration
+	grewAt       time.Duration // when the number of members last increased
+	sufficientAt time.Duration // when the limit last covered all demand
 
-	live, missing int // missing are members that crashed or were cut off, and have not left
+	live, missing int // missing members have crashed or are partitioned, and have not left
 }
 
-// NewSteward returns a steward that has heard nobody.
+// NewAggregator returns an aggregator that has received no reports.
 func NewSteward(now time.Duration) *Steward {
-	return &Steward{at: now, began: now, grown: now, ample: now, moves: now, openAt: now - LongAgo, live: 1, law: NewLaw(now)}
+	return &Steward{at: now, began: now, grewAt: now, sufficientAt: now, acceptingAt: now, reopenedAt: now - LongAgo, live: 1, estimator: NewEstimator(now)}
 }
 
-// Meet tells the steward how many members live, how many are missing that did not leave, and which ones live.
+// SetMembership sets the numbers of live and missing members. has reports whether a member is live.
 func (s *Steward) Meet(live, missing int, has func(member string) bool) {
 	if live > s.live {
-		s.grown = s.at
+		s.grewAt = s.at
 	}
 	s.live, s.missing = max(live, 1), missing
-	for _, r := range s.rows.All() {
-		r.counts = r.counts && has(r.member)
+	for _, r := range s.members.All() {
+		r.active = r.active && has(r.member)
 	}
 }
 
-// own is what a member sends a second if it hears nobody: its part of the limit.
-func (s *Steward) own() float64 {
+// equalShare returns the rate of a member that reaches no aggregators: an equal share of the limit.
+func (s *Steward) equalShare() float64 {
 	if s.limit == 0 {
 		return Unlimited
 	}
 	return s.limit / float64(s.live+s.missing)
 }
 
-// Report takes in a member's report. life orders processes with the same name, and seq the reports of one.
-func (s *Steward) Report(now time.Duration, member string, life, seq uint64, told Report) {
-	r := s.rows.Get(member)
+// Report records a member's report. life orders processes with the same name, and seq orders the
+// reports of one process.
+func (s *Steward) Report(now time.Duration, member string, life, seq uint64, report Report) {
+	r := s.members.Get(member)
 	if r == nil {
-		r = &row{member: member, told: Unlimited, toldAt: now - refresh, heard: now - Tick, openedAt: now - LongAgo}
-		s.rows.Set(r)
+		r = &memberState{member: member, level: Unlimited, levelSentAt: now - refreshInterval, reportedAt: now - Tick, reopenedAt: now - LongAgo}
+		s.members.Set(r)
 	}
 	if life < r.life || life == r.life && seq <= r.seq {
-		return // it was overtaken
+		return // the report is stale
 	}
-	used, refused := told.Lately, 0.
-	if r.counts && r.life == life {
-		used, refused = told.Used-r.Used, told.Refused-r.Refused // used falls if a call has cost less than expected
+	used, refused := report.Lately, 0.
+	if r.active && r.life == life {
+		// Used decreases if a call has cost less than expected.
+		used, refused = report.Used-r.Used, report.Refused-r.Refused
 	}
-	s.learnUnit(told.Unit)
-	used, refused = s.believe(now, r, used, refused)
-	if d := Since(now, r.heard); d > 0 {
-		r.rate += (1 - Fade(d, 1)) * (used/d - r.rate)
+	s.updateTypicalCost(report.Unit)
+	used, refused = s.clampReport(now, r, used, refused)
+	if d := Since(now, r.reportedAt); d > 0 {
+		r.rate += (1 - Decay(d, 1)) * (used/d - r.rate)
 	}
-	r.Report, r.life, r.seq, r.counts, r.heard = told, life, seq, told.Next > 0, now
-	if told.Opens {
-		s.opens(now, r)
+	r.Report, r.life, r.seq, r.active, r.reportedAt = report, life, seq, report.Next > 0, now
+	if report.Opens {
+		s.recordReopened(now, r)
 	}
-	s.elect()
-	if s.held {
+	s.electLimit()
+	if s.concurrency {
 		return
 	}
-	s.saved -= used - r.owes // refused calls count too, or else refusals would raise the level
-	r.owes = 0
-	s.law.Window.Accepted(now, used-refused)
+	s.balance -= used - r.unreported // rejected calls count too, or rejections would raise the level
+	r.unreported = 0
+	s.estimator.Window.Accepted(now, used-refused)
 	if refused > 0 {
-		s.next = now + s.law.Window.Next(now, s.moves)
+		s.nextProbe = now + s.estimator.Window.NextProbe(now, s.acceptingAt)
 	}
-	if now >= s.law.at {
+	if now >= s.estimator.at {
 		r.sent, r.refused = r.sent+max(used, 0), r.refused+refused
 	}
-	if s.law.Count(now, max(used, 0), refused, max(s.unit, 1)) && s.judge(now) {
-		s.saved = min(s.saved, 0)
+	if s.estimator.Count(now, max(used, 0), refused, max(s.typicalCost, 1)) && s.endEpoch(now) {
+		s.balance = min(s.balance, 0)
 	}
 }
 
-// level returns how much each member may send a second.
+// level returns the rate that each member may send, in units per second.
 func (s *Steward) level(now time.Duration) float64 {
-	if s.law.Count(now, 0, 0, max(s.unit, 1)) {
-		s.judge(now)
+	if s.estimator.Count(now, 0, 0, max(s.typicalCost, 1)) {
+		s.endEpoch(now)
 	}
 	s.wants = s.wants[:0]
-	sum, greatest, short := 0., 0., 0.
-	unseen := float64(s.missing) * s.own() // the missing ones go on with their part, and so may others who are cut off
-	grows := now-s.grown < 2*Lease
-	if heard := s.rows.Len(); grows { // while lists of members differ, as many again may report elsewhere
-		unseen += float64(max(min(s.live-heard, heard-1), 0)) * s.own()
+	sum, greatest, limited := 0., 0., 0.
+	// Missing members keep using their share, as may other unreachable ones.
+	reserved := float64(s.missing) * s.equalShare()
+	grows := now-s.grewAt < 2*Lease
+	// While member lists differ, as many members again may report to other aggregators.
+	if reporting := s.members.Len(); grows {
+		reserved += float64(max(min(s.live-reporting, reporting-1), 0)) * s.equalShare()
 	}
-	for _, r := range s.rows.All() {
-		silence := now - r.heard
-		if r.counts = r.counts && silence < Missed; !r.counts {
+	for _, r := range s.members.All() {
+		age := now - r.reportedAt
+		if r.active = r.active && age < GoneAfter; !r.active {
 			continue
 		}
-		if silence > Lease { // until then it goes on at its level
-			unseen += min(max(r.rate, r.Want), s.own())
+		if age > Lease { // until then the member keeps its level
+			reserved += min(max(r.rate, r.Want), s.equalShare())
 			continue
 		}
-		if silence > time.Duration(r.Next+1)*Tick { // it goes on, whether it is heard or not
-			x := r.rate*silence.Seconds() - r.owes
-			r.owes += x
-			s.saved -= x
+		// The report is overdue, so assume that the member keeps sending.
+		if age > time.Duration(r.Next+1)*Tick {
+			x := r.rate*age.Seconds() - r.unreported
+			r.unreported += x
+			s.balance -= x
 		}
 		s.wants = append(s.wants, r.Want)
 		sum += r.Want
 		greatest = max(greatest, r.Want)
-		if r.Want > r.told {
-			short++
+		if r.Want > r.level {
+			limited++
 		}
 	}
-	if s.stands(now) {
+	if s.providerBlocked(now) {
 		found := false
-		if now-s.moves > 3*Epoch { // shorter pauses are those of a bucket that is empty
-			found = s.law.Pause(now, s.moves)
+		if now-s.acceptingAt > 3*Epoch { // shorter pauses only mean that the provider's bucket is empty
+			found = s.estimator.Pause(now, s.acceptingAt)
 		}
-		s.saved += Since(now, s.at) * max(min(s.law.Rate(1), Unlimited/1e3)-sum, 0) // only what nobody wants is saved up
-		s.saved, s.at = min(max(s.saved, 0), s.law.AtOnce(s.burst)), now
+		// Only capacity that no member wants is saved.
+		s.balance += Since(now, s.at) * max(min(s.estimator.Rate(1), Unlimited/1e3)-sum, 0)
+		s.balance, s.at = min(max(s.balance, 0), s.estimator.Burst(s.burst)), now
 		if found {
-			s.saved = s.law.AtOnce(s.burst)
+			s.balance = s.estimator.Burst(s.burst)
 		}
 		return 0
 	}
-	s.moves = now
-	part := 1.
+	s.acceptingAt = now
+	fraction := 1.
 	if s.limit > 0 {
-		part = max(1-unseen/s.limit, .01)
+		fraction = max(1-reserved/s.limit, .01)
 	}
-	rate := s.law.Rate(part)
+	rate := s.estimator.Rate(fraction)
 	if rate >= Unlimited {
 		return Unlimited
 	}
 	d := Since(now, s.at)
 	s.at = now
-	if grows && s.rows.Len() > 1 { // what seems to be left may have been used by members that report elsewhere
-		s.saved = min(s.saved+d*rate, max(s.saved, 0))
+	// What seems unused may have been used by members that report elsewhere.
+	if grows && s.members.Len() > 1 {
+		s.balance = min(s.balance+d*rate, max(s.balance, 0))
 	} else {
-		s.saved += d * rate
+		s.balance += d * rate
 	}
-	s.saved = max(s.saved, -rate)
-	if sum >= rate && s.law.Right < Unlimited {
-		s.saved = min(s.saved, .3*rate)
+	s.balance = max(s.balance, -rate)
+	if sum >= rate && s.estimator.Learned < Unlimited {
+		s.balance = min(s.balance, .3*rate)
 	} else if sum >= rate {
-		s.saved = min(s.saved, max(rate, s.law.AtOnce(s.burst)))
-	} else if free := s.law.AtOnce(s.burst); free > 2*s.limit && s.law.Right >= Unlimited { // else the members have it
-		s.saved = min(s.saved, free)
+		s.balance = min(s.balance, max(rate, s.estimator.Burst(s.burst)))
+	} else if free := s.estimator.Burst(s.burst); free > 2*s.limit && s.estimator.Learned >= Unlimited {
+		// Otherwise the members' buckets hold it.
+		s.balance = min(s.balance, free)
 	} else {
-		s.saved = min(s.saved, 0) // nobody had to wait
+		s.balance = min(s.balance, 0) // no call had to wait
 	}
-	// The vendor's burst stands for what members have in their buckets. Those who are short have spent theirs, and pay it back slowly,
-	// since a wave may be over by then. A fleet that changes needs it back at once.
+	// The provider's burst corresponds to the tokens in the members' buckets. Members that want
+	// more than their level have spent theirs, and repay it slowly, because the traffic spike may
+	// be over by then. While the membership changes, it must be repaid at once.
 	spent := 0.
 	if sum < rate {
-		s.ample = now
-	} else if unseen == 0 && !grows {
-		spent = .8 * min(s.burst, rate) * short / float64(s.live) * Fade(Since(now, s.ample), 60)
+		s.sufficientAt = now
+	} else if reserved == 0 && !grows {
+		spent = .8 * min(s.burst, rate) * limited / float64(s.live) * Decay(Since(now, s.sufficientAt), 60)
 	}
-	rate = max(rate+(s.saved+spent)/2, .05*rate)
+	rate = max(rate+(s.balance+spent)/2, .05*rate)
 	if s.limit > 0 {
 		rate = min(rate, 3*s.limit)
 	}
-	rate = min(rate, 8*max(s.law.Window.Left(now), 0))
-	if sum <= rate { // one member alone may take all that is free
+	rate = min(rate, 8*max(s.estimator.Window.Left(now), 0))
+	if sum <= rate { // a single member may take all the spare capacity
 		return greatest + rate - sum
 	}
-	return fill(s.wants, rate)
+	return maxMinLevel(s.wants, rate)
 }
 
-// fill returns the level l at which the sum of min(want, l) is total, which is less than all want. It sorts the wants.
-func fill(wants []float64, total float64) float64 {
+// maxMinLevel returns the max-min fair level l, at which the sum of min(want, l) is total. It
+// returns Unlimited if total covers all wants. It sorts wants.
+func maxMinLevel(wants []float64, total float64) float64 {
 	slices.Sort(wants)
 	for i, want := range wants {
 		if rest := float64(len(wants) - i); want*rest >= total {
@@ -199,53 +210,54 @@ func fill(wants []float64, total float64) float64 {
 	return Unlimited
 }
 
-// Answer returns what to tell a member that has reported. A steward that is new and has not heard everybody yet says
-// nothing.
+// Allocate returns the allocation for a member that has reported. A new aggregator returns false,
+// because it may not have received every member's report yet.
 func (s *Steward) Answer(now time.Duration, member string) (Answer, bool) {
-	r := s.rows.Get(member)
+	r := s.members.Get(member)
 	if r == nil || now-s.began < 2*Tick {
 		return Answer{}, false
 	}
 	a := s.decide(now)
 	a.Level = s.levelOf(now, r, a.Level)
-	r.told, r.toldAt = a.Level, now
+	r.level, r.levelSentAt = a.Level, now
 	return a, true
 }
 
-// Tick is to be called once a tick. It calls tell for each member that needs to hear the level.
-func (s *Steward) Tick(now time.Duration, tell func(member string, a Answer)) {
+// Tick must be called once per tick. It calls send for each member whose level has changed or needs
+// a refresh.
+func (s *Steward) Tick(now time.Duration, send func(member string, a Answer)) {
 	a := s.decide(now)
-	s.rows.DropFunc(func(r *row) bool { return !r.counts && now-r.heard > forgotten })
+	s.members.DropFunc(func(r *memberState) bool { return !r.active && now-r.reportedAt > removeAfter })
 	if now-s.began < 2*Tick {
 		return
 	}
-	for _, r := range s.rows.All() {
+	for _, r := range s.members.All() {
 		a := a
 		a.Level = s.levelOf(now, r, a.Level)
-		reach := 2*r.Want + s.own() // a higher level means nothing to this member
-		if r.counts && (math.Abs(min(a.Level, reach)-min(r.told, reach)) > .05*min(r.told, reach) || now-r.toldAt >= refresh) {
-			r.told, r.toldAt = a.Level, now
-			tell(r.member, a)
+		reach := 2*r.Want + s.equalShare() // a higher level makes no difference to this member
+		if r.active && (math.Abs(min(a.Level, reach)-min(r.level, reach)) > .05*min(r.level, reach) || now-r.levelSentAt >= refreshInterval) {
+			r.level, r.levelSentAt = a.Level, now
+			send(r.member, a)
 		}
 	}
 }
 
-// levelOf returns the level of one member, if that of all the others is known.
-func (s *Steward) levelOf(now time.Duration, r *row, level float64) float64 {
-	if s.held {
-		return s.places(now, r)
-	} else if level == 0 && s.tries(now, r) {
-		return max(s.unit, 1) / Tick.Seconds() // one call, soon
+// levelOf returns the level of one member, given the common level.
+func (s *Steward) levelOf(now time.Duration, r *memberState, level float64) float64 {
+	if s.concurrency {
+		return s.slotsFor(now, r)
+	} else if level == 0 && s.mayProbe(now, r) {
+		return max(s.typicalCost, 1) / Tick.Seconds() // allows one probe soon
 	}
 	return level
 }
 
 func (s *Steward) decide(now time.Duration) Answer {
-	a := Answer{Limit: s.limit, Opens: now-s.openAt < Epoch}
-	if s.held { // the level is another one for each member
-		s.hold(now)
+	a := Answer{Limit: s.limit, Opens: now-s.reopenedAt < Epoch}
+	if s.concurrency { // each member has a different level
+		s.availableSlots(now)
 	} else if a.Level = s.level(now); s.limit > 0 {
-		a.Others = max(s.limit-s.law.Rate(1), 0)
+		a.Others = max(s.limit-s.estimator.Rate(1), 0)
 	}
 	for _, want := range s.wants {
 		a.Wanted += want

@@ -6,16 +6,17 @@ import (
 	"time"
 )
 
-// busy has the first members of fifty report that they want 8 calls a second, and send 2.
+// busy has the first members of fifty report a demand of 8 calls per second and a usage of 2.
 func busy(s *Steward, now time.Duration, members int) {
 	for m := range members {
 		s.Report(now, fmt.Sprint(m), 1, uint64(now/Tick)+1, Report{Want: 8, Next: 1, Limit: 100, Burst: 100, Used: 2 * now.Seconds(), Lately: .5, Unit: 1})
 	}
 }
 
-// TestAppointedMeanwhile: a steward that is new hears only the members who know of it. It leaves the others their parts for a while, unless
-// it hears a single one, which is how a quota begins to be used.
-func TestAppointedMeanwhile(t *testing.T) {
+// TestNewAggregatorReservesShares checks that a new aggregator, to which only some members report,
+// reserves the shares of the others for a while. It does not if a single member reports, as when a
+// quota is first used.
+func TestNewAggregatorReservesShares(t *testing.T) {
 	for _, tc := range []struct {
 		heard       int
 		after       time.Duration
@@ -34,14 +35,15 @@ func TestAppointedMeanwhile(t *testing.T) {
 	}
 }
 
-// TestRefusedLater: the refusal of a call may come in the report after that of the call, but not of more calls than were sent.
-func TestRefusedLater(t *testing.T) {
+// TestLateRejections checks that a rejection may be reported one report after its call, but that
+// there cannot be more rejections than calls.
+func TestLateRejections(t *testing.T) {
 	for claimed, want := range map[float64]float64{3: 3, 1e6: 4} {
 		s := NewSteward(0)
 		s.Report(0, "a", 1, 1, Report{Next: 1, Limit: 100, Burst: 100})
 		s.Report(Tick, "a", 1, 2, Report{Next: 1, Limit: 100, Burst: 100, Used: 4})
 		s.Report(2*Tick, "a", 1, 3, Report{Next: 1, Limit: 100, Burst: 100, Used: 4, Refused: claimed})
-		if got := s.rows.Get("a").refused; got < 3 || got > want {
+		if got := s.members.Get("a").refused; got < 3 || got > want {
 			t.Errorf("of %v refusals %v count, want 3 to %v", claimed, got, want)
 		}
 	}

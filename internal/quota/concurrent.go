@@ -7,74 +7,77 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/quorum"
 )
 
-// For calls at the same time the level is how many a member may have under way: a whole number, and another one for each member. It follows
-// from
+// For a concurrency limit, the level is the number of calls that a member may have in flight. It is
+// a whole number that differs between members. Because an in-flight call cannot be revoked, the
+// common level solves
 //
 //	sum of max(taken, min(wanted, level)) = limit
 //
-// since nobody can take back a call. What is left over goes to some members, one each, and after two seconds to others. A member that wants
-// more than the stewards have counted asks them first. Two stewards have to agree on each place, so of two members that want the last one
-// at the same time only one gets it.
+// Leftover slots go to some members, one each, and rotate every two seconds. A member that wants
+// more than the aggregators have acknowledged asks them first. Two aggregators must agree on each
+// slot, so if two members want the last one at the same time, only one gets it.
 
-// Phase is how long a member rounds its level the same way.
-const Phase = 2 * time.Second
+// RotationPeriod is how long a member's fractional share of slots is rounded in the same direction.
+const RotationPeriod = 2 * time.Second
 
-// taken is how many places a member has, or has been given since its last report.
-func (r *row) taken() float64 {
-	if r.toldAt >= r.heard {
-		return max(r.Used, min(r.Want, r.told))
+// taken returns how many slots a member uses, or has been granted since its last report.
+func (r *memberState) taken() float64 {
+	if r.levelSentAt >= r.reportedAt {
+		return max(r.Used, min(r.Want, r.level))
 	}
 	return r.Used
 }
 
-// hold forgets members that have not reported lately, and returns how many places there are for the others.
-func (s *Steward) hold(now time.Duration) (places float64) {
+// availableSlots deactivates members without a recent report, and returns how many slots there are
+// for the others.
+func (s *Steward) availableSlots(now time.Duration) (slots float64) {
 	s.wants = s.wants[:0]
-	for _, r := range s.rows.All() {
-		if r.counts = r.counts && now-r.heard <= refresh; r.counts { // else it would have repeated its report
+	for _, r := range s.members.All() {
+		// An active member would have repeated its report.
+		if r.active = r.active && now-r.reportedAt <= refreshInterval; r.active {
 			s.wants = append(s.wants, r.Want)
 		}
 	}
-	return s.limit - math.Ceil(float64(s.missing)*s.own())
+	return s.limit - math.Ceil(float64(s.missing)*s.equalShare())
 }
 
-// places returns how many places a member may have.
-func (s *Steward) places(now time.Duration, of *row) float64 {
-	places := s.hold(now)
+// slotsFor returns how many slots a member may use.
+func (s *Steward) slotsFor(now time.Duration, of *memberState) float64 {
+	slots := s.availableSlots(now)
 	sum := func(level float64) (sum float64) {
-		for _, r := range s.rows.All() {
-			if r.counts {
+		for _, r := range s.members.All() {
+			if r.active {
 				sum += max(r.taken(), min(r.Want, level))
 			}
 		}
 		return sum
 	}
-	if rest := places - sum(Unlimited); rest >= 0 {
+	if rest := slots - sum(Unlimited); rest >= 0 {
 		return of.Want + rest
 	}
-	low, high := 0., places+1 // sum(low) <= places
+	low, high := 0., slots+1 // invariant: sum(low) <= slots
 	for high-low > 1 {
-		if level := math.Floor((low + high) / 2); sum(level) > places {
+		if level := math.Floor((low + high) / 2); sum(level) > slots {
 			high = level
 		} else {
 			low = level
 		}
 	}
-	before, turn := 0., s.turn(now, of) // those whose turn is earlier
-	for _, r := range s.rows.All() {
-		if r.counts && r.Want > low && r.taken() <= low && s.turn(now, r) < turn {
-			before++
+	ahead, key := 0., s.rotationKey(now, of) // ahead counts the members that come earlier in the rotation
+	for _, r := range s.members.All() {
+		if r.active && r.Want > low && r.taken() <= low && s.rotationKey(now, r) < key {
+			ahead++
 		}
 	}
-	if of.taken() <= low && before < math.Floor(places-sum(low)) {
+	if of.taken() <= low && ahead < math.Floor(slots-sum(low)) {
 		return low + 1
 	}
 	return max(low, of.taken())
 }
 
-// turn orders the members, for a while.
-func (s *Steward) turn(now time.Duration, r *row) uint64 {
-	x := uint64(now / Phase)
+// rotationKey orders the members pseudo-randomly for one RotationPeriod.
+func (s *Steward) rotationKey(now time.Duration, r *memberState) uint64 {
+	x := uint64(now / RotationPeriod)
 	for _, c := range []byte(r.member) {
 		x = quorum.Mix(x ^ uint64(c))
 	}

@@ -1,50 +1,68 @@
-// Package quota shares what a vendor allows a whole account among the members of a cluster, without a store. It is
-// pure: times, reports and answers go in, and decisions come out.
+// Package quota implements a distributed rate limiter. It divides the limit that an API provider
+// sets for an account among the members of a cluster by max-min fairness, without a store. The
+// package is deterministic: times, reports and allocations go in, and decisions come out.
 //
-// A vendor allows 100 requests a second, or a million tokens a minute, and counts in windows, with a bucket, or in some other way. One number
-// decides for all vendors: how much may be sent a second. The law (law.go) says how it is found:
+// A provider may allow 100 requests per second or a million tokens per minute, and may count in
+// windows, with a token bucket, or in some other way. All of these are reduced to one number, the
+// rate that may be sent per second. The Estimator finds it:
 //
-//   - What the user states is where it begins. If nothing is stated, that is what headers tell.
-//   - What is refused says how much was too much, and no more: one call of a hundred that is refused for another reason changes nothing.
-//   - Headers of accepted calls are hints. They let calls go faster, and never stop anybody.
-//   - Who is refused everything waits (client/refused.go): for as long as the vendor says, or until one call that tries is accepted.
+//   - It starts from the configured limit, or else from the limit in response headers.
+//   - Rejections reduce the rate only by the excess that they show. One call in a hundred that is
+//     rejected for another reason changes nothing.
+//   - The headers of accepted calls are hints. They can raise the rate, but never block calls.
+//   - A member whose calls are all rejected pauses (client/pause.go), for as long as the provider
+//     specifies or until a probe is accepted.
 //
-// client.Member is a client's part, and Steward a steward's. Each process has one Member for each quota. A member that is alone runs the law by
-// itself. Otherwise each quota has three stewards, who run it on what all members report, and answer with one number for all, the level:
-// how much each member may send a second. A member that wants less than the level sends what it wants, and the others get equal parts of
-// the rest (max-min fairness). Since all know the same number, demand can move from one member to another without a message.
+// Each process has one client.Member for each quota. A standalone member runs its own Estimator. In
+// a cluster, each quota has three Aggregators, which run an Estimator on the reports of all
+// members. They respond with one number for all, the level, which is the rate that each member may
+// send. A member that wants less than the level sends what it wants, and the others get equal
+// shares of the rest. Because all members have the same level, demand can move between them without
+// a message.
 //
-// A member has a token bucket that fills at the second largest of the three levels. A call only looks at that bucket, and never waits for
-// the network. Calls that have to wait stand in line, first come, first served.
+// A member has a token bucket that fills at the second largest of the three levels. A call consults
+// only that bucket, and never waits for the network. Calls that must wait form a FIFO queue.
 //
-// Stewards keep a sum of what was used too much or too little, and correct the level by it. For some seconds after a steward was appointed or
-// the fleet has grown, members may report to others. Then it leaves them their parts, and saves nothing up.
+// Aggregators keep a balance of overuse and underuse, and correct the level by it. For some seconds
+// after an aggregator was chosen or the cluster has grown, members may still report to other
+// aggregators. During that time the aggregator reserves their shares and saves no unused capacity.
 //
-// # Calls at the same time
+// # Concurrency limits
 //
-// If Limit.Per is 0, the limit is one on calls under way: see concurrent.go. A call keeps its place until Settle says that it costs nothing any
-// more. A member that is alone keeps the limit exactly.
+// If Limit.Per is 0, the limit applies to in-flight calls; see concurrent.go. A call keeps its slot
+// until Settle sets its cost to 0. A standalone member enforces the limit exactly.
 //
 // # Invariants
 //
-//  1. No single steward decides anything, since a member follows the second largest of three levels. And no single member: see believed.go.
-//  2. A member that hears no stewards uses limit / (live + missing members), and the others leave just that much to it.
-//     So both sides of a split network go on, and together they keep to the limit.
-//  3. A level counts for 5 s.
-//  4. Reports carry sums since the process began, so a lost, late or repeated one does no harm.
-//  5. A member in the safe mode sends no more than two stewards have counted for it, or its part.
-//  6. A call that costs more than the bucket holds goes when the bucket is full, and leaves a debt. One that costs more than the whole
-//     limit never goes, and one that was refused leaves none.
+//  1. No single aggregator decides anything, because a member follows the second largest of three
+//     levels. No single member does either; see memberstate.go.
+//  2. A member that reaches no aggregators uses limit / (live + missing members), and the others
+//     reserve exactly that much for it. So both sides of a partition continue, and together stay
+//     within the limit.
+//  3. A level is valid for 5 s.
+//  4. Reports carry totals since the process started, so a lost, late or repeated report does no
+//     harm.
+//  5. A member in safe mode sends no more than two aggregators have acknowledged for it, or its
+//     equal share.
+//  6. A call that costs more than the bucket holds is admitted when the bucket is full, and leaves
+//     a debt. A call that costs more than the whole limit is never admitted, and a rejected call
+//     leaves no debt.
 //
-// The limit is not a hard one: it holds as long as the vendor's burst covers what the stewards have not heard of yet.
+// The limit is not a hard one: it holds as long as the provider's burst covers the usage that has
+// not yet been reported to the aggregators.
 //
 // # Rejected alternatives
 //
-//   - Shares for each member by name: a message to each whenever demand moves.
-//   - No stewards, everybody tells everybody: slower, and gossip would be full at 100 members.
-//   - The limit divided by the number of replicas: half of it stays unused if some are busier than others.
-//   - A model of the vendor's bucket or window, corrected by headers: wrong wherever a vendor does something else.
-//   - A cut by a fixed part for each refusal: one in a hundred that has nothing to do with the limit costs most of the calls.
-//   - Trying more soon after each cut: a little more gets through in waves, and twice as many are refused where the limit is lower than stated.
-//   - No reserve for those who cannot be heard: 5 to 10 % of the calls refused while the network is cut.
+//   - A separate share for each member needs a message to every member whenever demand moves.
+//   - All-to-all reports without aggregators are slower, and would saturate gossip at 100 members.
+//   - Dividing the limit by the number of replicas leaves half of it unused if some are busier than
+//     others.
+//   - A model of the provider's bucket or window, corrected by headers, is wrong for every provider
+//     that works differently.
+//   - With a multiplicative decrease for each rejection, one unrelated rejection in a hundred calls
+//     costs most of the throughput.
+//   - Raising the rate soon after each decrease admits slightly more during spikes, but doubles the
+//     rejections where the real limit is lower than configured.
+//   - Without a reserve for unreachable members, 5 to 10 % of the calls are rejected during a
+//     partition.
 package quota

@@ -6,182 +6,202 @@ import (
 	"time"
 )
 
-// Law says how much all members together may send a second. It knows nothing of how the vendor counts. Its rules:
+// Estimator estimates the rate per second that all members together may send. It makes no
+// assumption about how the provider counts. Its rules are:
 //
-//  1. Send what the user states. If nothing is stated, what headers tell counts as long as refusals do not speak against it.
-//  2. If clearly more calls are refused than usual, send for a second a tenth less than what was accepted. But the pace is not to blame
-//     if a window is full, or if more went than the limit allows. In the second case less may go at once from then on.
-//  3. If that helps, it was too much: keep to what was accepted, and try more after a while, each time later.
-//     If not, and if sending still less would not help either, so many are refused whatever is sent: go on as before.
+//  1. Send at the configured limit. Without one, use the limit from headers as long as rejections
+//     do not contradict it.
+//  2. If clearly more calls are rejected than usual, run a trial: send 10 % less than the accepted
+//     rate for one second. The rate is not the cause if a window is full, or if more was sent than
+//     the limit allows. In the second case the burst is reduced instead.
+//  3. If the trial helps, the rate was too high: stay at the accepted rate, and try a higher one at
+//     growing intervals. If it does not help, and a still lower rate would not either, the
+//     rejections are independent of the rate: return to the previous rate.
 //
-// A Law is fed with what was sent and what was refused, by the member that is alone, or by all that report to a steward.
-type Law struct {
-	Limit  float64 // a second: what the user states or headers tell; 0: nobody has said
-	Right  float64 // what refusals have shown to be right; Unlimited: nothing
-	usual  float64 // part of the calls that are refused whatever is sent
-	once   float64 // part of the burst that may go at once
-	peak   float64 // most that was accepted in an epoch lately
-	Window Window
+// An Estimator is fed with the sent and rejected units of a standalone member, or of all members
+// that report to an aggregator.
+type Estimator struct {
+	Limit           float64 // per second, from the configuration or from headers; 0 if unknown
+	Learned         float64 // the rate learned from rejections; Unlimited if there is none
+	backgroundRatio float64 // the fraction of calls that are rejected regardless of the rate
+	burstFraction   float64 // the fraction of the burst that may be sent at once
+	peak            float64 // the highest amount accepted in a recent epoch
+	Window          Window
 
-	at            time.Duration // when this epoch began, or will
-	sent, refused float64       // in it
+	at            time.Duration // when the current epoch began, or will begin
+	sent, refused float64       // in the current epoch
 
-	seen   bool // the last epoch had many refusals
-	surge  bool // and they came of how much went at once, not of the pace
-	trial  bool // less is sent to see whether that helps
-	tries  int  // epochs in which the others did not send less yet
-	before float64
-	found  float64       // what was accepted
-	got    float64       // in the epoch before the trial
-	was    float64       // the part that was refused
-	since  time.Duration // when right was found
-	hold   time.Duration // how long to keep to it
+	suspected      bool          // the last epoch had many rejections
+	causedByBurst  bool          // they were caused by a burst, not by the rate
+	trial          bool          // the rate is reduced to see whether that helps
+	extensions     int           // epochs by which the trial has been extended
+	previous       float64       // Learned before the trial
+	candidate      float64       // the accepted rate that the trial is testing
+	acceptedBefore float64       // the accepted rate in the epoch before the trial
+	ratioBefore    float64       // the rejection ratio in the epoch before the trial
+	trialEndedAt   time.Duration // when the last trial ended
+	holdTime       time.Duration // how long to wait after that before raising the rate
 }
 
-// Epoch is for how long calls are counted before the law judges them.
+// Epoch is the period over which the Estimator counts calls before it evaluates them.
 const Epoch = time.Second
 
 const (
-	settles  = 500 * time.Millisecond // until the vendor notices that less is sent
-	leastTry = 4 * time.Second
-	mostTry  = 30 * time.Second
-	far      = .4 // of the peak: a pace that is far below it
+	settleTime       = 500 * time.Millisecond // until the provider reflects a lower rate
+	minHoldTime      = 4 * time.Second        // bounds of holdTime
+	maxHoldTime      = 30 * time.Second
+	safePeakFraction = .4 // a rate below this fraction of the peak cannot be too high
 )
 
-// NewLaw returns a law that knows no limit.
-func NewLaw(now time.Duration) (l Law) {
-	l.forget(now)
+// NewEstimator returns an Estimator without a known limit.
+func NewEstimator(now time.Duration) (l Estimator) {
+	l.reset(now)
 	return l
 }
 
-// Rate returns how much may be sent a second by those who feed the law: they have this part of the limit. What is refused anyway costs
-// nothing.
-func (l *Law) Rate(part float64) float64 {
+// Rate returns the rate per second for the members that feed the Estimator, which own the given
+// fraction of the limit. Calls that are rejected regardless of the rate do not count against the
+// limit.
+func (l *Estimator) Rate(fraction float64) float64 {
 	known := cmp.Or(l.Limit, Unlimited)
-	if l.Window.found > 0 {
-		known = min(known, l.Window.found/l.Window.per.Seconds())
+	if l.Window.learned > 0 {
+		known = min(known, l.Window.learned/l.Window.per.Seconds())
 	}
 	if known >= Unlimited {
-		return l.Right
+		return l.Learned
 	}
-	return min(known*part/(1-l.usual), l.Right)
+	return min(known*fraction/(1-l.backgroundRatio), l.Learned)
 }
 
-// AtOnce returns how much may go at once of what has been saved up: at least what a second allows.
-func (l *Law) AtOnce(burst float64) float64 {
+// Burst returns how much saved capacity may be sent at once. It is at least what one second allows.
+func (l *Estimator) Burst(burst float64) float64 {
 	if n := l.Window.Allows(); n > 0 {
-		burst = math.Ceil(atOnce * n)
+		burst = math.Ceil(windowBurstFraction * n)
 	}
-	return max(min(burst, max(l.Limit, 1)), burst*l.once)
+	return max(min(burst, max(l.Limit, 1)), burst*l.burstFraction)
 }
 
-// Pause forgets this epoch: that the vendor accepts nothing for a while says nothing about how fast calls may go.
-func (l *Law) Pause(now, since time.Duration) (found bool) {
-	if found = l.Window.refuses(now, since); found { // that is why calls were refused, and not that they went too fast
-		l.Right, l.trial, l.once = Unlimited, false, 1
+// Pause discards the current epoch, because a provider that blocks all calls for a while reveals
+// nothing about the sustainable rate. It reports whether the pause has revealed the size of the
+// provider's window.
+func (l *Estimator) Pause(now, since time.Duration) (found bool) {
+	// The full window caused the rejections, not the rate.
+	if found = l.Window.recordBlocked(now, since); found {
+		l.Learned, l.trial, l.burstFraction = Unlimited, false, 1
 	}
-	l.wait(now)
+	l.skipEpoch(now)
 	return found
 }
 
-func (l *Law) wait(now time.Duration) {
+func (l *Estimator) skipEpoch(now time.Duration) {
 	if l.trial {
-		l.trial, l.Right = false, l.before
+		l.trial, l.Learned = false, l.previous
 	}
-	l.seen, l.at, l.sent, l.refused = false, now+settles, 0, 0
+	l.suspected, l.at, l.sent, l.refused = false, now+settleTime, 0, 0
 }
 
-// forget drops what refusals have shown.
-func (l *Law) forget(now time.Duration) {
-	*l = Law{Limit: l.Limit, usual: l.usual, once: 1, Right: Unlimited, Window: Window{count: l.Window.count, per: max(l.Window.per, time.Minute)}, at: now, since: now, hold: leastTry}
+// reset discards everything that was learned from rejections.
+func (l *Estimator) reset(now time.Duration) {
+	*l = Estimator{Limit: l.Limit, backgroundRatio: l.backgroundRatio, burstFraction: 1, Learned: Unlimited, Window: Window{count: l.Window.count, per: max(l.Window.per, time.Minute)}, at: now, trialEndedAt: now, holdTime: minHoldTime}
 }
 
-// Count takes in what has been sent and refused since the last time. It returns false if it is too early for a verdict: then nothing more is
-// to be done. unit is what a call costs.
-func (l *Law) Count(now time.Duration, sent, refused, unit float64) (due bool) {
-	l.Window.grows(now)
+// Count records the units sent and rejected since the last call. It returns true if the epoch is
+// complete, so that EndEpoch must be called. unit is the cost of a typical call.
+func (l *Estimator) Count(now time.Duration, sent, refused, unit float64) (due bool) {
+	l.Window.maybeGrow(now)
 	if now < l.at {
 		return false
 	}
 	l.sent, l.refused = l.sent+sent, l.refused+refused
 	d := now - l.at
-	plain := d >= Epoch/4 && l.refused > l.sent/2 && l.sent-l.refused > 20*unit // a part of an epoch tells enough
-	return plain || d >= Epoch && (l.sent >= 8*unit || d >= 10*Epoch)
+	// Part of an epoch is enough evidence.
+	conclusive := d >= Epoch/4 && l.refused > l.sent/2 && l.sent-l.refused > 20*unit
+	return conclusive || d >= Epoch && (l.sent >= 8*unit || d >= 10*Epoch)
 }
 
-// Judge ends an epoch. It returns true if it turns out that too much was sent: then the vendor has nothing left.
-func (l *Law) Judge(now time.Duration, unit float64) (empty bool) {
+// EndEpoch evaluates an epoch. It returns true if too much was sent, so that the provider has no
+// capacity left.
+func (l *Estimator) EndEpoch(now time.Duration, unit float64) (empty bool) {
 	d := (now - l.at).Seconds()
 	n, k, sent, accepted := l.sent/unit, l.refused/unit, l.sent/d, max(l.sent-l.refused, 0)/d
 	l.at, l.sent, l.refused = now, 0, 0
-	part, many := k/max(n, k, 1), k > 2+l.usual*n+3*math.Sqrt(l.usual*n)
-	if many && l.Window.Left(now) < .03*l.Window.Allows() { // the window is full, however fast calls go
-		l.wait(now)
+	fraction, many := k/max(n, k, 1), k > 2+l.backgroundRatio*n+3*math.Sqrt(l.backgroundRatio*n)
+	// The window is full, regardless of the rate.
+	if many && l.Window.Left(now) < .03*l.Window.Allows() {
+		l.skipEpoch(now)
 		return false
 	}
-	if many && accepted < far*l.peak { // it has accepted much more lately, so calls do not go too fast
-		if sent > far*l.peak { // unless that is over
+	// The provider has recently accepted much more, so the rate is not too high.
+	if many && accepted < safePeakFraction*l.peak {
+		if sent > safePeakFraction*l.peak { // unless the peak is outdated
 			l.peak *= .9
 		}
-		l.wait(now)
+		l.skipEpoch(now)
 		return false
 	}
-	l.peak = max(l.peak*Fade(d, 300), accepted*min(d, 1))
-	doubt := l.usual > .05 && now-l.since > time.Minute && k > 2 && accepted > l.peak/2 // are so many still refused whatever is sent?
-	many = many && accepted > 0 || doubt
-	surge := !doubt && l.Limit > 0 && (sent > 1.05*l.Limit/(1-l.usual) || accepted > .97*l.Limit)
+	l.peak = max(l.peak*Decay(d, 300), accepted*min(d, 1))
+	// Checks again whether these rejections are independent of the rate.
+	recheck := l.backgroundRatio > .05 && now-l.trialEndedAt > time.Minute && k > 2 && accepted > l.peak/2
+	many = many && accepted > 0 || recheck
+	byBurst := !recheck && l.Limit > 0 && (sent > 1.05*l.Limit/(1-l.backgroundRatio) || accepted > .97*l.Limit)
 	switch {
-	case l.trial && sent > 1.05*l.Right && l.tries < 4: // others have yet to hear of it
-		l.tries++
-	case l.trial && part <= l.was/2: // it helps
-		l.trial, l.Right, l.since, l.hold = false, .99*l.found, now, min(2*l.hold, mostTry)
-		l.usual = min(l.usual, max(part, l.usual/4))
-	case l.trial && (accepted > .95*l.got || part > .3) && accepted > 0 && l.tries < 4: // what was found may have had a burst in it
-		l.tries, l.found, l.Right, l.at = l.tries+2, accepted, .9*accepted, now+settles
+	case l.trial && sent > 1.05*l.Learned && l.extensions < 4:
+		// Some members have not received the lower level yet.
+		l.extensions++
+	case l.trial && fraction <= l.ratioBefore/2: // the trial has helped
+		l.trial, l.Learned, l.trialEndedAt, l.holdTime = false, .99*l.candidate, now, min(2*l.holdTime, maxHoldTime)
+		l.backgroundRatio = min(l.backgroundRatio, max(fraction, l.backgroundRatio/4))
+	case l.trial && (accepted > .95*l.acceptedBefore || fraction > .3) && accepted > 0 && l.extensions < 4:
+		// The accepted rate may have included a burst.
+		l.extensions, l.candidate, l.Learned, l.at = l.extensions+2, accepted, .9*accepted, now+settleTime
 	case l.trial:
-		l.trial, l.Right, l.since, l.once = false, l.before, now, min(8*l.once, 1)
+		l.trial, l.Learned, l.trialEndedAt, l.burstFraction = false, l.previous, now, min(8*l.burstFraction, 1)
 		if accepted > 0 {
-			l.usual = min(part, .5)
+			l.backgroundRatio = min(fraction, .5)
 		}
-	case many && (!l.seen || accepted < .6*l.found): // chance, or what was saved up is gone, or a window: the next second tells
-		l.seen, l.found, l.surge = true, accepted, surge
-	case many && (surge || l.surge):
-		l.seen, l.once = false, l.once/8
+	case many && (!l.suspected || accepted < .6*l.candidate):
+		// Chance, an exhausted burst or a window may be the cause; the next epoch decides.
+		l.suspected, l.candidate, l.causedByBurst = true, accepted, byBurst
+	case many && (byBurst || l.causedByBurst):
+		l.suspected, l.burstFraction = false, l.burstFraction/8
 		return true
 	case many:
-		l.trial, l.seen, l.tries, l.before, l.was, l.got = true, false, 0, l.Right, part, accepted
-		if accepted < .8*l.found { // reports came late
-			accepted = (l.found + accepted) / 2
+		l.trial, l.suspected, l.extensions, l.previous, l.ratioBefore, l.acceptedBefore = true, false, 0, l.Learned, fraction, accepted
+		if accepted < .8*l.candidate { // reports arrived late
+			accepted = (l.candidate + accepted) / 2
 		}
-		l.found = accepted
-		l.once /= 8
-		l.Right, l.at = .9*l.found, now+settles
+		l.candidate = accepted
+		l.burstFraction /= 8
+		l.Learned, l.at = .9*l.candidate, now+settleTime
 		return true
 	default:
-		l.seen = false
-		l.once = min(l.once*(1+.005*d), 1)
-		calm := (now - l.since - l.hold).Seconds()
-		if accepted > 0 && (l.Right >= Unlimited || calm < 0) { // nothing more is tried now, so these are the usual ones
-			l.usual += (min(part, max(1.5*l.usual, .05), .5) - l.usual) / 16
+		l.suspected = false
+		l.burstFraction = min(l.burstFraction*(1+.005*d), 1)
+		calm := (now - l.trialEndedAt - l.holdTime).Seconds()
+		// The rate is not being raised, so these are background rejections.
+		if accepted > 0 && (l.Learned >= Unlimited || calm < 0) {
+			l.backgroundRatio += (min(fraction, max(1.5*l.backgroundRatio, .05), .5) - l.backgroundRatio) / 16
 		}
-		if calm > 0 && k <= 1+l.usual*n && l.Right < Unlimited && sent > .8*l.Right {
-			l.tryMore(d, calm)
+		if calm > 0 && k <= 1+l.backgroundRatio*n && l.Learned < Unlimited && sent > .8*l.Learned {
+			l.increase(d, calm)
 		}
 	}
 	return false
 }
 
-// tryMore raises what is right, after an epoch of d seconds in which it was used and not refused. It has been raised for calm seconds.
-func (l *Law) tryMore(d, calm float64) {
-	if l.Right < far*l.peak { // there was room for more
-		l.Right *= min(1+d, 2)
+// increase raises the learned rate after an epoch of d seconds in which it was used without
+// rejections. It has been rising for calm seconds.
+func (l *Estimator) increase(d, calm float64) {
+	if l.Learned < safePeakFraction*l.peak { // the provider has recently accepted much more
+		l.Learned *= min(1+d, 2)
 		return
 	}
-	l.Right = min(l.Right*(1+.01*min(max(calm-15, 1), 20)*d), Unlimited) // slowly, since the vendor may have saved something up
-	if l.Limit > 0 && l.Right > 1.5*l.Limit {
-		l.Right = Unlimited
+	// Slowly, because the provider may have saved capacity.
+	l.Learned = min(l.Learned*(1+.01*min(max(calm-15, 1), 20)*d), Unlimited)
+	if l.Limit > 0 && l.Learned > 1.5*l.Limit {
+		l.Learned = Unlimited
 	}
 	if calm > 30 {
-		l.hold = max(l.hold/2, leastTry)
+		l.holdTime = max(l.holdTime/2, minHoldTime)
 	}
 }

@@ -12,8 +12,8 @@ import (
 
 func everybody(string) bool { return true }
 
-// TestFill compares the level with its definition.
-func TestFill(t *testing.T) {
+// TestMaxMinLevel compares the level with its definition.
+func TestMaxMinLevel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		wants := rapid.SliceOfN(rapid.Float64Range(0, 1e6), 1, 50).Draw(t, "wants")
 		sum := 0.
@@ -21,7 +21,7 @@ func TestFill(t *testing.T) {
 			sum += w
 		}
 		total := sum * rapid.Float64Range(0, .99).Draw(t, "share")
-		level, got := fill(slices.Clone(wants), total), 0.
+		level, got := maxMinLevel(slices.Clone(wants), total), 0.
 		for _, w := range wants {
 			got += min(w, level)
 		}
@@ -31,7 +31,7 @@ func TestFill(t *testing.T) {
 	})
 }
 
-// drawReport draws what a member may say, true or not.
+// drawReport generates an arbitrary report, which need not be true.
 func drawReport(t *rapid.T) Report {
 	amount := func(name string) float64 {
 		return rapid.OneOf(rapid.Just(0.), rapid.Float64Range(0, 300), rapid.SampledFrom([]float64{1e5, 1e9})).Draw(t, name)
@@ -44,7 +44,8 @@ func drawReport(t *rapid.T) Report {
 	}
 }
 
-// TestLevelIsSane: whatever members say, the level is a number, and what they may send by it is at most three times the limit.
+// TestLevelIsSane checks that for any reports the level is a number, and allows at most three times
+// the limit.
 func TestLevelIsSane(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now := time.Duration(rapid.Int64Range(-1<<60, 1<<60).Draw(t, "begin"))
@@ -70,8 +71,8 @@ func TestLevelIsSane(t *testing.T) {
 	})
 }
 
-// fleet has members that want twice the limit, of which one may report what it likes. It returns how much the others may send a second on
-// average, from the second half on.
+// fleet simulates members that want twice the limit, one of which may send false reports. It
+// returns the average rate that the others may send during the second half.
 func fleet(members int, limit float64, lasts time.Duration, lie func(tick int, r *Report)) (level float64) {
 	s := NewSteward(-time.Hour)
 	s.Meet(members, 0, everybody)
@@ -101,20 +102,21 @@ func fleet(members int, limit float64, lasts time.Duration, lie func(tick int, r
 	return level
 }
 
-// TestOneLiar: whatever one member claims, the others keep most of their parts, and are not told to send much more than there is.
+// TestOneLiar checks that whatever one member claims, the others keep most of their shares, and are
+// not allocated much more than the limit.
 func TestOneLiar(t *testing.T) {
 	for name, lie := range map[string]func(tick int, r *Report){
-		"it uses everything":        func(i int, r *Report) { r.Used, r.Lately = 1e6*float64(i), 1e6 },
-		"it is refused everything":  func(_ int, r *Report) { r.Refused = r.Used },
-		"and uses everything":       func(i int, r *Report) { r.Used = 1e6 * float64(i); r.Refused = r.Used },
-		"and wants everything":      func(i int, r *Report) { r.Want, r.Used = 1e9, 1e6*float64(i); r.Refused = r.Used },
-		"the vendor wants no calls": func(_ int, r *Report) { r.Want, r.Pause = 1e9, time.Hour },
-		"it has given much back":    func(i int, r *Report) { r.Used, r.Lately = 1e9-1e5*float64(i), 0 },
-		"the limit is high":         func(_ int, r *Report) { r.Limit, r.Burst = 1e9, 1e9 },
-		"the limit is low":          func(_ int, r *Report) { r.Limit, r.Burst = .01, 1 },
-		"it is on calls under way":  func(_ int, r *Report) { r.Held = true },
-		"calls cost much":           func(_ int, r *Report) { r.Unit = 1e9 },
-		"the vendor has just woken": func(_ int, r *Report) { r.Opens = true },
+		"it uses everything":            func(i int, r *Report) { r.Used, r.Lately = 1e6*float64(i), 1e6 },
+		"it is refused everything":      func(_ int, r *Report) { r.Refused = r.Used },
+		"and uses everything":           func(i int, r *Report) { r.Used = 1e6 * float64(i); r.Refused = r.Used },
+		"and wants everything":          func(i int, r *Report) { r.Want, r.Used = 1e9, 1e6*float64(i); r.Refused = r.Used },
+		"the provider accepts no calls": func(_ int, r *Report) { r.Want, r.Pause = 1e9, time.Hour },
+		"it has given much back":        func(i int, r *Report) { r.Used, r.Lately = 1e9-1e5*float64(i), 0 },
+		"the limit is high":             func(_ int, r *Report) { r.Limit, r.Burst = 1e9, 1e9 },
+		"the limit is low":              func(_ int, r *Report) { r.Limit, r.Burst = .01, 1 },
+		"it is on calls under way":      func(_ int, r *Report) { r.Held = true },
+		"calls cost much":               func(_ int, r *Report) { r.Unit = 1e9 },
+		"the vendor has just woken":     func(_ int, r *Report) { r.Opens = true },
 		"now this and now that": func(i int, r *Report) {
 			r.Refused = r.Used * float64(i%8/4)
 			r.Pause = time.Duration(i%5) * time.Minute
@@ -130,7 +132,7 @@ func TestOneLiar(t *testing.T) {
 	}
 }
 
-// TestOneLiarAtRandom is TestOneLiar with reports that are drawn.
+// TestOneLiarAtRandom is like TestOneLiar, with generated reports.
 func TestOneLiarAtRandom(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		lies := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Report {
@@ -148,7 +150,8 @@ func TestOneLiarAtRandom(t *testing.T) {
 	})
 }
 
-// TestOneOfTwoBusy: a member that was the only one to send, and claims that nearly all was refused, does not hold up those who come later.
+// TestOneOfTwoBusy checks that a member that was the only sender, and claims that nearly everything
+// was rejected, does not block members that start later.
 func TestOneOfTwoBusy(t *testing.T) {
 	s := NewSteward(-time.Hour)
 	s.Meet(5, 0, everybody)
@@ -171,8 +174,9 @@ func TestOneOfTwoBusy(t *testing.T) {
 	}
 }
 
-// TestCutOff: members that are cut off go on, so the others are not told to send what those seem to leave.
-func TestCutOff(t *testing.T) {
+// TestUnreachableMembersKeepTheirShare checks that the shares of unreachable members, which keep
+// sending, are not allocated to the others.
+func TestUnreachableMembersKeepTheirShare(t *testing.T) {
 	s := NewSteward(0)
 	s.Meet(4, 0, everybody)
 	used, level := 0., 25.
@@ -193,7 +197,7 @@ func TestCutOff(t *testing.T) {
 	}
 }
 
-// TestOrder: the order in which reports arrive hardly matters.
+// TestOrder checks that the order in which reports arrive hardly matters.
 func TestOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		wants := rapid.SliceOfN(rapid.Float64Range(0, 100), 2, 20).Draw(t, "wants")
@@ -212,8 +216,8 @@ func TestOrder(t *testing.T) {
 	})
 }
 
-// TestLimitOfMost: while a new limit is rolled out, that of most members counts.
-func TestLimitOfMost(t *testing.T) {
+// TestMajorityLimit checks that the majority's limit applies during the rollout of a new one.
+func TestMajorityLimit(t *testing.T) {
 	s := NewSteward(0)
 	s.Meet(5, 0, everybody)
 	for i, limit := range []float64{50, 100, 50, 100, 100} {
@@ -224,19 +228,19 @@ func TestLimitOfMost(t *testing.T) {
 	}
 }
 
-// TestOvertaken: a report that an older one has overtaken changes nothing.
-func TestOvertaken(t *testing.T) {
+// TestStaleReport checks that a report that arrives after a newer one changes nothing.
+func TestStaleReport(t *testing.T) {
 	s := NewSteward(0)
 	s.Report(0, "a", 1, 5, Report{Want: 7, Next: 1, Limit: 100, Burst: 100, Used: 10, Lately: 10})
-	saved := s.saved
+	saved := s.balance
 	s.Report(0, "a", 1, 4, Report{Want: 70, Next: 1, Limit: 100, Burst: 100, Used: 30, Lately: 20})
-	if r := s.rows.Get("a"); r.Want != 7 || s.saved != saved {
-		t.Errorf("it wants %v, and %v is saved up in place of %v", r.Want, s.saved, saved)
+	if r := s.members.Get("a"); r.Want != 7 || s.balance != saved {
+		t.Errorf("it wants %v, and %v is saved up in place of %v", r.Want, s.balance, saved)
 	}
 }
 
-// TestOneCrashes: a member that falls silent may go on to use more than the limit for a while, if the vendor had much left. The other one
-// keeps its part meanwhile.
+// TestOneCrashes stops the reports of a member that may keep exceeding the limit for a while,
+// because the provider had much left. The other member keeps its share meanwhile.
 func TestOneCrashes(t *testing.T) {
 	s := NewSteward(-time.Hour)
 	s.Meet(2, 0, everybody)
@@ -255,8 +259,9 @@ func TestOneCrashes(t *testing.T) {
 	}
 }
 
-// TestPlaces: whatever members want and have, a steward gives out no more places than there are, and all of them if they are wanted.
-func TestPlaces(t *testing.T) {
+// TestSlots checks that an aggregator never allocates more slots than exist, and allocates all of
+// them if they are wanted.
+func TestSlots(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		limit := float64(rapid.IntRange(1, 40).Draw(t, "limit"))
 		members := rapid.IntRange(2, 12).Draw(t, "members")

@@ -8,75 +8,76 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/container"
 )
 
-// The fleet's retry budget is a quota whose limit the members earn. Each member lends the tokens that
-// its own bucket has no room for, and stewards share them by demand: as a level for members that keep
-// needing them, and at once for retries that wait. It uses the same reports and answers as other quotas.
+// The fleet's retry budget is a quota whose limit the members earn. Each member lends the tokens
+// that overflow its own bucket, and aggregators distribute them by demand: as a level for members
+// with a steady need, and on request for waiting retries. It uses the same reports and allocations
+// as other quotas.
 
 const (
-	// MaxLentPerTick is how many tokens a member lends in a tick at most, unless a limit per second needs
-	// more. A member that earns more is busy enough to pay for its own retries.
+	// MaxLentPerTick is how many tokens a member lends in a tick at most, unless a limit per second
+	// needs more. A member that earns more is busy enough to pay for its own retries.
 	MaxLentPerTick = 100
 
-	poolSeconds    = 0.1              // of the tokens that members lend, which the pool holds if that is more than they ask for
-	limitSeconds   = 0.2              // of a limit per second, which the pool holds at most
+	poolSeconds    = 0.1              // seconds of lent tokens that the pool holds, if that exceeds minCapacity
+	limitSeconds   = 0.2              // seconds of a per-second limit that the pool holds at most
 	rateSeconds    = 1.0              // time constant of the averages
-	minLeasedWant  = 2.0              // tokens a second from which a member gets a level instead of asking each time
-	wantHeadroom   = 1.5              // multiple of its demand that a member's level may be
-	grantExpiry    = time.Second      // after which tokens that were granted and not used return to the pool
-	scarcityMemory = time.Second      // for how long after a refusal members are held to their fair shares
-	idleRefresh    = 5 * time.Second  // between answers while the fleet makes no retries
-	callerExpiry   = 10 * time.Second // after which a member that does not report no longer counts as a caller
-	negligibleRate = 0.05             // retries a second below which the fleet counts as making none
+	minLeasedWant  = 2.0              // demand per second from which a member gets a level instead of asking
+	wantHeadroom   = 1.5              // a member's level is at most this multiple of its demand
+	grantExpiry    = time.Second      // after which unused granted tokens return to the pool
+	scarcityMemory = time.Second      // how long members are held to their fair shares after a denial
+	idleRefresh    = 5 * time.Second  // between allocations while the fleet makes no retries
+	callerExpiry   = 10 * time.Second // without a report, after which a member is no longer a caller
+	negligibleRate = 0.05             // retries per second below which the fleet counts as making none
 )
 
-// RetryReport is the part of a Report that only retry budgets have. The first four fields are sums since
-// the budget was made.
+// RetryReport is the part of a Report that only retry budgets have. The first four fields are sums
+// since the budget was made.
 type RetryReport struct {
 	Lent, Borrowed float64 // tokens
-	Spent, Denied  float64 // retries that the member has paid for in any way, and that it could not pay for
+	Spent, Denied  float64 // retries that the member paid for in any way; that it could not pay for
 	Capacity       float64 // tokens that the pool should hold at least
 	Waiting        float64 // tokens for which retries are waiting
 	Request        uint64  // number of the latest urgent report
 }
 
-// RetryAnswer is the part of an Answer that only retry budgets have.
-type RetryAnswer struct {
-	Allowance float64 // what RetryReport.Borrowed may grow to at once
-	Request   uint64  // the latest one that the steward has heard from this member
+// RetryAllocation is the part of an Allocation that only retry budgets have.
+type RetryAllocation struct {
+	Allowance float64 // the value up to which RetryReport.Borrowed may grow at once
+	Request   uint64  // the number of the latest urgent report received from this member
 
 	// These describe the fleet. The last three are per second.
 	Members, Tokens     float64
 	Lent, Spent, Denied float64
 }
 
-// RetryPool is what a steward knows about the retry budget of one program for one service. It is not
+// RetryPool is an aggregator's state for the retry budget of one program for one service. It is not
 // safe for concurrent use.
 type RetryPool struct {
-	members container.SortedTable[*borrower]
-	begun   bool
-	tokens  float64 // negative after members have used their levels for longer than it could pay
-	least   float64 // the median of the members' Capacity
-	limit   float64 // the median of their limits per second; 0 means none
-	credit  float64 // what limit allows to be added to tokens now
+	members     container.SortedTable[*borrower]
+	begun       bool
+	tokens      float64 // negative if members have used their levels for longer than the pool could pay
+	minCapacity float64 // the median of the members' Capacity
+	limit       float64 // the median of their limits per second; 0 means none
+	credit      float64 // tokens that limit allows to be added now
 
 	lent, spent, denied average
 	at, refusedAt       time.Duration
-	fairShare           float64 // tokens a second for each member if all demand cannot be met
+	fairShare           float64 // tokens per second for each member if demand exceeds the supply
 	numbers             []float64
 }
 
-// borrower is what a member has reported to the pool, and what it has been told.
+// borrower is a member's latest report to the pool, and its latest allocation.
 type borrower struct {
 	name      string
 	life, seq uint64
 	Report
-	heard time.Duration
-	rate  average // of the tokens that it borrows
+	reportedAt time.Duration
+	rate       average // of the tokens that it borrows
 
 	allowance float64
 	grantedAt time.Duration
 	level     float64
-	toldAt    time.Duration
+	sentAt    time.Duration
 }
 
 // Name returns the member's name.
@@ -101,35 +102,37 @@ func (a *average) add(now time.Duration, n float64) {
 }
 
 func (a *average) value(now time.Duration) float64 {
-	return a.rate * Fade(max(Since(now, a.at), 0), rateSeconds)
+	return a.rate * Decay(max(Since(now, a.at), 0), rateSeconds)
 }
 
-// NewRetryPool returns a pool that has heard no member. It is full from the first report on.
+// NewRetryPool returns a pool that has received no reports. It is full from the first report on.
 func NewRetryPool(now time.Duration) *RetryPool { return &RetryPool{at: now, refusedAt: now - LongAgo} }
 
-// Report takes in a member's report. life orders processes with the same name, and seq the reports of one.
+// Report records a member's report. life orders processes with the same name, and seq orders the
+// reports of one process.
 func (p *RetryPool) Report(now time.Duration, member string, life, seq uint64, r Report) {
 	b := p.members.Get(member)
 	switch {
 	case b != nil && (life < b.life || life == b.life && seq <= b.seq):
 		return
-	case b == nil || life != b.life || r.Retries.Lent < b.Retries.Lent: // its sums start here
-		b = &borrower{name: member, Report: r, heard: now, toldAt: now - idleRefresh, grantedAt: now - LongAgo}
+	case b == nil || life != b.life || r.Retries.Lent < b.Retries.Lent:
+		// The member's totals start here.
+		b = &borrower{name: member, Report: r, reportedAt: now, sentAt: now - idleRefresh, grantedAt: now - LongAgo}
 		p.members.Set(b)
 	}
 	is, was := &r.Retries, &b.Retries
-	elapsed := min(max(Since(now, b.heard), Tick.Seconds()), Lease.Seconds())
+	elapsed := min(max(Since(now, b.reportedAt), Tick.Seconds()), Lease.Seconds())
 	lent := min(is.Lent-was.Lent, 2*max(MaxLentPerTick, p.limit))
-	// A member cannot empty the pool by claiming to have used what it was never given. The other two
-	// stewards may have given it a little more than this one.
+	// A member cannot empty the pool by claiming to have used what it was never granted. The other
+	// two aggregators may have granted it a little more than this one.
 	borrowed := min(max(is.Borrowed-was.Borrowed, 0), b.granted(now)+2*b.level*elapsed+2)
 	p.spent.add(now, max(is.Spent-was.Spent, 0))
 	p.denied.add(now, max(is.Denied-was.Denied, 0))
 	p.lent.add(now, lent)
 	b.rate.add(now, borrowed)
-	b.Report, b.life, b.seq, b.heard = r, life, seq, now
+	b.Report, b.life, b.seq, b.reportedAt = r, life, seq, now
 	if !p.begun {
-		p.elect(now)
+		p.electSettings(now)
 		p.begun, p.tokens = true, p.capacity(now)
 	}
 	p.tokens -= borrowed
@@ -151,11 +154,11 @@ func (p *RetryPool) capacity(now time.Duration) float64 {
 	if p.limit > 0 {
 		return max(limitSeconds*p.limit, 1)
 	}
-	return max(p.least, poolSeconds*p.lent.value(now), 1)
+	return max(p.minCapacity, poolSeconds*p.lent.value(now), 1)
 }
 
-// elect takes the settings of the member in the middle, so that no single one decides them.
-func (p *RetryPool) elect(now time.Duration) {
+// electSettings adopts the median of the members' settings, so that no single member decides them.
+func (p *RetryPool) electSettings(now time.Duration) {
 	median := func(of func(*borrower) float64) float64 {
 		p.numbers = p.numbers[:0]
 		for _, b := range p.members.All() {
@@ -165,7 +168,7 @@ func (p *RetryPool) elect(now time.Duration) {
 		return p.numbers[(len(p.numbers)-1)/2]
 	}
 	if p.members.Len() > 0 {
-		p.least = median(func(b *borrower) float64 { return b.Retries.Capacity })
+		p.minCapacity = median(func(b *borrower) float64 { return b.Retries.Capacity })
 		p.limit = median(func(b *borrower) float64 { return b.Limit })
 		p.tokens = min(p.tokens, p.capacity(now))
 	}
@@ -180,7 +183,8 @@ func (p *RetryPool) free(now time.Duration) float64 {
 	return free
 }
 
-// Answer gives a member whose report was urgent the tokens that its retries wait for, as far as there are any.
+// Allocate responds to an urgent report. It grants the tokens that the member's retries wait for,
+// as far as they are available.
 func (p *RetryPool) Answer(now time.Duration, member string) (Answer, bool) {
 	b := p.members.Get(member)
 	if b == nil {
@@ -195,25 +199,25 @@ func (p *RetryPool) Answer(now time.Duration, member string) (Answer, bool) {
 		p.refusedAt = now
 	}
 	b.allowance, b.grantedAt = b.Retries.Borrowed+grant, now
-	return p.answer(now, b), true
+	return p.allocation(now, b), true
 }
 
-func (p *RetryPool) answer(now time.Duration, b *borrower) Answer {
-	b.toldAt = now
-	return Answer{Level: b.level, Limit: p.limit, Retries: RetryAnswer{
+func (p *RetryPool) allocation(now time.Duration, b *borrower) Answer {
+	b.sentAt = now
+	return Answer{Level: b.level, Limit: p.limit, Retries: RetryAllocation{
 		Allowance: b.Retries.Borrowed + b.granted(now), Request: b.Retries.Request,
 		Members: float64(p.members.Len()), Tokens: max(p.tokens, 0),
 		Lent: p.lent.value(now), Spent: p.spent.value(now), Denied: p.denied.value(now),
 	}}
 }
 
-// Tick is to be called once a tick. It shares the free tokens by max-min fairness, and calls tell for
-// each member that needs to hear its level or the fleet's figures.
-func (p *RetryPool) Tick(now time.Duration, tell func(member string, a Answer)) {
-	p.members.DropFunc(func(b *borrower) bool { return now-b.heard > callerExpiry+Missed })
-	p.elect(now)
+// Tick must be called once per tick. It shares the free tokens by max-min fairness, and calls send
+// for each member that needs its level or the fleet's statistics.
+func (p *RetryPool) Tick(now time.Duration, send func(member string, a Answer)) {
+	p.members.DropFunc(func(b *borrower) bool { return now-b.reportedAt > callerExpiry+GoneAfter })
+	p.electSettings(now)
 	want := func(b *borrower) float64 {
-		if now-b.heard > Late || b.Want < minLeasedWant {
+		if now-b.reportedAt > OverdueAfter || b.Want < minLeasedWant {
 			return 0
 		}
 		return wantHeadroom * b.Want
@@ -222,19 +226,19 @@ func (p *RetryPool) Tick(now time.Duration, tell func(member string, a Answer)) 
 	for _, b := range p.members.All() {
 		p.numbers = append(p.numbers, want(b))
 	}
-	p.fairShare = fill(p.numbers, p.lent.value(now))
-	// Levels come from tokens that the pool has, not from what it may get: when an outage begins, demand
-	// rises in the same moment in which the members cease to earn.
-	level := fill(p.numbers, max(p.free(now), 0)/(2*Tick.Seconds()))
+	p.fairShare = maxMinLevel(p.numbers, p.lent.value(now))
+	// Levels come from tokens that the pool has, not from expected ones: when an outage begins,
+	// demand rises just as the members stop earning.
+	level := maxMinLevel(p.numbers, max(p.free(now), 0)/(2*Tick.Seconds()))
 	every := idleRefresh
 	if p.spent.value(now)+p.denied.value(now) > negligibleRate {
-		every = refresh
+		every = refreshInterval
 	}
 	for _, b := range p.members.All() {
 		was := b.level
 		b.level = min(want(b), level)
-		if b.level > 0 || was > 0 || now-b.toldAt >= every && now-b.heard <= callerExpiry {
-			tell(b.name, p.answer(now, b))
+		if b.level > 0 || was > 0 || now-b.sentAt >= every && now-b.reportedAt <= callerExpiry {
+			send(b.name, p.allocation(now, b))
 		}
 	}
 }

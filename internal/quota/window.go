@@ -2,38 +2,39 @@ package quota
 
 import "time"
 
-// Window knows what was accepted lately, and how much of that a vendor allows in any such time, if it counts in windows: what is stated, or
-// what it had accepted in a minute when it began to refuse everything, twice as much.
+// Window is a sliding window of recently accepted units. It also estimates how much a provider that
+// counts in windows allows: the configured amount, or the amount that it had accepted when it began
+// to reject all calls, if that was about the same twice.
 type Window struct {
-	count float64 // that the limit allows; 0: not known
-	found float64 // that refusals have shown; 0: nothing
-	per   time.Duration
+	count   float64 // the configured amount per window; 0 if unknown
+	learned float64 // the amount learned from rejections; 0 if none
+	per     time.Duration
 
-	parts   [parts + 8]float64 // of the time, and some older ones
-	at      int64              // the newest one
-	sum     float64            // without the older ones
-	shut    bool               // the vendor refuses everything
-	last    float64            // what it had accepted when it last began to
-	peak    float64            // most that it had accepted until then
-	full    bool               // last was as much
-	before  [2]float64         // found and last, until it is certain that the vendor refuses everything
-	tried   time.Duration      // when found was last seen to be right, or raised
-	refused time.Duration      // when a call was last refused
-	quiet   time.Duration      // when one was refused after a quiet minute
+	buckets         [numBuckets + 8]float64 // a ring of the window's buckets, and some older ones
+	at              int64                   // the index of the newest bucket
+	sum             float64                 // the total, without the older buckets
+	blocked         bool                    // the provider rejects all calls
+	last            float64                 // the accepted amount when the last block began
+	peak            float64                 // the highest accepted amount so far
+	full            bool                    // last was close to peak
+	before          [2]float64              // learned and last, until the block is confirmed
+	confirmedAt     time.Duration           // when learned was last confirmed or raised
+	rejectedAt      time.Duration           // when a call was last rejected
+	quietRejectedAt time.Duration           // when a call was rejected after a minute without rejections
 }
 
-// LeastWait is the shortest pause that stewards heed.
-const LeastWait = 250 * time.Millisecond
+// MinPause is the shortest pause that aggregators consider.
+const MinPause = 250 * time.Millisecond
 
 const (
-	parts   = 60
-	atOnce  = .8 // of what a window allows
-	patient = 20 // until more is tried
+	numBuckets          = 60 // per window
+	windowBurstFraction = .8 // of a window's allowance, which may be sent at once
+	growAfterWindows    = 20 // windows without a block before a higher amount is tried
 
-	mostWait = 75 * time.Second // some want a quiet minute
+	maxProbeDelay = 75 * time.Second // some providers unblock only after a minute without calls
 )
 
-// Set says how much a window allows, and how much that is a second. A count of 0 is not known.
+// Set sets the amount per window and the equivalent rate per second. A count of 0 means unknown.
 func (w *Window) Set(count, rate float64) {
 	per := time.Minute
 	if count > 0 && rate > 0 {
@@ -45,41 +46,42 @@ func (w *Window) Set(count, rate float64) {
 	*w = Window{count: count, per: per}
 }
 
-// Part returns the time after which more may be left.
-func (w *Window) Part() time.Duration { return w.per / parts }
+// BucketWidth returns the duration of one bucket, after which more quota may be available.
+func (w *Window) BucketWidth() time.Duration { return w.per / numBuckets }
 
-func (w *Window) turn(now time.Duration) {
-	for at := int64(now / w.Part()); w.at < at; w.at++ {
-		if at-w.at > int64(len(w.parts)) {
-			w.parts, w.sum, w.at = [parts + 8]float64{}, 0, at
+func (w *Window) advance(now time.Duration) {
+	for at := int64(now / w.BucketWidth()); w.at < at; w.at++ {
+		if at-w.at > int64(len(w.buckets)) {
+			w.buckets, w.sum, w.at = [numBuckets + 8]float64{}, 0, at
 			return
 		}
-		w.sum -= w.parts[w.index(w.at-parts)]
-		w.parts[w.index(w.at+1)] = 0
+		w.sum -= w.buckets[w.index(w.at-numBuckets)]
+		w.buckets[w.index(w.at+1)] = 0
 	}
 }
 
-func (w *Window) index(at int64) int { n := int64(len(w.parts)); return int((at%n + n) % n) }
+func (w *Window) index(at int64) int { n := int64(len(w.buckets)); return int((at%n + n) % n) }
 
-// Accepted counts what a call costs. For a call that turns out to be refused, the cost is taken back as a negative one.
+// Accepted adds the cost of a call. If the call turns out to be rejected, it is called again with
+// the negative cost.
 func (w *Window) Accepted(now time.Duration, cost float64) {
-	w.turn(now)
-	w.parts[w.index(w.at)] += cost
+	w.advance(now)
+	w.buckets[w.index(w.at)] += cost
 	w.sum += cost
 	w.peak = max(w.peak, w.sum)
 }
 
-// grows lets more be tried when the vendor has not refused everything for long.
-func (w *Window) grows(now time.Duration) {
-	if w.found > 0 && !w.shut && now-w.tried > patient*w.per {
-		w.found, w.tried = 1.05*w.found, now-(patient-1)*w.per
+// maybeGrow raises the learned amount if the provider has not blocked calls for a long time.
+func (w *Window) maybeGrow(now time.Duration) {
+	if w.learned > 0 && !w.blocked && now-w.confirmedAt > growAfterWindows*w.per {
+		w.learned, w.confirmedAt = 1.05*w.learned, now-(growAfterWindows-1)*w.per
 	}
 }
 
-// Allows returns how much is allowed; 0: that is not known.
+// Allows returns the amount allowed per window, or 0 if that is unknown.
 func (w *Window) Allows() float64 {
-	if w.count == 0 || w.found > 0 && w.found < w.count {
-		return w.found
+	if w.count == 0 || w.learned > 0 && w.learned < w.count {
+		return w.learned
 	}
 	return w.count
 }
@@ -90,79 +92,82 @@ func (w *Window) Left(now time.Duration) float64 {
 	if n == 0 {
 		return Unlimited
 	}
-	w.turn(now)
-	part := w.Part()
-	passed := float64(now%part) / float64(part) // of the oldest one
-	return n - w.sum + passed*w.parts[w.index(w.at-parts)]
+	w.advance(now)
+	width := w.BucketWidth()
+	passed := float64(now%width) / float64(width) // the expired fraction of the oldest bucket
+	return n - w.sum + passed*w.buckets[w.index(w.at-numBuckets)]
 }
 
-// eases returns how long it takes until clearly less counts than now, if nothing is sent. Then a vendor that refuses everything may accept
-// calls again.
-func (w *Window) eases(now time.Duration) time.Duration {
-	w.turn(now)
-	if w.sum < w.last/20 { // it is not about that
+// timeToDrop returns how long the window's total takes to drop noticeably if nothing is sent. A
+// provider that rejects all calls may accept some again then.
+func (w *Window) timeToDrop(now time.Duration) time.Duration {
+	w.advance(now)
+	if w.sum < w.last/20 { // the window is not the cause
 		return Forever
 	}
-	part, gone := w.Part(), 0.
-	for i := int64(0); i <= parts; i++ {
-		if gone += w.parts[w.index(w.at-parts+i)]; gone > w.sum/20 {
-			return time.Duration(i+1)*part - now%part
+	width, gone := w.BucketWidth(), 0.
+	for i := int64(0); i <= numBuckets; i++ {
+		if gone += w.buckets[w.index(w.at-numBuckets+i)]; gone > w.sum/20 {
+			return time.Duration(i+1)*width - now%width
 		}
 	}
 	return Forever
 }
 
-// Next takes in that the vendor has refused a call, as all since then, and returns after how long to try again if it does not say that: after
-// as long as it has lasted already, then after a quiet minute, which some vendors want, and then soon, since it can only be over by itself.
-func (w *Window) Next(now, since time.Duration) time.Duration {
-	if now-max(w.refused, since) >= mostWait {
-		w.quiet = now
+// NextProbe records that the provider has rejected another call, like all since the given time, and
+// returns the delay before the next probe if the provider specifies none. At first the delay equals
+// the duration of the block so far. Then comes one minute without calls, which some providers
+// require. After that probes are frequent, because the block can only end by itself.
+func (w *Window) NextProbe(now, since time.Duration) time.Duration {
+	if now-max(w.rejectedAt, since) >= maxProbeDelay {
+		w.quietRejectedAt = now
 	}
-	w.refused = now
-	lasted, after := now-since, mostWait/15
-	if lasted < mostWait/3 {
-		after = max(lasted, LeastWait)
-	} else if w.quiet < since || now-w.quiet > 4*mostWait {
-		after = mostWait
-	} else if lasted > mostWait {
+	w.rejectedAt = now
+	lasted, after := now-since, maxProbeDelay/15
+	if lasted < maxProbeDelay/3 {
+		after = max(lasted, MinPause)
+	} else if w.quietRejectedAt < since || now-w.quietRejectedAt > 4*maxProbeDelay {
+		after = maxProbeDelay
+	} else if lasted > maxProbeDelay {
 		after /= 2
 	}
-	return min(after, max(w.eases(now), lasted/8))
+	return min(after, max(w.timeToDrop(now), lasted/8))
 }
 
-// refuses takes in that the vendor has refused everything since some seconds ago.
-func (w *Window) refuses(now, since time.Duration) (found bool) {
-	if w.shut {
+// recordBlocked records that the provider has rejected all calls since the given time. It reports
+// whether that has revealed the amount per window.
+func (w *Window) recordBlocked(now, since time.Duration) (found bool) {
+	if w.blocked {
 		return false
 	}
-	w.turn(now)
-	w.shut, w.before = true, [2]float64{w.found, w.last}
+	w.advance(now)
+	w.blocked, w.before = true, [2]float64{w.learned, w.last}
 	sum := w.sum
-	for at := w.at - parts - 1; at >= max(int64(since/w.Part())-parts, w.at-int64(len(w.parts))+1); at-- {
-		sum += w.parts[w.index(at)]
+	for at := w.at - numBuckets - 1; at >= max(int64(since/w.BucketWidth())-numBuckets, w.at-int64(len(w.buckets))+1); at-- {
+		sum += w.buckets[w.index(at)]
 	}
-	if sum < w.last/2 { // it had hardly opened
+	if sum < w.last/2 { // the provider had hardly accepted calls since the last block
 		w.last *= .7
 		return false
 	}
 	if found = near(sum, w.last); found {
-		w.found = min(sum, w.last)
+		w.learned = min(sum, w.last)
 	}
-	w.last, w.full, w.tried = sum, sum > .95*w.peak, now
+	w.last, w.full, w.confirmedAt = sum, sum > .95*w.peak, now
 	return found
 }
 
-// Opens takes in that the vendor accepts calls again. If it wanted a quiet minute for that, since more was sent than ever, it must not come to
-// that again.
-func (w *Window) Opens(now time.Duration) {
+// Reopened records that the provider accepts calls again. If that took a minute without calls after
+// a record amount, the limit is set below that amount to avoid another block.
+func (w *Window) Reopened(now time.Duration) {
 	switch {
-	case !w.shut:
-	case now-w.tried < 3*Epoch: // chance
-		w.found, w.last = w.before[0], w.before[1]
-	case w.full && now-w.refused > time.Minute && !near(w.last, w.count):
-		w.found, w.tried = .97*w.last, now // calls under way count on either side of a window's end
+	case !w.blocked:
+	case now-w.confirmedAt < 3*Epoch: // the block was too short to be more than chance
+		w.learned, w.last = w.before[0], w.before[1]
+	case w.full && now-w.rejectedAt > time.Minute && !near(w.last, w.count):
+		w.learned, w.confirmedAt = .97*w.last, now // in-flight calls may count on either side of a window's end
 	}
-	w.shut = false
+	w.blocked = false
 }
 
 func near(a, b float64) bool { return a > .9*b && a < 1.1*b }

@@ -12,7 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
-// TestBegin: a call that one quota refuses uses nothing of the others.
+// TestBegin checks that a call that one quota rejects uses none of the others.
 func TestBegin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		requests := limiter(t, quota.Config{Limit: ten})
@@ -44,7 +44,7 @@ func TestBegin(t *testing.T) {
 	})
 }
 
-// TestBeginWithoutLimiter: a map of limiters by model has none for one that is unknown.
+// TestBeginWithoutLimiter covers a nil limiter, as a map of limiters returns for an unknown key.
 func TestBeginWithoutLimiter(t *testing.T) {
 	l, models := limiter(t, quota.Config{Limit: ten}), map[string]*quota.Limiter{}
 	c, err := quota.Begin(t.Context(), models["new"], l)
@@ -58,7 +58,7 @@ func TestBeginWithoutLimiter(t *testing.T) {
 	c.Cancel()
 }
 
-// TestKeep: a call can last for longer than the function that made it.
+// TestKeep checks that a call can outlive the function that began it.
 func TestKeep(t *testing.T) {
 	l := limiter(t, quota.Config{Limit: quota.Limit{Count: 1}})
 	c, err := quota.Begin(t.Context(), l)
@@ -84,7 +84,8 @@ func TestKeep(t *testing.T) {
 	}
 }
 
-// TestSettleNothing: a call that was not sent, or that the vendor has refused, has cost nothing already. Who says so gets nothing back.
+// TestSettleNothing checks that settling a call that was not sent or was rejected refunds nothing,
+// because it has already cost nothing.
 func TestSettleNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := limiter(t, quota.Config{Limit: quota.Limit{Count: 1000, Per: time.Second}})
@@ -118,8 +119,9 @@ func TestSettleNothing(t *testing.T) {
 	})
 }
 
-// TestTimeForAnswers: a call whose turn would leave it no time for an answer ends at once, and the vendor's work is not in vain.
-func TestTimeForAnswers(t *testing.T) {
+// TestTimeIsReservedForTheResponse checks that a call whose wait would leave no time for a response
+// fails at once, so that it wastes no quota.
+func TestTimeIsReservedForTheResponse(t *testing.T) {
 	for _, answers := range []time.Duration{300 * time.Millisecond, 900 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			l := limiter(t, quota.Config{Limit: ten})
@@ -152,8 +154,9 @@ func TestTimeForAnswers(t *testing.T) {
 	}
 }
 
-// TestPlacesLast: a call holds no place while it waits for something else, in whatever order its limiters come.
-func TestPlacesLast(t *testing.T) {
+// TestConcurrencyLimitsLast checks that a call holds no slot while it waits for another quota,
+// whatever the order of its limiters.
+func TestConcurrencyLimitsLast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		places, scarce := limiter(t, quota.Config{Limit: quota.Limit{Count: 1}}), limiter(t, quota.Config{Limit: quota.Limit{Count: 1, Per: time.Minute}})
 		use(t, scarce, 1)

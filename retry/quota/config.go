@@ -9,54 +9,63 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// Cluster is the cluster whose members share a quota; *gossip.Cluster implements it. Nil, or a nil pointer, means that this process
-// has the whole limit.
+// Cluster is the cluster whose members share a quota; *gossip.Cluster implements it. Nil, or a nil
+// pointer, means that this process has the whole limit.
 type Cluster = upstream.Cluster
 
-// Limit is what a vendor allows a whole account. The zero Limit is one that has yet to be learned.
+// Limit is what an API provider allows a whole account. The zero Limit is learned from responses.
+// Its fields are:
 //
 //	Count float64       // requests, tokens or points
-//	Per   time.Duration // in this time; 0: at the same time
-//	Burst float64       // at once; 0: most of the Count if Per is ten seconds or more, else what a second allows
+//	Per   time.Duration // the period of Count; 0 for a concurrency limit
+//	Burst float64       // 0 means most of Count if Per is at least 10 s, else one second's worth
 //
-// A limit on calls at the same time needs Release after each call. A cluster keeps such a limit well if it is 5 or more.
+// A concurrency limit needs Release after each call. A cluster enforces such a limit well if it is
+// 5 or more.
 type Limit = limits.Limit
 
 // Config configures a Limiter.
 type Config struct {
-	// Cluster is the cluster whose members share the quota. Nil means that this process has the whole limit.
+	// Cluster is the cluster whose members share the quota. Nil means that this process has the
+	// whole limit.
 	Cluster Cluster
 
-	// Limit is what the vendor allows. If it is zero, the Limiter learns it from the vendor's responses, and until then every call
-	// may go.
+	// Limit is what the provider allows. If it is zero, the Limiter learns it from the provider's
+	// responses, and admits every call until then.
 	Limit Limit
 
-	// Unit is what the quota counts, as the vendor's headers name it, such as "tokens" or "input-tokens". They often tell of several
-	// limits. Empty means requests.
+	// Unit is what the quota counts, as the provider's headers name it, such as "tokens" or
+	// "input-tokens". It selects among the several limits that headers often describe. Empty means
+	// requests.
 	Unit string
 
-	// Safe makes the members of a cluster send nothing that the others may not know of yet. More calls have to wait then, but the
-	// limit holds even if demand rises in the very second in which the network fails.
+	// Safe restricts each member of a cluster to the usage that the aggregators have acknowledged.
+	// More calls have to wait, but the limit holds even if demand rises just as the network fails.
 	Safe bool
 
-	// MaxWait is how long a call may wait for its turn. One whose turn would come later is refused at once. Zero means until the
-	// deadline of its context, and a negative value that no call waits.
+	// MaxWait is how long a call may wait for quota. A call that would have to wait longer is
+	// rejected at once. Zero means until the deadline of its context, and a negative value that no
+	// call waits.
 	MaxWait time.Duration
 
-	// Shadow lets every call go at once. The Limiter only counts those that would have had to wait, or would have been refused. Without a
-	// deadline and a MaxWait, a call counts as refused if it would have had to wait for more than ten seconds.
+	// Shadow admits every call at once. The Limiter only counts the calls that would have waited or
+	// been rejected. Without a deadline and a MaxWait, a call counts as rejected if it would have
+	// waited for more than ten seconds.
 	Shadow bool
 
 	// Hooks are functions that the Limiter calls to report what it does.
 	Hooks Hooks
 }
 
-// Hooks are optional functions that report what a Limiter does. They run on the goroutine of the call that they are about, and should
-// return soon, since the call waits for them.
+// Hooks are optional functions that report what a Limiter does. They run on the goroutine of the
+// call, so they should return quickly.
 //
-//	Made    func(l *Limiter)                                         // is called by New with the Limiter that it is about to return
-//	Waited  func(ctx context.Context, quota string, d time.Duration) // is called when a call may go that had to wait for its turn
-//	Refused func(ctx context.Context, err *Error)                    // is called when a call may not go; it must not change the error
+//	// New calls Made with the Limiter that it is about to return.
+//	Made func(l *Limiter)
+//	// Waited is called when a call is admitted after waiting.
+//	Waited func(ctx context.Context, quota string, d time.Duration)
+//	// Refused is called when a call is rejected. It must not change the error.
+//	Refused func(ctx context.Context, err *Error)
 type Hooks = limits.Hooks
 
 // ConfigError describes one fault in a Config.
@@ -74,7 +83,7 @@ func (c Config) Validate() error {
 		limit = &ConfigError{Field: "Limit", Problem: "is not valid: " + err.Error()}
 	}
 	if len(c.Unit) > coord.MaxName {
-		unit = &ConfigError{Field: "Unit", Problem: "is longer than any header's name for what is counted"}
+		unit = &ConfigError{Field: "Unit", Problem: "is too long to be a unit in a rate limit header"}
 	}
 	return errors.Join(limit, unit)
 }

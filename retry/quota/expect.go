@@ -9,13 +9,19 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota/quotaqueue"
 )
 
-// Expected is what calls made with a context are expected to cost. Its Settle says what the last one has cost in truth. It is safe for
-// concurrent use.
+// Expected is the expected cost of the calls made with a context. It is safe for concurrent use.
 //
 //	ctx, cost := tokens.Expect(ctx, 2000)
 //	resp, err := client.Do(req.WithContext(ctx))
 //	...
-//	cost.Settle(answer.Usage.TotalTokens)
+//	cost.Settle(result.Usage.TotalTokens)
+//
+// It has one method:
+//
+//	Settle(n int)
+//
+// Settle sets the actual cost of the call, or of its last attempt if there were several. It does
+// nothing for a call that was not sent or that the provider rejected.
 type Expected = limits.Expected
 
 type expected struct {
@@ -23,20 +29,20 @@ type expected struct {
 	cost    float64
 
 	mu      sync.Mutex
-	sent    int     // attempts, without those that have cost nothing
+	sent    int     // attempts, except those that have cost nothing
 	settled bool    // Settle has been called for them
-	counted float64 // for the last one
+	counted float64 // the cost counted for the last attempt
 }
 
 func (l *limiter) Expect(ctx context.Context, n int) (context.Context, *Expected) {
 	e := &expected{limiter: l, cost: cost(n)}
-	return context.WithValue(ctx, expectKey{l.shared}, e), limits.Expects(e)
+	return context.WithValue(ctx, expectKey{l.shared}, e), limits.NewExpected(e)
 }
 
 func (e *expected) Settle(n int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.sent > 0 && !e.limiter.shared.Held() {
+	if e.sent > 0 && !e.limiter.shared.IsConcurrency() {
 		e.limiter.shared.Settle(clock.Now(), e.counted, cost(n))
 		e.counted, e.settled = cost(n), true
 	}
@@ -44,25 +50,26 @@ func (e *expected) Settle(n int) {
 
 type expectKey struct{ of *quotaqueue.Quota }
 
-// expected returns what the context says about the cost of its calls, or nil.
+// expected returns the expected cost in a context, or nil.
 func (l *limiter) expected(ctx context.Context) *expected {
 	e, _ := ctx.Value(expectKey{l.shared}).(*expected)
 	return e
 }
 
-// SameCost reports whether calls with two contexts are expected to cost the same. It is for package quotahttp.
+// SameCost reports whether calls with two contexts have the same expected cost. It is for package
+// quotahttp.
 func (l *limiter) SameCost(a, b context.Context) bool { return l.expected(a) == l.expected(b) }
 
-// expects returns what an attempt is expected to cost.
-func (e *expected) expects() float64 {
+// attemptCost returns the expected cost of an attempt.
+func (e *expected) attemptCost() float64 {
 	if e == nil {
 		return 1
 	}
 	return e.cost
 }
 
-// send notes that an attempt may go.
-func (e *expected) send() {
+// recordSend records that an attempt was admitted.
+func (e *expected) recordSend() {
 	if e == nil {
 		return
 	}
@@ -75,8 +82,8 @@ func (e *expected) send() {
 	e.counted = e.cost
 }
 
-// free notes that an attempt has cost nothing, and that the quota knows that already.
-func (e *expected) free() {
+// recordFree records that an attempt has cost nothing, which the quota has already accounted for.
+func (e *expected) recordFree() {
 	if e != nil {
 		e.mu.Lock()
 		defer e.mu.Unlock()

@@ -30,7 +30,8 @@ func TestAllocatesNothing(t *testing.T) {
 	}
 }
 
-// TestCostsAtMostTwice compares a call with one of x/time/rate. The best of several rounds counts, since others use the machine too.
+// TestCostsAtMostTwice compares a call with one of x/time/rate. The best of several rounds counts,
+// since others use the machine too.
 func TestCostsAtMostTwice(t *testing.T) {
 	if testenv.RaceDetector {
 		t.Skip("the race detector changes what locks cost")
@@ -73,7 +74,7 @@ func BenchmarkAllow(b *testing.B) {
 	})
 }
 
-// TestLessThanOne: half a call a minute is one in two minutes.
+// TestLessThanOne checks that half a call per minute means one call in two minutes.
 func TestLessThanOne(t *testing.T) {
 	for _, per := range []time.Duration{time.Second, time.Minute, time.Hour} {
 		synctest.Test(t, func(t *testing.T) {

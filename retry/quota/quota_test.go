@@ -25,7 +25,7 @@ func limiter(t *testing.T, c quota.Config) *quota.Limiter {
 	return l
 }
 
-// use takes all that the vendor allows at once.
+// use uses up the provider's burst.
 func use(t *testing.T, l *quota.Limiter, n int) {
 	t.Helper()
 	for i := range n {
@@ -49,7 +49,8 @@ func TestAllow(t *testing.T) {
 	})
 }
 
-// TestWait: calls go in the order in which they came, one each tenth of a second.
+// TestWait checks that calls are admitted in the order of their arrival, one every tenth of a
+// second.
 func TestWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := limiter(t, quota.Config{Limit: ten})
@@ -98,8 +99,9 @@ func TestRefusedByDeadline(t *testing.T) {
 	})
 }
 
-// TestTooDear: what costs more than the whole limit can never go. It ends at once, with an error that says so, and takes nothing.
-func TestTooDear(t *testing.T) {
+// TestTooExpensive checks that a call that costs more than the whole limit fails at once with a
+// clear error, and uses no quota.
+func TestTooExpensive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		minute := quota.Limit{Count: 30000, Per: time.Minute}
 		l, learns := limiter(t, quota.Config{Limit: minute, Unit: "tokens"}), limiter(t, quota.Config{Unit: "tokens"})
@@ -122,8 +124,9 @@ func TestTooDear(t *testing.T) {
 	})
 }
 
-// TestLeaves: a call that is cancelled leaves the line, and those behind it move up.
-func TestLeaves(t *testing.T) {
+// TestCanceledCallLeavesTheQueue checks that a canceled call leaves the queue, and that later calls
+// move up.
+func TestCanceledCallLeavesTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := limiter(t, quota.Config{Limit: ten})
 		use(t, l, 10)
@@ -197,7 +200,7 @@ func TestReserve(t *testing.T) {
 	})
 }
 
-// TestBulkhead: a limit on calls at the same time.
+// TestBulkhead checks a concurrency limit.
 func TestBulkhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := limiter(t, quota.Config{Limit: quota.Limit{Count: 2}})
@@ -229,7 +232,7 @@ func TestBulkhead(t *testing.T) {
 	})
 }
 
-// TestSetLimit: those that wait go when there is more for them.
+// TestSetLimit checks that waiting calls are admitted when the limit is raised.
 func TestSetLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := limiter(t, quota.Config{Limit: quota.Limit{Count: 1, Per: time.Hour}})
@@ -250,7 +253,8 @@ func TestSetLimit(t *testing.T) {
 	})
 }
 
-// TestSetLimitAndBack: calls that were under way keep no places while another kind of limit counts.
+// TestSetLimitAndBack checks that in-flight calls lose their slots when the limit changes to
+// another kind.
 func TestSetLimitAndBack(t *testing.T) {
 	two := quota.Limit{Count: 2}
 	l := limiter(t, quota.Config{Limit: two})
@@ -290,7 +294,7 @@ func TestShadow(t *testing.T) {
 	})
 }
 
-// TestShadowOverload: the line of those that would have to wait does not grow without end, although nobody is held up.
+// TestShadowOverload checks that the simulated queue is bounded, although it delays no call.
 func TestShadowOverload(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := limiter(t, quota.Config{Limit: ten, Shadow: true})

@@ -9,25 +9,51 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
-// Reservation is the turn of a call that may go later. It is not safe for concurrent use.
+// Reservation is a call's position in the wait queue. It is not safe for concurrent use.
 //
-//	r := tokens.ReserveN(2000) // what the call will cost, as far as that is known
+//	r := tokens.ReserveN(2000) // the expected cost
 //	if err := r.Wait(ctx); err != nil {
 //		return err
 //	}
-//	answer, err := ask(ctx)
-//	r.Settle(answer.Tokens) // what it has cost
+//	result, err := send(ctx)
+//	r.Settle(result.Tokens) // the actual cost
 //
-// OK reports whether the call may go, and Delay when. Cancel gives back what was reserved, and Release says that the call has ended, which
-// only a limit on calls at the same time needs.
+// Because Reservation is an alias, its methods are documented here.
+//
+//	OK() bool
+//
+// OK reports whether the call will be admitted, now or later. It is false if the wait would exceed
+// Config.MaxWait.
+//
+//	Delay() time.Duration
+//
+// Delay returns how long the call must wait if nothing changes. In a cluster the wait may become
+// shorter or longer, so Wait is more exact.
+//
+//	Wait(ctx context.Context) error
+//
+// Wait waits until the call is admitted. If ctx ends first, Wait cancels the reservation and
+// returns an *[Error].
+//
+//	Cancel()
+//
+// Cancel returns the reserved quota. Use it if the call is not made.
+//
+//	Settle(n int)
+//
+// Settle replaces the expected cost of the call with its actual cost n.
+//
+//	Release()
+//
+// Release reports the end of the call. Only a concurrency limit needs it.
 type Reservation = limits.Reservation
 
 type reservation struct {
 	limiter *limiter
 	cost    float64
 	began   time.Duration
-	turn    client.Turn
-	ready   <-chan struct{} // nil: the call may go
+	id      client.Turn
+	ready   <-chan struct{} // nil if the call was admitted at once
 	ok      bool
 }
 
@@ -35,12 +61,12 @@ func (l *limiter) Reserve() *Reservation { return l.ReserveN(1) }
 
 func (l *limiter) ReserveN(n int) *Reservation {
 	r := &reservation{limiter: l, cost: cost(n), began: clock.Now()}
-	patience, _ := l.patience(context.Background())
-	r.turn, r.ready, r.ok = l.shared.Take(r.began, r.cost, patience)
+	maxWait, _ := l.maxWait(context.Background())
+	r.id, r.ready, r.ok = l.shared.Take(r.began, r.cost, maxWait)
 	if l.config.Shadow {
 		r.ready, r.ok = nil, r.ok || l.shadowed(r.cost)
 	}
-	return limits.Reserved(r)
+	return limits.NewReservation(r)
 }
 
 func (r *reservation) OK() bool { return r.ok }
@@ -57,14 +83,14 @@ func (r *reservation) Delay() time.Duration {
 		return 0
 	default:
 	}
-	return r.limiter.shared.Delay(clock.Now(), r.turn)
+	return r.limiter.shared.Delay(clock.Now(), r.id)
 }
 
 func (r *reservation) Wait(ctx context.Context) error {
 	l := r.limiter
 	err := errMaxWait
-	if !r.ok && l.shared.TooDear(r.cost) {
-		err = limits.ErrTooDear
+	if !r.ok && l.shared.TooExpensive(r.cost) {
+		err = limits.ErrTooExpensive
 	}
 	if r.ok {
 		if r.ready == nil {
@@ -78,17 +104,17 @@ func (r *reservation) Wait(ctx context.Context) error {
 		}
 		r.Cancel()
 	}
-	return l.refuse(ctx, r.cost, clock.Now()-r.began, err)
+	return l.reject(ctx, r.cost, clock.Now()-r.began, err)
 }
 
 func (r *reservation) Cancel() {
 	switch {
 	case !r.ok:
 		return
-	case r.limiter.config.Shadow && r.limiter.shared.Held():
+	case r.limiter.config.Shadow && r.limiter.shared.IsConcurrency():
 		r.limiter.release(r.cost)
 	default:
-		r.limiter.shared.Return(clock.Now(), r.turn, r.cost)
+		r.limiter.shared.Return(clock.Now(), r.id, r.cost)
 	}
 	r.ok = false
 }
@@ -101,7 +127,7 @@ func (r *reservation) Settle(n int) {
 }
 
 func (r *reservation) Release() {
-	if r.ok && r.limiter.shared.Held() {
+	if r.ok && r.limiter.shared.IsConcurrency() {
 		r.ok = false
 		r.limiter.release(r.cost)
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota"
 )
 
-// bucket is a token bucket, of which both the rate and the size may change.
+// bucket is a token bucket whose rate and size may change.
 type bucket struct {
 	rate, size, tokens float64
 	at                 time.Duration
@@ -19,13 +19,14 @@ func (b *bucket) fill(now time.Duration) {
 	}
 }
 
-// wait returns how long a call must wait. One that costs more than the bucket holds goes when it is full, and leaves a debt.
+// wait returns how long a call must wait. A call that costs more than the bucket holds is admitted
+// when the bucket is full, and leaves a debt.
 func (b *bucket) wait(cost float64) time.Duration {
-	return b.lasts(min(cost, b.size) - b.tokens)
+	return b.timeToEarn(min(cost, b.size) - b.tokens)
 }
 
-// lasts returns how long it takes until so much has come in.
-func (b *bucket) lasts(tokens float64) time.Duration {
+// timeToEarn returns how long the bucket takes to gain the given tokens.
+func (b *bucket) timeToEarn(tokens float64) time.Duration {
 	switch {
 	case tokens <= 1e-9:
 		return 0

@@ -8,27 +8,28 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota"
 )
 
-// places returns how many calls this member may have under way.
-func (m *Member) places(now time.Duration) float64 {
+// slots returns how many calls this member may have in flight.
+func (m *Member) slots(now time.Duration) float64 {
 	if m.live+m.missing == 1 {
 		return m.limit.Count
 	}
-	if level, led := m.level(now); led {
-		return math.Floor(min(level, m.counted) + 1e-6)
-	} else if now-m.askedAt < quota.Tick { // they are about to answer
-		return m.under
+	if level, allocated := m.level(now); allocated {
+		return math.Floor(min(level, m.acknowledged) + 1e-6)
+	} else if now-m.askedAt < quota.Tick { // the aggregators are about to respond
+		return m.inFlight
 	}
-	u := float64(quorum.Mix(m.seed+uint64(now/quota.Phase))>>11) / (1 << 53)
-	return math.Floor(m.own() + u)
+	u := float64(quorum.Mix(m.seed+uint64(now/quota.RotationPeriod))>>11) / (1 << 53)
+	return math.Floor(m.equalShare() + u)
 }
 
-// waitForPlace is wait for a limit on calls at the same time. A call that needs more places than there are goes when all are free.
-func (m *Member) waitForPlace(now time.Duration, cost, extra float64) time.Duration {
-	if m.under+min(cost, m.limit.Count) <= m.places(now)+1e-9 {
+// waitForSlot is like wait, for a concurrency limit. A call that needs more slots than exist is
+// admitted when all are free.
+func (m *Member) waitForSlot(now time.Duration, cost, extra float64) time.Duration {
+	if m.inFlight+min(cost, m.limit.Count) <= m.slots(now)+1e-9 {
 		return 0
 	}
-	if m.live > 1 && !m.asking && now-m.lastAt > ask/2 {
-		m.asking = m.want(now)+extra > m.counted
+	if m.live > 1 && !m.urgent && now-m.lastAt > minUrgentInterval/2 {
+		m.urgent = m.want(now)+extra > m.acknowledged
 	}
 	return quota.Tick
 }

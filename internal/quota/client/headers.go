@@ -8,39 +8,42 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
-// faster is how much faster than the limit says calls may go if headers tell that more is left than was reckoned.
-const faster = 20
+// maxSpeedup is the factor by which calls may exceed the limit's rate if headers report more
+// remaining quota than expected.
+const maxSpeedup = 20
 
-// headers is what headers have said.
-type headers struct {
+// headerState is what a member has learned from rate limit headers.
+type headerState struct {
 	limit, left float64
-	whole       bool          // the limit is not just what is left
-	longest     time.Duration // until the end of a window
-	at          time.Duration // when they told the limit that counts
-	ends        time.Duration // of the window
-	used        float64       // by this member since then, as answers tell
-	doubt       time.Duration // until when they are not believed
+	whole       bool          // the limit has been reported separately from the remaining amount
+	longest     time.Duration // the longest reported time until a window ends
+	at          time.Duration // when headers last reported the current limit
+	ends        time.Duration // when the current window ends
+	used        float64       // this member's accepted usage since the window was first seen
+	ignoreUntil time.Duration // headers are ignored until then
 }
 
-// learn takes the limit from headers. A bucket grows by what it lacks until it is full, and what is left of a window may be spent until
-// it ends. Of several limits the highest one counts, since refusals tell if that is too high. Headers of which less is left only by
-// chance when calls are accepted are about something else, or old.
-func (m *Member) learn(now time.Duration, cost float64, s *limits.Status) {
+// learnLimit derives the limit from headers. A token bucket refills its deficit by the reset time,
+// and the remainder of a window may be spent until the window ends. Of several limits the highest
+// one is used, because rejections will show if it is too high. If the remaining amount does not
+// fall with accepted calls, the headers are stale or describe another limit, and are ignored for a
+// while.
+func (m *Member) learnLimit(now time.Duration, cost float64, s *limits.Status) {
 	t, reset := &m.headers, s.Reset.Seconds()
 	var rate float64
 	switch {
-	case now < t.doubt:
+	case now < t.ignoreUntil:
 		return
 	case s.Per > 0:
 		rate = s.Limit / s.Per.Seconds()
 	case !s.HasLeft || reset <= 0:
 		return
 	case !s.Fills:
-		rate = max(s.Left/reset, m.unit()) // one call a second finds out whether really nothing is left
+		rate = max(s.Left/reset, m.typicalCost()) // one call per second verifies that nothing is left
 	case s.Left >= s.Limit, reset <= rounding(s):
 		return
 	default:
-		rate = s.Limit / period((s.Limit-s.Left)/s.Limit, reset-rounding(s)).Seconds()
+		rate = s.Limit / guessPeriod((s.Limit-s.Left)/s.Limit, reset-rounding(s)).Seconds()
 	}
 	if t.limit != s.Limit {
 		if rate < m.rate && now-t.at < time.Minute {
@@ -50,11 +53,11 @@ func (m *Member) learn(now time.Duration, cost float64, s *limits.Status) {
 	}
 	t.whole = t.whole || s.Left < s.Limit
 	t.limit, t.at = s.Limit, now
-	if !s.Fills && s.HasLeft && !s.Refused { // a refused call takes nothing of what is left
+	if !s.Fills && s.HasLeft && !s.Refused { // a rejected call does not reduce the remaining amount
 		if end := now + s.Reset; end-t.ends > 2*time.Second || end-t.ends < -2*time.Second || s.Left > t.left {
 			t.ends, t.left, t.used = end, s.Left, 0
-		} else if t.used += cost; t.used > 20*m.unit() && t.left-s.Left < t.used/4 {
-			t.doubt = now + 10*time.Minute
+		} else if t.used += cost; t.used > 20*m.typicalCost() && t.left-s.Left < t.used/4 {
+			t.ignoreUntil = now + 10*time.Minute
 			m.adopt(now, limits.Limit{}, 0)
 			return
 		}
@@ -63,18 +66,18 @@ func (m *Member) learn(now time.Duration, cost float64, s *limits.Status) {
 	switch {
 	case per > 0:
 	case s.Fills:
-		per = period(1, s.Limit/rate)
-	default: // near its end a window looks short
+		per = guessPeriod(1, s.Limit/rate)
+	default: // a window seems short near its end
 		t.longest = max(t.longest, s.Reset)
-		per = window(t.longest)
+		per = guessWindow(t.longest)
 	}
 	if l := (limits.Limit{Count: s.Limit, Per: per}); l != m.limit {
 		m.adopt(now, l, limits.Rate(l))
 	}
 }
 
-// window returns the usual length of a window that lasts for so long yet.
-func window(left time.Duration) time.Duration {
+// guessWindow returns the shortest common window length that fits the given remaining time.
+func guessWindow(left time.Duration) time.Duration {
 	for _, d := range [...]time.Duration{time.Second, time.Minute, 5 * time.Minute, 15 * time.Minute, time.Hour, 24 * time.Hour, 31 * 24 * time.Hour} {
 		if left <= d+d/20 {
 			return d
@@ -83,7 +86,8 @@ func window(left time.Duration) time.Duration {
 	return left
 }
 
-// rounding is how much longer a reset may seem than it is: many are whole seconds.
+// rounding returns by how many seconds a reset time may be overstated. Many are rounded to whole
+// seconds.
 func rounding(s *limits.Status) float64 {
 	if s.Reset%time.Second == 0 {
 		return 1
@@ -91,48 +95,53 @@ func rounding(s *limits.Status) float64 {
 	return .001
 }
 
-// period returns which of the usual lengths fits best, if a part of a limit comes back in so many seconds.
-func period(part, seconds float64) time.Duration {
+// guessPeriod returns the common period that fits best if the given fraction of a limit is refilled
+// in the given seconds.
+func guessPeriod(fraction, seconds float64) time.Duration {
 	best := time.Second
 	for _, p := range [...]time.Duration{time.Minute, time.Hour, 24 * time.Hour} {
-		if seconds > part*math.Sqrt(p.Seconds()*best.Seconds()) {
+		if seconds > fraction*math.Sqrt(p.Seconds()*best.Seconds()) {
 			best = p
 		}
 	}
 	return best
 }
 
-// hurry takes in that more is left than was reckoned. Whoever spends it evenly until all is there again never uses up a window, whatever
-// calls cost in truth. A bucket is spent faster, down to a fifth or a third of it. Refusals tell if that is too fast, and end it for a minute.
-func (m *Member) hurry(now time.Duration, s *limits.Status) {
+// updateSpareRate raises the rate if headers report more remaining quota than expected. Spending
+// the remainder evenly until the reset never exhausts a window, whatever calls actually cost. A
+// token bucket is spent faster, down to a fifth or a third of its size. A rejection shows that this
+// was too fast, and disables it for a minute.
+func (m *Member) updateSpareRate(now time.Duration, s *limits.Status) {
 	if s.Refused {
 		m.spare, m.spareAt = 0, now+time.Minute
 	}
 	if d := quota.Since(now, m.spareAt); d >= 0 {
 		spare := 0.
-		if s.HasLeft && s.Reset > 0 && now >= m.headers.doubt && (m.learns || s.Limit == m.limit.Count) {
-			if spare = s.Left / (s.Reset + m.limit.Per/10).Seconds(); s.Fills { // what a bucket holds may go at once
+		if s.HasLeft && s.Reset > 0 && now >= m.headers.ignoreUntil && (m.learns || s.Limit == m.limit.Count) {
+			// The contents of a bucket may be spent at once.
+			if spare = s.Left / (s.Reset + m.limit.Per/10).Seconds(); s.Fills {
 				spare = 12 * max(s.Left-s.Limit/10, 0) / s.Reset.Seconds()
 			}
-			spare = min(spare, faster*m.rate)
+			spare = min(spare, maxSpeedup*m.rate)
 		}
-		m.spare, m.spareAt = min(m.spare+(spare-m.spare)*(1-quota.Fade(d, 2)), spare), now
+		m.spare, m.spareAt = min(m.spare+(spare-m.spare)*(1-quota.Decay(d, 2)), spare), now
 	}
-	m.obey(now)
+	m.updateEstimator(now)
 }
 
-// known is how much the limit allows, a second and at once, as far as this member knows.
-func (m *Member) known() (rate, burst float64) {
-	rate = max(m.rate, min(m.spare, faster*m.rate))
+// knownLimit returns the rate per second and the burst that this member believes the provider to
+// allow.
+func (m *Member) knownLimit() (rate, burst float64) {
+	rate = max(m.rate, min(m.spare, maxSpeedup*m.rate))
 	return rate, m.burst * rate / max(m.rate, 1e-9)
 }
 
-// obey tells the law what is known.
-func (m *Member) obey(now time.Duration) {
-	rate, burst := m.known()
-	m.law.Limit, m.looked = rate, now-quota.LongAgo
-	if !windows(m.limit) {
+// updateEstimator passes the known limit to the estimator.
+func (m *Member) updateEstimator(now time.Duration) {
+	rate, burst := m.knownLimit()
+	m.estimator.Limit, m.estimatedAt = rate, now-quota.LongAgo
+	if !usesWindows(m.limit) {
 		burst = 0
 	}
-	m.law.Window.Set(burst, rate)
+	m.estimator.Window.Set(burst, rate)
 }

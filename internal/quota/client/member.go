@@ -1,5 +1,7 @@
-// Package client is the part of a quota that only a process needs which makes calls: it says when they may go. The comment of
-// package quota has the rules. Every member of a cluster may become a steward, but only programs with a quota link this package.
+// Package client implements the caller's side of a distributed rate limiter: a token bucket and a
+// FIFO wait queue that admit calls at the rate that the aggregators allocate. Package quota
+// documents the algorithm. Every member of a cluster may become an aggregator, but only programs
+// with a quota link this package.
 package client
 
 import (
@@ -11,87 +13,88 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
-// rests is how long after its last call a member rests.
-const rests = 2 * time.Second
+// idleAfter is the time without calls after which a member reports that it is idle.
+const idleAfter = 2 * time.Second
 
-// Member is a client's part in a quota: it says when calls may go, and tells the stewards what they need to know. It is not
-// safe for concurrent use. See calls.go for the side of the calls.
+// Member is one process's state for a quota. It admits calls (see admission.go), and produces the
+// reports for the aggregators. It is not safe for concurrent use.
 type Member struct {
 	limit  limits.Limit
-	rate   float64 // that the limit allows a second
+	rate   float64 // the limit in units per second
 	burst  float64
-	learns bool // the limit is not known but from headers
+	learns bool // no limit is configured, so it is learned from headers
 	safe   bool
 	seed   uint64 // for random numbers
 
-	headers headers
-	spare   float64 // a second, that could be sent by what is left
+	headers headerState
+	spare   float64 // the rate per second that the reported remaining quota would allow
 	spareAt time.Duration
 
 	live, missing int
-	stewards      []string
-	heard         []heard // at most one level of each steward
-	before        before
+	aggregators   []string
+	allocations   []received // at most one allocation from each aggregator
+	partition     prePartition
 
-	bucket bucket
-	line   line
-	under  float64 // calls under way, if the limit is one on them
-	demand demand  // over a tick
-	uses   demand  // over some seconds, to tell people
-	sums   limits.Sums
-	pause  pause
+	bucket     bucket
+	queue      waitQueue
+	inFlight   float64 // in-flight calls, under a concurrency limit
+	demand     demand  // averaged over a tick
+	slowDemand demand  // averaged over a few seconds, for Explain
+	sums       limits.Sums
+	pause      pause
 
-	calledAt time.Duration
-	last     quota.Report
-	lastAt   time.Duration
-	goodbyes int  // reports that are yet to say that it rests
-	asking   bool // a call needs an answer from the stewards
-	askedAt  time.Duration
-	counted  float64 // the want that two stewards have counted
+	calledAt        time.Duration
+	last            quota.Report
+	lastAt          time.Duration
+	idleReportsLeft int  // how many more reports must announce that the member is idle
+	urgent          bool // a call is waiting for an allocation from the aggregators
+	askedAt         time.Duration
+	acknowledged    float64 // the demand that two aggregators have acknowledged
 
-	looked  time.Duration // when the law was last asked
-	lawful  float64       // what it said
-	law     quota.Law     // for a member that is alone
-	lawSums limits.Sums
+	estimatedAt   time.Duration   // when the estimator was last consulted
+	estimate      float64         // its result
+	estimator     quota.Estimator // used only by a standalone member
+	estimatorSums limits.Sums
 }
 
-// heard is the level that a steward has told.
-type heard struct {
+// received is the latest allocation from one aggregator.
+type received struct {
 	by string
 	at time.Duration
 	quota.Answer
 }
 
-// before is how things were when members began to go missing. Stewards that are appointed since then cannot know how many others are
-// cut off, and would give out their parts too. So their levels count only up to the one from before.
-type before struct {
-	stewards []string
-	level    float64
-	until    time.Duration // by then all that are cut off have been found missing
+// prePartition is the state from when members began to go missing. Aggregators that were chosen
+// since then cannot know how many members are unreachable, and would allocate their shares too. So
+// their levels count only up to the level from before.
+type prePartition struct {
+	aggregators []string
+	level       float64
+	until       time.Duration // by then all unreachable members have been detected as missing
 }
 
 // Config has the settings of a Member.
 type Config struct {
 	Limit limits.Limit
-	Safe  bool   // send no more than the stewards have counted
+	Safe  bool   // send no more than the aggregators have acknowledged
 	Seed  uint64 // any random number
 }
 
-// NewMember returns a member that is alone: the whole limit is its own until Meet names others.
+// NewMember returns a standalone member. It has the whole limit until SetMembership adds others.
 func NewMember(now time.Duration, c Config) *Member {
-	m := &Member{safe: c.Safe, seed: c.Seed, live: 1, lastAt: now - quota.LongAgo, calledAt: now - quota.LongAgo, askedAt: now - quota.LongAgo, law: quota.NewLaw(now)}
+	m := &Member{safe: c.Safe, seed: c.Seed, live: 1, lastAt: now - quota.LongAgo, calledAt: now - quota.LongAgo, askedAt: now - quota.LongAgo, estimator: quota.NewEstimator(now)}
 	m.headers.at, m.spareAt = now-quota.LongAgo, now
-	m.pause.until, m.before.until = now, now
-	m.bucket.at, m.demand, m.uses = now, demand{over: quota.Tick.Seconds(), at: now}, demand{over: 2, at: now}
+	m.pause.until, m.partition.until = now, now
+	m.bucket.at, m.demand, m.slowDemand = now, demand{timeConstant: quota.Tick.Seconds(), at: now}, demand{timeConstant: 2, at: now}
 	m.SetLimit(now, c.Limit)
 	return m
 }
 
-// SetLimit replaces the limit. The zero Limit is learned from the vendor.
+// SetLimit replaces the limit. The zero Limit is learned from the provider.
 func (m *Member) SetLimit(now time.Duration, l limits.Limit) {
 	m.learns = !l.Known()
 	if !l.Held() {
-		m.under = 0 // nobody says any more when these calls end
+		m.inFlight = 0 // the end of these calls will no longer be reported
 	}
 	m.adopt(now, l, limits.Rate(l))
 }
@@ -100,200 +103,209 @@ func (m *Member) adopt(now time.Duration, l limits.Limit, rate float64) {
 	m.bucket.fill(now)
 	first := m.rate == 0
 	m.limit, m.rate, m.burst = l, rate, burst(l)
-	m.obey(now)
-	m.bucket.size = m.most()
+	m.updateEstimator(now)
+	m.bucket.size = m.bucketSize()
 	if first {
 		m.bucket.tokens = m.bucket.size
-		if l.Burst == 0 { // others may have used the rest
+		if l.Burst == 0 { // other clients may have used the rest
 			m.bucket.tokens = max(rate, 1)
 		}
 	}
 	m.bucket.tokens = min(m.bucket.tokens, m.bucket.size)
 }
 
-// Meet tells the member who the stewards are, how many members live, itself included, and how many are missing that did
-// not leave.
-func (m *Member) Meet(now time.Duration, live, missing int, stewards []string) {
+// SetMembership sets the aggregators and the numbers of live members, including this one, and of
+// missing members.
+func (m *Member) Meet(now time.Duration, live, missing int, aggregators []string) {
 	switch {
-	case missing == 0 || len(m.stewards) == 0 || m.limit.Held():
-		m.before.until = now
-	case missing > m.missing && now < m.before.until:
-		m.before.until = now + quota.Missed
+	case missing == 0 || len(m.aggregators) == 0 || m.limit.Held():
+		m.partition.until = now
+	case missing > m.missing && now < m.partition.until:
+		m.partition.until = now + quota.GoneAfter
 	case missing > m.missing:
 		level, _ := m.level(now)
-		m.before = before{m.stewards, level, now + quota.Missed}
+		m.partition = prePartition{m.aggregators, level, now + quota.GoneAfter}
 	}
-	m.live, m.missing, m.stewards, m.looked = max(live, 1), missing, stewards, now-quota.LongAgo
-	kept := m.heard[:0]
-	for _, h := range m.heard {
-		for _, name := range stewards {
+	m.live, m.missing, m.aggregators, m.estimatedAt = max(live, 1), missing, aggregators, now-quota.LongAgo
+	kept := m.allocations[:0]
+	for _, h := range m.allocations {
+		for _, name := range aggregators {
 			if h.by == name {
 				kept = append(kept, h)
 			}
 		}
 	}
-	m.heard = kept
+	m.allocations = kept
 	m.bucket.fill(now)
-	m.bucket.size = m.most()
+	m.bucket.size = m.bucketSize()
 	m.bucket.tokens = min(m.bucket.tokens, m.bucket.size)
 }
 
-// Told takes in what a steward has answered. Then ask Next whether calls may go now.
+// Apply records an aggregator's allocation. Call Next afterwards, because queued calls may now be
+// admitted.
 func (m *Member) Told(now time.Duration, by string, a quota.Answer) {
-	if a.Opens && !m.pause.asked && now-m.pause.from > quota.Epoch {
+	if a.Opens && !m.pause.hasRetryAfter && now-m.pause.from > quota.Epoch {
 		m.pause.open(now)
 	}
-	at := slices.IndexFunc(m.heard, func(h heard) bool { return h.by == by })
+	at := slices.IndexFunc(m.allocations, func(h received) bool { return h.by == by })
 	if at < 0 {
-		if !slices.Contains(m.stewards, by) {
+		if !slices.Contains(m.aggregators, by) {
 			return
 		}
-		at = len(m.heard)
-		m.heard = append(m.heard, heard{})
+		at = len(m.allocations)
+		m.allocations = append(m.allocations, received{})
 	}
-	m.heard[at] = heard{by, now, a}
-	answers := 0
-	for i := range m.heard {
-		if m.heard[i].at >= m.lastAt {
-			answers++
+	m.allocations[at] = received{by, now, a}
+	responses := 0
+	for i := range m.allocations {
+		if m.allocations[i].at >= m.lastAt {
+			responses++
 		}
 	}
-	if answers > 1 {
-		m.counted = m.last.Want
+	if responses > 1 {
+		m.acknowledged = m.last.Want
 	}
 }
 
-func (m *Member) alone() bool { return m.live < 2 && !m.limit.Held() }
+func (m *Member) standalone() bool { return m.live < 2 && !m.limit.Held() }
 
-// level returns how much this member may send a second: the second largest of what the stewards say. It returns false if
-// fewer than two have spoken lately, and for a member that is alone.
+// level returns the rate per second that this member may send: the second largest of the
+// aggregators' levels. It returns false for a standalone member, and if fewer than two allocations
+// are fresh.
 func (m *Member) level(now time.Duration) (float64, bool) {
 	if m.live < 2 {
 		return 0, false
 	}
 	var level quorum.Largest[float64]
 	fresh := 0
-	for i := range m.heard {
-		if h := &m.heard[i]; now-h.at < quota.Lease && (!m.limit.Held() || h.at >= m.askedAt) { // each place counts, so what was told before is outdated
-			level.Add(m.believed(now, h))
+	for i := range m.allocations {
+		// Every slot matters, so allocations from before the request are stale.
+		if h := &m.allocations[i]; now-h.at < quota.Lease && (!m.limit.Held() || h.at >= m.askedAt) {
+			level.Add(m.trustedLevel(now, h))
 			fresh++
 		}
 	}
 	if fresh < 2 {
 		return 0, false
 	}
-	if m.safe { // no more than was counted for this member
-		return min(level.Second, max(m.counted, m.own())), true
+	if m.safe { // no more than was acknowledged for this member
+		return min(level.Second, max(m.acknowledged, m.equalShare())), true
 	}
 	return level.Second, true
 }
 
-// believed returns how far a steward's level counts; see before.
-func (m *Member) believed(now time.Duration, h *heard) float64 {
-	if now >= m.before.until || slices.Contains(m.before.stewards, h.by) {
+// trustedLevel returns an aggregator's level, capped during a partition; see prePartition.
+func (m *Member) trustedLevel(now time.Duration, h *received) float64 {
+	if now >= m.partition.until || slices.Contains(m.partition.aggregators, h.by) {
 		return h.Level
 	}
-	return min(h.Level, max(m.before.level, m.own()))
+	return min(h.Level, max(m.partition.level, m.equalShare()))
 }
 
-// allowed returns how much this member may send a second, with or without stewards. led says that it is their level.
-func (m *Member) allowed(now time.Duration) (rate float64, led bool) {
-	if m.alone() {
-		if now-m.looked >= look {
-			m.count(now)
-			m.looked, m.lawful = now, m.law.Rate(1/float64(1+m.missing))
+// allowed returns the rate per second that this member may send, and whether the aggregators have
+// allocated it.
+func (m *Member) allowed(now time.Duration) (rate float64, allocated bool) {
+	if m.standalone() {
+		if now-m.estimatedAt >= estimateInterval {
+			m.feedEstimator(now)
+			m.estimatedAt, m.estimate = now, m.estimator.Rate(1/float64(1+m.missing))
 		}
-		return m.lawful, false
+		return m.estimate, false
 	}
-	m.looked = now
-	if rate, led = m.level(now); led {
+	m.estimatedAt = now
+	if rate, allocated = m.level(now); allocated {
 		return rate, true
 	}
-	return m.own(), false
+	return m.equalShare(), false
 }
 
-// look is how often a member that is alone asks the law.
-const look = 10 * time.Millisecond
+// estimateInterval is how often a standalone member consults its estimator.
+const estimateInterval = 10 * time.Millisecond
 
-// count feeds the law of a member that is alone.
-func (m *Member) count(now time.Duration) {
-	m.looked = now - quota.LongAgo
-	sent, refused := m.sums.Used-m.lawSums.Used, m.sums.Refused-m.lawSums.Refused
-	m.lawSums = m.sums
-	if m.law.Count(now, sent, refused, m.unit()) && m.law.Judge(now, m.unit()) {
+// feedEstimator passes new usage and rejections to the estimator of a standalone member.
+func (m *Member) feedEstimator(now time.Duration) {
+	m.estimatedAt = now - quota.LongAgo
+	sent, refused := m.sums.Used-m.estimatorSums.Used, m.sums.Refused-m.estimatorSums.Refused
+	m.estimatorSums = m.sums
+	if m.estimator.Count(now, sent, refused, m.typicalCost()) && m.estimator.EndEpoch(now, m.typicalCost()) {
 		m.bucket.tokens = min(m.bucket.tokens, 0)
 	}
 }
 
-// own is what this member may send a second if it hears nobody: its part of the limit.
-func (m *Member) own() float64 {
+// equalShare returns this member's rate if it reaches no aggregators: an equal share of the limit.
+func (m *Member) equalShare() float64 {
 	if m.rate == 0 {
 		return quota.Unlimited
 	}
 	return m.rate / float64(m.live+m.missing)
 }
 
-// most is how much this member may send at once after a rest: its part of the vendor's burst.
-func (m *Member) most() float64 {
+// bucketSize returns how much this member may send at once after an idle period: its share of the
+// provider's burst.
+func (m *Member) bucketSize() float64 {
 	if m.live+m.missing == 1 {
-		return max(m.law.AtOnce(m.burst), m.unit())
+		return max(m.estimator.Burst(m.burst), m.typicalCost())
 	}
-	return max(min(m.burst, max(m.rate, 1))/float64(m.live+m.missing), m.unit()) // the stewards give out the rest
+	// The aggregators allocate the rest.
+	return max(min(m.burst, max(m.rate, 1))/float64(m.live+m.missing), m.typicalCost())
 }
 
-// Tick is to be called once a tick. It returns false if there is nothing to report.
+// Tick must be called once per tick. It returns false if there is nothing to report.
 func (m *Member) Tick(now time.Duration) (quota.Report, bool) {
 	want := m.want(now)
 	switch {
-	case now-m.calledAt >= rests && m.line.len() == 0 && m.under == 0: // it says that it rests, and says it again
+	case now-m.calledAt >= idleAfter && m.queue.len() == 0 && m.inFlight == 0:
+		// An idle member reports that twice, in case a report is lost.
 		if m.last.Next > 0 {
-			m.goodbyes = 2
+			m.idleReportsLeft = 2
 		}
-		if m.goodbyes--; m.goodbyes < 0 && m.sums.Used <= m.last.Used { // a call may cost more than expected, and be answered only now
+		// A late response may show that a call cost more than expected.
+		if m.idleReportsLeft--; m.idleReportsLeft < 0 && m.sums.Used <= m.last.Used {
 			return quota.Report{}, false
 		}
-	case m.line.len() == 0 && !m.pause.opens && want <= 2*m.last.Want && now-m.lastAt < time.Duration(m.last.Next)*quota.Tick-10*time.Millisecond:
+	case m.queue.len() == 0 && !m.pause.reopened && want <= 2*m.last.Want && now-m.lastAt < time.Duration(m.last.Next)*quota.Tick-10*time.Millisecond:
 		return quota.Report{}, false
 	}
 	return m.report(now, false), true
 }
 
-// Asks reports whether a call waits for an answer of the stewards. If so, send them what Urgent returns, and do not wait for
-// the next tick.
-func (m *Member) Asks() bool { return m.asking }
+// NeedsUrgentReport reports whether a call is waiting for an allocation. If so, send the result of
+// Urgent to the aggregators without waiting for the next tick.
+func (m *Member) Asks() bool { return m.urgent }
 
-// Urgent returns a report that the stewards answer at once.
+// Urgent returns a report to which the aggregators respond at once.
 func (m *Member) Urgent(now time.Duration) quota.Report { return m.report(now, true) }
 
 func (m *Member) report(now time.Duration, urgent bool) quota.Report {
-	rate, burst := m.known()
+	rate, burst := m.knownLimit()
 	r := quota.Report{
 		Want: m.want(now), Next: 1, Urgent: urgent,
-		Limit: rate, Burst: burst, Windows: windows(m.limit), Held: m.limit.Held(), Safe: m.safe,
+		Limit: rate, Burst: burst, Windows: usesWindows(m.limit), Held: m.limit.Held(), Safe: m.safe,
 		Used: max(m.sums.Used, 0), Refused: m.sums.Refused, Lately: m.sums.Used - m.last.Used,
-		Pause: m.pause.reported(now), Unit: m.unit(), Opens: m.pause.opens,
+		Pause: m.pause.reported(now), Unit: m.typicalCost(), Opens: m.pause.reopened,
 	}
-	switch level, led := m.level(now); {
+	switch level, allocated := m.level(now); {
 	case r.Held:
-		r.Used = m.under
-	case now-m.calledAt >= rests && m.line.len() == 0:
+		r.Used = m.inFlight
+	case now-m.calledAt >= idleAfter && m.queue.len() == 0:
 		r.Next, r.Want = 0, 0
-	case led && m.line.len() == 0 && r.Want*quota.Calm < min(level, m.own()) && m.burst >= m.rate:
-		r.Next = quota.Calm
+	case allocated && m.queue.len() == 0 && r.Want*quota.LowDemandTicks < min(level, m.equalShare()) && m.burst >= m.rate:
+		r.Next = quota.LowDemandTicks
 	}
-	m.last, m.lastAt, m.asking, m.pause.opens = r, now, false, false
+	m.last, m.lastAt, m.urgent, m.pause.reopened = r, now, false, false
 	if urgent {
 		m.askedAt = now
 	}
 	return r
 }
 
-// windows reports whether the vendor counts in windows, as far as the limit tells. Refusals tell of shorter ones than ten seconds soon enough.
-func windows(l limits.Limit) bool {
+// usesWindows reports whether the limit suggests that the provider counts in windows. Windows
+// shorter than ten seconds are ignored, because rejections reveal them soon enough.
+func usesWindows(l limits.Limit) bool {
 	return l.Per >= 10*time.Second && (l.Burst == 0 || l.Burst >= l.Count)
 }
 
-// burst returns how much the vendor allows at once.
+// burst returns how much the provider allows at once.
 func burst(l limits.Limit) float64 {
 	switch {
 	case !l.Known():
@@ -303,7 +315,7 @@ func burst(l limits.Limit) float64 {
 	case l.Burst > 0:
 		return l.Burst
 	}
-	if l.Per >= 10*time.Second { // most vendors count in windows, and refusals tell of the others
+	if l.Per >= 10*time.Second { // most providers count in windows, and rejections reveal the others
 		return l.Count
 	}
 	return min(max(limits.Rate(l), 1), max(l.Count, 1))

@@ -12,8 +12,8 @@ import (
 
 const forever = time.Hour
 
-// TestAlone: without others the whole limit is this member's, as with a plain token bucket.
-func TestAlone(t *testing.T) {
+// TestStandalone checks that a standalone member has the whole limit, like a plain token bucket.
+func TestStandalone(t *testing.T) {
 	m := client.NewMember(0, client.Config{Limit: limits.Limit{Count: 10, Per: time.Second}})
 	for i := range 10 {
 		if _, ok := m.Take(0, 1, 0); !ok {
@@ -40,8 +40,9 @@ func TestAlone(t *testing.T) {
 
 var tenASecond = client.Config{Limit: limits.Limit{Count: 10, Per: time.Second}}
 
-// TestAloneHeedsRefusals: what a member has saved up is worth nothing once the vendor refuses its calls.
-func TestAloneHeedsRefusals(t *testing.T) {
+// TestStandaloneHonorsRejections checks that a member loses its saved tokens once the provider
+// rejects its calls.
+func TestStandaloneHonorsRejections(t *testing.T) {
 	m := client.NewMember(0, tenASecond)
 	m.Take(0, 1, 0)
 	m.Heard(0, 1, limits.Status{Refused: true, RetryAfter: 7 * time.Second})
@@ -63,7 +64,7 @@ func TestAloneHeedsRefusals(t *testing.T) {
 	t.Error("it did not go after the pause")
 }
 
-// TestRefusedLeavesNoDebt: the vendor does not count what it has refused.
+// TestRefusedLeavesNoDebt checks that rejected calls do not count against the quota.
 func TestRefusedLeavesNoDebt(t *testing.T) {
 	m := client.NewMember(0, client.Config{Limit: limits.Limit{Count: 600, Per: time.Minute, Burst: 20}})
 	for range 6 {
@@ -77,9 +78,10 @@ func TestRefusedLeavesNoDebt(t *testing.T) {
 	}
 }
 
-// TestWaitsThatAreMeant: a vendor may refuse calls until its day or month is over. A wait that is longer than the limit's time may be a
-// mistake, or stand for "never", and stops calls for some minutes only.
-func TestWaitsThatAreMeant(t *testing.T) {
+// TestPlausibleRetryAfter checks that a provider may block calls until the end of its day or month.
+// A wait that exceeds the limit's period may be a mistake or mean "never", and blocks calls for
+// only a few minutes.
+func TestPlausibleRetryAfter(t *testing.T) {
 	const start, day = time.Hour, 24 * time.Hour
 	for _, tc := range []struct{ per, says, want time.Duration }{
 		{time.Hour, time.Hour, time.Hour}, {day, 9 * time.Hour, 9 * time.Hour}, {30 * day, 31 * day, 31 * day},
@@ -97,8 +99,9 @@ func TestWaitsThatAreMeant(t *testing.T) {
 	}
 }
 
-// TestHeardNoNumber: what is no number must not stay in the books, since then there would be no limit any more.
-func TestHeardNoNumber(t *testing.T) {
+// TestNaNIsIgnored checks that NaN does not enter the member's state, where it would disable the
+// limit.
+func TestNaNIsIgnored(t *testing.T) {
 	for _, s := range []limits.Status{{Left: math.NaN(), Limit: 10}, {Left: 5, Limit: math.NaN()}} {
 		s.HasLeft = true
 		m := client.NewMember(0, tenASecond)
@@ -110,7 +113,8 @@ func TestHeardNoNumber(t *testing.T) {
 	}
 }
 
-// TestReportsWhatIsUsed: in the shadow mode a call can end, and have cost less than expected, before its turn has come.
+// TestReportsWhatIsUsed covers shadow mode, in which a call can end and cost less than expected
+// before it is admitted.
 func TestReportsWhatIsUsed(t *testing.T) {
 	m := client.NewMember(0, tenASecond)
 	m.Take(0, 100, forever)
@@ -121,8 +125,9 @@ func TestReportsWhatIsUsed(t *testing.T) {
 	}
 }
 
-// TestAloneLearns: until the vendor says what the limit is, every call may go. Then what it says is left may go at once.
-func TestAloneLearns(t *testing.T) {
+// TestStandaloneLearns checks that every call is admitted until the provider reports the limit. The
+// reported remainder may then be sent at once.
+func TestStandaloneLearns(t *testing.T) {
 	m := client.NewMember(0, client.Config{})
 	for range 1000 {
 		if _, ok := m.Take(0, 1, 0); !ok {
@@ -146,7 +151,7 @@ func TestAloneLearns(t *testing.T) {
 	}
 }
 
-// TestLearnsWindow: near its end a window looks like a shorter one.
+// TestLearnsWindow covers a window near its end, which seems shorter than it is.
 func TestLearnsWindow(t *testing.T) {
 	m := client.NewMember(0, client.Config{})
 	for _, tc := range []struct {
@@ -160,7 +165,8 @@ func TestLearnsWindow(t *testing.T) {
 	}
 }
 
-// TestLearnsLongWindow: the longest time until a window ends says how long they are.
+// TestLearnsLongWindow checks that the window length is derived from the longest reported reset
+// time.
 func TestLearnsLongWindow(t *testing.T) {
 	m := client.NewMember(0, client.Config{})
 	for _, tc := range []struct {
@@ -175,7 +181,7 @@ func TestLearnsLongWindow(t *testing.T) {
 	}
 }
 
-// TestLearnsBucket: servers round what they say about a bucket.
+// TestLearnsBucket covers servers that round the values of their token bucket.
 func TestLearnsBucket(t *testing.T) {
 	for _, s := range []limits.Status{
 		{Limit: 5000, Left: 4999, Reset: 12 * time.Millisecond},
@@ -192,8 +198,8 @@ func TestLearnsBucket(t *testing.T) {
 	}
 }
 
-// TestPauses: if a vendor refuses everything and does not say for how long, calls try soon, then later, and then after a quiet minute. What
-// was before makes no difference.
+// TestPauses checks the probes of a provider that rejects all calls without a Retry-After: they
+// come soon, then later, and then after a minute without calls. Earlier events make no difference.
 func TestPauses(t *testing.T) {
 	m := client.NewMember(0, client.Config{Limit: limits.Limit{Count: 6000, Per: time.Minute}})
 	for _, begin := range []time.Duration{time.Hour, 2 * time.Hour} {
@@ -216,8 +222,9 @@ func TestPauses(t *testing.T) {
 	}
 }
 
-// TestRefusalsLeaveWhatIsLeft: headers are not old because what is left stays the same while calls are refused.
-func TestRefusalsLeaveWhatIsLeft(t *testing.T) {
+// TestRejectionsDoNotMakeHeadersStale checks that headers are not considered stale because the
+// remainder stays the same while calls are rejected.
+func TestRejectionsDoNotMakeHeadersStale(t *testing.T) {
 	m := client.NewMember(0, client.Config{})
 	s := limits.Status{HasLeft: true, Limit: 600, Per: time.Minute}
 	m.Heard(0, 1, s)

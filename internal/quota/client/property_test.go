@@ -13,8 +13,9 @@ import (
 
 var stewards = []string{"x", "y", "z"}
 
-// TestNoSteward decides alone: the rate is between what the two others say.
-func TestNoStewardDecidesAlone(t *testing.T) {
+// TestNoAggregatorDecidesAlone checks that the rate lies between the levels of the other two
+// aggregators.
+func TestNoAggregatorDecidesAlone(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := NewMember(0, Config{Limit: limits.Limit{Count: 100, Per: time.Second}})
 		m.Meet(0, 10, 0, stewards)
@@ -30,8 +31,9 @@ func TestNoStewardDecidesAlone(t *testing.T) {
 	})
 }
 
-// TestOwnPart: a member that hears fewer than two stewards keeps to its part, and both sides of a split to the limit.
-func TestOwnPart(t *testing.T) {
+// TestEqualShare checks that a member that reaches fewer than two aggregators uses its equal share,
+// so that both sides of a partition stay within the limit.
+func TestEqualShare(t *testing.T) {
 	m := NewMember(0, Config{Limit: limits.Limit{Count: 100, Per: time.Second}})
 	m.Meet(0, 4, 6, stewards)
 	m.Told(0, "x", quota.Answer{Level: 80})
@@ -47,7 +49,8 @@ func TestOwnPart(t *testing.T) {
 	}
 }
 
-// TestSafe: a member in the safe mode sends no more than two stewards have counted for it, or its part.
+// TestSafe checks that a member in safe mode sends no more than two aggregators have acknowledged,
+// or its equal share.
 func TestSafe(t *testing.T) {
 	m := NewMember(0, Config{Limit: limits.Limit{Count: 100, Per: time.Second}, Safe: true})
 	m.Meet(0, 10, 0, stewards)
@@ -67,8 +70,9 @@ func TestSafe(t *testing.T) {
 	}
 }
 
-// TestBooks: whatever callers do, a member sends no more than its rate and its bucket allow, and in the order of the calls.
-func TestBooks(t *testing.T) {
+// TestAccounting checks that a member never sends more than its rate and its bucket allow, and
+// admits calls in order.
+func TestAccounting(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const rate, burst = 10, 20
 		m := NewMember(0, Config{Limit: limits.Limit{Count: rate, Per: time.Second, Burst: burst}})
@@ -115,7 +119,7 @@ func TestBooks(t *testing.T) {
 	})
 }
 
-// TestSettle: what a call has cost in the end counts.
+// TestSettle checks that a call's actual cost replaces its expected cost.
 func TestSettle(t *testing.T) {
 	m := NewMember(0, Config{Limit: limits.Limit{Count: 100, Per: time.Second, Burst: 100}})
 	m.Take(0, 100, 0)
@@ -129,8 +133,9 @@ func TestSettle(t *testing.T) {
 	}
 }
 
-// TestHeedsItsOwnPause: a member whose call the vendor has refused sends none until the vendor wants some, whatever the stewards say.
-func TestHeedsItsOwnPause(t *testing.T) {
+// TestHonorsItsOwnPause checks that a member whose call the provider has rejected sends nothing
+// during the pause, whatever the aggregators allocate.
+func TestHonorsItsOwnPause(t *testing.T) {
 	m := NewMember(0, Config{Limit: limits.Limit{Count: 10, Per: time.Second}})
 	m.Meet(0, 3, 0, stewards)
 	sent := map[bool]int{}
@@ -158,8 +163,9 @@ func TestHeedsItsOwnPause(t *testing.T) {
 	}
 }
 
-// TestPlacesAlone: a member that is alone keeps exactly to a limit on calls at the same time.
-func TestPlacesAlone(t *testing.T) {
+// TestStandaloneConcurrencyLimit checks that a standalone member enforces a concurrency limit
+// exactly.
+func TestStandaloneConcurrencyLimit(t *testing.T) {
 	m := NewMember(0, Config{Limit: limits.Limit{Count: 2}})
 	m.Take(0, 1, 0)
 	m.Take(0, 1, 0)
@@ -176,8 +182,9 @@ func TestPlacesAlone(t *testing.T) {
 	}
 }
 
-// TestMorePlacesThanThereAre: a call that needs more places than the limit has goes when all are free, so that it does not block the line.
-func TestMorePlacesThanThereAre(t *testing.T) {
+// TestCostAboveConcurrencyLimit checks that a call that needs more slots than exist is admitted
+// when all are free, so that it does not block the queue.
+func TestCostAboveConcurrencyLimit(t *testing.T) {
 	for live := 1; live < 3; live++ {
 		m, s := NewMember(0, Config{Limit: limits.Limit{Count: 10}}), quota.NewSteward(-time.Hour)
 		m.Meet(0, live, 0, stewards)
@@ -210,8 +217,8 @@ func TestMorePlacesThanThereAre(t *testing.T) {
 	}
 }
 
-// TestRests: a member that has not called for a while says so twice, and then is silent.
-func TestRests(t *testing.T) {
+// TestIdleMember checks that an idle member reports that twice, and then stops reporting.
+func TestIdleMember(t *testing.T) {
 	m := NewMember(0, Config{Limit: limits.Limit{Count: 100, Per: time.Second}})
 	m.Meet(0, 10, 0, stewards)
 	m.Take(0, 1, 0)

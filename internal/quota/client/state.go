@@ -8,30 +8,30 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
-// Explain returns what the member knows.
+// Explain returns the member's view of the quota.
 func (m *Member) Explain(now time.Duration) limits.State {
 	s := limits.State{
 		Limit: m.limit, Learned: m.learns && m.limit.Known(), Rate: m.rate, Live: m.live, Missing: m.missing,
-		Wanted: m.want(now), Waiting: m.line.cost, Sums: m.sums,
+		Wanted: m.want(now), Waiting: m.queue.cost, Sums: m.sums,
 	}
 	if !s.Limit.Held() {
-		s.Wanted = m.uses.rate(now) + m.line.cost
-		if now-m.calledAt >= rests && m.line.len() == 0 {
+		s.Wanted = m.slowDemand.rate(now) + m.queue.cost
+		if now-m.calledAt >= idleAfter && m.queue.len() == 0 {
 			s.Wanted = 0
 		}
 	}
-	var led bool
-	if s.Level, led = m.allowed(now); led {
+	var allocated bool
+	if s.Level, allocated = m.allowed(now); allocated {
 		s.By = limits.ByStewards
 	} else if m.live+m.missing > 1 {
 		s.By = limits.ByPart
 	}
 	s.Paused = max(m.pause.until-now, 0)
 	s.FleetWanted = s.Wanted
-	if led {
+	if allocated {
 		var limit, others, wanted quorum.Largest[float64]
-		for i := range m.heard {
-			if h := &m.heard[i]; now-h.at < quota.Lease {
+		for i := range m.allocations {
+			if h := &m.allocations[i]; now-h.at < quota.Lease {
 				limit.Add(h.Limit)
 				others.Add(h.Others)
 				wanted.Add(h.Wanted)
@@ -41,10 +41,10 @@ func (m *Member) Explain(now time.Duration) limits.State {
 		if s.Rate == 0 {
 			s.Rate = limit.Second
 		}
-	} else if m.alone() && m.rate > 0 {
-		s.Others = max(m.rate-m.law.Rate(1), 0)
-	} else if m.alone() && m.law.Rate(1) < quota.Unlimited {
-		s.Rate = m.law.Rate(1)
+	} else if m.standalone() && m.rate > 0 {
+		s.Others = max(m.rate-m.estimator.Rate(1), 0)
+	} else if m.standalone() && m.estimator.Rate(1) < quota.Unlimited {
+		s.Rate = m.estimator.Rate(1)
 	}
 	return s
 }

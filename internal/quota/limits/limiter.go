@@ -1,5 +1,6 @@
-// Package limits has what others than package quota need to know of quotas: what a vendor allows, what a process knows of it, and how a call
-// takes from it. How members share it stays behind an interface. So programs without a quota link none of that.
+// Package limits defines the types through which other packages use and report on rate limiters:
+// the limit, its state, errors, hooks, and the interface by which a call acquires quota. The
+// implementation stays behind interfaces, so programs without a quota do not link it.
 package limits
 
 import (
@@ -13,85 +14,91 @@ type Limiter struct {
 	begin Beginner
 }
 
-// Beginner lets a call go that takes from several Limiters, for Begin or for Try.
+// Beginner acquires several Limiters for one call. It implements Begin and Try.
 type Beginner func(ctx context.Context, all []*Limiter, try bool) (c Ticket, wait time.Duration, err error)
 
 // limiter has the methods of a Limiter.
 type limiter interface {
 	// Name returns the quota's name.
 	Name() string
-	// SetLimit replaces the limit. The zero Limit is learned from the vendor. In a cluster, set it in all replicas.
+	// SetLimit replaces the limit. The zero Limit is learned from the provider. In a cluster, set
+	// it in all replicas.
 	SetLimit(limit Limit) error
-	// Explain returns what this process knows of the quota, and who decides how much it may use.
+	// Explain returns this process's view of the quota, including who decides its share.
 	Explain() State
-	// Close says that this process does not use the quota any more, so that a cluster can forget it. It changes nothing for later calls.
+	// Close tells the cluster that this process no longer uses the quota. It does not affect later
+	// calls.
 	Close()
 
-	// Allow reports whether a call may go now. It never waits.
+	// Allow reports whether a call is admitted now. It never waits.
 	Allow() bool
 	// AllowN is Allow for a call that costs n.
 	AllowN(n int) bool
-	// Wait waits until a call may go. Calls go in the order in which they came. If ctx ends before it is the call's turn, or would end by
-	// its deadline, Wait returns an *Error, and nothing is used.
+	// Wait waits until a call is admitted. Calls are admitted in the order of their arrival. If ctx
+	// ends first, or its deadline is too close, Wait returns an *Error and uses no quota.
 	Wait(ctx context.Context) error
-	// WaitN is Wait for a call that costs n. If that is more than the vendor allows at once, the call waits until everything is there, and
-	// those behind it wait until its debt is paid. If it is more than the whole limit, the vendor would never accept the call, and WaitN
-	// returns an *Error at once.
+	// WaitN is Wait for a call that costs n. If n exceeds the burst, the call waits for a full
+	// bucket, and later calls wait until its debt is repaid. If n exceeds the whole limit, the
+	// provider would never accept the call, and WaitN returns an *Error at once.
 	WaitN(ctx context.Context, n int) error
-	// Reserve takes a place in line for a call.
+	// Reserve reserves a position in the wait queue for a call.
 	Reserve() *Reservation
 	// ReserveN is Reserve for a call that costs n.
 	ReserveN(n int) *Reservation
-	// Release says that a call has ended which Allow or Wait let go. A limit on calls at the same time needs that; with any other limit it
-	// does nothing.
+	// Release reports the end of a call that Allow or Wait has admitted. Only a concurrency limit
+	// needs it; otherwise it does nothing.
 	Release()
 	// ReleaseN is Release for a call that costs n.
 	ReleaseN(n int)
 
-	// Expect returns a context whose calls cost n, where a failover.Group or a quotahttp.Transport takes from the quota. Without it each
-	// attempt costs 1.
+	// Expect returns a context whose calls cost n when a failover.Group or a quotahttp.Transport
+	// acquires the quota. Otherwise each attempt costs 1.
 	Expect(ctx context.Context, n int) (context.Context, *Expected)
-	// Heard takes in what the vendor says about the quota. A failover.Group and a quotahttp.Transport do that with each response, so only
-	// other callers need it.
+	// Heard records the provider's rate limit status. A failover.Group and a quotahttp.Transport do
+	// that for each response, so only other callers need it.
 	Heard(s Status)
 }
 
 // New returns a Limiter with these methods.
 func New(l limiter, begin Beginner) *Limiter { return &Limiter{l, begin} }
 
-// Behind returns what New was given.
-func Behind(l *Limiter) any { return l.limiter }
+// Impl returns the implementation that was passed to New.
+func Impl(l *Limiter) any { return l.limiter }
 
 // Reservation is a quota.Reservation.
 type Reservation struct{ reservation }
 
 type reservation interface {
-	// OK reports whether the call may go, now or later. It may not if it would have to wait for longer than Config.MaxWait.
+	// OK reports whether the call will be admitted, now or later. It is false if the wait would
+	// exceed Config.MaxWait.
 	OK() bool
-	// Delay returns how long it will take until the call may go, if nothing changes. In a cluster the time may become shorter or longer, so
-	// Wait is more exact.
+	// Delay returns how long the call must wait if nothing changes. In a cluster the wait may
+	// become shorter or longer, so Wait is more exact.
 	Delay() time.Duration
-	// Wait waits until the call may go. If ctx ends before that, Wait cancels the reservation and returns an *Error.
+	// Wait waits until the call is admitted. If ctx ends first, Wait cancels the reservation and
+	// returns an *Error.
 	Wait(ctx context.Context) error
-	// Cancel gives back what was reserved. Use it if the call is not made.
+	// Cancel returns the reserved quota. Use it if the call is not made.
 	Cancel()
-	// Settle says that the call has cost n. What it was expected to cost is corrected.
+	// Settle replaces the expected cost of the call with its actual cost n.
 	Settle(n int)
-	// Release says that the call has ended. A limit on calls at the same time needs that; with any other limit it does nothing.
+	// Release reports the end of the call. Only a concurrency limit needs it; otherwise it does
+	// nothing.
 	Release()
 }
 
-// Reserved returns a Reservation with these methods.
-func Reserved(r reservation) *Reservation { return &Reservation{r} }
+// NewReservation returns a Reservation with these methods.
+func NewReservation(r reservation) *Reservation { return &Reservation{r} }
 
 // Expected is a quota.Expected.
 type Expected struct{ expected }
 
 type expected interface {
-	// Settle says what the call has cost. If it took several attempts, that is the last one. For a call that was not sent, or that the
-	// vendor has refused, it does nothing: what that was expected to cost is not held against the quota anyway.
+	// Settle sets the actual cost of the call, or of its last attempt if there were several. It
+	// does nothing for a call that was not sent or that the provider rejected, because such a call
+	// does not count against the quota.
 	Settle(n int)
 }
 
-// Expects returns an Expected with these methods.
-func Expects(e expected) *Expected { return &Expected{e} }
+// NewExpected returns an Expected with these methods.
+func NewExpected(e expected) *Expected { return &Expected{e} }

@@ -2,22 +2,22 @@ package limits
 
 import "time"
 
-// Sums says what has become of a member's calls since the process began, in units of the quota.
+// Sums has the totals of a process's calls since it started, in units of the quota.
 type Sums struct {
 	Used    float64 // sent
-	Refused float64 // of these, what the vendor has refused
-	Waited  float64 // what had to wait in line
-	Denied  float64 // not sent, since its turn would have come too late
+	Refused float64 // the part of Used that the provider rejected
+	Waited  float64 // had to wait in the queue
+	Denied  float64 // not sent, because the wait would have been too long
 }
 
-// By says who decides how much a member may send.
+// By identifies who decides how much a member may send.
 type By uint8
 
 // The values of By.
 const (
-	ByItself   By = iota // it is alone, and has the whole limit
-	ByStewards           // two stewards agree that it may send so much
-	ByPart               // it hears no stewards, and keeps to its part of the limit
+	ByItself   By = iota // the member is standalone, and has the whole limit
+	ByStewards           // two aggregators agree on its level
+	ByPart               // it reaches no aggregators, and uses an equal share of the limit
 )
 
 func (b By) String() string {
@@ -32,45 +32,46 @@ func (b By) String() string {
 	return "unknown"
 }
 
-// Quota is this process's part in a quota, which a cluster holds for all Limiters of the same name.
+// Quota is this process's state for a quota, which a cluster holds for all Limiters of the same
+// name.
 type Quota interface {
 	Name() string
 	Explain(now time.Duration) State
 }
 
-// State is what a member knows about its quota.
+// State is a member's view of its quota.
 type State struct {
 	Name    string  // of the quota
-	Limit   Limit   // the zero Limit: not known yet
-	Learned bool    // from the vendor
-	Rate    float64 // that the limit allows a second; 0: not known yet
+	Limit   Limit   // zero if not known yet
+	Learned bool    // the limit was learned from the provider
+	Rate    float64 // the limit in units per second; 0 if not known yet
 	By      By
 	Live    int // members, this one included
-	Missing int // members that crashed or were cut off lately
+	Missing int // members that have recently crashed or become unreachable
 
-	Level   float64       // how much this member may send a second; for calls at the same time: how many it may have
-	Wanted  float64       // how much it would send
-	Waiting float64       // what waits in line
-	Paused  time.Duration // for how long the vendor still wants no calls
+	Level   float64       // this member's allowed rate per second, or its concurrency slots
+	Wanted  float64       // its demand, in the same unit
+	Waiting float64       // the total cost of the queued calls
+	Paused  time.Duration // the remaining time for which the provider accepts no calls
 	Sums    Sums
 
-	Others      float64 // a second, that others than the members seem to use
-	FleetWanted float64 // a second, that all members would send
+	Others      float64 // estimated usage per second by clients outside the cluster
+	FleetWanted float64 // the demand per second of all members
 }
 
-// Needed is how large the limit would have to be for all to send what they want, a second.
+// Needed returns the limit per second that would cover all demand.
 func (s *State) Needed() float64 { return s.FleetWanted + s.Others }
 
-// Status is what a vendor says about a quota with an answer.
+// Status is the rate limit information in a provider's response.
 type Status struct {
-	Refused    bool          // the call was refused, since too much has been used
-	RetryAfter time.Duration // for how long the vendor wants no calls
-	Took       time.Duration // how long the answer took; 0: not known
+	Refused    bool          // the call was rejected because the quota is exhausted
+	RetryAfter time.Duration // how long the provider asks clients to wait
+	Took       time.Duration // the latency of the response; 0 if unknown
 
-	HasLeft bool          // the vendor has said what is left; so much of Limit:
-	Left    float64       //
-	Limit   float64       // in a window, or that its bucket holds; 0: it did not say
-	Reset   time.Duration // until all of Limit is there again; 0: it did not say
-	Fills   bool          // until then it grows all the time, as a bucket fills; false: it may as well be a window
-	Per     time.Duration // length of the window; 0: it did not say
+	HasLeft bool          // Left is set
+	Left    float64       // the remaining part of Limit
+	Limit   float64       // the size of the window or token bucket; 0 if unknown
+	Reset   time.Duration // the time until all of Limit is available again; 0 if unknown
+	Fills   bool          // the quota refills continuously; if false, it may be a window
+	Per     time.Duration // the length of the window; 0 if unknown
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
-// String tells all of it in a few sentences.
+// String describes the whole state in one line.
 func (s State) String() string {
 	var b strings.Builder
 	if s.Name != "" {
@@ -17,39 +17,39 @@ func (s State) String() string {
 	}
 	b.WriteString(s.Share())
 	if s.Others > 0 {
-		fmt.Fprintf(&b, "; strangers on the account use %s", amount(s.Others))
+		fmt.Fprintf(&b, "; other clients of the account use %s", formatRate(s.Others))
 	}
 	if s.Paused > 0 {
-		fmt.Fprintf(&b, "; the vendor wants no calls for %s", clock.Span(s.Paused))
+		fmt.Fprintf(&b, "; the provider accepts no calls for %s", clock.Span(s.Paused))
 	}
 	if s.Needed() > s.Rate && s.Rate > 0 {
-		fmt.Fprintf(&b, "; all together want %s", amount(s.Needed()))
+		fmt.Fprintf(&b, "; total demand is %s", formatRate(s.Needed()))
 	}
-	fmt.Fprintf(&b, "; used so far %s, refused by the vendor %s, waited %s, not sent %s",
-		figure(s.Sums.Used), figure(s.Sums.Refused), figure(s.Sums.Waited), figure(s.Sums.Denied))
+	fmt.Fprintf(&b, "; used so far %s, rejected by the provider %s, waited %s, not sent %s",
+		formatNumber(s.Sums.Used), formatNumber(s.Sums.Refused), formatNumber(s.Sums.Waited), formatNumber(s.Sums.Denied))
 	return b.String()
 }
 
-// Share says how much of the limit this process uses, and who decides that.
+// Share describes how much of the limit this process uses, and who decides that.
 func (s State) Share() string {
 	switch {
 	case s.Rate == 0:
 		return "the limit is not known yet; this process uses " + s.unit(s.Wanted)
 	case s.Level >= s.Wanted:
 		if s.Wanted == 0 {
-			return fmt.Sprintf("of %s this process uses nothing at the moment%s", s.limit(), s.decided())
+			return fmt.Sprintf("the limit is %s; this process uses nothing at the moment%s", s.limit(), s.decided())
 		}
-		return fmt.Sprintf("of %s this process uses %s, which is all it wants%s", s.limit(), s.unit(s.Wanted), s.decided())
+		return fmt.Sprintf("the limit is %s; this process uses %s, which covers its demand%s", s.limit(), s.unit(s.Wanted), s.decided())
 	}
 	return fmt.Sprintf("%s, and wants %s", s.Part(), s.unit(s.Wanted))
 }
 
-// Part says how much of the limit this process may use, and who decides that.
+// Part describes how much of the limit this process may use, and who decides that.
 func (s State) Part() string {
 	if s.Rate == 0 {
 		return "the limit is not known yet"
 	}
-	return fmt.Sprintf("of %s this process may use %s%s", s.limit(), s.unit(min(s.Level, 3*s.Rate)), s.decided())
+	return fmt.Sprintf("the limit is %s; this process may use %s%s", s.limit(), s.unit(min(s.Level, 3*s.Rate)), s.decided())
 }
 
 func (s State) decided() string {
@@ -57,20 +57,20 @@ func (s State) decided() string {
 	case s.Live+s.Missing <= 1:
 		return ""
 	case s.By == ByStewards:
-		return fmt.Sprintf(" (decided by the stewards of %d members)", s.Live)
+		return fmt.Sprintf(" (allocated by the aggregators of %d members)", s.Live)
 	}
-	return fmt.Sprintf(" (its part among %d members, since it hears no stewards)", s.Live+s.Missing)
+	return fmt.Sprintf(" (an equal share among %d members, because no aggregators respond)", s.Live+s.Missing)
 }
 
-// limit writes the limit as the vendor does.
+// limit formats the limit with the provider's own period.
 func (s State) limit() string {
 	if s.Limit.Per > 0 && s.Rate > .9*Rate(s.Limit) && s.Rate < 1.1*Rate(s.Limit) {
 		for _, p := range periods {
 			if s.Limit.Per == p.is {
-				return figure(s.Limit.Count) + " " + p.name
+				return formatNumber(s.Limit.Count) + " " + p.name
 			}
 		}
-		return fmt.Sprintf("%s in %v", figure(s.Limit.Count), s.Limit.Per)
+		return fmt.Sprintf("%s in %v", formatNumber(s.Limit.Count), s.Limit.Per)
 	}
 	return s.unit(s.Rate)
 }
@@ -78,28 +78,28 @@ func (s State) limit() string {
 var periods = [...]struct {
 	name string
 	is   time.Duration
-}{{"a second", time.Second}, {"a minute", time.Minute}, {"an hour", time.Hour}, {"a day", 24 * time.Hour}}
+}{{"per second", time.Second}, {"per minute", time.Minute}, {"per hour", time.Hour}, {"per day", 24 * time.Hour}}
 
 func (s State) unit(n float64) string {
 	if s.Limit.Held() {
-		return figure(n) + " at the same time"
+		return formatNumber(n) + " concurrent calls"
 	}
-	return amount(n)
+	return formatRate(n)
 }
 
-// amount writes a rate by the second, minute or hour, so that it is not a small fraction.
-func amount(rate float64) string {
+// formatRate formats a rate per second, minute or hour, so that it is not a small fraction.
+func formatRate(rate float64) string {
 	switch {
 	case rate == 0 || rate >= 1:
-		return figure(rate) + " a second"
+		return formatNumber(rate) + " per second"
 	case rate*60 >= 1:
-		return figure(rate*60) + " a minute"
+		return formatNumber(rate*60) + " per minute"
 	}
-	return figure(rate*3600) + " an hour"
+	return formatNumber(rate*3600) + " per hour"
 }
 
-// figure writes a number with three digits or, if it is larger, without a fraction.
-func figure(n float64) string {
+// formatNumber formats a number with three significant digits or, if it is larger, as an integer.
+func formatNumber(n float64) string {
 	if n >= 100 {
 		return strconv.FormatFloat(n, 'f', 0, 64)
 	}

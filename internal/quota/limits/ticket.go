@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Ticket is a *quota.Call, which has got what it needs.
+// Ticket is a *quota.Call: a call that has acquired its quotas.
 type Ticket interface {
 	Context() context.Context
 	Answered(header map[string][]string, refused bool)
@@ -17,15 +17,15 @@ type Ticket interface {
 	End()
 }
 
-// Begin waits until a call may go that needs all of the quotas, of which some may be nil, and returns the context for it. A call that needs
-// none is nil.
+// Begin waits until all of the quotas admit a call, and returns the context for it. Nil quotas are
+// ignored. The Ticket is nil if there are no others.
 func Begin(ctx context.Context, all []*Limiter) (context.Context, Ticket, error) {
 	ctx, c, _, err := begin(ctx, all, false)
 	return ctx, c, err
 }
 
-// Try is Begin for a call that goes now, and else looks for room elsewhere. So its error is no refusal, and no hook or counter hears of
-// it. wait says when there will be room then.
+// Try is like Begin for a call that cannot wait and has an alternative. Its error is therefore not
+// a rejection, and reaches no hook or counter. wait is the time until the quota will have capacity.
 func Try(ctx context.Context, all []*Limiter) (_ context.Context, _ Ticket, wait time.Duration, _ error) {
 	return begin(ctx, all, true)
 }
@@ -33,7 +33,8 @@ func Try(ctx context.Context, all []*Limiter) (_ context.Context, _ Ticket, wait
 func begin(ctx context.Context, all []*Limiter, try bool) (context.Context, Ticket, time.Duration, error) {
 	i := slices.IndexFunc(all, func(l *Limiter) bool { return l != nil })
 	if i < 0 {
-		return context.WithValue(ctx, TicketKey{}, nil), nil, 0, nil // the call may be made in one that has a Ticket
+		// Hides the Ticket of an enclosing call.
+		return context.WithValue(ctx, TicketKey{}, nil), nil, 0, nil
 	}
 	c, wait, err := all[i].begin(ctx, all, try)
 	if err != nil {
@@ -42,7 +43,7 @@ func begin(ctx context.Context, all []*Limiter, try bool) (context.Context, Tick
 	return c.Context(), c, 0, nil
 }
 
-// TicketKey is the key by which a Ticket's context has it.
+// TicketKey is the context key of a Ticket.
 type TicketKey struct{}
 
 // TicketOf returns the Ticket that a context belongs to, or nil.
@@ -51,7 +52,8 @@ func TicketOf(ctx context.Context) Ticket {
 	return c
 }
 
-// Keep makes the caller say when the Ticket has ended that a context belongs to. end is nil if no quota needs that.
+// Keep makes the caller responsible for ending the Ticket of a context. end is nil if no quota
+// needs that.
 func Keep(ctx context.Context) (end func()) {
 	if c := TicketOf(ctx); c != nil {
 		return c.Keep()
@@ -59,10 +61,11 @@ func Keep(ctx context.Context) (end func()) {
 	return nil
 }
 
-type hurriedKey struct{}
+type noWaitKey struct{}
 
-// Hurry returns a context whose calls do not wait for their turn. It is for hedges: one that would have to wait makes nothing faster.
-func Hurry(ctx context.Context) context.Context { return context.WithValue(ctx, hurriedKey{}, true) }
+// WithoutWait returns a context whose calls do not wait for quota. It is for hedges, which are
+// useless if they have to wait.
+func Hurry(ctx context.Context) context.Context { return context.WithValue(ctx, noWaitKey{}, true) }
 
-// Hurried reports whether a call does not wait for its turn.
-func Hurried(ctx context.Context) bool { return ctx.Value(hurriedKey{}) != nil }
+// NoWait reports whether the context comes from WithoutWait.
+func NoWait(ctx context.Context) bool { return ctx.Value(noWaitKey{}) != nil }

@@ -1,5 +1,5 @@
-// Package quotaqueue lets the calls of a process wait for their turn in a quota. It is the shell around a client.Member: it has the lock
-// that calls and the cluster's driver share, and wakes calls that may go.
+// Package quotaqueue implements the blocking wait queue of a quota. It wraps a client.Member with
+// the lock that calls share with the cluster's driver, and wakes calls when they are admitted.
 package quotaqueue
 
 import (
@@ -15,82 +15,85 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// Cluster is a upstream.Cluster whose members share what vendors allow them together.
+// Cluster is an upstream.Cluster whose members share quotas.
 type Cluster interface {
 	upstream.Cluster
-	// HoldQuota returns what this process has for a quota: what create makes, or what another user in the process has made
-	// before. It returns nil if the quota cannot take part; callers then have the whole limit. They call done when they do not
-	// use the quota any more; further calls of done do nothing.
+	// HoldQuota returns this process's state for a quota, which create makes unless another user in
+	// the process already holds it. It returns nil if the quota cannot be shared; the caller then
+	// has the whole limit. Call done when the quota is no longer used. Further calls of done do
+	// nothing.
 	HoldQuota(name string, create func() limits.Quota) (q limits.Quota, done func())
 }
 
-// Quota is this process's part in a quota. Its calls share it with the cluster's driver. It is safe for concurrent use.
+// Quota is this process's state for a quota, shared by its calls and the cluster's driver. It is
+// safe for concurrent use.
 type Quota struct {
-	name string
-	asks atomic.Pointer[func()]
-	set  atomic.Pointer[limits.Limit] // by the user
+	name       string
+	onUrgent   atomic.Pointer[func()]
+	configured atomic.Pointer[limits.Limit] // the configured limit
 
 	mu     sync.Mutex
 	member *client.Member
-	line   []place // in the order of their turns
+	queue  []waiter // in the order of their IDs
 	timer  *time.Timer
 	armed  bool
 }
 
-// place is that of a call in line.
-type place struct {
-	turn  client.Turn
-	ready chan struct{} // closed when the call may go
+// waiter is a queued call.
+type waiter struct {
+	id    client.Turn
+	ready chan struct{} // closed when the call is admitted
 }
 
-// New returns the part of a process that is alone, until Meet names others.
+// New returns a Quota that is standalone until SetMembership adds other members.
 func New(now time.Duration, name string, c client.Config) *Quota {
 	q := &Quota{name: name, member: client.NewMember(now, c)}
-	q.set.Store(&c.Limit)
+	q.configured.Store(&c.Limit)
 	return q
 }
 
 // Name returns the quota's name.
 func (q *Quota) Name() string { return q.name }
 
-// Limit returns the limit that the user has set; the zero Limit is one that is learned.
-func (q *Quota) Limit() limits.Limit { return *q.set.Load() }
+// Limit returns the configured limit. The zero Limit means that it is learned.
+func (q *Quota) Limit() limits.Limit { return *q.configured.Load() }
 
-// Held reports whether the limit is one on calls at the same time, so that calls have to be returned when they end.
-func (q *Quota) Held() bool { return q.set.Load().Held() }
+// IsConcurrency reports whether the limit is a concurrency limit, so that calls must be returned
+// when they end.
+func (q *Quota) IsConcurrency() bool { return q.configured.Load().Held() }
 
-// Take asks for a call that is expected to cost so much, for a caller that can wait for so long at most. If ok is false it may not
-// go. Otherwise it may go at once if turn is 0, and else when ready is closed. A caller that does not want to wait any longer
-// calls Return.
-func (q *Quota) Take(now time.Duration, cost float64, patience time.Duration) (turn client.Turn, ready <-chan struct{}, ok bool) {
+// Take requests admission for a call with the given expected cost, whose caller can wait for at
+// most maxWait. If ok is false, the call is rejected. Otherwise it is admitted at once if id is 0,
+// and else when ready is closed. A caller that stops waiting must call Return.
+func (q *Quota) Take(now time.Duration, cost float64, maxWait time.Duration) (id client.Turn, ready <-chan struct{}, ok bool) {
 	q.mu.Lock()
-	turn, ok = q.member.Take(now, cost, patience)
-	if turn != 0 {
+	id, ok = q.member.Take(now, cost, maxWait)
+	if id != 0 {
 		c := make(chan struct{})
-		q.line, ready = append(q.line, place{turn, c}), c
+		q.queue, ready = append(q.queue, waiter{id, c}), c
 		if !q.armed {
 			q.serve(now)
 		}
 	}
 	q.unlock()
-	return turn, ready, ok
+	return id, ready, ok
 }
 
-// Try reports whether a call may go now, and takes what it costs. If it may not, nothing is counted.
+// Try admits a call if that is possible now. Otherwise it returns false, and counts nothing.
 func (q *Quota) Try(now time.Duration, cost float64) bool {
 	q.mu.Lock()
 	defer q.unlock()
 	return q.member.Try(now, cost)
 }
 
-// Return gives back what a call has got: its place in line, or what it was expected to cost. It reports whether the call was still
-// in line.
-func (q *Quota) Return(now time.Duration, turn client.Turn, cost float64) (waited bool) {
+// Return gives back a call's position in the queue or, if it was admitted, its expected cost. It
+// reports whether the call was still queued.
+func (q *Quota) Return(now time.Duration, id client.Turn, cost float64) (waited bool) {
 	q.mu.Lock()
 	defer q.unlock()
-	if turn != 0 && q.member.Leave(turn) {
-		at, _ := slices.BinarySearchFunc(q.line, turn, func(p place, t client.Turn) int { return int(p.turn) - int(t) })
-		q.line = slices.Delete(q.line, at, at+1)
+	if id != 0 && q.member.Leave(id) {
+		at, _ := slices.BinarySearchFunc(q.queue, id, func(p waiter, t client.Turn) int { return int(p.id) - int(t) })
+		q.queue = slices.Delete(q.queue, at, at+1)
 		waited = true
 	} else {
 		q.member.Settle(now, cost, 0)
@@ -99,7 +102,7 @@ func (q *Quota) Return(now time.Duration, turn client.Turn, cost float64) (waite
 	return waited
 }
 
-// Settle corrects what a call has cost.
+// Settle replaces a call's expected cost with its actual cost.
 func (q *Quota) Settle(now time.Duration, expected, actual float64) {
 	q.mu.Lock()
 	defer q.unlock()
@@ -107,9 +110,9 @@ func (q *Quota) Settle(now time.Duration, expected, actual float64) {
 	q.serve(now)
 }
 
-// Heard takes in what the vendor said with the answer to a call that has cost so much. It reports whether the call counts as refused
-// for this quota; then do not settle it.
-func (q *Quota) Heard(now time.Duration, cost float64, s limits.Status) (refused bool) {
+// RecordResponse records the provider's response to a call with the given cost. It reports whether
+// the call counts as rejected for this quota, in which case it must not be settled.
+func (q *Quota) RecordResponse(now time.Duration, cost float64, s limits.Status) (refused bool) {
 	q.mu.Lock()
 	defer q.unlock()
 	refused = q.member.Heard(now, cost, s)
@@ -122,32 +125,32 @@ func (q *Quota) SetLimit(now time.Duration, l limits.Limit) {
 	q.mu.Lock()
 	defer q.unlock()
 	q.member.SetLimit(now, l)
-	q.set.Store(&l)
+	q.configured.Store(&l)
 	q.serve(now)
 }
 
-// Delay returns how long a call in line will wait if nothing changes.
-func (q *Quota) Delay(now time.Duration, turn client.Turn) time.Duration {
+// Delay returns how long a queued call will wait if nothing changes.
+func (q *Quota) Delay(now time.Duration, id client.Turn) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.member.Delay(now, turn)
+	return q.member.Delay(now, id)
 }
 
-// Until returns how long a call that costs so much would have to wait if it came now.
+// Until returns how long a call with the given cost would have to wait if it arrived now.
 func (q *Quota) Until(now time.Duration, cost float64) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.member.Until(now, cost)
 }
 
-// TooDear reports whether the vendor would never accept a call that costs so much.
-func (q *Quota) TooDear(cost float64) bool {
+// TooExpensive reports whether the provider would never accept a call with the given cost.
+func (q *Quota) TooExpensive(cost float64) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.member.TooDear(cost)
+	return q.member.TooExpensive(cost)
 }
 
-// Explain returns what the process knows of the quota.
+// Explain returns the process's view of the quota.
 func (q *Quota) Explain(now time.Duration) limits.State {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -156,22 +159,23 @@ func (q *Quota) Explain(now time.Duration) limits.State {
 	return s
 }
 
-// serve lets those in line go whose turn it is, and plans to look again. The caller holds the lock.
+// serve wakes the queued calls that are admitted, and schedules the next check. The caller holds
+// the lock.
 func (q *Quota) serve(now time.Duration) {
-	for len(q.line) > 0 {
-		turn, wait := q.member.Next(now)
-		if turn == 0 {
-			q.plan(wait)
+	for len(q.queue) > 0 {
+		id, wait := q.member.Next(now)
+		if id == 0 {
+			q.schedule(wait)
 			return
 		}
-		close(q.line[0].ready) // calls go in the order of their turns
-		q.line[0] = place{}
-		q.line = q.line[1:]
+		close(q.queue[0].ready) // calls are admitted in the order of their IDs
+		q.queue[0] = waiter{}
+		q.queue = q.queue[1:]
 	}
-	q.line = nil
+	q.queue = nil
 }
 
-func (q *Quota) plan(wait time.Duration) {
+func (q *Quota) schedule(wait time.Duration) {
 	q.armed = true
 	if q.timer != nil {
 		q.timer.Reset(wait)
@@ -185,33 +189,36 @@ func (q *Quota) plan(wait time.Duration) {
 	})
 }
 
-// unlock releases the lock, and tells the driver if a call needs an answer of the stewards.
+// unlock releases the lock, and notifies the driver if a call needs an allocation from the
+// aggregators.
 func (q *Quota) unlock() {
-	asks := q.member.Asks()
+	urgent := q.member.Asks()
 	q.mu.Unlock()
-	if !asks {
+	if !urgent {
 		return
 	}
-	if f := q.asks.Load(); f != nil {
+	if f := q.onUrgent.Load(); f != nil {
 		(*f)()
 	}
 }
 
 // The methods below are for the cluster's driver.
 
-// AskWith sets the function that is called when a call needs an answer of the stewards. Then ask Urgent for the report. The
-// function must not block, and may be called again until then.
-func (q *Quota) AskWith(f func()) { q.asks.Store(&f) }
+// OnUrgent sets the function that is called when a call needs an allocation from the aggregators.
+// The driver then gets the report from Urgent. The function must not block, and may be called
+// repeatedly until then.
+func (q *Quota) AskWith(f func()) { q.onUrgent.Store(&f) }
 
-// Meet tells who the quota's stewards are, how many members live, this one included, and how many are missing that did not leave.
-func (q *Quota) Meet(now time.Duration, live, missing int, stewards []string) {
+// SetMembership sets the quota's aggregators and the numbers of live members, including this one,
+// and of missing members.
+func (q *Quota) Meet(now time.Duration, live, missing int, aggregators []string) {
 	q.mu.Lock()
 	defer q.unlock()
-	q.member.Meet(now, live, missing, stewards)
+	q.member.Meet(now, live, missing, aggregators)
 	q.serve(now)
 }
 
-// Told takes in what a steward has answered.
+// Apply records an aggregator's allocation.
 func (q *Quota) Told(now time.Duration, by string, a quota.Answer) {
 	q.mu.Lock()
 	defer q.unlock()
@@ -219,14 +226,15 @@ func (q *Quota) Told(now time.Duration, by string, a quota.Answer) {
 	q.serve(now)
 }
 
-// Tick is to be called once a tick. It returns false if there is nothing to report.
+// Tick must be called once per tick. It returns false if there is nothing to report.
 func (q *Quota) Tick(now time.Duration) (quota.Report, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.member.Tick(now)
 }
 
-// Urgent returns a report that the stewards answer at once. It returns false if no call needs one any more.
+// Urgent returns a report to which the aggregators respond at once. It returns false if no call
+// needs one any longer.
 func (q *Quota) Urgent(now time.Duration) (quota.Report, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -14,8 +14,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota/quotaqueue"
 )
 
-// TestBooks: whatever callers do, no more goes than the limit allows, everybody who may go is woken, and nothing is lost.
-func TestBooks(t *testing.T) {
+// TestAccounting checks that no more is admitted than the limit allows, that every admitted call is
+// woken, and that no quota is lost.
+func TestAccounting(t *testing.T) {
 	for seed := range uint64(50) {
 		synctest.Test(t, func(t *testing.T) { books(t, seed) })
 	}
@@ -67,8 +68,9 @@ func books(t *testing.T, seed uint64) {
 	}
 }
 
-// TestAsks: a call that has to wait in a fleet makes the driver ask the stewards, and goes as soon as they have answered.
-func TestAsks(t *testing.T) {
+// TestUrgentReport checks that a queued call in a fleet makes the driver ask the aggregators, and
+// is admitted as soon as they respond.
+func TestUrgentReport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := quotaqueue.New(clock.Now(), "fleet", client.Config{Limit: limits.Limit{Count: 10, Per: time.Second}})
 		asked := make(chan struct{}, 100)

@@ -7,11 +7,12 @@ import (
 	"github.com/murmuration-go/murmuration/internal/retry/retryafter"
 )
 
-// combined reads a line of the header RateLimit: "default";r=50;t=30, or limit=100, remaining=50, reset=30.
+// combined parses a line of the RateLimit header: "default";r=50;t=30, or limit=100, remaining=50,
+// reset=30.
 func (r *reader) combined(family, line string) {
 	for item, rest := cut(line, ','); item != "" || rest != ""; item, rest = cut(rest, ',') {
 		name, params := cut(item, ';')
-		if _, ok := count(name); ok && params == "" { // some write the limit itself like this
+		if _, ok := count(name); ok && params == "" { // some servers send only the limit
 			r.set(r.limit(Limit{family: family}), limit, name)
 			continue
 		}
@@ -33,8 +34,8 @@ func (r *reader) combined(family, line string) {
 	}
 }
 
-// policy reads a line of the header RateLimit-Policy: "default";q=100;w=60, or 100;w=60. The header RateLimit-Limit may have such
-// entries too, behind the limit itself.
+// policy parses a line of the RateLimit-Policy header: "default";q=100;w=60, or 100;w=60. The
+// RateLimit-Limit header may also have such entries after the limit.
 func (r *reader) policy(family, line string) {
 	for item, rest := cut(line, ','); item != "" || rest != ""; item, rest = cut(rest, ',') {
 		name, params := cut(item, ';')
@@ -62,8 +63,9 @@ func (r *reader) policy(family, line string) {
 	}
 }
 
-// match adds to each limit what its policy says. Policies of which nothing else is known become limits.
-func (r *reader) match() {
+// mergePolicies completes each limit from its policy. A policy without a matching limit becomes a
+// limit.
+func (r *reader) mergePolicies() {
 	limits := r.limits[:r.n]
 	for _, p := range r.policies[:r.np] {
 		found := false
@@ -84,7 +86,7 @@ func (r *reader) match() {
 	}
 }
 
-// cut divides a list at the first separator that is not in a string, and trims the first part.
+// cut splits a list at the first separator outside quotes, and trims the first part.
 func cut(s string, at byte) (first, rest string) {
 	quoted := false
 	for i := 0; i < len(s); i++ {

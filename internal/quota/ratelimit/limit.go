@@ -6,27 +6,27 @@ import (
 	"time"
 )
 
-// Limit is what a response says about one limit.
+// Limit is one rate limit as a response describes it.
 type Limit struct {
-	Unit   string        // what is counted, such as "requests" or "tokens"; "": it does not say
-	Count  float64       // what may be used in the Window; 0: unknown
-	Window time.Duration // 0: unknown
-	Left   float64       // of Count; -1: unknown
-	Reset  time.Duration // until all of Count is left again; -1: unknown
-	Fills  bool          // what is left grows all the time, and not only at the Reset
-	Burst  float64       // what a bucket holds, if it gets Count in a Window; 0: unknown
+	Unit   string        // what is counted, such as "requests" or "tokens"; "" if unknown
+	Count  float64       // the amount allowed per Window; 0 if unknown
+	Window time.Duration // 0 if unknown
+	Left   float64       // the remaining part of Count; -1 if unknown
+	Reset  time.Duration // the time until all of Count is available again; -1 if unknown
+	Fills  bool          // the quota refills continuously, and not only at the Reset
+	Burst  float64       // the size of a token bucket that gains Count per Window; 0 if unknown
 
 	used   float64
-	length time.Duration // of the window, by a header of its own
+	length time.Duration // the window length, from a separate header
 	refill float64
-	exact  bool   // the Reset is a number of seconds for certain, and no date by another clock
+	exact  bool   // Reset is a relative time, so it does not depend on the server's clock
 	name   string // of its IETF policy
-	family string // headers that begin with the same words belong together
-	line   int    // those that are repeated belong together line by line
+	family string // the common prefix of the headers that describe this limit
+	line   int    // repeated headers are matched by their line index
 }
 
-// is reports whether the limit counts what is wanted.
-func (l *Limit) is(w Wanted) bool {
+// hasUnit reports whether the limit counts the wanted unit.
+func (l *Limit) hasUnit(w Wanted) bool {
 	unit, per := cutPeriod(w.Unit)
 	if sameUnit(l.Unit, unit) && (per == 0 || l.Window == 0 || l.Window == per) {
 		return true
@@ -34,13 +34,13 @@ func (l *Limit) is(w Wanted) bool {
 	return w.Unit != "" && (strings.EqualFold(l.Unit, w.Unit) || strings.EqualFold(l.name, w.Unit))
 }
 
-// equals reports whether the limit has the numbers of the one that is wanted.
+// equals reports whether the limit has the wanted count and window.
 func (l *Limit) equals(w Wanted) bool {
 	return w.Count > 0 && l.Count == w.Count && (l.Window == 0 || w.Window == 0 || l.Window == w.Window)
 }
 
-// share returns which part of the limit is left.
-func (l *Limit) share() float64 {
+// fractionLeft returns the remaining fraction of the limit.
+func (l *Limit) fractionLeft() float64 {
 	switch {
 	case l.Left == 0:
 		return 0
@@ -50,8 +50,8 @@ func (l *Limit) share() float64 {
 	return min(l.Left/l.Count, 1)
 }
 
-// before reports whether l rather than o is the limit that is wanted. The order is total, so that it does not matter in which order
-// headers are read.
+// before reports whether l matches the wanted limit better than o. The order is total, so the
+// result does not depend on the order in which headers are read.
 func (l *Limit) before(o *Limit, w Wanted) bool {
 	if a, b := l.equals(w), o.equals(w); a != b {
 		return a
@@ -60,8 +60,8 @@ func (l *Limit) before(o *Limit, w Wanted) bool {
 		return a
 	}
 	if d := cmp.Or(
-		cmp.Compare(l.share(), o.share()),
-		cmp.Compare(o.Window, l.Window), // the longest time, and of those the longest until it is over
+		cmp.Compare(l.fractionLeft(), o.fractionLeft()),
+		cmp.Compare(o.Window, l.Window), // prefer the longest window, then the latest reset
 		cmp.Compare(o.Reset, l.Reset),
 		cmp.Compare(l.Count, o.Count),
 		cmp.Compare(l.Left, o.Left),

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// field is what a header has the value of.
+// field identifies the property of a limit that a header contains.
 type field int
 
 const (
@@ -14,10 +14,10 @@ const (
 	used
 	reset
 	resetAfter // seconds, and never a date
-	window     // its length in seconds
+	window     // the window length in seconds
 	windowMS   // the same in milliseconds
-	refill     // what a bucket gets in each window, where the limit is its size
-	refillEach // the same, where the window is a second
+	refill     // tokens that a bucket gains per window; the limit is then its size
+	refillEach // the same, with a window of one second
 )
 
 var fields = [...]struct {
@@ -30,14 +30,14 @@ var fields = [...]struct {
 	{"fillrate", refill}, {"replenish-rate", refillEach},
 }
 
-// periods are the times that a header can name behind what it has the value of.
+// periods are the window lengths that a header name can have as a suffix.
 var periods = [...]struct {
 	name string
 	is   time.Duration
 }{{"second", time.Second}, {"minute", time.Minute}, {"hour", time.Hour}, {"day", 24 * time.Hour}, {"month", 30 * 24 * time.Hour}}
 
-// cutName divides the name of a header, such as X-RateLimit-Remaining-Tokens, after "ratelimit" or "rate-limit". The rest has no
-// hyphen in front. It returns false for all other headers.
+// cutName splits a header name, such as X-RateLimit-Remaining-Tokens, after "ratelimit" or
+// "rate-limit". rest has no leading hyphen. It returns false for all other headers.
 func cutName(name string) (family, rest string, ok bool) {
 	for i := 0; i+len("ratelimit") <= len(name); i++ {
 		if name[i]|0x20 != 'r' || i > 0 && name[i-1] != '-' {
@@ -52,8 +52,8 @@ func cutName(name string) (family, rest string, ok bool) {
 	return "", "", false
 }
 
-// cutField divides the rest of a name into the field and what is counted, which may stand before or behind it. A period may stand
-// behind that, or in its place.
+// cutField splits the rest of a header name into the field and the unit, which may precede or
+// follow it. A period may follow the unit, or replace it.
 func cutField(rest string) (f field, unit string, per time.Duration, ok bool) {
 	for _, x := range fields {
 		n := len(x.name)
@@ -75,7 +75,7 @@ func cutField(rest string) (f field, unit string, per time.Duration, ok bool) {
 	return 0, "", 0, false
 }
 
-// cutPeriod divides what is counted, such as tokens-minute, from the time that the limit is for.
+// cutPeriod splits a name such as tokens-minute into its unit and its period.
 func cutPeriod(name string) (unit string, per time.Duration) {
 	for _, p := range periods {
 		if n := len(name) - len(p.name); n >= 0 && strings.EqualFold(name[n:], p.name) && (n == 0 || name[n-1] == '-') {
@@ -85,7 +85,7 @@ func cutPeriod(name string) (unit string, per time.Duration) {
 	return name, 0
 }
 
-// sameUnit compares what is counted. Requests often have no name.
+// sameUnit compares two units. An empty unit means requests.
 func sameUnit(a, b string) bool {
 	return isRequests(a) && isRequests(b) || strings.EqualFold(a, b)
 }

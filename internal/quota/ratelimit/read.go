@@ -8,16 +8,16 @@ import (
 	"github.com/murmuration-go/murmuration/internal/retry/retryafter"
 )
 
-// Wanted is the limit that somebody asks about.
+// Wanted describes the limit to look for.
 type Wanted struct {
-	Unit   string        // what is counted, or the name of a policy; "": requests
-	Count  float64       // 0: unknown
-	Window time.Duration // 0: unknown
+	Unit   string        // what is counted, or the name of a policy; "" means requests
+	Count  float64       // 0 if unknown
+	Window time.Duration // 0 if unknown
 }
 
-// Read reads what a response says about a limit, and returns false if it says nothing. If it tells of several that may be meant, Read
-// returns that with the same numbers, or else the one of which the least is left. A response from a cache says nothing, since it tells
-// what was left when it was stored.
+// Read returns the wanted limit from a response's headers, or false if they do not describe it. If
+// several limits match, Read returns the one with the same numbers, or else the one with the
+// smallest remaining fraction. It ignores a cached response, whose headers are stale.
 func Read(h map[string][]string, w Wanted, now time.Time) (Limit, bool) {
 	if Cached(h) {
 		return Limit{}, false
@@ -34,7 +34,7 @@ func Read(h map[string][]string, w Wanted, now time.Time) (Limit, bool) {
 	if r.n+r.np == 0 {
 		return Limit{}, false
 	}
-	r.match()
+	r.mergePolicies()
 	return r.best(w)
 }
 
@@ -44,22 +44,24 @@ func Cached(h map[string][]string) bool {
 	return ok && age > 0
 }
 
-// Resource returns which of a vendor's limits a response is about, as GitHub and Discord name it, or nothing.
+// Resource returns the name of the provider's limit that a response concerns, as GitHub and Discord
+// send it, or "".
 func Resource(h map[string][]string) string {
 	return cmp.Or(retryafter.Header(h, "X-Ratelimit-Resource", "x-ratelimit-resource"), retryafter.Header(h, "X-Ratelimit-Bucket", "x-ratelimit-bucket"))
 }
 
-// amazonFamily is that of a vendor who tells only its limit, and for a second.
+// amazonFamily is the header prefix of a provider that sends only its limit, which is per second.
 const amazonFamily = "x-amzn-ratelimit"
 
-// anthropicFamily is that of a vendor whose documentation says what its headers do not: limits are for a minute, and fill all the time.
+// anthropicFamily is the header prefix of a provider whose limits are per minute and refill
+// continuously. Only its documentation states that.
 const anthropicFamily = "anthropic-ratelimit"
 
-// reader gathers what the headers of a response say. It has room for more limits than any server is known to tell of, and ignores
-// what goes beyond.
+// reader collects the limits in a response's headers. It has space for more limits than any server
+// is known to send, and ignores further ones.
 type reader struct {
 	now      time.Time
-	dated    bool // now is by the server's clock, if that is known
+	dated    bool // now has been corrected to the server's clock, if that is known
 	limits   [16]Limit
 	policies [16]Limit
 	n, np    int
@@ -77,7 +79,8 @@ func (r *reader) header(family, rest string, lines []string) {
 			if !ok {
 				return
 			}
-			if strings.EqualFold(family, anthropicFamily) { // their resets are whole seconds, which hide how fast a large limit fills
+			// Its resets are whole seconds, which hide how fast a large limit refills.
+			if strings.EqualFold(family, anthropicFamily) {
 				per = time.Minute
 			} else if strings.EqualFold(family, amazonFamily) {
 				per = time.Second
@@ -95,7 +98,8 @@ func (r *reader) header(family, rest string, lines []string) {
 	}
 }
 
-// limit returns the limit with the names and the line of l, or nil if there is no room for it.
+// limit finds or adds the limit with the same names and line as like. It returns nil if there is no
+// space left.
 func (r *reader) limit(like Limit) *Limit {
 	for i := range r.limits[:r.n] {
 		l := &r.limits[i]
@@ -112,7 +116,7 @@ func (r *reader) limit(like Limit) *Limit {
 	return &r.limits[r.n-1]
 }
 
-// set sets a field of a limit. What cannot be read changes nothing.
+// set sets a field of a limit. It ignores values that cannot be parsed.
 func (r *reader) set(l *Limit, f field, v string) {
 	if l == nil {
 		return
@@ -120,7 +124,7 @@ func (r *reader) set(l *Limit, f field, v string) {
 	n, isCount := count(v)
 	switch {
 	case f == reset:
-		if d, fills, ok := until(v, r.now); ok && !l.exact {
+		if d, fills, ok := parseReset(v, r.now); ok && !l.exact {
 			l.Reset, l.Fills = d, fills || strings.EqualFold(l.family, anthropicFamily)
 		}
 	case !isCount:
@@ -143,10 +147,10 @@ func (r *reader) set(l *Limit, f field, v string) {
 	}
 }
 
-// complete adds what follows from other headers about the same limit.
+// complete derives missing fields from the other headers of the same limit.
 func (l *Limit) complete() {
 	if l.Count == 0 && l.Left >= 0 {
-		l.Count = l.Left + l.used // some tell what is used, and not the limit
+		l.Count = l.Left + l.used // some servers send the usage instead of the limit
 	}
 	l.Window = max(l.Window, l.length)
 	if l.refill > 0 && l.length > 0 {
@@ -154,13 +158,13 @@ func (l *Limit) complete() {
 	}
 }
 
-// best returns the limit that is wanted.
+// best returns the limit that best matches the wanted one.
 func (r *reader) best(w Wanted) (Limit, bool) {
 	var best *Limit
 	for i := range r.limits[:r.n] {
 		l := &r.limits[i]
 		l.complete()
-		if l.Count == 0 && l.Left < 0 || !l.is(w) {
+		if l.Count == 0 && l.Left < 0 || !l.hasUnit(w) {
 			continue
 		}
 		if best == nil || l.before(best, w) {
@@ -170,8 +174,8 @@ func (r *reader) best(w Wanted) (Limit, bool) {
 	if best == nil {
 		return Limit{}, false
 	}
-	for _, l := range r.limits[:r.n] { // one header may name the window, and another one tell when it ends
-		if l.is(w) && l.Count == best.Count && l.Left == best.Left {
+	for _, l := range r.limits[:r.n] { // one header may have the window length, and another its end
+		if l.hasUnit(w) && l.Count == best.Count && l.Left == best.Left {
 			best.Window = max(best.Window, l.Window)
 			if l.Reset > best.Reset {
 				best.Reset, best.Fills = l.Reset, l.Fills

@@ -210,7 +210,7 @@ const (
 		anthropic-ratelimit-input-tokens-reset: 2030-05-06T07:08:49Z`
 )
 
-// periodical has limits for different times.
+// periodical has limits for different periods.
 const periodical = `x-ratelimit-limit-requests-day: 14400
 	x-ratelimit-remaining-requests-day: 14000
 	x-ratelimit-reset-requests-day: 33011.38
@@ -218,7 +218,7 @@ const periodical = `x-ratelimit-limit-requests-day: 14400
 	x-ratelimit-remaining-tokens-minute: 900
 	x-ratelimit-reset-tokens-minute: 11.38`
 
-// TestReadMetadata: gRPC writes the names of headers in lower case.
+// TestReadMetadata covers the lower-case header names of gRPC.
 func TestReadMetadata(t *testing.T) {
 	md := map[string][]string{"x-ratelimit-limit": {"10"}, "x-ratelimit-remaining": {"4"}}
 	if l, ok := Read(md, Wanted{}, now); !ok || l.Count != 10 || l.Left != 4 {
@@ -250,7 +250,7 @@ func FuzzRead(f *testing.F) {
 			return
 		}
 		for _, n := range []float64{l.Count, l.Left + 1} {
-			if !(n >= 0 && n <= 3*greatest) || math.IsNaN(n) {
+			if !(n >= 0 && n <= 3*maxHeaderValue) || math.IsNaN(n) {
 				t.Errorf("%q: %+v", h, l)
 			}
 		}

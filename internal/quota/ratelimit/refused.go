@@ -8,9 +8,11 @@ import (
 	"github.com/murmuration-go/murmuration/internal/retry/retryafter"
 )
 
-// Refused reports whether a server has refused an HTTP request because too much has been used, or because the account has no credit.
-// Most say so by status 429. Where only the body can tell, Refused reads its beginning, and puts a body in its place that has
-// all of it. length is that of the body; -1: unknown. It waits only for a moment, and only for the first bytes of a body without a length.
+// Refused reports whether a server has rejected an HTTP request because a quota is exhausted or the
+// account has no credit. Most servers use status 429. If only the body can show it, Refused reads
+// the beginning, and replaces the body with one that still returns everything. length is the length
+// of the body, or -1 if unknown. Refused waits only briefly, and only for the first bytes if the
+// length is unknown.
 func Refused(status int, h map[string][]string, body *io.ReadCloser, length int64) bool {
 	switch status {
 	case 402, 420, 429, 509:
@@ -26,27 +28,31 @@ func Refused(status int, h map[string][]string, body *io.ReadCloser, length int6
 	if status != 400 && retryafter.Header(h, "Retry-After", "retry-after") != "" {
 		return true
 	}
-	return *body != nil && length != 0 && refuses(begin(body, length))
+	return *body != nil && length != 0 && mentionsQuota(peek(body, length))
 }
 
 const (
-	begins   = 2048                   // how much of a body is read
-	patience = 100 * time.Millisecond // how long that may take; no timeout of an attempt covers it, and the reason for a refusal comes with the headers
+	peekBytes = 2048 // how much of a body is read
+	// peekTimeout limits that read, which no attempt timeout covers. The reason for a rejection
+	// normally arrives with the headers.
+	peekTimeout = 100 * time.Millisecond
 )
 
-// begin returns the beginning of a body, or nothing if that is late. Reading then goes on until it has come, or the body is closed.
-func begin(body *io.ReadCloser, length int64) []byte {
-	b := &begun{rest: *body, done: make(chan struct{})}
+// peek returns the beginning of a body, or nil after peekTimeout. The read then continues in the
+// background until data arrives or the body is closed.
+func peek(body *io.ReadCloser, length int64) []byte {
+	b := &peekedBody{rest: *body, done: make(chan struct{})}
 	*body = b
 	go func() {
 		defer close(b.done)
-		start := make([]byte, begins)
-		n, err := io.ReadAtLeast(b.rest, start, int(min(max(length, 1), begins)))
-		if b.start = start[:n]; err != io.ErrUnexpectedEOF { // else the server has sent less than it said
+		start := make([]byte, peekBytes)
+		n, err := io.ReadAtLeast(b.rest, start, int(min(max(length, 1), peekBytes)))
+		// Otherwise the server has sent less than it announced.
+		if b.start = start[:n]; err != io.ErrUnexpectedEOF {
 			b.err = err
 		}
 	}()
-	late := time.NewTimer(patience)
+	late := time.NewTimer(peekTimeout)
 	defer late.Stop()
 	select {
 	case <-b.done:
@@ -56,15 +62,15 @@ func begin(body *io.ReadCloser, length int64) []byte {
 	}
 }
 
-// begun is a body of which the beginning is read ahead.
-type begun struct {
+// peekedBody is a body whose beginning is read ahead.
+type peekedBody struct {
 	rest  io.ReadCloser
 	done  chan struct{} // closed when start and err are set
 	start []byte
-	err   error // with which reading that ended
+	err   error // the error of that read
 }
 
-func (b *begun) Read(p []byte) (int, error) {
+func (b *peekedBody) Read(p []byte) (int, error) {
 	<-b.done
 	switch {
 	case len(b.start) > 0:
@@ -77,11 +83,12 @@ func (b *begun) Read(p []byte) (int, error) {
 	return b.rest.Read(p)
 }
 
-func (b *begun) Close() error { return b.rest.Close() }
+func (b *peekedBody) Close() error { return b.rest.Close() }
 
-// refuses reports whether the beginning of a body says that too much has been used. Vendors write it as a sentence, or as the name of an
-// error such as userRateLimitExceeded, REQUEST_LIMIT_EXCEEDED or SlowDown.
-func refuses(body []byte) bool {
+// mentionsQuota reports whether the beginning of a body describes an exhausted quota. Providers
+// send a sentence, or an error name such as userRateLimitExceeded, REQUEST_LIMIT_EXCEEDED or
+// SlowDown.
+func mentionsQuota(body []byte) bool {
 	letters := body[:0:0]
 	for _, c := range body {
 		switch {

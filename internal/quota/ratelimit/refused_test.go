@@ -36,7 +36,7 @@ func TestRefused(t *testing.T) {
 		{"unavailable", 503, "", "maintenance", false},
 		{"unavailable, until later", 503, "Retry-After: 30", "", true},
 		{"slow down", 503, "", "<Error><Code>SlowDown</Code></Error>", true},
-		{"far behind", 403, "", strings.Repeat(long, begins) + "rate limit", false},
+		{"far behind", 403, "", strings.Repeat(long, peekBytes) + "rate limit", false},
 	} {
 		for _, length := range []int64{int64(len(tc.body)), -1} {
 			body := io.NopCloser(strings.NewReader(tc.body))
@@ -50,7 +50,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// TestRefusedWithoutBody: what is wrong with a body is for its reader.
+// TestRefusedWithoutBody checks that errors of the body are left to its reader.
 func TestRefusedWithoutBody(t *testing.T) {
 	var none io.ReadCloser
 	if Refused(403, nil, &none, -1) {
@@ -73,7 +73,8 @@ func TestRefusedWithoutBody(t *testing.T) {
 	}
 }
 
-// TestRefusedWithStalledBody: a body that stalls holds nobody up. Its reader gets all of it, and closing it leaves no goroutine.
+// TestRefusedWithStalledBody checks that a stalled body does not block Refused. Its reader still
+// gets all of it, and closing it leaves no goroutine.
 func TestRefusedWithStalledBody(t *testing.T) {
 	for _, length := range []int64{-1, 10} {
 		for _, closed := range []bool{false, true} {
@@ -81,7 +82,7 @@ func TestRefusedWithStalledBody(t *testing.T) {
 				r, w := io.Pipe()
 				body, began := io.ReadCloser(r), time.Now()
 				defer func() { _ = body.Close() }()
-				if Refused(503, nil, &body, length) || time.Since(began) != patience {
+				if Refused(503, nil, &body, length) || time.Since(began) != peekTimeout {
 					t.Errorf("a refusal, or it took %v", time.Since(began))
 				}
 				if closed {

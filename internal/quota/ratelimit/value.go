@@ -8,22 +8,24 @@ import (
 	"github.com/murmuration-go/murmuration/internal/retry/retryafter"
 )
 
-// count reads a number that is not negative.
+// count parses a non-negative number.
 func count(s string) (float64, bool) {
 	s = strings.Trim(s, " \t")
 	if s == "" || strings.Trim(s, "0123456789.") != "" {
 		return 0, false
 	}
 	f, err := strconv.ParseFloat(s, 64)
-	return f, err == nil && f <= greatest
+	return f, err == nil && f <= maxHeaderValue
 }
 
-// greatest is the largest number that a header is believed to mean. Some servers write the largest integer for "no limit".
-const greatest = 1e15
+// maxHeaderValue is the largest plausible number in a header. Some servers send the largest integer
+// for "no limit".
+const maxHeaderValue = 1e15
 
-// until reads when something is over: a number of seconds, a Unix time in seconds or milliseconds, a duration as Go writes it, or a
-// date. fills is set for a duration: those who send one say when a bucket will be full.
-func until(s string, now time.Time) (d time.Duration, fills, ok bool) {
+// parseReset parses a reset time: a number of seconds, a Unix time in seconds or milliseconds, a Go
+// duration, or a date. fills is set for a Go duration, because servers that send one mean the time
+// until a token bucket is full.
+func parseReset(s string, now time.Time) (d time.Duration, fills, ok bool) {
 	s = strings.Trim(s, " \t")
 	if n, ok := count(s); ok {
 		return retryafter.FromNow(n, now), false, true

@@ -1,10 +1,11 @@
-// Package retryshare is a member's share of the fleet's retry budget.
+// Package retryshare implements a member's side of the fleet-wide retry budget, a distributed token
+// bucket.
 //
-// Every token is earned by some member's budget.Account. In a fleet, an account may spend only a few
-// of its tokens by itself, and lends what its bucket has no room for to a pool that three stewards
-// keep (quota.RetryPool). A Share reports to them, and enforces what two of them have granted with a
-// rate.Limiter. A retry that finds no token asks the stewards after its backoff. If they do not
-// answer, the account falls back to its own bucket.
+// Every token is earned by some member's budget.Account. In a fleet, an account may spend only a
+// few of its tokens by itself, and lends those that overflow its bucket to a pool that three
+// aggregators keep (quota.RetryPool). A Share reports to them, and enforces what two of them have
+// granted with a rate.Limiter. A retry that finds no token asks the aggregators after its backoff.
+// If they do not respond, the account falls back to its own bucket.
 //
 // The package reads no clock and starts no goroutine, so the simulator runs it too.
 package retryshare
@@ -24,15 +25,15 @@ import (
 )
 
 const (
-	fleetBurst    = 16                     // tokens that the members and the pool hold together
-	heldByMembers = 8                      // tokens that all members together may spend without asking
-	heldSeconds   = 0.1                    // of its own earnings that a member may spend so, if that is more
-	wantSeconds   = 0.5                    // time constant of the averages of demand and earnings
-	leaseExpiry   = time.Second            // for how long a steward's grant counts
-	figuresExpiry = 15 * time.Second       // for how long its figures of the fleet do
-	refusalMemory = 100 * time.Millisecond // after a refusal, in which retries do not ask again
-	cutOffFor     = 5 * time.Second        // after an unanswered request, in which local rules apply
-	centi         = 100                    // limiter units per token, since a limiter's burst is a whole number
+	fleetBurst     = 16                     // tokens that the members and the pool hold together
+	heldByMembers  = 8                      // tokens that all members together may spend without asking
+	heldSeconds    = 0.1                    // seconds of its own earnings that a member may spend, if that is more
+	wantSeconds    = 0.5                    // time constant of the averages of demand and earnings
+	leaseExpiry    = time.Second            // how long an aggregator's grant is valid
+	figuresExpiry  = 15 * time.Second       // how long its statistics of the fleet are valid
+	refusalMemory  = 100 * time.Millisecond // after a denial, during which retries do not ask again
+	fallbackPeriod = 5 * time.Second        // how long local rules apply after a request without a response
+	centi          = 100                    // limiter units per token, since a limiter's burst is a whole number
 )
 
 // Share implements budget.Fleet. It is safe for concurrent use.
@@ -40,36 +41,36 @@ type Share struct {
 	account *budget.Account
 	ask     func() // makes the driver call Urgent
 
-	mu          sync.Mutex
-	replicas    int
-	stewards    []string
-	answers     []answer
-	answered    bool          // two stewards have answered at some time; until then local rules apply
-	limiter     *rate.Limiter // nil without a grant
-	leasedAt    time.Duration
-	cutOffUntil time.Duration
-	refusedAt   time.Duration
+	mu            sync.Mutex
+	replicas      int
+	aggregators   []string
+	allocations   []received
+	established   bool          // two aggregators have responded at some time; until then local rules apply
+	limiter       *rate.Limiter // nil without a grant
+	leasedAt      time.Duration
+	fallbackUntil time.Duration
+	refusedAt     time.Duration
 
-	sent, next *request // the one that the stewards have, and the one that retries can still join
+	sent, next *request // the request in flight, and the one that retries can still join
 	requests   uint64
 
 	borrowed, denied float64
 	wanted           float64 // tokens since the last tick
-	want, earning    float64 // tokens a second
+	want, earning    float64 // tokens per second
 	earned           budget.Tokens
 	tickedAt         time.Duration
 	reported         quota.RetryReport
 	asked, short     uint64
 }
 
-// answer is the latest one of a steward.
-type answer struct {
+// received is the latest allocation from one aggregator.
+type received struct {
 	by string
 	at time.Duration
 	quota.Answer
 }
 
-// request is the tokens that retries are waiting for together.
+// request is one urgent request for the tokens of all waiting retries.
 type request struct {
 	number uint64
 	tokens float64
@@ -79,29 +80,29 @@ type request struct {
 
 // New joins an account to the fleet's budget. ask must not block.
 func New(now time.Duration, a *budget.Account, ask func()) *Share {
-	s := &Share{account: a, ask: ask, tickedAt: now, cutOffUntil: now, refusedAt: now - quota.LongAgo, earned: a.Books().Earned}
+	s := &Share{account: a, ask: ask, tickedAt: now, fallbackUntil: now, refusedAt: now - quota.LongAgo, earned: a.Books().Earned}
 	a.Join(s)
 	return s
 }
 
-// Meet tells the share who the stewards are, and how many replicas of the program take part, this one
-// included. With fewer than two of either, the account follows local rules.
-func (s *Share) Meet(now time.Duration, replicas int, stewards []string) {
+// SetMembership sets the aggregators and the number of the program's replicas, including this one.
+// With fewer than two of either, the account follows local rules.
+func (s *Share) Meet(now time.Duration, replicas int, aggregators []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.replicas, s.stewards = replicas, stewards
-	s.answers = slices.DeleteFunc(s.answers, func(a answer) bool { return !slices.Contains(stewards, a.by) })
+	s.replicas, s.aggregators = replicas, aggregators
+	s.allocations = slices.DeleteFunc(s.allocations, func(a received) bool { return !slices.Contains(aggregators, a.by) })
 	if s.configure(now); !s.hasFleet() {
 		end(&s.sent)
 		end(&s.next)
 	}
 }
 
-func (s *Share) hasFleet() bool { return s.replicas > 1 && len(s.stewards) > 1 }
+func (s *Share) hasFleet() bool { return s.replicas > 1 && len(s.aggregators) > 1 }
 
 // configure tells the account whether it is pooled, and how many tokens it may spend by itself.
 func (s *Share) configure(now time.Duration) {
-	if !s.hasFleet() || !s.answered || now < s.cutOffUntil {
+	if !s.hasFleet() || !s.established || now < s.fallbackUntil {
 		s.account.Unpool()
 		return
 	}
@@ -109,13 +110,14 @@ func (s *Share) configure(now time.Duration) {
 	s.account.Pool(budget.Of(own), budget.Of(max(quota.MaxLentPerTick, s.account.PerSecond())))
 }
 
-// Tick is to be called once a tick. It returns the report for the stewards, or false if there is nothing new.
+// Tick must be called once per tick. It returns the report for the aggregators, or false if there
+// is nothing new.
 func (s *Share) Tick(now time.Duration) (r quota.Report, news bool) {
 	s.account.Lend(now)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if elapsed := quota.Since(now, s.tickedAt); elapsed > 0 {
-		earned, weight := s.account.Books().Earned, 1-quota.Fade(elapsed, wantSeconds)
+		earned, weight := s.account.Books().Earned, 1-quota.Decay(elapsed, wantSeconds)
 		s.want += weight * (s.wanted/elapsed - s.want)
 		s.earning += weight * ((earned-s.earned).Float()/elapsed - s.earning)
 		s.wanted, s.earned, s.tickedAt = 0, earned, now
@@ -126,7 +128,7 @@ func (s *Share) Tick(now time.Duration) (r quota.Report, news bool) {
 	s.configure(now)
 	was := s.reported
 	r = s.report()
-	return r, s.hasFleet() && (r.Retries != was || !s.answered || now < s.cutOffUntil)
+	return r, s.hasFleet() && (r.Retries != was || !s.established || now < s.fallbackUntil)
 }
 
 // Urgent returns a report that asks for tokens, or false if no retry waits for one to be sent.
@@ -158,17 +160,17 @@ func (s *Share) report() quota.Report {
 	return quota.Report{Want: math.Round(s.want), Limit: s.account.PerSecond(), Retries: s.reported}
 }
 
-// Told takes in what a steward has answered.
+// Apply records an aggregator's allocation.
 func (s *Share) Told(now time.Duration, by string, a quota.Answer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !slices.Contains(s.stewards, by) {
+	if !slices.Contains(s.aggregators, by) {
 		return
 	}
-	s.answers = append(slices.DeleteFunc(s.answers, func(a answer) bool { return a.by == by }), answer{by, now, a})
+	s.allocations = append(slices.DeleteFunc(s.allocations, func(a received) bool { return a.by == by }), received{by, now, a})
 	var level, allowance quorum.Largest[float64]
 	fresh, replies, refusals := 0, 0, 0
-	for _, a := range s.answers {
+	for _, a := range s.allocations {
 		if now-a.at >= leaseExpiry {
 			continue
 		}
@@ -185,11 +187,11 @@ func (s *Share) Told(now time.Duration, by string, a quota.Answer) {
 		return
 	}
 	s.lease(now, level.Second, allowance.Second-s.borrowed)
-	if !s.answered || now < s.cutOffUntil {
-		s.answered, s.cutOffUntil = true, now
+	if !s.established || now < s.fallbackUntil {
+		s.established, s.fallbackUntil = true, now
 		s.configure(now)
 	}
-	if replies-refusals >= 2 || refusals >= 2 || replies == len(s.stewards) {
+	if replies-refusals >= 2 || refusals >= 2 || replies == len(s.aggregators) {
 		s.finish(now)
 	}
 }
@@ -214,17 +216,17 @@ func (s *Share) tokens(now time.Duration) float64 {
 // instant converts a clock reading for package rate.
 func instant(now time.Duration) time.Time { return time.Unix(0, int64(now)) }
 
-// finish ends the request that the stewards have, and sends the next one.
+// finish ends the request in flight, and sends the next one.
 func (s *Share) finish(now time.Duration) {
 	replies := 0
-	for _, a := range s.answers {
+	for _, a := range s.allocations {
 		if a.Retries.Request == s.sent.number {
 			replies++
 		}
 	}
 	switch {
 	case replies < 2:
-		s.cutOffUntil = now + cutOffFor
+		s.fallbackUntil = now + fallbackPeriod
 		s.configure(now)
 		end(&s.next)
 	case s.tokens(now) < s.sent.tokens:
@@ -262,7 +264,7 @@ func (s *Share) Borrow(now time.Duration, price budget.Tokens) bool {
 func (s *Share) Request(now time.Duration, price budget.Tokens) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.hasFleet() || now < s.cutOffUntil || now-s.refusedAt < refusalMemory {
+	if !s.hasFleet() || now < s.fallbackUntil || now-s.refusedAt < refusalMemory {
 		return nil
 	}
 	if s.next == nil {
@@ -283,12 +285,12 @@ func (s *Share) Deny(price budget.Tokens) {
 	s.wanted += price.Float()
 }
 
-// Figures implements budget.Fleet. They come from the steward that has answered last.
+// Figures implements budget.Fleet. The statistics come from the aggregator that responded last.
 func (s *Share) Figures(now time.Duration) (f coord.FleetBudget, asked, short uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if n := len(s.answers); n > 0 && now-s.answers[n-1].at < figuresExpiry && s.hasFleet() {
-		a := &s.answers[n-1]
+	if n := len(s.allocations); n > 0 && now-s.allocations[n-1].at < figuresExpiry && s.hasFleet() {
+		a := &s.allocations[n-1]
 		f = coord.FleetBudget{
 			Members: int(a.Retries.Members), Tokens: a.Retries.Tokens, PerSecond: a.Limit,
 			LendRate: a.Retries.Lent, RetryRate: a.Retries.Spent, DenyRate: a.Retries.Denied, Age: now - a.at,

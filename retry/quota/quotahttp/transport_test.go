@@ -47,7 +47,8 @@ func get(t *testing.T, c *http.Client, url string) (*http.Response, error) {
 	return c.Do(req)
 }
 
-// TestTransport: the quota is chosen by request, and the others heed what the vendor says when it refuses one.
+// TestTransport checks that the quota is chosen per request, and that other requests honor the
+// provider's rejection of one.
 func TestTransport(t *testing.T) {
 	l := limiter(t, quota.Config{MaxWait: -1})
 	c, url := client(t, l, func(w http.ResponseWriter, r *http.Request) {
@@ -83,8 +84,8 @@ func TestTransport(t *testing.T) {
 	}
 }
 
-// TestAtTheSameTime: a request counts until its response has been read.
-func TestAtTheSameTime(t *testing.T) {
+// TestConcurrencyLimit checks that a request counts until its response has been read.
+func TestConcurrencyLimit(t *testing.T) {
 	l := limiter(t, quota.Config{Limit: quota.Limit{Count: 1}, MaxWait: -1})
 	c, url := client(t, l, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "hello") })
 	for _, end := range []func(io.ReadCloser){
@@ -111,7 +112,7 @@ func TestAtTheSameTime(t *testing.T) {
 	}
 }
 
-// TestNotSent: a request that reaches nobody costs nothing.
+// TestNotSent checks that a request that reaches no server costs nothing.
 func TestNotSent(t *testing.T) {
 	l := limiter(t, quota.Config{Limit: quota.Limit{Count: 1, Per: time.Hour}})
 	c, url := client(t, l, func(http.ResponseWriter, *http.Request) {})
@@ -130,8 +131,9 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// TestPlaceIsFreeAgain: a request without anything to read ends with RoundTrip, whatever the base does.
-func TestPlaceIsFreeAgain(t *testing.T) {
+// TestSlotIsReleasedWithoutBody checks that a request without a response body ends with RoundTrip,
+// whatever the base does.
+func TestSlotIsReleasedWithoutBody(t *testing.T) {
 	l := limiter(t, quota.Config{Limit: quota.Limit{Count: 1}, MaxWait: -1})
 	for name, base := range map[string]roundTripper{
 		"no body":  func(*http.Request) (*http.Response, error) { return &http.Response{Body: http.NoBody}, nil },

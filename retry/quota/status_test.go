@@ -12,7 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
-// answer tells a limiter of a response to a call.
+// answer passes a call's response to a limiter.
 func answer(t *testing.T, l *quota.Limiter, refused bool, headers ...string) {
 	t.Helper()
 	c, err := quota.Begin(t.Context(), l)
@@ -27,7 +27,8 @@ func answer(t *testing.T, l *quota.Limiter, refused bool, headers ...string) {
 	c.Answered(h, refused)
 }
 
-// TestLearnsLimit: without a number in the configuration, the limit is what the vendor's headers say.
+// TestLearnsLimit checks that without a configured limit, the limit comes from the provider's
+// headers.
 func TestLearnsLimit(t *testing.T) {
 	for _, tc := range []struct {
 		name, unit string
@@ -53,7 +54,8 @@ func TestLearnsLimit(t *testing.T) {
 	}
 }
 
-// TestLearnsFromRoundedResets: many vendors round up to whole seconds when a limit is full again. After a few tokens that says nothing.
+// TestLearnsFromRoundedResets covers providers that round reset times up to whole seconds, which
+// reveals nothing after only a few tokens.
 func TestLearnsFromRoundedResets(t *testing.T) {
 	l := limiter(t, quota.Config{Unit: "tokens"})
 	for _, a := range []struct {
@@ -77,7 +79,8 @@ var anthropic = []string{
 	"Anthropic-Ratelimit-Input-Tokens-Remaining", "1999000", "Anthropic-Ratelimit-Input-Tokens-Reset", "2030-05-06T07:08:10Z",
 }
 
-// TestRetryAfter: a call that is refused makes the others wait for as long as the vendor says.
+// TestRetryAfter checks that a rejected call makes the others wait for as long as the provider
+// specifies.
 func TestRetryAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, limit := range []quota.Limit{ten, {}, {Count: 10}} {
@@ -100,7 +103,8 @@ func TestRetryAfter(t *testing.T) {
 	})
 }
 
-// TestAbsurdRetryAfter: what a vendor cannot have meant stops calls for some minutes, and not for years.
+// TestAbsurdRetryAfter checks that an implausible Retry-After blocks calls for a few minutes, and
+// not for years.
 func TestAbsurdRetryAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		now := time.Now()
@@ -124,7 +128,8 @@ func TestAbsurdRetryAfter(t *testing.T) {
 	})
 }
 
-// TestLongRetryAfter: a wait is believed if the limit is for so long a time. Otherwise one call tries every five minutes.
+// TestLongRetryAfter checks that a long wait is honored if the limit's period is that long.
+// Otherwise one call probes every five minutes.
 func TestLongRetryAfter(t *testing.T) {
 	const wait = 60000 * time.Second
 	for _, tc := range []struct {
@@ -149,9 +154,9 @@ func TestLongRetryAfter(t *testing.T) {
 	}
 }
 
-// TestRefusedForAnother: a vendor that refuses a call for its tokens has requests left. Only a limiter for these knows better: without one,
-// the refusal counts for the limiter that there is.
-func TestRefusedForAnother(t *testing.T) {
+// TestRejectedForAnotherQuota has a provider reject a call for its tokens while requests remain.
+// Only a token limiter can absorb that rejection; without one it counts for the request limiter.
+func TestRejectedForAnotherQuota(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		says := http.Header{
 			"X-Ratelimit-Remaining-Requests": {"9"}, "X-Ratelimit-Limit-Requests": {"10"},
@@ -177,8 +182,9 @@ func TestRefusedForAnother(t *testing.T) {
 	})
 }
 
-// TestRefusedForHidden: a vendor may tell of its limits for a minute, and refuse a call for one for a day. Then its pause counts for all.
-func TestRefusedForHidden(t *testing.T) {
+// TestRejectedForUnreportedLimit has a provider report per-minute limits, but reject a call for a
+// daily one. The pause then applies to all limiters.
+func TestRejectedForUnreportedLimit(t *testing.T) {
 	for _, unit := range []string{"", "tokens"} {
 		l := limiter(t, quota.Config{Limit: ten, Unit: unit})
 		answer(t, l, true, "X-Ratelimit-Remaining-Requests", "906", "X-Ratelimit-Limit-Requests", "1000",
@@ -189,8 +195,9 @@ func TestRefusedForHidden(t *testing.T) {
 	}
 }
 
-// TestRefusedElsewhere: refusals from a cache, or since another resource is used up, do not stop the quota's own calls.
-func TestRefusedElsewhere(t *testing.T) {
+// TestUnrelatedRejections checks that cached rejections, and those for another resource, do not
+// block the quota's calls.
+func TestUnrelatedRejections(t *testing.T) {
 	github := func(resource, limit, left string) []string {
 		return []string{"X-RateLimit-Resource", resource, "X-RateLimit-Limit", limit, "X-RateLimit-Remaining", left, "X-RateLimit-Reset", "50"}
 	}
@@ -227,7 +234,7 @@ func TestRefusedElsewhere(t *testing.T) {
 	}
 }
 
-// TestHeard: callers without HTTP say it themselves.
+// TestHeard covers callers without HTTP, which report the status themselves.
 func TestHeard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := limiter(t, quota.Config{Limit: ten})

@@ -13,8 +13,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestRetryByResponse checks RetryResponse. Some services answer a failure with status 200, and
-// say so in a header or in the body.
+// TestRetryByResponse checks RetryResponse. Some services return a failure with status 200, and
+// mark it in a header or in the body.
 func TestRetryByResponse(t *testing.T) {
 	srv := server(t, func(n int, w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, map[bool]string{true: `{"error":"busy"}`, false: `{"ok":true}`}[n < 3])
@@ -58,9 +58,9 @@ func TestBodyThatStalls(t *testing.T) {
 	s.Want(t, success, failure)
 }
 
-// TestOneCallsLimits checks that a single slow route can have its own AttemptTimeout and
+// TestPerCallLimits checks that a single slow route can have its own AttemptTimeout and
 // MaxAttempts.
-func TestOneCallsLimits(t *testing.T) {
+func TestPerCallLimits(t *testing.T) {
 	srv := server(t, func(_ int, w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/slow" {
 			time.Sleep(100 * ms)

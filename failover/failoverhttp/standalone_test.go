@@ -18,10 +18,10 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestNoWorseThanAlone compares two small fleets, one with a cluster and one without, that call
-// the same two servers while the nearer server dies. Both servers answer slowly now and then, as
-// many do, and their Capacity is not configured.
-func TestNoWorseThanAlone(t *testing.T) {
+// TestNoWorseThanStandalone compares two small fleets, with and without a cluster, that call the
+// same two servers while the preferred one dies. Both servers are occasionally slow, and their
+// Capacity is not configured.
+func TestNoWorseThanStandalone(t *testing.T) {
 	if testenv.RaceDetector {
 		t.Skip("its latencies matter")
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestWaitForOwnConnection: a base that may make only two connections lets most of 40 calls wait for one, in vain. That
-// is no evidence about the server, whoever has set the limit for the wait.
-func TestWaitForOwnConnection(t *testing.T) {
+// TestWaitForFreeConnection limits the base to two connections, so that most of 40 calls time out
+// waiting for one. That must not count against the server, whichever timeout ends the wait.
+func TestWaitForFreeConnection(t *testing.T) {
 	testenv.Punctual(t)
 	srv := server(t, func(int, http.ResponseWriter, *http.Request) { time.Sleep(50 * ms) })
 	for name, tc := range map[string]struct {
@@ -57,8 +57,8 @@ func TestWaitForOwnConnection(t *testing.T) {
 	}
 }
 
-// TestLimitOfConnections checks that MaxConnsPerHost still holds after slow requests have made the Transport give up old
-// connections. Each request that a server holds has a connection.
+// TestLimitOfConnections checks that MaxConnsPerHost still holds after slow requests have made the
+// Transport abandon old connections. Each request that the server holds occupies one connection.
 func TestLimitOfConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const most = 3

@@ -92,8 +92,8 @@ func TestHedgesCutTheTail(t *testing.T) {
 	}
 }
 
-// If an attempt fails while its hedge is under way, its response is drained so that both
-// connections can be used again.
+// TestConnectionsOfBothAreReused checks that the response of an attempt that fails while its hedge
+// is in flight is drained, so that both connections can be reused.
 func TestConnectionsOfBothAreReused(t *testing.T) {
 	hedged, failed := make(chan struct{}), make(chan struct{})
 	srv, conns := counting(t, func(n int, w http.ResponseWriter, r *http.Request) {

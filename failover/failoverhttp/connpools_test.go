@@ -19,9 +19,10 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestSilentConnections checks that after two attempts have timed out on old connections, no other connection of that age is
-// used for the same endpoint, and that no call fails. Connections to other endpoints are kept.
-func TestSilentConnections(t *testing.T) {
+// TestUnresponsiveConnections checks that after two attempts have timed out on old connections, no
+// other connection of that age is used for the same endpoint, and that no call fails. Connections
+// to other endpoints are kept.
+func TestUnresponsiveConnections(t *testing.T) {
 	const idle = 10
 	var silent atomic.Bool
 	var old sync.Map // the connections that fall silent
@@ -62,7 +63,8 @@ func TestSilentConnections(t *testing.T) {
 	}
 }
 
-// TestOneSlowRequest checks that a request which takes too long costs one connection, and not all that are idle.
+// TestOneSlowRequest checks that a request which takes too long costs one connection, and not all
+// that are idle.
 func TestOneSlowRequest(t *testing.T) {
 	const idle = 10
 	meet := meeting(idle)
@@ -115,8 +117,8 @@ func together(n int, call func()) {
 	calls.Wait()
 }
 
-// muted starts a server that speaks HTTP/2 and never answers on the connection from the client's address in
-// silent. It says in the header Conn which one a request came by. base knows its certificate.
+// muted starts an HTTP/2 server that never responds on the connection from the client address in
+// silent. The response header Conn identifies a request's connection. base trusts its certificate.
 func muted(t *testing.T) (url string, silent *atomic.Pointer[string], base *http.Transport) {
 	silent = new(atomic.Pointer[string])
 	srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -132,10 +134,10 @@ func muted(t *testing.T) (url string, silent *atomic.Pointer[string], base *http
 	return srv.URL, silent, srv.Client().Transport.(*http.Transport)
 }
 
-// TestSilentConnectionOfAnotherBase checks that a connection with HTTP/2 which has fallen silent is given up
-// even if the base is no *http.Transport, such as one that makes spans. The attempt that asks for a new
-// connection still uses the old one.
-func TestSilentConnectionOfAnotherBase(t *testing.T) {
+// TestUnresponsiveConnectionOfAnotherBase checks that an unresponsive HTTP/2 connection is
+// abandoned even if the base is not an *http.Transport, such as an instrumented one. The attempt
+// that asks for a new connection still uses the old one.
+func TestUnresponsiveConnectionOfAnotherBase(t *testing.T) {
 	url, silent, base := muted(t)
 	s := newSetup(t, failover.Config{Retry: retry.Policy{AttemptTimeout: 200 * ms}}, stub(base.RoundTrip), url)
 	for range 2 {
@@ -150,8 +152,9 @@ func TestSilentConnectionOfAnotherBase(t *testing.T) {
 	s.Want(t, success, failure, failure, success)
 }
 
-// TestConfiguredHTTP2 checks that a base which golang.org/x/net/http2 has configured does not share its
-// connections with its copies. A silent one is given up, and each name has one that was made for it.
+// TestConfiguredHTTP2 checks that a base that golang.org/x/net/http2 has configured does not share
+// its connections with its copies. An unresponsive connection is abandoned, and each server name
+// has its own.
 func TestConfiguredHTTP2(t *testing.T) {
 	url, silent, known := muted(t)
 	base := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: known.TLSClientConfig.RootCAs}}
@@ -201,8 +204,8 @@ func TestProbeHasANewConnection(t *testing.T) {
 	s.transport.CloseIdleConnections()
 }
 
-// TestCallsWithinAProbe checks that the requests made within the probe of another breaker share a connection,
-// as all others do. A probe that has opened a stream may go on for hours.
+// TestCallsWithinAProbe checks that the requests made within the probe of another breaker share a
+// connection, as all others do. A probe that has opened a stream may go on for hours.
 func TestCallsWithinAProbe(t *testing.T) {
 	srv, conns := counting(t, func(int, http.ResponseWriter, *http.Request) {})
 	s := newSetup(t, failover.Config{}, nil, srv.URL)
@@ -223,9 +226,9 @@ func TestCallsWithinAProbe(t *testing.T) {
 	s.transport.CloseIdleConnections()
 }
 
-// TestOtherBasesAreAsked checks that a base which is no *http.Transport, and so cannot be copied,
-// gets requests with Request.Close set.
-func TestOtherBasesAreAsked(t *testing.T) {
+// TestOtherBasesGetRequestClose checks that a base that is not an *http.Transport, and so cannot be
+// copied, gets requests with Request.Close set.
+func TestOtherBasesGetRequestClose(t *testing.T) {
 	var closes []bool
 	s := newSetup(t, failover.Config{}, stub(func(r *http.Request) (*http.Response, error) {
 		closes = append(closes, r.Close)

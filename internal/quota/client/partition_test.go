@@ -9,9 +9,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
-// TestStewardsAfterACut has ten members share 100 calls a second. Some go missing, and stewards that are appointed then give out more than
-// before. That counts only when all that are cut off must have been found.
-func TestStewardsAfterACut(t *testing.T) {
+// TestAggregatorsAfterAPartition has ten members share 100 calls per second. Some go missing, and
+// newly chosen aggregators allocate more than before. That counts only once all unreachable members
+// must have been detected.
+func TestAggregatorsAfterAPartition(t *testing.T) {
 	old, appointed := []string{"a", "b", "c"}, []string{"a", "d", "e"}
 	for name, tc := range map[string]struct {
 		missing  int

@@ -13,10 +13,10 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestOutlast shows what to configure for calls that should wait for a server which starts late:
-// enough attempts, a budget for them, a breaker that does not refuse them, and which errors are
-// worth another attempt.
-func TestOutlast(t *testing.T) {
+// TestRetryUntilServerStarts shows how to configure calls that should wait for a server which
+// starts late: enough attempts, a budget for them, a breaker that does not reject them, and the
+// retryable errors.
+func TestRetryUntilServerStarts(t *testing.T) {
 	for _, method := range []string{http.MethodGet, http.MethodPut} {
 		var n atomic.Int32
 		base := stub(func(*http.Request) (*http.Response, error) {

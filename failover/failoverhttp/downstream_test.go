@@ -23,9 +23,9 @@ type advisor struct{ service *upstream.Service }
 
 func (a advisor) CoordService(string) coord.Service { return a.service }
 
-// TestWhatAServerWaitsForOthers checks that only the time which a server takes itself is evidence about it, and that
-// nobody else sees the header that tells the rest.
-func TestWhatAServerWaitsForOthers(t *testing.T) {
+// TestDownstreamWaitIsNotLatency checks that a server's wait for its dependencies does not count as
+// its latency, and that the header with that wait does not reach the caller.
+func TestDownstreamWaitIsNotLatency(t *testing.T) {
 	const itself, below = 20 * time.Millisecond, 400 * time.Millisecond
 	for _, tc := range []struct {
 		name     string
@@ -71,9 +71,9 @@ func TestWhatAServerWaitsForOthers(t *testing.T) {
 	}
 }
 
-// TestAnswerThatBreaksBelow: a server that fails because an answer of another service has broken off tells its client that
-// the fault lies below, and whose call failed.
-func TestAnswerThatBreaksBelow(t *testing.T) {
+// TestDownstreamResponseBreaks checks that a server that fails because of a truncated downstream
+// response reports a downstream fault, and names the service.
+func TestDownstreamResponseBreaks(t *testing.T) {
 	for name, body := range map[string]string{"a length": "Content-Length: 9\r\n\r\nhalf", "chunks": "Transfer-Encoding: chunked\r\n\r\n4\r\nhalf\r\n"} {
 		payments := newSetup(t, failover.Config{}, stub(func(r *http.Request) (*http.Response, error) {
 			return http.ReadResponse(bufio.NewReader(strings.NewReader("HTTP/1.1 200 OK\r\n"+body)), r)
@@ -97,9 +97,10 @@ func TestAnswerThatBreaksBelow(t *testing.T) {
 	}
 }
 
-// TestAnswerThatStallsBelow: the same if an answer brings nothing more until the time of the request is over, but without a
-// name. If the server is busy with something else at that moment, the fault is its own.
-func TestAnswerThatStallsBelow(t *testing.T) {
+// TestDownstreamResponseStalls checks the same for a response that stalls until the request's
+// deadline, but without a name. If the server is doing something else at that moment, the fault is
+// its own.
+func TestDownstreamResponseStalls(t *testing.T) {
 	for _, busy := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			payments := newSetup(t, failover.Config{}, stub(func(r *http.Request) (*http.Response, error) {

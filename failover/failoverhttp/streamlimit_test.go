@@ -19,9 +19,10 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestBurstAtNarrowServer has many callers come at once to an HTTP/2 server that takes one request at a time on a connection, which
-// net/http does not know yet. The server is well, so all of them get their answers, and the breaker stays closed.
-func TestBurstAtNarrowServer(t *testing.T) {
+// TestBurstAtStreamLimit sends a burst to an HTTP/2 server that allows one stream per connection,
+// which net/http does not know yet. The server is healthy, so all calls succeed and the breaker
+// stays closed.
+func TestBurstAtStreamLimit(t *testing.T) {
 	testenv.Meanwhile(t)
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")

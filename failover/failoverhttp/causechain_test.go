@@ -16,9 +16,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-// TestNobodySeesBecause checks that what an endpoint says about its own calls is told where programs log how a request has
-// ended, that the header never reaches the caller, and that only internal endpoints are believed.
-func TestNobodySeesBecause(t *testing.T) {
+// TestCauseChainHeaderIsRemoved checks that an endpoint's cause chain appears in Response.Status,
+// that the header never reaches the caller, and that only internal endpoints are trusted.
+func TestCauseChainHeaderIsRemoved(t *testing.T) {
 	for _, tc := range []struct {
 		name     string
 		internal bool
@@ -66,8 +66,9 @@ func TestNobodySeesBecause(t *testing.T) {
 	}
 }
 
-// TestNobodySeesBecauseOfGRPC checks the same for responses by gRPC's protocol, which have it in the header or the trailer.
-func TestNobodySeesBecauseOfGRPC(t *testing.T) {
+// TestCauseChainOfGRPCIsRemoved checks the same for gRPC responses, which have the cause chain in
+// the header or the trailer.
+func TestCauseChainOfGRPCIsRemoved(t *testing.T) {
 	for name, body := range map[string]string{"in the header": "-", "in the trailer": "", "after a message": "reply"} {
 		t.Run(name, func(t *testing.T) {
 			srv := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -34,7 +34,8 @@ func newAccounts(limit quota.Limit) *accounts {
 	return a
 }
 
-// below returns a base that keeps to the accounts, behind a layer that hides that, and also the types of errors.
+// below returns a base that enforces the quotas, behind a layer that hides them and the types of
+// their errors.
 func (a *accounts) below(vendor stub) http.RoundTripper {
 	next := quotahttp.NewTransport(vendor, func(r *http.Request) []*quota.Limiter { return []*quota.Limiter{a.of[r.URL.Host]} })
 	return stub(func(r *http.Request) (*http.Response, error) {
@@ -46,8 +47,9 @@ func (a *accounts) below(vendor stub) http.RoundTripper {
 	})
 }
 
-// TestAccounts: each endpoint allows 20 calls a second. Who has room takes a call. If nobody has, it waits, and for longer than an attempt may take.
-func TestAccounts(t *testing.T) {
+// TestQuotaPerEndpoint gives each endpoint a quota of 20 calls per second. A call goes to an
+// endpoint with capacity. If there is none, it waits, even for longer than the attempt timeout.
+func TestQuotaPerEndpoint(t *testing.T) {
 	testenv.Meanwhile(t)
 	const takes = 300 * time.Millisecond
 	for _, how := range []string{"QuotasOf", "below", "below, with a stream", "below, with hedges", "below, with one account"} {
@@ -114,8 +116,9 @@ func TestAccounts(t *testing.T) {
 	}
 }
 
-// TestAccountBelowAfterFailure: a further attempt waits for its place too, wherever it goes. One that has failed keeps none.
-func TestAccountBelowAfterFailure(t *testing.T) {
+// TestBaseQuotaAfterFailure checks that a retry also waits for a slot, whichever endpoint it goes
+// to, and that a failed attempt holds none.
+func TestBaseQuotaAfterFailure(t *testing.T) {
 	for _, urls := range [][]string{{"http://a"}, {"http://a", "http://b"}} {
 		inBubble(t, fmt.Sprint(urls), func(t *testing.T) {
 			a, statuses := newAccounts(quota.Limit{Count: 1}), []int{200, 503, 200}
@@ -135,8 +138,9 @@ func TestAccountBelowAfterFailure(t *testing.T) {
 	}
 }
 
-// TestCostKnownOnlyBelow: a request that waits is charged what a layer below the group expects it to cost.
-func TestCostKnownOnlyBelow(t *testing.T) {
+// TestCostKnownOnlyInBase checks that a waiting request is charged the cost that a layer in the
+// base expects.
+func TestCostKnownOnlyInBase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAccounts(quota.Limit{Count: 20, Per: time.Second})
 		next := a.below(func(*http.Request) (*http.Response, error) { return respond(200), nil })

@@ -16,7 +16,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestErrorsOfTheBase checks which errors are the base's own, as clients find them in the *url.Error.
+// TestErrorsOfTheBase checks which errors are the base's own, as clients find them in the
+// *url.Error.
 func TestErrorsOfTheBase(t *testing.T) {
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -61,8 +62,8 @@ func TestErrorsOfTheBase(t *testing.T) {
 	}
 }
 
-// TestCauseOfTheCaller: net/http returns the cause with which a context has ended.
-func TestCauseOfTheCaller(t *testing.T) {
+// TestCallersCancellationCause covers net/http returning the cause with which a context has ended.
+func TestCallersCancellationCause(t *testing.T) {
 	mine := errors.New("mine")
 	for _, limit := range []time.Duration{0, time.Hour} {
 		for _, method := range []string{"GET", "POST"} {
@@ -85,7 +86,8 @@ func TestCauseOfTheCaller(t *testing.T) {
 	}
 }
 
-// TestErrorOfInvalidRequest: it has the words of net/http and wraps its error, and retry.NotSent knows it.
+// TestErrorOfInvalidRequest checks that the error of an invalid request has the text of net/http's
+// error, wraps it, and satisfies retry.NotSent.
 func TestErrorOfInvalidRequest(t *testing.T) {
 	srv := server(t, statuses(200))
 	for _, spoil := range []func(*http.Request){
@@ -107,8 +109,9 @@ func TestErrorOfInvalidRequest(t *testing.T) {
 	}
 }
 
-// TestClientTimeoutIsNamed: an http.Client says so only if its own timer has fired when the error arrives, and the deadline of the
-// context ends at the same moment.
+// TestClientTimeoutIsNamed checks that the error names the Timeout of an http.Client. The Client
+// does that only if its own timer has fired when the error arrives, and the context's deadline
+// expires at the same moment.
 func TestClientTimeoutIsNamed(t *testing.T) {
 	base := stub(func(r *http.Request) (*http.Response, error) {
 		switch r.URL.Path {

@@ -12,7 +12,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 )
 
-// TestRouteByRequest: one broken path leaves the others alone, and all of them use the same connection.
+// TestRouteByRequest checks that a broken path does not affect the others, and that all paths share
+// a connection.
 func TestRouteByRequest(t *testing.T) {
 	addresses := map[string]bool{}
 	s := server(t, func(_ int, w http.ResponseWriter, r *http.Request) {

@@ -12,7 +12,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
-// vendor counts what an account uses, as its kind does, and says so in headers.
+// vendor simulates a provider that counts an account's usage by one of several algorithms, and
+// reports it in headers.
 type vendor struct {
 	sync.Mutex
 	count  float64
@@ -64,9 +65,9 @@ func (v *vendor) answer(cost float64) (http.Header, bool) {
 	return h, ok
 }
 
-// TestAloneWithVendor: a process without others uses all that its vendor allows, and is hardly ever refused, whether it knows the limit
-// or not.
-func TestAloneWithVendor(t *testing.T) {
+// TestStandaloneWithProvider checks that a standalone process uses all that its provider allows and
+// is rarely rejected, whether or not it knows the limit.
+func TestStandaloneWithProvider(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		vendor  *vendor

@@ -19,12 +19,13 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// free has calls that can afford no retry. Only what costs nothing gets them to the second endpoint.
+// free configures calls that cannot pay for a retry, so that only a free failover reaches the
+// second endpoint.
 func free() failover.Config { return failover.Config{Budget: retry.BudgetConfig{Burst: -1, Ratio: -1}} }
 
-// TestNobodyAccepts: an attempt that times out before anybody has accepted its connection goes to another
-// endpoint for free. That is not so if a server has accepted it.
-func TestNobodyAccepts(t *testing.T) {
+// TestDialTimeoutFailsOverForFree checks that an attempt that times out before its connection is
+// accepted fails over without a token, unlike one whose connection was accepted.
+func TestDialTimeoutFailsOverForFree(t *testing.T) {
 	t.Parallel()
 	over := make(chan struct{})
 	t.Cleanup(func() { close(over) })
@@ -92,9 +93,10 @@ func TestNobodyAccepts(t *testing.T) {
 	}
 }
 
-// TestTimeForAnother: a call without an AttemptTimeout does not spend all of its time on pods that have gone, also if
-// that is little. Where there is no other pod, it waits for the only one.
-func TestTimeForAnother(t *testing.T) {
+// TestDialLeavesTimeForAnotherPod checks that a call without an AttemptTimeout does not spend all
+// of its time dialing pods that are gone, even with a short deadline. If there is only one pod, the
+// call waits for it.
+func TestDialLeavesTimeForAnotherPod(t *testing.T) {
 	for name, tc := range map[string]struct {
 		gone, well int
 		accepts    time.Duration // how long it takes the pods that are well
@@ -152,8 +154,8 @@ func TestTimeForAnother(t *testing.T) {
 	}
 }
 
-// TestPodsThatAcceptLate: where connecting takes over half of a call's time, the first call may fail, but it leaves a connection
-// for the next one.
+// TestPodsThatAcceptLate makes connecting take over half of a call's time. The first call may fail,
+// but it leaves a connection for the next one.
 func TestPodsThatAcceptLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := free()
@@ -194,8 +196,8 @@ func answer(c net.Conn) {
 	}
 }
 
-// TestSpareConnection: a server that shuts down closes connections that no request has used yet. What
-// was just being sent on one goes to another endpoint for free, as if net/http had sent it again.
+// TestSpareConnection has a server close unused connections at shutdown. A request that was just
+// being sent on one fails over without a token, as if net/http had resent it.
 func TestSpareConnection(t *testing.T) {
 	closed := errors.New("http: server closed idle connection") // net/http does not export it
 	for name, tc := range map[string]struct {

@@ -1,0 +1,263 @@
+package failoverhttp
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/failover/internal/dialtimeout"
+	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/attempts/httpheader"
+	"github.com/murmuration-go/murmuration/internal/retry/retryafter"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+// StatusError is the error that hooks, retry.Policy.Retryable and breaker.Config.Classify get for
+// a response that is not a success. The caller of RoundTrip gets the response itself.
+type StatusError struct {
+	StatusCode int
+}
+
+func (e *StatusError) Error() string {
+	return strings.TrimSpace(fmt.Sprintf("HTTP status %d %s", e.StatusCode, http.StatusText(e.StatusCode)))
+}
+
+// GatewayTimeout reports whether the status is 504: the attempt has timed out at a proxy.
+func (e *StatusError) GatewayTimeout() bool { return e.StatusCode == http.StatusGatewayTimeout }
+
+// isFailure reports whether a status counts as a failure of the endpoint.
+func isFailure(code int) bool {
+	return code >= 500 && code <= 599 &&
+		code != http.StatusNotImplemented && code != http.StatusHTTPVersionNotSupported
+}
+
+// isTransient reports whether a status means that the same request may succeed later.
+func isTransient(code int) bool {
+	return code == http.StatusTooManyRequests || isGateway(code)
+}
+
+// isGateway reports whether a status may concern only one of several servers behind an address.
+func isGateway(code int) bool {
+	return code == http.StatusBadGateway || code == http.StatusServiceUnavailable || code == http.StatusGatewayTimeout
+}
+
+// classifyResponse returns the error that represents a response in the retry loop and the breaker,
+// or nil for a success. Only internal endpoints may signal that a retry is useless or that a
+// downstream dependency is at fault. These headers are removed from all other responses, so that no
+// upstream service obeys them.
+func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, internal bool) error {
+	if !internal {
+		delete(resp.Header, httpheader.Retry)
+		delete(resp.Header, httpheader.Fault)
+	}
+	a.recordExternalWait(resp.Header, internal)
+	delete(resp.Header, httpheader.Waited)
+	code := resp.StatusCode
+	status := ""
+	if code == http.StatusOK && isGRPC(resp) {
+		status = a.statusOfGRPC(resp)
+		code = asHTTP(status)
+	}
+	if a.group.HasQuotas() {
+		a.reportToQuotas(resp, code)
+	}
+	chain := takeCauseChain(resp, code, internal)
+	wanted := a.t.RetryResponse != nil && code != http.StatusSwitchingProtocols && a.t.RetryResponse(resp)
+	if code == http.StatusSwitchingProtocols || code >= 200 && code <= 399 && !wanted {
+		return nil
+	}
+	var err error = &StatusError{StatusCode: resp.StatusCode}
+	if status != "" {
+		err = fmt.Errorf("gRPC status %s: %w", status, err)
+	}
+	m := attempts.Mark{Because: chain, Unavailable: isGateway(code), Throttled: code == http.StatusTooManyRequests, Holder: a.exchange}
+	switch {
+	case !isFailure(code):
+		err = breaker.Neutral(err)
+	case httpheader.FaultBelow(resp.Header):
+		m.NoFault, m.Below = true, true
+		m.Postponed = httpheader.Postponed(resp.Header) && dialtimeout.MayWait(a.ctx, a.group)
+	}
+	err = m.On(err)
+	if (code >= 500 || code == http.StatusTooManyRequests) && httpheader.Refused(resp.Header) && !m.Postponed && !a.callerGone() {
+		return retry.After(err, -1)
+	}
+	retryable := isTransient(code)
+	switch {
+	case a.t.RetryResponse != nil:
+		retryable = wanted
+	case a.t.RetryStatus != nil:
+		retryable = a.t.RetryStatus(code)
+	}
+	retryable = retryable || a.conflictsWithEarlierAttempt(code) || isFailure(code) && a.serverTimedOut(sent)
+	if retryable || isTransient(code) {
+		if d, ok := retryafter.Read(resp.Header, time.Now()); ok {
+			// Even if this call cannot be retried, because other members honor it too.
+			err = retry.After(err, d)
+		}
+	}
+	if !retryable || !a.idempotent || !a.rewindable(true) || a.callerGone() {
+		return retry.Permanent(err)
+	}
+	a.retryable = true
+	a.watchCancel()
+	return err
+}
+
+// recordExternalWait records the part of an attempt's latency that its endpoint did not cause: the
+// wait for a free connection, and an internal endpoint's wait for its downstream dependencies.
+func (a *attempt) recordExternalWait(h http.Header, internal bool) {
+	d := a.trace.queueTime()
+	if internal {
+		downstream, _ := httpheader.ReadTime(h[httpheader.Waited])
+		d += downstream
+	}
+	if d > 0 {
+		attempts.Below(a.loop, d)
+	}
+}
+
+// serverTimedOut reports whether the timeout that the attempt's headers gave the server has
+// expired. The server's response, often a 500, then stands for a timeout and is retried like one.
+func (a *attempt) serverTimedOut(sent http.Header) bool {
+	ms, err := strconv.Atoi(sent.Get(httpheader.Timeout))
+	until, ok := a.loop.Deadline()
+	told := time.Duration(ms) * time.Millisecond
+	return err == nil && ok && time.Until(until) <= attempts.Margin(told+told/19)+time.Millisecond
+}
+
+// conflictsWithEarlierAttempt reports whether a request with an Idempotency-Key got a 409 because
+// the server is still processing an earlier attempt of the same call, as the IETF draft on that
+// header specifies. This is assumed if an earlier attempt ended without a response. A retry will
+// get the result shortly.
+func (a *attempt) conflictsWithEarlierAttempt(code int) bool {
+	return code == http.StatusConflict && a.missedResponse.Load() && hasIdempotencyKey(a.req)
+}
+
+// These constants describe the error of the last attempt.
+const (
+	errorFromBase   = iota // the base's error, unchanged
+	errorFromCaller        // the same, and it reports that the caller ended the call
+	errorRewritten         // the Transport has replaced the base's error
+)
+
+// classifyError marks a transport error for the retry loop and the breaker. A certificate that does
+// not verify counts against the endpoint, so that calls fail over from an endpoint whose
+// certificate has expired.
+func (a *attempt) classifyError(sent *http.Request, err error) error {
+	a.missedResponse.Store(true)
+	gone := a.callerGone()
+	if a.trace.timedOutOnReusedConn(a.loop, gone) && a.health.recordTimeout(a.trace.connTime(), a.trace.multiplexes()) {
+		a.pools.renew(a.endpoint, a.via)
+		// Unless this request has already asked for one.
+		a.health.closeNext.Store(!a.pools.canCopy() && !sent.Close)
+	}
+	var m attempts.Mark
+	kind := errorFromBase
+	defer func() { a.errorKind.Store(int32(kind)) }()
+	switch {
+	case gone: // the retry loop notices that by itself
+		switch {
+		case attempts.NotSent(err):
+			err, kind = &causeError{err}, errorRewritten
+		case errors.Is(err, a.ctx.Err()), errors.Is(err, context.Cause(a.ctx)):
+			kind = errorFromCaller
+		}
+		return attempts.Mark{NoFault: a.trace.mostlyQueued()}.On(err)
+	case a.trace.read().refused:
+		err, m.Unreached, kind = refusedStreamError(err), true, errorRewritten
+	case a.loop.Err() != nil:
+		err, m.Unreached, m.NoFault = timeoutError(context.Cause(a.loop), err), a.trace.dialTimedOut(a.loop), a.trace.mostlyQueued()
+		kind, m.Stalled = errorRewritten, !a.trace.read().reused
+	case isInvalid(sent), attempts.NotSent(err) && !a.trace.connected():
+		// A breaker or a quota in the base has rejected it.
+		return &attempts.UnsentError{Err: err}
+	case a.body.causedFailure(), unwritable(sent, err):
+		return retry.Permanent(breaker.Neutral(err))
+	case a.trace.neverAsked(a.t.untraced()):
+		m.NoFault = true
+	case errors.Is(err, context.Canceled):
+		// net/http may close a connection for one request after handing it to the next.
+		err, m.NoFault, kind = fmt.Errorf("%w (%s)", errConnClosedByOther, err.Error()), true, errorRewritten
+	case isTLSFault(err) && !dialtimeout.Several(a.group): // another endpoint may have a valid certificate
+		return retry.Permanent(err)
+	}
+	unsent := a.trace.nothingSent(err, m)
+	if a.loop.Err() == nil && !a.trace.read().refused {
+		m.Lost, m.Unreached = a.trace.connTime(), a.trace.hitClosedSpare(err)
+	}
+	m.Unreached = m.Unreached || !m.NoFault && attempts.NoConnection(err)
+	if a.group.Hedges() { // the other attempt may have got a response
+		m.Holder = a.exchange
+	}
+	err = m.On(err)
+	if !a.idempotent && !unsent || !a.rewindable(false) {
+		return retry.Permanent(err)
+	}
+	a.resend = a.trace.read().resendable
+	a.watchCancel()
+	return err
+}
+
+// causeError is the error of an attempt whose caller was canceled because another call had been
+// rejected. net/http returns that rejection, which says nothing about whether this attempt was
+// sent.
+type causeError struct{ error }
+
+func (e *causeError) Unwrap() error { return e.error }
+func (e *causeError) NotSent() bool { return false }
+
+// errConnClosedByOther does not match context.Canceled, which would mean that the caller gave up.
+var errConnClosedByOther = errors.New("the connection was closed because another request on it was abandoned")
+
+// refusedStreamError returns the error of a request that an HTTP/2 server refused. It quotes err,
+// unless that is the cancellation by which the attempt stopped the base's own retry.
+func refusedStreamError(err error) error {
+	if errors.Is(err, context.Canceled) {
+		return errRefused
+	}
+	return fmt.Errorf("%w (%s)", errRefused, err.Error())
+}
+
+// timeoutError returns the error of an attempt that was cut off for the given cause. It only quotes
+// err, the error of the base, because that may be context.Canceled although the caller did not
+// cancel the request.
+func timeoutError(cause, err error) error {
+	if errors.Is(err, cause) {
+		return err
+	}
+	// Adds nothing to the cause.
+	if text := err.Error(); text == context.Canceled.Error() || text == context.DeadlineExceeded.Error() {
+		return cause
+	}
+	return fmt.Errorf("%w (%s)", cause, err.Error()) // errors.Is must find only the cause
+}
+
+// nothingSent reports whether it is certain that the server has not processed the request: the
+// attempt has no connection, or the server refused it. Once there is a connection, a goroutine of
+// the transport writes to it, and may still do so while the attempt is being abandoned. If the base
+// does not report its connections, nothingSent is true only for connection errors.
+func (s *connTrace) nothingSent(err error, m attempts.Mark) bool {
+	told, asked, got := s.seen()
+	return !got && (told && asked || m.Unreached || attempts.NoConnection(err)) || s.read().refused
+}
+
+// neverAsked reports whether the base failed before it asked for a connection to the endpoint,
+// for example because it could not get an access token, or because it rejects the request. If
+// untraced is set, the base never reports its connections, and may have asked for one all the same.
+func (s *connTrace) neverAsked(untraced bool) bool {
+	told, asked, _ := s.seen()
+	return !asked && (told || !untraced)
+}
+
+func isTLSFault(err error) bool {
+	return errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, new(tls.RecordHeaderError)) ||
+		errors.As(err, new(x509.UnknownAuthorityError)) || errors.As(err, new(x509.HostnameError)) || errors.As(err, new(x509.CertificateInvalidError))
+}

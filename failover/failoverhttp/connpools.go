@@ -1,0 +1,200 @@
+package failoverhttp
+
+import (
+	"crypto/tls"
+	"net"
+	"net/http"
+	"net/url"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/base/syncutil"
+)
+
+// connPools chooses the connection pool for each attempt, so that a retry does not fail on the same
+// connection as the attempt before it. A connection can become unresponsive while the endpoint is
+// healthy, and it leads to only one of the pods behind an address.
+//
+//   - If an attempt times out on a reused connection, the next attempt of the call gets a new
+//     connection. If that happens twice, with no response on a reused connection in between, all
+//     later requests to the endpoint use new connections. With HTTP/2 once is enough, because
+//     net/http closes only HTTP/1 connections by itself.
+//   - A breaker's probe also replaces the endpoint's connections.
+//   - If an attempt gets a 502, 503 or 504, the next attempt of the call at that endpoint gets a
+//     new connection.
+//
+// New pools are copies of the base, which must therefore be an *http.Transport. It must not have a
+// MaxConnsPerHost either, because each copy would allow that many connections again. Without
+// copies, Request.Close asks for a new connection; with HTTP/2, net/http then opens one only for
+// the following request. Otherwise an unresponsive HTTP/2 connection would stay in use until the
+// kernel gives up on it.
+type connPools struct {
+	group         *failover.Group // the Transport's group
+	base          http.RoundTripper
+	sharedBase    bool                   // the base also serves other hosts, whose connections must stay open
+	httpTransport *http.Transport        // the base, if it is an *http.Transport
+	singleUse     func() *http.Transport // returns a copy that makes a new connection for each request
+	reportsDials  atomic.Bool            // the base has been seen to report a dial, as net/http does
+	hasQuotas     atomic.Bool            // the base has been seen to contain a quotahttp.Transport
+
+	renewed syncutil.CopyOnWriteMap[string, *http.Transport] // the latest copy for each endpoint that has one
+	hosts   syncutil.CopyOnWriteMap[string, *connPools]      // by failover.Endpoint.Host; see forHost
+}
+
+// connHealth tracks whether the reused connections to an endpoint are responsive. Both times are
+// the clock.Now at which a request got its connection.
+type connHealth struct {
+	lastResponse atomic.Int64 // of the latest request that got a response
+	lastTimeout  atomic.Int64 // of the latest request that timed out while no other got a response
+	closeNext    atomic.Bool  // the next request must ask for a new connection
+}
+
+// reset marks the connections as healthy from now on.
+func (t *connHealth) reset(now time.Duration) {
+	t.lastResponse.Store(int64(now))
+	t.lastTimeout.Store(int64(now))
+}
+
+// isSuspect reports whether the latest result on a reused connection is a timeout.
+func (t *connHealth) isSuspect() bool { return t.lastTimeout.Load() > t.lastResponse.Load() }
+
+// recordTimeout records the timeout of a request that got its connection at the time since. It
+// reports whether all connections to the endpoint should be replaced.
+func (t *connHealth) recordTimeout(since time.Duration, shared bool) bool {
+	if t.lastResponse.Load() >= int64(since) {
+		return false
+	}
+	again := t.isSuspect()
+	t.lastTimeout.Store(int64(since))
+	return again || shared
+}
+
+// defaultIdleConnTimeout is the IdleConnTimeout of a copy if the base has none. Without it the
+// connections might stay open forever, because code that closes the base's connections does not
+// know about the copy.
+const defaultIdleConnTimeout = 90 * time.Second
+
+func newConnPools(g *failover.Group, base http.RoundTripper) *connPools {
+	c := &connPools{group: g, base: base}
+	c.httpTransport, _ = base.(*http.Transport)
+	c.singleUse = sync.OnceValue(func() *http.Transport {
+		t := clone(c.httpTransport)
+		t.DisableKeepAlives = true
+		return t
+	})
+	return c
+}
+
+// clone returns a copy of a transport with its own connection pool.
+func clone(t *http.Transport) *http.Transport {
+	c := t.Clone()
+	if _, ok := t.TLSNextProto[http2]; ok {
+		// If golang.org/x/net/http2 has configured t, Clone copies a function that puts all
+		// connections into one pool, keyed by address alone. The copy would keep using the
+		// connections of t, even if they are unresponsive or were made for another server name. So
+		// net/http has to set up HTTP/2 again.
+		c.TLSNextProto = nil
+		c.ForceAttemptHTTP2 = true // otherwise the copy may offer HTTP/2 without supporting it
+	}
+	if c.IdleConnTimeout == 0 {
+		c.IdleConnTimeout = defaultIdleConnTimeout
+	}
+	return c
+}
+
+// canCopy reports whether a copy of the base can provide a new connection. If it cannot, requests
+// may also have to wait for a free connection.
+func (c *connPools) canCopy() bool {
+	return c.httpTransport != nil && c.httpTransport.MaxConnsPerHost <= 0
+}
+
+// mayMultiplex reports whether requests to a URL may share an HTTP/2 connection and the base is an
+// *http.Transport, which sends one request for each RoundTrip.
+func (c *connPools) mayMultiplex(to *url.URL) bool {
+	return c.httpTransport != nil && (to.Scheme == "https" || c.unencryptedHTTP2())
+}
+
+// unencryptedHTTP2 reports whether the base uses HTTP/2 without TLS. A base that also allows HTTP/1
+// prefers HTTP/1.
+func (c *connPools) unencryptedHTTP2() bool {
+	p := c.httpTransport.Protocols
+	return p != nil && p.UnencryptedHTTP2() && !p.HTTP1()
+}
+
+// multiplexes reports whether conn may carry several requests at the same time.
+func (c *connPools) multiplexes(conn net.Conn) bool {
+	if c.httpTransport == nil {
+		return true
+	}
+	return speaksHTTP2(conn) || c.unencryptedHTTP2()
+}
+
+// speaksHTTP2 reports whether a TLS connection has negotiated HTTP/2.
+func speaksHTTP2(conn net.Conn) bool {
+	s, ok := conn.(interface{ ConnectionState() tls.ConnectionState })
+	return ok && s.ConnectionState().NegotiatedProtocol == http2
+}
+
+// http2 is the name of HTTP/2 in the TLS handshake.
+const http2 = "h2"
+
+// hasCopies reports whether copies of the base are in use.
+func (c *connPools) hasCopies() bool { return c.renewed.All() != nil }
+
+// forEndpoint returns the RoundTripper for an endpoint: the base or its latest copy.
+func (c *connPools) forEndpoint(endpoint string) http.RoundTripper {
+	if t := c.renewed.All()[endpoint]; t != nil {
+		return t
+	}
+	return c.base
+}
+
+// renew makes later requests to an endpoint use new connections, and returns the RoundTripper for
+// them. used is the RoundTripper whose connections are abandoned; if it has already been replaced,
+// renew changes nothing. In-flight requests continue on the old connections.
+func (c *connPools) renew(endpoint string, used http.RoundTripper) http.RoundTripper {
+	if !c.canCopy() {
+		if c.httpTransport != nil && !c.sharedBase {
+			c.httpTransport.CloseIdleConnections()
+		}
+		return c.base
+	}
+	c.renewed.Change(func(all map[string]*http.Transport) {
+		if c.forEndpoint(endpoint) != used {
+			return
+		}
+		if old := all[endpoint]; old != nil {
+			old.CloseIdleConnections()
+		}
+		putBounded(all, endpoint, clone(c.httpTransport))
+	})
+	return c.forEndpoint(endpoint)
+}
+
+// unpooled returns a RoundTripper that opens a new connection for each request.
+func (c *connPools) unpooled() http.RoundTripper {
+	if !c.canCopy() {
+		return c.base
+	}
+	return c.singleUse()
+}
+
+// closeIdle closes the idle connections of the base and its copies.
+func (c *connPools) closeIdle() {
+	if b, ok := c.base.(interface{ CloseIdleConnections() }); ok {
+		b.CloseIdleConnections()
+	}
+	c.closeCopies()
+}
+
+// closeCopies closes the idle connections of the copies, but not those of the base.
+func (c *connPools) closeCopies() {
+	for _, t := range c.renewed.All() {
+		t.CloseIdleConnections()
+	}
+	for _, h := range c.hosts.All() {
+		h.closeIdle()
+	}
+}

@@ -1,0 +1,50 @@
+// Package failoverhttp adds retries, circuit breaking and failover to an http.Client. PerHost
+// serves requests to any host, and keeps their URLs:
+//
+//	client := failoverhttp.StandardClient()
+//
+// Transport sends the requests for one service through a failover.Group, which chooses their
+// endpoint:
+//
+//	client := &http.Client{Transport: failoverhttp.NewTransport(group, nil).Only("payments")}
+//	resp, err := client.Get("http://payments/invoices/7") // the group replaces the host
+//
+// # Which requests are retried
+//
+// A request is retried after a response with status 429, 502, 503 or 504 (see
+// Transport.RetryStatus) and after a transport error, if one of these is true:
+//
+//   - Its method is GET, HEAD, OPTIONS or TRACE, or it has an Idempotency-Key or X-Idempotency-Key
+//     header. This is the rule of net/http.
+//   - It is marked by WithResend or by Transport.Resend.
+//   - No part of it can have been sent.
+//
+// Request bodies are never buffered, so a request with a body also needs Request.GetBody, unless
+// the body is a file. Otherwise it can be retried only if the body is unread or empty. If a
+// response has a Retry-After header, the next attempt at that endpoint waits for that long. If the
+// wait would exceed retry.Policy.MaxRetryAfter, that attempt is not made.
+//
+// # What counts against an endpoint
+//
+//   - Failures are a 5xx status other than 501 and 505, a transport error, and a response body that
+//     breaks off midway. A certificate that does not verify is a failure too, but such a request is
+//     retried only if the group has another endpoint.
+//   - Neutral results are other retryable statuses, such as 429, which may concern only one
+//     customer's quota, and failures that an Internal endpoint attributes to a downstream
+//     dependency.
+//   - Successes are all other statuses. An endpoint that returns 404 is healthy.
+//
+// A request that ends by the caller's deadline or cancellation is a failure if nearly all responses
+// take clearly less time, because requests end that way when a server hangs or the network drops
+// packets. Otherwise it is neutral. Long polls also end that way whenever there is no event. Mark
+// them, or they open the breaker for all other calls:
+//
+//	req = req.WithContext(breaker.WithLongPoll(req.Context()))
+//
+// # Headers for internal endpoints
+//
+// Endpoints marked as Internal receive the number of previous attempts and the timeout of the
+// current one. They can respond that a retry is useless, which ends the call, or that a downstream
+// dependency is at fault; see package retryhttp. For all other endpoints the Transport removes
+// these headers from requests and responses.
+package failoverhttp

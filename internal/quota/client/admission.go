@@ -1,0 +1,223 @@
+package client
+
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/quota"
+)
+
+// WaitID identifies a call in the wait queue. IDs increase in the order of arrival, and 0 means
+// none.
+type Turn uint64
+
+// minUrgentInterval is the minimum time between two urgent reports.
+const minUrgentInterval = 50 * time.Millisecond
+
+// Take requests admission for a call with the given expected cost, which must not be negative. The
+// caller can wait for at most maxWait; 0 means that it cannot wait. There are three results:
+//
+//	0, true   the call is admitted
+//	id, true  it is queued until Next returns its id, or until Leave
+//	0, false  it is rejected, because it would have to wait too long
+//
+// Check NeedsUrgentReport afterwards.
+func (m *Member) Take(now time.Duration, cost float64, maxWait time.Duration) (Turn, bool) {
+	m.recordDemand(now, cost)
+	if !m.TooExpensive(cost) {
+		if m.queue.len() == 0 && m.wait(now, cost, cost) == 0 {
+			m.spend(now, cost)
+			return 0, true
+		}
+		if maxWait > 0 && (m.limit.Held() && m.pause.remaining(now) <= maxWait || !m.limit.Held() && m.live > 1 && m.urgent || m.Until(now, cost) <= maxWait) {
+			m.sums.Waited += cost
+			return m.queue.join(cost), true
+		}
+	}
+	m.sums.Denied += cost
+	return 0, false
+}
+
+// Try is like Take for a call that cannot wait and has an alternative. If it is not admitted, it
+// counts neither as denied nor as demand.
+func (m *Member) Try(now time.Duration, cost float64) bool {
+	if m.TooExpensive(cost) || m.queue.len() > 0 || m.wait(now, cost, cost) > 0 {
+		return false
+	}
+	m.recordDemand(now, cost)
+	m.spend(now, cost)
+	return true
+}
+
+func (m *Member) recordDemand(now time.Duration, cost float64) {
+	m.demand.add(now, cost)
+	m.slowDemand.add(now, cost)
+	m.calledAt = now
+	m.queue.recordCost(cost)
+}
+
+// TooExpensive reports whether a call costs more than the whole limit, so that the provider would
+// never accept it. A learned limit counts only if the provider has reported it separately from the
+// remaining amount. A limit below 1 is a rate for calls that cost 1.
+func (m *Member) TooExpensive(cost float64) bool {
+	return m.limit.Known() && (!m.learns || m.headers.whole) && !m.limit.Held() && cost > max(m.limit.Count, m.burst, 1)
+}
+
+// Next returns the ID of the first queued call if that is admitted now. Otherwise it returns 0 and
+// the time after which to call Next again, which is 0 if the queue is empty. Also call Next after
+// Apply, SetMembership, SetLimit and Settle.
+func (m *Member) Next(now time.Duration) (Turn, time.Duration) {
+	if m.queue.len() == 0 {
+		return 0, 0
+	}
+	first := m.queue.calls[0]
+	if wait := m.wait(now, first.cost, 0); wait > 0 {
+		return 0, min(wait, quota.Tick) // the level may change without a message
+	}
+	m.queue.drop(0)
+	m.spend(now, first.cost)
+	return first.id, 0
+}
+
+// Leave removes a call from the queue. It returns false if the call has already been admitted; the
+// call must then be settled if it is not sent.
+func (m *Member) Leave(id Turn) bool {
+	at, found := m.queue.find(id)
+	if found {
+		m.sums.Denied += m.queue.calls[at].cost
+		m.queue.drop(at)
+	}
+	return found
+}
+
+// Delay returns how long a queued call will wait if nothing changes.
+func (m *Member) Delay(now time.Duration, id Turn) time.Duration {
+	at, found := m.queue.find(id)
+	if !found {
+		return 0
+	}
+	ahead := 0.
+	for _, c := range m.queue.calls[:at] {
+		ahead += c.cost
+	}
+	return m.until(now, ahead, m.queue.calls[at].cost)
+}
+
+// Until returns how long a call with the given cost would have to wait if it arrived now.
+func (m *Member) Until(now time.Duration, cost float64) time.Duration {
+	return m.until(now, m.queue.cost, cost)
+}
+
+// until returns how long a call must wait behind calls with the total cost ahead. A debt delays
+// only later calls.
+func (m *Member) until(now time.Duration, ahead, cost float64) time.Duration {
+	blocked := m.blockedFor(now)
+	if m.limit.Held() {
+		return max(blocked, quota.Tick) // it is unknown when other calls end, so check again after a tick
+	}
+	m.bucket.fill(now)
+	// The level may be low only briefly.
+	sustained := bucket{rate: max(m.bucket.rate, min(m.equalShare(), m.estimator.Learned))}
+	return max(blocked, sustained.timeToEarn(ahead+min(cost, m.bucket.size)-m.bucket.tokens))
+}
+
+// Settle replaces a call's expected cost with its actual cost. The actual cost is 0 if the call was
+// never sent, or if it has ended under a concurrency limit.
+func (m *Member) Settle(now time.Duration, expected, actual float64) {
+	if m.limit.Held() {
+		m.inFlight = max(m.inFlight+actual-expected, 0)
+		// Other members may be waiting for the slot.
+		m.urgent = m.urgent || m.live > 1 && m.queue.len() == 0 && now-m.lastAt > minUrgentInterval/10
+		return
+	}
+	m.bucket.fill(now)
+	m.bucket.tokens -= actual - expected
+	m.sums.Used += actual - expected
+	m.estimator.Window.Accepted(now, actual-expected)
+}
+
+func (m *Member) spend(now time.Duration, cost float64) {
+	if m.limit.Held() {
+		m.inFlight += cost
+	}
+	m.bucket.tokens -= cost
+	m.sums.Used += cost
+	m.estimator.Window.Accepted(now, cost)
+	m.pause.recordSend(now)
+}
+
+// wait returns how long the first queued call must wait. extra is the cost of a call that is not
+// queued yet.
+func (m *Member) wait(now time.Duration, cost, extra float64) time.Duration {
+	blocked := m.blockedFor(now)
+	if m.limit.Held() {
+		if blocked > 0 {
+			return blocked
+		}
+		return m.waitForSlot(now, cost, extra)
+	}
+	m.bucket.fill(now)
+	level, allocated := m.allowed(now)
+	m.bucket.rate = level
+	if m.estimatedAt == now { // otherwise the size is unchanged
+		m.bucket.size = max(m.bucketSize(), .1*level)
+	}
+	if blocked > 0 {
+		// Only capacity that no call wants is saved.
+		m.bucket.tokens = max(m.bucket.tokens-extra, min(m.bucket.tokens, m.typicalCost()))
+		return blocked
+	}
+	if allocated && level == 0 { // the provider rejects all members
+		m.bucket.tokens = min(m.bucket.tokens, 0)
+		return quota.Tick
+	}
+	if level >= quota.Unlimited { // there is no limit yet
+		m.bucket.tokens = m.bucket.size + cost
+		return 0
+	}
+	wait := m.bucket.wait(cost)
+	if m.live > 1 && now-m.lastAt > minUrgentInterval {
+		m.urgent = m.pause.reopened || wait > 0 && !allocated || m.want(now)+extra > 2*m.last.Want+m.equalShare()
+	}
+	return wait
+}
+
+// blockedFor returns for how long no call is admitted, because the provider rejects all calls or
+// its window is used up.
+func (m *Member) blockedFor(now time.Duration) time.Duration {
+	wait := m.pause.remaining(now)
+	if w := &m.estimator.Window; m.standalone() && w.Left(now) < .99*min(m.typicalCost(), max(w.Allows()/8, 1), w.Allows()) {
+		wait = max(wait, w.BucketWidth())
+	}
+	return wait
+}
+
+// typicalCost returns the cost of a typical call.
+func (m *Member) typicalCost() float64 { return max(m.queue.typicalCost, 1) }
+
+// want returns this member's demand per second. It includes enough to drain the queue within one
+// second.
+func (m *Member) want(now time.Duration) float64 {
+	if m.limit.Held() {
+		return m.inFlight + m.queue.cost
+	}
+	return m.demand.rate(now) + m.queue.cost
+}
+
+// demand is an exponentially weighted average of the requested cost per second.
+type demand struct {
+	timeConstant float64 // time constant in seconds
+	sum          float64 // units per second
+	at           time.Duration
+}
+
+func (d *demand) rate(now time.Duration) float64 {
+	return d.sum * quota.Decay(quota.Since(now, d.at), d.timeConstant)
+}
+
+func (d *demand) add(now time.Duration, cost float64) {
+	// Otherwise the decay is negligible, and computing it would cost more than the rest of a call.
+	if quota.Since(now, d.at) > d.timeConstant/100 {
+		d.sum, d.at = d.rate(now), now
+	}
+	d.sum += cost / d.timeConstant
+}

@@ -1,0 +1,180 @@
+package quota
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+)
+
+// An aggregator learns about the provider only from members, and any one of them may have a wrong
+// clock, wrong headers or a bug. So no single member decides anything for the others:
+//
+//   - A member's reported usage counts only up to what it was allowed to send.
+//   - Its rejections count only as far as other members with recent traffic are rejected too.
+//   - The limit is the median of the members' limits.
+//   - All members pause only if at least two do, and these are most of the members or have most of
+//     the demand.
+//   - A report that the provider accepts calls again is trusted only once in a while, because one
+//     call by each member verifies it.
+
+// memberState is an aggregator's state for one member.
+type memberState struct {
+	member string
+	Report
+	life, seq   uint64
+	active      bool // the member has made calls recently
+	reportedAt  time.Duration
+	rate        float64 // its recent usage per second
+	unreported  float64 // its estimated usage since its last report, which is overdue
+	level       float64 // the level that it was last sent
+	levelSentAt time.Duration
+
+	credit        float64       // usage that is accepted without doubt
+	counted       float64       // its usage in about the last minute, which bounds refunds
+	unconfirmed   float64       // sent in about the last second and not yet reported as rejected
+	sent, refused float64       // in the current epoch
+	recent        outcome       // in the last few seconds
+	reopenedAt    time.Duration // when it last reported that the provider accepts calls again
+}
+
+type outcome struct{ sent, refused float64 }
+
+// Name returns the member's name.
+func (r *memberState) Name() string { return r.member }
+
+// clampReport returns a member's reported usage and rejections, limited to plausible values.
+func (s *Steward) clampReport(now time.Duration, r *memberState, used, refused float64) (float64, float64) {
+	if s.limit == 0 || s.estimator.Rate(1) >= Unlimited {
+		return max(used, 0), r.clampRejections(now, used, refused)
+	}
+	d := Since(now, r.reportedAt)
+	unit := min(max(s.typicalCost, 1), max(s.burst/10, 1))
+	level := min(r.level, s.limit)
+	if now-r.levelSentAt > Lease {
+		level = 0
+	}
+	r.credit = min(r.credit+d*max(1.25*level, s.equalShare()), max(s.burst/4, 10*unit))
+	r.counted *= Decay(d, 60)
+	used = max(min(used, r.credit), -r.counted)
+	r.unconfirmed = min(r.unconfirmed, r.counted)
+	refused = r.clampRejections(now, used, refused)
+	r.credit -= used
+	r.counted += used - refused
+	return used, refused
+}
+
+// clampRejections limits a member's rejections to what it has sent recently. A rejection may be
+// reported one report later than its call.
+func (r *memberState) clampRejections(now time.Duration, used, refused float64) float64 {
+	r.unconfirmed = r.unconfirmed*Decay(Since(now, r.reportedAt), 1) + max(used, 0)
+	refused = min(max(refused, 0), r.unconfirmed)
+	r.unconfirmed -= refused
+	return refused
+}
+
+// endEpoch ends an epoch of the estimator. It returns true if the provider has no capacity left.
+func (s *Steward) endEpoch(now time.Duration) (empty bool) {
+	var worst *memberState // the member with the most rejections
+	sent, refused, recent, unit := 0., 0., outcome{}, max(s.typicalCost, 1)
+	for _, r := range s.members.All() {
+		sent, refused = sent+r.sent, refused+r.refused
+		left := Decay(Since(now, s.estimator.at), 3)
+		r.recent = outcome{r.recent.sent*left + r.sent, r.recent.refused*left + r.refused}
+		recent = outcome{recent.sent + r.recent.sent, recent.refused + r.recent.refused}
+		if worst == nil || r.refused > worst.refused {
+			worst = r
+		}
+	}
+	if worst != nil && worst.refused > 0 {
+		others := outcome{recent.sent - worst.recent.sent, recent.refused - worst.recent.refused}
+		// The highest rejection ratio that chance can explain.
+		maxRatio := (2*others.refused + 3*unit) / max(others.sent, 1e-9)
+		refused += min(worst.refused, maxRatio*worst.sent) - worst.refused
+	}
+	for _, r := range s.members.All() {
+		r.sent, r.refused = 0, 0
+	}
+	s.estimator.sent, s.estimator.refused = sent, refused
+	return s.estimator.EndEpoch(now, unit)
+}
+
+// electLimit adopts the median of the members' limits. During the rollout of a new limit, that is
+// the limit of the majority.
+func (s *Steward) electLimit() {
+	count := 0. // units per provider window
+	s.voters = s.voters[:0]
+	for _, r := range s.members.All() {
+		if r.Limit > 0 {
+			s.voters = append(s.voters, r)
+		}
+	}
+	if len(s.voters) == 0 {
+		s.limit, s.burst, s.concurrency = 0, 1, false
+	} else {
+		slices.SortFunc(s.voters, func(a, b *memberState) int {
+			return cmp.Or(cmp.Compare(a.Limit, b.Limit), cmp.Compare(a.Burst, b.Burst))
+		})
+		r := s.voters[(len(s.voters)-1)/2]
+		s.limit, s.burst, s.concurrency = r.Limit, max(r.Burst, 1), r.Held
+		if r.Windows {
+			count = s.burst
+		}
+	}
+	s.estimator.Window.Set(count, s.limit)
+	s.estimator.Limit = s.limit
+}
+
+// providerBlocked reports whether the provider rejects all calls: at least two members report a
+// pause, and they are most of the members or have most of the demand. A member's demand counts only
+// up to what it was allowed to send.
+func (s *Steward) providerBlocked(now time.Duration) bool {
+	n, pausedMembers, paused, all := 0, 0, 0., 0.
+	for _, r := range s.members.All() {
+		age := now - r.reportedAt
+		if !r.active || age > OverdueAfter {
+			continue
+		}
+		n++
+		want := min(r.Want, max(r.level, s.equalShare()))
+		all += want
+		if r.Pause > max(age, MinPause) {
+			pausedMembers++
+			paused += want
+		}
+	}
+	return pausedMembers > 1 && (2*paused > all || 2*pausedMembers > n)
+}
+
+// mayProbe reports whether a member may now probe a provider that rejects all calls. One member
+// probes for all.
+func (s *Steward) mayProbe(now time.Duration, r *memberState) bool {
+	may := func(r *memberState) bool { return r.active && r.Pause > 0 && r.Pause <= OverdueAfter }
+	for _, o := range s.members.All() {
+		if may(o) && o.member < r.member {
+			return false
+		}
+	}
+	return may(r) && now >= s.nextProbe
+}
+
+// recordReopened records a member's report that the provider accepts calls again.
+func (s *Steward) recordReopened(now time.Duration, r *memberState) {
+	if now-r.reopenedAt < maxProbeDelay/8 {
+		return
+	}
+	r.reopenedAt, s.reopenedAt = now, now
+	s.estimator.Window.Reopened(now)
+	for _, r := range s.members.All() {
+		r.Pause, r.level = 0, 0 // makes the next tick send every member its level
+	}
+}
+
+// updateTypicalCost updates the moving average of a typical call's cost.
+func (s *Steward) updateTypicalCost(unit float64) {
+	unit = max(unit, 1)
+	if s.typicalCost == 0 {
+		s.typicalCost = unit
+	}
+	s.typicalCost *= math.Pow(min(max(unit/s.typicalCost, .5), 2), 1./8)
+}

@@ -1,0 +1,65 @@
+package quota
+
+import (
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/quota/limits"
+	"github.com/murmuration-go/murmuration/internal/quota/ratelimit"
+	"github.com/murmuration-go/murmuration/internal/retry/retryafter"
+)
+
+func (l *limiter) Heard(s Status) { l.shared.RecordResponse(clock.Now(), 1, s) }
+
+// readStatus parses a response's headers for this quota. It returns false for a rejection that
+// concerns another resource.
+func (l *limiter) readStatus(header map[string][]string, refused bool, now time.Time) (Status, bool) {
+	limit := l.shared.Limit()
+	s := limits.Status{Refused: refused}
+	parsed, known := ratelimit.Read(header, ratelimit.Wanted{Unit: l.config.Unit, Count: limit.Count, Window: limit.Per}, now)
+	if known {
+		s.HasLeft, s.Left = parsed.Left >= 0, max(parsed.Left, 0)
+		s.Limit, s.Per, s.Reset, s.Fills = parsed.Count, parsed.Window, max(parsed.Reset, 0), parsed.Fills
+	}
+	other, sure := l.isOther(resource{ratelimit.Resource(header), parsed.Count}, limit.Count)
+	if !refused {
+		return s, true
+	}
+	if other && usedUp(&s, 1) { // while that is uncertain, the rejection counts but its wait does not
+		return s, !sure
+	}
+	if d, ok := retryafter.Read(header, now); ok {
+		s.RetryAfter = d
+	} else if s.HasLeft && s.Left == 0 && !parsed.Fills {
+		s.RetryAfter = s.Reset
+	}
+	return s, true
+}
+
+// resource is one of several limits that a provider distinguishes by name, such as GitHub's limit
+// for searches.
+type resource struct {
+	name  string
+	count float64
+}
+
+// isOther reports whether a response concerns a different resource than the quota, whose configured
+// limit is stated, or 0. The quota's resource is the one with that limit, or else the one with the
+// highest limit; among equal ones it is GitHub's "core". sure means that a response for that
+// resource has been seen.
+func (l *limiter) isOther(r resource, stated float64) (other, sure bool) {
+	own := l.resource.Load()
+	switch {
+	case r.name == "" || r.count == 0, own != nil && own.name == r.name:
+		return false, true
+	case own == nil && r.count < stated && r.name != "core":
+		return true, false
+	case own == nil, r.count == own.count && r.name == "core", own.count != stated && (r.count == stated || r.count > own.count):
+		l.resource.Store(&resource{r.name, r.count})
+		return false, true
+	}
+	return true, true
+}
+
+// usedUp reports whether the provider's headers show that this quota caused a rejection.
+func usedUp(s *Status, cost float64) bool { return s.HasLeft && s.Left < max(cost, 1) }
