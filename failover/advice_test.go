@@ -177,7 +177,7 @@ func TestExplain(t *testing.T) {
 			drained bool
 		}{
 			{breaker.Closed, breaker.SourceLocal, 1, breaker.RetryAll, 0, false},
-			{breaker.Open, breaker.SourceLocal, 0, breaker.RetryAll, 3 * time.Second, false},
+			{breaker.Open, breaker.SourceLocal, 0, breaker.RetryNone, 3 * time.Second, false},
 			{breaker.Dimmed, breaker.SourceCluster, a.Phi.Float(), breaker.RetryNone, 3 * time.Second, false},
 			{breaker.Closed, breaker.SourceLocal, 1, breaker.RetryAll, 0, true},
 		} {

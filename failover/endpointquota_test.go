@@ -70,7 +70,7 @@ func TestEndpointQuotas(t *testing.T) {
 				if n := refusals.Load(); n > lost || denied != float64(n) {
 					t.Errorf("%d calls fail, but hooks hear of %d refusals, and %v count as not sent", lost, n, denied)
 				}
-				if x := g.Explain(); len(x.Quotas) != 2 || !strings.Contains(x.String(), "all calls may go") && strings.Contains(x.String(), "no answer in time") {
+				if x := g.Explain(); len(x.Quotas) != 2 || !strings.Contains(x.String(), "all calls are admitted") && strings.Contains(x.String(), "timed out") {
 					t.Errorf("%v", x)
 				}
 				if n := limits["b"].Explain().Sums.Used; tc.wanted < 20 && n > 0 {

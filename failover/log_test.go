@@ -49,10 +49,9 @@ func (w *witness) says(t *testing.T, times int, what string) {
 	}
 }
 
-// TestTimeoutHasBecomeTooShort checks that the log warns once about the timeout when a service that
-// used to respond within it no longer does. Neither a short outage nor a single hanging pod causes
-// the warning.
-func TestTimeoutHasBecomeTooShort(t *testing.T) {
+// TestNoTimeoutWarningAfterASuccess checks that the log does not blame the timeout when a service
+// that used to respond within it becomes unresponsive, however long that lasts.
+func TestNoTimeoutWarningAfterASuccess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const ms, slow = time.Millisecond, 2 * time.Second
 		var w witness
@@ -62,7 +61,7 @@ func TestTimeoutHasBecomeTooShort(t *testing.T) {
 		run(50*time.Second, slow, slow, slow)
 		w.says(t, 0, "AttemptTimeout")
 		run(30*time.Second, slow, slow, slow)
-		w.says(t, 1, `WARN msg="failover: no attempt at an endpoint has been answered within the AttemptTimeout for a minute; .* timeout=1s attempts=\d+ try=10s`)
+		w.says(t, 0, "AttemptTimeout")
 		time.Sleep(time.Minute)
 		run(2*time.Minute, slow, slow, slow)
 		w.says(t, 0, "AttemptTimeout")
@@ -79,7 +78,7 @@ func TestTimeoutCutsOffResponses(t *testing.T) {
 		run(time.Minute, takes, takes, takes)
 		time.Sleep(time.Minute)
 		run(time.Minute, takes, takes, takes)
-		w.says(t, 1, `INFO msg="failover: the AttemptTimeout of a service does not suit" service=svc timeout=1s why="it is too short: .*; 1\.\ds would do"`)
+		w.says(t, 1, `INFO msg="failover: the AttemptTimeout of a service is unsuitable" service=svc timeout=1s why="it is too short: .*; try 1\.\ds"`)
 	})
 }
 
@@ -92,13 +91,13 @@ func TestFirstPodIsBack(t *testing.T) {
 		run := w.pods(t, 10*ms)
 		run(20*time.Second, ms, ms, ms)
 		run(20*time.Second, forever, forever, forever)
-		w.says(t, 1, `svc hangs on all 3 pods`)
+		w.says(t, 1, `svc has been unresponsive on all 3 pods`)
 		run(10*time.Second, ms, forever, forever)
-		w.says(t, 1, `svc answers again\. .*\. No answer yet from 2 of 3 pods"`)
+		w.says(t, 1, `svc has recovered\. .*\. No response yet from 2 of 3 pods"`)
 		run(20*time.Second, ms, ms, forever)
 		w.says(t, 0, `failover: svc `)
 		run(10*time.Second, ms, ms, ms)
-		w.says(t, 1, `INFO msg="failover: svc has all its pods back" service=svc pods=3`)
+		w.says(t, 1, `INFO msg="failover: svc: all pods have recovered" service=svc pods=3`)
 	})
 }
 
@@ -121,7 +120,7 @@ func TestLogCountsCalls(t *testing.T) {
 		run(23*time.Second, errDown)
 		run(3*time.Second, nil)
 		log, _ := w.told()
-		end := regexp.MustCompile(`svc answers again\. .* (\d+) of \d+ calls failed`).FindStringSubmatch(log)
+		end := regexp.MustCompile(`svc has recovered\. .* (\d+) of \d+ calls failed`).FindStringSubmatch(log)
 		if end == nil {
 			t.Fatalf("no end in\n%s", log)
 		}

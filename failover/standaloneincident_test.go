@@ -85,14 +85,14 @@ func TestIncidentWithoutCluster(t *testing.T) {
 			hangs.Store(true)
 			run(5 * time.Second)
 			log, records := w.told()
-			const begins = `level=WARN msg="failover: svc hangs since `
-			if !strings.HasPrefix(log[strings.Index(log, "level="):], begins) || strings.Count(log, "\n") != 1 || strings.Contains(log, "steward") || len(records) > 0 {
+			const begins = `level=WARN msg="failover: svc has been unresponsive since `
+			if !strings.HasPrefix(log[strings.Index(log, "level="):], begins) || strings.Count(log, "\n") != 1 || strings.Contains(log, "aggregator") || len(records) > 0 {
 				t.Errorf("shadow mode %v: when it begins: %d records, and\n%s", shadow, len(records), log)
 			}
 			hangs.Store(false)
 			run(time.Minute)
 			log, records = w.told()
-			if len(records) != 1 || !strings.Contains(log, `msg="failover: record of an incident of an endpoint" version=1 `) || !strings.Contains(log, `msg="failover: svc answers again. From `) {
+			if len(records) != 1 || !strings.Contains(log, `msg="failover: record of an incident of an endpoint" version=1 `) || !strings.Contains(log, `msg="failover: svc has recovered. From `) {
 				t.Fatalf("shadow mode %v: when it is over: %d records, and\n%s", shadow, len(records), log)
 			}
 			r := records[0]
