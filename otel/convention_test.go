@@ -86,6 +86,8 @@ var values = map[string]check{
 	"murmuration.window":             whole(1, 1e6),
 	"murmuration.retry_mode":         oneOf("all", "ratio", "none"),
 	"murmuration.fault":              oneOf("fails", "hangs", "slow"),
+	"murmuration.impact":             oneOf("idle", "succeeding", "delayed", "failing"),
+	"murmuration.cause":              oneOf("unresponsive", "failing", "overloaded", "slow", "traffic_spike", "override"),
 	"murmuration.service":            name,
 	"murmuration.shadow":             func(v attribute.Value) bool { return v.Type() == attribute.BOOL },
 	"murmuration.because":            name,
@@ -234,7 +236,8 @@ func ownFaults(s sdktrace.ReadOnlySpan, told map[string]attribute.Value, failed 
 	bad := func(format string, args ...any) { all = append(all, s.Name()+": "+fmt.Sprintf(format, args...)) }
 	has := func(key string) bool { _, ok := told[key]; return ok }
 	otherEvent := func(e sdktrace.Event) bool { return e.Name != "murmuration.queued" }
-	if s.Status().Description != "" || slices.ContainsFunc(s.Events(), otherEvent) {
+	text := s.Status().Description
+	if rejection := strings.HasPrefix(text, "breaker: ") && !strings.Contains(text, evidence.Steward); text != "" && !rejection || slices.ContainsFunc(s.Events(), otherEvent) {
 		bad("messages of errors are told: %q, %v", s.Status().Description, s.Events())
 	}
 	explained := 0

@@ -2,10 +2,12 @@ package otel
 
 import (
 	"context"
+	"slices"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip/membership"
 )
 
@@ -13,7 +15,7 @@ import (
 func (t *Telemetry) incident(r membership.Incident) {
 	ctx := context.Background() // an incident belongs to no call
 	if t.inst.incidentDuration.Enabled(ctx) {
-		with := t.targets.get(r.Service, r.Endpoint).and(decidedByKey.String(r.FoundBy.String()), shadowKey.Bool(r.Shadow))
+		with := t.targets.get(r.Service, r.Endpoint).and(decidedByKey.String(incidentDecidedBy(&r).String()), shadowKey.Bool(r.Shadow))
 		t.inst.incidentDuration.Record(ctx, r.Ended.Sub(r.Began).Seconds(), with)
 	}
 	if r.Shadow && t.inst.incidentSpared.Enabled(ctx) {
@@ -21,18 +23,34 @@ func (t *Telemetry) incident(r membership.Incident) {
 		t.inst.incidentSpared.Add(ctx, total(r.Would.Refuse.OK+r.Would.Hold.OK), of.and(outcomeKey.String("ok")))
 		t.inst.incidentSpared.Add(ctx, total(r.Would.Refuse.Failed+r.Would.Hold.Failed), of.and(outcomeKey.String("failed")))
 	}
-	_, span := t.spans.tracer.Start(ctx, incidentSpan, append(t.targets.startOptions(r.Service, r.Endpoint), trace.WithNewRoot(), trace.WithTimestamp(r.Began))...)
+	spanName, opts := t.targets.span(incidentSpan, r.Service, r.Endpoint)
+	_, span := t.spans.tracer.Start(ctx, spanName, append(slices.Clip(opts), trace.WithNewRoot(), trace.WithTimestamp(r.Began))...)
 	if span.IsRecording() {
 		span.SetAttributes(incidentAttributes(&r)...)
 	}
 	span.End(trace.WithTimestamp(r.Ended))
 }
 
+// incidentDecidedBy returns who restricted the endpoint. For a record in shadow mode, or one without a
+// summary, that is who found the incident.
+func incidentDecidedBy(r *membership.Incident) breaker.Source {
+	if r.Shadow || r.Summary == "" {
+		return r.FoundBy
+	}
+	return r.DecidedBy
+}
+
 func incidentAttributes(r *membership.Incident) []attribute.KeyValue {
 	n := func(k attribute.Key, n uint64) attribute.KeyValue { return k.Int64(total(n)) }
 	all := []attribute.KeyValue{
-		incidentIDKey.String(r.ID), decidedByKey.String(r.FoundBy.String()), shadowKey.Bool(r.Shadow), phiKey.Float64(r.LowestPhi),
+		incidentIDKey.String(r.ID), decidedByKey.String(incidentDecidedBy(r).String()), shadowKey.Bool(r.Shadow), phiKey.Float64(r.LowestPhi),
 		n(wantedKey, r.Calls.Wanted), n(sentKey, r.Calls.Attempts), n(failedKey, r.Calls.Failed), n(retriesKey, r.Calls.Retries), n(refusedKey, r.Calls.Refused),
+	}
+	if c := &r.Callers; c.Impact != "" {
+		all = append(all, impactKey.String(string(c.Impact)), n(callsSucceededKey, c.Succeeded), n(callsFailedKey, c.Failed))
+	}
+	if r.Cause != "" {
+		all = append(all, causeKey.String(string(r.Cause)))
 	}
 	if e := &r.Evidence; e.Outcomes > 0 {
 		all = append(all, n(failuresKey, e.Failures), n(outcomesKey, e.Outcomes))

@@ -14,6 +14,7 @@ import (
 // few are the metrics that WithFewMetrics keeps: what the alerts, the dashboard's row "Calls" and the first table of docs/telemetry.md use.
 var few = []string{
 	"murmuration.client.call.duration", "murmuration.client.call.refusal", "murmuration.client.retry",
+	"murmuration.service.impact", "murmuration.endpoint.unhealthy", "murmuration.endpoint.serving",
 	"murmuration.endpoint.phi", "murmuration.endpoint.avoided", "murmuration.endpoint.because", "murmuration.discovery.failing",
 	"murmuration.cluster.mode", "murmuration.cluster.member.count", "murmuration.cluster.split_suspected",
 	"murmuration.cluster.unreachable", "murmuration.cluster.own_path", "murmuration.cluster.mixed_endpoint",

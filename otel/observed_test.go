@@ -115,7 +115,7 @@ func TestObservedWherePhiIsOne(t *testing.T) {
 		"off":     {"0 1", "0 1", "1 1", "0 1"},
 		"limited": {"0 1", "1 1", "0 1", "0 1"},
 		"asked":   {"1 1", "0 1", "0 1", "0 1"},
-		"broken":  {"1 1", "0 1", "0 1", "1 1"},
+		"broken":  {"0 1", "0 1", "1 1", "1 1"},
 	} {
 		mode := func(of string) string {
 			return got["endpoint.retry_mode{endpoint="+endpoint+" retry_mode="+of+" service=svc}"]
@@ -289,6 +289,9 @@ func tenThousandServices(t *testing.T) {
 	for name, n := range series {
 		if name == "endpoint.retry_mode" || name == "endpoint.avoided" {
 			n /= 3 // modes, or faults
+		}
+		if name == "service.impact" {
+			n /= 4
 		}
 		if n > 501 {
 			t.Errorf("%s has %d series", name, n)

@@ -7,7 +7,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/murmuration-go/murmuration/gossip/membership"
+	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -40,22 +40,16 @@ func queueAttributes(w retry.QueueWait) []attribute.KeyValue {
 	}
 }
 
-// queueGauge observes how many calls wait for each service that has one of the endpoints. A service
-// without waiting calls is observed as 0, so that its series has no gaps.
-func queueGauge(m *meter) func(metric.Observer, []membership.Endpoint, []membership.Queue) {
+// queueGauge observes how many calls wait for each service. A service without waiting calls is observed
+// as 0, so that its series has no gaps.
+func queueGauge(m *meter) func(metric.Observer, []failover.Status) {
 	length := m.count("murmuration.client.queue.length", "{call}" /* by service */, "Calls that are in the wait queue of this process.")
-	return func(to metric.Observer, used []membership.Endpoint, queues []membership.Queue) {
+	return func(to metric.Observer, all []failover.Status) {
 		waiting := map[string]int64{} // by service, which may have several groups
-		add := func(service string, n int) {
-			if _, known := waiting[service]; known || len(waiting) < maxTargets {
-				waiting[service] += int64(n)
+		for i := range all {
+			if _, known := waiting[all[i].Service]; known || len(waiting) < maxTargets {
+				waiting[all[i].Service] += int64(all[i].Waiting)
 			}
-		}
-		for _, q := range queues {
-			add(q.Service, q.Waiting)
-		}
-		for i := range used {
-			add(used[i].Service, 0)
 		}
 		for service, n := range waiting {
 			length(to, n, about(service, "")...)

@@ -30,12 +30,12 @@ func (o *observed) states() (all []limits.State) {
 }
 
 func (o *observed) quotaGauges(m *meter) func(metric.Observer) {
-	usage := m.total("murmuration.quota.usage", "{unit}" /* by quota, outcome */, "What calls have cost in units of the quota, by what became of them.")
-	limit := m.number("murmuration.quota.limit", "{unit}" /* by quota */, "What the vendor allows the whole account.")
-	level := m.number("murmuration.quota.level", "{unit}" /* by quota */, "What this process may use.")
-	wanted := m.number("murmuration.quota.wanted", "{unit}" /* by quota */, "What this process would use.")
-	needed := m.number("murmuration.quota.needed", "{unit}" /* by quota */, "How large the limit would have to be for all to use what they want.")
-	others := m.number("murmuration.quota.others", "{unit}" /* by quota */, "What others than the members of the cluster seem to use.")
+	usage := m.total("murmuration.quota.usage", "{unit}" /* by quota, outcome */, "Cost of calls in units of the quota, by outcome.")
+	limit := m.number("murmuration.quota.limit", "{unit}" /* by quota */, "The limit that the API provider sets for the whole account.")
+	level := m.number("murmuration.quota.level", "{unit}" /* by quota */, "The share of the quota that this process may use.")
+	wanted := m.number("murmuration.quota.wanted", "{unit}" /* by quota */, "The demand of this process.")
+	needed := m.number("murmuration.quota.needed", "{unit}" /* by quota */, "The limit that would satisfy the demand of all replicas.")
+	others := m.number("murmuration.quota.others", "{unit}" /* by quota */, "Estimated usage by clients outside the cluster.")
 	return func(to metric.Observer) {
 		for _, s := range o.states() {
 			with := quotaKey.String(s.Name)

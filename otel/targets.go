@@ -23,6 +23,7 @@ const (
 // targets keeps the attribute sets of every service and endpoint, so that recording does not have to make them.
 type targets struct {
 	pods     bool // see WithPods
+	named    bool // see WithDescriptiveSpanNames
 	all      syncutil.CopyOnWriteMap[name, *target]
 	overflow *target                                   // for services beyond the limit
 	services syncutil.CopyOnWriteMap[string, struct{}] // those that have a target
@@ -63,14 +64,17 @@ func (ts *targets) get(service, endpoint string) *target {
 	return ts.get(service, endpoint)
 }
 
-// startOptions returns the options to start a span with. Spans are not aggregated, so they have the
-// true names even beyond the limit, and those of pods.
-func (ts *targets) startOptions(service, endpoint string) []trace.SpanStartOption {
-	n := name{service, endpoint}
-	if t := ts.get(service, endpoint); t.name == n {
-		return t.start
+// span returns the name and the start options of a span. kind is callSpan, attemptSpan or incidentSpan.
+// Spans are not aggregated, so their attributes have the true names even beyond the limit, and those of pods.
+func (ts *targets) span(kind, service, endpoint string) (spanName string, opts []trace.SpanStartOption) {
+	n, t := name{service, endpoint}, ts.get(service, endpoint)
+	if spanName, opts = kind, t.start; t.name != n {
+		opts = startOptions(attributes(n))
 	}
-	return startOptions(attributes(n))
+	if ts.named {
+		spanName = t.spanNames[kind]
+	}
+	return spanName, opts
 }
 
 // target holds what is recorded about one endpoint, or a service as a whole.
@@ -78,6 +82,8 @@ type target struct {
 	name  name
 	attrs []attribute.KeyValue
 	start []trace.SpanStartOption
+
+	spanNames map[string]string // descriptive names by the default ones
 
 	labels syncutil.CopyOnWriteMap[label, options]
 }
@@ -101,7 +107,15 @@ type options struct {
 
 func newTarget(n name) *target {
 	attrs := attributes(n)
-	return &target{name: n, attrs: attrs, start: startOptions(attrs)}
+	subject := strings.ToValidUTF8(n.service, "?")
+	if n.endpoint != "" && n.endpoint != n.service {
+		subject = strings.TrimPrefix(subject+"/"+endpointName(n.endpoint), "/")
+	}
+	names := map[string]string{}
+	for _, kind := range []string{callSpan, attemptSpan, incidentSpan} {
+		names[kind] = strings.TrimSpace(strings.TrimPrefix(kind, "murmuration.") + " " + subject)
+	}
+	return &target{name: n, attrs: attrs, start: startOptions(attrs), spanNames: names}
 }
 
 func attributes(n name) (attrs []attribute.KeyValue) {
