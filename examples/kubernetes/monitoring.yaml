@@ -26,8 +26,8 @@ spec:
     - name: murmuration
       interval: 5s
       rules:
-        # Whose call failed, if most of a service's failed answers name the same one. The texts of the pages have it, in the words of
-        # the log.
+        # The downstream dependency that most of a service's failed responses name. The summaries of the pages quote it, in the
+        # words of the log.
         - record: murmuration_service:because
           expr: >-
             sum by (murmuration_service, murmuration_because) (murmuration_endpoint_because_ratio{murmuration_because!="own"})
@@ -40,7 +40,7 @@ spec:
             sum by (murmuration_service, error_type) (
             (irate(murmuration_client_call_duration_seconds_count[3m]) or murmuration_client_call_duration_seconds_count / 30)
             and murmuration_client_call_duration_seconds_count)
-        # The first two alerts also see an endpoint that refuses at once: that is not dimmed.
+        # The first two alerts measure what callers experience, whatever the cause.
         - alert: MurmurationCallsFail
           expr: >-
             100 * sum by (murmuration_service) (murmuration_service:calls{error_type!~"|canceled"})
@@ -64,30 +64,66 @@ spec:
           for: 2m
           labels: {severity: page}
           annotations: *calls
-        - record: murmuration_endpoint:dimmed # by most replicas
+        # Services whose calls succeed at most of the replicas that call them.
+        - record: murmuration_service:succeeding
+          expr: >-
+            sum by (murmuration_service) (murmuration_service_impact_ratio{murmuration_impact="succeeding"})
+            > sum by (murmuration_service) (murmuration_service_impact_ratio{murmuration_impact=~"delayed|failing"})
+        # For each unhealthy endpoint, the cause and the decider that most replicas report.
+        - record: murmuration_endpoint:unhealthy
+          expr: >-
+            topk by (murmuration_service, murmuration_endpoint) (1,
+            sum by (murmuration_service, murmuration_endpoint, murmuration_cause, murmuration_decided_by) (murmuration_endpoint_unhealthy))
+        # Endpoints that are healthy and serve calls, according to more replicas than find them unhealthy.
+        - record: murmuration_endpoint:serving
+          expr: >-
+            sum by (murmuration_service, murmuration_endpoint) (murmuration_endpoint_serving) > 0
+            unless count by (murmuration_service, murmuration_endpoint) (murmuration_endpoint_serving > 0)
+            < count by (murmuration_service, murmuration_endpoint) (murmuration_endpoint_unhealthy)
+        - record: murmuration_endpoint:dimmed # throttled by most replicas
           expr: quantile by (murmuration_service, murmuration_endpoint) (0.5, murmuration_endpoint_phi_ratio) < 0.9
-        - alert: MurmurationEndpointDimmed # one for all pods of a service
-          expr: count by (murmuration_service) (murmuration_endpoint:dimmed)
+        - alert: MurmurationEndpointDimmed # one for all pods of a service, and none while its calls succeed
+          expr: count by (murmuration_service) (murmuration_endpoint:dimmed) unless murmuration_service:succeeding
           for: 15s
           labels: {severity: page}
           annotations:
             summary: >-
-              {{ $labels.murmuration_service }} is restricted
+              {{ $labels.murmuration_service }} is throttled
               {{- if gt $value 1.0 }} on {{ $value }} pods{{ else }}
               {{- range printf "murmuration_endpoint:dimmed{murmuration_service=%q}" $labels.murmuration_service | query }} at
               {{ .Labels.murmuration_endpoint }}{{ end }}{{ end }}
               {{- with printf "murmuration_service:because{murmuration_service=%q}" $labels.murmuration_service | query }}
               {{- $because := . | first | label "murmuration_because" }}, because its calls to
               {{ reReplaceAll "(.+?) > " "$1 fail, and those of $1 to " $because }} fail: look at {{ reReplaceAll ".* > " "" $because }}
-              {{- end }}. The cluster refuses a part of the calls to it
+              {{- end }}. Some calls to it are delayed or rejected
+              {{- with printf "topk(1, murmuration_endpoint:unhealthy{murmuration_service=%q})" $labels.murmuration_service | query }}
+              {{- $by := . | first | label "murmuration_decided_by" }}, as decided by
+              {{ if eq $by "local" }}each replica{{ else if eq $by "cluster" }}the cluster{{ else }}an operator{{ end }}
+              {{- end }}
+        - alert: MurmurationFailedOver # callers are not affected, but the redundancy is in use
+          expr: >-
+            (count by (murmuration_service, murmuration_endpoint) (murmuration_endpoint:unhealthy) unless murmuration_endpoint:serving)
+            and on (murmuration_service) murmuration_service:succeeding
+            and on (murmuration_service) murmuration_endpoint:serving
+          for: 90s # an endpoint that gets no calls counts as unhealthy for a minute after its last failure
+          labels: {severity: ticket}
+          annotations:
+            summary: >-
+              {{ $labels.murmuration_service }}: {{ $labels.murmuration_endpoint }} is
+              {{ range printf "murmuration_endpoint:unhealthy{murmuration_service=%q,murmuration_endpoint=%q}" $labels.murmuration_service $labels.murmuration_endpoint | query }}
+              {{- .Labels.murmuration_cause | reReplaceAll "^override$" "restricted by an operator" | reReplaceAll "^traffic_spike$" "throttled during a traffic spike" }}
+              {{- end }}; calls go to
+              {{ range $i, $e := printf "murmuration_endpoint:serving{murmuration_service=%q}" $labels.murmuration_service | query | sortByLabel "murmuration_endpoint" }}
+              {{- if $i }} and {{ end }}{{ $e.Labels.murmuration_endpoint }}{{ end }} and succeed
         - alert: MurmurationEndpointAvoided
           expr: max by (murmuration_service, murmuration_fault) (murmuration_endpoint_avoided) > 0
           for: 5m # meanwhile its calls go to the others
           labels: {severity: ticket}
           annotations:
             summary: >-
-              {{ $labels.murmuration_service }} {{ if eq $labels.murmuration_fault "slow" }}is {{ end }}{{ $labels.murmuration_fault }}
-              on {{ $value }} pod{{ if gt $value 1.0 }}s{{ end }}. Others get its calls
+              {{ $labels.murmuration_service }} is
+              {{ $labels.murmuration_fault | reReplaceAll "^fails$" "failing" | reReplaceAll "^hangs$" "unresponsive" }}
+              on {{ $value }} pod{{ if gt $value 1.0 }}s{{ end }}; calls go to the other pods
         - alert: MurmurationNoMetrics # none of the others can fire then
           expr: absent(murmuration_cluster_mode_ratio)
           for: 5m
@@ -101,13 +137,13 @@ spec:
           for: 5m # a replica that starts is alone for a moment
           labels: {severity: ticket}
           annotations:
-            summary: "{{ $labels.instance }} decides by itself: it hears too little of the others"
+            summary: "{{ $labels.instance }} decides by itself, because it receives too few verdicts from the other replicas"
         - alert: MurmurationUnreachable
           expr: max by (instance) (murmuration_cluster_unreachable) > 0
           for: 5m
           labels: {severity: ticket}
           annotations:
-            summary: "{{ $labels.instance }} cannot talk to some replicas: a port is closed, or large packets get lost"
+            summary: "{{ $labels.instance }} cannot reach some replicas: a port is closed, or large packets get lost"
         - alert: MurmurationOwnPath
           expr: max by (instance) (murmuration_cluster_own_path) > 0
           for: 5m

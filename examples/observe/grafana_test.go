@@ -188,6 +188,8 @@ func everyMetric(t *testing.T) map[string][]string {
 		t.Fatal(err)
 	}
 	drifting(t, tel)
+	broken := unhealthy(t, tel)
+	defer func() { _ = broken.Close() }()
 	down, refusal := errors.New("down"), &breaker.OpenError{Service: "svc", Endpoint: "a", Source: breaker.SourceCluster}
 	calls := tel.Retry()
 	ctx := calls.CallStart(t.Context(), "svc")
@@ -220,8 +222,21 @@ func everyMetric(t *testing.T) map[string][]string {
 	return known
 }
 
+// unhealthy returns a group whose only endpoint is failing.
+func unhealthy(t *testing.T, tel *otel.Telemetry) *failover.Group {
+	t.Helper()
+	g, err := failover.New("broken", failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Retry: retry.Policy{MaxAttempts: 1}, Hooks: tel.Failover()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 3 {
+		_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error { return errors.New("down") })
+	}
+	return g
+}
+
 // drifting joins two members with different policies, and waits until the one with telemetry
-// reports policy drift.
+// reports policy drift and knows the fleet's retry budget.
 func drifting(t *testing.T, tel *otel.Telemetry) {
 	t.Helper()
 	var all []*gossip.Cluster
@@ -248,7 +263,7 @@ func drifting(t *testing.T, tel *otel.Telemetry) {
 		for _, g := range groups {
 			_ = g.Do(t.Context(), func(context.Context, failover.Endpoint) error { return nil })
 		}
-		return len(all[0].Health().PolicyDrift) > 0
+		return len(all[0].Health().PolicyDrift) > 0 && all[0].Budgets()[0].Fleet.Members > 0
 	})
 }
 
@@ -256,7 +271,7 @@ func drifting(t *testing.T, tel *otel.Telemetry) {
 func translate(t *testing.T, m metricdata.Metrics) map[string][]string {
 	t.Helper()
 	name := underscores(m.Name)
-	if unit := map[string]string{"s": "_seconds", "By": "_bytes"}[m.Unit]; !strings.HasSuffix(name, unit) {
+	if unit := map[string]string{"s": "_seconds", "By": "_bytes", "{token}/s": "_per_second", "{retry}/s": "_per_second"}[m.Unit]; !strings.HasSuffix(name, unit) {
 		name += unit
 	}
 	sum := func(monotonic bool, labels []string) map[string][]string {

@@ -139,7 +139,7 @@ func TestFleet(t *testing.T) {
 		return strings.Contains(said.String(), "payments-b takes twice as long")
 	})
 	clustertest.Poll(t, "metrics and spans", func() bool {
-		return strings.Contains(out.String(), "murmuration.client.call.duration") && strings.Contains(out.String(), `"murmuration.call"`)
+		return strings.Contains(out.String(), "murmuration.client.call.duration") && strings.Contains(out.String(), `"call payments"`)
 	})
 	end()
 	wantJSON(t, out.String(), s.members)

@@ -41,7 +41,7 @@ func newMember(ctx context.Context, s settings, number int, zone string, backend
 	if m.providers, err = newProviders(ctx, s, number); err != nil {
 		return nil, err
 	}
-	t, err := otel.New(otel.WithMeterProvider(m.providers.meters), otel.WithTracerProvider(m.providers.tracers))
+	t, err := otel.New(otel.WithMeterProvider(m.providers.meters), otel.WithTracerProvider(m.providers.tracers), otel.WithDescriptiveSpanNames())
 	if err != nil {
 		return nil, err
 	}

@@ -34,10 +34,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, murmuration_service: orders}
             exp_annotations:
-              summary: "orders is restricted on 2 pods, because its calls to payments fail, and those of payments to ledger fail: look at ledger. The cluster refuses a part of the calls to it"
+              summary: "orders is throttled on 2 pods, because its calls to payments fail, and those of payments to ledger fail: look at ledger. Some calls to it are delayed or rejected"
           - exp_labels: {severity: page, murmuration_service: search}
             exp_annotations:
-              summary: "search is restricted at b. The cluster refuses a part of the calls to it"
+              summary: "search is throttled at b. Some calls to it are delayed or rejected"
   - interval: 5s # bad pods
     input_series:
       - series: 'murmuration_endpoint_avoided{instance="10.0.0.1:6060",murmuration_service="orders",murmuration_fault="slow"}'
@@ -50,10 +50,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, murmuration_service: orders, murmuration_fault: slow}
             exp_annotations:
-              summary: "orders is slow on 1 pod. Others get its calls"
+              summary: "orders is slow on 1 pod; calls go to the other pods"
           - exp_labels: {severity: ticket, murmuration_service: search, murmuration_fault: hangs}
             exp_annotations:
-              summary: "search hangs on 2 pods. Others get its calls"
+              summary: "search is unresponsive on 2 pods; calls go to the other pods"
   - interval: 5s # few calls, of which every tenth fails
     input_series:
       - series: 'murmuration_client_call_duration_seconds_count{instance="10.0.0.1:6060",murmuration_service="orders"}'

@@ -38,7 +38,7 @@ func main() {
 	exporter, err := prometheus.New(prometheus.WithoutScopeInfo(), prometheus.WithTranslationStrategy(otlptranslator.UnderscoreEscapingWithSuffixes))
 	must(err)
 	meters := sdkmetric.NewMeterProvider(sdkmetric.WithReader(exporter))
-	metrics, err := otel.New(otel.WithMeterProvider(meters), otel.WithFewMetrics()) // what alerts need; the whole dashboard needs all
+	metrics, err := otel.New(otel.WithMeterProvider(meters), otel.WithDescriptiveSpanNames(), otel.WithFewMetrics()) // what alerts need; the whole dashboard needs all
 	must(err)
 
 	member := gossip.Config{

@@ -111,7 +111,7 @@ func record(t *testing.T) (*tracetest.SpanRecorder, *otel.Telemetry) {
 	spans := tracetest.NewSpanRecorder()
 	otelapi.SetTracerProvider(sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)))
 	otelapi.SetTextMapPropagator(propagation.TraceContext{})
-	telemetry, err := otel.New()
+	telemetry, err := otel.New(otel.WithDescriptiveSpanNames())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +129,7 @@ func wantRetriedCall(t *testing.T, spans []sdktrace.ReadOnlySpan) {
 			if s.Parent().SpanID() != parent {
 				continue
 			}
-			name := s.Name()
+			name, _, _ := strings.Cut(s.Name(), "/") // without the address of the test server
 			if s.SpanKind() != trace.SpanKindInternal {
 				name = s.SpanKind().String()
 			}
@@ -137,8 +137,8 @@ func wantRetriedCall(t *testing.T, spans []sdktrace.ReadOnlySpan) {
 		}
 		return strings.Join(children, " ")
 	}
-	const attempt = "murmuration.attempt(client(server()))"
-	if got, want := tree(trace.SpanID{}), "murmuration.call("+attempt+" "+attempt+")"; got != want {
+	const attempt = "attempt payments(client(server()))"
+	if got, want := tree(trace.SpanID{}), "call payments("+attempt+" "+attempt+")"; got != want {
 		t.Errorf("the trace is %s, want %s", got, want)
 	}
 }
