@@ -62,7 +62,7 @@ type ActivePassive struct {
 //	Epoch     uint64         // grows with each switch
 //	Since     time.Time      // when the switch was decided
 //	Reason    SwitchReason   // for the switch
-//	Source    breaker.Source // what decided it: this process, the cluster or an operator
+//	Source    breaker.Source // who has decided it
 //	Pinned    bool           // an operator's override forbids a switch
 //	Blocked   SwitchBlock    // why there is no switch although this process's calls fail
 type Active = model.Active
