@@ -54,22 +54,23 @@ type connTrace struct {
 // progress is what the base has reported so far.
 type progress struct {
 	trace *httptrace.ClientTrace // nil until the base has looked for a trace
-	// The base asked for a connection; it got the last one it asked for.
-	asked, got                       bool
-	dials                            bool     // the base has begun to dial that connection
-	accepted                         bool     // the peer has accepted it, and the TLS handshake has begun
-	conn                             net.Conn // the last connection that the base got
-	askedEndpoint, askedEndpointLast bool     // the base has dialed the endpoint at all; it did so last
-	refused                          bool     // an HTTP/2 server refused the request without processing it
-	// The refusal allows a resend, as when the stream limit is reached.
-	resendable    bool
-	reused        bool          // an earlier request has used conn
-	idle          bool          // conn was reused and had been idle
-	spare         bool          // conn was idle, and no request had used it
-	idleConnBroke bool          // an idle connection has turned out to be broken
-	gotAt         time.Duration // when the base got conn
-	// When the base asked for conn, if it may have had to queue.
-	askedAt time.Duration
+
+	asked             bool // the base has asked for a connection
+	got               bool // it has got the last one that it asked for
+	dials             bool // it has begun to dial that connection
+	accepted          bool // the peer has accepted it, and the TLS handshake has begun
+	askedEndpoint     bool // the base has asked for a connection to the endpoint
+	askedEndpointLast bool // its last request for a connection was to the endpoint
+	refused           bool // an HTTP/2 server refused the request without processing it
+	resendable        bool // the refusal allows a resend, as when the stream limit is reached
+	reused            bool // an earlier request has used conn
+	idle              bool // conn was reused and had been idle
+	spare             bool // conn was idle, and no request had used it
+	idleConnBroke     bool // an idle connection has turned out to be broken
+
+	conn    net.Conn      // the last connection that the base got
+	gotAt   time.Duration // when the base got conn
+	askedAt time.Duration // when the base asked for conn, if it may have had to queue
 	queued  time.Duration // how long the base queued for a free connection
 }
 
