@@ -57,8 +57,8 @@ func TestCheck(t *testing.T) {
 		"wrong cluster":     {cluster: "staging", seeds: at, key: key, status: 1, says: `the same gossip.Config.Cluster, which is "staging" here`},
 		"a stray line end":  {cluster: "shop\r", seeds: at, key: key, status: 1, says: `the name "shop\r" has white space, quotes or a comment around it`},
 		"a comment":         {cluster: "shop # live", seeds: at, key: key, status: 1, says: `if the other replicas are in the cluster "shop"`},
-		"nobody is there":   {cluster: "shop", seeds: nobody, key: key, status: 1, says: nobody + ": nobody listens there"},
-		"one seed is down":  {cluster: "shop", seeds: at + "," + nobody, key: key, says: nobody + ": nobody listens there, although -seeds leads there"},
+		"nobody is there":   {cluster: "shop", seeds: nobody, key: key, status: 1, says: nobody + ": nothing listens there"},
+		"one seed is down":  {cluster: "shop", seeds: at + "," + nobody, key: key, says: nobody + ": nothing listens there, although it is in -seeds"},
 		"a URL":             {cluster: "shop", seeds: "http://" + at, key: key, status: 1, says: "is a URL"},
 		"key in hex":        {cluster: "shop", seeds: at, key: []byte(hex.EncodeToString(key)), says: "has the key as hex; a service must decode it"},
 		"a seed without ip": {cluster: "shop", seeds: "shop", key: key, status: 1, says: "Config.Seeds"},
@@ -163,7 +163,7 @@ func TestCheckPolicies(t *testing.T) {
 		}
 		t.Cleanup(func() { _ = g.Close() })
 	}
-	want := "the replicas of murmurctl.test call the service payments by different policies: " + members[2].Health().Name + " (" + members[2].Addr() + ") differs from the others"
+	want := "the replicas of murmurctl.test call the service payments with different policies: " + members[2].Health().Name + " (" + members[2].Addr() + ") differs from the others"
 	status, out, errs := ctl(t, "check", "-cluster", "shop", "-seeds", members[0].Addr(), "-bind", "127.0.0.1:0")
 	if status != 1 || !strings.Contains(out, want) || !strings.Contains(out, "compare Endpoints, Retry and DrainOver") {
 		t.Errorf("status %d, want %q:\n%s%s", status, want, out, errs)
@@ -269,16 +269,16 @@ func TestJudge(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"the seed dns+shop:7960 leads to nobody: no such host",
+		"the seed dns+shop:7960 resolves to no member: no such host",
 		"7 packets or connections came from another cluster",
 		"all 4 other members: connections from there to this host at 10.0.0.1:7960 fail",
 		"web-3 (10.0.0.4:7960): connections from this host to there fail (down)",
-		"web-1 (10.0.0.2:7960) and web-2 (10.0.0.3:7960): no answer by UDP",
+		"web-1 (10.0.0.2:7960) and web-2 (10.0.0.3:7960): no response over UDP",
 		"web-4 (10.0.0.5:7960): small UDP datagrams get there and back, but those of 1232 bytes get lost",
 		"the clock of this host is 3m0s behind that of most members",
 		"the clock of web-4 (10.0.0.5:7960) is 57m0s ahead of that of most members",
-		"10.0.0.8:7960: no answer (dial tcp 10.0.0.8:7960: i/o timeout)",
-		"10.0.0.9:7960: somebody listens there but hangs up",
+		"10.0.0.8:7960: no response (dial tcp 10.0.0.8:7960: i/o timeout)",
+		"10.0.0.9:7960: a program listens there but closes the connection",
 		"different versions, as during a rollout: v1.0.0, v1.1.0",
 		"web-3 (10.0.0.4:7960): the first release runs there",
 	} {
@@ -310,7 +310,7 @@ func TestNoteMute(t *testing.T) {
 	r.noteMute(gossip.Probed{
 		Ahead: map[string]time.Duration{"told": 0}, Unreachable: []gossip.Unreachable{{Member: "silent", Protocol: "udp"}}, FirstRelease: []string{"first"},
 	})
-	if len(r.Notes) != 1 || !strings.HasPrefix(r.Notes[0], "busy: no answer about clocks and policies") {
+	if len(r.Notes) != 1 || !strings.HasPrefix(r.Notes[0], "busy: no response about clocks and policies") {
 		t.Errorf("got %q, want a note about busy alone", r.Notes)
 	}
 }
@@ -401,8 +401,8 @@ func TestCheckOtherKey(t *testing.T) {
 	if err := r.print(&b, false); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(b.String(), "✕ web-1 (10.0.0.2:7960): no answer by UDP, while 60 packets") || len(r.Problems) != 2 ||
-		!strings.Contains(b.String(), "✕ web-2 (10.0.0.3:7960): no answer by TCP (i/o timeout) or by UDP") {
+	if !strings.Contains(b.String(), "✕ web-1 (10.0.0.2:7960): no response over UDP, while 60 packets") || len(r.Problems) != 2 ||
+		!strings.Contains(b.String(), "✕ web-2 (10.0.0.3:7960): no response over TCP (i/o timeout) or UDP") {
 		t.Error(&b)
 	}
 }

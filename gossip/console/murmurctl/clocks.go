@@ -44,5 +44,5 @@ func (r *remote) inTime(o *gossip.Override) error {
 	if now := r.now(); r.ahead == 0 || now.Before(o.Expires) && !o.Issued.After(now.Add(override.Skew)) {
 		return nil
 	}
-	return fmt.Errorf("not placed: this host's clock and that of the console's host are %v apart; synchronize them, as by NTP, or use the console of another member", r.ahead.Abs())
+	return fmt.Errorf("not placed: this host's clock and that of the console's host are %v apart; synchronize them, for example with NTP, or use the console of another member", r.ahead.Abs())
 }

@@ -41,7 +41,7 @@ func newSource(name string, errs io.Writer) *source {
 	return &source{
 		f, f.String("console", "", "URLs of members' consoles, separated by commas"),
 		f.String("service", "", "only incidents of this service"),
-		f.Int("days", 14, "only incidents of the last so many days"),
+		f.Int("days", 14, "only incidents of this many most recent days"),
 	}
 }
 
@@ -99,7 +99,7 @@ func (s *source) read(ctx context.Context, now time.Time) (all []gossip.Incident
 		})
 	}
 	if len(all) == 0 && set.Told > 0 {
-		notes = append(notes, fmt.Sprintf("lines that tell of trouble with endpoints: %d, and no record; a log has a record when the incident is over, if it takes lines at the level INFO, or DEBUG where the program has set no handler for slog. gossip.Config.IncidentFile and consoles have them, too", set.Told))
+		notes = append(notes, fmt.Sprintf("lines that report problems with endpoints: %d, but no record; a record is logged when the incident is over, at level INFO, or at DEBUG if the program has set no handler for slog. gossip.Config.IncidentFile and consoles also have the records", set.Told))
 	}
 	if set.Later > 0 {
 		notes = append(notes, fmt.Sprintf("records in the format of a later release, which are left out: %d; its murmurctl reads them", set.Later))
@@ -169,7 +169,7 @@ func readLog(set *records.Set, name string) error {
 // incidents lists the incidents, the newest first.
 func incidents(ctx context.Context, args []string, out, errs io.Writer) error {
 	s := newSource("incidents", errs)
-	asJSON := s.Bool("json", false, "print each member's record of each incident as a line of JSON, in the format of gossip.Config.IncidentFile")
+	asJSON := s.Bool("json", false, "print each member's record of each incident that is over as a line of JSON, in the format of gossip.Config.IncidentFile")
 	if err := s.parse(args); err != nil {
 		return err
 	}
@@ -183,6 +183,9 @@ func incidents(ctx context.Context, args []string, out, errs io.Writer) error {
 	if *asJSON {
 		e := json.NewEncoder(out)
 		for i := range all {
+			if all[i].Ongoing { // if it were stored, its calls would later be counted twice
+				continue
+			}
 			if err := e.Encode(&all[i]); err != nil {
 				return err
 			}
@@ -196,11 +199,11 @@ func incidents(ctx context.Context, args []string, out, errs io.Writer) error {
 		return nil
 	}
 	if len(all) == 0 {
-		fmt.Fprintln(out, "there is no record of an incident; what is not over yet is in the console, and in the log")
+		fmt.Fprintln(out, "there is no record of an incident; files and logs have no record of one that is not over yet, but -console lists it")
 		return nil
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "BEGAN\tCALLS\tREFUSED\tWOULD HAVE BEEN\tREPLICAS\tWHAT HAPPENED")
+	fmt.Fprintln(w, "BEGAN\tCALLS\tREJECTED\tWOULD HAVE BEEN\tREPLICAS\tWHAT HAPPENED")
 	for _, x := range slices.Backward(report.Merge(all)) {
 		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\n", x.Began.Local().Format(time.DateTime),
 			x.Wanted(), x.NotSent(), x.Would.Refuse.OK+x.Would.Refuse.Failed, x.Members(), x.Says())
@@ -211,7 +214,7 @@ func incidents(ctx context.Context, args []string, out, errs io.Writer) error {
 // tellAll writes a report.
 func tellAll(ctx context.Context, args []string, out, errs io.Writer) error {
 	s := newSource("report", errs)
-	file := s.String("html", "", "also write the report to this file, as a page that needs no other")
+	file := s.String("html", "", "also write the report to this file, as a self-contained page")
 	if err := s.parse(args); err != nil {
 		return err
 	}

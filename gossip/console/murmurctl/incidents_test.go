@@ -50,7 +50,7 @@ func TestIncidentsFromEverywhere(t *testing.T) {
 	a, b := recorded()
 	pages := consoleOf(t, a) + "," + consoleOf(t, a, b)
 	status, out, errs := ctl(t, "incidents", "-console", pages)
-	if status != 0 || errs != "" || strings.Count(out, "\n") != 2 || !strings.Contains(out, "  200    0        120              2         payments fails at eu\uFFFD[2J for 60 s, and no cause behind it is known\n") || strings.Contains(out, "\x1b") {
+	if status != 0 || errs != "" || strings.Count(out, "\n") != 2 || !strings.Contains(out, "  200    0         120              2         payments was failing at eu\uFFFD[2J for 60 s; no downstream cause is known\n") || strings.Contains(out, "\x1b") {
 		t.Errorf("%d, %s%s", status, out, errs)
 	}
 	if _, out, _ := ctl(t, "incidents", "-console", pages, "-service", "search"); !strings.Contains(out, "no record") || !strings.Contains(out, "not over yet") {
@@ -59,7 +59,7 @@ func TestIncidentsFromEverywhere(t *testing.T) {
 
 	bad := a
 	bad.ID, bad.Endpoint, bad.Avoided, bad.Fault = "a/2", "10.0.0.7:80", time.Minute, model.FaultHangs
-	if _, out, _ := ctl(t, "incidents", "-console", consoleOf(t, bad)); !strings.HasSuffix(out, "  payments hangs on 1 pod for 60 s: look at 10.0.0.7:80\n") {
+	if _, out, _ := ctl(t, "incidents", "-console", consoleOf(t, bad)); !strings.HasSuffix(out, "  payments was unresponsive on 1 pod for 60 s: look at 10.0.0.7:80\n") {
 		t.Errorf("of a bad pod: %s", out)
 	}
 
@@ -80,7 +80,7 @@ func TestIncidentsFromEverywhere(t *testing.T) {
 		}
 	}
 	status, out, errs = ctl(t, "report", "-html", page, plain, packed)
-	for _, want := range []string{"There was 1 incident of 1 service, recorded by 2 replicas", "refused 120 of these 200 calls", "cannot be read: 1; the first is " + plain} {
+	for _, want := range []string{"There was 1 incident of 1 service, recorded by 2 replicas", "rejected 120 of these 200 calls", "cannot be read: 1; the first is " + plain} {
 		if !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
 			t.Errorf("the report lacks %q: %d, %s%s", want, status, out, errs)
 		}
@@ -110,7 +110,7 @@ func TestGaps(t *testing.T) {
 	if _, out, _ := ctl(t, "report", "-console", consoleOf(t, old)); !strings.Contains(out, "over 14 days old, and left out: 1") {
 		t.Errorf("an old record: %s", out)
 	}
-	if _, out, _ := ctl(t, "report", "-days", "30", "-console", consoleOf(t, old)); !strings.Contains(out, "payments fails at eu") {
+	if _, out, _ := ctl(t, "report", "-days", "30", "-console", consoleOf(t, old)); !strings.Contains(out, "payments was failing at eu") {
 		t.Errorf("in thirty days: %s", out)
 	}
 }
@@ -128,7 +128,7 @@ func TestTooLongLineIsNoted(t *testing.T) {
 // TestNoRecords checks that a log without records, in which there are incidents, is not taken for one of quiet days.
 func TestNoRecords(t *testing.T) {
 	log := write(t, []byte("level=WARN msg=\"gossip: the cluster lets only part of the calls to an endpoint through\" service=payments\n"))
-	if status, out, errs := ctl(t, "incidents", log); status != 0 || !strings.Contains(errs, "lines that tell of trouble with endpoints: 1, and no record") {
+	if status, out, errs := ctl(t, "incidents", log); status != 0 || !strings.Contains(errs, "lines that report problems with endpoints: 1, but no record") {
 		t.Errorf("%d, %s%s", status, out, errs)
 	}
 }

@@ -46,7 +46,7 @@ func (r *checked) judge(h gossip.Health, p gossip.Probed) {
 	for _, s := range h.Seeds {
 		if s.Error != "" {
 			r.bad("if the name is wrong, correct -seeds; if its DNS record is missing, create it; if the lookup timed out, check this host's DNS server. On Kubernetes compare the name with that of the headless service and its namespace, and publish not-ready addresses",
-				"the seed %s leads to nobody: %s", s.Seed, s.Error)
+				"the seed %s resolves to no member: %s", s.Seed, s.Error)
 		}
 	}
 	r.judgeSeeds(h.Key, p.Seeds)
@@ -61,10 +61,10 @@ func (r *checked) judge(h gossip.Health, p gossip.Probed) {
 	r.judgeClocks(p.Ahead)
 	r.judgePolicies(p.PolicyDrift)
 	if h.DecryptFailures > 0 && len(p.Seeds) == 0 && len(paths) == len(p.Unreachable) { // otherwise the seeds or what judgeKeys has said may be the reason
-		r.bad("give all replicas the same gossip.Config.Keys, and name the files of all these keys in -keys", "%d packets or connections came that this check cannot decrypt", h.DecryptFailures)
+		r.bad("give all replicas the same gossip.Config.Keys, and name the files of all these keys in -keys", "%d packets or connections could not be decrypted by this check", h.DecryptFailures)
 	}
 	if h.LabelMismatches > 0 {
-		r.bad("give each environment seeds of its own, and all its replicas the same gossip.Config.Cluster; send no health checks to the gossip port", "%d packets or connections came from another cluster, or from programs that are no replicas", h.LabelMismatches)
+		r.bad("give each environment seeds of its own, and all its replicas the same gossip.Config.Cluster; send no health checks to the gossip port", "%d packets or connections came from another cluster, or from programs that are not replicas", h.LabelMismatches)
 	}
 	r.notePrograms()
 	r.noteVersions(p.FirstRelease)
@@ -150,17 +150,17 @@ func (r *checked) judgeSeeds(key string, seeds []gossip.Unreachable) {
 			r.bad(fmt.Sprintf("if the other replicas are in the cluster %q, correct the settings of this service, too", name), "the name %q has white space, quotes or a comment around it, which belong to the name", r.Cluster)
 		}
 		r.bad(fmt.Sprintf("correct -cluster, or give all replicas the same gossip.Config.Cluster, which is %q here; if that is right, see which program or proxy listens there", r.Cluster),
-			"%s: somebody listens there but hangs up, most likely a replica of another cluster", r.members(clusters))
+			"%s: a program listens there but closes the connection, most likely a replica of another cluster", r.members(clusters))
 	}
 	if len(refused) > 0 {
 		if len(r.Members) < 2 {
-			r.bad("start the replica there, or name another address in -seeds; a replica logs its address when it starts. If it runs, let this host reach the port, TCP and UDP", "%s: nobody listens there, or a firewall refuses the connection", r.members(refused))
+			r.bad("start the replica there, or name another address in -seeds; a replica logs its address when it starts. If it runs, let this host reach the port, TCP and UDP", "%s: nothing listens there, or a firewall refuses the connection", r.members(refused))
 		} else {
-			r.Notes = append(r.Notes, r.members(refused)+": nobody listens there, although -seeds leads there; start the replica if it should run")
+			r.Notes = append(r.Notes, r.members(refused)+": nothing listens there, although it is in -seeds; start the replica if it should run")
 		}
 	}
 	if len(others) > 0 {
-		r.bad("check that the host is up and that firewalls let this host reach the port, TCP and UDP", "%s: no answer (%s)", r.members(others), why[others[0]])
+		r.bad("check that the host is up and that firewalls let this host reach the port, TCP and UDP", "%s: no response (%s)", r.members(others), why[others[0]])
 	}
 }
 
@@ -192,7 +192,7 @@ func (r *checked) judgeClocks(ahead map[string]time.Duration) {
 		if len(clocks) == 2 {
 			others = "that of the other member"
 		}
-		r.bad("synchronize the clocks, as by NTP; otherwise an operator's orders are refused, or end too early or too late", "the clock of %s is %v %s %s", whose, d.Abs(), way, others)
+		r.bad("synchronize the clocks, for example with NTP; otherwise overrides are rejected, or end too early or too late", "the clock of %s is %v %s %s", whose, d.Abs(), way, others)
 	}
 }
 
@@ -206,8 +206,8 @@ func (r *checked) judgePolicies(drifts []gossip.Drift) {
 		if d.Program == "" {
 			who, apart = "the members of earlier releases", "update them, because only later releases tell programs apart"
 		}
-		r.bad("wait if a rollout is under way; otherwise compare "+list(d.Settings)+" in the failover.Config of that service, which must be the same for all of them. If they are different programs, "+apart,
-			"%s call the service %s by different policies: %s %s from the others", who, d.Service, r.members(d.Odd), differ)
+		r.bad("wait if a rollout is in progress; otherwise compare "+list(d.Settings)+" in the failover.Config of that service, which must be the same for all of them. If they are different programs, "+apart,
+			"%s call the service %s with different policies: %s %s from the others", who, d.Service, r.members(d.Odd), differ)
 	}
 }
 
@@ -269,7 +269,7 @@ func (r *checked) noteMute(p gossip.Probed) {
 		}
 	}
 	if len(mute) > 0 {
-		r.Notes = append(r.Notes, r.members(mute)+": no answer about clocks and policies, so these were not checked; run this again")
+		r.Notes = append(r.Notes, r.members(mute)+": no response about clocks and policies, so these were not checked; run this again")
 	}
 }
 

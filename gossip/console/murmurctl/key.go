@@ -65,7 +65,7 @@ func public(_ context.Context, args []string, out, errs io.Writer) error {
 func readSecret(file string, notes io.Writer) ([]byte, error) {
 	b, exposed, err := keychain.ReadFile(file)
 	if exposed {
-		tell(notes, "every user of this host can read "+file+"; let only its owner read it, as by chmod 600")
+		tell(notes, "every user of this host can read "+file+"; let only its owner read it, with chmod 600")
 	}
 	return b, err
 }

@@ -23,8 +23,9 @@
 // or from the logs that are named behind the flags or come on standard input. Those may be the files
 // of gossip.Config.IncidentFile, whole logs of a program, as text or JSON, or what a log store has exported, in UTF-8 or
 // UTF-16, and compressed by gzip, bzip2 or zip or not at all.
+// Consoles also supply the incidents that are still going on.
 // They merge what several members have recorded of the same incident, and skip what comes twice.
-// A report says what the cluster did to the calls, or would have done to those of members in shadow
+// A report says what callers experienced, what the cluster did to the calls, or would have done to those of members in shadow
 // mode, and what other ways of calling would have done.
 //
 // Murmurctl signs an override itself, with a private key that no member has. So somebody who

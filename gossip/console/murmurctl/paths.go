@@ -97,7 +97,7 @@ func (r *checked) judgePath(k pathKind, members []string, why string) {
 			"%s: connections from there to the replica on this host, %s, fail", who, r.member(k.to))
 	case k.to != "":
 		r.bad(fmt.Sprintf("open UDP %s between this host and those members, in both directions", r.ports([]string{k.to})),
-			"%s: no answer by UDP from the replica on this host, %s", who, r.member(k.to))
+			"%s: no response over UDP from the replica on this host, %s", who, r.member(k.to))
 	case k.inbound:
 		do := fmt.Sprintf("let those members reach port %s here, TCP and UDP", here)
 		if all {
@@ -108,7 +108,7 @@ func (r *checked) judgePath(k pathKind, members []string, why string) {
 		if !k.othersReach {
 			look = "; if that host is reached at another address, set gossip.Config.Advertise there"
 		}
-		r.bad(fmt.Sprintf("let this host reach %s there, TCP and UDP", there)+look, "%s: no answer by TCP (%s) or by UDP%s", who, why, but)
+		r.bad(fmt.Sprintf("let this host reach %s there, TCP and UDP", there)+look, "%s: no response over TCP (%s) or UDP%s", who, why, but)
 	case k.protocol == "tcp":
 		r.bad(fmt.Sprintf("let this host reach %s there, TCP and UDP", there)+look, "%s: connections from this host to there fail (%s)%s", who, why, but)
 	case k.bytes > 0:
@@ -122,7 +122,7 @@ func (r *checked) judgePath(k pathKind, members []string, why string) {
 		if r.inUse != "" {
 			do += fmt.Sprintf("; if only %s is open, stop the replica here and run this again, since this check had to use port %s", there, here)
 		}
-		r.bad(do, "%s: no answer by UDP%s", who, but)
+		r.bad(do, "%s: no response over UDP%s", who, but)
 	}
 }
 

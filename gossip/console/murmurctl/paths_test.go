@@ -31,7 +31,7 @@ func TestJudgeReplicaHere(t *testing.T) {
 		"all is well":       {others: away, says: "no problems found", saysNone: unchecked},
 		"nobody to ask":     {says: unchecked},
 		"TCP is closed":     {others: away, faults: from("tcp", away...), says: "both members on other hosts: connections from there to the replica on this host, web-1 (10.0.0.1:7960), fail\n  → open port 7960 to this host", saysNone: unchecked},
-		"UDP from one only": {others: away, faults: from("udp", away[1]), says: "web-3 (10.0.0.3:7960): no answer by UDP from the replica on this host, web-1 (10.0.0.1:7960)\n  → open UDP port 7960"},
+		"UDP from one only": {others: away, faults: from("udp", away[1]), says: "web-3 (10.0.0.3:7960): no response over UDP from the replica on this host, web-1 (10.0.0.1:7960)\n  → open UDP port 7960"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := checked{Cluster: "shop", Address: "10.0.0.1:40000", inUse: ":7960"}
@@ -74,12 +74,12 @@ func TestJudgePaths(t *testing.T) {
 	}{
 		"only from here": {
 			silent(true, members[1]),
-			"web-2 (10.0.0.2:7960): no answer by TCP (i/o timeout) or by UDP, although other members reach it",
+			"web-2 (10.0.0.2:7960): no response over TCP (i/o timeout) or UDP, although other members reach it",
 			"let this host reach port 7960 there, TCP and UDP; other hosts get through, so look for a firewall rule or a route that leaves this one out",
 		},
 		"two on a host": {
 			silent(false, members[1:3]...),
-			"web-2 (10.0.0.2:7960) and web-3 (10.0.0.2:7961): no answer by TCP (i/o timeout) or by UDP",
+			"web-2 (10.0.0.2:7960) and web-3 (10.0.0.2:7961): no response over TCP (i/o timeout) or UDP",
 			"let this host reach ports 7960 and 7961 there, TCP and UDP; if that host is reached at another address, set gossip.Config.Advertise there",
 		},
 		"one cannot connect": {

@@ -185,9 +185,10 @@ func (r *remote) place(ctx context.Context, signed []byte) (o gossip.Override, n
 	return answer.Override, answer.Note, err
 }
 
-// incidents returns the records that the console's member keeps, with their courses.
+// incidents returns the records that the console's member keeps, with their courses. Consoles of
+// earlier releases leave out the incidents that are not over.
 func (r *remote) incidents(ctx context.Context) (all []gossip.Incident, err error) {
-	return all, r.do(ctx, http.MethodGet, "api/v1/incidents?courses=true", nil, &all)
+	return all, r.do(ctx, http.MethodGet, "api/v1/incidents?courses=true&ongoing=true", nil, &all)
 }
 
 const (
@@ -232,7 +233,7 @@ func (r *remote) do(ctx context.Context, method, path string, body, answer any) 
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("%s gave no answer within %v; check the address, and whether firewalls let this host reach it", base.Redacted(), patience)
+		return fmt.Errorf("%s did not respond within %v; check the address, and whether firewalls let this host reach it", base.Redacted(), patience)
 	}
 	if err != nil {
 		return err

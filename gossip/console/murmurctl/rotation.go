@@ -50,7 +50,7 @@ func (r *checked) judgeKeys(undecrypted uint64, faults []gossip.Unreachable) (ot
 	}
 	if len(mute) > 0 {
 		r.bad("if the key is being replaced, name the files of the old and the new one in -keys, as in -keys new.key,old.key; otherwise give all replicas the same gossip.Config.Keys. If they have the same, open UDP "+r.ports(mute)+" between this host and those members, in both directions",
-			"%s: no answer by UDP, while %d packets or connections came that this check cannot decrypt: most likely another key is in use there", r.members(mute), undecrypted)
+			"%s: no response over UDP, while %d packets or connections could not be decrypted by this check: most likely another key is in use there", r.members(mute), undecrypted)
 	}
 	return others
 }

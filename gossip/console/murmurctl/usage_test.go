@@ -176,7 +176,7 @@ func TestNoAnswer(t *testing.T) {
 	defer s.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond) // in place of patience
 	defer cancel()
-	if _, err := (&remote{at: s.URL}).list(ctx); err == nil || !strings.Contains(err.Error(), s.URL+"/ gave no answer within") {
+	if _, err := (&remote{at: s.URL}).list(ctx); err == nil || !strings.Contains(err.Error(), s.URL+"/ did not respond within") {
 		t.Error(err)
 	}
 }

@@ -31,9 +31,10 @@ const (
 	fate = `(?:` + failed + `(?:; ` + waited + `)?|` + waited + `)`
 )
 
+// The patterns also match the wording of earlier releases, such as "hangs" and "answers again".
 var (
-	begins = regexp.MustCompile(from + `((?:hangs|fails|is slow|does badly)[^"]*?) since ` + timeOfDay + `([^"]*?)\. ` + fate)
-	ends   = regexp.MustCompile(from + `(?:answers again|has not been called for a minute)\. From ` + timeOfDay + ` to ` + timeOfDay + ` ` + fate)
+	begins = regexp.MustCompile(from + `((?:has been |hangs|fails|is slow|does badly)[^"]*?) since ` + timeOfDay + `([^"]*?)\. ` + fate)
+	ends   = regexp.MustCompile(from + `(?:has recovered|answers again|has not been called for a minute)\. From ` + timeOfDay + ` to ` + timeOfDay + ` ` + fate)
 	stamp  = regexp.MustCompile(`\d{4}[-/]\d\d[-/]\d\d[ T]\d\d:\d\d:\d\d(?:\.\d+)?`)
 )
 

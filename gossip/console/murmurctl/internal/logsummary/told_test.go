@@ -28,12 +28,34 @@ func TestMerge(t *testing.T) {
 	for _, x := range Merge(all) {
 		got = append(got, x.When()+" "+x.String())
 	}
-	want := `2026-12-24 04:58:00 mail is in trouble for 30 s. 4 of 4 calls failed
+	want := `2026-12-24 04:58:00 mail was degraded for 30 s. 4 of 4 calls failed
 2026-12-24 03:00:00 payments is slow on 1 of 3 pods for 2 min: look at payments-1 (10.0.0.1:80). No call failed
 2026-12-24 00:00:00 orders fails since 00:00:00, because its calls to payments fail: look at payments. 1 of 2 calls failed
 2026-12-23 23:59:56 payments fails for 23 s, because its calls to bank fail: look at bank. 100 of 120 calls of 2 replicas failed, 40 of them not sent`
 	if s := strings.Join(got, "\n"); s != want {
 		t.Errorf("got\n%s\nwant\n%s", s, want)
+	}
+}
+
+// TestCurrentWording reads the lines that this version logs. The other tests have those of earlier releases.
+func TestCurrentWording(t *testing.T) {
+	var all []Line
+	for text := range strings.Lines(`gossip: stock has been unresponsive on all 3 pods since 16:06:08; no downstream cause is known. 9 of 10 calls failed
+gossip: stock has recovered. From 16:06:08 to 16:06:28 40 of 42 calls failed
+gossip: payments has been degraded since 17:00:00: eu is unresponsive; calls go to us and succeed. 0 of 35 calls failed`) {
+		l, ok := Read([]byte(text))
+		if !ok {
+			t.Fatalf("not read: %s", text)
+		}
+		all = append(all, l)
+	}
+	for i, want := range []string{
+		"payments has been degraded since 17:00:00: eu is unresponsive; calls go to us and succeed. No call failed",
+		"stock was unresponsive on all 3 pods for 20 s; no downstream cause is known. 40 of 42 calls failed",
+	} {
+		if got := Merge(all)[i].String(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }
 

@@ -75,7 +75,7 @@ func (t *Trouble) String() string {
 	says := slices.SortedFunc(maps.Keys(t.said), func(a, b sentence) int {
 		return cmp.Or(cmp.Compare(known(b), known(a)), cmp.Compare(t.said[b], t.said[a]), cmp.Compare(a.does+a.why, b.does+b.why))
 	})
-	is := sentence{does: "is in trouble"} // the log does not go back to the beginning
+	is := sentence{does: "was degraded"} // the log does not go back to the beginning
 	if len(says) > 0 {
 		is = says[0]
 	}
@@ -85,6 +85,9 @@ func (t *Trouble) String() string {
 		lasts, calls = " since "+t.Began.Format(time.TimeOnly), t.begun
 	case calls.lines > 1:
 		whose = fmt.Sprintf(" of %d replicas", calls.lines)
+	}
+	if state, ok := strings.CutPrefix(is.does, "has been "); ok && t.over.lines > 0 {
+		is.does = "was " + state
 	}
 	cost := fmt.Sprintf("%d of %d calls%s failed", calls.failed, calls.calls, whose)
 	switch {

@@ -249,12 +249,28 @@ func (x *filler) set(to reflect.Value, text string) (err error) {
 			*blames, err = parseBlames(text)
 			return err
 		}
+		if names, ok := to.Addr().Interface().(*[]string); ok {
+			*names = parseNames(text)
+			return nil
+		}
 		if err = json.Unmarshal([]byte(text), to.Addr().Interface()); err != nil {
 			err = fillAll(to, text)
 		}
 	default:
 	}
 	return err
+}
+
+// parseNames reads a list of names: as JSON, as "[a b]" from a slog.TextHandler, or a single name
+// that a log store has taken out of its array. The text form cannot express a space within a name.
+func parseNames(text string) (names []string) {
+	if json.Unmarshal([]byte(text), &names) == nil {
+		return names
+	}
+	if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") {
+		return strings.Fields(text[1 : len(text)-1])
+	}
+	return []string{text}
 }
 
 // fillAll sets a slice of structs from JSON that has, for example, numbers as text. Only files have slices, and their

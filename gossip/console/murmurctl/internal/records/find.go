@@ -70,6 +70,7 @@ const fileSign = `{"version":1,"id":`
 // at level Debug where the log is for people.
 var warnings = [][]byte{
 	[]byte(" calls failed"), []byte(" calls got no good answer"), []byte("lets only part of the calls to an endpoint through"), []byte("allows no retries to an endpoint"),
+	[]byte("throttles calls to an endpoint"), []byte("an endpoint is ejected"),
 	[]byte("first attempts avoid an endpoint"), []byte(" had to wait in the queue"), []byte(" had to wait for room"),
 }
 

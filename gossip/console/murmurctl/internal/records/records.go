@@ -34,12 +34,25 @@ type Set struct {
 	said map[logsummary.Line]string // in which file that was first
 }
 
-// All returns the records in the order in which they began.
+// All returns the records in the order in which they began. It leaves out the interim record of an
+// incident whose final record is there too.
 func (s *Set) All() []gossip.Incident {
+	type incidentKey struct {
+		member, service, endpoint string
+		began                     int64
+	}
+	keyOf := func(r *gossip.Incident) incidentKey {
+		return incidentKey{r.Member, r.Service, r.Endpoint, r.Began.UnixMilli()}
+	}
+	final := map[incidentKey]bool{}
 	all := make([]gossip.Incident, 0, len(s.all))
 	for _, r := range s.all {
 		all = append(all, r)
+		if !r.Ongoing {
+			final[keyOf(&r)] = true
+		}
 	}
+	all = slices.DeleteFunc(all, func(r gossip.Incident) bool { return r.Ongoing && final[keyOf(&r)] })
 	slices.SortFunc(all, func(a, b gossip.Incident) int {
 		return cmp.Or(a.Began.Compare(b.Began), cmp.Compare(a.ID, b.ID))
 	})

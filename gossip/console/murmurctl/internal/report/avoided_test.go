@@ -28,13 +28,13 @@ func TestBadPod(t *testing.T) {
 		record gossip.Incident
 		want   string
 	}{
-		{r, "payments hangs on 1 pod for 60 s: look at 10.0.0.7:80. The replicas found out together, from what 4 of them reported: 2 of 2 attempts failed. " +
-			"Others that are as near did much better, so first attempts avoided it for 59 s. The replica wanted to make 9 calls."},
-		{alone, "payments fails on 1 pod for 60 s: look at 10.0.0.7:80. A replica found out by itself. " +
-			"Others that are as near did much better, so first attempts avoided it for 59 s. The cluster did not find that. Look also at shop-1, and its way there."},
-		{replaced, "1 replica ceased to call the endpoint before it was over."},
-		{watched, "payments does badly on 1 pod for 60 s: look at 10.0.0.7:80. The replicas found out together, from what 4 of them reported: 2 of 2 attempts failed. " +
-			"Others that are as near did much better, so first attempts avoided it, or would have without shadow mode, for 59 s."},
+		{r, "payments was unresponsive on 1 pod for 60 s: look at 10.0.0.7:80. The cluster detected it from the reports of 4 replicas: 2 of 2 attempts failed. " +
+			"Outlier detection ejected it for 59 s. The replica directed 9 calls to the affected endpoints."},
+		{alone, "payments was failing on 1 pod for 60 s: look at 10.0.0.7:80. A replica detected it by itself. " +
+			"Outlier detection ejected it for 59 s. The cluster did not confirm that. Also check shop-1 and its network path."},
+		{replaced, "1 replica stopped calling the endpoint before it was over."},
+		{watched, "payments was degraded on 1 pod for 60 s: look at 10.0.0.7:80. The cluster detected it from the reports of 4 replicas: 2 of 2 attempts failed. " +
+			"Outlier detection ejected it, or would have without shadow mode, for 59 s."},
 	} {
 		if text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{c.record}, nil)); !strings.Contains(text, c.want) {
 			t.Errorf("the text lacks %q:\n%s", c.want, text)
@@ -55,8 +55,8 @@ func TestOneServiceOneIncident(t *testing.T) {
 	slow.Evidence, slow.Dimmed, slow.Avoided, slow.Fault, slow.Calls = gossip.Evidence{}, 0, 50*time.Second, model.FaultSlow, gossip.IncidentCalls{Wanted: 9, Attempts: 9}
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, append(all, slow), nil))
 	for _, want := range []string{
-		"There was 1 incident of 1 service", "payments hangs on 12 pods for 2 min, and no cause behind it is known. The trouble was at 10.0.0.10:80, 10.0.0.11:80,", "10.0.0.19:80, 3 others.",
-		"first attempts avoided 10.0.0.9:80 for 50 s", "The restriction lasted 62 s",
+		"There was 1 incident of 1 service", "payments was unresponsive on 12 pods for 2 min; no downstream cause is known. Affected endpoints: 10.0.0.10:80, 10.0.0.11:80,", "10.0.0.19:80, 3 others.",
+		"Outlier detection ejected 10.0.0.9:80 for 50 s", "The restriction lasted 62 s",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the text lacks %q:\n%s", want, text)
@@ -68,7 +68,7 @@ func TestOneServiceOneIncident(t *testing.T) {
 func TestNothingWrong(t *testing.T) {
 	r := record(1, stall, "payments", "eu", false)
 	r.FoundBy, r.Override, r.Evidence = breaker.SourceOperator, "force-open by ada until 2026-12-15T15:00:00Z: \"x\"", gossip.Evidence{}
-	if text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r}, nil)); !strings.Contains(text, "payments is restricted at eu for 62 s. An operator ordered it: force-open by ada") {
+	if text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r}, nil)); !strings.Contains(text, "payments was restricted at eu for 62 s. An override was in force: force-open by ada") {
 		t.Error(text)
 	}
 }

@@ -28,5 +28,5 @@ func (x *Incident) named() string {
 	for _, what := range all[:min(len(all), 3)] {
 		told = append(told, fmt.Sprintf("%s said that %s", number(answers[what]), cmp.Or(what, "none of its own calls failed")))
 	}
-	return fmt.Sprintf("Of %s that tell whose call failed, %s.", count(sum, "failed answer"), strings.Join(told, ", and "))
+	return fmt.Sprintf("Of %s that say whose call failed, %s.", count(sum, "failed response"), strings.Join(told, ", and "))
 }

@@ -41,6 +41,9 @@ func Merge(records []gossip.Incident) (all []*Incident) {
 		x.Records = append(x.Records, r)
 		x.record(&r)
 	}
+	for _, x := range all {
+		x.countCallers()
+	}
 	slices.SortStableFunc(all, func(a, b *Incident) int { return a.Began.Compare(b.Began) })
 	return all
 }

@@ -62,7 +62,7 @@ func (x *Incident) Plot() *Plot {
 	p := &Plot{Most: number(uint64(most + .5)), Members: members}
 	for q, line := range [...]Line{
 		{Class: "attempts", Name: "attempts"}, {Class: "failed", Name: "failed"},
-		{Class: "refused", Name: "calls refused"}, {Class: "spared", Name: "attempts that would have been kept back"},
+		{Class: "refused", Name: "rejected"}, {Class: "spared", Name: "attempts that would have been rejected"},
 	} {
 		if line.Points = points(rates[q][:], most); line.Points != "" {
 			p.Lines = append(p.Lines, line)

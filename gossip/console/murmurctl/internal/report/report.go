@@ -49,62 +49,67 @@ func (r *Report) Title() string {
 	return fmt.Sprintf("Incidents from %s to %s", from, to)
 }
 
-// Summary answers first what people ask first.
-func (r *Report) Summary() (told []string) {
+// Summary returns the opening paragraphs: first what callers experienced, and then what was rejected.
+func (r *Report) Summary() []string {
 	if len(r.Incidents) == 0 && len(r.Says) > 0 {
-		return []string{"The logs have no records of incidents, which tell more, but they say what was wrong with services:"}
+		return []string{"The logs have no incident records, which would have more detail, but they report these problems:"}
 	}
 	if len(r.Incidents) == 0 {
-		return []string{"There is no record of an incident. Either there was none, or it is not over: that takes ten seconds without a restriction while calls are made. Or the records are elsewhere: they are in gossip.Config.IncidentFile of each replica, in its log at the level INFO (DEBUG if it has set no handler for slog), and the last 100 in its console."}
+		return []string{"There is no record of an incident. Each replica writes a record when an incident has been over for ten seconds: to gossip.Config.IncidentFile, and to its log at level INFO (DEBUG if it has set no handler for slog). Its console, which -console reads, has the last 100 records and the incidents that are still going on."}
 	}
-	last := r.Incidents[len(r.Incidents)-1]
-	told = append(told, fmt.Sprintf("There %s of %s, recorded by %s. The last one began on %s: %s. Calls at other times are not in the records; none of those are refused.",
-		there(len(r.Incidents), "incident"), count(uint64(len(r.Services())), "service"), count(uint64(r.Members()), "replica"), last.Began.Format("2 January at 15:04:05"), last.Says()))
-	decides, followed := "the cluster decides, and decides about its own calls by itself", "followed the cluster. It refused"
-	if !r.clustered {
-		decides, followed = "it would decide, and makes its calls by its breakers and its retry budget all the same", "had no cluster, and decided alone. That refused"
-	}
+	paragraphs := append(r.lead(), fmt.Sprintf("There %s of %s, recorded by %s.%s The records cover only the calls during incidents.",
+		there(len(r.Incidents), "incident"), count(uint64(len(r.Services())), "service"), count(uint64(r.Members()), "replica"), r.impacts()))
 	if r.Watched.Members() > 0 {
-		n := all(r.Would.Refuse)
-		s := fmt.Sprintf("%s only watched: in shadow mode a replica hears what %s. %s would have refused %s of these %s during incidents.",
-			count(uint64(r.Watched.Members()), "replica"), decides, Capital(r.Who()), none(n), count(r.Watched.Wanted, "call"))
-		if n > 0 {
-			s += fmt.Sprintf(" %s of those failed anyway. %s (%s) succeeded. Refusing those would have been wrong, unless it was overload, where fewer calls leave room for the others.", number(r.Would.Refuse.Failed), number(r.Would.Refuse.OK), share(r.Would.Refuse.OK, n))
-		}
-		if own := r.Watched.Refused; own > 0 {
-			s += fmt.Sprintf(" %s refused by the replicas themselves.", were(own, "further call"))
-		}
-		if m := r.Would.Miss; m.Sent+m.Lost > 0 {
-			s += fmt.Sprintf(" They sent %s to another endpoint by themselves, of which %s would have sent %s to the one in trouble and refused the others. So if they had followed, up to %s would have failed that succeeded.",
-				count(m.Sent+m.Lost, "call"), r.Who(), number(m.Sent), count(r.Lost(), "call"))
-		}
-		if n += all(r.Would.Hold); n > 0 {
-			s += fmt.Sprintf(" The endpoints would have been spared %s of %s.", number(n), count(r.Watched.Attempts, "attempt"))
-		}
-		told = append(told, s+byClass(all(r.Would.Refuse), "calls that would have been refused", &r.Would.ByClass))
+		paragraphs = append(paragraphs, r.shadowSummary())
 	}
-	if f := &r.Followed; f.Members() > 0 {
-		whose := "their"
-		if f.Members() == 1 {
-			whose = "its"
-		}
-		if r.Ordered > 0 {
-			followed = "followed the cluster. It or an operator's order refused"
-		}
-		s := fmt.Sprintf("%s %s %s of %s %s during incidents", count(uint64(f.Members()), "replica"), followed, none(r.Refused()), whose, count(f.Wanted, "call"))
-		if r.Ordered > 0 {
-			s += fmt.Sprintf(", %s of these in incidents with such an order", number(r.Ordered))
-		}
-		if f.Diverted > 0 {
-			s += fmt.Sprintf("; %s of the refused and failed calls went on to another endpoint", number(f.Diverted))
-		}
-		s += "."
-		if f.ByBreaker > 0 {
-			s += fmt.Sprintf(" %s refused by the replicas' own breakers.", were(f.ByBreaker, "further call"))
-		}
-		told = append(told, s+byClass(r.Refused(), "refused calls", &f.ByClass))
+	if r.Followed.Members() > 0 {
+		paragraphs = append(paragraphs, r.rejectionSummary())
 	}
-	return told
+	return paragraphs
+}
+
+// shadowSummary says what would have become of the calls of replicas in shadow mode.
+func (r *Report) shadowSummary() string {
+	mode := "a replica records the cluster's decisions but follows its own"
+	if !r.clustered {
+		mode = "a replica records what it would decide, but applies only its breakers and its retry budget"
+	}
+	n := all(r.Would.Refuse)
+	s := fmt.Sprintf("%s in shadow mode, in which %s. %s would have rejected %s of these %s during incidents.",
+		were(uint64(r.Watched.Members()), "replica"), mode, Capital(r.Who()), none(n), count(r.Watched.Wanted, "call"))
+	if n > 0 {
+		s += fmt.Sprintf(" %s of those failed anyway. %s (%s) succeeded. Rejecting those would have been wrong, except under overload, where it frees capacity for other calls.",
+			number(r.Would.Refuse.Failed), number(r.Would.Refuse.OK), share(r.Would.Refuse.OK, n))
+	}
+	if own := r.Watched.Refused; own > 0 {
+		s += fmt.Sprintf(" %s rejected by the replicas themselves.", were(own, "further call"))
+	}
+	if m := r.Would.Miss; m.Sent+m.Lost > 0 {
+		s += fmt.Sprintf(" They sent %s to another endpoint by themselves, of which %s would have sent %s to the unhealthy one and rejected the others. So outside shadow mode, up to %s would have failed that succeeded.",
+			count(m.Sent+m.Lost, "call"), r.Who(), number(m.Sent), count(r.Lost(), "call"))
+	}
+	if n += all(r.Would.Hold); n > 0 {
+		s += fmt.Sprintf(" The endpoints would have been spared %s of %s.", number(n), count(r.Watched.Attempts, "attempt"))
+	}
+	return s + byClass(all(r.Would.Refuse), "calls that would have been rejected", &r.Would.ByClass)
+}
+
+// rejectionSummary says how many first attempts were kept from the affected endpoints. A rejected
+// attempt is not a failed call, since the call may succeed later or at another endpoint.
+func (r *Report) rejectionSummary() string {
+	f := &r.Followed
+	s := fmt.Sprintf("At the affected endpoints, %s rejected %s of %s", r.Refuser(), none(r.Refused()), count(f.Wanted, "first attempt"))
+	if r.Ordered > 0 && r.Ordered < r.Refused() {
+		s += fmt.Sprintf(", %s of them in incidents with an override", number(r.Ordered))
+	}
+	s += "."
+	if f.ByBreaker > 0 {
+		s += fmt.Sprintf(" Local breakers rejected another %s.", number(f.ByBreaker))
+	}
+	if f.Diverted > 0 {
+		s += fmt.Sprintf(" %s went on to another endpoint.", count(f.Diverted, "call"))
+	}
+	return s + byClass(r.Refused(), "rejected attempts", &f.ByClass)
 }
 
 // Service is what happened to one service in all of its incidents.

@@ -113,16 +113,17 @@ func TestStory(t *testing.T) {
 	text, page := write(t, New(now.AddDate(0, 0, -14), now, story(), []string{"of " + evil + "\x1b[2J"}))
 	for _, want := range []string{
 		"Incidents from 9 to 18 December 2026 (times in CET)",
-		"There were 4 incidents of 3 services, recorded by 12 replicas. The last one began on 18 December at 14:02:11: mail fails at smtp for 11 s, and no cause behind it is known.",
-		"The cluster would have refused 15,257 of these 23,560 calls during incidents. 15,200 of those failed anyway. 57 (0.4 %) succeeded. Refusing those would have been wrong, unless it was overload, where fewer calls leave room for the others. The endpoints would have been spared 19,266 of 28,120 attempts.",
-		"Tuesday, 15 December 14:02:09 payments fails at eu for 66 s, and no cause behind it is known. The replicas found out together, from what 12 of them reported: 41 of 60 attempts failed within 2 s, successes take 1.2 s, usually 40 ms.",
-		"At worst 5 % of the calls were let through. The restriction lasted 62 s; in the last 20 s of that the calls came back step by step.",
-		"The 4 replicas that followed the cluster wanted to make 4,960 calls. 168 of 1,748 attempts failed. 3,212 calls were refused by the cluster. 1,200 of the refused and failed calls went on to another endpoint. No retries were sent; 48 were not, because retries were off.",
-		"The cluster would have refused 6,424 calls. 6,400 of these failed anyway, and 24 (0.4 %) succeeded: those refusals would have been wrong, unless they had left room for others.",
+		"There were 4 incidents of 3 services, recorded by 12 replicas.",
+		"The last incident began on 18 December at 14:02:11: mail was failing at smtp for 11 s; no downstream cause is known.",
+		"The cluster would have rejected 15,257 of these 23,560 calls during incidents. 15,200 of those failed anyway. 57 (0.4 %) succeeded. Rejecting those would have been wrong, except under overload, where it frees capacity for other calls. The endpoints would have been spared 19,266 of 28,120 attempts.",
+		"Tuesday, 15 December 14:02:09 payments was failing at eu for 66 s; no downstream cause is known. The cluster detected it from the reports of 12 replicas: 41 of 60 attempts failed within 2 s, successes take 1.2 s, usually 40 ms.",
+		"At worst 5 % of the calls were admitted. The restriction lasted 62 s; in the last 20 s of that traffic was restored gradually.",
+		"The 4 replicas that followed the cluster directed 4,960 calls to the affected endpoints. 168 of 1,748 attempts failed. 3,212 first attempts were rejected by the cluster. 1,200 calls went on to another endpoint. No retries were sent; 48 were not, because retries were off.",
+		"The cluster would have rejected 6,424 calls. 6,400 of these failed anyway, and 24 (0.4 %) succeeded: rejecting those would have been wrong, unless it had freed capacity for others.",
 		"(counted, without 2,400 calls that went on to another endpoint)",
 		"1,920 retries were sent; the cluster would have allowed 232 of them, and of the others 8 succeeded.",
-		"Only replicas' own breakers stopped calls; the cluster did not. When the first one opened, 10 of 10 attempts failed. Look also at shop-7, and its way there.",
-		"20 further calls were refused by the replicas' own breakers.",
+		"Only local breakers stopped calls; the cluster did not. When the first one opened, 10 of 10 attempts failed. Also check shop-7 and its network path.",
+		"Local breakers rejected another 20.",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the text lacks %q:\n%s", want, text)
@@ -159,7 +160,7 @@ func TestWays(t *testing.T) {
 		want    []string // attempts and successes as it was, all following, each alone, and without retries
 	}{
 		{"all follow", []gossip.Incident{follow}, []string{"437, 395", "437, 395", "not known, not known", "437, 395"}},
-		{"all follow, and none is refused", []gossip.Incident{free}, []string{"1,094, 184", "1,094, 184", "up to 1,094, up to 184", "1,094, 184"}},
+		{"all follow, and none is rejected", []gossip.Incident{free}, []string{"1,094, 184", "1,094, 184", "up to 1,094, up to 184", "1,094, 184"}},
 		{"all watch", []gossip.Incident{watch}, []string{"1,480, 470", "466, 466", "1,480, 470", "1,240, 230 to 469"}},
 		{"some watch", []gossip.Incident{follow, watch}, []string{"1,917, 865", "903, 861", "up to 2,732, about 868", "1,677, 625 to 864"}},
 	} {
@@ -178,7 +179,7 @@ func TestTooFewWatched(t *testing.T) {
 	follow, watch := record(0, stall, "payments", "eu", false), record(1, stall, "payments", "eu", true)
 	watch.Would.Refuse = gossip.Spared{Failed: enough - 1}
 	text, _ := write(t, New(now, now, []gossip.Incident{follow, watch}, nil))
-	if !strings.Contains(text, "nobody knows how they would have ended. Those that watched made too few such calls to tell") {
+	if !strings.Contains(text, "their outcome is unknown. The replicas in shadow mode made too few such calls for an estimate") {
 		t.Error(text)
 	}
 }
@@ -266,10 +267,10 @@ func TestStoryOfOneAlone(t *testing.T) {
 	watched.Calls.Refused, watched.Would.Refuse = 0, gossip.Spared{OK: 4, Failed: 30}
 	text, page := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r, watched}, nil))
 	for _, want := range []string{
-		"1 replica had no cluster, and decided alone. That refused 40 of its 100 calls during incidents.",
-		"The replica found out by itself: 41 of 60 attempts failed.",
-		"40 calls were refused by the replica itself.",
-		"The replica itself would have refused 34 calls.",
+		"At the affected endpoints, the replica itself rejected 40 of 100 first attempts.",
+		"The replica detected it by itself: 41 of 60 attempts failed.",
+		"40 first attempts were rejected by the replica itself.",
+		"The replica itself would have rejected 34 calls.",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the text lacks %q:\n%s", want, text)
@@ -286,8 +287,8 @@ func TestMissed(t *testing.T) {
 	watch.Calls = gossip.IncidentCalls{Wanted: 900, Attempts: 100, Failed: 80, Refused: 800, ByBreaker: 800}
 	watch.Would = gossip.IncidentWould{Refuse: gossip.Spared{OK: 6, Failed: 30}, Divert: 32, Miss: model.Missed{Sent: 50, Lost: 10}}
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{watch}, nil))
-	want := "They sent 60 calls to another endpoint by themselves, of which the cluster would have sent 50 to the one in trouble and refused the others. " +
-		"So if they had followed, up to 54 calls would have failed that succeeded."
+	want := "They sent 60 calls to another endpoint by themselves, of which the cluster would have sent 50 to the unhealthy one and rejected the others. " +
+		"So outside shadow mode, up to 54 calls would have failed that succeeded."
 	if !strings.Contains(text, want) { // 4 of the 6, 10, and 80 % of 50
 		t.Errorf("the text lacks %q:\n%s", want, text)
 	}
@@ -303,8 +304,8 @@ func TestClasses(t *testing.T) {
 		t.Errorf("the text lacks %q:\n%s", one, text)
 	}
 	for _, want := range []string{
-		"Of 1,606 refused calls 800 were sheddable.",
-		"Of 803 calls that would have been refused 800 were sheddable, 1 was sheddable-plus.",
+		"Of 1,606 rejected attempts 800 were sheddable.",
+		"Of 803 calls that would have been rejected 800 were sheddable, 1 was sheddable-plus.",
 	} {
 		if strings.Count(text, want) != 2 || strings.Count(page, want) != 2 {
 			t.Errorf("the summary and the story of the incident lack %q:\n%s", want, text)
@@ -320,10 +321,10 @@ func TestWatchersDecide(t *testing.T) {
 	r.Calls.Refused, r.Calls.ByBreaker = 120, 20
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r}, nil))
 	for _, want := range []string{
-		"in shadow mode a replica hears what the cluster decides, and decides about its own calls by itself.",
-		"A replica found out by itself: 41 of 60 attempts failed within 2 s",
-		"20 calls were refused by a replica's own breaker. 100 calls were refused by a replica that had dimmed the endpoint by itself. The cluster would have refused none of them.",
-		"the replicas that watched refused 120 calls, which the cluster would have let through as soon as the endpoint was well",
+		"in shadow mode, in which a replica records the cluster's decisions but follows its own.",
+		"A replica detected it by itself: 41 of 60 attempts failed within 2 s",
+		"20 first attempts were rejected by a local breaker. 100 calls were rejected by a replica that had throttled the endpoint by itself. The cluster would have rejected none of them.",
+		"the replicas in shadow mode rejected 120 calls, which the cluster would have admitted as soon as the endpoint had recovered",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the text lacks %q:\n%s", want, text)
@@ -336,10 +337,10 @@ func TestSwitchedOff(t *testing.T) {
 	before, after := record(1, stall, "payments", "eu", false), record(1, stall.Add(62*time.Second), "payments", "eu", true)
 	before.Evidence.Baseline = 600 * time.Microsecond
 	text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{before, after}, nil))
-	const both = "1 replica did both, one after the other, as when an operator orders local-rules for a while."
+	const both = "1 replica did both, one after the other, for example during a local-rules override."
 	for _, want := range []string{
 		"There was 1 incident of 1 service, recorded by 1 replica.", "The restriction lasted 2 min",
-		"The replica that followed the cluster wanted to make 1,240 calls.", "The replica that only watched wanted to make 1,240 calls.",
+		"The replica that followed the cluster directed 1,240 calls to the affected endpoints.", "The replica that ran in shadow mode directed 1,240 calls to the affected endpoints.",
 		"successes take 1.2 s, usually under 1 ms",
 	} {
 		if !strings.Contains(text, want) {
@@ -361,16 +362,16 @@ func TestOrdered(t *testing.T) {
 	watched := record(2, stall.Add(time.Hour), "payments", "eu", true) // which tells of the cluster's refusals, and not of an operator's
 	text, page := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r, other, watched}, nil))
 	for _, want := range []string{
-		"1 replica followed the cluster. It or an operator's order refused 1,606 of its 2,480 calls during incidents, 803 of these in incidents with such an order",
-		"803 calls were refused by the cluster or an operator's order.", "803 calls were refused by the cluster.",
-		"Each replica decides by itself: not known (the cluster or an operator's order kept back 1,606 calls",
+		"the cluster or an override rejected 1,606 of 2,480 first attempts, 803 of them in incidents with an override",
+		"803 first attempts were rejected by the cluster or an override.", "803 first attempts were rejected by the cluster.",
+		"Each replica decides by itself: not known (the cluster or an override rejected 1,606 calls",
 	} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the text lacks %q:\n%s", want, text)
 		}
 	}
-	if !strings.Contains(page, "calls that the cluster or an operator&#39;s order refused") {
-		t.Error("the page says that the cluster refused all calls")
+	if !strings.Contains(page, "first attempts that the cluster or an override rejected") {
+		t.Error("the page says that the cluster rejected all calls")
 	}
 }
 

@@ -13,16 +13,27 @@ import (
 	"github.com/murmuration-go/murmuration/internal/monitor"
 )
 
-// Says is what people read first, in the words that the log had at the time: what was wrong with the service, for how long, and where
-// to look.
+// Says is the headline of an incident: what was wrong, what callers experienced if that is known,
+// for how long, and where to look.
 func (x *Incident) Says() string {
+	lasted, because := clock.Span(x.Ended.Sub(x.Began)), x.because()
+	if x.Ongoing() {
+		lasted = "ongoing, " + lasted + " so far"
+	}
+	if summary := x.summary(); summary != "" {
+		if because != nil {
+			summary += monitor.Why(true, because, "")
+		}
+		return textutil.Printable(summary + " (" + lasted + ")")
+	}
+
+	// Records of earlier releases have no summary, so the fault is inferred from their evidence.
 	fault := x.fault()
 	at := x.endpoints(func(r *gossip.Incident) bool { return fault == model.FaultNone || faultOf(r) == fault })
-	does, where, pod := monitor.Does(fault), "", ""
-	because := x.because()
+	state, where, pod := monitor.Does(fault), "", ""
 	switch {
 	case because != nil:
-		does = monitor.Does(model.FaultFails)
+		state = monitor.Does(model.FaultFails)
 	case len(at) > 1:
 		where = fmt.Sprintf(" on %d pods", len(at))
 	case x.bad() != nil:
@@ -30,11 +41,10 @@ func (x *Incident) Says() string {
 	case at[0] != x.Service:
 		where = " at " + at[0]
 	}
-	lasted := " for " + clock.Span(x.Ended.Sub(x.Began))
 	if fault == model.FaultNone && because == nil {
-		return textutil.Printable(x.Service + " is restricted" + where + lasted)
+		return textutil.Printable(x.Service + " was restricted" + where + " for " + lasted)
 	}
-	return textutil.Printable(x.Service + " " + does + where + lasted + monitor.Why(because != nil, because, pod))
+	return textutil.Printable(x.Service + " was" + strings.TrimPrefix(state, "is") + where + " for " + lasted + monitor.Why(because != nil, because, pod))
 }
 
 // fault returns what was wrong where most calls failed or were held back, or would have been.

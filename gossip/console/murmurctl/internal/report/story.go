@@ -14,7 +14,7 @@ import (
 
 // Story tells what happened, in paragraphs for somebody who was not there.
 func (x *Incident) Story() (told []string) {
-	for _, s := range []string{x.where(), x.cause(), x.avoided(), x.named(), x.course(), x.followed(), x.watched(), x.both(), x.gaps()} {
+	for _, s := range []string{outcomes(x.Callers), x.where(), x.cause(), x.avoided(), x.named(), x.course(), x.followed(), x.watched(), x.both(), x.gaps()} {
 		if s != "" {
 			told = append(told, s)
 		}
@@ -27,13 +27,13 @@ const mostNamed = 10
 // where names the endpoints, unless Says does.
 func (x *Incident) where() string {
 	at := x.endpoints(func(*gossip.Incident) bool { return true })
-	if len(at) == 1 && (at[0] == x.Service || x.because() == nil) {
+	if len(at) == 1 && (at[0] == x.Service || strings.Contains(x.Says(), textutil.Printable(at[0]))) {
 		return ""
 	}
 	if n := len(at) - mostNamed; n > 0 {
 		at = append(at[:mostNamed], fmt.Sprintf("%d others", n))
 	}
-	return "The trouble was at " + textutil.Printable(strings.Join(at, ", ")) + "."
+	return "Affected endpoints: " + textutil.Printable(strings.Join(at, ", ")) + "."
 }
 
 // cause says who found the incident, and on what evidence.
@@ -43,28 +43,28 @@ func (x *Incident) cause() string {
 	}
 	if r := x.first(func(r *gossip.Incident) bool { return !r.Decided.IsZero() && r.Evidence.Steward != "" }); r != nil {
 		e := &r.Evidence
-		told := "The replicas found out together" + on(e) + "."
+		told := "The cluster detected it" + on(e) + "."
 		if e.Reporters > 1 {
-			told = fmt.Sprintf("The replicas found out together, from what %d of them reported%s.", e.Reporters, on(e))
+			told = fmt.Sprintf("The cluster detected it from the reports of %d replicas%s.", e.Reporters, on(e))
 		}
 		if early := by(model.SourceLocal); early != nil && early.BreakerOpen > 0 && early.Began.Add(time.Second).Before(r.Decided) {
-			told += fmt.Sprintf(" By then the own breaker of a replica had been open for %s.", clock.Span(r.Decided.Sub(early.Began)))
+			told += fmt.Sprintf(" By then the local breaker of a replica had been open for %s.", clock.Span(r.Decided.Sub(early.Began)))
 		}
 		return told
 	}
 	if r := x.first(func(r *gossip.Incident) bool { return r.Override != "" }); r != nil {
-		return "An operator ordered it: " + textutil.Printable(r.Override) + "."
+		return "An override was in force: " + textutil.Printable(r.Override) + "."
 	}
 	if r := x.first(func(r *gossip.Incident) bool { return r.Alone && (r.Dimmed > 0 || r.Retries != coord.RetryAll) }); r != nil {
-		return "The replica found out by itself" + on(&r.Evidence) + "."
+		return "The replica detected it by itself" + on(&r.Evidence) + "."
 	}
 	if r := x.first(func(r *gossip.Incident) bool { return r.FoundBy == model.SourceLocal && r.Evidence.State != "" }); r != nil {
-		return "A replica found out by itself" + on(&r.Evidence) + "."
+		return "A replica detected it by itself" + on(&r.Evidence) + "."
 	}
 	if r := by(model.SourceLocal); r != nil {
-		told := "Only replicas' own breakers stopped calls."
+		told := "Only local breakers stopped calls."
 		if x.clustered {
-			told = "Only replicas' own breakers stopped calls; the cluster did not."
+			told = "Only local breakers stopped calls; the cluster did not."
 		}
 		if r.Evidence.Outcomes > 0 {
 			told += " When the first one opened, " + r.Evidence.String() + "."
@@ -93,17 +93,17 @@ func (x *Incident) avoided() string {
 	if x.Followed.Members() == 0 {
 		whom += ", or would have without shadow mode,"
 	}
-	told := fmt.Sprintf("Others that are as near did much better, so first attempts avoided %s for %s.",
+	told := fmt.Sprintf("Outlier detection ejected %s for %s.",
 		whom, clock.Span(x.longest(func(r *gossip.Incident) time.Duration { return r.Avoided })))
 	if x.clustered && x.Members() == 1 && r.Decided.IsZero() {
-		told += " The cluster did not find that." + lookThere(r)
+		told += " The cluster did not confirm that." + lookThere(r)
 	}
 	return told
 }
 
 // lookThere says where else than at the endpoint the cause may be if only one member has seen trouble.
 func lookThere(r *gossip.Incident) string {
-	return fmt.Sprintf(" Look also at %s, and its way there.", textutil.Printable(r.Member))
+	return fmt.Sprintf(" Also check %s and its network path.", textutil.Printable(r.Member))
 }
 
 // on adds what a decision rests on, in the words that errors have for it.
@@ -131,13 +131,13 @@ func (x *Incident) course() string {
 	case phi == 1 && x.bad() != nil:
 		return "" // that it was avoided says more than what held for the few calls that it still got
 	case phi == 0:
-		told = fmt.Sprintf("For a time no calls %s let through.", were)
+		told = fmt.Sprintf("For a time no calls %s admitted.", were)
 	case phi < 1:
-		told = fmt.Sprintf("At worst %s of the calls %s let through.", percent(phi), were)
+		told = fmt.Sprintf("At worst %s of the calls %s admitted.", percent(phi), were)
 	case mode == coord.RetryNone:
-		return fmt.Sprintf("All calls %s let through, but no retries.", were)
+		return fmt.Sprintf("All calls %s admitted, but no retries.", were)
 	case mode == coord.RetryRatio:
-		return fmt.Sprintf("All calls %s let through, and one retry for ten of them.", were)
+		return fmt.Sprintf("All calls %s admitted, and one retry for ten of them.", were)
 	default:
 		return ""
 	}
@@ -146,7 +146,7 @@ func (x *Incident) course() string {
 	}
 	told += fmt.Sprintf(" %s %s", lasted, clock.Span(dimmed))
 	if back := x.longest(func(r *gossip.Incident) time.Duration { return r.Recovery }); back > 0 {
-		told += fmt.Sprintf("; in the last %s of that the calls came back step by step", clock.Span(min(back, dimmed)))
+		told += fmt.Sprintf("; in the last %s of that traffic was restored gradually", clock.Span(min(back, dimmed)))
 	}
 	return told + "."
 }
@@ -159,10 +159,10 @@ func (x *Incident) followed() string {
 	}
 	told := x.calls(s, "followed the cluster")
 	if n := less(s.Refused, s.ByBreaker); n > 0 {
-		told += fmt.Sprintf(" %s refused by %s.", were(n, "call"), x.Refuser()) + byClass(n, "refused calls", &s.ByClass)
+		told += fmt.Sprintf(" %s rejected by %s.", were(n, "first attempt"), x.Refuser()) + byClass(n, "rejected attempts", &s.ByClass)
 	}
 	if s.Diverted > 0 {
-		told += fmt.Sprintf(" %s of the refused and failed calls went on to another endpoint.", number(s.Diverted))
+		told += fmt.Sprintf(" %s went on to another endpoint.", count(s.Diverted, "call"))
 	}
 	told += fmt.Sprintf(" %s sent", were(s.Retries, "retry"))
 	var not []string
@@ -184,22 +184,22 @@ func (x *Incident) watched() string {
 	if s.Members() == 0 {
 		return ""
 	}
-	told := x.calls(s, "only watched")
+	told := x.calls(s, "ran in shadow mode")
 	if n := less(s.Refused, s.ByBreaker); n > 0 {
-		told += fmt.Sprintf(" %s refused by a replica that had dimmed the endpoint by itself.", were(n, "call"))
+		told += fmt.Sprintf(" %s rejected by a replica that had throttled the endpoint by itself.", were(n, "call"))
 	}
 	switch n := all(w.Refuse); {
 	case n == 0:
-		told += fmt.Sprintf(" %s would have refused none of them.", Capital(x.Who()))
+		told += fmt.Sprintf(" %s would have rejected none of them.", Capital(x.Who()))
 	case w.Refuse.OK == 0:
-		told += fmt.Sprintf(" %s would have refused %s. All of these failed anyway.", Capital(x.Who()), count(n, "call"))
+		told += fmt.Sprintf(" %s would have rejected %s. All of these failed anyway.", Capital(x.Who()), count(n, "call"))
 	default:
-		told += fmt.Sprintf(" %s would have refused %s. %s of these failed anyway, and %s (%s) succeeded: those refusals would have been wrong, unless they had left room for others.",
+		told += fmt.Sprintf(" %s would have rejected %s. %s of these failed anyway, and %s (%s) succeeded: rejecting those would have been wrong, unless it had freed capacity for others.",
 			Capital(x.Who()), count(n, "call"), number(w.Refuse.Failed), number(w.Refuse.OK), share(w.Refuse.OK, n))
 	}
-	told += byClass(all(w.Refuse), "calls that would have been refused", &w.ByClass)
+	told += byClass(all(w.Refuse), "calls that would have been rejected", &w.ByClass)
 	if w.Divert > 0 {
-		told += fmt.Sprintf(" Another endpoint had room for %s of them.", number(w.Divert))
+		told += fmt.Sprintf(" Another endpoint had capacity for %s of them.", number(w.Divert))
 	}
 	if s.Retries > 0 {
 		told += fmt.Sprintf(" %s sent", were(s.Retries, "retry"))
@@ -217,7 +217,7 @@ func (x *Incident) both() string {
 	if n == 0 {
 		return ""
 	}
-	return count(n, "replica") + " did both, one after the other, as when an operator orders local-rules for a while."
+	return count(n, "replica") + " did both, one after the other, for example during a local-rules override."
 }
 
 // calls says how many calls some members wanted to make, and how they went.
@@ -226,12 +226,12 @@ func (x *Incident) calls(s *Side, did string) string {
 	if n := s.Members(); n > 1 {
 		who = fmt.Sprintf("The %d replicas", n)
 	}
-	if x.Followed.Members() > 0 && x.Watched.Members() > 0 || did == "only watched" {
+	if x.Followed.Members() > 0 && x.Watched.Members() > 0 || did == "ran in shadow mode" {
 		who += " that " + did
 	}
-	told := fmt.Sprintf("%s wanted to make %s. %s of %s failed.", who, count(s.Wanted, "call"), number(s.Failed), count(s.Attempts, "attempt"))
+	told := fmt.Sprintf("%s directed %s to the affected endpoints. %s of %s failed.", who, count(s.Wanted, "call"), number(s.Failed), count(s.Attempts, "attempt"))
 	if s.ByBreaker > 0 {
-		told += fmt.Sprintf(" %s refused by a replica's own breaker.", were(s.ByBreaker, "call"))
+		told += fmt.Sprintf(" %s rejected by a local breaker.", were(s.ByBreaker, "first attempt"))
 	}
 	return told
 }
@@ -250,7 +250,7 @@ func (x *Incident) gaps() string {
 		told = append(told, fmt.Sprintf("At least %d replicas called the endpoint, but there are records of only %d. The numbers are those of the latter.", most, n))
 	}
 	if cut > 0 {
-		told = append(told, fmt.Sprintf("%s to call the endpoint before it was over.", count(uint64(cut), "replica ceased", "replicas ceased")))
+		told = append(told, fmt.Sprintf("%s calling the endpoint before it was over.", count(uint64(cut), "replica stopped", "replicas stopped")))
 	}
 	return strings.Join(told, " ")
 }

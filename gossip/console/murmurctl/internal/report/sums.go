@@ -3,9 +3,11 @@ package report
 import (
 	"maps"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/model"
 )
 
 // Sums are what became of the calls of several members.
@@ -15,27 +17,76 @@ type Sums struct {
 	Would    gossip.IncidentWould
 	Ordered  uint64 // calls that were refused in incidents in which an operator gave an order, whether by that or by the cluster
 
+	// Callers counts calls by their final outcome, as far as the records have that.
+	Callers model.CallCounts
+
+	rejecters  rejecters
 	clustered  bool   // some of them had a cluster
 	sentInVain uint64 // of Would.Miss.Sent, how many would have failed if the endpoint had failed them as often as others
 }
 
 // Who says who restricts endpoints beyond the members' own breakers.
 func (s *Sums) Who() string {
-	switch {
-	case s.clustered:
+	if s.clustered {
 		return "the cluster"
-	case s.Members() == 1:
+	}
+	return s.themselves()
+}
+
+func (s *Sums) themselves() string {
+	if s.Members() == 1 {
 		return "the replica itself"
 	}
 	return "the replicas themselves"
 }
 
-// Refuser says who refused calls of members that followed the cluster.
-func (s *Sums) Refuser() string {
-	if s.Ordered > 0 {
-		return s.Who() + " or an operator's order"
+// rejecters is a set of the authorities that have rejected first attempts.
+type rejecters uint8
+
+const (
+	byReplica rejecters = 1 << iota
+	byCluster
+	byOverride
+)
+
+// rejectersOf returns who rejected the first attempts in a record, apart from the local breaker.
+func rejectersOf(r *gossip.Incident) rejecters {
+	if r.Shadow || r.Calls.Refused <= r.Calls.ByBreaker {
+		return 0
 	}
-	return s.Who()
+	decider := r.DecidedBy
+	if r.Summary == "" && !r.Alone { // earlier releases did not record who decided
+		decider = model.SourceCluster
+	}
+	switch {
+	case decider == model.SourceOperator:
+		return byOverride
+	case decider == model.SourceLocal && r.Override != "":
+		return byReplica | byOverride
+	case decider == model.SourceLocal:
+		return byReplica
+	case r.Override != "":
+		return byCluster | byOverride
+	}
+	return byCluster
+}
+
+// Refuser says who rejected the first attempts of members that were not in shadow mode.
+func (s *Sums) Refuser() string {
+	var names []string
+	if s.rejecters&byCluster != 0 {
+		names = append(names, "the cluster")
+	}
+	if s.rejecters&byReplica != 0 {
+		names = append(names, s.themselves())
+	}
+	if s.rejecters&byOverride != 0 {
+		names = append(names, "an override")
+	}
+	if len(names) == 0 {
+		return s.Who()
+	}
+	return strings.Join(names, " or ")
 }
 
 // Side is what became of the calls of the members that did the same.
@@ -77,6 +128,7 @@ func (s *Sums) record(r *gossip.Incident) {
 	if r.Override != "" && !r.Shadow { // in shadow mode a replica obeys no order
 		s.Ordered += less(r.Calls.Refused, r.Calls.ByBreaker)
 	}
+	s.rejecters |= rejectersOf(r)
 	s.would(&r.Would)
 	if r.Calls.Attempts > 0 {
 		s.sentInVain += uint64(math.Round(float64(r.Would.Miss.Sent) * min(float64(r.Calls.Failed)/float64(r.Calls.Attempts), 1)))
@@ -93,6 +145,8 @@ func (s *Sums) add(o *Sums) {
 	s.Watched.Vain += o.Watched.Vain
 	s.would(&o.Would)
 	s.Ordered += o.Ordered
+	s.Callers.Add(o.Callers)
+	s.rejecters |= o.rejecters
 	s.sentInVain += o.sentInVain
 	s.clustered = s.clustered || o.clustered
 }

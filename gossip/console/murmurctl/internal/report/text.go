@@ -34,7 +34,7 @@ func (r *Report) Text(to io.Writer) error {
 		}
 	}
 	if len(r.Incidents) > 0 {
-		b.WriteString("\nWhat other ways of calling would have done, during the incidents:\n")
+		b.WriteString("\nWhat other strategies would have done, during the incidents:\n")
 		for _, w := range r.Ways() {
 			numbers := fmt.Sprintf("%s attempts, %s calls succeeded", w.Attempts, w.Succeeded)
 			if w.Attempts == unknown {
@@ -44,7 +44,7 @@ func (r *Report) Text(to io.Writer) error {
 		}
 		b.WriteString("\n")
 		table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(table, "SERVICE\tINCIDENTS\tLASTED\tCALLS\tREFUSED\tWOULD BE\tOF THESE OK\tRETRIES")
+		fmt.Fprintln(table, "SERVICE\tINCIDENTS\tLASTED\tCALLS\tREJECTED\tWOULD BE\tOF THESE OK\tRETRIES")
 		for _, s := range r.Services() {
 			fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n", s.Name, s.Incidents, clock.Span(s.Lasted), number(s.Wanted()),
 				number(s.NotSent()), number(all(s.Would.Refuse)), number(s.Would.Refuse.OK), number(s.Retries()))

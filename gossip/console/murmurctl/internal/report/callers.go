@@ -1,0 +1,150 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
+)
+
+// This file reports what callers experienced. Records of earlier releases do not have that.
+
+// maxOngoingListed is how many ongoing incidents the head of a report lists.
+const maxOngoingListed = 10
+
+// countCallers adds up the calls to the service during the incident.
+//
+// Each record counts the calls to the whole service, so records of one member that overlap in time
+// count the same calls. Of such records it takes the highest counts, which is a lower bound.
+func (x *Incident) countCallers() {
+	type run struct {
+		ended time.Time
+		calls model.CallCounts
+	}
+	runs := map[string]run{}   // by member
+	for i := range x.Records { // in the order in which they began
+		r := &x.Records[i]
+		last, c := runs[r.Member], r.Callers.Counts()
+		if !r.Began.Before(last.ended) {
+			x.Callers.Add(last.calls)
+			last = run{}
+		}
+		if r.Ended.After(last.ended) {
+			last.ended = r.Ended
+		}
+		l := &last.calls
+		l.Succeeded, l.Failed = max(l.Succeeded, c.Succeeded), max(l.Failed, c.Failed)
+		l.Rejected, l.Waited = max(l.Rejected, c.Rejected), max(l.Waited, c.Waited)
+		runs[r.Member] = last
+	}
+	for _, last := range runs {
+		x.Callers.Add(last.calls)
+	}
+}
+
+// Ongoing reports whether the incident is not over at some member.
+func (x *Incident) Ongoing() bool {
+	return slices.ContainsFunc(x.Records, func(r gossip.Incident) bool { return r.Ongoing })
+}
+
+// summary returns the sentence that the console and the log have for the incident, such as "eu is
+// unresponsive; calls go to us and succeed", or "" if no record has one. The subject and the cause
+// are those of the record with the most unsuccessful attempts; the calls are those of all members.
+func (x *Incident) summary() string {
+	var worst *gossip.Incident
+	var servedBy []string
+	harm := func(r *gossip.Incident) uint64 { return r.Calls.Failed + r.Calls.Refused }
+	for i := range x.Records {
+		if r := &x.Records[i]; r.Summary != "" {
+			servedBy = append(servedBy, r.Callers.ServedBy...)
+			if worst == nil || harm(r) > harm(worst) {
+				worst = r
+			}
+		}
+	}
+	if worst == nil {
+		return ""
+	}
+	affected := x.endpoints(func(r *gossip.Incident) bool { return r.Cause == worst.Cause })
+	slices.Sort(servedBy)
+	servedBy = slices.DeleteFunc(slices.Compact(servedBy), func(name string) bool { return len(affected) > 1 && slices.Contains(affected, name) })
+	c := gossip.IncidentCallers{
+		Impact: x.Callers.Impact(), ServedBy: servedBy,
+		Succeeded: x.Callers.Succeeded, Failed: x.Callers.Failed, Rejected: x.Callers.Rejected, Waited: x.Callers.Waited,
+	}
+	if len(affected) > 1 || strings.HasPrefix(worst.Summary, x.Service+" is ") {
+		if len(affected) > 1 && len(servedBy) > 0 && worst.Cause != "" {
+			return x.Service + ": " + model.Sentence(fmt.Sprintf("%d endpoints are", len(affected)), worst.Cause, c.Impact, x.Callers, servedBy)
+		}
+		return incident.Summarize(x.Service, worst.Cause, &c)
+	}
+	return x.Service + ": " + incident.Summarize(worst.Endpoint, worst.Cause, &c)
+}
+
+// outcomes counts calls by what their callers got. It returns "" if there are none.
+func outcomes(c model.CallCounts) string {
+	total := c.Succeeded + c.Failed
+	if total == 0 {
+		return ""
+	}
+	text := fmt.Sprintf("%s of %s succeeded", number(c.Succeeded), count(total, "call"))
+	if c.Failed > 0 {
+		text += fmt.Sprintf(" and %s failed", number(c.Failed))
+	}
+	if c.Waited > 0 {
+		text += fmt.Sprintf("; %s had to wait in the queue", number(c.Waited))
+	}
+	return text + "."
+}
+
+// lead returns the first paragraphs of a report: the ongoing incidents or else the last one, each
+// with what its callers experienced.
+func (r *Report) lead() (paragraphs []string) {
+	describe := func(label string, x *Incident) string {
+		return strings.TrimSpace(fmt.Sprintf("%s %s: %s. %s", label, x.Began.Format("2 January at 15:04:05"), x.Says(), outcomes(x.Callers)))
+	}
+	ongoing := 0
+	for _, x := range slices.Backward(r.Incidents) {
+		if x.Ongoing() {
+			if ongoing++; ongoing <= maxOngoingListed {
+				paragraphs = append(paragraphs, describe("Ongoing since", x))
+			}
+		}
+	}
+	switch {
+	case ongoing == 0:
+		return []string{describe("The last incident began on", r.Incidents[len(r.Incidents)-1])}
+	case ongoing > maxOngoingListed:
+		paragraphs = append(paragraphs, fmt.Sprintf("Further ongoing incidents, listed below: %d.", ongoing-maxOngoingListed))
+	}
+	return paragraphs
+}
+
+// impacts says in how many incidents callers were affected. It returns "" for a single incident,
+// which lead has described.
+func (r *Report) impacts() string {
+	n := map[model.Impact]int{}
+	for _, x := range r.Incidents {
+		n[x.Callers.Impact()]++
+	}
+	if len(r.Incidents) == 1 || n[model.ImpactIdle] == len(r.Incidents) {
+		return ""
+	}
+	var parts []string
+	for _, p := range []struct {
+		impact model.Impact
+		words  string
+	}{
+		{model.ImpactFailing, "failed"}, {model.ImpactDelayed, "were delayed"},
+		{model.ImpactSucceeding, "succeeded"}, {model.ImpactIdle, "were not counted"},
+	} {
+		if n[p.impact] > 0 {
+			parts = append(parts, fmt.Sprintf("%s in %d", p.words, n[p.impact]))
+		}
+	}
+	return strings.TrimRight(" Calls "+strings.Join(parts, ", ")+". "+outcomes(r.Callers), " ")
+}

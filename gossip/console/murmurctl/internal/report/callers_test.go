@@ -1,0 +1,73 @@
+package report
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
+)
+
+// unresponsive returns a member's record of an endpoint of payments that did not respond.
+func unresponsive(member int, endpoint string, callers gossip.IncidentCallers) gossip.Incident {
+	r := record(member, stall, "payments", endpoint, false)
+	callers.Impact = callers.Counts().Impact()
+	r.Cause, r.DecidedBy, r.Callers = model.CauseUnresponsive, breaker.SourceCluster, callers
+	r.Summary = incident.Summarize(endpoint, r.Cause, &callers)
+	return r
+}
+
+// head returns a report's text from its first paragraph on.
+func head(t *testing.T, records ...gossip.Incident) string {
+	t.Helper()
+	text, _ := write(t, New(now.AddDate(0, 0, -14), now, records, nil))
+	_, text, _ = strings.Cut(text, "(times in CET) ")
+	return text
+}
+
+func TestReportLeadsWithWorkingFailover(t *testing.T) {
+	callers := gossip.IncidentCallers{Succeeded: 1240, ServedBy: []string{"us"}}
+	const want = "The last incident began on 15 December at 14:02:09: payments: eu is unresponsive; calls go to us and succeed (63 s). 2,480 of 2,480 calls succeeded."
+	if text := head(t, unresponsive(0, "eu", callers), unresponsive(1, "eu", callers)); !strings.HasPrefix(text, want) {
+		t.Errorf("the report does not begin with %q:\n%s", want, text)
+	}
+}
+
+func TestReportLeadsWithOngoingIncident(t *testing.T) {
+	ongoing := unresponsive(0, "eu", gossip.IncidentCallers{Succeeded: 10, Failed: 90, Waited: 80})
+	ongoing.Ongoing = true
+	later := record(0, stall.Add(time.Second), "search", "a", false)
+	text := head(t, ongoing, later)
+	const want = "Ongoing since 15 December at 14:02:09: payments: eu is unresponsive; calls fail (ongoing, 62 s so far). 10 of 100 calls succeeded and 90 failed; 80 had to wait in the queue."
+	if !strings.HasPrefix(text, want) || !strings.Contains(text, "Calls failed in 1, were not counted in 1.") {
+		t.Errorf("the report does not begin with %q:\n%s", want, text)
+	}
+}
+
+// TestCallsAreCountedOnce has records of two endpoints that cover the same calls to their service.
+func TestCallsAreCountedOnce(t *testing.T) {
+	callers := gossip.IncidentCallers{Failed: 100}
+	a, b, again := unresponsive(0, "a", callers), unresponsive(0, "b", callers), unresponsive(0, "a", callers)
+	again.Began, again.Ended = a.Ended, a.Ended.Add(time.Second)
+	x := Merge([]gossip.Incident{a, b, again, unresponsive(1, "a", callers)})[0]
+	if x.Callers.Failed != 300 || !strings.HasPrefix(x.Says(), "payments is unresponsive; calls fail") {
+		t.Errorf("%+v: %s", x.Callers, x.Says())
+	}
+}
+
+// TestWhoRejected checks that the report names the same authority as errors and metrics, even if
+// the cluster noticed the incident first.
+func TestWhoRejected(t *testing.T) {
+	for source, want := range map[breaker.Source]string{
+		breaker.SourceLocal: "the replica itself", breaker.SourceCluster: "the cluster", breaker.SourceOperator: "an override",
+	} {
+		r := unresponsive(0, "eu", gossip.IncidentCallers{Failed: 1240})
+		r.DecidedBy = source
+		if text := head(t, r); !strings.Contains(text, "803 first attempts were rejected by "+want+".") {
+			t.Errorf("%v: %s", source, text)
+		}
+	}
+}
