@@ -126,6 +126,13 @@ func says(element, text string) string {
 	return `document.querySelector("` + element + `").textContent.includes(` + string(quoted) + `)`
 }
 
+// openServices opens the details of all services.
+func (b tab) openServices() {
+	b.Helper()
+	b.until("a service", `document.querySelector("#services .service") !== null`)
+	eval[bool](b, `document.querySelectorAll("#services .service").forEach((d) => { d.open = true }), true`)
+}
+
 // shoot checks that the page is not wider than the window, at the widths of a desktop and a phone,
 // with light and dark colours. It saves screenshots to the directory in the environment variable
 // SCREENSHOTS, if that is set.
@@ -179,16 +186,16 @@ func TestConsoleInABrowser(t *testing.T) {
 	// The page shows an incident, and its end. It lasts for long enough to be seen on a busy machine.
 	bad := f.backend("payments-a")
 	bad.stall(time.Now(), 12*time.Second)
-	page.until("the reasons", says("#now", "decided by ")+" && "+says("#now", "attempts"))
+	page.until("the reasons", says("#now", "ed by ")+" && "+says("#now", "attempts"))
 	page.until("the log", says("#decisions", "payments / payments-a")+" && "+says("#decisions", "attempts")) // on a busy machine the member's own breaker is first
 	page.shoot("incident")
 	page.until("its end", says("#now", "nothing is restricted"))
 
 	// The incident is in the list ten seconds after its end, and opens with the keyboard.
-	page.until("the record", says("#incidents", "payments / payments-a")+" && "+says("#incidents", "dimmed to"))
+	page.until("the record", says("#incidents", "payments / payments-a")+" && !"+says("#incidents", "ongoing"))
 	eval[bool](page, `document.querySelector("#incidents button").focus(), true`)
 	page.do("enter", chromedp.KeyEvent(kb.Enter))
-	page.until("its story", says("#incident-story", "attempts, and")+` && document.activeElement.id === "incident-title"`)
+	page.until("its story", says("#incident-story", "of them failed")+` && document.activeElement.id === "incident-title"`)
 	page.until("its plots", `document.querySelectorAll("#incident-plots canvas").length === 2`)
 	page.shoot("record")
 	page.do("close", chromedp.Click("#incident-close"))
@@ -254,10 +261,23 @@ func TestConsoleInABrowser(t *testing.T) {
 		page.until("the end of "+o, `!`+says("#overrides", o))
 	}
 
+	// A name that matches nothing needs a confirmation. One that is copied from a list is accepted.
+	set("kind", "retries-off")
+	set("service", "payments")
+	set("endpoint", "payments-z")
+	page.expected.Store("409 (Conflict)")
+	page.do("send", chromedp.Click("#order-send"))
+	page.until("the question about the name", says("#order-told", `knows no endpoint "payments-z"`)+" && "+says("#order-told button", "Place it anyway"))
+	set("endpoint", "payments / payments-a")
+	page.do("send", chromedp.Click("#order-send"))
+	page.until("the resolved name", says("#order-told", "retries-off of payments / payments-a: in force"))
+
 	// The page shows the names of services, endpoints and members as text, never as markup.
 	intrude(t, f)
 	page.until("the service", says("#services", evil))
 	page.until("the member", says("#members", evil))
+	page.openServices()
+	page.until("the endpoint", `[...document.querySelectorAll("#services h3")].some((h) => h.textContent.includes("onerror"))`)
 	if eval[bool](page, `"pwned" in window || document.querySelector("main img") !== null`) {
 		t.Error("a name was taken for markup")
 	}
@@ -275,8 +295,9 @@ func TestShadowModeInABrowser(t *testing.T) {
 
 	page := b.open(f.consoles[1])
 	page.until("the mode", says("#now", "because of Config.Shadow"))
+	page.openServices()
 	f.backend("payments-a").stall(time.Now(), 12*time.Second)
-	page.until("what would be in force", says("#now", "the cluster would say: dimmed to")+" && "+says("#services", "the cluster would say: dimmed to"))
+	page.until("what would be in force", says("#now", "the cluster would decide: throttled to")+" && "+says("#services", "the cluster would decide: throttled to"))
 	page.shoot("shadow")
 
 	other := b.open(f.consoles[0])
@@ -288,18 +309,18 @@ func TestShadowModeInABrowser(t *testing.T) {
 		eval[bool](other, `((f) => { f.value = "`+value+`"; return f.dispatchEvent(new Event("input", { bubbles: true })) })(document.querySelector("#order [name=`+field+`]"))`)
 	}
 	choose("kind", "local-rules")
-	if got := eval[[]string](other, `[...document.querySelectorAll("#order [name=endpoint] option")].map((o) => o.value)`); len(got) != 1 || got[0] != "" {
-		t.Errorf("the order can be about the endpoints %q", got)
+	if !eval[bool](other, `document.querySelector("#order [name=endpoint]").disabled`) {
+		t.Error("local-rules can be placed for one endpoint")
 	}
 	choose("service", "*")
 	choose("reason", "to be seen")
 	other.do("the token", chromedp.SendKeys("#order [name=token]", f.operator.token))
 	other.do("send", chromedp.Click("#order-send"))
-	other.until("the order", says("#overrides", "all services")+" && "+says("#now", "because of an operator's order"))
+	other.until("the order", says("#overrides", "all services")+" && "+says("#now", "local-rules"))
 	other.shoot("local-rules")
 	choose("kind", "drain")
-	if got := eval[string](other, `document.querySelector("#order [name=service]").value`); got == "*" {
-		t.Error("an endpoint of all services can be drained")
+	if eval[bool](other, `[...document.querySelectorAll("#known-services option")].some((o) => o.value === "*")`) {
+		t.Error("the form suggests draining all services")
 	}
 }
 
@@ -323,7 +344,8 @@ func TestManyPodsInABrowser(t *testing.T) {
 	t.Cleanup(s.Close)
 
 	page := b.open(s.URL)
-	page.until("what is wrong", says("#now", pod(40))+" && "+says("#now", "avoided: it hangs"))
+	page.until("what is wrong", says("#now", pod(40))+" && "+says("#now", "unresponsive, ejected"))
+	page.openServices()
 	page.until("the pod", says("#services .many > :first-child h3", pod(40)))
 	page.until("the others", `document.querySelectorAll("#services .line").length === 63`)
 	page.shoot("pods") // which leaves the window as wide as a desktop
@@ -331,7 +353,7 @@ func TestManyPodsInABrowser(t *testing.T) {
 		t.Errorf("the list is %d high", high)
 	}
 	page.do("open", chromedp.Click("#services .line summary"))
-	page.until("its card", `document.querySelector("#services .line article") !== null && `+says("#services .line article", "Fresh stewards"))
+	page.until("its card", `document.querySelector("#services .line article") !== null && `+says("#services .line article", "Fresh verdicts"))
 	page.shoot("pod")
 }
 
@@ -356,6 +378,7 @@ func TestPodsComeAndGoInABrowser(t *testing.T) {
 
 	page := b.open(s.URL)
 	page.do("the size", chromedp.EmulateViewport(1280, 900))
+	page.openServices()
 	const plots = `uPlot.sync("murmuration").plots.length`
 	page.until("two plots of each", plots+" === 6")
 	for _, done := range gone {

@@ -47,6 +47,8 @@ func TestQueuesInABrowser(t *testing.T) {
 	}
 	start("payments", 40, &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED})
 	start(evil, 1, retry.After(errors.New("busy"), 10*time.Minute))
+	page.until("both services", `document.querySelectorAll("#services .service").length === 2`)
+	page.openServices()
 	for _, element := range []string{"#now", "#services"} {
 		page.until("the outage", says(element, "40 calls are waiting in this member's queue because the service is unavailable."))
 		page.until("the pause", says(element, "1 call is waiting in this member's queue because the server is rejecting requests."))

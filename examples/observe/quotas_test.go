@@ -43,7 +43,7 @@ func TestQuotasInABrowser(t *testing.T) {
 		}
 	}
 	page.until("the quotas", says("#quotas", "10,000/s")+" && "+says("#quotas", evil)+" && "+says("#quotas", "not known yet"))
-	page.until("the pause", says("#now", "the vendor wants no calls for"))
+	page.until("the pause", says("#now", "the API provider accepts no calls for"))
 	if eval[bool](page, "window.pwned === 1") {
 		t.Error("the name of a quota has run a script")
 	}

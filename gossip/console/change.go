@@ -146,7 +146,7 @@ func apart(behind time.Duration) string {
 	if behind.Abs() <= clockMost {
 		return ""
 	}
-	return fmt.Sprintf("the clock of this member's host is %v %s those of most others, so they may refuse this, or end it earlier or later; synchronize the clocks, as by NTP", behind.Abs().Round(time.Second), way)
+	return fmt.Sprintf("the clock of this member's host is %v %s those of most others, so they may refuse this, or end it earlier or later; synchronize the clocks, for example with NTP", behind.Abs().Round(time.Second), way)
 }
 
 // note warns the author of an accepted override if it has no effect on this member, or that of a revocation

@@ -31,7 +31,7 @@ const (
 )
 
 var paths = []string{
-	"", "app.js", "page.js", "fate.js", "incidents.js", "overrides.js", "plots.js", "words.js", "style.css", "icon.svg", "uplot/uPlot.iife.min.js", "uplot/uPlot.min.css", "uplot/LICENSE",
+	"", "app.js", "page.js", "dom.js", "status.js", "services.js", "decisions.js", "incidents.js", "overrides.js", "plots.js", "words.js", "style.css", "icon.svg", "uplot/uPlot.iife.min.js", "uplot/uPlot.min.css", "uplot/LICENSE",
 	"api/v1/snapshot", "api/v1/health", "api/v1/members", "api/v1/services", "api/v1/endpoints", "api/v1/decisions", "api/v1/history", "api/v1/incidents", "api/v1/overrides",
 }
 
@@ -56,8 +56,7 @@ func TestJSON(t *testing.T) {
 		for _, ep := range eps {
 			fail(ep)
 		}
-		e := m.Endpoints()
-		return len(m.Members()) == 3 && e[0].DecidedBy == "cluster" && e[0].Phi < 1
+		return len(m.Members()) == 3 && m.Endpoints()[0].DecidedBy == "cluster" && m.Decisions(1)[0].Phi < 1
 	}
 	clustertest.Poll(t, "a verdict", dimmed)
 	clustertest.Poll(t, "a point of history", func() bool {
@@ -88,7 +87,7 @@ func TestJSON(t *testing.T) {
 			t.Fatalf("%s: endpoints %+v", what, all)
 		}
 		e := all[0]
-		if e.Service != "payments" || e.Name != evil || e.DecidedBy != "cluster" || e.Phi >= 1 || e.Fresh < 2 || e.Evidence.Failures == 0 || e.Evidence.Steward == "" {
+		if e.Service != "payments" || e.Name != evil || e.DecidedBy != "cluster" || e.Retries != "none" || e.Cause != model.CauseUnresponsive || e.Fresh < 2 || e.Evidence.Failures == 0 || e.Evidence.Steward == "" {
 			t.Errorf("%s: %+v", what, e.Endpoint)
 		}
 		if e.Load == nil || e.Load.Wanted <= 0 || e.Load.OK != 0 || e.Last == nil || e.Last.Source != model.SourceCluster || e.Last.Endpoint != evil {
@@ -111,6 +110,11 @@ func TestJSON(t *testing.T) {
 	check("snapshot", s.Endpoints)
 	if s.Cluster != "shop" || s.Zone != "eu" || s.Seq == 0 || time.Since(s.At) > time.Minute || len(s.Members) != 3 || s.Health.Name != h.Name || s.Overrides == nil {
 		t.Errorf("snapshot %+v", s)
+	}
+	for _, all := range [][]gossip.ServiceStatus{s.Services, read[[]gossip.ServiceStatus](t, at+"api/v1/services")} {
+		if len(all) != 2 || all[0].Service != "payments" || all[0].Cause != model.CauseUnresponsive || all[0].DecidedBy != model.SourceCluster || all[1].Cause != "" {
+			t.Errorf("services %+v", all)
+		}
 	}
 	if len(s.Budgets) != 1 || s.Budgets[0].Service != "payments" || s.Budgets[0].Start < budget.LeastClusterBurst {
 		t.Errorf("budgets %+v", s.Budgets)

@@ -38,7 +38,7 @@ func TestQuotas(t *testing.T) {
 	if want := "api, 30/min, 2.0/s, 0/s, 6.0/min, 15/min, 1, 1,200, 3, 40, 0, the cluster"; got["some"] != want {
 		t.Errorf("the page says %s, want %s", got["some"], want)
 	}
-	if want := "new, not known yet, 0/s, 0/s, nothing for 5.0 s, 0/s, 0, 0, 1, 0, 0, this member"; got["none"] != want {
+	if want := "new, not known yet, 0/s, 0/s, paused for 5.0 s, 0/s, 0, 0, 1, 0, 0, this member"; got["none"] != want {
 		t.Errorf("the page says %s, want %s", got["none"], want)
 	}
 }

@@ -26,15 +26,17 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-const run = `
-const text = await new Response(process.stdin).text()
-const { words, input } = JSON.parse(text)
-const say = await import("data:text/javascript," + encodeURIComponent(words))
+// evaluate is a module for Node.js. It reads the page's modules and the input from standard input.
+const evaluate = `
+const { words, statusModule, input } = JSON.parse(await new Response(process.stdin).text())
+const url = (source) => "data:text/javascript," + encodeURIComponent(source)
+const say = await import(url(words))
+const status = await import(url(statusModule.replace('"./words.js"', () => JSON.stringify(url(words)))))
 console.log(JSON.stringify(%s))`
 
 // say describes endpoints in the words of the page.
 const say = `Object.fromEntries(input.map((e) =>
-  [e.name, [say.state(e)[1], say.share(say.through(e)), say.retries(e), say.pushback(e, 0)].join(", ")]))`
+  [e.name, [say.condition(e), say.share(say.admitted(e)), say.retries(e), say.pushback(e, 0)].join("; ")]))`
 
 // TestWhatIsRestrictedWherePhiIsOne checks that the JSON and the page show what keeps calls
 // from an endpoint even if its phi is 1.
@@ -53,7 +55,7 @@ func TestWhatIsRestrictedWherePhiIsOne(t *testing.T) {
 		"asked":   {Phi: model.PhiFull, Until: clock.Now() + time.Hour},
 	}, func() { all = read[[]endpoint](t, at) })
 	for _, e := range all {
-		retries := map[string]string{"off": "none", "limited": "ratio"}[e.Name]
+		retries := map[string]string{"off": "none", "limited": "ratio", "broken": "none"}[e.Name]
 		if retries == "" {
 			retries = "all"
 		}
@@ -63,37 +65,30 @@ func TestWhatIsRestrictedWherePhiIsOne(t *testing.T) {
 	}
 
 	if got, want := inWords(t, say, all), map[string]string{
-		"well":    "● everything may go, 100 %, allowed, none",
-		"off":     "▽ no retries, 100 %, off, none",
-		"limited": "▽ only earned retries, 100 %, only earned, none",
-		"asked":   "▽ retries wait, 100 %, allowed, retries wait 60 min",
-		"broken":  "■ own breaker open, 0 %, off, none",
+		"well":    "; 100 %; allowed; none",
+		"off":     "overloaded, retries off; 100 %; off; none",
+		"limited": "retries limited; 100 %; limited; none",
+		"asked":   "retries paused; 100 %; allowed; retries wait 60 min",
+		"broken":  "failing, breaker open, retries off; 0 %; off; none",
 	}; !maps.Equal(got, want) {
 		t.Errorf("the page says %q, want %q", got, want)
 	}
 }
 
-// TestWindowInWords checks how the page tells how many calls this member has under way, and why it holds back others.
-func TestWindowInWords(t *testing.T) {
+// TestConcurrencyLimitInWords checks how the page describes an endpoint that this member throttles.
+func TestConcurrencyLimitInWords(t *testing.T) {
 	t.Parallel()
-	local := func(name string, phi float64, window, under int, reason string) gossip.Endpoint {
-		return gossip.Endpoint{Name: name, Opinion: gossip.Opinion{Phi: phi, Retries: "all"}, Window: window, UnderWay: under, Reason: reason, Breaker: "closed", DecidedBy: "local"}
-	}
-	got := inWords(t, `Object.fromEntries(input.map((e) => [e.name, [say.state(e)[1], say.underway(e), say.held(e)].join(": ")]))`, []gossip.Endpoint{
-		local("well", 1, 0, 3, "well"), local("late", .6, 12, 12, "answers are late"), local("hangs", .04, 1, 1, "nobody is answered"),
+	got := inWords(t, `({text: [say.condition(input), say.inFlight(input), say.explanation(input, 0, 0)].join("; ")})`, gossip.Endpoint{
+		Opinion: gossip.Opinion{Phi: .6, Retries: "all"}, State: "dimmed", Cause: model.CauseOverloaded, Window: 12, UnderWay: 11, Breaker: "closed", DecidedBy: "local",
 	})
-	if want := map[string]string{
-		"well":  "● everything may go: 3, no limit: ",
-		"late":  "▼ dimmed to 60 %: 12 of at most 12: answers are late, so this member has at most 12 calls under way",
-		"hangs": "▼ dimmed to 4 %: 1 of at most 1: nobody is answered, so this member has at most 1 call under way",
-	}; !maps.Equal(got, want) {
-		t.Errorf("the page says %q, want %q", got, want)
+	if want := "overloaded, throttled to 60 %; 11, limit 12; Decided by this member: its concurrency limit is 12."; got["text"] != want {
+		t.Errorf("the page says %q, want %q", got["text"], want)
 	}
 }
 
-// sayAvoided describes endpoints and decisions that first attempts avoid in the words of the page.
+// sayAvoided describes ejected endpoints, and the decisions about them, in the words of the page.
 const sayAvoided = `({
-  ...Object.fromEntries(input.endpoints.map((e) => [e.name, say.state(e)[1] + (e.avoided ? ": " + say.avoidance({ ...e.avoided, age: 42e9 }, 0) : "")])),
+  ...Object.fromEntries(input.endpoints.map((e) => [e.name, say.condition(e) + (e.avoided ? ": " + say.ejection({ ...e.avoided, age: 42e9 }, 0) : "")])),
   ...Object.fromEntries(input.decisions.map((d) => [d.endpoint, say.decided(d) + ", " + say.reason(d)])),
 })`
 
@@ -139,14 +134,12 @@ func TestAvoided(t *testing.T) {
 	}
 	log[began].Endpoint, log[ceased].Endpoint = "it begins", "it ends"
 	if got, want := inWords(t, sayAvoided, map[string]any{"endpoints": all, "decisions": []gossip.Decision{log[began], log[ceased]}}), map[string]string{
-		"well": "● everything may go",
-		"led": "⤳ avoided: it hangs: 99 % of its first tries have gone to other endpoints for 42 s, because attempts pile up there without an answer; " +
-			"found by the cluster (steward web-1): 3 of 4 attempts failed; seen by 5 members",
-		"alone": "⤳ avoided: it is slow: 95 % of its first tries have gone to other endpoints for 42 s, because it takes several times as long as they do; " +
-			"found by this member alone",
-		"slower":    "● gets 62 % of its part: it has more to do",
-		"it begins": "avoided: it hangs, 3 of 4 attempts failed; seen by 5 members",
-		"it ends":   "not avoided any more, after 60 s",
+		"well":      "",
+		"led":       "unresponsive, ejected: Ejected by the cluster 42 s ago: 3 of 4 attempts failed; seen by 5 members. 99 % of its calls go to other endpoints.",
+		"alone":     "slow, ejected: Ejected by this member 42 s ago. 95 % of its calls go to other endpoints.",
+		"slower":    "",
+		"it begins": "ejected: unresponsive, 3 of 4 attempts failed; seen by 5 members",
+		"it ends":   "no longer ejected, after 60 s",
 	}; !maps.Equal(got, want) {
 		t.Errorf("the page says %q, want %q", got, want)
 	}
@@ -162,12 +155,10 @@ func TestBadPodInWords(t *testing.T) {
 	alone := r
 	alone.FoundBy, alone.Decided, alone.Evidence, alone.Fault = breaker.SourceLocal, time.Time{}, gossip.Evidence{State: "closed"}, model.FaultHangs
 	got := inWords(t, `Object.fromEntries(input.map((r) => [r.found_by, say.worst(r) + ", found by " + say.finder(r) + ": " + say.story(r)]))`, []gossip.Incident{r, alone})
-	const calls = " Callers wanted to make 9 calls, of which 0 were refused. The endpoint got 9 attempts, and 8 of them failed."
+	const rest = " The endpoint was ejected for 60 s. 0 of 9 first attempts at this endpoint were rejected. It got 9 attempts, and 8 of them failed."
 	if want := map[string]string{
-		"cluster": "avoided: it fails, found by the cluster: The cluster decided because of this: 2 of 2 attempts failed; seen by 4 members. " +
-			"First tries avoided it for 60 s, because its attempts fail and theirs do not." + calls,
-		"local": "avoided: it hangs, found by the member itself: The member decided by itself. " +
-			"First tries avoided it for 60 s, because attempts pile up there without an answer." + calls,
+		"cluster": "ejected: failing, found by the cluster: The cluster's evidence: 2 of 2 attempts failed; seen by 4 members." + rest,
+		"local":   "ejected: unresponsive, found by the member: The member decided by itself." + rest,
 	}; !maps.Equal(got, want) {
 		t.Errorf("the page says %q, want %q", got, want)
 	}
@@ -176,7 +167,7 @@ func TestBadPodInWords(t *testing.T) {
 // TestSpeedInWords checks that the page does not say that an endpoint answers within 0 ms at which nothing succeeds.
 func TestSpeedInWords(t *testing.T) {
 	t.Parallel()
-	got := inWords(t, `Object.fromEntries(input.map((e) => [e.name, say.speed(e)]))`, []gossip.Endpoint{
+	got := inWords(t, `Object.fromEntries(input.map((e) => [e.name, say.latency(e)]))`, []gossip.Endpoint{
 		{Name: "new"}, {Name: "well", Speed: gossip.Speed{Lately: 13 * time.Millisecond, Usually: 12 * time.Millisecond}},
 		{Name: "hangs", Speed: gossip.Speed{Usually: 12 * time.Millisecond}},
 	})
@@ -199,8 +190,8 @@ func TestKindsInWords(t *testing.T) {
 	}
 }
 
-// inWords evaluates a JavaScript expression over an input. In the expression, the module
-// words.js of the page is called say.
+// inWords evaluates a JavaScript expression over an input. In the expression, the modules
+// words.js and status.js of the page are called say and status.
 func inWords(t *testing.T, expression string, input any) map[string]string {
 	t.Helper()
 	node, err := exec.LookPath("node")
@@ -211,11 +202,15 @@ func inWords(t *testing.T, expression string, input any) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := json.Marshal(map[string]any{"words": string(words), "input": input})
+	status, err := os.ReadFile("web/status.js")
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), node, "--input-type=module", "--eval", fmt.Sprintf(run, expression))
+	text, err := json.Marshal(map[string]any{"words": string(words), "statusModule": string(status), "input": input})
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), node, "--input-type=module", "--eval", fmt.Sprintf(evaluate, expression))
 	cmd.Stdin, cmd.Stderr = bytes.NewReader(text), os.Stderr
 	output, err := cmd.Output()
 	if err != nil {
@@ -232,9 +227,9 @@ func TestClassesInWords(t *testing.T) {
 	var r gossip.Incident
 	r.Calls.Refused, r.Calls.ByClass = 9300, gossip.ClassCounts{Critical: 200, Sheddable: 9100}
 	e := gossip.Endpoint{Classes: gossip.ClassShares{CriticalPlus: 1, Critical: .5}}
-	got := inWords(t, `({goes: say.classes(input.endpoint.classes), refused: say.refused(input.incident), usual: say.classes(undefined), surges: say.state({phi: 1, retries: "all", breaker: "closed", surge: .3})[1]})`, map[string]any{"endpoint": e, "incident": r})
+	got := inWords(t, `({goes: say.classes(input.endpoint.classes), refused: say.refused(input.incident), usual: say.classes(undefined)})`, map[string]any{"endpoint": e, "incident": r})
 	if want := map[string]string{
-		"goes": "critical-plus 100 %, critical 50 %, sheddable-plus 0 %, sheddable 0 %", "refused": "9,300 (9,100 sheddable)", "usual": "", "surges": "▲ this member surges: 30 % of its calls go",
+		"goes": "critical-plus 100 %, critical 50 %, sheddable-plus 0 %, sheddable 0 %", "refused": "9,300 (9,100 sheddable)", "usual": "",
 	}; !maps.Equal(got, want) {
 		t.Errorf("the page says %q, want %q", got, want)
 	}
@@ -257,20 +252,11 @@ func TestClocksInWords(t *testing.T) {
 	got := inWords(t, `Object.fromEntries(Object.entries(input).map(([k, h]) => [k, say.clocks(h)]))`, map[string]gossip.Health{
 		"none": {}, "slow": {ClockBehind: 150 * time.Second}, "fast": {ClockBehind: -time.Minute}, "fine": {ClockBehind: -20 * time.Second},
 	})
-	const so = " of most others, so it may refuse operators' orders, or end them too early or too late"
+	const so = " of most others, so it may reject overrides, or end them too early or too late"
 	if want := map[string]string{
 		"none": "", "fine": "", "slow": "the clock of this member's host is 3 min behind those" + so, "fast": "the clock of this member's host is 60 s ahead of those" + so,
 	}; !maps.Equal(got, want) {
 		t.Errorf("the page says %q, want %q", got, want)
-	}
-}
-
-// TestTroubleInWords checks that the page says what the log says.
-func TestTroubleInWords(t *testing.T) {
-	t.Parallel()
-	got := inWords(t, `{"": say.trouble(input).join(": ")}`, gossip.Trouble{Service: "orders", Says: "orders hangs on all 3 pods since 16:06:08. 9 of 9 calls failed"})
-	if want := "orders: ✕ hangs on all 3 pods since 16:06:08. 9 of 9 calls failed"; got[""] != want {
-		t.Errorf("the page says %q, want %q", got[""], want)
 	}
 }
 
@@ -299,31 +285,13 @@ func TestTurningMarks(t *testing.T) {
 	}
 }
 
-// TestOneSentenceEach checks that the page says a fact as errors and the log do. It puts the words together itself, since it lets ages
-// grow between two snapshots.
-func TestOneSentenceEach(t *testing.T) {
+// TestEvidenceInWords checks that the page words evidence as errors and the log do. It builds the
+// text itself, because it lets ages grow between two snapshots.
+func TestEvidenceInWords(t *testing.T) {
 	t.Parallel()
-	type fact struct {
-		Func string // of words.js
-		Of   any
-		Says string
-	}
-	all := []fact{{"part", gossip.Endpoint{Part: .4}, gossip.Part(.4).String()}}
-	for _, b := range []gossip.Because{{Services: "payments > ledger", Named: 40, Answered: 41}, {Named: 5, Answered: 6}} {
-		all = append(all, fact{"because", b, b.String()})
-	}
 	for _, e := range []gossip.Evidence{{Failures: 41, Outcomes: 60}, {Failures: 41, Silent: 40, Outcomes: 60}} {
-		all = append(all, fact{"why", e, e.String()})
-	}
-	for f := model.FaultNone + 1; f <= model.LastFault; f++ {
-		a := gossip.Avoidance{Share: .9, Fault: f}
-		_, wrong, _ := strings.Cut(a.String(), "has found that ")
-		all = append(all, fact{"avoidance", a, "because " + wrong + ";"})
-	}
-	got := inWords(t, `Object.fromEntries(input.map((f) => [f.Says, say[f.Func](f.Of, 0)]))`, all)
-	for _, f := range all {
-		if !strings.Contains(got[f.Says], f.Says) {
-			t.Errorf("the page says %q, and others %q", got[f.Says], f.Says)
+		if got := inWords(t, `({why: say.why(input)})`, e)["why"]; got != e.String() {
+			t.Errorf("the page says %q, and errors say %q", got, e.String())
 		}
 	}
 }

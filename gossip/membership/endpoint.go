@@ -117,8 +117,9 @@ type Verdict struct {
 	Steward  string `json:"steward"` // name of the member that gave the verdict
 	State    string `json:"state"`   // closed, not-load or dim
 	Opinion
-	Age   time.Duration `json:"age"`   // time since the steward decided
-	Fresh bool          `json:"fresh"` // the verdict counts; what two fresh verdicts agree on is in force
+	BreakerOpen bool          `json:"breaker_open,omitzero"` // the shared circuit breaker is to be open
+	Age         time.Duration `json:"age"`                   // time since the steward decided
+	Fresh       bool          `json:"fresh"`                 // the verdict counts; what two fresh verdicts agree on is in force
 }
 
 // Decision is a change in how this process treats an endpoint. Its embedded Decision has

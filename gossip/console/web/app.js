@@ -1,11 +1,12 @@
-// Keeps the page up to date: by a stream of events, or by asking where there is none.
+// Keeps the page up to date: by server-sent events, or by polling if the stream is not available.
 
-import { badge, show } from "./page.js"
+import { badge } from "./dom.js"
+import { show } from "./page.js"
 import { draw, extend, fill } from "./plots.js"
 
 const staleAfter = 3500 // ms without a snapshot
 const pollEvery = 2000
-const streamAgain = 30000 // how long to ask before the stream is tried again
+const streamAgain = 30000 // ms of polling before the stream is tried again
 
 let snapshot = null
 let received = -Infinity // when the snapshot came
@@ -25,14 +26,14 @@ function take(s) {
   draw()
 }
 
-// history fetches what happened while nobody looked.
+// history fetches the points that the page has missed.
 async function history() {
   try {
     const r = await fetch("api/v1/history")
     if (!r.ok) return
     fill(await r.json())
     draw()
-  } catch { /* the next snapshot tells that something is amiss */ }
+  } catch { /* render shows that the data is stale */ }
 }
 
 function render() {
@@ -42,9 +43,9 @@ function render() {
     badge(stream, "none", how)
     return
   }
-  if (how === "paused") badge(stream, "none", "❚❚ paused")
+  if (how === "paused") badge(stream, "none", "paused")
   else if (late > staleAfter) badge(stream, "bad", `✕ stale: ${Math.round(late / 1000)} s old`)
-  else badge(stream, how === "live" ? "good" : "warn", how === "live" ? "● live" : "◌ polling")
+  else badge(stream, "none", how)
   document.body.classList.toggle("stale", late > staleAfter && how !== "paused")
   show(snapshot, late > staleAfter ? late * 1e6 : 0)
 }
@@ -58,7 +59,7 @@ function listen() {
     take(JSON.parse(e.data))
   })
   source.onerror = () => {
-    if (source?.readyState === EventSource.CLOSED) poll() // turned away; a lost connection mends itself
+    if (source?.readyState === EventSource.CLOSED) poll() // rejected; after a lost connection the browser reconnects
   }
 }
 
@@ -71,7 +72,7 @@ function poll() {
       if (!r.ok || polling === 0) return
       how = "polling"
       take(await r.json())
-    } catch { /* render tells how old the last one is */ }
+    } catch { /* render shows the age of the last snapshot */ }
   }
   polling = setInterval(ask, pollEvery)
   ask()

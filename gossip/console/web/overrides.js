@@ -1,33 +1,31 @@
-// What operators order: the list, and the form where this console may place and end them.
+// Operators' overrides: the list, and the form that places and revokes them.
 
-import { make, rowsOf, set } from "./page.js"
+import { $, classify, make, rowsOf, set, sync } from "./dom.js"
 import * as say from "./words.js"
 
-const $ = (id) => document.getElementById(id)
 const form = $("order")
 
-// list writes the overrides in force, each with a button that ends it where that is possible.
+// list writes the overrides in force, each with a button that revokes it where that is possible.
 export function list(s) {
   const can = s.writable && s.signs
   rowsOf($("overrides"), [...s.overrides, ...s.later_overrides].map((o) => [o.id, o]), "None in force.", (tr) => {
     for (let i = 0; i < 6; i++) tr.append(make("td"))
-    const end = make("button", "", "end it")
+    const end = make("button", "", "Revoke")
     end.type = "button"
     tr.lastChild.append(end)
   }, (tr, [, o]) => {
     const words = [say.kind(o) + (o.overruled_by ? `, overruled by ${o.overruled_by_author}` : ""), say.scope(o), o.author, o.reason, say.clock(o.expires)]
     words.forEach((w, i) => set(tr.children[i], w))
     tr.children[0].title = o.overruled_by ? `overruled by ${o.overruled_by}` : ""
-    const cls = say.obeyed(o) && !o.overruled_by ? "operator" : "quiet"
-    if (tr.className !== cls) tr.className = cls
+    classify(tr, say.obeyed(o) && !o.overruled_by ? "operator" : "quiet")
     tr.children[2].title = `signed with key ${o.key}`
     const end = tr.lastChild.firstChild
     end.hidden = !can
-    end.onclick = () => send({ revoke: o.id, reason: form.reason.value }, "ended")
+    end.onclick = () => send({ revoke: o.id, reason: form.reason.value }, "revoked")
   })
   form.hidden = !can
   set($("order-note"), can ? "" : s.writable
-    ? "This console takes orders that are signed elsewhere, as murmurctl does."
+    ? "Use murmurctl to place overrides; this console does not sign them."
     : "This console is read-only.")
   const entries = s.active.flatMap((a) => a.endpoints.map((name) => ({ service: a.service, name }))) // passive ones too
   scopes([...entries, ...s.endpoints.filter((e) => !entries.some((x) => x.service === e.service && x.name === e.name))])
@@ -35,35 +33,33 @@ export function list(s) {
 
 let known = [] // endpoints
 
-// scopes offers what an order of the chosen kind may be about: an endpoint, a whole service, or all
-// services.
+// scopes suggests the known services, and the endpoints of the chosen one. The fields accept any
+// text, so that a name can be pasted from an alert or a log; the server resolves it.
 function scopes(endpoints) {
   known = endpoints
   const kind = form.kind.value
-  const whole = kind === "local-rules"
-  const one = kind === "drain" || kind === "prefer"
-  options(form.service, [...new Set(known.map((e) => e.service)), ...(whole ? [say.allServices] : [])])
-  const names = whole ? [] : known.filter((e) => e.service === form.service.value).map((e) => e.name)
-  options(form.endpoint, [...(one ? [] : [""]), ...names])
+  const wholeService = kind === "local-rules"
+  const needsEndpoint = kind === "drain" || kind === "prefer"
+  suggest($("known-services"), [...new Set(known.map((e) => e.service)), ...(wholeService ? [say.allServices] : [])])
+  suggest($("known-endpoints"), known.filter((e) => e.service === form.service.value).map((e) => e.name))
+  form.endpoint.disabled = wholeService
+  form.endpoint.placeholder = needsEndpoint ? "name or address" : "all of the service"
   name()
 }
 
-function options(select, values) {
-  const had = [...select.options].map((o) => o.value)
-  if (had.length === values.length && had.every((v, i) => v === values[i])) return
-  const picked = select.value
-  select.replaceChildren(...values.map((v) => {
-    const o = make("option", "", v === "" ? "all of the service" : v === say.allServices ? "all services" : v)
-    o.value = v
-    return o
-  }))
-  if (values.includes(picked)) select.value = picked
+function suggest(datalist, values) {
+  sync(datalist, values.map((v) => [v]), ([value]) => Object.assign(make("option"), { value }), () => {})
 }
 
-// name has the button say what it does.
+// typedScope returns the service and endpoint in the form.
+function typedScope() {
+  return { service: form.service.value, endpoint: form.endpoint.disabled ? "" : form.endpoint.value }
+}
+
+// name labels the button with what it will do.
 function name() {
-  const { kind, service, endpoint } = form
-  set($("order-send"), `${kind.selectedOptions[0].textContent}: ${say.scope({ service: service.value, endpoint: endpoint.value })}`)
+  const typed = typedScope()
+  set($("order-send"), form.kind.selectedOptions[0].textContent + (typed.service ? `: ${say.scope(typed)}` : ""))
 }
 
 async function send(order, done) {
@@ -78,7 +74,7 @@ async function send(order, done) {
     if (r.status === 409) return ask(order, done, answer)
     if (!r.ok) throw new Error(answer.error)
     const o = answer.override
-    set(told, `${o.name ?? o.kind} of ${say.scope(o)}: ${answer.note || done}`)
+    set(told, `${o.name ?? o.kind} of ${say.scope(o)}: ${[done, answer.note].filter(Boolean).join("; ")}`)
     told.className = "good"
   } catch (e) {
     set(told, `✕ ${e.message}`)
@@ -86,12 +82,12 @@ async function send(order, done) {
   }
 }
 
-// ask has somebody confirm an order that contradicts another person's.
+// ask offers to confirm an override that contradicts another person's, or whose name is unknown.
 function ask(order, done, { error, over }) {
   const told = $("order-told")
   set(told, `Not placed: ${error}. `)
   told.className = "bad"
-  const button = make("button", "", "place it all the same")
+  const button = make("button", "", "Place it anyway")
   button.type = "button"
   button.onclick = () => send({ ...order, over: [order.over, ...over].filter(Boolean).join(",") }, done)
   told.append(button)
@@ -100,9 +96,6 @@ function ask(order, done, { error, over }) {
 form.addEventListener("input", () => scopes(known))
 form.addEventListener("submit", (e) => {
   e.preventDefault()
-  const { kind, service, endpoint, reason, seconds } = form
-  send({
-    kind: kind.value, service: service.value, endpoint: endpoint.value,
-    reason: reason.value, seconds: Number(seconds.value), over: "",
-  }, "in force")
+  const { kind, reason, seconds } = form
+  send({ kind: kind.value, ...typedScope(), reason: reason.value, seconds: Number(seconds.value), over: "" }, "in force")
 })

@@ -1,9 +1,9 @@
 /* global uPlot */
-// Plots of the last 15 minutes. What they show is kept here, a column a quantity.
+// Plots of the last 15 minutes, and their data: one column for each quantity.
 
 const seconds = 900
 const least = 120 // s that a plot spans, also when there is less to show
-const columns = ["phi", "wanted", "ok", "failed", "demand"]
+const columns = ["phi", "wanted", "ok", "failed", "rejected"]
 const kept = new Map() // by key: {at, phi, ...}
 const shown = new Set() // plots in view
 
@@ -11,15 +11,15 @@ export const key = (service, endpoint) => JSON.stringify([service, endpoint])
 
 function add(k, at, point) {
   let s = kept.get(k)
-  if (!s) kept.set(k, (s = { at: [], phi: [], wanted: [], ok: [], failed: [], demand: [] }))
+  if (!s) kept.set(k, (s = Object.fromEntries(["at", ...columns].map((c) => [c, []]))))
   const last = s.at.at(-1) ?? -Infinity
   if (at < last + 0.5) return
-  if (at > last + 3.5 && s.at.length > 0) { // a gap is not to be drawn over
+  if (at > last + 3.5 && s.at.length > 0) { // leave a gap in the line
     s.at.push(last + 1)
     for (const c of columns) s[c].push(null)
   }
   s.at.push(at)
-  for (const c of columns) s[c].push(c === "demand" && point[c] === 0 ? null : point[c])
+  for (const c of columns) s[c].push(point[c])
   while (s.at.length > 0 && s.at[0] < at - seconds) {
     s.at.shift()
     for (const c of columns) s[c].shift()
@@ -28,7 +28,7 @@ function add(k, at, point) {
 
 const row = (s, i) => Object.fromEntries(columns.map((c) => [c, s[c][i]]))
 
-// fill takes in what api/v1/history has.
+// fill adds the series of api/v1/history.
 export function fill(history) {
   for (const s of history.series) {
     const k = key(s.service, s.endpoint)
@@ -39,7 +39,7 @@ export function fill(history) {
   }
 }
 
-// extend takes in the load that a snapshot has. It forgets endpoints that have been gone for as long as a
+// extend adds the load in a snapshot. It forgets endpoints that have been gone for as long as a
 // plot goes back, because pods come and go while a page stays open for days.
 export function extend(snapshot) {
   const at = new Date(snapshot.at) / 1000
@@ -60,41 +60,38 @@ const plain = [null, null, null, null, null, null, 1] // no date below the time
 const colour = (name) => getComputedStyle(document.documentElement).getPropertyValue(name).trim()
 
 const kinds = {
-  dimmer: {
+  admitted: {
     width: 2,
-    series: [["phi", "let through", "--blue", "y", []]],
+    series: [["phi", "admit ratio", "--blue", "y", []]],
     scales: { y: { range: [0, 1.03] } },
     axes: [{ scale: "y", splits: () => [0, 0.5, 1], values: (_, v) => v.map((x) => `${x * 100} %`), size: 52 }],
     say: (x) => `${(x * 100).toFixed(x < 0.1 ? 1 : 0)} %`,
   },
   load: {
-    width: 1,
+    width: 1.5,
     series: [
-      ["wanted", "first tries/s", "--blue", "y", []],
-      ["ok", "ok/s", "--green", "y", []],
+      ["wanted", "offered/s", "--quiet", "y", [4, 4]],
+      ["ok", "succeeded/s", "--green", "y", []],
       ["failed", "failed/s", "--red", "y", []],
-      ["demand", "cluster/s (right)", "--quiet", "all", [4, 4]],
+      ["rejected", "rejected/s", "--amber", "y", []],
     ],
-    scales: {
-      y: { range: (_, lo, hi) => [0, Math.max(hi * 1.1, 1)] },
-      all: { range: (_, lo, hi) => [0, Math.max(hi * 1.1, 1)] },
-    },
-    axes: [{ scale: "y", size: 44 }, { scale: "all", side: 1, size: 44, grid: { show: false } }],
+    scales: { y: { range: (_, lo, hi) => [0, Math.max(hi * 1.1, 1)] } },
+    axes: [{ scale: "y", size: 44 }],
     say: (x) => x.toFixed(1),
   },
 }
 
-// stepped draws a value from the point before to its own, because it is that of the time between.
+// stepped draws a value from the point before to its own, because it is the average of that interval.
 const stepped = uPlot.paths.stepped({ align: -1 })
 
-kinds.held = { ...kinds.dimmer, series: [["phi", "the cluster let go", "--blue", "y", []]], paths: stepped }
-kinds.course = {
+kinds.incidentAdmitted = { ...kinds.admitted, paths: stepped }
+kinds.incidentLoad = {
   width: 1.5,
   series: [
     ["attempts", "attempts/s", "--blue", "y", []],
     ["failed", "failed/s", "--red", "y", []],
-    ["refused", "calls refused/s", "--amber", "y", []],
-    ["spared", "would have been kept back/s", "--violet", "y", [4, 4]],
+    ["refused", "rejected/s", "--amber", "y", []],
+    ["spared", "would be rejected/s", "--violet", "y", [4, 4]],
   ],
   scales: { y: kinds.load.scales.y },
   axes: [{ scale: "y", size: 52 }],
@@ -119,7 +116,7 @@ const sizer = new ResizeObserver((entries) => {
 })
 
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => {
-  for (const p of shown) p.remake()
+  for (const box of document.querySelectorAll(".plot")) box.plot.remake()
 })
 
 // Plot fills a figure, whose height is the style sheet's.
@@ -154,7 +151,7 @@ export class Plot {
       height: 112,
       legend: { show: false },
       cursor: { y: false, drag: { x: false, y: false }, sync: { key: this.sync } },
-      hooks: { setCursor: [() => this.tell()] },
+      hooks: { setCursor: [() => this.showValues()] },
       scales: { x: { range: () => this.range() }, ...this.kind.scales },
       axes: [
         { ...axis, size: 22, space: 60, values: [[60, "{HH}:{mm}", ...plain], [1, "{HH}:{mm}:{ss}", ...plain]], incrs: this.incrs },
@@ -166,7 +163,7 @@ export class Plot {
     }, this.data(), this.box)
   }
 
-  sync = "murmuration" // plots with the same have one cursor
+  sync = "murmuration" // plots with the same key share a cursor
   incrs = [30, 60, 180, 300] // seconds between two times on the axis
 
   // past is what the plot shows: a column of times in seconds, and one for each quantity.
@@ -187,11 +184,11 @@ export class Plot {
   draw() {
     if (!this.u) return
     this.u.setData(this.data())
-    this.tell()
+    this.showValues()
   }
 
-  // tell writes the values at the cursor, or else the last ones, into the legend.
-  tell() {
+  // showValues writes the values at the cursor, or else the last ones, into the legend.
+  showValues() {
     const s = this.past()
     const i = this.u?.cursor.idx ?? (s ? s.at.length - 1 : -1)
     this.kind.series.forEach(([c], n) => {
@@ -207,7 +204,7 @@ export class Plot {
     else if (this.u.width !== width) this.u.setSize({ width, height: 112 })
   }
 
-  // end lets go of everything that would keep the plot in memory. uPlot itself has a list of all plots with
+  // end releases everything that would keep the plot in memory. uPlot itself has a list of all plots with
   // the same cursor.
   end() {
     watcher.unobserve(this.box)
@@ -225,7 +222,7 @@ export class Plot {
   }
 }
 
-// Course is a plot of an incident that is over.
+// Course is a plot of one incident.
 export class Course extends Plot {
   sync = "incident"
   incrs = [1, 2, 5, 10, 30, 60, 300, 600, 3600, 6 * 3600, 24 * 3600]

@@ -1,4 +1,4 @@
-// How values are said. Durations come in nanoseconds.
+// Formats values and endpoints as text. It does not touch the page. Durations are in nanoseconds.
 
 export function span(ns) {
   const s = ns / 1e9
@@ -25,7 +25,7 @@ export function many(n, one, more = `${one}s`) {
   return `${n} ${n === 1 ? one : more}`
 }
 
-// plain replaces the marks that turn the direction of a text: one in a name would turn what stands behind it.
+// plain replaces bidirectional control characters, with which a name could reverse the text after it.
 export function plain(text) {
   return String(text).replace(/[\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/g, "\ufffd")
 }
@@ -45,20 +45,20 @@ export function since(iso, at) {
   return Math.max(new Date(at) - new Date(iso), 0) * 1e6
 }
 
-// rate says how much of a quota is meant: a second, minute or hour, so that it is not a small fraction.
+// rate formats a rate of a quota per second, minute or hour, so that it is not a small fraction.
 function rate(x, held) {
   if (held) return number(x)
   if (x === 0 || x >= 1) return `${number(x)}/s`
   return x * 60 >= 1 ? `${number(x * 60)}/min` : `${number(x * 3600)}/h`
 }
 
-const quotaDeciders = { itself: "this member", stewards: "the cluster", part: "this member, cut off" }
+const quotaDeciders = { itself: "this member", stewards: "the cluster", part: "this member (partitioned)" }
 
-// quota says what the page has in the row of a quota.
+// quota returns the cells of a quota's row.
 export function quota(q, extra) {
   const known = q.limit > 0
   const limit = known ? `${rate(q.limit, q.held)}${q.held ? " at a time" : ""}${q.learned ? ", learned" : ""}` : "not known yet"
-  const level = q.paused > extra ? `nothing for ${span(q.paused - extra)}` : known ? rate(q.level, q.held) : "–"
+  const level = q.paused > extra ? `paused for ${span(q.paused - extra)}` : known ? rate(q.level, q.held) : "–"
   return [
     q.name, limit, rate(q.needed, q.held), rate(q.others, q.held), level, rate(q.wanted, q.held),
     ...[q.waiting, q.used, q.refused, q.waited, q.denied].map((n) => Math.round(n).toLocaleString("en")), quotaDeciders[q.decided_by] ?? q.decided_by,
@@ -101,45 +101,45 @@ export function waiting(q) {
   return `${calls} waiting in this member's queue${reason}. ${oldest} has waited ${span(q.longest_wait)}.`
 }
 
-const retryWords = { all: "", ratio: "only earned retries", none: "no retries" }
+const retryWords = { all: "allowed", ratio: "limited", none: "off" }
 
-// order says what an opinion has done about an endpoint.
-export function order(o) {
-  const retries = retryWords[o.retries] ?? o.retries
-  if (o.phi === 0) return "nothing goes"
-  if (o.phi < 1) return `dimmed to ${share(o.phi)}${retries ? `, ${retries}` : ""}`
-  return retries || "everything may go"
+// opinion formats an admit ratio and a retry mode, such as those of a verdict.
+export function opinion(o) {
+  if (o.breaker_open) return "breaker open, retries off"
+  if (o.phi === 0) return "all calls rejected"
+  const retries = o.retries === "all" ? "" : `retries ${retryWords[o.retries] ?? o.retries}`
+  return [o.phi < 1 ? `throttled to ${share(o.phi)}` : "", retries].filter(Boolean).join(", ") || "no restriction"
 }
 
-// classes says how much of each class of first tries may go, if that differs.
+// classes formats the admit ratio of each criticality class.
 export function classes(c) {
   return c ? `critical-plus ${share(c.critical_plus)}, critical ${share(c.critical)}, sheddable-plus ${share(c.sheddable_plus)}, sheddable ${share(c.sheddable)}` : ""
 }
 
-// byClass says how many of the calls that were refused were of other classes than critical.
+// byClass says how many of the rejected calls were of other classes than critical.
 export function byClass(c) {
   if (!c) return ""
   const parts = [[c.sheddable, "sheddable"], [c.sheddable_plus, "sheddable-plus"], [c.critical_plus, "critical-plus"]].filter(([n]) => n > 0)
   return parts.map(([n, name]) => `${n.toLocaleString("en")} ${name}`).join(", ")
 }
 
+// why formats the evidence for a decision.
 export function why(e) {
   if (!e) return ""
   const parts = []
   if (e.outcomes > 0) {
-    const silent = e.failures > 0 && e.silent >= 0.9 * e.failures
-    parts.push(`${e.failures} of ${many(e.outcomes, "attempt")} ${silent ? "got no answer in time" : `failed${e.window > 0 ? ` within ${span(e.window)}` : ""}`}`)
+    const timedOut = e.failures > 0 && e.silent >= 0.9 * e.failures
+    parts.push(`${e.failures} of ${many(e.outcomes, "attempt")} ${timedOut ? "timed out" : `failed${e.window > 0 ? ` within ${span(e.window)}` : ""}`}`)
   }
   if (e.reporters > 0) parts.push(`seen by ${many(e.reporters, "member")}`)
   if (e.latency > 0 && e.baseline > 0 && e.latency > 1.5 * e.baseline) {
-    parts.push(`successes take ${span(e.latency)}, usually ${span(e.baseline)}`)
+    parts.push(`latency ${span(e.latency)}, usually ${span(e.baseline)}`)
   }
-  if (e.demand > 0) parts.push(`${number(e.demand)} first tries/s wanted`)
   return parts.join("; ")
 }
 
-// speed says how long an endpoint takes, beside what it usually takes. Nothing is known of the former where nothing succeeds.
-export function speed(e) {
+// latency formats an endpoint's current and usual latency. There is no current one while no attempt succeeds.
+export function latency(e) {
   if (!(e.speed?.usually > 0)) return "not known yet"
   return `${e.speed.lately > 0 ? `${span(e.speed.lately)}, ` : ""}usually ${span(e.speed.usually)}`
 }
@@ -148,139 +148,146 @@ export function slower(e) {
   return e.speed?.usually > 0 && e.speed.lately > 1.5 * e.speed.usually
 }
 
-// clocks says that this member's clock is so far off that operators' orders suffer, or nothing.
+// clocks returns a warning if this member's clock is off by enough to affect overrides, or else "".
 export function clocks(health) {
   const behind = health.clock_behind ?? 0
   if (Math.abs(behind) <= 30e9) return ""
-  return `the clock of this member's host is ${span(Math.abs(behind))} ${behind > 0 ? "behind" : "ahead of"} those of most others, so it may refuse operators' orders, or end them too early or too late`
+  return `the clock of this member's host is ${span(Math.abs(behind))} ${behind > 0 ? "behind" : "ahead of"} those of most others, so it may reject overrides, or end them too early or too late`
 }
 
-export function decider(source, evidence) {
-  switch (source) {
-    case "cluster": return evidence?.steward ? `the cluster (steward ${short(evidence.steward)})` : "the cluster"
-    case "operator": return "an operator"
-  }
-  return "this member alone"
+export function decider(source) {
+  return { cluster: "the cluster", operator: "an operator" }[source] ?? "this member"
 }
 
-// through is the share of first tries that may go to an endpoint, whoever decides: the own
-// breaker lets nothing but a probe go unless it is closed.
-export function through(e) {
-  return e.breaker === "closed" ? e.phi : 0
+// admitted returns the share of first attempts that may be sent. The field phi leaves out the local breaker.
+export function admitted(e) {
+  return e.state === "open" ? 0 : e.phi
 }
 
-// retries says which retries may go to an endpoint.
+// breakerState names the state of an endpoint's circuit breaker in one word. While the shared
+// breaker is open, the few attempts that are admitted are probes.
+export function breakerState(e) {
+  if (e.shared_breaker) return "open"
+  if (e.state === "closed" && e.avoided) return "ejected"
+  return e.state === "dimmed" ? "throttled" : e.state
+}
+
+// breaker is breakerState with the admit ratio.
+export function breaker(e) {
+  return breakerState(e) === "throttled" ? `throttled to ${share(e.phi)}` : breakerState(e)
+}
+
+// retries says which retries may be sent to an endpoint.
 export function retries(e) {
-  if (through(e) === 0) return "off"
-  return { all: "allowed", ratio: "only earned", none: "off" }[e.retries] ?? e.retries
+  return retryWords[e.retries] ?? e.retries
 }
 
-// underway says how many calls this member has under way to an endpoint, and how many it may have.
-export function underway(e) {
-  return e.window > 0 ? `${e.under_way} of at most ${e.window}` : `${e.under_way}, no limit`
+// inFlight formats the number of in-flight attempts and the concurrency limit.
+export function inFlight(e) {
+  return e.window > 0 ? `${e.under_way}, limit ${e.window}` : `${e.under_way}, no limit`
 }
 
-// held says why this member holds back calls, or nothing if it does not.
-export function held(e) {
-  if (!e.reason || e.reason === "well") return ""
-  return `${e.reason}${e.window > 0 ? `, so this member has at most ${many(e.window, "call")} under way` : ""}`
+const faults = { fails: "failing", hangs: "unresponsive", slow: "slow" }
+
+// ejected names the reason for which outlier detection has ejected an endpoint.
+export function ejected(a) {
+  return `ejected: ${faults[a.fault] ?? "degraded"}`
 }
 
-const faults = {
-  fails: ["it fails", "its attempts fail and theirs do not"],
-  hangs: ["it hangs", "attempts pile up there without an answer"],
-  slow: ["it is slow", "it takes several times as long as they do"],
+// ejection says how much traffic has left an ejected endpoint, since when, and on what evidence.
+// extra is the age of the snapshot.
+export function ejection(a, extra) {
+  const who = `Ejected by ${decider(a.source)} ${span(a.age + extra)} ago`
+  return `${[who, why(a.evidence)].filter(Boolean).join(": ")}. ${share(a.share)} of its calls go to other endpoints.`
 }
 
-// avoided says in short that first tries avoid an endpoint, and what is wrong with it.
-export function avoided(a) {
-  return `avoided: ${faults[a.fault]?.[0] ?? "others do much better"}`
-}
-
-// avoidance says since when first tries avoid an endpoint, why, and by whose evidence; extra is how much
-// older that has become.
-export function avoidance(a, extra) {
-  const found = [`found by ${decider(a.source, a.evidence)}`, why(a.evidence)].filter(Boolean).join(": ")
-  return `${share(a.share)} of its first tries have gone to other endpoints for ${span(a.age + extra)}, because ${faults[a.fault]?.[1] ?? "they do much better"}; ${found}`
-}
-
-// part says how much of its part of the first tries an endpoint gets.
-export function part(e) {
-  return `gets ${share(e.part)} of its part: it has more to do`
-}
-
-// pushback says how long retries wait, as an endpoint has asked; extra is how much older
-// that has become.
+// pushback says for how much longer retries wait at the endpoint's request.
 export function pushback(e, extra) {
   return e.pushback > extra ? `retries wait ${span(e.pushback - extra)}` : "none"
 }
 
-// blames reports whether so many failed answers name the same service that people should know.
+// blames reports whether enough failed responses name the same downstream dependency to point it out.
 export function blames(e) {
   const b = e.because
   return Boolean(b?.services) && b.named >= 5 && b.named >= 0.8 * b.answered
 }
 
-// trouble is what the log says of a service whose calls fail: [the service, the rest of it].
-export function trouble(t) {
-  return [t.service, `✕ ${t.says.startsWith(`${t.service} `) ? t.says.slice(t.service.length + 1) : t.says}`]
-}
-
-// because says what most failed answers name.
+// because says which downstream dependency most failed responses name.
 export function because(b) {
   if (!b) return ""
-  return `${b.named} of ${many(b.answered, "failed answer")} say that ${b.services ? `its call to ${b.services} failed` : "none of its own calls failed"}`
+  return `${b.named} of ${many(b.answered, "failed response")} say that ${b.services ? `its call to ${b.services} failed` : "none of its own calls failed"}`
 }
 
-// state is what there is to say of an endpoint first: [class, words].
-export function state(e) {
-  const retries = retryWords[e.retries]
-  const is = { phi: through(e), retries: e.retries }
-  if (e.override) return ["operator", `◆ ${e.override.kind}: ${order(is)}`]
-  if (e.routing) return ["operator", `◆ ${e.routing.kind}${is.phi < 1 ? `, ${order(is)}` : ""}`]
-  if (e.surge) return ["bad", `▲ this member surges: ${share(e.surge)} of its calls go`]
-  if (e.phi < 1) return [e.phi < 0.5 ? "bad" : "warn", `▼ ${order(e)}`]
-  if (e.breaker === "open") return ["bad", "■ own breaker open"]
-  if (e.breaker === "half-open") return ["warn", "◪ own breaker half-open"]
-  if (e.own_path_broken) return ["warn", "✂ own path broken"]
-  if (e.breaker && e.breaker !== "closed") return ["warn", `◪ own breaker ${e.breaker}`]
-  if (e.avoided) return ["warn", `⤳ ${avoided(e.avoided)}`]
-  if (retries) return ["warn", `▽ ${retries}`]
-  if (e.pushback > 0) return ["warn", "▽ retries wait"]
-  if (blames(e)) return ["warn", `↳ its calls to ${e.because.services} fail`]
-  return ["good", e.part ? `● ${part(e)}` : "● everything may go"]
+// condition says what is wrong with an endpoint and what is restricted, or returns "" if nothing is.
+export function condition(e) {
+  const override = e.override ?? e.routing
+  const state = breakerState(e)
+  return [
+    override ? `${override.kind} override` : { traffic_spike: "traffic spike", override: "" }[e.cause] ?? e.cause,
+    state === "closed" ? "" : state === "open" || state === "half-open" ? `breaker ${state}` : breaker(e),
+    e.retries === "all" ? "" : `retries ${retries(e)}`,
+    e.own_path_broken ? "unreachable from this member only" : "",
+    e.pushback > 0 ? "retries paused" : "",
+    blames(e) ? `its calls to ${e.because.services} fail` : "",
+  ].filter(Boolean).join(", ")
 }
 
-// would says what the cluster would have done about an endpoint where this process is in shadow mode.
+// explanation says who has restricted an endpoint, when, and why. at is the time of the snapshot.
+export function explanation(e, at, extra) {
+  const otherDecider = e.retries !== "all" && e.retries_decided_by !== e.decided_by
+  return [
+    restriction(e, at, extra),
+    otherDecider ? `Retries were restricted by ${decider(e.retries_decided_by)}.` : "",
+    e.avoided ? ejection(e.avoided, extra) : "",
+    e.own_path_broken ? "Other members reach it." : "",
+    e.pushback > extra ? `It has asked for a pause, such as by Retry-After, so ${pushback(e, extra)}.` : "",
+    e.because ? `${because(e.because)}.` : "",
+  ].filter(Boolean).join(" ")
+}
+
+function restriction(e, at, extra) {
+  const o = e.override ?? e.routing
+  if (o?.revoked) return `Traffic is restored gradually after an override by ${o.author}: ${o.reason}`
+  const override = o ? `Placed by ${o.author}, until ${clock(o.expires)}: “${o.reason}”.` : ""
+  if (e.state === "closed" && e.retries === "all" || e.decided_by === "operator") return override
+  const decided = (ago, grounds) => `${override} Decided by ${decider(e.decided_by)}${ago === null ? "" : ` ${span(ago + extra)} ago`}${grounds ? `: ${grounds}` : ""}.`.trim()
+  if (e.decided_by === "cluster") {
+    if (e.classes && e.evidence?.state === "closed") return decided(null, "critical-plus calls from another zone need the capacity")
+    return e.began ? decided(e.for, why(e.began)) : decided(e.age ?? 0, why(e.evidence))
+  }
+  if (e.surge) return decided(null, "it suddenly makes several times as many calls as usual, and the service is overloaded")
+  if (e.breaker !== "closed" && e.last?.source === "local") return decided(since(e.last.at, at), why(e.last.evidence) || "its own attempts fail")
+  return decided(null, e.window > 0 ? `its concurrency limit is ${e.window}` : "")
+}
+
+// would says what the cluster would do about an endpoint if this member were not in shadow mode.
 export function would(e) {
-  if (!e.shadow) return ""
-  const { phi, retries } = e.shadow
-  return phi < 1 || retries !== "all" ? `◌ the cluster would say: ${order(e.shadow)}` : "◌ the cluster would let everything go"
+  return e.shadow ? `the cluster would decide: ${opinion(e.shadow)}` : ""
 }
 
-// obeyed reports whether this member obeys an order: one of a kind that it does not know has
-// a number for a name.
+// obeyed reports whether this member obeys an override. A kind that it does not know has a number
+// for a name.
 export function obeyed(o) {
   return Boolean(o.name) || !o.kind.startsWith("kind-")
 }
 
-// kind says what is ordered.
+// kind names an override's kind.
 export function kind(o) {
   return obeyed(o) ? o.name ?? o.kind : `${o.kind}, not obeyed by this member`
 }
 
-// allServices is the service of an order that covers all of them.
+// allServices is the service of an override that covers all of them.
 export const allServices = "*"
 
-// scope says what an order is about.
+// scope says what an override applies to.
 export function scope(o) {
   if (o.service === allServices && !o.endpoint) return "all services"
-  return o.endpoint ? `${o.service} / ${o.endpoint}` : `${o.service}, all of it`
+  return o.endpoint ? `${o.service} / ${o.endpoint}` : `${o.service} (all endpoints)`
 }
 
-// heard says when a member was heard last.
+// heard says when the last message of a member arrived.
 export function heard(m, at, extra) {
-  return m.heard ? `${span(since(m.heard, at) + extra)} ago` : "has had nothing to say"
+  return m.heard ? `${span(since(m.heard, at) + extra)} ago` : "none yet"
 }
 
 // others says which members' policies differ from that of most.
@@ -296,11 +303,11 @@ export function reason(d) {
   return o ? `${o.kind} by ${o.author}: ${o.reason}` : why(d.evidence)
 }
 
-// decided says what a decision has done.
+// decided says what a decision has changed.
 export function decided(d) {
-  if (d.avoided) return d.avoided.share > 0 ? avoided(d.avoided) : "not avoided any more"
-  if (d.source === "local" && d.state !== "closed" && d.state !== "dimmed") return `own breaker ${d.state}`
-  return order(d)
+  if (d.avoided) return d.avoided.share > 0 ? ejected(d.avoided) : "no longer ejected"
+  if (d.source === "local" && d.state !== "closed" && d.state !== "dimmed") return `local breaker ${d.state}`
+  return opinion(d)
 }
 
 // moment is a time of day with its date.
@@ -308,22 +315,34 @@ export function moment(iso) {
   return `${new Date(iso).toLocaleDateString("en-GB", { day: "numeric", month: "short" })} ${clock(iso)}`
 }
 
-// itself reports whether a member has found an incident by what its own calls showed, and not by its breaker.
-const itself = (r) => r.found_by === "local" && (r.decided ? !(r.breaker_open > 0) : Boolean(r.evidence?.state))
+// foundWithoutBreaker reports whether a member detected an incident itself, but not by its local breaker.
+const foundWithoutBreaker = (r) => r.found_by === "local" && (r.decided ? !(r.breaker_open > 0) : Boolean(r.evidence?.state))
 
-// finder says who restricted an endpoint first.
+// finder says who restricted the endpoint first.
 export function finder(r) {
-  return { cluster: "the cluster", operator: "an operator" }[r.found_by] ?? (itself(r) ? "the member itself" : "own breaker")
+  return { cluster: "the cluster", operator: "an operator" }[r.found_by] ?? (foundWithoutBreaker(r) ? "the member" : "the local breaker")
+}
+
+// incidentDecider says who restricted the endpoint for most of the time. Records of earlier
+// releases have no summary, and only say who was first.
+export function incidentDecider(r) {
+  const source = r.summary ? r.decided_by : r.found_by
+  return source === "cluster" || source === "operator" ? decider(source) : "the member"
 }
 
 // worst says how far an incident restricted its endpoint.
 export function worst(r) {
-  if (r.lowest_phi === 1 && r.avoided > 0) return avoided(r)
-  if (r.lowest_phi < 1 || r.retries !== "all") return order({ phi: r.lowest_phi, retries: r.retries })
-  return r.breaker_open > 0 ? "own breaker open" : "–"
+  if (r.lowest_phi === 1 && r.avoided > 0) return ejected(r)
+  if (r.lowest_phi < 1 || r.retries !== "all") return opinion({ phi: r.lowest_phi, retries: r.retries })
+  return r.breaker_open > 0 ? "local breaker open" : "–"
 }
 
-// refused says how many calls were refused in an incident, or would have been.
+// summary says what was wrong in an incident, and what callers experienced.
+export function summary(r) {
+  return r.summary || worst(r)
+}
+
+// refused says how many first attempts were rejected in an incident, or would have been.
 export function refused(r) {
   const would = r.would ? r.would.refuse.ok + r.would.refuse.failed : 0
   const of = (c) => (byClass(c) ? ` (${byClass(c)})` : "")
@@ -331,29 +350,32 @@ export function refused(r) {
   return `${r.calls.refused > 0 ? `${r.calls.refused.toLocaleString("en")}, and ` : ""}${would.toLocaleString("en")}${of(r.would?.by_class)} would have been`
 }
 
-// lasted says how long an incident took.
+// lasted formats the duration of an incident.
 export function lasted(r) {
-  return span(since(r.began, r.ended)) + (r.cut ? ", or longer" : "")
+  const took = span(since(r.began, r.ended))
+  return r.ongoing ? `ongoing, ${took} so far` : r.cut ? `${took} or longer` : took
 }
 
-// story tells what happened in an incident, as this member or another one has seen it.
+// story describes an incident, beginning with what callers experienced.
 export function story(r) {
-  const n = (x) => x.toLocaleString("en")
+  const n = (x = 0) => x.toLocaleString("en")
   const c = r.calls
-  const told = []
+  const text = []
   const grounds = why(r.evidence)
-  if (r.override) told.push(`An operator's order was in force: ${r.override}.`)
-  if (itself(r)) told.push(r.decided ? "The member restricted calls by itself first." : `The member decided by itself${grounds && ` because of this: ${grounds}`}.`)
-  else if (r.found_by === "local") told.push(`The member's own breaker opened first${grounds && !r.decided ? `: ${grounds}` : ""}.`)
-  if (r.decided && grounds) told.push(`The cluster decided because of this: ${grounds}.`)
-  if (r.avoided > 0) told.push(`First tries avoided it for ${span(r.avoided)}, because ${faults[r.fault]?.[1] ?? "others do much better"}.`)
-  told.push(`Callers wanted to make ${many(c.wanted, "call")}, of which ${n(c.refused)} were refused${byClass(c.by_class) ? `: ${byClass(c.by_class)}` : ""}. The endpoint got ${many(c.attempts, "attempt")}, and ${n(c.failed)} of them failed.`)
+  if (r.summary) text.push(`${r.summary}.`)
+  if (r.callers) text.push(`Of the calls to ${r.service}, ${n(r.callers.succeeded)} succeeded and ${n(r.callers.failed)} failed.`)
+  if (r.override) text.push(`An override was in force: ${r.override}.`)
+  if (foundWithoutBreaker(r)) text.push(r.decided ? "The member restricted calls first." : `The member decided by itself${grounds && `: ${grounds}`}.`)
+  else if (r.found_by === "local") text.push(`The local breaker opened first${grounds && !r.decided ? `: ${grounds}` : ""}.`)
+  if (r.decided && grounds) text.push(`The cluster's evidence: ${grounds}.`)
+  if (r.avoided > 0) text.push(`The endpoint was ejected for ${span(r.avoided)}.`)
+  text.push(`${n(c.refused)} of ${many(c.wanted, "first attempt")} at this endpoint were rejected${byClass(c.by_class) ? `: ${byClass(c.by_class)}` : ""}. It got ${many(c.attempts, "attempt")}, and ${n(c.failed)} of them failed.`)
   const [most] = r.because ?? []
-  if (most) told.push(`Of ${many(r.because.reduce((sum, b) => sum + b.answers, 0), "failed answer")} that tell whose call failed, ${n(most.answers)} said that ${most.services ? `its call to ${most.services.join(" > ")} had failed` : "none of its own calls had failed"}.`)
+  if (most) text.push(`${because({ services: most.services?.join(" > "), named: most.answers, answered: r.because.reduce((sum, b) => sum + b.answers, 0) })}.`)
   if (r.shadow) {
-    const w = r.would ?? { refuse: { ok: 0, failed: 0 }, hold: { ok: 0, failed: 0 } }
-    const all = w.refuse.ok + w.refuse.failed
-    told.push(`The member was in shadow mode. The cluster would have refused ${many(all, "call")}${all > 0 ? `: ${n(w.refuse.failed)} of them failed anyway, and ${n(w.refuse.ok)} succeeded` : ""}.`)
+    const w = r.would?.refuse ?? { ok: 0, failed: 0 }
+    const all = w.ok + w.failed
+    text.push(`The member was in shadow mode. The cluster would have rejected ${many(all, "call")}${all > 0 ? `: ${n(w.failed)} of them failed anyway, and ${n(w.ok)} succeeded` : ""}.`)
   }
-  return told.join(" ")
+  return text.join(" ")
 }

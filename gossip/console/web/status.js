@@ -1,0 +1,161 @@
+// Turns a snapshot into what the page says about services. It does not touch the page.
+//
+// What callers experience, and who decided what, come from the server, which takes them from the
+// same source as errors and metrics. Colours follow the callers' experience rather than the state
+// of endpoints, so a failover that works is not red.
+
+import * as say from "./words.js"
+
+// The tones from the most to the least urgent. They are also classes of the style sheet.
+const tones = ["bad", "warn", "operator", "info", "good", "none"]
+const marks = { bad: "✕", warn: "▲", operator: "◆", info: "↷", good: "●", none: "○" }
+const impacts = { failing: "fail", delayed: "delayed", succeeding: "succeed", idle: "idle" }
+
+const maxNamed = 3 // names in a sentence
+const maxGroups = 3 // groups of endpoints that a notice explains
+
+// services joins all that a snapshot has about each service, the most urgent first.
+export function services(s) {
+  const byService = (list) => new Map(list.map((x) => [x.service, x]))
+  const [budgets, queues, actives, troubles] = [s.budgets, s.queues, s.active, s.health.troubles ?? []].map(byService)
+  const endpoints = new Map(s.services.map((status) => [status.service, []]))
+  for (const e of s.endpoints) endpoints.get(e.service)?.push(e)
+  return s.services.map((status) => {
+    const name = status.service
+    const v = {
+      name, status, endpoints: endpoints.get(name),
+      budget: budgets.get(name), queue: queues.get(name), active: actives.get(name), trouble: troubles.get(name),
+    }
+    v.affected = v.endpoints.filter((e) => say.condition(e))
+    v.tone = tone(v)
+    return v
+  }).sort((a, b) => tones.indexOf(a.tone) - tones.indexOf(b.tone))
+}
+
+const switched = (active) => Boolean(active) && active.endpoint !== active.endpoints[0]
+
+function tone({ status, affected, active, queue }) {
+  if (status.impact === "failing") return "bad"
+  if (status.impact === "delayed" || active?.blocked) return "warn"
+  if (affected.some((e) => e.override ?? e.routing)) return "operator"
+  if (status.impact === "idle" && status.cause) return "warn"
+  if (status.cause || affected.length > 0 || switched(active) || queue) return "info"
+  return status.impact === "idle" ? "none" : "good"
+}
+
+function names(list) {
+  const more = list.length - maxNamed
+  return list.slice(0, maxNamed).join(", ") + (more > 0 ? ` and ${more} more` : "")
+}
+
+// headline answers whether callers are affected: [tone, text].
+export function headline(all) {
+  const having = (test) => names(all.filter(test).map((v) => v.name))
+  const failing = having((v) => v.status.impact === "failing")
+  const delayed = having((v) => v.status.impact === "delayed")
+  const notable = having((v) => v.tone !== "good" && v.tone !== "none")
+  const line = (t, text) => [t, `${marks[t]} ${text}`]
+  if (failing) return line("bad", `Callers are affected: calls to ${failing} fail${delayed && `; calls to ${delayed} are delayed`}`)
+  if (delayed) return line("warn", `Callers are affected: calls to ${delayed} are delayed`)
+  if (all.length === 0) return line("none", "No service is in use")
+  if (all.every((v) => v.status.impact === "idle")) return line(all[0].tone, "No call has completed recently")
+  if (notable) return line(all[0].tone, `${all.some((v) => v.status.calls.failed > 0) ? "Few callers are" : "Callers are not"} affected, but look at ${notable}`)
+  const some = having((v) => v.status.calls.failed > 0)
+  return line("good", `Calls succeed${some && `, except for a few to ${some}`}, and nothing is restricted`)
+}
+
+// notice says what is wrong with a service and who decided what: [tone, title, ...paragraphs]. It
+// returns null if there is nothing to say. extra is the age of the snapshot.
+export function notice(v, at, extra) {
+  if (v.tone === "good" || v.tone === "none") return null
+  const { summary } = v.status
+  const groups = new Map() // of endpoints in the same state
+  for (const e of v.affected) {
+    const key = JSON.stringify([e.cause, say.breakerState(e), e.decided_by, (e.override ?? e.routing)?.id])
+    groups.set(key, [...(groups.get(key) ?? []), e])
+  }
+  const explained = [...groups.values()].slice(0, maxGroups).map(([e, ...others]) => {
+    const who = others.length > 0 ? `${others.length + 1} of ${v.endpoints.length} endpoints, such as ${e.name}` : e.name
+    return `${who}: ${say.condition(e)}. ${say.explanation(e, at, extra)}`.trim()
+  })
+  return [v.tone, summary.startsWith(`${v.name} `) ? summary : `${v.name}: ${summary}`, ...[
+    calls(v.status),
+    ...explained,
+    groups.size > maxGroups ? "More endpoints are listed in the details of the service." : "",
+    v.active?.blocked || switched(v.active) ? say.active(v.active) : "",
+    v.queue ? say.waiting(v.queue) : "",
+    v.trouble?.says.includes(": look at ") ? `Log: ${v.trouble.says}` : "", // it names a dependency or a pod
+  ].filter(Boolean)]
+}
+
+// calls counts the calls that have completed recently.
+export function calls({ calls: c, window }) {
+  const [n, total] = [(x) => x.toLocaleString("en"), c.succeeded + c.failed]
+  if (total === 0) return ""
+  const outcome = c.failed === 0 ? `${n(total)} of ${n(total)} calls succeeded` : `${n(c.failed)} of ${n(total)} calls failed`
+  return `${outcome} in the last ${Math.round(window / 1e9)} s${c.rejected > 0 ? `; ${n(c.rejected)} of them were rejected without being sent` : ""}.`
+}
+
+export const columns = ["Service", "Calls", "Success", "Breaker", "Decided by", "Retries", "Retry budget (fleet)", "Waiting", "Active endpoint"]
+
+// row returns [text, marked] for each column. A marked cell shows something unusual.
+export function row(v) {
+  const { calls: c, impact, waiting } = v.status
+  const total = c.succeeded + c.failed
+  return [
+    [v.name],
+    [`${marks[v.tone]} ${impacts[impact] ?? impact}`],
+    [total > 0 ? say.share(c.succeeded / total) : "–", impact === "failing"],
+    acrossEndpoints(v, say.breakerState, say.breaker, "closed"),
+    deciders(v),
+    acrossEndpoints(v, say.retries, say.retries, "allowed"),
+    budget(v.budget),
+    [waiting.toLocaleString("en"), waiting > 0],
+    activeEndpoint(v),
+  ]
+}
+
+// acrossEndpoints sums up a state of all endpoints, such as "closed", "open at eu" or "ejected at 2 of 9".
+function acrossEndpoints({ endpoints }, stateOf, describe, normal) {
+  const unusual = endpoints.filter((e) => stateOf(e) !== normal)
+  if (unusual.length === 0) return [endpoints.length > 0 ? normal : "–"]
+  const text = [...new Set(unusual.map(stateOf))].map((state) => {
+    const [e, ...others] = unusual.filter((x) => stateOf(x) === state)
+    if (others.length + 1 === endpoints.length) return others.length > 0 ? state : describe(e)
+    return others.length > 0 ? `${state} at ${others.length + 1} of ${endpoints.length}` : `${describe(e)} at ${e.name}`
+  })
+  return [text.join(", "), true]
+}
+
+function deciders({ affected, active }) {
+  const sources = affected.flatMap((e) => [
+    ...(say.breakerState(e) !== "closed" || e.retries !== "all" ? [e.decided_by] : []),
+    ...(e.override ?? e.routing ? ["operator"] : []),
+  ])
+  if (switched(active)) sources.push(active.source)
+  return sources.length > 0 ? [[...new Set(sources.map(say.decider))].join(", "), true] : ["–"]
+}
+
+function budget(b) {
+  if (!b) return ["–"]
+  const tokens = (n) => say.many(Math.max(Math.round(n), 0), "token")
+  if (!b.fleet) return [`${tokens(b.tokens)} (this member)`, b.tokens < 1]
+  const { deny_rate: denied, retry_rate: used, tokens: pool } = b.fleet
+  if (denied >= 0.5) return [`exhausted, ${say.number(denied)} denied/s`, true]
+  return [`${tokens(pool)}, ${used < 0.05 ? "unused" : `${say.number(used)} used/s`}`]
+}
+
+function activeEndpoint({ status, active, endpoints }) {
+  if (active) return [active.endpoint, switched(active)]
+  if (status.calls.succeeded === 0) return status.impact === "idle" ? ["–"] : ["none", true]
+  const serving = status.serving ?? status.endpoints.filter((e) => e.serving).map((e) => e.name)
+  if (serving.length <= 2) return [serving.join(", ") || "–", status.failed_over]
+  return [status.endpoints.length > 0 ? `${serving.length} of ${endpoints.length} endpoints` : "several", status.failed_over]
+}
+
+// endpointTone returns the tone of an endpoint of a service. It is red only if callers are affected.
+export function endpointTone(e, v) {
+  if (e.override ?? e.routing) return "operator"
+  if (say.condition(e)) return v.tone === "bad" ? "bad" : "warn"
+  return v.tone === "bad" || v.tone === "warn" ? "none" : "good"
+}
