@@ -126,12 +126,12 @@ func TestExplanationInWords(t *testing.T) {
 	x.Endpoints[0].Would = "40% of first attempts are admitted (decided by the cluster)"
 	const want = `payments has 3.7 tokens for retries, and the next first attempt earns 0.1; it is in shadow mode
 a: all calls are admitted; without shadow mode: 40% of first attempts are admitted (decided by the cluster)
-a2: all calls are admitted; this process keeps to 30% of its first attempts, because it suddenly makes several times as many
+a2: all calls are admitted; this process admits 30% of its first attempts because of a traffic spike
 b: 40% of first attempts are admitted, and no retries (decided by this process: 41 of 60 attempts failed within 500 ms, 8 ms ago)
 c: all first attempts are admitted, and only as many retries as they earn (decided by the cluster: 0 of 60 attempts failed within 500 ms, successes take 210 ms, usually 23 ms)
 d: its breaker is open (decided by this process: 10 of 10 attempts failed within 10 s, 1 s ago)
 f: 50% of first attempts are admitted (by class: critical-plus 100%, critical 50%, sheddable-plus 0%, sheddable 0%) (decided by the cluster)
-g: all calls are admitted; of this process 3 are under way, and 12 are answered in time
+g: all calls are admitted; 3 requests are in flight, with a concurrency limit of 12
 e: 0% of first attempts are admitted (decided by an operator: force-open by ann until 1970-01-01T00:00:00Z: "deploy")
 02:00:00.000 b: 40% of first attempts are admitted, and no retries (decided by this process: 41 of 60 attempts failed within 500 ms)`
 	if got := x.String(); got != want {

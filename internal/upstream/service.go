@@ -65,11 +65,6 @@ func (s *Service) CoordService(string) coord.Service { return s }
 // Name returns the service's name.
 func (s *Service) Name() string { return s.name }
 
-// Again, Pass and GiveUp do nothing. Package failover is about to stop calling them.
-func (s *Service) Again(uint64) {}
-func (s *Service) Pass()        {}
-func (s *Service) GiveUp(bool)  {}
-
 // Company returns what is known about the other members that call the service; nil in shadow mode, in which there are none.
 func (s *Service) Company() *coord.Company {
 	if s.InShadow() != 0 {
