@@ -1,7 +1,6 @@
 package labels
 
 import (
-	"regexp"
 	"strings"
 	"sync"
 )
@@ -14,13 +13,24 @@ var called struct {
 
 const mostCalled = 4096 // names; one that looks up more begins anew
 
-// numbers is a name that Kubernetes makes of an address, or of a hash, where a pod has none.
-var numbers = regexp.MustCompile("^([0-9]+(-[0-9]+)+|[0-9a-f]{0,4}(-[0-9a-f]{0,4}){2,}|[0-9a-f]{12,})$")
+// generated reports whether a name is one that Kubernetes makes of an IPv4 address (10-0-0-7), an IPv6
+// address (fd00--1) or a hash, for a pod that has no name. It avoids package regexp, which would add
+// much to the size of every client.
+func generated(name string) bool {
+	const digits, hex = "0123456789", "0123456789abcdef"
+	groups := strings.Split(name, "-")
+	ipv4, ipv6 := len(groups) >= 2, len(groups) >= 3
+	for _, g := range groups {
+		ipv4 = ipv4 && g != "" && strings.Trim(g, digits) == ""
+		ipv6 = ipv6 && len(g) <= 4 && strings.Trim(g, hex) == ""
+	}
+	return ipv4 || ipv6 || len(name) >= 12 && strings.Trim(name, hex) == ""
+}
 
 // Call says by which name of a host DNS leads to an address.
 func Call(address, host string) {
 	name, _, _ := strings.Cut(host, ".")
-	if numbers.MatchString(name) {
+	if generated(name) {
 		return
 	}
 	called.Lock()
