@@ -80,9 +80,10 @@ const (
 func (g *Group) Status() Status { return g.shared.Status(clock.Now()) }
 
 // countFailure counts a call that ends with err for Status, and returns err. It leaves out calls that
-// the caller has cancelled, and errors that are a valid response, such as "not found".
+// the caller has cancelled, long polls that have reached their deadline, and errors that are a valid
+// response, such as "not found".
 func (g *Group) countFailure(ctx context.Context, err error) error {
-	if errors.Is(ctx.Err(), context.Canceled) {
+	if errors.Is(ctx.Err(), context.Canceled) || ctx.Err() != nil && attempts.Of(ctx).LongPoll {
 		return err
 	}
 	e, sent := err.(*retry.Error)

@@ -156,7 +156,7 @@ func (s *ServiceStatus) Conclude(failed FailedAttempts) {
 		s.Impact = ImpactDelayed
 	case s.Impact == ImpactFailing && s.Cause == "" && failed.TimedOut > failed.Other:
 		s.Cause = CauseSlow // no endpoint is unresponsive, so some responses do come in time
-	case s.Impact == ImpactFailing && s.Cause == "" && s.Calls.Failed > s.Calls.Rejected:
+	case s.Impact == ImpactFailing && s.Cause == "" && failed.Other > 0:
 		s.Cause = CauseFailing
 	}
 	s.FailedOver = s.Impact == ImpactSucceeding && preferred && len(s.Serving) > 0

@@ -1,0 +1,65 @@
+package failover_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/murmuration-go/murmuration/breaker"
+	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/retry"
+)
+
+// TestStatusCountsFailedCalls checks which errors count as a failed call.
+func TestStatusCountsFailedCalls(t *testing.T) {
+	noRows := errors.New("no rows")
+	returns := func(err error) func(context.Context, context.CancelFunc) error {
+		return func(context.Context, context.CancelFunc) error { return err }
+	}
+	waits := func(ctx context.Context, _ context.CancelFunc) error { <-ctx.Done(); return ctx.Err() }
+	for name, tt := range map[string]struct {
+		fn       func(context.Context, context.CancelFunc) error
+		longPoll bool
+		failed   uint64
+	}{
+		"an error, after a retry":       {fn: returns(errors.New("down")), failed: 1},
+		"a missed deadline":             {fn: waits, failed: 1},
+		"a long poll without news":      {fn: waits, longPoll: true},
+		"a neutral error":               {fn: returns(breaker.Neutral(errors.New("not found")))},
+		"an error that Classify allows": {fn: returns(noRows)},
+		"a cancellation":                {fn: func(ctx context.Context, cancel context.CancelFunc) error { cancel(); return ctx.Err() }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				g, err := failover.New("svc", failover.Config{
+					Endpoints: []failover.Endpoint{{Name: "a"}}, Retry: retry.Policy{MaxAttempts: 2},
+					Breaker: breaker.Config{Classify: func(err error) breaker.Outcome {
+						if errors.Is(err, noRows) {
+							return breaker.OutcomeSuccess
+						}
+						return breaker.OutcomeDefault
+					}},
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer func() { _ = g.Close() }()
+				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+				defer cancel()
+				if tt.longPoll {
+					ctx = breaker.WithLongPoll(ctx)
+				}
+				err = g.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error { return tt.fn(ctx, cancel) })
+				if calls := g.Status().Calls; err == nil || calls.Failed != tt.failed {
+					t.Errorf("the call ended with %v, and the status has %+v", err, calls)
+				}
+				time.Sleep(time.Minute)
+				if s := g.Status(); s.Impact != failover.ImpactIdle {
+					t.Errorf("a minute later: %+v", s)
+				}
+			})
+		})
+	}
+}
