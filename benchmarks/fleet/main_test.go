@@ -5,7 +5,6 @@ import (
 	"encoding/xml"
 	"errors"
 	"io"
-	"net/http"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -193,7 +192,7 @@ func start(t *testing.T, p protocol, c client) (*server, *fleet) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(s.close)
+	t.Cleanup(s.Close)
 	f, err := openFleet(t.Context(), c, s, 2)
 	if err != nil {
 		t.Fatal(err)
@@ -273,16 +272,16 @@ func TestHangHoldsRequestsUntilRestored(t *testing.T) {
 	hang := faultNamed(t, "hang")
 	synctest.Test(t, func(t *testing.T) {
 		s.inject(hang)
-		responses := make(chan int, 1)
-		go func() { responses <- s.handle(t.Context(), 1) }()
+		responses := make(chan error, 1)
+		go func() { responses <- s.handle(t.Context(), "1") }()
 		ctx, cancel := context.WithTimeout(t.Context(), attemptTimeout)
 		defer cancel()
-		if s.handle(ctx, 2) == http.StatusOK || len(responses) > 0 {
+		if s.handle(ctx, "2") == nil || len(responses) > 0 {
 			t.Error("a request completed during the fault")
 		}
 		s.restore(t.Context())
-		if got := <-responses; got != http.StatusOK {
-			t.Errorf("got status %d after the fault, want 200", got)
+		if err := <-responses; err != nil {
+			t.Errorf("got %v after the fault, want success", err)
 		}
 	})
 }

@@ -5,21 +5,17 @@ import (
 	"crypto/rand"
 	"fmt"
 	"log/slog"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-const (
-	// formationTimeout limits the wait for a cluster to form. It is long because a member that misses
-	// the gossip about a join learns of it only from the next exchange of full member lists.
-	formationTimeout = 5 * time.Minute
-	pollInterval     = 10 * time.Millisecond // between checks of the member lists
-)
+// formationTimeout limits the wait for a cluster to form. It is long because a member that misses
+// the gossip about a join learns of it only from the next exchange of full member lists.
+const formationTimeout = 5 * time.Minute
 
 func openAlone(_ context.Context, f *fleet, s *server, n int) error {
 	for range n {
@@ -32,7 +28,7 @@ func openAlone(_ context.Context, f *fleet, s *server, n int) error {
 
 func openCluster(ctx context.Context, f *fleet, s *server, n int) error {
 	var members []*gossip.Cluster
-	f.onClose(func() { closeMembers(members) })
+	f.onClose(func() { _ = testbed.CloseAll(members, (*gossip.Cluster).Close) })
 
 	// The random name and key keep concurrent fleets apart, even if one reuses another's port.
 	key := make([]byte, 32)
@@ -54,14 +50,18 @@ func openCluster(ctx context.Context, f *fleet, s *server, n int) error {
 			return err
 		}
 	}
-	return awaitFormation(ctx, members)
+	complete := func(m *gossip.Cluster) bool { return len(m.Members()) >= n }
+	if err := testbed.AwaitAll(ctx, members, formationTimeout, complete); err != nil {
+		return fmt.Errorf("waiting for the cluster to form: %w", err)
+	}
+	return nil
 }
 
 // addGroup adds a replica with the configuration of the project's README. The cluster may be nil.
 func addGroup(f *fleet, s *server, cluster failover.Cluster) error {
 	g, err := failover.New("payments", failover.Config{
 		Cluster:   cluster,
-		Endpoints: []failover.Endpoint{{URL: s.protocol.scheme + s.addr}},
+		Endpoints: []failover.Endpoint{{URL: s.URL()}},
 		Retry:     retry.Policy{AttemptTimeout: attemptTimeout},
 	})
 	if err != nil {
@@ -75,27 +75,4 @@ func addGroup(f *fleet, s *server, cluster failover.Cluster) error {
 	f.onClose(disconnect)
 	f.replicas = append(f.replicas, call)
 	return nil
-}
-
-// awaitFormation returns when every member lists all members.
-func awaitFormation(ctx context.Context, members []*gossip.Cluster) error {
-	ctx, cancel := context.WithTimeout(ctx, formationTimeout)
-	defer cancel()
-	incomplete := func(m *gossip.Cluster) bool { return len(m.Members()) < len(members) }
-	for slices.ContainsFunc(members, incomplete) {
-		if err := ctx.Err(); err != nil {
-			return fmt.Errorf("waiting for the cluster to form: %w", err)
-		}
-		sleep(ctx, pollInterval)
-	}
-	return nil
-}
-
-// closeMembers closes the members concurrently, because each may be waiting for another.
-func closeMembers(members []*gossip.Cluster) {
-	var closing sync.WaitGroup
-	for _, m := range members {
-		closing.Go(func() { _ = m.Close() })
-	}
-	closing.Wait()
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"net"
 
 	"github.com/murmuration-go/murmuration/failover"
 )
@@ -10,15 +9,10 @@ import (
 // A caller makes the call whose ID is in the context. It is safe for concurrent use.
 type caller func(context.Context) error
 
-// A protocol is the server side and the client side of HTTP or gRPC.
+// A protocol is the client side of HTTP or gRPC.
 type protocol struct {
-	name   string
-	title  string // for tables and charts
-	scheme string // precedes the server's address in the URL of an endpoint
-
-	// serve serves s on l in the background. The function it returns closes the listener and all
-	// connections, without waiting for requests in flight.
-	serve func(s *server, l net.Listener) (stop func())
+	name  string
+	title string // for tables and charts
 
 	// connect creates a caller with its own connections, and a function that closes them. The calls
 	// go through g. If g is nil, each call is a single attempt.
@@ -31,6 +25,6 @@ type protocol struct {
 func (p protocol) String() string { return p.name }
 
 var protocols = []protocol{
-	{"http", "HTTP", "http://", serveHTTP, connectHTTP, retryableHTTP},
-	{"grpc", "gRPC", "", serveGRPC, connectGRPC, retryableGRPC},
+	{"http", "HTTP", connectHTTP, retryableHTTP},
+	{"grpc", "gRPC", connectGRPC, retryableGRPC},
 }

@@ -2,12 +2,13 @@ package main
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"net"
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // serviceTime is how long the server takes for each response, including an error.
@@ -36,11 +37,9 @@ var faults = []fault{
 // A server is an HTTP or gRPC server on loopback with unlimited capacity and injectable faults.
 // Only one goroutine may inject faults, restore the server or close it.
 type server struct {
-	protocol    protocol
-	addr        string
-	release     func() // gives up the reserved port
-	stopServing func() // nil while nothing listens
-	log         requestLog
+	testbed.Server
+	protocol protocol
+	log      requestLog
 
 	mu       sync.Mutex
 	fault    fault
@@ -48,34 +47,11 @@ type server struct {
 	random   *rand.Rand
 }
 
-// newServer starts a healthy server. It keeps one accepted connection open until close, which
-// stops the system from assigning the port to another socket while nothing listens on it.
+// newServer starts a healthy server.
 func newServer(ctx context.Context, p protocol, seed uint64) (*server, error) {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
-	if err != nil {
-		return nil, err
-	}
-	dialed, err := new(net.Dialer).DialContext(ctx, "tcp", l.Addr().String())
-	if err != nil {
-		return nil, errors.Join(err, l.Close())
-	}
-	accepted, err := l.Accept()
-	if err != nil {
-		return nil, errors.Join(err, dialed.Close(), l.Close())
-	}
-	s := &server{protocol: p, addr: l.Addr().String(), random: rand.New(rand.NewPCG(seed, 2))}
-	s.release = func() { _, _ = dialed.Close(), accepted.Close() }
-	s.stopServing = p.serve(s, l)
-	return s, nil
-}
-
-func (s *server) close() { s.stop(); s.release() }
-
-func (s *server) stop() {
-	if s.stopServing != nil {
-		s.stopServing()
-		s.stopServing = nil
-	}
+	s := &server{protocol: p, random: rand.New(rand.NewPCG(seed, 2))}
+	s.Server = testbed.Server{Handler: s.handle, GRPC: p.name == "grpc", NoBody: true}
+	return s, s.StartReserved(ctx)
 }
 
 // inject starts a fault in a healthy server.
@@ -84,7 +60,7 @@ func (s *server) inject(f fault) {
 	s.fault, s.restored = f, make(chan struct{})
 	s.mu.Unlock()
 	if f.refuses {
-		s.stop()
+		s.Stop()
 	}
 }
 
@@ -94,28 +70,21 @@ func (s *server) restore(ctx context.Context) error {
 	close(s.restored)
 	s.fault, s.restored = fault{}, nil
 	s.mu.Unlock()
-	if s.stopServing == nil {
-		l, err := new(net.ListenConfig).Listen(ctx, "tcp", s.addr)
-		if err != nil {
-			return err
-		}
-		s.stopServing = s.protocol.serve(s, l)
-	}
-	return nil
+	return s.Start(ctx)
 }
 
 // dial connects a client to the server. It records refused dials, which the server cannot see.
 func (s *server) dial(ctx context.Context, id callID) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.addr)
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.Addr)
 	if err != nil && ctx.Err() == nil {
 		s.log.record(id)
 	}
 	return conn, err
 }
 
-// handle processes one request and returns its HTTP status.
-func (s *server) handle(ctx context.Context, id callID) int {
-	s.log.record(id)
+// handle processes one request. The path is the ID of its call.
+func (s *server) handle(ctx context.Context, path string) error {
+	s.log.record(parseCallID(path))
 	s.mu.Lock()
 	f, restored := s.fault, s.restored
 	fails := s.random.Float64() < f.errorRatio
@@ -127,14 +96,13 @@ func (s *server) handle(ctx context.Context, id callID) int {
 		case <-ctx.Done():
 		}
 	}
-	sleep(ctx, serviceTime)
 	switch {
-	case ctx.Err() != nil:
+	case testbed.Sleep(ctx, serviceTime) != nil:
 		// A gRPC server knows the deadline, so this response can overtake the client's own timeout.
-		return http.StatusGatewayTimeout
+		return testbed.StatusError{Code: http.StatusGatewayTimeout}
 	case fails:
-		return f.status
+		return testbed.StatusError{Code: f.status}
 	default:
-		return http.StatusOK
+		return nil
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 const (
@@ -36,15 +38,12 @@ type arrival struct {
 // arrivals returns a Poisson process with the given rate per second, up to length. The times do not
 // depend on the number of replicas, so fleets of all sizes get the same load.
 func arrivals(seed uint64, rate float64, replicas int, length time.Duration) []arrival {
-	gaps, targets := rand.New(rand.NewPCG(seed, 0)), rand.New(rand.NewPCG(seed, 1))
+	targets := rand.New(rand.NewPCG(seed, 1))
 	var all []arrival
-	for at := time.Duration(0); ; {
-		at += time.Duration(gaps.ExpFloat64() / rate * float64(time.Second))
-		if at >= length {
-			return all
-		}
+	for _, at := range testbed.Arrivals(seed, 0, rate, length) {
 		all = append(all, arrival{at, targets.IntN(replicas)})
 	}
+	return all
 }
 
 // run starts each call on schedule, whether or not earlier calls have returned.
@@ -53,7 +52,7 @@ func (t trial) run(ctx context.Context) (result, error) {
 	if err != nil {
 		return result{}, err
 	}
-	defer s.close()
+	defer s.Close()
 	f, err := openFleet(ctx, t.client, s, t.replicas)
 	if err != nil {
 		return result{}, err
@@ -69,7 +68,7 @@ func (t trial) run(ctx context.Context) (result, error) {
 		for ; next < len(schedule) && schedule[next].at < until && ctx.Err() == nil; next++ {
 			id, a, o := callID(next+1), schedule[next], &outcomes[next]
 			due := start.Add(a.at)
-			sleep(ctx, time.Until(due))
+			_ = testbed.Sleep(ctx, time.Until(due))
 			calls.Go(func() {
 				ctx, cancel := context.WithDeadline(withCallID(ctx, id), due.Add(deadline))
 				defer cancel()
@@ -78,7 +77,7 @@ func (t trial) run(ctx context.Context) (result, error) {
 				o.latency = time.Since(due)
 			})
 		}
-		sleep(ctx, time.Until(start.Add(until)))
+		_ = testbed.Sleep(ctx, time.Until(start.Add(until)))
 	}
 	play(faultStart)
 	s.inject(t.fault)
@@ -88,12 +87,4 @@ func (t trial) run(ctx context.Context) (result, error) {
 	}
 	calls.Wait()
 	return tally(outcomes, s.log.since(start)), err
-}
-
-// sleep returns after d, or as soon as ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

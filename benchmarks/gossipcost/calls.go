@@ -10,6 +10,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/internal/upstream"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -30,14 +31,7 @@ func (u *dependency) serve(ctx context.Context, _ failover.Endpoint) error {
 	if u.stalled.Load() {
 		wait = time.Hour
 	}
-	t := time.NewTimer(wait)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return testbed.Sleep(ctx, wait)
 }
 
 // load is calls of all members to some services, by chance and whether or not earlier
@@ -88,7 +82,7 @@ func (l *load) drive(ctx context.Context, services []*dependency, groups []*fail
 		}
 		at := rand.IntN(len(groups))
 		l.work.Go(func() { _ = groups[at].Do(ctx, services[at].serve) })
-		t.Reset(time.Duration(rand.ExpFloat64() / (rate * float64(len(groups))) * float64(time.Second)))
+		t.Reset(testbed.Gap(rate * float64(len(groups))))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // lab is where it is measured: over sockets, or in virtual time.
@@ -104,36 +105,10 @@ const patience = 10 * time.Minute
 
 // until waits until a condition holds of every member.
 func (f *fleet) until(ctx context.Context, what string, ok func(*gossip.Cluster) bool) error {
-	began := time.Now()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for at := 0; ; {
-		for at < len(f.members) && ok(f.members[at]) {
-			at++
-		}
-		if at == len(f.members) {
-			if at = slices.IndexFunc(f.members, func(m *gossip.Cluster) bool { return !ok(m) }); at < 0 {
-				return nil
-			}
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return errors.New("interrupted")
-		}
-		if time.Since(began) > patience {
-			return fmt.Errorf("no %s after %v", what, patience)
-		}
+	if err := testbed.AwaitAll(ctx, f.members, patience, ok); err != nil {
+		return fmt.Errorf("waiting for %s: %w", what, err)
 	}
+	return nil
 }
 
-// close ends the members, side by side, since each may be waiting for another.
-func (f *fleet) close() error {
-	faults := make([]error, len(f.members))
-	var ends sync.WaitGroup
-	for i, m := range f.members {
-		ends.Go(func() { faults[i] = m.Close() })
-	}
-	ends.Wait()
-	return errors.Join(faults...)
-}
+func (f *fleet) close() error { return testbed.CloseAll(f.members, (*gossip.Cluster).Close) }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // cost is what a member sends and what it takes of a processor, under one load.
@@ -101,7 +102,7 @@ func (f *fleet) costs(ctx context.Context, r *report) error {
 		if err != nil {
 			return err
 		}
-		err = pause(ctx, f.settle)
+		err = testbed.Sleep(ctx, f.settle)
 		if what == amiss {
 			services[0].stalled.Store(true) // and from here on: the worst of it is at the beginning
 		}
@@ -125,16 +126,16 @@ func (f *fleet) watch(ctx context.Context, what string) cost {
 		return f.cpu()
 	}
 	began, before, busy := time.Now(), f.meter.Sent(), used()
-	_ = pause(ctx, f.window)
+	_ = testbed.Sleep(ctx, f.window)
 	took, after := time.Since(began).Seconds(), f.meter.Sent()
 	share := 1 / (took * float64(len(f.members)))
 	c := cost{
 		Virtual: f.cpu == nil, Members: len(f.members), Load: what,
-		Bytes:   round(float64(after.Bytes-before.Bytes) * share),
-		Packets: round(float64(after.Packets-before.Packets) * share),
+		Bytes:   testbed.Round(float64(after.Bytes-before.Bytes) * share),
+		Packets: testbed.Round(float64(after.Packets-before.Packets) * share),
 	}
 	if f.cpu != nil {
-		percent := round(100 * (used() - busy).Seconds() * share)
+		percent := testbed.Round(100 * (used() - busy).Seconds() * share)
 		c.CPU = &percent
 	}
 	return c
@@ -169,7 +170,7 @@ func (f *fleet) fault(ctx context.Context, o *onset) error {
 		return err
 	}
 	defer l.end()
-	if err := pause(ctx, f.settle); err != nil {
+	if err := testbed.Sleep(ctx, f.settle); err != nil {
 		return err
 	}
 	u.stalled.Store(true)
@@ -201,16 +202,3 @@ func (f *fleet) fault(ctx context.Context, o *onset) error {
 	f.note("after a fault half acted after %.2f s, 99 %% after %.2f s, all after %.2f s", share(.5), share(.99), share(1))
 	return nil
 }
-
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return errors.New("interrupted")
-	}
-}
-
-func round(x float64) float64 { return math.Round(x*1000) / 1000 }

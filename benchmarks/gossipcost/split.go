@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // parting is how long it takes until all members know each other again after half of them
@@ -35,7 +36,7 @@ func (f *fleet) part(ctx context.Context, p *parting) error {
 	}
 	for range f.splits {
 		f.split(away...)
-		if err := pause(ctx, shortSplit); err != nil {
+		if err := testbed.Sleep(ctx, shortSplit); err != nil {
 			return err
 		}
 		short, err := f.heal(ctx)
@@ -48,7 +49,7 @@ func (f *fleet) part(ctx context.Context, p *parting) error {
 		if err := f.apart(ctx, half); err != nil {
 			return err
 		}
-		if err := pause(ctx, forgotten); err != nil {
+		if err := testbed.Sleep(ctx, forgotten); err != nil {
 			return err
 		}
 		lasted := time.Since(began)

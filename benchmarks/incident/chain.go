@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/ways"
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // Chain is what else there is to tell of services that call services. Shares are those of calls that
@@ -111,7 +112,7 @@ func needed(calls [][]call, p *world.Plan) int {
 func allowed(calls [][]call, p *world.Plan) float64 {
 	const earned, paid, stipend, saved = .1, 1.5, 10, 21
 	ok, n := succeeded(calls, p.Onset, p.End(), func(c *call) bool { return !c.own })
-	return round(1 + earned + (paid*float64(ok)+stipend*p.Fault.Seconds()+saved*float64(p.Members))/float64(max(n, 1)))
+	return testbed.Round(1 + earned + (paid*float64(ok)+stipend*p.Fault.Seconds()+saved*float64(p.Members))/float64(max(n, 1)))
 }
 
 // well is how long after the fault it takes until no five seconds lose over a hundredth of their calls, in

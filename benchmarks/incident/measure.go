@@ -9,6 +9,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/ways"
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // Report is what became of a scenario. Times are in seconds unless they say ms.
@@ -96,7 +97,7 @@ func (b *lab) report(protocol string) *Report {
 		r.Capacity = append(r.Capacity, p.CapacityOf(z))
 		l := make([]float64, bins)
 		for i := range l {
-			l[i] = round(p.CapacityAt(z, time.Duration(i)*sampled+sampled/2))
+			l[i] = testbed.Round(p.CapacityAt(z, time.Duration(i)*sampled+sampled/2))
 		}
 		r.Current = append(r.Current, l)
 	}
@@ -209,9 +210,9 @@ func (e *entrant) result(p *world.Plan, bins int) Result {
 			r.AttemptsBad = atBadPod(p, arrived)
 		}
 		if z == 0 {
-			r.Peak = round(peak(arrived, p.End(), p.Traffic()) / p.CapacityOf(z))
+			r.Peak = testbed.Round(testbed.Peak(arrived, time.Second, p.End()+time.Second, p.Traffic()) / p.CapacityOf(z))
 		} else if p.Zoned {
-			r.Own, r.PeakB = ratio(okOwn, own), round(peak(arrived, p.Onset, p.Traffic())/p.CapacityOf(z))
+			r.Own, r.PeakB = ratio(okOwn, own), testbed.Round(testbed.Peak(arrived, time.Second, p.Onset+time.Second, p.Traffic())/p.CapacityOf(z))
 		}
 	}
 	r.Open = e.open[0][:min(len(e.open[0]), bins)]
@@ -231,21 +232,6 @@ func atBadPod(p *world.Plan, arrived []time.Duration) (n int) {
 		n += one(t >= p.Onset+grace && t < p.End())
 	}
 	return n
-}
-
-// peak is the most arrivals in any second.
-func peak(arrived []time.Duration, from, to time.Duration) float64 {
-	most, tail := 0, 0
-	for i, t := range arrived {
-		if t < from+time.Second || t >= to {
-			continue
-		}
-		for arrived[tail] <= t-time.Second {
-			tail++
-		}
-		most = max(most, i-tail+1)
-	}
-	return float64(most)
 }
 
 // recovery is how long after the fault the first five seconds begin in which 97 % of
@@ -285,9 +271,7 @@ func one(b bool) int {
 	return 0
 }
 
-func round(f float64) float64 { return math.Round(f*1000) / 1000 }
-
-func ratio(n, of int) float64 { return round(float64(n) / float64(max(of, 1))) }
+func ratio(n, of int) float64 { return testbed.Round(float64(n) / float64(max(of, 1))) }
 
 func share(n, of int) *float64 {
 	if of == 0 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/ways"
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 const sec = time.Second
@@ -54,10 +55,10 @@ func TestPeak(t *testing.T) {
 	for range 7 {
 		l = append(l, 10*sec)
 	}
-	if got := peak(l, 2*sec, 9*sec); got != 10 {
+	if got := testbed.Peak(l, sec, 3*sec, 9*sec); got != 10 {
 		t.Errorf("the peak of ten a second is %v", got)
 	}
-	if got := peak(l, 2*sec, 11*sec); got != 16 {
+	if got := testbed.Peak(l, sec, 3*sec, 11*sec); got != 16 {
 		t.Errorf("the peak with seven at once is %v", got)
 	}
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"net"
 	"net/http"
@@ -15,12 +14,10 @@ import (
 	"github.com/hashicorp/go-retryablehttp"
 	"google.golang.org/grpc"
 	grpcbackoff "google.golang.org/grpc/backoff"
-	"google.golang.org/grpc/credentials/insecure"
-	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -41,16 +38,16 @@ type client struct {
 // have no breaker, retry budget or attempt timeout, because those give up on calls or attempts that
 // a server with unlimited capacity would still complete.
 var clients = []client{
-	{"net/http", serveHTTP, openPlainHTTP},
-	{"go-retryablehttp", serveHTTP, openRetryableHTTP},
-	{"failsafe-go", serveHTTP, openFailsafe},
-	{"cenkalti/backoff", serveHTTP, openBackoff},
-	{"**Murmuration, HTTP**", serveHTTP, murmurationHTTP(0)},
-	{"Murmuration, HTTP, `Await: -1`", serveHTTP, murmurationHTTP(-1)},
-	{"grpc-go", serveGRPC, grpcGo()},
-	{"grpc-go, wait-for-ready and retries", serveGRPC, grpcGo(grpcRetries...)},
-	{"**Murmuration, gRPC**", serveGRPC, murmurationGRPC(0)},
-	{"Murmuration, gRPC, `Await: -1`", serveGRPC, murmurationGRPC(-1)},
+	{"net/http", overHTTP, openPlainHTTP},
+	{"go-retryablehttp", overHTTP, openRetryableHTTP},
+	{"failsafe-go", overHTTP, openFailsafe},
+	{"cenkalti/backoff", overHTTP, openBackoff},
+	{"**Murmuration, HTTP**", overHTTP, murmurationHTTP(0)},
+	{"Murmuration, HTTP, `Await: -1`", overHTTP, murmurationHTTP(-1)},
+	{"grpc-go", overGRPC, grpcGo()},
+	{"grpc-go, wait-for-ready and retries", overGRPC, grpcGo(grpcRetries...)},
+	{"**Murmuration, gRPC**", overGRPC, murmurationGRPC(0)},
+	{"Murmuration, gRPC, `Await: -1`", overGRPC, murmurationGRPC(-1)},
 }
 
 // maxBackoff caps the other libraries' delays, so that a call does not sleep through the recovery.
@@ -77,20 +74,7 @@ func newTransport(s *server) *http.Transport {
 // httpCaller sends GET requests through rt. Any status but 200 is an error.
 func httpCaller(s *server, rt http.RoundTripper) caller {
 	c := &http.Client{Transport: rt}
-	return func(ctx context.Context, p phase) error {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+s.addr+"/?"+string(p), nil)
-		if err != nil {
-			return err
-		}
-		resp, err := c.Do(req)
-		if err != nil {
-			return err
-		}
-		if resp.StatusCode != http.StatusOK {
-			err = fmt.Errorf("status %s", resp.Status)
-		}
-		return errors.Join(err, resp.Body.Close())
-	}
+	return func(ctx context.Context, p phase) error { return testbed.Get(ctx, c, s.URL()+"/"+string(p)) }
 }
 
 func openPlainHTTP(s *server) (caller, func(), error) {
@@ -136,7 +120,7 @@ func newGroup(url string, await time.Duration) (*failover.Group, error) {
 
 func murmurationHTTP(await time.Duration) opener {
 	return func(s *server) (caller, func(), error) {
-		g, err := newGroup("http://"+s.addr, await)
+		g, err := newGroup(s.URL(), await)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -146,22 +130,14 @@ func murmurationHTTP(await time.Duration) opener {
 	}
 }
 
-func dialOptions(s *server) []grpc.DialOption {
-	plaintext := grpc.WithTransportCredentials(insecure.NewCredentials())
-	return []grpc.DialOption{plaintext, grpc.WithContextDialer(s.dial)}
-}
-
 func grpcCaller(conn grpc.ClientConnInterface) caller {
-	c := healthpb.NewHealthClient(conn)
-	return func(ctx context.Context, p phase) error {
-		_, err := c.Check(ctx, &healthpb.HealthCheckRequest{Service: string(p)})
-		return err
-	}
+	return func(ctx context.Context, p phase) error { return testbed.Check(ctx, conn, string(p)) }
 }
 
 func grpcGo(options ...grpc.DialOption) opener {
 	return func(s *server) (caller, func(), error) {
-		conn, err := grpc.NewClient(s.addr, append(dialOptions(s), options...)...)
+		base := []grpc.DialOption{testbed.Plaintext(), grpc.WithContextDialer(s.dial)}
+		conn, err := grpc.NewClient(s.Addr, append(base, options...)...)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -171,15 +147,14 @@ func grpcGo(options ...grpc.DialOption) opener {
 
 func murmurationGRPC(await time.Duration) opener {
 	return func(s *server) (caller, func(), error) {
-		g, err := newGroup(s.addr, await)
+		g, err := newGroup(s.URL(), await)
 		if err != nil {
 			return nil, nil, err
 		}
-		conn, err := failovergrpc.NewClient(g, dialOptions(s)...)
+		conn, err := testbed.Dial(g, grpc.WithContextDialer(s.dial))
 		if err != nil {
 			return nil, nil, errors.Join(err, g.Close())
 		}
-		conn.Resend = func(string) bool { return true } // The call is idempotent, like a GET.
 		return grpcCaller(conn), func() { _, _ = conn.Close(), g.Close() }, nil
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/benchmarks/internal/command"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // maxRate bounds the flag -rate, because all trials share the sockets and cores of one process.
@@ -49,7 +50,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		for j, f := range faults {
 			trials.Go(func() {
 				var err error
-				rows[i].results[j], err = runTrial(ctx, c, f, arrivals(*seed, *rate, f.trialLength()))
+				rows[i].results[j], err = runTrial(ctx, c, f, testbed.Arrivals(*seed, 0, *rate, f.trialLength()))
 				if err != nil {
 					cancel(fmt.Errorf("%s, %s: %w", c.name, f.name, err))
 				}

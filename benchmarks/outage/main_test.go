@@ -3,29 +3,11 @@ package main
 import (
 	"context"
 	"io"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 )
-
-func TestArrivals(t *testing.T) {
-	const length = 1000 * time.Second
-	times := arrivals(1, 10, length)
-	if n := len(times); n < 9600 || n > 10400 { // four standard deviations
-		t.Fatalf("got %d arrivals, want about 10000", n)
-	}
-	if !slices.IsSorted(times) || times[len(times)-1] >= length {
-		t.Error("arrivals are out of order or exceed the length")
-	}
-	if short := arrivals(1, 10, length/2); !slices.Equal(short, times[:len(short)]) {
-		t.Error("a shorter trial with the same seed has different arrivals")
-	}
-	if slices.Equal(times, arrivals(2, 10, length)) {
-		t.Error("the seed has no effect")
-	}
-}
 
 func TestTally(t *testing.T) {
 	outcomes := []outcome{
@@ -90,7 +72,7 @@ func connect(t *testing.T, c client) (*server, caller) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(s.close)
+	t.Cleanup(s.Close)
 	call, closeClient, err := c.open(s)
 	if err != nil {
 		t.Fatal(err)
@@ -116,8 +98,8 @@ func TestClientsCompleteACall(t *testing.T) {
 }
 
 func TestFaultsFailCallsUntilRestored(t *testing.T) {
-	plain := []client{{"HTTP", serveHTTP, openPlainHTTP}, {"gRPC", serveGRPC, grpcGo()}}
-	injections := map[string]func(*server){"stop": (*server).stop, "reject": (*server).reject}
+	plain := []client{{"HTTP", overHTTP, openPlainHTTP}, {"gRPC", overGRPC, grpcGo()}}
+	injections := map[string]func(*server){"stop": (*server).Stop, "reject": (*server).reject}
 	for _, c := range plain {
 		for name, inject := range injections {
 			t.Run(c.name+"/"+name, func(t *testing.T) {
@@ -147,14 +129,14 @@ func TestFaultsFailCallsUntilRestored(t *testing.T) {
 }
 
 func TestPauseHoldsRequests(t *testing.T) {
+	s, _ := connect(t, clients[0])
 	synctest.Test(t, func(t *testing.T) {
-		s := &server{stopServing: func() {}}
 		s.pause()
 		time.AfterFunc(3*time.Second, func() { s.restore(t.Context()) })
 		start := time.Now()
-		ok := s.handle(t.Context(), before)
-		if got, want := time.Since(start), 3*time.Second+serviceTime; !ok || got != want {
-			t.Errorf("handle returned %v after %v, want true after %v", ok, got, want)
+		err := s.handle(t.Context(), string(before))
+		if got, want := time.Since(start), 3*time.Second+serviceTime; err != nil || got != want {
+			t.Errorf("handle returned %v after %v, want nil after %v", err, got, want)
 		}
 		if n := s.requests.Load(); n != 0 {
 			t.Errorf("counted %d requests of a call that arrived before the fault", n)

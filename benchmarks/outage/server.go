@@ -2,33 +2,28 @@ package main
 
 import (
 	"context"
-	"errors"
 	"net"
 	"net/http"
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	healthpb "google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/status"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 const serviceTime = 20 * time.Millisecond
 
-// A protocol serves s on l in the background. The function it returns closes the listener and all
-// connections, without waiting for requests in flight.
-type protocol func(s *server, l net.Listener) (stop func())
+// A protocol selects HTTP or gRPC.
+type protocol int
+
+const (
+	overHTTP protocol = iota
+	overGRPC
+)
 
 // A server is an HTTP or gRPC server on loopback with unlimited capacity and injectable faults.
 // Only one goroutine may inject faults, restore the server or close it.
 type server struct {
-	healthpb.UnimplementedHealthServer // Using the health service avoids a .proto file.
-
-	protocol    protocol
-	addr        string
-	release     func() // gives up the reserved port
-	stopServing func() // nil while nothing listens
+	testbed.Server
 
 	rejecting atomic.Bool
 	paused    atomic.Pointer[chan struct{}] // closed when the pause ends; nil without a pause
@@ -37,37 +32,15 @@ type server struct {
 	requests atomic.Int64
 }
 
-// newServer starts a healthy server. It keeps one accepted connection open until close, which
-// stops the system from assigning the port to another socket while nothing listens on it.
+// newServer starts a healthy server.
 func newServer(ctx context.Context, p protocol) (*server, error) {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
-	if err != nil {
-		return nil, err
-	}
-	dialed, err := new(net.Dialer).DialContext(ctx, "tcp", l.Addr().String())
-	if err != nil {
-		return nil, errors.Join(err, l.Close())
-	}
-	accepted, err := l.Accept()
-	if err != nil {
-		return nil, errors.Join(err, dialed.Close(), l.Close())
-	}
-	s := &server{protocol: p, addr: l.Addr().String()}
-	s.release = func() { _, _ = dialed.Close(), accepted.Close() }
-	s.stopServing = p(s, l)
-	return s, nil
+	s := &server{}
+	s.Server = testbed.Server{Handler: s.handle, GRPC: p == overGRPC, NoBody: true}
+	return s, s.StartReserved(ctx)
 }
 
 func (s *server) reject() { s.rejecting.Store(true) }
 func (s *server) pause()  { s.paused.Store(new(make(chan struct{}))) }
-func (s *server) close()  { s.stop(); s.release() }
-
-func (s *server) stop() {
-	if s.stopServing != nil {
-		s.stopServing()
-		s.stopServing = nil
-	}
-}
 
 // restore ends any fault.
 func (s *server) restore(ctx context.Context) error {
@@ -75,32 +48,29 @@ func (s *server) restore(ctx context.Context) error {
 	if resumed := s.paused.Swap(nil); resumed != nil {
 		close(*resumed)
 	}
-	if s.stopServing == nil {
-		l, err := new(net.ListenConfig).Listen(ctx, "tcp", s.addr)
-		if err != nil {
-			return err
-		}
-		s.stopServing = s.protocol(s, l)
-	}
-	return nil
+	return s.Start(ctx)
 }
 
 // dial connects a client to the server. It counts refused connections, which the server cannot see.
 func (s *server) dial(ctx context.Context, _ string) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.addr)
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.Addr)
 	if err != nil && ctx.Err() == nil {
 		s.requests.Add(1)
 	}
 	return conn, err
 }
 
-// handle processes one request and reports whether it succeeded.
-func (s *server) handle(ctx context.Context, p phase) bool {
-	if p == during {
+// handle processes one request. The path is the phase of its call.
+func (s *server) handle(ctx context.Context, path string) error {
+	if phase(path) == during {
 		s.requests.Add(1)
 	}
+	failure := testbed.StatusError{Code: http.StatusBadGateway}
+	if s.GRPC {
+		failure.Code = http.StatusServiceUnavailable // UNAVAILABLE
+	}
 	if s.rejecting.Load() {
-		return false
+		return failure
 	}
 	if resumed := s.paused.Load(); resumed != nil {
 		select {
@@ -108,32 +78,8 @@ func (s *server) handle(ctx context.Context, p phase) bool {
 		case <-ctx.Done():
 		}
 	}
-	sleep(ctx, serviceTime)
-	return ctx.Err() == nil
-}
-
-func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if !s.handle(r.Context(), phase(r.URL.RawQuery)) {
-		w.WriteHeader(http.StatusBadGateway)
+	if testbed.Sleep(ctx, serviceTime) != nil {
+		return failure
 	}
-}
-
-func (s *server) Check(ctx context.Context, r *healthpb.HealthCheckRequest) (*healthpb.HealthCheckResponse, error) {
-	if !s.handle(ctx, phase(r.GetService())) {
-		return nil, status.Error(codes.Unavailable, "injected fault")
-	}
-	return &healthpb.HealthCheckResponse{Status: healthpb.HealthCheckResponse_SERVING}, nil
-}
-
-func serveHTTP(s *server, l net.Listener) func() {
-	h, done := &http.Server{Handler: s}, make(chan struct{})
-	go func() { defer close(done); _ = h.Serve(l) }()
-	return func() { _ = h.Close(); <-done }
-}
-
-func serveGRPC(s *server, l net.Listener) func() {
-	g, done := grpc.NewServer(), make(chan struct{})
-	healthpb.RegisterHealthServer(g, s)
-	go func() { defer close(done); _ = g.Serve(l) }()
-	return func() { g.Stop(); <-done }
+	return nil
 }

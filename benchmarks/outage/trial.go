@@ -2,10 +2,11 @@ package main
 
 import (
 	"context"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 const (
@@ -23,11 +24,11 @@ type fault struct {
 
 // faults are the columns of the tables. The last one is the long outage.
 var faults = []fault{
-	{"restart, 2 s", 2 * time.Second, (*server).stop},
-	{"restart, 5 s", 5 * time.Second, (*server).stop},
+	{"restart, 2 s", 2 * time.Second, (*server).Stop},
+	{"restart, 5 s", 5 * time.Second, (*server).Stop},
 	{"502 or UNAVAILABLE, 3 s", 3 * time.Second, (*server).reject},
 	{"pause, 3 s", 3 * time.Second, (*server).pause},
-	{"outage, 30 s", 30 * time.Second, (*server).stop},
+	{"outage, 30 s", 30 * time.Second, (*server).Stop},
 }
 
 func (f fault) trialLength() time.Duration { return warmUp + f.duration + coolDown }
@@ -49,19 +50,6 @@ type outcome struct {
 	failed       bool
 }
 
-// arrivals returns the times of a Poisson process with the given rate per second, up to length.
-func arrivals(seed uint64, rate float64, length time.Duration) []time.Duration {
-	random := rand.New(rand.NewPCG(seed, 0))
-	var times []time.Duration
-	for at := time.Duration(0); ; {
-		at += time.Duration(random.ExpFloat64() / rate * float64(time.Second))
-		if at >= length {
-			return times
-		}
-		times = append(times, at)
-	}
-}
-
 // runTrial makes a call at each of the given times, whether or not earlier calls have returned,
 // against a new server that suffers the fault.
 func runTrial(ctx context.Context, c client, f fault, times []time.Duration) (result, error) {
@@ -69,7 +57,7 @@ func runTrial(ctx context.Context, c client, f fault, times []time.Duration) (re
 	if err != nil {
 		return result{}, err
 	}
-	defer s.close()
+	defer s.Close()
 	call, closeClient, err := c.open(s)
 	if err != nil {
 		return result{}, err
@@ -83,7 +71,7 @@ func runTrial(ctx context.Context, c client, f fault, times []time.Duration) (re
 	play := func(p phase, until time.Duration) {
 		for ; next < len(times) && times[next] < until; next++ {
 			arrival, o := start.Add(times[next]), &outcomes[next]
-			sleep(ctx, time.Until(arrival))
+			_ = testbed.Sleep(ctx, time.Until(arrival))
 			calls.Go(func() {
 				ctx, cancel := context.WithDeadline(ctx, arrival.Add(deadline))
 				defer cancel()
@@ -92,7 +80,7 @@ func runTrial(ctx context.Context, c client, f fault, times []time.Duration) (re
 				o.latency = time.Since(arrival)
 			})
 		}
-		sleep(ctx, time.Until(start.Add(until)))
+		_ = testbed.Sleep(ctx, time.Until(start.Add(until)))
 	}
 	play(before, warmUp)
 	f.inject(s)
@@ -102,14 +90,6 @@ func runTrial(ctx context.Context, c client, f fault, times []time.Duration) (re
 	}
 	calls.Wait()
 	return tally(outcomes, int(s.requests.Load())), err
-}
-
-// sleep returns after d, or as soon as ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }
 
 // A result summarizes one trial.

@@ -2,13 +2,14 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // event is a fault that befell the fleet.
@@ -199,7 +200,7 @@ func (f *fleet) strike(ctx context.Context, rng *rand.Rand) (events []event) {
 			}
 		})
 	}
-	_ = pause(ctx, lasts)
+	_ = testbed.Sleep(ctx, lasts)
 	work.Wait()
 	for _, end := range ends {
 		end()
@@ -212,15 +213,4 @@ func (f *fleet) setUnder(what string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.under = what
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return errors.New("interrupted")
-	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -222,17 +223,11 @@ func (f *fleet) setKeys(keys ...[]byte) {
 
 // close ends everything, the members side by side.
 func (f *fleet) close() error {
-	var ends sync.WaitGroup
-	living := f.living()
-	faults := make([]error, len(living))
-	for i, m := range living {
-		ends.Go(func() { faults[i] = m.leave() })
-	}
-	ends.Wait()
+	err := testbed.CloseAll(f.living(), (*member).leave)
 	for _, z := range f.zones {
 		z.close()
 	}
-	return errors.Join(faults...)
+	return err
 }
 
 // ended counts a call.

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // TestKinds: each kind of fault happens and ends as it should, and by itself breaks no
@@ -29,7 +31,7 @@ func TestKinds(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			_ = pause(t.Context(), 200*time.Millisecond)
+			_ = testbed.Sleep(t.Context(), 200*time.Millisecond)
 			for _, m := range f.living() {
 				f.examine(m)
 			}

@@ -5,23 +5,19 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net/http"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
 	"github.com/murmuration-go/murmuration/internal/cluster/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -114,36 +110,19 @@ func (c counting) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func (m *member) overHTTP(g *failover.Group, b *book) {
-	base := http.DefaultTransport.(*http.Transport).Clone()
-	base.Proxy = nil
-	base.MaxIdleConnsPerHost = 16
+	base := testbed.NewTransport(16)
 	m.idle = base.CloseIdleConnections
 	m.closers = append(m.closers, base.CloseIdleConnections)
 	client := &http.Client{Transport: failoverhttp.NewTransport(g, counting{base})}
 	m.calls["web"] = func(ctx context.Context) error {
 		ctx, e := b.begin(ctx)
 		defer e.end()
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://web/", http.NoBody)
-		if err != nil {
-			return err
-		}
-		resp, err := client.Do(req)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = resp.Body.Close() }()
-		if _, err := io.Copy(io.Discard, resp.Body); err != nil {
-			return err
-		}
-		if resp.StatusCode >= http.StatusInternalServerError {
-			return fmt.Errorf("status %d", resp.StatusCode)
-		}
-		return nil
+		return testbed.Get(ctx, client, "http://web/")
 	}
 }
 
 func (m *member) overGRPC(g *failover.Group, b *book) error {
-	conn, err := failovergrpc.NewClient(g, grpc.WithTransportCredentials(insecure.NewCredentials()),
+	conn, err := testbed.Dial(g,
 		grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 			entryOf(ctx).attempt()
 			return next(ctx, method, req, reply, cc, opts...)
@@ -151,14 +130,11 @@ func (m *member) overGRPC(g *failover.Group, b *book) error {
 	if err != nil {
 		return err
 	}
-	conn.Resend = func(string) bool { return true } // a check may be repeated, as a GET may
 	m.closers = append(m.closers, func() { _ = conn.Close() })
-	client := healthpb.NewHealthClient(conn)
 	m.calls["rpc"] = func(ctx context.Context) error {
 		ctx, e := b.begin(ctx)
 		defer e.end()
-		_, err := client.Check(ctx, &healthpb.HealthCheckRequest{})
-		return err
+		return testbed.Check(ctx, conn, "")
 	}
 	return nil
 }
@@ -179,7 +155,7 @@ func (m *member) drive(service string, call func(context.Context) error) {
 				m.make(service, call)
 			})
 		}
-		t.Reset(time.Duration(rand.ExpFloat64() / m.fleet.rate * float64(time.Second)))
+		t.Reset(testbed.Gap(m.fleet.rate))
 	}
 }
 

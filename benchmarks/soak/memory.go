@@ -11,6 +11,7 @@ import (
 	"weak"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // heldFor is how long a closed member may stay in memory: memberlist's timers for members
@@ -39,7 +40,7 @@ func (f *fleet) vanish(ctx context.Context) error {
 		if f.held() == 0 {
 			break
 		}
-		if err := pause(ctx, time.Second); err != nil {
+		if err := testbed.Sleep(ctx, time.Second); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // restart starts a member where one was. The port may be busy for a moment.
@@ -49,7 +50,7 @@ func (f *fleet) rotate(ctx context.Context) {
 			f.broken("%v after the last restart not all use the new key", keyWithin)
 			return
 		}
-		if pause(ctx, 250*time.Millisecond) != nil {
+		if testbed.Sleep(ctx, 250*time.Millisecond) != nil {
 			return // all keep what they have
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 const (
@@ -98,7 +99,7 @@ func (f *fleet) recover(ctx context.Context, sum *summary) error {
 			f.broken("not recovered %v after the end of the faults: %s %s", at.Round(time.Second), wrong, ill)
 			break
 		}
-		if err := pause(ctx, 250*time.Millisecond); err != nil {
+		if err := testbed.Sleep(ctx, 250*time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -142,7 +143,7 @@ func (f *fleet) ill() (wrong, ill string) {
 // watch looks at every member each second, and tells how it goes.
 func (f *fleet) watch(ctx context.Context) {
 	told := time.Now()
-	for pause(ctx, time.Second) == nil {
+	for testbed.Sleep(ctx, time.Second) == nil {
 		for _, m := range f.living() {
 			f.examine(m)
 		}

@@ -2,17 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
-	"net"
-	"net/http"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	healthpb "google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/status"
 
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry/retrygrpc"
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
@@ -39,22 +36,17 @@ func newZone(name string, seed uint64) (_ *zone, err error) {
 		}
 	}()
 	for i, service := range services {
-		l, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", "127.0.0.1:0")
-		if err != nil {
+		s := &testbed.Server{
+			Handler:     z.handle,
+			GRPC:        service == "rpc",
+			Middleware:  retryhttp.Handler,
+			GRPCOptions: []grpc.ServerOption{grpc.ChainUnaryInterceptor(retrygrpc.UnaryServerInterceptor)},
+		}
+		if err := s.Start(context.Background()); err != nil {
 			return nil, err
 		}
-		ended := make(chan struct{})
-		if service == "web" {
-			s := &http.Server{Handler: retryhttp.Handler(web{z}), ReadHeaderTimeout: 5 * time.Second}
-			z.closers = append(z.closers, func() { _ = s.Close(); <-ended })
-			go func() { defer close(ended); _ = s.Serve(l) }()
-		} else {
-			s := grpc.NewServer(grpc.ChainUnaryInterceptor(retrygrpc.UnaryServerInterceptor))
-			healthpb.RegisterHealthServer(s, rpc{zone: z})
-			z.closers = append(z.closers, func() { s.Stop(); <-ended })
-			go func() { defer close(ended); _ = s.Serve(l) }()
-		}
-		p, err := newProxy(l.Addr().String(), seed+uint64(i))
+		z.closers = append(z.closers, s.Close)
+		p, err := newProxy(s.Addr, seed+uint64(i))
 		if err != nil {
 			return nil, err
 		}
@@ -63,16 +55,13 @@ func newZone(name string, seed uint64) (_ *zone, err error) {
 	return z, nil
 }
 
-// serve reports whether a request is answered well.
-func (z *zone) serve(ctx context.Context) bool {
+func (z *zone) handle(ctx context.Context, _ string) error {
 	z.arrived.Add(1)
-	t := time.NewTimer(work)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
+	_ = testbed.Sleep(ctx, work)
+	if rand.Uint32N(100) < z.failing.Load() {
+		return errors.New("injected fault")
 	}
-	return rand.Uint32N(100) >= z.failing.Load()
+	return nil
 }
 
 func (z *zone) close() {
@@ -82,27 +71,4 @@ func (z *zone) close() {
 	for _, end := range z.closers {
 		end()
 	}
-}
-
-type web struct{ *zone }
-
-func (z web) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if !z.serve(r.Context()) {
-		http.Error(w, "it fails", http.StatusServiceUnavailable)
-		return
-	}
-	_, _ = w.Write([]byte("ok\n"))
-}
-
-// rpc is the health service, which only saves a .proto file.
-type rpc struct {
-	healthpb.UnimplementedHealthServer
-	*zone
-}
-
-func (z rpc) Check(ctx context.Context, _ *healthpb.HealthCheckRequest) (*healthpb.HealthCheckResponse, error) {
-	if !z.serve(ctx) {
-		return nil, status.Error(codes.Unavailable, "it fails")
-	}
-	return &healthpb.HealthCheckResponse{Status: healthpb.HealthCheckResponse_SERVING}, nil
 }

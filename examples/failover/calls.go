@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/examples/internal/reasons"
 	"github.com/murmuration-go/murmuration/failover"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -105,31 +105,12 @@ func (b *book) all() []call {
 	return slices.Clone(b.calls)
 }
 
-// arrivals draws the times at which one member's users call, as a Poisson process with
-// rate calls a second.
-func arrivals(seed uint64, member int, rate float64, until time.Duration) []time.Duration {
-	rng := rand.New(rand.NewPCG(seed, uint64(member)))
-	var due []time.Duration
-	for t := 0.0; ; {
-		t += rng.ExpFloat64() / rate
-		d := time.Duration(t * float64(time.Second))
-		if d >= until {
-			return due
-		}
-		due = append(due, d)
-	}
-}
-
 // drive makes each of a member's calls when it is due, even if earlier calls have
 // not ended (an open loop: users do not wait for each other).
 func (b *book) drive(ctx context.Context, m *member, due []time.Duration, calls *sync.WaitGroup) {
 	for _, d := range due {
-		if wait := time.Until(b.start.Add(d)); wait > 0 {
-			select {
-			case <-time.After(wait):
-			case <-ctx.Done():
-				return
-			}
+		if testbed.Sleep(ctx, time.Until(b.start.Add(d))) != nil {
+			return
 		}
 		calls.Go(func() { b.run(ctx, m, d) })
 	}

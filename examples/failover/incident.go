@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/examples/internal/reasons"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // fleet is the zones, the members and their calls.
@@ -41,7 +42,7 @@ func newFleet(ctx context.Context, s settings, v *view) (*fleet, error) {
 	}
 	f.book.start = time.Now().Add(100 * time.Millisecond)
 	for _, z := range f.zones {
-		z.start = f.book.start
+		z.Start = f.book.start
 	}
 	v.note("%d members, zone a %.0f of %.0f calls a second, zone b %.0f of %.0f", s.members, s.demand[0], s.capacity[0], s.demand[1], s.capacity[1])
 	return f, nil
@@ -51,15 +52,13 @@ func newFleet(ctx context.Context, s settings, v *view) (*fleet, error) {
 func (f *fleet) run(ctx context.Context, v *view) (*report, error) {
 	var drivers, calls sync.WaitGroup
 	for i, m := range f.members {
-		due := arrivals(f.seed, i, f.demand[m.zone]/float64(f.living(m.zone)), f.end())
+		due := testbed.Arrivals(f.seed, i, f.demand[m.zone]/float64(f.living(m.zone)), f.end())
 		drivers.Go(func() { f.book.drive(ctx, m, due, &calls) })
 	}
-	finished := make(chan struct{})
-	go func() {
+	finished := testbed.Go(func() {
 		drivers.Wait()
 		calls.Wait()
-		close(finished)
-	}()
+	})
 	v.watch(f, finished)
 	if ctx.Err() != nil {
 		return nil, errors.New("interrupted")
@@ -69,12 +68,9 @@ func (f *fleet) run(ctx context.Context, v *view) (*report, error) {
 
 // gather starts the servers and the members, and waits until the members know each other.
 func (f *fleet) gather(ctx context.Context, v *view) error {
-	for i, name := range []string{"a", "b"} {
-		z := &zone{name: name, capacity: f.capacity[i], start: time.Now()}
-		if name == "a" {
-			z.fault = fault{from: f.warm, to: f.warm + f.down, cold: f.cold, vanish: f.how == "vanish"}
-		}
-		if err := z.listen(f.grpc); err != nil {
+	for i := range zoneNames {
+		z, err := newZone(ctx, f.settings, i)
+		if err != nil {
 			return err
 		}
 		f.zones = append(f.zones, z)
@@ -106,23 +102,13 @@ const patience = 10 * time.Second
 // meet waits until every member knows all others. After patience it goes on regardless,
 // since the cluster works even if a member does not know all others yet.
 func (f *fleet) meet(ctx context.Context, v *view) error {
-	late := time.NewTimer(patience)
-	defer late.Stop()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for i, m := range f.members {
-		for m.cluster != nil && m.cluster.Health().Members < len(f.members) {
-			select {
-			case <-tick.C:
-			case <-late.C:
-				v.note("member %d knows only %d members; starting anyway", i, m.cluster.Health().Members)
-				return nil
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		}
+	err := testbed.AwaitAll(ctx, f.members, patience, func(m *member) bool {
+		return m.cluster == nil || m.cluster.Health().Members >= len(f.members)
+	})
+	if err != nil && ctx.Err() == nil {
+		v.note("some members have not found all others; starting anyway")
 	}
-	return nil
+	return ctx.Err()
 }
 
 // living returns the number of members in a zone.
@@ -139,12 +125,8 @@ func (f *fleet) living(zone int) int {
 // close ends the members and the zones. It closes all members at the same time, since
 // each may be waiting for another.
 func (f *fleet) close() {
-	var ends sync.WaitGroup
-	for _, m := range f.members {
-		ends.Go(m.close)
-	}
-	ends.Wait()
+	_ = testbed.CloseAll(f.members, func(m *member) error { m.close(); return nil })
 	for _, z := range f.zones {
-		z.close()
+		z.server.Close()
 	}
 }

@@ -51,7 +51,7 @@ func main() {
 	flag.StringVar(&s.how, "how", s.how, "what zone a does with requests while it is dead: refuse (answer at once with an error) or vanish (never answer)")
 	flag.BoolVar(&s.grpc, "grpc", false, "use gRPC instead of HTTP")
 	flag.BoolVar(&s.alone, "alone", false, "run without a cluster: each client decides for itself, with its own breaker and retry budget")
-	for i, z := range []string{"a", "b"} {
+	for i, z := range zoneNames {
 		flag.Float64Var(&s.capacity[i], "capacity-"+z, s.capacity[i], "requests a second that zone "+z+" can handle")
 		flag.Float64Var(&s.demand[i], "demand-"+z, s.demand[i], "calls a second that the users of zone "+z+" make")
 	}
@@ -63,7 +63,7 @@ func main() {
 
 	var v *view
 	if !*quiet {
-		v = newView(os.Stderr)
+		v = &view{os.Stderr}
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	r, err := incident(ctx, s, v)
@@ -88,7 +88,7 @@ func (s settings) check() error {
 	if s.how != "refuse" && s.how != "vanish" {
 		bad("-how is %q; it must be refuse or vanish", s.how)
 	}
-	for i, z := range []string{"a", "b"} {
+	for i, z := range zoneNames {
 		if !(s.capacity[i] >= 1 && s.capacity[i] <= 5000) {
 			bad("-capacity-%s is %v; it must be from 1 to 5000", z, s.capacity[i])
 		}
@@ -109,6 +109,18 @@ func (s settings) check() error {
 type phase struct {
 	name     string
 	from, to time.Duration
+}
+
+func (p phase) contains(t time.Duration) bool { return t >= p.from && t < p.to }
+
+// count returns how many of the times fall into the phase.
+func (p phase) count(times []time.Duration) (n int) {
+	for _, t := range times {
+		if p.contains(t) {
+			n++
+		}
+	}
+	return n
 }
 
 func (s settings) phases() []phase {

@@ -2,9 +2,7 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -125,51 +123,6 @@ func TestSettings(t *testing.T) {
 	}
 }
 
-// TestSameSeedSameTraffic checks that the seed and the member determine when calls are made.
-func TestSameSeedSameTraffic(t *testing.T) {
-	a := arrivals(1, 3, 10, time.Minute)
-	if !slices.Equal(a, arrivals(1, 3, 10, time.Minute)) || len(a) < 400 || len(a) > 800 {
-		t.Errorf("%d calls", len(a))
-	}
-	if slices.Equal(a, arrivals(2, 3, 10, time.Minute)) || slices.Equal(a, arrivals(1, 4, 10, time.Minute)) {
-		t.Error("another seed, or another member, has the same traffic")
-	}
-}
-
-// TestZone checks when and how a zone answers requests, in virtual time.
-func TestZone(t *testing.T) {
-	const ms = time.Millisecond
-	died := fault{from: 1000 * ms, to: 2000 * ms, cold: 1000 * ms}
-	for _, c := range []struct {
-		now, due time.Duration
-		fate     fate
-	}{
-		{0, 100 * ms, answered},
-		{0, 200 * ms, answered}, // waits for the request before it
-		{500 * ms, 600 * ms, answered},
-		{950 * ms, 1000 * ms, refused}, // lost with the queue
-		{1500 * ms, 1500 * ms, refused},
-		{2000 * ms, 2333 * ms, answered}, // cold: the zone has 30 % of its ten requests a second
-		{3500 * ms, 3600 * ms, answered},
-	} {
-		t.Run(fmt.Sprint(c.now), func(t *testing.T) {
-			z := &zone{capacity: 10, fault: died}
-			if c.due == 200*ms {
-				z.queue(0)
-			}
-			due, fate := z.queue(c.now)
-			if due.Truncate(ms) != c.due || fate != c.fate {
-				t.Errorf("due at %v, fate %v; want %v, %v", due, fate, c.due, c.fate)
-			}
-		})
-	}
-	z := &zone{capacity: 10, fault: died}
-	z.fault.vanish = true
-	if _, fate := z.queue(1500 * ms); fate != swallowed {
-		t.Errorf("fate %v", fate)
-	}
-}
-
 // TestShifted measures a shift of ten calls a second that begins 5 s into the outage.
 func TestShifted(t *testing.T) {
 	var calls []call
@@ -185,14 +138,7 @@ func TestShifted(t *testing.T) {
 	}
 }
 
-// TestView checks that the bar has the same width whatever the load, and that a nil view and
-// an empty report work.
-func TestView(t *testing.T) {
-	for _, m := range []moment{{}, {capacity: 100, offered: 60, served: 55}, {capacity: 30, offered: 999, served: 30}} {
-		if b := bar(m, 100); len(b) != 60 || (m.offered > 150) != strings.HasSuffix(b, ">") {
-			t.Errorf("%+v: %q", m, b)
-		}
-	}
+func TestNilViewAndEmptyReport(t *testing.T) {
 	var none *view
 	none.note("nothing is shown, and nothing breaks")
 	(&report{Phases: make([]phaseReport, 4)}).table(io.Discard)

@@ -2,22 +2,16 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	healthpb "google.golang.org/grpc/health/grpc_health_v1"
-
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/examples/internal/reasons"
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -64,7 +58,7 @@ func newMember(ctx context.Context, s settings, zones []*zone, at int, seeds []s
 	}
 	for _, z := range zones {
 		c.Endpoints = append(c.Endpoints, failover.Endpoint{
-			Name: z.name, URL: z.url, Zone: z.name, Capacity: z.capacity, Internal: true,
+			Name: z.name, URL: z.server.URL(), Zone: z.name, Capacity: z.Capacity, Internal: true,
 		})
 	}
 	if m.group, err = failover.New("backend", c); err != nil {
@@ -88,43 +82,19 @@ func (m *member) leave() {
 }
 
 func (m *member) overHTTP() {
-	base := http.DefaultTransport.(*http.Transport).Clone()
-	base.Proxy = nil
-	base.MaxIdleConnsPerHost = 16
+	base := testbed.NewTransport(16)
 	m.closers = append(m.closers, base.CloseIdleConnections)
 	client := &http.Client{Transport: failoverhttp.NewTransport(m.group, base)}
-	m.call = func(ctx context.Context) error { return get(ctx, client) }
-}
-
-func get(ctx context.Context, client *http.Client) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://backend/", http.NoBody)
-	if err != nil {
-		return err
-	}
-	resp, err := client.Do(req)
-	if err != nil {
-		return err
-	}
-	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, 4<<10))
-	_ = resp.Body.Close()
-	if resp.StatusCode >= 500 {
-		return fmt.Errorf("status %d", resp.StatusCode)
-	}
-	return nil
+	m.call = func(ctx context.Context) error { return testbed.Get(ctx, client, "http://backend/") }
 }
 
 func (m *member) overGRPC() error {
-	conn, err := failovergrpc.NewClient(m.group, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := testbed.Dial(m.group)
 	if err != nil {
 		return err
 	}
-	conn.Resend = func(string) bool { return true } // a health check may be repeated, like a GET request
 	m.closers = append(m.closers, func() { _ = conn.Close() })
-	client := healthpb.NewHealthClient(conn)
-	m.call = func(ctx context.Context) error {
-		_, err := client.Check(ctx, &healthpb.HealthCheckRequest{})
-		return err
-	}
+	m.call = func(ctx context.Context) error { return testbed.Check(ctx, conn, "") }
 	return nil
 }
 

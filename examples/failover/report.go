@@ -1,11 +1,11 @@
 package main
 
 import (
-	"math"
 	"slices"
 	"time"
 
 	"github.com/murmuration-go/murmuration/examples/internal/reasons"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // report has the figures of an incident.
@@ -104,12 +104,11 @@ func (f *fleet) report() *report {
 	calls := f.book.all()
 	var load [2][]time.Duration
 	for i, z := range f.zones {
-		load[i], _ = z.loads()
-		slices.Sort(load[i])
+		load[i], _ = z.Times()
 	}
 	for _, p := range f.phases() {
 		over := func(zone int, window time.Duration) float64 {
-			return round(most(load[zone], p, window) / window.Seconds() / f.capacity[zone])
+			return testbed.Round(testbed.Peak(load[zone], window, p.from, p.to) / window.Seconds() / f.capacity[zone])
 		}
 		r.Phases = append(r.Phases, phaseReport{
 			Name: p.name, FromS: p.from.Seconds(), ToS: p.to.Seconds(),
@@ -122,18 +121,16 @@ func (f *fleet) report() *report {
 	r.Shift.Room = f.room()
 	r.Refusals, r.Reasons = turnedAway(calls), f.given(calls)
 	for _, c := range calls {
-		r.LateMS = max(r.LateMS, round(1000*(c.began-c.due).Seconds()))
+		r.LateMS = max(r.LateMS, testbed.Round(1000*(c.began-c.due).Seconds()))
 	}
 	return r
 }
-
-func round(f float64) float64 { return math.Round(f*1000) / 1000 }
 
 // count says how the calls of one zone's users ended that were due in a phase.
 func count(calls []call, zone int, p phase) users {
 	u, ok := users{}, 0
 	for _, c := range calls {
-		if c.zone != zone || c.due < p.from || c.due >= p.to {
+		if c.zone != zone || !p.contains(c.due) {
 			continue
 		}
 		u.Calls++
@@ -147,23 +144,8 @@ func count(calls []call, zone int, p phase) users {
 			u.Refused++
 		}
 	}
-	u.Goodput = round(float64(ok) / float64(max(u.Calls, 1)))
+	u.Goodput = testbed.Round(float64(ok) / float64(max(u.Calls, 1)))
 	return u
-}
-
-// most returns the largest number of events in any window that ends in the phase. The
-// times must be sorted.
-func most(times []time.Duration, p phase, window time.Duration) float64 {
-	most, tail := 0, 0
-	for i, t := range times {
-		for times[tail] <= t-window {
-			tail++
-		}
-		if t >= p.from && t < p.to {
-			most = max(most, i-tail+1)
-		}
-	}
-	return float64(most)
 }
 
 // shifted says how fast a's calls moved to b in the phase in which a was dead. The move is
@@ -180,7 +162,7 @@ func shifted(calls []call, p phase) shift {
 		}
 		return float64(n) / (to - from).Seconds()
 	}
-	s := shift{Reached: round(rate((p.from+p.to)/2, p.to))}
+	s := shift{Reached: testbed.Round(rate((p.from+p.to)/2, p.to))}
 	for t := p.from; t+window <= p.to && s.Reached > 0; t += step {
 		if rate(t, t+window) >= .9*s.Reached {
 			done := (t - p.from).Seconds()
@@ -208,8 +190,8 @@ func turnedAway(calls []call) refusals {
 	}
 	if len(took) > 0 {
 		slices.Sort(took)
-		r.MedianMS = round(1000 * took[len(took)/2].Seconds())
-		r.P99MS = round(1000 * took[len(took)*99/100].Seconds())
+		r.MedianMS = testbed.Round(1000 * took[len(took)/2].Seconds())
+		r.P99MS = testbed.Round(1000 * took[len(took)*99/100].Seconds())
 	}
 	return r
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"strings"
 	"text/tabwriter"
 )
 
@@ -32,36 +31,21 @@ func (r *report) table(w io.Writer) {
 			g.UnexplainedSpans+g.UnexplainedAway, g.RefusedSpans+g.DivertedSpans)
 	}
 	fmt.Fprintf(w, "\na's users, b's users: the share of their calls that succeeded; load: the highest rate of requests in any second\n"+
-		"and in any 5 s, divided by the zone's full capacity. Seed %d; calls were made at most %.0f ms late.\n\n%s\n", r.Seed, r.LateMS, r.look())
+		"and in any 5 s, divided by the zone's full capacity. Seed %d; calls were made at most %.0f ms late.\n\n%s\n", r.Seed, r.LateMS, r.summary())
 }
 
-// look explains the figures of this run to the reader.
-func (r *report) look() string {
-	dead := r.Phases[1]
-	loads, lost := 0., 0
+// summary returns the main result: what the outage of zone a did to the healthy zone b.
+func (r *report) summary() string {
+	peak, failed := 0.0, 0
 	for _, p := range r.Phases[1:] {
-		loads = max(loads, p.LoadB1)
-		lost += p.B.Calls - int(p.B.Goodput*float64(p.B.Calls)+.5)
+		peak = max(peak, p.LoadB1)
+		failed += p.B.Calls - int(p.B.Goodput*float64(p.B.Calls)+0.5)
 	}
+	other := "with"
 	if r.Alone {
-		return fmt.Sprintf("What to look at: the users of b, whose zone was healthy all the time. After a's death %d of their calls failed.\n"+
-			"Each client decides for itself how many of the calls that fail in a it sends to b, by how soon b answers. b got up to\n"+
-			"%.2f times its capacity in a second. Run the same without -alone to compare.", lost, loads)
+		other = "without"
 	}
-	lines := []string{fmt.Sprintf("What to look at: after a's death %d calls of b's users failed, and b got at most %.2f times its capacity in any second.", lost, loads)}
-	if served := fmt.Sprintf("While a was dead, %.0f %% of its users' calls succeeded", 100*dead.A.Goodput); r.Shift.Reached < .7*r.Shift.Room {
-		lines = append(lines, served+". b has room for more: its guests leave it some, so that its own users do not wait.")
-	} else {
-		lines = append(lines, served+". In the second half of that time b got most of the calls that it had room for.")
-	}
-	if dead.A.Refused == 0 {
-		lines = append(lines,
-			"No call of a's users was refused before an attempt was sent: each went to b or got a's own answer at once.",
-			"When a came back cold, it got all of its calls at first. If that overloads it, the cluster lets only a part through, and then more step by step.")
-	} else {
-		lines = append(lines,
-			"Calls that did not go to b were refused before any attempt was sent, except for a few that probed a.",
-			"When a came back cold, it got more calls step by step, as the probes succeeded.")
-	}
-	return strings.Join(append(lines, "Run the same with -alone to compare."), "\n")
+	return fmt.Sprintf("During the outage, %.0f %% of the calls of a's users succeeded. From its start on, %d calls of\n"+
+		"b's users failed, and b received at most %.2f times its capacity in any second.\n"+
+		"Run the same command %s -alone to compare.", 100*r.Phases[1].A.Goodput, failed, peak, other)
 }

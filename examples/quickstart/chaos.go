@@ -4,18 +4,15 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // chaos does to the cluster what settings.chaos asks for, in the middle of the stall: a
 // member crashes, the steward whose verdict is in force crashes, or a new member joins.
 // drive starts the calls of the new member.
 func chaos(ctx context.Context, r *run, s settings, start time.Time, note func(string, ...any), drive func(member int)) {
-	if len(s.chaos) == 0 {
-		return
-	}
-	select {
-	case <-time.After(time.Until(start.Add(s.stallAt + s.stall/2))):
-	case <-ctx.Done():
+	if len(s.chaos) == 0 || testbed.Sleep(ctx, time.Until(start.Add(s.stallAt+s.stall/2))) != nil {
 		return
 	}
 	for _, what := range s.chaos {

@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"log/slog"
 	"net/http"
 	"sync/atomic"
@@ -17,6 +15,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -70,28 +69,8 @@ func (c counting) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func newHTTP(t *tally) (*http.Client, *http.Transport) {
-	tr := http.DefaultTransport.(*http.Transport).Clone()
-	tr.Proxy = nil
-	tr.MaxIdleConnsPerHost = 16
+	tr := testbed.NewTransport(16)
 	return &http.Client{Transport: counting{tr, t}}, tr
-}
-
-// get sends one request. A status of 500 or more is an error.
-func get(ctx context.Context, c *http.Client, url string) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
-	if err != nil {
-		return err
-	}
-	resp, err := c.Do(req)
-	if err != nil {
-		return err
-	}
-	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, 4<<10))
-	_ = resp.Body.Close()
-	if resp.StatusCode >= 500 {
-		return fmt.Errorf("status %d", resp.StatusCode)
-	}
-	return nil
 }
 
 // usual is a client as people usually write it: it retries with backoff and
@@ -121,10 +100,10 @@ func newUsual(url string, t *tally, b *gobreaker.Settings) *usual {
 func (c *usual) call(ctx context.Context) error {
 	return retry.Do(ctx, c.policy, func(ctx context.Context) error {
 		if c.breaker == nil {
-			return get(ctx, c.http, c.url)
+			return testbed.Get(ctx, c.http, c.url)
 		}
 		_, err := c.breaker.Execute(func() (struct{}, error) {
-			return struct{}{}, get(ctx, c.http, c.url)
+			return struct{}{}, testbed.Get(ctx, c.http, c.url)
 		})
 		return err
 	})
@@ -221,7 +200,7 @@ func newGuarded(url string, cluster *gossip.Cluster, t *tally) (client, error) {
 	return c, nil
 }
 
-func (c *guarded) call(ctx context.Context) error { return get(ctx, c.http, "http://backend/") }
+func (c *guarded) call(ctx context.Context) error { return testbed.Get(ctx, c.http, "http://backend/") }
 
 func (c *guarded) state() breaker.Status { return c.group.Explain().Endpoints[0].Status }
 

@@ -31,6 +31,8 @@ import (
 	"time"
 
 	"github.com/sony/gobreaker/v2"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // The places of the ways of calling in the results.
@@ -189,12 +191,10 @@ func incident(ctx context.Context, s settings, p *progress) ([]result, error) {
 			drivers.Go(func() { together.drive(ctx, start, m, due, &calls) })
 		})
 	})
-	finished := make(chan struct{})
-	go func() {
+	finished := testbed.Go(func() {
 		drivers.Wait()
 		calls.Wait()
-		close(finished)
-	}()
+	})
 	begun := time.After(time.Until(start))
 	var tick <-chan time.Time
 	for waiting := true; waiting; {

@@ -3,11 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
-	"math"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // settings are the values of the flags.
@@ -34,7 +34,8 @@ type run struct {
 	title  string // in tables
 	about  string
 	make   func(ctx context.Context, url string, t *tally) (client, error)
-	server *server
+	server testbed.Server
+	queue  testbed.Queue
 	tally  tally
 
 	mu      sync.Mutex
@@ -54,23 +55,15 @@ type call struct {
 
 // arrivals draws the times at which one member's calls are due, as a Poisson process.
 func arrivals(s settings, member int) []time.Duration {
-	rng := rand.New(rand.NewPCG(s.seed, uint64(member)))
-	rate := s.capacity * s.load / float64(s.members)
-	var due []time.Duration
-	for t := 0.0; ; {
-		t += rng.ExpFloat64() / rate
-		if d := time.Duration(t * float64(time.Second)); d < s.traffic() {
-			due = append(due, d)
-			continue
-		}
-		return due
-	}
+	return testbed.Arrivals(s.seed, member, s.capacity*s.load/float64(s.members), s.traffic())
 }
 
 // prepare starts the server and creates the clients.
 func (r *run) prepare(ctx context.Context, s settings, start time.Time) error {
-	var err error
-	if r.server, err = newServer(s.capacity, start, s.stallAt, s.stall); err != nil {
+	r.queue.Capacity, r.queue.Start = s.capacity, start
+	r.queue.Outage = testbed.Outage{Kind: testbed.Stall, From: s.stallAt, To: s.stallAt + s.stall}
+	r.server.Handler = r.queue.Handle
+	if err := r.server.Start(ctx); err != nil {
 		return err
 	}
 	for range s.members {
@@ -82,7 +75,7 @@ func (r *run) prepare(ctx context.Context, s settings, start time.Time) error {
 }
 
 func (r *run) join(ctx context.Context) error {
-	c, err := r.make(ctx, r.server.url, &r.tally)
+	c, err := r.make(ctx, r.server.URL(), &r.tally)
 	if err != nil {
 		return err
 	}
@@ -97,12 +90,8 @@ func (r *run) join(ctx context.Context) error {
 // not ended (an open loop: users do not wait for each other).
 func (r *run) drive(ctx context.Context, start time.Time, member int, due []time.Duration, calls *sync.WaitGroup) {
 	for _, d := range due {
-		if wait := time.Until(start.Add(d)); wait > 0 {
-			select {
-			case <-time.After(wait):
-			case <-ctx.Done():
-				return
-			}
+		if testbed.Sleep(ctx, time.Until(start.Add(d))) != nil {
+			return
 		}
 		r.mu.Lock()
 		if r.dead[member] {
@@ -114,15 +103,13 @@ func (r *run) drive(ctx context.Context, start time.Time, member int, due []time
 		r.late = max(r.late, time.Since(start.Add(d)))
 		c := r.clients[member]
 		r.mu.Unlock()
-		calls.Add(1)
-		go func() {
-			defer calls.Done()
+		calls.Go(func() {
 			err := c.call(ctx)
 			r.tally.ended(err)
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			r.calls[i].done, r.calls[i].ok = time.Since(start), err == nil
-		}()
+		})
 	}
 }
 
@@ -143,9 +130,7 @@ func (r *run) close() {
 			c.kill()
 		}
 	}
-	if r.server != nil {
-		r.server.close()
-	}
+	r.server.Close()
 }
 
 // result has the figures of a run.
@@ -170,7 +155,7 @@ func (r *run) result(s settings) result {
 	calls := slices.Clone(r.calls)
 	late := r.late
 	r.mu.Unlock()
-	arrived := r.server.arrivals()
+	arrived, _ := r.queue.Times()
 	end := s.stallAt + s.stall
 	res := result{title: r.title, Name: r.name, RetriesDimmed: r.tally.retriesDimmed.Load(), LateMS: float64(late.Microseconds()) / 1000}
 	res.Refused, res.Unexplained = r.tally.refused.Load(), r.tally.unexplained.Load()
@@ -197,29 +182,11 @@ func (r *run) result(s settings) result {
 			res.AttemptsDown++
 		}
 	}
-	res.Amplification = round(float64(attempts) / float64(max(firsts, 1)))
-	res.Goodput = round(float64(ok) / float64(max(wanted, 1)))
-	res.Peak = round(peak(arrived, end, s.traffic()) / s.capacity)
+	res.Amplification = testbed.Round(float64(attempts) / float64(max(firsts, 1)))
+	res.Goodput = testbed.Round(float64(ok) / float64(max(wanted, 1)))
+	res.Peak = testbed.Round(testbed.Peak(arrived, time.Second, end+time.Second, s.traffic()) / s.capacity)
 	res.RecoveryS = recovery(calls, end, s.traffic())
 	return res
-}
-
-func round(f float64) float64 { return math.Round(f*1000) / 1000 }
-
-// peak returns the largest number of arrivals in any second that lies between from and to.
-func peak(arrived []time.Duration, from, to time.Duration) float64 {
-	slices.Sort(arrived)
-	most, tail := 0, 0
-	for i, t := range arrived {
-		if t < from+time.Second || t >= to {
-			continue
-		}
-		for arrived[tail] <= t-time.Second {
-			tail++
-		}
-		most = max(most, i-tail+1)
-	}
-	return float64(most)
 }
 
 // recovery looks for the first five seconds after the stall in which 97 % of the calls

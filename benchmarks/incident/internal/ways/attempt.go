@@ -11,10 +11,13 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/stats"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
+
+// maxIdleConns is the number of idle HTTP connections that a client keeps per server.
+const maxIdleConns = 32
 
 // Trip is what one call has sent.
 type Trip struct {
@@ -50,9 +53,8 @@ func path(ctx context.Context) string {
 }
 
 // check asks a server once over gRPC.
-func check(ctx context.Context, c healthpb.HealthClient) error {
-	_, err := c.Check(ctx, &healthpb.HealthCheckRequest{Service: path(ctx)})
-	return err
+func check(ctx context.Context, conn grpc.ClientConnInterface) error {
+	return testbed.Check(ctx, conn, path(ctx))
 }
 
 func note(ctx context.Context) {
@@ -69,14 +71,6 @@ type noting struct{ base http.RoundTripper }
 func (n noting) RoundTrip(r *http.Request) (*http.Response, error) {
 	note(r.Context())
 	return n.base.RoundTrip(r)
-}
-
-// newTransport is a member's own connections.
-func newTransport() *http.Transport {
-	tr := http.DefaultTransport.(*http.Transport).Clone()
-	tr.Proxy = nil
-	tr.MaxIdleConnsPerHost = 32
-	return tr
 }
 
 // get asks a server once over HTTP.
@@ -115,22 +109,22 @@ type wire struct {
 func newWire(e *Env) (*wire, error) {
 	w := &wire{timeout: e.timeout()}
 	if !e.GRPC {
-		tr := newTransport()
+		tr := testbed.NewTransport(maxIdleConns)
 		c := &http.Client{Transport: noting{tr}}
 		w.closers = append(w.closers, tr.CloseIdleConnections)
 		w.attempt = func(ctx context.Context, i int) error { return get(ctx, c, e.Endpoints[i].URL) }
 		return w, nil
 	}
-	var clients []healthpb.HealthClient
+	var clients []*grpc.ClientConn
 	for _, at := range e.Endpoints {
-		c, err := grpc.NewClient(at.Addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		c, err := grpc.NewClient(at.Addr, testbed.Plaintext(),
 			grpc.WithDisableRetry(), grpc.WithStatsHandler(notingRPC{}))
 		if err != nil {
 			w.close()
 			return nil, err
 		}
 		w.closers = append(w.closers, func() { _ = c.Close() })
-		clients = append(clients, healthpb.NewHealthClient(c))
+		clients = append(clients, c)
 	}
 	w.attempt = func(ctx context.Context, i int) error { return check(ctx, clients[i]) }
 	return w, nil

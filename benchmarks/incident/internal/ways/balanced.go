@@ -6,19 +6,18 @@ import (
 
 	"google.golang.org/grpc"
 	_ "google.golang.org/grpc/balancer/leastrequest"
-	"google.golang.org/grpc/credentials/insecure"
-	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/resolver/manual"
 	_ "google.golang.org/grpc/xds" // has the outlier detection
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // balanced is one channel to all pods, with a balancer and retries of grpc-go by service config. Where one
 // of ten pods fails the retries are not throttled, which is optional: the throttle of gRFC A6's example
 // would stop them for good.
 type balanced struct {
-	conn   *grpc.ClientConn
-	client healthpb.HealthClient
+	conn *grpc.ClientConn
 }
 
 const balancedConfig = `{
@@ -61,18 +60,18 @@ func newThrottledBalanced(balancer, throttling string) func(context.Context, Env
 		}
 		r := manual.NewBuilderWithScheme("pods")
 		r.InitialState(pods)
-		conn, err := grpc.NewClient("pods:///backend", grpc.WithResolvers(r), grpc.WithTransportCredentials(insecure.NewCredentials()),
+		conn, err := grpc.NewClient("pods:///backend", grpc.WithResolvers(r), testbed.Plaintext(),
 			grpc.WithDefaultServiceConfig(fmt.Sprintf(balancedConfig, balancer, e.attempts(), baseDelay.Seconds(), maxDelay.Seconds(), throttling)),
 			grpc.WithStatsHandler(timed{timeout: e.timeout()}))
 		if err != nil {
 			return nil, err
 		}
-		return &balanced{conn, healthpb.NewHealthClient(conn)}, nil
+		return &balanced{conn}, nil
 	}
 }
 
 func (c *balanced) Call(ctx context.Context) error {
-	return check(ctx, c.client)
+	return check(ctx, c.conn)
 }
 
 func (c *balanced) Open() float64 { return 1 } // the balancers do not tell

@@ -8,6 +8,8 @@ import (
 	"github.com/cenkalti/backoff/v5"
 	"github.com/hashicorp/go-retryablehttp"
 	"github.com/sony/gobreaker/v2"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // none makes one attempt.
@@ -63,7 +65,7 @@ type retryable struct {
 }
 
 func newRetryable(_ context.Context, e Env) (Client, error) {
-	c := &retryable{client: retryablehttp.NewClient(), idle: newTransport(), url: e.Endpoints[e.Home].URL}
+	c := &retryable{client: retryablehttp.NewClient(), idle: testbed.NewTransport(maxIdleConns), url: e.Endpoints[e.Home].URL}
 	c.client.HTTPClient = &http.Client{Transport: noting{c.idle}, Timeout: e.timeout()}
 	c.client.Logger = nil
 	c.client.RetryMax, c.client.RetryWaitMin, c.client.RetryWaitMax = e.attempts()-1, baseDelay, maxDelay

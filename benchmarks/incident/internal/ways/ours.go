@@ -7,13 +7,11 @@ import (
 	"net/http"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/murmuration-go/murmuration/failover"
-	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/gossip"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 	"github.com/murmuration-go/murmuration/retry"
 )
 
@@ -76,7 +74,7 @@ func newOurs(ctx context.Context, e Env) (Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	tr := newTransport()
+	tr := testbed.NewTransport(maxIdleConns)
 	c.closers = append(c.closers, tr.CloseIdleConnections)
 	transport := failoverhttp.NewTransport(c.group, noting{tr})
 	if e.Tier == "" {
@@ -92,15 +90,13 @@ func newOursRPC(ctx context.Context, e Env) (Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	conn, err := failovergrpc.NewClient(c.group, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithStatsHandler(notingRPC{}))
+	conn, err := testbed.Dial(c.group, grpc.WithStatsHandler(notingRPC{}))
 	if err != nil {
 		c.Close()
 		return nil, err
 	}
-	conn.Resend = func(string) bool { return true } // a check may be repeated, as a GET may
 	c.closers = append(c.closers, func() { _ = conn.Close() })
-	client := healthpb.NewHealthClient(conn)
-	c.call = func(ctx context.Context) error { return check(ctx, client) }
+	c.call = func(ctx context.Context) error { return check(ctx, conn) }
 	return c, nil
 }
 

@@ -7,9 +7,9 @@ import (
 
 	"github.com/sony/gobreaker/v2"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/stats"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // throttled is gRPC's own retries and their throttle, by service config, with the
@@ -17,7 +17,7 @@ import (
 // leaves an address only when its connection breaks), so there is a channel a zone.
 type throttled struct {
 	env      Env
-	clients  []healthpb.HealthClient
+	clients  []*grpc.ClientConn
 	conns    []*grpc.ClientConn
 	breakers []*gobreaker.CircuitBreaker[struct{}] // with zones only
 }
@@ -39,14 +39,14 @@ func newThrottle(_ context.Context, e Env) (Client, error) {
 	c := &throttled{env: e}
 	config := fmt.Sprintf(serviceConfig, MaxAttempts, baseDelay.Seconds(), maxDelay.Seconds())
 	for _, at := range e.Endpoints {
-		conn, err := grpc.NewClient(at.Addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		conn, err := grpc.NewClient(at.Addr, testbed.Plaintext(),
 			grpc.WithDefaultServiceConfig(config), grpc.WithStatsHandler(timed{timeout: e.timeout()}))
 		if err != nil {
 			c.Close()
 			return nil, err
 		}
 		c.conns = append(c.conns, conn)
-		c.clients = append(c.clients, healthpb.NewHealthClient(conn))
+		c.clients = append(c.clients, conn)
 	}
 	if e.Zoned {
 		c.breakers = newBreakers(len(e.Endpoints))

@@ -5,6 +5,8 @@ import (
 	"net/http"
 
 	"google.golang.org/grpc"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // Relay is a replica between two tiers of a chain. It is well all the time. For each
@@ -20,13 +22,15 @@ const Own = "own"
 // NewRelay starts a relay on loopback. Around and options are what the users of a library have
 // around the handlers of such a server, over HTTP and gRPC.
 func NewRelay(overGRPC bool, around func(http.Handler) http.Handler, options []grpc.ServerOption, next func(context.Context) error) (*Relay, error) {
-	addr, end, err := listen("", overGRPC, func(ctx context.Context, path string) error {
+	s := &testbed.Server{GRPC: overGRPC, Middleware: around, GRPCOptions: options}
+	s.Handler = func(ctx context.Context, path string) error {
 		if path == Own {
 			return nil
 		}
 		return next(ctx)
-	}, around, options)
-	return &Relay{URL: "http://" + addr, Addr: addr, close: end}, err
+	}
+	err := s.Start(context.Background())
+	return &Relay{URL: "http://" + s.Addr, Addr: s.Addr, close: s.Close}, err
 }
 
 // Close ends the relay and breaks off what it has under way.

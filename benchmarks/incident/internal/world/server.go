@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // Server is one zone's server, or a pod. It has a finite capacity: it works requests off one
@@ -36,8 +39,8 @@ type Server struct {
 // The errors that the server answers with.
 var (
 	errRefused = errors.New("the server refuses")
-	errLater   = errors.New("the server refuses, and says when to come back")
-	errFailed  = errors.New("the server failed")
+	errLater   = testbed.StatusError{Code: http.StatusServiceUnavailable, RetryAfter: 2 * time.Second}
+	errFailed  = testbed.StatusError{Code: http.StatusInternalServerError}
 	errGone    = errors.New("the client has gone")
 )
 
@@ -50,6 +53,17 @@ const grain = 5 * time.Millisecond
 // NewServer returns a server that does not listen yet.
 func NewServer(p *Plan, index int) *Server {
 	return &Server{plan: p, index: index, start: time.Now(), rng: rand.New(rand.NewPCG(p.Seed, uint64(1000+index)))}
+}
+
+// Listen starts the server on loopback, over HTTP or gRPC. It listens at Addr if that is set.
+func (s *Server) Listen(overGRPC bool) error {
+	l := &testbed.Server{Handler: s.serve, GRPC: overGRPC, Addr: s.Addr}
+	if err := l.Start(context.Background()); err != nil {
+		return err
+	}
+	s.Addr, s.URL = l.Addr, "http://"+l.Addr
+	s.close = append(s.close, l.Close)
+	return nil
 }
 
 // Begin says when the run starts.
@@ -72,15 +86,11 @@ func (s *Server) serve(ctx context.Context, _ string) error {
 		<-ctx.Done()
 		return errGone
 	}
-	t := time.NewTimer(time.Until(start.Add(due)))
-	defer t.Stop()
-	select {
-	case <-t.C:
-		s.answered()
-		return nil
-	case <-ctx.Done(): // its place in the queue stays taken
-		return errGone
+	if testbed.Sleep(ctx, time.Until(start.Add(due))) != nil {
+		return errGone // The request keeps its place in the queue.
 	}
+	s.answered()
+	return nil
 }
 
 // answered notes a request that has succeeded.

@@ -1,0 +1,161 @@
+package testbed
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"go.uber.org/goleak"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+const ms = time.Millisecond
+
+func TestQueue(t *testing.T) {
+	type request struct {
+		at, due time.Duration
+		ok      bool
+	}
+	for outage, requests := range map[Outage][]request{
+		{}: {{0, 100 * ms, true}, {0, 200 * ms, true}, {500 * ms, 600 * ms, true}},
+		{Kind: Stall, From: 1000 * ms, To: 2000 * ms}: {
+			{950 * ms, 2050 * ms, true}, // interrupted by the stall
+			{1500 * ms, 2150 * ms, true},
+			{3000 * ms, 3100 * ms, true},
+		},
+		{Kind: Refuse, From: 1000 * ms, To: 2000 * ms, WarmUp: 1000 * ms}: {
+			{950 * ms, 1000 * ms, false}, // lost with the queue
+			{960 * ms, 1000 * ms, false},
+			{1500 * ms, 1500 * ms, false},
+			{2000 * ms, 2333 * ms, true}, // at 30 % of the capacity
+			{3500 * ms, 3600 * ms, true},
+		},
+	} {
+		q := &Queue{Capacity: 10, Outage: outage}
+		for _, r := range requests {
+			if due, ok := q.enqueue(r.at); due.Truncate(ms) != r.due || ok != r.ok {
+				t.Errorf("%+v, request at %v: got %v, %v; want %v, %v", outage, r.at, due, ok, r.due, r.ok)
+			}
+		}
+	}
+}
+
+func TestDroppedRequestGetsNoResponse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := &Queue{Capacity: 10, Start: time.Now(), Outage: Outage{Kind: Drop, To: time.Second}}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if err := q.Handle(ctx, ""); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v, want a timeout", err)
+		}
+	})
+}
+
+func TestArrivals(t *testing.T) {
+	const length = 1000 * time.Second
+	times := Arrivals(1, 0, 10, length)
+	if n := len(times); n < 9600 || n > 10400 { // four standard deviations
+		t.Fatalf("got %d arrivals, want about 10000", n)
+	}
+	if !slices.IsSorted(times) || times[len(times)-1] >= length {
+		t.Error("arrivals are out of order or exceed the length")
+	}
+	if short := Arrivals(1, 0, 10, length/2); !slices.Equal(short, times[:len(short)]) {
+		t.Error("a shorter trial with the same seed has different arrivals")
+	}
+	if slices.Equal(times, Arrivals(2, 0, 10, length)) || slices.Equal(times, Arrivals(1, 1, 10, length)) {
+		t.Error("the seed or the stream has no effect")
+	}
+}
+
+// echoStatus responds with the status that the path names.
+func echoStatus(_ context.Context, path string) error {
+	if code, _ := strconv.Atoi(path); code != http.StatusOK {
+		return StatusError{Code: code}
+	}
+	return nil
+}
+
+func TestServerRestartsAtItsAddress(t *testing.T) {
+	s := &Server{Handler: echoStatus}
+	if err := s.StartReserved(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	c := &http.Client{Transport: NewTransport(1)}
+	defer c.CloseIdleConnections()
+	url := s.URL()
+	if err := Get(t.Context(), c, url+"/502"); !errors.Is(err, StatusError{Code: 502}) {
+		t.Errorf("got %v, want status 502", err)
+	}
+	s.Stop()
+	if Get(t.Context(), c, url+"/200") == nil {
+		t.Error("a stopped server responded")
+	}
+	if err := s.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := Get(t.Context(), c, url+"/200"); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestGRPCCodes(t *testing.T) {
+	s := &Server{Handler: echoStatus, GRPC: true}
+	if err := s.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	conn, err := grpc.NewClient(s.URL(), Plaintext())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	for path, want := range map[string]codes.Code{
+		"200": codes.OK, "500": codes.Internal, "503": codes.Unavailable, "504": codes.DeadlineExceeded,
+	} {
+		if got := status.Code(Check(t.Context(), conn, path)); got != want {
+			t.Errorf("%s: got %v, want %v", path, got, want)
+		}
+	}
+}
+
+func TestDrainCompletesInFlightRequests(t *testing.T) {
+	for _, overGRPC := range []bool{false, true} {
+		started := make(chan struct{})
+		s := &Server{GRPC: overGRPC, Handler: func(ctx context.Context, _ string) error {
+			close(started)
+			return Sleep(ctx, 50*ms)
+		}}
+		if err := s.Start(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		drained := Go(func() {
+			<-started
+			s.Drain(t.Context())
+			s.Close()
+		})
+		conn, err := grpc.NewClient(s.Addr, Plaintext())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if overGRPC {
+			err = Check(t.Context(), conn, "")
+		} else {
+			err = Get(t.Context(), &http.Client{Transport: NewTransport(1)}, s.URL())
+		}
+		if err := errors.Join(err, conn.Close()); err != nil {
+			t.Errorf("gRPC %v: %v", overGRPC, err)
+		}
+		<-drained
+	}
+}
