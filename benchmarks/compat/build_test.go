@@ -22,10 +22,10 @@ func build(t *testing.T, name, tree string, edits []edit) built {
 	if err != nil {
 		t.Fatalf("%s: %v", name, err)
 	}
-	if err := program.Build(t.Context(), tree, absolute(t, "member"), dir, replace, "./gossip/console/murmurctl"); err != nil {
+	if err := program.Build(t.Context(), absolute(t, "../.."), tree, dir, replace, "./gossip/console/murmurctl"); err != nil {
 		t.Fatalf("a program for the released commit does not build with %s: %v", name, err)
 	}
-	return built{name, filepath.Join(dir, "member"), filepath.Join(dir, "murmurctl")}
+	return built{name, filepath.Join(dir, "replica"), filepath.Join(dir, "murmurctl")}
 }
 
 // apply writes the edited files to a folder, and returns which file of the tree each

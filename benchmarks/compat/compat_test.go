@@ -14,6 +14,9 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/murmuration-go/murmuration/benchmarks/internal/command"
 )
 
 // built is a version of the member program, and of murmurctl.
@@ -70,11 +73,11 @@ func together(t *testing.T, each int, builds []built) {
 func attempt(t *testing.T, each int, builds []built) (busy string, err error) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	w := newWatch()
+	stopMeasuring := command.MeasureLag(100 * time.Millisecond)
 	f, err := newFleet(ctx, t, each, builds)
 	if err == nil {
 		err = f.incident(builds)
 	}
 	err = errors.Join(err, f.stop())
-	return w.busy(f.members), err
+	return busyReason(stopMeasuring(), f.members), err
 }

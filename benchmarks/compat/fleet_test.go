@@ -44,7 +44,12 @@ func newFleet(ctx context.Context, t *testing.T, each int, builds []built) (*fle
 	var seeds []string
 	for i := range each {
 		for _, b := range builds {
-			args := []string{"-backend", f.backend.URL, "-key", key, "-operator", f.key, "-zone", string(rune('a' + i%2)), "-seeds", strings.Join(seeds, ",")}
+			args := []string{
+				"-cluster", "compat", "-keys", key, "-operator", f.key, "-rejoin", "5s",
+				"-zone", string(rune('a' + i%2)), "-seeds", strings.Join(seeds, ","),
+				"-url", f.backend.URL, "-services", strings.Join(services, ","), "-capacity", "1000",
+				"-rate", "20", "-timeout", "500ms", "-deadline", "2s", "-limiter", "ours", "-limit", "10000", "-burst", "10000",
+			}
 			m, err := start(ctx, fmt.Sprintf("%s member %d", b.name, i+1), b, args, f.tell)
 			if err != nil {
 				return f, err
@@ -137,15 +142,15 @@ func (f *fleet) describe() string {
 // stop has all members leave, and returns what is wrong with how they ended.
 func (f *fleet) stop() error {
 	for _, m := range f.members {
-		_ = m.input.Close()
+		_ = m.Input.Close()
 	}
 	var errs []error
 	late := time.After(patience)
 	for _, m := range f.members {
 		select {
-		case <-m.ended:
-			if m.err != nil {
-				errs = append(errs, fmt.Errorf("%s: %w\n%s", m.name, m.err, m.stderr.String()))
+		case <-m.Done:
+			if m.Err != nil {
+				errs = append(errs, fmt.Errorf("%s: %w\n%s", m.name, m.Err, strings.Join(m.Log(), "\n")))
 			}
 		case <-late:
 			return errors.Join(append(errs, &slowError{"a member that was to leave has ended", []string{m.name}, ""})...)

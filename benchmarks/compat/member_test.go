@@ -1,26 +1,22 @@
 package compat
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os/exec"
+	"strings"
 	"sync"
+
+	"github.com/murmuration-go/murmuration/benchmarks/internal/program"
 )
 
 // member is a process that runs the member program of some build.
 type member struct {
-	build  string
-	name   string
-	input  io.WriteCloser
-	stderr bytes.Buffer  // to be read once it has ended
-	ended  chan struct{} // closed when it has
-	err    error         // how; to be read then
+	*program.Process
+	build string
+	name  string
 
 	mu  sync.Mutex
 	now sight // what it has said last
@@ -53,7 +49,7 @@ type sight struct {
 	Calls   map[string]struct {
 		Good int    `json:"good"`
 		Last string `json:"last"`
-	} `json:"calls"`
+	} `json:"services"`
 
 	build  string          // of the member
 	dimmed map[string]bool // services that the cluster has held back since forget was called
@@ -62,42 +58,18 @@ type sight struct {
 // start starts a member, which lives no longer than ctx. It calls heard whenever it has said
 // something, and when it has ended.
 func start(ctx context.Context, name string, b built, args []string, heard func()) (*member, error) {
-	m := &member{build: b.name, name: name, ended: make(chan struct{})}
+	m := &member{build: b.name, name: name}
 	cmd := exec.CommandContext(ctx, b.program, args...)
-	cmd.Stderr = &m.stderr
 	var err error
-	if m.input, err = cmd.StdinPipe(); err != nil {
+	if m.Process, err = program.Start(cmd, cmd.Start, "", func(s sight) { m.hear(s); heard() }); err != nil {
 		return nil, err
 	}
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	go func() {
-		lines := bufio.NewScanner(out)
-		lines.Buffer(nil, 1<<20)
-		for lines.Scan() && m.err == nil {
-			m.err = m.hear(lines.Bytes())
-			heard()
-		}
-		_ = m.input.Close() // has it end, if it was not about to
-		_, _ = io.Copy(io.Discard, out)
-		m.err = errors.Join(m.err, cmd.Wait())
-		close(m.ended)
-		heard()
-	}()
+	go func() { <-m.Done; heard() }()
 	return m, nil
 }
 
-// hear takes a line of its output into account.
-func (m *member) hear(line []byte) error {
-	var now sight
-	if err := json.Unmarshal(line, &now); err != nil {
-		return fmt.Errorf("it says what cannot be read: %w: %s", err, line)
-	}
+// hear records a status.
+func (m *member) hear(now sight) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now.build, now.dimmed = m.build, maps.Clone(m.now.dimmed)
@@ -110,7 +82,6 @@ func (m *member) hear(line []byte) error {
 		}
 	}
 	m.now = now
-	return nil
 }
 
 // forget forgets which services the cluster has held back.
@@ -121,16 +92,14 @@ func (m *member) forget() {
 }
 
 func (m *member) tell(command string) error {
-	_, err := fmt.Fprintln(m.input, command)
+	_, err := fmt.Fprintln(m.Input, command)
 	return err
 }
 
 // fault is what must never happen between two builds, or nil.
 func (m *member) fault() error {
-	select {
-	case <-m.ended:
-		return fmt.Errorf("%s: %w\n%s", m.name, errors.Join(errors.New("ended before it was told to"), m.err), m.stderr.String())
-	default:
+	if !m.Alive() {
+		return errors.Join(fmt.Errorf("%s exited unexpectedly:\n%s", m.name, strings.Join(m.Log(), "\n")), m.Err)
 	}
 	h := m.look().Health
 	malformed := uint64(0)

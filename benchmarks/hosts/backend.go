@@ -4,32 +4,21 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"net/http"
 	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	healthpb "google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/status"
-
 	"github.com/murmuration-go/murmuration/benchmarks/hosts/internal/network"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // backend is the service that the replicas call: a server with a few workers, behind a queue that
 // survives a stall. It runs in this process and listens on a host of its own.
 type backend struct {
-	host *network.Host
-	addr netip.AddrPort
-	rpc  bool // it speaks gRPC, and not HTTP
-
-	// down ends the server at once, its connections too. finish has it take no new connections, and
-	// end when it has answered the requests that it got, or after a time. finish returns how many requests
-	// it has not answered.
-	down   func()
-	finish func() int
+	host   *network.Host
+	addr   netip.AddrPort
+	server testbed.Server
 
 	workers  chan struct{}
 	underWay atomic.Int64 // requests
@@ -49,7 +38,8 @@ const (
 )
 
 func newBackend(h *network.Host, rpc bool) (*backend, error) {
-	b := &backend{host: h, rpc: rpc, addr: netip.AddrPortFrom(netip.IPv6Unspecified(), 8080), workers: make(chan struct{}, workers), takes: usualTime}
+	b := &backend{host: h, addr: netip.AddrPortFrom(netip.IPv6Unspecified(), 8080), workers: make(chan struct{}, workers), takes: usualTime}
+	b.server = testbed.Server{Handler: b.handle, GRPC: rpc, NoBody: true}
 	return b, b.up()
 }
 
@@ -59,71 +49,36 @@ func (b *backend) up() error {
 	if err != nil {
 		return err
 	}
-	var serve func() error
-	if b.rpc {
-		server := grpc.NewServer()
-		healthpb.RegisterHealthServer(server, overRPC{backend: b})
-		serve, b.down = func() error { return server.Serve(l) }, server.Stop
-		b.finish = func() int {
-			var cut atomic.Int64
-			defer time.AfterFunc(lastAnswers, func() {
-				cut.Store(b.underWay.Load())
-				server.Stop()
-			}).Stop()
-			server.GracefulStop()
-			return int(cut.Load())
-		}
-	} else {
-		server := &http.Server{Handler: b, ReadHeaderTimeout: time.Minute}
-		serve, b.down = func() error { return server.Serve(l) }, func() { _ = server.Close() }
-		b.finish = func() int {
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
-			defer cancel()
-			_ = server.Shutdown(ctx)
-			cut := b.underWay.Load()
-			_ = server.Close()
-			return int(cut)
-		}
-	}
-	go func() {
-		if err := serve(); err != nil && !errors.Is(err, http.ErrServerClosed) {
-			panic(err) // nobody but down and finish ends it
-		}
-	}()
+	b.server.Serve(l)
 	return nil
 }
 
+// down stops the server immediately and closes its connections.
+func (b *backend) down() { b.server.Stop() }
+
 const (
-	// lastAnswers is how long a gRPC server that finishes waits until its clients have closed their
-	// connections. They do so at once after the last answer, but on a busy machine that may be late.
-	lastAnswers = 10 * time.Second
-	// patience is the same for an HTTP server, which also waits for connections that were never used.
-	patience = 300 * time.Millisecond
+	// grpcDrainTimeout is how long a draining gRPC server waits for its clients to disconnect. They
+	// do so right after the last response, but a busy machine can delay that.
+	grpcDrainTimeout = 10 * time.Second
+	// httpDrainTimeout is shorter, because an HTTP server also waits for unused connections.
+	httpDrainTimeout = 300 * time.Millisecond
 )
 
-// ServeHTTP implements http.Handler.
-func (b *backend) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
-	if !b.serve() {
-		w.WriteHeader(http.StatusServiceUnavailable)
+// drain shuts the server down gracefully. It returns the number of requests that were still in
+// flight at the drain timeout.
+func (b *backend) drain() int {
+	timeout := httpDrainTimeout
+	if b.server.GRPC {
+		timeout = grpcDrainTimeout
 	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	defer b.down()
+	b.server.Drain(ctx)
+	return int(b.underWay.Load())
 }
 
-// overRPC is a backend that speaks gRPC. That it is the health service that is called only saves a
-// .proto file.
-type overRPC struct {
-	healthpb.UnimplementedHealthServer
-	*backend
-}
-
-func (o overRPC) Check(context.Context, *healthpb.HealthCheckRequest) (*healthpb.HealthCheckResponse, error) {
-	if !o.serve() {
-		return nil, status.Error(codes.Unavailable, "unwell")
-	}
-	return &healthpb.HealthCheckResponse{Status: healthpb.HealthCheckResponse_SERVING}, nil
-}
-
-// serve does the work for a request, and reports whether it has succeeded.
-func (b *backend) serve() bool {
+func (b *backend) handle(context.Context, string) error {
 	b.underWay.Add(1)
 	defer b.underWay.Add(-1)
 	b.mu.Lock()
@@ -131,7 +86,7 @@ func (b *backend) serve() bool {
 	unwell := b.unwell
 	b.mu.Unlock()
 	if unwell {
-		return false
+		return errors.New("injected fault")
 	}
 	b.workers <- struct{}{}
 	defer func() { <-b.workers }()
@@ -144,7 +99,7 @@ func (b *backend) serve() bool {
 		b.mu.Unlock()
 		if stalled <= 0 {
 			time.Sleep(takes)
-			return true
+			return nil
 		}
 		time.Sleep(min(stalled, 20*time.Millisecond)) // it may end earlier than planned
 	}

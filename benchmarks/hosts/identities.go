@@ -162,14 +162,14 @@ func sameport(l *lab) {
 	all := l.fleet(2, setup{})
 	second := l.start(setup{name: "second", host: all[0].host})
 	l.within(10*time.Second, "the second replica on a host ends", []*replica{second}, func(r *replica, _ *sight) string {
-		if r.alive() {
+		if r.Alive() {
 			return "it runs"
 		}
 		return ""
 	})
 	second.expected()
 	if !second.logged("7960", "in use") {
-		l.wrong("the second replica does not say that its port is in use: %s", strings.Join(second.log(), " / "))
+		l.wrong("the second replica does not say that its port is in use: %s", strings.Join(second.Log(), " / "))
 	}
 	l.see(5*time.Second, all)
 }

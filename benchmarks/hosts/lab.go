@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"net/netip"
 	"os"
@@ -35,7 +34,7 @@ type lab struct {
 	began    time.Time
 	programs *programs
 	progress func(format string, args ...any)
-	log      func(replica string) io.WriteCloser
+	logFile  func(replica string) string
 
 	net      *network.Network
 	names    network.Names
@@ -69,7 +68,7 @@ func (l *lab) serveNames() {
 func (l *lab) close() {
 	for _, r := range l.replicas {
 		r.signal(syscall.SIGKILL)
-		<-r.ended
+		<-r.Done
 	}
 	l.names.Close()
 	if l.backend != nil {
@@ -161,17 +160,18 @@ func (l *lab) start(s setup) *replica {
 	if s.keys == nil {
 		s.keys = []string{usualKey}
 	}
-	cmd := exec.Command(file, //nolint:noctx // close ends it
-		"-cluster", cmp.Or(s.cluster, "shop"), "-keys", strings.Join(s.keys, ","), "-seeds", cmp.Or(s.seeds, "dns+shop-gossip:7960"), "-url", cmp.Or(s.url, "http://backend:8080"),
-		"-rate", fmt.Sprint(max(cmp.Or(s.rate, 10), 0)), "-services", strconv.Itoa(cmp.Or(s.services, 1)))
-	if s.patient {
-		cmd.Args = append(cmd.Args, "-timeout", "0")
+	cmd := exec.Command(file, //nolint:noctx // lab.close kills the process
+		"-cluster", cmp.Or(s.cluster, "shop"), "-bind", ":7960", "-keys", strings.Join(s.keys, ","),
+		"-seeds", cmp.Or(s.seeds, "dns+shop-gossip:7960"), "-url", cmp.Or(s.url, "http://backend:8080"),
+		"-rate", fmt.Sprint(max(cmp.Or(s.rate, 10), 0)), "-extra-services", strconv.Itoa(max(s.services-1, 0)))
+	if !s.patient {
+		cmd.Args = append(cmd.Args, "-timeout", "1s")
 	}
 	if s.watches {
 		cmd.Env = append(os.Environ(), gossip.SuspendVariable+"=1")
 	}
-	r := &replica{name: s.name, host: s.host, cmd: cmd}
-	l.must(launch(r, l.log(s.name)))
+	r := &replica{name: s.name, host: s.host}
+	l.must(r.launch(cmd, l.logFile(s.name)))
 	l.replicas = append(l.replicas, r)
 	l.publish()
 	return r
@@ -244,7 +244,7 @@ func (l *lab) publish() {
 }
 
 func (l *lab) live() []*replica {
-	return slices.DeleteFunc(slices.Clone(l.replicas), func(r *replica) bool { return !r.alive() })
+	return slices.DeleteFunc(slices.Clone(l.replicas), func(r *replica) bool { return !r.Alive() })
 }
 
 // end ends replicas, all at once, and waits for them.
@@ -255,11 +255,11 @@ func (l *lab) end(how syscall.Signal, all ...*replica) {
 	deadline := time.Now().Add(20 * time.Second)
 	for _, r := range all {
 		select {
-		case <-r.ended:
+		case <-r.Done:
 		case <-time.After(time.Until(deadline)):
 			l.wrong("%s has not ended 20 s after it was told to", r.name)
 			r.signal(syscall.SIGKILL)
-			<-r.ended
+			<-r.Done
 		case <-l.done:
 			l.must(context.Canceled)
 		}

@@ -128,20 +128,13 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	return nil
 }
 
-// logTo returns where a replica's log goes.
-func (o *options) logTo(scenario, replica string) io.WriteCloser {
-	if o.logs != "" {
-		f, err := os.Create(filepath.Join(o.logs, scenario+"-"+replica+".log"))
-		if err == nil {
-			return f
-		}
+// logFile returns the path of a replica's log, or "" without -logs.
+func (o *options) logFile(scenario, replica string) string {
+	if o.logs == "" {
+		return ""
 	}
-	return discard{io.Discard}
+	return filepath.Join(o.logs, scenario+"-"+replica+".log")
 }
-
-type discard struct{ io.Writer }
-
-func (discard) Close() error { return nil }
 
 // table prints what became of each scenario.
 func table(w io.Writer, results []*result) error {

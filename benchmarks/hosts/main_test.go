@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/murmuration-go/murmuration/benchmarks/hosts/internal/network"
+	"github.com/murmuration-go/murmuration/benchmarks/internal/program"
 )
 
 func TestFlags(t *testing.T) {
@@ -145,14 +147,25 @@ func TestSlowest(t *testing.T) {
 	}
 }
 
+// logging returns a replica whose process has logged the lines and exited.
+func logging(t *testing.T, name string, lines ...string) *replica {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", `echo "$0" >&2`, strings.Join(lines, "\n"))
+	p, err := program.Start(cmd, cmd.Start, "", func(sight) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-p.Done
+	return &replica{Process: p, name: name}
+}
+
 func TestWarnings(t *testing.T) {
-	a, b := &replica{name: "a"}, &replica{name: "b"}
-	a.lines = []string{
+	a := logging(t, "a",
 		`time=2026-01-01T00:00:00Z level=INFO msg="all is well"`,
 		`time=2026-01-01T00:00:01Z level=WARN msg="10.77.1.2:7960 is slow" for=2s`,
 		`time=2026-01-01T00:00:02Z level=ERROR msg="no room"`,
-	}
-	b.lines = []string{`time=2026-01-01T00:00:03Z level=WARN msg="10.77.1.3:7960 is slow" for=11.5ms`}
+	)
+	b := logging(t, "b", `time=2026-01-01T00:00:03Z level=WARN msg="10.77.1.3:7960 is slow" for=11.5ms`)
 	want := []string{`2 x a: "10.77.1.2:7960 is slow" for=2s`, `1 x a: "no room"`}
 	if got := warnings([]*replica{a, b}); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)

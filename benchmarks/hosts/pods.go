@@ -65,7 +65,7 @@ func (d *deployment) replace(grace time.Duration) {
 	d.pods = append(d.pods[1:], d.pod())
 	d.name()
 	d.sleep(grace)
-	if cut := old.finish(); cut > 0 {
+	if cut := old.drain(); cut > 0 {
 		d.say("a pod has ended without answering %d requests", cut)
 	}
 	d.sleep(teardown)

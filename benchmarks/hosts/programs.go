@@ -50,7 +50,7 @@ func newPrograms(ctx context.Context) (*programs, error) {
 			if err != nil {
 				return "", err
 			}
-			return filepath.Join(to, "replica"), program.Build(ctx, from, filepath.Join(tree, "benchmarks", "hosts", "replica"), to, replace)
+			return filepath.Join(to, "replica"), program.Build(ctx, tree, from, to, replace)
 		})
 	}
 	return p, nil

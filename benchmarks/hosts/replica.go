@@ -1,10 +1,7 @@
 package main
 
 import (
-	"bufio"
-	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"os/exec"
 	"slices"
@@ -14,21 +11,19 @@ import (
 	"time"
 
 	"github.com/murmuration-go/murmuration/benchmarks/hosts/internal/network"
+	"github.com/murmuration-go/murmuration/benchmarks/internal/program"
 	"github.com/murmuration-go/murmuration/gossip"
 )
 
 // replica is a process of the replica program on a host.
 type replica struct {
-	name    string
-	host    *network.Host
-	cmd     *exec.Cmd
-	ended   chan struct{}
-	started time.Time
+	*program.Process
+	name string
+	host *network.Host
 
 	mu     sync.Mutex
 	told   bool // to end
 	sights []sight
-	lines  []string // of its log
 }
 
 // sight is what a replica saw at a time.
@@ -41,48 +36,15 @@ type sight struct {
 	Took      took              `json:"took"`
 }
 
-// launch starts the process. log gets its log lines too.
-func launch(r *replica, log io.WriteCloser) error {
-	out, err := r.cmd.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	lines, err := r.cmd.StderrPipe()
-	if err != nil {
-		return err
-	}
-	r.started, r.ended = time.Now(), make(chan struct{})
-	if err := r.host.Start(r.cmd, r.name); err != nil {
-		return err
-	}
-	var reading sync.WaitGroup
-	reading.Go(func() {
-		for in := json.NewDecoder(out); ; {
-			s := sight{}
-			if in.Decode(&s) != nil {
-				return // the process has ended
-			}
-			s.at = time.Now()
-			r.mu.Lock()
-			r.sights = append(r.sights, s)
-			r.mu.Unlock()
-		}
+// launch starts the process on the replica's host. If logFile is not empty, it receives the log.
+func (r *replica) launch(cmd *exec.Cmd, logFile string) (err error) {
+	r.Process, err = program.Start(cmd, func() error { return r.host.Start(cmd, r.name) }, logFile, func(s sight) {
+		s.at = time.Now()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.sights = append(r.sights, s)
 	})
-	reading.Go(func() {
-		for in := bufio.NewScanner(lines); in.Scan(); {
-			fmt.Fprintln(log, in.Text())
-			r.mu.Lock()
-			r.lines = append(r.lines, in.Text())
-			r.mu.Unlock()
-		}
-	})
-	go func() {
-		defer close(r.ended)
-		reading.Wait()
-		_ = log.Close()
-		_ = r.cmd.Wait() // the lab sees who ended without being told to
-	}()
-	return nil
+	return err
 }
 
 // now is the last thing that the replica has said.
@@ -136,33 +98,11 @@ func (r *replica) lastLoss() (at time.Time) {
 	return at
 }
 
-func (r *replica) log() []string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.lines
-}
-
 // logged reports whether a line of the log has all these words.
 func (r *replica) logged(words ...string) bool {
-lines:
-	for _, line := range r.log() {
-		for _, w := range words {
-			if !strings.Contains(line, w) {
-				continue lines
-			}
-		}
-		return true
-	}
-	return false
-}
-
-func (r *replica) alive() bool {
-	select {
-	case <-r.ended:
-		return false
-	default:
-		return true
-	}
+	return slices.ContainsFunc(r.Log(), func(line string) bool {
+		return !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(line, w) })
+	})
 }
 
 // signal sends a signal; those that end a process are expected to.
@@ -170,7 +110,7 @@ func (r *replica) signal(s syscall.Signal) {
 	if s == syscall.SIGTERM || s == syscall.SIGKILL {
 		r.expected()
 	}
-	_ = r.cmd.Process.Signal(s) // it may have ended
+	r.Signal(s)
 }
 
 // expected says that it is right if the replica ends.
@@ -184,7 +124,7 @@ func (r *replica) expected() {
 func (r *replica) crashed() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return !r.told && !r.alive()
+	return !r.told && !r.Alive()
 }
 
 // calls counts calls by how they ended: ok, failed, or refused by whom.

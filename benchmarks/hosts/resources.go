@@ -27,7 +27,7 @@ func (l *lab) starve(r *replica, share time.Duration) (end func()) {
 				case <-time.After(x.lasts):
 				case <-stop:
 					return
-				case <-r.ended:
+				case <-r.Done:
 					return
 				}
 			}
@@ -118,7 +118,7 @@ func idle(l *lab) {
 
 // processor is how much processor time a replica has used.
 func (l *lab) processor(r *replica) time.Duration {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", r.cmd.Process.Pid))
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", r.Cmd.Process.Pid))
 	l.must(err)
 	_, rest, _ := strings.Cut(string(text), ") ") // the name may have spaces
 	fields := strings.Fields(rest)

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/murmuration-go/murmuration/benchmarks/internal/command"
 )
 
 // result is what became of a scenario.
@@ -86,8 +88,8 @@ func (o *options) all(ctx context.Context, p *programs, progress io.Writer) []*r
 // one runs a scenario on a goroutine of its own, which the lab can end at any point.
 func (o *options) one(ctx context.Context, s scenario, r *result, p *programs, progress func(string, ...any)) {
 	began := time.Now()
-	l := &lab{done: ctx.Done(), began: began, programs: p, progress: progress, log: func(replica string) io.WriteCloser { return o.logTo(r.name, replica) }}
-	w := newWatch()
+	l := &lab{done: ctx.Done(), began: began, programs: p, progress: progress, logFile: func(replica string) string { return o.logFile(r.name, replica) }}
+	stopMeasuring := command.MeasureLag(50 * time.Millisecond)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -101,7 +103,7 @@ func (o *options) one(ctx context.Context, s scenario, r *result, p *programs, p
 	if l.broken != nil {
 		l.faults = append(l.faults, "the lab does not work: "+l.broken.Error())
 	}
-	r.verdict, r.took, r.busy, r.warnings = l.verdict, time.Since(began), w.busy(), nil
+	r.verdict, r.took, r.busy, r.warnings = l.verdict, time.Since(began), tooBusy(stopMeasuring()), nil
 	if r.word() == "FAIL" || r.word() == "busy" {
 		r.warnings = warnings(l.replicas)
 	}
@@ -122,7 +124,7 @@ func warnings(all []*replica) []string {
 	}
 	kinds := map[string]*kind{}
 	for _, r := range all {
-		for _, line := range r.log() {
+		for _, line := range r.Log() {
 			at := level.FindStringIndex(line)
 			if at == nil {
 				continue
@@ -145,3 +147,7 @@ func warnings(all []*replica) []string {
 	}
 	return lines
 }
+
+// tooBusy reports whether the machine was too busy for a reliable result. Replicas work in ticks of
+// 250 ms, so frequent delays of 100 ms disturb them.
+func tooBusy(lag command.Lag) bool { return lag.LateFraction > 0.01 || lag.Max > time.Second }

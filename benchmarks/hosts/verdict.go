@@ -146,7 +146,7 @@ func called(some []*replica, since time.Time) (sum calls, errs []string) {
 func (l *lab) nobodyCrashed() {
 	for _, r := range l.replicas {
 		if r.crashed() {
-			log := r.log()
+			log := r.Log()
 			l.wrong("%s ended by itself: %s", r.name, strings.Join(log[max(len(log)-3, 0):], " / "))
 		}
 	}

@@ -104,7 +104,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	program := filepath.Join(dir, "replica")
-	if out, err := exec.CommandContext(ctx, "go", "build", "-o", program, "./quota/replica").CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(ctx, "go", "build", "-o", program, "./internal/replica").CombinedOutput(); err != nil {
 		return fmt.Errorf("the replica does not build; run this in the folder benchmarks: %w\n%s", err, out)
 	}
 	if err := os.Chmod(dir, 0o755); err != nil { // the replicas run as other users

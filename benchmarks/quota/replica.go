@@ -1,64 +1,59 @@
 package main
 
 import (
-	"bufio"
+	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/murmuration-go/murmuration/benchmarks/internal/program"
 )
 
 // replica is a process that calls the vendor.
 type replica struct {
-	name string
-	side int
-	addr string
-	rate float64 // calls a second that users want
-	cmd  *exec.Cmd
-	in   io.WriteCloser
-	log  io.WriteCloser
-
-	ready chan error // gets one when it is at work, or could not start
+	*program.Process
+	name  string
+	side  int
+	addr  string
+	rate  float64       // calls per second that its users make
+	ready chan struct{} // closed when the replica accepts commands
 }
 
 // start starts a replica.
 func (l *lab) start(side int) (*replica, error) {
 	l.started++
 	r := &replica{name: fmt.Sprint("replica", l.started), side: side, addr: fmt.Sprintf("%s%d:7960", sides[side].network, l.started)}
-	r.cmd = exec.Command(l.program, "-way", l.way, fmt.Sprint("-minute=", l.minute), "-limit", fmt.Sprint(l.limit), "-burst", strconv.Itoa(burst), "-bind", r.addr, "-seeds", l.seeds()) //nolint:noctx // stop ends it
-	r.cmd.SysProcAttr = r.attributes()
-	var err error
-	if r.in, err = r.cmd.StdinPipe(); err != nil {
-		return nil, err
-	}
-	out, err := r.cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
+	cmd := exec.Command(l.program, "-quiet", //nolint:noctx // lab.stop ends the process
+		"-bind", r.addr, "-seeds", l.seeds(), "-keys", strings.Repeat("k", 32),
+		"-services", "vendor", "-url", "http://"+vendorAddr, "-deadline", "1s", "-idle-conns", "100",
+		"-limiter", l.way, "-limit", fmt.Sprint(l.limit), "-burst", strconv.Itoa(burst), fmt.Sprint("-minute=", l.minute))
+	cmd.SysProcAttr = r.attributes()
+	logFile := ""
 	if l.logs != "" {
-		if r.log, err = os.Create(filepath.Join(l.logs, r.name+".log")); err != nil {
-			return nil, err
-		}
-		r.cmd.Stderr = r.log
+		logFile = filepath.Join(l.logs, r.name+".log")
 	}
-	if err := r.cmd.Start(); err != nil {
+	r.ready = make(chan struct{})
+	var err error
+	if r.Process, err = program.Start(cmd, cmd.Start, logFile, func(struct{}) { close(r.ready) }); err != nil {
 		return nil, err
 	}
 	l.replicas = append(l.replicas, r)
-	r.ready = make(chan error, 1)
-	go func() {
-		_, err := bufio.NewReader(out).ReadString('\n')
-		if err != nil {
-			err = fmt.Errorf("%s did not start (use -logs to see why): %w", r.name, err)
-		}
-		r.ready <- err
-	}()
 	return r, nil
+}
+
+func (r *replica) awaitReady() error {
+	select {
+	case <-r.ready:
+		return nil
+	case <-r.Done:
+		return errors.Join(fmt.Errorf("%s did not start: %s", r.name, strings.Join(r.Log(), "\n")), r.Err)
+	}
 }
 
 // seeds are addresses of running replicas.
@@ -76,7 +71,7 @@ func (l *lab) seeds() string {
 func (l *lab) demand(r *replica, rate float64) {
 	l.tally()
 	r.rate = rate
-	fmt.Fprintln(r.in, rate)
+	fmt.Fprintln(r.Input, "demand", rate)
 }
 
 // tally adds up what the vendor could have accepted until now, had the calls been shared out perfectly.
@@ -92,19 +87,11 @@ func (l *lab) tally() {
 // stop ends a replica in good order, and returns a function that waits for it.
 func (l *lab) stop(r *replica) (wait func()) {
 	l.tally()
-	for i := range l.replicas {
-		if l.replicas[i] == r {
-			l.replicas = append(l.replicas[:i:i], l.replicas[i+1:]...)
-			break
-		}
-	}
-	_ = r.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
-	late := time.AfterFunc(10*time.Second, func() { _ = r.cmd.Process.Kill() })
+	l.replicas = slices.DeleteFunc(slices.Clone(l.replicas), func(other *replica) bool { return other == r })
+	r.Signal(syscall.SIGTERM)
+	kill := time.AfterFunc(10*time.Second, func() { r.Signal(os.Kill) })
 	return func() {
-		_ = r.cmd.Wait()
-		late.Stop()
-		if r.log != nil {
-			_ = r.log.Close()
-		}
+		<-r.Done
+		kill.Stop()
 	}
 }

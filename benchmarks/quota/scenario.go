@@ -8,6 +8,9 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/murmuration-go/murmuration/benchmarks/internal/command"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // lab is a vendor and the replicas that call it.
@@ -56,10 +59,10 @@ func (l *lab) say(format string, args ...any) {
 
 func (l *lab) run(s scenario, n int) (r result, err error) {
 	l.say("%s with %d replicas: %s", s.name, n, l.way)
-	if l.vendor, err = newVendor(l.limit); err != nil {
+	if l.vendor, err = newVendor(l.ctx, l.limit); err != nil {
 		return r, err
 	}
-	defer func() { _ = l.vendor.Close() }()
+	defer l.vendor.Close()
 	if l.logs != "" {
 		log, err := os.Create(filepath.Join(l.logs, "vendor.log"))
 		if err != nil {
@@ -77,7 +80,7 @@ func (l *lab) run(s scenario, n int) (r result, err error) {
 	}
 	defer func() {
 		for _, r := range l.replicas {
-			_ = r.cmd.Process.Kill() // it may have ended
+			r.Signal(os.Kill)
 		}
 		for len(l.replicas) > 0 {
 			l.stop(l.replicas[0])()
@@ -86,14 +89,14 @@ func (l *lab) run(s scenario, n int) (r result, err error) {
 	for i := range n {
 		started, err := l.start(i % 2)
 		if err == nil && i < 3 { // whom the others join
-			err = <-started.ready
+			err = started.awaitReady()
 		}
 		if err != nil {
 			return r, err
 		}
 	}
 	for _, started := range l.replicas[min(3, n):] {
-		if err := <-started.ready; err != nil {
+		if err := started.awaitReady(); err != nil {
 			return r, err
 		}
 	}
@@ -102,9 +105,9 @@ func (l *lab) run(s scenario, n int) (r result, err error) {
 	ok, refused := l.vendor.counts()
 	l.tally()
 	l.possible = 0
-	w := newWatch()
+	stopMeasuring := command.MeasureLag(10 * time.Millisecond)
 	err = s.play(l, n)
-	r.late = w.end()
+	r.late = stopMeasuring().Max
 	l.tally()
 	ok2, refused2 := l.vendor.counts()
 	accepted, all := float64(ok2-ok), float64(ok2-ok+refused2-refused)
@@ -113,12 +116,7 @@ func (l *lab) run(s scenario, n int) (r result, err error) {
 	return r, err
 }
 
-func (l *lab) sleep(d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-l.ctx.Done():
-	}
-}
+func (l *lab) sleep(d time.Duration) { _ = testbed.Sleep(l.ctx, d) }
 
 // skew has a tenth of the replicas make most of the calls, from the first one on.
 func (l *lab) skew(first int) {
@@ -171,7 +169,7 @@ func rolling(l *lab, n int) error {
 		next := time.After(every)
 		r, err := l.start(old.side)
 		if err == nil {
-			err = <-r.ready
+			err = r.awaitReady()
 		}
 		if err != nil {
 			return err

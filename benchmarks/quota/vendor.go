@@ -5,19 +5,22 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net"
 	"net/http"
-	"strconv"
 	"sync"
 	"time"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 // burst is how many calls the vendor allows at once.
 const burst = 100
 
+// vendorAddr can be fixed, because the benchmark has its own network namespace.
+const vendorAddr = "127.0.0.1:8080"
+
 // vendor counts honestly: it has a token bucket for the account.
 type vendor struct {
-	http.Server
+	testbed.Server
 	limit             float64 // calls a second
 	mu                sync.Mutex
 	tokens            float64
@@ -25,34 +28,26 @@ type vendor struct {
 	accepted, refused int
 }
 
-func newVendor(limit float64) (*vendor, error) {
-	l, err := new(net.ListenConfig).Listen(context.Background(), "tcp", "127.0.0.1:8080")
-	if err != nil {
-		return nil, err
-	}
+func newVendor(ctx context.Context, limit float64) (*vendor, error) {
 	v := &vendor{limit: limit, tokens: burst, at: time.Now()}
-	v.Handler = http.HandlerFunc(v.answer)
-	go func() { _ = v.Serve(l) }() // until Close
-	return v, nil
+	v.Server = testbed.Server{Handler: v.handle, Addr: vendorAddr, NoBody: true}
+	return v, v.Start(ctx)
 }
 
-func (v *vendor) answer(w http.ResponseWriter, _ *http.Request) {
+func (v *vendor) handle(context.Context, string) error {
 	v.mu.Lock()
+	defer v.mu.Unlock()
 	now := time.Now()
 	v.tokens = min(burst, v.tokens+now.Sub(v.at).Seconds()*v.limit)
 	v.at = now
-	lacks := 1 - v.tokens
-	if lacks <= 0 {
-		v.tokens--
-		v.accepted++
-	} else {
+	if v.tokens < 1 {
 		v.refused++
+		wait := time.Duration(math.Ceil((1-v.tokens)/v.limit)) * time.Second
+		return testbed.StatusError{Code: http.StatusTooManyRequests, RetryAfter: wait}
 	}
-	v.mu.Unlock()
-	if lacks > 0 {
-		w.Header().Set("Retry-After", strconv.Itoa(int(math.Ceil(lacks/v.limit))))
-		w.WriteHeader(http.StatusTooManyRequests)
-	}
+	v.tokens--
+	v.accepted++
+	return nil
 }
 
 // tell writes a line a second about what happens, until done is closed.
