@@ -8,10 +8,11 @@ import (
 	"syscall"
 )
 
-// connections opens the connections of a client, and can close them without its help. A pool that is asked to close a connection first
-// says goodbye to the server, and waits for an answer: pgx does for 15 s, in which the connection takes up a place in the pool.
+// connections dials the connections of a client, and can close them directly. Closing them through
+// the pool is too slow: the pool first performs a shutdown handshake with the server. pgx waits up
+// to 15 s for it, and the connection occupies a slot of the pool in the meantime.
 type connections struct {
-	dial func(ctx context.Context, network, addr string) (net.Conn, error) // nil: as net.Dialer does
+	dial func(ctx context.Context, network, addr string) (net.Conn, error) // nil selects net.Dialer
 
 	mu   sync.Mutex
 	open map[*connection]bool
@@ -19,7 +20,7 @@ type connections struct {
 
 type connection struct {
 	net.Conn
-	of *connections
+	owner *connections
 }
 
 // Dial opens a connection.
@@ -37,12 +38,12 @@ func (c *connections) Dial(ctx context.Context, network, addr string) (net.Conn,
 	if c.open == nil {
 		c.open = map[*connection]bool{}
 	}
-	is := &connection{conn, c}
-	c.open[is] = true
-	return is, nil
+	tracked := &connection{conn, c}
+	c.open[tracked] = true
+	return tracked, nil
 }
 
-// Close closes all connections. Calls under way fail, and are made again with new ones.
+// Close closes all connections. In-flight calls fail, and are retried on new connections.
 func (c *connections) Close() {
 	c.mu.Lock()
 	all := c.open
@@ -55,13 +56,13 @@ func (c *connections) Close() {
 
 // Close closes a single connection.
 func (c *connection) Close() error {
-	c.of.mu.Lock()
-	delete(c.of.open, c)
-	c.of.mu.Unlock()
+	c.owner.mu.Lock()
+	delete(c.owner.open, c)
+	c.owner.mu.Unlock()
 	return c.Conn.Close()
 }
 
-// SyscallConn is what clients ask whether a connection is still open.
+// SyscallConn implements syscall.Conn, which drivers use to check that a connection is still open.
 func (c *connection) SyscallConn() (syscall.RawConn, error) {
 	if s, ok := c.Conn.(syscall.Conn); ok {
 		return s.SyscallConn()

@@ -1,9 +1,10 @@
-// Command databases calls PostgreSQL and Redis as a service would, and goes on when a server is replaced. Each way of calling has a
-// file of its own to copy from: sql.go for database/sql, pgx.go and redis.go. They share guard.go and connections.go.
+// Command databases calls PostgreSQL and Redis as a service would, and keeps working when a server
+// is replaced. There is one file to copy for each driver: sql.go for database/sql, pgx.go and
+// redis.go. They share guard.go and connections.go.
 //
 //	go run . -postgres postgres://app@localhost/shop -redis redis://localhost:6379
 //
-// Put an order there first:
+// Insert a row first:
 //
 //	psql postgres://app@localhost/shop -c "CREATE TABLE orders (id int PRIMARY KEY, item text); INSERT INTO orders VALUES (7, 'tea')"
 //	redis-cli HSET orders 7 tea
@@ -17,7 +18,7 @@ import (
 	"time"
 )
 
-// orders is what the three recipes have in common.
+// orders is the interface that all three clients implement.
 type orders interface {
 	Item(ctx context.Context, order int) (string, error)
 }
@@ -31,12 +32,12 @@ func main() {
 		log.Fatal(err)
 	}
 	if len(all) == 0 {
-		log.Fatal("which server? Say -postgres or -redis, or both")
+		log.Fatal("specify -postgres, -redis or both")
 	}
 	watch(all)
 }
 
-// open returns the ways of calling the given servers, by name.
+// open returns the clients of the given servers, by driver name.
 func open(ctx context.Context, postgres, cache string) (map[string]orders, error) {
 	all := map[string]orders{}
 	if postgres != "" {
@@ -60,9 +61,9 @@ func open(ctx context.Context, postgres, cache string) (map[string]orders, error
 	return all, nil
 }
 
-// watch asks for an order ten times a second in each way, and says what went wrong.
+// watch reads a row ten times per second with each client, and logs the failures.
 func watch(all map[string]orders) {
-	log.Print("asking for order 7 ten times a second; only what fails is shown")
+	log.Print("reading row 7 ten times per second; only failures are logged")
 	for range time.Tick(100 * time.Millisecond) {
 		for name, o := range all {
 			go func() {

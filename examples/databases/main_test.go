@@ -15,7 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// pair is a server and the one that replaces it. Connections are opened to the one that is in office, as with a name in the DNS.
+// pair is a server and its replacement. New connections go to the current one, as with a DNS name.
 type pair struct {
 	old, next *server
 	replaced  atomic.Bool
@@ -83,11 +83,11 @@ func TestRedis(t *testing.T) {
 	p.fail(t, o, redis.Nil)
 }
 
-// fail replaces the server without a word while 20 connections to it are open, and counts the calls that fail.
+// fail replaces the server without closing its 20 open connections, and counts the failed calls.
 func (p *pair) fail(t *testing.T, o orders, missing error) {
 	t.Helper()
 	var warm sync.WaitGroup
-	for range 20 * most { // many at the same time, so that there are many connections
+	for range 20 * maxConns { // Concurrent calls open many connections.
 		warm.Go(func() {
 			if item, err := o.Item(t.Context(), 7); item != "tea" {
 				t.Errorf("got %q, %v", item, err)

@@ -11,7 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// pgxOrders has the orders of a PostgreSQL database that is called with pgx.
+// pgxOrders reads from PostgreSQL with pgx.
 type pgxOrders struct {
 	pool *pgxpool.Pool
 	*guard
@@ -26,7 +26,7 @@ func newPGXOrders(ctx context.Context, url string) (*pgxOrders, error) {
 	if err != nil {
 		return nil, err
 	}
-	config.MaxConns, config.ConnConfig.DialFunc = most, g.Dial
+	config.MaxConns, config.ConnConfig.DialFunc = maxConns, g.Dial
 	pool, err := pgxpool.NewWithConfig(ctx, config)
 	return &pgxOrders{pool, g}, err
 }
@@ -36,7 +36,7 @@ func (o *pgxOrders) Item(ctx context.Context, order int) (item string, err error
 	err = o.do(ctx, func(ctx context.Context) error {
 		err := o.pool.QueryRow(ctx, `SELECT item FROM orders WHERE id = $1`, order).Scan(&item)
 		if errors.Is(err, pgx.ErrNoRows) {
-			return retry.Permanent(breaker.Neutral(err)) // the database works, and the answer is no
+			return retry.Permanent(breaker.Neutral(err)) // A missing row is not a failure of the database.
 		}
 		return err
 	})

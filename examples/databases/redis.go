@@ -11,7 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// redisOrders has the orders of a Redis server that is called with go-redis.
+// redisOrders reads from Redis with go-redis.
 type redisOrders struct {
 	client *redis.Client
 	*guard
@@ -26,9 +26,9 @@ func newRedisOrders(url string) (*redisOrders, error) {
 	if err != nil {
 		return nil, err
 	}
-	options.PoolSize, options.Dialer = most, g.Dial
-	options.ContextTimeoutEnabled = true // otherwise go-redis waits for longer than an attempt may take
-	options.MaxRetries = -1              // the guard makes them
+	options.PoolSize, options.Dialer = maxConns, g.Dial
+	options.ContextTimeoutEnabled = true // Otherwise go-redis ignores the attempt timeout.
+	options.MaxRetries = -1              // The guard does the retries.
 	return &redisOrders{redis.NewClient(options), g}, nil
 }
 
@@ -37,7 +37,7 @@ func (o *redisOrders) Item(ctx context.Context, order int) (item string, err err
 	err = o.do(ctx, func(ctx context.Context) (err error) {
 		item, err = o.client.HGet(ctx, "orders", strconv.Itoa(order)).Result()
 		if errors.Is(err, redis.Nil) {
-			return retry.Permanent(breaker.Neutral(err)) // the server works, and the answer is no
+			return retry.Permanent(breaker.Neutral(err)) // A missing key is not a failure of the server.
 		}
 		return err
 	})

@@ -15,16 +15,16 @@ import (
 	"time"
 )
 
-// nobody is the user that runs the servers if the tests run as root, as which PostgreSQL does not start.
+// nobody is the user ID of the servers if the tests run as root, because PostgreSQL refuses to.
 const nobody = 65534
 
-// program returns the path of a server's program. In CI it must be there.
+// program returns the path of a server's executable. In CI, a missing one fails the test.
 func program(t testing.TB, name string) string {
 	t.Helper()
 	if path, err := exec.LookPath(name); err == nil {
 		return path
 	}
-	if all, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + name); len(all) > 0 { // where Debian has them
+	if all, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + name); len(all) > 0 { // Debian's location
 		return all[len(all)-1]
 	}
 	if os.Getenv("CI") != "" {
@@ -37,7 +37,7 @@ func program(t testing.TB, name string) string {
 // folder makes a folder for a server.
 func folder(t testing.TB) string {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "databases-") // of t.TempDir, others than root cannot open the parent
+	dir, err := os.MkdirTemp("", "databases-") // Only root can open the parent of t.TempDir.
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +101,7 @@ func (s *server) signal(sig syscall.Signal) {
 	}
 }
 
-// free returns a port that nobody uses.
+// free returns an unused port.
 func free(t testing.TB) int {
 	t.Helper()
 	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")

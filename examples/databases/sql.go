@@ -12,10 +12,10 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// most is how many connections a client may open.
-const most = 20
+// maxConns is the size of each client's connection pool.
+const maxConns = 20
 
-// sqlOrders has the orders of a database that is called with database/sql. Only how it opens connections depends on the driver.
+// sqlOrders reads from a database with database/sql. Only the dialing depends on the driver.
 type sqlOrders struct {
 	db *sql.DB
 	*guard
@@ -32,8 +32,8 @@ func newSQLOrders(url string) (*sqlOrders, error) {
 	}
 	config.DialFunc = g.Dial
 	db := stdlib.OpenDB(*config)
-	db.SetMaxOpenConns(most)
-	db.SetMaxIdleConns(most)
+	db.SetMaxOpenConns(maxConns)
+	db.SetMaxIdleConns(maxConns)
 	return &sqlOrders{db, g}, nil
 }
 
@@ -42,7 +42,7 @@ func (o *sqlOrders) Item(ctx context.Context, order int) (item string, err error
 	err = o.do(ctx, func(ctx context.Context) error {
 		err := o.db.QueryRowContext(ctx, `SELECT item FROM orders WHERE id = $1`, order).Scan(&item)
 		if errors.Is(err, sql.ErrNoRows) {
-			return retry.Permanent(breaker.Neutral(err)) // the database works, and the answer is no
+			return retry.Permanent(breaker.Neutral(err)) // A missing row is not a failure of the database.
 		}
 		return err
 	})

@@ -13,7 +13,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// TestResolvers asks servers that answer as the real ones do.
+// TestResolvers runs the resolvers against fakes of the real servers.
 func TestResolvers(t *testing.T) {
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.String() {

@@ -48,7 +48,7 @@ func fromKubernetes(client *http.Client, api, namespace, service, port string) f
 		if err != nil {
 			return nil, err
 		}
-		family := "IPv6" // where there is no other; pods with an address of each are listed twice
+		family := "IPv6" // unless there are IPv4 addresses; dual-stack pods are listed twice
 		for _, slice := range slices.Items {
 			if slice.AddressType == "IPv4" && len(slice.Endpoints) > 0 {
 				family = "IPv4"

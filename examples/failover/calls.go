@@ -16,45 +16,45 @@ import (
 
 // call is one call of a user and its result.
 type call struct {
-	zone  int           // the user's zone
-	due   time.Duration // when the user made the call
-	began time.Duration
-	ended time.Duration // 0 until the call has ended
-	ok    bool
-	at    int   // the zone of the last attempt, or nowhere if no attempt was sent
-	err   error // the refusal, if no attempt was sent
-	went  bool  // the call was diverted
-	mute  bool  // the call was diverted and failed with an error that does not say why it was diverted
+	zone        int           // the user's zone
+	due         time.Duration // when the user made the call
+	began       time.Duration
+	ended       time.Duration // 0 until the call has ended
+	ok          bool
+	at          int   // the zone of the last attempt, or nowhere if no attempt was sent
+	err         error // the refusal, if no attempt was sent
+	diverted    bool  // the call was diverted
+	unexplained bool  // the call was diverted, and failed with an error that does not explain the diversion
 }
 
 const nowhere = -1
 
-// book records the calls of all users.
-type book struct {
+// callLog records the calls of all users.
+type callLog struct {
 	start time.Time
 	mu    sync.Mutex
 	calls []call
 }
 
-type tripKey struct{}
+type routingKey struct{}
 
-// trip records where the attempts of a call are sent. The hooks of noted fill it in.
-type trip struct {
+// routing records where the attempts of a call are sent. The hooks of recordRouting fill it in.
+type routing struct {
 	at       int
 	diverted bool
 }
 
-// noted returns hooks that record where the attempts of a call go, and then call others.
-func noted(zones []*zone, others failover.Hooks) failover.Hooks {
+// recordRouting returns hooks that record where the attempts of a call go, and then call others.
+func recordRouting(zones []*zone, others failover.Hooks) failover.Hooks {
 	h := others
 	h.Routed = func(ctx context.Context, service, endpoint string, attempt int) {
-		if t, ok := ctx.Value(tripKey{}).(*trip); ok {
+		if t, ok := ctx.Value(routingKey{}).(*routing); ok {
 			t.at = slices.IndexFunc(zones, func(z *zone) bool { return z.name == endpoint })
 		}
 		others.Routed(ctx, service, endpoint, attempt)
 	}
 	h.Diverted = func(ctx context.Context, _, _, _ string) {
-		if t, ok := ctx.Value(tripKey{}).(*trip); ok {
+		if t, ok := ctx.Value(routingKey{}).(*routing); ok {
 			t.diverted = true
 		}
 	}
@@ -62,15 +62,15 @@ func noted(zones []*zone, others failover.Hooks) failover.Hooks {
 }
 
 // run makes one call.
-func (b *book) run(ctx context.Context, m *member, due time.Duration) {
-	t := &trip{at: nowhere}
+func (b *callLog) run(ctx context.Context, m *member, due time.Duration) {
+	t := &routing{at: nowhere}
 	began := time.Since(b.start)
 	b.mu.Lock()
 	i := len(b.calls)
 	b.calls = append(b.calls, call{zone: m.zone, due: due, began: began, at: nowhere})
 	b.mu.Unlock()
 	from := time.Now() // after b.mu is released, so that only the call is measured
-	err := m.call(context.WithValue(ctx, tripKey{}, t))
+	err := m.call(context.WithValue(ctx, routingKey{}, t))
 	took := time.Since(from)
 
 	b.mu.Lock()
@@ -80,26 +80,26 @@ func (b *book) run(ctx context.Context, m *member, due time.Duration) {
 	if t.at == nowhere {
 		c.err = err
 	}
-	c.went, c.mute = t.diverted, t.diverted && mute(err)
+	c.diverted, c.unexplained = t.diverted, t.diverted && unexplainedDiversion(err)
 }
 
-// mute reports whether a diverted call ended with an error of the library that does
-// not say why it was diverted. An error response of the server is not such an error.
-func mute(err error) bool {
+// unexplainedDiversion reports whether a diverted call ended with an error of the library that does
+// not explain the diversion. An error response from the server does not count.
+func unexplainedDiversion(err error) bool {
 	var e *retry.Error
 	var diverted *failover.DivertedError
 	return errors.As(err, &e) && !(errors.As(err, &diverted) && reasons.Diversion(diverted))
 }
 
-// refusal returns the breaker's error of a call of which no attempt was sent. It returns false
-// if the call has another error.
+// refusal returns the breaker's error for a call that was refused before any attempt. It returns
+// false for any other call.
 func (c *call) refusal() (*breaker.OpenError, bool) {
 	var open *breaker.OpenError
 	return open, c.err != nil && errors.As(c.err, &open)
 }
 
 // all returns the calls so far.
-func (b *book) all() []call {
+func (b *callLog) all() []call {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Clone(b.calls)
@@ -107,7 +107,7 @@ func (b *book) all() []call {
 
 // drive makes each of a member's calls when it is due, even if earlier calls have
 // not ended (an open loop: users do not wait for each other).
-func (b *book) drive(ctx context.Context, m *member, due []time.Duration, calls *sync.WaitGroup) {
+func (b *callLog) drive(ctx context.Context, m *member, due []time.Duration, calls *sync.WaitGroup) {
 	for _, d := range due {
 		if testbed.Sleep(ctx, time.Until(b.start.Add(d))) != nil {
 			return

@@ -11,12 +11,12 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// fleet is the zones, the members and their calls.
+// fleet holds the zones, the members and their calls.
 type fleet struct {
 	settings
 	zones   []*zone
 	members []*member
-	book    book
+	log     callLog
 	spans   reasons.Spans
 }
 
@@ -36,15 +36,15 @@ func newFleet(ctx context.Context, s settings, v *view) (*fleet, error) {
 		return nil, err
 	}
 	f := &fleet{settings: s}
-	if err := f.gather(ctx, v); err != nil {
+	if err := f.start(ctx, v); err != nil {
 		f.close()
 		return nil, err
 	}
-	f.book.start = time.Now().Add(100 * time.Millisecond)
+	f.log.start = time.Now().Add(100 * time.Millisecond)
 	for _, z := range f.zones {
-		z.Start = f.book.start
+		z.Start = f.log.start
 	}
-	v.note("%d members, zone a %.0f of %.0f calls a second, zone b %.0f of %.0f", s.members, s.demand[0], s.capacity[0], s.demand[1], s.capacity[1])
+	v.note("%d members, zone a %.0f of %.0f calls per second, zone b %.0f of %.0f", s.members, s.demand[0], s.capacity[0], s.demand[1], s.capacity[1])
 	return f, nil
 }
 
@@ -52,8 +52,8 @@ func newFleet(ctx context.Context, s settings, v *view) (*fleet, error) {
 func (f *fleet) run(ctx context.Context, v *view) (*report, error) {
 	var drivers, calls sync.WaitGroup
 	for i, m := range f.members {
-		due := testbed.Arrivals(f.seed, i, f.demand[m.zone]/float64(f.living(m.zone)), f.end())
-		drivers.Go(func() { f.book.drive(ctx, m, due, &calls) })
+		due := testbed.Arrivals(f.seed, i, f.demand[m.zone]/float64(f.membersIn(m.zone)), f.end())
+		drivers.Go(func() { f.log.drive(ctx, m, due, &calls) })
 	}
 	finished := testbed.Go(func() {
 		drivers.Wait()
@@ -66,8 +66,8 @@ func (f *fleet) run(ctx context.Context, v *view) (*report, error) {
 	return f.report(), nil
 }
 
-// gather starts the servers and the members, and waits until the members know each other.
-func (f *fleet) gather(ctx context.Context, v *view) error {
+// start starts the servers and the members, and waits until the cluster has formed.
+func (f *fleet) start(ctx context.Context, v *view) error {
 	for i := range zoneNames {
 		z, err := newZone(ctx, f.settings, i)
 		if err != nil {
@@ -92,17 +92,17 @@ func (f *fleet) gather(ctx context.Context, v *view) error {
 			seeds = append(seeds, m.cluster.Addr())
 		}
 	}
-	return f.meet(ctx, v)
+	return f.awaitFormation(ctx, v)
 }
 
-// patience is how long meet waits for the members to find each other. Usually that takes
-// a moment; if a packet is lost, it takes until memberlist's next full exchange of state.
-const patience = 10 * time.Second
+// formationTimeout limits the wait for the members to find each other. That is usually quick, but
+// after a lost packet it takes until memberlist's next full state exchange.
+const formationTimeout = 10 * time.Second
 
-// meet waits until every member knows all others. After patience it goes on regardless,
-// since the cluster works even if a member does not know all others yet.
-func (f *fleet) meet(ctx context.Context, v *view) error {
-	err := testbed.AwaitAll(ctx, f.members, patience, func(m *member) bool {
+// awaitFormation waits until every member knows all others. After formationTimeout it continues
+// regardless, because the cluster also works with incomplete member lists.
+func (f *fleet) awaitFormation(ctx context.Context, v *view) error {
+	err := testbed.AwaitAll(ctx, f.members, formationTimeout, func(m *member) bool {
 		return m.cluster == nil || m.cluster.Health().Members >= len(f.members)
 	})
 	if err != nil && ctx.Err() == nil {
@@ -111,8 +111,8 @@ func (f *fleet) meet(ctx context.Context, v *view) error {
 	return ctx.Err()
 }
 
-// living returns the number of members in a zone.
-func (f *fleet) living(zone int) int {
+// membersIn returns the number of members in a zone.
+func (f *fleet) membersIn(zone int) int {
 	n := 0
 	for _, m := range f.members {
 		if m.zone == zone {

@@ -1,15 +1,18 @@
-// Command failover shows what happens to a healthy zone when the zone beside it dies.
+// Command failover is a demo of zone failover: it shows what the outage of one zone does to
+// another.
 //
-// Two zones run on loopback. Each is a real server with a finite capacity and an unbounded
-// queue; zone a is larger and busier than zone b. Sixteen members, each with its own
-// gossip node and client, call the server of their own zone, at random times. After 8 s
-// zone a dies for 20 s. It comes back cold, with 30 % of its capacity, and has its full
-// capacity again 15 s later. While a is dead, as much of its traffic goes to b as fits beside
-// b's own. Calls that do not fit are refused at once, with an error that says why.
+// Two zones run on loopback. Each is a real server with a bounded capacity and an unbounded queue;
+// zone a is larger and busier than zone b. Sixteen members, each with its own gossip node and
+// client, call the server of their own zone at random times. After 8 s, zone a goes down for 20 s.
+// It comes back with 30 % of its capacity and warms up over 15 s. During the outage, its traffic
+// spills over to b as far as b has spare capacity. The remaining calls fail immediately, with an
+// error that gives the reason.
 //
 //	go run ./examples/failover
-//	go run ./examples/failover -alone   # the same traffic, but each client decides for itself
+//	go run ./examples/failover -alone   # the same traffic, without a cluster
 //	go run ./examples/failover -grpc    # the same over gRPC
+//
+// For a program to copy, see examples/replica.
 package main
 
 import (
@@ -23,17 +26,17 @@ import (
 	"time"
 )
 
-// settings are the values of the flags. Where there are two, the first is for zone a.
+// settings are the values of the flags. In each pair, the first value is for zone a.
 type settings struct {
 	members  int
 	seed     uint64
 	how      string // refuse or vanish
 	grpc     bool
 	alone    bool
-	capacity [2]float64 // requests a second
-	demand   [2]float64 // calls a second
+	capacity [2]float64 // requests per second
+	demand   [2]float64 // calls per second
 
-	warm, down, cold, after time.Duration // the phases
+	warm, down, cold, after time.Duration // durations of the phases
 }
 
 func defaults() settings {
@@ -48,17 +51,17 @@ func main() {
 	s := defaults()
 	flag.IntVar(&s.members, "members", s.members, "number of clients in both zones together")
 	flag.Uint64Var(&s.seed, "seed", s.seed, "seed of the traffic: the same seed gives the same calls at the same times")
-	flag.StringVar(&s.how, "how", s.how, "what zone a does with requests while it is dead: refuse (answer at once with an error) or vanish (never answer)")
+	flag.StringVar(&s.how, "how", s.how, "what zone a does with requests during its outage: refuse (fail immediately) or vanish (never respond)")
 	flag.BoolVar(&s.grpc, "grpc", false, "use gRPC instead of HTTP")
-	flag.BoolVar(&s.alone, "alone", false, "run without a cluster: each client decides for itself, with its own breaker and retry budget")
+	flag.BoolVar(&s.alone, "alone", false, "run without a cluster: each client uses only its own breaker and retry budget")
 	for i, z := range zoneNames {
-		flag.Float64Var(&s.capacity[i], "capacity-"+z, s.capacity[i], "requests a second that zone "+z+" can handle")
-		flag.Float64Var(&s.demand[i], "demand-"+z, s.demand[i], "calls a second that the users of zone "+z+" make")
+		flag.Float64Var(&s.capacity[i], "capacity-"+z, s.capacity[i], "requests per second that zone "+z+" can handle")
+		flag.Float64Var(&s.demand[i], "demand-"+z, s.demand[i], "calls per second that the users of zone "+z+" make")
 	}
-	flag.DurationVar(&s.down, "down", s.down, "how long zone a is dead")
-	flag.DurationVar(&s.cold, "cold", s.cold, "how long zone a then needs to get back to its full capacity")
+	flag.DurationVar(&s.down, "down", s.down, "duration of the outage of zone a")
+	flag.DurationVar(&s.cold, "cold", s.cold, "duration of the warm-up of zone a after the outage")
 	asJSON := flag.Bool("json", false, "print one JSON object instead of a table")
-	quiet := flag.Bool("quiet", false, "do not show the live view")
+	quiet := flag.Bool("quiet", false, "do not print progress")
 	flag.Parse()
 
 	var v *view
@@ -80,8 +83,8 @@ func main() {
 }
 
 func (s settings) check() error {
-	var faults []error
-	bad := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
+	var errs []error
+	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if s.members < 2 || s.members > 200 {
 		bad("-members is %d; it must be from 2 to 200", s.members)
 	}
@@ -102,7 +105,7 @@ func (s settings) check() error {
 	if s.cold < time.Second || s.cold > 10*time.Minute {
 		bad("-cold is %v; it must be from 1s to 10m", s.cold)
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // phase is a part of the incident.
@@ -138,7 +141,8 @@ func (s settings) phases() []phase {
 // end is the time of the last calls.
 func (s settings) end() time.Duration { return s.warm + s.down + s.cold + s.after }
 
-// room is how many of zone a's calls a second fit into zone b beside b's own.
-func (s settings) room() float64 {
+// spareCapacity returns how many of zone a's calls per second zone b can take in addition to its
+// own.
+func (s settings) spareCapacity() float64 {
 	return max(0, min(s.demand[0], s.capacity[1]-s.demand[1]))
 }

@@ -14,7 +14,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// shortened is the incident of the defaults in less time.
+// shortened returns the default settings with shorter phases.
 func shortened() settings {
 	s := defaults()
 	s.warm, s.down, s.cold, s.after = 7*time.Second, 14*time.Second, 6*time.Second, 3*time.Second
@@ -38,7 +38,7 @@ func zoneDies(t testing.TB, how string) {
 	switch how {
 	case "grpc":
 		s.grpc, s.how = true, "vanish"
-	case "alone": // shows its effect within a short incident
+	case "alone": // a short incident is enough
 		s.alone, s.warm, s.down, s.cold, s.after = true, 2*time.Second, 8*time.Second, time.Second, 0
 	}
 	r, err := incident(t.Context(), s, nil)
@@ -53,13 +53,13 @@ func zoneDies(t testing.TB, how string) {
 	if s.alone {
 		r.wantNoStampede(t)
 	} else {
-		r.wantCalm(t, s)
+		r.wantBoundedSpillover(t, s)
 	}
 }
 
-// wantCalm checks that zone b gets as many of a's calls as fit and no more, and that b's own
-// users lose almost nothing.
-func (r *report) wantCalm(t testing.TB, s settings) {
+// wantBoundedSpillover checks that spillover stays within the spare capacity of zone b, and that
+// almost no calls of b's own users fail.
+func (r *report) wantBoundedSpillover(t testing.TB, s settings) {
 	t.Helper()
 	dead, whole := r.Phases[1], r.Phases[3]
 	if dead.A.Diverted == 0 {
@@ -71,9 +71,9 @@ func (r *report) wantCalm(t testing.TB, s settings) {
 	switch g := r.Reasons; {
 	case g.Diverted == 0 || s.how == "vanish" && g.Refused == 0:
 		t.Errorf("nothing was diverted or refused: %+v", g)
-	case g.UnexplainedDiverted+g.UnexplainedRefused != 0 || g.UnexplainedSpans != 0 || 100*g.UnexplainedAway > int64(g.Diverted): // of a few the reason ends while they leave
+	case g.UnexplainedDiverted+g.UnexplainedRefused != 0 || g.UnexplainedSpans != 0 || 100*g.UnexplainedDivertedSpans > int64(g.Diverted): // For a few calls, the reason expires during the diversion.
 		t.Errorf("some do not say why: %+v", g)
-	case g.DivertedSpans > int64(g.Diverted) || 10*g.DivertedSpans < 9*int64(g.Diverted) || g.RefusedSpans < int64(g.Refused): // some come back to a
+	case g.DivertedSpans > int64(g.Diverted) || 10*g.DivertedSpans < 9*int64(g.Diverted) || g.RefusedSpans < int64(g.Refused): // Some diverted calls return to a.
 		t.Errorf("spans are lacking: %+v", g)
 	}
 	if s.how == "vanish" && dead.A.Refused < dead.A.Calls/3 {
@@ -84,8 +84,8 @@ func (r *report) wantCalm(t testing.TB, s settings) {
 			t.Errorf("%s: of b's users' calls %.3f succeeded", p.Name, p.B.Goodput)
 		}
 	}
-	if got := r.Shift.Reached; got < .4*s.room() || got > 1.1*s.room() {
-		t.Errorf("%.1f a second went to b, where there was room for %.0f", got, s.room())
+	if got := r.Shift.Reached; got < .4*s.spareCapacity() || got > 1.1*s.spareCapacity() {
+		t.Errorf("%.1f a second went to b, whose spare capacity is %.0f", got, s.spareCapacity())
 	}
 	if done := r.Shift.DoneS; done == nil || *done > 12 {
 		t.Errorf("the shift was not done after 12 s: %+v", r.Shift)
@@ -98,7 +98,7 @@ func (r *report) wantCalm(t testing.TB, s settings) {
 	}
 }
 
-// wantNoStampede checks that b's own users lose little although each client decides for itself.
+// wantNoStampede checks that few calls of b's own users fail, even without a cluster.
 func (r *report) wantNoStampede(t testing.TB) {
 	t.Helper()
 	if dead := r.Phases[1]; dead.B.Goodput < .95 || dead.A.Diverted == 0 {
@@ -123,17 +123,17 @@ func TestSettings(t *testing.T) {
 	}
 }
 
-// TestShifted measures a shift of ten calls a second that begins 5 s into the outage.
-func TestShifted(t *testing.T) {
+// TestMeasureShift measures a shift of ten calls per second that begins 5 s into the outage.
+func TestMeasureShift(t *testing.T) {
 	var calls []call
 	for at := 15 * time.Second; at < 30*time.Second; at += 100 * time.Millisecond {
 		calls = append(calls, call{zone: 0, at: 1, ok: true, due: at, ended: at})
 	}
-	got := shifted(calls, phase{from: 10 * time.Second, to: 30 * time.Second})
+	got := measureShift(calls, phase{from: 10 * time.Second, to: 30 * time.Second})
 	if got.Reached != 10 || got.DoneS == nil || *got.DoneS < 4 || *got.DoneS > 5.5 {
 		t.Errorf("%+v, done after %v", got, got.DoneS)
 	}
-	if none := shifted(nil, phase{from: 10 * time.Second, to: 30 * time.Second}); none.DoneS != nil {
+	if none := measureShift(nil, phase{from: 10 * time.Second, to: 30 * time.Second}); none.DoneS != nil {
 		t.Errorf("of nothing: %+v", none)
 	}
 }

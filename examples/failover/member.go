@@ -17,10 +17,10 @@ import (
 
 const attemptTimeout = time.Second
 
-// member is a replica of the calling service. It stands for a process of its own.
+// member is a replica of the calling service. In production, it would be a separate process.
 type member struct {
 	zone    int             // the zone that it runs in
-	cluster *gossip.Cluster // nil if the member decides for itself
+	cluster *gossip.Cluster // nil with -alone
 	group   *failover.Group
 	call    func(context.Context) error
 	closers []func()
@@ -54,7 +54,7 @@ func newMember(ctx context.Context, s settings, zones []*zone, at int, seeds []s
 		Zone:    zones[at].name,
 		Retry:   retry.Policy{AttemptTimeout: attemptTimeout, Hooks: telemetry.Retry()},
 		Breaker: breaker.Config{Hooks: telemetry.Breaker()},
-		Hooks:   noted(zones, telemetry.Failover()),
+		Hooks:   recordRouting(zones, telemetry.Failover()),
 	}
 	for _, z := range zones {
 		c.Endpoints = append(c.Endpoints, failover.Endpoint{

@@ -19,34 +19,34 @@ type report struct {
 	Phases   []phaseReport `json:"phases"`
 	Shift    shift         `json:"shift"`
 	Refusals refusals      `json:"refusals"`
-	Reasons  given         `json:"reasons"`
-	LateMS   float64       `json:"late_ms"` // the longest delay between the time at which a call was due and the call: the error of the measurement
+	Reasons  explanations  `json:"reasons"`
+	LateMS   float64       `json:"late_ms"` // longest delay in starting a call, which is the measurement error
 }
 
-// given counts the calls that were refused or diverted, and those that are unexplained: their
-// error or span does not say who decided, on what evidence, and how old that was.
-type given struct {
-	Diverted            int   `json:"diverted"`                   // diverted calls
-	UnexplainedDiverted int   `json:"unexplained_diverted"`       // of these, calls that failed with an unexplained error
-	Refused             int   `json:"refused"`                    // calls of which no attempt was sent
-	UnexplainedRefused  int   `json:"unexplained_refused"`        // of these, calls with an unexplained error
-	DivertedSpans       int64 `json:"diverted_spans"`             // spans of diverted calls; there should be one for each that ended there
-	RefusedSpans        int64 `json:"refused_spans"`              // spans of calls of which any attempt or retry was refused
-	UnexplainedSpans    int64 `json:"unexplained_spans"`          // unexplained spans of refused calls
-	UnexplainedAway     int64 `json:"unexplained_diverted_spans"` // unexplained spans of diverted calls
+// explanations counts the calls that were refused or diverted. A call is unexplained if its error
+// or span lacks the source of the decision, the evidence, or the age of that evidence.
+type explanations struct {
+	Diverted                 int   `json:"diverted"`                   // diverted calls
+	UnexplainedDiverted      int   `json:"unexplained_diverted"`       // of these, calls that failed with an unexplained error
+	Refused                  int   `json:"refused"`                    // calls for which no attempt was sent
+	UnexplainedRefused       int   `json:"unexplained_refused"`        // of these, calls with an unexplained error
+	DivertedSpans            int64 `json:"diverted_spans"`             // spans of diverted calls; one for each call that ended in the other zone
+	RefusedSpans             int64 `json:"refused_spans"`              // spans of calls with any refused attempt or retry
+	UnexplainedSpans         int64 `json:"unexplained_spans"`          // unexplained spans of refused calls
+	UnexplainedDivertedSpans int64 `json:"unexplained_diverted_spans"` // unexplained spans of diverted calls
 }
 
-func (f *fleet) given(calls []call) given {
-	g := given{
-		DivertedSpans: f.spans.Diverted.Load(), UnexplainedAway: f.spans.UnexplainedDiversion.Load(),
+func (f *fleet) countExplanations(calls []call) explanations {
+	g := explanations{
+		DivertedSpans: f.spans.Diverted.Load(), UnexplainedDivertedSpans: f.spans.UnexplainedDiversion.Load(),
 		RefusedSpans: f.spans.Refused.Load(), UnexplainedSpans: f.spans.Unexplained.Load(),
 	}
 	for i := range calls {
 		c := &calls[i]
-		if c.went {
+		if c.diverted {
 			g.Diverted++
 		}
-		if c.mute {
+		if c.unexplained {
 			g.UnexplainedDiverted++
 		}
 		if c.err == nil {
@@ -83,14 +83,14 @@ type users struct {
 	Refused  int     `json:"refused"`  // calls that failed before any attempt was sent
 }
 
-// shift says how a's traffic moved to b while a was dead.
+// shift describes how the traffic of zone a moved to zone b during the outage.
 type shift struct {
-	Room    float64  `json:"room_per_s"`    // calls a second that fit into b; see settings.room
-	Reached float64  `json:"reached_per_s"` // calls a second that succeeded in b, in the second half of the outage
-	DoneS   *float64 `json:"done_s"`        // seconds until nine tenths of Reached succeeded there; null: never
+	SpareCapacity float64  `json:"room_per_s"`    // see settings.spareCapacity
+	Reached       float64  `json:"reached_per_s"` // calls per second that succeeded in b, in the second half of the outage
+	DoneS         *float64 `json:"done_s"`        // seconds until the rate was 90 % of Reached; null if it never was
 }
 
-// refusals describes the calls of which no attempt was sent.
+// refusals describes the calls for which no attempt was sent.
 type refusals struct {
 	Count    int     `json:"count"`
 	Typed    int     `json:"typed"` // calls whose error is a *breaker.OpenError
@@ -101,7 +101,7 @@ type refusals struct {
 
 func (f *fleet) report() *report {
 	r := &report{Scenario: "zone dies", Members: len(f.members), Seed: f.seed, How: f.how, GRPC: f.grpc, Alone: f.alone}
-	calls := f.book.all()
+	calls := f.log.all()
 	var load [2][]time.Duration
 	for i, z := range f.zones {
 		load[i], _ = z.Times()
@@ -117,16 +117,16 @@ func (f *fleet) report() *report {
 			LoadB1: over(1, time.Second), LoadB5: over(1, 5*time.Second),
 		})
 	}
-	r.Shift = shifted(calls, f.phases()[1])
-	r.Shift.Room = f.room()
-	r.Refusals, r.Reasons = turnedAway(calls), f.given(calls)
+	r.Shift = measureShift(calls, f.phases()[1])
+	r.Shift.SpareCapacity = f.spareCapacity()
+	r.Refusals, r.Reasons = summarizeRefusals(calls), f.countExplanations(calls)
 	for _, c := range calls {
 		r.LateMS = max(r.LateMS, testbed.Round(1000*(c.began-c.due).Seconds()))
 	}
 	return r
 }
 
-// count says how the calls of one zone's users ended that were due in a phase.
+// count summarizes the calls of one zone's users that were due in a phase.
 func count(calls []call, zone int, p phase) users {
 	u, ok := users{}, 0
 	for _, c := range calls {
@@ -148,10 +148,10 @@ func count(calls []call, zone int, p phase) users {
 	return u
 }
 
-// shifted says how fast a's calls moved to b in the phase in which a was dead. The move is
-// done when the first 3 s begin in which b answered nine tenths of the rate that it
-// reached in the second half of the phase.
-func shifted(calls []call, p phase) shift {
+// measureShift measures how fast the traffic of zone a moved to zone b in the outage p. The shift
+// is complete at the start of the first 3 s in which b served 90 % of the rate that it served in
+// the second half of the outage.
+func measureShift(calls []call, p phase) shift {
 	const window, step = 3 * time.Second, 250 * time.Millisecond
 	rate := func(from, to time.Duration) float64 {
 		n := 0
@@ -173,8 +173,8 @@ func shifted(calls []call, p phase) shift {
 	return s
 }
 
-// turnedAway counts the refused calls and says how long their refusals took.
-func turnedAway(calls []call) refusals {
+// summarizeRefusals counts the refused calls and measures their latency.
+func summarizeRefusals(calls []call) refusals {
 	var r refusals
 	var took []time.Duration
 	for _, c := range calls {

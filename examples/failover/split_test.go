@@ -12,9 +12,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// TestGossipSplits lets zone a die and at the same moment splits the gossip: six members
-// cannot hear the other ten, with members of both zones on each side. Even so, zone b must not be
-// overloaded, neither then nor when the split heals.
+// TestGossipSplits partitions the cluster into six and ten members at the moment when zone a fails,
+// with members of both zones on each side. Zone b must not be overloaded, either during the
+// partition or when it heals.
 func TestGossipSplits(t *testing.T) {
 	testenv.SlowOnly(t, "takes most of a minute")
 	testenv.Timed(t, gossipSplits)
@@ -22,21 +22,21 @@ func TestGossipSplits(t *testing.T) {
 
 func gossipSplits(t testing.TB) {
 	s := defaults()
-	s.capacity, s.demand = [2]float64{600, 400}, [2]float64{480, 200} // so many that chance matters little
-	// Members hear of endpoints that they do not call only every ten seconds. A member that is
-	// cut off before that knows too little about the calls of b's own users.
+	s.capacity, s.demand = [2]float64{600, 400}, [2]float64{480, 200} // high enough to limit random variation
+	// Members receive the state of endpoints that they do not call only every ten seconds. A member
+	// that is cut off earlier knows too little about the calls of b's own users.
 	s.warm, s.down, s.cold, s.after = 16*time.Second, 35*time.Second, time.Second, time.Second
 	const splitFor = 16 * time.Second
 
-	faults := nettest.NewFaulty(1)
-	f, err := newFleet(network.With(t.Context(), faults.Open), s, nil)
+	errs := nettest.NewFaulty(1)
+	f, err := newFleet(network.With(t.Context(), errs.Open), s, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer f.close()
 	ctx, stop := context.WithCancel(t.Context())
-	seen := make(chan sightings)
-	go func() { seen <- f.split(ctx, faults, splitFor) }()
+	seen := make(chan observations)
+	go func() { seen <- f.split(ctx, errs, splitFor) }()
 	r, err := f.run(ctx, nil)
 	stop()
 	saw := <-seen
@@ -52,8 +52,8 @@ func gossipSplits(t testing.TB) {
 	if saw.knew < s.members || saw.whole == 0 {
 		t.Fatal("the members did not split, or did not find together again")
 	}
-	if r.Phases[1].A.Diverted < int(.5*s.room()*s.down.Seconds()) {
-		t.Errorf("%d calls went to b; there is room for %.0f a second", r.Phases[1].A.Diverted, s.room())
+	if r.Phases[1].A.Diverted < int(.5*s.spareCapacity()*s.down.Seconds()) {
+		t.Errorf("%d calls went to b; its spare capacity is %.0f per second", r.Phases[1].A.Diverted, s.spareCapacity())
 	}
 	for _, p := range r.Phases[1:] {
 		if p.B.Goodput < .99 {
@@ -62,15 +62,15 @@ func gossipSplits(t testing.TB) {
 	}
 }
 
-// sightings are what split observed.
-type sightings struct {
+// observations are the results of split.
+type observations struct {
 	knew  int           // members that had noticed the split when it ended
 	whole time.Duration // time from the end of the split until all members knew each other again
 }
 
-// split splits the gossip when zone a dies, heals it after d, and observes the members until
+// split partitions the cluster when zone a fails, heals it after d, and observes the members until
 // ctx ends.
-func (f *fleet) split(ctx context.Context, network *nettest.Faulty, d time.Duration) (x sightings) {
+func (f *fleet) split(ctx context.Context, network *nettest.Faulty, d time.Duration) (x observations) {
 	var far []int
 	for i, m := range f.members {
 		if i%8 == 1 || i%8 == 4 || i%8 == 7 {
@@ -86,7 +86,7 @@ func (f *fleet) split(ctx context.Context, network *nettest.Faulty, d time.Durat
 		case <-ctx.Done():
 			return x
 		}
-		now := time.Since(f.book.start)
+		now := time.Since(f.log.start)
 		switch {
 		case now >= f.warm && !split:
 			network.Split(far...)

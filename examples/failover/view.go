@@ -24,7 +24,7 @@ func (v *view) watch(f *fleet, finished <-chan struct{}) {
 		select {
 		case <-tick.C:
 			if v != nil {
-				v.show(f, time.Since(f.book.start))
+				v.show(f, time.Since(f.log.start))
 			}
 		case <-finished:
 			return
@@ -41,7 +41,7 @@ func (v *view) show(f *fleet, now time.Duration) {
 		}
 	}
 	second := phase{from: now - time.Second, to: now}
-	calls := slices.DeleteFunc(f.book.all(), func(c call) bool { return c.ended == 0 || !second.contains(c.ended) })
+	calls := slices.DeleteFunc(f.log.all(), func(c call) bool { return c.ended == 0 || !second.contains(c.ended) })
 	sinceStart := phase{to: now}
 	line := fmt.Sprintf("%5.1f s  %-16s", now.Seconds(), name)
 	for i, z := range f.zones {

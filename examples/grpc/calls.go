@@ -20,8 +20,8 @@ import (
 
 // calls makes unary calls at a steady rate, even if earlier ones have not ended.
 func (m *member) calls(ctx context.Context, rate float64, t *tally) {
-	var under sync.WaitGroup
-	defer under.Wait()
+	var inFlight sync.WaitGroup
+	defer inFlight.Wait()
 	tick := time.NewTicker(time.Duration(float64(time.Second) / rate))
 	defer tick.Stop()
 	for {
@@ -30,11 +30,11 @@ func (m *member) calls(ctx context.Context, rate float64, t *tally) {
 		case <-ctx.Done():
 			return
 		}
-		under.Go(func() {
+		inFlight.Go(func() {
 			phase := t.now()
 			reply, err := m.client.UnaryCall(ctx, &testpb.SimpleRequest{})
 			if err == nil {
-				t.add(phase, "calls answered by "+reply.GetServerId(), nil)
+				t.add(phase, "calls served by "+reply.GetServerId(), nil)
 			} else if ctx.Err() == nil {
 				t.add(phase, "calls failed: "+kind(err), err)
 			}
@@ -49,8 +49,8 @@ func (m *member) streams(ctx context.Context, t *tally) {
 		from, n, err := m.stream(ctx)
 		switch {
 		case err == nil:
-			t.add(phase, "streams sent whole by "+from, nil)
-		case ctx.Err() == nil && n > 0: // the group does not reopen a stream of which the caller has received a part
+			t.add(phase, "streams completed by "+from, nil)
+		case ctx.Err() == nil && n > 0: // The group does not reopen a stream that has delivered a message.
 			t.add(phase, "streams of "+from+" broken: "+kind(err), err)
 		case ctx.Err() == nil:
 			t.add(phase, "streams not opened: "+kind(err), err)
@@ -62,7 +62,7 @@ func (m *member) streams(ctx context.Context, t *tally) {
 	}
 }
 
-// stream makes a streaming call. It returns which server answered, and with how many messages.
+// stream makes a streaming call. It returns the server's name and the number of messages.
 func (m *member) stream(ctx context.Context) (from string, n int, err error) {
 	in, err := m.client.StreamingOutputCall(ctx, &testpb.StreamingOutputCallRequest{})
 	if err != nil {
@@ -81,8 +81,8 @@ func (m *member) stream(ctx context.Context) (from string, n int, err error) {
 	}
 }
 
-// kind names the type of a call's error. If no attempt was sent, it also says who refused the
-// call; otherwise it says how the last attempt ended.
+// kind names the type of a call's error. If no attempt was sent, it adds the source of the refusal;
+// otherwise it adds the status of the last attempt.
 func kind(err error) string {
 	var open *breaker.OpenError
 	var tried *retry.Error

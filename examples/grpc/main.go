@@ -31,7 +31,7 @@ import (
 )
 
 func main() {
-	rate := flag.Float64("rate", 20, "unary calls a second that each of the three members makes")
+	rate := flag.Float64("rate", 20, "unary calls per second that each of the three members makes")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	_, err := show(ctx, os.Stdout, *rate, 2500*time.Millisecond)
@@ -44,9 +44,9 @@ func main() {
 
 var phases = []string{"both are up", "one is stopped", "one is back", "both are stopped"}
 
-// show goes through the phases, each of which lasts for the duration while. It prints
-// how the calls of each phase ended, and returns the counts.
-func show(ctx context.Context, w io.Writer, rate float64, while time.Duration) (*tally, error) {
+// show runs each phase for phaseLength. It prints how the calls of each phase ended, and returns
+// the counts.
+func show(ctx context.Context, w io.Writer, rate float64, phaseLength time.Duration) (*tally, error) {
 	if !(rate > 0 && rate <= 1000) {
 		return nil, fmt.Errorf("-rate is %v; it must be above 0 and at most 1000", rate)
 	}
@@ -102,7 +102,7 @@ func show(ctx context.Context, w io.Writer, rate float64, while time.Duration) (
 		}
 		t.begin(phase)
 		select {
-		case <-time.After(while):
+		case <-time.After(phaseLength):
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
@@ -111,7 +111,7 @@ func show(ctx context.Context, w io.Writer, rate float64, while time.Duration) (
 	return t, nil
 }
 
-// member is a client of the service. It stands for a process of its own.
+// member is a client of the service. In production, it would be a separate process.
 type member struct {
 	cluster *gossip.Cluster
 	group   *failover.Group
@@ -149,8 +149,8 @@ func join(ctx context.Context, seeds []string, one, two string) (*member, error)
 		_ = cluster.Close()
 		return nil, err
 	}
-	// It does no harm if the server carries out a call of this method twice. Without
-	// Resend, a call that the server may have received before it stopped is not sent again.
+	// This method is idempotent. Without Resend, a call that the server may have received before it
+	// stopped is not retried.
 	conn.Resend = func(method string) bool { return method == testpb.TestService_UnaryCall_FullMethodName }
 	return &member{cluster, group, conn, testpb.NewTestServiceClient(conn)}, nil
 }

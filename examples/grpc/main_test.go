@@ -39,14 +39,14 @@ func TestShow(t *testing.T) {
 	}
 	t.Log(out.String())
 	up, stopped, both := got.counts["both are up"], got.counts["one is stopped"], got.counts["both are stopped"]
-	if sum(up, "calls answered by one") == 0 || sum(up, "calls answered by two") == 0 {
+	if sum(up, "calls served by one") == 0 || sum(up, "calls served by two") == 0 {
 		t.Errorf("both up: %v", up)
 	}
-	if ok, failed := sum(stopped, "calls answered"), sum(stopped, "calls failed"); ok < 20 || failed > ok/5 {
-		t.Errorf("one stopped: %d calls were answered, %d failed", ok, failed)
+	if ok, failed := sum(stopped, "calls served"), sum(stopped, "calls failed"); ok < 20 || failed > ok/5 {
+		t.Errorf("one stopped: %d calls were served, %d failed", ok, failed)
 	}
-	if sum(stopped, "sent whole by two") == 0 {
-		t.Errorf("one stopped: no stream was sent whole: %v", stopped)
+	if sum(stopped, "completed by two") == 0 {
+		t.Errorf("one stopped: no stream completed: %v", stopped)
 	}
 	typed := sum(both, "calls failed: *retry.Error") + sum(both, "calls failed: *breaker.OpenError")
 	if typed == 0 || typed != sum(both, "calls failed") {

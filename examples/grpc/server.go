@@ -20,8 +20,8 @@ type server struct {
 	stop func()
 }
 
-// serve starts a server. The interceptors tell it how many attempts came before a
-// call, and let it tell its clients when a retry would be useless.
+// serve starts a server. The interceptors give it the attempt number of each call, and let it
+// signal to clients that a retry would be useless.
 func serve(name, addr string) (*server, error) {
 	l, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", addr)
 	if err != nil {
@@ -38,7 +38,7 @@ func serve(name, addr string) (*server, error) {
 	return s, nil
 }
 
-// UnaryCall answers with the server's name.
+// UnaryCall responds with the server's name.
 func (s *server) UnaryCall(context.Context, *testpb.SimpleRequest) (*testpb.SimpleResponse, error) {
 	return &testpb.SimpleResponse{ServerId: s.name}, nil
 }

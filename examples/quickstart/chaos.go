@@ -8,9 +8,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// chaos does to the cluster what settings.chaos asks for, in the middle of the stall: a
-// member crashes, the steward whose verdict is in force crashes, or a new member joins.
-// drive starts the calls of the new member.
+// chaos applies settings.chaos to the cluster in the middle of the stall: a member crashes, the
+// aggregator whose verdict is in force crashes, or a new member joins. It calls drive to start the
+// calls of a new member.
 func chaos(ctx context.Context, r *run, s settings, start time.Time, note func(string, ...any), drive func(member int)) {
 	if len(s.chaos) == 0 || testbed.Sleep(ctx, time.Until(start.Add(s.stallAt+s.stall/2))) != nil {
 		return
@@ -19,7 +19,7 @@ func chaos(ctx context.Context, r *run, s settings, start time.Time, note func(s
 		switch what {
 		case "kill-member":
 			for i, c := range r.clients {
-				t := c.(*guarded)
+				t := c.(*groupClient)
 				if !r.dead[i] && t.self() != t.state().Evidence.Steward {
 					r.kill(i)
 					note("killed member %d", i)
@@ -27,16 +27,16 @@ func chaos(ctx context.Context, r *run, s settings, start time.Time, note func(s
 				}
 			}
 		case "kill-steward":
-			steward := ""
+			aggregator := ""
 			for i, c := range r.clients {
 				if !r.dead[i] {
-					steward = c.(*guarded).state().Evidence.Steward
+					aggregator = c.(*groupClient).state().Evidence.Steward
 				}
 			}
 			for i, c := range r.clients {
-				if !r.dead[i] && c.(*guarded).self() == steward {
+				if !r.dead[i] && c.(*groupClient).self() == aggregator {
 					r.kill(i)
-					note("killed member %d, the steward whose verdict was in force", i)
+					note("killed member %d, the aggregator whose verdict was in force", i)
 				}
 			}
 		case "join":

@@ -24,26 +24,26 @@ const (
 	maxAttempts    = 4 // the first attempt and three retries
 	baseDelay      = 100 * time.Millisecond
 	maxDelay       = 2 * time.Second
+	maxIdleConns   = 16
 )
 
-// client is a process that calls the server in one of the five ways.
+// client stands for one process that calls the server with one of the five strategies.
 type client interface {
 	call(ctx context.Context) error
-	dimmer() float64 // fraction of first attempts that may be sent
-	kill()           // ends the client as a crash would: sockets are closed, and no other member is told
+	admitRatio() float64 // fraction of first attempts that may be sent
+	kill()               // simulates a crash: closes the sockets without notifying other members
 }
 
 // tally counts what all clients of one run do.
 type tally struct {
-	attempts      atomic.Int64
-	retriesDimmed atomic.Int64
-	refused       atomic.Int64 // calls that failed because a breaker or the cluster refused an attempt
-	unexplained   atomic.Int64 // of these, calls whose error does not say who decided, on what evidence, and how old that was
-	spans         reasons.Spans
+	throttledRetries atomic.Int64
+	refused          atomic.Int64 // calls that failed because a breaker or the cluster refused an attempt
+	unexplained      atomic.Int64 // of these, calls whose error lacks the source, the evidence or its age
+	spans            reasons.Spans
 }
 
-// ended counts a call by its error.
-func (t *tally) ended(err error) {
+// record counts the outcome of a call.
+func (t *tally) record(err error) {
 	var open *breaker.OpenError
 	switch {
 	case errors.As(err, &open):
@@ -57,47 +57,30 @@ func (t *tally) ended(err error) {
 	}
 }
 
-// counting is a RoundTripper that counts the requests that are really sent.
-type counting struct {
-	base  http.RoundTripper
-	tally *tally
-}
-
-func (c counting) RoundTrip(r *http.Request) (*http.Response, error) {
-	c.tally.attempts.Add(1)
-	return c.base.RoundTrip(r)
-}
-
-func newHTTP(t *tally) (*http.Client, *http.Transport) {
-	tr := testbed.NewTransport(16)
-	return &http.Client{Transport: counting{tr, t}}, tr
-}
-
-// usual is a client as people usually write it: it retries with backoff and
-// jitter, and may have a breaker of its own.
-type usual struct {
+// plainClient is a conventional client: it retries with backoff and jitter, and may have a local
+// circuit breaker.
+type plainClient struct {
 	http    *http.Client
-	idle    *http.Transport
 	url     string
 	policy  retry.Policy
 	breaker *gobreaker.CircuitBreaker[struct{}]
 }
 
-func newUsual(url string, t *tally, b *gobreaker.Settings) *usual {
-	c := &usual{url: url, policy: retry.Policy{
+func newPlainClient(url string, b *gobreaker.Settings) *plainClient {
+	c := &plainClient{url: url, policy: retry.Policy{
 		MaxAttempts: maxAttempts, BaseDelay: baseDelay, MaxDelay: maxDelay, AttemptTimeout: attemptTimeout,
 		Retryable: func(err error) bool {
 			return !errors.Is(err, gobreaker.ErrOpenState) && !errors.Is(err, gobreaker.ErrTooManyRequests)
 		},
 	}}
-	c.http, c.idle = newHTTP(t)
+	c.http = &http.Client{Transport: testbed.NewTransport(maxIdleConns)}
 	if b != nil {
 		c.breaker = gobreaker.NewCircuitBreaker[struct{}](*b)
 	}
 	return c
 }
 
-func (c *usual) call(ctx context.Context) error {
+func (c *plainClient) call(ctx context.Context) error {
 	return retry.Do(ctx, c.policy, func(ctx context.Context) error {
 		if c.breaker == nil {
 			return testbed.Get(ctx, c.http, c.url)
@@ -109,18 +92,19 @@ func (c *usual) call(ctx context.Context) error {
 	})
 }
 
-func (c *usual) dimmer() float64 {
+func (c *plainClient) admitRatio() float64 {
 	if c.breaker != nil && c.breaker.State() == gobreaker.StateOpen {
 		return 0
 	}
 	return 1
 }
 
-func (c *usual) kill() { c.idle.CloseIdleConnections() }
+func (c *plainClient) kill() { c.http.CloseIdleConnections() }
 
-// short configures a gobreaker for short outages: it looks back 10 s, and opens for no longer than
-// it is told. So the comparison shows the effect of coordination and not that of thresholds.
-func short(open time.Duration) *gobreaker.Settings {
+// shortOutageSettings tunes a gobreaker for short outages, with a rolling window of 10 s and the
+// given open period. The comparison then shows the effect of coordination and not that of
+// thresholds.
+func shortOutageSettings(open time.Duration) *gobreaker.Settings {
 	return &gobreaker.Settings{
 		Interval: 10 * time.Second, BucketPeriod: time.Second, Timeout: open,
 		ReadyToTrip: func(n gobreaker.Counts) bool {
@@ -130,17 +114,17 @@ func short(open time.Duration) *gobreaker.Settings {
 	}
 }
 
-// guarded is a client that calls through Murmuration.
-type guarded struct {
-	cluster *gossip.Cluster // nil for a client that decides by itself
+// groupClient is a client that calls through Murmuration.
+type groupClient struct {
+	cluster *gossip.Cluster // nil for a standalone client
 	group   *failover.Group
 	http    *http.Client
 	idle    *http.Transport
 }
 
-// newLone makes a client without a cluster.
-func newLone(_ context.Context, url string, t *tally) (client, error) {
-	return newGuarded(url, nil, t)
+// newStandalone returns a client without a cluster.
+func newStandalone(_ context.Context, url string, t *tally) (client, error) {
+	return newGroupClient(url, nil, t)
 }
 
 // fleet makes clients that are members of one cluster. The first three are the seeds of the others.
@@ -154,7 +138,7 @@ func (f *fleet) newMember(ctx context.Context, url string, t *tally) (client, er
 	if err != nil {
 		return nil, err
 	}
-	c, err := newGuarded(url, cluster, t)
+	c, err := newGroupClient(url, cluster, t)
 	if err != nil {
 		_ = cluster.Close()
 		return nil, err
@@ -165,10 +149,10 @@ func (f *fleet) newMember(ctx context.Context, url string, t *tally) (client, er
 	return c, nil
 }
 
-// newGuarded shows all that a program has to do to use Murmuration: name the endpoints and
-// wrap the HTTP transport. The cluster may be nil, and the hooks are only there to count.
-func newGuarded(url string, cluster *gossip.Cluster, t *tally) (client, error) {
-	c := &guarded{cluster: cluster}
+// newGroupClient shows all that a program has to do to use Murmuration: name the endpoints and wrap
+// the HTTP transport. The cluster may be nil. The hooks only collect statistics.
+func newGroupClient(url string, cluster *gossip.Cluster, t *tally) (client, error) {
+	c := &groupClient{cluster: cluster}
 	telemetry, err := t.spans.Telemetry()
 	if err != nil {
 		return nil, err
@@ -176,8 +160,8 @@ func newGuarded(url string, cluster *gossip.Cluster, t *tally) (client, error) {
 	hooks := telemetry.Retry()
 	start := hooks.AttemptStart
 	hooks.AttemptStart = func(ctx context.Context, a retry.Attempt) context.Context {
-		if a.Number > 1 && c.dimmer() < 1 {
-			t.retriesDimmed.Add(1)
+		if a.Number > 1 && c.admitRatio() < 1 {
+			t.throttledRetries.Add(1)
 		}
 		return start(ctx, a)
 	}
@@ -194,19 +178,20 @@ func newGuarded(url string, cluster *gossip.Cluster, t *tally) (client, error) {
 	if err != nil {
 		return nil, err
 	}
-	var base *http.Client
-	base, c.idle = newHTTP(t)
-	c.http = &http.Client{Transport: failoverhttp.NewTransport(c.group, base.Transport)}
+	c.idle = testbed.NewTransport(maxIdleConns)
+	c.http = &http.Client{Transport: failoverhttp.NewTransport(c.group, c.idle)}
 	return c, nil
 }
 
-func (c *guarded) call(ctx context.Context) error { return testbed.Get(ctx, c.http, "http://backend/") }
+func (c *groupClient) call(ctx context.Context) error {
+	return testbed.Get(ctx, c.http, "http://backend/")
+}
 
-func (c *guarded) state() breaker.Status { return c.group.Explain().Endpoints[0].Status }
+func (c *groupClient) state() breaker.Status { return c.group.Explain().Endpoints[0].Status }
 
-func (c *guarded) dimmer() float64 { return c.state().Phi }
+func (c *groupClient) admitRatio() float64 { return c.state().Phi }
 
-func (c *guarded) self() string {
+func (c *groupClient) self() string {
 	for _, m := range c.cluster.Members() {
 		if m.Self {
 			return m.Name
@@ -215,7 +200,7 @@ func (c *guarded) self() string {
 	return ""
 }
 
-func (c *guarded) kill() {
+func (c *groupClient) kill() {
 	if c.cluster != nil {
 		_ = c.cluster.Close()
 	}

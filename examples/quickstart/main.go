@@ -1,16 +1,17 @@
-// Command quickstart shows how clients with Murmuration get over a stall of their server,
-// and what happens to clients that only retry or have a circuit breaker.
+// Command quickstart is the demo: it compares how clients recover from a stall of their server with
+// plain retries, with a circuit breaker, and with Murmuration. For a program to copy, see
+// examples/replica.
 //
-// Twelve clients call a real HTTP server over real sockets. The server has a
-// finite capacity and an unbounded queue, and 2 s after the start it stalls for 3 s.
-// The same traffic is sent in five ways at the same time, each to a server of its own:
+// Twelve clients call a real HTTP server on loopback. The server has a bounded capacity and an
+// unbounded queue, and 2 s after the start it stalls for 3 s. Five strategies send the same traffic
+// concurrently, each to its own server:
 //
 //   - plain retries
 //   - retries with a gobreaker in each client, with gobreaker's defaults
-//   - the same with gobreakers set for short outages: open for 10 s after half of 20 calls fail,
-//     or for as long as -open says
-//   - Murmuration without a cluster, as in the README: each client decides by itself
-//   - the same, and the clients form a real gossip cluster on loopback
+//   - the same, tuned for short outages: the breaker opens when half of 20 calls fail, for 10 s or
+//     as set by -open
+//   - Murmuration without a cluster
+//   - Murmuration with a gossip cluster
 //
 // Run it from the root of the repository:
 //
@@ -35,7 +36,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// The places of the ways of calling in the results.
+// The indexes of the strategies in the results.
 const (
 	withRetries = iota
 	withBreaker
@@ -44,21 +45,21 @@ const (
 	withCluster
 )
 
-// tooLate is from how many milliseconds on delays of this machine change the results.
-const tooLate = 250
+// maxLagMS is the scheduling delay, in milliseconds, above which the results are unreliable.
+const maxLagMS = 250
 
 func main() {
 	s := settings{}
-	flag.IntVar(&s.members, "members", 12, "number of clients for each way of calling")
+	flag.IntVar(&s.members, "members", 12, "number of clients for each strategy")
 	flag.DurationVar(&s.duration, "duration", 45*time.Second, "how long to run; the last calls are made 5 s before the end")
 	flag.DurationVar(&s.stall, "stall", 6*time.Second, "how long the server stalls")
-	flag.DurationVar(&s.open, "open", 10*time.Second, "how long gobreakers that are set for short outages stay open")
-	flag.Float64Var(&s.capacity, "capacity", 80, "requests a second that each server can handle")
+	flag.DurationVar(&s.open, "open", 10*time.Second, "how long gobreakers that are tuned for short outages stay open")
+	flag.Float64Var(&s.capacity, "capacity", 80, "requests per second that each server can handle")
 	flag.Float64Var(&s.load, "load", .8, "first attempts, as a share of the capacity")
 	flag.Uint64Var(&s.seed, "seed", 1, "seed of the traffic: the same seed gives the same calls at the same times")
 	brief := flag.Bool("brief", true, "stall for 3 s of 30 s, which shows the difference within ten seconds; -stall and -duration turn this off")
 	asJSON := flag.Bool("json", false, "print one JSON object instead of a table")
-	kinds := flag.String("chaos", "", "what happens to the cluster in the middle of the stall: kill-member, kill-steward, join (comma-separated)")
+	kinds := flag.String("chaos", "", "what happens to the cluster in the middle of the stall: kill-member, kill-steward (an aggregator), join (comma-separated)")
 	flag.Parse()
 	flag.Visit(func(f *flag.Flag) { *brief = *brief && f.Name != "stall" && f.Name != "duration" })
 	if *brief {
@@ -70,7 +71,7 @@ func main() {
 	s.stallAt = 2 * time.Second
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	results, err := incident(ctx, s, &progress{os.Stderr, every})
+	results, err := incident(ctx, s, &progress{os.Stderr, progressInterval})
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "quickstart:", err)
@@ -83,7 +84,8 @@ func main() {
 	table(os.Stdout, results, s)
 }
 
-// report is what -json prints. Scripts know the four "runs" by their places, so the one without a cluster has a key of its own.
+// report returns what -json prints. Scripts rely on the indexes of the four "runs", so the run
+// without a cluster has a separate key.
 func report(results []result, s settings) map[string]any {
 	return map[string]any{
 		"scenario": "stall", "members": s.members, "seed": s.seed,
@@ -95,8 +97,8 @@ func report(results []result, s settings) map[string]any {
 }
 
 func (s settings) check() error {
-	var faults []error
-	bad := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
+	var errs []error
+	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if s.members < 1 || s.members > 200 {
 		bad("-members is %d; it must be from 1 to 200", s.members)
 	}
@@ -115,50 +117,45 @@ func (s settings) check() error {
 	if !(s.load > 0 && s.load <= 2) {
 		bad("-load is %v; it must be above 0 and at most 2", s.load)
 	}
-	return errors.Join(append(faults, checkChaos(s.chaos))...)
+	return errors.Join(append(errs, checkChaos(s.chaos))...)
 }
 
-// ways returns the ways of calling, not yet prepared.
-func ways(s settings) []*run {
-	plain := func(b func() *gobreaker.Settings) func(context.Context, string, *tally) (client, error) {
-		return func(_ context.Context, url string, t *tally) (client, error) {
-			if b == nil {
-				return newUsual(url, t, nil), nil
-			}
-			return newUsual(url, t, b()), nil
-		}
+// strategies returns a run for each strategy. The runs are not prepared yet.
+func strategies(s settings) []*run {
+	plain := func(b *gobreaker.Settings) func(context.Context, string, *tally) (client, error) {
+		return func(_ context.Context, url string, _ *tally) (client, error) { return newPlainClient(url, b), nil }
 	}
 	return []*run{
 		withRetries: {
-			name: "retries", title: "retries", make: plain(nil),
+			name: "retries", title: "retries", newClient: plain(nil),
 			about: "each client retries up to three times, with backoff",
 		},
 		withBreaker: {
-			name: "gobreaker, default", title: "gobreaker", make: plain(func() *gobreaker.Settings { return &gobreaker.Settings{} }),
+			name: "gobreaker, default", title: "gobreaker", newClient: plain(&gobreaker.Settings{}),
 			about: "the same, and each client has a circuit breaker",
 		},
 		withShortBreaker: {
 			name: fmt.Sprintf("gobreaker %v, our rule", s.open), title: fmt.Sprintf("gobreaker %g s", s.open.Seconds()),
-			make:  plain(func() *gobreaker.Settings { return short(s.open) }),
-			about: fmt.Sprintf("the same, but it opens for %g s instead of a minute", s.open.Seconds()),
+			newClient: plain(shortOutageSettings(s.open)),
+			about:     fmt.Sprintf("the same, but it opens for %g s instead of a minute", s.open.Seconds()),
 		},
 		withoutCluster: {
-			name: "murmuration, no cluster", title: "murmuration", make: newLone,
-			about: "each client by itself sends only as many calls as are answered in time",
+			name: "murmuration, no cluster", title: "murmuration", newClient: newStandalone,
+			about: "each client has an adaptive concurrency limit and a retry budget",
 		},
 		withCluster: {
-			name: "murmuration", title: "as a cluster", make: new(fleet).newMember,
-			about: "the same, and the clients tell each other what they see",
+			name: "murmuration", title: "as a cluster", newClient: new(fleet).newMember,
+			about: "the same, and the clients share their state by gossip",
 		},
 	}
 }
 
-// incident runs all ways of calling at the same time and returns their results.
+// incident runs all strategies concurrently and returns their results.
 func incident(ctx context.Context, s settings, p *progress) ([]result, error) {
 	if err := s.check(); err != nil {
 		return nil, err
 	}
-	runs := ways(s)
+	runs := strategies(s)
 	start := time.Now().Add(time.Second + time.Duration(s.members)*50*time.Millisecond)
 	defer func() {
 		for _, r := range runs {
@@ -171,7 +168,7 @@ func incident(ctx context.Context, s settings, p *progress) ([]result, error) {
 		}
 	}
 	p.begin(runs, s)
-	defer fmt.Fprintln(p.w) // the results stand apart
+	defer fmt.Fprintln(p.w) // separates the progress from the results
 
 	var drivers, calls sync.WaitGroup
 	for _, r := range runs {
@@ -200,7 +197,7 @@ func incident(ctx context.Context, s settings, p *progress) ([]result, error) {
 	for waiting := true; waiting; {
 		select {
 		case <-begun:
-			tick = time.Tick(p.every) // only now, so that lines tell of whole seconds
+			tick = time.Tick(p.interval) // Starting now aligns the lines with whole seconds.
 		case <-tick:
 			if now := time.Since(start); now < s.traffic() {
 				p.show(runs, s, now)
@@ -219,7 +216,7 @@ func incident(ctx context.Context, s settings, p *progress) ([]result, error) {
 	return results, nil
 }
 
-// table prints a column for each way of calling.
+// table prints a column for each strategy.
 func table(w io.Writer, results []result, s settings) {
 	row := func(what string, cell func(r result) string) {
 		fmt.Fprintf(w, "%-30s", what)
@@ -230,34 +227,34 @@ func table(w io.Writer, results []result, s settings) {
 	}
 	row("", func(r result) string { return r.title })
 	row("calls that succeed", func(r result) string { return fmt.Sprintf("%.1f %%", 100*r.Goodput) })
-	row("time until all is well again", func(r result) string {
+	row("recovery time", func(r result) string {
 		if r.RecoveryS == nil {
 			return "never"
 		}
 		return fmt.Sprintf("%.1f s", *r.RecoveryS)
 	})
 	row("requests to a stalled server", func(r result) string { return fmt.Sprint(r.AttemptsDown) })
-	row("requests for each call", func(r result) string { return fmt.Sprintf("%.2f", r.Amplification) })
-	row("busiest second afterwards", func(r result) string { return fmt.Sprintf("%.0f %%", 100*r.Peak) })
+	row("requests per call", func(r result) string { return fmt.Sprintf("%.2f", r.Amplification) })
+	row("peak load afterwards", func(r result) string { return fmt.Sprintf("%.0f %%", 100*r.Peak) })
 
 	late := 0.0
 	for _, r := range results {
 		late = max(late, r.LateMS)
 	}
 	fmt.Fprintf(w, `
-Calls that succeed: of those made from the stall on, %.0f s long. All is well when 97 %% of the calls
-of 5 s succeed; the time counts from the end of the stall. Requests for each call: until 10 s after
-the stall. Busiest second: requests after the stall, as a share of what the server can take.
+Calls that succeed: among those made in the %.0f s from the start of the stall. Recovery time: from
+the end of the stall until 97 %% of the calls in 5 s succeed. Requests per call: until 10 s after the
+stall. Peak load: the most requests in any second after the stall, relative to the server's capacity.
 `, (s.traffic() - s.stallAt).Seconds())
 	lone, members := results[withoutCluster], results[withCluster]
 	refused := lone.Refused + members.Refused
 	fmt.Fprintf(w, `
-In its two runs murmuration refused %d calls, or did not retry them. %d of their errors and
-%d of their traces say who decided that, and why.
+In its two runs, Murmuration refused %d calls or their retries. %d of the errors and
+%d of the traces give the source and the reason of that decision.
 `, refused, refused-lone.Unexplained-members.Unexplained,
 		lone.RefusedSpans+members.RefusedSpans-lone.UnexplainedSpans-members.UnexplainedSpans)
 	fmt.Fprintf(w, "\nSeed %d; calls were made at most %.0f ms late.\n", s.seed, late)
-	if late > tooLate {
-		fmt.Fprintln(w, "This machine was too busy: the figures mean little. Run it again.")
+	if late > maxLagMS {
+		fmt.Fprintln(w, "This machine was too busy, so the figures are unreliable. Run it again.")
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// shortened is a longer stall than that of the defaults, with little time after it.
+// shortened has a longer stall than the defaults, and little time after it.
 var shortened = settings{
 	members: 12, duration: 34 * time.Second, stallAt: 2 * time.Second, stall: 6 * time.Second, open: 10 * time.Second,
 	capacity: 80, load: .8, seed: 1,
@@ -44,8 +44,9 @@ func incidentRuns(t testing.TB, chaos []string) {
 	}
 	t.Logf("%+v", results)
 	plain, breaker := results[withRetries], results[withBreaker]
-	// How many times fewer attempts than with plain retries reach the stalled server. A client that is
-	// alone does not know that eleven others try it too, and sends more.
+	// The factor by which fewer attempts reach the stalled server than with plain retries. A
+	// standalone client sends more, because it does not know that eleven others probe the server
+	// too.
 	for way, fewer := range map[int]int{withoutCluster: 3, withCluster: 4} {
 		us := results[way]
 		if us.Amplification > 1.05 {
@@ -64,15 +65,15 @@ func incidentRuns(t testing.TB, chaos []string) {
 			t.Errorf("%s: goodput %v (plain retries %v, default breaker %v), recovery %v", us.Name, us.Goodput, plain.Goodput, breaker.Goodput, us.RecoveryS)
 		}
 	}
-	if n := results[withCluster].RetriesDimmed; n > 10 { // some may go as soon as there is room again
-		t.Errorf("%d retries while dimmed", n)
+	if n := results[withCluster].ThrottledRetries; n > 10 { // A few may be sent as soon as capacity is free.
+		t.Errorf("%d retries while throttled", n)
 	}
 }
 
-// TestReport checks that the runs have the names and places in the JSON by which scripts know them.
+// TestReport checks the names and indexes of the runs in the JSON, on which scripts rely.
 func TestReport(t *testing.T) {
 	var results []result
-	for _, r := range ways(shortened) {
+	for _, r := range strategies(shortened) {
 		results = append(results, result{Name: r.name})
 	}
 	got := report(results, shortened)
@@ -117,9 +118,8 @@ func TestSameSeedSameTraffic(t *testing.T) {
 	}
 }
 
-// BenchmarkOnset measures the time from the start of the stall until all members
-// hold calls back. The largest part of it is the attempt timeout of 1 s: until then
-// nobody can notice the stall.
+// BenchmarkOnset measures the time from the start of the stall until all members throttle calls.
+// Most of it is the attempt timeout of 1 s, before which no member can detect the stall.
 //
 //	go test -run '^$' -bench Onset -benchtime 10x ./examples/quickstart
 func BenchmarkOnset(b *testing.B) {
@@ -140,7 +140,7 @@ func onset(b *testing.B) time.Duration {
 	s := shortened
 	s.seed = uint64(b.N)
 	start := time.Now().Add(time.Second)
-	r := &run{make: new(fleet).newMember}
+	r := &run{newClient: new(fleet).newMember}
 	if err := r.prepare(ctx, s, start); err != nil {
 		b.Fatal(err)
 	}
@@ -159,7 +159,7 @@ func onset(b *testing.B) time.Duration {
 			b.Fatalf("%d members do not act", left)
 		}
 		for i, c := range r.clients {
-			if !acting[i] && c.dimmer() < 1 {
+			if !acting[i] && c.admitRatio() < 1 {
 				acting[i] = true
 				left--
 			}

@@ -7,20 +7,20 @@ import (
 	"time"
 )
 
-// every is the time between two lines of progress.
-const every = time.Second
+// progressInterval is the time between two lines of progress.
+const progressInterval = time.Second
 
-// progress tells, while the incident lasts, what it does to each way of calling.
+// progress prints the state of each strategy during the incident.
 type progress struct {
-	w     io.Writer
-	every time.Duration
+	w        io.Writer
+	interval time.Duration
 }
 
-// begin explains what there is to see, and ends with the head of the table that show continues.
+// begin prints an introduction, and the header of the table that show continues.
 func (p *progress) begin(runs []*run, s settings) {
-	fmt.Fprintf(p.w, `%d clients make %.0f requests a second to a server that can take %.0f.
-After %g s the server stops answering for %g s. The same calls are made in %d ways,
-each to a server of its own:
+	fmt.Fprintf(p.w, `%d clients send %.0f requests per second to a server with a capacity of %.0f.
+After %g s, the server stalls for %g s. %d strategies make the same calls,
+each to its own server:
 
 `, s.members, s.load*s.capacity, s.capacity, s.stallAt.Seconds(), s.stall.Seconds(), len(runs))
 	head := fmt.Sprintf("%14s", "")
@@ -28,7 +28,7 @@ each to a server of its own:
 		fmt.Fprintf(p.w, "  %-14s %s\n", r.title, r.about)
 		head += fmt.Sprintf("%16s", r.title)
 	}
-	fmt.Fprintf(p.w, "\nRequests that reach the server, a second, and how many calls succeed:\n\n%s\n", head)
+	fmt.Fprintf(p.w, "\nRequests per second at the server, and the share of calls that succeed:\n\n%s\n", head)
 }
 
 // show writes a line about the last second.
@@ -49,7 +49,7 @@ func (p *progress) show(runs []*run, s settings, now time.Duration) {
 	fmt.Fprintln(p.w, line.String())
 }
 
-// note writes a line of its own, about what happens to the clients.
+// note prints an event on a separate line.
 func (p *progress) note(format string, args ...any) { fmt.Fprintf(p.w, format+"\n", args...) }
 
 // recent describes the last second: the requests that reached the server, and the share of the

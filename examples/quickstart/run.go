@@ -16,7 +16,7 @@ type settings struct {
 	duration time.Duration
 	stallAt  time.Duration
 	stall    time.Duration
-	open     time.Duration // of breakers that are set for short outages
+	open     time.Duration // open period of the breakers that are tuned for short outages
 	capacity float64
 	load     float64 // share of the capacity
 	seed     uint64
@@ -27,16 +27,15 @@ type settings struct {
 // last calls to finish their attempts.
 func (s settings) traffic() time.Duration { return s.duration - 5*time.Second }
 
-// run is one way of calling. It has a server of its own and the same traffic as
-// the other runs.
+// run is the trial of one strategy. It has its own server, and the same traffic as the other runs.
 type run struct {
-	name   string // in JSON
-	title  string // in tables
-	about  string
-	make   func(ctx context.Context, url string, t *tally) (client, error)
-	server testbed.Server
-	queue  testbed.Queue
-	tally  tally
+	name      string // in JSON
+	title     string // in tables
+	about     string
+	newClient func(ctx context.Context, url string, t *tally) (client, error)
+	server    testbed.Server
+	queue     testbed.Queue
+	tally     tally
 
 	mu      sync.Mutex
 	clients []client
@@ -75,7 +74,7 @@ func (r *run) prepare(ctx context.Context, s settings, start time.Time) error {
 }
 
 func (r *run) join(ctx context.Context) error {
-	c, err := r.make(ctx, r.server.URL(), &r.tally)
+	c, err := r.newClient(ctx, r.server.URL(), &r.tally)
 	if err != nil {
 		return err
 	}
@@ -105,7 +104,7 @@ func (r *run) drive(ctx context.Context, start time.Time, member int, due []time
 		r.mu.Unlock()
 		calls.Go(func() {
 			err := c.call(ctx)
-			r.tally.ended(err)
+			r.tally.record(err)
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			r.calls[i].done, r.calls[i].ok = time.Since(start), err == nil
@@ -122,8 +121,8 @@ func (r *run) kill(member int) {
 	c.kill()
 }
 
-// close ends all clients. It does not call gossip.Cluster.Leave, because no member stays that
-// would take the others for crashed. A real service calls Leave before Close.
+// close closes all clients. It does not call gossip.Cluster.Leave, because no member remains that
+// would mistake this for a crash. A real service calls Leave before Close.
 func (r *run) close() {
 	for i, c := range r.clients {
 		if !r.dead[i] {
@@ -142,12 +141,12 @@ type result struct {
 	AttemptsDown     int      `json:"attempts_down"` // requests that reached the server while it stalled
 	RecoveryS        *float64 `json:"recovery_s"`    // from the end of the stall until 97 % of the calls of 5 s succeed; null: never
 	Peak             float64  `json:"peak"`          // most requests in any second after the stall, divided by the capacity
-	RetriesDimmed    int64    `json:"retries_while_dimmed"`
+	ThrottledRetries int64    `json:"retries_while_dimmed"`
 	Refused          int64    `json:"refused"`           // calls that failed because a breaker or the cluster refused an attempt
-	Unexplained      int64    `json:"unexplained"`       // of these, calls whose error does not say who decided, on what evidence, and how old that was
+	Unexplained      int64    `json:"unexplained"`       // of these, calls whose error lacks the source, the evidence or its age
 	RefusedSpans     int64    `json:"refused_spans"`     // spans of refused calls; there should be one for each
-	UnexplainedSpans int64    `json:"unexplained_spans"` // of these, spans that do not say who decided, on what evidence, and how old that was
-	LateMS           float64  `json:"late_ms"`           // the longest delay between the time at which a call was due and the call: the error of the measurement
+	UnexplainedSpans int64    `json:"unexplained_spans"` // of these, spans that lack the source, the evidence or its age
+	LateMS           float64  `json:"late_ms"`           // longest delay in starting a call, which is the measurement error
 }
 
 func (r *run) result(s settings) result {
@@ -157,7 +156,7 @@ func (r *run) result(s settings) result {
 	r.mu.Unlock()
 	arrived, _ := r.queue.Times()
 	end := s.stallAt + s.stall
-	res := result{title: r.title, Name: r.name, RetriesDimmed: r.tally.retriesDimmed.Load(), LateMS: float64(late.Microseconds()) / 1000}
+	res := result{title: r.title, Name: r.name, ThrottledRetries: r.tally.throttledRetries.Load(), LateMS: float64(late.Microseconds()) / 1000}
 	res.Refused, res.Unexplained = r.tally.refused.Load(), r.tally.unexplained.Load()
 	res.RefusedSpans, res.UnexplainedSpans = r.tally.spans.Refused.Load(), r.tally.spans.Unexplained.Load()
 

@@ -1,4 +1,4 @@
-// Package quotas tests the programs below it.
+// Package quotas tests the programs in its subfolders.
 package quotas
 
 import (

@@ -14,18 +14,18 @@ import (
 )
 
 func main() {
-	// Stands in for the service that you call: the first replica has the port.
+	// This simulates the service that you call. Only the first replica gets the port.
 	go http.ListenAndServe("127.0.0.1:7980", http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 
 	cluster, err := gossip.Join(context.Background(), gossip.Config{
-		Cluster: "replica", Bind: "127.0.0.1:0", Seeds: os.Args[1:], // where another replica is
+		Cluster: "replica", Bind: "127.0.0.1:0", Seeds: os.Args[1:], // address of another replica
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
 	payments, err := failover.New("payments", failover.Config{
 		Endpoints: []failover.Endpoint{{Name: "primary", URL: "http://127.0.0.1:7980"}},
-		Cluster:   cluster, // without one everything works from local evidence alone
+		Cluster:   cluster, // optional: without it, decisions use only local evidence
 		Retry:     retry.Policy{AttemptTimeout: time.Second},
 	})
 	if err != nil {

@@ -1,6 +1,6 @@
-// Package reasons checks that whatever was refused or diverted says who decided, on
-// what evidence and how old that was, in errors and in spans. It is for the examples,
-// which count it.
+// Package reasons checks that errors and spans explain each refusal and diversion: they must give
+// the source of the decision, the evidence, and the age of that evidence. The demos report the
+// counts.
 package reasons
 
 import (
@@ -16,28 +16,28 @@ import (
 	"github.com/murmuration-go/murmuration/otel"
 )
 
-// Refusal reports whether a refusal says why. While an endpoint that is back gets its
-// calls step by step, the evidence is of attempts none of which have failed. Where as many calls are
-// under way as are answered in time, that is the reason.
+// Refusal reports whether a refusal is explained. A concurrency limit is an explanation by itself.
+// The evidence need not include failures, because there are none while traffic to a recovered
+// endpoint ramps up.
 func Refusal(e *breaker.OpenError) bool {
 	return e.Window > 0 || complete(e.Source, e.Age, &e.Evidence)
 }
 
-// Diversion reports whether a diversion says why.
+// Diversion reports whether a diversion is explained.
 func Diversion(e *failover.DivertedError) bool { return complete(e.Source, e.Age, &e.Evidence) }
 
 func complete(by breaker.Source, age time.Duration, e *breaker.Evidence) bool {
 	return e.Outcomes > 0 && e.Reporters > 0 && age >= 0 && (by != breaker.SourceCluster || e.Steward != "")
 }
 
-// Spans counts the spans of calls that were refused or diverted, and those of them
-// that do not say why. It exports nothing.
+// Spans is a span processor that counts the refused and diverted calls, and the unexplained ones
+// among them. It does not export spans.
 type Spans struct {
-	Refused, Unexplained           atomic.Int64 // something was refused, or a retry denied, by a breaker or a verdict
+	Refused, Unexplained           atomic.Int64 // a breaker or a verdict refused an attempt or a retry
 	Diverted, UnexplainedDiversion atomic.Int64
 }
 
-// Telemetry returns one whose spans are counted.
+// Telemetry returns instrumentation whose spans s counts.
 func (s *Spans) Telemetry() (*otel.Telemetry, error) {
 	return otel.New(otel.WithTracerProvider(sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(s))))
 }
@@ -47,43 +47,41 @@ func (s *Spans) OnEnd(span sdktrace.ReadOnlySpan) {
 	if span.Name() != "murmuration.call" {
 		return
 	}
-	told := map[attribute.Key]attribute.Value{}
+	attrs := map[attribute.Key]attribute.Value{}
 	for _, kv := range span.Attributes() {
-		told[kv.Key] = kv.Value
+		attrs[kv.Key] = kv.Value
 	}
-	count(&s.Refused, &s.Unexplained, told, turnedAway(told))
-	_, diverted := told["murmuration.diverted_from"]
-	count(&s.Diverted, &s.UnexplainedDiversion, told, diverted)
+	count(&s.Refused, &s.Unexplained, attrs, wasRefused(attrs))
+	_, diverted := attrs["murmuration.diverted_from"]
+	count(&s.Diverted, &s.UnexplainedDiversion, attrs, diverted)
 }
 
-func turnedAway(told map[attribute.Key]attribute.Value) bool {
+func wasRefused(attrs map[attribute.Key]attribute.Value) bool {
 	for _, key := range []attribute.Key{"error.type", "murmuration.stop"} {
-		if is := told[key].AsString(); is == "breaker_open" || is == "retries_off" {
+		if is := attrs[key].AsString(); is == "breaker_open" || is == "retries_off" {
 			return true
 		}
 	}
-	_, refused := told["murmuration.refused_endpoint"]
+	_, refused := attrs["murmuration.refused_endpoint"]
 	return refused
 }
 
-func count(all, unexplained *atomic.Int64, told map[attribute.Key]attribute.Value, counts bool) {
+func count(all, unexplained *atomic.Int64, attrs map[attribute.Key]attribute.Value, counts bool) {
 	if !counts {
 		return
 	}
 	all.Add(1)
-	if told["murmuration.window"].AsInt64() > 0 {
+	if attrs["murmuration.window"].AsInt64() > 0 {
 		return
 	}
-	age, aged := told["murmuration.evidence.age"]
-	_, failed := told["murmuration.evidence.failures"]
-	if told["murmuration.decided_by"].AsString() == "" || !aged || age.AsFloat64() < 0 || !failed ||
-		told["murmuration.evidence.reporters"].AsInt64() < 1 ||
-		told["murmuration.evidence.outcomes"].AsInt64() < 1 {
+	age, aged := attrs["murmuration.evidence.age"]
+	_, failed := attrs["murmuration.evidence.failures"]
+	if attrs["murmuration.decided_by"].AsString() == "" || !aged || age.AsFloat64() < 0 || !failed ||
+		attrs["murmuration.evidence.reporters"].AsInt64() < 1 ||
+		attrs["murmuration.evidence.outcomes"].AsInt64() < 1 {
 		unexplained.Add(1)
 	}
 }
-
-// The rest of a sdktrace.SpanProcessor has nothing to do.
 
 // OnStart does nothing.
 func (s *Spans) OnStart(context.Context, sdktrace.ReadWriteSpan) {}

@@ -16,10 +16,10 @@ import (
 )
 
 func main() {
-	go provide("127.0.0.1:7982") // the first replica has the port
+	go provide("127.0.0.1:7982") // Only the first replica gets the port.
 
 	cluster, err := gossip.Join(context.Background(), gossip.Config{
-		Cluster: "hourly", Bind: "127.0.0.1:0", Seeds: os.Args[1:], // where another replica is
+		Cluster: "hourly", Bind: "127.0.0.1:0", Seeds: os.Args[1:], // address of another replica
 	})
 	if err != nil {
 		log.Fatal(err)
@@ -31,7 +31,7 @@ func main() {
 	tickets, err := failover.New("tickets", failover.Config{
 		Endpoints: []failover.Endpoint{{Name: "api", URL: "http://127.0.0.1:7982"}},
 		Cluster:   cluster,
-		Quotas:    []*quota.Limiter{requests}, // retries cost too
+		Quotas:    []*quota.Limiter{requests}, // Retries use the quota too.
 	})
 	if err != nil {
 		log.Fatal(err)
@@ -40,7 +40,7 @@ func main() {
 	for range 20 {
 		go func() {
 			for {
-				resp, err := client.Get("http://tickets/") // waits for its turn
+				resp, err := client.Get("http://tickets/") // blocks until the quota allows it
 				if err != nil {
 					log.Print(err)
 					continue
@@ -54,7 +54,7 @@ func main() {
 	}
 }
 
-// provide stands in for the vendor, who allows the whole account 36,000 requests in each hour.
+// provide simulates an API provider that allows the account 36,000 requests per hour.
 func provide(addr string) {
 	var hour, used atomic.Int64
 	http.ListenAndServe(addr, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -18,10 +18,10 @@ import (
 )
 
 func main() {
-	go provide("127.0.0.1:7981") // the first replica has the port
+	go provide("127.0.0.1:7981") // Only the first replica gets the port.
 
 	cluster, err := gossip.Join(context.Background(), gossip.Config{
-		Cluster: "llm", Bind: "127.0.0.1:0", Seeds: os.Args[1:], // where another replica is
+		Cluster: "llm", Bind: "127.0.0.1:0", Seeds: os.Args[1:], // address of another replica
 	})
 	if err != nil {
 		log.Fatal(err)
@@ -45,7 +45,7 @@ func main() {
 	}
 }
 
-// ask sends a prompt. What the answer costs is known only afterwards.
+// ask sends a prompt. Its cost is known only from the response.
 func ask(client *http.Client, tokens *quota.Limiter) {
 	ctx, cost := tokens.Expect(context.Background(), 600)
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://127.0.0.1:7981/v1/chat/completions", http.NoBody)
@@ -58,17 +58,17 @@ func ask(client *http.Client, tokens *quota.Limiter) {
 		return
 	}
 	defer resp.Body.Close()
-	var answer struct {
+	var completion struct {
 		Usage struct {
 			Total int `json:"total_tokens"`
 		}
 	}
-	if json.NewDecoder(resp.Body).Decode(&answer) == nil {
-		cost.Settle(answer.Usage.Total)
+	if json.NewDecoder(resp.Body).Decode(&completion) == nil {
+		cost.Settle(completion.Usage.Total)
 	}
 }
 
-// provide stands in for the provider, who allows the whole account 600,000 tokens a minute.
+// provide simulates an API provider that allows the account 600,000 tokens per minute.
 func provide(addr string) {
 	account := rate.NewLimiter(10_000, 600_000)
 	http.ListenAndServe(addr, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
