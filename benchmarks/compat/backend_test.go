@@ -6,23 +6,23 @@ import (
 	"sync"
 )
 
-// backend answers all requests with 200, unless it stalls: then it leaves them waiting.
+// backend responds to all requests with 200. During a stall, it holds them.
 type backend struct {
 	*httptest.Server
 	mu       sync.Mutex
-	answers  chan struct{} // closed while it answers
+	running  chan struct{} // closed unless the backend stalls
 	stalling bool
 }
 
 func newBackend() *backend {
-	b := &backend{answers: make(chan struct{})}
-	close(b.answers)
+	b := &backend{running: make(chan struct{})}
+	close(b.running)
 	b.Server = httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		b.mu.Lock()
-		answers := b.answers
+		running := b.running
 		b.mu.Unlock()
 		select {
-		case <-answers:
+		case <-running:
 		case <-r.Context().Done():
 		}
 	}))
@@ -33,7 +33,7 @@ func (b *backend) stall() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !b.stalling {
-		b.answers, b.stalling = make(chan struct{}), true
+		b.running, b.stalling = make(chan struct{}), true
 	}
 }
 
@@ -41,7 +41,7 @@ func (b *backend) recover() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.stalling {
-		close(b.answers)
+		close(b.running)
 		b.stalling = false
 	}
 }

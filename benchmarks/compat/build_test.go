@@ -10,11 +10,11 @@ import (
 	"github.com/murmuration-go/murmuration/benchmarks/internal/program"
 )
 
-// edit replaces a piece of a source file that is to be found in it exactly once.
+// edit replaces text that must occur exactly once in a source file.
 type edit struct{ file, old, new string }
 
-// build builds the member program and murmurctl within a source tree of the library, as if
-// the program were part of it and the edits had been made. The tree stays as it is.
+// build builds the replica program and murmurctl with a source tree of the library and the given
+// edits. It does not modify the tree.
 func build(t *testing.T, name, tree string, edits []edit) built {
 	t.Helper()
 	dir := t.TempDir()
@@ -28,8 +28,8 @@ func build(t *testing.T, name, tree string, edits []edit) built {
 	return built{name, filepath.Join(dir, "replica"), filepath.Join(dir, "murmurctl")}
 }
 
-// apply writes the edited files to a folder, and returns which file of the tree each
-// replaces. Edits of one file are made in their order.
+// apply writes the edited files to a folder, and returns a map from the tree's files to their
+// replacements. Edits of the same file are applied in order.
 func apply(edits []edit, tree, to string) (map[string]string, error) {
 	replace := map[string]string{}
 	for i, e := range edits {

@@ -7,7 +7,7 @@ import (
 	"github.com/murmuration-go/murmuration/benchmarks/internal/command"
 )
 
-// A machine is taken for too busy if it had this process, or the gossip of a member, wait.
+// The machine counts as too busy if this process or a member's gossip was delayed this much.
 const (
 	tooLate     = time.Second
 	tooManyLost = 8 // ticks of 250 ms that a member had to skip
@@ -19,7 +19,7 @@ func busyReason(lag command.Lag, members []*member) string {
 		return fmt.Sprintf("the test waited %v for the CPU", lag.Max)
 	}
 	for _, m := range members {
-		if lost := m.look().Health.LostTicks; lost >= tooManyLost {
+		if lost := m.latest().Health.LostTicks; lost >= tooManyLost {
 			return fmt.Sprintf("%s could not do its part of the gossip %d times", m.name, lost)
 		}
 	}

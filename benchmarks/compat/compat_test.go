@@ -1,11 +1,11 @@
-// Package compat has members of several versions of the library share one cluster: the
-// released one, the present checkout, and the next release that may follow it. Fleets are
-// upgraded member by member, so they have to act as one meanwhile.
+// Package compat tests clusters with members of several versions of the library: the latest
+// release, the checkout, and a simulated next release. Such clusters exist during every rolling
+// upgrade.
 //
 //	go test -count=1 -v ./compat
 //
-// Go does not know that the result depends on the library's source: without -count=1 it may
-// be an old one.
+// Without -count=1 the result may be cached, because Go does not know that it depends on the
+// library's source.
 package compat
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/murmuration-go/murmuration/benchmarks/internal/command"
 )
 
-// built is a version of the member program, and of murmurctl.
+// built is one version of the replica program and of murmurctl.
 type built struct{ name, program, murmurctl string }
 
 func TestReleasesTogether(t *testing.T) {
@@ -35,7 +35,7 @@ func TestReleasesTogether(t *testing.T) {
 	present := build(t, "present", checkout, nil)
 	next := build(t, "next", checkout, nextRelease)
 	for _, c := range []struct {
-		each   int // members of a build
+		each   int // members per version
 		builds []built
 	}{
 		{3, []built{released, present}},
@@ -52,8 +52,8 @@ func TestReleasesTogether(t *testing.T) {
 	}
 }
 
-// together runs a fleet of some builds. If it fails on a machine that is too busy it is run
-// once more, and tells nothing if that is no better.
+// together tests a fleet of several versions. If that times out on a busy machine, it tries once
+// more, and then skips the test.
 func together(t *testing.T, each int, builds []built) {
 	for again := false; ; again = true {
 		busy, err := attempt(t, each, builds)

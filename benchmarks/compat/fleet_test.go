@@ -16,22 +16,21 @@ import (
 	"time"
 )
 
-// patience is how long a condition may take to come about. On a machine that is not busy each
-// takes some seconds; but an operator's order that gossip does not bring to a member comes
-// when members compare what they know, every 30 s.
-const patience = 90 * time.Second
+// conditionTimeout limits the wait for a condition. Most take a few seconds, but a member that
+// misses the gossip about an override gets it only from the full state exchange every 30 s.
+const conditionTimeout = 90 * time.Second
 
-// fleet is one cluster of members of several builds, and what they call.
+// fleet is one cluster with members of several versions, and their backend.
 type fleet struct {
 	t       *testing.T
 	began   time.Time
 	backend *backend
 	members []*member
 	key     string        // file of the operator's private key
-	heard   chan struct{} // holds one if a member has said something
+	heard   chan struct{} // signals a new status
 }
 
-// newFleet starts so many members of each build. They live no longer than ctx.
+// newFleet starts each members of every version. They are killed when ctx ends.
 func newFleet(ctx context.Context, t *testing.T, each int, builds []built) (*fleet, error) {
 	t.Helper()
 	f := &fleet{t: t, began: time.Now(), backend: newBackend(), heard: make(chan struct{}, 1)}
@@ -50,7 +49,7 @@ func newFleet(ctx context.Context, t *testing.T, each int, builds []built) (*fle
 				"-url", f.backend.URL, "-services", strings.Join(services, ","), "-capacity", "1000",
 				"-rate", "20", "-timeout", "500ms", "-deadline", "2s", "-limiter", "ours", "-limit", "10000", "-burst", "10000",
 			}
-			m, err := start(ctx, fmt.Sprintf("%s member %d", b.name, i+1), b, args, f.tell)
+			m, err := start(ctx, fmt.Sprintf("%s member %d", b.name, i+1), b, args, f.notify)
 			if err != nil {
 				return f, err
 			}
@@ -58,11 +57,11 @@ func newFleet(ctx context.Context, t *testing.T, each int, builds []built) (*fle
 			if i > 0 {
 				continue
 			}
-			// The first of each build are whom the others join.
+			// The first member of each version is a seed.
 			if err := f.await("the first members listen", func(s sight) bool { return s.Addr != "" }); err != nil {
 				return f, err
 			}
-			seeds = append(seeds, m.look().Addr)
+			seeds = append(seeds, m.latest().Addr)
 		}
 	}
 	return f, nil
@@ -81,17 +80,17 @@ func newOperator(file string) error {
 	return os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), 0o600)
 }
 
-func (f *fleet) tell() {
+func (f *fleet) notify() {
 	select {
 	case f.heard <- struct{}{}:
 	default:
 	}
 }
 
-// await waits until a condition holds for all members at a time. It fails if that takes too
-// long, and at once if members do not understand each other.
+// await waits until a condition holds for all members at once. It fails after conditionTimeout, or
+// immediately if a member cannot decode another's messages.
 func (f *fleet) await(what string, condition func(s sight) bool) error {
-	late := time.NewTimer(patience)
+	late := time.NewTimer(conditionTimeout)
 	defer late.Stop()
 	long := time.NewTimer(15 * time.Second)
 	defer long.Stop()
@@ -101,7 +100,7 @@ func (f *fleet) await(what string, condition func(s sight) bool) error {
 			if err := m.fault(); err != nil {
 				return err
 			}
-			if !condition(m.look()) {
+			if !condition(m.latest()) {
 				others = append(others, m.name)
 			}
 		}
@@ -112,14 +111,14 @@ func (f *fleet) await(what string, condition func(s sight) bool) error {
 		select {
 		case <-f.heard:
 		case <-long.C:
-			f.t.Logf("%4.1f s: still waiting until %s; it is otherwise at %s", time.Since(f.began).Seconds(), what, strings.Join(others, ", "))
+			f.t.Logf("%4.1f s: still waiting until %s, at %s", time.Since(f.began).Seconds(), what, strings.Join(others, ", "))
 		case <-late.C:
 			return &slowError{what, others, f.describe()}
 		}
 	}
 }
 
-// slowError says that a condition did not come about in time, which may be due to the machine.
+// slowError reports that a condition timed out, which a busy machine may have caused.
 type slowError struct {
 	what   string
 	others []string // members for which it does not hold
@@ -127,25 +126,25 @@ type slowError struct {
 }
 
 func (e *slowError) Error() string {
-	return fmt.Sprintf("after %v it is still not so that %s; it is otherwise at %s. What all have said last:\n%s", patience, e.what, strings.Join(e.others, ", "), e.sights)
+	return fmt.Sprintf("after %v it is still not true that %s, at %s. The latest statuses:\n%s", conditionTimeout, e.what, strings.Join(e.others, ", "), e.sights)
 }
 
 func (f *fleet) describe() string {
 	var b strings.Builder
 	for _, m := range f.members {
-		text, _ := json.Marshal(m.look())
+		text, _ := json.Marshal(m.latest())
 		fmt.Fprintf(&b, "%s: %s\n", m.name, text)
 	}
 	return b.String()
 }
 
-// stop has all members leave, and returns what is wrong with how they ended.
+// stop makes all members leave, and returns the errors with which they exited.
 func (f *fleet) stop() error {
 	for _, m := range f.members {
 		_ = m.Input.Close()
 	}
 	var errs []error
-	late := time.After(patience)
+	late := time.After(conditionTimeout)
 	for _, m := range f.members {
 		select {
 		case <-m.Done:

@@ -9,15 +9,15 @@ import (
 	"strings"
 )
 
-// services are what the member program calls, each at one endpoint.
+// services are the services that the replicas call. Each has one endpoint.
 var services = []string{"orders", "stock"}
 
-// incident has the backend stall and recover, and operators give orders, and returns what
-// the members did not do as one.
+// incident takes the fleet through a stall, a recovery and overrides. It returns an error if the
+// members do not act together.
 func (f *fleet) incident(builds []built) error {
 	all := len(f.members)
 	if err := f.await("all members are there and coordinated, and their calls go well", func(s sight) bool {
-		return s.Health.Members == all && s.Health.Mode == "coordinated" && isNext(s) == (s.build == "next") && well(s) && experienced(s)
+		return s.Health.Members == all && s.Health.Mode == "coordinated" && isNext(s) == (s.build == "next") && healthy(s) && hasBaseline(s)
 	}); err != nil {
 		return err
 	}
@@ -30,19 +30,19 @@ func (f *fleet) incident(builds []built) error {
 		m.forget()
 	}
 	f.backend.stall()
-	err := f.await("the cluster holds back the calls to all services, which stall", func(s sight) bool { return len(s.dimmed) == len(services) })
+	err := f.await("the cluster throttles the calls to all services, which stall", func(s sight) bool { return len(s.throttled) == len(services) })
 	f.backend.recover()
 	if err != nil {
 		return err
 	}
-	if err := f.await("calls go well again after the stall", well); err != nil {
+	if err := f.await("calls go well again after the stall", healthy); err != nil {
 		return err
 	}
 
-	// The first two members are of different builds. Each gives an order about one service,
-	// and revokes that of the other.
+	// The first two members have different versions. Each places an override of one service, and
+	// revokes the other member's override.
 	for i, service := range services {
-		if err := f.members[i].tell("order force-open " + service); err != nil {
+		if err := f.members[i].send("order force-open " + service); err != nil {
 			return err
 		}
 	}
@@ -50,11 +50,11 @@ func (f *fleet) incident(builds []built) error {
 		return err
 	}
 	for i, service := range services {
-		if err := f.members[1-i].tell("revoke " + service); err != nil {
+		if err := f.members[1-i].send("revoke " + service); err != nil {
 			return err
 		}
 	}
-	if err := f.await("calls go well again after the orders were revoked", well); err != nil {
+	if err := f.await("calls go well again after the orders were revoked", healthy); err != nil {
 		return err
 	}
 
@@ -66,11 +66,11 @@ func (f *fleet) incident(builds []built) error {
 	return f.await("all members have the same policy", func(s sight) bool { return s.Health.Drifting == 0 && s.Health.Members == all })
 }
 
-// laterOrders gives an order of a kind that only the next release knows, whose first member is
-// the i-th. Earlier members hand it on without obeying it, and each version of murmurctl
-// works with the console of each: it lists and ends what it knows.
+// laterOrders makes member i, of the next release, place a kind of override that only its release
+// knows. Older members must forward it without applying it. Each version of murmurctl must work
+// with each version of the console.
 func (f *fleet) laterOrders(i int, builds []built) error {
-	if err := f.members[i].tell("order " + laterOrder + " " + services[0]); err != nil {
+	if err := f.members[i].send("order " + laterOrder + " " + services[0]); err != nil {
 		return err
 	}
 	kinds := func(s sight) (all []string) {
@@ -83,7 +83,7 @@ func (f *fleet) laterOrders(i int, builds []built) error {
 		if s.build == "next" {
 			return slices.Equal(kinds(s), []string{laterOrder})
 		}
-		return well(s) && slices.Equal(kinds(s), []string{laterNumber})
+		return healthy(s) && slices.Equal(kinds(s), []string{laterNumber})
 	}); err != nil {
 		return err
 	}
@@ -95,16 +95,16 @@ func (f *fleet) laterOrders(i int, builds []built) error {
 		}
 	}
 	present := slices.IndexFunc(builds, func(b built) bool { return b.name == "present" })
-	if err := f.members[present].tell("revoke " + services[0]); err != nil {
+	if err := f.members[present].send("revoke " + services[0]); err != nil {
 		return err
 	}
 	return f.await("an order that a member did not know was revoked there, and is over everywhere", func(s sight) bool { return len(s.Overrides) == 0 })
 }
 
-// operate places an order by murmurctl, finds it in the list, and revokes it.
+// operate places an override with murmurctl, finds it in the list, and revokes it.
 func (f *fleet) operate(b built, m *member) error {
 	ctl := func(args ...string) (string, error) {
-		args = append(args, "-console", m.look().Console)
+		args = append(args, "-console", m.latest().Console)
 		if args[0] != "list" {
 			args = append(args, "-key", f.key, "-cluster", "compat", "-author", "ann", "-reason", "to see who obeys")
 		}
@@ -132,8 +132,8 @@ func (f *fleet) operate(b built, m *member) error {
 	return err
 }
 
-// experienced: enough calls have gone well to tell what is usual.
-func experienced(s sight) bool {
+// hasBaseline reports whether enough calls have succeeded to establish a baseline.
+func hasBaseline(s sight) bool {
 	for _, service := range services {
 		if s.Calls[service].Good < 30 {
 			return false
@@ -142,8 +142,8 @@ func experienced(s sight) bool {
 	return true
 }
 
-// well: nothing holds back the calls, and they succeed.
-func well(s sight) bool {
+// healthy reports whether calls are unthrottled and succeed.
+func healthy(s sight) bool {
 	for _, e := range s.Endpoints {
 		if e.Phi < 1 || s.Calls[e.Service].Last != "ok" {
 			return false
@@ -152,7 +152,7 @@ func well(s sight) bool {
 	return len(s.Endpoints) == len(services)
 }
 
-// refused: an operator has stopped the calls.
+// refused reports whether an override refuses the calls.
 func refused(s sight) bool {
 	for _, e := range s.Endpoints {
 		if e.Phi > 0 || e.DecidedBy != "operator" || s.Calls[e.Service].Last != "refused by operator" {

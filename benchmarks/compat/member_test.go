@@ -12,17 +12,17 @@ import (
 	"github.com/murmuration-go/murmuration/benchmarks/internal/program"
 )
 
-// member is a process that runs the member program of some build.
+// member is a process that runs one version of the replica program.
 type member struct {
 	*program.Process
 	build string
 	name  string
 
 	mu  sync.Mutex
-	now sight // what it has said last
+	now sight // latest status
 }
 
-// sight is what the tests read of what a member sees. The program in folder member writes it.
+// sight holds the fields of the replica program's status that the tests use.
 type sight struct {
 	Addr   string `json:"addr"`
 	Health struct {
@@ -51,57 +51,57 @@ type sight struct {
 		Last string `json:"last"`
 	} `json:"services"`
 
-	build  string          // of the member
-	dimmed map[string]bool // services that the cluster has held back since forget was called
+	build     string          // of the member
+	throttled map[string]bool // services that the cluster has throttled since forget was called
 }
 
-// start starts a member, which lives no longer than ctx. It calls heard whenever it has said
-// something, and when it has ended.
+// start starts a member, which is killed when ctx ends. It calls heard after each status, and when
+// the member has exited.
 func start(ctx context.Context, name string, b built, args []string, heard func()) (*member, error) {
 	m := &member{build: b.name, name: name}
 	cmd := exec.CommandContext(ctx, b.program, args...)
 	var err error
-	if m.Process, err = program.Start(cmd, cmd.Start, "", func(s sight) { m.hear(s); heard() }); err != nil {
+	if m.Process, err = program.Start(cmd, cmd.Start, "", func(s sight) { m.record(s); heard() }); err != nil {
 		return nil, err
 	}
 	go func() { <-m.Done; heard() }()
 	return m, nil
 }
 
-// hear records a status.
-func (m *member) hear(now sight) {
+// record stores a status.
+func (m *member) record(now sight) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now.build, now.dimmed = m.build, maps.Clone(m.now.dimmed)
+	now.build, now.throttled = m.build, maps.Clone(m.now.throttled)
 	for _, e := range now.Endpoints {
 		if e.DecidedBy == "cluster" && e.Phi < 1 {
-			if now.dimmed == nil {
-				now.dimmed = map[string]bool{}
+			if now.throttled == nil {
+				now.throttled = map[string]bool{}
 			}
-			now.dimmed[e.Service] = true
+			now.throttled[e.Service] = true
 		}
 	}
 	m.now = now
 }
 
-// forget forgets which services the cluster has held back.
+// forget clears the set of throttled services.
 func (m *member) forget() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.now.dimmed = nil
+	m.now.throttled = nil
 }
 
-func (m *member) tell(command string) error {
+func (m *member) send(command string) error {
 	_, err := fmt.Fprintln(m.Input, command)
 	return err
 }
 
-// fault is what must never happen between two builds, or nil.
+// fault returns an error if the member has exited or could not decode a message.
 func (m *member) fault() error {
 	if !m.Alive() {
 		return errors.Join(fmt.Errorf("%s exited unexpectedly:\n%s", m.name, strings.Join(m.Log(), "\n")), m.Err)
 	}
-	h := m.look().Health
+	h := m.latest().Health
 	malformed := uint64(0)
 	for _, n := range h.Malformed {
 		malformed += n
@@ -113,8 +113,8 @@ func (m *member) fault() error {
 	return nil
 }
 
-// look returns what the member has said last.
-func (m *member) look() sight {
+// latest returns the member's most recent status.
+func (m *member) latest() sight {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.now

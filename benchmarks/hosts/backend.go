@@ -13,37 +13,37 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// backend is the service that the replicas call: a server with a few workers, behind a queue that
-// survives a stall. It runs in this process and listens on a host of its own.
+// backend is the service that the replicas call: a pool of workers behind a queue that survives a
+// stall. It runs in this process and listens on its own host.
 type backend struct {
 	host   *network.Host
 	addr   netip.AddrPort
 	server testbed.Server
 
 	workers  chan struct{}
-	underWay atomic.Int64 // requests
+	inFlight atomic.Int64
 
-	mu       sync.Mutex
-	takes    time.Duration // for an answer
-	slow     int           // so many in a hundred take slowFor instead
-	slowFor  time.Duration
-	until    time.Time // end of the stall
-	unwell   bool      // it answers 503, or UNAVAILABLE, at once
-	arrivals []time.Time
+	mu          sync.Mutex
+	latency     time.Duration // time to process a request
+	slowPercent int           // percentage of requests that take slowLatency instead
+	slowLatency time.Duration
+	until       time.Time // end of the stall
+	failing     bool      // fail every request immediately with 503 or UNAVAILABLE
+	arrivals    []time.Time
 }
 
 const (
-	usualTime = 5 * time.Millisecond
-	workers   = 80 // many more than the replicas' calls need
+	defaultLatency = 5 * time.Millisecond
+	workers        = 80 // far more than the load needs
 )
 
 func newBackend(h *network.Host, rpc bool) (*backend, error) {
-	b := &backend{host: h, addr: netip.AddrPortFrom(netip.IPv6Unspecified(), 8080), workers: make(chan struct{}, workers), takes: usualTime}
+	b := &backend{host: h, addr: netip.AddrPortFrom(netip.IPv6Unspecified(), 8080), workers: make(chan struct{}, workers), latency: defaultLatency}
 	b.server = testbed.Server{Handler: b.handle, GRPC: rpc, NoBody: true}
 	return b, b.up()
 }
 
-// up has the server listen.
+// up starts the server.
 func (b *backend) up() error {
 	l, err := b.host.Listen(b.addr)
 	if err != nil {
@@ -75,33 +75,33 @@ func (b *backend) drain() int {
 	defer cancel()
 	defer b.down()
 	b.server.Drain(ctx)
-	return int(b.underWay.Load())
+	return int(b.inFlight.Load())
 }
 
 func (b *backend) handle(context.Context, string) error {
-	b.underWay.Add(1)
-	defer b.underWay.Add(-1)
+	b.inFlight.Add(1)
+	defer b.inFlight.Add(-1)
 	b.mu.Lock()
 	b.arrivals = append(b.arrivals, time.Now())
-	unwell := b.unwell
+	failing := b.failing
 	b.mu.Unlock()
-	if unwell {
+	if failing {
 		return errors.New("injected fault")
 	}
 	b.workers <- struct{}{}
 	defer func() { <-b.workers }()
 	for {
 		b.mu.Lock()
-		stalled, takes := time.Until(b.until), b.takes
-		if rand.IntN(100) < b.slow {
-			takes = b.slowFor
+		stalled, takes := time.Until(b.until), b.latency
+		if rand.IntN(100) < b.slowPercent {
+			takes = b.slowLatency
 		}
 		b.mu.Unlock()
 		if stalled <= 0 {
 			time.Sleep(takes)
 			return nil
 		}
-		time.Sleep(min(stalled, 20*time.Millisecond)) // it may end earlier than planned
+		time.Sleep(min(stalled, 20*time.Millisecond)) // The stall may be ended early.
 	}
 }
 
@@ -112,12 +112,12 @@ func (b *backend) set(change func(*backend)) {
 	change(b)
 }
 
-// stall has the server answer nothing for so long. What it has queued it works off afterwards.
+// stall suspends all responses for d. Queued requests are processed afterwards.
 func (b *backend) stall(d time.Duration) {
 	b.set(func(b *backend) { b.until = time.Now().Add(d) })
 }
 
-// requests is how many arrived between two times.
+// requests returns the number of requests that arrived in [from, to).
 func (b *backend) requests(from, to time.Time) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -130,8 +130,8 @@ func (b *backend) requests(from, to time.Time) int {
 	return n
 }
 
-// eachSecond is how many arrived in each whole second between two times.
-func (b *backend) eachSecond(from, to time.Time) (all []int) {
+// requestsPerSecond returns the number of requests in each whole second between two times.
+func (b *backend) requestsPerSecond(from, to time.Time) (all []int) {
 	for t := from; !t.Add(time.Second).After(to); t = t.Add(time.Second) {
 		all = append(all, b.requests(t, t.Add(time.Second)))
 	}

@@ -8,19 +8,20 @@ import (
 	"github.com/murmuration-go/murmuration/benchmarks/hosts/internal/network"
 )
 
-// closing is a mistake in the rules of firewalls between the replicas of a group.
-type closing struct {
+// firewallFault is a misconfiguration of the firewalls between the replicas of a group.
+type firewallFault struct {
 	name string
 
-	// The rules of the last host, and those of the others, in which %s is the last host's address.
+	// The rule of the last host, and the rule of the others, in which %s is the last host's
+	// address.
 	last, others string
 
-	// What everybody's log says, or only the last one's.
-	says     []string
+	// Words expected in the log of every replica, or only of the last one.
+	logs     []string
 	everyone bool
 }
 
-var closings = []closing{
+var firewallFaults = []firewallFault{
 	{"udp", "udp dport 7960 drop", "udp dport 7960 drop", []string{"UDP port 7960"}, true},
 	{"tcp", "tcp dport 7960 drop", "tcp dport 7960 drop", []string{"TCP", "7960", "firewall"}, true},
 	{"udp-one", "udp dport 7960 drop", "ip saddr %s udp dport 7960 drop", []string{"UDP port 7960"}, false},
@@ -28,16 +29,17 @@ var closings = []closing{
 	{"inbound-one", "meta l4proto { tcp, udp } th dport 7960 drop", "", []string{"UDP port 7960 to this host"}, false},
 }
 
-// ports has one group of replicas for each mistake, each group with a cluster and names of its own.
+// ports runs one group of replicas for each firewall fault, each with its own cluster and DNS
+// domain.
 func ports(l *lab) {
 	l.serveNames()
 	groups := map[string][]*replica{}
-	for _, c := range closings {
+	for _, c := range firewallFaults {
 		domain := c.name + ".svc.cluster.local"
 		l.nameBackend(domain)
 		var hosts []*network.Host
 		for range 4 {
-			hosts = append(hosts, l.newHost(network.Host{Domain: domain}, four))
+			hosts = append(hosts, l.newHost(network.Host{Domain: domain}, ipv4))
 		}
 		last := hosts[3]
 		l.must(last.Filter(c.last))
@@ -48,26 +50,26 @@ func ports(l *lab) {
 			groups[c.name] = append(groups[c.name], l.start(setup{name: fmt.Sprint(c.name, i), host: h, cluster: c.name}))
 		}
 	}
-	for _, c := range closings {
+	for _, c := range firewallFaults {
 		who := groups[c.name]
 		if !c.everyone {
 			who = who[3:]
 		}
-		l.within(time.Minute, c.name+" is closed, and the log says so", who, func(r *replica, s *sight) string {
-			if !r.logged(c.says...) {
+		l.within(time.Minute, c.name+" is closed, and the log reports it", who, func(r *replica, s *status) string {
+			if !r.logged(c.logs...) {
 				return s.Health.Reason
 			}
 			return ""
 		})
 	}
-	l.say("all ports are open from now on")
+	l.logf("all ports are open from now on")
 	for _, r := range l.replicas {
 		l.must(r.host.Filter())
 	}
-	for _, c := range closings {
-		l.see(time.Minute, groups[c.name])
+	for _, c := range firewallFaults {
+		l.awaitMembers(time.Minute, groups[c.name])
 	}
-	l.within(time.Minute, "all are coordinated and say no more of it", l.replicas, func(r *replica, s *sight) string {
+	l.within(time.Minute, "all are coordinated and report no unreachable member", l.replicas, func(r *replica, s *status) string {
 		if len(s.Health.Unreachable) > 0 {
 			return s.Health.Reason
 		}

@@ -6,46 +6,49 @@ import (
 	"time"
 )
 
-// What a backend may get while it hangs. The replicas cannot know that before their first attempts time
-// out, after a second. One that has had hardly anything to do gets some hundred calls more, which it could work off
-// in two seconds. From then on the cluster probes three times a second, and a few calls more are under way.
+// These constants bound the requests to a backend that hangs. The replicas cannot detect the hang
+// before their first attempts time out, after 1 s. A nearly idle backend then receives a few
+// hundred more requests, which it could process in 2 s. After that, the cluster sends three probes
+// per second, and a few more requests may be in flight.
 const (
-	untilKnown = 5 * time.Second
-	probes     = 4.0 // a second
-	underWay   = 20
+	detectionTime = 5 * time.Second
+	maxProbeRate  = 4.0 // per second
+	maxInFlight   = 20
 )
 
-// held checks that a backend that hangs got few requests, from the time on at which the replicas first
-// met that, until now. deciders is how many clusters decide about it.
-func (l *lab) held(from time.Time, when string, deciders int) {
-	known, to := from.Add(untilKnown), time.Now()
+// expectThrottled checks that a hanging backend received few requests since from, when the replicas
+// first encountered the hang. deciders is the number of independent clusters that call it.
+func (l *lab) expectThrottled(from time.Time, when string, deciders int) {
+	known, to := from.Add(detectionTime), time.Now()
 	got, secs := l.backend.requests(known, to), to.Sub(known).Seconds()
-	l.note("%s: %d requests in %v, and then %.1f a second, while the backend hangs", when, l.backend.requests(from, known), untilKnown, float64(got)/secs)
-	each := l.backend.eachSecond(from, to)
-	l.say("%s: the backend got %v requests in each second", when, each)
-	if most := float64(deciders) * (underWay + probes*secs); float64(got) > most {
-		l.wrong("%s: the backend hangs and gets %v requests in each second; after %v there should be %.0f at most, and there are %d", when, each, untilKnown, most, got)
+	l.note("%s: %d requests in %v, and then %.1f per second, while the backend hangs", when, l.backend.requests(from, known), detectionTime, float64(got)/secs)
+	each := l.backend.requestsPerSecond(from, to)
+	l.logf("%s: the backend got %v requests in each second", when, each)
+	if most := float64(deciders) * (maxInFlight + maxProbeRate*secs); float64(got) > most {
+		l.errorf("%s: the backend hangs and gets %v requests in each second; after %v there should be %.0f at most, and there are %d", when, each, detectionTime, most, got)
 	}
 }
 
-// incident has the backend stall, and checks that the replicas hold back meanwhile and call it as
-// before soon after.
+// incident stalls the backend. It checks that the replicas throttle their calls, and that they
+// recover soon after the stall.
 func (l *lab) incident(lasts time.Duration) {
 	stalled := time.Now()
 	l.backend.stall(lasts)
 	l.sleep(lasts)
-	l.held(stalled, "stall", 1)
-	l.recovered(stalled.Add(lasts))
+	l.expectThrottled(stalled, "stall", 1)
+	l.expectRecovery(stalled.Add(lasts))
 }
 
-// After a backend is well again, callers may take so long to notice. Breakers stay open as long.
+// maxRecoveryTime is how long calls may keep failing after the backend has recovered. It covers the
+// open period of a breaker.
 const (
-	noticed = 11 * time.Second
-	calm    = 5 * time.Second // without a lost call, until it counts as over
+	maxRecoveryTime = 11 * time.Second
+	quietPeriod     = 5 * time.Second // without a lost call, after which an incident is over
 )
 
-// recovered waits until all calls succeed. It is wrong if some are lost long after the backend is well.
-func (l *lab) recovered(well time.Time) {
+// expectRecovery waits until all calls succeed. It fails the scenario if calls are still lost
+// maxRecoveryTime after the backend recovered at the time well.
+func (l *lab) expectRecovery(well time.Time) {
 	for {
 		last := well
 		for _, r := range l.replicas {
@@ -54,10 +57,10 @@ func (l *lab) recovered(well time.Time) {
 			}
 		}
 		switch late := last.Sub(well); {
-		case late > noticed:
-			l.lostBy(l.replicas, well.Add(noticed), fmt.Sprintf("from %v after the recovery on", noticed))
+		case late > maxRecoveryTime:
+			l.expectNoLossBy(l.replicas, well.Add(maxRecoveryTime), fmt.Sprintf("from %v after the recovery on", maxRecoveryTime))
 			return
-		case time.Since(last) > calm:
+		case time.Since(last) > quietPeriod:
 			l.note("the last call is lost %.1f s after the recovery", late.Seconds())
 			return
 		}
@@ -70,10 +73,10 @@ func stall(l *lab) {
 	l.incident(10 * time.Second)
 	for _, r := range all {
 		if !r.logged("backend hangs", "service=backend") {
-			l.wrong("%s does not log that the backend hangs", r.name)
+			l.errorf("%s does not log that the backend hangs", r.name)
 		}
 	}
-	l.within(20*time.Second, "all log that the backend has recovered", all, func(r *replica, _ *sight) string {
+	l.within(20*time.Second, "all log that the backend has recovered", all, func(r *replica, _ *status) string {
 		if !r.logged("backend answers again", "service=backend") {
 			return "no such line"
 		}
@@ -84,13 +87,13 @@ func stall(l *lab) {
 func coldstart(l *lab) {
 	l.serveNames()
 	l.backend.stall(time.Hour)
-	l.many("new", 8, setup{rate: 30})
+	l.startMany("new", 8, setup{rate: 30})
 	began := time.Now()
-	l.whole(10 * time.Second)
+	l.awaitConverged(10 * time.Second)
 	l.sleep(time.Until(began.Add(15 * time.Second)))
-	l.held(began, "cold start", 1)
+	l.expectThrottled(began, "cold start", 1)
 	l.backend.stall(0)
-	l.recovered(time.Now())
+	l.expectRecovery(time.Now())
 }
 
 func restart(l *lab) {
@@ -98,30 +101,30 @@ func restart(l *lab) {
 	stalled := time.Now()
 	l.backend.stall(20 * time.Second)
 	l.sleep(4 * time.Second)
-	l.say("all replicas are killed and started anew")
+	l.logf("all replicas are killed and restarted")
 	l.end(syscall.SIGKILL, old...)
-	l.again(old, setup{rate: 30})
+	l.restart(old, setup{rate: 30})
 	began := time.Now()
-	l.whole(10 * time.Second)
+	l.awaitConverged(10 * time.Second)
 	l.sleep(time.Until(stalled.Add(20 * time.Second)))
-	l.held(began, "after the restart", 1)
-	l.recovered(stalled.Add(20 * time.Second))
+	l.expectThrottled(began, "after the restart", 1)
+	l.expectRecovery(stalled.Add(20 * time.Second))
 }
 
 func redeploy(l *lab) {
 	l.fleet(8, setup{rate: 20})
 	for _, gap := range []time.Duration{time.Second, 4 * time.Second} {
 		l.backend.down()
-		l.say("the backend refuses connections for %v", gap)
+		l.logf("the backend refuses connections for %v", gap)
 		l.sleep(gap)
 		l.must(l.backend.up())
-		l.recovered(time.Now())
+		l.expectRecovery(time.Now())
 	}
 }
 
-// after has the backend behave in another way, before or after a stall, and checks that no call is
-// refused for that, since it answers all.
-func after(before, later func(*backend)) func(*lab) {
+// aroundStall changes the backend's latency before and after a stall. It checks that no call is
+// refused because of that, since the backend serves all of them.
+func aroundStall(before, later func(*backend)) func(*lab) {
 	return func(l *lab) {
 		l.backend.set(before)
 		l.fleet(8, setup{rate: 20})
@@ -131,15 +134,15 @@ func after(before, later func(*backend)) func(*lab) {
 		l.sleep(25 * time.Second)
 		since := time.Now()
 		l.sleep(20 * time.Second)
-		l.nothingLost(since, "20 s after the stall")
+		l.expectNoLoss(since, "20 s after the stall")
 	}
 }
 
 func asBefore(*backend) {}
-func slower(b *backend) { b.takes = 30 * time.Millisecond }
-func tailed(b *backend) { b.slow, b.slowFor = 5, 400*time.Millisecond }
+func slower(b *backend) { b.latency = 30 * time.Millisecond }
+func tailed(b *backend) { b.slowPercent, b.slowLatency = 5, 400*time.Millisecond }
 
-// pauses has the backend pause like one that collects garbage.
+// pauses simulates a backend with garbage collection pauses.
 func pauses(l *lab) {
 	l.fleet(8, setup{rate: 20})
 	pausing := func(lasts time.Duration) {
@@ -154,5 +157,5 @@ func pauses(l *lab) {
 	pausing(20 * time.Second)
 	since := time.Now()
 	pausing(30 * time.Second)
-	l.nothingLost(since, "20 s after the stall")
+	l.expectNoLoss(since, "20 s after the stall")
 }

@@ -22,28 +22,28 @@ import (
 
 // Keys of the cluster.
 var (
-	usualKey = strings.Repeat("a", 32)
-	otherKey = strings.Repeat("b", 32)
+	defaultKey = strings.Repeat("a", 32)
+	otherKey   = strings.Repeat("b", 32)
 )
 
-// lab is a small data centre of its own for one scenario: replicas, the backend that they call, and a
-// name server that knows where both are. Its methods are for the scenario's goroutine; what goes wrong
-// with the lab itself ends that.
+// lab is the environment of one scenario: replicas, the backend that they call, and a name server
+// for both. Only the scenario's goroutine may call its methods. A failure of the lab itself ends
+// that goroutine.
 type lab struct {
-	done     <-chan struct{} // closed if the scenario is to end early
+	done     <-chan struct{} // closed to cancel the scenario
 	began    time.Time
 	programs *programs
 	progress func(format string, args ...any)
 	logFile  func(replica string) string
 
-	net      *network.Network
-	names    network.Names
-	backend  *backend
-	replicas []*replica // all that there have been
-	unnamed  bool       // the name server does not get to know new replicas
-	last     int        // number of the last host
+	net         *network.Network
+	names       network.NameServer
+	backend     *backend
+	replicas    []*replica // including those that have exited
+	unpublished bool       // do not publish replicas in DNS
+	last        int        // number of the last host
 
-	verdict
+	findings
 }
 
 func (l *lab) open() {
@@ -55,7 +55,7 @@ func (l *lab) open() {
 	l.nameBackend(network.Domain)
 }
 
-// nameBackend has the hosts of a domain find the backend.
+// nameBackend publishes the backend's address in a domain.
 func (l *lab) nameBackend(domain string) {
 	l.names.Set("backend", domain, l.backend.host.IP4, l.backend.host.IP6)
 }
@@ -79,7 +79,7 @@ func (l *lab) close() {
 	}
 }
 
-// must ends the scenario if the lab itself does not work.
+// must aborts the scenario if err, a failure of the lab itself, is not nil.
 func (l *lab) must(err error) {
 	if err != nil {
 		l.broken = err
@@ -87,7 +87,7 @@ func (l *lab) must(err error) {
 	}
 }
 
-// sleep lets things happen for a while.
+// sleep waits for d, or aborts the scenario if it is canceled.
 func (l *lab) sleep(d time.Duration) {
 	select {
 	case <-time.After(d):
@@ -96,8 +96,8 @@ func (l *lab) sleep(d time.Duration) {
 	}
 }
 
-// say tells whoever watches what happens.
-func (l *lab) say(format string, args ...any) {
+// logf prints a line of progress.
+func (l *lab) logf(format string, args ...any) {
 	l.progress("%5.1f s  %s", time.Since(l.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
@@ -106,45 +106,45 @@ func (l *lab) host(h network.Host) *network.Host {
 	return &h
 }
 
-// newHost adds a host with the next address of each kind that it is to have.
+// newHost adds a host with the next free address of each family in f.
 func (l *lab) newHost(h network.Host, f family) *network.Host {
 	l.last++
-	if f != six {
+	if f != ipv6 {
 		h.IP4 = netip.AddrFrom4([4]byte{10, 77, 1, byte(l.last)})
 	}
-	if f != four {
+	if f != ipv4 {
 		h.IP6 = netip.MustParseAddr(fmt.Sprintf("fd77::1:%x", l.last))
 	}
 	return l.host(h)
 }
 
-// setup is how a replica is to be. Its zero value stands for a usual one, on a host of its own.
+// setup configures a replica. The zero value is a default replica on a new host.
 type setup struct {
-	name     string        // of the host, as the replica sees it
-	host     *network.Host // where it runs; a new one if nil
-	on       network.Host  // how a new host is to be, but for its addresses
-	family   family        // which addresses a new host has
-	version  string        // of the program
-	cluster  string
-	keys     []string
-	seeds    string
-	url      string  // of the backend
-	rate     float64 // calls a second; none if negative
-	services int
-	watches  bool // it is in shadow mode
-	patient  bool // its attempts have no timeout of their own
+	name             string        // hostname
+	host             *network.Host // where it runs; a new one if nil
+	on               network.Host  // template for a new host, without addresses
+	family           family        // address families of a new host
+	version          string        // of the program
+	cluster          string
+	keys             []string
+	seeds            string
+	url              string  // of the backend
+	rate             float64 // calls per second; none if negative
+	services         int
+	shadow           bool // run in shadow mode
+	noAttemptTimeout bool // set no attempt timeout
 }
 
-// family says which addresses a host has.
+// family selects the address families of a host.
 type family int
 
 const (
-	four family = iota
-	both
-	six
+	ipv4 family = iota
+	dualStack
+	ipv6
 )
 
-// program builds a version of the replica program, unless it is there.
+// program returns the path of a version of the replica program, which it builds on first use.
 func (l *lab) program(version string) string {
 	file, err := l.programs.versions[version]()
 	l.must(err)
@@ -158,16 +158,16 @@ func (l *lab) start(s setup) *replica {
 	}
 	file := l.program(cmp.Or(s.version, present))
 	if s.keys == nil {
-		s.keys = []string{usualKey}
+		s.keys = []string{defaultKey}
 	}
 	cmd := exec.Command(file, //nolint:noctx // lab.close kills the process
 		"-cluster", cmp.Or(s.cluster, "shop"), "-bind", ":7960", "-keys", strings.Join(s.keys, ","),
 		"-seeds", cmp.Or(s.seeds, "dns+shop-gossip:7960"), "-url", cmp.Or(s.url, "http://backend:8080"),
 		"-rate", fmt.Sprint(max(cmp.Or(s.rate, 10), 0)), "-extra-services", strconv.Itoa(max(s.services-1, 0)))
-	if !s.patient {
+	if !s.noAttemptTimeout {
 		cmd.Args = append(cmd.Args, "-timeout", "1s")
 	}
-	if s.watches {
+	if s.shadow {
 		cmd.Env = append(os.Environ(), gossip.SuspendVariable+"=1")
 	}
 	r := &replica{name: s.name, host: s.host}
@@ -177,21 +177,21 @@ func (l *lab) start(s setup) *replica {
 	return r
 }
 
-// fleet starts the name server and replicas, and waits until these are at work.
+// fleet starts the name server and n replicas, and waits until the replicas are coordinated.
 func (l *lab) fleet(n int, s setup) []*replica {
 	l.serveNames()
-	all := l.many("old", n, s)
-	l.whole(30 * time.Second)
+	all := l.startMany("old", n, s)
+	l.awaitConverged(30 * time.Second)
 	l.within(15*time.Second, "all are coordinated", all, coordinated)
-	l.sleep(5 * time.Second) // so that the stewards know what is usual
+	l.sleep(5 * time.Second) // The aggregators need a baseline.
 	return all
 }
 
-// stewards are those who decide about the backend.
-func (l *lab) stewards() (all []*replica) {
+// aggregators returns the replicas that are the aggregators of the backend.
+func (l *lab) aggregators() (all []*replica) {
 	by := map[string]*replica{}
 	for _, r := range l.live() {
-		by[r.now().Health.Name] = r
+		by[r.latest().Health.Name] = r
 	}
 	for _, name := range quorum.Top(quorum.List(slices.Collect(maps.Keys(by))), "backend") {
 		all = append(all, by[name])
@@ -199,8 +199,8 @@ func (l *lab) stewards() (all []*replica) {
 	return all
 }
 
-// many starts numbered replicas, all at once.
-func (l *lab) many(name string, n int, s setup) []*replica {
+// startMany starts n numbered replicas at once.
+func (l *lab) startMany(name string, n int, s setup) []*replica {
 	l.program(cmp.Or(s.version, present))
 	hosts := make([]*network.Host, n)
 	for i := range hosts {
@@ -214,8 +214,8 @@ func (l *lab) many(name string, n int, s setup) []*replica {
 	return all
 }
 
-// again starts replicas anew, all at once, on the hosts where others have ended.
-func (l *lab) again(ended []*replica, s setup) []*replica {
+// restart starts new replicas at once, with the names and hosts of replicas that have exited.
+func (l *lab) restart(ended []*replica, s setup) []*replica {
 	var all []*replica
 	for _, r := range ended {
 		s.name, s.host = r.name, r.host
@@ -224,9 +224,9 @@ func (l *lab) again(ended []*replica, s setup) []*replica {
 	return all
 }
 
-// publish has the name server know the addresses of the live replicas.
+// publish updates the DNS records of the live replicas.
 func (l *lab) publish() {
-	if l.unnamed {
+	if l.unpublished {
 		return
 	}
 	in := map[string][]netip.Addr{}
@@ -247,7 +247,7 @@ func (l *lab) live() []*replica {
 	return slices.DeleteFunc(slices.Clone(l.replicas), func(r *replica) bool { return !r.Alive() })
 }
 
-// end ends replicas, all at once, and waits for them.
+// end sends a signal to all given replicas, and waits until they have exited.
 func (l *lab) end(how syscall.Signal, all ...*replica) {
 	for _, r := range all {
 		r.signal(how)
@@ -257,7 +257,7 @@ func (l *lab) end(how syscall.Signal, all ...*replica) {
 		select {
 		case <-r.Done:
 		case <-time.After(time.Until(deadline)):
-			l.wrong("%s has not ended 20 s after it was told to", r.name)
+			l.errorf("%s has not exited 20 s after the signal", r.name)
 			r.signal(syscall.SIGKILL)
 			<-r.Done
 		case <-l.done:

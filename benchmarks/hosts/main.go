@@ -1,15 +1,15 @@
-// Command hosts deploys replicas on this machine, each as a process on a host of its own, has things
-// happen to them that happen in production, and judges how they cope: rolling restarts, nodes that
-// die, firewalls, partitions, DNS, keys.
+// Command hosts runs replicas as separate processes on virtual hosts, and checks how they cope with
+// production events: rolling restarts, node failures, firewalls, partitions, DNS faults and key
+// rotation.
 //
 //	go run ./hosts -list
 //	go run ./hosts -times 2 rolling node
 //
-// The hosts are network namespaces, with a network between them that leads nowhere else. All of it
-// vanishes when the command ends. It needs Linux, root, iproute2 and nftables.
+// The hosts are network namespaces on an isolated network, and are removed when the command exits.
+// It needs Linux, root, iproute2 and nftables.
 //
-// The exit status is 1 if a scenario failed, and 3 if none could run on this machine. It is always 1
-// with go run, which does not pass others on.
+// The exit status is 1 if a scenario failed, and 3 if this machine cannot run any. With go run it
+// is 1 in both cases.
 package main
 
 import (
@@ -30,13 +30,13 @@ import (
 )
 
 func main() {
-	// A host is a thread with namespaces of its own, which ends with the host. The main thread cannot
-	// end, so it must not become one.
+	// Each host is a thread with its own namespaces, and exits with the host. The main thread
+	// cannot exit, so it must not become a host.
 	runtime.LockOSThread()
 	command.Main("hosts", run)
 }
 
-// options are what the command line says.
+// options are the values of the flags.
 type options struct {
 	list     bool
 	times    int
@@ -55,9 +55,9 @@ func (o *options) parse(args []string, stderr io.Writer) error {
 		f.PrintDefaults()
 	}
 	f.BoolVar(&o.list, "list", false, "list the scenarios")
-	f.IntVar(&o.times, "times", 1, "run each scenario so many times; all must pass")
-	f.IntVar(&o.parallel, "parallel", 2*runtime.NumCPU(), "run so many at once; they mostly wait")
-	f.BoolVar(&o.again, "again", false, "run what has failed once more, alone; only what fails twice counts as failed")
+	f.IntVar(&o.times, "times", 1, "number of runs of each scenario; all must pass")
+	f.IntVar(&o.parallel, "parallel", 2*runtime.NumCPU(), "number of concurrent scenarios; they are mostly idle")
+	f.BoolVar(&o.again, "again", false, "repeat each failed scenario alone, and count it as failed only if it fails again")
 	f.StringVar(&o.logs, "logs", "", "write the log of each replica to a file in this folder")
 	if err := f.Parse(args); err != nil {
 		return err
@@ -109,13 +109,13 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		return err
 	}
 	defer p.remove()
-	results := o.all(ctx, p, stderr)
+	results := o.runAll(ctx, p, stderr)
 	if err := table(stdout, results); err != nil {
 		return err
 	}
 	failed := 0
 	for _, r := range results {
-		if r.word() == "FAIL" {
+		if r.outcome() == "FAIL" {
 			failed++
 		}
 	}
@@ -136,14 +136,14 @@ func (o *options) logFile(scenario, replica string) string {
 	return filepath.Join(o.logs, scenario+"-"+replica+".log")
 }
 
-// table prints what became of each scenario.
+// table prints the result of each scenario.
 func table(w io.Writer, results []*result) error {
 	for _, r := range results {
-		fmt.Fprintf(w, "%s  %-12s %4.0f s  %s\n", r.word(), r.name, r.took.Seconds(), strings.Join(r.measured, "; "))
+		fmt.Fprintf(w, "%s  %-12s %4.0f s  %s\n", r.outcome(), r.name, r.took.Seconds(), strings.Join(r.measured, "; "))
 		if r.stopped {
 			continue
 		}
-		for _, f := range r.faults {
+		for _, f := range r.failures {
 			fmt.Fprintf(w, "      %s\n", f)
 		}
 		for _, l := range r.warnings {

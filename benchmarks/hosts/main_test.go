@@ -49,7 +49,7 @@ func TestList(t *testing.T) {
 	}
 }
 
-// TestVerdicts runs small scenarios on this machine's namespaces, for what becomes of them.
+// TestVerdicts runs trivial scenarios in real namespaces, and checks the table of results.
 func TestVerdicts(t *testing.T) {
 	if err := network.Missing(); err != nil {
 		t.Skip("no network of its own: ", err)
@@ -60,15 +60,15 @@ func TestVerdicts(t *testing.T) {
 			l.note("measured")
 		}},
 		{"bad", "", func(l *lab) {
-			l.wrong("wrong")
+			l.errorf("wrong")
 			l.note("goes on")
 		}},
 		{"broken", "", func(l *lab) {
-			l.must(errors.New("no room"))
-			l.wrong("still there")
+			l.must(errors.New("disk full"))
+			l.errorf("still there")
 		}},
 	}}
-	results := o.all(t.Context(), &programs{}, io.Discard)
+	results := o.runAll(t.Context(), &programs{}, io.Discard)
 	for _, r := range results {
 		r.took, r.busy = time.Second, false
 	}
@@ -80,14 +80,15 @@ func TestVerdicts(t *testing.T) {
 FAIL  bad             1 s  goes on
       wrong
 FAIL  broken          1 s  
-      the lab does not work: no room
+      lab failure: disk full
 `
 	if out.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", &out, want)
 	}
 }
 
-// TestAgain: with the option again only what fails twice has failed, and the table tells of the first time.
+// TestAgain checks that with -again a scenario fails only if it fails twice, and that the table
+// mentions the first failure.
 func TestAgain(t *testing.T) {
 	if err := network.Missing(); err != nil {
 		t.Skip("no network of its own: ", err)
@@ -96,16 +97,16 @@ func TestAgain(t *testing.T) {
 	o := options{times: 1, parallel: 1, again: true, scenarios: []scenario{
 		{"once", "", func(l *lab) {
 			if runs++; runs == 1 {
-				l.wrong("a call was lost")
+				l.errorf("a call was lost")
 			}
 		}},
-		{"twice", "", func(l *lab) { l.wrong("wrong") }},
+		{"twice", "", func(l *lab) { l.errorf("wrong") }},
 	}}
-	results := o.all(t.Context(), &programs{}, io.Discard)
-	if r := results[0]; r.word() != "pass" || !slices.Equal(r.measured, []string{"failed at first: a call was lost"}) {
-		t.Errorf("%s, %q", r.word(), r.measured)
+	results := o.runAll(t.Context(), &programs{}, io.Discard)
+	if r := results[0]; r.outcome() != "pass" || !slices.Equal(r.measured, []string{"failed at first: a call was lost"}) {
+		t.Errorf("%s, %q", r.outcome(), r.measured)
 	}
-	if r := results[1]; r.word() == "pass" {
+	if r := results[1]; r.outcome() == "pass" {
 		t.Error("what has failed twice counts as passed")
 	}
 }
@@ -121,28 +122,28 @@ func TestCalls(t *testing.T) {
 	}
 }
 
-// TestErrors: the errors of all lost calls since a time are found, also if others came after them.
+// TestErrors checks that the errors of all lost calls since a given time are kept.
 func TestErrors(t *testing.T) {
 	now := time.Now()
 	r := &replica{}
 	for i, errs := range [][]string{{"first"}, {"second"}, nil, {"third", "fourth"}} {
 		lost := []int{1, 2, 2, 4}[i]
-		r.sights = append(r.sights, sight{at: now.Add(time.Duration(i) * time.Second), Calls: calls{"ok": 10 * i, "failed": lost}, Errors: errs})
+		r.statuses = append(r.statuses, status{at: now.Add(time.Duration(i) * time.Second), Calls: calls{"ok": 10 * i, "failed": lost}, Errors: errs})
 	}
-	c, errs := called([]*replica{r, r}, now)
+	c, errs := callsSince([]*replica{r, r}, now)
 	if c.lost() != 6 || c["ok"] != 60 || !slices.Equal(errs, []string{"second", "third", "fourth"}) {
 		t.Errorf("%v: %q", c, errs)
 	}
 }
 
 func TestSlowest(t *testing.T) {
-	all := took{5: 900, 20: 95, 1000: 5}
+	all := histogram{5: 900, 20: 95, 1000: 5}
 	for share, want := range map[float64]time.Duration{.001: time.Second, .01: 20 * time.Millisecond, .5: 5 * time.Millisecond} {
 		if got := all.slowest(share); got != want {
 			t.Errorf("%v took %v or longer, want %v", share, got, want)
 		}
 	}
-	if got := (took{}).slowest(.01); got != 0 {
+	if got := (histogram{}).slowest(.01); got != 0 {
 		t.Errorf("without calls: %v", got)
 	}
 }
@@ -151,7 +152,7 @@ func TestSlowest(t *testing.T) {
 func logging(t *testing.T, name string, lines ...string) *replica {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", `echo "$0" >&2`, strings.Join(lines, "\n"))
-	p, err := program.Start(cmd, cmd.Start, "", func(sight) {})
+	p, err := program.Start(cmd, cmd.Start, "", func(status) {})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,10 +164,10 @@ func TestWarnings(t *testing.T) {
 	a := logging(t, "a",
 		`time=2026-01-01T00:00:00Z level=INFO msg="all is well"`,
 		`time=2026-01-01T00:00:01Z level=WARN msg="10.77.1.2:7960 is slow" for=2s`,
-		`time=2026-01-01T00:00:02Z level=ERROR msg="no room"`,
+		`time=2026-01-01T00:00:02Z level=ERROR msg="disk full"`,
 	)
 	b := logging(t, "b", `time=2026-01-01T00:00:03Z level=WARN msg="10.77.1.3:7960 is slow" for=11.5ms`)
-	want := []string{`2 x a: "10.77.1.2:7960 is slow" for=2s`, `1 x a: "no room"`}
+	want := []string{`2 x a: "10.77.1.2:7960 is slow" for=2s`, `1 x a: "disk full"`}
 	if got := warnings([]*replica{a, b}); !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}

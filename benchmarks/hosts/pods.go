@@ -9,32 +9,32 @@ import (
 	"github.com/murmuration-go/murmuration/benchmarks/hosts/internal/network"
 )
 
-// deployment is a service of several pods behind one name, as Kubernetes has it with a headless service.
-// Each pod is a backend on a host of its own.
+// deployment is a set of pods behind one name, like a headless service of Kubernetes. Each pod is a
+// backend on its own host.
 type deployment struct {
 	*lab
 	rpc  bool
 	pods []*backend
 }
 
-// deploy starts pods and names them.
+// deploy starts n pods and publishes them in DNS.
 func (l *lab) deploy(n int, rpc bool) *deployment {
 	d := &deployment{lab: l, rpc: rpc}
 	for range n {
 		d.pods = append(d.pods, d.pod())
 	}
-	d.name()
+	d.publishPods()
 	return d
 }
 
 func (d *deployment) pod() *backend {
-	b, err := newBackend(d.newHost(network.Host{}, four), d.rpc)
+	b, err := newBackend(d.newHost(network.Host{}, ipv4), d.rpc)
 	d.must(err)
 	return b
 }
 
-// name has the name server know the pods.
-func (d *deployment) name() {
+// publishPods updates the DNS record of the pods.
+func (d *deployment) publishPods() {
 	var addrs []netip.Addr
 	for _, p := range d.pods {
 		addrs = append(addrs, p.host.IP4)
@@ -42,14 +42,14 @@ func (d *deployment) name() {
 	d.names.Set("payments", network.Domain, addrs...)
 }
 
-// down ends all pods.
+// down stops all pods.
 func (d *deployment) down() {
 	for _, p := range d.pods {
 		p.down()
 	}
 }
 
-// url is what replicas call.
+// url returns the endpoint URL for the replicas.
 func (d *deployment) url() string {
 	if d.rpc {
 		return "dns+payments:8080"
@@ -57,30 +57,29 @@ func (d *deployment) url() string {
 	return "dns+http://payments:8080"
 }
 
-// replace replaces the oldest pod. Once a new one is ready, the old one loses its name and is told to
-// end. After its grace it takes no new connections, and when it has finished its requests its address
-// leads nowhere.
+// replace replaces the oldest pod. Once the new pod is ready, the old one is removed from DNS.
+// After the grace period it drains, and then its address becomes unreachable.
 func (d *deployment) replace(grace time.Duration) {
 	old := d.pods[0]
 	d.pods = append(d.pods[1:], d.pod())
-	d.name()
+	d.publishPods()
 	d.sleep(grace)
 	if cut := old.drain(); cut > 0 {
-		d.say("a pod has ended without answering %d requests", cut)
+		d.logf("a pod has stopped with %d requests in flight", cut)
 	}
 	d.sleep(teardown)
 	d.must(old.host.Unplug())
 }
 
-// teardown is how long the host of a pod that has ended still refuses connections.
+// teardown is how long the host of a stopped pod refuses connections before it becomes unreachable.
 const teardown = 300 * time.Millisecond
 
-// rollout is how ten pods are replaced one by one, while five replicas call them.
+// rollout is a scenario in which ten pods are replaced one by one while five replicas call them.
 type rollout struct {
-	pods    int  // instead of ten; a single one is replaced ten times
-	fast    bool // within some seconds, in which there are not many calls
-	rpc     bool
-	trouble func(*lab) // with the name server
+	pods     int  // number of pods, if not ten; there are always ten replacements
+	fast     bool // replace them within a few seconds, with few calls
+	rpc      bool
+	dnsFault func(*lab) // injects a DNS fault
 }
 
 // run checks that no call is lost.
@@ -94,53 +93,53 @@ func (o rollout) run(l *lab) {
 	}
 	d := l.deploy(cmp.Or(o.pods, 10), o.rpc)
 	defer d.down()
-	// Over gRPC a call may wait for a pod that has gone until its own deadline, unless attempts have a timeout.
-	all := l.fleet(5, setup{url: d.url(), rate: rate, patient: !o.rpc})
+	// Without an attempt timeout, a gRPC call may wait for a vanished pod until its deadline.
+	all := l.fleet(5, setup{url: d.url(), rate: rate, noAttemptTimeout: !o.rpc})
 	since := time.Now()
-	if o.trouble != nil {
-		o.trouble(l)
+	if o.dnsFault != nil {
+		o.dnsFault(l)
 	}
 	for i := range 10 {
 		next := time.Now().Add(every)
-		d.replace(grace * time.Duration(i%2)) // every second one stops at once
-		l.say("%d of 10 pods are replaced", i+1)
+		d.replace(grace * time.Duration(i%2)) // Every second pod has no grace period.
+		l.logf("%d of 10 pods are replaced", i+1)
 		l.sleep(time.Until(next))
 	}
-	l.make(enough, all, since)
-	l.nothingLost(since, "while ten pods are replaced")
-	l.note("%s", l.slowest(all, since))
-	_, errs := called(all, since)
+	l.awaitCalls(enough, all, since)
+	l.expectNoLoss(since, "while ten pods are replaced")
+	l.note("%s", l.tailLatency(all, since))
+	_, errs := callsSince(all, since)
 	for _, err := range errs[:min(len(errs), 20)] {
-		l.say("a lost call: %s", err)
+		l.logf("a lost call: %s", err)
 	}
 }
 
-// make waits until some replicas have made so many calls since a time.
-func (l *lab) make(enough int, all []*replica, since time.Time) {
+// awaitCalls waits until the replicas have made enough calls since the given time.
+func (l *lab) awaitCalls(enough int, all []*replica, since time.Time) {
 	for late := time.Now().Add(time.Minute); ; l.sleep(100 * time.Millisecond) {
-		c, _ := called(all, since)
+		c, _ := callsSince(all, since)
 		if c.all() >= enough {
 			return
 		}
 		if time.Now().After(late) {
-			l.wrong("there were only %d of %d calls", c.all(), enough)
+			l.errorf("there were only %d of %d calls", c.all(), enough)
 			return
 		}
 	}
 }
 
-// late has the name server be ten seconds late from now on.
-func late(l *lab) { l.names.Late(10 * time.Second) }
+// laggingDNS makes the name server lag by 10 s from now on.
+func laggingDNS(l *lab) { l.names.SetLag(10 * time.Second) }
 
-// mute has the name server answer nothing for 30 seconds.
-func mute(l *lab) {
-	l.names.Mute(true)
-	time.AfterFunc(30*time.Second, func() { l.names.Mute(false) })
+// unresponsiveDNS makes the name server drop all queries for 30 s.
+func unresponsiveDNS(l *lab) {
+	l.names.DropQueries(true)
+	time.AfterFunc(30*time.Second, func() { l.names.DropQueries(false) })
 }
 
-// slowest says how long the slowest calls of some replicas have taken since a time.
-func (l *lab) slowest(some []*replica, since time.Time) string {
-	sum := took{}
+// tailLatency describes the p99 and p99.9 latencies of the replicas' calls since the given time.
+func (l *lab) tailLatency(some []*replica, since time.Time) string {
+	sum := histogram{}
 	for _, r := range some {
 		seen := r.since(since)
 		if len(seen) == 0 {
@@ -150,11 +149,11 @@ func (l *lab) slowest(some []*replica, since time.Time) string {
 			sum[ms] += n - seen[0].Took[ms]
 		}
 	}
-	return fmt.Sprintf("1 %% took %v or longer, .1 %% %v", sum.slowest(.01), sum.slowest(.001))
+	return fmt.Sprintf("1 %% took %v or longer, 0.1 %% %v", sum.slowest(.01), sum.slowest(.001))
 }
 
-// badpod has one of ten pods hang and later another one answer 503, and measures what callers notice and
-// how many requests these pods get.
+// badpod makes one of ten pods hang, and later another one return 503. It measures the effect on
+// callers, and how many requests these pods receive.
 func badpod(l *lab) {
 	const lasts, spared = 20 * time.Second, 2 * time.Second
 	d := l.deploy(10, false)
@@ -170,15 +169,15 @@ func badpod(l *lab) {
 				b.until = time.Now().Add(time.Hour)
 			}
 		}},
-		{"answers 503", func(b *backend, on bool) { b.unwell = on }},
+		{"returns 503", func(b *backend, on bool) { b.failing = on }},
 	}
 	for i, fault := range faults {
 		began, pod := time.Now(), d.pods[i]
 		pod.set(func(b *backend) { fault.set(b, true) })
 		l.sleep(lasts)
-		c, _ := called(all, began)
+		c, _ := callsSince(all, began)
 		l.note("one pod %s: %.2f %% of %d calls succeed, %s, and it gets %d requests in %v and %d in the %v after that",
-			fault.name, 100*float64(c["ok"])/float64(c.all()), c.all(), l.slowest(all, began),
+			fault.name, 100*float64(c["ok"])/float64(c.all()), c.all(), l.tailLatency(all, began),
 			pod.requests(began, began.Add(spared)), spared, pod.requests(began.Add(spared), time.Now()), lasts-spared)
 		pod.set(func(b *backend) { fault.set(b, false) })
 		l.sleep(10 * time.Second)

@@ -22,7 +22,7 @@ const (
 
 // programs builds each version of the replica program when it is first needed.
 type programs struct {
-	dir, tree string // where they go, and the checkout
+	dir, tree string // output folder and checkout
 	versions  map[string]func() (string, error)
 }
 
@@ -67,8 +67,8 @@ func (p *programs) released(ctx context.Context, dir string) (string, map[string
 	return tree, nil, err
 }
 
-// ahead changes the standard library, since Go asks the kernel for the time and a preloaded library
-// changes nothing. Time namespaces have no clock that tells the date.
+// ahead patches time.Now in the standard library. A preloaded library would have no effect, because
+// Go reads the clock from the kernel, and time namespaces do not cover the wall clock.
 func (p *programs) ahead(ctx context.Context, dir string) (string, map[string]string, error) {
 	root, err := output(ctx, "go", "env", "GOROOT")
 	if err != nil {

@@ -21,60 +21,60 @@ type replica struct {
 	name string
 	host *network.Host
 
-	mu     sync.Mutex
-	told   bool // to end
-	sights []sight
+	mu           sync.Mutex
+	exitExpected bool // the scenario expects the process to exit
+	statuses     []status
 }
 
-// sight is what a replica saw at a time.
-type sight struct {
+// status is a status line of a replica, and the time at which it was received.
+type status struct {
 	at        time.Time
 	Health    gossip.Health     `json:"health"`
 	Endpoints []gossip.Endpoint `json:"endpoints"`
 	Calls     calls             `json:"calls"`
 	Errors    []string          `json:"errors"`
-	Took      took              `json:"took"`
+	Took      histogram         `json:"took"`
 }
 
 // launch starts the process on the replica's host. If logFile is not empty, it receives the log.
 func (r *replica) launch(cmd *exec.Cmd, logFile string) (err error) {
-	r.Process, err = program.Start(cmd, func() error { return r.host.Start(cmd, r.name) }, logFile, func(s sight) {
+	r.Process, err = program.Start(cmd, func() error { return r.host.Start(cmd, r.name) }, logFile, func(s status) {
 		s.at = time.Now()
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.sights = append(r.sights, s)
+		r.statuses = append(r.statuses, s)
 	})
 	return err
 }
 
-// now is the last thing that the replica has said.
-func (r *replica) now() sight {
+// latest returns the replica's most recent status.
+func (r *replica) latest() status {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.sights) == 0 {
-		return sight{}
+	if len(r.statuses) == 0 {
+		return status{}
 	}
-	return r.sights[len(r.sights)-1]
+	return r.statuses[len(r.statuses)-1]
 }
 
-// since is what the replica has seen from a time on.
-func (r *replica) since(t time.Time) []sight {
+// since returns the statuses that were received at or after t.
+func (r *replica) since(t time.Time) []status {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	i := len(r.sights)
-	for i > 0 && !r.sights[i-1].at.Before(t) {
+	i := len(r.statuses)
+	for i > 0 && !r.statuses[i-1].at.Before(t) {
 		i--
 	}
-	return r.sights[i:]
+	return r.statuses[i:]
 }
 
-// calls are those that have ended since a time, and the errors of those that were lost. If many were, some
-// errors are missing.
+// calls returns the calls that have ended since the given time, and the errors of the lost ones. If
+// many were lost, the list of errors is incomplete.
 func (r *replica) calls(since time.Time) (c calls, errs []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	var before, now sight
-	for _, s := range r.sights {
+	var before, now status
+	for _, s := range r.statuses {
 		if s.at.After(since) {
 			errs = append(errs, s.Errors...)
 		} else {
@@ -85,12 +85,12 @@ func (r *replica) calls(since time.Time) (c calls, errs []string) {
 	return now.Calls.minus(before.Calls), errs
 }
 
-// lastLoss is when a call was last lost.
+// lastLoss returns when the replica last reported a lost call.
 func (r *replica) lastLoss() (at time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	before := 0
-	for _, s := range r.sights {
+	for _, s := range r.statuses {
 		if n := s.Calls.lost(); n > before {
 			before, at = n, s.at
 		}
@@ -105,29 +105,29 @@ func (r *replica) logged(words ...string) bool {
 	})
 }
 
-// signal sends a signal; those that end a process are expected to.
+// signal sends a signal. After SIGTERM or SIGKILL, the exit does not count as a crash.
 func (r *replica) signal(s syscall.Signal) {
 	if s == syscall.SIGTERM || s == syscall.SIGKILL {
-		r.expected()
+		r.expectExit()
 	}
 	r.Signal(s)
 }
 
-// expected says that it is right if the replica ends.
-func (r *replica) expected() {
+// expectExit prevents the replica's exit from counting as a crash.
+func (r *replica) expectExit() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.told = true
+	r.exitExpected = true
 }
 
-// crashed reports whether the replica has ended by itself.
+// crashed reports whether the replica has exited unexpectedly.
 func (r *replica) crashed() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return !r.told && !r.Alive()
+	return !r.exitExpected && !r.Alive()
 }
 
-// calls counts calls by how they ended: ok, failed, or refused by whom.
+// calls counts calls by outcome: "ok", "failed", or "refused by" and the source of the refusal.
 type calls map[string]int
 
 func (c calls) minus(d calls) calls {
@@ -147,7 +147,7 @@ func (c calls) all() (n int) {
 	return n
 }
 
-// lost is how many did not succeed.
+// lost returns the number of calls that did not succeed.
 func (c calls) lost() int { return c.all() - c["ok"] }
 
 func (c calls) String() string {
@@ -164,11 +164,11 @@ func (c calls) String() string {
 	return text
 }
 
-// took counts calls by the milliseconds that they took.
-type took map[int]int
+// histogram counts calls by their latency in milliseconds.
+type histogram map[int]int
 
-// slowest returns the time that only a share of the calls has exceeded, or taken at least.
-func (t took) slowest(share float64) time.Duration {
+// slowest returns the latency that only the given share of the calls exceeded.
+func (t histogram) slowest(share float64) time.Duration {
 	left := 0
 	for _, n := range t {
 		left += n

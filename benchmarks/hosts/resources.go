@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// starve lets a replica run for a little of each tenth of a second, as the kernel does with a
-// container that has used up its quota. It returns what ends that.
+// starve lets a replica run only for share in every 100 ms, like the CPU throttling of a container.
+// It returns a function that ends the throttling.
 func (l *lab) starve(r *replica, share time.Duration) (end func()) {
 	const period = 100 * time.Millisecond
 	stop, stopped := make(chan struct{}), make(chan struct{})
@@ -39,49 +39,50 @@ func (l *lab) starve(r *replica, share time.Duration) (end func()) {
 	}
 }
 
-// starved has two of eight replicas lack processor time, plain members or two of the three stewards.
-func starved(stewards bool) func(*lab) {
+// starved throttles the CPU of two of eight replicas: either two of the three aggregators, or two
+// other members.
+func starved(aggregators bool) func(*lab) {
 	return func(l *lab) {
 		all := l.fleet(8, setup{})
 		deciding := map[*replica]bool{}
-		for _, r := range l.stewards()[:2] {
+		for _, r := range l.aggregators()[:2] {
 			deciding[r] = true
 		}
 		var slow, fast []*replica
 		for _, r := range all {
-			if len(slow) < 2 && deciding[r] == stewards {
+			if len(slow) < 2 && deciding[r] == aggregators {
 				slow = append(slow, r)
 			} else {
 				fast = append(fast, r)
 			}
 		}
 		for _, share := range []time.Duration{10 * time.Millisecond, 2 * time.Millisecond} {
-			l.say("%s and %s get %v of each 100ms", slow[0].name, slow[1].name, share)
+			l.logf("%s and %s get %v of each 100ms", slow[0].name, slow[1].name, share)
 			since := time.Now()
 			ends := []func(){l.starve(slow[0], share), l.starve(slow[1], share)}
 			l.sleep(25 * time.Second)
-			l.lostBy(fast, since, fmt.Sprintf("the others, beside two that get %v", share))
+			l.expectNoLossBy(fast, since, fmt.Sprintf("the others, beside two that get %v", share))
 			l.backend.stall(6 * time.Second)
 			l.sleep(16 * time.Second)
 			since = time.Now()
 			l.sleep(5 * time.Second)
-			l.lostBy(fast, since, "10 s after a stall")
+			l.expectNoLossBy(fast, since, "10 s after a stall")
 			for _, end := range ends {
 				end()
 			}
 			l.sleep(5 * time.Second)
 		}
-		l.whole(20 * time.Second)
+		l.awaitConverged(20 * time.Second)
 		l.within(20*time.Second, "all are coordinated", all, coordinated)
 	}
 }
 
 func clock(l *lab) {
 	l.serveNames()
-	usual := l.many("usual", 6, setup{})
-	wrong := l.many("ahead", 2, setup{version: ahead})
-	l.whole(15 * time.Second)
-	l.within(20*time.Second, "who is ahead knows it", wrong, func(_ *replica, s *sight) string {
+	usual := l.startMany("usual", 6, setup{})
+	wrong := l.startMany("ahead", 2, setup{version: ahead})
+	l.awaitConverged(15 * time.Second)
+	l.within(20*time.Second, "the replicas that are ahead detect it", wrong, func(_ *replica, s *status) string {
 		if d := -s.Health.ClockBehind; d < 4*time.Minute || d > 6*time.Minute {
 			return fmt.Sprintf("ahead by %v", d)
 		}
@@ -91,10 +92,10 @@ func clock(l *lab) {
 	l.incident(6 * time.Second)
 }
 
-// Most of what a replica may cost that calls nobody.
+// The maximum cost of a replica that makes no calls.
 const (
-	idleProcessor = 2.0  // percent of a core
-	idleTraffic   = 4000 // bytes a second that it sends
+	maxIdleCPU     = 2.0  // percent of a core
+	maxIdleTraffic = 4000 // bytes sent per second
 )
 
 func idle(l *lab) {
@@ -102,25 +103,25 @@ func idle(l *lab) {
 	const lasts = time.Minute
 	used, sent := make([]time.Duration, len(all)), make([]uint64, len(all))
 	for i, r := range all {
-		used[i], sent[i] = l.processor(r), r.now().Health.BytesOut
+		used[i], sent[i] = l.cpuTime(r), r.latest().Health.BytesOut
 	}
 	l.sleep(lasts)
 	percent, traffic := 0.0, 0.0
 	for i, r := range all {
-		percent = max(percent, 100*(l.processor(r)-used[i]).Seconds()/lasts.Seconds())
-		traffic = max(traffic, float64(r.now().Health.BytesOut-sent[i])/lasts.Seconds())
+		percent = max(percent, 100*(l.cpuTime(r)-used[i]).Seconds()/lasts.Seconds())
+		traffic = max(traffic, float64(r.latest().Health.BytesOut-sent[i])/lasts.Seconds())
 	}
-	l.note("at most %.1f %% of a core and %.0f bytes a second", percent, traffic)
-	if percent > idleProcessor || traffic > idleTraffic {
-		l.wrong("a replica without calls takes %.1f %% of a core and sends %.0f bytes a second", percent, traffic)
+	l.note("at most %.1f %% of a core and %.0f bytes per second", percent, traffic)
+	if percent > maxIdleCPU || traffic > maxIdleTraffic {
+		l.errorf("a replica without calls takes %.1f %% of a core and sends %.0f bytes per second", percent, traffic)
 	}
 }
 
-// processor is how much processor time a replica has used.
-func (l *lab) processor(r *replica) time.Duration {
+// cpuTime returns the CPU time that a replica has used.
+func (l *lab) cpuTime(r *replica) time.Duration {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", r.Cmd.Process.Pid))
 	l.must(err)
-	_, rest, _ := strings.Cut(string(text), ") ") // the name may have spaces
+	_, rest, _ := strings.Cut(string(text), ") ") // The name may contain spaces.
 	fields := strings.Fields(rest)
 	const user, system, tick = 11, 12, 10 * time.Millisecond
 	total := 0

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// roll replaces replicas one by one: each new one is there for three seconds before an old one ends.
+// roll replaces replicas one by one. Each new replica runs for 3 s before an old one is stopped.
 func (l *lab) roll(all []*replica, to func(i int) setup) (anew []*replica) {
 	for i, old := range all {
 		anew = append(anew, l.start(to(i)))
@@ -16,7 +16,7 @@ func (l *lab) roll(all []*replica, to func(i int) setup) (anew []*replica) {
 	return anew
 }
 
-// named returns setups that differ in their numbers.
+// named returns a function that numbers copies of a setup.
 func named(name string, s setup) func(int) setup {
 	return func(i int) setup {
 		s.name = fmt.Sprint(name, i)
@@ -28,36 +28,36 @@ func rolling(l *lab) {
 	all := l.fleet(6, setup{})
 	began := time.Now()
 	all = l.roll(all, named("new", setup{}))
-	l.whole(5 * time.Second)
-	l.nothingLost(began, "rolling restart")
-	l.always(began, "nobody is missed", l.replicas, nobodyMissing)
+	l.awaitConverged(5 * time.Second)
+	l.expectNoLoss(began, "rolling restart")
+	l.always(began, "no member is missing", l.replicas, noneMissing)
 
-	l.say("each is replaced by one of the same name and address, as in a StatefulSet")
+	l.logf("each is replaced by one of the same name and address, as in a StatefulSet")
 	began = time.Now()
 	for _, old := range all {
 		l.end(syscall.SIGTERM, old)
 		l.start(setup{name: old.name, host: old.host})
 		l.sleep(2 * time.Second)
 	}
-	l.whole(5 * time.Second)
+	l.awaitConverged(5 * time.Second)
 	l.within(10*time.Second, "all are coordinated", l.live(), coordinated)
-	l.nothingLost(began, "with the same addresses")
-	l.always(began, "nobody is missed", l.replicas, nobodyMissing)
+	l.expectNoLoss(began, "with the same addresses")
+	l.always(began, "no member is missing", l.replicas, noneMissing)
 }
 
 func upgrade(l *lab) {
 	all := l.fleet(6, setup{version: released})
-	l.program(present) // so that building it does not delay the rollout
+	l.program(present) // Build first, so that the rollout is not delayed.
 	began := time.Now()
 	half := l.roll(all[:3], named("new", setup{}))
-	l.whole(5 * time.Second)
-	l.nothingLost(began, "half upgraded")
+	l.awaitConverged(5 * time.Second)
+	l.expectNoLoss(began, "half upgraded")
 	l.incident(10 * time.Second)
 	again := time.Now()
 	half = append(half, l.roll(all[3:], named("newer", setup{}))...)
-	l.whole(5 * time.Second)
-	l.nothingLost(again, "all upgraded")
-	l.always(began, "nobody is missed", half, nobodyMissing)
+	l.awaitConverged(5 * time.Second)
+	l.expectNoLoss(again, "all upgraded")
+	l.always(began, "no member is missing", half, noneMissing)
 }
 
 func node(l *lab) {
@@ -66,38 +66,38 @@ func node(l *lab) {
 		l.must(r.host.Unplug())
 	}
 	l.end(syscall.SIGKILL, all[:2]...)
-	l.replaced(l.many("new", 2, setup{}))
+	l.expectReplaced(l.startMany("new", 2, setup{}))
 }
 
-// replaced checks that the replicas forget those that have just died, now that others are there
-// instead.
-func (l *lab) replaced(instead []*replica) {
+// expectReplaced checks that the cluster forgets the replicas that have just failed, now that
+// replacements have joined.
+func (l *lab) expectReplaced(instead []*replica) {
 	died := time.Now()
-	l.note("whole again after %.1f s", l.whole(30*time.Second).Seconds())
-	l.within(15*time.Second, "nobody is missed", l.live(), nobodyMissing)
+	l.note("converged again after %.1f s", l.awaitConverged(30*time.Second).Seconds())
+	l.within(15*time.Second, "no member is missing", l.live(), noneMissing)
 	l.within(15*time.Second, "all are coordinated", l.live(), coordinated)
 	back := time.Now()
 	l.sleep(10 * time.Second)
-	l.always(back, "nobody is missed again", l.live(), nobodyMissing)
-	l.always(died, "no replica that came instead suspects a split", instead, noSplit)
+	l.always(back, "no member is missing again", l.live(), noneMissing)
+	l.always(died, "no replacement suspects a split", instead, noSplit)
 }
 
 func crash(l *lab) {
 	all := l.fleet(8, setup{})
 	since := time.Now()
-	steward := l.stewards()[0]
-	l.end(syscall.SIGKILL, steward)
-	l.note("a steward's death is known after %.1f s", l.whole(20*time.Second).Seconds())
-	l.start(setup{name: "instead", host: steward.host}) // the same address and another name
-	l.whole(10 * time.Second)
-	l.within(10*time.Second, "nobody is missed", l.live(), nobodyMissing)
+	aggregator := l.aggregators()[0]
+	l.end(syscall.SIGKILL, aggregator)
+	l.note("an aggregator's crash is detected after %.1f s", l.awaitConverged(20*time.Second).Seconds())
+	l.start(setup{name: "instead", host: aggregator.host}) // same address, different name
+	l.awaitConverged(10 * time.Second)
+	l.within(10*time.Second, "no member is missing", l.live(), noneMissing)
 
-	l.say("three crash at once and are back in 2 s, with the same names and addresses")
+	l.logf("three crash at once and are back in 2 s, with the same names and addresses")
 	victims := l.live()[:3]
 	l.end(syscall.SIGKILL, victims...)
 	l.sleep(2 * time.Second)
-	l.replaced(l.again(victims, setup{}))
-	l.nothingLost(since, fmt.Sprintf("while 4 of %d crashed", len(all)))
+	l.expectReplaced(l.restart(victims, setup{}))
+	l.expectNoLoss(since, fmt.Sprintf("while 4 of %d crashed", len(all)))
 }
 
 func crashloop(l *lab) {
@@ -114,8 +114,8 @@ func crashloop(l *lab) {
 		victim = l.start(setup{name: victim.name, host: victim.host})
 		l.sleep(3 * time.Second)
 	}
-	l.recovered(well)
-	l.whole(10 * time.Second)
+	l.expectRecovery(well)
+	l.awaitConverged(10 * time.Second)
 	l.always(began, "no split is suspected", others, noSplit)
 }
 
@@ -124,23 +124,23 @@ func scaleup(l *lab) {
 	stalled := time.Now()
 	l.backend.stall(15 * time.Second)
 	l.sleep(3 * time.Second)
-	l.many("new", 6, setup{})
-	l.whole(10 * time.Second)
+	l.startMany("new", 6, setup{})
+	l.awaitConverged(10 * time.Second)
 	l.sleep(time.Until(stalled.Add(15 * time.Second)))
-	l.held(stalled, "with twice the replicas", 1)
-	l.recovered(stalled.Add(15 * time.Second))
+	l.expectThrottled(stalled, "with twice the replicas", 1)
+	l.expectRecovery(stalled.Add(15 * time.Second))
 }
 
-// small has deployments so small that there is little to pool.
+// small runs a deployment so small that there is little evidence to pool.
 func small(n int) func(*lab) {
 	return func(l *lab) {
 		all := l.fleet(n, setup{rate: 60})
 		l.incident(10 * time.Second)
 		since := time.Now()
 		all = l.roll(all, named("new", setup{rate: 60}))
-		l.whole(5 * time.Second)
+		l.awaitConverged(5 * time.Second)
 		l.end(syscall.SIGKILL, all[0])
-		l.whole(20 * time.Second)
-		l.nothingLost(since, "rolling restart and a crash")
+		l.awaitConverged(20 * time.Second)
+		l.expectNoLoss(since, "rolling restart and a crash")
 	}
 }

@@ -14,23 +14,22 @@ import (
 	"github.com/murmuration-go/murmuration/benchmarks/internal/command"
 )
 
-// result is what became of a scenario.
+// result is the result of one run of a scenario.
 type result struct {
 	name string
 	took time.Duration
-	verdict
-	stopped  bool     // before its end
+	findings
+	stopped  bool     // interrupted
 	busy     bool     // the machine was too busy
-	warnings []string // of the replicas' logs, if it failed
+	warnings []string // from the replicas' logs, if the run failed
 }
 
-// word says what became of the scenario. One that failed on a machine that was too busy says nothing
-// about the replicas.
-func (r *result) word() string {
+// outcome classifies the result. A failure on an overloaded machine is inconclusive.
+func (r *result) outcome() string {
 	switch {
 	case r.stopped:
 		return "stop"
-	case len(r.faults) == 0:
+	case len(r.failures) == 0:
 		return "pass"
 	case r.busy:
 		return "busy"
@@ -38,9 +37,9 @@ func (r *result) word() string {
 	return "FAIL"
 }
 
-// all runs the scenarios, several at once, each in a lab of its own. What fails while the machine is
-// too busy is run once more, alone, and with the option again all that fails is.
-func (o *options) all(ctx context.Context, p *programs, progress io.Writer) []*result {
+// runAll runs the scenarios concurrently, each in its own lab. A scenario that fails while the
+// machine is too busy is repeated alone. With -again, every failed scenario is repeated.
+func (o *options) runAll(ctx context.Context, p *programs, progress io.Writer) []*result {
 	var results []*result
 	for i := range o.times {
 		for _, s := range o.scenarios {
@@ -52,31 +51,31 @@ func (o *options) all(ctx context.Context, p *programs, progress io.Writer) []*r
 		}
 	}
 	var mu sync.Mutex
-	room := make(chan struct{}, o.parallel)
+	slots := make(chan struct{}, o.parallel)
 	var running sync.WaitGroup
 	one := func(i int, r *result) {
-		o.one(ctx, o.scenarios[i%len(o.scenarios)], r, p, func(format string, args ...any) {
+		o.runOne(ctx, o.scenarios[i%len(o.scenarios)], r, p, func(format string, args ...any) {
 			mu.Lock()
 			defer mu.Unlock()
 			fmt.Fprintf(progress, "%-12s %s\n", r.name, fmt.Sprintf(format, args...))
 		})
 	}
 	for i, r := range results {
-		room <- struct{}{}
+		slots <- struct{}{}
 		if ctx.Err() != nil {
 			r.stopped = true
-			<-room
+			<-slots
 			continue
 		}
 		running.Go(func() {
-			defer func() { <-room }()
+			defer func() { <-slots }()
 			one(i, r)
 		})
 	}
 	running.Wait()
 	for i, r := range results {
-		if first := r.word(); ctx.Err() == nil && (first == "busy" || first == "FAIL" && o.again) {
-			before := r.faults
+		if first := r.outcome(); ctx.Err() == nil && (first == "busy" || first == "FAIL" && o.again) {
+			before := r.failures
 			if one(i, r); first == "FAIL" {
 				r.note("failed at first: %s", strings.Join(before, "; "))
 			}
@@ -85,8 +84,8 @@ func (o *options) all(ctx context.Context, p *programs, progress io.Writer) []*r
 	return results
 }
 
-// one runs a scenario on a goroutine of its own, which the lab can end at any point.
-func (o *options) one(ctx context.Context, s scenario, r *result, p *programs, progress func(string, ...any)) {
+// runOne runs a scenario in a new goroutine, which the lab can abort at any point.
+func (o *options) runOne(ctx context.Context, s scenario, r *result, p *programs, progress func(string, ...any)) {
 	began := time.Now()
 	l := &lab{done: ctx.Done(), began: began, programs: p, progress: progress, logFile: func(replica string) string { return o.logFile(r.name, replica) }}
 	stopMeasuring := command.MeasureLag(50 * time.Millisecond)
@@ -96,18 +95,18 @@ func (o *options) one(ctx context.Context, s scenario, r *result, p *programs, p
 		defer l.close()
 		l.open()
 		s.run(l)
-		l.nobodyCrashed()
+		l.expectNoCrash()
 	}()
 	<-ended
 	r.stopped = l.broken != nil && ctx.Err() != nil
 	if l.broken != nil {
-		l.faults = append(l.faults, "the lab does not work: "+l.broken.Error())
+		l.failures = append(l.failures, "lab failure: "+l.broken.Error())
 	}
-	r.verdict, r.took, r.busy, r.warnings = l.verdict, time.Since(began), tooBusy(stopMeasuring()), nil
-	if r.word() == "FAIL" || r.word() == "busy" {
+	r.findings, r.took, r.busy, r.warnings = l.findings, time.Since(began), tooBusy(stopMeasuring()), nil
+	if r.outcome() == "FAIL" || r.outcome() == "busy" {
 		r.warnings = warnings(l.replicas)
 	}
-	progress("%5.1f s  %s", r.took.Seconds(), r.word())
+	progress("%5.1f s  %s", r.took.Seconds(), r.outcome())
 }
 
 var (
@@ -115,8 +114,8 @@ var (
 	varies = regexp.MustCompile(`[0-9a-f]{6,}|\d+(\.\d+)*(:\d+)?(ms|µs|s)?`)
 )
 
-// warnings are the replicas' warnings and errors, those most frequent first. Lines that differ in
-// numbers only count as the same.
+// warnings returns the most frequent warnings and errors in the replicas' logs. Lines that differ
+// only in numbers count as equal.
 func warnings(all []*replica) []string {
 	type kind struct {
 		line string

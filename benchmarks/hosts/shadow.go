@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// shadow checks that replicas in shadow mode record an incident and decide by themselves, and that
-// those that replace them know of it.
+// shadow checks that replicas in shadow mode record an incident and follow only local rules, also
+// through a rolling restart and a crash.
 func shadow(l *lab) {
 	began := time.Now()
-	all := l.fleet(6, setup{watches: true})
+	all := l.fleet(6, setup{shadow: true})
 	l.backend.stall(6 * time.Second)
-	recorded := func(r *replica, _ *sight) string {
+	recorded := func(r *replica, _ *status) string {
 		if !r.logged("record of an incident", "service=backend", "shadow=true", "would.refuse.failed=") {
 			return "it has logged no record"
 		}
@@ -21,11 +21,11 @@ func shadow(l *lab) {
 	l.within(45*time.Second, "each has a record of the incident", all, recorded)
 
 	rolled := time.Now()
-	anew := l.roll(all, named("new", setup{watches: true}))
+	anew := l.roll(all, named("new", setup{shadow: true}))
 	l.end(syscall.SIGKILL, anew[:2]...)
-	l.replaced(l.many("instead", 2, setup{watches: true}))
-	l.nothingLost(rolled, "after the incident")
-	l.always(began, "local rules decide", l.replicas, func(_ *replica, s *sight) string {
+	l.expectReplaced(l.startMany("instead", 2, setup{shadow: true}))
+	l.expectNoLoss(rolled, "after the incident")
+	l.always(began, "local rules decide", l.replicas, func(_ *replica, s *status) string {
 		for _, e := range s.Endpoints {
 			if e.DecidedBy != "local" || e.Shadow == nil {
 				return "decided by " + e.DecidedBy

@@ -7,33 +7,34 @@ import (
 	"time"
 )
 
-// verdict is what a scenario has found out.
-type verdict struct {
+// findings are the measurements and failures of a scenario.
+type findings struct {
 	measured []string
-	faults   []string // what a user would call wrong
-	broken   error    // what ended the scenario early
+	failures []string // failed checks
+	broken   error    // the error that aborted the scenario
 }
 
 // note adds a measurement to the summary.
-func (v *verdict) note(format string, args ...any) {
+func (v *findings) note(format string, args ...any) {
 	v.measured = append(v.measured, fmt.Sprintf(format, args...))
 }
 
-// wrong has the scenario fail, and lets it go on.
-func (l *lab) wrong(format string, args ...any) {
+// errorf marks the scenario as failed, and lets it continue.
+func (l *lab) errorf(format string, args ...any) {
 	fault := fmt.Sprintf(format, args...)
-	l.faults = append(l.faults, fault)
-	l.say("WRONG: %s", fault)
+	l.failures = append(l.failures, fault)
+	l.logf("FAILED: %s", fault)
 }
 
-// within waits until nobody objects any more, and returns how long that took. It is wrong if that
-// takes longer than limit. An objection is what a replica sees instead; "" is none.
-func (l *lab) within(limit time.Duration, what string, all []*replica, objection func(r *replica, s *sight) string) time.Duration {
+// within waits until a condition holds for all replicas, and returns how long that took. The
+// scenario fails if it takes longer than limit. The function objection returns "" if the condition
+// holds, and otherwise describes the replica's state.
+func (l *lab) within(limit time.Duration, what string, all []*replica, objection func(r *replica, s *status) string) time.Duration {
 	began := time.Now()
 	for {
 		var objections []string
 		for _, r := range all {
-			s := r.now()
+			s := r.latest()
 			if why := objection(r, &s); why != "" {
 				objections = append(objections, r.name+": "+why)
 			}
@@ -41,18 +42,18 @@ func (l *lab) within(limit time.Duration, what string, all []*replica, objection
 		took := time.Since(began)
 		switch {
 		case len(objections) == 0:
-			l.say("%s, after %.1f s", what, took.Seconds())
+			l.logf("%s, after %.1f s", what, took.Seconds())
 			return took
 		case took > limit:
-			l.wrong("not so within %v: %s (%s)", limit, what, few(objections))
+			l.errorf("not true within %v: %s (%s)", limit, what, abbreviate(objections))
 			return took
 		}
 		l.sleep(100 * time.Millisecond)
 	}
 }
 
-// always checks what the replicas have seen from a time on.
-func (l *lab) always(from time.Time, what string, all []*replica, objection func(r *replica, s *sight) string) {
+// always checks that a condition held in every status since from.
+func (l *lab) always(from time.Time, what string, all []*replica, objection func(r *replica, s *status) string) {
 	var objections []string
 	for _, r := range all {
 		for _, s := range r.since(from) {
@@ -63,26 +64,26 @@ func (l *lab) always(from time.Time, what string, all []*replica, objection func
 		}
 	}
 	if len(objections) > 0 {
-		l.wrong("not always so: %s (%s)", what, few(objections))
+		l.errorf("not always true: %s (%s)", what, abbreviate(objections))
 	}
 }
 
-// few are some of many.
-func few(all []string) string {
+// abbreviate joins the first three items.
+func abbreviate(all []string) string {
 	if len(all) > 3 {
 		all = append(slices.Clone(all[:3]), fmt.Sprintf("and %d more", len(all)-3))
 	}
 	return strings.Join(all, "; ")
 }
 
-// whole waits until all live replicas see each other and nobody else.
-func (l *lab) whole(limit time.Duration) time.Duration {
-	return l.see(limit, l.live())
+// awaitConverged waits until the live replicas list exactly each other as members.
+func (l *lab) awaitConverged(limit time.Duration) time.Duration {
+	return l.awaitMembers(limit, l.live())
 }
 
-// see waits until some replicas see just each other.
-func (l *lab) see(limit time.Duration, all []*replica) time.Duration {
-	return l.within(limit, fmt.Sprintf("all %d see each other", len(all)), all, func(_ *replica, s *sight) string {
+// awaitMembers waits until the given replicas list exactly each other as members.
+func (l *lab) awaitMembers(limit time.Duration, all []*replica) time.Duration {
+	return l.within(limit, fmt.Sprintf("all %d see each other", len(all)), all, func(_ *replica, s *status) string {
 		if s.Health.Members != len(all) {
 			return fmt.Sprintf("sees %d", s.Health.Members)
 		}
@@ -90,43 +91,45 @@ func (l *lab) see(limit time.Duration, all []*replica) time.Duration {
 	})
 }
 
-// coordinated objects to a replica that does not decide with the others.
-func coordinated(_ *replica, s *sight) string {
+// coordinated is the condition that a replica is in coordinated mode.
+func coordinated(_ *replica, s *status) string {
 	if s.Health.Mode.String() != "coordinated" {
 		return s.Health.Mode.String() + ", " + s.Health.Reason
 	}
 	return ""
 }
 
-// nobodyMissing objects to a replica that takes others for crashed, or the network for split.
-func nobodyMissing(_ *replica, s *sight) string {
+// noneMissing is the condition that a replica suspects neither a crash nor a partition.
+func noneMissing(_ *replica, s *status) string {
 	if s.Health.Missing > 0 || s.Health.SplitSuspected {
 		return fmt.Sprintf("%d missing, split suspected: %t", s.Health.Missing, s.Health.SplitSuspected)
 	}
 	return ""
 }
 
-func noSplit(_ *replica, s *sight) string {
+func noSplit(_ *replica, s *status) string {
 	if s.Health.SplitSuspected {
 		return fmt.Sprintf("suspects a split, with %d missing", s.Health.Missing)
 	}
 	return ""
 }
 
-// nothingLost says how many calls were lost since a time, and that none should have been.
-func (l *lab) nothingLost(since time.Time, during string) { l.lostBy(l.replicas, since, during) }
+// expectNoLoss reports the calls since the given time, and fails the scenario if any was lost.
+func (l *lab) expectNoLoss(since time.Time, during string) {
+	l.expectNoLossBy(l.replicas, since, during)
+}
 
-// lostBy does the same for the calls of some replicas.
-func (l *lab) lostBy(some []*replica, since time.Time, during string) {
-	sum, errs := called(some, since)
+// expectNoLossBy is like expectNoLoss, for some of the replicas.
+func (l *lab) expectNoLossBy(some []*replica, since time.Time, during string) {
+	sum, errs := callsSince(some, since)
 	l.note("%s: %s", during, sum)
 	if sum.lost() > 0 {
-		l.wrong("%s: %s; for example: %s", during, sum, few(errs))
+		l.errorf("%s: %s; for example: %s", during, sum, abbreviate(errs))
 	}
 }
 
-// called returns the calls of some replicas that have ended since a time, and different errors of them.
-func called(some []*replica, since time.Time) (sum calls, errs []string) {
+// callsSince returns the calls of some replicas since the given time, and their distinct errors.
+func callsSince(some []*replica, since time.Time) (sum calls, errs []string) {
 	sum = calls{}
 	for _, r := range some {
 		c, seen := r.calls(since)
@@ -142,12 +145,12 @@ func called(some []*replica, since time.Time) (sum calls, errs []string) {
 	return sum, errs
 }
 
-// nobodyCrashed checks that no replica has ended by itself.
-func (l *lab) nobodyCrashed() {
+// expectNoCrash checks that no replica has exited unexpectedly.
+func (l *lab) expectNoCrash() {
 	for _, r := range l.replicas {
 		if r.crashed() {
 			log := r.Log()
-			l.wrong("%s ended by itself: %s", r.name, strings.Join(log[max(len(log)-3, 0):], " / "))
+			l.errorf("%s exited unexpectedly: %s", r.name, strings.Join(log[max(len(log)-3, 0):], " / "))
 		}
 	}
 }

@@ -11,12 +11,12 @@ import (
 	"syscall"
 )
 
-// variable is set in the environment of the command that runs in a network of its own.
-const variable = "QUOTA_ISOLATED"
+// isolatedVariable is set in the environment once the command runs in its own network namespace.
+const isolatedVariable = "QUOTA_ISOLATED"
 
-func isolated() bool { return os.Getenv(variable) != "" }
+func isolated() bool { return os.Getenv(isolatedVariable) != "" }
 
-// isolate runs this command again, in a network that has nothing but a loopback interface.
+// isolate runs this command again, in a network namespace that has only a loopback interface.
 func isolate(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	for _, program := range []struct{ name, from string }{{"ip", "iproute2"}, {"nft", "nftables"}} {
 		if _, err := exec.LookPath(program.name); err != nil {
@@ -29,7 +29,7 @@ func isolate(ctx context.Context, args []string, stdout, stderr io.Writer) error
 	}
 	cmd := exec.CommandContext(ctx, "sh", append([]string{"-c", `ip link set lo up && exec "$0" "$@"`, self}, args...)...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-	cmd.Env = append(os.Environ(), variable+"=1")
+	cmd.Env = append(os.Environ(), isolatedVariable+"=1")
 	cmd.Stdout, cmd.Stderr = stdout, stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGTERM}
 	err = cmd.Run()
@@ -39,8 +39,8 @@ func isolate(ctx context.Context, args []string, stdout, stderr io.Writer) error
 	return err
 }
 
-// The replicas of the two sides of a cut run as different users, by whom the kernel knows their packets. Those of a side have
-// addresses that begin alike.
+// The replicas on each side of a partition run as a different user, by which the firewall
+// identifies their packets, and have addresses with a common prefix.
 var sides = [2]struct {
 	user    uint32
 	network string
@@ -50,8 +50,8 @@ func (r *replica) attributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: sides[r.side].user, Gid: sides[r.side].user}, Pdeathsig: syscall.SIGKILL}
 }
 
-// cut drops all packets between the sides, or none any more.
-func cut(on bool) error {
+// partition sets whether all packets between the two sides are dropped.
+func partition(on bool) error {
 	rules := ""
 	if on {
 		for i, s := range sides {

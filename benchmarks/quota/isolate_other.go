@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-var errLinux = errors.New("it needs Linux")
+var errLinux = errors.New("this benchmark needs Linux")
 
 var sides = [2]struct{ network string }{}
 
@@ -19,4 +19,4 @@ func isolate(context.Context, []string, io.Writer, io.Writer) error { return err
 
 func (r *replica) attributes() *syscall.SysProcAttr { return nil }
 
-func cut(bool) error { return errLinux }
+func partition(bool) error { return errLinux }

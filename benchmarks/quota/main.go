@@ -1,12 +1,13 @@
-// Command quota has replicas of a service, each a process of its own, call a vendor that allows their account 100 calls a second.
-// It counts what the vendor accepts and refuses while demand moves, the network is cut, replicas restart or become many.
+// Command quota measures a shared rate limit with real processes. The replicas call an API provider
+// that allows their account 100 calls per second. It counts the accepted and rejected calls while
+// demand shifts, the network is partitioned, or replicas restart or scale out.
 //
 //	go run ./quota -list
 //	go run ./quota -n 3,20 moving cut
 //	go run ./quota -way ours,store,store-open outage
 //
-// All processes run in a network of their own, which has nothing but a loopback interface. It needs Linux, root, iproute2 and
-// nftables, and redis-server for a store.
+// All processes run in a network namespace that has only a loopback interface. It needs Linux,
+// root, iproute2 and nftables, and redis-server for the limiters store and store-open.
 package main
 
 import (
@@ -28,10 +29,10 @@ import (
 
 func main() { command.Main("quota", run) }
 
-// options are what the command line says.
+// options are the values of the flags.
 type options struct {
 	sizes     []int
-	ways      []string
+	limiters  []string
 	scenarios []scenario
 	logs      string
 	limit     float64
@@ -47,9 +48,9 @@ func (o *options) parse(args []string, stdout, stderr io.Writer) error {
 	}
 	list := f.Bool("list", false, "list the scenarios")
 	sizes := f.String("n", "3,20,50", "numbers of replicas")
-	ways := f.String("way", "ours", "how replicas keep to the limit: ours, store (Redis, without which calls fail), store-open (without which they go unasked) or none")
-	f.Float64Var(&o.limit, "limit", 100, "calls a second that the vendor allows; it allows 100 at once, so on a busy machine a lower limit is fairer")
-	f.BoolVar(&o.minute, "minute", false, "replicas know the limit only as one of a minute, which the vendor holds by the second")
+	limiters := f.String("way", "ours", "rate limiters: ours, store (Redis, fails closed), store-open (Redis, fails open) or none")
+	f.Float64Var(&o.limit, "limit", 100, "calls per second that the vendor allows; its burst size is always 100, so on a busy machine a lower limit is fairer")
+	f.BoolVar(&o.minute, "minute", false, "configure the replicas with a limit per minute, although the vendor enforces it per second")
 	f.StringVar(&o.logs, "logs", "", "write the log of each replica to a file in this folder")
 	if err := f.Parse(args); err != nil {
 		return err
@@ -70,10 +71,10 @@ func (o *options) parse(args []string, stdout, stderr io.Writer) error {
 	if !(o.limit >= 1 && o.limit <= 1000) {
 		return fmt.Errorf("-limit is %v; want 1 to 1000", o.limit)
 	}
-	o.ways = strings.Split(*ways, ",")
-	for _, way := range o.ways {
-		if !slices.Contains([]string{"ours", "store", "store-open", "none"}, way) {
-			return fmt.Errorf("-way: there is no %q", way)
+	o.limiters = strings.Split(*limiters, ",")
+	for _, limiter := range o.limiters {
+		if !slices.Contains([]string{"ours", "store", "store-open", "none"}, limiter) {
+			return fmt.Errorf("-way: there is no %q", limiter)
 		}
 	}
 	o.scenarios = scenarios
@@ -107,22 +108,22 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if out, err := exec.CommandContext(ctx, "go", "build", "-o", program, "./internal/replica").CombinedOutput(); err != nil {
 		return fmt.Errorf("the replica does not build; run this in the folder benchmarks: %w\n%s", err, out)
 	}
-	if err := os.Chmod(dir, 0o755); err != nil { // the replicas run as other users
+	if err := os.Chmod(dir, 0o755); err != nil { // The replicas run as other users.
 		return err
 	}
-	fmt.Fprint(stdout, "| scenario | replicas | way | calls that succeeded, of those that could | answered 429 | machine late by up to |\n|---|---|---|---|---|---|\n")
+	fmt.Fprint(stdout, "| scenario | replicas | limiter | successful calls, of those possible | rejected with 429 | maximum lag |\n|---|---|---|---|---|---|\n")
 	for _, s := range o.scenarios {
 		for _, n := range o.sizes {
-			if s.alone > 0 && n != o.sizes[0] {
-				continue // it has its own numbers
+			if s.fixedSize > 0 && n != o.sizes[0] {
+				continue // This scenario ignores -n.
 			}
-			for _, way := range o.ways {
-				l := &lab{ctx: ctx, program: program, way: way, limit: o.limit, minute: o.minute, logs: o.logs, began: time.Now(), progress: stderr}
-				r, err := l.run(s, cmp.Or(s.alone, n))
+			for _, limiter := range o.limiters {
+				l := &lab{ctx: ctx, program: program, limiter: limiter, limit: o.limit, minute: o.minute, logs: o.logs, began: time.Now(), progress: stderr}
+				r, err := l.run(s, cmp.Or(s.fixedSize, n))
 				if err != nil {
 					return err
 				}
-				fmt.Fprintf(stdout, "| %s | %d | %s | %.1f %% | %.2f %% | %v |\n", s.name, cmp.Or(s.alone, n), way, 100*r.used, 100*r.refused, r.late.Round(time.Millisecond))
+				fmt.Fprintf(stdout, "| %s | %d | %s | %.1f %% | %.2f %% | %v |\n", s.name, cmp.Or(s.fixedSize, n), limiter, 100*r.used, 100*r.refused, r.maxLag.Round(time.Millisecond))
 			}
 		}
 	}

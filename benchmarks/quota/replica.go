@@ -32,7 +32,7 @@ func (l *lab) start(side int) (*replica, error) {
 	cmd := exec.Command(l.program, "-quiet", //nolint:noctx // lab.stop ends the process
 		"-bind", r.addr, "-seeds", l.seeds(), "-keys", strings.Repeat("k", 32),
 		"-services", "vendor", "-url", "http://"+vendorAddr, "-deadline", "1s", "-idle-conns", "100",
-		"-limiter", l.way, "-limit", fmt.Sprint(l.limit), "-burst", strconv.Itoa(burst), fmt.Sprint("-minute=", l.minute))
+		"-limiter", l.limiter, "-limit", fmt.Sprint(l.limit), "-burst", strconv.Itoa(burst), fmt.Sprint("-minute=", l.minute))
 	cmd.SysProcAttr = r.attributes()
 	logFile := ""
 	if l.logs != "" {
@@ -56,7 +56,7 @@ func (r *replica) awaitReady() error {
 	}
 }
 
-// seeds are addresses of running replicas.
+// seeds returns the addresses of up to three running replicas.
 func (l *lab) seeds() string {
 	var all []string
 	for _, r := range l.replicas {
@@ -67,14 +67,15 @@ func (l *lab) seeds() string {
 	return strings.Join(all, ",")
 }
 
-// demand says how many calls a second users want from a replica.
+// demand sets the calls per second of a replica.
 func (l *lab) demand(r *replica, rate float64) {
 	l.tally()
 	r.rate = rate
 	fmt.Fprintln(r.Input, "demand", rate)
 }
 
-// tally adds up what the vendor could have accepted until now, had the calls been shared out perfectly.
+// tally adds to l.possible the calls that a perfect limiter would have completed since the last
+// tally.
 func (l *lab) tally() {
 	wanted, now := 0., time.Now()
 	for _, r := range l.replicas {
@@ -84,7 +85,7 @@ func (l *lab) tally() {
 	l.tallied = now
 }
 
-// stop ends a replica in good order, and returns a function that waits for it.
+// stop asks a replica to leave, and returns a function that waits for it to exit.
 func (l *lab) stop(r *replica) (wait func()) {
 	l.tally()
 	l.replicas = slices.DeleteFunc(slices.Clone(l.replicas), func(other *replica) bool { return other == r })

@@ -15,12 +15,12 @@ import (
 
 // lab is a vendor and the replicas that call it.
 type lab struct {
-	ctx                context.Context //nolint:containedctx // of the command
-	program, way, logs string
-	limit              float64 // calls a second that the vendor allows
-	minute             bool    // that is how replicas know it
-	began              time.Time
-	progress           io.Writer
+	ctx                    context.Context //nolint:containedctx // of the command
+	program, limiter, logs string
+	limit                  float64 // calls per second that the vendor allows
+	minute                 bool    // configure the replicas with a limit per minute
+	began                  time.Time
+	progress               io.Writer
 
 	vendor   *vendor
 	store    store
@@ -31,34 +31,34 @@ type lab struct {
 	tallied  time.Time
 }
 
-// scenario is something that happens to replicas.
+// scenario is a sequence of changes to the replicas and their demand.
 type scenario struct {
 	name, what string
-	alone      int // it begins with so many replicas, whatever -n says
+	fixedSize  int // if positive, the initial number of replicas, regardless of -n
 	play       func(l *lab, n int) error
 }
 
-// result is what the vendor has counted.
+// result holds the figures of one run.
 type result struct {
-	used    float64       // of what the vendor could have accepted
-	refused float64       // of all calls that were sent
-	late    time.Duration // by which the machine kept a process waiting at most
+	used    float64       // accepted calls, as a share of those that were possible
+	refused float64       // rejected calls, as a share of those that were sent
+	maxLag  time.Duration // maximum scheduling lag
 }
 
 var scenarios = []scenario{
 	{name: "moving", what: "demand of twice the limit, 80 % of it from a tenth of the replicas, others every 10 s", play: moving},
-	{name: "cut", what: "the network between two halves is cut for a minute", play: halved},
+	{name: "cut", what: "the network is partitioned into two halves for a minute", play: halved},
 	{name: "rolling", what: "all replicas are replaced, one after the other", play: rolling},
-	{name: "scale", what: "from 3 replicas to 50 in ten seconds, and back", alone: 3, play: scale},
+	{name: "scale", what: "from 3 replicas to 50 in ten seconds, and back", fixedSize: 3, play: scale},
 	{name: "outage", what: "demand as in moving; the store, if there is one, is down for 10 s of a minute", play: outage},
 }
 
-func (l *lab) say(format string, args ...any) {
+func (l *lab) logf(format string, args ...any) {
 	fmt.Fprintf(l.progress, "%5.1f s  %s\n", time.Since(l.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
 func (l *lab) run(s scenario, n int) (r result, err error) {
-	l.say("%s with %d replicas: %s", s.name, n, l.way)
+	l.logf("%s with %d replicas: %s", s.name, n, l.limiter)
 	if l.vendor, err = newVendor(l.ctx, l.limit); err != nil {
 		return r, err
 	}
@@ -70,9 +70,9 @@ func (l *lab) run(s scenario, n int) (r result, err error) {
 		}
 		done := make(chan struct{})
 		defer close(done)
-		go l.vendor.tell(log, done)
+		go l.vendor.logCounts(log, done)
 	}
-	if strings.HasPrefix(l.way, "store") {
+	if strings.HasPrefix(l.limiter, "store") {
 		if err := l.store.start(); err != nil {
 			return r, err
 		}
@@ -88,7 +88,7 @@ func (l *lab) run(s scenario, n int) (r result, err error) {
 	}()
 	for i := range n {
 		started, err := l.start(i % 2)
-		if err == nil && i < 3 { // whom the others join
+		if err == nil && i < 3 { // The first three are the seeds.
 			err = started.awaitReady()
 		}
 		if err != nil {
@@ -101,24 +101,24 @@ func (l *lab) run(s scenario, n int) (r result, err error) {
 		}
 	}
 	l.skew(0)
-	l.sleep(10 * time.Second) // so that the bucket, which is full at first, does not count
+	l.sleep(10 * time.Second) // Drain the initially full bucket before measuring.
 	ok, refused := l.vendor.counts()
 	l.tally()
 	l.possible = 0
 	stopMeasuring := command.MeasureLag(10 * time.Millisecond)
 	err = s.play(l, n)
-	r.late = stopMeasuring().Max
+	r.maxLag = stopMeasuring().Max
 	l.tally()
 	ok2, refused2 := l.vendor.counts()
 	accepted, all := float64(ok2-ok), float64(ok2-ok+refused2-refused)
 	r.used, r.refused = accepted/l.possible, (all-accepted)/max(all, 1)
-	l.say("%.1f %% of what was possible, %.2f %% answered 429, machine late by up to %v", 100*r.used, 100*r.refused, r.late.Round(time.Millisecond))
+	l.logf("%.1f %% of what was possible, %.2f %% rejected with 429, maximum lag %v", 100*r.used, 100*r.refused, r.maxLag.Round(time.Millisecond))
 	return r, err
 }
 
 func (l *lab) sleep(d time.Duration) { _ = testbed.Sleep(l.ctx, d) }
 
-// skew has a tenth of the replicas make most of the calls, from the first one on.
+// skew gives 80 % of the demand to a tenth of the replicas, starting at the index first.
 func (l *lab) skew(first int) {
 	const most = .8
 	demand := 2 * l.limit
@@ -133,7 +133,7 @@ func (l *lab) skew(first int) {
 	}
 }
 
-// even has all replicas call as often, together twice as often as the vendor allows.
+// even divides a demand of twice the limit evenly among the replicas.
 func (l *lab) even() {
 	for _, r := range l.replicas {
 		l.demand(r, 2*l.limit/float64(len(l.replicas)))
@@ -150,12 +150,12 @@ func moving(l *lab, n int) error {
 
 func halved(l *lab, _ int) error {
 	l.even()
-	l.sleep(15 * time.Second) // members that have just come would be taken for the replacements of those that are cut off
-	if err := cut(true); err != nil {
+	l.sleep(15 * time.Second) // Otherwise, recent arrivals would count as replacements of the unreachable members.
+	if err := partition(true); err != nil {
 		return err
 	}
 	l.sleep(time.Minute)
-	if err := cut(false); err != nil {
+	if err := partition(false); err != nil {
 		return err
 	}
 	l.sleep(15 * time.Second)
@@ -212,7 +212,7 @@ func outage(l *lab, n int) error {
 	for i := range 6 {
 		l.skew((i + 1) * max(n/10, 1))
 		if i == 2 && l.store.cmd != nil {
-			l.say("the store is down")
+			l.logf("the store is down")
 			l.store.stop()
 			l.sleep(10 * time.Second)
 			if err := l.store.start(); err != nil {

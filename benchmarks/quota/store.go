@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// store is a Redis.
+// store is a Redis server.
 type store struct{ cmd *exec.Cmd }
 
 func (s *store) start() error {
@@ -13,7 +13,7 @@ func (s *store) start() error {
 	if err := s.cmd.Start(); err != nil {
 		return err
 	}
-	time.Sleep(time.Second) // it needs a few milliseconds
+	time.Sleep(time.Second) // Redis starts within milliseconds.
 	return nil
 }
 

@@ -12,16 +12,16 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// burst is how many calls the vendor allows at once.
+// burst is the size of the vendor's token bucket.
 const burst = 100
 
 // vendorAddr can be fixed, because the benchmark has its own network namespace.
 const vendorAddr = "127.0.0.1:8080"
 
-// vendor counts honestly: it has a token bucket for the account.
+// vendor is an API provider that limits the account with a token bucket.
 type vendor struct {
 	testbed.Server
-	limit             float64 // calls a second
+	limit             float64 // calls per second
 	mu                sync.Mutex
 	tokens            float64
 	at                time.Time
@@ -50,8 +50,8 @@ func (v *vendor) handle(context.Context, string) error {
 	return nil
 }
 
-// tell writes a line a second about what happens, until done is closed.
-func (v *vendor) tell(to io.WriteCloser, done <-chan struct{}) {
+// logCounts writes the counts of each second until done is closed.
+func (v *vendor) logCounts(to io.WriteCloser, done <-chan struct{}) {
 	defer func() { _ = to.Close() }()
 	for accepted, refused := 0, 0; ; {
 		select {

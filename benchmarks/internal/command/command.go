@@ -1,4 +1,5 @@
-// Package command is what the commands of this module have in common.
+// Package command has the parts that the commands of this module share: signal handling, exit
+// statuses, and the measurement of scheduling lag.
 package command
 
 import (
@@ -12,14 +13,13 @@ import (
 	"syscall"
 )
 
-// Main runs a command until it ends, or is told to by a signal: then its context does. An
-// error goes to standard error, under the command's name, and makes the exit status 1, or what an
-// ExitError says.
+// Main calls run with a context that SIGINT and SIGTERM cancel. If run returns an error, Main
+// prints it and exits with status 1, or with the code of an ExitError.
 func Main(name string, run func(ctx context.Context, args []string, stdout, stderr io.Writer) error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
 	stop()
-	if err != nil && !errors.Is(err, flag.ErrHelp) { // which the flags have told already
+	if err != nil && !errors.Is(err, flag.ErrHelp) { // Package flag has already printed the help.
 		fmt.Fprintf(os.Stderr, "%s: %v\n", name, err)
 		code := 1
 		if exit, ok := errors.AsType[*ExitError](err); ok {
@@ -29,7 +29,7 @@ func Main(name string, run func(ctx context.Context, args []string, stdout, stde
 	}
 }
 
-// ExitError is an error with an exit status of its own.
+// ExitError is an error that sets the exit status.
 type ExitError struct {
 	Code int
 	Err  error

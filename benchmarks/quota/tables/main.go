@@ -1,9 +1,10 @@
-// Command tables shows in virtual time how many calls succeed with vendors as they really are.
+// Command tables compares rate limiters against models of real API providers, in virtual time.
 //
 //	go run ./quota/tables -vendor minute -n 1,20 -load over,waves
 //
-// Each cell is a part of what a caller gets who knows all, and in brackets what the vendor refuses of the calls sent. A busy machine changes
-// nothing.
+// Each cell gives the successful calls relative to those of an ideal limiter, and in parentheses
+// the share of requests that the provider rejected. The results do not depend on the machine's
+// load.
 package main
 
 import (
@@ -23,12 +24,12 @@ import (
 
 func main() { command.Main("tables", run) }
 
-// columns are ways of calling.
+// columns are the limiters that are compared.
 var columns = [...]struct{ name, title string }{
 	{"none", "no limiter, with backoff"}, {"rate", "`x/time/rate`, the limit divided"}, {"ours", "shared"},
 }
 
-// cell is a simulation of all ways of calling.
+// cell is one configuration, simulated with each limiter.
 type cell struct {
 	quotasim.Config
 	good, refused [len(columns)]float64
@@ -44,8 +45,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	cut := f.Int("cut", 0, "replicas that are cut off from the others for a minute")
 	seeds := f.Int("seeds", 1, "runs with different seeds, of which the table has the means")
 	first := f.Int("seed", 1, "the first seed")
-	scale := f.Float64("scale", 1, "multiple of the limits that the names of vendors tell")
-	behind := f.Float64("behind", -1, "print only cells in which another way of calling is ahead by more than this")
+	scale := f.Float64("scale", 1, "factor for the limits in the vendors' names")
+	behind := f.Float64("behind", -1, "print only cells in which another limiter is ahead by more than this")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
@@ -101,12 +102,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 func (c *cell) run(seed uint64, seeds float64) {
 	c.Seed = seed
 	possible := quotasim.Possible(c.Config)
-	for i, way := range columns {
-		if c.has[i] = way.name != "rate" || c.Vendor.Limit.Per > 0; !c.has[i] { // it needs to be told the limit
+	for i, limiter := range columns {
+		if c.has[i] = limiter.name != "rate" || c.Vendor.Limit.Per > 0; !c.has[i] { // x/time/rate needs a known limit.
 			continue
 		}
 		x := c.Config
-		x.Limiter = way.name
+		x.Limiter = limiter.name
 		r := quotasim.Run(x)
 		c.good[i] += r.Good / possible / seeds
 		c.refused[i] += r.Refused / seeds
@@ -115,8 +116,8 @@ func (c *cell) run(seed uint64, seeds float64) {
 
 func printCells(w io.Writer, cells []*cell, least float64) {
 	fmt.Fprint(w, "| vendor | demand | replicas |")
-	for _, way := range columns {
-		fmt.Fprintf(w, " %s |", way.title)
+	for _, limiter := range columns {
+		fmt.Fprintf(w, " %s |", limiter.title)
 	}
 	fmt.Fprintf(w, "\n%s|\n", strings.Repeat("|---", 3+len(columns)))
 	var good, refused, n [len(columns)]float64
@@ -147,7 +148,7 @@ func printCells(w io.Writer, cells []*cell, least float64) {
 	for i := range columns {
 		row(w, good[i]/max(n[i], 1), refused[i]/max(n[i], 1), n[i] > 0)
 	}
-	fmt.Fprintf(w, "\n\nIn %d of %d cells another way is ahead by more than .02, in %d by more than .1.\n", behind[.02], len(cells), behind[.1])
+	fmt.Fprintf(w, "\n\nIn %d of %d cells another limiter is ahead by more than 0.02, in %d by more than 0.1.\n", behind[.02], len(cells), behind[.1])
 }
 
 func row(w io.Writer, good, refused float64, has bool) {

@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// distance is a long line between the network's switch and a second one, for the hosts that are Far.
-// The kernel's own means, netem, is missing on many machines.
-type distance struct{ near, far *os.File }
+// delayLine connects the network's switch to a second one, for the hosts that are Far. It runs in
+// user space because many kernels lack netem.
+type delayLine struct{ near, far *os.File }
 
-const frameSize = 65536 // no frame is longer, even where the kernel joins several
+const frameSize = 65536 // maximum, even if the kernel coalesces frames
 
-// Distance adds the far switch. Each frame takes delay to get there or back, and up to jitter more.
+// Distance adds the far switch. Each frame to or from it is delayed by delay plus up to jitter.
 func (n *Network) Distance(delay, jitter time.Duration) error {
-	d := &distance{}
+	d := &delayLine{}
 	err := n.sw.do(func() (err error) {
 		if d.near, err = openTap("tonear"); err == nil {
 			d.far, err = openTap("tofar")
@@ -39,7 +39,7 @@ func (n *Network) Distance(delay, jitter time.Duration) error {
 		"link set tonear master br0 up", "link set tofar master far up")
 }
 
-func (d *distance) close() {
+func (d *delayLine) close() {
 	for _, f := range []*os.File{d.near, d.far} {
 		if f != nil {
 			_ = f.Close()
@@ -52,7 +52,7 @@ type frame struct {
 	due  time.Time
 }
 
-// receive reads frames until the file is closed. What finds the line full is lost.
+// receive reads frames until the file is closed. It drops frames while the channel is full.
 func receive(from *os.File, frames chan<- frame, delay, jitter time.Duration) {
 	buf := make([]byte, frameSize)
 	for {
@@ -67,10 +67,10 @@ func receive(from *os.File, frames chan<- frame, delay, jitter time.Duration) {
 	}
 }
 
-// send passes frames on when they are due, in their order.
+// send forwards the frames in order, each when it is due.
 func send(frames <-chan frame, to *os.File) {
 	for f := range frames {
 		time.Sleep(time.Until(f.due))
-		_, _ = to.Write(f.data) // a switch drops what it cannot deliver
+		_, _ = to.Write(f.data) // A switch drops frames that it cannot deliver.
 	}
 }

@@ -12,23 +12,23 @@ import (
 	"strings"
 )
 
-// Host is a machine of its own for the programs on it.
+// Host appears to its programs as a separate machine.
 type Host struct {
-	IP4, IP6 netip.Addr // at least one of them
-	Domain   string     // where it looks for names without a dot; the constant Domain if empty
+	IP4, IP6 netip.Addr // at least one is required
+	Domain   string     // DNS search domain; defaults to the constant Domain
 
-	// MTU is that of the host's interface, 1500 if 0. PathMTU is that of the link behind it, of which
-	// the host knows nothing: larger packets vanish.
+	// MTU is the MTU of the host's interface, 1500 by default. PathMTU is the MTU of the link
+	// behind it, which the host does not know: larger packets are dropped silently.
 	MTU, PathMTU int
 
 	Far bool // plugged into the far switch: see Network.Distance
 
 	t    *thread
 	net  *Network
-	link string // its interface on the switch's side
+	link string // name of its interface at the switch
 }
 
-// Add sets a host up and plugs it in.
+// Add creates a host and connects it to the network.
 func (n *Network) Add(h *Host) (err error) {
 	h.net = n
 	if h.t, err = newThread(); err != nil {
@@ -51,8 +51,8 @@ func (n *Network) Add(h *Host) (err error) {
 	if err != nil {
 		return err
 	}
-	// Without nodad an IPv6 address cannot be used for its first second. The default routes lead
-	// nowhere, but programs look at them to find out which address is theirs.
+	// Without nodad, an IPv6 address is unusable for the first second. The default routes lead
+	// nowhere, but programs use them to determine their own address.
 	lines := []string{"link set lo up", "link set eth0 up"}
 	server := DNS6
 	if h.IP6.IsValid() {
@@ -72,14 +72,13 @@ func (n *Network) Add(h *Host) (err error) {
 	return h.t.do(func() error { return replaceFile("/etc/resolv.conf", file) })
 }
 
-// Start starts a program on the host, which has this name for it. The program ends at the latest
-// when the host is removed.
+// Start starts a program on the host, with the given hostname. Removing the host kills the program.
 func (h *Host) Start(cmd *exec.Cmd, hostname string) error {
-	cmd.SysProcAttr = mortal()
+	cmd.SysProcAttr = killWithParent()
 	return h.t.do(func() error { return errors.Join(setHostname(hostname), cmd.Start()) })
 }
 
-// Listen has this process accept connections on the host.
+// Listen opens a TCP listener of this process on the host.
 func (h *Host) Listen(addr netip.AddrPort) (l net.Listener, err error) {
 	return l, h.t.do(func() (err error) {
 		l, err = new(net.ListenConfig).Listen(context.Background(), "tcp", addr.String())
@@ -87,7 +86,7 @@ func (h *Host) Listen(addr netip.AddrPort) (l net.Listener, err error) {
 	})
 }
 
-// ListenPacket has this process receive UDP packets on the host.
+// ListenPacket opens a UDP socket of this process on the host.
 func (h *Host) ListenPacket(addr netip.AddrPort) (c net.PacketConn, err error) {
 	return c, h.t.do(func() (err error) {
 		c, err = new(net.ListenConfig).ListenPacket(context.Background(), "udp", addr.String())
@@ -95,28 +94,27 @@ func (h *Host) ListenPacket(addr netip.AddrPort) (c net.PacketConn, err error) {
 	})
 }
 
-// Filter replaces the rules for packets that arrive at the host, in the language of nft. Without any
-// the host takes all.
+// Filter replaces the host's nftables rules for incoming packets. Without rules, all are accepted.
 func (h *Host) Filter(rules ...string) error {
 	_, err := h.t.run(chain("input", rules), "nft", "-f", "-")
 	return err
 }
 
-// chain replaces the rules of a hook, in a table of its own.
+// chain returns an nft script that replaces the rules of a hook, in a separate table.
 func chain(hook string, rules []string) string {
 	return fmt.Sprintf("table inet %[1]s {}\nflush table inet %[1]s\ntable inet %[1]s {\nchain %[1]s {\ntype filter hook %[1]s priority 0\n%s\n}\n}\n",
 		hook, strings.Join(rules, "\n"))
 }
 
-// CountLong has the host count the datagrams to a port that it sends with more than size bytes.
-func (h *Host) CountLong(port, size int) error {
+// CountOversized starts counting the datagrams of more than size bytes that the host sends to port.
+func (h *Host) CountOversized(port, size int) error {
 	const header = 8
 	_, err := h.t.run(chain("output", []string{fmt.Sprintf("udp dport %d udp length > %d counter", port, size+header)}), "nft", "-f", "-")
 	return err
 }
 
-// Long is how many there have been.
-func (h *Host) Long() (n int, err error) {
+// Oversized returns the count that CountOversized started.
+func (h *Host) Oversized() (n int, err error) {
 	text, err := h.t.run("", "nft", "list", "table", "inet", "output")
 	if err != nil {
 		return 0, err
@@ -126,7 +124,7 @@ func (h *Host) Long() (n int, err error) {
 	return n, err
 }
 
-// Unplug takes the host off the network, as when its power fails: nobody is told.
+// Unplug disconnects the host without notifying its peers, like a power failure.
 func (h *Host) Unplug() error { return h.net.sw.ip("link set " + h.link + " down") }
 
 func (h *Host) close() { h.t.close() }

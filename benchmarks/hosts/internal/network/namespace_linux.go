@@ -8,13 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// isolate gives the calling thread namespaces of its own, and returns the file that stands for its
-// network.
+// isolate moves the calling thread into new namespaces, and returns its network namespace file.
 func isolate() (string, error) {
 	if err := unix.Unshare(unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWUTS); err != nil {
 		return "", fmt.Errorf("cannot make namespaces: %w", err)
 	}
-	// What is mounted here must not show outside.
+	// Mounts must not propagate to the parent namespace.
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return "", fmt.Errorf("cannot make mounts private: %w", err)
 	}
@@ -23,7 +22,7 @@ func isolate() (string, error) {
 
 func setHostname(name string) error { return unix.Sethostname([]byte(name)) }
 
-// replaceFile shows the calling thread, and what it starts, another file in place of one.
+// replaceFile bind-mounts a file over another, for the calling thread and its child processes.
 func replaceFile(old, by string) error {
 	if err := unix.Mount(by, old, "", unix.MS_BIND, ""); err != nil {
 		return fmt.Errorf("cannot mount %s over %s: %w", by, old, err)
@@ -31,10 +30,10 @@ func replaceFile(old, by string) error {
 	return nil
 }
 
-// mortal has a program end with the thread that starts it.
-func mortal() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
+// killWithParent returns attributes that kill a process when the thread that started it exits.
+func killWithParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
 
-// openTap makes a network interface whose frames are read from and written to a file.
+// openTap creates a TAP interface, and returns the file that carries its frames.
 func openTap(name string) (*os.File, error) {
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {

@@ -13,5 +13,5 @@ var errLinux = errors.New("only Linux has network namespaces")
 func isolate() (string, error)         { return "", errLinux }
 func setHostname(string) error         { return errLinux }
 func replaceFile(_, _ string) error    { return errLinux }
-func mortal() *syscall.SysProcAttr     { return nil }
+func killWithParent() *syscall.SysProcAttr     { return nil }
 func openTap(string) (*os.File, error) { return nil, errLinux }

@@ -1,5 +1,5 @@
-// Package network makes hosts out of this machine's namespaces, and a network between them that has
-// no way out. The hosts have addresses, resolvers and firewalls of their own.
+// Package network builds virtual hosts from Linux namespaces, and an isolated network between them.
+// Each host has its own addresses, resolver configuration and firewall.
 package network
 
 import (
@@ -13,16 +13,16 @@ import (
 	"sync"
 )
 
-// Domain is where the hosts look for names without a dot, unless they are given another one.
+// Domain is the default DNS search domain of the hosts.
 const Domain = "prod.svc.cluster.local"
 
-// DNS is the address at which the hosts look for a name server. An IPv6-only host uses DNS6.
+// DNS is the address of the hosts' name server. An IPv6-only host uses DNS6.
 var (
 	DNS  = netip.MustParseAddr("10.77.0.2")
 	DNS6 = netip.MustParseAddr("fd77::2")
 )
 
-// Missing says what this machine lacks for making a network; nil if it can.
+// Missing returns an error if this machine lacks a prerequisite for creating a network.
 func Missing() error {
 	for _, program := range []struct{ name, from string }{{"ip", "iproute2"}, {"nft", "nftables"}} {
 		if _, err := exec.LookPath(program.name); err != nil {
@@ -44,7 +44,7 @@ func Missing() error {
 	return h.Filter("udp dport 1 drop")
 }
 
-// Network is a switch, in a namespace of its own, and the hosts that are plugged into it.
+// Network is a switch in its own namespace, and the hosts that are connected to it.
 type Network struct {
 	sw  *thread
 	dir string // the hosts' resolv.conf files
@@ -52,7 +52,7 @@ type Network struct {
 	mu    sync.Mutex
 	hosts []*Host
 	links int
-	far   *distance
+	far   *delayLine
 }
 
 // New makes a network without hosts.
@@ -74,7 +74,7 @@ func New() (*Network, error) {
 	return n, nil
 }
 
-// Close ends all programs on the hosts, and removes the hosts and the network.
+// Close kills all programs on the hosts, and removes the hosts and the network.
 func (n *Network) Close() {
 	n.mu.Lock()
 	hosts := n.hosts
@@ -90,9 +90,9 @@ func (n *Network) Close() {
 	_ = os.RemoveAll(n.dir)
 }
 
-// resolvConf writes a resolv.conf as Kubernetes has it, and returns its name.
+// resolvConf writes a resolv.conf like that of a Kubernetes pod, and returns its path.
 func (n *Network) resolvConf(h *Host, server netip.Addr) (string, error) {
-	file := filepath.Join(n.dir, h.link) // one for each host: others must not change while programs read them
+	file := filepath.Join(n.dir, h.link) // one per host, so that no file changes while it is in use
 	text := fmt.Sprintf("nameserver %s\nsearch %s svc.cluster.local cluster.local\noptions ndots:5\n", server, cmp.Or(h.Domain, Domain))
 	return file, os.WriteFile(file, []byte(text), 0o644)
 }

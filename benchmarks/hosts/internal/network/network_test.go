@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// TestNetwork checks that two hosts reach each other by name, that rules and a pulled plug keep them
-// from it.
+// TestNetwork checks that two hosts reach each other by name, unless a firewall rule or Unplug
+// prevents it.
 func TestNetwork(t *testing.T) {
 	if err := Missing(); err != nil {
 		t.Skip("no network of its own: ", err)
@@ -36,7 +36,7 @@ func TestNetwork(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var names Names
+	var names NameServer
 	if err := names.Serve(server); err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func TestNetwork(t *testing.T) {
 		}
 	}
 
-	// A program sees the host's name, and resolves others as in Kubernetes.
+	// A program sees the host's name, and resolves other names as in Kubernetes.
 	var out strings.Builder
 	cmd := exec.Command("sh", "-c", "hostname; getent ahostsv4 b | head -n 1; getent ahostsv6 b | head -n 1")
 	cmd.Stdout = &out
@@ -106,9 +106,9 @@ func TestNetwork(t *testing.T) {
 	}
 }
 
-// TestNames: a late server knows what was so a while ago, and a mute one answers nothing.
+// TestNames checks that a lagging server returns old records, and that queries can be dropped.
 func TestNames(t *testing.T) {
-	var names Names
+	var names NameServer
 	names.Set("b", Domain, DNS)
 	ask := func(want string) {
 		t.Helper()
@@ -118,12 +118,12 @@ func TestNames(t *testing.T) {
 		}
 	}
 	ask("[10.77.0.2] true true")
-	names.Late(time.Hour)
+	names.SetLag(time.Hour)
 	ask("[] false true")
-	names.Late(0)
-	names.Mute(true)
+	names.SetLag(0)
+	names.DropQueries(true)
 	ask("[10.77.0.2] true false")
-	names.Mute(false)
+	names.DropQueries(false)
 	names.Remove("b", Domain)
 	ask("[] false true")
 }

@@ -8,14 +8,13 @@ import (
 	"strings"
 )
 
-// thread is a thread of this process with a network, a table of mounts and a host name of its own.
-// What it does, and the programs that it starts, happens in there. Nothing refers to these
-// namespaces by name, so the kernel removes them when the thread and the programs have ended,
-// however this process ends.
+// thread is an OS thread with its own network, mount and UTS namespaces, which its child processes
+// inherit. The namespaces are anonymous, so the kernel removes them when the thread and its
+// children have exited, even if this process crashes.
 type thread struct {
 	work  chan func()
 	ended chan struct{}
-	net   string // the file that stands for its network namespace
+	net   string // path of its network namespace file
 }
 
 func newThread() (*thread, error) {
@@ -23,7 +22,7 @@ func newThread() (*thread, error) {
 	isolated := make(chan error)
 	go func() {
 		defer close(t.ended)
-		runtime.LockOSThread() // and never unlocked: so the thread ends with this goroutine
+		runtime.LockOSThread() // never unlocked, so the thread exits with this goroutine
 		var err error
 		t.net, err = isolate()
 		isolated <- err
@@ -37,7 +36,7 @@ func newThread() (*thread, error) {
 	return t, <-isolated
 }
 
-// do runs f on the thread. What f starts or opens belongs to the thread's namespaces.
+// do runs f on the thread. Processes and sockets that f creates belong to the thread's namespaces.
 func (t *thread) do(f func() error) error {
 	done := make(chan error, 1)
 	t.work <- func() { done <- f() }
@@ -58,7 +57,7 @@ func (t *thread) run(input string, name string, args ...string) (string, error) 
 	return out.String(), nil
 }
 
-// ip configures interfaces, addresses and routes: one command of ip a line.
+// ip runs ip commands, one per line, to configure interfaces, addresses and routes.
 func (t *thread) ip(lines ...string) error {
 	_, err := t.run(strings.Join(lines, "\n")+"\n", "ip", "-batch", "-")
 	return err
