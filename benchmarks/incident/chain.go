@@ -6,65 +6,66 @@ import (
 	"strings"
 	"time"
 
-	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/ways"
+	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// Chain is what else there is to tell of services that call services. Shares are those of calls that
-// succeeded, by when they were due.
+// Chain holds the additional results of a call chain. A goodput is the share of the calls due in a
+// period that succeeded.
 type Chain struct {
 	Before     float64     `json:"before_goodput"`
 	After      float64     `json:"after_goodput"`
-	FirstTier  *float64    `json:"first_tier_goodput"` // while the fault lasts, of the calls that the first tier answers by itself; null: there are none
-	Attempts   float64     `json:"attempts_last"`      // that reach the last tier while the fault lasts, for each call that needs it
-	Restricted []float64   `json:"restricted_s"`       // by tier: how long over a hundredth of the first tries for it were held back
-	Open       [][]float64 `json:"series_open"`        // by tier: the share of the first tries for it that may go, mean of those who call it
+	FirstTier  *float64    `json:"first_tier_goodput"` // during the fault, of calls that need only the first tier; null if there are none
+	Attempts   float64     `json:"attempts_last"`      // attempts at the last tier during the fault, per call that needs it
+	Restricted []float64   `json:"restricted_s"`       // by tier: how long more than 1 % of the first attempts to it were shed
+	Open       [][]float64 `json:"series_open"`        // by tier: the mean admit ratio of its callers
 }
 
-// chain starts the tiers, the last one first, and the callers. Each has as many replicas.
-func (e *entrant) chain(ctx context.Context, p *world.Plan, overGRPC bool) error {
+// chain starts the tiers, from the last to the first, and then the callers. Each has p.Members
+// replicas.
+func (e *trial) chain(ctx context.Context, p *world.Plan, overGRPC bool) error {
 	last := world.NewServer(p, 0)
 	e.servers = []*world.Server{last}
-	env := ways.Env{GRPC: overGRPC, Pods: true}
+	env := strategy.Env{GRPC: overGRPC, Pods: true}
 	for i := range p.Members {
-		last.Addr = "" // one more
+		last.Addr = "" // Add a listener on a new port.
 		if err := last.Listen(overGRPC); err != nil {
 			return err
 		}
-		env.Endpoints = append(env.Endpoints, ways.Endpoint{Name: fmt.Sprint(i), URL: last.URL, Addr: last.Addr})
+		env.Endpoints = append(env.Endpoints, strategy.Endpoint{Name: fmt.Sprint(i), URL: last.URL, Addr: last.Addr})
 	}
-	e.below = make([][]ways.Client, p.Tiers-1)
+	e.downstream = make([][]strategy.Client, p.Tiers-1)
 	for tier := p.Tiers - 1; tier >= 0; tier-- {
 		env.Tier, env.Timeout = fmt.Sprint("tier", tier+1), p.Timeouts[tier]
-		var relays []ways.Endpoint
+		var relays []strategy.Endpoint
 		for i := range p.Members {
-			c, err := e.way.New(ctx, env)
+			c, err := e.strategy.New(ctx, env)
 			if err != nil {
 				return err
 			}
-			if g, ok := c.(ways.Gossiper); ok && len(env.Seeds) < 3 {
+			if g, ok := c.(strategy.Gossiper); ok && len(env.Seeds) < 3 {
 				env.Seeds = append(env.Seeds, g.Addr())
 			}
 			if tier == 0 {
 				e.clients = append(e.clients, c)
 				continue
 			}
-			e.below[tier-1] = append(e.below[tier-1], c)
-			r, err := world.NewRelay(overGRPC, e.way.Around, e.way.Options, c.Call)
+			e.downstream[tier-1] = append(e.downstream[tier-1], c)
+			r, err := world.NewRelay(overGRPC, e.strategy.Middleware, e.strategy.Options, c.Call)
 			if err != nil {
 				return err
 			}
 			e.relays = append(e.relays, r)
-			relays = append(relays, ways.Endpoint{Name: fmt.Sprint(i), URL: r.URL, Addr: r.Addr})
+			relays = append(relays, strategy.Endpoint{Name: fmt.Sprint(i), URL: r.URL, Addr: r.Addr})
 		}
 		env.Endpoints = relays
 	}
 	return nil
 }
 
-// chained sums up what became of a chain.
-func (e *entrant) chained(p *world.Plan, bins int) *Chain {
+// chainResult summarizes the run of a chain.
+func (e *trial) chainResult(p *world.Plan, bins int) *Chain {
 	all, own := func(*call) bool { return true }, func(c *call) bool { return c.own }
 	c := &Chain{
 		Before:    ratio(succeeded(e.calls, 0, p.Onset, all)),
@@ -82,13 +83,14 @@ func (e *entrant) chained(p *world.Plan, bins int) *Chain {
 		for _, share := range open {
 			held += one(share < .99)
 		}
-		c.Restricted = append(c.Restricted, float64(held)*sampled.Seconds())
+		c.Restricted = append(c.Restricted, float64(held)*sampleInterval.Seconds())
 		c.Open = append(c.Open, open)
 	}
 	return c
 }
 
-// succeeded counts the calls that are due in a period and fit, and how many of them succeeded.
+// succeeded counts the calls that are due in [from, to) and match fits, and the successes among
+// them.
 func succeeded(calls [][]call, from, to time.Duration, fits func(*call) bool) (ok, due int) {
 	for _, l := range calls {
 		for i := range l {
@@ -101,23 +103,23 @@ func succeeded(calls [][]call, from, to time.Duration, fits func(*call) bool) (o
 	return ok, due
 }
 
-// needed is how many calls need the last tier while the fault lasts.
+// needed returns the number of calls during the fault that need the last tier.
 func needed(calls [][]call, p *world.Plan) int {
 	_, n := succeeded(calls, p.Onset, p.End(), func(c *call) bool { return !c.own })
 	return n
 }
 
-// allowed is how many attempts a call one tier alone may send while the fault lasts: the first tries, and what
-// the budget of so many members has for retries by default (see docs/retries.md).
+// allowed returns the attempts per call that a single tier may send during the fault: the first
+// attempt, plus the bound of the default retry budget (see docs/retries.md).
 func allowed(calls [][]call, p *world.Plan) float64 {
-	const earned, paid, stipend, saved = .1, 1.5, 10, 21
+	const earned, paid, baseRate, saved = .1, 1.5, 10, 21
 	ok, n := succeeded(calls, p.Onset, p.End(), func(c *call) bool { return !c.own })
-	return testbed.Round(1 + earned + (paid*float64(ok)+stipend*p.Fault.Seconds()+saved*float64(p.Members))/float64(max(n, 1)))
+	return testbed.Round(1 + earned + (paid*float64(ok)+baseRate*p.Fault.Seconds()+saved*float64(p.Members))/float64(max(n, 1)))
 }
 
-// well is how long after the fault it takes until no five seconds lose over a hundredth of their calls, in
-// steps of a quarter second.
-func well(calls [][]call, end, traffic time.Duration) *float64 {
+// chainRecovery returns the time after the fault from which no 5 s window loses more than 1 % of
+// its calls, in steps of 250 ms. It returns nil if the last window does.
+func chainRecovery(calls [][]call, end, traffic time.Duration) *float64 {
 	const window, step = 5 * time.Second, 250 * time.Millisecond
 	all := func(*call) bool { return true }
 	from := traffic - window
@@ -134,9 +136,9 @@ func well(calls [][]call, end, traffic time.Duration) *float64 {
 	return &s
 }
 
-// chainColumns and chainRow are what a report's table has of a chain.
+// chainColumns returns the header of a chain's table, whose rows come from chainRow.
 func (r *Report) chainColumns() []string {
-	l := []string{"strategy", "succeeded before", "during", "after the fault", "well again after", "attempts a call at the last tier"}
+	l := []string{"strategy", "succeeded before", "during", "after the fault", "recovery", "attempts per call at the last tier"}
 	for tier := range r.Tiers {
 		l = append(l, fmt.Sprintf("tier %d restricted", tier+1))
 	}
@@ -157,7 +159,7 @@ func (r *Report) chainRow(x *Result) []string {
 	return append(l, fmt.Sprintf("%.3f", *x.Chain.FirstTier))
 }
 
-// chainCell is what a table of several runs has of a chain.
+// chainCell formats a chain's result for the Markdown table.
 func chainCell(x *Result) string {
 	var tiers []string
 	for _, s := range x.Chain.Restricted {
@@ -167,7 +169,7 @@ func chainCell(x *Result) string {
 		x.Chain.Before, x.FaultGoodput, x.Chain.After, recovered(x), x.Chain.Attempts, strings.Join(tiers, ", "))
 }
 
-// timeouts are those of the attempts, as the flag has them.
+// timeouts formats the attempt timeouts like the value of -timeouts.
 func (r *Report) timeouts() string {
 	var l []string
 	for _, s := range r.Timeouts {

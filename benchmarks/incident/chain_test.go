@@ -7,20 +7,21 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/ways"
+	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
 )
 
-// TestChains has each fault befall the last of three tiers, over real sockets. TestTiersAbove in package failoverhttp and TestChains in
-// internal/sim/scenario check in virtual time that the tiers above are not restricted for it; here they must go on answering what does not
-// need the last one. If the machine is too busy to tell, the last tier still gets no more attempts than the budgets of all tiers pay for.
+// TestChains injects each fault into the last of three tiers, over real sockets. The upstream tiers
+// must keep serving requests that do not need the last one; tests in failoverhttp and
+// internal/sim/scenario check in virtual time that they are not throttled. Even on a busy machine,
+// the last tier must get no more attempts than the budgets of all tiers allow.
 func TestChains(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes a minute")
 	}
 	for _, x := range []struct {
 		id, protocol string
-		most         float64 // attempts a call at the last tier
+		most         float64 // attempts per call at the last tier
 	}{
 		{"C3-half", "http", 1.1},
 		{"C3-slow", "http", .4},
@@ -46,12 +47,12 @@ func TestChains(t *testing.T) {
 	}
 }
 
-// short runs a chain of ours for a quarter of a minute.
+// short runs a chain with Murmuration for 15 s.
 func short(t *testing.T, id, protocol string) *Report {
 	t.Helper()
-	o := options{scenario: id, protocol: protocol, strategy: ways.Ours, members: 6, capacity: 180, load: .8, warm: 4 * sec, seeds: 1, scale: .5, timeouts: "equal"}
+	o := options{scenario: id, protocol: protocol, strategy: strategy.Ours, members: 6, capacity: 180, load: .8, warm: 4 * sec, seeds: 1, scale: .5, timeouts: "equal"}
 	if protocol == "grpc" {
-		o.strategy = ways.OursRPC
+		o.strategy = strategy.OursRPC
 	}
 	if err := o.check(nil); err != nil {
 		t.Fatal(err)
@@ -68,8 +69,8 @@ func short(t *testing.T, id, protocol string) *Report {
 	return r
 }
 
-// TestWell: all is well when no five seconds lose over a hundredth any more, however well it was between.
-func TestWell(t *testing.T) {
+// TestChainRecovery checks that recovery counts from the last window that loses more than 1 %.
+func TestChainRecovery(t *testing.T) {
 	one := during(9*sec, 9*sec+90*time.Millisecond)
 	for _, x := range []struct {
 		fails func(time.Duration) bool
@@ -80,13 +81,13 @@ func TestWell(t *testing.T) {
 		{func(d time.Duration) bool { return during(2*sec, 4*sec)(d) || one(d) }, 5.25}, // one of fifty
 		{during(2*sec, 16*sec), math.Inf(1)},
 	} {
-		if got := never(well([][]call{steady(20*sec, x.fails, 1)}, 4*sec, 20*sec)); got != x.want {
+		if got := orInf(chainRecovery([][]call{steady(20*sec, x.fails, 1)}, 4*sec, 20*sec)); got != x.want {
 			t.Errorf("well after %v, want %v", got, x.want)
 		}
 	}
 }
 
-// TestChained: what is told of a chain. Its fault is from 2 to 12 s.
+// TestChained checks the results of a chain whose fault lasts from 2 to 12 s.
 func TestChained(t *testing.T) {
 	calls := steady(32*sec, during(2*sec, 17*sec), 1)
 	for i := range calls {
@@ -98,7 +99,7 @@ func TestChained(t *testing.T) {
 	if got := needed([][]call{calls}, &world.Plan{Scenario: world.Scenario{Fault: 10 * sec}, Onset: 2 * sec}); got != 90 {
 		t.Errorf("%d calls need the last tier, want 90", got)
 	}
-	if r.Allowed != 2.678 { // 90 first tries, 9 that they earn, a stipend of 100, and 21 for each of two members
+	if r.Allowed != 2.678 { // 90 first attempts, 9 tokens that they earn, 100 from the base rate, and 21 for each of two members
 		t.Errorf("one tier may send %v attempts a call", r.Allowed)
 	}
 	row := strings.Join(r.row(&r.Results[0]), " | ")

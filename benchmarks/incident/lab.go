@@ -8,72 +8,74 @@ import (
 	"sync"
 	"time"
 
-	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/ways"
+	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// entrant is one strategy at work: servers, members and calls of its own.
-type entrant struct {
-	way     ways.Way
-	servers []*world.Server
-	path    *world.Path // the first member's, where that is to break
-	env     ways.Env    // where all members stand
-	mu      sync.Mutex
-	clients []ways.Client // by member; a restart replaces them all
-	calls   [][]call      // by member; each written by its own goroutine
-	open    [][]float64
+// trial is the run of one strategy, with its own servers, members and calls.
+type trial struct {
+	strategy strategy.Strategy
+	servers  []*world.Server
+	path     *world.Path  // the first member's proxy, in scenarios that break it
+	env      strategy.Env // common to all members
+	mu       sync.Mutex
+	clients  []strategy.Client // by member; a restart replaces them all
+	calls    [][]call          // by member; each written by its own goroutine
+	open     [][]float64
 
-	// Of a chain, whose last tier are the servers:
-	relays []*world.Relay
-	below  [][]ways.Client // the clients of the relays, the first tier's first
+	// In a chain, servers is the last tier, and these are the others.
+	relays     []*world.Relay
+	downstream [][]strategy.Client // the clients of the relays, starting with the first tier
 }
 
-// callers are the clients by what they call: the first tier of a chain, and those below.
-func (e *entrant) callers() [][]ways.Client { return append([][]ways.Client{e.members()}, e.below...) }
+// callers returns the clients, grouped by the tier that they call.
+func (e *trial) callers() [][]strategy.Client {
+	return append([][]strategy.Client{e.members()}, e.downstream...)
+}
 
-// members are the clients of the members as they are now.
-func (e *entrant) members() []ways.Client {
+// members returns the current clients of the members.
+func (e *trial) members() []strategy.Client {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.clients
 }
 
-// call is one first try: when it was due, and what became of it. All times count from
-// the start of the run.
+// call is the schedule and outcome of one call. All times count from the start of the run.
 type call struct {
 	due, began, ended time.Duration
 	ok                bool
-	own               bool            // the first tier of a chain answers it by itself
-	reloads           int             // how often it is made again while it fails
+	own               bool            // the first tier of a chain serves it without a downstream call
+	reloads           int             // how often the user repeats it after a failure
 	sent              []time.Duration // attempts
 }
 
 // lab is one run of a scenario.
 type lab struct {
-	plan     *world.Plan
-	entrants []*entrant
-	start    time.Time
-	ticks    []time.Duration // how late the lab's own ticks were
+	plan   *world.Plan
+	trials []*trial
+	start  time.Time
+	ticks  []time.Duration // delays of the lab's own ticks
 }
 
 const (
-	sampled  = 500 * time.Millisecond // of what is plotted
-	ticking  = 50 * time.Millisecond  // of what shows whether the machine keeps up
-	patience = 15 * time.Second       // until the members know each other
+	sampleInterval   = 500 * time.Millisecond // between the points of a plot
+	lagInterval      = 50 * time.Millisecond  // between samples of the scheduling lag
+	formationTimeout = 15 * time.Second       // for the clusters to form
 )
 
-// incident runs all strategies through a scenario, side by side.
-func incident(ctx context.Context, p *world.Plan, protocol string, l []ways.Way, show *progress) (*Report, error) {
+// incident runs all strategies through a scenario concurrently.
+func incident(ctx context.Context, p *world.Plan, protocol string, l []strategy.Strategy, show *progress) (*Report, error) {
 	b := &lab{plan: p}
 	defer b.close()
 	for _, w := range l {
-		e := &entrant{way: w}
-		b.entrants = append(b.entrants, e)
+		e := &trial{strategy: w}
+		b.trials = append(b.trials, e)
 		if err := e.prepare(ctx, p, w.OverGRPC(protocol)); err != nil {
 			return nil, fmt.Errorf("%s: %w", w.Name, err)
 		}
 	}
-	if err := b.meet(ctx); err != nil {
+	if err := b.awaitFormation(ctx); err != nil {
 		return nil, err
 	}
 	if err := b.run(ctx, show); err != nil {
@@ -82,19 +84,19 @@ func incident(ctx context.Context, p *world.Plan, protocol string, l []ways.Way,
 	return b.report(protocol), nil
 }
 
-// prepare starts the servers and makes the members.
-func (e *entrant) prepare(ctx context.Context, p *world.Plan, overGRPC bool) error {
+// prepare starts the servers and the members.
+func (e *trial) prepare(ctx context.Context, p *world.Plan, overGRPC bool) error {
 	if p.Tiers > 0 {
 		return e.chain(ctx, p, overGRPC)
 	}
-	e.env = ways.Env{GRPC: overGRPC, Zoned: p.Zoned, Pods: p.Pods > 0}
+	e.env = strategy.Env{GRPC: overGRPC, Zoned: p.Zoned, Pods: p.Pods > 0}
 	for z := range p.Servers() {
 		s := world.NewServer(p, z)
 		if err := s.Listen(overGRPC); err != nil {
 			return err
 		}
 		e.servers = append(e.servers, s)
-		e.env.Endpoints = append(e.env.Endpoints, ways.Endpoint{
+		e.env.Endpoints = append(e.env.Endpoints, strategy.Endpoint{
 			Name: string(rune('a' + z)), URL: s.URL, Addr: s.Addr, Capacity: p.CapacityOf(z),
 		})
 	}
@@ -107,25 +109,25 @@ func (e *entrant) prepare(ctx context.Context, p *world.Plan, overGRPC bool) err
 	return e.start(ctx, p)
 }
 
-// start starts all members, in the place of those that there are. Those end when all others are there.
-func (e *entrant) start(ctx context.Context, p *world.Plan) error {
-	var started []ways.Client
+// start starts a new set of members, and then closes the previous ones.
+func (e *trial) start(ctx context.Context, p *world.Plan) error {
+	var started []strategy.Client
 	var seeds []string
 	var err error
 	for m := range p.Members {
 		mine := e.env
-		mine.Home, mine.Seeds = p.Home(m), seeds
+		mine.Preferred, mine.Seeds = p.ZoneOf(m), seeds
 		if p.Path && m == 0 {
 			x := mine.Endpoints[0]
 			x.Addr, x.URL = e.path.Addr, "http://"+e.path.Addr
-			mine.Endpoints = []ways.Endpoint{x}
+			mine.Endpoints = []strategy.Endpoint{x}
 		}
-		var c ways.Client
-		if c, err = e.way.New(ctx, mine); err != nil {
+		var c strategy.Client
+		if c, err = e.strategy.New(ctx, mine); err != nil {
 			break
 		}
 		started = append(started, c)
-		if g, ok := c.(ways.Gossiper); ok && len(seeds) < 3 {
+		if g, ok := c.(strategy.Gossiper); ok && len(seeds) < 3 {
 			seeds = append(seeds, g.Addr())
 		}
 	}
@@ -137,41 +139,31 @@ func (e *entrant) start(ctx context.Context, p *world.Plan) error {
 	return err
 }
 
-// closeAll ends clients side by side, since each member of a cluster may be waiting for another.
-func closeAll(l []ways.Client) {
-	var ends sync.WaitGroup
-	for _, c := range l {
-		ends.Go(c.Close)
-	}
-	ends.Wait()
+// closeAll closes clients concurrently.
+func closeAll(l []strategy.Client) {
+	_ = testbed.CloseAll(l, func(c strategy.Client) error { c.Close(); return nil })
 }
 
-// meet waits until the members of every cluster know each other.
-func (b *lab) meet(ctx context.Context) error {
-	late := time.Now().Add(patience)
-	for _, e := range b.entrants {
+// awaitFormation waits until all clusters have formed, or formationTimeout has passed.
+func (b *lab) awaitFormation(ctx context.Context) error {
+	late := time.Now().Add(formationTimeout)
+	for _, e := range b.trials {
 		all := slices.Concat(e.callers()...)
-		for _, c := range all {
-			g, ok := c.(ways.Gossiper)
-			for ok && g.Members() < len(all) && time.Now().Before(late) {
-				select {
-				case <-time.After(50 * time.Millisecond):
-				case <-ctx.Done():
-					return ctx.Err()
-				}
-			}
-		}
+		_ = testbed.AwaitAll(ctx, all, time.Until(late), func(c strategy.Client) bool {
+			g, ok := c.(strategy.Gossiper)
+			return !ok || g.Members() >= len(all)
+		})
 	}
-	return nil
+	return ctx.Err()
 }
 
-// run lets the users call, and waits until all calls have ended.
+// run makes the users' calls, and waits until all of them have ended.
 func (b *lab) run(ctx context.Context, show *progress) error {
 	b.start = time.Now().Add(200 * time.Millisecond)
 	var users sync.WaitGroup
 	for m := range b.plan.Members {
 		due := b.plan.Arrivals(m)
-		for _, e := range b.entrants {
+		for _, e := range b.trials {
 			e.calls = append(e.calls, make([]call, len(due)))
 			calls := e.calls[m]
 			for i, d := range due {
@@ -179,8 +171,8 @@ func (b *lab) run(ctx context.Context, show *progress) error {
 			}
 		}
 	}
-	restarts := make([]error, len(b.entrants))
-	for i, e := range b.entrants {
+	restarts := make([]error, len(b.trials))
+	for i, e := range b.trials {
 		for _, s := range e.servers {
 			s.Begin(b.start)
 		}
@@ -195,31 +187,21 @@ func (b *lab) run(ctx context.Context, show *progress) error {
 			})
 		}
 	}
-	finished := make(chan struct{})
-	go func() { users.Wait(); close(finished) }()
-	b.watch(show, finished)
-	<-finished
+	b.watch(show, testbed.Go(users.Wait))
 	if ctx.Err() != nil {
 		return errors.New("interrupted")
 	}
 	return errors.Join(restarts...)
 }
 
-// until waits for a time of the run, and reports whether it has come.
+// until waits until t after the start of the run. It returns false if ctx ends first.
 func (b *lab) until(ctx context.Context, t time.Duration) bool {
-	if wait := time.Until(b.start.Add(t)); wait > 0 {
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-			return false
-		}
-	}
-	return true
+	return testbed.Sleep(ctx, time.Until(b.start.Add(t))) == nil
 }
 
 // drive makes one member's calls when they are due, whether or not earlier ones have
 // ended (an open loop: users do not wait for each other).
-func (b *lab) drive(ctx context.Context, e *entrant, member int, users *sync.WaitGroup) {
+func (b *lab) drive(ctx context.Context, e *trial, member int, users *sync.WaitGroup) {
 	calls := e.calls[member]
 	for i := range calls {
 		if !b.until(ctx, calls[i].due) {
@@ -239,13 +221,13 @@ func (b *lab) drive(ctx context.Context, e *entrant, member int, users *sync.Wai
 	}
 }
 
-func (b *lab) call(ctx context.Context, client ways.Client, c *call) {
-	ctx, cancel := context.WithTimeout(ctx, ways.Deadline)
+func (b *lab) call(ctx context.Context, client strategy.Client, c *call) {
+	ctx, cancel := context.WithTimeout(ctx, strategy.Deadline)
 	defer cancel()
 	if c.own {
-		ctx = ways.WithPath(ctx, world.Own)
+		ctx = strategy.WithPath(ctx, world.Own)
 	}
-	ctx, trip := ways.NewTrip(ctx)
+	ctx, trip := strategy.NewAttemptLog(ctx)
 	err := client.Call(ctx)
 	c.ended, c.ok = time.Since(b.start), err == nil
 	for _, t := range trip.Sent() {
@@ -253,26 +235,25 @@ func (b *lab) call(ctx context.Context, client ways.Client, c *call) {
 	}
 }
 
-// watch samples what the clients let through, and how late it is itself, until the
-// calls have ended.
+// watch samples the clients' admit ratios and the scheduling lag until the calls have ended.
 func (b *lab) watch(show *progress, finished <-chan struct{}) {
 	for i := 0; ; i++ {
-		due := b.start.Add(time.Duration(i) * ticking)
+		due := b.start.Add(time.Duration(i) * lagInterval)
 		select {
 		case <-time.After(time.Until(due)):
 		case <-finished:
 			return
 		}
 		b.ticks = append(b.ticks, time.Since(due))
-		if i%int(sampled/ticking) > 0 {
+		if i%int(sampleInterval/lagInterval) > 0 {
 			continue
 		}
 		now := time.Since(b.start)
-		for _, e := range b.entrants {
+		for _, e := range b.trials {
 			for tier, clients := range e.callers() {
 				sum := 0.0
 				for _, c := range clients {
-					sum += c.Open()
+					sum += c.AdmitRatio()
 				}
 				if len(e.open) == tier {
 					e.open = append(e.open, nil)
@@ -284,17 +265,17 @@ func (b *lab) watch(show *progress, finished <-chan struct{}) {
 	}
 }
 
-// close ends everything.
+// close closes all clients and servers.
 func (b *lab) close() {
-	var all []ways.Client
-	for _, e := range b.entrants {
+	var all []strategy.Client
+	for _, e := range b.trials {
 		for _, r := range e.relays {
 			r.Close()
 		}
 		all = slices.Concat(append(e.callers(), all)...)
 	}
 	closeAll(all)
-	for _, e := range b.entrants {
+	for _, e := range b.trials {
 		if e.path != nil {
 			e.path.Close()
 		}

@@ -1,7 +1,6 @@
-// Command incident is the incident lab: what a sceptic would try before adopting the
-// library. Real HTTP and gRPC servers with a finite capacity, a real gossip cluster,
-// and other ways of calling, each as its authors mean it, through the same incident
-// side by side in one run, on loopback.
+// Command incident compares Murmuration with other client strategies during an incident. It uses
+// real HTTP and gRPC servers with a bounded capacity and a real gossip cluster, on loopback. Each
+// library is configured as its authors intend, and all run through the same incident concurrently.
 //
 //	go run ./incident -scenario S1 -members 30 -strategy all -html report.html
 //	go run ./incident -all -json > results.json
@@ -24,7 +23,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/ways"
+	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
 	"github.com/murmuration-go/murmuration/benchmarks/internal/command"
 )
@@ -44,28 +43,28 @@ type options struct {
 	warm           time.Duration
 
 	scenarios  []world.Scenario
-	strategies []ways.Way
+	strategies []strategy.Strategy
 }
 
 func (o *options) parse(args []string, stderr io.Writer) error {
 	f := flag.NewFlagSet("incident", flag.ContinueOnError)
 	f.SetOutput(stderr)
-	f.StringVar(&o.scenario, "scenario", "S1", "scenarios: names, separated by commas, or all, pods for those of single pods, or chains for those of services that call services")
+	f.StringVar(&o.scenario, "scenario", "S1", "scenarios: names, separated by commas, or all, pods for those of single pods, or chains for the call chains")
 	f.BoolVar(&o.all, "all", false, "every scenario; the same as -scenario all")
 	f.StringVar(&o.strategy, "strategy", "all", "strategies: names, separated by commas, or all")
 	f.StringVar(&o.protocol, "protocol", "http", "http or grpc")
-	f.IntVar(&o.members, "members", 30, "members of each strategy; of a chain a third call, and each tier has as many")
-	f.StringVar(&o.timeouts, "timeouts", "equal", "of attempts in a chain: equal, or those at the first tier shorter or longer (a list runs all), or one for each tier, as in 2s,1s,500ms")
-	f.Float64Var(&o.capacity, "capacity", 200, "requests a second that each strategy's servers can take, all together")
-	f.Float64Var(&o.load, "load", .8, "first tries, as a share of the capacity; with zones it is .68, with pods .6")
-	f.DurationVar(&o.warm, "warm", 6*time.Second, "how long all is well before the fault")
-	f.Float64Var(&o.scale, "scale", 1, "multiplies how long the faults and what follows them last")
-	f.Uint64Var(&o.seed, "seed", 1, "fixes the traffic")
+	f.IntVar(&o.members, "members", 30, "members per strategy; in a chain, the callers and each tier have a third of this number")
+	f.StringVar(&o.timeouts, "timeouts", "equal", "attempt timeouts in a chain: equal, shorter or longer at the first tier (a list runs each), or one per tier, as in 2s,1s,500ms")
+	f.Float64Var(&o.capacity, "capacity", 200, "total capacity of each strategy's servers, in requests per second")
+	f.Float64Var(&o.load, "load", .8, "first attempts, as a share of the capacity; with zones it is 0.68, with pods 0.6")
+	f.DurationVar(&o.warm, "warm", 6*time.Second, "duration of the healthy period before the fault")
+	f.Float64Var(&o.scale, "scale", 1, "factor for the durations of the faults and the periods after them")
+	f.Uint64Var(&o.seed, "seed", 1, "seed of the traffic")
 	f.IntVar(&o.seeds, "seeds", 1, "runs of each scenario, with as many seeds")
-	f.BoolVar(&o.json, "json", false, "print a JSON object a run instead of a table")
+	f.BoolVar(&o.json, "json", false, "print one JSON object per run instead of a table")
 	f.BoolVar(&o.markdown, "markdown", false, "print all runs in one table, strategies side by side")
-	f.StringVar(&o.html, "html", "", "also write a report with plots to this file; it needs nothing from the net")
-	f.StringVar(&o.svg, "svg", "", "also draw the run, which must be one alone, into this file")
+	f.StringVar(&o.html, "html", "", "also write a self-contained report with plots to this file")
+	f.StringVar(&o.svg, "svg", "", "also plot the run to this file; there must be only one run")
 	f.BoolVar(&o.quiet, "quiet", false, "no progress")
 	f.BoolVar(&o.list, "list", false, "list the scenarios and the strategies with their configurations")
 	if err := f.Parse(args); err != nil {
@@ -74,10 +73,10 @@ func (o *options) parse(args []string, stderr io.Writer) error {
 	return o.check(f.Args())
 }
 
-// check reports everything that is wrong at once.
+// check validates the options, and reports all errors together.
 func (o *options) check(rest []string) error {
-	var faults []error
-	bad := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
+	var errs []error
+	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if len(rest) > 0 {
 		bad("%q is not a flag; lists are separated by commas, without spaces", rest[0])
 	}
@@ -88,14 +87,14 @@ func (o *options) check(rest []string) error {
 	if o.scenarios, err = world.Find(o.scenario); err != nil {
 		bad("-scenario: %w", err)
 	}
-	set := ways.All
+	set := strategy.All
 	if len(o.scenarios) > 0 {
-		set = waysOf(&o.scenarios[0])
+		set = strategiesFor(&o.scenarios[0])
 	}
 	for i := range o.scenarios {
 		s, first := &o.scenarios[i], &o.scenarios[0]
 		if (s.Pods > 0) != (first.Pods > 0) || (s.Tiers > 0) != (first.Tiers > 0) {
-			bad("-scenario: those of single pods and chains have strategies of their own, and need a run of their own")
+			bad("-scenario: pod and chain scenarios have their own strategies, and need a separate run")
 			break
 		}
 		if s.Zoned && o.members < 2 {
@@ -141,22 +140,22 @@ func (o *options) check(rest []string) error {
 	if !(o.scale >= .2 && o.scale <= 20) {
 		bad("-scale is %v; it must be from 0.2 to 20", o.scale)
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// waysOf are the ways that go through a scenario.
-func waysOf(s *world.Scenario) ways.Set {
+// strategiesFor returns the strategies that apply to a scenario.
+func strategiesFor(s *world.Scenario) strategy.Set {
 	switch {
 	case s.Pods > 0:
-		return ways.Pods
+		return strategy.Pods
 	case s.Tiers > 0:
-		return ways.Chains
+		return strategy.Chains
 	}
-	return ways.All
+	return strategy.All
 }
 
-// variants are the timeouts of attempts at so many tiers that the flag asks for, one or more runs of
-// them. Without tiers there are none, in one run.
+// variants returns the attempt timeouts of the tiers for each run that -timeouts asks for. Without
+// tiers, it returns one run with no timeouts.
 func (o *options) variants(tiers int) (l [][]time.Duration, err error) {
 	if tiers == 0 {
 		return [][]time.Duration{nil}, nil
@@ -184,7 +183,7 @@ func (o *options) variants(tiers int) (l [][]time.Duration, err error) {
 	return [][]time.Duration{each}, nil
 }
 
-// plan is a scenario as the flags have it, for the n-th seed.
+// plan applies the flags to a scenario, for the n-th seed.
 func (o *options) plan(s world.Scenario, n int) world.Plan {
 	members := o.members
 	if s.Tiers > 0 {
@@ -196,10 +195,10 @@ func (o *options) plan(s world.Scenario, n int) world.Plan {
 	}
 }
 
-// plans are all runs, one after the other.
+// plans returns all runs in order.
 func (o *options) plans() (l []world.Plan) {
 	for _, s := range o.scenarios {
-		variants, _ := o.variants(s.Tiers) // which check has looked at
+		variants, _ := o.variants(s.Tiers) // validated by check
 		for _, timeouts := range variants {
 			for n := range o.seeds {
 				p := o.plan(s, n)
@@ -228,12 +227,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		{name: o.svg, write: func(w io.Writer) error { return picture(w, reports) }},
 	}
 	for _, x := range outputs {
-		if err := x.create(); err != nil { // now, and not when all is over
+		if err := x.create(); err != nil { // Fail before the runs, not after them.
 			return err
 		}
 	}
 	reports, err = o.incidents(ctx, plans, stdout, newProgress(stderr, plans, o.quiet))
-	if o.markdown { // also when it was interrupted
+	if o.markdown { // even after an interrupt
 		err = errors.Join(err, matrix(stdout, reports))
 	}
 	for _, x := range outputs {
@@ -242,7 +241,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	return err
 }
 
-// output is a file that is written when all is over, unless it has no name.
+// output is a file that is written after all runs. It is disabled if its name is empty.
 type output struct {
 	name  string
 	write func(io.Writer) error
@@ -263,8 +262,8 @@ func (x *output) finish() error {
 	return errors.Join(x.write(x.file), x.file.Close())
 }
 
-// incidents runs the scenarios one after the other, and tells of each. With an error
-// it returns those that are over.
+// incidents runs the plans in order and prints each report. After an error, it also returns the
+// reports of the completed runs.
 func (o *options) incidents(ctx context.Context, plans []world.Plan, stdout io.Writer, p *progress) (reports []Report, err error) {
 	for i := range plans {
 		r, err := incident(ctx, &plans[i], o.protocol, o.strategies, p)

@@ -15,20 +15,20 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/ways"
+	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// TestIncident runs two incidents for real, side by side. It asserts ratios, no times.
+// TestIncident runs two incidents concurrently in real time. It checks ratios, not times.
 func TestIncident(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes half a minute")
 	}
 	for _, x := range []struct {
 		id    string
-		after time.Duration // for how long one looks on after the fault
+		after time.Duration // observation time after the fault
 		check func(t *testing.T, us *Result, others []Result)
 	}{
 		{"S1", 15 * sec, wins},
@@ -43,7 +43,7 @@ func TestIncident(t *testing.T) {
 			o := options{members: 20, capacity: 150, load: .8, warm: 4 * sec, seed: 1, scale: 1}
 			p := o.plan(l[0], 0)
 			p.After = x.after
-			strategies, _ := ways.All.Find("http", ways.All.Names("http"))
+			strategies, _ := strategy.All.Find("http", strategy.All.Names("http"))
 			r, err := incident(t.Context(), &p, "http", strategies, newProgress(os.Stderr, []world.Plan{p}, false))
 			if err != nil {
 				t.Fatal(err)
@@ -71,13 +71,13 @@ func TestIncident(t *testing.T) {
 	}
 }
 
-// How far apart two runs of the same thing may be.
+// The tolerances for random variation between runs.
 const (
 	spreadGoodput  = .03
 	spreadRecovery = 1.
 )
 
-// wins: those that have no breaker come nowhere near.
+// wins checks that the strategies without a breaker are far behind.
 func wins(t *testing.T, us *Result, others []Result) {
 	noneAhead(t, us, others, -.1)
 	if us.Recovery == nil || us.Amplification >= 1 {
@@ -85,27 +85,28 @@ func wins(t *testing.T, us *Result, others []Result) {
 	}
 }
 
-// notFarBehind: while the server refuses everything at once, retries without a budget get a little more through.
+// notFarBehind allows for the small advantage of retries without a budget while the server refuses
+// all requests immediately.
 func notFarBehind(t *testing.T, us *Result, others []Result) { noneAhead(t, us, others, .1) }
 
-// noneAhead checks that nobody is better than ours by more than the spread. For those that have no breaker the goodput may differ
-// by so much.
+// noneAhead checks that no strategy beats Murmuration by more than the tolerance. For strategies
+// without a breaker, the tolerance of the goodput is unbroken.
 func noneAhead(t *testing.T, us *Result, others []Result, unbroken float64) {
 	for _, x := range others {
 		spread := spreadGoodput
-		if x.Strategy != "gobreaker" && x.Strategy != "failsafe" && x.Strategy != ways.OursAlone {
+		if x.Strategy != "gobreaker" && x.Strategy != "failsafe" && x.Strategy != strategy.OursAlone {
 			spread = unbroken
 		}
 		if x.Goodput > us.Goodput+spread {
 			t.Errorf("%s has a goodput of %v, ours %v", x.Strategy, x.Goodput, us.Goodput)
 		}
-		if never(x.Recovery) < never(us.Recovery)-spreadRecovery {
+		if orInf(x.Recovery) < orInf(us.Recovery)-spreadRecovery {
 			t.Errorf("%s recovers after %v, ours after %v", x.Strategy, seconds(x.Recovery), seconds(us.Recovery))
 		}
 	}
 }
 
-// TestBadFlags: all of them are told at once, and nothing is run.
+// TestBadFlags checks that all invalid flags are reported together, and that nothing runs.
 func TestBadFlags(t *testing.T) {
 	err := run(t.Context(), []string{
 		"-scenario", "S1,S99", "-strategy", "none,prayer", "-members", "0", "-capacity", "0", "-load", "9",
@@ -140,7 +141,7 @@ func TestBadFlags(t *testing.T) {
 	}
 }
 
-// TestOutput: JSON and the page come of one command, over gRPC.
+// TestOutput checks that one command writes both JSON and HTML, over gRPC.
 func TestOutput(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes ten seconds")
@@ -149,7 +150,7 @@ func TestOutput(t *testing.T) {
 	html := filepath.Join(t.TempDir(), "report.html")
 	var out, told bytes.Buffer
 	args := []string{
-		"-json", "-scenario", "F1r,S10", "-protocol", "grpc", "-strategy", "none," + ways.OursRPC, "-members", "4",
+		"-json", "-scenario", "F1r,S10", "-protocol", "grpc", "-strategy", "none," + strategy.OursRPC, "-members", "4",
 		"-capacity", "40", "-warm", "2s", "-scale", ".2", "-html", html,
 	}
 	if err := run(t.Context(), args, &out, &told); err != nil {
@@ -181,14 +182,14 @@ func TestOutput(t *testing.T) {
 	}
 }
 
-// TestRestart: when all members have restarted, none of those before is left, and calls go on.
+// TestRestart checks that a restart closes all previous members, and that calls continue.
 func TestRestart(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes ten seconds")
 	}
 	t.Parallel()
 	var made, ended atomic.Int32
-	way := ways.Way{Name: "counted", New: func(context.Context, ways.Env) (ways.Client, error) {
+	way := strategy.Strategy{Name: "counted", New: func(context.Context, strategy.Env) (strategy.Client, error) {
 		made.Add(1)
 		return &counted{ended: &ended}, nil
 	}}
@@ -198,19 +199,19 @@ func TestRestart(t *testing.T) {
 	}
 	o := options{members: 3, capacity: 40, load: .8, warm: 2 * sec, scale: .2}
 	p := o.plan(l[0], 0)
-	r, err := incident(t.Context(), &p, "http", []ways.Way{way}, newProgress(io.Discard, []world.Plan{p}, true))
+	r, err := incident(t.Context(), &p, "http", []strategy.Strategy{way}, newProgress(io.Discard, []world.Plan{p}, true))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if made.Load() != 6 || ended.Load() != 6 {
 		t.Errorf("%d members were made and %d ended, want 6", made.Load(), ended.Load())
 	}
-	if n := r.Results[0].Failed; n > p.Members { // each may have been about to make one
+	if n := r.Results[0].Failed; n > p.Members { // Each member may have been about to make a call.
 		t.Errorf("%d calls were made by members that had ended", n)
 	}
 }
 
-// counted is a client whose calls succeed at once, until it has ended.
+// counted is a client whose calls succeed immediately until it is closed.
 type counted struct {
 	ended *atomic.Int32
 	over  atomic.Bool
@@ -222,7 +223,7 @@ func (c *counted) Call(context.Context) error {
 	}
 	return nil
 }
-func (c *counted) Open() float64 { return 1 }
+func (c *counted) AdmitRatio() float64 { return 1 }
 func (c *counted) Close() {
 	c.over.Store(true)
 	c.ended.Add(1)

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// matrix prints the runs in Markdown, a row for each and a column for each strategy: those
-// with one server, and below those with two zones, with pods or with tiers, of which other things are told.
+// matrix prints the runs as Markdown tables, with a row per run and a column per strategy.
+// Scenarios with one server, two zones, pods and tiers have separate tables, with different
+// figures.
 func matrix(w io.Writer, reports []Report) error {
 	var out strings.Builder
 	for _, t := range []struct {
@@ -15,8 +16,8 @@ func matrix(w io.Writer, reports []Report) error {
 		legend string
 		cell   func(*Result) string
 	}{
-		{func(r *Report) bool { return !r.Zoned && r.Pods == 0 && r.Tiers == 0 }, "Goodput from the onset to the end of the run / seconds until recovered / attempts over first tries / harm (calls in a hundred that were refused, or\n" +
-			"failed and were not sent again, though the server would have answered them in time):",
+		{func(r *Report) bool { return !r.Zoned && r.Pods == 0 && r.Tiers == 0 }, "Goodput from the onset to the end of the run / seconds until recovered / attempts per call / harm (calls in a hundred that were refused, or\n" +
+			"failed and were not retried, though the server would have responded in time):",
 			func(x *Result) string {
 				return fmt.Sprintf("%.2f / %s / %.2f / %.0f", x.Goodput, recovered(x), x.Amplification, 100*(x.Needless+x.Unretried))
 			}},
@@ -30,7 +31,7 @@ func matrix(w io.Writer, reports []Report) error {
 			func(x *Result) string {
 				return fmt.Sprintf("%.2f / %.0f / %d", x.succeeded(), x.P99All, x.AttemptsBad)
 			}},
-		{func(r *Report) bool { return r.Tiers > 0 }, "Share of the calls that succeed before, during and after the fault / seconds until all is well / attempts at the last tier in\n" +
+		{func(r *Report) bool { return r.Tiers > 0 }, "Share of the calls that succeed before, during and after the fault / seconds until recovered / attempts at the last tier in\n" +
 			"the fault, for each call that needs it / seconds for which each tier was restricted, the first one first:", chainCell},
 	} {
 		begun := false
@@ -76,5 +77,5 @@ func head(out *strings.Builder, legend string, results []Result) {
 	fmt.Fprintf(out, " |\n|---|%s\n", strings.Repeat("---|", len(results)))
 }
 
-// recovered is how long it took, without the unit.
+// recovered formats the recovery time without its unit.
 func recovered(x *Result) string { return strings.TrimSuffix(seconds(x.Recovery), " s") }

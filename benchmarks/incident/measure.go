@@ -7,102 +7,104 @@ import (
 
 	"github.com/HdrHistogram/hdrhistogram-go"
 
-	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/ways"
+	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// Report is what became of a scenario. Times are in seconds unless they say ms.
+// Report holds the results of one run of a scenario. Times are in seconds unless the JSON key says
+// ms.
 type Report struct {
 	Scenario string      `json:"scenario"`
 	Title    string      `json:"title"`
-	Verdict  string      `json:"verdict"`           // who won, and where ours lost
-	Invalid  string      `json:"invalid,omitempty"` // why the run says nothing
+	Verdict  string      `json:"verdict"`           // which strategy won, and where Murmuration lost
+	Invalid  string      `json:"invalid,omitempty"` // why the run is unreliable
 	Protocol string      `json:"protocol"`
 	Members  int         `json:"members"`
 	Seed     uint64      `json:"seed"`
-	Scale    float64     `json:"scale"`    // by what the title's times were multiplied
-	Capacity []float64   `json:"capacity"` // by zone or pod, requests a second
+	Scale    float64     `json:"scale"`    // factor applied to the times in the title
+	Capacity []float64   `json:"capacity"` // by zone or pod, in requests per second
 	Onset    float64     `json:"onset_s"`
 	End      float64     `json:"end_s"`     // of the fault
 	Traffic  float64     `json:"traffic_s"` // when the last calls were made
 	LateP99  float64     `json:"late_p99_ms"`
-	LateMax  float64     `json:"late_max_ms"` // how late calls were made
-	TickMax  float64     `json:"tick_max_ms"` // how late ticks of 50 ms were
+	LateMax  float64     `json:"late_max_ms"` // maximum delay in starting a call
+	TickMax  float64     `json:"tick_max_ms"` // maximum delay of a 50 ms tick
 	Zoned    bool        `json:"zoned"`
-	Pods     int         `json:"pods,omitempty"`       // of which the first fails
-	Tiers    int         `json:"tiers,omitempty"`      // of a chain, of which the last fails
-	Timeouts []float64   `json:"timeouts_s,omitempty"` // of attempts at them
-	Allowed  float64     `json:"allowed,omitempty"`    // most attempts a call that one tier alone would send
+	Pods     int         `json:"pods,omitempty"`       // the first one fails
+	Tiers    int         `json:"tiers,omitempty"`      // the last one fails
+	Timeouts []float64   `json:"timeouts_s,omitempty"` // attempt timeouts, by tier
+	Allowed  float64     `json:"allowed,omitempty"`    // maximum attempts per call of a single tier
 	Results  []Result    `json:"results"`
 	Step     float64     `json:"series_step_s"`
 	Current  [][]float64 `json:"series_capacity"` // by zone or pod
-	Offered  []float64   `json:"series_offered"`  // first tries a second
+	Offered  []float64   `json:"series_offered"`  // first attempts per second
 }
 
-// Result is what became of one strategy.
+// Result holds the results of one strategy.
 type Result struct {
 	Strategy      string   `json:"strategy"`
-	Calls         int      `json:"calls"`         // first tries from the onset on
-	Failed        int      `json:"failed"`        // of them
-	Goodput       float64  `json:"goodput"`       // share of them that succeeded
-	FaultGoodput  float64  `json:"fault_goodput"` // the same while the fault lasts
-	Amplification float64  `json:"amplification"` // attempts over first tries, from the onset to 10 s after the fault
-	AttemptsDown  int      `json:"attempts_down"` // that reached a server while nothing got through there
-	Recovery      *float64 `json:"recovery_s"`    // from the end of the fault until 97 % succeed for 5 s, with tiers until all is well; null: never
-	Peak          float64  `json:"peak"`          // most attempts of a second after the fault, over the capacity
-	Refused       int      `json:"refused"`       // calls of which nothing was sent
-	Needless      float64  `json:"needless"`      // share of all calls that were refused though their server would have answered in time
-	Unretried     float64  `json:"unretried"`     // the same of calls that failed and were not sent again
+	Calls         int      `json:"calls"`         // calls from the onset on
+	Failed        int      `json:"failed"`        // of these, calls that failed
+	Goodput       float64  `json:"goodput"`       // share of these calls that succeeded
+	FaultGoodput  float64  `json:"fault_goodput"` // goodput during the fault
+	Amplification float64  `json:"amplification"` // attempts per call, from the onset to 10 s after the fault
+	AttemptsDown  int      `json:"attempts_down"` // attempts that reached a server while it was down
+	Recovery      *float64 `json:"recovery_s"`    // see recovery and chainRecovery; null if it never recovered
+	Peak          float64  `json:"peak"`          // most attempts in a second after the fault, relative to the capacity
+	Refused       int      `json:"refused"`       // calls for which no attempt was sent
+	Needless      float64  `json:"needless"`      // share of all calls that were refused although the server would have responded in time
+	Unretried     float64  `json:"unretried"`     // likewise, for calls that failed and were not retried
 	P50           float64  `json:"p50_ms"`        // of successful calls, from when they were due
 	P99           float64  `json:"p99_ms"`
 	P999          float64  `json:"p999_ms"`
 	Own           float64  `json:"own_goodput,omitempty"` // of zone B's own users, from the onset to 10 s after the fault
-	PeakB         float64  `json:"peak_b,omitempty"`      // most attempts of a second at zone B, over its capacity, from the onset on
-	AttemptsBad   int      `json:"attempts_bad"`          // that reached the bad pod from 2 s after the onset on
-	P99All        float64  `json:"p99_all_ms"`            // of all calls from the onset on, also of those that failed
+	PeakB         float64  `json:"peak_b,omitempty"`      // most attempts in a second at zone B from the onset on, relative to its capacity
+	AttemptsBad   int      `json:"attempts_bad"`          // attempts at the bad pod, from 2 s after the onset on
+	P99All        float64  `json:"p99_all_ms"`            // of all calls from the onset on, including failed ones
 
-	Latency   []float64   `json:"latency_ms"`     // at the percentiles of percentiles
-	Arrived   [][]float64 `json:"series_arrived"` // attempts a second, by zone or pod
-	Succeeded []*float64  `json:"series_ok"`      // share of the calls due then; null: none was
-	Ratio     []*float64  `json:"series_amp"`     // attempts sent over first tries due
-	Open      []float64   `json:"series_open"`    // share of first tries that may go home, mean of the members
+	Latency   []float64   `json:"latency_ms"`     // at each value of the variable percentiles
+	Arrived   [][]float64 `json:"series_arrived"` // attempts per second, by zone or pod
+	Succeeded []*float64  `json:"series_ok"`      // share of the calls due in each step; null if there were none
+	Ratio     []*float64  `json:"series_amp"`     // attempts sent per call due
+	Open      []float64   `json:"series_open"`    // mean admit ratio for the preferred endpoint
 
 	Chain *Chain `json:"chain,omitempty"`
 }
 
 var percentiles = []float64{50, 75, 90, 95, 99, 99.5, 99.9, 100}
 
-// What a run may be late and still be believed: a tenth of the shortest timeout for
-// nearly all calls, and one tick of the coordination for the worst.
+// The scheduling lag above which a run is invalid: a tenth of the shortest timeout at the 99th
+// percentile, and one tick of the control loop at the maximum.
 const (
-	lateP99 = 100 * time.Millisecond
-	lateMax = 250 * time.Millisecond
+	maxLagP99 = 100 * time.Millisecond
+	maxLag    = 250 * time.Millisecond
 )
 
-// grace is how long after the onset attempts at the bad pod do not count.
-const grace = 2 * time.Second
+// detectionGrace is the time after the onset in which attempts at the bad pod are not counted.
+const detectionGrace = 2 * time.Second
 
-// settled is how long after the fault amplification, and B's users, are still counted.
-const settled = 10 * time.Second
+// settleTime is how long after the fault amplification and the goodput of zone B are still
+// measured.
+const settleTime = 10 * time.Second
 
 func (b *lab) report(protocol string) *Report {
 	p := b.plan
 	r := &Report{
 		Scenario: p.ID, Title: p.Title, Protocol: protocol, Members: p.Members, Seed: p.Seed, Scale: p.Scale, Zoned: p.Zoned, Pods: p.Pods, Tiers: p.Tiers,
-		Onset: p.Onset.Seconds(), End: p.End().Seconds(), Traffic: p.Traffic().Seconds(), Step: sampled.Seconds(),
+		Onset: p.Onset.Seconds(), End: p.End().Seconds(), Traffic: p.Traffic().Seconds(), Step: sampleInterval.Seconds(),
 	}
-	bins := int((p.Traffic() + sampled - 1) / sampled)
+	bins := int((p.Traffic() + sampleInterval - 1) / sampleInterval)
 	for z := range p.Servers() {
 		r.Capacity = append(r.Capacity, p.CapacityOf(z))
 		l := make([]float64, bins)
 		for i := range l {
-			l[i] = testbed.Round(p.CapacityAt(z, time.Duration(i)*sampled+sampled/2))
+			l[i] = testbed.Round(p.CapacityAt(z, time.Duration(i)*sampleInterval+sampleInterval/2))
 		}
 		r.Current = append(r.Current, l)
 	}
 	late := newHistogram()
-	for _, e := range b.entrants {
+	for _, e := range b.trials {
 		for _, calls := range e.calls {
 			for i := range calls {
 				record(late, calls[i].began-calls[i].due)
@@ -111,15 +113,15 @@ func (b *lab) report(protocol string) *Report {
 		r.Results = append(r.Results, e.result(p, bins))
 	}
 	if p.Tiers > 0 {
-		r.Allowed = allowed(b.entrants[0].calls, p)
+		r.Allowed = allowed(b.trials[0].calls, p)
 		for _, d := range p.Timeouts {
 			r.Timeouts = append(r.Timeouts, d.Seconds())
 		}
 	}
 	offered := make([]float64, bins)
-	for _, calls := range b.entrants[0].calls {
+	for _, calls := range b.trials[0].calls {
 		for i := range calls {
-			offered[calls[i].due/sampled] += 1 / sampled.Seconds()
+			offered[calls[i].due/sampleInterval] += 1 / sampleInterval.Seconds()
 		}
 	}
 	r.Offered = offered
@@ -130,28 +132,28 @@ func (b *lab) report(protocol string) *Report {
 	return r
 }
 
-// starved says why a run says nothing, if the machine did not keep up.
+// starved returns why a run is invalid, or "" if the machine kept up.
 func starved(r *Report) string {
-	if r.LateP99 <= ms(lateP99.Microseconds()) && max(r.LateMax, r.TickMax) <= ms(lateMax.Microseconds()) {
+	if r.LateP99 <= ms(maxLagP99.Microseconds()) && max(r.LateMax, r.TickMax) <= ms(maxLag.Microseconds()) {
 		return ""
 	}
-	return "the machine did not keep up: calls or ticks were too late for this run to say anything"
+	return "the machine did not keep up: calls or ticks were delayed too much for reliable results"
 }
 
-func (e *entrant) result(p *world.Plan, bins int) Result {
-	r := Result{Strategy: e.way.Name, Recovery: recovery(e.calls, p.End(), p.Traffic())}
+func (e *trial) result(p *world.Plan, bins int) Result {
+	r := Result{Strategy: e.strategy.Name, Recovery: recovery(e.calls, p.End(), p.Traffic())}
 	latency, all := newHistogram(), newHistogram()
 	calls, ok, firsts, attempts, inFault, okInFault, own, okOwn := 0, 0, 0, 0, 0, 0, 0, 0
 	due, good, sent := make([]int, bins), make([]int, bins), make([]int, bins)
-	near := min(p.End()+settled, p.Traffic())
+	near := min(p.End()+settleTime, p.Traffic())
 	var refused, unretried []world.Unsent
 	for m, l := range e.calls {
 		for i := range l {
 			c := &l[i]
-			due[c.due/sampled]++
-			good[c.due/sampled] += one(c.ok)
+			due[c.due/sampleInterval]++
+			good[c.due/sampleInterval] += one(c.ok)
 			for _, t := range c.sent {
-				if k := int(t / sampled); k < bins {
+				if k := int(t / sampleInterval); k < bins {
 					sent[k]++
 				}
 				attempts += one(t >= p.Onset && t < near)
@@ -162,7 +164,7 @@ func (e *entrant) result(p *world.Plan, bins int) Result {
 			calls++
 			ok += one(c.ok)
 			r.Refused += one(len(c.sent) == 0)
-			switch x := (world.Unsent{At: c.ended, Server: p.Home(m)}); {
+			switch x := (world.Unsent{At: c.ended, Server: p.ZoneOf(m)}); {
 			case len(c.sent) == 0:
 				refused = append(refused, x)
 			case len(c.sent) == 1 && !c.ok:
@@ -170,8 +172,8 @@ func (e *entrant) result(p *world.Plan, bins int) Result {
 			}
 			if c.due < near {
 				firsts++
-				own += one(p.Home(m) > 0)
-				okOwn += one(p.Home(m) > 0 && c.ok)
+				own += one(p.ZoneOf(m) > 0)
+				okOwn += one(p.ZoneOf(m) > 0 && c.ok)
 			}
 			if c.due < p.End() {
 				inFault++
@@ -185,8 +187,8 @@ func (e *entrant) result(p *world.Plan, bins int) Result {
 	}
 	r.Calls, r.Failed, r.Goodput, r.FaultGoodput = calls, calls-ok, ratio(ok, calls), ratio(okInFault, inFault)
 	if p.Pods == 0 && p.Tiers == 0 {
-		r.Needless = ratio(world.Answerable(e.servers, refused, ways.AttemptTimeout), calls)
-		r.Unretried = ratio(world.Answerable(e.servers, unretried, ways.AttemptTimeout), calls)
+		r.Needless = ratio(world.Servable(e.servers, refused, strategy.AttemptTimeout), calls)
+		r.Unretried = ratio(world.Servable(e.servers, unretried, strategy.AttemptTimeout), calls)
 	}
 	r.P99All = ms(all.ValueAtPercentile(99))
 	r.Amplification = ratio(attempts, firsts)
@@ -201,8 +203,8 @@ func (e *entrant) result(p *world.Plan, bins int) Result {
 		load := make([]float64, bins)
 		for _, t := range arrived {
 			r.AttemptsDown += one(p.At(z, t-p.Onset).Down())
-			if k := int(t / sampled); k < bins {
-				load[k] += 1 / sampled.Seconds()
+			if k := int(t / sampleInterval); k < bins {
+				load[k] += 1 / sampleInterval.Seconds()
 			}
 		}
 		r.Arrived = append(r.Arrived, load)
@@ -217,7 +219,7 @@ func (e *entrant) result(p *world.Plan, bins int) Result {
 	}
 	r.Open = e.open[0][:min(len(e.open[0]), bins)]
 	if p.Tiers > 0 {
-		r.Chain, r.Recovery = e.chained(p, bins), well(e.calls, p.End(), p.Traffic())
+		r.Chain, r.Recovery = e.chainResult(p, bins), chainRecovery(e.calls, p.End(), p.Traffic())
 	}
 	for i := range due {
 		r.Succeeded = append(r.Succeeded, share(good[i], due[i]))
@@ -226,28 +228,20 @@ func (e *entrant) result(p *world.Plan, bins int) Result {
 	return r
 }
 
-// atBadPod is how many attempts reach the bad pod when callers have had time to notice.
+// atBadPod counts the attempts that reach the bad pod after detectionGrace.
 func atBadPod(p *world.Plan, arrived []time.Duration) (n int) {
 	for _, t := range arrived {
-		n += one(t >= p.Onset+grace && t < p.End())
+		n += one(t >= p.Onset+detectionGrace && t < p.End())
 	}
 	return n
 }
 
-// recovery is how long after the fault the first five seconds begin in which 97 % of
-// the calls succeed, in steps of a quarter second.
+// recovery returns the time from the end of the fault to the start of the first 5 s in which 97 %
+// of the calls succeed, in steps of 250 ms. It returns nil if there is no such window.
 func recovery(calls [][]call, end, traffic time.Duration) *float64 {
 	const window, step = 5 * time.Second, 250 * time.Millisecond
 	for from := end; from+window <= traffic; from += step {
-		wanted, ok := 0, 0
-		for _, l := range calls {
-			for i := range l {
-				if l[i].due >= from && l[i].due < from+window {
-					wanted++
-					ok += one(l[i].ok)
-				}
-			}
-		}
+		ok, wanted := succeeded(calls, from, from+window, func(*call) bool { return true })
 		if wanted > 0 && float64(ok) >= .97*float64(wanted) {
 			s := (from - end).Seconds()
 			return &s

@@ -6,14 +6,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/ways"
+	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
 const sec = time.Second
 
-// steady is ten calls a second of one member; those that fail are asked for.
+// steady returns ten calls per second of one member; fails selects those that fail.
 func steady(traffic time.Duration, fails func(due time.Duration) bool, attempts int) []call {
 	var l []call
 	for due := 50 * time.Millisecond; due < traffic; due += sec / 10 {
@@ -41,8 +41,8 @@ func TestRecovery(t *testing.T) {
 		{during(7*sec, 7*sec+90*time.Millisecond), 0}, // one of fifty
 	} {
 		got := recovery([][]call{steady(20*sec, x.fails, 1)}, 4*sec, 20*sec)
-		if never(got) != x.want {
-			t.Errorf("recovery after %v, want %v", never(got), x.want)
+		if orInf(got) != x.want {
+			t.Errorf("recovery after %v, want %v", orInf(got), x.want)
 		}
 	}
 }
@@ -63,7 +63,7 @@ func TestPeak(t *testing.T) {
 	}
 }
 
-// run is a lab that has run, with one member of each of some strategies.
+// ran returns a completed lab with one member per strategy.
 func ran(t *testing.T, scenario string, calls map[string][]call) *lab {
 	t.Helper()
 	l, err := world.Find(scenario)
@@ -75,16 +75,16 @@ func ran(t *testing.T, scenario string, calls map[string][]call) *lab {
 		p.Timeouts = world.Timeouts("equal", p.Tiers)
 	}
 	b := &lab{plan: p, ticks: []time.Duration{0}}
-	for _, w := range waysOf(&l[0]) {
+	for _, w := range strategiesFor(&l[0]) {
 		if c, ok := calls[w.Name]; ok {
-			e := &entrant{way: w, calls: [][]call{c, nil}, open: [][]float64{{1}}}
+			e := &trial{strategy: w, calls: [][]call{c, nil}, open: [][]float64{{1}}}
 			for range p.Tiers - 1 {
 				e.open = append(e.open, []float64{1, .5, .995, 0})
 			}
 			for z := range p.Servers() {
 				e.servers = append(e.servers, world.NewServer(p, z))
 			}
-			b.entrants = append(b.entrants, e)
+			b.trials = append(b.trials, e)
 		}
 	}
 	return b
@@ -116,8 +116,8 @@ func TestResult(t *testing.T) {
 	}
 }
 
-// TestLate: a run in which calls were made late says so, and latency counts from when
-// they were due.
+// TestLate checks that a run with delayed calls is invalid, and that latency counts from when a
+// call was due.
 func TestLate(t *testing.T) {
 	calls := steady(27*sec, during(0, 0), 1)
 	for i := range calls {
@@ -140,9 +140,9 @@ func TestVerdict(t *testing.T) {
 		ours, theirs func(time.Duration) bool
 		want         string
 	}{
-		{good, bad, "Most calls succeeded with murmuration (0.60). The first to recover, 0.0 s after the fault: murmuration. murmuration lost to nobody."},
+		{good, bad, "Most calls succeeded with murmuration (0.60). The first to recover, 0.0 s after the fault: murmuration. murmuration lost to no other strategy."},
 		{bad, good, "Most calls succeeded with failsafe (0.60). The first to recover, 0.0 s after the fault: failsafe. murmuration lost in goodput (0.28, failsafe 0.60); in recovery (8.0 s, failsafe 0.0 s)."},
-		{always, always, "Most calls succeeded with failsafe and murmuration (1.00). The first to recover, 0.0 s after the fault: failsafe and murmuration. murmuration lost to nobody."},
+		{always, always, "Most calls succeeded with failsafe and murmuration (1.00). The first to recover, 0.0 s after the fault: failsafe and murmuration. murmuration lost to no other strategy."},
 	} {
 		r := ran(t, "S2", map[string][]call{"murmuration": steady(27*sec, x.ours, 1), "failsafe": steady(27*sec, x.theirs, 1)}).report("http")
 		if r.Verdict != x.want {
@@ -151,10 +151,10 @@ func TestVerdict(t *testing.T) {
 	}
 }
 
-// TestNobodyRecovers: the figures of what never succeeds are none.
+// TestNobodyRecovers checks that there are no latencies or recovery time if no call succeeds.
 func TestNobodyRecovers(t *testing.T) {
 	r := ran(t, "F1r", map[string][]call{"none": steady(29*sec, during(0, 29*sec), 1)}).report("http")
-	if !strings.Contains(r.Verdict, "Nobody recovered") || r.Results[0].Latency != nil {
+	if !strings.Contains(r.Verdict, "No strategy recovered") || r.Results[0].Latency != nil {
 		t.Errorf("%q, latency %v", r.Verdict, r.Results[0].Latency)
 	}
 	if row := strings.Join(r.row(&r.Results[0]), " "); !strings.Contains(row, "never") || !strings.Contains(row, " - ") {
@@ -162,16 +162,17 @@ func TestNobodyRecovers(t *testing.T) {
 	}
 }
 
-// TestOnePod: the figures of pods are of the fault alone, and begin to count attempts after a grace.
+// TestOnePod checks that the figures for pods cover only the fault, and count attempts only after
+// the grace period.
 func TestOnePod(t *testing.T) {
 	b := ran(t, "P1", map[string][]call{
-		"round-robin": steady(32*sec, during(0, 5*sec), 1), ways.Ours: steady(32*sec, during(0, 0), 1),
+		"round-robin": steady(32*sec, during(0, 5*sec), 1), strategy.Ours: steady(32*sec, during(0, 0), 1),
 	})
 	if n := atBadPod(b.plan, []time.Duration{sec, 3 * sec, 4 * sec, 31 * sec, 32 * sec}); n != 2 {
 		t.Errorf("%d attempts count, want those at 4 and 31 s", n)
 	}
 	r := b.report("http")
-	if want := "Most calls succeeded with murmuration (1.00). The bad pod got the fewest attempts from round-robin and murmuration (0). murmuration lost to nobody."; r.Verdict != want {
+	if want := "Most calls succeeded with murmuration (1.00). The bad pod got the fewest attempts from round-robin and murmuration (0). murmuration lost to no other strategy."; r.Verdict != want {
 		t.Errorf("the verdict is\n%s\nwant\n%s", r.Verdict, want)
 	}
 	var m strings.Builder
@@ -180,7 +181,7 @@ func TestOnePod(t *testing.T) {
 	}
 }
 
-// TestMatrix: runs are rows and strategies columns, and zones have a table of their own.
+// TestMatrix checks that runs are rows, strategies are columns, and zones have a separate table.
 func TestMatrix(t *testing.T) {
 	steadily := func(id string, last time.Duration) *Report {
 		return ran(t, id, map[string][]call{"none": steady(last, during(0, 0), 1)}).report("http")

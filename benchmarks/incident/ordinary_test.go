@@ -7,16 +7,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/ways"
+	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
 )
 
-// TestSilentConnection: a connection carries nothing any more, and nobody is told. A call costs
-// that one attempt, by its timeout; the next has a new connection.
-func TestSilentConnection(t *testing.T) {
+// TestBlackholedConnection silently drops all data of a connection. Only one attempt may time out;
+// the next must use a new connection.
+func TestBlackholedConnection(t *testing.T) {
 	for _, protocol := range []string{"http", "grpc"} {
 		t.Run(protocol, func(t *testing.T) {
-			env := ways.Env{GRPC: protocol == "grpc"}
+			env := strategy.Env{GRPC: protocol == "grpc"}
 			s := world.NewServer(&world.Plan{Members: 1, Capacity: 2000, Onset: time.Hour}, 0)
 			if err := s.Listen(env.GRPC); err != nil {
 				t.Fatal(err)
@@ -27,13 +27,13 @@ func TestSilentConnection(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Cleanup(path.Close)
-			env.Endpoints = []ways.Endpoint{{Name: "a", URL: "http://" + path.Addr, Addr: path.Addr}}
+			env.Endpoints = []strategy.Endpoint{{Name: "a", URL: "http://" + path.Addr, Addr: path.Addr}}
 			c := ours(t, env)
 			for i := range 30 {
 				if i == 10 {
-					path.Silence()
+					path.Blackhole()
 				}
-				ctx, trip := ways.NewTrip(t.Context())
+				ctx, trip := strategy.NewAttemptLog(t.Context())
 				began := time.Now()
 				err := c.Call(ctx)
 				want := 1
@@ -49,14 +49,14 @@ func TestSilentConnection(t *testing.T) {
 	}
 }
 
-// ours makes a client of ours.
-func ours(t *testing.T, env ways.Env) ways.Client {
+// ours returns a Murmuration client.
+func ours(t *testing.T, env strategy.Env) strategy.Client {
 	t.Helper()
-	protocol, name := "http", ways.Ours
+	protocol, name := "http", strategy.Ours
 	if env.GRPC {
-		protocol, name = "grpc", ways.OursRPC
+		protocol, name = "grpc", strategy.OursRPC
 	}
-	us, _ := ways.All.Find(protocol, []string{name})
+	us, _ := strategy.All.Find(protocol, []string{name})
 	c, err := us[0].New(t.Context(), env)
 	if err != nil {
 		t.Fatal(err)
@@ -65,8 +65,8 @@ func ours(t *testing.T, env ways.Env) ways.Client {
 	return c
 }
 
-// TestRollingRestart: three replicas restart one after the other. Each breaks off what it has
-// under way and is away for a second, and so is none of its clients' calls.
+// TestRollingRestart restarts three replicas in turn. Each aborts its in-flight requests and is
+// down for a second, but no call may fail.
 func TestRollingRestart(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes half a minute")
@@ -94,7 +94,7 @@ func TestRollingRestart(t *testing.T) {
 func restart(t *testing.T, protocol string, together bool) (calls, lost int64) {
 	const members, every = 10, 10 * time.Millisecond
 	plan := &world.Plan{Members: members, Capacity: 2000, Onset: time.Hour}
-	env := ways.Env{GRPC: protocol == "grpc"}
+	env := strategy.Env{GRPC: protocol == "grpc"}
 	servers := make([]*world.Server, 3)
 	start := func(i int, addr string) {
 		s := world.NewServer(plan, 0)
@@ -107,17 +107,17 @@ func restart(t *testing.T, protocol string, together bool) (calls, lost int64) {
 	for i := range servers {
 		start(i, "")
 		t.Cleanup(func() { servers[i].Close() })
-		env.Endpoints = append(env.Endpoints, ways.Endpoint{Name: string(rune('a' + i)), URL: servers[i].URL, Addr: servers[i].Addr})
+		env.Endpoints = append(env.Endpoints, strategy.Endpoint{Name: string(rune('a' + i)), URL: servers[i].URL, Addr: servers[i].Addr})
 	}
 	ctx, stop := context.WithCancel(t.Context())
 	var callers, underway sync.WaitGroup
 	var made, failed atomic.Int64
-	var clients []ways.Client
+	var clients []strategy.Client
 	for range members {
 		c := ours(t, env)
 		clients = append(clients, c)
 		if together && env.Seeds == nil {
-			env.Seeds = []string{c.(ways.Gossiper).Addr()}
+			env.Seeds = []string{c.(strategy.Gossiper).Addr()}
 		}
 	}
 	for _, c := range clients {
@@ -130,7 +130,7 @@ func restart(t *testing.T, protocol string, together bool) (calls, lost int64) {
 					return
 				}
 				underway.Go(func() {
-					ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ways.Deadline)
+					ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), strategy.Deadline)
 					defer cancel()
 					made.Add(1)
 					if err := c.Call(ctx); err != nil && failed.Add(1) < 4 {
@@ -140,12 +140,12 @@ func restart(t *testing.T, protocol string, together bool) (calls, lost int64) {
 			}
 		})
 	}
-	time.Sleep(2 * time.Second) // the replicas are up, and known
+	time.Sleep(2 * time.Second) // The replicas are up and known.
 	for i := range servers {
 		servers[i].Close()
-		time.Sleep(time.Second) // it is away
+		time.Sleep(time.Second) // The replica is down.
 		start(i, env.Endpoints[i].Addr)
-		time.Sleep(time.Second) // and back
+		time.Sleep(time.Second) // The replica is back.
 	}
 	stop()
 	callers.Wait()

@@ -10,24 +10,23 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/ways"
+	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 )
 
-// TestPage: the report is one file that asks for nothing else, and has everything in
-// it.
+// TestPage checks that the report is complete and self-contained.
 func TestPage(t *testing.T) {
-	calls := map[string][]call{"none": steady(29*sec, during(2*sec, 12*sec), 1), ways.Ours: steady(29*sec, during(2*sec, 12*sec), 1)}
+	calls := map[string][]call{"none": steady(29*sec, during(2*sec, 12*sec), 1), strategy.Ours: steady(29*sec, during(2*sec, 12*sec), 1)}
 	r := ran(t, "F1r", calls).report("http")
 	r.Title += "</script><b>"
 	var b bytes.Buffer
-	if err := page(&b, []Report{*r}, ways.All); err != nil {
+	if err := page(&b, []Report{*r}, strategy.All); err != nil {
 		t.Fatal(err)
 	}
 	html := b.String()
 	if l := regexp.MustCompile(`(?i)(\bsrc|\bhref)="[^#]|@import|url\(|\bfetch\(|XMLHttpRequest`).FindAllString(html, -1); l != nil {
 		t.Errorf("the page asks for something: %q", l)
 	}
-	for _, s := range []string{"uPlot=function", "Permission is hereby granted", "prefers-color-scheme: dark", `data-kind="other"`, "murmuration lost to nobody"} {
+	for _, s := range []string{"uPlot=function", "Permission is hereby granted", "prefers-color-scheme: dark", `data-kind="other"`, "murmuration lost to no other strategy"} {
 		if !strings.Contains(html, s) {
 			t.Errorf("no %q in the page", s)
 		}
@@ -43,8 +42,8 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// TestVendored: what is embedded is what the console has, which is tested against
-// what was published.
+// TestVendored checks that the embedded uPlot equals the console's copy, which is tested against
+// the published files.
 func TestVendored(t *testing.T) {
 	for _, name := range []string{"uPlot.iife.min.js", "uPlot.min.css", "LICENSE"} {
 		ours, err := assets.ReadFile("assets/" + name)
@@ -61,18 +60,18 @@ func TestVendored(t *testing.T) {
 	}
 }
 
-// TestREADME: it tells every configuration as the code has it.
+// TestREADME checks that the README lists every configuration as it is in the code.
 func TestREADME(t *testing.T) {
 	readme, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, w := range ways.All {
+	for _, w := range strategy.All {
 		if row := "| " + w.Name + " | " + w.Config + " | " + w.Zones + " |"; !strings.Contains(string(readme), row) {
 			t.Errorf("the README has no row\n%s", row)
 		}
 	}
-	for _, w := range slices.Concat(ways.Pods, ways.Chains) {
+	for _, w := range slices.Concat(strategy.Pods, strategy.Chains) {
 		if row := "| " + w.Name + " | " + w.Config + " |"; !strings.Contains(string(readme), row) {
 			t.Errorf("the README has no row\n%s", row)
 		}

@@ -15,11 +15,11 @@ import (
 
 var (
 	ink  = color.RGBA{0x33, 0x33, 0x33, 0xff}
-	band = color.RGBA{0xf3, 0xe3, 0xdf, 0xff} // the time of the fault
+	band = color.RGBA{0xf3, 0xe3, 0xdf, 0xff} // shades the fault
 )
 
-// picture draws the one run there is, if it was not interrupted, for a README, as SVG: how many of the calls succeed, and what the
-// servers have to bear for it: with two zones those of the one that is well, with pods the bad one.
+// picture draws the only run as an SVG for a README, unless the run was interrupted. It plots the
+// success rate and the load on the server: the healthy zone if there are two, or the bad pod.
 func picture(w io.Writer, reports []Report) error {
 	if len(reports) == 0 {
 		return nil
@@ -35,8 +35,8 @@ func picture(w io.Writer, reports []Report) error {
 	case r.Tiers > 0:
 		where = " at the last tier"
 	}
-	ok, load := r.panel("calls that succeed, %"), r.panel("attempts a second"+where)
-	ok.Y.Max, load.Y.Max = 100, 3.5*r.Capacity[zone] // more than that is no news
+	ok, load := r.panel("calls that succeed, %"), r.panel("attempts per second"+where)
+	ok.Y.Max, load.Y.Max = 100, 3.5*r.Capacity[zone] // Higher loads are clipped.
 	load.X.Label.Text = "seconds"
 	names := plot.NewLegend()
 	names.Top, names.Left, names.Padding = true, true, vg.Points(5)
@@ -99,7 +99,7 @@ func colour(strategy string) color.Color {
 	return c
 }
 
-// panel is a plot over the time of a run, with the time of the fault shaded.
+// panel returns an empty plot over the time of the run, with the fault shaded.
 func (r *Report) panel(y string) *plot.Plot {
 	p := plot.New()
 	p.Y.Label.Text = y

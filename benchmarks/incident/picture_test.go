@@ -8,12 +8,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/ways"
+	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 )
 
-// TestPicture: it is well-formed, and names and draws every strategy in its colour, in both plots.
+// TestPicture checks that the SVG is well-formed, and shows every strategy in its colour in both
+// plots.
 func TestPicture(t *testing.T) {
-	for id, set := range map[string]ways.Set{"S1": ways.All, "F1r": ways.All, "P1": ways.Pods, "C3-hang": ways.Chains} {
+	for id, set := range map[string]strategy.Set{"S1": strategy.All, "F1r": strategy.All, "P1": strategy.Pods, "C3-hang": strategy.Chains} {
 		calls := map[string][]call{}
 		for _, w := range set {
 			calls[w.Name] = steady(29*sec, during(2*sec, 12*sec), 1)
@@ -33,7 +34,7 @@ func TestPicture(t *testing.T) {
 		}
 		for _, w := range set {
 			drawn := strings.Count(svg, "stroke:"+strings.ToUpper(colours[w.Name]))
-			if !strings.Contains(svg, ">"+w.Name+"<") || drawn < 3 { // in both plots and beside the name
+			if !strings.Contains(svg, ">"+w.Name+"<") || drawn < 3 { // both plots and the legend
 				t.Errorf("%s: %s is drawn %d times", id, w.Name, drawn)
 			}
 		}

@@ -6,22 +6,21 @@ import (
 	"os"
 	"time"
 
-	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/ways"
+	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
 )
 
-// progress tells how far the lab is and how long it will take: one line that is
-// rewritten on a terminal, plain lines elsewhere.
+// progress prints the state of the runs and the remaining time. On a terminal it rewrites one line.
 type progress struct {
 	w        io.Writer
 	quiet    bool
 	terminal bool
-	left     []time.Duration // of the scenarios that are not over, the present one first
-	told     time.Time
+	left     []time.Duration // durations of the remaining runs, including the current one
+	printed  time.Time
 }
 
-// between is about how long it takes to set up and take down a scenario.
-const between = 4 * time.Second
+// setupTime is the approximate time to set up and tear down a run.
+const setupTime = 4 * time.Second
 
 func newProgress(w io.Writer, plans []world.Plan, quiet bool) *progress {
 	p := &progress{w: w, quiet: quiet}
@@ -30,22 +29,22 @@ func newProgress(w io.Writer, plans []world.Plan, quiet bool) *progress {
 		p.terminal = err == nil && st.Mode()&os.ModeCharDevice != 0
 	}
 	for i := range plans {
-		p.left = append(p.left, plans[i].Traffic()+ways.Deadline/2+between)
+		p.left = append(p.left, plans[i].Traffic()+strategy.Deadline/2+setupTime)
 	}
 	return p
 }
 
-// at tells that a scenario has come so far.
+// at prints the progress of the current run.
 func (p *progress) at(plan *world.Plan, now time.Duration) {
 	every := 5 * time.Second
 	if p.terminal {
 		every = 0
 	}
-	if p.quiet || time.Since(p.told) < every {
+	if p.quiet || time.Since(p.printed) < every {
 		return
 	}
-	p.told = time.Now()
-	phase := "all well"
+	p.printed = time.Now()
+	phase := "healthy"
 	switch {
 	case now >= plan.Traffic():
 		phase = "last calls end"
@@ -67,7 +66,7 @@ func (p *progress) at(plan *world.Plan, now time.Duration) {
 	fmt.Fprintln(p.w, line)
 }
 
-// next tells that a scenario is over.
+// next advances to the next run.
 func (p *progress) next() {
 	p.left = p.left[1:]
 	if p.terminal && !p.quiet {

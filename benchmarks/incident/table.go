@@ -7,11 +7,11 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/ways"
+	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/world"
 )
 
-// columns are the heads of a report's table.
+// columns returns the header of a report's table.
 func (r *Report) columns() []string {
 	if r.Pods > 0 {
 		return []string{"strategy", "succeeded, %", "p50", "p99 ms", "attempts at the bad pod", "attempts over calls"}
@@ -26,7 +26,7 @@ func (r *Report) columns() []string {
 	return l
 }
 
-// row is a strategy's line in it.
+// row returns the table row of a strategy.
 func (r *Report) row(x *Result) []string {
 	ms := func(f float64) string {
 		if x.Latency == nil {
@@ -51,7 +51,7 @@ func (r *Report) row(x *Result) []string {
 	return l
 }
 
-// succeeded is the share of the calls that did, in percent, finer than Goodput.
+// succeeded returns the percentage of successful calls, with more precision than Goodput.
 func (x *Result) succeeded() float64 { return 100 * (1 - float64(x.Failed)/float64(max(x.Calls, 1))) }
 
 // Heading names the scenario.
@@ -63,7 +63,7 @@ func (r *Report) Heading() string {
 	return s
 }
 
-// Measured says how the run was made and how late it was.
+// Measured describes the parameters and the scheduling lag of the run.
 func (r *Report) Measured() string {
 	demand := 0.0
 	for _, x := range r.Offered {
@@ -75,10 +75,10 @@ func (r *Report) Measured() string {
 	}
 	tiers := ""
 	if r.Tiers > 0 {
-		tiers = fmt.Sprintf(" Each tier has as many replicas. The attempts' timeouts are %s, the first tier's first. One tier alone would send at most %.2f attempts a call.", r.timeouts(), r.Allowed)
+		tiers = fmt.Sprintf(" Each tier has as many replicas. The attempts' timeouts are %s, the first tier's first. One tier alone would send at most %.2f attempts per call.", r.timeouts(), r.Allowed)
 	}
 	return fmt.Sprintf(
-		"%d members, %.0f calls a second on average, capacity %.0f/s, over %s, seed %d; fault from %.1f to %.1f s, calls until %.1f s. Calls were made up to %.0f ms late (p99 %.1f), ticks %.0f ms.%s",
+		"%d members, %.0f calls per second on average, capacity %.0f/s, over %s, seed %d; fault from %.1f to %.1f s, calls until %.1f s. Calls were made up to %.0f ms late (p99 %.1f), ticks %.0f ms.%s",
 		r.Members, demand, capacity, r.Protocol, r.Seed, r.Onset, r.End, r.Traffic, r.LateMax, r.LateP99, r.TickMax, tiers)
 }
 
@@ -95,22 +95,22 @@ func (r *Report) table(w io.Writer) error {
 	return t.Flush()
 }
 
-// list prints what there is.
+// list prints the scenarios and strategies.
 func list(w io.Writer) {
 	fmt.Fprintln(w, "scenarios")
 	for _, s := range slices.Concat(world.All, world.Pods, world.Chains) {
 		fmt.Fprintf(w, "  %-8s %s; then %v\n", s.ID, s.Title, s.After)
 	}
-	fmt.Fprintf(w, "strategies: %d attempts at most, each %v; a user waits %v\n", ways.MaxAttempts, ways.AttemptTimeout, ways.Deadline)
-	for _, x := range ways.All {
+	fmt.Fprintf(w, "strategies: %d attempts at most, each %v; a user waits %v\n", strategy.MaxAttempts, strategy.AttemptTimeout, strategy.Deadline)
+	for _, x := range strategy.All {
 		fmt.Fprintf(w, "  %-18s %s. With zones: %s.\n", x.Name, x.Config, x.Zones)
 	}
-	fmt.Fprintf(w, "strategies with pods: %d attempts at most\n", ways.PodAttempts)
-	for _, x := range ways.Pods {
+	fmt.Fprintf(w, "strategies with pods: %d attempts at most\n", strategy.PodAttempts)
+	for _, x := range strategy.Pods {
 		fmt.Fprintf(w, "  %-22s %s.\n", x.Name, x.Config)
 	}
 	fmt.Fprintln(w, "strategies with tiers")
-	for _, x := range ways.Chains {
+	for _, x := range strategy.Chains {
 		fmt.Fprintf(w, "  %-18s %s.\n", x.Name, x.Config)
 	}
 }

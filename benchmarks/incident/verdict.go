@@ -5,34 +5,34 @@ import (
 	"math"
 	"strings"
 
-	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/ways"
+	"github.com/murmuration-go/murmuration/benchmarks/incident/internal/strategy"
 )
 
-// What is less than this apart counts as equal: goodput, recovery in seconds, and
-// latency as a ratio.
+// Differences below these thresholds count as ties: goodput, recovery in seconds, and latency as a
+// ratio.
 const (
 	sameGoodput  = .01
 	sameRecovery = .5
 	sameLatency  = 1.2
 )
 
-func isOurs(name string) bool { return name == ways.Ours || name == ways.OursRPC }
+func isOurs(name string) bool { return name == strategy.Ours || name == strategy.OursRPC }
 
-// never is how long what never recovers takes.
-func never(s *float64) float64 {
+// orInf returns a recovery time, or infinity for a strategy that never recovered.
+func orInf(s *float64) float64 {
 	if s == nil {
 		return math.Inf(1)
 	}
 	return *s
 }
 
-// verdict says in plain words who won, and where ours lost.
+// verdict describes which strategy won, and where Murmuration lost.
 func verdict(r *Report) string {
 	most, first, least := 0.0, math.Inf(1), math.MaxInt
 	var us *Result
 	for i := range r.Results {
 		x := &r.Results[i]
-		most, first, least = max(most, x.Goodput), min(first, never(x.Recovery)), min(least, x.AttemptsBad)
+		most, first, least = max(most, x.Goodput), min(first, orInf(x.Recovery)), min(least, x.AttemptsBad)
 		if isOurs(x.Strategy) {
 			us = x
 		}
@@ -43,7 +43,7 @@ func verdict(r *Report) string {
 		if x.Goodput >= most-sameGoodput {
 			good = append(good, x.Strategy)
 		}
-		if never(x.Recovery) <= first+sameRecovery {
+		if orInf(x.Recovery) <= first+sameRecovery {
 			quick = append(quick, x.Strategy)
 		}
 		if x.AttemptsBad == least {
@@ -54,7 +54,7 @@ func verdict(r *Report) string {
 	if r.Pods > 0 {
 		s += fmt.Sprintf("The bad pod got the fewest attempts from %s (%d).", join(spare), least)
 	} else if math.IsInf(first, 1) {
-		s += "Nobody recovered before the run ended."
+		s += "No strategy recovered before the run ended."
 	} else {
 		s += fmt.Sprintf("The first to recover, %.1f s after the fault: %s.", first, join(quick))
 	}
@@ -63,12 +63,12 @@ func verdict(r *Report) string {
 	}
 	lost := losses(r, us)
 	if len(lost) == 0 {
-		return s + fmt.Sprintf(" %s lost to nobody.", us.Strategy)
+		return s + fmt.Sprintf(" %s lost to no other strategy.", us.Strategy)
 	}
 	return s + fmt.Sprintf(" %s lost in %s.", us.Strategy, strings.Join(lost, "; in "))
 }
 
-// losses are the figures in which another strategy was better than ours.
+// losses returns the figures in which another strategy was better than Murmuration.
 func losses(r *Report, us *Result) (l []string) {
 	goodput, recovery, own, quick, spares := us, us, us, us, us
 	for i := range r.Results {
@@ -76,7 +76,7 @@ func losses(r *Report, us *Result) (l []string) {
 		if x.Goodput > goodput.Goodput {
 			goodput = x
 		}
-		if never(x.Recovery) < never(recovery.Recovery) {
+		if orInf(x.Recovery) < orInf(recovery.Recovery) {
 			recovery = x
 		}
 		if x.Own > own.Own {
@@ -92,7 +92,7 @@ func losses(r *Report, us *Result) (l []string) {
 	if goodput.Goodput > us.Goodput+sameGoodput {
 		l = append(l, fmt.Sprintf("goodput (%.2f, %s %.2f)", us.Goodput, goodput.Strategy, goodput.Goodput))
 	}
-	if never(us.Recovery) > never(recovery.Recovery)+sameRecovery {
+	if orInf(us.Recovery) > orInf(recovery.Recovery)+sameRecovery {
 		l = append(l, fmt.Sprintf("recovery (%s, %s %s)", seconds(us.Recovery), recovery.Strategy, seconds(recovery.Recovery)))
 	}
 	if own.Own > us.Own+sameGoodput {

@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// Path is one member's way to a server: a TCP proxy that passes nothing on while it
-// is broken. What is under way is kept, as by a network that loses packets, unless
-// the side that sent it has closed the connection by then.
+// Path is a TCP proxy between one member and a server, which forwards nothing while it is broken.
+// Like TCP retransmission, it delivers the held data later, unless the sender has closed the
+// connection.
 type Path struct {
-	Addr   string
-	to     string
-	broken func() bool
-	made   atomic.Int64 // connections
-	silent atomic.Int64 // how many of them carry nothing any more
+	Addr       string
+	to         string
+	broken     func() bool
+	made       atomic.Int64 // number of connections so far
+	blackholed atomic.Int64 // connections up to this number forward nothing
 
 	listener net.Listener
 	cancel   context.CancelFunc
@@ -35,10 +35,10 @@ func NewPath(to string, broken func() bool) (*Path, error) {
 	return p, nil
 }
 
-// Silence lets the connections that there are carry nothing any more. New ones do.
-func (p *Path) Silence() { p.silent.Store(p.made.Load()) }
+// Blackhole makes the existing connections stop forwarding. New connections are not affected.
+func (p *Path) Blackhole() { p.blackholed.Store(p.made.Load()) }
 
-// Close ends the path and all its connections.
+// Close closes the proxy and all its connections.
 func (p *Path) Close() {
 	p.cancel()
 	_ = p.listener.Close()
@@ -55,7 +55,7 @@ func (p *Path) accept(ctx context.Context) {
 	}
 }
 
-// join copies both ways until one side closes.
+// join copies in both directions until one side closes.
 func (p *Path) join(ctx context.Context, in net.Conn) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -67,17 +67,17 @@ func (p *Path) join(ctx context.Context, in net.Conn) {
 	stop := context.AfterFunc(ctx, func() { _ = in.Close(); _ = out.Close() })
 	defer stop()
 	n := p.made.Add(1)
-	broken := func() bool { return n <= p.silent.Load() || p.broken() }
-	var ways sync.WaitGroup
-	for _, way := range [][2]net.Conn{{in, out}, {out, in}} {
+	broken := func() bool { return n <= p.blackholed.Load() || p.broken() }
+	var copying sync.WaitGroup
+	for _, direction := range [][2]net.Conn{{in, out}, {out, in}} {
 		held, gone := make(chan []byte, 256), make(chan struct{})
-		ways.Go(func() { defer close(held); defer close(gone); read(ctx, way[0], held) })
-		ways.Go(func() { defer cancel(); write(ctx, way[1], held, gone, broken) })
+		copying.Go(func() { defer close(held); defer close(gone); read(ctx, direction[0], held) })
+		copying.Go(func() { defer cancel(); write(ctx, direction[1], held, gone, broken) })
 	}
-	ways.Wait()
+	copying.Wait()
 }
 
-// read goes on reading while nothing is passed on, to see that a side has gone.
+// read keeps reading while the path is broken, to detect that the sender has closed.
 func read(ctx context.Context, from net.Conn, held chan<- []byte) {
 	for {
 		b := make([]byte, 4096)

@@ -1,5 +1,5 @@
-// Package world is what the incident lab does to those who call: scenarios, real
-// servers with a finite capacity, and the traffic.
+// Package world models the environment of the incident benchmark: fault scenarios, real servers
+// with a bounded capacity, and traffic.
 package world
 
 import (
@@ -9,50 +9,50 @@ import (
 	"time"
 )
 
-// State is how a zone's server is at a moment.
+// State is the condition of a server at one moment.
 type State struct {
-	Share   float64 // of its capacity; 0: it stalls, its queue intact
-	Refuses bool    // everything, at once
-	Fails   float64 // chance of a quick error that has nothing to do with load: 503,
-	Bug     bool    // or 500, of which it is unclear whether the same request would do better
-	Loses   float64 // chance that a request is never answered, nor worked on
+	Share   float64 // fraction of its capacity; at 0 it stalls and keeps its queue
+	Refuses bool    // it rejects all requests immediately
+	Fails   float64 // probability of an immediate 503 that is unrelated to load
+	Bug     bool    // those errors are 500, for which it is unclear whether a retry helps
+	Loses   float64 // probability that a request is dropped without a response
 
-	Defers float64       // share of what it refuses that it tells when to come back
-	Takes  time.Duration // what a request takes at least, however little waits
+	Pushback   float64       // fraction of the rejections that carry a Retry-After
+	MinLatency time.Duration // minimum latency, even with an empty queue
 }
 
-// Down reports whether nothing gets through.
+// Down reports whether no request can succeed.
 func (s State) Down() bool { return s.Refuses || s.Share == 0 || s.Fails >= 1 || s.Loses >= 1 }
 
-// Scenario is an incident. Its times are those of the lab, shorter than those of the
-// simulator; what members and libraries count in seconds stays as long as it is.
+// Scenario is an incident. Its durations are shorter than those of the simulator, but the time
+// constants of the libraries are not scaled.
 type Scenario struct {
 	ID, Title string
 	Fault     time.Duration // from the onset to the end of the fault
-	After     time.Duration // how long one looks on after that
-	Zoned     bool          // zone A fails and B is to help
-	Short     bool          // a queue of a tenth of a second that refuses, else a deep one
-	Path      bool          // the first member's own path is broken
-	Pods      int           // servers that are alike, of which the first fails; 0: one server a zone
-	Tiers     int           // of services that call each other, of which the last fails; 0: all call the servers
-	Surge     float64       // demand in the fault, as a share of the capacity; 0: as ever
-	Scale     float64       // by what the times that the title tells were multiplied; 0: not at all
+	After     time.Duration // observation time after the fault
+	Zoned     bool          // there are two zones, and zone A fails
+	Short     bool          // the server rejects requests beyond a queue of 100 ms
+	Path      bool          // the first member's network path breaks
+	Pods      int           // number of equivalent servers, of which the first fails; 0 for one server per zone
+	Tiers     int           // length of the call chain, whose last tier fails; 0 for direct calls
+	Surge     float64       // demand during the fault, as a share of the capacity; 0 for no change
+	Scale     float64       // factor that was applied to the times in the title; 0 for none
 
-	Backlog time.Duration // after the fault users who have waited for its end double the demand, and it takes so long until it is as ever
-	Reload  bool          // half of the calls that fail are made again a little later, and again
-	Restart time.Duration // all members restart so long after the onset, and know nothing any more; 0: none does
-	Cache   time.Duration // the server loses its cache, and what it answers in so long at full capacity fills it again; 0: it has none
+	Backlog time.Duration // after the fault, waiting users double the demand, which then decays over this period
+	Reload  bool          // users repeat half of the failed calls after ReloadAfter, recursively
+	Restart time.Duration // all members restart and lose their state this long after the onset; 0 for never
+	Cache   time.Duration // the server loses its cache, which the successes of this period at full capacity refill; 0 for no cache
 
-	at func(t time.Duration) State // zone A, or the first pod, t from the onset; asked within the fault only
+	at func(t time.Duration) State // state of zone A or the first pod, t after the onset; called only during the fault
 }
 
-var well = State{Share: 1}
+var healthy = State{Share: 1}
 
-// At is how a zone or a pod is at t from the onset. Where the fault is a broken path or a
-// surge, the servers are well.
+// At returns the state of a zone or pod t after the onset. If the fault is a broken path or a
+// traffic spike, the servers are healthy.
 func (s *Scenario) At(server int, t time.Duration) State {
 	if s.at == nil || server > 0 || t < 0 || t >= s.Fault {
-		return well
+		return healthy
 	}
 	return s.at(t)
 }
@@ -72,7 +72,8 @@ func flaps(period time.Duration) func(time.Duration) State {
 	return func(t time.Duration) State { return State{Share: 1, Refuses: t%period < period/2} }
 }
 
-// cold is dead for a while, and comes back at 30 % of the capacity, which grows.
+// cold is in the state how for the period dead. Its capacity then rises from 30 % over the period
+// grows.
 func cold(dead, grows time.Duration, how State) func(time.Duration) State {
 	return func(t time.Duration) State {
 		if t < dead {
@@ -82,27 +83,27 @@ func cold(dead, grows time.Duration, how State) func(time.Duration) State {
 	}
 }
 
-// pauses stands still for a while at the beginning of each period, as for a garbage collector.
+// pauses stalls at the start of each period, like a garbage collector.
 func pauses(long, period time.Duration) func(time.Duration) State {
 	return func(t time.Duration) State {
 		if t%period < long {
 			return State{}
 		}
-		return well
+		return healthy
 	}
 }
 
 var refuses, hole = State{Share: 1, Refuses: true}, State{Share: 1, Loses: 1}
 
-// All are the scenarios, in the order of tables. Those of single pods stand apart, since other
-// ways of calling are made for them.
+// All are the scenarios in table order, except those of Pods and Chains, which have other
+// strategies.
 var All = slices.Concat(
 	[]Scenario{
 		{ID: "S1", Title: "the server stalls for 10 s, its backlog intact", Fault: 10 * sec, After: 30 * sec, at: always(State{})},
 		{ID: "S1-backlog", Title: "S1, then twice the demand, and as usual again within 20 s", Fault: 10 * sec, After: 40 * sec, Backlog: 20 * sec, at: always(State{})},
 		{ID: "S1-reload", Title: "S1, and half of the calls that fail come back as new ones after 2 s", Fault: 10 * sec, After: 30 * sec, Reload: true, at: always(State{})},
 		{ID: "S1-restart", Title: "S1, and all members restart after 5 s of it, their state lost", Fault: 10 * sec, After: 30 * sec, Restart: 5 * sec, at: always(State{})},
-		{ID: "S1-pauses", Title: "the server stands still for .4 s every 3 s, for 24 s", Fault: 24 * sec, After: 12 * sec, at: pauses(400*time.Millisecond, 3*sec)},
+		{ID: "S1-pauses", Title: "the server pauses for 0.4 s every 3 s, for 24 s", Fault: 24 * sec, After: 12 * sec, at: pauses(400*time.Millisecond, 3*sec)},
 		{ID: "S2", Title: "hard down for 10 s: instant refusals", Fault: 10 * sec, After: 15 * sec, at: always(refuses)},
 		{ID: "S3", Title: "capacity halved for 10 s, deep queue", Fault: 10 * sec, After: 30 * sec, at: always(State{Share: .5})},
 		{ID: "S3r", Title: "capacity halved for 10 s, short queue that refuses", Fault: 10 * sec, After: 15 * sec, Short: true, at: always(State{Share: .5})},
@@ -118,7 +119,7 @@ var All = slices.Concat(
 		{ID: "S10", Title: "one member's own path is broken for 12 s", Fault: 12 * sec, After: 12 * sec, Path: true},
 		{ID: "S11", Title: "demand surges to 1.5 x capacity for 12 s", Fault: 12 * sec, After: 30 * sec, Surge: 1.5},
 		{ID: "S11r", Title: "the same with a short queue that refuses", Fault: 12 * sec, After: 12 * sec, Surge: 1.5, Short: true},
-		{ID: "S15", Title: "a cache is lost: 30 % of capacity, more with each request that succeeds, full after those of 5 s", Fault: 10 * sec, After: 30 * sec, Cache: 5 * sec, at: cold(0, 10*sec, well)},
+		{ID: "S15", Title: "a cache is lost: 30 % of capacity, more with each request that succeeds, full after those of 5 s", Fault: 10 * sec, After: 30 * sec, Cache: 5 * sec, at: cold(0, 10*sec, healthy)},
 	},
 	zoned(
 		Scenario{ID: "F1r", Title: "zone A refuses for 12 s", Fault: 12 * sec, After: 15 * sec, at: always(refuses)},
@@ -142,8 +143,7 @@ func zoned(l ...Scenario) []Scenario {
 	return l
 }
 
-// Pods are the incidents of single pods, by the names that they have in the simulator. They end
-// with the fault.
+// Pods are the incidents of a single pod, named as in the simulator. Each run ends with its fault.
 var Pods = ofTen(
 	Scenario{ID: "P1", Title: "one of ten pods refuses every request", at: always(refuses)},
 	Scenario{ID: "P2", Title: "one of ten pods hangs", at: always(hole)},
@@ -157,17 +157,17 @@ func ofTen(l ...Scenario) []Scenario {
 	return l
 }
 
-// Chains are the incidents of services that call services: callers, one to three tiers, and a fault
-// of the last one. With one tier they show what the others are to be compared with.
+// Chains are the incidents of call chains: callers, one to three tiers, and a fault in the last
+// tier. The scenarios with one tier are the baseline for the others.
 var Chains = slices.Concat(chained(1, "the only tier"), chained(2, "the second of two tiers"), chained(3, "the last of three tiers"))
 
 func chained(tiers int, last string) []Scenario {
 	l := []Scenario{
 		{ID: "half", Title: "has half of its capacity for 10 s", at: always(State{Share: .5})},
-		{ID: "slow", Title: "takes 1.5 s for each request, and a tenth of the load, for 10 s", at: always(State{Share: .1, Takes: 1500 * time.Millisecond})},
-		{ID: "stall", Title: "answers nothing for 10 s, and works it off afterwards", at: always(State{})},
-		{ID: "hang", Title: "never answers what comes within 10 s", at: always(hole)},
-		{ID: "refuse", Title: "refuses for 10 s, every fifth time with a Retry-After", at: always(State{Share: 1, Refuses: true, Defers: .2})},
+		{ID: "slow", Title: "takes 1.5 s for each request, and a tenth of the load, for 10 s", at: always(State{Share: .1, MinLatency: 1500 * time.Millisecond})},
+		{ID: "stall", Title: "stalls for 10 s, and then processes its backlog", at: always(State{})},
+		{ID: "hang", Title: "drops all requests for 10 s", at: always(hole)},
+		{ID: "refuse", Title: "refuses for 10 s, every fifth time with a Retry-After", at: always(State{Share: 1, Refuses: true, Pushback: .2})},
 	}
 	for i := range l {
 		s := &l[i]
@@ -177,8 +177,8 @@ func chained(tiers int, last string) []Scenario {
 	return l
 }
 
-// Find returns the scenarios of a list of names. The name all stands for All, pods for Pods and
-// chains for Chains. The error names every unknown one.
+// Find returns the scenarios in a comma-separated list. The names all, pods and chains stand for
+// All, Pods and Chains. The error lists every unknown name.
 func Find(list string) (found []Scenario, err error) {
 	switch list {
 	case "all":
@@ -204,7 +204,7 @@ func Find(list string) (found []Scenario, err error) {
 	return found, nil
 }
 
-// Scaled is the scenario with all its times multiplied.
+// Scaled returns the scenario with all its times multiplied by a factor.
 func (s Scenario) Scaled(by float64) Scenario {
 	at := s.at
 	if at != nil {

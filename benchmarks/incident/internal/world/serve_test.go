@@ -20,8 +20,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// get asks by a connection of its own, and returns the status, or 0 for none within
-// a fifth of a second.
+// get sends a request on a new connection. It returns the status, or 0 after 200 ms without one.
 func get(t *testing.T, url string) int {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
@@ -41,7 +40,7 @@ func get(t *testing.T, url string) int {
 	return resp.StatusCode
 }
 
-// started is a server whose fault is on, or not yet.
+// started returns a running server whose fault is either active or still to come.
 func started(t *testing.T, id string, overGRPC, fault bool) *Server {
 	t.Helper()
 	s := NewServer(plan(t, id), 0)
@@ -91,7 +90,7 @@ func TestOverGRPC(t *testing.T) {
 	}
 }
 
-// TestRelay: it asks the next tier with what is left of a request, unless it can answer by itself.
+// TestRelay checks that a relay calls the next tier, except for requests to the path Own.
 func TestRelay(t *testing.T) {
 	last := started(t, "C2-refuse", false, true)
 	r, err := NewRelay(false, nil, nil, func(ctx context.Context) error {
@@ -112,7 +111,7 @@ func TestRelay(t *testing.T) {
 	}
 }
 
-// TestPushback: some refusals say when to come back.
+// TestPushback checks that some rejections carry a Retry-After.
 func TestPushback(t *testing.T) {
 	s := started(t, "C1-refuse", false, true)
 	told := 0
@@ -132,8 +131,8 @@ func TestPushback(t *testing.T) {
 	}
 }
 
-// TestPath: a broken path passes nothing on, and what its client has given up by the
-// time it is whole never arrives.
+// TestPath checks that a broken path forwards nothing, and never delivers a request that its client
+// abandoned in the meantime.
 func TestPath(t *testing.T) {
 	s := started(t, "S10", false, true)
 	var broken atomic.Bool
@@ -154,7 +153,7 @@ func TestPath(t *testing.T) {
 	defer c.Close()
 	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: a\r\n\r\n")
 	_ = c.(*net.TCPConn).CloseWrite()
-	if got, _ := io.ReadAll(c); len(got) > 0 { // it ends when the path has seen the client give up
+	if got, _ := io.ReadAll(c); len(got) > 0 { // ReadAll returns when the path has seen the client close.
 		t.Errorf("%q through a broken path", got)
 	}
 	broken.Store(false)

@@ -12,13 +12,12 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// Server is one zone's server, or a pod. It has a finite capacity: it works requests off one
-// after the other, in order of arrival. Like many real servers it does not notice
-// that a client has gone: a request that timed out costs it as much as one that did
-// not. Refusals and failures that have nothing to do with load cost nothing.
+// Server is a zone's server or a pod. Like a testbed.Queue, it processes requests one at a time in
+// FIFO order and ignores cancellation. In addition, it follows the State of a scenario. Rejections
+// and errors that are unrelated to load use no capacity.
 //
-// It may listen several times. Then it is as many replicas that share the capacity, as
-// those of a service with one database do.
+// A Server may listen at several addresses. It then models replicas that share one capacity, such
+// as that of a common database.
 type Server struct {
 	URL   string // for HTTP
 	Addr  string // for gRPC
@@ -29,14 +28,14 @@ type Server struct {
 	mu      sync.Mutex
 	start   time.Time
 	rng     *rand.Rand
-	free    time.Duration   // when the queue will be worked off
-	queue   []time.Duration // when those that wait, or are worked on, will be done
+	free    time.Duration   // when the queue will be empty
+	queue   []time.Duration // completion times of the queued requests, including the one in progress
 	arrived []time.Duration
 	busy    []span
-	cached  int // requests that have filled the cache again
+	cached  int // successes since the onset, which refill the cache
 }
 
-// The errors that the server answers with.
+// The errors that the server responds with.
 var (
 	errRefused = errors.New("the server refuses")
 	errLater   = testbed.StatusError{Code: http.StatusServiceUnavailable, RetryAfter: 2 * time.Second}
@@ -44,11 +43,11 @@ var (
 	errGone    = errors.New("the client has gone")
 )
 
-// deep is how many requests wait before a deep queue refuses.
-const deep = 20000
+// deepQueueLength is the number of requests above which a deep queue rejects.
+const deepQueueLength = 20000
 
-// grain is how finely work is integrated over a changing capacity.
-const grain = 5 * time.Millisecond
+// integrationStep is the time step for integrating work over a changing capacity.
+const integrationStep = 5 * time.Millisecond
 
 // NewServer returns a server that does not listen yet.
 func NewServer(p *Plan, index int) *Server {
@@ -66,14 +65,14 @@ func (s *Server) Listen(overGRPC bool) error {
 	return nil
 }
 
-// Begin says when the run starts.
+// Begin sets the start time of the run.
 func (s *Server) Begin(start time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.start = start
 }
 
-// serve takes a request, and returns when it is answered or the client has gone.
+// serve handles a request. It returns when the response is due or the client has given up.
 func (s *Server) serve(ctx context.Context, _ string) error {
 	s.mu.Lock()
 	start := s.start
@@ -82,19 +81,19 @@ func (s *Server) serve(ctx context.Context, _ string) error {
 	if err != nil {
 		return err
 	}
-	if due < 0 { // lost
+	if due < 0 { // dropped
 		<-ctx.Done()
 		return errGone
 	}
 	if testbed.Sleep(ctx, time.Until(start.Add(due))) != nil {
 		return errGone // The request keeps its place in the queue.
 	}
-	s.answered()
+	s.recordSuccess()
 	return nil
 }
 
-// answered notes a request that has succeeded.
-func (s *Server) answered() {
+// recordSuccess counts a successful request.
+func (s *Server) recordSuccess() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if time.Since(s.start) >= s.plan.Onset {
@@ -102,14 +101,13 @@ func (s *Server) answered() {
 	}
 }
 
-// take books a place in the queue, and returns when the request will be done; less
-// than 0 means never.
+// take adds a request to the queue, and returns when it will complete. A negative time means never.
 func (s *Server) take(now time.Duration) (time.Duration, error) {
 	s.arrived = append(s.arrived, now)
 	state := s.plan.At(s.index, now-s.plan.Onset)
 	luck := s.rng.Float64()
 	switch {
-	case state.Refuses && luck < state.Defers:
+	case state.Refuses && luck < state.Pushback:
 		return 0, errLater
 	case state.Refuses:
 		return 0, errRefused
@@ -123,36 +121,36 @@ func (s *Server) take(now time.Duration) (time.Duration, error) {
 	for len(s.queue) > 0 && s.queue[0] <= now {
 		s.queue = s.queue[1:]
 	}
-	room := deep
+	maxQueued := deepQueueLength
 	if s.plan.Short {
-		room = max(int(s.plan.CapacityOf(s.index)/10), 2)
+		maxQueued = max(int(s.plan.CapacityOf(s.index)/10), 2)
 	}
-	if len(s.queue) > room {
+	if len(s.queue) > maxQueued {
 		return 0, errRefused
 	}
 	begun := max(now, s.free)
 	s.free = s.work(begun)
 	s.busy = append(s.busy, span{begun, s.free})
 	s.queue = append(s.queue, s.free)
-	return max(s.free, now+state.Takes), nil
+	return max(s.free, now+state.MinLatency), nil
 }
 
-// work returns when a request is done that is begun at t.
+// work returns the completion time of a request that starts at t.
 func (s *Server) work(t time.Duration) time.Duration {
 	left := float64(time.Second) / s.plan.CapacityOf(s.index) // at full capacity
 	for {
 		share := s.share(t)
-		if done := share * float64(grain); done < left {
+		if done := share * float64(integrationStep); done < left {
 			left -= done
-			t += grain
+			t += integrationStep
 			continue
 		}
 		return t + time.Duration(left/share)
 	}
 }
 
-// share is how much of its capacity the server has at t. After the loss of a cache that depends on what it has
-// answered since.
+// share returns the fraction of its capacity that the server has at t. After the loss of the cache,
+// that depends on the number of successes since then.
 func (s *Server) share(t time.Duration) float64 {
 	if s.plan.Cache == 0 || t < s.plan.Onset {
 		return s.plan.At(s.index, t-s.plan.Onset).Share
@@ -161,7 +159,7 @@ func (s *Server) share(t time.Duration) float64 {
 	return min(.3+.7*full, 1)
 }
 
-// Arrived returns when requests arrived, counted from the start, in order.
+// Arrived returns the sorted arrival times of the requests, since the start of the run.
 func (s *Server) Arrived() []time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -170,14 +168,14 @@ func (s *Server) Arrived() []time.Duration {
 	return l
 }
 
-// Close ends the server and everything it has under way.
+// Close stops the server and aborts its in-flight requests.
 func (s *Server) Close() {
 	for _, f := range slices.Backward(s.close) {
 		f()
 	}
 }
 
-// InFault reports whether the fault is on.
+// InFault reports whether the fault is active.
 func (s *Server) InFault() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

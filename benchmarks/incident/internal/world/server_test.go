@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// plan is a scenario on a server of 100 requests a second, with the fault at 1 s.
+// plan returns a scenario with a server of 100 requests per second and the onset at 1 s.
 func plan(t *testing.T, id string) *Plan {
 	t.Helper()
 	l, err := Find(id)
@@ -21,8 +21,8 @@ func at(seconds float64) time.Duration { return time.Duration(seconds * float64(
 
 func near(a, b time.Duration) bool { return (a - b).Abs() < time.Millisecond }
 
-// TestWork: a request takes what the capacity of the moment makes of it, and one
-// waits for those before it.
+// TestWork checks that a request's service time follows the current capacity, and that requests
+// queue.
 func TestWork(t *testing.T) {
 	for _, x := range []struct {
 		scenario string
@@ -30,11 +30,11 @@ func TestWork(t *testing.T) {
 		done     []float64
 	}{
 		{"S1", []float64{0, 0, 0, .5}, []float64{.01, .02, .03, .51}},
-		{"S1", []float64{.995, 2, 6}, []float64{11.005, 11.015, 11.025}}, // from 1 to 11 s nothing is worked on
+		{"S1", []float64{.995, 2, 6}, []float64{11.005, 11.015, 11.025}}, // stalls from 1 to 11 s
 		{"S3", []float64{2, 2, 10.995}, []float64{2.02, 2.04, 11.0075}},
 		{"S6", []float64{6, 6}, []float64{6 + .01/.3, 6 + .02/.3}},
-		{"S1-pauses", []float64{1.1, 3, 4.395}, []float64{1.41, 3.01, 4.41}},   // from 1 and 4 s on it stands still for .4 s
-		{"S15", []float64{.5, 2, 30}, []float64{.51, 2 + .01/.3, 30 + .01/.3}}, // as long as nothing has succeeded since
+		{"S1-pauses", []float64{1.1, 3, 4.395}, []float64{1.41, 3.01, 4.41}},   // pauses for 0.4 s at 1 s and 4 s
+		{"S15", []float64{.5, 2, 30}, []float64{.51, 2 + .01/.3, 30 + .01/.3}}, // no success has refilled the cache
 		{"C1-slow", []float64{.5, 2, 10.995}, []float64{.51, 3.5, 12.495}},     // 1.5 s each
 	} {
 		s := NewServer(plan(t, x.scenario), 0)
@@ -50,33 +50,33 @@ func TestWork(t *testing.T) {
 	}
 }
 
-// TestCacheFills: with what is answered after its loss, and not before.
+// TestCacheFills checks that only successes after the loss of the cache refill it.
 func TestCacheFills(t *testing.T) {
 	s := NewServer(plan(t, "S15"), 0)
-	s.answered()
+	s.recordSuccess()
 	if got := s.share(at(2)); got != .3 {
 		t.Errorf("the server has %v of its capacity at first", got)
 	}
 	s.Begin(time.Now().Add(-2 * sec))
-	for range 250 { // half of what it can answer in 5 s
-		s.answered()
+	for range 250 { // half of its capacity for 5 s
+		s.recordSuccess()
 	}
 	if got := s.share(at(2)); got < .649 || got > .651 {
 		t.Errorf("with half of the cache it has %v of its capacity", got)
 	}
 	for range 300 {
-		s.answered()
+		s.recordSuccess()
 	}
 	if before, full := s.share(at(.5)), s.share(at(60)); before != 1 || full != 1 {
 		t.Errorf("it has %v of its capacity before and %v when the cache is full", before, full)
 	}
 }
 
-// TestAbandonedWorkIsDone: a server that stalls works off afterwards what came
-// meanwhile, whoever still waits for it.
+// TestAbandonedWorkIsDone checks that after a stall the server processes its whole backlog, even if
+// the clients have given up.
 func TestAbandonedWorkIsDone(t *testing.T) {
 	s := NewServer(plan(t, "S1"), 0)
-	for i := range 800 { // 80 a second for 10 s
+	for i := range 800 { // 80 per second for 10 s
 		_, _ = s.take(at(1 + float64(i)/80))
 	}
 	if done, _ := s.take(at(11)); !near(done, at(11+8.01)) {
@@ -103,7 +103,7 @@ func TestFates(t *testing.T) {
 		return ok, refused, failed, lost
 	}
 	within := func(n, want int) bool { return n > want-60 && n < want+60 }
-	if ok, refused, _, _ := fates("S2", 0); refused < 940 || ok+refused != 1000 { // it is back at 11 s
+	if ok, refused, _, _ := fates("S2", 0); refused < 940 || ok+refused != 1000 { // The server is back at 11 s.
 		t.Errorf("S2 refuses %d", refused)
 	}
 	if _, _, failed, _ := fates("S4-30", 0); !within(failed, 285) {
@@ -120,7 +120,7 @@ func TestFates(t *testing.T) {
 	}
 }
 
-// TestTimeouts: those of three tiers, by the first one's.
+// TestTimeouts checks the named timeout variants for three tiers.
 func TestTimeouts(t *testing.T) {
 	for name, want := range map[string][]time.Duration{"equal": {sec, sec, sec}, "shorter": {sec, 2 * sec, 3 * sec}, "longer": {3 * sec, 2 * sec, sec}, "1s": nil} {
 		if got := Timeouts(name, 3); !slices.Equal(got, want) {
@@ -129,7 +129,7 @@ func TestTimeouts(t *testing.T) {
 	}
 }
 
-// TestShortQueue: it refuses what would wait longer than a tenth of a second.
+// TestShortQueue checks that a short queue rejects requests that would wait more than 100 ms.
 func TestShortQueue(t *testing.T) {
 	s := NewServer(plan(t, "S3r"), 0)
 	taken := 0
@@ -138,7 +138,7 @@ func TestShortQueue(t *testing.T) {
 			taken++
 		}
 	}
-	if taken != 11 { // one is worked on
+	if taken != 11 { // One is in progress.
 		t.Errorf("%d are taken", taken)
 	}
 	if _, err := s.take(at(.2)); err != nil {
@@ -146,7 +146,7 @@ func TestShortQueue(t *testing.T) {
 	}
 }
 
-// TestArrivals: the seed fixes the traffic, which has the rate that was asked for.
+// TestArrivals checks that the seed determines the traffic, and that its rate is as configured.
 func TestArrivals(t *testing.T) {
 	p := plan(t, "S11")
 	p.Capacity, p.Members = 1000, 4
@@ -175,7 +175,7 @@ func TestArrivals(t *testing.T) {
 	}
 }
 
-// TestBacklog: after the fault users make ten seconds' worth of calls more than usual.
+// TestBacklog checks that users make ten seconds' worth of extra calls after the fault.
 func TestBacklog(t *testing.T) {
 	p := plan(t, "S1-backlog")
 	p.Capacity, p.Members = 1000, 1
@@ -186,7 +186,7 @@ func TestBacklog(t *testing.T) {
 	}
 }
 
-// TestReloads: half of the calls that fail come back, and half of those that fail then.
+// TestReloads checks that half of the failed calls are repeated each time.
 func TestReloads(t *testing.T) {
 	p, back := plan(t, "S1-reload"), [3]int{}
 	for n := range 1024 {
@@ -199,13 +199,13 @@ func TestReloads(t *testing.T) {
 	}
 }
 
-// TestZones: demand and capacity are shared out as in the simulator.
+// TestZones checks that demand and capacity are divided as in the simulator.
 func TestZones(t *testing.T) {
 	p := plan(t, "F1r")
 	p.Capacity, p.Members = 1000, 30
 	demand := [2]float64{}
 	for m := range p.Members {
-		demand[p.Home(m)] += p.Demand(m, 0)
+		demand[p.ZoneOf(m)] += p.Demand(m, 0)
 	}
 	if p.CapacityOf(0) != 600 || p.CapacityOf(1) != 400 || !near(at(demand[0]), at(480)) || !near(at(demand[1]), at(200)) {
 		t.Errorf("capacity %v and %v, demand %v", p.CapacityOf(0), p.CapacityOf(1), demand)
@@ -215,8 +215,8 @@ func TestZones(t *testing.T) {
 	}
 }
 
-// TestScenarios: names are unique, unknown ones are all told, and scaling keeps a
-// scenario's shape.
+// TestScenarios checks that names are unique, that all unknown names are reported, and that scaling
+// keeps a scenario's shape.
 func TestScenarios(t *testing.T) {
 	seen := map[string]bool{}
 	for _, s := range slices.Concat(All, Pods, Chains) {
@@ -231,7 +231,7 @@ func TestScenarios(t *testing.T) {
 				t.Errorf("%s is %+v at %v, and scaled %+v", s.ID, a, d, b)
 			}
 		}
-		if s.At(0, -1) != well || s.At(0, s.Fault) != well {
+		if s.At(0, -1) != healthy || s.At(0, s.Fault) != healthy {
 			t.Errorf("%s is not well outside of its fault", s.ID)
 		}
 	}

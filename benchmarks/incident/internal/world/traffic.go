@@ -12,20 +12,20 @@ import (
 type Plan struct {
 	Scenario
 	Members  int
-	Capacity float64       // requests a second, of all servers together
-	Load     float64       // first tries, as a share of the capacity; with zones and pods it is that of the scenario
-	Onset    time.Duration // how long all is well before the fault
+	Capacity float64       // requests per second, of all servers together
+	Load     float64       // first attempts, as a share of the capacity; ignored with zones and pods
+	Onset    time.Duration // duration of the healthy period before the fault
 	Seed     uint64
-	Timeouts []time.Duration // of attempts at the tiers of a chain, the first tier's first
+	Timeouts []time.Duration // attempt timeouts of a chain, starting with the first tier
 }
 
-// The zones' shares: capacities of 600 and 400 of 1,000, demands of 480 and 200.
+// The capacities and demands of zones A and B, as fractions of the total capacity.
 var zoneCapacity, zoneDemand = [2]float64{.6, .4}, [2]float64{.48, .2}
 
 // podLoad is the demand of the scenarios with pods, as a share of the capacity.
 const podLoad = .6
 
-// Servers is how many servers there are: one a zone, or the pods.
+// Servers returns the number of servers: one per zone, or the number of pods.
 func (p *Plan) Servers() int {
 	if p.Zoned {
 		return 2
@@ -33,7 +33,7 @@ func (p *Plan) Servers() int {
 	return max(p.Pods, 1)
 }
 
-// CapacityOf is what a server can take when it is well, in requests a second.
+// CapacityOf returns the capacity of a healthy server, in requests per second.
 func (p *Plan) CapacityOf(server int) float64 {
 	if p.Zoned {
 		return p.Capacity * zoneCapacity[server]
@@ -41,7 +41,7 @@ func (p *Plan) CapacityOf(server int) float64 {
 	return p.Capacity / float64(p.Servers())
 }
 
-// CapacityAt is what it can take at t, from the start of the run.
+// CapacityAt returns the capacity of a server t after the start of the run.
 func (p *Plan) CapacityAt(server int, t time.Duration) float64 {
 	s := p.At(server, t-p.Onset)
 	if s.Down() {
@@ -50,8 +50,8 @@ func (p *Plan) CapacityAt(server int, t time.Duration) float64 {
 	return p.CapacityOf(server) * s.Share
 }
 
-// Home is where a member stands: members are dealt out to zones by demand.
-func (p *Plan) Home(member int) int {
+// ZoneOf returns the zone of a member. Members are divided among the zones in proportion to demand.
+func (p *Plan) ZoneOf(member int) int {
 	if !p.Zoned {
 		return 0
 	}
@@ -66,18 +66,18 @@ func (p *Plan) inA() int {
 	return min(max(int(math.Round(share*float64(p.Members))), 1), p.Members-1)
 }
 
-// End is when the fault ends.
+// End returns when the fault ends.
 func (p *Plan) End() time.Duration { return p.Onset + p.Fault }
 
-// Traffic is when the last calls are made.
+// Traffic returns when the last calls are made.
 func (p *Plan) Traffic() time.Duration { return p.End() + p.After }
 
-// Demand is how many first tries a second a member's users want at t.
+// Demand returns the calls per second that a member's users make at t.
 func (p *Plan) Demand(member int, t time.Duration) float64 {
 	if p.Zoned {
 		n := [2]int{p.inA(), p.Members - p.inA()}
-		home := p.Home(member)
-		return p.Capacity * zoneDemand[home] / float64(n[home])
+		zone := p.ZoneOf(member)
+		return p.Capacity * zoneDemand[zone] / float64(n[zone])
 	}
 	load := p.Load
 	if p.Pods > 0 {
@@ -92,15 +92,15 @@ func (p *Plan) Demand(member int, t time.Duration) float64 {
 	return p.Capacity * load / float64(p.Members)
 }
 
-// Own reports whether a member's n-th call is one of the tenth that the first tier of a chain answers
-// by itself.
+// Own reports whether the first tier of a chain serves a member's n-th call without a downstream
+// call. That applies to every tenth call.
 func (p *Plan) Own(n int) bool { return p.Tiers > 1 && n%10 == 9 }
 
-// ReloadAfter is how long a user who makes a call again waits before it.
+// ReloadAfter is how long a user waits before repeating a failed call.
 const ReloadAfter = 2 * time.Second
 
-// Reloads is how often a member's n-th call is made again while it fails: every second call never, every fourth once,
-// and so on, so that half of what fails comes back each time.
+// Reloads returns how often a member's n-th call is repeated while it fails: never for every second
+// call, once for every fourth, and so on. Half of the failed calls therefore return each time.
 func (p *Plan) Reloads(n int) int {
 	if !p.Reload {
 		return 0
@@ -108,8 +108,8 @@ func (p *Plan) Reloads(n int) int {
 	return bits.TrailingZeros(uint(n + 1))
 }
 
-// Timeouts returns the timeouts of attempts at so many tiers, the first tier's first, by the name of how
-// they compare.
+// Timeouts returns the attempt timeouts of a chain, starting with the first tier. The name says how
+// the timeouts of earlier tiers compare with later ones: equal, shorter or longer.
 func Timeouts(name string, tiers int) (l []time.Duration) {
 	for i := range tiers {
 		switch name {
@@ -124,9 +124,8 @@ func Timeouts(name string, tiers int) (l []time.Duration) {
 	return l
 }
 
-// Arrivals draws when one member's users call: by chance, whether or not earlier
-// calls have ended. A surge is drawn by thinning, so that the traffic before it is
-// that of a Poisson process too.
+// Arrivals draws the times of one member's calls, as a Poisson process. It uses thinning to follow
+// a varying demand.
 func (p *Plan) Arrivals(member int) []time.Duration {
 	rng := rand.New(rand.NewPCG(p.Seed, uint64(member)))
 	most := max(p.Demand(member, 0), p.Demand(member, p.Onset), p.Demand(member, p.End()))

@@ -6,18 +6,18 @@ import (
 	"time"
 )
 
-// span is the time in which a server works on a request.
+// span is the period in which a server works on a request.
 type span struct{ from, to time.Duration }
 
 // Unsent is an attempt that a client did not make.
 type Unsent struct {
 	At     time.Duration
-	Server int // that it would have gone to
+	Server int // index of its destination
 }
 
-// Answerable returns how many of the attempts would have been answered within the timeout, in moments in which their
-// servers had nothing to do. Nobody else would have waited for them.
-func Answerable(servers []*Server, all []Unsent, timeout time.Duration) (n int) {
+// Servable returns how many of the unsent attempts would have succeeded within the timeout, using
+// only the idle time of their servers. Those attempts would not have delayed any other request.
+func Servable(servers []*Server, all []Unsent, timeout time.Duration) (n int) {
 	slices.SortFunc(all, func(a, b Unsent) int { return cmp.Compare(a.At, b.At) })
 	idle := make([]*idleTime, len(servers))
 	for i, s := range servers {
@@ -26,21 +26,21 @@ func Answerable(servers []*Server, all []Unsent, timeout time.Duration) (n int) 
 		s.mu.Unlock()
 	}
 	for _, x := range all {
-		if idle[x.Server].answers(x.At, timeout) {
+		if idle[x.Server].serves(x.At, timeout) {
 			n++
 		}
 	}
 	return n
 }
 
-// idleTime gives away the time in which a server had nothing to do.
+// idleTime allocates the idle time of a server to unsent attempts.
 type idleTime struct {
 	s    *Server
-	at   time.Duration // up to when it has been given away
-	busy []span        // from then on
+	at   time.Duration // idle time before this has been allocated
+	busy []span        // the remaining busy periods
 }
 
-func (i *idleTime) answers(made, timeout time.Duration) bool {
+func (i *idleTime) serves(made, timeout time.Duration) bool {
 	p := i.s.plan
 	if state := p.At(i.s.index, made-p.Onset); state.Down() || state.Fails+state.Loses > 0 && i.s.rng.Float64() < state.Fails+state.Loses {
 		return false
@@ -50,14 +50,14 @@ func (i *idleTime) answers(made, timeout time.Duration) bool {
 		i.busy = i.busy[1:]
 	}
 	busy := i.busy
-	for left := float64(time.Second) / p.CapacityOf(i.s.index); left > 0; t += grain {
-		for len(busy) > 0 && busy[0].from < t+grain {
+	for left := float64(time.Second) / p.CapacityOf(i.s.index); left > 0; t += integrationStep {
+		for len(busy) > 0 && busy[0].from < t+integrationStep {
 			t, busy = max(t, busy[0].to), busy[1:]
 		}
 		if t-made >= timeout {
 			return false
 		}
-		left -= p.At(i.s.index, t-p.Onset).Share * float64(grain)
+		left -= p.At(i.s.index, t-p.Onset).Share * float64(integrationStep)
 	}
 	i.at, i.busy = t, busy
 	return true

@@ -5,8 +5,9 @@ import (
 	"testing"
 )
 
-// TestAnswerable has a server of 100 requests a second work on some, and asks which others it would have answered within a second.
-func TestAnswerable(t *testing.T) {
+// TestServable checks which unsent attempts a partly busy server of 100 requests per second could
+// have served within a second.
+func TestServable(t *testing.T) {
 	for _, x := range []struct {
 		what     string
 		scenario string
@@ -31,7 +32,7 @@ func TestAnswerable(t *testing.T) {
 		for _, a := range x.unsent {
 			unsent = append(unsent, Unsent{At: at(a)})
 		}
-		if got := Answerable([]*Server{s}, unsent, sec); got < x.want-1 || got > x.want+1 || x.want < 2 && got != x.want {
+		if got := Servable([]*Server{s}, unsent, sec); got < x.want-1 || got > x.want+1 || x.want < 2 && got != x.want {
 			t.Errorf("%s: %d would have been answered, want %d", x.what, got, x.want)
 		}
 	}

@@ -1,4 +1,4 @@
-package ways
+package strategy
 
 import (
 	"context"
@@ -15,8 +15,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// member is one of a way, before servers whose fault is on.
-func member(t *testing.T, w *Way, protocol, scenario string) Client {
+// member returns a client of a strategy, with servers whose fault is active.
+func member(t *testing.T, w *Strategy, protocol, scenario string) Client {
 	t.Helper()
 	l, err := world.Find(scenario)
 	if err != nil {
@@ -43,12 +43,12 @@ func member(t *testing.T, w *Way, protocol, scenario string) Client {
 	return c
 }
 
-// each runs a test for every way over every protocol that it is made for.
-func each(t *testing.T, f func(t *testing.T, w *Way, protocol string)) {
+// each runs a test for every strategy and every protocol that it supports.
+func each(t *testing.T, f func(t *testing.T, w *Strategy, protocol string)) {
 	All.each(t, f)
 }
 
-func (l Set) each(t *testing.T, f func(t *testing.T, w *Way, protocol string)) {
+func (l Set) each(t *testing.T, f func(t *testing.T, w *Strategy, protocol string)) {
 	for _, protocol := range []string{"http", "grpc"} {
 		for _, name := range l.Names(protocol) {
 			t.Run(protocol+"/"+name, func(t *testing.T) {
@@ -60,21 +60,21 @@ func (l Set) each(t *testing.T, f func(t *testing.T, w *Way, protocol string)) {
 	}
 }
 
-// TestAttempts: a call that is refused is tried as often as its configuration says.
+// TestAttempts checks that a rejected call has the configured number of attempts.
 func TestAttempts(t *testing.T) {
-	each(t, func(t *testing.T, w *Way, protocol string) {
+	each(t, func(t *testing.T, w *Strategy, protocol string) {
 		c := member(t, w, protocol, "S2")
-		if open := c.Open(); open != 1 {
+		if open := c.AdmitRatio(); open != 1 {
 			t.Errorf("before all calls %v of them may go", open)
 		}
 		least, most := MaxAttempts, MaxAttempts
 		switch {
 		case w.Name == "none":
 			least, most = 1, 1
-		case strings.HasPrefix(w.Name, Ours): // the budget of a member that is alone
+		case strings.HasPrefix(w.Name, Ours): // the budget of a standalone member
 			least = 1
 		}
-		ctx, trip := NewTrip(t.Context())
+		ctx, trip := NewAttemptLog(t.Context())
 		if err := c.Call(ctx); err == nil {
 			t.Error("no error")
 		}
@@ -84,14 +84,14 @@ func TestAttempts(t *testing.T) {
 	})
 }
 
-// TestAttemptTimeout: a call that hangs is tried again after the attempt's timeout. Where nobody is answered, ours waits for up to
-// twice that time in between.
+// TestAttemptTimeout checks that a call that hangs is retried after the attempt timeout. At an
+// unresponsive endpoint, Murmuration waits up to twice that time before the retry.
 func TestAttemptTimeout(t *testing.T) {
-	each(t, func(t *testing.T, w *Way, protocol string) {
+	each(t, func(t *testing.T, w *Strategy, protocol string) {
 		c := member(t, w, protocol, "S1")
 		ctx, cancel := context.WithTimeout(t.Context(), AttemptTimeout*7/2)
 		defer cancel()
-		ctx, trip := NewTrip(ctx)
+		ctx, trip := NewAttemptLog(ctx)
 		if err := c.Call(ctx); err == nil {
 			t.Error("no error")
 		}
@@ -111,13 +111,13 @@ func TestAttemptTimeout(t *testing.T) {
 	})
 }
 
-// TestPods: where one of ten pods refuses or hangs, every call succeeds, also the one that meets it.
+// TestPods checks that every call succeeds when one of ten pods refuses or hangs.
 func TestPods(t *testing.T) {
 	for _, id := range []string{"P1", "P2"} {
-		Pods.each(t, func(t *testing.T, w *Way, protocol string) {
+		Pods.each(t, func(t *testing.T, w *Strategy, protocol string) {
 			c := member(t, w, protocol, id)
-			for range 500 { // a tenth of them should meet it
-				ctx, trip := NewTrip(t.Context())
+			for range 500 { // About a tenth of the calls reach the bad pod.
+				ctx, trip := NewAttemptLog(t.Context())
 				if err := c.Call(ctx); err != nil {
 					t.Fatalf("%s: %v", id, err)
 				}
@@ -130,15 +130,16 @@ func TestPods(t *testing.T) {
 	}
 }
 
-// TestChains: what calls a tier has the timeout that it is given, and two retries at most, or four by the defaults of ours.
+// TestChains checks that the client of a tier uses the given timeout, and makes at most two
+// retries, or four with Murmuration's defaults.
 func TestChains(t *testing.T) {
 	for _, id := range []string{"C1-refuse", "C1-hang"} {
-		Chains.each(t, func(t *testing.T, w *Way, protocol string) {
+		Chains.each(t, func(t *testing.T, w *Strategy, protocol string) {
 			c := member(t, w, protocol, id)
-			if open := c.Open(); open != 1 {
+			if open := c.AdmitRatio(); open != 1 {
 				t.Errorf("%s: before all calls %v of them may go", id, open)
 			}
-			ctx, trip := NewTrip(t.Context())
+			ctx, trip := NewAttemptLog(t.Context())
 			if err := c.Call(ctx); err == nil {
 				t.Errorf("%s: no error", id)
 			}
@@ -156,12 +157,12 @@ func TestChains(t *testing.T) {
 	}
 }
 
-// TestElsewhere: with zones all but none come to the one that is well.
+// TestElsewhere checks that every strategy except "none" fails over to the healthy zone.
 func TestElsewhere(t *testing.T) {
-	each(t, func(t *testing.T, w *Way, protocol string) {
+	each(t, func(t *testing.T, w *Strategy, protocol string) {
 		c := member(t, w, protocol, "F1r")
 		for range 12 {
-			ctx, _ := NewTrip(t.Context())
+			ctx, _ := NewAttemptLog(t.Context())
 			if err := c.Call(ctx); err == nil {
 				if w.Name == "none" {
 					t.Error("left home")
@@ -175,7 +176,7 @@ func TestElsewhere(t *testing.T) {
 	})
 }
 
-// TestBreakersOpen: where there is a breaker, it opens, shows, and refuses at once.
+// TestBreakersOpen checks that each breaker opens, reports that, and refuses calls immediately.
 func TestBreakersOpen(t *testing.T) {
 	for _, name := range []string{"failsafe", "gobreaker", OursAlone, Ours} {
 		l, _ := All.Find("http", []string{name})
@@ -183,13 +184,13 @@ func TestBreakersOpen(t *testing.T) {
 		refused := false
 		for range 30 {
 			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-			ctx, trip := NewTrip(ctx)
+			ctx, trip := NewAttemptLog(ctx)
 			_ = c.Call(ctx)
 			cancel()
 			refused = refused || len(trip.Sent()) == 0
 		}
-		if !refused || c.Open() > 0 {
-			t.Errorf("%s: refused %v, open to %v", name, refused, c.Open())
+		if !refused || c.AdmitRatio() > 0 {
+			t.Errorf("%s: refused %v, open to %v", name, refused, c.AdmitRatio())
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package ways
+package strategy
 
 import (
 	"cmp"
@@ -15,23 +15,23 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// together is a member of a cluster, unless it is alone.
-type together struct {
-	cluster *gossip.Cluster
-	group   *failover.Group
-	home    string // empty where all endpoints count
-	call    func(context.Context) error
-	closers []func()
+// groupClient uses Murmuration, with or without a cluster.
+type groupClient struct {
+	cluster   *gossip.Cluster
+	group     *failover.Group
+	preferred string // the preferred endpoint; empty if AdmitRatio averages over all
+	call      func(context.Context) error
+	closers   []func()
 }
 
-func newTogether(ctx context.Context, e *Env) (*together, error) {
-	c := &together{}
+func newGroupClient(ctx context.Context, e *Env) (*groupClient, error) {
+	c := &groupClient{}
 	if e.Tier == "" {
-		c.home = e.Endpoints[e.Home].Name
+		c.preferred = e.Endpoints[e.Preferred].Name
 	}
 	zone := ""
 	if e.Zoned {
-		zone = c.home
+		zone = c.preferred
 	}
 	var err error
 	if !e.alone {
@@ -48,7 +48,7 @@ func newTogether(ctx context.Context, e *Env) (*together, error) {
 		Cluster: c.cluster, Zone: zone,
 		Retry: retry.Policy{MaxAttempts: e.attempts(), BaseDelay: baseDelay, MaxDelay: maxDelay, AttemptTimeout: AttemptTimeout},
 	}
-	if e.Tier != "" { // as the documentation has it
+	if e.Tier != "" { // as the documentation recommends
 		f.Retry = retry.Policy{AttemptTimeout: e.timeout()}
 	}
 	for _, at := range e.Endpoints {
@@ -70,15 +70,15 @@ func newTogether(ctx context.Context, e *Env) (*together, error) {
 }
 
 func newOurs(ctx context.Context, e Env) (Client, error) {
-	c, err := newTogether(ctx, &e)
+	c, err := newGroupClient(ctx, &e)
 	if err != nil {
 		return nil, err
 	}
 	tr := testbed.NewTransport(maxIdleConns)
 	c.closers = append(c.closers, tr.CloseIdleConnections)
-	transport := failoverhttp.NewTransport(c.group, noting{tr})
+	transport := failoverhttp.NewTransport(c.group, recordingTransport{tr})
 	if e.Tier == "" {
-		transport.RetryStatus = func(code int) bool { return code >= 500 } // as the others do
+		transport.RetryStatus = func(code int) bool { return code >= 500 } // like the other strategies
 	}
 	client := &http.Client{Transport: transport}
 	c.call = func(ctx context.Context) error { return get(ctx, client, "http://backend") }
@@ -86,11 +86,11 @@ func newOurs(ctx context.Context, e Env) (Client, error) {
 }
 
 func newOursRPC(ctx context.Context, e Env) (Client, error) {
-	c, err := newTogether(ctx, &e)
+	c, err := newGroupClient(ctx, &e)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := testbed.Dial(c.group, grpc.WithStatsHandler(notingRPC{}))
+	conn, err := testbed.Dial(c.group, grpc.WithStatsHandler(recordingHandler{}))
 	if err != nil {
 		c.Close()
 		return nil, err
@@ -100,35 +100,36 @@ func newOursRPC(ctx context.Context, e Env) (Client, error) {
 	return c, nil
 }
 
-// alone makes a client of ours that has no cluster, and so is no Gossiper.
-func alone(way func(context.Context, Env) (Client, error)) func(context.Context, Env) (Client, error) {
+// standalone returns a constructor of Murmuration clients without a cluster. They do not implement
+// Gossiper.
+func standalone(newClient func(context.Context, Env) (Client, error)) func(context.Context, Env) (Client, error) {
 	return func(ctx context.Context, e Env) (Client, error) {
 		e.alone = true
-		c, err := way(ctx, e)
+		c, err := newClient(ctx, e)
 		return struct{ Client }{c}, err
 	}
 }
 
-func (c *together) Call(ctx context.Context) error { return c.call(ctx) }
+func (c *groupClient) Call(ctx context.Context) error { return c.call(ctx) }
 
-func (c *together) Open() float64 {
+func (c *groupClient) AdmitRatio() float64 {
 	endpoints := c.group.Explain().Endpoints
 	sum := 0.
 	for _, e := range endpoints {
-		if e.Name == c.home {
+		if e.Name == c.preferred {
 			return min(e.Phi, 1-e.Avoided.Share)
 		}
-		sum += e.Phi // calls that avoid a replica go to the others
+		sum += e.Phi // Ejection is ignored, because those calls go to other replicas.
 	}
 	return sum / float64(len(endpoints))
 }
 
-func (c *together) Close() {
+func (c *groupClient) Close() {
 	for i := len(c.closers) - 1; i >= 0; i-- {
 		c.closers[i]()
 	}
 }
 
-// Addr and Members make it a Gossiper.
-func (c *together) Addr() string { return c.cluster.Addr() }
-func (c *together) Members() int { return c.cluster.Health().Members }
+// Addr and Members implement Gossiper.
+func (c *groupClient) Addr() string { return c.cluster.Addr() }
+func (c *groupClient) Members() int { return c.cluster.Health().Members }

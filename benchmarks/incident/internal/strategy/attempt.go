@@ -1,4 +1,4 @@
-package ways
+package strategy
 
 import (
 	"context"
@@ -19,22 +19,22 @@ import (
 // maxIdleConns is the number of idle HTTP connections that a client keeps per server.
 const maxIdleConns = 32
 
-// Trip is what one call has sent.
-type Trip struct {
+// AttemptLog records the attempts of one call.
+type AttemptLog struct {
 	mu   sync.Mutex
 	sent []time.Time
 }
 
-type tripKey struct{}
+type attemptLogKey struct{}
 
-// NewTrip returns a context whose attempts are noted.
-func NewTrip(ctx context.Context) (context.Context, *Trip) {
-	t := &Trip{}
-	return context.WithValue(ctx, tripKey{}, t), t
+// NewAttemptLog returns a context whose attempts are recorded in the returned log.
+func NewAttemptLog(ctx context.Context) (context.Context, *AttemptLog) {
+	t := &AttemptLog{}
+	return context.WithValue(ctx, attemptLogKey{}, t), t
 }
 
 // Sent returns when attempts were sent.
-func (t *Trip) Sent() []time.Time {
+func (t *AttemptLog) Sent() []time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.sent
@@ -42,7 +42,7 @@ func (t *Trip) Sent() []time.Time {
 
 type pathKey struct{}
 
-// WithPath returns a context whose call asks for a path. Other calls ask for none.
+// WithPath returns a context whose call requests the given path. The default path is empty.
 func WithPath(ctx context.Context, path string) context.Context {
 	return context.WithValue(ctx, pathKey{}, path)
 }
@@ -52,28 +52,28 @@ func path(ctx context.Context) string {
 	return s
 }
 
-// check asks a server once over gRPC.
+// check sends one gRPC request.
 func check(ctx context.Context, conn grpc.ClientConnInterface) error {
 	return testbed.Check(ctx, conn, path(ctx))
 }
 
-func note(ctx context.Context) {
-	if t, ok := ctx.Value(tripKey{}).(*Trip); ok {
+func recordAttempt(ctx context.Context) {
+	if t, ok := ctx.Value(attemptLogKey{}).(*AttemptLog); ok {
 		t.mu.Lock()
 		t.sent = append(t.sent, time.Now())
 		t.mu.Unlock()
 	}
 }
 
-// noting notes the requests that really go out.
-type noting struct{ base http.RoundTripper }
+// recordingTransport records the HTTP requests that are actually sent.
+type recordingTransport struct{ base http.RoundTripper }
 
-func (n noting) RoundTrip(r *http.Request) (*http.Response, error) {
-	note(r.Context())
+func (n recordingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	recordAttempt(r.Context())
 	return n.base.RoundTrip(r)
 }
 
-// get asks a server once over HTTP.
+// get sends one HTTP request. Unlike testbed.Get, it passes Retry-After on to cenkalti/backoff.
 func get(ctx context.Context, c *http.Client, url string) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/"+path(ctx), http.NoBody)
 	if err != nil {
@@ -83,11 +83,11 @@ func get(ctx context.Context, c *http.Client, url string) error {
 	if err != nil {
 		return err
 	}
-	return ended(resp)
+	return responseError(resp)
 }
 
-// ended reads a response, and says whether it is a success.
-func ended(resp *http.Response) error {
+// responseError drains and closes a response, and returns an error for a status of 500 or more.
+func responseError(resp *http.Response) error {
 	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, 4<<10))
 	_ = resp.Body.Close()
 	if resp.StatusCode < 500 {
@@ -99,18 +99,18 @@ func ended(resp *http.Response) error {
 	return fmt.Errorf("status %d", resp.StatusCode)
 }
 
-// wire makes attempts, over HTTP or gRPC.
-type wire struct {
+// sender makes single attempts over HTTP or gRPC.
+type sender struct {
 	attempt func(ctx context.Context, endpoint int) error // without a timeout
 	timeout time.Duration
 	closers []func()
 }
 
-func newWire(e *Env) (*wire, error) {
-	w := &wire{timeout: e.timeout()}
+func newSender(e *Env) (*sender, error) {
+	w := &sender{timeout: e.timeout()}
 	if !e.GRPC {
 		tr := testbed.NewTransport(maxIdleConns)
-		c := &http.Client{Transport: noting{tr}}
+		c := &http.Client{Transport: recordingTransport{tr}}
 		w.closers = append(w.closers, tr.CloseIdleConnections)
 		w.attempt = func(ctx context.Context, i int) error { return get(ctx, c, e.Endpoints[i].URL) }
 		return w, nil
@@ -118,7 +118,7 @@ func newWire(e *Env) (*wire, error) {
 	var clients []*grpc.ClientConn
 	for _, at := range e.Endpoints {
 		c, err := grpc.NewClient(at.Addr, testbed.Plaintext(),
-			grpc.WithDisableRetry(), grpc.WithStatsHandler(notingRPC{}))
+			grpc.WithDisableRetry(), grpc.WithStatsHandler(recordingHandler{}))
 		if err != nil {
 			w.close()
 			return nil, err
@@ -131,29 +131,29 @@ func newWire(e *Env) (*wire, error) {
 }
 
 // once makes one attempt within its timeout.
-func (w *wire) once(ctx context.Context, endpoint int) error {
+func (w *sender) once(ctx context.Context, endpoint int) error {
 	ctx, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
 	return w.attempt(ctx, endpoint)
 }
 
-func (w *wire) close() {
+func (w *sender) close() {
 	for _, f := range w.closers {
 		f()
 	}
 }
 
-// notingRPC notes the attempts of gRPC, whoever makes them.
-type notingRPC struct{ idle }
+// recordingHandler records gRPC attempts, including those of grpc-go's own retries.
+type recordingHandler struct{ nopHandler }
 
-func (notingRPC) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context {
-	note(ctx)
+func (recordingHandler) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context {
+	recordAttempt(ctx)
 	return ctx
 }
 
-// idle is what a stats handler need not do here.
-type idle struct{}
+// nopHandler implements the unused methods of stats.Handler.
+type nopHandler struct{}
 
-func (idle) HandleRPC(context.Context, stats.RPCStats)                         {}
-func (idle) HandleConn(context.Context, stats.ConnStats)                       {}
-func (idle) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
+func (nopHandler) HandleRPC(context.Context, stats.RPCStats)                         {}
+func (nopHandler) HandleConn(context.Context, stats.ConnStats)                       {}
+func (nopHandler) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }

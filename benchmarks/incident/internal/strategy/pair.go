@@ -1,4 +1,4 @@
-package ways
+package strategy
 
 import (
 	"context"
@@ -6,7 +6,7 @@ import (
 	"github.com/sony/gobreaker/v2"
 )
 
-// pair is what many services have: one gobreaker around the retries of go-retryablehttp.
+// pair is a common setup: one gobreaker around the retries of go-retryablehttp.
 type pair struct {
 	Client
 	breaker *gobreaker.CircuitBreaker[struct{}]
@@ -15,7 +15,7 @@ type pair struct {
 func newPair(ctx context.Context, e Env) (Client, error) {
 	c, err := newRetryable(ctx, e)
 	return &pair{c, gobreaker.NewCircuitBreaker[struct{}](gobreaker.Settings{
-		Interval: window, BucketPeriod: window / 10, Timeout: pairOpenFor,
+		Interval: breakerWindow, BucketPeriod: breakerWindow / 10, Timeout: pairOpenFor,
 		ReadyToTrip: func(n gobreaker.Counts) bool {
 			done := n.TotalSuccesses + n.TotalFailures
 			return done >= 20 && 2*n.TotalFailures >= done
@@ -28,4 +28,4 @@ func (c *pair) Call(ctx context.Context) error {
 	return err
 }
 
-func (c *pair) Open() float64 { return lets(c.breaker) }
+func (c *pair) AdmitRatio() float64 { return admitRatio(c.breaker) }

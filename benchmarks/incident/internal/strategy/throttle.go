@@ -1,4 +1,4 @@
-package ways
+package strategy
 
 import (
 	"context"
@@ -12,12 +12,11 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// throttled is gRPC's own retries and their throttle, by service config, with the
-// numbers of gRFC A6's example. The other zone is out of a channel's reach (pick_first
-// leaves an address only when its connection breaks), so there is a channel a zone.
+// throttled uses grpc-go's retries and retry throttling, with the values of gRFC A6's example. It
+// has a channel for each zone, because pick_first leaves an address only when its connection
+// breaks.
 type throttled struct {
 	env      Env
-	clients  []*grpc.ClientConn
 	conns    []*grpc.ClientConn
 	breakers []*gobreaker.CircuitBreaker[struct{}] // with zones only
 }
@@ -40,13 +39,12 @@ func newThrottle(_ context.Context, e Env) (Client, error) {
 	config := fmt.Sprintf(serviceConfig, MaxAttempts, baseDelay.Seconds(), maxDelay.Seconds())
 	for _, at := range e.Endpoints {
 		conn, err := grpc.NewClient(at.Addr, testbed.Plaintext(),
-			grpc.WithDefaultServiceConfig(config), grpc.WithStatsHandler(timed{timeout: e.timeout()}))
+			grpc.WithDefaultServiceConfig(config), grpc.WithStatsHandler(timeoutHandler{timeout: e.timeout()}))
 		if err != nil {
 			c.Close()
 			return nil, err
 		}
 		c.conns = append(c.conns, conn)
-		c.clients = append(c.clients, conn)
 	}
 	if e.Zoned {
 		c.breakers = newBreakers(len(e.Endpoints))
@@ -55,18 +53,18 @@ func newThrottle(_ context.Context, e Env) (Client, error) {
 }
 
 func (c *throttled) Call(ctx context.Context) error {
-	attempt := func(at int) error { return check(ctx, c.clients[at]) }
+	attempt := func(at int) error { return check(ctx, c.conns[at]) }
 	if c.breakers == nil {
-		return attempt(c.env.Home)
+		return attempt(c.env.Preferred)
 	}
-	return nearestOpen(c.env.nearest, c.breakers, 0, attempt)
+	return tryNearest(c.env.nearest, c.breakers, 0, attempt)
 }
 
-func (c *throttled) Open() float64 {
+func (c *throttled) AdmitRatio() float64 {
 	if c.breakers == nil {
 		return 1
 	}
-	return lets(c.breakers[c.env.Home])
+	return admitRatio(c.breakers[c.env.Preferred])
 }
 
 func (c *throttled) Close() {
@@ -75,23 +73,23 @@ func (c *throttled) Close() {
 	}
 }
 
-// timed gives each attempt its own timeout, which grpc-go has no setting for (gRFC A6
-// calls it perAttemptRecvTimeout): an attempt's context comes from TagRPC. Without it
-// a call that hangs would not be retried at all.
-type timed struct {
-	idle
+// timeoutHandler gives each attempt a timeout, through the context that TagRPC returns. grpc-go has
+// no setting for that (gRFC A6's perAttemptRecvTimeout), so a call that hangs would never be
+// retried.
+type timeoutHandler struct {
+	nopHandler
 	timeout time.Duration
 }
 
 type cancelKey struct{}
 
-func (t timed) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context {
-	note(ctx)
+func (t timeoutHandler) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context {
+	recordAttempt(ctx)
 	ctx, cancel := context.WithTimeout(ctx, t.timeout)
 	return context.WithValue(ctx, cancelKey{}, cancel)
 }
 
-func (timed) HandleRPC(ctx context.Context, s stats.RPCStats) {
+func (timeoutHandler) HandleRPC(ctx context.Context, s stats.RPCStats) {
 	if _, ok := s.(*stats.End); ok {
 		ctx.Value(cancelKey{}).(context.CancelFunc)()
 	}

@@ -1,6 +1,6 @@
-// Package ways holds the ways of calling that the incident lab compares: each as its
-// authors mean it, over real sockets.
-package ways
+// Package strategy implements the client strategies that the incident benchmark compares. Each
+// library is configured as its authors intend, and uses real sockets.
+package strategy
 
 import (
 	"cmp"
@@ -17,45 +17,45 @@ import (
 	"github.com/murmuration-go/murmuration/retry/retryhttp"
 )
 
-// What is the same for all. A user waits no longer than Deadline; what retries makes
-// at most MaxAttempts attempts, and waits between them by one curve.
+// These parameters are common to all strategies. A call ends after Deadline and has at most
+// MaxAttempts attempts, with the same backoff curve.
 const (
 	AttemptTimeout = time.Second
 	MaxAttempts    = 4
-	PodAttempts    = 3 // instead, with pods
+	PodAttempts    = 3 // replaces MaxAttempts in scenarios with pods
 	Deadline       = 6 * time.Second
 	baseDelay      = 100 * time.Millisecond
 	maxDelay       = 2 * time.Second
-	openFor        = 5 * time.Second  // of the peers' breakers
-	pairOpenFor    = 10 * time.Second // of that around go-retryablehttp
-	window         = 10 * time.Second // in which they count
-	leastCalls     = 10               // and which must have been made in it
+	openFor        = 5 * time.Second  // open period of the other libraries' breakers
+	pairOpenFor    = 10 * time.Second // open period of the breaker around go-retryablehttp
+	breakerWindow  = 10 * time.Second // rolling window of these breakers
+	minCalls       = 10               // minimum calls in the rolling window for a breaker to open
 )
 
-// Endpoint is a zone's server, or a pod, as a member reaches it.
+// Endpoint is a zone's server or a pod, as a member reaches it.
 type Endpoint struct {
 	Name, URL, Addr string
 	Capacity        float64
 }
 
-// Env is where a member stands.
+// Env is the environment of one member.
 type Env struct {
 	Endpoints []Endpoint
-	Home      int      // the index of its own zone's
+	Preferred int      // index of the endpoint in its own zone
 	GRPC      bool     // gRPC rather than HTTP
-	Seeds     []string // members of the cluster that are there already
+	Seeds     []string // addresses of existing members
 	Zoned     bool
-	Pods      bool // the endpoints are alike, and a call may begin at any
+	Pods      bool // the endpoints are equivalent, and a call may start at any
 
-	Tier    string        // that is called, in a chain: its endpoints are pods
-	Timeout time.Duration // of an attempt, if not AttemptTimeout
+	Tier    string        // in a chain, the name of the called tier, whose endpoints are pods
+	Timeout time.Duration // attempt timeout; defaults to AttemptTimeout
 
 	alone bool // without a cluster
 }
 
 func (e *Env) timeout() time.Duration { return cmp.Or(e.Timeout, AttemptTimeout) }
 
-// attempts is how many a call may have.
+// attempts returns the maximum number of attempts of a call.
 func (e *Env) attempts() int {
 	if e.Pods {
 		return PodAttempts
@@ -63,51 +63,52 @@ func (e *Env) attempts() int {
 	return MaxAttempts
 }
 
-// nearest is the i-th nearest endpoint: home, then the others in turn.
-func (e *Env) nearest(i int) int { return (e.Home + i) % len(e.Endpoints) }
+// nearest returns the i-th nearest endpoint: the preferred one, then the others in turn.
+func (e *Env) nearest(i int) int { return (e.Preferred + i) % len(e.Endpoints) }
 
-// order returns which endpoint the i-th attempt of a call goes to: the i-th nearest. All pods are
-// equally near: each time it is the next in turn, so that what one of them does not get is spread over
-// all others.
+// order returns a function that selects the endpoint of a call's i-th attempt: the i-th nearest.
+// Pods are selected round-robin across all calls, which spreads the load of a failed pod over all
+// others.
 func (e *Env) order() func(i int) int {
 	if !e.Pods {
 		return e.nearest
 	}
 	var turns atomic.Uint32
-	turns.Store(rand.Uint32()) // or else all members would begin at the same pod
+	turns.Store(rand.Uint32()) // Members start at different pods.
 	return func(int) int { return int(turns.Add(1)) % len(e.Endpoints) }
 }
 
-// Client is one member's way to call.
+// Client is the client of one member.
 type Client interface {
-	// Call makes one call. Its context may carry a Trip and a path.
+	// Call makes one call. Its context may carry an AttemptLog and a path.
 	Call(ctx context.Context) error
-	// Open is the share of first tries that may go home now, to the first pod, or to a tier.
-	Open() float64
-	// Close ends the client.
+	// AdmitRatio returns the fraction of first attempts that may currently go to the preferred
+	// endpoint, the first pod, or the called tier.
+	AdmitRatio() float64
+	// Close releases the client's resources.
 	Close()
 }
 
-// Gossiper is a client that takes part in a cluster.
+// Gossiper is a client that is a member of a cluster.
 type Gossiper interface {
 	Addr() string // for Env.Seeds
-	Members() int // that it knows of
+	Members() int // size of the cluster, as this member sees it
 }
 
-// Way is a strategy.
-type Way struct {
+// Strategy is a library in one configuration.
+type Strategy struct {
 	Name      string
-	HTTP, RPC bool   // what it is made for
-	Config    string // its configuration, in words
-	Zones     string // what it does with two zones
+	HTTP, RPC bool   // supported protocols
+	Config    string // description of the configuration
+	Zones     string // description of its behaviour with two zones
 	New       func(ctx context.Context, e Env) (Client, error)
 
-	// What servers have around their handlers if they call others in this way.
-	Around  func(http.Handler) http.Handler
-	Options []grpc.ServerOption
+	// The HTTP middleware and gRPC options of servers that make their own calls with this strategy.
+	Middleware func(http.Handler) http.Handler
+	Options    []grpc.ServerOption
 }
 
-// Ours are the names of the library that this is the benchmark of.
+// The names of Murmuration's strategies.
 const (
 	Ours    = "murmuration"
 	OursRPC = "murmuration-grpc"
@@ -117,14 +118,14 @@ const (
 	OursRPCAlone = "murmuration-grpc-alone"
 )
 
-// Set is ways that go through the same incidents, in the order of tables.
-type Set []Way
+// Set is a list of strategies for the same scenarios, in table order.
+type Set []Strategy
 
-// All are the ways for one server, or one a zone.
+// All are the strategies for a single server or one server per zone.
 var All = Set{
 	{
 		Name: "none", HTTP: true, RPC: true, New: newNone,
-		Config: "one attempt", Zones: "stays at home",
+		Config: "one attempt", Zones: "no failover",
 	},
 	{
 		Name: "backoff", HTTP: true, RPC: true, New: newBackoff,
@@ -150,11 +151,11 @@ var All = Set{
 		Zones:  "a channel a zone, and a gobreaker as above around each: the nearest that is not open",
 	},
 	{
-		Name: OursAlone, HTTP: true, New: alone(newOurs),
+		Name: OursAlone, HTTP: true, New: standalone(newOurs),
 		Config: "failoverhttp: 4 attempts, 100 ms x2 to 2 s, every status from 500 on is resent; its breaker as it is by default; without a cluster", Zones: "failover.Group with both zones and their capacities",
 	},
 	{
-		Name: OursRPCAlone, RPC: true, New: alone(newOursRPC),
+		Name: OursRPCAlone, RPC: true, New: standalone(newOursRPC),
 		Config: "failovergrpc, the same", Zones: "the same",
 	},
 	{
@@ -167,7 +168,7 @@ var All = Set{
 	},
 }
 
-// Pods are the ways for servers that are alike. Over HTTP calls take the pods in turn.
+// Pods are the strategies for equivalent servers. HTTP clients use round-robin.
 var Pods = Set{
 	{
 		Name: "round-robin", HTTP: true, New: newBackoff,
@@ -187,7 +188,7 @@ var Pods = Set{
 	},
 	{
 		Name: "grpc-least-request", RPC: true, New: newBalanced(`{"least_request_experimental": {}}`),
-		Config: "grpc-go's least_request_experimental: of two pods the one with fewer requests under way",
+		Config: "grpc-go's least_request_experimental: of two pods the one with fewer requests in flight",
 	},
 	{
 		Name: "grpc-outlier", RPC: true, New: newBalanced(outlierDetection),
@@ -198,11 +199,11 @@ var Pods = Set{
 		Config: "the same for clients that make few calls: ejects every 5 s what fails 40 % of two or more requests, up to half of the pods",
 	},
 	{
-		Name: OursAlone, HTTP: true, New: alone(newOurs),
+		Name: OursAlone, HTTP: true, New: standalone(newOurs),
 		Config: "failoverhttp as above, without a cluster",
 	},
 	{
-		Name: OursRPCAlone, RPC: true, New: alone(newOursRPC),
+		Name: OursRPCAlone, RPC: true, New: standalone(newOursRPC),
 		Config: "failovergrpc, the same",
 	},
 	{
@@ -215,7 +216,7 @@ var Pods = Set{
 	},
 }
 
-// Chains are the ways for services that call services. Each tier has the same.
+// Chains are the strategies for call chains. All tiers use the same strategy.
 var Chains = Set{
 	{
 		Name: "pair", HTTP: true, New: newPair,
@@ -230,7 +231,7 @@ var Chains = Set{
 		Config: "grpc-go's retryPolicy and retryThrottling as above, with 2 retries, and round_robin",
 	},
 	{
-		Name: Ours, HTTP: true, New: newOurs, Around: retryhttp.Handler,
+		Name: Ours, HTTP: true, New: newOurs, Middleware: retryhttp.Handler,
 		Config: "failoverhttp and retryhttp.Handler; Internal endpoints and an AttemptTimeout, all else as it is by default; one cluster of all tiers",
 	},
 	{
@@ -239,16 +240,15 @@ var Chains = Set{
 	},
 }
 
-// OverGRPC reports whether a way is served over gRPC where that protocol is asked
-// for or not.
-func (w *Way) OverGRPC(protocol string) bool {
+// OverGRPC reports whether the strategy needs a gRPC server in a run with the given protocol.
+func (w *Strategy) OverGRPC(protocol string) bool {
 	return protocol == "grpc" || w.Name == "grpc-throttle"
 }
 
-// Find returns the ways of a protocol by name; unknown ones are returned too.
-func (l Set) Find(protocol string, names []string) (found []Way, unknown []string) {
+// Find returns the named strategies of a protocol, and the names that it did not find.
+func (l Set) Find(protocol string, names []string) (found []Strategy, unknown []string) {
 	for _, name := range names {
-		i := slices.IndexFunc(l, func(w Way) bool { return w.Name == name && w.fits(protocol) })
+		i := slices.IndexFunc(l, func(w Strategy) bool { return w.Name == name && w.fits(protocol) })
 		if i < 0 {
 			unknown = append(unknown, name)
 			continue
@@ -258,7 +258,7 @@ func (l Set) Find(protocol string, names []string) (found []Way, unknown []strin
 	return found, unknown
 }
 
-// Names are the names of all ways of a protocol.
+// Names returns the names of all strategies of a protocol.
 func (l Set) Names(protocol string) (names []string) {
 	for _, w := range l {
 		if w.fits(protocol) {
@@ -268,6 +268,6 @@ func (l Set) Names(protocol string) (names []string) {
 	return names
 }
 
-func (w *Way) fits(protocol string) bool {
+func (w *Strategy) fits(protocol string) bool {
 	return protocol == "http" && w.HTTP || protocol == "grpc" && w.RPC
 }

@@ -1,4 +1,4 @@
-package ways
+package strategy
 
 import (
 	"context"
@@ -10,18 +10,18 @@ import (
 	"github.com/failsafe-go/failsafe-go/retrypolicy"
 )
 
-// failsafed is failsafe-go: retries with a budget, and a breaker for each endpoint
-// within. It stands around the call and not in it as failsafehttp, which would leave
-// the responses between attempts unread.
-type failsafed struct {
-	none
+// failsafeClient uses failsafe-go: retries with a budget, around a breaker for each endpoint. It
+// wraps the whole call instead of using failsafehttp, which leaves the responses of retried
+// attempts unread.
+type failsafeClient struct {
+	singleAttempt
 	retries  failsafe.Executor[any]
 	breakers []circuitbreaker.CircuitBreaker[any]
 }
 
 func newFailsafe(_ context.Context, e Env) (Client, error) {
-	one, err := once(e)
-	c := &failsafed{none: one}
+	one, err := newSingleAttempt(e)
+	c := &failsafeClient{singleAttempt: one}
 	c.retries = failsafe.With(retrypolicy.NewBuilder[any]().
 		WithMaxAttempts(e.attempts()).
 		WithBackoff(baseDelay, maxDelay).WithJitterFactor(.5).
@@ -31,7 +31,7 @@ func newFailsafe(_ context.Context, e Env) (Client, error) {
 		Build())
 	for range e.Endpoints {
 		c.breakers = append(c.breakers, circuitbreaker.NewBuilder[any]().
-			WithFailureRateThreshold(.5, leastCalls, window).
+			WithFailureRateThreshold(.5, minCalls, breakerWindow).
 			WithDelay(openFor).WithJitterFactor(.25).
 			WithSuccessThreshold(3).
 			Build())
@@ -39,7 +39,7 @@ func newFailsafe(_ context.Context, e Env) (Client, error) {
 	return c, err
 }
 
-func (c *failsafed) Call(ctx context.Context) error {
+func (c *failsafeClient) Call(ctx context.Context) error {
 	return c.retries.WithContext(ctx).RunWithExecution(func(x failsafe.Execution[any]) error {
 		var err error
 		for i := range c.breakers {
@@ -53,8 +53,8 @@ func (c *failsafed) Call(ctx context.Context) error {
 	})
 }
 
-func (c *failsafed) Open() float64 {
-	if c.breakers[c.env.Home].IsClosed() {
+func (c *failsafeClient) AdmitRatio() float64 {
+	if c.breakers[c.env.Preferred].IsClosed() {
 		return 1
 	}
 	return 0

@@ -1,4 +1,4 @@
-package ways
+package strategy
 
 import (
 	"context"
@@ -13,9 +13,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// balanced is one channel to all pods, with a balancer and retries of grpc-go by service config. Where one
-// of ten pods fails the retries are not throttled, which is optional: the throttle of gRFC A6's example
-// would stop them for good.
+// balanced is one gRPC channel to all pods, with a load balancer and retries from the service
+// config. The pod scenarios disable the optional retry throttling, because the values of gRFC A6's
+// example would stop retries permanently when one of ten pods fails.
 type balanced struct {
 	conn *grpc.ClientConn
 }
@@ -31,7 +31,7 @@ const balancedConfig = `{
 	}]%s
 }`
 
-// Either algorithm of the outlier detection is off unless the config names it.
+// Each algorithm of the outlier detection is disabled unless the config names it.
 const (
 	outlierDetection = `{"outlier_detection_experimental": {
 		"successRateEjection": {}, "failurePercentageEjection": {"enforcementPercentage": 100},
@@ -48,7 +48,7 @@ func newBalanced(balancer string) func(context.Context, Env) (Client, error) {
 	return newThrottledBalanced(balancer, "")
 }
 
-// newThrottledBalanced has its retries throttled, unless throttling is empty.
+// newThrottledBalanced is like newBalanced, with retry throttling unless throttling is empty.
 func newThrottledBalanced(balancer, throttling string) func(context.Context, Env) (Client, error) {
 	if throttling != "" {
 		throttling = `, "retryThrottling": ` + throttling
@@ -62,7 +62,7 @@ func newThrottledBalanced(balancer, throttling string) func(context.Context, Env
 		r.InitialState(pods)
 		conn, err := grpc.NewClient("pods:///backend", grpc.WithResolvers(r), testbed.Plaintext(),
 			grpc.WithDefaultServiceConfig(fmt.Sprintf(balancedConfig, balancer, e.attempts(), baseDelay.Seconds(), maxDelay.Seconds(), throttling)),
-			grpc.WithStatsHandler(timed{timeout: e.timeout()}))
+			grpc.WithStatsHandler(timeoutHandler{timeout: e.timeout()}))
 		if err != nil {
 			return nil, err
 		}
@@ -74,5 +74,5 @@ func (c *balanced) Call(ctx context.Context) error {
 	return check(ctx, c.conn)
 }
 
-func (c *balanced) Open() float64 { return 1 } // the balancers do not tell
-func (c *balanced) Close()        { _ = c.conn.Close() }
+func (c *balanced) AdmitRatio() float64 { return 1 } // The balancers do not expose their state.
+func (c *balanced) Close()              { _ = c.conn.Close() }

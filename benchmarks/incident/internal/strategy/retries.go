@@ -1,0 +1,153 @@
+package strategy
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/cenkalti/backoff/v5"
+	"github.com/hashicorp/go-retryablehttp"
+	"github.com/sony/gobreaker/v2"
+
+	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
+)
+
+// singleAttempt makes no retries.
+type singleAttempt struct {
+	*sender
+	env  Env
+	next func(i int) int // returns the endpoint of a call's i-th attempt
+}
+
+func newNone(_ context.Context, e Env) (Client, error) {
+	c, err := newSingleAttempt(e)
+	return &c, err
+}
+
+func newSingleAttempt(e Env) (singleAttempt, error) {
+	w, err := newSender(&e)
+	return singleAttempt{w, e, e.order()}, err
+}
+
+func (c *singleAttempt) Call(ctx context.Context) error { return c.once(ctx, c.env.Preferred) }
+func (c *singleAttempt) AdmitRatio() float64            { return 1 }
+func (c *singleAttempt) Close()                         { c.close() }
+
+// withBackoff retries attempt with cenkalti/backoff; n counts from 0.
+func (e *Env) withBackoff(ctx context.Context, attempt func(n int) error) error {
+	b := backoff.NewExponentialBackOff() // ±50 % jitter
+	b.InitialInterval, b.Multiplier, b.MaxInterval = baseDelay, 2, maxDelay
+	n := 0
+	_, err := backoff.Retry(ctx, func() (struct{}, error) {
+		n++
+		return struct{}{}, attempt(n - 1)
+	}, backoff.WithBackOff(b), backoff.WithMaxTries(uint(e.attempts())))
+	return err
+}
+
+// backoffClient retries with backoff and jitter, without a budget.
+type backoffClient struct{ singleAttempt }
+
+func newBackoff(_ context.Context, e Env) (Client, error) {
+	c, err := newSingleAttempt(e)
+	return &backoffClient{c}, err
+}
+
+func (c *backoffClient) Call(ctx context.Context) error {
+	return c.env.withBackoff(ctx, func(n int) error { return c.once(ctx, c.next(n)) })
+}
+
+// retryableClient uses go-retryablehttp. The Timeout of its HTTP client is the attempt timeout.
+type retryableClient struct {
+	client *retryablehttp.Client
+	idle   *http.Transport
+	url    string
+}
+
+func newRetryable(_ context.Context, e Env) (Client, error) {
+	c := &retryableClient{client: retryablehttp.NewClient(), idle: testbed.NewTransport(maxIdleConns), url: e.Endpoints[e.Preferred].URL}
+	c.client.HTTPClient = &http.Client{Transport: recordingTransport{c.idle}, Timeout: e.timeout()}
+	c.client.Logger = nil
+	c.client.RetryMax, c.client.RetryWaitMin, c.client.RetryWaitMax = e.attempts()-1, baseDelay, maxDelay
+	next := e.order()
+	c.client.RequestLogHook = func(_ retryablehttp.Logger, r *http.Request, n int) {
+		r.URL.Host = e.Endpoints[next(n)].Addr
+	}
+	return c, nil
+}
+
+func (c *retryableClient) Call(ctx context.Context) error {
+	req, err := retryablehttp.NewRequestWithContext(ctx, http.MethodGet, c.url+"/"+path(ctx), nil)
+	if err != nil {
+		return err
+	}
+	resp, err := c.client.Do(req)
+	if err != nil {
+		return err
+	}
+	return responseError(resp)
+}
+
+func (c *retryableClient) AdmitRatio() float64 { return 1 }
+func (c *retryableClient) Close()              { c.idle.CloseIdleConnections() }
+
+// gobreakerClient retries around a gobreaker for each endpoint.
+type gobreakerClient struct {
+	singleAttempt
+	breakers []*gobreaker.CircuitBreaker[struct{}]
+}
+
+func newGobreaker(_ context.Context, e Env) (Client, error) {
+	c, err := newSingleAttempt(e)
+	return &gobreakerClient{c, newBreakers(len(e.Endpoints))}, err
+}
+
+func newBreakers(n int) (l []*gobreaker.CircuitBreaker[struct{}]) {
+	for range n {
+		l = append(l, gobreaker.NewCircuitBreaker[struct{}](gobreaker.Settings{
+			Interval: breakerWindow, BucketPeriod: breakerWindow / 10, Timeout: openFor, MaxRequests: 3,
+			ReadyToTrip: func(n gobreaker.Counts) bool {
+				done := n.TotalSuccesses + n.TotalFailures
+				return n.ConsecutiveFailures >= 6 || done >= minCalls && 2*n.TotalFailures >= done
+			},
+		}))
+	}
+	return l
+}
+
+func (c *gobreakerClient) Call(ctx context.Context) error {
+	return c.env.withBackoff(ctx, func(n int) error {
+		err := tryNearest(c.next, c.breakers, n, func(at int) error { return c.once(ctx, at) })
+		if refused(err) {
+			return backoff.Permanent(err)
+		}
+		return err
+	})
+}
+
+// tryNearest makes an attempt at the n-th nearest endpoint, or at the next one whose breaker admits
+// it.
+func tryNearest(next func(i int) int, l []*gobreaker.CircuitBreaker[struct{}], n int, attempt func(at int) error) error {
+	var err error
+	for i := range l {
+		at := next(n + i)
+		_, err = l[at].Execute(func() (struct{}, error) { return struct{}{}, attempt(at) })
+		if !refused(err) {
+			return err
+		}
+	}
+	return err
+}
+
+func refused(err error) bool {
+	return errors.Is(err, gobreaker.ErrOpenState) || errors.Is(err, gobreaker.ErrTooManyRequests)
+}
+
+func (c *gobreakerClient) AdmitRatio() float64 { return admitRatio(c.breakers[c.env.Preferred]) }
+
+func admitRatio(b *gobreaker.CircuitBreaker[struct{}]) float64 {
+	if b.State() == gobreaker.StateClosed {
+		return 1
+	}
+	return 0
+}
