@@ -33,7 +33,7 @@ func TestJudge(t *testing.T) {
 		{"left", func(s *situation) { s.left = true }, ModeAlone, "has left"},
 		{"first", func(s *situation) { s.members = 1 }, ModeAlone, "no seeds are configured"},
 		{"waiting", func(s *situation) { s.members, s.alone.seeds = 1, []string{"a:1"} }, ModeAlone, "not answered yet"},
-		{"itself", func(s *situation) { s.members, s.alone = 1, whyAlone{seeds: []string{"a:1"}, tried: true} }, ModeAlone, "nobody but this member"},
+		{"itself", func(s *situation) { s.members, s.alone = 1, whyAlone{seeds: []string{"a:1"}, tried: true} }, ModeAlone, "resolve only to this member"},
 		{"refused", func(s *situation) {
 			s.members, s.alone = 1, whyAlone{seeds: []string{"a:1", "b:2"}, tried: true, last: round{tried: 1, err: errors.New("connection refused")}}
 		}, ModeAlone, "no peer answers at these seeds: a:1, b:2 (connection refused: nothing listens there, or a firewall refuses)"},

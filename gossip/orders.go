@@ -90,7 +90,7 @@ func (o *orders) take(now time.Time, signed []byte, came override.Way) (Override
 	}
 	o.mu.Unlock()
 	if tell {
-		o.log.Warn("gossip: this member refuses an operator's order that others may obey; compare their Config.Operators", "error", err)
+		o.log.Warn("gossip: override rejected by this member; check that Config.Operators is the same on all members", "error", err)
 	}
 	if err != nil {
 		return Override{}, err
@@ -101,7 +101,7 @@ func (o *orders) take(now time.Time, signed []byte, came override.Way) (Override
 	case order.Revoked:
 		o.tell("gossip: an operator has revoked an override", order)
 	case !order.Kind.Known():
-		o.tell("gossip: this member passes on an operator's order but does not obey it, because that takes a later version of this library", order)
+		o.tell("gossip: this member forwards an override but does not obey it, because that needs a later version of this library", order)
 	default:
 		o.tell("gossip: an operator has placed an override", order, o.contradicts(order)...)
 	}

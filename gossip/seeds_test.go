@@ -298,7 +298,7 @@ func TestSeedsAsPeopleWriteThem(t *testing.T) {
 func TestOwnAddressIsNoSeed(t *testing.T) {
 	addr := clustertest.Nobody(t)
 	m := join(t, Config{Bind: addr, Seeds: []string{addr}})
-	clustertest.Poll(t, "a reason", func() bool { return strings.Contains(m.Health().Reason, "lead to nobody but this member") })
+	clustertest.Poll(t, "a reason", func() bool { return strings.Contains(m.Health().Reason, "resolve only to this member") })
 	if h := m.Health(); h.Seeds[0].Addresses != 0 || h.Seeds[0].Error != "" {
 		t.Errorf("seeds %+v", h.Seeds)
 	}
@@ -316,7 +316,7 @@ func TestSeedLeadsBack(t *testing.T) {
 	}
 	addr, balancer = balanced(t)
 	alone := join(t, Config{Bind: addr, Seeds: []string{balancer}})
-	if _, s := alone.whyAlone(); !strings.Contains(s.reason(), "lead to nobody but this member") {
+	if _, s := alone.whyAlone(); !strings.Contains(s.reason(), "resolve only to this member") {
 		t.Errorf("reason %q", s.reason())
 	}
 }

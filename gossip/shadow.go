@@ -19,7 +19,7 @@ func (c *cluster) Suspend() {
 
 func (c *cluster) Resume() {
 	if c.suspend(false) {
-		c.cfg.Logger.Warn("gossip: the program has called Resume, so this process follows the cluster again, except where Config.Shadow, the Shadow of a service or an operator's order prevents it")
+		c.cfg.Logger.Warn("gossip: the program has called Resume, so this process follows the cluster again, except where Config.Shadow, the Shadow of a service or an override prevents it")
 	}
 }
 
@@ -69,7 +69,7 @@ func (c *cluster) shadowOf() string {
 	case c.cfg.Shadow:
 		return "this process follows local rules only, because of Config.Shadow"
 	case o != nil:
-		return "this process follows local rules only, because of an operator's order (" + o.String() + ")"
+		return "this process follows local rules only, because of an override (" + o.String() + ")"
 	}
 	return ""
 }

@@ -114,7 +114,7 @@ func TestLocalRulesByOrder(t *testing.T) {
 	all.Service = "*"
 	place(all)
 	clustertest.Poll(t, "all in shadow mode", shadowed("search", true))
-	if h := b.Health(); !strings.Contains(h.Shadow, "operator's order") {
+	if h := b.Health(); !strings.Contains(h.Shadow, "an override") {
 		t.Errorf("health: %q", h.Shadow)
 	}
 	place(first.Revocation("ada", "seen enough", time.Now()))

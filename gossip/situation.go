@@ -61,15 +61,15 @@ func (s *whyAlone) reason() string {
 	case s.met && s.last.err == nil:
 		why = append(why, "all the other members are gone")
 	case len(s.seeds) == 0:
-		why = append(why, "no seeds are configured and nobody has joined this member")
+		why = append(why, "no seeds are configured and no other member has joined")
 	case !s.tried:
 		why = append(why, "the seeds "+at+" have not answered yet")
 	case s.last.err != nil:
 		why = append(why, "no peer answers at these seeds: "+at+hint(s.last.err))
 	case s.last.tried == 0:
-		why = append(why, "the seeds "+at+" lead to nobody but this member")
+		why = append(why, "the seeds "+at+" resolve only to this member")
 	default:
-		why = append(why, "nobody else is alive")
+		why = append(why, "no other member is alive")
 	}
 	if s.decrypt > 0 {
 		why = append(why, fmt.Sprintf("%d packets or connections could not be decrypted with Keys", s.decrypt))
@@ -94,7 +94,7 @@ func hint(err error) string {
 	case trouble == memberlistlog.Key:
 		return " (a seed and this member share no key: compare Keys; " + text + ")"
 	case trouble == memberlistlog.Label, trouble == memberlistlog.HungUp:
-		return " (a seed hangs up without an answer: compare Cluster, and check that a member listens there; " + text + ")"
+		return " (a seed closes the connection without a response: compare Cluster, and check that a member listens there; " + text + ")"
 	case strings.Contains(text, "does not answer"), strings.Contains(text, "i/o timeout") && strings.Contains(text, "dial tcp"):
 		return " (" + text + ": check that a member runs there, and that firewalls let this host reach its port, TCP and UDP)"
 	case strings.Contains(text, "connection refused"):

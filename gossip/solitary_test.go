@@ -22,11 +22,11 @@ func TestSolitary(t *testing.T) {
 		call  func(context.Context) error
 		says  string
 	}{
-		"refused":           {100 * time.Millisecond, func(context.Context) error { return errors.New("refused") }, "gossip: payments fails since "},
-		"refused, seldom":   {2 * time.Second, func(context.Context) error { return errors.New("refused") }, "gossip: payments fails since "},
-		"late answers":      {100 * time.Millisecond, func(context.Context) error { time.Sleep(900 * time.Millisecond); return nil }, "gossip: the AttemptTimeout of a service does not suit\" service=payments timeout=1s why="},
-		"no answer":         {100 * time.Millisecond, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }, "if the endpoint is up, that is too short\" service=payments endpoint=eu timeout=1s"},
-		"no answer, seldom": {2 * time.Second, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }, "if the endpoint is up, that is too short\" service=payments endpoint=eu timeout=1s"},
+		"refused":           {100 * time.Millisecond, func(context.Context) error { return errors.New("refused") }, "gossip: payments has been failing since "},
+		"refused, seldom":   {2 * time.Second, func(context.Context) error { return errors.New("refused") }, "gossip: payments has been failing since "},
+		"late answers":      {100 * time.Millisecond, func(context.Context) error { time.Sleep(900 * time.Millisecond); return nil }, "gossip: the AttemptTimeout of a service is unsuitable\" service=payments timeout=1s why="},
+		"no answer":         {100 * time.Millisecond, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }, "if the endpoint is up, the timeout is too short\" service=payments endpoint=eu timeout=1s"},
+		"no answer, seldom": {2 * time.Second, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }, "if the endpoint is up, the timeout is too short\" service=payments endpoint=eu timeout=1s"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

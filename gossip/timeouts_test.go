@@ -29,8 +29,8 @@ func TestTimeoutsThatDoNotSuit(t *testing.T) {
 	for _, f := range d.c.Health().TimeoutFaults {
 		said[f.Service] = f.String()
 	}
-	if len(said) != 2 || said["reports"] != "it is too short: one answer in twenty takes over 900ms; 1.8s would do" ||
-		said["payments"] != "it is too long: callers wait for 950ms, so that no time is left for another attempt if one hangs; 380ms would do" {
+	if len(said) != 2 || said["reports"] != "it is too short: one response in twenty takes over 900ms; try 1.8s" ||
+		said["payments"] != "it is too long: callers wait for 950ms, so no time is left for a retry after a timeout; try 380ms" {
 		t.Errorf("Health says %q", said)
 	}
 }

@@ -27,7 +27,7 @@ func TestEndpointGoesInTrouble(t *testing.T) {
 			done()
 		}
 		time.Sleep(keepIdle + 2*tick)
-		if log.count("first attempts avoid an endpoint") != 1 || log.count("does not use an endpoint any more") != 1 || log.count("endpoint=good") != 0 {
+		if log.count("an endpoint is ejected") != 1 || log.count("no longer uses an endpoint") != 1 || log.count("endpoint=good") != 0 {
 			t.Errorf("told\n%s", log)
 		}
 	})

@@ -97,8 +97,8 @@ type Endpoint struct {
 	OwnPathBroken bool `json:"own_path_broken"`
 }
 
-// ServiceStatus says what the callers of a service experience in this process, and why. See
-// failover.Status for its fields.
+// ServiceStatus says what the callers of a service experience in this process, and why.
+// See failover.Status for its fields.
 type ServiceStatus = model.ServiceStatus
 
 // Cause is what is wrong with an endpoint. See failover.Cause for its values.

@@ -40,17 +40,24 @@ type Point struct {
 // All members that call the endpoint have an Incident of their own. A page of the documentation,
 // docs/telemetry.md#incident-records, describes the JSON, the log line and the file.
 //
-//	Version     int    // of the format: 1
-//	ID          string // unique: the member's name and a number
-//	Member      string // whose record it is
-//	Zone        string // the member's
-//	Service     string
-//	Endpoint    string
-//	Alone       bool           // the process had no cluster, and decided by itself
-//	Shadow      bool           // the process was in shadow mode, at least for a part of the time; see Would
-//	Began       time.Time      // when something first restricted the endpoint, to a quarter of a second
-//	Ended       time.Time      // when nothing did any more
-//	Cut         bool           // it was not over when the process stopped using the endpoint or the cluster
+//	Version  int    // of the format: 1
+//	ID       string // unique: the member's name and a number
+//	Member   string // whose record it is
+//	Zone     string // the member's
+//	Service  string
+//	Endpoint string
+//	Alone    bool      // the process had no cluster, and decided by itself
+//	Shadow   bool      // the process was in shadow mode, at least for a part of the time; see Would
+//	Began    time.Time // when something first restricted the endpoint, to a quarter of a second
+//	Ended    time.Time // when nothing did any more
+//	Cut      bool      // it was not over when the process stopped using the endpoint or the cluster
+//	Ongoing  bool      // it is not over: Ended is the time of this interim record
+//	// Summary says in one sentence what was wrong and what callers experienced, such as "eu is
+//	// unresponsive; calls go to us and succeed". Records of earlier releases lack these four fields.
+//	Summary     string
+//	Cause       Cause          // what was wrong with the endpoint for the longest time
+//	DecidedBy   breaker.Source // who restricted it for the longest time; left out if local
+//	Callers     IncidentCallers
 //	FoundBy     breaker.Source // who restricted it first; local is the process itself
 //	Decided     time.Time      // when the cluster or an operator first did; zero if neither has
 //	Evidence    Evidence       // for the first decision to dim or avoid it or to limit retries, or else for the own breaker's
@@ -63,11 +70,6 @@ type Point struct {
 //	Avoided     time.Duration  // for how long first attempts avoided it, because others that are as near did much better
 //	Fault       breaker.Fault  // what was wrong with it then
 //	Because     []Blame        // what failed answers said about whose call failed, the most frequent first, four at most
-//	Ongoing     bool           // the incident is not over; see Cluster.OngoingIncidents
-//	Summary     string         // one sentence: what was wrong, and what callers experienced
-//	Cause       failover.Cause // what was wrong for most of the time
-//	DecidedBy   breaker.Source // who restricted the endpoint for most of the time
-//	Callers     IncidentCallers
 //	Calls       IncidentCalls
 //	Would       IncidentWould
 //	Borrowed    float64         // tokens for retries, for the whole service
@@ -101,10 +103,10 @@ type IncidentCalls = incident.Calls
 //
 //	Impact    failover.Impact
 //	Succeeded uint64
-//	Failed    uint64
+//	Failed    uint64   // after all retries, waiting and failover
 //	Rejected  uint64   // of Failed, those of which no attempt was sent
-//	Waited    uint64   // calls that joined the wait queue, however they ended
-//	ServedBy  []string // up to three healthy endpoints that served calls meanwhile
+//	Waited    uint64   // calls that joined the wait queue
+//	ServedBy  []string // other endpoints that served calls meanwhile, at most three
 type IncidentCallers = incident.Callers
 
 // IncidentWould counts what would have become of calls that were made in shadow mode.

@@ -8,14 +8,13 @@
 package scope
 
 import (
-	"cmp"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/monitor/labels"
 )
 
 // Confirmed is the word in an override's list of confirmations ("over") that accepts its scope as
@@ -130,9 +129,11 @@ func findEndpoints(s Scope, endpoints []Endpoint) []Endpoint {
 			return strings.TrimSuffix(e.Name, "/") == strings.TrimSuffix(name, "/")
 		},
 		func(e Endpoint, name string) bool { return e.Entry == name || e.Pod == name },
-		func(e Endpoint, name string) bool { return host(e.Name) == name || host(e.Entry) == name },
+		func(e Endpoint, name string) bool {
+			return labels.Short(e.Name) == name || labels.Short(e.Entry) == name
+		},
 		// A span of the HTTP client has the URL of a request, while pods are named by address.
-		func(e Endpoint, name string) bool { return e.Name == host(name) },
+		func(e Endpoint, name string) bool { return e.Name == labels.Short(name) },
 	} {
 		for _, name := range names {
 			found := slices.DeleteFunc(slices.Clone(endpoints), func(e Endpoint) bool { return !matches(e, name) })
@@ -147,7 +148,7 @@ func findEndpoints(s Scope, endpoints []Endpoint) []Endpoint {
 // matchesEntry reports whether s names the configuration entry of e rather than e itself.
 func matchesEntry(s Scope, e Endpoint) bool {
 	return e.Entry != "" && e.Entry != e.Name && slices.ContainsFunc(spellings(s), func(name string) bool {
-		return name == e.Entry || name == host(e.Entry)
+		return name == e.Entry || name == labels.Short(e.Entry)
 	})
 }
 
@@ -177,19 +178,6 @@ func cutService(text, service string) (endpoint string, ok bool) {
 	rest, hasSlash := strings.CutPrefix(strings.TrimSpace(rest), "/")
 	rest = strings.TrimSpace(rest)
 	return rest, hasService && hasSlash && rest != ""
-}
-
-// host returns the name that metrics and spans use for an endpoint that is named by its URL: the
-// host and port. In a gRPC target such as dns://resolver/host:port, these are in the path.
-func host(name string) string {
-	u, err := url.Parse(name)
-	switch {
-	case err != nil || !strings.Contains(name, "://"):
-		return name
-	case u.Scheme == "http" || u.Scheme == "https":
-		return u.Host
-	}
-	return cmp.Or(strings.TrimPrefix(u.Path, "/"), u.Host)
 }
 
 // list returns the distinct names of some endpoints as text.
