@@ -16,17 +16,17 @@ import (
 // retry would ask.
 var budgets = []subject{
 	{"murmuration", func(tb testing.TB) func() {
-		a := budget.NewAccount(clock.Now(), budget.Rules{Ratio: 2}, nil)
+		a := budget.New(clock.Now(), budget.Rules{Ratio: 2}, nil)
 		return func() {
-			a.Earn(coord.RetryAll)
-			if _, ok := a.Take(clock.Now(), budget.Want{}, .5); !ok {
+			a.FirstAttemptFast(coord.RetryAll)
+			if _, ok := a.Take(clock.Now(), budget.Retry{}, .5); !ok {
 				tb.Error("not granted")
 			}
 		}
 	}},
 	{"murmuration-first-try", func(testing.TB) func() { // nearly every call, and the bucket is full
-		a := budget.NewAccount(clock.Now(), budget.Rules{}, nil)
-		return func() { a.Earn(coord.RetryAll) }
+		a := budget.New(clock.Now(), budget.Rules{}, nil)
+		return func() { a.FirstAttemptFast(coord.RetryAll) }
 	}},
 	{"failsafe", func(tb testing.TB) func() {
 		b := failsafebudget.NewBuilder().WithMaxRate(1).Build().(concurrencyBudget)

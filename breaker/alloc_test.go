@@ -21,7 +21,7 @@ func TestCallsDoNotAllocate(t *testing.T) {
 	}
 	ctx := retry.WithFailFast(t.Context()) // otherwise calls would wait at the concurrency limit
 	dimmed, full := newAdvisor(), newAdvisor()
-	clustertest.Crowd(full.endpoint(), time.Second)
+	clustertest.FillLimit(full.endpoint(), time.Second)
 	for name, b := range map[string]*breaker.Breaker{
 		"healthy":               breaker.New("a", breaker.Config{}),
 		"healthy in a cluster":  breaker.New("a", in(newCluster())),

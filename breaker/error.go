@@ -208,7 +208,7 @@ func (e *OpenError) decision() string {
 	case e.Source == SourceLocal:
 		s += ": local circuit breaker is open: " + e.opened()
 		if e.RetryIn > 0 {
-			s += "; next probe in about " + clock.Span(e.RetryIn)
+			s += "; next probe in about " + clock.Format(e.RetryIn)
 		}
 		return s
 	}
@@ -254,7 +254,7 @@ func (e *OpenError) opened() string {
 	case v.Failures == 1:
 		what = "the last probe failed"
 	}
-	return fmt.Sprintf("%s (%s ago)", what, clock.Span(e.Age))
+	return fmt.Sprintf("%s (%s ago)", what, clock.Format(e.Age))
 }
 
 func target(service, endpoint string) string {

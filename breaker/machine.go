@@ -54,7 +54,7 @@ func (m *machine) Refused(ctx context.Context, refusal error, r *attempts.Reques
 	e, ok := refusal.(*OpenError)
 	if r != nil {
 		r.Failed(attempts.Failure{
-			Service: m.record.Owner, Timeout: timeout, Refused: true, Maybe: ok && (e.Surge || e.Source != SourceOperator && e.Evidence.State == "closed"),
+			Service: m.record.Owner, Timeout: timeout, Refused: true, Uncertain: ok && (e.Surge || e.Source != SourceOperator && e.Evidence.State == "closed"),
 		})
 	}
 	if h := m.config.Load().Hooks.Refused; h != nil && ok {

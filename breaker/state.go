@@ -84,7 +84,7 @@ func (b *Breaker) Status() Status {
 	st := Status{
 		State: stateNamed(r.State), Source: r.DecidedBy, Phi: r.AdmitRatio, Retries: r.Retries,
 		Override: a.Override, RetriesOff: a.RetriesOff, Routing: a.Routing,
-		UnderWay: w.UnderWay, Window: int(w.Limit), Surge: w.Surge,
+		UnderWay: w.InFlight, Window: int(w.Limit), Surge: w.SpikeAdmitRatio,
 		Pushback: a.Pushback(now), Failing: a.Failing, Avoided: a.Avoided(now), Speed: a.Given().Speed,
 	}
 	switch {

@@ -62,7 +62,7 @@ func (b *Breaker) note(c change) {
 	if b.notifier == nil {
 		return
 	}
-	unlimited := limiter.State{Through: 1} // observe reports what the concurrency limit does
+	unlimited := limiter.State{AdmitRatio: 1} // observe reports what the concurrency limit does
 	c.to = stateNamed(b.shared.Restriction(clock.Now(), b.shared.Advice(), unlimited, c.to.String()).State)
 	if b.notifier.record(c.to) {
 		b.deliver()

@@ -39,7 +39,7 @@ func (b *Breaker) full(now time.Duration) *OpenError {
 	w := b.shared.Window(now)
 	return &OpenError{
 		Service: b.config.Load().Service, Endpoint: b.endpoint, Source: SourceLocal,
-		Phi: max(w.Through, .01), Window: max(int(w.Limit), 1), Evidence: b.seen(&w), look: b.shared.Look(now),
+		Phi: max(w.AdmitRatio, .01), Window: max(int(w.Limit), 1), Evidence: b.seen(&w), look: b.shared.Look(now),
 	}
 }
 
@@ -88,7 +88,7 @@ func (b *Breaker) fullButWorking(err error, now time.Duration) bool {
 	r := b.record
 	rejectingFor := syncutil.LoadOrInit(&b.rejections).add(now)
 	return r.GivenUp.AnsweredWithin(min(responseGaps*(r.Latency.Value()+r.GivenUp.Gap()), oldConnections), now) &&
-		(r.GivenUp.AnsweredWithin(rejectingFor, now) || b.shared.Window(now).UnderWay > 0)
+		(r.GivenUp.AnsweredWithin(rejectingFor, now) || b.shared.Window(now).InFlight > 0)
 }
 
 // rejections has the times of the first and the last rejection by a server, in a run without long gaps.
@@ -116,5 +116,5 @@ func (b *Breaker) hangs(now time.Duration) bool {
 // times out, only the local machine can see to it that the next ones go elsewhere.
 func (b *Breaker) oneByOne(now time.Duration) bool {
 	w := b.shared.Window(now)
-	return w.UnderWay == 0 && w.Through == 1
+	return w.InFlight == 0 && w.AdmitRatio == 1
 }

@@ -247,7 +247,7 @@ func TestReplicasSwitchTogether(t *testing.T) {
 		rate float64
 	}
 	fleets := []fleet{{1, 20}, {1, 0}, {3, 20}, {3, 0}, {12, 5}}
-	if testenv.Tests() {
+	if testenv.Slow() {
 		fleets = append(fleets, fleet{100, 0.6})
 	}
 	for _, size := range fleets {

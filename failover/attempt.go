@@ -52,7 +52,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *re
 	at.Calls = t.inFlight.Begin()
 	c.Taken()
 	if number == breaker.First {
-		if terms.Repeats() {
+		if terms.InRetry() {
 			c.FirstTryFor(ctx, at.RetryMode())
 		} else {
 			c.FirstTry(at.RetryMode()) // the same, without looking up the Terms again
@@ -61,7 +61,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *re
 
 	// Derive the context of the attempt.
 	attemptCtx := at.Context(ctx)
-	if c.Try() > 1 || terms.Limit(opts.timeout) > 0 {
+	if c.Try() > 1 || terms.AttemptTimeout(opts.timeout) > 0 {
 		attemptCtx, at.Own = terms.Begin(ctx, attemptCtx, c.Try(), opts.timeout, at.Start)
 	}
 	if t.group.switcher != nil && t.movesAtFailover(terms, opts.timeout) {

@@ -13,19 +13,19 @@ func TestCallWhileTheSecondEndpointIsAdded(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer g.Close()
-	old := g.routes.Load()
-	if old.targets[0].ended != nil || g.balancing.Load() != nil {
+	old := g.table.Load()
+	if old.targets[0].outcomes != nil || g.balancing.Load() != nil {
 		t.Error("a single endpoint is ready to be compared")
 	}
 	if err := g.Update([]Endpoint{{Name: "a"}, {Name: "b"}}); err != nil {
 		t.Fatal(err)
 	}
-	both := g.routes.Swap(old)
+	both := g.table.Swap(old)
 	if err := g.Do(t.Context(), func(context.Context, Endpoint) error { return nil }); err != nil {
 		t.Error(err)
 	}
-	g.routes.Store(both)
-	if !g.detectsOutliers() || both.targets[0].ended == nil || both.targets[1].ended == nil {
+	g.table.Store(both)
+	if !g.detectsOutliers() || both.targets[0].outcomes == nil || both.targets[1].outcomes == nil {
 		t.Error("two endpoints are not compared")
 	}
 }

@@ -276,11 +276,11 @@ func TestGroupCallsDoNotAllocate(t *testing.T) {
 		c.Await = -1 // or else a call without any timeout waits for room
 		g = group(t, c)
 		service := upstream.Resolve(cluster, "")
-		clustertest.Crowd(service.Endpoint("a"), 10*time.Second)
+		clustertest.FillLimit(service.Endpoint("a"), 10*time.Second)
 		if n := testing.AllocsPerRun(500, do); n != 0 {
 			t.Errorf("%s: passing over one that is full allocates %v times", name, n)
 		}
-		clustertest.Crowd(service.Endpoint("b"), 10*time.Second)
+		clustertest.FillLimit(service.Endpoint("b"), 10*time.Second)
 		if n := testing.AllocsPerRun(500, do); n != 0 {
 			t.Errorf("%s: a call for which there is no room allocates %v times", name, n)
 		}

@@ -96,7 +96,7 @@ func (g *Group) reportRefusedCall(ctx context.Context, terms *attempts.Terms, re
 // service has finally failed. lastErr is the error of the call's last attempt.
 func (g *Group) reportDownstreamFailure(ctx context.Context, terms *attempts.Terms, lastErr error) {
 	if r := terms.Request(); r != nil && ctx.Err() == nil && isServiceFailure(lastErr) {
-		r.Lost(g.service)
+		r.CallFailed(g.service)
 	}
 }
 
@@ -104,7 +104,7 @@ func (g *Group) reportDownstreamFailure(ctx context.Context, terms *attempts.Ter
 // to the caller's.
 func isServiceFailure(err error) bool {
 	if m := attempts.MarkOf(err); m.NoFault {
-		return m.Below
+		return m.Downstream
 	}
 	return breaker.DefaultClassify(err) == breaker.OutcomeFailure || errors.Is(err, breaker.ErrOpen)
 }

@@ -121,7 +121,7 @@ func TestDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	x := g.Explain()
-	if x.Endpoints[0].Name != "http://a" || x.Endpoints[1].Name != "b" || x.BudgetTokens != budget.PaidBurst {
+	if x.Endpoints[0].Name != "http://a" || x.Endpoints[1].Name != "b" || x.BudgetTokens != budget.CreditBurst {
 		t.Errorf("the group is %+v", x)
 	}
 	// A budget in the retry policy is used as it is.

@@ -47,7 +47,7 @@ func (d diversion) check(t *testing.T, arrange func(*failover.Config)) {
 	advise(s, "b", d.b)
 	advise(s, "c", d.c)
 	for _, e := range d.full {
-		clustertest.Crowd(s.Endpoint(e), 10*time.Second)
+		clustertest.FillLimit(s.Endpoint(e), 10*time.Second)
 	}
 	before := g.Explain().BudgetTokens
 	went, err := call(t, g, d.down...)
@@ -278,7 +278,7 @@ func TestDivertedCallIsRefusedByAHalfOpenBreaker(t *testing.T) {
 				advise(s, "a", tc.a)
 				advise(s, "c", tc.c)
 				if tc.full {
-					clustertest.Crowd(s.Endpoint("c"), 10*time.Second)
+					clustertest.FillLimit(s.Endpoint("c"), 10*time.Second)
 				}
 				went, err := call(t, g, "a")
 				if !slices.Equal(went, tc.went) || (err == nil) != tc.ok {

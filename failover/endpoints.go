@@ -22,15 +22,15 @@ func (g *Group) rebuildTable(old *endpointTable, keepDrains bool) *endpointTable
 	for i, m := range g.members {
 		t := &target{member: m}
 		if was := old.find(m.Name); was != nil {
-			t.endpointStats, t.inFlight, t.ended, t.spillover, t.drained = was.endpointStats, was.inFlight, was.ended, was.spillover, was.drained && keepDrains
+			t.endpointStats, t.inFlight, t.outcomes, t.spillover, t.drained = was.endpointStats, was.inFlight, was.outcomes, was.spillover, was.drained && keepDrains
 		} else {
 			t.endpointStats = g.newEndpointStats(m.Name)
 			t.drained = m.pod != nil && m.pod.source.drained[m.Name]
 		}
-		if t.ended == nil && (old != nil || len(targets) > 1) {
-			t.ended = new(outlier.Calls)
-			t.User.TellAvoided(t.ended.Avoided)
-			t.User.TellPart(t.ended.Part)
+		if t.outcomes == nil && (old != nil || len(targets) > 1) {
+			t.outcomes = new(outlier.Stats)
+			t.User.TellAvoided(t.outcomes.Ejection)
+			t.User.TellPart(t.outcomes.TrafficShare)
 		}
 		t.drained = g.isDrained(t)
 		targets[i] = t
@@ -44,34 +44,34 @@ func (g *Group) buildTable(targets []*target) *endpointTable {
 	anyInUse := false
 	for _, t := range targets {
 		t.override = g.routingOverride(t)
-		t.off = t.drained || t.override == model.RouteAway
-		anyInUse = anyInUse || !t.off
+		t.disabled = t.drained || t.override == model.RouteAway
+		anyInUse = anyInUse || !t.disabled
 	}
 	for _, t := range targets {
-		t.off = t.off && (anyInUse || t.drained) // ignore operators' drains that would leave no endpoint
+		t.disabled = t.disabled && (anyInUse || t.drained) // ignore operators' drains that would leave no endpoint
 	}
 	r := newEndpointTable(g.config.Zone, targets)
 	for i, t := range r.targets {
 		switch {
-		case !r.HasEqual(i):
+		case !r.HasSibling(i):
 			t.inFlight = nil
 		case t.inFlight == nil:
 			t.inFlight = upstream.NewUnderWay()
 		}
 		switch {
-		case t.Capacity == 0 || r.IsHome(i) || t.off:
+		case t.Capacity == 0 || r.IsPreferred(i) || t.disabled:
 			t.spillover = nil
 		case t.spillover == nil:
 			t.spillover = newSpilloverLimiter()
 		}
 		t.OnlyOne.Store(len(r.targets) == 1 && g.current().Breaker.OpenTimeout == 0)
-		p := model.Place{Zone: g.config.Zone, Away: !r.IsHome(i), Capacity: t.Capacity, Yields: g.config.GiveWay}
+		p := model.Place{Zone: g.config.Zone, Away: !r.IsPreferred(i), Capacity: t.Capacity, Yields: g.config.GiveWay}
 		if g.standalone == nil { // serverHash reads a file, and only other members need it
 			p.Target = t.serverHash()
 		}
 		t.User.Locate(p)
 	}
-	if several := r.HasEqual(r.Nearest()); several || g.balancing.Load() != nil {
+	if several := r.HasSibling(r.Nearest()); several || g.balancing.Load() != nil {
 		syncutil.LoadOrInit(&g.balancing).severalPreferred.Store(several)
 	}
 	for _, e := range g.entries {
@@ -88,8 +88,8 @@ func (g *Group) routingOverride(t *target) model.Route {
 	if o := t.Advice().Routing; o != nil && o.Kind.Route() != model.RouteUsual {
 		return o.Kind.Route()
 	}
-	if g.whole != nil {
-		if all := g.whole.routes.Load().find(t.Name); all != nil {
+	if g.parent != nil {
+		if all := g.parent.table.Load().find(t.Name); all != nil {
 			return all.override
 		}
 	}
@@ -98,10 +98,10 @@ func (g *Group) routingOverride(t *target) model.Route {
 
 // isDrained reports whether t is drained. A Route follows its parent.
 func (g *Group) isDrained(t *target) bool {
-	if g.whole == nil {
+	if g.parent == nil {
 		return t.drained
 	}
-	all := g.whole.routes.Load().find(t.Name)
+	all := g.parent.table.Load().find(t.Name)
 	return all != nil && all.drained
 }
 
@@ -109,7 +109,7 @@ func (g *Group) isDrained(t *target) bool {
 func (g *Group) applyOverrides() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	r := g.routes.Load()
+	r := g.table.Load()
 	targets := make([]*target, len(r.targets))
 	changed := false
 	for i, t := range r.targets {
@@ -136,7 +136,7 @@ func (g *Group) beginDrain(before *endpointTable, targets []*target) {
 // publishTable makes r the current endpoint table, and updates the group's Routes. If r adds an
 // endpoint, waiting calls are released to try it.
 func (g *Group) publishTable(r *endpointTable) {
-	old := g.routes.Swap(r)
+	old := g.table.Swap(r)
 	if r.usesMoreThan(old) {
 		g.queue.Load().Flush()
 	}
@@ -148,7 +148,7 @@ func (g *Group) publishTable(r *endpointTable) {
 // pickFirst returns the endpoint table for a new call, and the balancer's choice for its first
 // attempt.
 func (g *Group) pickFirst() (*endpointTable, balancer.Step) {
-	r := g.routes.Load()
+	r := g.table.Load()
 	if r.beforeDrain != nil {
 		r = g.tableDuringDrain(r)
 	}
@@ -165,7 +165,7 @@ func (g *Group) tableDuringDrain(r *endpointTable) *endpointTable {
 	if now-r.drainStart >= over {
 		done := *r
 		done.beforeDrain = nil
-		g.routes.CompareAndSwap(r, &done)
+		g.table.CompareAndSwap(r, &done)
 		return r
 	}
 	for threshold := rand.Float64() * float64(over); r.beforeDrain != nil && threshold >= float64(now-r.drainStart); {
@@ -178,7 +178,7 @@ func (g *Group) tableDuringDrain(r *endpointTable) *endpointTable {
 func (r *endpointTable) usesMoreThan(old *endpointTable) bool {
 	return slices.ContainsFunc(r.targets, func(t *target) bool {
 		was := old.find(t.Name)
-		return !t.off && (was == nil || was.off || was.URL != t.URL)
+		return !t.disabled && (was == nil || was.disabled || was.URL != t.URL)
 	})
 }
 
@@ -212,8 +212,8 @@ func (r *endpointTable) closeExcept(keep []*member) {
 // If endpoints is invalid, Update returns an error that lists every problem, and changes nothing.
 // On a closed Group it does nothing.
 func (g *Group) Update(endpoints []Endpoint) error {
-	if g.whole != nil {
-		return g.whole.Update(endpoints)
+	if g.parent != nil {
+		return g.parent.Update(endpoints)
 	}
 	if err := g.config.checkEndpoints(endpoints); err != nil {
 		return err
@@ -223,13 +223,13 @@ func (g *Group) Update(endpoints []Endpoint) error {
 		g.setEndpoints(endpoints)
 	}
 	g.mu.Unlock()
-	g.tell()
+	g.notifyWatchers()
 	return nil
 }
 
 // setEndpoints puts a valid list of endpoints in use, and ends all drains. The caller holds g.mu.
 func (g *Group) setEndpoints(endpoints []Endpoint) {
-	old := g.routes.Load()
+	old := g.table.Load()
 	g.configure(endpoints)
 	for _, e := range g.entries {
 		if e.source != nil {
@@ -248,12 +248,12 @@ func (g *Group) setEndpoints(endpoints []Endpoint) {
 // Draining an endpoint twice has no further effect. Draining the last endpoint that is in use
 // is an error.
 func (g *Group) Drain(endpoint string) error {
-	if g.whole != nil {
-		return g.whole.Drain(endpoint)
+	if g.parent != nil {
+		return g.parent.Drain(endpoint)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	r := g.routes.Load()
+	r := g.table.Load()
 	switch t := r.find(endpoint); {
 	case t == nil:
 		return fmt.Errorf("failover: service %q has no endpoint %q to drain; Group.Explain lists those it has", g.service, endpoint)

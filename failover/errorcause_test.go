@@ -108,7 +108,7 @@ func TestRefusalNamesTheFailingDependency(t *testing.T) {
 				s.Endpoint("a").Named(clock.Now(), "payments bank")
 			}
 			if full {
-				clustertest.Crowd(s.Endpoint("a"), 10*time.Second)
+				clustertest.FillLimit(s.Endpoint("a"), 10*time.Second)
 			} else {
 				advise(s, "a", heard(dimmedOut))
 			}

@@ -70,11 +70,11 @@ func (g *Group) Explain() Explanation {
 	if a, ok := g.Active(); ok {
 		x.Active = &a
 	}
-	r := g.routes.Load()
+	r := g.table.Load()
 	for _, t := range r.targets {
 		st := t.breaker.Status()
-		st.Avoided = model.Both(st.Avoided, t.ended.Avoided(clock.Now()))
-		is := EndpointState{Endpoint: t.Endpoint, Status: st, Drained: t.off, Part: t.ended.Part()}
+		st.Avoided = model.Both(st.Avoided, t.outcomes.Ejection(clock.Now()))
+		is := EndpointState{Endpoint: t.Endpoint, Status: st, Drained: t.disabled, Part: t.outcomes.TrafficShare()}
 		for _, e := range g.shared.Endpoints() {
 			if e.Name() == t.Name {
 				is.Would, is.Because = would(e.Advice().Shadow), model.Most(e.Because(clock.Now()))
@@ -114,7 +114,7 @@ func (x Explanation) String() string {
 	}
 	if x.Waiting > 0 {
 		fmt.Fprintf(&b, "; calls in the wait queue: %d, for up to %s, %s",
-			x.Waiting, clock.Span(x.LongestWait), waitqueue.Because(x.WaitReason))
+			x.Waiting, clock.Format(x.LongestWait), waitqueue.Because(x.WaitReason))
 	}
 	if a := x.Active; a != nil {
 		fmt.Fprintf(&b, "\nsince %s %v", a.Since.Format(time.DateTime), a)
@@ -149,7 +149,7 @@ func (x Explanation) String() string {
 			fmt.Fprintf(&b, "; %v", e.Speed)
 		}
 		if e.Pushback > 0 {
-			fmt.Fprintf(&b, "; it has asked retries to wait for %s more", clock.Span(e.Pushback))
+			fmt.Fprintf(&b, "; it has asked retries to wait for %s more", clock.Format(e.Pushback))
 		}
 	}
 	for _, l := range x.Lookups {
@@ -220,9 +220,9 @@ func (r restriction) String() string {
 	switch {
 	case r.age < time.Millisecond:
 	case r.began.Outcomes > 0:
-		may += fmt.Sprintf("; confirmed %s ago", clock.Span(r.age))
+		may += fmt.Sprintf("; confirmed %s ago", clock.Format(r.age))
 	default:
-		may += fmt.Sprintf(", %s ago", clock.Span(r.age))
+		may += fmt.Sprintf(", %s ago", clock.Format(r.age))
 	}
 	return may + ")"
 }

@@ -10,5 +10,5 @@ const (
 
 // LatencyOf returns the group's estimate of an endpoint's median latency.
 func (g *Group) LatencyOf(endpoint string) time.Duration {
-	return g.routes.Load().find(endpoint).breaker.Latency()
+	return g.table.Load().find(endpoint).breaker.Latency()
 }

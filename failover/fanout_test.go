@@ -24,7 +24,7 @@ func TestFailedCallInAFanOut(t *testing.T) {
 	}{
 		{"fails", errDown, 1, true},
 		{"fails, and a retry succeeds", errDown, 2, false},
-		{"fails for a service below", attempts.Mark{NoFault: true, Below: true}.On(errDown), 1, true},
+		{"fails for a service below", attempts.Mark{NoFault: true, Downstream: true}.On(errDown), 1, true},
 		{"was wrong", retry.Permanent(breaker.Neutral(errors.New("not found"))), 1, false},
 	} {
 		g := group(t, quick("a"))

@@ -145,7 +145,7 @@ func (l *fleetLoad) outage(fault func(context.Context) error) (o outageLoad) {
 }
 
 func fleetSizes() []int {
-	if testenv.Tests() {
+	if testenv.Slow() {
 		return []int{3, 10, 30, 100}
 	}
 	return []int{3, 16}

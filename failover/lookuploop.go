@@ -203,7 +203,7 @@ func (g *Group) advance(s *source, unreachable string) time.Duration {
 	}
 	g.mu.Unlock()
 	if changed {
-		g.tell()
+		g.notifyWatchers()
 	}
 	if due <= now || otherFamily {
 		return 0

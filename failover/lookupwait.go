@@ -45,7 +45,7 @@ func (l *retryLoop) needsLookup(t *target) bool {
 
 // allUnreachable reports whether the latest attempt at every endpoint in use failed to reach it.
 func (r *endpointTable) allUnreachable() bool {
-	return !slices.ContainsFunc(r.targets, func(t *target) bool { return !t.off && !t.Away() })
+	return !slices.ContainsFunc(r.targets, func(t *target) bool { return !t.disabled && !t.Away() })
 }
 
 // awaitLookup waits for a lookup if the call needs one, and chooses its endpoint again from the
@@ -53,7 +53,7 @@ func (r *endpointTable) allUnreachable() bool {
 func (l *retryLoop) awaitLookup(ctx context.Context) {
 	g := l.group
 	var timeout <-chan time.Time
-	for table := g.routes.Load(); ; table = g.latestTable() {
+	for table := g.table.Load(); ; table = g.latestTable() {
 		if table != l.endpointTable {
 			l.endpointTable = table
 			l.step = l.course.Begin(&l.Table, table)
@@ -89,13 +89,13 @@ func (l *retryLoop) awaitLookup(ctx context.Context) {
 // latestTable returns the endpoint table once any update in progress has finished.
 func (g *Group) latestTable() *endpointTable {
 	defer g.lockSources().Unlock()
-	return g.routes.Load()
+	return g.table.Load()
 }
 
 // lockSources locks and returns the mutex that guards the sources. A Route uses its parent's.
 func (g *Group) lockSources() *sync.Mutex {
-	if g.whole != nil {
-		g = g.whole
+	if g.parent != nil {
+		g = g.parent
 	}
 	g.mu.Lock()
 	return &g.mu

@@ -164,7 +164,7 @@ func (g *Group) hasMembers(list []*member) bool {
 
 // setMembers replaces the endpoints in use, and keeps the drains that are in progress.
 func (g *Group) setMembers(list []*member) {
-	old := g.routes.Load()
+	old := g.table.Load()
 	old.closeExcept(list) // first, to free slots that new endpoints may need
 	g.members = list
 	r := g.rebuildTable(old, true)

@@ -32,10 +32,10 @@ func (g *Group) recordAttempt(t *target, at *health.Attempt, err error, released
 		g.switcher.observe(t, at.Outcome, err, at.Ended)
 	}
 	if at.Outcome == model.Slow {
-		g.routes.Load().find(t.Name).noteTimeout()
+		g.table.Load().find(t.Name).noteTimeout()
 	}
-	if t.ended != nil && g.detectsOutliers() { // nil until the table with t's siblings is published
-		t.ended.Add(at.Outcome, at.Took)
+	if t.outcomes != nil && g.detectsOutliers() { // nil until the table with t's siblings is published
+		t.outcomes.Add(at.Outcome, at.Took)
 		if g.balancing.Load().outliers.Due(at.Ended) {
 			g.detectOutliers(at.Ended)
 		}
@@ -54,7 +54,7 @@ func (g *Group) recordAttempt(t *target, at *health.Attempt, err error, released
 // balancingState is the state that only groups with several endpoints need.
 type balancingState struct {
 	severalPreferred atomic.Bool        // there are several preferred endpoints
-	outliers         outlier.Own        // local outlier detection
+	outliers         outlier.Local      // local outlier detection
 	downstream       downstreamFailures // which endpoint reports a failing dependency
 	subset           *subsetter         // nil until an endpoint is discovered; guarded by Group.mu
 }
@@ -63,7 +63,7 @@ type balancingState struct {
 // endpoint is ejected, so that the ejection ends when the endpoint's siblings are removed.
 func (g *Group) detectsOutliers() bool {
 	r := g.balancing.Load()
-	return r != nil && (r.severalPreferred.Load() || r.outliers.Some())
+	return r != nil && (r.severalPreferred.Load() || r.outliers.AnyEjected())
 }
 
 // recordDownstreamFailure handles an attempt that failed with err, if the endpoint blames a
@@ -71,11 +71,11 @@ func (g *Group) detectsOutliers() bool {
 // counted the attempt. But if its siblings do much better, only this endpoint cannot reach the
 // dependency, and the failure counts against it.
 func (g *Group) recordDownstreamFailure(t *target, err error) {
-	if !attempts.MarkOf(err).Below || !g.detectsOutliers() || !g.balancing.Load().downstream.record(t.Name, clock.Now()) {
+	if !attempts.MarkOf(err).Downstream || !g.detectsOutliers() || !g.balancing.Load().downstream.record(t.Name, clock.Now()) {
 		return
 	}
-	t.ended.Add(model.Failure, 0)
-	if t.ended.Avoid() > 0 {
+	t.outcomes.Add(model.Failure, 0)
+	if t.outcomes.EjectedShare() > 0 {
 		t.breaker.Report(errDependencyUnreachable)
 	}
 }
@@ -117,20 +117,20 @@ func (g *Group) recordLateFailure(t *target, err error) {
 	if m.NoFault || errors.Is(err, context.DeadlineExceeded) || breaker.DefaultClassify(err) != breaker.OutcomeFailure || !g.detectsOutliers() {
 		return
 	}
-	if m.Lost == 0 || t.lostConns.IsNew(m.Lost) {
+	if m.LostConnAt == 0 || t.lostConns.IsNew(m.LostConnAt) {
 		// A restart breaks many streams at once, which counts as one failure.
-		t.ended.Add(model.Failure, 0)
+		t.outcomes.Add(model.Failure, 0)
 	}
 }
 
 // detectOutliers runs local outlier detection on the preferred endpoints, and records changes in
 // the decision log.
 func (g *Group) detectOutliers(now time.Duration) {
-	r := g.routes.Load()
+	r := g.table.Load()
 	for _, c := range g.balancing.Load().outliers.Step(now, r.siblings()) {
 		is := r.find(c.Name).breaker.Status()
 		g.shared.Log().Add(model.Decision{
-			At: time.Now(), Endpoint: c.Name, Source: model.SourceLocal, State: is.State.String(), Phi: is.Phi, Retries: is.Retries, Avoided: &c.Avoided,
+			At: time.Now(), Endpoint: c.Name, Source: model.SourceLocal, State: is.State.String(), Phi: is.Phi, Retries: is.Retries, Avoided: &c.Ejection,
 		})
 	}
 }

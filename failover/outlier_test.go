@@ -322,7 +322,7 @@ func TestSubscribersMoveTogether(t *testing.T) {
 		}
 		run()
 		for range 40 {
-			defer lifetime.Linger(g, "a").End()
+			defer lifetime.TrackInFlight(g, "a").End()
 		}
 		run()
 	})
@@ -332,7 +332,7 @@ func TestSubscribersMoveTogether(t *testing.T) {
 // endpoint, since all endpoints may need it. If the sibling succeeds, only this endpoint cannot
 // reach the dependency, and calls go to the sibling.
 func TestDependencyFailsForOneOfTwo(t *testing.T) {
-	errBelow := retry.Permanent(attempts.Mark{NoFault: true, Below: true}.On(errDown)) // of requests that must not be sent again
+	errBelow := retry.Permanent(attempts.Mark{NoFault: true, Downstream: true}.On(errDown)) // of requests that must not be sent again
 	for _, tc := range []struct {
 		name string
 		bad  []string
@@ -400,7 +400,7 @@ func TestResponsesFailMidway(t *testing.T) {
 				}
 				if restarts && i == 1999 {
 					for range 100 {
-						g.Report("b", attempts.Mark{Lost: clock.Now()}.On(errDown))
+						g.Report("b", attempts.Mark{LostConnAt: clock.Now()}.On(errDown))
 					}
 				}
 				time.Sleep(10 * time.Millisecond)

@@ -69,7 +69,7 @@ func TestProgramsInOneCluster(t *testing.T) {
 		{isWell, hangs}, {isWell, isHasty}, {isWell, fails}, {takesLong, isHasty}, {takesLong, hung},
 		{errs, hangs}, {errs, fails}, {loses, hung}, {loses, errs}, {hung, isHasty},
 	}
-	if !testenv.Tests() {
+	if !testenv.Slow() {
 		pairs = pairs[:1]
 	}
 	for _, pair := range pairs {

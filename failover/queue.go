@@ -51,7 +51,7 @@ func (g *Group) waitQueue() *waitqueue.Queue {
 	if q := g.queue.Load(); q != nil {
 		return q
 	}
-	if q := waitqueue.New(g.current().queueLimits(), &cmp.Or(g.whole, g).waiting); g.queue.CompareAndSwap(nil, q) {
+	if q := waitqueue.New(g.current().queueLimits(), &cmp.Or(g.parent, g).waiting); g.queue.CompareAndSwap(nil, q) {
 		g.shared.AddQueue(q)
 		g.updateQueue() // Reconfigure may have run before the queue was stored
 	}
@@ -75,7 +75,7 @@ func (g *Group) reportSuccess(t *target, at *health.Attempt, released *waiter) {
 	}
 	if q.Succeeded(c, waitqueue.Success{Latency: at.Took, Median: t.Latency.Value()}) && !g.current().waits.ownBreaker {
 		// Probe the other endpoints too, or the first one to recover would get the whole backlog.
-		for _, other := range g.routes.Load().targets {
+		for _, other := range g.table.Load().targets {
 			other.Expedite()
 		}
 	}
@@ -261,7 +261,7 @@ func (l *retryLoop) postpone() {
 	if w == nil || r == nil || !l.group.mayWait(l.terms) || w.outcome == waitqueue.Evicted || w.outcome == waitqueue.Declined {
 		return
 	}
-	if w.reason == waitqueue.Dependency || w.reason == waitqueue.Unavailable && l.group.queue.Load().InShortOutage() && !w.at.Window().Slow {
+	if w.reason == waitqueue.Dependency || w.reason == waitqueue.Unavailable && l.group.queue.Load().InShortOutage() && !w.at.Window().HighBaseline {
 		r.Postpone()
 	}
 }

@@ -39,7 +39,7 @@ func (g *Group) quotasFor(t *target) []*limits.Limiter {
 func (g *Group) allQuotas() []*limits.Limiter {
 	all := slices.Clone(g.config.Quotas)
 	if g.config.QuotasOf != nil {
-		for _, t := range g.routes.Load().targets {
+		for _, t := range g.table.Load().targets {
 			for _, q := range g.config.QuotasOf(t.Endpoint) {
 				if q != nil && !slices.Contains(all, q) {
 					all = append(all, q)
@@ -56,7 +56,7 @@ func (g *Group) acquireQuotasNow(ctx context.Context, t *target) (context.Contex
 	if !g.HasQuotas() {
 		return ctx, nil, nil
 	}
-	return limits.Begin(limits.Hurry(ctx), g.quotasFor(t))
+	return limits.Begin(limits.WithoutWait(ctx), g.quotasFor(t))
 }
 
 // innerQuotas are the quotas that a call has found to be enforced inside its attempts, for example
@@ -118,7 +118,7 @@ func (l *retryLoop) acquireAtAnyEndpoint(ctx context.Context) (attemptCtx contex
 	if l.group.config.QuotasOf == nil && l.innerQuotas == nil || len(l.targets) == 1 || l.step.For == balancer.Diverted {
 		return limits.Begin(ctx, planned)
 	}
-	at, ok := l.course.FindRoom(&l.Table, l.endpointTable, l.step.At, func(endpoint int) (wait time.Duration, ok bool) {
+	at, ok := l.course.FindQuota(&l.Table, l.endpointTable, l.step.At, func(endpoint int) (wait time.Duration, ok bool) {
 		needs := planned
 		if endpoint != l.step.At {
 			unknown := l.innerQuotas != nil && l.innerQuotas.at(l.targets[endpoint]) == nil
@@ -130,7 +130,7 @@ func (l *retryLoop) acquireAtAnyEndpoint(ctx context.Context) (attemptCtx contex
 		return wait, err == nil
 	})
 	if at != l.step.At {
-		l.step.At, l.step.For = at, balancer.Usual
+		l.step.At, l.step.For = at, balancer.Normal
 	}
 	if ok {
 		return attemptCtx, ticket, nil

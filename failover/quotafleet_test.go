@@ -130,7 +130,7 @@ func TestReplicasShareQuota(t *testing.T) {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
 	many := 10
-	if testenv.Tests() {
+	if testenv.Slow() {
 		many = 50
 	}
 	second, minute := quota.Limit{Count: 100, Per: time.Second}, quota.Limit{Count: 6000, Per: time.Minute}

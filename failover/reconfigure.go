@@ -51,7 +51,7 @@ func (g *Group) current() *snapshot { return g.live.Load() }
 // error that lists the problems, joined as by errors.Join. After Close it returns ErrClosed. Called
 // on a Route, it reconfigures the whole group.
 func (g *Group) Reconfigure(c Config) error {
-	g = cmp.Or(g.whole, g)
+	g = cmp.Or(g.parent, g)
 	if err := c.validateFor(g.service); err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (g *Group) Reconfigure(c Config) error {
 	err := g.reconfigure(c, newEndpoints)
 	g.mu.Unlock()
 	if err == nil && newEndpoints {
-		g.tell()
+		g.notifyWatchers()
 	}
 	return err
 }
@@ -209,7 +209,7 @@ func identical(a, b reflect.Value) bool {
 // and the wait queue. The caller holds g.mu.
 func (g *Group) install(c *snapshot) {
 	g.live.Store(c)
-	targets := g.routes.Load().targets
+	targets := g.table.Load().targets
 	for _, t := range targets {
 		t.Record.Breaker.(interface{ Reconfigure(breaker.Config) }).Reconfigure(c.breaker(g.service))
 		t.SingleAttempt.Store(c.singleAttempt())
@@ -231,11 +231,11 @@ func (g *Group) updateQueue() {
 // updateBudget gives the current rules to the retry budget that the group has made.
 func (g *Group) updateBudget() {
 	rules := budgetRules(&g.current().Config)
-	g.shared.Attached(budget.AccountKey{}).(*budget.Account).SetRules(clock.Now(), rules)
+	g.shared.Attached(budget.Key{}).(*budget.Budget).SetRules(clock.Now(), rules)
 	g.shared.Policy().Tell(upstream.PartBudget, rules.Values(coord.ValuesOf("budget")))
 }
 
 func budgetRules(c *Config) budget.Rules {
 	b := &c.Budget
-	return budget.Rules{Ratio: b.Ratio, MaxRatio: b.MaxRatio, Burst: b.Burst, Stipend: b.Stipend, MaxMembers: b.MaxMembers, PerSecond: max(b.PerSecond, 0)}
+	return budget.Rules{Ratio: b.Ratio, MaxRatio: b.MaxRatio, Burst: b.Burst, BaseRate: b.Stipend, MaxMembers: b.MaxMembers, PerSecond: max(b.PerSecond, 0)}
 }

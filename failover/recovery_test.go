@@ -146,7 +146,7 @@ func (h *recoveryHistory) run(t *testing.T) {
 
 func TestEveryPatternOfCallsRecovers(t *testing.T) {
 	seeds := uint64(150)
-	if testenv.Tests() {
+	if testenv.Slow() {
 		seeds = 2000
 	}
 	for seed := range seeds {
@@ -157,7 +157,7 @@ func TestEveryPatternOfCallsRecovers(t *testing.T) {
 
 func TestEveryPatternOfCallsRecoversInACluster(t *testing.T) {
 	seeds := uint64(10)
-	if testenv.Tests() {
+	if testenv.Slow() {
 		seeds = 100
 	}
 	for seed := range seeds {

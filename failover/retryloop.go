@@ -22,7 +22,7 @@ type retryLoop struct {
 	terms  *attempts.Terms
 
 	step   balancer.Step   // the current attempt; its Do is End once the call has failed
-	course balancer.Course // chooses the endpoints
+	course balancer.Picker // chooses the endpoints
 	call   retry.Call      // decides whether and when to retry
 	waiter *waiter         // nil until the call has a reason to wait
 
@@ -156,8 +156,8 @@ func (l *retryLoop) options(timeout time.Duration) attemptOptions {
 // a shorter one, provided that the call can be repeated elsewhere.
 func (l *retryLoop) attemptTimeout() time.Duration {
 	timeout := l.config.Retry.AttemptTimeout
-	if l.step.For == balancer.Trial && l.terms.MayRepeat() {
-		return l.Patience(l.endpointTable, l.step.At, timeout)
+	if l.step.For == balancer.EjectionProbe && l.terms.MayRepeat() {
+		return l.ProbeTimeout(l.endpointTable, l.step.At, timeout)
 	}
 	return timeout
 }
@@ -182,7 +182,7 @@ func (l *retryLoop) planNextAttempt(ctx context.Context, t *target, ran bool, er
 	if l.step.Do == balancer.Probe {
 		l.step.Do = balancer.Send
 		if to := l.targets[l.step.At]; !l.expedite(to) && !l.group.probesEarly(to) {
-			l.step = l.course.Unprobed()
+			l.step = l.course.SkipProbe()
 		}
 	}
 
@@ -222,11 +222,11 @@ func (l *retryLoop) recordFailure(ctx context.Context, t *target, err error) {
 		l.undivertedErr = err
 	}
 
-	f := balancer.Failure{Again: l.call.MayDivert(ctx, err), Below: attempts.MarkOf(err).Below, Paid: l.config.Retry.Budget.Hard()}
+	f := balancer.Failure{Retryable: l.call.MayDivert(ctx, err), Downstream: attempts.MarkOf(err).Downstream, NeedsToken: l.config.Retry.Budget.Hard()}
 	if limit := l.maxAttempts(); limit != 0 && l.reachedServer >= limit { // whatever the errors say
-		f.Again = false
+		f.Retryable = false
 	}
-	f.Unreached = f.Again && attempts.Unreached(err)
+	f.Unreached = f.Retryable && attempts.Unreached(err)
 	l.step = l.course.Failed(&l.Table, l.endpointTable, f)
 	switch {
 	case l.step.For == balancer.TakeOver:
@@ -251,7 +251,7 @@ func (l *retryLoop) recordRefusal(ctx context.Context, t *target, err error) {
 
 	var by balancer.Refusal // zero for an open breaker, whether local or shared
 	if open != nil && !(open.Outage && open.Phi == 0) {
-		by = balancer.Refusal{By: open.Source, Some: open.Phi > 0, Retry: open.Retry, Surge: open.Surge}
+		by = balancer.Refusal{By: open.Source, Partial: open.Phi > 0, Retry: open.Retry, Spike: open.Surge}
 	}
 	l.step = l.course.Refused(&l.Table, l.endpointTable, by)
 }
@@ -265,7 +265,7 @@ func (l *retryLoop) backOff(ctx context.Context) {
 	}
 	next := l.course.Next(&l.Table, l.endpointTable)
 	to := l.retryRoute(next.At)
-	to.Elsewhere, to.Turn = next.Moves, next.Turns
+	to.Elsewhere, to.Turn = next.Moves, next.Failover
 	if next.At >= 0 && l.targets[next.At].timedOutWhileSlow(err) {
 		to.Mode, to.Off = retry.ModeNone, l.targets[next.At].NoRetry()
 	}
@@ -277,7 +277,7 @@ func (l *retryLoop) backOff(ctx context.Context) {
 		return
 	}
 	l.refusal, l.diversion = nil, diversion{}
-	l.step = l.course.Waited(&l.Table, l.endpointTable)
+	l.step = l.course.BeginRetry(&l.Table, l.endpointTable)
 }
 
 // reroute chooses the endpoint of the next attempt as for a new call.
@@ -289,5 +289,5 @@ func (l *retryLoop) reroute() {
 // timedOutWhileSlow reports whether err is a timeout at an endpoint whose baseline latency exceeds
 // half the caller's timeout. A retry there would add load and probably time out too.
 func (t *target) timedOutWhileSlow(err error) bool {
-	return errors.Is(err, context.DeadlineExceeded) && t.Window().Slow
+	return errors.Is(err, context.DeadlineExceeded) && t.Window().HighBaseline
 }

@@ -40,8 +40,8 @@ type Route struct {
 // names from a short list, such as the patterns of an http.ServeMux, and never from parts of a path
 // that a client controls; see MaxRoutes.
 func (g *Group) Route(name string) *Group {
-	if g.whole != nil {
-		g = g.whole
+	if g.parent != nil {
+		g = g.parent
 	}
 	if name == "" {
 		return g
@@ -109,7 +109,7 @@ func (g *Group) newRoute(name string) *Group {
 	if g.closed.Load() || coord.CheckName(g.routeName(name)) != nil {
 		return g
 	}
-	p := &Group{service: g.routeName(name), config: snapshot{Config: g.current().ofRoute(name)}, whole: g, switcher: g.switcher}
+	p := &Group{service: g.routeName(name), config: snapshot{Config: g.current().ofRoute(name)}, parent: g, switcher: g.switcher}
 	p.start()
 	all = maps.Clone(all)
 	if all == nil {
@@ -144,8 +144,8 @@ func (r Route) policy(p retry.Policy) retry.Policy {
 // Capacity is cleared, because it refers to all calls and not to those of one route. The caller
 // holds the parent's mu.
 func (g *Group) inheritMembers() []*member {
-	g.entries = g.whole.entries
-	list := slices.Clone(g.whole.members)
+	g.entries = g.parent.entries
+	list := slices.Clone(g.parent.members)
 	for i, m := range list {
 		if m.Capacity != 0 {
 			list[i] = new(*m)

@@ -22,7 +22,7 @@ func (t *target) checkSpillover() error {
 	}
 	limit := float64(t.Advice().Spillover)
 	if limit == 0 { // the cluster has not seen any spillover yet, or there is no cluster
-		r := t.group.routes.Load()
+		r := t.group.table.Load()
 		limit = model.SpilloverShare * t.Capacity / float64(cmp.Or(r.targets[r.Nearest()].Advice().Fleet, 1))
 	}
 	now := time.Now()

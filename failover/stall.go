@@ -52,7 +52,7 @@ func (d *stallDetector) reset() {
 // the queue.
 func (t *target) stalledUntil(ctx context.Context, terms *attempts.Terms) time.Duration {
 	g := t.group
-	since, timeout := time.Duration(g.stall.since.Load()), terms.Limit(g.current().Retry.AttemptTimeout)
+	since, timeout := time.Duration(g.stall.since.Load()), terms.AttemptTimeout(g.current().Retry.AttemptTimeout)
 	if since == 0 || timeout <= 0 || terms.MayRepeat() || !g.mayWait(terms) {
 		return 0
 	}

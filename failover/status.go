@@ -104,7 +104,7 @@ func (g *Group) isFailure(last error) bool {
 		}
 	}
 	if m := attempts.MarkOf(last); m.NoFault {
-		return m.Below
+		return m.Downstream
 	}
 	return breaker.DefaultClassify(last) == breaker.OutcomeFailure
 }

@@ -22,7 +22,7 @@ func newSubsetter(size int, c Cluster) *subsetter {
 			return &subsetter{rule, cmp.Or(size, defaultSubset)}
 		}
 	}
-	return &subsetter{subset.Alone(fmt.Sprintf("%016x", rand.Uint64())), size}
+	return &subsetter{subset.Standalone(fmt.Sprintf("%016x", rand.Uint64())), size}
 }
 
 // chooseSubset returns the discovered endpoints that this process uses, at most limit of them.

@@ -34,7 +34,7 @@ func (g *Group) hasLeft(t *target) bool {
 	if g.switcher == nil {
 		return false
 	}
-	now := g.routes.Load().find(t.Name)
+	now := g.table.Load().find(t.Name)
 	return now == nil || now.endpointStats != t.endpointStats
 }
 
@@ -60,7 +60,7 @@ func (l *retryLoop) followSwitch(ctx context.Context, t *target, ran bool, err e
 // movesAtFailover reports whether an attempt with the given timeout is cancelled and repeated when
 // the group fails over.
 func (t *target) movesAtFailover(terms *attempts.Terms, timeout time.Duration) bool {
-	return terms.Limit(timeout) <= 0 && terms.MayRepeat() && terms.Stopwatch == nil && !t.SingleAttempt.Load() && terms.Attempts != 1
+	return terms.AttemptTimeout(timeout) <= 0 && terms.MayRepeat() && terms.Stopwatch == nil && !t.SingleAttempt.Load() && terms.Attempts != 1
 }
 
 // tenure is a context that is cancelled when the group fails over from the entry in use.

@@ -169,16 +169,16 @@ func (s *switcher) step() {
 // endpoints are unresponsive. These attempts would fail only at the deadlines of their calls, when
 // it is too late to fail over.
 func (g *Group) unresponsiveWithoutTimeout() bool {
-	return g.current().Retry.AttemptTimeout <= 0 && !slices.ContainsFunc(g.routes.Load().targets, func(t *target) bool {
+	return g.current().Retry.AttemptTimeout <= 0 && !slices.ContainsFunc(g.table.Load().targets, func(t *target) bool {
 		w := t.Window()
-		return w.UnderWay == 0 || !w.NoRetry && !t.Advice().Given().Outage.Down()
+		return w.InFlight == 0 || !w.NoRetry && !t.Advice().Given().Outage.Down()
 	})
 }
 
 // view returns the state of the breakers, and the overrides that are in force.
 func (s *switcher) view() switchover.View {
 	v := switchover.View{Random: rand.Uint64()}
-	v.Down = !slices.ContainsFunc(s.group.routes.Load().targets, func(t *target) bool {
+	v.Down = !slices.ContainsFunc(s.group.table.Load().targets, func(t *target) bool {
 		return !t.Advice().Given().Outage.Down() && t.State() == "closed"
 	})
 	if s.link == nil {
@@ -242,7 +242,7 @@ func (s *switcher) useActiveEntry() {
 	s.mu.Unlock()
 	g.refresh(clock.Now())
 	g.mu.Unlock()
-	g.tell()
+	g.notifyWatchers()
 }
 
 // publish makes a new state visible. was is zero for the first one.

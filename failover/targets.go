@@ -46,11 +46,11 @@ type target struct {
 	*member
 	*endpointStats
 	inFlight *upstream.UnderWay // nil if it has no sibling to be compared with
-	ended    *outlier.Calls     // for outlier detection; nil if the group never had another endpoint
+	outcomes *outlier.Stats     // for outlier detection; nil if the group never had another endpoint
 
 	drained        bool        // by Group.Drain
 	override       model.Route // the operator's routing override
-	off            bool        // out of use, by Group.Drain or an operator
+	disabled       bool        // out of use, by Group.Drain or an operator
 	frozenEjection model.Phi   // see endpointTable.freezeEjections
 
 	spillover *rate.Limiter // nil unless it has a Capacity and is not a preferred endpoint
@@ -91,7 +91,7 @@ func (r *endpointTable) freezeEjections() *endpointTable {
 	is.targets = make([]*target, len(r.targets))
 	for i, t := range r.targets {
 		c := *t
-		c.frozenEjection = r.Avoid(i)
+		c.frozenEjection = r.EjectedShare(i)
 		is.targets[i] = &c
 	}
 	return &is
@@ -111,7 +111,7 @@ func (t *target) forcedClosed() bool {
 func (t *target) restricted() bool { return t.Advice().Troubled() || t.Window().Limit > 0 }
 
 func (t *target) place() balancer.Place {
-	return balancer.Place{Zone: t.Zone, Priority: t.Priority, Weight: t.weight() * t.warmup, Preferred: t.override == model.RouteHere, Off: t.off}
+	return balancer.Place{Zone: t.Zone, Priority: t.Priority, Weight: t.weight() * t.warmup, Preferred: t.override == model.RouteHere, Off: t.disabled}
 }
 
 // siblings returns the input of outlier detection for each endpoint.
@@ -119,9 +119,9 @@ func (r *endpointTable) siblings() []outlier.Sibling {
 	all := make([]outlier.Sibling, len(r.targets))
 	for i, t := range r.targets {
 		all[i] = outlier.Sibling{
-			Name: t.Name, Calls: t.ended, Waiting: max(t.inFlight.Unanswered()-t.Shared.Patient(), 0), Weight: t.weight() * t.warmup, Relief: r.Relief(i), Capacity: t.Capacity,
-			SlowFrom: t.Advice().SlowFrom,
-			Judged:   r.InTrouble(i), Away: !r.IsHome(i), Led: t.Advice().Avoid > 0, Forced: t.forcedClosed(),
+			Name: t.Name, Stats: t.outcomes, InFlight: max(t.inFlight.Unanswered()-t.Shared.Patient(), 0), Weight: t.weight() * t.warmup, Rebalanced: r.RebalanceShare(i), Capacity: t.Capacity,
+			SlowFrom:   t.Advice().SlowFrom,
+			Restricted: r.Restricted(i), OtherTier: !r.IsPreferred(i), ClusterEjected: t.Advice().Avoid > 0, Forced: t.forcedClosed(),
 		}
 	}
 	return all
@@ -129,26 +129,26 @@ func (r *endpointTable) siblings() []outlier.Sibling {
 
 // The methods below implement balancer.View.
 
-func (r *endpointTable) Rand() float64       { return rand.Float64() }
-func (r *endpointTable) Turn() uint32        { return r.roundRobin.Add(1) }
-func (r *endpointTable) LetAlone(i int) bool { return r.targets[i].breaker.Pushback() > 0 }
-func (r *endpointTable) UnderWay(i int) int  { return r.targets[i].inFlight.Read() }
-func (r *endpointTable) Avoid(i int) model.Phi {
+func (r *endpointTable) Rand() float64            { return rand.Float64() }
+func (r *endpointTable) RoundRobin() uint32       { return r.roundRobin.Add(1) }
+func (r *endpointTable) RetriesPaused(i int) bool { return r.targets[i].breaker.Pushback() > 0 }
+func (r *endpointTable) InFlight(i int) int       { return r.targets[i].inFlight.Read() }
+func (r *endpointTable) EjectedShare(i int) model.Phi {
 	t := r.targets[i]
-	return max(t.Advice().Avoid, t.ended.Avoid(), t.frozenEjection)
+	return max(t.Advice().Avoid, t.outcomes.EjectedShare(), t.frozenEjection)
 }
-func (r *endpointTable) Relief(i int) model.Share { return r.targets[i].Advice().Relief }
-func (r *endpointTable) Pace(i int) float64       { return r.targets[i].ended.Pace() }
-func (r *endpointTable) AvoidedFor(i int) time.Duration {
+func (r *endpointTable) RebalanceShare(i int) model.Share { return r.targets[i].Advice().Relief }
+func (r *endpointTable) RecentLatency(i int) float64      { return r.targets[i].outcomes.RecentLatency() }
+func (r *endpointTable) EjectedFor(i int) time.Duration {
 	t := r.targets[i]
-	return model.Both(t.breaker.Status().Avoided, t.ended.Avoided(clock.Now())).Age
+	return model.Both(t.breaker.Status().Avoided, t.outcomes.Ejection(clock.Now())).Age
 }
 func (r *endpointTable) Latency(i int) time.Duration { return r.targets[i].breaker.Latency() }
-func (r *endpointTable) Lost(i int) bool             { return r.targets[i].Away() }
+func (r *endpointTable) Unreachable(i int) bool      { return r.targets[i].Away() }
 func (r *endpointTable) Clean(i int) bool            { return r.targets[i].Clean() }
-func (r *endpointTable) InTrouble(i int) bool        { return r.targets[i].restricted() }
-func (r *endpointTable) Slow(i int) bool             { return r.targets[i].Window().Slow }
-func (r *endpointTable) Takes(i int) bool            { return r.targets[i].Takes() }
+func (r *endpointTable) Restricted(i int) bool       { return r.targets[i].restricted() }
+func (r *endpointTable) Slow(i int) bool             { return r.targets[i].Window().HighBaseline }
+func (r *endpointTable) AcceptsSpillover(i int) bool { return r.targets[i].Takes() }
 
 func (r *endpointTable) Retries(i int) coord.Mode {
 	if len(r.targets) > 1 && !r.targets[i].HasRoom(true) {

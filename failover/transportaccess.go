@@ -15,8 +15,8 @@ import (
 // The HTTP and gRPC transports need parts of a Group that are not in its API. They reach them
 // through function variables in internal packages, which are set here.
 func init() {
-	lifetime.Linger = func(group any, endpoint string) *upstream.Open {
-		if t := group.(*Group).routes.Load().find(endpoint); t != nil {
+	lifetime.TrackInFlight = func(group any, endpoint string) *upstream.Open {
+		if t := group.(*Group).table.Load().find(endpoint); t != nil {
 			return t.inFlight.Open()
 		}
 		return nil
@@ -24,10 +24,10 @@ func init() {
 	dialtimeout.MayWait = func(ctx context.Context, group any) bool { return group.(*Group).mayWait(attempts.Of(ctx)) }
 	dialtimeout.Queues = func(group any) bool { return group.(*Group).queue.Load().Watching() }
 	dialtimeout.SingleAttempt = func(ctx context.Context, group any) bool {
-		most := attempts.Of(ctx).Max(group.(*Group).current().Retry.MaxAttempts)
+		most := attempts.Of(ctx).MaxAttempts(group.(*Group).current().Retry.MaxAttempts)
 		return most == 1 || most < 0
 	}
-	dialtimeout.Several = func(group any) bool { return len(group.(*Group).routes.Load().targets) > 1 }
+	dialtimeout.HasSeveralEndpoints = func(group any) bool { return len(group.(*Group).table.Load().targets) > 1 }
 
 	startup.Endpoints = func(group any) (list []startup.Endpoint) {
 		for _, e := range group.(*Group).endpoints() {

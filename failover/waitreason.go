@@ -61,7 +61,7 @@ func (t *target) failureReason(terms *attempts.Terms, err error) waitqueue.Reaso
 func isServerResponse(err error) bool {
 	mark := attempts.MarkOf(err)
 	pushback, _ := attempts.Pushback(err)
-	return !mark.NoFault && !mark.Throttled && !mark.Unavailable && mark.Lost == 0 && pushback <= 0 && !errors.Is(err, context.Canceled) &&
+	return !mark.NoFault && !mark.Throttled && !mark.Unavailable && mark.LostConnAt == 0 && pushback <= 0 && !errors.Is(err, context.Canceled) &&
 		!timedOut(err) && !attempts.Rejected(err) && !attempts.Unreached(err) && !attempts.Broke(err)
 }
 
@@ -73,13 +73,13 @@ func (t *target) clusterSeesOverload() bool {
 
 // timedOut reports whether an attempt has timed out, here or at a proxy.
 func timedOut(err error) bool {
-	return errors.Is(err, context.DeadlineExceeded) || attempts.CutOff(err)
+	return errors.Is(err, context.DeadlineExceeded) || attempts.IsGatewayTimeout(err)
 }
 
 // unresponsive reports whether nothing has succeeded at t for half of the timeout of an attempt.
 // Otherwise a timeout only shows that one request takes long, or that the endpoint is busy.
 func (t *target) unresponsive(terms *attempts.Terms) bool {
-	timeout := terms.Limit(t.group.current().Retry.AttemptTimeout)
+	timeout := terms.AttemptTimeout(t.group.current().Retry.AttemptTimeout)
 	if timeout <= 0 {
 		timeout = coord.DefaultAttemptTimeout
 	}
@@ -126,7 +126,7 @@ func (t *target) awaited(err error) bool {
 func (t *target) untimedWait(ctx context.Context, terms *attempts.Terms, err error) time.Duration {
 	c := t.group.current()
 	e, ok := err.(*breaker.OpenError)
-	if !ok || terms.Limit(c.Retry.AttemptTimeout) > 0 || c.Await < 0 || c.Queue.MaxWait < 0 || terms.Sheddable() || !t.rejectedForLatency(e) {
+	if !ok || terms.AttemptTimeout(c.Retry.AttemptTimeout) > 0 || c.Await < 0 || c.Queue.MaxWait < 0 || terms.Sheddable() || !t.rejectedForLatency(e) {
 		return 0
 	}
 	if _, limited := ctx.Deadline(); limited {
@@ -218,7 +218,7 @@ func (l *retryLoop) noteRejection(ctx context.Context, t *target, err error) {
 
 // anyHealthy reports whether the latest attempts at any endpoint have succeeded.
 func (r *endpointTable) anyHealthy() bool {
-	return slices.ContainsFunc(r.targets, func(t *target) bool { return !t.off && t.Clean() })
+	return slices.ContainsFunc(r.targets, func(t *target) bool { return !t.disabled && t.Clean() })
 }
 
 // retriesInQueue reports whether the retry of a failed attempt should wait in the queue, because

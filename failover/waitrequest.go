@@ -58,7 +58,7 @@ func (l *retryLoop) waitRequest(ctx context.Context, now time.Duration, ran bool
 	if w.reason == 0 || l.terms.FailFast || ctx.Err() != nil || !l.mayResend(ctx) {
 		return r, false
 	}
-	r = waitqueue.Request{Reason: w.reason, Class: int(l.terms.Priority.Class), Unrepeatable: !l.terms.MayRepeat() || l.terms.Max(2) == 1}
+	r = waitqueue.Request{Reason: w.reason, Class: int(l.terms.Priority.Class), Unrepeatable: !l.terms.MayRepeat() || l.terms.MaxAttempts(2) == 1}
 	r.Late, r.Resent = w.late, l.sentErr != nil
 	r.Swap, w.swap = w.swap, false
 	since := cmp.Or(w.since, now)
@@ -78,7 +78,7 @@ func (l *retryLoop) waitRequest(ctx context.Context, now time.Duration, ran bool
 		if last <= now && ran { // the last attempt has failed fast, so there is time for a riskier one
 			last += w.at.Latency.Value()
 		}
-		if !w.awaited && l.terms.ByClient(deadline) {
+		if !w.awaited && l.terms.IsClientDeadline(deadline) {
 			// The client that set the deadline has a target latency of half its timeout. Respond
 			// before that, or its concurrency limit would take this process for the slow one.
 			last = min(last, since+(now+left-since)/5*2)
@@ -103,8 +103,8 @@ func (l *retryLoop) waitRequest(ctx context.Context, now time.Duration, ran bool
 // overloadDelay returns how long a call backs off after a timeout under load, because the server is
 // still working on the abandoned attempt. left is how long the call may wait.
 func (l *retryLoop) overloadDelay(left time.Duration) time.Duration {
-	w, timeout := l.waiter, l.terms.Limit(l.config.Retry.AttemptTimeout)
-	switch n := min(l.reachedServer-w.excused, budget.GrantedAttempts); {
+	w, timeout := l.waiter, l.terms.AttemptTimeout(l.config.Retry.AttemptTimeout)
+	switch n := min(l.reachedServer-w.excused, budget.CreditMaxAttempts); {
 	case w.at.timedOutWhileSlow(l.sentErr): // a shorter delay would find the endpoint just as slow
 		return 2 * min(timeout, maxDuration/2)
 	case w.reason == waitqueue.Limited && n > 1:
@@ -128,7 +128,7 @@ func (l *retryLoop) mayResend(ctx context.Context) bool {
 	if l.reachedServer == 0 {
 		return true
 	}
-	limit := budget.GrantedAttempts
+	limit := budget.CreditMaxAttempts
 	switch {
 	case w.reason == waitqueue.Throttled:
 		limit = maxThrottledAttempts
@@ -141,14 +141,14 @@ func (l *retryLoop) mayResend(ctx context.Context) bool {
 }
 
 // maxAttempts returns the limit on attempts that the program has set, or 0 if there is none.
-func (l *retryLoop) maxAttempts() int { return l.terms.Max(l.config.Retry.MaxAttempts) }
+func (l *retryLoop) maxAttempts() int { return l.terms.MaxAttempts(l.config.Retry.MaxAttempts) }
 
 // pushbackDelay returns the delay that the server has requested, or false if it exceeds
 // Policy.MaxRetryAfter.
 func (l *retryLoop) pushbackDelay() (time.Duration, bool) {
 	asked, _ := attempts.Pushback(l.sentErr)
 	p := &l.config.Retry
-	delay, ok := backoff.Backoff{Base: p.BaseDelay, Max: p.MaxDelay, MaxAsked: p.MaxRetryAfter}.LeastWait(max(asked, 0))
+	delay, ok := backoff.Backoff{Base: p.BaseDelay, Max: p.MaxDelay, MaxRetryAfter: p.MaxRetryAfter}.MinDelay(max(asked, 0))
 	if !ok {
 		return 0, false
 	}
@@ -170,7 +170,7 @@ func (l *retryLoop) probeDelay(ran bool, left time.Duration) time.Duration {
 		return 0
 	}
 	if ran && timedOut(l.sentErr) && !w.awaited { // the server may still have that attempt in its queue
-		backoff.Base = max(backoff.Base, 2*l.terms.Limit(p.AttemptTimeout))
+		backoff.Base = max(backoff.Base, 2*l.terms.AttemptTimeout(p.AttemptTimeout))
 	} else if w.Saturated {
 		backoff.Base = max(backoff.Base, saturatedProbeDelay)
 	}

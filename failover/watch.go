@@ -23,8 +23,8 @@ type watcher struct{ fn func([]Endpoint) }
 // any more once stop has returned. After an Update, calls may reach new endpoints before fn has
 // been told of them. fn must not call Update, Watch or stop.
 func (g *Group) Watch(fn func([]Endpoint)) (stop func()) {
-	if g.whole != nil {
-		return g.whole.Watch(fn)
+	if g.parent != nil {
+		return g.parent.Watch(fn)
 	}
 	w, all := &watcher{fn}, syncutil.LoadOrInit(&g.watchers)
 	all.telling.Lock()
@@ -38,8 +38,8 @@ func (g *Group) Watch(fn func([]Endpoint)) (stop func()) {
 	}
 }
 
-// tell calls every watcher with the present endpoints.
-func (g *Group) tell() {
+// notifyWatchers calls every watcher with the present endpoints.
+func (g *Group) notifyWatchers() {
 	all := syncutil.LoadOrInit(&g.watchers)
 	all.telling.Lock()
 	defer all.telling.Unlock()
@@ -49,7 +49,7 @@ func (g *Group) tell() {
 }
 
 func (g *Group) endpoints() []Endpoint {
-	r := g.routes.Load()
+	r := g.table.Load()
 	list := make([]Endpoint, len(r.targets))
 	for i, t := range r.targets {
 		list[i] = t.Endpoint

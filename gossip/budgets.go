@@ -26,8 +26,8 @@ func (d *driver) joinBudget(now time.Duration, s *usedService) {
 	if s.budget != nil {
 		return
 	}
-	if account, ok := s.svc.Attached(budget.AccountKey{}).(*budget.Account); ok {
-		s.budget = &budgetShare{retryshare.New(now, account, d.c.asks.Give), member.BudgetName(s.name)}
+	if account, ok := s.svc.Attached(budget.Key{}).(*budget.Budget); ok {
+		s.budget = &budgetShare{retryshare.New(now, account, d.c.asks.Notify), member.BudgetName(s.name)}
 		d.meetBudget(now, s)
 	}
 }
@@ -35,14 +35,14 @@ func (d *driver) joinBudget(now time.Duration, s *usedService) {
 // meetBudget tells the share of a service who takes part in the budget.
 func (d *driver) meetBudget(now time.Duration, s *usedService) {
 	if b := s.budget; b != nil {
-		b.Meet(now, d.sharers.BudgetSharers(d.c.name), d.sharers.BudgetStewards(b.quota))
+		b.SetMembership(now, d.sharers.BudgetSharers(d.c.name), d.sharers.BudgetAggregators(b.quota))
 	}
 }
 
 // leaveBudget makes the budget of a service follow local rules, because nothing drives its share any more.
 func leaveBudget(now time.Duration, s *usedService) {
 	if s.budget != nil {
-		s.budget.Meet(now, 1, nil)
+		s.budget.SetMembership(now, 1, nil)
 	}
 }
 
@@ -64,7 +64,7 @@ func (d *driver) passBudgetLevels(now time.Duration, levels []member.Level) {
 	for _, s := range d.used.All() {
 		for _, l := range levels {
 			if b := s.budget; b != nil && l.Quota == b.quota {
-				b.Told(now, l.Steward, l.Answer)
+				b.Apply(now, l.Aggregator, l.Allocation)
 			}
 		}
 	}

@@ -102,7 +102,7 @@ type cluster struct {
 
 	described  syncutil.Signal // the metadata have changed; see announce
 	asks       syncutil.Signal // a call waits for what the stewards of a quota say
-	clocks     clockskew.Book
+	clocks     clockskew.Tracker
 	echoes     echoes
 	doubtful   chan netip.AddrPort // members to be connected to; see tryAgain
 	stopDriver chan struct{}
@@ -250,7 +250,7 @@ func (c *cluster) exchange(addr string) error {
 
 func (c *cluster) decryptFailures() uint64 { return c.bridge.Count(memberlistlog.Key) }
 
-func (c *cluster) labelMismatches() uint64 { return c.transport.Traffic().Strangers }
+func (c *cluster) labelMismatches() uint64 { return c.transport.Traffic().Foreign }
 
 // whyAlone collects what can explain why this member has no peer, if it has none.
 func (c *cluster) whyAlone() (left bool, s whyAlone) {

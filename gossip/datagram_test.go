@@ -19,7 +19,7 @@ import (
 // TestDatagramsFit checks that no datagram is larger than every path can carry whole, encryption
 // and the cluster's name included, although each member reports on many endpoints in trouble.
 func TestDatagramsFit(t *testing.T) {
-	testenv.Meanwhile(t)
+	testenv.ParallelCPUBound(t)
 	for _, name := range []string{"shop", strings.Repeat("x", MaxClusterName)} {
 		synctest.Test(t, func(t *testing.T) {
 			net := nettest.NewVirtual(4)

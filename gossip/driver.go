@@ -121,7 +121,7 @@ func (k *known) endpoints(yield func(*usedEndpoint) bool) {
 func (d *driver) run(stop <-chan struct{}) {
 	defer d.resign()
 	defer func() { d.c.switchovers.meet(clock.Now(), nil) }() // the groups go on alone
-	d.c.roster.Hear(d.c.transport.Paths.Has)
+	d.c.roster.SetContactCheck(d.c.transport.Paths.Has)
 	due := clock.Now() + rand.N(tick)
 	timer := time.NewTimer(due - clock.Now())
 	defer timer.Stop()
@@ -141,7 +141,7 @@ func (d *driver) run(stop <-chan struct{}) {
 		case <-timer.C:
 			now := clock.Now()
 			d.late(now - due)
-			procpause.Late(now, now-due)
+			procpause.RecordDelay(now, now-due)
 			d.tick(now)
 			for due += tick; due <= now; due += tick {
 				d.counted.lostTicks++
@@ -239,10 +239,10 @@ func (c *cluster) rosterOf(live []roster.Member, missing int) *member.Roster {
 			l.Programs[m.Name] = m.Program
 		}
 		if !m.Shares && !m.Self {
-			l.Unable = append(l.Unable, m.Name)
+			l.NoQuotas = append(l.NoQuotas, m.Name)
 		}
 		if !m.Pools && !m.Self {
-			l.Unpooled = append(l.Unpooled, m.Name)
+			l.NoSharedBudget = append(l.NoSharedBudget, m.Name)
 		}
 	}
 	return l.Roster()
@@ -319,7 +319,7 @@ func (d *driver) gossip(now time.Duration, out *member.Output) {
 	if len(d.addrs) == 0 {
 		return
 	}
-	for _, c := range out.Casts {
+	for _, c := range out.Broadcasts {
 		if len(c.Data) > d.c.maxCast {
 			d.counted.prunedCasts++ // too long for any packet
 			continue

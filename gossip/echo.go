@@ -95,7 +95,7 @@ func (c *cluster) echo(ctx context.Context, m Member, question wire.Echo, bytes 
 // echoed answers an Echo of another member, or passes on its answer to one of this member. The
 // answer has as many bytes as the question.
 func (d *driver) echoed(e *wire.Echo, bytes int) {
-	if e.Answer {
+	if e.Response {
 		d.c.echoes.heard(e.Nonce, e)
 		return
 	}
@@ -103,7 +103,7 @@ func (d *driver) echoed(e *wire.Echo, bytes int) {
 	if !ok || !d.echoes.Allow() {
 		return
 	}
-	answer := &wire.Echo{Answer: true, Member: d.c.name, Nonce: e.Nonce, Clock: time.Now(), First: min(e.First, d.used.Len()), Total: d.used.Len()}
+	answer := &wire.Echo{Response: true, Member: d.c.name, Nonce: e.Nonce, Clock: time.Now(), First: min(e.First, d.used.Len()), Total: d.used.Len()}
 	for _, s := range d.used.All()[answer.First:] {
 		answer.Policies = append(answer.Policies, wire.PolicyOf{Service: s.name, PolicyHashes: s.svc.Policy().Hashes()})
 	}

@@ -44,7 +44,7 @@ func describeEndpoint(now time.Duration, service string, ep *upstream.Endpoint) 
 		State:   status.State, SharedBreaker: status.Shared, Cause: status.Cause, Reason: reason(&status, a),
 		DecidedBy: status.DecidedBy.String(), RetriesDecidedBy: status.RetriesDecidedBy.String(),
 		Override: cmp.Or(a.Override, a.RetriesOff), Routing: a.Routing,
-		Window: int(limit.Limit), UnderWay: limit.UnderWay, Surge: limit.Surge,
+		Window: int(limit.Limit), UnderWay: limit.InFlight, Surge: limit.SpikeAdmitRatio,
 		Breaker: ep.Breaker(), Pushback: a.Pushback(now), OwnPathBroken: ep.OwnPathBroken(),
 		Avoided: ep.Avoided(now), Part: ep.Part(), Because: model.Most(ep.Because(now)),
 		Fresh: given.Fresh, Classes: given.Cut.Told(), Speed: given.Speed,

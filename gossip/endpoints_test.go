@@ -28,7 +28,7 @@ func pods(round, n int) (all []failover.Endpoint) {
 // go. The cluster must watch over the latest ones as well as over the first, and keep nothing about
 // the others.
 func TestEndpointsComeAndGo(t *testing.T) {
-	testenv.Meanwhile(t)
+	testenv.ParallelCPUBound(t)
 	synctest.Test(t, func(t *testing.T) {
 		const members, n, rounds = 3, 2, 300
 		f := launch(t, members, 7)

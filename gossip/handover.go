@@ -22,12 +22,12 @@ import (
 // inForce is what the cluster has in force, whether or not this process uses the endpoints.
 type inForce struct {
 	at  time.Duration
-	all []member.Standing
+	all []member.Restriction
 }
 
 // noteStanding notes what is in force.
 func (d *driver) noteStanding(now time.Duration) {
-	is, was := d.node.Standing(now), d.c.standing.Load()
+	is, was := d.node.Restrictions(now), d.c.standing.Load()
 	if len(is) > 0 || was != nil && len(was.all) > 0 {
 		d.c.standing.Store(&inForce{now, is})
 	}

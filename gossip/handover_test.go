@@ -86,7 +86,7 @@ func TestStandingInState(t *testing.T) {
 		verdictsBy(t, "a", 1, wire.VerdictRow{Service: "payments", Endpoint: "eu"}),
 		verdictsBy(t, "b", 1, wire.VerdictRow{Service: "payments", Endpoint: "eu"}),
 	}
-	from.standing.Store(&inForce{clock.Now(), []member.Standing{{Service: "payments", Endpoint: "eu", Verdicts: verdicts}}})
+	from.standing.Store(&inForce{clock.Now(), []member.Restriction{{Service: "payments", Endpoint: "eu", Verdicts: verdicts}}})
 	plain := from.orders.state()
 	from.incidents.add(&incident.Record{
 		Version: 1, ID: "a/1", Member: "a", Service: "payments", Endpoint: "eu", Began: time.Unix(1e9, 0).UTC(), Ended: time.Unix(1e9+9, 0).UTC(),

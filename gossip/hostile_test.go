@@ -88,7 +88,7 @@ func reportBy(t testing.TB, member string, seq uint64, rows ...wire.ReportRow) [
 }
 
 func lies(t testing.TB, member string, seq uint64) [][]byte {
-	dim := wire.VerdictRow{Service: "payments", Endpoint: "eu", Phi: 100, Mode: coord.RetryNone, State: wire.Dim, SlowFrom: time.Second, Demand: 1 << 40}
+	dim := wire.VerdictRow{Service: "payments", Endpoint: "eu", Phi: 100, Mode: coord.RetryNone, State: wire.Throttled, SlowFrom: time.Second, Demand: 1 << 40}
 	other := dim
 	other.Service, other.Endpoint = "elsewhere", "us"
 	bad := wire.ReportRow{Service: "payments", Health: 255, Sample: model.Sample{
@@ -191,7 +191,7 @@ func (y *tally) add(b []byte, members map[string]bool, self string) {
 // became of it, and no memory may grow.
 func TestHostileMessages(t *testing.T) {
 	n := 1_000_000
-	if !testenv.Tests() || testenv.RaceDetector {
+	if !testenv.Slow() || testenv.RaceDetector {
 		n = 100_000
 	}
 	const liar, honest = "the-liar", "an-honest-member"
@@ -204,7 +204,7 @@ func TestHostileMessages(t *testing.T) {
 	rows := func() (n uint64) { // rows that were used or dropped one by one
 		s := d.node.Stats()
 		for k, dropped := range s.Dropped {
-			if member.Drop(k) != member.DropStranger {
+			if member.Drop(k) != member.DropUnknownSender {
 				n += dropped
 			}
 		}
@@ -277,8 +277,8 @@ func TestHostileMessages(t *testing.T) {
 			t.Errorf("no message was %v", wire.ErrorKind(k))
 		}
 	}
-	if s.Dropped[member.DropStranger] != want.stranger {
-		t.Errorf("%d strangers, want %d", s.Dropped[member.DropStranger], want.stranger)
+	if s.Dropped[member.DropUnknownSender] != want.stranger {
+		t.Errorf("%d strangers, want %d", s.Dropped[member.DropUnknownSender], want.stranger)
 	}
 	d.watcher.observe(clock.Now(), &d.known)
 	h := d.c.Health()
@@ -431,7 +431,7 @@ func TestHostileConnections(t *testing.T) {
 // TestCompressedMessages sends a member what memberlist v0.5 did not survive: a compressed message without content ended the process, and one
 // of 50 kB was unpacked to 64 MB.
 func TestCompressedMessages(t *testing.T) {
-	testenv.Meanwhile(t)
+	testenv.ParallelCPUBound(t)
 	key := bytes.Repeat([]byte{7}, 32)
 	m := join(t, Config{Keys: [][]byte{key}})
 	sizes := []int{0, 64 << 20}

@@ -22,7 +22,7 @@ import (
 // TestFleetRecordsIncident lets a fleet go through a stall, during which one member only watches. Every
 // member must have one record of it, with the right counts, and a member that joins later must be told.
 func TestFleetRecordsIncident(t *testing.T) {
-	testenv.Meanwhile(t)
+	testenv.ParallelCPUBound(t)
 	n := min(size(t), 8)
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, n, 6)

@@ -187,7 +187,7 @@ func TestAlone(t *testing.T) {
 			peer := join(t, test.peer)
 			seed := peer.Addr()
 			if test.nobody {
-				seed = clustertest.Nobody(t)
+				seed = clustertest.RefusingAddr(t)
 			}
 			if test.http {
 				server := httptest.NewServer(http.NotFoundHandler())

@@ -16,7 +16,7 @@ import (
 // TestNewcomerSparesLaggard has a member start with the new key alone while another one still lacks that. Those that hold both
 // keys stay with the laggard, and take in the newcomer as soon as everybody has the new key.
 func TestNewcomerSparesLaggard(t *testing.T) {
-	testenv.Meanwhile(t)
+	testenv.ParallelCPUBound(t)
 	for _, size := range []int{2, 3, 6} {
 		t.Run(fmt.Sprint(size, " members"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -38,7 +38,7 @@ func (s *strangers) use(now time.Duration, live []roster.Member, program, uses s
 func (s *strangers) judge(live []roster.Member, program string) {
 	s.names = nil
 	if s.told {
-		s.names = roster.Strangers(live, program, s.uses)
+		s.names = roster.UnrelatedPrograms(live, program, s.uses)
 	}
 }
 
@@ -103,7 +103,7 @@ func (d *driver) tellBelow(now time.Duration) {
 }
 
 // tellAboutSelf has this member's changed metadata sent to the others. It does not wait.
-func (c *cluster) tellAboutSelf() { c.described.Give() }
+func (c *cluster) tellAboutSelf() { c.described.Notify() }
 
 // announce gives memberlist this member's metadata whenever they have changed, until ctx ends.
 func (c *cluster) announce(ctx context.Context) {

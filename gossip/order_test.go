@@ -50,7 +50,7 @@ func TestHealthTellsBeforeAdviceIsFollowed(t *testing.T) {
 		t.Fatalf("before the trouble: %+v", h)
 	}
 
-	verdicts(at, uint64(at)+1, wire.VerdictRow{Phi: model.PhiOf(.2), Mode: coord.RetryNone, State: wire.Dim, Reporters: 3})
+	verdicts(at, uint64(at)+1, wire.VerdictRow{Phi: model.PhiOf(.2), Mode: coord.RetryNone, State: wire.Throttled, Reporters: 3})
 	if len(told) != 1 || told[0].Disagree != 1 {
 		t.Fatalf("this member's own verdict lets everything go; told before the first call was dimmed: %+v", told)
 	}
@@ -78,7 +78,7 @@ func TestMassFailureDoesNotSwampTheWatcher(t *testing.T) {
 	d.tick(now)
 	looks, last := 0, d.c.Health().Repeated
 	for i := range model.MaxEndpoints {
-		row := wire.VerdictRow{Service: "payments", Endpoint: fmt.Sprint("pod-", i), Phi: model.PhiOf(.2), Mode: coord.RetryNone, State: wire.Dim, Reporters: 3}
+		row := wire.VerdictRow{Service: "payments", Endpoint: fmt.Sprint("pod-", i), Phi: model.PhiOf(.2), Mode: coord.RetryNone, State: wire.Throttled, Reporters: 3}
 		for _, m := range []string{one, one, other} { // one is repeated, so that Health shows by its count when it was written
 			d.handle(now, verdictsBy(t, m, uint64(i)+1, row))
 		}

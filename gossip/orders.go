@@ -28,7 +28,7 @@ type orders struct {
 	missed  syncutil.Signal // a gossiped order was not looked at; see missing
 
 	mu   sync.Mutex
-	book *override.Book
+	book *override.Store
 	told [override.NumRefusals]time.Time // when a refused order was last logged, by reason
 	last time.Time                       // when a gossiped order was last not looked at
 
@@ -38,7 +38,7 @@ type orders struct {
 func newOrders(c Config, casts *memberlist.TransmitLimitedQueue) *orders {
 	o := &orders{
 		log: c.Logger, casts: casts, changed: syncutil.NewSignal(), missed: syncutil.NewSignal(),
-		book: override.NewBook(c.Cluster, c.Operators),
+		book: override.NewStore(c.Cluster, c.Operators),
 	}
 	o.news.RetransmitMult, o.news.NumNodes = orderMult, casts.NumNodes
 	o.news.QueueBroadcast(anchor{})
@@ -71,7 +71,7 @@ func (o *orders) on(service, endpoint string) model.Orders {
 }
 
 // take takes a signed override, and passes it on if it is new.
-func (o *orders) take(now time.Time, signed []byte, came override.Way) (Override, error) {
+func (o *orders) take(now time.Time, signed []byte, came override.Source) (Override, error) {
 	to := &o.news
 	if came == override.Exchanged { // see merge
 		to = o.casts
@@ -86,7 +86,7 @@ func (o *orders) take(now time.Time, signed []byte, came override.Way) (Override
 	tell := o.refuses(now, err)
 	if isRefusal(err, override.Paced) {
 		o.last = now
-		o.missed.Give()
+		o.missed.Notify()
 	}
 	o.mu.Unlock()
 	if tell {
@@ -172,7 +172,7 @@ func (o *orders) renew(now time.Time) (ended []*model.Override) {
 		return nil
 	}
 	o.inForce.Store(&is)
-	o.changed.Give()
+	o.changed.Notify()
 	return slices.DeleteFunc(slices.Clone(was), func(x *model.Override) bool { return slices.Contains(is, x) })
 }
 

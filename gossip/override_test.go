@@ -229,7 +229,7 @@ func laterOrder(t testing.TB, k ed25519.PrivateKey, kind OverrideKind) []byte {
 	t.Helper()
 	o := anOrder(kind)
 	o.ID, o.Version = override.NewID(), 1
-	order, err := wire.AppendOrder(nil, &o)
+	order, err := wire.AppendOverrideBody(nil, &o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -309,7 +309,7 @@ func TestForgedState(t *testing.T) {
 // TestOrdersDuringFlood lets a holder of the gossip key send all members far more forged orders than they can look at. An
 // operator's order must still be accepted, and reach all of them within seconds.
 func TestOrdersDuringFlood(t *testing.T) {
-	testenv.Meanwhile(t)
+	testenv.ParallelCPUBound(t)
 	n := min(size(t), 5)
 	synctest.Test(t, func(t *testing.T) {
 		k, operators := operator(1)

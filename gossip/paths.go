@@ -15,14 +15,14 @@ import (
 
 // pings handles memberlist's callbacks about probes by UDP.
 type pings struct {
-	*clockskew.Book
-	paths *reachability.Book
+	*clockskew.Tracker
+	paths *reachability.Tracker
 }
 
 // NotifyPingComplete is called when a member has answered a probe by UDP.
 func (p pings) NotifyPingComplete(other *memberlist.Node, rtt time.Duration, payload []byte) {
-	p.Book.NotifyPingComplete(other, rtt, payload)
-	p.paths.Answered(clock.Now(), other.Name)
+	p.Tracker.NotifyPingComplete(other, rtt, payload)
+	p.paths.ProbeAcked(clock.Now(), other.Name)
 }
 
 const (
@@ -65,9 +65,9 @@ func (c *cluster) trySizes(ctx context.Context) {
 		}
 		if fault, _ := c.probeUDP(ctx, m); fault == nil || fault.Bytes == 0 {
 			lost = 0
-			c.transport.Paths.Narrow(nil)
+			c.transport.Paths.SetMTUFault(nil)
 		} else if lost++; lost > 1 {
-			c.transport.Paths.Narrow(fault)
+			c.transport.Paths.SetMTUFault(fault)
 		}
 	}
 }

@@ -17,9 +17,9 @@ import (
 // is not named here, so that a member without quotas does not link it.
 type share interface {
 	limits.Quota
-	AskWith(f func())
-	Meet(now time.Duration, live, missing int, stewards []string)
-	Told(now time.Duration, by string, a quota.Answer)
+	OnUrgent(f func())
+	SetMembership(now time.Duration, live, missing int, stewards []string)
+	Apply(now time.Duration, by string, a quota.Allocation)
 	Tick(now time.Duration) (quota.Report, bool)
 	Urgent(now time.Duration) (quota.Report, bool)
 }
@@ -27,7 +27,7 @@ type share interface {
 func (c *cluster) HoldQuota(name string, create func() limits.Quota) (q limits.Quota, done func()) {
 	q, done, full := hold(c, &c.shares, name, func() share {
 		q := create().(share)
-		q.AskWith(c.asks.Give)
+		q.OnUrgent(c.asks.Notify)
 		now := clock.Now()
 		meet(now, q, c.rosterOf(c.roster.Members(), c.roster.Missing(now))) // the driver may not have heard of those whom this process has just joined
 		return q
@@ -52,7 +52,7 @@ func (c *cluster) allShares() []share { return held(c, &c.shares) }
 
 func meet(now time.Duration, q share, r *member.Roster) {
 	live, missing, stewards := r.Sharers(q.Name())
-	q.Meet(now, live, missing, stewards)
+	q.SetMembership(now, live, missing, stewards)
 }
 
 // reports returns what this process has to say about its quotas and retry budgets, by name: in a tick, or
@@ -84,7 +84,7 @@ func (d *driver) passLevels(now time.Duration, out *member.Output) {
 	for _, q := range d.c.allShares() {
 		for _, l := range out.Levels {
 			if l.Quota == q.Name() {
-				q.Told(now, l.Steward, l.Answer)
+				q.Apply(now, l.Aggregator, l.Allocation)
 			}
 		}
 	}
@@ -94,6 +94,6 @@ func (d *driver) passLevels(now time.Duration, out *member.Output) {
 func (d *driver) keepPart(now time.Duration) {
 	for _, q := range d.c.allShares() {
 		live, missing, _ := d.sharers.Sharers(q.Name())
-		q.Meet(now, 1, live-1+missing, nil)
+		q.SetMembership(now, 1, live-1+missing, nil)
 	}
 }

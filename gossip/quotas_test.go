@@ -24,7 +24,7 @@ func aHundred() limits.Quota {
 // TestFleetSharesQuota has one member after the other make most of the calls to a vendor, twice as many as it allows. Then half of
 // the members are cut off.
 func TestFleetSharesQuota(t *testing.T) {
-	testenv.Meanwhile(t)
+	testenv.ParallelCPUBound(t)
 	n := size(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, n, 3)

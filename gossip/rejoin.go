@@ -57,7 +57,7 @@ func (c *cluster) rejoin(ctx context.Context) {
 // member exchanges lists with it at once.
 func (c *cluster) heard(from netip.AddrPort, packet []byte) {
 	c.keys.Listen(from, packet)
-	if c.roster.GaveUp(from) {
+	if c.roster.DeclaredDead(from) {
 		c.doubt(from)
 	}
 }

@@ -152,7 +152,7 @@ func TestResolveAll(t *testing.T) {
 // TestSeedsAreLookedUpAgain checks that seeds are looked up in DNS on every round, so that a member
 // finds peers that were not there when it started.
 func TestSeedsAreLookedUpAgain(t *testing.T) {
-	testenv.Punctual(t)
+	testenv.ParallelTimed(t)
 	a := join(t, Config{})
 	host, port, err := net.SplitHostPort(a.Addr())
 	if err != nil {
@@ -296,7 +296,7 @@ func TestSeedsAsPeopleWriteThem(t *testing.T) {
 
 // TestOwnAddressIsNoSeed checks that a member does not take itself for a peer.
 func TestOwnAddressIsNoSeed(t *testing.T) {
-	addr := clustertest.Nobody(t)
+	addr := clustertest.RefusingAddr(t)
 	m := join(t, Config{Bind: addr, Seeds: []string{addr}})
 	clustertest.Poll(t, "a reason", func() bool { return strings.Contains(m.Health().Reason, "resolve only to this member") })
 	if h := m.Health(); h.Seeds[0].Addresses != 0 || h.Seeds[0].Error != "" {
@@ -324,7 +324,7 @@ func TestSeedLeadsBack(t *testing.T) {
 // balanced returns an address for a member to listen on, and that of a load balancer which leads there.
 func balanced(t *testing.T) (addr, balancer string) {
 	t.Helper()
-	addr = clustertest.Nobody(t)
+	addr = clustertest.RefusingAddr(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

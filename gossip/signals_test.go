@@ -85,7 +85,7 @@ func TestSignalsOfStewardsThatCrash(t *testing.T) {
 func TestSignalsOfALiar(t *testing.T) {
 	testenv.SlowOnly(t, "takes some seconds of fleets on sockets")
 	for name, lie := range map[string]wire.VerdictRow{
-		"closed to all": {Phi: model.PhiOf(.001), Mode: coord.RetryNone, State: wire.Dim, Reporters: 5, Failures: 90, Outcomes: 90, Window: time.Second},
+		"closed to all": {Phi: model.PhiOf(.001), Mode: coord.RetryNone, State: wire.Throttled, Reporters: 5, Failures: 90, Outcomes: 90, Window: time.Second},
 		"all is well":   {Phi: model.PhiFull, Reporters: 5, Outcomes: 90, Window: time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 
 func TestDisagreements(t *testing.T) {
 	verdict := func(phi float64, mode coord.Mode) member.Verdict {
-		return member.Verdict{Row: &member.Said{Phi: model.PhiOf(phi), Mode: mode}, Fresh: true}
+		return member.Verdict{Row: &member.CompactVerdict{Phi: model.PhiOf(phi), Mode: mode}, Fresh: true}
 	}
 	healthy, throttled := verdict(1, coord.RetryAll), verdict(.1, coord.RetryNone)
 	stale, elsewhere := throttled, throttled
@@ -68,10 +68,10 @@ func TestStanding(t *testing.T) {
 	var s verdictSummary
 	for i := 200; i > 0; i-- {
 		v := member.Verdict{
-			Origin: wire.Origin{Member: fmt.Sprintf("m%03d", i)}, Row: &member.Said{Phi: 1},
+			Origin: wire.Origin{Member: fmt.Sprintf("m%03d", i)}, Row: &member.CompactVerdict{Phi: 1},
 			Age: time.Duration(i) * time.Millisecond, Fresh: true,
 		}
-		healthy := member.Verdict{Row: &member.Said{Phi: model.PhiFull}, Age: v.Age, Fresh: true}
+		healthy := member.Verdict{Row: &member.CompactVerdict{Phi: model.PhiFull}, Age: v.Age, Fresh: true}
 		s.add("svc", "a", []member.Verdict{healthy, healthy, v})
 	}
 	s.tell(&h)

@@ -20,7 +20,7 @@ func size(t *testing.T) int {
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector; members on real sockets are tested under it")
 	}
-	if testenv.Tests() {
+	if testenv.Slow() {
 		return 50
 	}
 	return 10
@@ -30,7 +30,7 @@ func size(t *testing.T) int {
 // seconds, let about three probes a second through while it is down, and let all calls through
 // again when it has recovered.
 func TestFleetDimsAndRecovers(t *testing.T) {
-	testenv.Meanwhile(t)
+	testenv.ParallelCPUBound(t)
 	n := size(t)
 	synctest.Test(t, func(t *testing.T) {
 		const seed = 1
@@ -126,7 +126,7 @@ func TestFleetDimsAndRecovers(t *testing.T) {
 // TestSplitHeals checks that the rejoin loop heals a split that lasted so long that both sides have
 // forgotten each other.
 func TestSplitHeals(t *testing.T) {
-	testenv.Meanwhile(t)
+	testenv.ParallelCPUBound(t)
 	n := size(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, n, 2)
@@ -204,7 +204,7 @@ func TestLostMemberFadesToLocalRules(t *testing.T) {
 // TestStewardsCrash checks that a crashed member is missed within a few seconds, and that other
 // stewards take over without letting go of the endpoint in between.
 func TestStewardsCrash(t *testing.T) {
-	testenv.Meanwhile(t)
+	testenv.ParallelCPUBound(t)
 	n := size(t)
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, n, 4)

@@ -118,7 +118,7 @@ func (w *watcher) observe(now time.Duration, k *known) {
 	w.tell(&w.split, h.SplitSuspected, "gossip: several members have vanished; if they still run, the network is split and each side decides for itself; if they were stopped, call Leave before Close",
 		"gossip: a split is no longer suspected: the missing members are back, were replaced, or have been gone for five minutes", "missing", missing, "members", members)
 	w.reach(now, k, &h)
-	closed := reachability.Words(w.faults, len(k.addrs), w.c.at().Port())
+	closed := reachability.Describe(w.faults, len(k.addrs), w.c.at().Port())
 	w.tell(&w.closed, closed != "", "gossip: traffic between this member and some others fails, so its breakers and retries may miss what those members see",
 		"gossip: the traffic that failed between this member and others works again, or those members are gone", asReason(closed)...)
 

@@ -46,7 +46,7 @@ func TestErrorTypesOfTheNetwork(t *testing.T) {
 		client *tls.Config
 		want   string
 	}{
-		"nobody listens":         {"http://" + clustertest.Nobody(t), nil, "connection_refused"},
+		"nobody listens":         {"http://" + clustertest.RefusingAddr(t), nil, "connection_refused"},
 		"a reset":                {resets.URL, nil, "connection_reset"},
 		"an end without answer":  {closes.URL, nil, "connection_reset"},
 		"an unknown certificate": {secure.URL, nil, "secure_connection_error"},

@@ -106,7 +106,7 @@ func TestObservedWherePhiIsOne(t *testing.T) {
 	_ = b.Do(t.Context(), func(context.Context) error { return errDown })
 
 	var got map[string]string
-	clustertest.While(upstream.Resolve(m, "svc"), map[string]model.Advice{
+	clustertest.WithAdvice(upstream.Resolve(m, "svc"), map[string]model.Advice{
 		"off":     {Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster},
 		"limited": {Phi: model.PhiFull, Mode: coord.RetryRatio, Source: model.SourceCluster},
 		"asked":   {Phi: model.PhiFull, Until: clock.Now() + time.Hour},

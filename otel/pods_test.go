@@ -100,7 +100,7 @@ func TestObservedPods(t *testing.T) {
 		}
 	}
 	var got map[string]string
-	clustertest.While(upstream.Resolve(m, "svc"), map[string]model.Advice{
+	clustertest.WithAdvice(upstream.Resolve(m, "svc"), map[string]model.Advice{
 		"a": {Phi: 0, Mode: coord.RetryNone, Source: model.SourceCluster, Avoid: model.PhiOf(.9), Fault: model.FaultHangs},
 		"b": {Phi: model.PhiFull, Avoid: model.PhiOf(.9), Fault: model.FaultHangs},
 	}, func() { got = l.metrics() })

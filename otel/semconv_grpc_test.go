@@ -120,7 +120,9 @@ func TestGRPCSpansFollowTheConventions(t *testing.T) {
 			cancel()
 		}
 	}
-	gone := client(func(c *failover.Config) { c.Endpoints[0].URL, c.Endpoints = clustertest.Nobody(t), c.Endpoints[:1] })
+	gone := client(func(c *failover.Config) {
+		c.Endpoints[0].URL, c.Endpoints = clustertest.RefusingAddr(t), c.Endpoints[:1]
+	})
 	_, _ = gone.UnaryCall(t.Context(), &testpb.SimpleRequest{})
 
 	l.wantConventions(t,

@@ -195,7 +195,7 @@ func TestHTTPSpansFollowTheConventions(t *testing.T) {
 
 	// Nothing listens.
 	gone := h.client(func(c *failover.Config) {
-		c.Endpoints[0].URL, c.Endpoints = "http://"+clustertest.Nobody(t), c.Endpoints[:1]
+		c.Endpoints[0].URL, c.Endpoints = "http://"+clustertest.RefusingAddr(t), c.Endpoints[:1]
 	})
 	h.get(t.Context(), gone, "/")
 

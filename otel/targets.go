@@ -55,10 +55,10 @@ func (ts *targets) get(service, endpoint string) *target {
 	if t := all[n]; t != nil {
 		return t
 	}
-	ts.all.Change(func(next map[name]*target) {
+	ts.all.Update(func(next map[name]*target) {
 		if len(next) == len(all) { // otherwise somebody else was faster, and the limit may be reached now
 			next[n] = newTarget(n)
-			ts.services.Change(func(known map[string]struct{}) { known[service] = struct{}{} })
+			ts.services.Update(func(known map[string]struct{}) { known[service] = struct{}{} })
 		}
 	})
 	return ts.get(service, endpoint)
@@ -151,7 +151,7 @@ func (t *target) with(l label) options {
 	}
 	set := t.and(l.attributes()...)
 	o := options{record: []metric.RecordOption{set}, add: []metric.AddOption{set}}
-	t.labels.Change(func(all map[label]options) { all[l] = o })
+	t.labels.Update(func(all map[label]options) { all[l] = o })
 	return o
 }
 

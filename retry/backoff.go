@@ -14,14 +14,14 @@ import (
 )
 
 // delayLimits returns the constraints on the delay before a retry.
-func (c *Call) delayLimits(ctx context.Context, t *attempts.Terms, to Route, retryAfter time.Duration) backoff.Pause {
-	d := backoff.Pause{
-		Backoff: c.policy.backoff(), Typical: to.Latency,
-		Floor: retryAfter, Shared: to.Pushback, Room: timeRemaining(ctx, to.Latency),
+func (c *Call) delayLimits(ctx context.Context, t *attempts.Terms, to Route, retryAfter time.Duration) backoff.Delay {
+	d := backoff.Delay{
+		Backoff: c.policy.backoff(), Latency: to.Latency,
+		RetryAfter: retryAfter, SharedPause: to.Pushback, Remaining: timeRemaining(ctx, to.Latency),
 	}
 	d.Backoff.Failing = to.Failing
 	if to.Silent { // this lengthens the backoff, but not the time reserved for the response
-		d.Typical = 2 * cmp.Or(t.Limit(c.policy.AttemptTimeout), coord.DefaultAttemptTimeout)
+		d.Latency = 2 * cmp.Or(t.AttemptTimeout(c.policy.AttemptTimeout), coord.DefaultAttemptTimeout)
 	}
 	return d
 }
@@ -29,7 +29,7 @@ func (c *Call) delayLimits(ctx context.Context, t *attempts.Terms, to Route, ret
 // backOff waits for the delay of an allowed retry. If the caller's context ends first, it refunds
 // the token and returns false.
 func (c *Call) backOff(ctx context.Context, t *attempts.Terms, err error, plan *retryPlan) bool {
-	if plan.to.Pushback > plan.limits.Floor {
+	if plan.to.Pushback > plan.limits.RetryAfter {
 		c.notifyDecision(ctx, DecisionSharedPause, plan.to.Endpoint, plan.delay)
 	}
 	if !c.sleep(ctx, t, err, plan.delay) {
@@ -48,7 +48,7 @@ func (c *Call) sleep(ctx context.Context, t *attempts.Terms, err error, wait tim
 	}
 	began := clock.Now() // the time in the hook does not count as waiting for the service
 	waited := attempts.Sleep(ctx, wait)
-	if wait >= attempts.Long {
+	if wait >= attempts.MinDownstreamWait {
 		t.Request().Waited(began, clock.Now())
 	}
 	return waited
@@ -58,8 +58,8 @@ func (c *Call) sleep(ctx context.Context, t *attempts.Terms, err error, wait tim
 // caller that goes on to its next item would otherwise send more requests than one whose calls are
 // retried.
 func (c *Call) honorRetryAfter(ctx context.Context, t *attempts.Terms, retryAfter time.Duration, to Route) {
-	p := backoff.Pause{Backoff: c.policy.backoff(), Retry: 1, Floor: retryAfter, Room: timeRemaining(ctx, to.Latency)}
-	if minDelay, _ := p.Backoff.LeastWait(retryAfter); minDelay <= 0 || t.FailFast || t.Sheddable() {
+	p := backoff.Delay{Backoff: c.policy.backoff(), Retry: 1, RetryAfter: retryAfter, Remaining: timeRemaining(ctx, to.Latency)}
+	if minDelay, _ := p.Backoff.MinDelay(retryAfter); minDelay <= 0 || t.FailFast || t.Sheddable() {
 		return
 	}
 	if wait, ok := p.Draw(rand.Float64(), 0); ok {
@@ -70,12 +70,12 @@ func (c *Call) honorRetryAfter(ctx context.Context, t *attempts.Terms, retryAfte
 }
 
 // noTimeError explains why there is no time for a retry that would need the given delay.
-func noTimeError(p *backoff.Pause, wait time.Duration) error {
+func noTimeError(p *backoff.Delay, wait time.Duration) error {
 	switch {
-	case p.Shared > 0 && p.Shared >= p.Room:
+	case p.SharedPause > 0 && p.SharedPause >= p.Remaining:
 		return errSharedPause
-	case wait < p.Room, p.Room == backoff.NoDeadline:
-		return fmt.Errorf("retry: the endpoint asked for a wait of %v, which is longer than Policy.MaxRetryAfter", p.Floor)
+	case wait < p.Remaining, p.Remaining == backoff.NoDeadline:
+		return fmt.Errorf("retry: the endpoint asked for a wait of %v, which is longer than Policy.MaxRetryAfter", p.RetryAfter)
 	}
 	return errNoTime
 }

@@ -139,7 +139,7 @@ func (c BudgetConfig) Validate() error {
 type Budget struct {
 	service     string
 	shared      coord.Service
-	budget      *budget.Account
+	budget      *budget.Budget
 	coordinator coord.Coordinator
 	reports     bool // it has a cluster, to which Do and Value report their attempts
 	latency     quantile.Median
@@ -160,7 +160,7 @@ func NewBudget(c BudgetConfig) *Budget {
 		made = true
 		return newBudget(c, shared)
 	}).(*Budget)
-	b.shared.Attach(budget.AccountKey{}, func() any { return b.budget }) // for the cluster's driver
+	b.shared.Attach(budget.Key{}, func() any { return b.budget }) // for the cluster's driver
 	if f := c.Hooks.Made; f != nil && made {
 		f(c.Service, b)
 	}
@@ -168,8 +168,8 @@ func NewBudget(c BudgetConfig) *Budget {
 }
 
 func newBudget(c BudgetConfig, shared coord.Service) *Budget {
-	rules := budget.Rules{Ratio: c.Ratio, MaxRatio: c.MaxRatio, Burst: c.Burst, Stipend: c.Stipend, MaxMembers: c.MaxMembers, PerSecond: max(c.PerSecond, 0)}
-	b := &Budget{service: c.Service, shared: cmp.Or[coord.Service](shared, coord.Nobody), budget: budget.NewAccount(clock.Now(), rules, shared)}
+	rules := budget.Rules{Ratio: c.Ratio, MaxRatio: c.MaxRatio, Burst: c.Burst, BaseRate: c.Stipend, MaxMembers: c.MaxMembers, PerSecond: max(c.PerSecond, 0)}
+	b := &Budget{service: c.Service, shared: cmp.Or[coord.Service](shared, coord.Nobody), budget: budget.New(clock.Now(), rules, shared)}
 	b.coordinator, b.reports = coord.CoordinatorOf(b.shared), shared != nil
 	hook := func(f func(string, float64)) func(budget.Tokens) {
 		if f == nil {
@@ -183,7 +183,7 @@ func newBudget(c BudgetConfig, shared coord.Service) *Budget {
 }
 
 // core returns the internal budget that makes the decisions, or nil if b is nil.
-func (b *Budget) core() *budget.Account {
+func (b *Budget) core() *budget.Budget {
 	if b == nil {
 		return nil
 	}

@@ -37,7 +37,7 @@ func near(a, b float64) bool { return math.Abs(a-b) < 1e-4 }
 // TestBurst checks how the burst depends on the cluster. The rules themselves are tested in
 // internal/retry/budget.
 func TestBurst(t *testing.T) {
-	const alone, company = budget.DefaultBurst, budget.PaidBurst // in a cluster successes pay for retries
+	const alone, company = budget.DefaultBurst, budget.CreditBurst // in a cluster successes pay for retries
 	for _, tc := range []struct {
 		name   string
 		config retry.BudgetConfig
@@ -153,8 +153,8 @@ func TestBaseRate(t *testing.T) {
 		want    float64 // tokens a second
 	}{
 		{name: "alone", want: 0},
-		{name: "alone, strict", config: retry.BudgetConfig{MaxMembers: 20}, want: budget.DefaultStipend / 20.},
-		{name: "share", cluster: true, want: budget.DefaultStipend / 40.},
+		{name: "alone, strict", config: retry.BudgetConfig{MaxMembers: 20}, want: budget.DefaultBaseRate / 20.},
+		{name: "share", cluster: true, want: budget.DefaultBaseRate / 40.},
 		{name: "strict", cluster: true, config: retry.BudgetConfig{MaxMembers: 100, Stipend: 50}, want: .5},
 		{name: "none", cluster: true, config: retry.BudgetConfig{Stipend: -1}, want: 0},
 	} {
@@ -265,7 +265,7 @@ func TestSuccessesEarnTokens(t *testing.T) {
 		config retry.BudgetConfig
 		earns  float64
 	}{
-		{retry.BudgetConfig{}, budget.DefaultRatio + budget.SuccessPays},
+		{retry.BudgetConfig{}, budget.DefaultRatio + budget.SuccessCredit},
 		{retry.BudgetConfig{MaxRatio: .5}, .5},
 		{retry.BudgetConfig{Ratio: .2, MaxRatio: 1}, 1},
 		{retry.BudgetConfig{MaxRatio: -1}, budget.DefaultRatio},

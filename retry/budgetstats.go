@@ -67,8 +67,8 @@ func (b *Budget) Stats() BudgetStats {
 		return BudgetStats{}
 	}
 	tokens := b.Tokens() // also brings the budget up to date
-	k := b.budget.Books()
-	fleet, asked, short := b.budget.Figures(clock.Now())
+	k := b.budget.Totals()
+	fleet, asked, short := b.budget.FleetStats(clock.Now())
 	// The next tick lends the excess.
 	if excess := k.Balance() - budget.Of(tokens); excess > 0 && b.budget.Pooled() {
 		k.Lent += excess
@@ -76,7 +76,7 @@ func (b *Budget) Stats() BudgetStats {
 	return BudgetStats{
 		Lent: k.Lent.Float(), Borrowed: k.Borrowed.Float(), Asked: asked, Short: short,
 		Reserve: min(b.budget.Reserve().Float(), max(tokens, 0)), Fleet: fleet,
-		Earns:  decimal(b.budget.Earns()),
+		Earns:  decimal(b.budget.Ratio()),
 		Tokens: tokens, Start: k.Start.Float(), Earned: k.Earned.Float(), Minted: k.Minted.Float(),
 		Spent: k.Spent.Float(), Burned: k.Burned.Float(), Cut: k.Cut.Float(),
 	}

@@ -65,7 +65,7 @@ func (c *Call) notifyDecision(ctx context.Context, kind DecisionKind, endpoint s
 	}
 	var d Decision
 	if kind == DecisionTokenGranted || kind == DecisionTokenDenied {
-		d.Fleet, _, _ = b.budget.Figures(clock.Now())
+		d.Fleet, _, _ = b.budget.FleetStats(clock.Now())
 		d.Age, d.Reporters = d.Fleet.Age, d.Fleet.Members
 	} else if d = b.coordinator.Grounds(endpoint); d.Endpoint == "" && kind == DecisionRetriesOff {
 		return // the decision was local
@@ -76,7 +76,7 @@ func (c *Call) notifyDecision(ctx context.Context, kind DecisionKind, endpoint s
 
 // borrow gets the token for a retry from the fleet. It waits for the aggregators for up to limit,
 // and reports whether that wait has timed out.
-func (b *Budget) borrow(ctx context.Context, want budget.Want, limit time.Duration) (t budget.Token, ok, timedOut bool) {
+func (b *Budget) borrow(ctx context.Context, want budget.Retry, limit time.Duration) (t budget.Token, ok, timedOut bool) {
 	var timeout <-chan time.Time
 	for {
 		if t, ok = b.budget.Take(clock.Now(), want, rand.Float64()); ok {
@@ -101,7 +101,7 @@ func (b *Budget) borrow(ctx context.Context, want budget.Want, limit time.Durati
 
 // payFromFleet pays for a retry whose backoff has ended, and for which the budget had no token
 // before. If it returns false, it has set c.stop.
-func (c *Call) payFromFleet(ctx context.Context, want budget.Want, to Route) bool {
+func (c *Call) payFromFleet(ctx context.Context, want budget.Retry, to Route) bool {
 	b := c.policy.Budget
 	t, ok, timedOut := b.borrow(ctx, want, min(maxTokenWait, timeRemaining(ctx, to.Latency)/2))
 	if timedOut {
@@ -138,7 +138,7 @@ func (c *Call) waitOutOutage(ctx context.Context, t *attempts.Terms, err error, 
 	if b == nil || backoff.Base <= 0 || t.FailFast {
 		return false
 	}
-	limit := t.Max(c.policy.currentMaxAttempts())
+	limit := t.MaxAttempts(c.policy.currentMaxAttempts())
 	if c.Sent() > 0 {
 		limit-- // the retry that is due must remain
 	}

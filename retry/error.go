@@ -57,7 +57,7 @@ type Error struct {
 // that the endpoint called, then the service that this one called, and so on. If the response
 // reported two chains, it returns the first, and if none, nil; see retryhttp.Internal. The text of
 // the error includes the chain.
-func (e *Error) Because() []string { return causechain.Services(attempts.MarkOf(e.Err).Because) }
+func (e *Error) Because() []string { return causechain.Services(attempts.MarkOf(e.Err).Cause) }
 
 func (e *Error) Error() string {
 	times := fmt.Sprintf("%d attempts", e.Attempts)
@@ -167,7 +167,7 @@ type markedError struct {
 func (e *markedError) Error() string { return e.err.Error() }
 func (e *markedError) Unwrap() error { return e.err }
 
-// Marked returns the error without the mark; see attempts.Bare.
+// Marked returns the error without the mark; see attempts.Unmarked.
 func (e *markedError) Marked() error { return e.err }
 
 // Pushback returns how long the server wants retries to wait, or 0 or less if it did not request a
@@ -204,7 +204,7 @@ func (p *Policy) classify(err error) (retryAfter time.Duration, ok bool) {
 
 // classifyByMarks is like classify, but considers only the marks of Permanent and After.
 func (p *Policy) classifyByMarks(err error) (retryAfter time.Duration, ok bool) {
-	if m, ok := attempts.Within[*markedError](err); ok {
+	if m, ok := attempts.FindError[*markedError](err); ok {
 		retryAfter = m.after
 	}
 	return retryAfter, retryAfter >= 0 && !refusesRetries(err)

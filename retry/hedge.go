@@ -53,5 +53,5 @@ func (c *Call) MayHedge(ctx context.Context) bool { return c.policy.Hedge != nil
 
 func (c *Call) mayHedge(ctx context.Context) bool {
 	t := attempts.Of(ctx)
-	return c.Number() == 1 && t.Max(c.policy.maxAttempts()) > 1 && !t.Unhedged
+	return c.Number() == 1 && t.MaxAttempts(c.policy.maxAttempts()) > 1 && !t.Unhedged
 }

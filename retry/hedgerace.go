@@ -69,7 +69,7 @@ func (c *Call) hedged(ctx context.Context, tail *quantile.P95, to func() Route, 
 		tail.Add(r.took)
 	}
 	if r.sent {
-		c.attempts.Raced(attempts.NotSent(err))
+		c.attempts.Hedged(attempts.NotSent(err))
 	}
 	if r.hedgeWins(err) {
 		return true, r.err
@@ -143,7 +143,7 @@ func (r *race) pay(ctx context.Context, to Route) (budget.Token, bool) {
 	if b == nil {
 		return budget.Token{}, true
 	}
-	t, ok, _ := b.borrow(ctx, budget.Want{Mode: to.Mode, Double: attempts.Of(ctx).Repeats()}, maxHedgeTokenWait)
+	t, ok, _ := b.borrow(ctx, budget.Retry{Mode: to.Mode, Nested: attempts.Of(ctx).InRetry()}, maxHedgeTokenWait)
 	return t, ok
 }
 

@@ -25,7 +25,7 @@ const minKeepTryingDelay = 50 * time.Millisecond
 func (c *Call) keepTrying(ctx context.Context, err error) bool {
 	p, t := c.policy, attempts.Of(ctx)
 	minDelay, ok := c.resumable(err)
-	if limit := t.Max(p.MaxAttempts); !ok || t.FailFast || ctx.Err() != nil || limit != 0 && max(c.Sent(), 1) >= limit {
+	if limit := t.MaxAttempts(p.MaxAttempts); !ok || t.FailFast || ctx.Err() != nil || limit != 0 && max(c.Sent(), 1) >= limit {
 		return false
 	}
 	to, backoff := p.Budget.route(), p.backoff()
@@ -79,5 +79,5 @@ func (c *Call) resumable(err error) (minDelay time.Duration, ok bool) {
 	if !ok {
 		return 0, false
 	}
-	return c.policy.backoff().LeastWait(retryAfter)
+	return c.policy.backoff().MinDelay(retryAfter)
 }

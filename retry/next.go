@@ -42,23 +42,23 @@ func (c *Call) again(ctx context.Context, t *attempts.Terms, err error, to Route
 	if !c.backOff(ctx, t, err, &plan) || !c.ensurePaid(ctx, t, err, &plan) {
 		return false
 	}
-	c.attempts.Waited()
+	c.attempts.BeginRetry()
 	return true
 }
 
 // hasAttemptsLeft reports whether the call may make another attempt. Once keepTrying has taken
 // over, only it continues the call.
 func (c *Call) hasAttemptsLeft(t *attempts.Terms) bool {
-	return c.rounds == 0 && c.attempts.More(t.Max(c.policy.currentMaxAttempts()))
+	return c.rounds == 0 && c.attempts.More(t.MaxAttempts(c.policy.currentMaxAttempts()))
 }
 
 // retryPlan is the budget's decision about one retry, together with its inputs.
 type retryPlan struct {
 	to       Route
-	request  budget.Want
-	limits   backoff.Pause // constraints on the delay
+	request  budget.Retry
+	limits   backoff.Delay // constraints on the delay
 	delay    time.Duration
-	decision budget.Verdict
+	decision budget.Decision
 }
 
 // allowed reports whether the call should back off for the retry.
@@ -76,23 +76,23 @@ func (c *Call) planRetry(ctx context.Context, t *attempts.Terms, err error, to R
 	if to.Mode == ModeNone && b != nil && b.InOutage() && (c.policy.BaseDelay > 0 || retryAfter > 0) {
 		to.Mode = ModeAll // the breaker may have closed by the end of the backoff
 	}
-	timedOut := c.timedOutAttempt == c.Number() || errors.Is(err, context.DeadlineExceeded) || attempts.CutOff(err)
+	timedOut := c.timedOutAttempt == c.Number() || errors.Is(err, context.DeadlineExceeded) || attempts.IsGatewayTimeout(err)
 	plan := retryPlan{
 		to:      to,
-		request: budget.Want{Mode: to.Mode, Double: t.Repeats(), Turn: to.Turn, Hung: timedOut},
+		request: budget.Retry{Mode: to.Mode, Nested: t.InRetry(), Failover: to.Turn, AfterTimeout: timedOut},
 		limits:  c.delayLimits(ctx, t, to, retryAfter),
 	}
-	plan.delay, plan.decision = c.attempts.Again(clock.Now(), b, plan.request, plan.limits, rand.Float64)
+	plan.delay, plan.decision = c.attempts.Decide(clock.Now(), b, plan.request, plan.limits, rand.Float64)
 	return plan
 }
 
 // giveUp ends a call whose retry is not allowed, and records the reason.
 func (c *Call) giveUp(ctx context.Context, t *attempts.Terms, plan *retryPlan) {
-	if plan.decision == budget.NoRoom {
+	if plan.decision == budget.NoTime {
 		c.stop, c.unresponsive = noTimeError(&plan.limits, plan.delay), plan.to.Silent
 		return
 	}
-	c.honorRetryAfter(ctx, t, plan.limits.Floor, plan.to)
+	c.honorRetryAfter(ctx, t, plan.limits.RetryAfter, plan.to)
 	switch plan.decision {
 	case budget.Off:
 		c.policy.Budget.reportRetriesOff(plan.to)
@@ -102,9 +102,9 @@ func (c *Call) giveUp(ctx context.Context, t *attempts.Terms, plan *retryPlan) {
 		}
 	case budget.Exhausted:
 		c.stopExhausted(plan.to)
-	case budget.Futile:
+	case budget.Suppressed:
 		c.stop = errRepeatedTimeouts
-	case budget.Allowed, budget.Unpaid, budget.NoRoom:
+	case budget.Allowed, budget.Unpaid, budget.NoTime:
 	}
 }
 
@@ -112,7 +112,7 @@ func (c *Call) giveUp(ctx context.Context, t *attempts.Terms, plan *retryPlan) {
 // whether the retry is paid for.
 func (c *Call) ensurePaid(ctx context.Context, t *attempts.Terms, err error, plan *retryPlan) bool {
 	if plan.decision == budget.Unpaid {
-		c.waitOutOutage(ctx, t, err, plan.limits.Floor > 0 || plan.to.Pushback > 0)
+		c.waitOutOutage(ctx, t, err, plan.limits.RetryAfter > 0 || plan.to.Pushback > 0)
 		if !c.payFromFleet(ctx, plan.request, plan.to) {
 			return false
 		}
@@ -139,7 +139,7 @@ func (c *Call) recordFailure(ctx context.Context, err error) (retryAfter time.Du
 	}
 	// Attempts that were taken over stay exempt if the transport has marked this one as unreached.
 	// A user's function that merely failed to connect has run nevertheless, so then they count.
-	c.attempts.Failed(!c.attempts.Spares() || attempts.MarkOf(err).Unreached || !attempts.Unreached(err))
+	c.attempts.Failed(!c.attempts.AnyTakenOver() || attempts.MarkOf(err).Unreached || !attempts.Unreached(err))
 	c.setLast(err)
 	if ctx.Err() != nil { // whatever the error of the attempt is
 		c.stop = contextError(ctx)
@@ -168,7 +168,7 @@ func (c *Call) MayDivert(ctx context.Context, err error) bool {
 		return false
 	}
 	refused := attempts.NotSent(err)
-	if !c.attempts.Moves(attempts.Of(ctx).Max(c.policy.maxAttempts()), refused, !refused && attempts.MarkOf(err).Unreached) {
+	if !c.attempts.MayMove(attempts.Of(ctx).MaxAttempts(c.policy.maxAttempts()), refused, !refused && attempts.MarkOf(err).Unreached) {
 		return false
 	}
 	if refused {

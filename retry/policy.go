@@ -132,13 +132,13 @@ func (p Policy) Values(v coord.Values) coord.Values {
 }
 
 // maxAttempts returns the maximum without regard to the budget.
-func (p *Policy) maxAttempts() int { return budget.Most(p.MaxAttempts, nil) }
+func (p *Policy) maxAttempts() int { return budget.MaxAttempts(p.MaxAttempts, nil) }
 
 // currentMaxAttempts returns the maximum, whose default depends on the budget.
-func (p *Policy) currentMaxAttempts() int { return budget.Most(p.MaxAttempts, p.Budget.core()) }
+func (p *Policy) currentMaxAttempts() int { return budget.MaxAttempts(p.MaxAttempts, p.Budget.core()) }
 
 func (p *Policy) backoff() backoff.Backoff {
-	return backoff.Backoff{Base: p.BaseDelay, Max: p.MaxDelay, MaxAsked: p.MaxRetryAfter}
+	return backoff.Backoff{Base: p.BaseDelay, Max: p.MaxDelay, MaxRetryAfter: p.MaxRetryAfter}
 }
 
 // Mode says which retries the cluster allows.

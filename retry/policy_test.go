@@ -74,7 +74,7 @@ func TestBudgetReportsItsPolicy(t *testing.T) {
 		return s.Policy().Hash()
 	}
 	plain := tell(retry.BudgetConfig{})
-	if plain == 0 || plain != tell(retry.BudgetConfig{Ratio: budget.DefaultRatio, Stipend: budget.DefaultStipend, Hooks: retry.BudgetHooks{Made: func(string, *retry.Budget) {}}}) {
+	if plain == 0 || plain != tell(retry.BudgetConfig{Ratio: budget.DefaultRatio, Stipend: budget.DefaultBaseRate, Hooks: retry.BudgetHooks{Made: func(string, *retry.Budget) {}}}) {
 		t.Error("defaults tell something else than the same numbers")
 	}
 	// If this fails, you have changed what every running member reports. Members of the last

@@ -22,7 +22,7 @@ func TestManyEndpoints(t *testing.T) {
 		rate     float64 // calls a second of each member to each service
 		amiss    bool    // all of them stop answering
 	}{{16, 4, false}, {40, 4, false}, {64, 4, false}, {64, 60, true}}
-	if !testenv.Tests() { // all take two minutes
+	if !testenv.Slow() { // all take two minutes
 		loads = loads[:1]
 	}
 	t.Log("| endpoints in use | calls a second | | CPU of a member | the calls' own | broadcasts dropped |")

@@ -72,12 +72,12 @@ func stall(l *lab) {
 	all := l.fleet(10, setup{rate: 20})
 	l.incident(10 * time.Second)
 	for _, r := range all {
-		if !r.logged("backend hangs", "service=backend") {
+		if !r.logged("backend has been unresponsive", "service=backend") {
 			l.errorf("%s does not log that the backend hangs", r.name)
 		}
 	}
 	l.within(20*time.Second, "all log that the backend has recovered", all, func(r *replica, _ *status) string {
-		if !r.logged("backend answers again", "service=backend") {
+		if !r.logged("backend has recovered", "service=backend") {
 			return "no such line"
 		}
 		return ""

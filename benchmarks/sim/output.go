@@ -55,7 +55,7 @@ func (t *table) result(r scenario.Result) error {
 	}
 	if x := m.Pods; x != nil && err == nil {
 		_, err = fmt.Fprintf(t.w, "%-18s in the fault %.4f succeed, 99 %% of the calls within %.0f ms; %d attempts at the bad pods; half of the members avoid them after %s s, and healthy ones %.2f %% of the time\n",
-			"", x.Goodput, 1000*x.P99, x.Attempts, tenths(x.Known), 100*x.Wrongly)
+			"", x.Goodput, 1000*x.P99, x.Attempts, tenths(x.Known), 100*x.FalseEjections)
 	}
 	if x := m.Quiet; x != nil && err == nil {
 		_, err = fmt.Fprintf(t.w, "%-18s calls take %.0f ms, 99 %% of them up to %.0f ms and 99.9 %% up to %.0f ms; %.3f %% fail; %d warnings\n",
@@ -179,7 +179,7 @@ func (m *matrix) result(r scenario.Result) error {
 	}
 	if x := mean.Pods; x != nil {
 		m.set(row, column, fmt.Sprintf("%.2f / %.0f / %d", 100*x.Goodput, 1000*x.P99, x.Attempts))
-		m.avoided.set(row, column, fmt.Sprintf("%s / %.1f", tenths(x.Known), 100*x.Wrongly))
+		m.avoided.set(row, column, fmt.Sprintf("%s / %.1f", tenths(x.Known), 100*x.FalseEjections))
 		return nil
 	}
 	if x := mean.Chain; x != nil {

@@ -35,7 +35,7 @@ func TestReplicas(t *testing.T) {
 			}
 			second := start(t, program, seed)
 			for _, s := range []*bufio.Scanner{first, second} {
-				for s.Scan() && !strings.Contains(s.Text(), "decided by the stewards of 2 members") {
+				for s.Scan() && !strings.Contains(s.Text(), "allocated by the aggregators of 2 members") {
 				}
 				if s.Text() == "" {
 					t.Error("a replica has ended before it shared the limit with the other")

@@ -182,7 +182,7 @@ func takes(d time.Duration) serves {
 // TestCauseChain breaks each tier of a chain in turn, and checks that errors at the top name the
 // failed service or none, but never a healthy one.
 func TestCauseChain(t *testing.T) {
-	testenv.Meanwhile(t)
+	testenv.ParallelCPUBound(t)
 	const second = time.Second
 	errBug := errors.New("a bug")
 	named := regexp.MustCompile(`(payments|stock|ledger)-\d+`)

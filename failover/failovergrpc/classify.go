@@ -77,7 +77,7 @@ func (c *call) classify(loop context.Context, a *attempt, at stage, err error) e
 	case !isFailure(code) || a.failedLocally(code):
 		out = breaker.Neutral(e)
 	case a.internal && retrygrpc.FaultBelow(a.trailer):
-		m = attempts.Mark{NoFault: true, Below: true}
+		m = attempts.Mark{NoFault: true, Downstream: true}
 	}
 	switch waited := code == codes.DeadlineExceeded && (c.waits() || a.saw(seenWaits)); {
 	case code == codes.ResourceExhausted: // it may be one customer's quota, like a 429 in HTTP
@@ -102,9 +102,9 @@ func (c *call) classify(loop context.Context, a *attempt, at stage, err error) e
 	case code == codes.Unavailable, code == codes.DeadlineExceeded:
 		m.Unreached = true
 	}
-	m.Because, m.Unavailable = a.causeChain(code), code == codes.Unavailable
+	m.Cause, m.Unavailable = a.causeChain(code), code == codes.Unavailable
 	m.Throttled = code == codes.ResourceExhausted && !a.failedLocally(code)
-	m.Postponed = m.Below && slices.Contains(a.trailer[attempts.RetryTrailer], attempts.RetryLater) && dialtimeout.MayWait(c.ctx, c.group)
+	m.Postponed = m.Downstream && slices.Contains(a.trailer[attempts.RetryTrailer], attempts.RetryLater) && dialtimeout.MayWait(c.ctx, c.group)
 	out = m.On(out)
 	wait, hasPushback := pushback(a, e.status)
 	if m.Postponed && wait < 0 {

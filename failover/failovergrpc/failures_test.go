@@ -232,7 +232,7 @@ func (w writer) Write(b []byte) (int, error) { return w(b) }
 // TestDeadConnection checks that an unresponsive connection costs a single attempt if there is an
 // attempt timeout, and otherwise a few calls.
 func TestDeadConnection(t *testing.T) {
-	testenv.Punctual(t)
+	testenv.ParallelTimed(t)
 	for name, tc := range map[string]struct {
 		timeout time.Duration // of an attempt
 		call    time.Duration // what a caller waits at most
@@ -267,7 +267,7 @@ func TestDeadConnection(t *testing.T) {
 // TestWaitForReady checks that a call with WaitForReady may wait for longer than the attempt
 // timeout without counting against its endpoints, and fails over if another endpoint is reachable.
 func TestWaitForReady(t *testing.T) {
-	testenv.Punctual(t)
+	testenv.ParallelTimed(t)
 	testenv.Timed(t, waitForReady)
 }
 
@@ -362,7 +362,7 @@ func TestSeveralReadyAtLast(t *testing.T) {
 // TestReadyAtLast checks that a call and a stream that have waited for longer than the attempt
 // timeout run normally, and that the stream may then be idle for longer than that too.
 func TestReadyAtLast(t *testing.T) {
-	testenv.Punctual(t)
+	testenv.ParallelTimed(t)
 	const timeout = 200 * time.Millisecond
 	a, ready := newServer(t, nil), make(chan struct{})
 	dial := grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {

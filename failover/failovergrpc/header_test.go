@@ -54,7 +54,7 @@ func TestStreamWithHeadersIsNotReopened(t *testing.T) {
 // TestIdleAfterHeaders checks that headers count as a response, however long the stream is idle
 // afterwards.
 func TestIdleAfterHeaders(t *testing.T) {
-	testenv.Punctual(t)
+	testenv.ParallelTimed(t)
 	a := newServer(t, func(ctx context.Context, _ int) error {
 		_ = grpc.SendHeader(ctx, nil)
 		return hold(ctx, 0)

@@ -397,7 +397,7 @@ func (s *evening) unname(pods ...*replica) {
 // TestGatewayLogNamesTheBrokenService runs each kind of incident in a shop, over HTTP and gRPC. The
 // gateway's log must have only a few lines, which name the broken service.
 func TestGatewayLogNamesTheBrokenService(t *testing.T) {
-	testenv.Meanwhile(t)
+	testenv.ParallelCPUBound(t)
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}
@@ -431,7 +431,7 @@ func TestGatewayLogNamesTheBrokenService(t *testing.T) {
 			mend()
 		}, `look at (payments|inventory)\.`},
 		{"payments hang", breaks("payments", 3, hang), `look at payments\.`},
-		{"orders hang", breaks("orders", 4, hang), `orders hangs on all 4 pods since`},
+		{"orders hang", breaks("orders", 4, hang), `orders has been unresponsive on all 4 pods since`},
 		{"the bank hangs", breaks("bank", 1, hang), `look at bank\.`},
 		{"a pod of payments hangs", breaks("payments", 1, hang), ""},
 		{"a pod of payments cannot charge", breaks("payments", 1, badCharge), ""},
@@ -449,7 +449,7 @@ func TestGatewayLogNamesTheBrokenService(t *testing.T) {
 }
 
 func play(t *testing.T, s *evening, fault func(*evening), says string) {
-	const over = "orders answers again"
+	const over = "orders has recovered"
 	s.run(20 * time.Second)
 	s.log.take()
 	fault(s)

@@ -103,7 +103,7 @@ var errSeveralEndpoints = errors.New("the group has several endpoints, but every
 // checkEndpoints logs once that the group has endpoints that the interceptor cannot reach. Every
 // call checks, because an update or a lookup can add endpoints later.
 func (i *interceptor) checkEndpoints() {
-	if dialtimeout.Several(i.group) && !i.warned.Load() && !i.warned.Swap(true) {
+	if dialtimeout.HasSeveralEndpoints(i.group) && !i.warned.Load() && !i.warned.Swap(true) {
 		startup.LogError(i.group, "failovergrpc: calls to "+i.group.Service()+" cannot fail over", errSeveralEndpoints)
 	}
 }

@@ -18,7 +18,7 @@ import (
 // A call or stream that is marked as a long poll may end by its deadline without counting as a
 // failure.
 func TestLongPoll(t *testing.T) {
-	testenv.Punctual(t)
+	testenv.ParallelTimed(t)
 	a := newServer(t, hold)
 	s := newSetup(t, failover.Config{}, nil, a.addr)
 	unary := func(ctx context.Context) error {
@@ -55,7 +55,7 @@ func TestLongPoll(t *testing.T) {
 // TestWatchesEndByTheirDeadline checks that a watch stream that ends by its caller's deadline is
 // not a failure, even if the interceptors of retrygrpc end it slightly earlier at the server.
 func TestWatchesEndByTheirDeadline(t *testing.T) {
-	testenv.Punctual(t)
+	testenv.ParallelTimed(t)
 	a := newServer(t, func(ctx context.Context, _ int) error {
 		if err := grpc.SendHeader(ctx, nil); err != nil {
 			return err

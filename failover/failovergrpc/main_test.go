@@ -88,7 +88,7 @@ func (s *setup) newGroup(tb testing.TB, c failover.Config) *failover.Group {
 // nobody returns an address where nothing listens.
 func nobody(tb testing.TB) string {
 	tb.Helper()
-	return clustertest.Nobody(tb)
+	return clustertest.RefusingAddr(tb)
 }
 
 // says returns an act that fails calls with a code. If n is above 0, the n-th call and all later

@@ -47,7 +47,7 @@ func (p *pod) EmptyCall(ctx context.Context, _ *testpb.Empty) (*testpb.Empty, er
 // are addressed to the name, which is the only one in its certificate. A pod that DNS no longer
 // lists loses its connection, and no call fails.
 func TestPods(t *testing.T) {
-	testenv.Punctual(t)
+	testenv.ParallelTimed(t)
 	cert, pool := testserver.Certificate(t, "payments.test")
 	for _, tc := range []struct {
 		name   string

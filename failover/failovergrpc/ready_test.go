@@ -57,7 +57,7 @@ func TestConnect(t *testing.T) {
 // TestWaitForBreaker checks that a call with WaitForReady waits until an open breaker admits it,
 // while other calls fail at once.
 func TestWaitForBreaker(t *testing.T) {
-	testenv.Punctual(t)
+	testenv.ParallelTimed(t)
 	for name, call := range map[string]func(context.Context, testpb.TestServiceClient, ...grpc.CallOption) error{
 		"unary": func(ctx context.Context, c testpb.TestServiceClient, opts ...grpc.CallOption) error {
 			_, err := c.EmptyCall(ctx, &testpb.Empty{}, opts...)

@@ -19,7 +19,7 @@ import (
 // TestServerTimeoutIsRetried checks that an attempt whose server gives up just before the
 // AttemptTimeout is retried like a timeout, whatever code the server returns.
 func TestServerTimeoutIsRetried(t *testing.T) {
-	testenv.Punctual(t)
+	testenv.ParallelTimed(t)
 	for _, code := range []codes.Code{codes.DeadlineExceeded, codes.Internal} {
 		hangs := newServer(t, func(ctx context.Context, _ int) error {
 			<-ctx.Done()

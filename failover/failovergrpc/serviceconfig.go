@@ -67,7 +67,7 @@ func (s *serviceConfig) lookup(method string) (timeout time.Duration, waits, kno
 	timeout, waits = readMethodConfig(cc, method)
 	if m == nil && len(cached) < maxCachedMethods {
 		added := new(methodConfig)
-		s.methods.Change(func(all map[string]*methodConfig) { all[method] = added })
+		s.methods.Update(func(all map[string]*methodConfig) { all[method] = added })
 		m = added
 	}
 	if m != nil {
@@ -105,7 +105,7 @@ func (s *serviceConfigs) of(cc *grpc.ClientConn) *serviceConfig {
 		return config
 	}
 	config := new(serviceConfig)
-	s.byConn.Change(func(all map[*grpc.ClientConn]*serviceConfig) {
+	s.byConn.Update(func(all map[*grpc.ClientConn]*serviceConfig) {
 		maps.DeleteFunc(all, func(cc *grpc.ClientConn, _ *serviceConfig) bool {
 			return cc.GetState() == connectivity.Shutdown
 		})

@@ -60,7 +60,7 @@ func TestStreamOpensNowhere(t *testing.T) {
 // An endpoint that accepts no connections delays a stream by the attempt timeout at most. The
 // stream itself may last as long as it likes.
 func TestAttemptTimeoutOfAStream(t *testing.T) {
-	testenv.Punctual(t)
+	testenv.ParallelTimed(t)
 	second := newServer(t, nil)
 	const timeout = time.Second // enough to connect on a busy machine
 	c := failover.Config{Retry: retry.Policy{AttemptTimeout: timeout}}
@@ -86,7 +86,7 @@ func TestAttemptTimeoutOfAStream(t *testing.T) {
 // The breaker counts how long the application waited for the server, not how long the server waited
 // for the application.
 func TestTimeOfAStream(t *testing.T) {
-	testenv.Punctual(t)
+	testenv.ParallelTimed(t)
 	const pause = 200 * time.Millisecond
 	a := newServer(t, nil)
 	service := upstream.NewService("svc")

@@ -80,7 +80,7 @@ func (s *stream) attempt(loop context.Context, e failover.Endpoint) (*streamAtte
 	if err != nil {
 		return o, s.classify(loop, o.attempt, stageOpening, err)
 	}
-	if !o.life.Answered() { // too late: gRPC is ending the stream and may still write to o.attempt
+	if !o.life.Responded() { // too late: gRPC is ending the stream and may still write to o.attempt
 		a := &attempt{Context: loop, call: &s.call, endpoint: e.Name, internal: e.Internal}
 		return nil, s.classify(loop, a, stageOpening, status.FromContextError(loop.Err()).Err())
 	}
@@ -104,7 +104,7 @@ func (o *streamAttempt) linger() {
 	if o.released.Load() {
 		return
 	}
-	o.inFlight.Store(lifetime.Linger(o.stream.group, o.endpoint))
+	o.inFlight.Store(lifetime.TrackInFlight(o.stream.group, o.endpoint))
 	o.holdSlots()
 	if o.released.Load() { // it has ended meanwhile, perhaps before ended could see the count
 		o.inFlight.Swap(nil).End()
@@ -295,9 +295,9 @@ func (s *stream) endAfterResponse(o *streamAttempt, err error) error {
 	}
 	e := s.streamError(o, err)
 	if code := e.status.Code(); !ending(s.ctx) && isFailure(code) && !o.failedLocally(code) {
-		m := attempts.Mark{Because: o.causeChain(code)}
+		m := attempts.Mark{Cause: o.causeChain(code)}
 		if o.internal && retrygrpc.FaultBelow(o.trailer) {
-			m.NoFault, m.Below = true, true
+			m.NoFault, m.Downstream = true, true
 		}
 		s.group.Report(o.endpoint, m.On(e))
 	}
@@ -313,12 +313,12 @@ func (s *stream) reportToInbound(o *streamAttempt, code codes.Code) {
 	case !isFailure(code) || o.failedLocally(code) || attempts.Of(s.ctx).Request() == nil:
 		return
 	case nearDeadline(s.ctx): // the context itself may have ended with the stream
-		attempts.Of(s.ctx).Request().RanOut(s.ctx, s.group.Service())
+		attempts.Of(s.ctx).Request().ReadInterrupted(s.ctx, s.group.Service())
 		return
 	}
 	<-o.end
 	_, _ = s.awaitNext(o) // another goroutine counts the response as a success, and must do so first
-	attempts.Of(s.ctx).Request().Broke(s.group.Service(), o.causeChain(code))
+	attempts.Of(s.ctx).Request().ResponseBroke(s.group.Service(), o.causeChain(code))
 }
 
 // ending reports whether a context has ended or is close to its deadline.

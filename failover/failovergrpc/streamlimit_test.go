@@ -19,7 +19,7 @@ import (
 // Further calls and streams get another connection, and their wait does not count against the
 // server.
 func TestFullConnection(t *testing.T) {
-	testenv.Punctual(t)
+	testenv.ParallelTimed(t)
 	a := newServer(t, nil, grpc.MaxConcurrentStreams(10))
 	c := failover.Config{Retry: retry.Policy{AttemptTimeout: 300 * time.Millisecond}, Breaker: breaker.Config{ConsecutiveFailures: 3}}
 	s := newSetup(t, c, nil, a.addr)

@@ -13,7 +13,7 @@ import (
 // instrumentation while a stream waits for a connection. With a ready connection, opening rarely
 // blocks, and a timeoutContext would only cost every healthy stream a goroutine.
 func (o *streamAttempt) exposeTimeout() {
-	if o.life.Cut() != nil && !o.ready() {
+	if o.life.CancelFunc() != nil && !o.ready() {
 		o.Context = &timeoutContext{Context: o.Context, loop: o.loop}
 	}
 }

@@ -183,7 +183,7 @@ func (u *unaryCall) attempt(loop context.Context, e failover.Endpoint) (*attempt
 	u.reportToQuotas(a, err)
 	if err == nil && a.internal {
 		if d := retrygrpc.ReadWaited(a.trailer); d > 0 {
-			attempts.Below(loop, d)
+			attempts.SetDownstreamTime(loop, d)
 		}
 	}
 	if err != nil {

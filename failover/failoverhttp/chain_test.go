@@ -93,7 +93,7 @@ func plainly(base http.RoundTripper) http.RoundTripper {
 // the tier next to the dead server retries, and signals to the others that a retry is useless. The
 // breakers are kept closed, because they would soon stop most of these attempts.
 func TestThreeTiers(t *testing.T) {
-	testenv.Meanwhile(t)
+	testenv.ParallelCPUBound(t)
 	const calls = 1000
 	base := new(http.Transport)
 	t.Cleanup(base.CloseIdleConnections)

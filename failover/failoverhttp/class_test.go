@@ -75,7 +75,7 @@ func newShop(t *testing.T) *shop {
 	s, service := new(shop), upstream.NewService("below")
 	s.bank = service.Endpoint("a")
 	bank := calling(t, tier(t, true, func(_ http.ResponseWriter, r *http.Request) {
-		s.class, s.turn = priority.Of(r.Context()), attempts.Of(r.Context()).Turn()
+		s.class, s.turn = priority.Of(r.Context()), attempts.Of(r.Context()).UserHash()
 	}), clustertest.Of(service))
 	payments := calling(t, tier(t, true, func(w http.ResponseWriter, r *http.Request) {
 		if !bank(r.Context()) {

@@ -77,12 +77,12 @@ func (a *attempt) classifyResponse(resp *http.Response, sent http.Header, intern
 	if status != "" {
 		err = fmt.Errorf("gRPC status %s: %w", status, err)
 	}
-	m := attempts.Mark{Because: chain, Unavailable: isGateway(code), Throttled: code == http.StatusTooManyRequests, Holder: a.exchange}
+	m := attempts.Mark{Cause: chain, Unavailable: isGateway(code), Throttled: code == http.StatusTooManyRequests, Holder: a.exchange}
 	switch {
 	case !isFailure(code):
 		err = breaker.Neutral(err)
 	case httpheader.FaultBelow(resp.Header):
-		m.NoFault, m.Below = true, true
+		m.NoFault, m.Downstream = true, true
 		m.Postponed = httpheader.Postponed(resp.Header) && dialtimeout.MayWait(a.ctx, a.group)
 	}
 	err = m.On(err)
@@ -120,7 +120,7 @@ func (a *attempt) recordExternalWait(h http.Header, internal bool) {
 		d += downstream
 	}
 	if d > 0 {
-		attempts.Below(a.loop, d)
+		attempts.SetDownstreamTime(a.loop, d)
 	}
 }
 
@@ -186,12 +186,12 @@ func (a *attempt) classifyError(sent *http.Request, err error) error {
 	case errors.Is(err, context.Canceled):
 		// net/http may close a connection for one request after handing it to the next.
 		err, m.NoFault, kind = fmt.Errorf("%w (%s)", errConnClosedByOther, err.Error()), true, errorRewritten
-	case isTLSFault(err) && !dialtimeout.Several(a.group): // another endpoint may have a valid certificate
+	case isTLSFault(err) && !dialtimeout.HasSeveralEndpoints(a.group): // another endpoint may have a valid certificate
 		return retry.Permanent(err)
 	}
 	unsent := a.trace.nothingSent(err, m)
 	if a.loop.Err() == nil && !a.trace.read().refused {
-		m.Lost, m.Unreached = a.trace.connTime(), a.trace.hitClosedSpare(err)
+		m.LostConnAt, m.Unreached = a.trace.connTime(), a.trace.hitClosedSpare(err)
 	}
 	m.Unreached = m.Unreached || !m.NoFault && attempts.NoConnection(err)
 	if a.group.Hedges() { // the other attempt may have got a response

@@ -161,7 +161,7 @@ func (c *connPools) renew(endpoint string, used http.RoundTripper) http.RoundTri
 		}
 		return c.base
 	}
-	c.renewed.Change(func(all map[string]*http.Transport) {
+	c.renewed.Update(func(all map[string]*http.Transport) {
 		if c.forEndpoint(endpoint) != used {
 			return
 		}

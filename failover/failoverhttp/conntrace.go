@@ -86,7 +86,7 @@ func (s *connTrace) Value(key any) any {
 		return attempts.Of(s.Context).Untimed()
 	case key == (poolKey{}) && s.via != nil:
 		return s.via
-	case dialtimeout.IsPatienceKey(key):
+	case dialtimeout.IsTimeoutKey(key):
 		return s.dialTimeout()
 	case key == (limits.AcquirerKey{}): // later attempts get a quotaContext
 		s.pools.hasQuotas.Store(true)
@@ -120,10 +120,10 @@ func (s *connTrace) Value(key any) any {
 // dialTimeout returns how long a pod may take to accept the attempt's connection.
 func (s *connTrace) dialTimeout() time.Duration {
 	until, ok := s.Deadline()
-	if !ok || !dialtimeout.Several(s.pools.group) {
-		return dialtimeout.Limit
+	if !ok || !dialtimeout.HasSeveralEndpoints(s.pools.group) {
+		return dialtimeout.Max
 	}
-	return dialtimeout.Patience(time.Until(until))
+	return dialtimeout.ForDeadline(time.Until(until))
 }
 
 // getConn is the trace's GetConn: the base asks for a connection.

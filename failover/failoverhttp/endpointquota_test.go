@@ -50,7 +50,7 @@ func (a *accounts) below(vendor stub) http.RoundTripper {
 // TestQuotaPerEndpoint gives each endpoint a quota of 20 calls per second. A call goes to an
 // endpoint with capacity. If there is none, it waits, even for longer than the attempt timeout.
 func TestQuotaPerEndpoint(t *testing.T) {
-	testenv.Meanwhile(t)
+	testenv.ParallelCPUBound(t)
 	const takes = 300 * time.Millisecond
 	for _, how := range []string{"QuotasOf", "below", "below, with a stream", "below, with hedges", "below, with one account"} {
 		for _, wanted := range []int{15, 30, 60} {

@@ -108,7 +108,7 @@ const (
 // refuses it unprocessed.
 func (x *exchange) attempt(loop context.Context, e failover.Endpoint) (*http.Response, error) {
 	maxSends := maxSendsSingleEndpoint
-	if dialtimeout.Several(x.group) {
+	if dialtimeout.HasSeveralEndpoints(x.group) {
 		maxSends = maxSendsWithFailover
 	}
 	for nth := 1; ; nth++ {
@@ -160,17 +160,17 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 
 	begin := lifetime.Begin
 	if x.t.StallTimeout > 0 || !x.t.untraced() && a.pools.mayMultiplex(to) {
-		begin = lifetime.BeginOwn
+		begin = lifetime.BeginCancellable
 	}
 	life := begin(x.req.Context(), loop)
 	defer life.EndUnlessKept()
 	ctx := life.Context()
 	// A base that never looks for a trace does not use net/http, and is spared the allocation.
-	if life.Cut() != nil && x.t.mayBeInstrumented() && !x.t.untraced() {
+	if life.CancelFunc() != nil && x.t.mayBeInstrumented() && !x.t.untraced() {
 		ctx = &timeoutContext{Context: ctx, loop: loop}
 	}
 	var out *http.Request
-	out, a.trace = r.copyFrom(ctx, life.Cut(), x.req, to, a.pools, x.t.untraced())
+	out, a.trace = r.copyFrom(ctx, life.CancelFunc(), x.req, to, a.pools, x.t.untraced())
 	if a.trace != nil && a.pools.httpTransport == nil && e.URL != "" {
 		a.trace.endpoint = base
 	}
@@ -214,7 +214,7 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 	if resp.Body == nil {
 		resp.Body = http.NoBody
 	}
-	if !life.Answered() { // the attempt has timed out, and its body is already being cut off
+	if !life.Responded() { // the attempt has timed out, and its body is already being cut off
 		_ = resp.Body.Close()
 		return nil, false, a.classifyError(out, context.Cause(loop))
 	}
@@ -309,7 +309,7 @@ func (x *exchange) watchBody(resp *http.Response, b *responseBody, life *lifetim
 		return nil
 	}
 	b.inner, b.upgraded, b.cancel = resp.Body, upgraded, end
-	b.inFlight = lifetime.Linger(x.group, endpoint)
+	b.inFlight = lifetime.TrackInFlight(x.group, endpoint)
 	if d := x.t.StallTimeout; d > 0 && !upgraded {
 		b.inner = &stallGuard{resp.Body, d, end}
 	}

@@ -19,7 +19,7 @@ import (
 // TestFileIsSentAgain uploads a file from its current offset. http.NewRequest sets no GetBody for
 // it.
 func TestFileIsSentAgain(t *testing.T) {
-	testenv.Punctual(t)
+	testenv.ParallelTimed(t)
 	path := filepath.Join(t.TempDir(), "upload")
 	content := strings.Repeat("0123456789", 100_000)
 	if err := os.WriteFile(path, []byte("head"+content), 0o600); err != nil {

@@ -16,7 +16,7 @@ func (x *exchange) header(loop context.Context, internal bool, number int) http.
 	describe := internal
 	if describe {
 		_, limited := loop.Deadline()
-		describe = limited || retry.Previous(loop) > 0 || attempts.Of(loop).TellClass() != ""
+		describe = limited || retry.Previous(loop) > 0 || attempts.Of(loop).PriorityHeader() != ""
 	}
 	// An *http.Transport changes no headers.
 	if number == 1 && !describe && (x.noHeaders || x.t.pools.httpTransport != nil && !x.t.wraps && !hasHeader(x.req, reservedHeaders...)) {

@@ -23,7 +23,7 @@ func (c *connPools) forHost(host string) *connPools {
 	}
 	h := c.hosts.All()[host]
 	if h == nil {
-		c.hosts.Change(func(all map[string]*connPools) {
+		c.hosts.Update(func(all map[string]*connPools) {
 			if h = all[host]; h == nil {
 				h = newConnPools(c.group, withServerName(c.httpTransport, host))
 				putBounded(all, host, h)
@@ -40,7 +40,7 @@ func withServerName(t *http.Transport, host string) *http.Transport {
 	proxies := secureProxies{base: t}
 	open := func(proxy *url.URL) *url.URL { return proxy }
 	if c.Dial == nil || c.DialContext != nil { //nolint:staticcheck // programs may still set Dial
-		c.DialContext = dialtimeout.Within(c.DialContext)
+		c.DialContext = dialtimeout.Wrap(c.DialContext)
 		if !dialsTLS(c) { // a custom TLS dialer connects to https proxies itself
 			c.DialContext, open = proxies.wrapDial(c.DialContext), proxies.asPlainHTTP
 		}

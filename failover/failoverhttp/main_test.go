@@ -101,7 +101,7 @@ func statuses(codes ...int) func(int, http.ResponseWriter, *http.Request) {
 // nobody returns a URL on which nothing listens.
 func nobody(tb testing.TB) string {
 	tb.Helper()
-	return "http://" + clustertest.Nobody(tb)
+	return "http://" + clustertest.RefusingAddr(tb)
 }
 
 func request(tb testing.TB, method, url, body string) *http.Request {

@@ -18,7 +18,7 @@ import (
 // TestWaitForFreeConnection limits the base to two connections, so that most of 40 calls time out
 // waiting for one. That must not count against the server, whichever timeout ends the wait.
 func TestWaitForFreeConnection(t *testing.T) {
-	testenv.Punctual(t)
+	testenv.ParallelTimed(t)
 	srv := server(t, func(int, http.ResponseWriter, *http.Request) { time.Sleep(50 * ms) })
 	for name, tc := range map[string]struct {
 		wrapped          bool

@@ -235,7 +235,7 @@ func TestNewConnectionsKeepHTTP2(t *testing.T) {
 func TestRollingReplacement(t *testing.T) {
 	// Callers that never pause take all cores, and would disturb other tests.
 	n, pause := 10, time.Duration(0)
-	if !testenv.Tests() {
+	if !testenv.Slow() {
 		t.Parallel()
 		n, pause = 6, 5*ms
 	}

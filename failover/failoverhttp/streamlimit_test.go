@@ -23,7 +23,7 @@ import (
 // which net/http does not know yet. The server is healthy, so all calls succeed and the breaker
 // stays closed.
 func TestBurstAtStreamLimit(t *testing.T) {
-	testenv.Meanwhile(t)
+	testenv.ParallelCPUBound(t)
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}

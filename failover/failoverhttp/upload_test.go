@@ -35,7 +35,7 @@ func (p *pauses) Read(b []byte) (int, error) {
 
 // A caller that is slow to provide the request body does not count against the endpoint.
 func TestSlowUploads(t *testing.T) {
-	testenv.Punctual(t)
+	testenv.ParallelTimed(t)
 	srv := server(t, func(_ int, w http.ResponseWriter, r *http.Request) { _, _ = io.Copy(w, r.Body) })
 	c := failover.Config{Retry: retry.Policy{AttemptTimeout: time.Second}, Breaker: breaker.Config{ConsecutiveFailures: 3}}
 	s := newSetup(t, c, nil, srv.URL)

@@ -72,7 +72,7 @@ func (t *Transport) parsed(e *failover.Endpoint) *baseURL {
 		same = nil
 	}
 	// A concurrent addition may be lost, and is then parsed again.
-	t.urls.Change(func(all map[string][]*baseURL) { putBounded(all, e.URL, append(slices.Clip(same), b)) })
+	t.urls.Update(func(all map[string][]*baseURL) { putBounded(all, e.URL, append(slices.Clip(same), b)) })
 	return b
 }
 

@@ -194,7 +194,7 @@ func TestLaterKinds(t *testing.T) {
 	o := gossip.Override{
 		ID: override.NewID(), Version: 1, Kind: 200, Service: "payments", Author: "ada", Reason: "too much of it", Issued: now, Expires: now.Add(time.Hour),
 	}
-	order, err := wire.AppendOrder(nil, &o)
+	order, err := wire.AppendOverrideBody(nil, &o)
 	if err != nil {
 		t.Fatal(err)
 	}

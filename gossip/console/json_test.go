@@ -116,7 +116,7 @@ func TestJSON(t *testing.T) {
 			t.Errorf("services %+v", all)
 		}
 	}
-	if len(s.Budgets) != 1 || s.Budgets[0].Service != "payments" || s.Budgets[0].Start < budget.LeastClusterBurst {
+	if len(s.Budgets) != 1 || s.Budgets[0].Service != "payments" || s.Budgets[0].Start < budget.MinClusterBurst {
 		t.Errorf("budgets %+v", s.Budgets)
 	}
 	all := read[[]gossip.Decision](t, at+"api/v1/decisions")

@@ -48,7 +48,7 @@ func TestWhatIsRestrictedWherePhiIsOne(t *testing.T) {
 	_ = b.Do(t.Context(), func(context.Context) error { return errors.New("down") })
 
 	var all []endpoint
-	clustertest.While(upstream.Resolve(m, "svc"), map[string]model.Advice{
+	clustertest.WithAdvice(upstream.Resolve(m, "svc"), map[string]model.Advice{
 		"well":    {Phi: model.PhiFull},
 		"off":     {Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster},
 		"limited": {Phi: model.PhiFull, Mode: coord.RetryRatio, Source: model.SourceCluster},
@@ -106,7 +106,7 @@ func TestAvoided(t *testing.T) {
 	why := model.Evidence{Steward: "web-1", Reporters: 5, Failures: 3, Outcomes: 4}
 	var all []endpoint
 	var text string
-	clustertest.While(s, map[string]model.Advice{
+	clustertest.WithAdvice(s, map[string]model.Advice{
 		"well":   {Phi: model.PhiFull},
 		"slower": {Phi: model.PhiFull},
 		"led":    {Phi: model.PhiFull, Avoid: model.PhiOf(.99), Fault: model.FaultHangs, Avoiding: &model.Avoiding{AvoidedOn: why, AvoidedAt: clock.Now() - time.Minute}},

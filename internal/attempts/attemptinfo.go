@@ -50,7 +50,7 @@ func (t *attemptInfo) forRetry(n int, now time.Duration) attemptInfo {
 }
 
 // InRetry reports whether the calls are part of a retry, by this process or by a trusted client.
-func (t *Terms) Repeats() bool {
+func (t *Terms) InRetry() bool {
 	return t.attempt.previous > 0 && !t.attempt.untrusted && t.Previous() > 0
 }
 
@@ -94,7 +94,7 @@ func (t *Terms) Request() *Request {
 
 // IsClientDeadline reports whether until, the deadline of the context, is that of the incoming
 // request, and so was chosen by its client.
-func (t *Terms) ByClient(until time.Time) bool {
+func (t *Terms) IsClientDeadline(until time.Time) bool {
 	if t.serving == nil {
 		return false
 	}

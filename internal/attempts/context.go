@@ -47,7 +47,7 @@ var endedEarly = &timer{cancel: func() {}}
 // Under a Stopwatch with Bounds set the context has no deadline, because the end of the timeout
 // moves with every Restart.
 func (t *Terms) Begin(call, ctx context.Context, n int, timeout, now time.Duration) (context.Context, *Context) {
-	if timeout = t.Limit(timeout); n <= 1 && timeout <= 0 {
+	if timeout = t.AttemptTimeout(timeout); n <= 1 && timeout <= 0 {
 		return ctx, nil
 	}
 	c, _ := ctx.(*Context)
@@ -90,7 +90,7 @@ func (c *Context) Bounded() (left time.Duration, without context.Context, ok boo
 // EnclosingAttempt returns the timeout of the attempt within which the calls are made, and the
 // context of that attempt's call. They are 0 and nil if there is no such attempt with a timeout, or
 // if a Stopwatch sets its timeout.
-func (t *Terms) Loop() (timeout time.Duration, call context.Context) {
+func (t *Terms) EnclosingAttempt() (timeout time.Duration, call context.Context) {
 	if c := t.bounded; c != nil {
 		return c.timeout, c.Context
 	}

@@ -7,17 +7,17 @@ import (
 
 // Failure is a downstream call that failed or was refused while a request was being served.
 type Failure struct {
-	Service string
-	Below   string        // the cause chain in the response; see package causechain
-	Timeout time.Duration // the attempt's timeout, if the call timed out; otherwise 0
-	Maybe   bool          // the service may be healthy: the call was abandoned early, or shed
-	Refused bool          // the call was not sent, because earlier ones had failed
-	Lost    bool          // the whole call failed, and no later success clears it; see CallFailed
+	Service   string
+	Cause     string        // the cause chain in the response; see package causechain
+	Timeout   time.Duration // the attempt's timeout, if the call timed out; otherwise 0
+	Uncertain bool          // the service may be healthy: the call was abandoned early, or shed
+	Refused   bool          // the call was not sent, because earlier ones had failed
+	Final     bool          // the whole call failed, and no later success clears it; see CallFailed
 }
 
 // sameKind reports whether two entries replace each other in a request's list of failures.
 func (c *Failure) sameKind(other *Failure) bool {
-	return c.Service == other.Service && c.Lost == other.Lost
+	return c.Service == other.Service && c.Final == other.Final
 }
 
 // requestEnded is the value of Request.failed after End. Later calls, such as those of background
@@ -37,7 +37,7 @@ func (r *Request) Succeeded(service string) {
 
 // MarkUncertain records that a call for the request ended without success, and that the cause is
 // unknown. The server must then not claim that all its downstream calls succeeded.
-func (r *Request) Unsure() {
+func (r *Request) MarkUncertain() {
 	if r != nil {
 		r.uncertain.Store(true)
 	}
@@ -97,15 +97,15 @@ func (r *Request) End() (failed []Failure, certain bool) {
 // CallFailed records that a call to a service has finally failed. A successful attempt clears the
 // failures before it, which is right for retries. But a request may need the results of several
 // concurrent calls, and the success of one must not clear the failure of another.
-func (r *Request) Lost(service string) {
-	r.Failed(Failure{Service: service, Lost: true, Maybe: true})
+func (r *Request) CallFailed(service string) {
+	r.Failed(Failure{Service: service, Final: true, Uncertain: true})
 }
 
 // ResponseBroke records that a response from a service failed after it had begun. cause is the
 // cause chain that the service sent, if any.
-func (r *Request) Broke(service, cause string) {
-	r.Failed(Failure{Service: service, Below: cause})
-	r.Lost(service)
+func (r *Request) ResponseBroke(service, cause string) {
+	r.Failed(Failure{Service: service, Cause: cause})
+	r.CallFailed(service)
 }
 
 // deadlineTolerance is how close to a deadline a read must fail to count as having been blocked at
@@ -116,8 +116,8 @@ const deadlineTolerance = 50 * time.Millisecond
 // ReadInterrupted records that reading a response from a service stopped because ctx ended. If the
 // deadline passed while the read was blocked, the service is the likely cause. That is not certain,
 // so the cause chain does not name it.
-func (r *Request) RanOut(ctx context.Context, service string) {
+func (r *Request) ReadInterrupted(ctx context.Context, service string) {
 	if until, ok := ctx.Deadline(); ok && time.Since(until).Abs() <= deadlineTolerance {
-		r.Failed(Failure{Service: service, Maybe: true})
+		r.Failed(Failure{Service: service, Uncertain: true})
 	}
 }

@@ -10,14 +10,14 @@ import (
 
 // SetDownstreamTime records that the endpoint of the attempt with context ctx spent d waiting for
 // its own dependencies. It has no effect unless the attempt has a timeout.
-func Below(ctx context.Context, d time.Duration) {
+func SetDownstreamTime(ctx context.Context, d time.Duration) {
 	if c := Of(ctx).bounded; c != nil {
 		c.downstream.Store(int64(d))
 	}
 }
 
 // DownstreamTime returns the time from SetDownstreamTime, or 0 for a nil Context.
-func (c *Context) Waited() time.Duration {
+func (c *Context) DownstreamTime() time.Duration {
 	if c == nil {
 		return 0
 	}

@@ -4,7 +4,7 @@ package attempts
 // does not search inside the *retry.Error of a nested call that has sent something, according to
 // its NotSent method. The attempts of that call may carry marks, such as "not worth a retry" or
 // "not the endpoint's fault", which do not apply to the outer call.
-func Within[T error](err error) (found T, ok bool) {
+func FindError[T error](err error) (found T, ok bool) {
 	for err != nil {
 		if found, ok = err.(T); ok {
 			return found, true
@@ -17,7 +17,7 @@ func Within[T error](err error) (found T, ok bool) {
 				return found, false
 			}
 			for _, err := range e.Unwrap() {
-				if found, ok = Within[T](err); ok {
+				if found, ok = FindError[T](err); ok {
 					return found, true
 				}
 			}

@@ -28,7 +28,7 @@ func TestUnreached(t *testing.T) {
 }
 
 func TestMark(t *testing.T) {
-	err, m := errors.New("down"), Mark{NoFault: true, Below: true}
+	err, m := errors.New("down"), Mark{NoFault: true, Downstream: true}
 	if got := m.On(err); MarkOf(fmt.Errorf("call: %w", got)) != m || !errors.Is(got, err) || got.Error() != "down" {
 		t.Errorf("%v has the mark %+v, want %+v", got, MarkOf(got), m)
 	}

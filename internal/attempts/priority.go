@@ -11,12 +11,12 @@ import (
 
 // Priority is the criticality of a context's calls, which decides the order of load shedding.
 type Priority struct {
-	Turn    criticality.Turn // hash of the user for whom the calls are made; 0 if unknown
-	Told    bool             // the hash came from a client
-	Class   criticality.Class
-	Given   bool              // the class was set explicitly
-	Most    criticality.Class // the highest class allowed: that of the request being served
-	Trusted criticality.Class // the highest class that a server accepts from its clients
+	UserHash       criticality.Turn // hash of the user for whom the calls are made; 0 if unknown
+	HashFromClient bool             // the hash came from a client
+	Class          criticality.Class
+	HasClass       bool              // the class was set explicitly
+	MaxClass       criticality.Class // the highest class allowed: that of the request being served
+	Trusted        criticality.Class // the highest class that a server accepts from its clients
 }
 
 var classes atomic.Bool
@@ -33,32 +33,32 @@ func WithPriority(ctx context.Context, change func(*Priority)) context.Context {
 	return With(ctx, func(t *Terms) { change(&t.Priority) })
 }
 
-// Turn returns the user hash of the calls. Without a user, it is a random value that all calls for
+// UserHash returns the user hash of the calls. Without a user, it is a random value that all calls for
 // the same incoming request share. It is 0 if there is no such request, or if this process does not
 // use classes.
-func (t *Terms) Turn() criticality.Turn {
-	if t.Priority.Turn > 0 || !HasClasses() {
-		return t.Priority.Turn
+func (t *Terms) UserHash() criticality.Turn {
+	if t.Priority.UserHash > 0 || !HasClasses() {
+		return t.Priority.UserHash
 	}
-	return t.Request().Turn()
+	return t.Request().UserHash()
 }
 
 // UserHashPrefix precedes the user hash in the priority header.
-const TurnIs = "turn="
+const UserHashPrefix = "turn="
 
 // PriorityHeader returns the header value that passes the class and the user hash to a server, or
 // "" if neither is set.
-func (t *Terms) TellClass() string {
+func (t *Terms) PriorityHeader() string {
 	p := &t.Priority
-	if !p.Given && p.Turn == 0 {
+	if !p.HasClass && p.UserHash == 0 {
 		return ""
 	}
 	var words []string
-	if p.Given {
+	if p.HasClass {
 		words = append(words, p.Class.String())
 	}
-	if turn := t.Turn(); turn > 0 {
-		words = append(words, TurnIs+strconv.Itoa(int(turn)))
+	if turn := t.UserHash(); turn > 0 {
+		words = append(words, UserHashPrefix+strconv.Itoa(int(turn)))
 	}
 	return strings.Join(words, "; ")
 }

@@ -71,9 +71,9 @@ func (r *Request) Discouraged() bool {
 	return until != 0 && clock.Now() < until
 }
 
-// Turn returns a random user hash for all calls that are made for the request. The response needs
+// UserHash returns a random user hash for all calls that are made for the request. The response needs
 // all of them, so they should be shed together. It is 0 for a nil Request.
-func (r *Request) Turn() criticality.Turn {
+func (r *Request) UserHash() criticality.Turn {
 	if r == nil {
 		return 0
 	}
@@ -84,12 +84,12 @@ func (r *Request) Turn() criticality.Turn {
 }
 
 // MinDownstreamWait is the shortest wait that Waited records.
-const Long = 10 * time.Millisecond
+const MinDownstreamWait = 10 * time.Millisecond
 
 // Waited records that the server waited for a dependency between two readings of clock.Now. The
 // overlap of concurrent calls counts only once.
 func (r *Request) Waited(from, to time.Duration) {
-	if r == nil || to-from < Long {
+	if r == nil || to-from < MinDownstreamWait {
 		return
 	}
 	for {

@@ -21,7 +21,7 @@ import (
 // context value, so that a call looks them up only once, however long its chain of contexts is.
 // They are immutable: a context that changes them has a copy.
 type Terms struct {
-	*Lasting // a pointer, so that the context of each attempt need not copy it
+	*CallOptions // a pointer, so that the context of each attempt need not copy it
 
 	// These describe the attempt that the context belongs to. Nested calls inherit them.
 	attempt attemptInfo // its number, and the attempts before it
@@ -30,7 +30,7 @@ type Terms struct {
 }
 
 // CallOptions is the part of the Terms that rarely changes from one attempt to the next.
-type Lasting struct {
+type CallOptions struct {
 	// The program sets these to override the configuration.
 	Timeout  time.Duration // of each attempt; 0: as configured; negative: none
 	Attempts int           // how many a call may make; 0: as configured
@@ -40,17 +40,17 @@ type Lasting struct {
 	FailFast bool // calls never wait in a queue
 
 	// Transports, servers and breakers set these.
-	Insists   bool       // the call has backed off by retry.Policy.KeepTrying, and may probe an open breaker early
-	Stopwatch *Stopwatch // nil: all of an attempt's time counts
-	until     *Until
-	serving   *serving
-	renew     *atomic.Bool // see Renew; nil if no new connection is needed
+	KeepTrying bool       // the call has backed off by retry.Policy.KeepTrying, and may probe an open breaker early
+	Stopwatch  *Stopwatch // nil: all of an attempt's time counts
+	until      *Until
+	serving    *serving
+	renew      *atomic.Bool // see Renew; nil if no new connection is needed
 }
 
 type termsKey struct{}
 
 // defaultTerms are the Terms of a context that has none.
-var defaultTerms = Terms{Lasting: &Lasting{Priority: Priority{Most: criticality.CriticalPlus}}}
+var defaultTerms = Terms{CallOptions: &CallOptions{Priority: Priority{MaxClass: criticality.CriticalPlus}}}
 
 // Of returns the Terms of a context. They are never nil. Do not change them.
 func Of(ctx context.Context) *Terms {
@@ -68,13 +68,13 @@ func IsKey(key any) bool { return key == (termsKey{}) }
 type carrier struct {
 	context.Context //nolint:containedctx // it is a context itself
 	terms           Terms
-	options         Lasting
+	options         CallOptions
 }
 
 // derive makes c a child of parent, and returns its Terms, which may be changed until c is used.
 func (c *carrier) derive(parent context.Context) *Terms {
 	c.Context, c.terms = parent, *Of(parent)
-	c.options, c.terms.Lasting = *c.terms.Lasting, &c.options
+	c.options, c.terms.CallOptions = *c.terms.CallOptions, &c.options
 	return &c.terms
 }
 
@@ -96,7 +96,7 @@ func With(ctx context.Context, change func(*Terms)) context.Context {
 // MaxAttempts returns how many attempts a call may make. It is one if an untrusted client says that
 // its request is itself a retry. That keeps retries from multiplying, and a false claim harms only
 // that client.
-func (t *Terms) Max(configured int) int {
+func (t *Terms) MaxAttempts(configured int) int {
 	if t.attempt.current().untrusted {
 		return 1
 	}
@@ -107,7 +107,7 @@ func (t *Terms) Max(configured int) int {
 func (t *Terms) Sheddable() bool { return t.Priority.Class > criticality.Critical }
 
 // AttemptTimeout returns the timeout of each attempt, or 0 if there is none.
-func (t *Terms) Limit(configured time.Duration) time.Duration {
+func (t *Terms) AttemptTimeout(configured time.Duration) time.Duration {
 	if t.Timeout == 0 {
 		return configured
 	}

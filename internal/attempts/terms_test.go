@@ -45,13 +45,13 @@ func TestTermsAreInherited(t *testing.T) {
 	timed := NewStopwatch(new(Until).Begin(first, end, nil), false)
 	last := Of(nth(Serve(Unrepeatable(timed), 1, false), 2))
 	stop()
-	if last.Max(5) != 2 || !last.HasEnded() || last.MayRepeat() || last.Stopwatch != timed || last.Request() == nil || last.Previous() != 2 {
+	if last.MaxAttempts(5) != 2 || !last.HasEnded() || last.MayRepeat() || last.Stopwatch != timed || last.Request() == nil || last.Previous() != 2 {
 		t.Errorf("in the end they are %+v", last)
 	}
 	if within := last.Untimed(); within.Stopwatch != nil || within.Previous() != 2 || last.Stopwatch == nil {
 		t.Errorf("within an attempt they are %+v", within)
 	}
-	if is := Of(first); is.HasEnded() || !is.MayRepeat() || is.Stopwatch != nil || is.Request() != nil || Of(t.Context()).Max(5) != 5 {
+	if is := Of(first); is.HasEnded() || !is.MayRepeat() || is.Stopwatch != nil || is.Request() != nil || Of(t.Context()).MaxAttempts(5) != 5 {
 		t.Errorf("at first they are %+v", is)
 	}
 }

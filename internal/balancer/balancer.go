@@ -81,38 +81,38 @@ type View interface {
 	Rand() float64
 	// RoundRobin increments a counter and returns it. It is called for first attempts, if there is
 	// a choice.
-	Turn() uint32
+	RoundRobin() uint32
 	// InFlight returns how many attempts this member has in flight at the endpoint.
-	UnderWay(endpoint int) int
+	InFlight(endpoint int) int
 	// Clean reports whether this member's last attempts at the endpoint have succeeded.
 	Clean(endpoint int) bool
 	// EjectedShare returns the share of the first attempts drawn for the endpoint that should go to
 	// its siblings, because it is an outlier.
-	Avoid(endpoint int) model.Phi
+	EjectedShare(endpoint int) model.Phi
 	// RebalanceShare returns the share of the first attempts drawn for the endpoint that should be
 	// drawn again, because its siblings are less busy.
-	Relief(endpoint int) model.Share
+	RebalanceShare(endpoint int) model.Share
 	// RecentLatency returns how long this member's last attempts at the endpoint took, in any unit,
 	// or 0 if that is unknown.
-	Pace(endpoint int) float64
+	RecentLatency(endpoint int) float64
 	// EjectedFor returns how long the endpoint has been ejected.
-	AvoidedFor(endpoint int) time.Duration
+	EjectedFor(endpoint int) time.Duration
 	// Latency returns the endpoint's median latency, or 0 if that is unknown.
 	Latency(endpoint int) time.Duration
 	// Unreachable reports whether this member's last attempt, a short time ago, did not reach the
 	// endpoint.
-	Lost(endpoint int) bool
+	Unreachable(endpoint int) bool
 	// Retries returns which retries the endpoint accepts: none while its breaker is open.
 	Retries(endpoint int) coord.Mode
 	// RetriesPaused reports whether the endpoint has requested a pause in retries.
-	LetAlone(endpoint int) bool
+	RetriesPaused(endpoint int) bool
 	// Restricted reports whether this process or the cluster restricts calls to the endpoint.
-	InTrouble(endpoint int) bool
+	Restricted(endpoint int) bool
 	// Slow reports whether the endpoint's baseline latency exceeds half the caller timeout.
 	Slow(endpoint int) bool
 	// AcceptsSpillover reports whether the endpoint has capacity for a call that failed or was
 	// refused at another one.
-	Takes(endpoint int) bool
+	AcceptsSpillover(endpoint int) bool
 	// OpenFor returns how long the member's local breaker for the endpoint has been open. It is 0
 	// if the breaker is not open, and if the cluster or an operator decides.
 	OpenFor(endpoint int) time.Duration
@@ -185,11 +185,11 @@ func rank(later bool) int {
 func (t *Table) Nearest() int { return t.preferred[0] }
 
 // IsPreferred reports whether an endpoint is in the nearest tier, and so gets first attempts.
-func (t *Table) IsHome(endpoint int) bool { return t.preferredSet&(1<<endpoint) != 0 }
+func (t *Table) IsPreferred(endpoint int) bool { return t.preferredSet&(1<<endpoint) != 0 }
 
 // HasSibling reports whether another endpoint is as near as this one, so that View.InFlight may be
 // called for it.
-func (t *Table) HasEqual(endpoint int) bool {
+func (t *Table) HasSibling(endpoint int) bool {
 	return slices.ContainsFunc(t.tiers, func(tier uint64) bool { return tier&(1<<endpoint) != 0 && tier&(tier-1) != 0 })
 }
 
@@ -219,7 +219,7 @@ func (t *Table) retry(v View, tried uint64) (endpoint int, ok bool) {
 					if refusing < 0 {
 						refusing = i
 					}
-				} else if (v.LetAlone(i) || v.Avoid(i) > 0) == pass.impaired {
+				} else if (v.RetriesPaused(i) || v.EjectedShare(i) > 0) == pass.impaired {
 					return i, true
 				}
 			}

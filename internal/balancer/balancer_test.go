@@ -30,7 +30,7 @@ type known struct {
 	turn                       uint32
 }
 
-func (k *known) Turn() uint32 {
+func (k *known) RoundRobin() uint32 {
 	if k.rand == nil { // the first endpoint is drawn each time
 		return 0
 	}
@@ -53,19 +53,19 @@ func (k *known) Retries(i int) coord.Mode {
 	return coord.RetryAll
 }
 
-func (k *known) Relief(i int) model.Share     { return k.relief[i] }
-func (k *known) Pace(int) float64             { return 1 }
-func (k *known) UnderWay(i int) int           { return k.calls[i] }
-func (k *known) Clean(i int) bool             { return k.failed&(1<<i) == 0 }
-func (k *known) Avoid(i int) model.Phi        { return k.avoid[i] }
-func (k *known) AvoidedFor(int) time.Duration { return k.avoidedFor }
-func (k *known) Latency(i int) time.Duration  { return k.latency[i] }
-func (k *known) Lost(i int) bool              { return k.lost&(1<<i) != 0 }
-func (k *known) LetAlone(i int) bool          { return k.alone&(1<<i) != 0 }
-func (k *known) Slow(int) bool                { return false }
-func (k *known) InTrouble(i int) bool         { return k.trouble&(1<<i) != 0 }
-func (k *known) Takes(i int) bool             { return k.takes&(1<<i) != 0 }
-func (k *known) OpenFor(i int) time.Duration  { return k.openFor[i] }
+func (k *known) RebalanceShare(i int) model.Share { return k.relief[i] }
+func (k *known) RecentLatency(int) float64        { return 1 }
+func (k *known) InFlight(i int) int               { return k.calls[i] }
+func (k *known) Clean(i int) bool                 { return k.failed&(1<<i) == 0 }
+func (k *known) EjectedShare(i int) model.Phi     { return k.avoid[i] }
+func (k *known) EjectedFor(int) time.Duration     { return k.avoidedFor }
+func (k *known) Latency(i int) time.Duration      { return k.latency[i] }
+func (k *known) Unreachable(i int) bool           { return k.lost&(1<<i) != 0 }
+func (k *known) RetriesPaused(i int) bool         { return k.alone&(1<<i) != 0 }
+func (k *known) Slow(int) bool                    { return false }
+func (k *known) Restricted(i int) bool            { return k.trouble&(1<<i) != 0 }
+func (k *known) AcceptsSpillover(i int) bool      { return k.takes&(1<<i) != 0 }
+func (k *known) OpenFor(i int) time.Duration      { return k.openFor[i] }
 
 // tier returns n endpoints that are equally near, followed by away endpoints, each farther than
 // the one before it.
@@ -156,7 +156,7 @@ func TestSpillover(t *testing.T) {
 			t.Fatalf("%s: it may not leave home", tc.name)
 		}
 		var got []int
-		for others := w.startSpillover(&table, &tc.view, tc.view.InTrouble(w.at), true); ; {
+		for others := w.startSpillover(&table, &tc.view, tc.view.Restricted(w.at), true); ; {
 			i, ok := others.next(&tc.view)
 			if !ok {
 				break
@@ -244,7 +244,7 @@ func TestRules(t *testing.T) {
 		}
 		var w selection
 		w.begin(&table, v)
-		if !table.IsHome(w.at) {
+		if !table.IsPreferred(w.at) {
 			r.Errorf("the first try goes to %d, which is not home", w.at)
 		}
 		check := func(what string) {

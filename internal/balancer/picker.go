@@ -18,7 +18,7 @@ import (
 //	                 Next, a delay, BeginRetry ┘──> Send
 //
 // Call Begin first, or create it with From.
-type Course struct {
+type Picker struct {
 	selection
 	spillover  spilloverIterator // remaining candidates while the call is diverted
 	chosen     int               // endpoint chosen by Next, or for the diverted attempt
@@ -57,11 +57,11 @@ type Reason uint8
 
 // The reasons.
 const (
-	Usual    Reason = iota
-	Diverted        // it spills over at once to another endpoint that has spare capacity
-	TakeOver        // it takes over one that did not reach its endpoint
-	InVain          // no endpoint accepts the retry any more; its refusal gives the reason
-	Trial           // it tests whether an ejected endpoint has recovered; see Table.ProbeTimeout
+	Normal        Reason = iota
+	Diverted             // it spills over at once to another endpoint that has spare capacity
+	TakeOver             // it takes over one that did not reach its endpoint
+	RetryRefused         // no endpoint accepts the retry any more; its refusal gives the reason
+	EjectionProbe        // it tests whether an ejected endpoint has recovered; see Table.ProbeTimeout
 )
 
 // Action is what to do.
@@ -77,24 +77,24 @@ const (
 
 // Failure describes an attempt that was sent and has failed.
 type Failure struct {
-	Unreached bool // it did not reach its endpoint
-	Again     bool // another attempt may succeed
-	Below     bool // the endpoint is healthy, but one of its dependencies has failed
-	Paid      bool // a further attempt needs a token wherever it goes, so the call is not diverted
+	Unreached  bool // it did not reach its endpoint
+	Retryable  bool // another attempt may succeed
+	Downstream bool // the endpoint is healthy, but one of its dependencies has failed
+	NeedsToken bool // a further attempt needs a token wherever it goes, so the call is not diverted
 }
 
 // Refusal describes an attempt that was refused and not sent. The zero Refusal is one by the local
 // breaker.
 type Refusal struct {
-	By    model.Source
-	Some  bool // some first attempts may still go to the endpoint
-	Retry bool // it was not a first attempt
-	Surge bool // this member is throttling its own traffic spike, at every endpoint
+	By      model.Source
+	Partial bool // some first attempts may still go to the endpoint
+	Retry   bool // it was not a first attempt
+	Spike   bool // this member is throttling its own traffic spike, at every endpoint
 }
 
 // Throttled reports whether the endpoint throttles first attempts. If an operator admits none, the
 // refusal counts like one by the local breaker, and the call may move on.
-func (r *Refusal) Dims() bool { return !r.Retry && (r.Some || r.By == model.SourceCluster) }
+func (r *Refusal) Throttled() bool { return !r.Retry && (r.Partial || r.By == model.SourceCluster) }
 
 // First chooses the endpoint for the first attempt of a call.
 func (t *Table) First(v View) Step {
@@ -103,20 +103,20 @@ func (t *Table) First(v View) Step {
 	}
 	drawn, at := t.first(v)
 	s := Step{Do: Send, At: at}
-	if drawn != at && v.Avoid(drawn) > 0 {
+	if drawn != at && v.EjectedShare(drawn) > 0 {
 		s.Ejected = uint8(drawn + 1)
 	}
-	if v.Avoid(s.At) >= probeEjectedShare {
-		s.For = Trial
+	if v.EjectedShare(s.At) >= probeEjectedShare {
+		s.For = EjectionProbe
 	}
 	return s
 }
 
 // From returns the Picker of a call that begins with a Step of First.
-func From(first Step) Course { return Course{selection: selection{at: first.At}} }
+func From(first Step) Picker { return Picker{selection: selection{at: first.At}} }
 
 // Begin chooses the endpoint for the first attempt, or chooses it again in a new Table.
-func (p *Course) Begin(t *Table, v View) Step {
+func (p *Picker) Begin(t *Table, v View) Step {
 	s := t.First(v)
 	p.selection = selection{at: s.At}
 	return s
@@ -124,11 +124,11 @@ func (p *Course) Begin(t *Table, v View) Step {
 
 // At returns the endpoint of the current attempt or, if that is diverted, the endpoint that the
 // call has left.
-func (p *Course) At() int { return p.at }
+func (p *Picker) At() int { return p.at }
 
 // Hedged records that the first attempt had a hedge at the endpoint other. The call goes on as if
 // its attempt had been at the endpoint at, which is one of the two.
-func (p *Course) Hedged(other, at int) {
+func (p *Picker) Hedged(other, at int) {
 	p.tried |= 1<<p.at | 1<<other
 	p.at = at
 }
@@ -137,13 +137,13 @@ func (p *Course) Hedged(other, at int) {
 // that one, or else the nearest healthy one. takes reports whether an endpoint's quota admits it
 // now, and otherwise how long it would have to wait. If none admits it, FindQuota returns false and
 // the endpoint with the shortest wait.
-func (p *Course) FindRoom(t *Table, v View, at int, takes func(endpoint int) (wait time.Duration, ok bool)) (endpoint int, ok bool) {
+func (p *Picker) FindQuota(t *Table, v View, at int, takes func(endpoint int) (wait time.Duration, ok bool)) (endpoint int, ok bool) {
 	wait, ok := takes(at)
 	p.at = at
 	for _, tier := range t.tiers {
 		for ; tier != 0; tier &= tier - 1 {
 			i := bits.TrailingZeros64(tier)
-			if ok || i == at || t.off&(1<<i) != 0 || v.InTrouble(i) {
+			if ok || i == at || t.off&(1<<i) != 0 || v.Restricted(i) {
 				continue
 			}
 			var d time.Duration
@@ -156,16 +156,16 @@ func (p *Course) FindRoom(t *Table, v View, at int, takes func(endpoint int) (wa
 }
 
 // Refused records that the attempt was refused, so that nothing was sent.
-func (p *Course) Refused(t *Table, v View, r Refusal) Step {
+func (p *Picker) Refused(t *Table, v View, r Refusal) Step {
 	// A single endpoint needs no early probes, because its breaker knows that there is no
 	// alternative.
-	if r.Surge || t.len() == 1 {
+	if r.Spike || t.len() == 1 {
 		return Step{}
 	}
 	if p.diverted {
 		return p.nextSpillover(t, v)
 	}
-	if p.outcome = refused; r.Dims() {
+	if p.outcome = refused; r.Throttled() {
 		if p.bypassesThrottle(t, v) {
 			return Step{Do: Send, At: p.at}
 		}
@@ -178,11 +178,11 @@ func (p *Course) Refused(t *Table, v View, r Refusal) Step {
 }
 
 // Failed records that the attempt was sent and has failed.
-func (p *Course) Failed(t *Table, v View, f Failure) Step {
-	p.downstream = f.Below
+func (p *Picker) Failed(t *Table, v View, f Failure) Step {
+	p.downstream = f.Downstream
 	switch {
 	case p.diverted:
-		if !f.Again {
+		if !f.Retryable {
 			return Step{}
 		}
 		if !f.Unreached {
@@ -192,29 +192,29 @@ func (p *Course) Failed(t *Table, v View, f Failure) Step {
 		}
 		p.tried |= 1 << p.chosen
 		return p.nextSpillover(t, v)
-	case !f.Again:
+	case !f.Retryable:
 		return Step{}
 	case f.Unreached && p.unreached(t, v):
 		return Step{Do: Send, At: p.at, For: TakeOver}
 	}
-	if p.outcome = failed; (!f.Paid || f.Unreached) && t.IsHome(p.at) && p.maySpillOver(t) && !p.hasHealthySibling(t, v) && p.beginSpillover(t, v) {
+	if p.outcome = failed; (!f.NeedsToken || f.Unreached) && t.IsPreferred(p.at) && p.maySpillOver(t) && !p.hasHealthySibling(t, v) && p.beginSpillover(t, v) {
 		return p.nextSpillover(t, v)
 	}
 	return p.continueUndiverted(t, v)
 }
 
 // beginSpillover diverts the call if rule 4 allows that, and reports whether it does.
-func (p *Course) beginSpillover(t *Table, v View) bool {
+func (p *Picker) beginSpillover(t *Table, v View) bool {
 	if !p.maySpillOver(t) {
 		return false
 	}
-	siblings := p.outcome == throttled || v.InTrouble(p.at)
+	siblings := p.outcome == throttled || v.Restricted(p.at)
 	p.spillover, p.diverted = p.startSpillover(t, v, siblings, p.outcome == failed || !p.localLimit), true
 	return true
 }
 
 // nextSpillover sends the diverted attempt to the next endpoint that may accept it.
-func (p *Course) nextSpillover(t *Table, v View) Step {
+func (p *Picker) nextSpillover(t *Table, v View) Step {
 	if at, ok := p.spillover.next(v); ok {
 		p.chosen = at
 		return Step{Do: Send, At: at, For: Diverted}
@@ -224,7 +224,7 @@ func (p *Course) nextSpillover(t *Table, v View) Step {
 }
 
 // continueUndiverted returns the next step of a call that is not diverted.
-func (p *Course) continueUndiverted(t *Table, v View) Step {
+func (p *Picker) continueUndiverted(t *Table, v View) Step {
 	switch {
 	case p.outcome == failed:
 		return Step{Do: Retry}
@@ -236,11 +236,11 @@ func (p *Course) continueUndiverted(t *Table, v View) Step {
 	case p.stranded(t) && p.lastResort(t, v):
 		return Step{Do: Probe, At: p.at}
 	}
-	return p.Unprobed()
+	return p.SkipProbe()
 }
 
 // SkipProbe records that there can be no early probe.
-func (p *Course) Unprobed() Step {
+func (p *Picker) SkipProbe() Step {
 	if p.unreachedAt == 0 {
 		return Step{}
 	}
@@ -250,28 +250,28 @@ func (p *Course) Unprobed() Step {
 }
 
 // RetryTarget is where a retry goes.
-type Again struct {
-	At    int  // the endpoint, or -1. If OK is false, its refusal gives the reason
-	OK    bool // it accepts retries
-	Moves bool // it differs from the endpoint of the failed attempt
-	Turns bool // it differs, and the failure was not caused by a downstream dependency
+type RetryTarget struct {
+	At       int  // the endpoint, or -1. If OK is false, its refusal gives the reason
+	OK       bool // it accepts retries
+	Moves    bool // it differs from the endpoint of the failed attempt
+	Failover bool // it differs, and the failure was not caused by a downstream dependency
 }
 
 // Next returns where the retry goes.
-func (p *Course) Next(t *Table, v View) (a Again) {
+func (p *Picker) Next(t *Table, v View) (a RetryTarget) {
 	a.At, a.OK = p.failed(t, v)
 	p.chosen, a.Moves = a.At, a.At != p.at
-	a.Turns = a.Moves && !p.downstream
+	a.Failover = a.Moves && !p.downstream
 	return a
 }
 
 // BeginRetry begins the retry after its delay. It chooses again, because the state may have changed
 // meanwhile.
-func (p *Course) Waited(t *Table, v View) Step {
+func (p *Picker) BeginRetry(t *Table, v View) Step {
 	p.retried = true
 	ok := p.retry(t, v, p.chosen)
 	if !ok {
-		return Step{Do: Send, At: p.at, For: InVain}
+		return Step{Do: Send, At: p.at, For: RetryRefused}
 	}
 	return Step{Do: Send, At: p.at}
 }

@@ -43,7 +43,7 @@ func TestSteps(t *testing.T) {
 		if tc.view.openFor == nil {
 			tc.view.openFor = make([]time.Duration, 4)
 		}
-		table, c := NewTable("", tier(2, 2)), Course{}
+		table, c := NewTable("", tier(2, 2)), Picker{}
 		got := []string{told(c.Begin(&table, &tc.view))}
 		for _, what := range tc.happens {
 			s := happen(&c, &table, &tc.view, what)
@@ -57,7 +57,7 @@ func TestSteps(t *testing.T) {
 	}
 }
 
-func happen(c *Course, t *Table, v View, what rune) Step {
+func happen(c *Picker, t *Table, v View, what rune) Step {
 	switch what {
 	case 'r', 'd':
 		if what == 'd' {
@@ -66,9 +66,9 @@ func happen(c *Course, t *Table, v View, what rune) Step {
 		return c.Refused(t, v, Refusal{})
 	case 'w':
 		c.Next(t, v)
-		return c.Waited(t, v)
+		return c.BeginRetry(t, v)
 	}
-	return c.Failed(t, v, Failure{Unreached: what == 'u', Again: what != 'x'})
+	return c.Failed(t, v, Failure{Unreached: what == 'u', Retryable: what != 'x'})
 }
 
 func told(s Step) string {
@@ -90,7 +90,7 @@ func TestCallsEnd(t *testing.T) {
 			takes: bits("takes"), openFor: make([]time.Duration, n),
 		}
 		v.openFor[rapid.IntRange(0, n-1).Draw(r, "open")] = time.Second
-		table, c := NewTable("", tier(home, n-home)), Course{}
+		table, c := NewTable("", tier(home, n-home)), Picker{}
 		s, waits, diverted := c.Begin(&table, v), 0, 0
 		for steps := 0; s.Do != End && waits < 4; steps++ {
 			if steps > 60 {
@@ -126,10 +126,10 @@ func TestFailoverRetries(t *testing.T) {
 		{"there is no other", 1, known{}, false, false},
 		{"another one calls the same service below", 2, known{}, true, false},
 	} {
-		table, c := NewTable("", tier(tc.endpoints, 0)), Course{}
+		table, c := NewTable("", tier(tc.endpoints, 0)), Picker{}
 		c.Begin(&table, &tc.view)
-		c.Failed(&table, &tc.view, Failure{Again: true, Below: tc.below})
-		if a := c.Next(&table, &tc.view); a.Turns != tc.want {
+		c.Failed(&table, &tc.view, Failure{Retryable: true, Downstream: tc.below})
+		if a := c.Next(&table, &tc.view); a.Failover != tc.want {
 			t.Errorf("%s: %+v", tc.name, a)
 		}
 	}
@@ -139,15 +139,15 @@ func TestFailoverRetries(t *testing.T) {
 // cluster, and by an operator or this process if some are still admitted.
 func TestThrottledRefusals(t *testing.T) {
 	for r, want := range map[Refusal]bool{
-		{}:                                     false,
-		{By: model.SourceLocal, Some: true}:    true, // without a cluster
-		{By: model.SourceCluster}:              true,
-		{By: model.SourceCluster, Some: true}:  true,
-		{By: model.SourceCluster, Retry: true}: false,
-		{By: model.SourceOperator}:             false,
-		{By: model.SourceOperator, Some: true}: true,
+		{}:                                        false,
+		{By: model.SourceLocal, Partial: true}:    true, // without a cluster
+		{By: model.SourceCluster}:                 true,
+		{By: model.SourceCluster, Partial: true}:  true,
+		{By: model.SourceCluster, Retry: true}:    false,
+		{By: model.SourceOperator}:                false,
+		{By: model.SourceOperator, Partial: true}: true,
 	} {
-		if r.Dims() != want {
+		if r.Throttled() != want {
 			t.Errorf("%+v: %v", r, !want)
 		}
 	}
@@ -156,9 +156,9 @@ func TestThrottledRefusals(t *testing.T) {
 // TestSpikeDoesNotSpillOver checks that a call that is refused as part of a traffic spike is
 // neither diverted nor retried.
 func TestSpikeDoesNotSpillOver(t *testing.T) {
-	table, c, v := NewTable("", tier(3, 0)), Course{}, &known{}
+	table, c, v := NewTable("", tier(3, 0)), Picker{}, &known{}
 	c.Begin(&table, v)
-	if s := c.Refused(&table, v, Refusal{Some: true, Surge: true}); s != (Step{}) {
+	if s := c.Refused(&table, v, Refusal{Partial: true, Spike: true}); s != (Step{}) {
 		t.Errorf("got %+v", s)
 	}
 }

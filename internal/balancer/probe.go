@@ -22,17 +22,17 @@ const (
 // is the timeout of other attempts, or 0 if there is none. The timeout grows with the age of the
 // ejection, so that an endpoint that is slower than its siblings, or has to warm up, can still
 // recover.
-func (t *Table) Patience(v View, endpoint int, limit time.Duration) time.Duration {
+func (t *Table) ProbeTimeout(v View, endpoint int, limit time.Duration) time.Duration {
 	usual := time.Duration(0)
 	for _, i := range t.preferred {
-		if i != endpoint && v.Avoid(i) == 0 {
+		if i != endpoint && v.EjectedShare(i) == 0 {
 			usual = max(usual, v.Latency(i))
 		}
 	}
 	if usual == 0 {
 		return limit
 	}
-	d := max(probeTimeoutFactor*usual, minProbeTimeout, v.AvoidedFor(endpoint)/probeTimeoutAgeDivisor)
+	d := max(probeTimeoutFactor*usual, minProbeTimeout, v.EjectedFor(endpoint)/probeTimeoutAgeDivisor)
 	if limit > 0 {
 		d = min(d, limit)
 	}
@@ -45,13 +45,13 @@ const earlyProbeInterval = 250 * time.Millisecond
 
 // EarlyProbeLimiter limits the rate of a member's early probes; see rule 5. It is safe for
 // concurrent use.
-type Resort struct{ last atomic.Int64 }
+type EarlyProbeLimiter struct{ last atomic.Int64 }
 
 // Begin sets the time from which the first early probe has to wait.
-func (r *Resort) Begin(now time.Duration) { r.last.Store(int64(now)) }
+func (r *EarlyProbeLimiter) Begin(now time.Duration) { r.last.Store(int64(now)) }
 
 // Due reports whether a call may be an early probe now. If so, it starts a new interval.
-func (r *Resort) Due(now time.Duration) bool {
+func (r *EarlyProbeLimiter) Due(now time.Duration) bool {
 	last := r.last.Load()
 	return now-time.Duration(last) >= earlyProbeInterval && r.last.CompareAndSwap(last, int64(now))
 }

@@ -14,8 +14,8 @@ func TestProbeTimeout(t *testing.T) {
 		latency: []time.Duration{time.Second, 10 * time.Millisecond, 20 * time.Millisecond, time.Minute},
 	}
 	k.rand = func() float64 { return .99999999 } // the endpoint whose turn it is, and no other one in its place
-	var c Course
-	if s := c.Begin(&table, &k); s != (Step{Do: Send, At: 0, For: Trial}) {
+	var c Picker
+	if s := c.Begin(&table, &k); s != (Step{Do: Send, At: 0, For: EjectionProbe}) {
 		t.Errorf("the first step is %+v, want a trial at endpoint 0", s)
 	}
 	for _, tc := range []struct {
@@ -28,16 +28,16 @@ func TestProbeTimeout(t *testing.T) {
 		{time.Hour, time.Second, time.Second},
 	} {
 		k.avoidedFor = tc.age
-		if got := table.Patience(&k, 0, tc.limit); got != tc.want {
+		if got := table.ProbeTimeout(&k, 0, tc.limit); got != tc.want {
 			t.Errorf("avoided for %v, limit %v: the trial may take %v, want %v", tc.age, tc.limit, got, tc.want)
 		}
 	}
 	k.latency = make([]time.Duration, 4)
-	if got := table.Patience(&k, 0, time.Second); got != time.Second {
+	if got := table.ProbeTimeout(&k, 0, time.Second); got != time.Second {
 		t.Errorf("with unknown latencies it may take %v, want the limit", got)
 	}
 	k.avoid[0] = model.PhiFull / 2 // it gets half of its calls back: they are usual ones
-	if s := c.Begin(&table, &k); s.For != Usual {
+	if s := c.Begin(&table, &k); s.For != Normal {
 		t.Errorf("half avoided: the first step is %+v", s)
 	}
 }

@@ -21,10 +21,10 @@ func TestFindQuota(t *testing.T) {
 		{[]time.Duration{5, 7, never, 0}, 0, false},
 		{[]time.Duration{5, 3, 4, 0}, 1, false},
 	} {
-		var c Course
+		var c Picker
 		k := &known{}
 		c.Begin(&table, k)
-		at, ok := c.FindRoom(&table, k, 0, func(i int) (time.Duration, bool) { return tc.waits[i], tc.waits[i] == 0 })
+		at, ok := c.FindQuota(&table, k, 0, func(i int) (time.Duration, bool) { return tc.waits[i], tc.waits[i] == 0 })
 		if at != tc.want || ok != tc.ok || c.At() != at {
 			t.Errorf("with waits of %v the attempt goes to %d (%v), want %d", tc.waits, at, ok, tc.want)
 		}

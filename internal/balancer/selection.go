@@ -25,11 +25,11 @@ func (s *selection) maySpillOver(t *Table) bool { return t.len() > 1 && !s.spill
 // instead of being diverted: the endpoint at which it failed is not restricted, and a sibling is
 // healthy. Otherwise every call that fails by chance would leave the zone.
 func (s *selection) hasHealthySibling(t *Table, v View) bool {
-	if v.InTrouble(s.at) {
+	if v.Restricted(s.at) {
 		return false
 	}
 	for left := t.preferredSet &^ (t.off | s.tried | 1<<s.at); left != 0; left &= left - 1 {
-		if i := bits.TrailingZeros64(left); v.Clean(i) && v.Avoid(i) == 0 && v.Retries(i) == coord.RetryAll {
+		if i := bits.TrailingZeros64(left); v.Clean(i) && v.EjectedShare(i) == 0 && v.Retries(i) == coord.RetryAll {
 			return true
 		}
 	}
@@ -46,7 +46,7 @@ func (s *selection) startSpillover(t *Table, v View, siblings, healthyOnly bool)
 		e.tier = 1
 	}
 	for left := t.preferredSet &^ e.skip; healthyOnly && left != 0; left &= left - 1 {
-		if i := bits.TrailingZeros64(left); v.InTrouble(i) || v.Slow(i) {
+		if i := bits.TrailingZeros64(left); v.Restricted(i) || v.Slow(i) {
 			e.skip |= 1 << i
 		}
 	}
@@ -71,7 +71,7 @@ func (e *spilloverIterator) next(v View) (endpoint int, ok bool) {
 		ask := e.table.tiers[e.tier] &^ e.skip
 		e.tier++
 		for ; ask != 0; ask &= ask - 1 {
-			if i := bits.TrailingZeros64(ask); v.Takes(i) && !v.LetAlone(i) {
+			if i := bits.TrailingZeros64(ask); v.AcceptsSpillover(i) && !v.RetriesPaused(i) {
 				e.accept |= 1 << i
 			}
 		}
@@ -117,7 +117,7 @@ func (s *selection) unreached(t *Table, v View) bool {
 // member's last attempt did not reach the endpoint, while another one is reachable. The endpoint is
 // then probably a pod that has gone but is still listed, so the refusal protects nothing.
 func (s *selection) bypassesThrottle(t *Table, v View) bool {
-	return v.Lost(s.at) && s.skipUnreachable(t, v)
+	return v.Unreachable(s.at) && s.skipUnreachable(t, v)
 }
 
 // moveAside moves a first attempt that only this member has refused to one of the nearest other
@@ -126,7 +126,7 @@ func (s *selection) bypassesThrottle(t *Table, v View) bool {
 func (s *selection) moveAside(t *Table, v View) bool {
 	skip := s.tried | s.refusedBy | 1<<s.at
 	for i := range t.len() {
-		if t.IsHome(i) && v.InTrouble(i) {
+		if t.IsPreferred(i) && v.Restricted(i) {
 			skip |= 1 << i
 		}
 	}
@@ -137,7 +137,7 @@ func (s *selection) moveAside(t *Table, v View) bool {
 // no others, it returns false and changes nothing.
 func (s *selection) skipUnreachable(t *Table, v View) bool {
 	first := *s
-	for v.Lost(s.at) {
+	for v.Unreachable(s.at) {
 		s.refusedBy |= 1 << s.at
 		if !s.next(t, v, s.tried|s.refusedBy) {
 			*s = first

@@ -18,7 +18,7 @@ func (t *Table) first(v View) (drawn, at int) {
 	case n == 1:
 		return t.preferred[0], t.preferred[0]
 	case t.even:
-		k := v.Turn()
+		k := v.RoundRobin()
 		offset := k / (roundsPerOffset * n) * 0x9e3779b9 >> 16 // a pseudo-random offset
 		drawn = t.preferred[(k+offset)%n]
 	default:
@@ -39,7 +39,7 @@ func (t *Table) choose(v View, set uint64) int {
 // also applies ejection and rebalancing.
 func (t *Table) bestOfTwo(v View, set uint64, one int) int {
 	sum := t.totalWeight(set)
-	if ejected := v.Avoid(one); ejected > 0 {
+	if ejected := v.EjectedShare(one); ejected > 0 {
 		if v.Rand() >= ejected.Float() {
 			return one // a probe of the ejected endpoint
 		}
@@ -51,12 +51,12 @@ func (t *Table) bestOfTwo(v View, set uint64, one int) int {
 			return one
 		}
 	}
-	if v.Relief(one) > 0 {
+	if v.RebalanceShare(one) > 0 {
 		one = t.rebalance(v, notEjected(v, set), one)
 	}
 	other := t.drawOther(v, set, one)
 	chance := moveProbability(t.load(v, one), t.load(v, other), sum)
-	if chance > 0 && v.Clean(other) && v.Avoid(other) == 0 && v.Retries(other) == coord.RetryAll && v.Rand() < chance*(1-v.Relief(other).Float()) {
+	if chance > 0 && v.Clean(other) && v.EjectedShare(other) == 0 && v.Retries(other) == coord.RetryAll && v.Rand() < chance*(1-v.RebalanceShare(other).Float()) {
 		return other
 	}
 	return one
@@ -70,7 +70,7 @@ const maxRedraws = 8
 func (t *Table) rebalance(v View, set uint64, one int) int {
 	sum := t.totalWeight(set)
 	for range maxRedraws {
-		if share := v.Relief(one); share == 0 || v.Rand() >= share.Float() {
+		if share := v.RebalanceShare(one); share == 0 || v.Rand() >= share.Float() {
 			break
 		}
 		one = t.draw(v, set, sum)
@@ -81,7 +81,7 @@ func (t *Table) rebalance(v View, set uint64, one int) int {
 // notEjected returns the endpoints in set that are not ejected.
 func notEjected(v View, set uint64) (rest uint64) {
 	for ; set != 0; set &= set - 1 {
-		if i := bits.TrailingZeros64(set); v.Avoid(i) == 0 {
+		if i := bits.TrailingZeros64(set); v.EjectedShare(i) == 0 {
 			rest |= 1 << i
 		}
 	}
@@ -96,7 +96,7 @@ type load struct {
 }
 
 func (t *Table) load(v View, endpoint int) load {
-	return load{float64(v.UnderWay(endpoint)), v.Pace(endpoint), t.weights[endpoint]}
+	return load{float64(v.InFlight(endpoint)), v.RecentLatency(endpoint), t.weights[endpoint]}
 }
 
 // decisiveMargin is the relative difference in expected latency at which the faster of two drawn

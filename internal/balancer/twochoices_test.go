@@ -16,7 +16,7 @@ type fleet struct {
 	now  float64
 }
 
-func (f *fleet) UnderWay(i int) int {
+func (f *fleet) InFlight(i int) int {
 	for len(f.ends[i]) > 0 && f.ends[i][0] <= f.now {
 		f.ends[i] = f.ends[i][1:]
 	}
@@ -154,7 +154,7 @@ func TestNextTierIsBalanced(t *testing.T) {
 		"refused":   func(w *selection, v View) int { w.refused(&table, v, false); return w.at },
 		"unreached": func(w *selection, v View) int { w.unreached(&table, v); return w.at },
 		"diverted": func(w *selection, v View) int {
-			others := w.startSpillover(&table, v, v.InTrouble(w.at), true)
+			others := w.startSpillover(&table, v, v.Restricted(w.at), true)
 			at, _ := others.next(v)
 			return at
 		},
@@ -183,7 +183,7 @@ func TestNextTierIsBalanced(t *testing.T) {
 func TestHasSibling(t *testing.T) {
 	table := NewTable("", []Place{{}, {Priority: 1}, {Priority: 1}, {Priority: 1, Off: true}, {Priority: 2}})
 	for i, want := range []bool{false, true, true, false, false} {
-		if got := table.HasEqual(i); got != want {
+		if got := table.HasSibling(i); got != want {
 			t.Errorf("endpoint %d: %v", i, got)
 		}
 	}

@@ -21,26 +21,26 @@ const (
 )
 
 // Request describes a request that asks to be admitted.
-type Caller struct {
-	Patience time.Duration // how long the caller waits for a response
-	Chosen   bool          // the timeout comes from an untrusted client
-	Unsaid   bool          // the program has not configured a timeout
-	Retry    bool
-	Queued   bool          // it has asked before, and is no new demand
-	Ahead    int           // number of waiting requests for which it must leave slots free
-	Part     float64       // share of the limit that it may use; 0 means all. It may exceed 1
-	Answered bool          // other processes currently get responses from the endpoint
-	Follows  bool          // low-traffic process: the cluster decides on admission
-	Fewer    bool          // the cluster's admit ratio is below 1
-	Strained bool          // the cluster sees slow responses, so spillover traffic backs off
-	Usual    float64       // usual requests per second of similar processes; 0 if unknown
-	Moved    bool          // traffic has only moved here from other endpoints
-	Probe    bool          // it is a probe, which the cluster paces
-	Only     bool          // no other endpoint could take the request
-	Lenient  bool          // limit only after a streak of timeouts, and in recovery
-	Fleet    int           // number of processes that call the endpoint; 0 if unknown
-	Chance   float64       // uniform in [0, 1)
-	Awake    time.Duration // when the last process pause ended
+type Request struct {
+	Timeout           time.Duration // how long the caller waits for a response
+	TimeoutFromClient bool          // the timeout comes from an untrusted client
+	TimeoutUnset      bool          // the program has not configured a timeout
+	Retry             bool
+	Queued            bool          // it has asked before, and is no new demand
+	Ahead             int           // number of waiting requests for which it must leave slots free
+	Share             float64       // share of the limit that it may use; 0 means all. It may exceed 1
+	PeersSucceed      bool          // other processes currently get responses from the endpoint
+	ClusterManaged    bool          // low-traffic process: the cluster decides on admission
+	ClusterThrottles  bool          // the cluster's admit ratio is below 1
+	Overloaded        bool          // the cluster sees slow responses, so spillover traffic backs off
+	UsualRate         float64       // usual requests per second of similar processes; 0 if unknown
+	Moved             bool          // traffic has only moved here from other endpoints
+	Probe             bool          // it is a probe, which the cluster paces
+	OnlyEndpoint      bool          // no other endpoint could take the request
+	Lenient           bool          // limit only after a streak of timeouts, and in recovery
+	FleetSize         int           // number of processes that call the endpoint; 0 if unknown
+	Random            float64       // uniform in [0, 1)
+	PauseEnd          time.Duration // when the last process pause ended
 }
 
 // Refusal is the reason why a request was not admitted.
@@ -50,13 +50,13 @@ type Refusal uint8
 const (
 	None  Refusal = iota // the request was admitted
 	Full                 // the concurrency limit is reached
-	Surge                // this process is sending several times its usual request rate
+	Spike                // this process is sending several times its usual request rate
 )
 
 // Acquire admits a request that is about to be sent, or refuses it. If the Refusal is None, the
 // caller must pass the Permit to Release or Cancel when the request has ended.
-func (l *Window) Enter(now time.Duration, req Caller) (Sent, Refusal) {
-	if p, ok := l.Counted(now); ok {
+func (l *Limiter) Acquire(now time.Duration, req Request) (Permit, Refusal) {
+	if p, ok := l.AcquireFast(now); ok {
 		return p, None
 	}
 	l.mu.Lock()
@@ -71,35 +71,35 @@ func (l *Window) Enter(now time.Duration, req Caller) (Sent, Refusal) {
 }
 
 // acquire is the slow path of Acquire. The caller must hold l.mu.
-func (l *Window) acquire(now time.Duration, req Caller) (Sent, Refusal) {
-	if req.Unsaid {
-		req.Patience = max(req.Patience, l.estimator.assumedTimeout(l.baseline))
+func (l *Limiter) acquire(now time.Duration, req Request) (Permit, Refusal) {
+	if req.TimeoutUnset {
+		req.Timeout = max(req.Timeout, l.estimator.assumedTimeout(l.baseline))
 	}
-	req.Patience, l.timeout = l.estimator.effective(now, req.Patience), l.estimator.effective(now, l.timeout)
+	req.Timeout, l.timeout = l.estimator.effective(now, req.Timeout), l.estimator.effective(now, l.timeout)
 	// An untrusted client raises the timeout only gradually. Otherwise a few requests with long
 	// timeouts could raise the target so far that no limit is ever set.
-	if req.Chosen && l.timeout > 0 {
-		req.Patience = min(req.Patience, l.timeout+l.timeout/timeoutSmoothingSamples)
+	if req.TimeoutFromClient && l.timeout > 0 {
+		req.Timeout = min(req.Timeout, l.timeout+l.timeout/timeoutSmoothingSamples)
 	}
-	l.timeout = max(req.Patience, l.timeout-(l.timeout-req.Patience)/timeoutSmoothingSamples)
-	l.fleetSize = cmp.Or(req.Fleet, defaultFleetSize)
+	l.timeout = max(req.Timeout, l.timeout-(l.timeout-req.Timeout)/timeoutSmoothingSamples)
+	l.fleetSize = cmp.Or(req.FleetSize, defaultFleetSize)
 	// The old state may be hours out of date.
 	if l.lastOnTarget == never || now-l.lastRequest > idleReset {
 		l.missStreak, l.lastOnTarget, l.rate = 0, now, requestRate{}
 		l.resetLimit()
 	}
-	l.lastRequest, l.pauseEnd, l.onlyEndpoint = now, req.Awake, req.Only
+	l.lastRequest, l.pauseEnd, l.onlyEndpoint = now, req.PauseEnd, req.OnlyEndpoint
 	if !req.Retry && !req.Queued && !l.rate.admit(now, now-l.lastSlow, &req, uint32(l.untrackedCounts.Load()>>32)) && !req.Lenient {
 		l.lastSpikeRefusal = now
-		return 0, Surge
+		return 0, Spike
 	}
-	l.checkOverdue(now, req.Answered)
+	l.checkOverdue(now, req.PeersSucceed)
 	// Leave admission to the cluster, unless this process has found the endpoint unresponsive
 	// before the cluster has.
-	if (req.Follows && (!l.unresponsive || req.Fewer || req.Answered) || req.Probe) && !l.spillover {
+	if (req.ClusterManaged && (!l.unresponsive || req.ClusterThrottles || req.PeersSucceed) || req.Probe) && !l.spillover {
 		l.limit = max(l.limit, clusterManagedMinLimit)
 	}
-	if l.spillover && req.Strained {
+	if l.spillover && req.Overloaded {
 		l.backOffSpillover(now, l.timeout)
 	}
 	if !l.hasCapacity(now, req) {
@@ -113,7 +113,7 @@ func (l *Window) acquire(now time.Duration, req Caller) (Sent, Refusal) {
 }
 
 // updateAdmitRatio records whether a first attempt was admitted.
-func (l *Window) updateAdmitRatio(now time.Duration, admitted bool) {
+func (l *Limiter) updateAdmitRatio(now time.Duration, admitted bool) {
 	switch {
 	case !admitted:
 		if now-l.lastRefusal > refusalMemory {
@@ -127,7 +127,7 @@ func (l *Window) updateAdmitRatio(now time.Duration, admitted bool) {
 }
 
 // HasCapacity reports whether the limit would admit a request. It acquires nothing.
-func (l *Window) Room(now time.Duration, req Caller) bool {
+func (l *Limiter) HasCapacity(now time.Duration, req Request) bool {
 	if l == nil {
 		return true
 	}
@@ -139,7 +139,7 @@ func (l *Window) Room(now time.Duration, req Caller) bool {
 
 // hasCapacity checks a request against its share of the limit, and spaces out the probes of an
 // unresponsive endpoint. The caller must hold l.mu.
-func (l *Window) hasCapacity(now time.Duration, req Caller) bool {
+func (l *Limiter) hasCapacity(now time.Duration, req Request) bool {
 	l.dropAbandoned(now)
 	if req.Lenient && now-l.lastTimeoutStreak > limitExpiry {
 		return true
@@ -158,12 +158,12 @@ func (l *Window) hasCapacity(now time.Duration, req Caller) bool {
 	switch {
 	case req.Retry:
 		limit *= retryFraction
-	case req.Part > 0 && l.spillover: // lower classes back off sooner, and return later
-		limit *= req.Part * req.Part
-	case req.Part > 1: // a fraction of a small limit would add no slot
-		limit = max(limit*req.Part, limit+2)
-	case req.Part > 0 && limit > 1:
-		limit = max(limit*req.Part, 1)
+	case req.Share > 0 && l.spillover: // lower classes back off sooner, and return later
+		limit *= req.Share * req.Share
+	case req.Share > 1: // a fraction of a small limit would add no slot
+		limit = max(limit*req.Share, limit+2)
+	case req.Share > 0 && limit > 1:
+		limit = max(limit*req.Share, 1)
 	}
 	from := probeBackoffAfter
 	if req.Queued {

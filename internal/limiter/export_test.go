@@ -1,4 +1,4 @@
 package limiter
 
 // Memory returns the capacity of the request queue.
-func (l *Window) Memory() int { return cap(l.queue) }
+func (l *Limiter) Memory() int { return cap(l.queue) }

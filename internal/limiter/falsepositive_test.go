@@ -13,7 +13,7 @@ import (
 type ending struct {
 	at, took time.Duration
 	ok       bool
-	sent     limiter.Sent
+	sent     limiter.Permit
 }
 type endings []ending
 
@@ -92,19 +92,19 @@ func TestNoSpilloverLimitWithoutQueueing(t *testing.T) {
 func refusedShare(takes func(*rand.Rand) time.Duration, guest bool, rate float64, burst int) (atFirst, later float64) {
 	r := rand.New(rand.NewPCG(1, 2))
 	w := limiter.New()
-	w.Guest(guest)
+	w.SetSpillover(guest)
 	var open endings
 	now := time.Duration(1)
 	for n := 0; n < 20000; {
 		next := now + time.Duration(r.ExpFloat64()/rate*float64(burst)*1e9)
 		for len(open) > 0 && open[0].at <= next {
 			e := open.next()
-			w.End(e.at, e.sent, limiter.Ending{OK: e.ok, Took: e.took, Patience: time.Second})
+			w.Release(e.at, e.sent, limiter.Result{OK: e.ok, Latency: e.took, Timeout: time.Second})
 		}
 		now = next
 		for range burst {
 			n++
-			s, no := w.Enter(now, limiter.Caller{Patience: time.Second, Chance: r.Float64()})
+			s, no := w.Acquire(now, limiter.Request{Timeout: time.Second, Random: r.Float64()})
 			switch took := takes(r); {
 			case no == limiter.None:
 				open.add(ending{now + min(took, time.Second), min(took, time.Second), took < time.Second, s})

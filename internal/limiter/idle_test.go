@@ -14,12 +14,12 @@ func TestIdle(t *testing.T) {
 	run := func(took time.Duration, ok bool) (refused int) {
 		for range 3000 { // 100 a second
 			now += 10 * time.Millisecond
-			s, no := w.Enter(now, limiter.Caller{Patience: time.Second, Chance: .5})
+			s, no := w.Acquire(now, limiter.Request{Timeout: time.Second, Random: .5})
 			if no != limiter.None {
 				refused++
 				continue
 			}
-			w.End(now+took, s, limiter.Ending{OK: ok, Took: took, Patience: time.Second})
+			w.Release(now+took, s, limiter.Result{OK: ok, Latency: took, Timeout: time.Second})
 		}
 		return refused
 	}
@@ -28,8 +28,8 @@ func TestIdle(t *testing.T) {
 	}
 	for range 200 { // the endpoint is unresponsive
 		now += 10 * time.Millisecond
-		s, _ := w.Enter(now, limiter.Caller{Patience: time.Second})
-		w.End(now+time.Second, s, limiter.Ending{Took: time.Second, Patience: time.Second})
+		s, _ := w.Acquire(now, limiter.Request{Timeout: time.Second})
+		w.Release(now+time.Second, s, limiter.Result{Latency: time.Second, Timeout: time.Second})
 	}
 	if now += time.Second; w.State(now).Limit == 0 {
 		t.Fatal("there is no limit while nobody is answered")
@@ -46,7 +46,7 @@ func TestOnlyRetries(t *testing.T) {
 	w, now, sent := limiter.New(), time.Hour, 0
 	for range 6000 { // 100 a second, and the endpoint is unresponsive
 		now += 10 * time.Millisecond
-		if _, no := w.Enter(now, limiter.Caller{Patience: time.Second, Retry: true}); no == limiter.None {
+		if _, no := w.Acquire(now, limiter.Request{Timeout: time.Second, Retry: true}); no == limiter.None {
 			sent++
 		}
 	}

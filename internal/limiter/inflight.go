@@ -26,17 +26,17 @@ type trackedRequest struct {
 // A Permit fits into a register. The upper 48 bits are the request's sequence number, which is 0
 // for an untracked request. The lower 16 bits are the number of requests in flight when it was
 // sent, including itself.
-type Sent uint64
+type Permit uint64
 
-func newPermit(number uint64, n int) Sent {
-	return Sent(number<<16 | uint64(min(max(n, 1), maxPermitInFlight)))
+func newPermit(number uint64, n int) Permit {
+	return Permit(number<<16 | uint64(min(max(n, 1), maxPermitInFlight)))
 }
-func (p Sent) sequence() uint64 { return uint64(p >> 16) }
-func (p Sent) inFlight() int    { return int(p & maxPermitInFlight) }
+func (p Permit) sequence() uint64 { return uint64(p >> 16) }
+func (p Permit) inFlight() int    { return int(p & maxPermitInFlight) }
 
 // AcquireFast is the lock-free fast path of Acquire. It admits an untracked request if the limiter
 // is healthy and has just tracked another one. If ok is false, the caller must use Acquire.
-func (l *Window) Counted(now time.Duration) (p Sent, ok bool) {
+func (l *Limiter) AcquireFast(now time.Duration) (p Permit, ok bool) {
 	if !l.healthy.Load() || now-time.Duration(l.lastTracked.Load()) >= trackingInterval {
 		return 0, false
 	}
@@ -44,11 +44,11 @@ func (l *Window) Counted(now time.Duration) (p Sent, ok bool) {
 }
 
 // Healthy reports whether the limit has expired and no response is missing.
-func (l *Window) Calm() bool { return l.healthy.Load() }
+func (l *Limiter) Healthy() bool { return l.healthy.Load() }
 
 // ReleaseFast is the lock-free fast path of Release, for an untracked request that ended within the
 // target latency. If it returns false, the caller must use Release.
-func (l *Window) EndedWell(p Sent, latency time.Duration) bool {
+func (l *Limiter) ReleaseFast(p Permit, latency time.Duration) bool {
 	if p.sequence() != 0 {
 		return false
 	}
@@ -63,14 +63,14 @@ func (l *Window) EndedWell(p Sent, latency time.Duration) bool {
 }
 
 // untracked returns the number of untracked requests in flight, excluding abandoned ones.
-func (l *Window) untracked() int {
+func (l *Limiter) untracked() int {
 	n := int(uint32(l.untrackedCounts.Load()))
 	l.abandoned = min(l.abandoned, n)
 	return n - l.abandoned
 }
 
 // track appends a request to the queue. n is the number of requests in flight, including this one.
-func (l *Window) track(now time.Duration, n int) Sent {
+func (l *Limiter) track(now time.Duration, n int) Permit {
 	// Reclaim the space before head.
 	if live := len(l.queue) - l.head; len(l.queue) == cap(l.queue) && live <= l.head {
 		if most := max(live, retainedRequests); cap(l.queue) > 8*most {
@@ -83,12 +83,12 @@ func (l *Window) track(now time.Duration, n int) Sent {
 	return newPermit(l.headSequence+uint64(len(l.queue)-l.head)-1, n)
 }
 
-func (l *Window) entry(p Sent) *trackedRequest {
+func (l *Limiter) entry(p Permit) *trackedRequest {
 	return &l.queue[l.head+int(p.sequence()-l.headSequence)]
 }
 
 // untrack marks a request as ended, and removes the ended requests from the front of the queue.
-func (l *Window) untrack(p Sent) {
+func (l *Limiter) untrack(p Permit) {
 	if p.sequence() < l.headSequence {
 		return
 	}
@@ -102,7 +102,7 @@ func (l *Window) untrack(p Sent) {
 }
 
 // dropOvertaken stops counting the requests that were sent before p, which has got its response.
-func (l *Window) dropOvertaken(p Sent) {
+func (l *Limiter) dropOvertaken(p Permit) {
 	if p.sequence() <= l.headSequence {
 		return
 	}
@@ -117,7 +117,7 @@ func (l *Window) dropOvertaken(p Sent) {
 
 // dropAbandoned stops counting requests that have been in flight for much longer than the caller
 // timeout. Such requests evidently have no timeout, and could otherwise occupy the limit forever.
-func (l *Window) dropAbandoned(now time.Duration) {
+func (l *Limiter) dropAbandoned(now time.Duration) {
 	for l.head < len(l.queue) && now-l.queue[l.head].sentAt > abandonFactor*l.timeout {
 		if !l.queue[l.head].ended {
 			l.tracked--
@@ -130,7 +130,7 @@ func (l *Window) dropAbandoned(now time.Duration) {
 }
 
 // drop removes n requests from the front of the queue.
-func (l *Window) drop(n int) {
+func (l *Limiter) drop(n int) {
 	l.headSequence += uint64(n)
 	if l.head += n; l.head == len(l.queue) {
 		if l.queue, l.head = l.queue[:0], 0; cap(l.queue) > retainedRequests {

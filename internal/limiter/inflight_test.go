@@ -17,16 +17,16 @@ func TestAbandonedRequests(t *testing.T) {
 
 func hangForEver(t *testing.T, every time.Duration) {
 	w := limiter.New()
-	caller := limiter.Caller{Patience: time.Second}
+	caller := limiter.Request{Timeout: time.Second}
 	now := time.Minute
 	for range 50_000 {
 		now += every
-		s, _ := w.Enter(now, caller)
-		w.End(now, s, limiter.Ending{OK: true, Took: 5 * time.Millisecond, Patience: time.Second})
+		s, _ := w.Acquire(now, caller)
+		w.Release(now, s, limiter.Result{OK: true, Latency: 5 * time.Millisecond, Timeout: time.Second})
 	}
 	sent, late := 0, now+10*time.Second
 	for end := late + time.Minute; now < end; now += every {
-		if _, no := w.Enter(now, caller); no == limiter.None && now > late {
+		if _, no := w.Acquire(now, caller); no == limiter.None && now > late {
 			sent++
 		}
 	}
@@ -34,12 +34,12 @@ func hangForEver(t *testing.T, every time.Duration) {
 		t.Errorf("%d calls were sent in a minute in which all hang", sent)
 	}
 	back := now
-	for ; w.State(now).Through < 1 || w.State(now).Silent; now += every {
+	for ; w.State(now).AdmitRatio < 1 || w.State(now).Unresponsive; now += every {
 		if now > back+20*time.Second {
 			t.Fatalf("the endpoint answers again, and the window is %+v", w.State(now))
 		}
-		if s, no := w.Enter(now, caller); no == limiter.None {
-			w.End(now, s, limiter.Ending{OK: true, Took: 5 * time.Millisecond, Patience: time.Second})
+		if s, no := w.Acquire(now, caller); no == limiter.None {
+			w.Release(now, s, limiter.Result{OK: true, Latency: 5 * time.Millisecond, Timeout: time.Second})
 		}
 	}
 }

@@ -68,7 +68,7 @@ const (
 //
 // While the endpoint is healthy and the request rate is high, most requests are untracked: they
 // take a lock-free path that only counts them. The tracked requests are a sufficient sample.
-type Window struct {
+type Limiter struct {
 	// The fast path uses these fields without the lock.
 	healthy         atomic.Bool   // see Healthy
 	lastTracked     atomic.Int64  // when a request last took the slow path
@@ -130,8 +130,8 @@ type Window struct {
 const never = math.MinInt64 / 2
 
 // New returns a Limiter for an endpoint that has not been called yet.
-func New() *Window {
-	return &Window{
+func New() *Limiter {
+	return &Limiter{
 		limit: math.Inf(1), fleetSize: defaultFleetSize, headSequence: 1, admitRatio: 1,
 		lastOnTarget: never, lastSlow: never, lastCut: never, lastTimeoutStreak: never, lastRefusal: never, lastSpikeRefusal: never,
 	}
@@ -139,7 +139,7 @@ func New() *Window {
 
 // resetLimit removes the limit. Spillover traffic gets a small limit instead, which grows by one
 // with each response within the target.
-func (l *Window) resetLimit() {
+func (l *Limiter) resetLimit() {
 	l.limit, l.slowStart = math.Inf(1), true
 	if l.spillover {
 		l.limit = min(spilloverInitialLimit, spilloverFleetLimit/float64(l.fleetSize))
@@ -148,17 +148,17 @@ func (l *Window) resetLimit() {
 
 // limitExpired reports whether the limit is suspended: no response has been slow for limitExpiry,
 // and that is not merely because the limit refuses requests. The next slow response reinstates it.
-func (l *Window) limitExpired(now time.Duration) bool {
+func (l *Limiter) limitExpired(now time.Duration) bool {
 	return !l.spillover && now-l.lastSlow > limitExpiry && (now-l.lastRefusal > refusalMemory || !l.estimator.latencyRisen(l.target()))
 }
 
 // unconstrained reports whether the limit is absent, expired, or far above the demand.
-func (l *Window) unconstrained(now time.Duration) bool {
+func (l *Limiter) unconstrained(now time.Duration) bool {
 	return math.IsInf(l.limit, 1) || l.limitExpired(now) || l.limit > 2*l.peak && now-max(l.lastSlow, l.lastRefusal) > limitExpiry
 }
 
 // updateFastPath publishes the state that the fast path reads.
-func (l *Window) updateFastPath(now time.Duration) {
+func (l *Limiter) updateFastPath(now time.Duration) {
 	if is := l.limitExpired(now) && l.missStreak == 0; is != l.healthy.Load() {
 		l.healthy.Store(is)
 		l.healthChanged = now
@@ -169,10 +169,10 @@ func (l *Window) updateFastPath(now time.Duration) {
 }
 
 // target returns the target latency.
-func (l *Window) target() time.Duration { return l.targetFor(l.timeout) }
+func (l *Limiter) target() time.Duration { return l.targetFor(l.timeout) }
 
 // targetFor returns the target latency for a caller with the given timeout.
-func (l *Window) targetFor(timeout time.Duration) time.Duration {
+func (l *Limiter) targetFor(timeout time.Duration) time.Duration {
 	fraction := targetFraction
 	if l.spillover {
 		fraction = spilloverTargetFraction
@@ -181,14 +181,14 @@ func (l *Window) targetFor(timeout time.Duration) time.Duration {
 }
 
 // ensureLimit sets a limit just above the recent peak, if there is none yet.
-func (l *Window) ensureLimit() {
+func (l *Limiter) ensureLimit() {
 	if math.IsInf(l.limit, 1) {
 		l.limit = max(float64(l.tracked+l.untracked()), l.peak) + 1
 	}
 }
 
 // setLimit sets the limit, but not below the minimum that applies.
-func (l *Window) setLimit(limit float64) {
+func (l *Limiter) setLimit(limit float64) {
 	floor := 1.
 	switch {
 	case l.spillover:
@@ -201,44 +201,44 @@ func (l *Window) setLimit(limit float64) {
 
 // State is a snapshot of a Limiter.
 type State struct {
-	Limit    float64       // the concurrency limit; 0 if there is none in effect
-	UnderWay int           // in-flight requests, excluding overtaken and abandoned ones
-	Through  float64       // share of recent first attempts that were admitted
-	Surge    float64       // the admit ratio if a traffic spike is being throttled; otherwise 0
-	Silent   bool          // several responses are missing, and none has met the target lately
-	Missed   int           // length of the current or last streak of missed responses
-	Spare    bool          // misses do not yet cut the limit; see harmlessMisses
-	NoRetry  bool          // retries are refused because the endpoint is unresponsive
-	Own      time.Duration // latency without load
-	Slow     bool          // the baseline exceeds half the timeout: no time to retry
+	Limit           float64       // the concurrency limit; 0 if there is none in effect
+	InFlight        int           // in-flight requests, excluding overtaken and abandoned ones
+	AdmitRatio      float64       // share of recent first attempts that were admitted
+	SpikeAdmitRatio float64       // the admit ratio if a traffic spike is being throttled; otherwise 0
+	Unresponsive    bool          // several responses are missing, and none has met the target lately
+	Missed          int           // length of the current or last streak of missed responses
+	ToleratesMisses bool          // misses do not yet cut the limit; see harmlessMisses
+	NoRetry         bool          // retries are refused because the endpoint is unresponsive
+	Baseline        time.Duration // latency without load
+	HighBaseline    bool          // the baseline exceeds half the timeout: no time to retry
 }
 
 // State returns a snapshot of the limiter. A nil Limiter has no limit.
-func (l *Window) State(now time.Duration) State {
+func (l *Limiter) State(now time.Duration) State {
 	if l == nil {
-		return State{Through: 1}
+		return State{AdmitRatio: 1}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.dropAbandoned(now)
 	s := State{
-		UnderWay: l.tracked + l.untracked(),
-		Through:  1,
-		Missed:   cmp.Or(l.missStreak, l.lastMissStreak),
-		Silent:   l.missStreak > 1 && now-l.lastOnTarget > l.timeout/2,
-		NoRetry:  l.unresponsive,
-		Spare:    l.lastCut <= l.lastOnTarget && l.harmlessMisses() > 0,
-		Own:      l.baseline,
-		Slow:     l.baseline > l.timeout/2,
+		InFlight:        l.tracked + l.untracked(),
+		AdmitRatio:      1,
+		Missed:          cmp.Or(l.missStreak, l.lastMissStreak),
+		Unresponsive:    l.missStreak > 1 && now-l.lastOnTarget > l.timeout/2,
+		NoRetry:         l.unresponsive,
+		ToleratesMisses: l.lastCut <= l.lastOnTarget && l.harmlessMisses() > 0,
+		Baseline:        l.baseline,
+		HighBaseline:    l.baseline > l.timeout/2,
 	}
 	if !l.unconstrained(now) {
 		s.Limit = max(l.limit, 1)
 	}
 	if now-l.lastRefusal <= refusalMemory {
-		s.Through = l.admitRatio
+		s.AdmitRatio = l.admitRatio
 	}
 	if now-l.lastSpikeRefusal <= refusalMemory {
-		s.Surge = l.admitRatio
+		s.SpikeAdmitRatio = l.admitRatio
 	}
 	return s
 }

@@ -33,28 +33,28 @@ const never = time.Duration(1 << 60)
 
 // process calls an endpoint through a limiter.
 type process struct {
-	*limiter.Window
+	*limiter.Limiter
 	queue
 	now    time.Duration
 	open   endings
 	chance float64
 }
 
-func newProcess() *process { return &process{Window: limiter.New(), now: time.Hour} }
+func newProcess() *process { return &process{Limiter: limiter.New(), now: time.Hour} }
 
 // tally counts the outcomes of requests.
 type tally struct{ sent, refused, ok int }
 
 // run sends requests at the given rate for the given time.
-func (p *process) run(lasts time.Duration, rate float64, c limiter.Caller) (n tally) {
-	c.Patience = time.Second
+func (p *process) run(lasts time.Duration, rate float64, c limiter.Request) (n tally) {
+	c.Timeout = time.Second
 	for until := p.now + lasts; p.now < until; {
 		p.now += time.Duration(float64(time.Second) / rate)
 		n.ok += p.ends()
 		p.chance += .618 // evenly spread
 		p.chance -= float64(int(p.chance))
-		c.Chance = p.chance
-		s, no := p.Enter(p.now, c)
+		c.Random = p.chance
+		s, no := p.Acquire(p.now, c)
 		if no != limiter.None {
 			n.refused++
 			continue
@@ -70,7 +70,7 @@ func (p *process) run(lasts time.Duration, rate float64, c limiter.Caller) (n ta
 func (p *process) ends() (ok int) {
 	for len(p.open) > 0 && p.open[0].at <= p.now {
 		e := p.open.next()
-		if p.End(e.at, e.sent, limiter.Ending{OK: e.ok, Took: e.took, Patience: time.Second}); e.ok {
+		if p.Release(e.at, e.sent, limiter.Result{OK: e.ok, Latency: e.took, Timeout: time.Second}); e.ok {
 			ok++
 		}
 	}
@@ -114,11 +114,11 @@ func TestTimelines(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			p := newProcess()
-			p.Guest(tc.guest)
+			p.SetSpillover(tc.guest)
 			p.takes = 5 * ms
 			for i, x := range tc.steps {
 				p.bears = x.bears
-				n := p.run(x.lasts, x.rate, limiter.Caller{})
+				n := p.run(x.lasts, x.rate, limiter.Request{})
 				could := min(x.rate, x.bears) * x.lasts.Seconds()
 				is := p.State(p.now)
 				if float64(n.ok) < x.ok*could-1 || is.Limit < x.least || is.Limit > x.most {
@@ -133,24 +133,24 @@ func TestTimelines(t *testing.T) {
 func TestShareOfLimit(t *testing.T) {
 	p := newProcess()
 	p.bears = 50
-	p.run(time.Minute, 100, limiter.Caller{})
+	p.run(time.Minute, 100, limiter.Request{})
 	p.now += 2 * time.Second
 	p.ends()
 	limit := p.State(p.now).Limit
 	for _, tc := range []struct {
 		name   string
-		caller limiter.Caller
+		caller limiter.Request
 		part   float64
 	}{
-		{"first attempts", limiter.Caller{}, 1},
-		{"retries", limiter.Caller{Retry: true}, .5},
-		{"the highest class", limiter.Caller{Part: 1.25}, 1.25},
-		{"the lowest class", limiter.Caller{Part: .5}, .5},
+		{"first attempts", limiter.Request{}, 1},
+		{"retries", limiter.Request{Retry: true}, .5},
+		{"the highest class", limiter.Request{Share: 1.25}, 1.25},
+		{"the lowest class", limiter.Request{Share: .5}, .5},
 	} {
-		tc.caller.Patience = time.Second
-		var all []limiter.Sent
-		for p.Room(p.now, tc.caller) {
-			s, no := p.Enter(p.now, tc.caller)
+		tc.caller.Timeout = time.Second
+		var all []limiter.Permit
+		for p.HasCapacity(p.now, tc.caller) {
+			s, no := p.Acquire(p.now, tc.caller)
 			if no != limiter.None {
 				t.Fatalf("%s: there is room, and it is refused", tc.name)
 			}
@@ -159,11 +159,11 @@ func TestShareOfLimit(t *testing.T) {
 		if want := int(limit * tc.part); len(all) != want {
 			t.Errorf("%s: %d are under way, want %d of %.1f", tc.name, len(all), want, limit)
 		}
-		if _, no := p.Enter(p.now, tc.caller); no != limiter.Full {
+		if _, no := p.Acquire(p.now, tc.caller); no != limiter.Full {
 			t.Errorf("%s: there is no room, and it is not refused", tc.name)
 		}
 		for _, s := range all {
-			p.Leave(s)
+			p.Cancel(s)
 		}
 	}
 }
@@ -173,14 +173,14 @@ func TestShareOfLimit(t *testing.T) {
 // caller loses almost nothing.
 func TestSpilloverYields(t *testing.T) {
 	home, guest := newProcess(), newProcess()
-	guest.Guest(true)
+	guest.SetSpillover(true)
 	guest.queue = home.queue
 	home.bears, home.takes = 60, 5*ms
 	var atHome, away tally
 	for range 60 * 20 {
-		n := home.run(50*ms, 40, limiter.Caller{})
+		n := home.run(50*ms, 40, limiter.Request{})
 		guest.queue, guest.now = home.queue, min(guest.now, home.now)
-		m := guest.run(50*ms, 40, limiter.Caller{})
+		m := guest.run(50*ms, 40, limiter.Request{})
 		home.queue = guest.queue
 		atHome, away = atHome.plus(n), away.plus(m)
 	}
@@ -197,16 +197,16 @@ func TestTrafficSpike(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		p := newProcess()
 		p.bears, p.takes = 1000, 5*ms
-		p.run(2*time.Minute, 20, limiter.Caller{})
+		p.run(2*time.Minute, 20, limiter.Request{})
 		if late {
 			p.bears = 10
-			p.run(5*time.Second, 20, limiter.Caller{})
+			p.run(5*time.Second, 20, limiter.Request{})
 			p.bears = 1000
-			p.run(5*time.Second, 20, limiter.Caller{})
+			p.run(5*time.Second, 20, limiter.Request{})
 		}
-		p.run(2*time.Second, 200, limiter.Caller{})
-		n := p.run(5*time.Second, 200, limiter.Caller{})
-		if is := p.State(p.now); !late && n.refused > 0 || late && (n.sent < 5*15 || n.sent > 5*65) || late != (is.Surge > 0) {
+		p.run(2*time.Second, 200, limiter.Request{})
+		n := p.run(5*time.Second, 200, limiter.Request{})
+		if is := p.State(p.now); !late && n.refused > 0 || late && (n.sent < 5*15 || n.sent > 5*65) || late != (is.SpikeAdmitRatio > 0) {
 			t.Errorf("answers were late: %v; %+v, %+v", late, n, is)
 		}
 	}
@@ -217,15 +217,15 @@ func TestIsolatedMisses(t *testing.T) {
 	p := newProcess()
 	p.bears, p.takes = 1000, 5*ms
 	for range 1000 {
-		p.run(200*ms, 50, limiter.Caller{})
+		p.run(200*ms, 50, limiter.Request{})
 		p.free = p.now // the endpoint has dropped its queue
-		if s, no := p.Enter(p.now, limiter.Caller{Patience: time.Second}); no == limiter.None {
+		if s, no := p.Acquire(p.now, limiter.Request{Timeout: time.Second}); no == limiter.None {
 			p.open.add(ending{at: p.now + time.Second, took: time.Second, sent: s})
 		} else {
 			t.Fatalf("%+v", p.State(p.now))
 		}
 	}
-	if n := p.run(time.Minute, 50, limiter.Caller{}); n.refused > 0 {
+	if n := p.run(time.Minute, 50, limiter.Request{}); n.refused > 0 {
 		t.Errorf("%+v", n)
 	}
 }
@@ -235,14 +235,14 @@ func TestIsolatedMisses(t *testing.T) {
 func TestSuspended(t *testing.T) {
 	p := newProcess()
 	p.bears, p.takes = 1000, 50*ms
-	p.run(time.Minute, 200, limiter.Caller{})
+	p.run(time.Minute, 200, limiter.Request{})
 	calls := p.open
 	p.open, p.now, p.free = nil, p.now+time.Hour, 0
-	n := p.run(500*ms, 200, limiter.Caller{})
+	n := p.run(500*ms, 200, limiter.Request{})
 	for _, e := range calls { // their connections are broken
-		p.End(p.now, e.sent, limiter.Ending{Took: time.Hour, Patience: time.Second})
+		p.Release(p.now, e.sent, limiter.Result{Latency: time.Hour, Timeout: time.Second})
 	}
-	if m := p.run(time.Minute, 200, limiter.Caller{}); len(calls) < 5 || n.refused+m.refused > 0 {
+	if m := p.run(time.Minute, 200, limiter.Request{}); len(calls) < 5 || n.refused+m.refused > 0 {
 		t.Errorf("%d calls were under way; then %+v, %+v", len(calls), n, m)
 	}
 }
@@ -250,22 +250,22 @@ func TestSuspended(t *testing.T) {
 // TestMemory checks that a request that never ends does not count forever, and does not make the
 // limiter retain the million requests that complete meanwhile.
 func TestMemory(t *testing.T) {
-	for name, e := range map[string]limiter.Ending{
-		"answered": {OK: true, Took: ms, Patience: time.Second},
-		"refused":  {Took: ms, Patience: time.Second},
-		"late":     {OK: true, Took: 900 * ms, Patience: time.Second},
+	for name, e := range map[string]limiter.Result{
+		"answered": {OK: true, Latency: ms, Timeout: time.Second},
+		"refused":  {Latency: ms, Timeout: time.Second},
+		"late":     {OK: true, Latency: 900 * ms, Timeout: time.Second},
 	} {
 		w, now := limiter.New(), time.Hour
-		c := limiter.Caller{Patience: time.Second}
-		w.Enter(now, c)
+		c := limiter.Request{Timeout: time.Second}
+		w.Acquire(now, c)
 		most := 0
 		for range 1_000_000 {
 			now += ms
-			s, _ := w.Enter(now, c)
-			w.End(now, s, e)
+			s, _ := w.Acquire(now, c)
+			w.Release(now, s, e)
 			most = max(most, w.Memory())
 		}
-		if is := w.State(now); is.UnderWay != 0 || most > 10_000 {
+		if is := w.State(now); is.InFlight != 0 || most > 10_000 {
 			t.Errorf("%s: there was memory for %d calls, and %+v", name, most, is)
 		}
 	}
@@ -275,18 +275,18 @@ func TestMemory(t *testing.T) {
 // no effect.
 func TestUnusedPermit(t *testing.T) {
 	w := limiter.New()
-	w.End(time.Hour, limiter.Sent(0), limiter.Ending{Took: time.Hour, Patience: time.Second})
-	w.Leave(limiter.Sent(0))
-	s, _ := w.Enter(time.Hour, limiter.Caller{Patience: time.Second})
-	w.Enter(time.Hour, limiter.Caller{Patience: time.Second})
-	w.Leave(s)
-	w.Leave(s)
-	w.End(time.Hour, s, limiter.Ending{OK: true, Took: ms, Patience: time.Second})
-	if n := w.State(time.Hour).UnderWay; n != 1 {
+	w.Release(time.Hour, limiter.Permit(0), limiter.Result{Latency: time.Hour, Timeout: time.Second})
+	w.Cancel(limiter.Permit(0))
+	s, _ := w.Acquire(time.Hour, limiter.Request{Timeout: time.Second})
+	w.Acquire(time.Hour, limiter.Request{Timeout: time.Second})
+	w.Cancel(s)
+	w.Cancel(s)
+	w.Release(time.Hour, s, limiter.Result{OK: true, Latency: ms, Timeout: time.Second})
+	if n := w.State(time.Hour).InFlight; n != 1 {
 		t.Errorf("%d calls are under way, want 1", n)
 	}
-	var none *limiter.Window
-	if none.Guest(true); !none.Room(0, limiter.Caller{}) || none.State(0).Through != 1 {
+	var none *limiter.Limiter
+	if none.SetSpillover(true); !none.HasCapacity(0, limiter.Request{}) || none.State(0).AdmitRatio != 1 {
 		t.Error("without a window there is no room")
 	}
 }
@@ -300,17 +300,17 @@ func TestInvariants(t *testing.T) {
 		spans := rapid.Custom(func(t *rapid.T) time.Duration {
 			return time.Duration(rapid.Int64Range(0, int64(rapid.SampledFrom([]time.Duration{ms, time.Second, 10 * time.Second}).Draw(t, "about"))).Draw(t, "span"))
 		})
-		var open []limiter.Sent
+		var open []limiter.Permit
 		calls := 0
 		t.Repeat(map[string]func(*rapid.T){
 			"enter": func(t *rapid.T) {
-				c := limiter.Caller{
-					Patience: spans.Draw(t, "patience"), Retry: rapid.Bool().Draw(t, "retry"), Part: rapid.SampledFrom([]float64{0, .5, 1.25}).Draw(t, "part"),
-					Answered: rapid.Bool().Draw(t, "answered"), Follows: rapid.Bool().Draw(t, "follows"), Strained: rapid.Bool().Draw(t, "strained"),
-					Chance: rapid.Float64Range(0, .999).Draw(t, "chance"),
+				c := limiter.Request{
+					Timeout: spans.Draw(t, "patience"), Retry: rapid.Bool().Draw(t, "retry"), Share: rapid.SampledFrom([]float64{0, .5, 1.25}).Draw(t, "part"),
+					PeersSucceed: rapid.Bool().Draw(t, "answered"), ClusterManaged: rapid.Bool().Draw(t, "follows"), Overloaded: rapid.Bool().Draw(t, "strained"),
+					Random: rapid.Float64Range(0, .999).Draw(t, "chance"),
 				}
 				for range rapid.SampledFrom([]int{1, 1, 5, 100}).Draw(t, "calls") {
-					if s, no := w.Enter(now, c); no == limiter.None {
+					if s, no := w.Acquire(now, c); no == limiter.None {
 						open = append(open, s)
 						calls++
 					}
@@ -319,18 +319,18 @@ func TestInvariants(t *testing.T) {
 			"end": func(t *rapid.T) {
 				for range min(len(open), rapid.SampledFrom([]int{1, 1, 5, 100}).Draw(t, "calls")) {
 					i := rapid.IntRange(0, len(open)-1).Draw(t, "which")
-					e := limiter.Ending{OK: rapid.Bool().Draw(t, "ok"), Took: spans.Draw(t, "took"), Patience: spans.Draw(t, "patience"), Answered: rapid.Bool().Draw(t, "answered")}
-					w.End(now, open[i], e)
+					e := limiter.Result{OK: rapid.Bool().Draw(t, "ok"), Latency: spans.Draw(t, "took"), Timeout: spans.Draw(t, "patience"), PeersSucceed: rapid.Bool().Draw(t, "answered")}
+					w.Release(now, open[i], e)
 					open = append(open[:i], open[i+1:]...)
 				}
 			},
 			"leave": func(t *rapid.T) {
 				if len(open) > 0 {
-					w.Leave(open[0])
+					w.Cancel(open[0])
 					open = open[1:]
 				}
 			},
-			"guest": func(t *rapid.T) { w.Guest(rapid.Bool().Draw(t, "is")) },
+			"guest": func(t *rapid.T) { w.SetSpillover(rapid.Bool().Draw(t, "is")) },
 			"wait":  func(t *rapid.T) { now += spans.Draw(t, "for") },
 			"jump": func(t *rapid.T) {
 				now += time.Duration(rapid.Int64Range(-int64(time.Minute), int64(time.Hour)).Draw(t, "by"))
@@ -338,7 +338,7 @@ func TestInvariants(t *testing.T) {
 			"": func(t *rapid.T) {
 				latest = max(latest, now)
 				is := w.State(now)
-				if is.UnderWay < 0 || is.UnderWay > len(open) || !(is.Limit >= 0) || !(is.Through > 0 && is.Through <= 1) || !(is.Surge >= 0 && is.Surge <= 1) {
+				if is.InFlight < 0 || is.InFlight > len(open) || !(is.Limit >= 0) || !(is.AdmitRatio > 0 && is.AdmitRatio <= 1) || !(is.SpikeAdmitRatio >= 0 && is.SpikeAdmitRatio <= 1) {
 					t.Fatalf("%d calls are open: %+v", len(open), is)
 				}
 				if w.Memory() > 1000+8*calls {
@@ -347,9 +347,9 @@ func TestInvariants(t *testing.T) {
 			},
 		})
 		for _, s := range open {
-			w.Leave(s)
+			w.Cancel(s)
 		}
-		if c := (limiter.Caller{Patience: time.Second}); !w.Room(latest+time.Minute, c) {
+		if c := (limiter.Request{Timeout: time.Second}); !w.HasCapacity(latest+time.Minute, c) {
 			t.Fatalf("no room for a call: %+v", w.State(latest+time.Minute))
 		}
 	})

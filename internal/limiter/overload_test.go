@@ -17,14 +17,14 @@ func TestSteepQueue(t *testing.T) {
 	}{{50, 600 * ms}, {20, time.Second}, {10, 5 * time.Second}} {
 		p := newProcess()
 		p.bears = 200
-		p.run(30*time.Second, 100, limiter.Caller{})
+		p.run(30*time.Second, 100, limiter.Request{})
 		p.bears = tc.bears
 		longest := time.Duration(0)
 		for range 100 {
-			p.run(100*ms, 100, limiter.Caller{})
+			p.run(100*ms, 100, limiter.Request{})
 			longest = max(longest, p.free-p.now)
 		}
-		if own := p.State(p.now).Own; longest > tc.longest || own > 110*ms {
+		if own := p.State(p.now).Baseline; longest > tc.longest || own > 110*ms {
 			t.Errorf("at %v of 100 calls a second the queue was %v long, and answers are said to take %v by themselves", tc.bears, longest, own)
 		}
 	}
@@ -35,9 +35,9 @@ func TestSteepQueue(t *testing.T) {
 func TestSpilloverInLargeCluster(t *testing.T) {
 	for fleet, want := range map[int]int{0: 4, 8: 4, 16: 2, 256: 1} {
 		w, sent := limiter.New(), 0
-		w.Guest(true)
+		w.SetSpillover(true)
 		for range 10 {
-			if _, no := w.Enter(time.Hour, limiter.Caller{Patience: time.Second, Fleet: fleet}); no == limiter.None {
+			if _, no := w.Acquire(time.Hour, limiter.Request{Timeout: time.Second, FleetSize: fleet}); no == limiter.None {
 				sent++
 			}
 		}
@@ -52,18 +52,18 @@ func TestSpilloverInLargeCluster(t *testing.T) {
 func TestVerySlowResponses(t *testing.T) {
 	for took, want := range map[time.Duration]int{150 * ms: 6, 250 * ms: 3, 900 * ms: 2} {
 		p := newProcess()
-		p.Guest(true)
+		p.SetSpillover(true)
 		p.bears = 1000
-		p.run(10*time.Second, 10, limiter.Caller{})
+		p.run(10*time.Second, 10, limiter.Request{})
 		p.now += time.Second
 		p.ends()
 		answers := 0
 		for ; answers < 10 && p.State(p.now).Limit != 1; answers++ {
-			s, _ := p.Enter(p.now, limiter.Caller{Patience: time.Second})
-			other, _ := p.Enter(p.now, limiter.Caller{Patience: time.Second}) // alone, it would take that long by itself
+			s, _ := p.Acquire(p.now, limiter.Request{Timeout: time.Second})
+			other, _ := p.Acquire(p.now, limiter.Request{Timeout: time.Second}) // alone, it would take that long by itself
 			p.now += took
-			p.End(p.now, s, limiter.Ending{OK: true, Took: took})
-			p.Leave(other)
+			p.Release(p.now, s, limiter.Result{OK: true, Latency: took})
+			p.Cancel(other)
 		}
 		if answers != want {
 			t.Errorf("it leaves after %d answers that take %v, want %d", answers, took, want)

@@ -14,16 +14,16 @@ func TestColdStartProbeIntervals(t *testing.T) {
 		w, begin := limiter.New(), time.Hour
 		type open struct {
 			at time.Duration
-			s  limiter.Sent
+			s  limiter.Permit
 		}
 		var all []open
 		last := begin
 		for now := begin; ; now += 2 * time.Millisecond {
 			for len(all) > 0 && now-all[0].at >= time.Second {
-				w.End(now, all[0].s, limiter.Ending{Took: time.Second, Patience: time.Second})
+				w.Release(now, all[0].s, limiter.Result{Latency: time.Second, Timeout: time.Second})
 				all = all[1:]
 			}
-			s, no := w.Enter(now, limiter.Caller{Patience: time.Second})
+			s, no := w.Acquire(now, limiter.Request{Timeout: time.Second})
 			if no != limiter.None {
 				continue
 			}

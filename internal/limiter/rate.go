@@ -29,7 +29,7 @@ type requestRate struct {
 
 // admit counts a request, and reports whether it passes spike throttling. sinceSlow is the time
 // since the last slow response, and untracked is the total of requests on the fast path.
-func (r *requestRate) admit(now, sinceSlow time.Duration, req *Caller, untracked uint32) bool {
+func (r *requestRate) admit(now, sinceSlow time.Duration, req *Request, untracked uint32) bool {
 	if elapsed := now - r.intervalStart; elapsed >= time.Second {
 		r.count += float64(untracked - r.untracked)
 		r.untracked = untracked
@@ -37,12 +37,12 @@ func (r *requestRate) admit(now, sinceSlow time.Duration, req *Caller, untracked
 	}
 	r.count++
 	if r.expected = r.usual; now-r.since < rateWarmup {
-		r.expected = req.Usual
+		r.expected = req.UsualRate
 	}
 	if sinceSlow > spikeThrottlePeriod || req.Moved || !isSpike(r.recent, r.expected) {
 		return true
 	}
-	return req.Chance < (r.expected+spikeMarginRPS)*math.Pow(spikeRampPerSecond, sinceSlow.Seconds())/r.recent
+	return req.Random < (r.expected+spikeMarginRPS)*math.Pow(spikeRampPerSecond, sinceSlow.Seconds())/r.recent
 }
 
 func isSpike(recent, expected float64) bool {
@@ -53,14 +53,14 @@ func isSpike(recent, expected float64) bool {
 type Demand struct{ recent, expected float64 }
 
 // Add adds the request rate of one endpoint.
-func (d *Demand) Add(l *Window) {
+func (d *Demand) Add(l *Limiter) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	d.recent, d.expected = d.recent+l.rate.recent, d.expected+l.rate.expected
 }
 
 // IsSpike reports whether the summed rate is several times the usual one.
-func (d Demand) Surges() bool { return isSpike(d.recent, d.expected) }
+func (d Demand) IsSpike() bool { return isSpike(d.recent, d.expected) }
 
 // negligible reports whether the rate is too low to load an endpoint, even with occasional bursts.
 func (r *requestRate) negligible() bool {

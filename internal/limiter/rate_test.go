@@ -36,11 +36,11 @@ func TestNegligibleTraffic(t *testing.T) {
 			}
 			for len(open) > 0 && open[0].at <= now {
 				e := open.next()
-				w.End(e.at, e.sent, limiter.Ending{OK: e.ok, Took: e.took, Patience: c.patience})
+				w.Release(e.at, e.sent, limiter.Result{OK: e.ok, Latency: e.took, Timeout: c.patience})
 			}
 			for range c.n {
 				now += 200 * time.Microsecond
-				sent, no := w.Enter(now, limiter.Caller{Patience: c.patience, Chance: .5})
+				sent, no := w.Acquire(now, limiter.Request{Timeout: c.patience, Random: .5})
 				if no == limiter.None {
 					took := min(c.took, c.patience)
 					open.add(ending{at: now + took, took: took, ok: c.took < c.patience, sent: sent})

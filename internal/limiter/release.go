@@ -25,27 +25,27 @@ const (
 )
 
 // Result describes how a request has ended.
-type Ending struct {
-	OK       bool          // the request succeeded
-	GivenUp  bool          // it was abandoned after clearly more than the usual latency
-	Took     time.Duration // its latency
-	Patience time.Duration // how long its caller would have waited; 0 means as long as others
-	Answered bool          // other processes currently get responses from the endpoint
-	Awake    time.Duration // when the last process pause ended
+type Result struct {
+	OK           bool          // the request succeeded
+	TimedOut     bool          // it was abandoned after clearly more than the usual latency
+	Latency      time.Duration // its latency
+	Timeout      time.Duration // how long its caller would have waited; 0 means as long as others
+	PeersSucceed bool          // other processes currently get responses from the endpoint
+	PauseEnd     time.Duration // when the last process pause ended
 }
 
 // Release records the result of a request, and adjusts the limit.
-func (l *Window) End(now time.Duration, p Sent, r Ending) {
-	if l.EndedWell(p, r.Took) {
+func (l *Limiter) Release(now time.Duration, p Permit, r Result) {
+	if l.ReleaseFast(p, r.Latency) {
 		return
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	defer l.updateFastPath(now)
-	l.pauseEnd, r.Patience = r.Awake, cmp.Or(r.Patience, l.timeout)
+	l.pauseEnd, r.Timeout = r.PauseEnd, cmp.Or(r.Timeout, l.timeout)
 	if r.OK {
 		l.timeoutStreak = 0
-	} else if r.GivenUp {
+	} else if r.TimedOut {
 		if l.timeoutStreak++; l.timeoutStreak >= unresponsiveAfter {
 			l.lastTimeoutStreak = now
 		}
@@ -58,23 +58,23 @@ func (l *Window) End(now time.Duration, p Sent, r Ending) {
 	// Update the estimates of the caller timeout and the baseline.
 	if r.OK {
 		healthy := l.missStreak == 0 && now-l.lastSlow > limitExpiry && now-l.lastRefusal > refusalMemory
-		if !l.estimator.recordResponse(now, r.Took, l.baseline, healthy) && p.sequence() > l.headSequence {
+		if !l.estimator.recordResponse(now, r.Latency, l.baseline, healthy) && p.sequence() > l.headSequence {
 			l.untrack(p) // it has bypassed the queue, and says nothing about the requests before it
 			return
 		}
-	} else if l.estimator.recordFailure(now, &r, l.targetFor(max(r.Patience, l.timeout))) {
+	} else if l.estimator.recordFailure(now, &r, l.targetFor(max(r.Timeout, l.timeout))) {
 		l.missStreak = max(l.missStreak, unresponsiveAfter)
 	}
-	r.Patience, l.timeout = l.estimator.effective(now, r.Patience), l.estimator.effective(now, l.timeout)
+	r.Timeout, l.timeout = l.estimator.effective(now, r.Timeout), l.estimator.effective(now, l.timeout)
 	busy := l.tracked + l.untracked()
 	overtaken := !untracked && p.sequence() < l.headSequence
-	if r.OK && !untracked && !l.estimator.unusuallyFast(r.Took, l.baseline) {
-		l.updateBaseline(p.inFlight(), busy, r.Took)
+	if r.OK && !untracked && !l.estimator.unusuallyFast(r.Latency, l.baseline) {
+		l.updateBaseline(p.inFlight(), busy, r.Latency)
 	}
 
 	// A failure after the target latency is a missed response.
 	switch {
-	case r.OK || overtaken || r.Took <= l.targetFor(r.Patience):
+	case r.OK || overtaken || r.Latency <= l.targetFor(r.Timeout):
 	case untracked:
 		l.missStreak++
 	default:
@@ -83,26 +83,26 @@ func (l *Window) End(now time.Duration, p Sent, r Ending) {
 	l.untrack(p)
 
 	// Adjust the limit. The last three cases are successes above the target.
-	switch target := l.targetFor(r.Patience); {
-	case !r.OK && r.Took > target:
+	switch target := l.targetFor(r.Timeout); {
+	case !r.OK && r.Latency > target:
 		l.lastSlowFailure = now
-		l.checkUnresponsive(now, r.Answered)
+		l.checkUnresponsive(now, r.PeersSucceed)
 	case !r.OK: // a fast failure says nothing about a queue
 		// However, it shows that the endpoint responds again, so retries may resume.
 		if l.unresponsive && now-l.lastSlowFailure > queuedProbeBackoffAfter {
 			l.lastOnTarget, l.missStreak, l.unresponsive = now, 0, false
 		}
-	case r.Took <= target:
+	case r.Latency <= target:
 		l.lastOnTarget, l.missStreak, l.slowStreak, l.unresponsive = now, 0, 0, false
-		if !untracked && !overtaken && l.queueTooLong(p.inFlight(), busy, r.Took, target) {
+		if !untracked && !overtaken && l.queueTooLong(p.inFlight(), busy, r.Latency, target) {
 			l.lastSlow = now
 			l.ensureLimit()
 		}
 		l.dropOvertaken(p)
-		l.adjustLimit(p.inFlight(), r.Took, target)
+		l.adjustLimit(p.inFlight(), r.Latency, target)
 	case l.spillover:
 		l.missStreak = 0
-		l.recordSlowSpillover(now, r.Took, target)
+		l.recordSlowSpillover(now, r.Latency, target)
 	case l.rate.negligible():
 		l.missStreak, l.limit = 0, math.Inf(1)
 	case !overtaken: // an overtaken request has not waited in a queue
@@ -110,12 +110,12 @@ func (l *Window) End(now time.Duration, p Sent, r Ending) {
 			l.lastSlow = now
 			l.ensureLimit()
 		}
-		l.adjustLimit(p.inFlight(), r.Took, target)
+		l.adjustLimit(p.inFlight(), r.Latency, target)
 	}
 }
 
 // Cancel releases a permit without recording a result, for example because the caller has gone.
-func (l *Window) Leave(p Sent) {
+func (l *Limiter) Cancel(p Permit) {
 	if p.sequence() == 0 {
 		if p != 0 {
 			l.untrackedCounts.Add(^uint64(0))
@@ -130,7 +130,7 @@ func (l *Window) Leave(p Sent) {
 // queueTooLong reports whether a response within the target shows a queue that has since grown too
 // long. n requests were in flight when its request was sent, and busy are now. With a long caller
 // timeout, the first slow response would arrive only when the queue takes minutes to drain.
-func (l *Window) queueTooLong(n, busy int, latency, target time.Duration) bool {
+func (l *Limiter) queueTooLong(n, busy int, latency, target time.Duration) bool {
 	waited, allowed := float64(latency-l.baseline), float64(target-l.baseline)
 	return l.estimator.latencyRisen(target) && waited > queueingFraction*allowed &&
 		float64(busy)*waited > float64(n)*allowed && !l.spillover && !l.rate.negligible()
@@ -139,7 +139,7 @@ func (l *Window) queueTooLong(n, busy int, latency, target time.Duration) bool {
 // updateBaseline estimates the endpoint's latency without load. n requests were in flight when this
 // one was sent, and busy are now. Any faster response lowers the baseline. Only a request that had
 // few or no others ahead of it can raise it.
-func (l *Window) updateBaseline(n, busy int, latency time.Duration) {
+func (l *Limiter) updateBaseline(n, busy int, latency time.Duration) {
 	// Replace the guess made before the first response.
 	if l.baseline == 0 && l.timeout == coldStartTimeout {
 		l.timeout = l.estimator.assumedTimeout(latency)
@@ -166,7 +166,7 @@ func (l *Window) updateBaseline(n, busy int, latency time.Duration) {
 
 // adjustLimit moves the limit towards the in-flight count that would meet the target, given the
 // latency that was observed with n requests in flight.
-func (l *Window) adjustLimit(n int, latency, target time.Duration) {
+func (l *Limiter) adjustLimit(n int, latency, target time.Duration) {
 	if l.rate.negligible() && !l.spillover {
 		l.limit = math.Inf(1)
 	}

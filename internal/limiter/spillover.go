@@ -41,7 +41,7 @@ const (
 
 // SetSpillover sets whether this process's requests are spillover traffic, because it prefers
 // another endpoint.
-func (l *Window) Guest(is bool) {
+func (l *Limiter) SetSpillover(is bool) {
 	if l == nil {
 		return
 	}
@@ -55,7 +55,7 @@ func (l *Window) Guest(is bool) {
 }
 
 // recordSlowSpillover records a response above the target, and backs off after a streak of them.
-func (l *Window) recordSlowSpillover(now, latency, target time.Duration) {
+func (l *Limiter) recordSlowSpillover(now, latency, target time.Duration) {
 	streak := spilloverSlowStreak
 	if max(l.rate.recent, l.rate.count) < lowRateRPS {
 		streak = lowRateSlowStreak
@@ -68,7 +68,7 @@ func (l *Window) recordSlowSpillover(now, latency, target time.Duration) {
 
 // backOffSpillover halves the limit of spillover traffic, at most once per half of the given
 // latency. Responses that arrive sooner belong to requests that were sent before the last cut.
-func (l *Window) backOffSpillover(now, latency time.Duration) {
+func (l *Limiter) backOffSpillover(now, latency time.Duration) {
 	l.lastSlow, l.slowStart = now, false
 	l.limit = min(l.limit, float64(max(l.tracked, 1)))
 	if now-l.lastCut >= latency/2 {

@@ -60,7 +60,7 @@ func (t *timeoutEstimator) assumedTimeout(baseline time.Duration) time.Duration 
 }
 
 // CallerTimeout returns the estimated caller timeout, or 0 before the first request.
-func (l *Window) Patience() time.Duration {
+func (l *Limiter) CallerTimeout() time.Duration {
 	if l == nil {
 		return 0
 	}
@@ -81,7 +81,7 @@ func (t *timeoutEstimator) effective(now, configured time.Duration) time.Duratio
 // RecordProxyTimeout records that a proxy has ended a request after the given time, well before the
 // caller's timeout. If that happens again and no response has taken longer, this time becomes the
 // caller timeout, whether or not other requests succeed.
-func (l *Window) CutOff(now, latency time.Duration) {
+func (l *Limiter) RecordProxyTimeout(now, latency time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	t := &l.estimator
@@ -145,11 +145,11 @@ func (t *timeoutEstimator) unusuallyFast(latency, baseline time.Duration) bool {
 //
 // Any client can send a slow request and then abandon it. The streak therefore counts only if all
 // other responses have stopped too, and only until one arrives at the usual latency.
-func (t *timeoutEstimator) recordFailure(now time.Duration, r *Ending, target time.Duration) bool {
-	if median := t.median.Value(); r.Took < max(median, minInformativeWait) || !r.GivenUp && (median == 0 || r.Took < slowFailureFactor*median) {
+func (t *timeoutEstimator) recordFailure(now time.Duration, r *Result, target time.Duration) bool {
+	if median := t.median.Value(); r.Latency < max(median, minInformativeWait) || !r.TimedOut && (median == 0 || r.Latency < slowFailureFactor*median) {
 		return false
 	}
-	t.fastStreak, t.abandonedStreak, t.longestWait = 0, t.abandonedStreak+1, max(t.longestWait, r.Took)
+	t.fastStreak, t.abandonedStreak, t.longestWait = 0, t.abandonedStreak+1, max(t.longestWait, r.Latency)
 	if t.abandonedStreak < unresponsiveAfter || !t.responsesStopped(now) || t.longestWait > target {
 		return false
 	}

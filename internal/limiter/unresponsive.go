@@ -32,7 +32,7 @@ const (
 )
 
 // checkOverdue counts the in-flight requests that have exceeded the target as missed responses.
-func (l *Window) checkOverdue(now time.Duration, peersSucceed bool) {
+func (l *Limiter) checkOverdue(now time.Duration, peersSucceed bool) {
 	target := l.target()
 	// Resume where the last scan ended, because a busy process may have thousands of overdue
 	// requests.
@@ -47,7 +47,7 @@ func (l *Window) checkOverdue(now time.Duration, peersSucceed bool) {
 }
 
 // countMiss counts a request as a missed response, at most once.
-func (l *Window) countMiss(r *trackedRequest) {
+func (l *Limiter) countMiss(r *trackedRequest) {
 	if !r.missed && !r.ended {
 		r.missed = true
 		l.missStreak++
@@ -57,7 +57,7 @@ func (l *Window) countMiss(r *trackedRequest) {
 
 // checkUnresponsive marks the endpoint as unresponsive after a streak of missed responses, which
 // stops retries. While the streak lasts, it halves the limit twice per caller timeout.
-func (l *Window) checkUnresponsive(now time.Duration, peersSucceed bool) {
+func (l *Limiter) checkUnresponsive(now time.Duration, peersSucceed bool) {
 	streak := unresponsiveAfter
 	if peersSucceed {
 		streak *= peerSuccessFactor
@@ -83,7 +83,7 @@ func (l *Window) checkUnresponsive(now time.Duration, peersSucceed bool) {
 // harmlessMisses returns how many missed responses are tolerated before the limit is cut. It is 0
 // unless the endpoint is the only one and nearly idle. The extra requests may be what uses up stale
 // connections.
-func (l *Window) harmlessMisses() int {
+func (l *Limiter) harmlessMisses() int {
 	baseline, fleet := l.baseline.Seconds(), float64(l.fleetSize)
 	if !l.onlyEndpoint || baseline == 0 || l.rate.recent*fleet*baseline > maxIdleUtilization {
 		return 0
@@ -94,7 +94,7 @@ func (l *Window) harmlessMisses() int {
 // RecordDownstreamFailure records a response that reports the failure of one of the endpoint's
 // dependencies. The endpoint is responsive, and the request has not waited in its queue. Shedding
 // load is left to the endpoint, which knows which requests need that dependency.
-func (l *Window) Excused(now time.Duration) {
+func (l *Limiter) RecordDownstreamFailure(now time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lastOnTarget, l.missStreak, l.unresponsive = now, 0, false
@@ -104,7 +104,7 @@ func (l *Window) Excused(now time.Duration) {
 // RecordPeerRecovery records that another process has got a response from an endpoint that was
 // unresponsive. It ends the pauses between requests. The limit then grows with this process's own
 // responses.
-func (l *Window) Recovered() {
+func (l *Limiter) RecordPeerRecovery() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.unresponsive && !l.spillover {

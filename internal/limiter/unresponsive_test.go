@@ -8,10 +8,10 @@ import (
 )
 
 // one sends a request with the given latency, and reports whether it was admitted.
-func one(w *limiter.Window, now, took time.Duration, ok bool) bool {
-	s, no := w.Enter(now, limiter.Caller{Patience: time.Second, Chance: .5})
+func one(w *limiter.Limiter, now, took time.Duration, ok bool) bool {
+	s, no := w.Acquire(now, limiter.Request{Timeout: time.Second, Random: .5})
 	if no == limiter.None {
-		w.End(now+took, s, limiter.Ending{OK: ok, Took: took, Patience: time.Second})
+		w.Release(now+took, s, limiter.Result{OK: ok, Latency: took, Timeout: time.Second})
 	}
 	return no == limiter.None
 }
@@ -44,20 +44,20 @@ func TestColdStart(t *testing.T) {
 // vanished. Under a limit, that would take minutes instead of seconds.
 func TestStaleConnections(t *testing.T) {
 	w, now := limiter.New(), time.Hour
-	var late []limiter.Sent
+	var late []limiter.Permit
 	for i := range 400 {
 		now += 100 * time.Millisecond
-		s, no := w.Enter(now, limiter.Caller{Patience: time.Second, Chance: .5, Only: true})
+		s, no := w.Acquire(now, limiter.Request{Timeout: time.Second, Random: .5, OnlyEndpoint: true})
 		switch gone := i >= 100 && i < 140; {
 		case no != limiter.None:
 			t.Fatalf("call %d finds no room", i)
 		case gone:
 			late = append(late, s)
 		default:
-			w.End(now+5*time.Millisecond, s, limiter.Ending{OK: true, Took: 5 * time.Millisecond, Patience: time.Second})
+			w.Release(now+5*time.Millisecond, s, limiter.Result{OK: true, Latency: 5 * time.Millisecond, Timeout: time.Second})
 		}
 		if i >= 110 && len(late) > 0 {
-			w.End(now, late[0], limiter.Ending{Took: time.Second, Patience: time.Second})
+			w.Release(now, late[0], limiter.Result{Latency: time.Second, Timeout: time.Second})
 			late = late[1:]
 		}
 	}
@@ -73,7 +73,7 @@ func TestProcessPause(t *testing.T) {
 	}
 	for range 100 {
 		now += time.Millisecond
-		if _, no := w.Enter(now, limiter.Caller{Patience: time.Second}); no != limiter.None {
+		if _, no := w.Acquire(now, limiter.Request{Timeout: time.Second}); no != limiter.None {
 			t.Fatal("no room before it")
 		}
 	}
@@ -81,7 +81,7 @@ func TestProcessPause(t *testing.T) {
 	woke := now
 	for range 100 {
 		now += time.Millisecond
-		if _, no := w.Enter(now, limiter.Caller{Patience: time.Second, Awake: woke}); no != limiter.None {
+		if _, no := w.Acquire(now, limiter.Request{Timeout: time.Second, PauseEnd: woke}); no != limiter.None {
 			t.Fatal("no room after it")
 		}
 	}
@@ -89,15 +89,15 @@ func TestProcessPause(t *testing.T) {
 
 // unresponsiveLimiter returns a limiter, and the current time, after ten seconds with responses and
 // ten seconds without. c describes its requests.
-func unresponsiveLimiter(c limiter.Caller) (*limiter.Window, time.Duration) {
+func unresponsiveLimiter(c limiter.Request) (*limiter.Limiter, time.Duration) {
 	w, now := limiter.New(), time.Hour
-	c.Patience = time.Second
+	c.Timeout = time.Second
 	for i := range 20 { // one a second
 		now += time.Second
-		if s, no := w.Enter(now, c); no == limiter.None && i < 10 {
-			w.End(now+10*ms, s, limiter.Ending{OK: true, Took: 10 * ms, Patience: time.Second})
+		if s, no := w.Acquire(now, c); no == limiter.None && i < 10 {
+			w.Release(now+10*ms, s, limiter.Result{OK: true, Latency: 10 * ms, Timeout: time.Second})
 		} else if no == limiter.None {
-			w.End(now+time.Second, s, limiter.Ending{Took: time.Second, Patience: time.Second})
+			w.Release(now+time.Second, s, limiter.Result{Latency: time.Second, Timeout: time.Second})
 		}
 	}
 	return w, now + time.Second
@@ -107,12 +107,12 @@ func unresponsiveLimiter(c limiter.Caller) (*limiter.Window, time.Duration) {
 // still limits its requests if it finds the endpoint unresponsive before the cluster does.
 func TestUnresponsiveBeforeClusterNotices(t *testing.T) {
 	for fewer, want := range map[bool]int{false: 1, true: 3} {
-		c := limiter.Caller{Patience: time.Second, Follows: true, Fewer: fewer}
+		c := limiter.Request{Timeout: time.Second, ClusterManaged: true, ClusterThrottles: fewer}
 		w, now := unresponsiveLimiter(c)
 		now += 2 * time.Second
 		sent := 0
 		for range 10 {
-			if _, no := w.Enter(now, c); no == limiter.None {
+			if _, no := w.Acquire(now, c); no == limiter.None {
 				sent++
 			}
 		}

@@ -21,7 +21,7 @@ type Avoidance struct {
 func (a Avoidance) String() string {
 	if a.Share == 0 {
 		if a.Fault != FaultNone {
-			return fmt.Sprintf("first attempts do not avoid it any more, as they did for %s", clock.Span(a.Age))
+			return fmt.Sprintf("first attempts do not avoid it any more, as they did for %s", clock.Format(a.Age))
 		}
 		return "first attempts do not avoid it"
 	}
@@ -33,7 +33,7 @@ func (a Avoidance) String() string {
 		who = fmt.Sprintf("steward %s has found by the reports of %d members", v.Steward, v.Reporters)
 	}
 	return fmt.Sprintf("%.0f %% of its first attempts have gone to other endpoints for %s, because %s that %s",
-		100*a.Share, clock.Span(a.Age), who, a.Fault.sentence())
+		100*a.Share, clock.Format(a.Age), who, a.Fault.sentence())
 }
 
 // Avoided returns whether, and why, the cluster has first attempts avoid the endpoint.

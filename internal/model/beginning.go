@@ -44,9 +44,9 @@ func (a *Advice) Began(now time.Duration) (e Evidence, ago time.Duration) {
 // Decided adds to a reason who has reported it and decided, and how long ago.
 func Decided(reason string, e *Evidence, age time.Duration) string {
 	if e.Steward == "" {
-		return fmt.Sprintf("%s; this process decided %s ago", reason, clock.Span(age))
+		return fmt.Sprintf("%s; this process decided %s ago", reason, clock.Format(age))
 	}
-	return fmt.Sprintf("%s, reported by %d members; aggregator %s decided %s ago", reason, e.Reporters, e.Steward, clock.Span(age))
+	return fmt.Sprintf("%s, reported by %d members; aggregator %s decided %s ago", reason, e.Reporters, e.Steward, clock.Format(age))
 }
 
 // Reason says on what evidence an endpoint is restricted: on that with which it began, if there is any.
@@ -54,5 +54,5 @@ func Reason(is, began Evidence, ago time.Duration) string {
 	if began.Outcomes == 0 {
 		return is.String()
 	}
-	return fmt.Sprintf("since %v, %s ago", began, clock.Span(ago))
+	return fmt.Sprintf("since %v, %s ago", began, clock.Format(ago))
 }

@@ -36,7 +36,7 @@ func (e Evidence) String() string {
 	if e.Failures > 0 && e.Silent*10 >= e.Failures*9 {
 		s = fmt.Sprintf("%d of %d attempts timed out", e.Failures, e.Outcomes)
 	} else if e.Window > 0 {
-		s += " within " + clock.Span(e.Window)
+		s += " within " + clock.Format(e.Window)
 	}
 	switch {
 	case e.Strained() && e.Latency >= time.Millisecond: // nobody would notice less

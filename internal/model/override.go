@@ -34,9 +34,9 @@ func (o *Override) String() string {
 // Ordered says what an order is, and how long it has been in force here or, if it is revoked, how long ago it ended.
 func Ordered(o *Override, age time.Duration) string {
 	if o.Revoked {
-		return fmt.Sprintf("%v; that ended %s ago, and the load comes back step by step", o, clock.Span(age))
+		return fmt.Sprintf("%v; that ended %s ago, and the load comes back step by step", o, clock.Format(age))
 	}
-	return fmt.Sprintf("%v; in force here for %s", o, clock.Span(age))
+	return fmt.Sprintf("%v; in force here for %s", o, clock.Format(age))
 }
 
 // MaxOverrideLife is the longest time for which an override can be in force.

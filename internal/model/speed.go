@@ -17,5 +17,5 @@ type Speed struct {
 func (s Speed) Unusual() bool { return s.Usually > 0 && 2*s.Lately > 3*s.Usually }
 
 func (s Speed) String() string {
-	return fmt.Sprintf("successes take %s, usually %s", clock.Span(s.Lately), clock.Span(s.Usually))
+	return fmt.Sprintf("successes take %s, usually %s", clock.Format(s.Lately), clock.Format(s.Usually))
 }

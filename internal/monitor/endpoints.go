@@ -73,7 +73,7 @@ func (w *Watcher) Tell(now time.Duration, e *Endpoint, a *model.Advice) {
 // tellTrouble logs when calls to an endpoint begin to be held back, and when that is over.
 func (w *Watcher) tellTrouble(now time.Duration, e *Endpoint, a *model.Advice) {
 	l, aside := Line{Level: slog.LevelDebug, Dims: a.Phi < model.PhiFull}, Line{}
-	if surge := e.Window(now).Surge; surge > 0 {
+	if surge := e.Window(now).SpikeAdmitRatio; surge > 0 {
 		l.What = "this process throttles a spike in its own traffic to an endpoint"
 		l.Attrs, l.Alarm = []slog.Attr{slog.Float64("keeps_to", surge)}, true
 	}

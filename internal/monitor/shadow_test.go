@@ -82,7 +82,7 @@ func testOwnWindowIsTold(t *testing.T) {
 	e := endpoint("eu")
 	e.Publish(model.Advice{Phi: model.PhiFull, Fresh: 3, Lately: true, Told: true})
 	calls := func(lasts time.Duration, o model.Outcome, took time.Duration) {
-		var open []limiter.Sent
+		var open []limiter.Permit
 		for range lasts / tick {
 			time.Sleep(tick)
 			now := clock.Now()

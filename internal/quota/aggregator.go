@@ -10,7 +10,7 @@ import (
 
 // Aggregator divides one quota among the members that report to it. It is not safe for concurrent
 // use.
-type Steward struct {
+type Aggregator struct {
 	limit       float64 // units per second; 0 if unknown
 	burst       float64 // units that the provider allows at once
 	concurrency bool    // the limit is a concurrency limit
@@ -34,12 +34,12 @@ type Steward struct {
 }
 
 // NewAggregator returns an aggregator that has received no reports.
-func NewSteward(now time.Duration) *Steward {
-	return &Steward{at: now, began: now, grewAt: now, sufficientAt: now, acceptingAt: now, reopenedAt: now - LongAgo, live: 1, estimator: NewEstimator(now)}
+func NewAggregator(now time.Duration) *Aggregator {
+	return &Aggregator{at: now, began: now, grewAt: now, sufficientAt: now, acceptingAt: now, reopenedAt: now - LongAgo, live: 1, estimator: NewEstimator(now)}
 }
 
 // SetMembership sets the numbers of live and missing members. has reports whether a member is live.
-func (s *Steward) Meet(live, missing int, has func(member string) bool) {
+func (s *Aggregator) SetMembership(live, missing int, has func(member string) bool) {
 	if live > s.live {
 		s.grewAt = s.at
 	}
@@ -50,7 +50,7 @@ func (s *Steward) Meet(live, missing int, has func(member string) bool) {
 }
 
 // equalShare returns the rate of a member that reaches no aggregators: an equal share of the limit.
-func (s *Steward) equalShare() float64 {
+func (s *Aggregator) equalShare() float64 {
 	if s.limit == 0 {
 		return Unlimited
 	}
@@ -59,7 +59,7 @@ func (s *Steward) equalShare() float64 {
 
 // Report records a member's report. life orders processes with the same name, and seq orders the
 // reports of one process.
-func (s *Steward) Report(now time.Duration, member string, life, seq uint64, report Report) {
+func (s *Aggregator) Report(now time.Duration, member string, life, seq uint64, report Report) {
 	r := s.members.Get(member)
 	if r == nil {
 		r = &memberState{member: member, level: Unlimited, levelSentAt: now - refreshInterval, reportedAt: now - Tick, reopenedAt: now - LongAgo}
@@ -101,7 +101,7 @@ func (s *Steward) Report(now time.Duration, member string, life, seq uint64, rep
 }
 
 // level returns the rate that each member may send, in units per second.
-func (s *Steward) level(now time.Duration) float64 {
+func (s *Aggregator) level(now time.Duration) float64 {
 	if s.estimator.Count(now, 0, 0, max(s.typicalCost, 1)) {
 		s.endEpoch(now)
 	}
@@ -212,10 +212,10 @@ func maxMinLevel(wants []float64, total float64) float64 {
 
 // Allocate returns the allocation for a member that has reported. A new aggregator returns false,
 // because it may not have received every member's report yet.
-func (s *Steward) Answer(now time.Duration, member string) (Answer, bool) {
+func (s *Aggregator) Allocate(now time.Duration, member string) (Allocation, bool) {
 	r := s.members.Get(member)
 	if r == nil || now-s.began < 2*Tick {
-		return Answer{}, false
+		return Allocation{}, false
 	}
 	a := s.decide(now)
 	a.Level = s.levelOf(now, r, a.Level)
@@ -225,7 +225,7 @@ func (s *Steward) Answer(now time.Duration, member string) (Answer, bool) {
 
 // Tick must be called once per tick. It calls send for each member whose level has changed or needs
 // a refresh.
-func (s *Steward) Tick(now time.Duration, send func(member string, a Answer)) {
+func (s *Aggregator) Tick(now time.Duration, send func(member string, a Allocation)) {
 	a := s.decide(now)
 	s.members.DropFunc(func(r *memberState) bool { return !r.active && now-r.reportedAt > removeAfter })
 	if now-s.began < 2*Tick {
@@ -243,7 +243,7 @@ func (s *Steward) Tick(now time.Duration, send func(member string, a Answer)) {
 }
 
 // levelOf returns the level of one member, given the common level.
-func (s *Steward) levelOf(now time.Duration, r *memberState, level float64) float64 {
+func (s *Aggregator) levelOf(now time.Duration, r *memberState, level float64) float64 {
 	if s.concurrency {
 		return s.slotsFor(now, r)
 	} else if level == 0 && s.mayProbe(now, r) {
@@ -252,8 +252,8 @@ func (s *Steward) levelOf(now time.Duration, r *memberState, level float64) floa
 	return level
 }
 
-func (s *Steward) decide(now time.Duration) Answer {
-	a := Answer{Limit: s.limit, Opens: now-s.reopenedAt < Epoch}
+func (s *Aggregator) decide(now time.Duration) Allocation {
+	a := Allocation{Limit: s.limit, Opens: now-s.reopenedAt < Epoch}
 	if s.concurrency { // each member has a different level
 		s.availableSlots(now)
 	} else if a.Level = s.level(now); s.limit > 0 {

@@ -7,7 +7,7 @@ import (
 )
 
 // busy has the first members of fifty report a demand of 8 calls per second and a usage of 2.
-func busy(s *Steward, now time.Duration, members int) {
+func busy(s *Aggregator, now time.Duration, members int) {
 	for m := range members {
 		s.Report(now, fmt.Sprint(m), 1, uint64(now/Tick)+1, Report{Want: 8, Next: 1, Limit: 100, Burst: 100, Used: 2 * now.Seconds(), Lately: .5, Unit: 1})
 	}
@@ -22,8 +22,8 @@ func TestNewAggregatorReservesShares(t *testing.T) {
 		after       time.Duration
 		least, most float64
 	}{{25, 3 * time.Second, 1.5, 2.1}, {25, 20 * time.Second, 4, 8}, {1, time.Second, 90, 300}} {
-		s := NewSteward(0)
-		s.Meet(50, 0, everybody)
+		s := NewAggregator(0)
+		s.SetMembership(50, 0, everybody)
 		level := 0.
 		for now := time.Duration(0); now <= tc.after; now += Tick {
 			busy(s, now, tc.heard)
@@ -39,7 +39,7 @@ func TestNewAggregatorReservesShares(t *testing.T) {
 // there cannot be more rejections than calls.
 func TestLateRejections(t *testing.T) {
 	for claimed, want := range map[float64]float64{3: 3, 1e6: 4} {
-		s := NewSteward(0)
+		s := NewAggregator(0)
 		s.Report(0, "a", 1, 1, Report{Next: 1, Limit: 100, Burst: 100})
 		s.Report(Tick, "a", 1, 2, Report{Next: 1, Limit: 100, Burst: 100, Used: 4})
 		s.Report(2*Tick, "a", 1, 3, Report{Next: 1, Limit: 100, Burst: 100, Used: 4, Refused: claimed})

@@ -30,7 +30,7 @@ func (r *memberState) taken() float64 {
 
 // availableSlots deactivates members without a recent report, and returns how many slots there are
 // for the others.
-func (s *Steward) availableSlots(now time.Duration) (slots float64) {
+func (s *Aggregator) availableSlots(now time.Duration) (slots float64) {
 	s.wants = s.wants[:0]
 	for _, r := range s.members.All() {
 		// An active member would have repeated its report.
@@ -42,7 +42,7 @@ func (s *Steward) availableSlots(now time.Duration) (slots float64) {
 }
 
 // slotsFor returns how many slots a member may use.
-func (s *Steward) slotsFor(now time.Duration, of *memberState) float64 {
+func (s *Aggregator) slotsFor(now time.Duration, of *memberState) float64 {
 	slots := s.availableSlots(now)
 	sum := func(level float64) (sum float64) {
 		for _, r := range s.members.All() {
@@ -76,7 +76,7 @@ func (s *Steward) slotsFor(now time.Duration, of *memberState) float64 {
 }
 
 // rotationKey orders the members pseudo-randomly for one RotationPeriod.
-func (s *Steward) rotationKey(now time.Duration, r *memberState) uint64 {
+func (s *Aggregator) rotationKey(now time.Duration, r *memberState) uint64 {
 	x := uint64(now / RotationPeriod)
 	for _, c := range []byte(r.member) {
 		x = quorum.Mix(x ^ uint64(c))

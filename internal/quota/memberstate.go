@@ -44,7 +44,7 @@ type outcome struct{ sent, refused float64 }
 func (r *memberState) Name() string { return r.member }
 
 // clampReport returns a member's reported usage and rejections, limited to plausible values.
-func (s *Steward) clampReport(now time.Duration, r *memberState, used, refused float64) (float64, float64) {
+func (s *Aggregator) clampReport(now time.Duration, r *memberState, used, refused float64) (float64, float64) {
 	if s.limit == 0 || s.estimator.Rate(1) >= Unlimited {
 		return max(used, 0), r.clampRejections(now, used, refused)
 	}
@@ -74,7 +74,7 @@ func (r *memberState) clampRejections(now time.Duration, used, refused float64) 
 }
 
 // endEpoch ends an epoch of the estimator. It returns true if the provider has no capacity left.
-func (s *Steward) endEpoch(now time.Duration) (empty bool) {
+func (s *Aggregator) endEpoch(now time.Duration) (empty bool) {
 	var worst *memberState // the member with the most rejections
 	sent, refused, recent, unit := 0., 0., outcome{}, max(s.typicalCost, 1)
 	for _, r := range s.members.All() {
@@ -101,7 +101,7 @@ func (s *Steward) endEpoch(now time.Duration) (empty bool) {
 
 // electLimit adopts the median of the members' limits. During the rollout of a new limit, that is
 // the limit of the majority.
-func (s *Steward) electLimit() {
+func (s *Aggregator) electLimit() {
 	count := 0. // units per provider window
 	s.voters = s.voters[:0]
 	for _, r := range s.members.All() {
@@ -128,7 +128,7 @@ func (s *Steward) electLimit() {
 // providerBlocked reports whether the provider rejects all calls: at least two members report a
 // pause, and they are most of the members or have most of the demand. A member's demand counts only
 // up to what it was allowed to send.
-func (s *Steward) providerBlocked(now time.Duration) bool {
+func (s *Aggregator) providerBlocked(now time.Duration) bool {
 	n, pausedMembers, paused, all := 0, 0, 0., 0.
 	for _, r := range s.members.All() {
 		age := now - r.reportedAt
@@ -148,7 +148,7 @@ func (s *Steward) providerBlocked(now time.Duration) bool {
 
 // mayProbe reports whether a member may now probe a provider that rejects all calls. One member
 // probes for all.
-func (s *Steward) mayProbe(now time.Duration, r *memberState) bool {
+func (s *Aggregator) mayProbe(now time.Duration, r *memberState) bool {
 	may := func(r *memberState) bool { return r.active && r.Pause > 0 && r.Pause <= OverdueAfter }
 	for _, o := range s.members.All() {
 		if may(o) && o.member < r.member {
@@ -159,7 +159,7 @@ func (s *Steward) mayProbe(now time.Duration, r *memberState) bool {
 }
 
 // recordReopened records a member's report that the provider accepts calls again.
-func (s *Steward) recordReopened(now time.Duration, r *memberState) {
+func (s *Aggregator) recordReopened(now time.Duration, r *memberState) {
 	if now-r.reopenedAt < maxProbeDelay/8 {
 		return
 	}
@@ -171,7 +171,7 @@ func (s *Steward) recordReopened(now time.Duration, r *memberState) {
 }
 
 // updateTypicalCost updates the moving average of a typical call's cost.
-func (s *Steward) updateTypicalCost(unit float64) {
+func (s *Aggregator) updateTypicalCost(unit float64) {
 	unit = max(unit, 1)
 	if s.typicalCost == 0 {
 		s.typicalCost = unit

@@ -49,10 +49,10 @@ func drawReport(t *rapid.T) Report {
 func TestLevelIsSane(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now := time.Duration(rapid.Int64Range(-1<<60, 1<<60).Draw(t, "begin"))
-		s := NewSteward(now)
+		s := NewAggregator(now)
 		for seq := range uint64(rapid.IntRange(1, 60).Draw(t, "steps")) {
 			now += time.Duration(rapid.IntRange(0, 3000).Draw(t, "ms")) * time.Millisecond
-			s.Meet(rapid.IntRange(1, 30).Draw(t, "live"), rapid.IntRange(0, 30).Draw(t, "missing"), everybody)
+			s.SetMembership(rapid.IntRange(1, 30).Draw(t, "live"), rapid.IntRange(0, 30).Draw(t, "missing"), everybody)
 			s.Report(now, rapid.SampledFrom([]string{"a", "b", "c", "d"}).Draw(t, "member"), 1, seq+1, drawReport(t))
 			a := s.decide(now)
 			for name, v := range map[string]float64{"level": a.Level, "others": a.Others, "spare": a.Spare, "wanted": a.Wanted} {
@@ -74,8 +74,8 @@ func TestLevelIsSane(t *testing.T) {
 // fleet simulates members that want twice the limit, one of which may send false reports. It
 // returns the average rate that the others may send during the second half.
 func fleet(members int, limit float64, lasts time.Duration, lie func(tick int, r *Report)) (level float64) {
-	s := NewSteward(-time.Hour)
-	s.Meet(members, 0, everybody)
+	s := NewAggregator(-time.Hour)
+	s.SetMembership(members, 0, everybody)
 	told := make([]float64, members)
 	used := make([]float64, members)
 	for i := range int(lasts / Tick) {
@@ -90,7 +90,7 @@ func fleet(members int, limit float64, lasts time.Duration, lie func(tick int, r
 			}
 			s.Report(now, fmt.Sprint(m), 1, uint64(i)+1, r)
 		}
-		s.Tick(now, func(member string, a Answer) {
+		s.Tick(now, func(member string, a Allocation) {
 			var m int
 			fmt.Sscan(member, &m)
 			told[m] = a.Level
@@ -153,8 +153,8 @@ func TestOneLiarAtRandom(t *testing.T) {
 // TestOneOfTwoBusy checks that a member that was the only sender, and claims that nearly everything
 // was rejected, does not block members that start later.
 func TestOneOfTwoBusy(t *testing.T) {
-	s := NewSteward(-time.Hour)
-	s.Meet(5, 0, everybody)
+	s := NewAggregator(-time.Hour)
+	s.SetMembership(5, 0, everybody)
 	used, told, got := 0., 100., 0.
 	for i := range 480 {
 		now := time.Duration(i) * Tick
@@ -164,7 +164,7 @@ func TestOneOfTwoBusy(t *testing.T) {
 			used += lately
 			s.Report(now, "b", 1, uint64(i)+1, Report{Want: 50, Next: 1, Limit: 100, Burst: 100, Used: used, Lately: lately, Unit: 1})
 		}
-		a, _ := s.Answer(now, "b")
+		a, _ := s.Allocate(now, "b")
 		if told = a.Level; i >= 240 {
 			got += min(50, told) / 240
 		}
@@ -177,8 +177,8 @@ func TestOneOfTwoBusy(t *testing.T) {
 // TestUnreachableMembersKeepTheirShare checks that the shares of unreachable members, which keep
 // sending, are not allocated to the others.
 func TestUnreachableMembersKeepTheirShare(t *testing.T) {
-	s := NewSteward(0)
-	s.Meet(4, 0, everybody)
+	s := NewAggregator(0)
+	s.SetMembership(4, 0, everybody)
 	used, level := 0., 25.
 	for i := range 100 {
 		now := time.Duration(i) * Tick
@@ -188,7 +188,7 @@ func TestUnreachableMembersKeepTheirShare(t *testing.T) {
 				s.Report(now, fmt.Sprint(m), 1, uint64(i)+1, Report{Want: 50, Next: 1, Limit: 100, Burst: 100, Used: used, Lately: level * Tick.Seconds(), Unit: 1})
 			}
 		}
-		if a, ok := s.Answer(now, "0"); ok {
+		if a, ok := s.Allocate(now, "0"); ok {
 			level = a.Level
 		}
 		if i > 40 && (level < 20 || level > 30) {
@@ -203,8 +203,8 @@ func TestOrder(t *testing.T) {
 		wants := rapid.SliceOfN(rapid.Float64Range(0, 100), 2, 20).Draw(t, "wants")
 		order := rapid.Permutation(wants).Draw(t, "order")
 		level := func(wants []float64) float64 {
-			s := NewSteward(0)
-			s.Meet(len(wants), 0, everybody)
+			s := NewAggregator(0)
+			s.SetMembership(len(wants), 0, everybody)
 			for _, w := range wants {
 				s.Report(time.Second, fmt.Sprint(w), 1, 1, Report{Want: w, Next: 1, Limit: 100, Burst: 100, Used: w / 10, Lately: w / 10})
 			}
@@ -218,8 +218,8 @@ func TestOrder(t *testing.T) {
 
 // TestMajorityLimit checks that the majority's limit applies during the rollout of a new one.
 func TestMajorityLimit(t *testing.T) {
-	s := NewSteward(0)
-	s.Meet(5, 0, everybody)
+	s := NewAggregator(0)
+	s.SetMembership(5, 0, everybody)
 	for i, limit := range []float64{50, 100, 50, 100, 100} {
 		s.Report(0, fmt.Sprint(i), 1, 1, Report{Want: 1, Next: 1, Limit: limit, Burst: limit})
 	}
@@ -230,7 +230,7 @@ func TestMajorityLimit(t *testing.T) {
 
 // TestStaleReport checks that a report that arrives after a newer one changes nothing.
 func TestStaleReport(t *testing.T) {
-	s := NewSteward(0)
+	s := NewAggregator(0)
 	s.Report(0, "a", 1, 5, Report{Want: 7, Next: 1, Limit: 100, Burst: 100, Used: 10, Lately: 10})
 	saved := s.balance
 	s.Report(0, "a", 1, 4, Report{Want: 70, Next: 1, Limit: 100, Burst: 100, Used: 30, Lately: 20})
@@ -242,8 +242,8 @@ func TestStaleReport(t *testing.T) {
 // TestOneCrashes stops the reports of a member that may keep exceeding the limit for a while,
 // because the provider had much left. The other member keeps its share meanwhile.
 func TestOneCrashes(t *testing.T) {
-	s := NewSteward(-time.Hour)
-	s.Meet(2, 0, everybody)
+	s := NewAggregator(-time.Hour)
+	s.SetMembership(2, 0, everybody)
 	for now := time.Duration(0); now < 20*time.Second; now += Tick {
 		for _, member := range []string{"a", "b"} {
 			if member == "a" && now >= 10*time.Second {
@@ -251,7 +251,7 @@ func TestOneCrashes(t *testing.T) {
 			}
 			used := 15 * now.Seconds()
 			s.Report(now, member, 1, uint64(now/Tick)+1, Report{Want: 30, Next: 1, Limit: 10, Burst: 1800, Used: used, HasLeft: true, Left: 1800})
-			s.Answer(now, member)
+			s.Allocate(now, member)
 		}
 		if a := s.decide(now + Tick/2); a.Level < 5 {
 			t.Fatalf("after %v the level is %v", now, a.Level)
@@ -265,8 +265,8 @@ func TestSlots(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		limit := float64(rapid.IntRange(1, 40).Draw(t, "limit"))
 		members := rapid.IntRange(2, 12).Draw(t, "members")
-		s := NewSteward(-time.Hour)
-		s.Meet(members, 0, everybody)
+		s := NewAggregator(-time.Hour)
+		s.SetMembership(members, 0, everybody)
 		under, want := make([]float64, members), make([]float64, members)
 		for seq := range uint64(30) {
 			now, all, wanted := time.Duration(seq)*Tick, 0., 0.
@@ -276,7 +276,7 @@ func TestSlots(t *testing.T) {
 					want[m] = under[m] + float64(rapid.IntRange(0, 9).Draw(t, "wait"))
 				}
 				s.Report(now, fmt.Sprint(m), 1, seq+1, Report{Want: want[m], Next: 1, Limit: limit, Burst: limit, Held: true, Used: under[m]})
-				a, _ := s.Answer(now, fmt.Sprint(m))
+				a, _ := s.Allocate(now, fmt.Sprint(m))
 				under[m] = max(under[m], min(want[m], a.Level))
 			}
 			for m := range members {

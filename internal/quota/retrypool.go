@@ -185,10 +185,10 @@ func (p *RetryPool) free(now time.Duration) float64 {
 
 // Allocate responds to an urgent report. It grants the tokens that the member's retries wait for,
 // as far as they are available.
-func (p *RetryPool) Answer(now time.Duration, member string) (Answer, bool) {
+func (p *RetryPool) Allocate(now time.Duration, member string) (Allocation, bool) {
 	b := p.members.Get(member)
 	if b == nil {
-		return Answer{}, false
+		return Allocation{}, false
 	}
 	free := p.free(now) + b.granted(now)
 	if now-p.refusedAt < scarcityMemory && b.rate.value(now) > p.fairShare {
@@ -202,9 +202,9 @@ func (p *RetryPool) Answer(now time.Duration, member string) (Answer, bool) {
 	return p.allocation(now, b), true
 }
 
-func (p *RetryPool) allocation(now time.Duration, b *borrower) Answer {
+func (p *RetryPool) allocation(now time.Duration, b *borrower) Allocation {
 	b.sentAt = now
-	return Answer{Level: b.level, Limit: p.limit, Retries: RetryAllocation{
+	return Allocation{Level: b.level, Limit: p.limit, Retries: RetryAllocation{
 		Allowance: b.Retries.Borrowed + b.granted(now), Request: b.Retries.Request,
 		Members: float64(p.members.Len()), Tokens: max(p.tokens, 0),
 		Lent: p.lent.value(now), Spent: p.spent.value(now), Denied: p.denied.value(now),
@@ -213,7 +213,7 @@ func (p *RetryPool) allocation(now time.Duration, b *borrower) Answer {
 
 // Tick must be called once per tick. It shares the free tokens by max-min fairness, and calls send
 // for each member that needs its level or the fleet's statistics.
-func (p *RetryPool) Tick(now time.Duration, send func(member string, a Answer)) {
+func (p *RetryPool) Tick(now time.Duration, send func(member string, a Allocation)) {
 	p.members.DropFunc(func(b *borrower) bool { return now-b.reportedAt > callerExpiry+GoneAfter })
 	p.electSettings(now)
 	want := func(b *borrower) float64 {

@@ -13,7 +13,7 @@ import (
 func twoPods(seed uint64) (w *sim.World, pods []*sim.Server) {
 	pod := sim.ServerConfig{Capacity: podWorkers * 200, Workers: podWorkers, Work: sim.Exponential}
 	w = sim.New(sim.Config{
-		Seed: seed, Members: 1, RTT: 100 * time.Microsecond, Strategy: sim.Ours(sim.Options{Alone: true}),
+		Seed: seed, Members: 1, RTT: 100 * time.Microsecond, Strategy: sim.Murmuration(sim.Options{Standalone: true}),
 		Services: []sim.ServiceConfig{{Load: 200, Even: true, Servers: slices.Repeat([]sim.ServerConfig{pod}, 2)}},
 	})
 	return w, w.Service(0).Servers

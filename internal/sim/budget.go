@@ -19,9 +19,9 @@ import (
 const tokenWait = 10 * time.Millisecond
 
 // Account returns the member's retry budget for the i-th service, or nil if it has none.
-func (m *Member) Account(i int) *budget.Account {
+func (m *Member) Account(i int) *budget.Budget {
 	if i < len(m.clients) {
-		if c, ok := m.clients[i].(*ours); ok {
+		if c, ok := m.clients[i].(*libraryClient); ok {
 			return c.account
 		}
 	}
@@ -35,7 +35,7 @@ type budgetShare struct {
 }
 
 // joinBudget makes an account part of the fleet's retry budget for a service.
-func (m *Member) joinBudget(service string, a *budget.Account) {
+func (m *Member) joinBudget(service string, a *budget.Budget) {
 	w, node := m.w, m.node
 	share := retryshare.New(m.local(w.now), a, func() {
 		w.After(0, func() {
@@ -50,7 +50,7 @@ func (m *Member) joinBudget(service string, a *budget.Account) {
 
 func (m *Member) setBudgetRoster(r *member.Roster) {
 	for _, b := range m.budgets {
-		b.Meet(m.local(m.w.now), r.Len(), r.BudgetStewards(b.quota))
+		b.SetMembership(m.local(m.w.now), r.Len(), r.BudgetAggregators(b.quota))
 	}
 }
 
@@ -67,7 +67,7 @@ func (m *Member) applyBudgetLevels(levels []member.Level) {
 	for _, l := range levels {
 		for _, b := range m.budgets {
 			if b.quota == l.Quota {
-				b.Told(m.local(m.w.now), l.Steward, l.Answer)
+				b.Apply(m.local(m.w.now), l.Aggregator, l.Allocation)
 			}
 		}
 	}
@@ -75,12 +75,12 @@ func (m *Member) applyBudgetLevels(levels []member.Level) {
 
 // pendingToken is a retry whose token is requested from the fleet after its backoff delay.
 type pendingToken struct {
-	want    budget.Want
+	want    budget.Retry
 	granted <-chan struct{}
 }
 
 // requestAfter requests a retry's token from the fleet once the backoff delay has passed.
-func (c *ours) requestAfter(backoff time.Duration, want budget.Want) *pendingToken {
+func (c *libraryClient) requestAfter(backoff time.Duration, want budget.Retry) *pendingToken {
 	u := &pendingToken{want: want}
 	c.m.w.After(backoff, func() { u.granted = c.account.Request(c.m.local(c.m.w.now), want) })
 	return u
@@ -88,7 +88,7 @@ func (c *ours) requestAfter(backoff time.Duration, want budget.Want) *pendingTok
 
 // takePendingToken takes the token for such a retry, as package retry does. It reports whether the
 // retry may be sent.
-func (c *ours) takePendingToken(now time.Duration, t *callState) bool {
+func (c *libraryClient) takePendingToken(now time.Duration, t *callState) bool {
 	u := t.pendingToken
 	t.pendingToken = nil
 	token, ok := c.account.Take(now, u.want, c.random())

@@ -209,7 +209,7 @@ func TestConservation(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		a := &auditor{timeout: time.Duration(rapid.Int64Range(20, 2000).Draw(t, "timeout in ms")) * ms}
-		strategies := []sim.Strategy{sim.NoRetries(), retrying(2, nil), sim.Ours(sim.Options{}), sim.Ours(sim.Options{Alone: true})}
+		strategies := []sim.Strategy{sim.NoRetries(), retrying(2, nil), sim.Murmuration(sim.Options{}), sim.Murmuration(sim.Options{Standalone: true})}
 		service := sim.ServiceConfig{Load: rapid.Float64Range(1, 300).Draw(t, "load")}
 		for range rapid.IntRange(1, 2).Draw(t, "endpoints") {
 			service.Servers = append(service.Servers, drawServer(t))

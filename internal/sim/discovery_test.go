@@ -11,7 +11,7 @@ import (
 // list it.
 func TestUnlisted(t *testing.T) {
 	t.Parallel()
-	for _, strategy := range []sim.Strategy{sim.Ours(sim.Options{}), sim.Ours(sim.Options{Alone: true}), sim.NoRetries()} {
+	for _, strategy := range []sim.Strategy{sim.Murmuration(sim.Options{}), sim.Murmuration(sim.Options{Standalone: true}), sim.NoRetries()} {
 		w := sim.New(sim.Config{Members: 2, Strategy: strategy, Services: []sim.ServiceConfig{{Load: 100, Servers: make([]sim.ServerConfig, 2)}}})
 		a, b := w.Service(0).Servers[0], w.Service(0).Servers[1]
 		w.Run(10 * time.Second)

@@ -63,7 +63,7 @@ func (w *World) FreedTwice() bool {
 // Trip opens the first member's breaker of an endpoint of the first service.
 func (w *World) Trip(endpoint int) {
 	m := w.members[0]
-	c, now := m.clients[0].(*ours), m.local(w.now)
+	c, now := m.clients[0].(*libraryClient), m.local(w.now)
 	for range 10 {
 		t, _ := c.breakers[endpoint].Allow(now, nil)
 		c.breakers[endpoint].Done(now, t, model.Failure, nil)
@@ -72,7 +72,7 @@ func (w *World) Trip(endpoint int) {
 
 // Advise makes the first member follow advice about an endpoint of the first service.
 func (w *World) Advise(endpoint int, a Advice) {
-	e := w.members[0].clients[0].(*ours).eps[endpoint]
+	e := w.members[0].clients[0].(*libraryClient).eps[endpoint]
 	e.Publish(a)
 }
 

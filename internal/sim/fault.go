@@ -145,7 +145,7 @@ func totalLatency(seconds float64, n uint64) time.Duration {
 }
 
 // RefuseAll falsifies a verdict so that it refuses all calls. See LieInVerdicts.
-func RefuseAll(r *wire.VerdictRow) { r.Phi, r.Mode, r.State = 1, coord.RetryNone, wire.Dim }
+func RefuseAll(r *wire.VerdictRow) { r.Phi, r.Mode, r.State = 1, coord.RetryNone, wire.Throttled }
 
 // ClaimHealthy falsifies a verdict so that it restricts nothing. See LieInVerdicts.
 func ClaimHealthy(r *wire.VerdictRow) { r.Phi, r.Mode, r.State = admitAll, coord.RetryAll, wire.Closed }

@@ -26,7 +26,7 @@ type fleet struct {
 func newFleet(seed uint64, n int, net sim.Network) *fleet {
 	f := &fleet{}
 	f.w = sim.New(sim.Config{
-		Seed: seed, Members: n, Services: quiet(sim.ServerConfig{}), Strategy: sim.Ours(sim.Options{}), Network: net, Watch: f,
+		Seed: seed, Members: n, Services: quiet(sim.ServerConfig{}), Strategy: sim.Murmuration(sim.Options{}), Network: net, Watch: f,
 	})
 	return f
 }
@@ -53,7 +53,7 @@ func (f *fleet) broadcast(t *testing.T) (late []time.Duration) {
 		Origin: wire.Origin{Member: agg.Name, Incarnation: 1, Seq: f.seq},
 		Rows: []wire.VerdictRow{{
 			Service: "svc", Endpoint: "a", Phi: model.Phi(1) << (f.seq % 15), // smaller changes are not broadcast
-			Mode: coord.RetryNone, State: wire.Dim, Reporters: 5,
+			Mode: coord.RetryNone, State: wire.Throttled, Reporters: 5,
 			L0: 3 * ms, SlowFrom: 30 * ms, Latency: 40 * ms, Window: 500 * ms, Demand: 800_000, Failures: 40, Outcomes: 50,
 		}},
 	})
@@ -247,7 +247,7 @@ func TestSplitIsNoticed(t *testing.T) {
 	} {
 		var half, end [2][]time.Duration
 		for seed := range uint64(9) {
-			w := sim.New(sim.Config{Seed: seed, Members: c.n, Services: quiet(sim.ServerConfig{}), Strategy: sim.Ours(sim.Options{})})
+			w := sim.New(sim.Config{Seed: seed, Members: c.n, Services: quiet(sim.ServerConfig{}), Strategy: sim.Murmuration(sim.Options{})})
 			far := func(m *sim.Member) bool { return m.Index%5 >= 3 }
 			w.Split(far, false)
 			for side := range 2 {
@@ -296,7 +296,7 @@ func TestSplitIsNoticed(t *testing.T) {
 func noticed(t *testing.T, seed uint64, n int, do func(*sim.World)) (first, last time.Duration) {
 	t.Helper()
 	x := &membershipWatch{changedAt: map[*sim.Member]time.Duration{}}
-	w := sim.New(sim.Config{Seed: seed, Members: n, Services: quiet(sim.ServerConfig{}), Strategy: sim.Ours(sim.Options{}), Watch: x})
+	w := sim.New(sim.Config{Seed: seed, Members: n, Services: quiet(sim.ServerConfig{}), Strategy: sim.Murmuration(sim.Options{}), Watch: x})
 	w.Run(time.Second)
 	was := w.Now()
 	do(w)

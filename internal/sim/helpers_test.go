@@ -58,7 +58,7 @@ func (nopWatch) MembersChanged(*sim.World, *sim.Member)                  {}
 
 // brief reports whether tests must be quick: slow tests are off, or the race detector, which makes
 // tests ten times slower, is on. It would find little here, since a world runs on one goroutine.
-func brief() bool { return !testenv.Tests() || testenv.RaceDetector }
+func brief() bool { return !testenv.Slow() || testenv.RaceDetector }
 
 // quiet returns a service with one endpoint and no load, so that a test makes all calls.
 func quiet(c sim.ServerConfig) []sim.ServiceConfig {
@@ -76,7 +76,7 @@ type cluster struct {
 func newCluster(seed uint64, members int, capacity, load float64, net sim.Network) *cluster {
 	c := &cluster{}
 	c.World = sim.New(sim.Config{
-		Seed: seed, Members: members, Strategy: sim.Ours(sim.Options{}), Network: net, Watch: c,
+		Seed: seed, Members: members, Strategy: sim.Murmuration(sim.Options{}), Network: net, Watch: c,
 		Services: []sim.ServiceConfig{{Load: load, Servers: []sim.ServerConfig{{Capacity: capacity}}}},
 	})
 	return c

@@ -81,7 +81,7 @@ func TestSameSeedSameHistory(t *testing.T) {
 	if brief() {
 		repeats = 1
 	}
-	for _, strategy := range []sim.Strategy{sim.Ours(sim.Options{}), sim.Ours(sim.Options{Alone: true}), sim.NoRetries()} {
+	for _, strategy := range []sim.Strategy{sim.Murmuration(sim.Options{}), sim.Murmuration(sim.Options{Standalone: true}), sim.NoRetries()} {
 		runtime.GOMAXPROCS(1)
 		trace, sum, w := eventful(7, strategy)
 		for range repeats {
@@ -106,7 +106,7 @@ func TestSameSeedSameHistory(t *testing.T) {
 func TestSameArrivals(t *testing.T) {
 	t.Parallel()
 	_, _, first := eventful(3, sim.NoRetries())
-	for _, strategy := range []sim.Strategy{sim.Ours(sim.Options{}), sim.Ours(sim.Options{Alone: true}), retrying(3, nil), budgeted(.1, 10)} {
+	for _, strategy := range []sim.Strategy{sim.Murmuration(sim.Options{}), sim.Murmuration(sim.Options{Standalone: true}), retrying(3, nil), budgeted(.1, 10)} {
 		_, _, w := eventful(3, strategy)
 		for i, s := range w.Services() {
 			if want := first.Service(i).Count.Wanted; !slices.Equal(s.Count.Wanted, want) {

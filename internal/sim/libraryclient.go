@@ -21,11 +21,11 @@ const admitAll = model.PhiFull
 
 // Options configure the library's client. The zero value of a field means the library's default.
 type Options struct {
-	Name    string // default "murmuration", or "local" if Standalone
-	Alone   bool   // the client has no cluster
-	Rules   budget.Rules
-	Backoff backoff.Backoff // except Failing, which comes from the cluster
-	Breaker simbreaker.Config
+	Name       string // default "murmuration", or "local" if Standalone
+	Standalone bool   // the client has no cluster
+	Rules      budget.Rules
+	Backoff    backoff.Backoff // except Failing, which comes from the cluster
+	Breaker    simbreaker.Config
 
 	MaxAttempts int
 	GiveWay     bool // sheddable calls wait for critical-plus ones of other zones
@@ -38,27 +38,27 @@ type Options struct {
 // Murmuration returns the strategy of this library. It applies throttling by advice, the
 // concurrency limit, the local breaker, the retry budget and the backoff in the same order as
 // packages failover, breaker and retry.
-func Ours(o Options) Strategy {
+func Murmuration(o Options) Strategy {
 	if o.Name == "" {
 		o.Name = "murmuration"
-		if o.Alone {
+		if o.Standalone {
 			o.Name = "local"
 		}
 	}
-	return Strategy{Name: o.Name, coordinated: !o.Alone, yields: o.GiveWay, propagates: true, New: func(now time.Duration, e Env) Client {
-		c := &ours{env: e, m: e.member, rand: e.Rand, random: e.Rand.Float64, options: o, table: &e.member.tables[e.service]}
+	return Strategy{Name: o.Name, coordinated: !o.Standalone, yields: o.GiveWay, propagates: true, New: func(now time.Duration, e Env) Client {
+		c := &libraryClient{env: e, m: e.member, rand: e.Rand, random: e.Rand.Float64, options: o, table: &e.member.tables[e.service]}
 		c.resort.Begin(c.m.local(now))
 		if e.Endpoints > 1 {
 			c.rotation = e.Rand.Uint32()
 		}
 		var shared *upstream.Service
-		if o.Alone {
+		if o.Standalone {
 			shared = c.beginStandalone()
 		} else {
 			shared, c.eps = e.member.shared[e.service], e.member.eps[e.service]
 		}
-		c.account = budget.NewAccount(c.m.local(now), o.Rules, shared)
-		if !o.Alone && len(c.eps) > 0 {
+		c.account = budget.New(c.m.local(now), o.Rules, shared)
+		if !o.Standalone && len(c.eps) > 0 {
 			c.m.joinBudget(shared.Name(), c.account)
 		}
 		o := o
@@ -66,7 +66,7 @@ func Ours(o Options) Strategy {
 		for _, ep := range c.eps {
 			o.Breaker.Sequential = func(now time.Duration) bool {
 				w := ep.Window(now)
-				return w.UnderWay == 0 && w.Through == 1
+				return w.InFlight == 0 && w.AdmitRatio == 1
 			}
 			c.breakers = append(c.breakers, simbreaker.NewAt(c.m.local(now), o.Breaker, e.Rand, ep.Advice()))
 		}
@@ -74,7 +74,7 @@ func Ours(o Options) Strategy {
 			c.inFlight = append(c.inFlight, upstream.NewUnderWay())
 		}
 		c.streaks = make([]model.Streak, e.Endpoints)
-		c.outcomes = make([]outlier.Calls, e.Endpoints)
+		c.outcomes = make([]outlier.Stats, e.Endpoints)
 		c.lost = make([]bool, e.Endpoints)
 		c.latency = make([]quantile.Median, e.Endpoints)
 		c.givenUp = make([]health.GivenUp, e.Endpoints)
@@ -83,7 +83,7 @@ func Ours(o Options) Strategy {
 }
 
 // libraryClient is the library's client for one member and service.
-type ours struct {
+type libraryClient struct {
 	env      Env
 	m        *Member
 	rand     *rand.Rand
@@ -93,21 +93,21 @@ type ours struct {
 	table    *balancer.Table
 	eps      []*upstream.Endpoint
 	breakers []*simbreaker.Breaker
-	resort   balancer.Resort
-	account  *budget.Account
+	resort   balancer.EarlyProbeLimiter
+	account  *budget.Budget
 	latency  []quantile.Median
 	givenUp  []health.GivenUp
 	inFlight []*upstream.UnderWay
 	streaks  []model.Streak
-	outcomes []outlier.Calls // how attempts ended, by endpoint
-	outliers outlier.Own
+	outcomes []outlier.Stats // how attempts ended, by endpoint
+	outliers outlier.Local
 	lost     []bool // the last attempt did not reach the endpoint
 }
 
 // callState is the state that libraryClient keeps for a call between the methods of Client.
 type callState struct {
-	course       balancer.Course
-	tries        budget.Tries
+	course       balancer.Picker
+	tries        budget.Attempts
 	step         balancer.Step // what Admit is to do
 	sent         bool          // Retry has already carried out the step
 	to           int           // the endpoint that the retry was allowed for
@@ -115,16 +115,16 @@ type callState struct {
 	counted      upstream.Attempt
 	calls        *upstream.Calls // where the attempt is counted while it is in flight
 	local        simbreaker.Ticket
-	permit       limiter.Sent
+	permit       limiter.Permit
 	timeout      time.Duration // the attempt's timeout
 }
 
-func (c *ours) Admit(now time.Duration, a *Attempt) bool {
+func (c *libraryClient) Admit(now time.Duration, a *Attempt) bool {
 	now = c.m.local(now)
 	t := &a.state
 	switch {
 	case a.N == 1:
-		*t = callState{course: balancer.Course{}}
+		*t = callState{course: balancer.Picker{}}
 		t.step = t.course.Begin(c.table, c)
 	case t.sent:
 		t.sent = false
@@ -135,29 +135,29 @@ func (c *ours) Admit(now time.Duration, a *Attempt) bool {
 			a.DoNotRetry = true
 			return false
 		}
-		t.tries.Waited()
-		t.step = t.course.Waited(c.table, c)
+		t.tries.BeginRetry()
+		t.step = t.course.BeginRetry(c.table, c)
 	}
-	if t.step.For == balancer.InVain || !c.carryOut(now, a, false) {
+	if t.step.For == balancer.RetryRefused || !c.carryOut(now, a, false) {
 		t.tries.Refused(c.account)
 		return false
 	}
 	a.Endpoint, a.Diverted = t.step.At, t.step.For == balancer.Diverted
-	if t.step.For == balancer.Trial {
-		a.Limit = c.table.Patience(c, a.Endpoint, c.env.Timeout)
+	if t.step.For == balancer.EjectionProbe {
+		a.Limit = c.table.ProbeTimeout(c, a.Endpoint, c.env.Timeout)
 	}
 	return true
 }
 
 // carryOut tries the endpoints that the balancer proposes until one admits the attempt. It returns
 // false if none does. failed is true if the previous attempt has just failed.
-func (c *ours) carryOut(now time.Duration, a *Attempt, failed bool) bool {
+func (c *libraryClient) carryOut(now time.Duration, a *Attempt, failed bool) bool {
 	for t := &a.state; ; {
 		if t.step.Do == balancer.Probe {
 			if at := t.step.At; c.resort.Due(now) && c.breakers[at].ProbeEarly(now, c.eps[at].Advice()) {
 				t.step.Do = balancer.Send
 			} else {
-				t.step = t.course.Unprobed()
+				t.step = t.course.SkipProbe()
 			}
 		}
 		if t.step.Do != balancer.Send {
@@ -168,7 +168,7 @@ func (c *ours) carryOut(now time.Duration, a *Attempt, failed bool) bool {
 			t.tries.Moved()
 		}
 		sent, refusal := c.try(now, a)
-		a.DoNotRetry = refusal.Dims()
+		a.DoNotRetry = refusal.Throttled()
 		if sent {
 			return true
 		}
@@ -179,9 +179,9 @@ func (c *ours) carryOut(now time.Duration, a *Attempt, failed bool) bool {
 }
 
 // try checks an attempt against the endpoint's advice, concurrency limit and local breaker.
-func (c *ours) try(now time.Duration, a *Attempt) (sent bool, by balancer.Refusal) {
+func (c *libraryClient) try(now time.Duration, a *Attempt) (sent bool, by balancer.Refusal) {
 	t := &a.state
-	at, first, diverted := t.step.At, t.tries.Try() == 1, t.step.For == balancer.Diverted
+	at, first, diverted := t.step.At, t.tries.Counted() == 1, t.step.For == balancer.Diverted
 	ep := c.eps[at]
 	adv, spread := ep.Advice(), c.rand.Uint32()
 	t.timeout = c.attemptTimeout(a)
@@ -195,7 +195,7 @@ func (c *ours) try(now time.Duration, a *Attempt) (sent bool, by balancer.Refusa
 		if adv.Outage.State == model.Failing { // treated like a refusal by the local breaker
 			return false, by
 		}
-		return false, balancer.Refusal{By: adv.Source, Some: true, Retry: !first || diverted}
+		return false, balancer.Refusal{By: adv.Source, Partial: true, Retry: !first || diverted}
 	case diverted:
 		if a.Until > 0 && a.Until-c.m.w.now <= c.latency[at].Value() {
 			return false, by
@@ -209,7 +209,7 @@ func (c *ours) try(now time.Duration, a *Attempt) (sent bool, by balancer.Refusa
 		}
 	case !adv.Told && adv.Phi < model.PhiFull && !ep.Lets(adv, a.Class, a.UserHash, spread):
 		ep.Refused(a.Class, spread>>16)
-		return false, balancer.Refusal{By: adv.Source, Some: adv.Phi > 0}
+		return false, balancer.Refusal{By: adv.Source, Partial: adv.Phi > 0}
 	}
 	asker := upstream.Asker{Class: a.Class, Turn: a.UserHash, Retry: !first && !diverted, Diverted: diverted, Probe: gate == upstream.AsProbe, Only: len(c.eps) == 1, Timeout: t.timeout, Spread: c.rand.Uint32()}
 	remaining, full := ep.Enter(now, adv, asker)
@@ -217,7 +217,7 @@ func (c *ours) try(now time.Duration, a *Attempt) (sent bool, by balancer.Refusa
 		if first && !diverted {
 			ep.Refused(a.Class, spread>>16)
 		}
-		return false, balancer.Refusal{By: model.SourceLocal, Some: true, Surge: full == limiter.Surge}
+		return false, balancer.Refusal{By: model.SourceLocal, Partial: true, Spike: full == limiter.Spike}
 	}
 	t.local = simbreaker.Ticket{}
 	if !adv.Binds() {
@@ -244,11 +244,11 @@ func (c *ours) try(now time.Duration, a *Attempt) (sent bool, by balancer.Refusa
 	t.counted = ep.SendClassed(adv, a.Class, t.timeout, n, spread)
 	t.calls = c.inFlight[at].Begin()
 	t.tries.Taken()
-	if first && !diverted && t.tries.FirstTry() {
+	if first && !diverted && t.tries.MarkFirstAttempt() {
 		if a.Previous > 0 {
-			c.account.Repeated(now, adv.Mode)
+			c.account.NestedFirstAttempt(now, adv.Mode)
 		} else {
-			c.account.FirstTry(now, adv.Mode)
+			c.account.FirstAttempt(now, adv.Mode)
 		}
 	}
 	return true, by
@@ -256,14 +256,14 @@ func (c *ours) try(now time.Duration, a *Attempt) (sent bool, by balancer.Refusa
 
 // attemptTimeout returns an attempt's timeout as package breaker computes it: the configured
 // timeout, shortened to the caller's deadline.
-func (c *ours) attemptTimeout(a *Attempt) time.Duration {
+func (c *libraryClient) attemptTimeout(a *Attempt) time.Duration {
 	if a.Until == 0 {
 		return c.env.Timeout
 	}
 	return min(c.env.Timeout, max(a.Until-c.m.w.now, 100*time.Millisecond))
 }
 
-func (c *ours) End(now time.Duration, a *Attempt, o Outcome, took time.Duration) {
+func (c *libraryClient) End(now time.Duration, a *Attempt, o Outcome, took time.Duration) {
 	now = c.m.local(now)
 	e := model.Ending{OK: o == OK, Excused: o == Failed && a.DownstreamFailed, TimedOut: o == TimedOut, Left: o == GivenUp}
 	if o == OK {
@@ -296,11 +296,11 @@ func (c *ours) End(now time.Duration, a *Attempt, o Outcome, took time.Duration)
 	c.breakers[a.Endpoint].Done(now, t.local, outcome, c.eps[a.Endpoint].Advice())
 }
 
-func (c *ours) Retry(now time.Duration, a *Attempt, o Outcome) (time.Duration, bool) {
+func (c *libraryClient) Retry(now time.Duration, a *Attempt, o Outcome) (time.Duration, bool) {
 	now = c.m.local(now)
 	t := &a.state
 	t.step = t.course.Failed(c.table, c, balancer.Failure{
-		Unreached: a.Unreached, Again: !a.DoNotRetry && t.tries.Moves(c.maxAttempts(a, nil), false, a.Unreached), Below: a.DownstreamFailed, Paid: c.account.Hard(),
+		Unreached: a.Unreached, Retryable: !a.DoNotRetry && t.tries.MayMove(c.maxAttempts(a, nil), false, a.Unreached), Downstream: a.DownstreamFailed, NeedsToken: c.account.Hard(),
 	})
 	if t.step.Do == balancer.Send {
 		if t.step.For == balancer.TakeOver {
@@ -325,8 +325,8 @@ func (c *ours) Retry(now time.Duration, a *Attempt, o Outcome) (time.Duration, b
 	if o == TimedOut && c.Slow(t.to) {
 		return 0, false
 	}
-	want := budget.Want{Mode: c.Retries(t.to), Turn: next.Turns, Hung: o == TimedOut}
-	wait, verdict := t.tries.Again(now, c.account, want, c.backoffInput(now, a, t.to), c.random)
+	want := budget.Retry{Mode: c.Retries(t.to), Failover: next.Failover, AfterTimeout: o == TimedOut}
+	wait, verdict := t.tries.Decide(now, c.account, want, c.backoffInput(now, a, t.to), c.random)
 	switch verdict {
 	case budget.Allowed:
 		if t.tries.Free() {
@@ -338,40 +338,40 @@ func (c *ours) Retry(now time.Duration, a *Attempt, o Outcome) (time.Duration, b
 	case budget.Exhausted:
 		c.eps[t.to].Denied()
 		a.DoNotRetry = true
-	case budget.Off, budget.Futile:
+	case budget.Off, budget.Suppressed:
 		a.DoNotRetry = true
-	case budget.NoRoom:
+	case budget.NoTime:
 	}
 	return wait, verdict == budget.Allowed
 }
 
 // maxAttempts returns how many attempts a call may make. A call made for an upstream retry gets
 // one.
-func (c *ours) maxAttempts(a *Attempt, account *budget.Account) int {
+func (c *libraryClient) maxAttempts(a *Attempt, account *budget.Budget) int {
 	if a.Previous > 0 {
 		return 1
 	}
-	return budget.Most(c.options.MaxAttempts, account)
+	return budget.MaxAttempts(c.options.MaxAttempts, account)
 }
 
 // backoffInput returns the inputs for the backoff delay before a retry at an endpoint.
-func (c *ours) backoffInput(now time.Duration, a *Attempt, at int) backoff.Pause {
+func (c *libraryClient) backoffInput(now time.Duration, a *Attempt, at int) backoff.Delay {
 	adv := c.eps[at].Advice()
-	p := backoff.Pause{Backoff: c.options.Backoff, Typical: c.latency[at].Value(), Room: backoff.NoDeadline}
+	p := backoff.Delay{Backoff: c.options.Backoff, Latency: c.latency[at].Value(), Remaining: backoff.NoDeadline}
 	if a.Until > 0 {
-		p.Room = a.Until - c.m.w.now - p.Typical
+		p.Remaining = a.Until - c.m.w.now - p.Latency
 	}
 	if at == a.Endpoint {
-		p.Floor = a.RetryAfter
+		p.RetryAfter = a.RetryAfter
 	}
 	if !c.options.Unshared {
-		p.Shared = adv.Pushback(now)
+		p.SharedPause = adv.Pushback(now)
 	}
 	if !c.options.Unspread {
 		p.Backoff.Failing = adv.Failing
 	}
-	if c.eps[at].Window(now).Silent { // set last, since the remaining time must not depend on it
-		p.Typical = 2 * c.env.Timeout
+	if c.eps[at].Window(now).Unresponsive { // set last, since the remaining time must not depend on it
+		p.Latency = 2 * c.env.Timeout
 	}
 	return p
 }

@@ -28,7 +28,7 @@ func (p *pushed) Sent(w *sim.World, _ *sim.Member, _ int, a *sim.Attempt) {
 func runPushed(seed uint64, o sim.Options, after time.Duration, refused, cut float64) *pushed {
 	p := &pushed{cluster: &cluster{}, retries: map[int]int{}}
 	p.World = sim.New(sim.Config{
-		Seed: seed, Members: 100, Strategy: sim.Ours(o), Watch: p,
+		Seed: seed, Members: 100, Strategy: sim.Murmuration(o), Watch: p,
 		Services: []sim.ServiceConfig{{Load: 800, Servers: []sim.ServerConfig{{Capacity: 1000, RetryAfter: after}}}},
 	})
 	p.Run(20 * time.Second)
@@ -62,7 +62,7 @@ func (p *pushed) burst() (most int) {
 // without a thundering herd, and first attempts are not shed unless all fail.
 func TestSharedPushback(t *testing.T) {
 	t.Parallel()
-	budget := budget.Rules{Ratio: .1, MaxRatio: 3, Stipend: 10} // the bounds depend on these values
+	budget := budget.Rules{Ratio: .1, MaxRatio: 3, BaseRate: 10} // the bounds depend on these values
 	seeds := uint64(3)
 	if brief() {
 		seeds = 1
@@ -148,7 +148,7 @@ func TestPushbackWaits(t *testing.T) {
 	for _, unshared := range []bool{false, true} {
 		d := &adviceLog{sentAt: map[*sim.Attempt]time.Duration{}, advised: map[*sim.Member][]advisedAt{}}
 		w := sim.New(sim.Config{
-			Seed: 1, Members: 30, Strategy: sim.Ours(sim.Options{Unshared: unshared}), Watch: d,
+			Seed: 1, Members: 30, Strategy: sim.Murmuration(sim.Options{Unshared: unshared}), Watch: d,
 			Services: []sim.ServiceConfig{{Load: 300, Servers: []sim.ServerConfig{{Capacity: 1000, RetryAfter: 5 * time.Second}}}},
 		})
 		w.Run(10 * time.Second)

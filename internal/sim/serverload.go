@@ -4,7 +4,7 @@ import "time"
 
 // Outstanding returns the number of requests that are queued or in service at an endpoint. Real
 // clients cannot know this, so only an idealized reference strategy may use it.
-func (e *Env) InHand(endpoint int) int {
+func (e *Env) Outstanding(endpoint int) int {
 	s := e.member.w.services[e.service].Servers[endpoint]
 	n := s.Waiting()
 	for i := range s.workers {

@@ -3,7 +3,7 @@ package sim
 import "github.com/murmuration-go/murmuration/internal/upstream"
 
 // beginStandalone sets up the endpoints of a client that has no cluster, and returns their service.
-func (c *ours) beginStandalone() *upstream.Service {
+func (c *libraryClient) beginStandalone() *upstream.Service {
 	s := c.m.w.services[c.env.service]
 	shared := upstream.NewAlone(s.Name)
 	for i, server := range s.Servers {

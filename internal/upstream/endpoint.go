@@ -29,7 +29,7 @@ type Endpoint struct {
 	classed  atomic.Pointer[classed]
 	tallied  atomic.Pointer[tally] // nil until there is something to count
 	named    atomic.Pointer[named] // likewise
-	window   *limiter.Window       // of the calls under way
+	window   *limiter.Limiter      // of the calls under way
 	first    *counters             // of the first tag. Its advice has no Counts, so that endpoints can share it
 
 	mu     sync.Mutex // guards the fields below, publishing and changes of users
@@ -104,7 +104,7 @@ func (e *Endpoint) update(next func(was *model.Advice) model.Advice) {
 		e.service.rerouted()
 	}
 	if is.Outage.EndsOutage(was.Outage) {
-		e.window.Recovered()
+		e.window.RecordPeerRecovery()
 		for _, q := range e.service.queues() {
 			q.Recovered()
 		}
@@ -402,7 +402,7 @@ const longestTold = 5 * time.Minute
 func (e *Endpoint) read(now time.Duration) model.Sample {
 	a := e.advice.Load().Given()
 	s := model.Sample{Endpoint: e.name, Phi: a.Phi, Tag: a.Tag, Timeout: time.Duration(e.timeout.Load()), Ordered: a.Ordered(), Implicit: e.implicit.Load()}
-	if p := e.window.Patience(); p > 0 && e.untimed.Load() { // stewards go by the same time as the window
+	if p := e.window.CallerTimeout(); p > 0 && e.untimed.Load() { // stewards go by the same time as the window
 		s.Timeout = min(p, longestTold)
 	}
 	s.Sorts = a.Cut != model.Cut{}

@@ -67,7 +67,7 @@ func (e *Endpoint) Named(now time.Duration, word string) {
 // Excuse counts a failed answer for which the endpoint is not to blame, since a service below it has failed.
 func (e *Endpoint) Excuse(now time.Duration) {
 	if e != nil {
-		e.window.Excused(now)
+		e.window.RecordDownstreamFailure(now)
 		syncutil.LoadOrInit(&e.named).excused.Add(1)
 	}
 }

@@ -38,8 +38,8 @@ func (e *Endpoint) Own() model.Evidence {
 			was = s
 		}
 	}
-	v := model.Evidence{Reporters: 1, State: "closed", Baseline: w.Own, Window: (is.at - was.at).Round(10 * time.Millisecond), Silent: uint64(is.failSlow - was.failSlow)}
-	if w.Through < 1 {
+	v := model.Evidence{Reporters: 1, State: "closed", Baseline: w.Baseline, Window: (is.at - was.at).Round(10 * time.Millisecond), Silent: uint64(is.failSlow - was.failSlow)}
+	if w.AdmitRatio < 1 {
 		v.State = "dim"
 	}
 	v.Failures = v.Silent + uint64(is.failFast-was.failFast)

@@ -70,7 +70,7 @@ func (e *Endpoint) InOutage(now time.Duration, a *model.Advice) bool {
 	// A pool that the library does not manage may be full of connections to a server that has gone. Each
 	// request uses up one of them, which would take minutes at the pace of the fleet's probes.
 	w := e.window.State(now)
-	return w.Silent && (!w.Spare || e.tally().gate.renews.Load())
+	return w.Unresponsive && (!w.ToleratesMisses || e.tally().gate.renews.Load())
 }
 
 func (g *probeGate) admits(now time.Duration, o model.Outage, resent bool, random uint32) bool {

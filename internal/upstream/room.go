@@ -43,45 +43,45 @@ type Asker struct {
 
 // Enter counts an attempt that is about to be sent in the window of this process, unless there is no room for it. When it
 // is over, pass the result to Over.
-func (e *Endpoint) Enter(now time.Duration, a *model.Advice, as Asker) (limiter.Sent, limiter.Refusal) {
+func (e *Endpoint) Enter(now time.Duration, a *model.Advice, as Asker) (limiter.Permit, limiter.Refusal) {
 	if e == nil || a.Ordered() {
 		return 0, limiter.None
 	}
 	c := e.caller(now, a, as)
 	c.Moved = e.hasMoved()
-	return e.window.Enter(now, c)
+	return e.window.Acquire(now, c)
 }
 
 // hasMoved reports whether there is a surge at this endpoint only because calls avoid others, or are back after they have avoided this one.
 func (e *Endpoint) hasMoved() bool {
 	all := e.service.Endpoints()
-	if len(all) < 2 || e.window.Calm() {
+	if len(all) < 2 || e.window.Healthy() {
 		return false
 	}
 	var here, everywhere limiter.Demand
-	if here.Add(e.window); !here.Surges() {
+	if here.Add(e.window); !here.IsSpike() {
 		return false
 	}
 	for _, other := range all {
 		everywhere.Add(other.window)
 	}
-	return !everywhere.Surges()
+	return !everywhere.IsSpike()
 }
 
 // HasRoom reports whether Enter would find room.
 func (e *Endpoint) HasRoom(now time.Duration, a *model.Advice, as Asker) bool {
-	return e == nil || a.Ordered() || e.WatchOnly() || e.window.Room(now, e.caller(now, a, as))
+	return e == nil || a.Ordered() || e.WatchOnly() || e.window.HasCapacity(now, e.caller(now, a, as))
 }
 
 // Counted is the part of Enter that is enough for most calls while all is well. It returns false if Enter must be asked.
-func (e *Endpoint) Counted(now time.Duration) (limiter.Sent, bool) {
+func (e *Endpoint) Counted(now time.Duration) (limiter.Permit, bool) {
 	if e == nil {
 		return 0, true
 	}
-	return e.window.Counted(now)
+	return e.window.AcquireFast(now)
 }
 
-func (e *Endpoint) caller(now time.Duration, a *model.Advice, as Asker) limiter.Caller {
+func (e *Endpoint) caller(now time.Duration, a *model.Advice, as Asker) limiter.Request {
 	if as.Timeout <= 0 {
 		as.Timeout = coord.DefaultAttemptTimeout
 	}
@@ -92,50 +92,50 @@ func (e *Endpoint) caller(now time.Duration, a *model.Advice, as Asker) limiter.
 	if as.Queued && as.Unsaid {
 		part *= queuedPart
 	}
-	return limiter.Caller{Strained: a.Phi < model.PhiFull && a.Coordinated() && a.Evidence.Strained(),
-		Patience: as.Timeout, Chosen: as.Chosen, Unsaid: as.Unsaid, Retry: as.Retry, Queued: as.Queued, Ahead: as.Ahead, Part: part, Answered: a.Answers, Follows: a.Coordinated() && !a.Told, Fewer: a.Phi < model.PhiFull,
-		Usual: a.Usual, Fleet: a.Fleet, Only: as.Only, Lenient: as.Lenient, Probe: as.Probe, Chance: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), Awake: procpause.Since(now),
+	return limiter.Request{Overloaded: a.Phi < model.PhiFull && a.Coordinated() && a.Evidence.Strained(),
+		Timeout: as.Timeout, TimeoutFromClient: as.Chosen, TimeoutUnset: as.Unsaid, Retry: as.Retry, Queued: as.Queued, Ahead: as.Ahead, Share: part, PeersSucceed: a.Answers, ClusterManaged: a.Coordinated() && !a.Told, ClusterThrottles: a.Phi < model.PhiFull,
+		UsualRate: a.Usual, FleetSize: a.Fleet, OnlyEndpoint: as.Only, Lenient: as.Lenient, Probe: as.Probe, Random: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), PauseEnd: procpause.LastEnd(now),
 	}
 }
 
 // EndedWell is the part of Over that is enough for most calls while all is well. It returns false if Over must be told.
-func (e *Endpoint) EndedWell(s limiter.Sent, took time.Duration) bool {
-	return e == nil || e.window.EndedWell(s, took)
+func (e *Endpoint) EndedWell(s limiter.Permit, took time.Duration) bool {
+	return e == nil || e.window.ReleaseFast(s, took)
 }
 
 // Leave takes back an attempt for which there was room, and that needs none after all.
-func (e *Endpoint) Leave(s limiter.Sent) {
+func (e *Endpoint) Leave(s limiter.Permit) {
 	if e != nil {
-		e.window.Leave(s)
+		e.window.Cancel(s)
 	}
 }
 
 // Over takes in how an attempt has ended for which there was room.
-func (e *Endpoint) Over(now time.Duration, s limiter.Sent, o model.Outcome, took, timeout time.Duration) {
+func (e *Endpoint) Over(now time.Duration, s limiter.Permit, o model.Outcome, took, timeout time.Duration) {
 	switch {
 	case e == nil:
 	case o == model.Neutral:
-		e.window.Leave(s)
+		e.window.Cancel(s)
 	default:
 		a := e.Advice()
-		e.window.End(now, s, limiter.Ending{OK: o == model.Success, GivenUp: o == model.Slow, Took: took, Patience: timeout, Answered: a.Answers, Awake: procpause.Since(now)})
+		e.window.Release(now, s, limiter.Result{OK: o == model.Success, TimedOut: o == model.Slow, Latency: took, Timeout: timeout, PeersSucceed: a.Answers, PauseEnd: procpause.LastEnd(now)})
 	}
 }
 
 // CutOff tells the window that a proxy has ended an attempt after so long.
 func (e *Endpoint) CutOff(now, took time.Duration) {
 	if e != nil {
-		e.window.CutOff(now, took)
+		e.window.RecordProxyTimeout(now, took)
 	}
 }
 
 // Calm reports whether all is well, so that there is no need to ask for the state of the window.
-func (e *Endpoint) Calm() bool { return e == nil || e.window.Calm() || e.WatchOnly() }
+func (e *Endpoint) Calm() bool { return e == nil || e.window.Healthy() || e.WatchOnly() }
 
 // Window returns the state of the window. On a nil Endpoint there is no limit.
 func (e *Endpoint) Window(now time.Duration) limiter.State {
 	if e == nil || e.WatchOnly() {
-		return limiter.State{Through: 1}
+		return limiter.State{AdmitRatio: 1}
 	}
 	return e.window.State(now)
 }

@@ -72,7 +72,7 @@ func (e *Endpoint) WatchOnly() bool { return e != nil && e.service.watchOnly }
 
 // WouldReject reports whether the concurrency limit of an endpoint that only watches would have rejected calls lately.
 func (e *Endpoint) WouldReject(now time.Duration) bool {
-	return e != nil && e.window.State(now).Through < 1
+	return e != nil && e.window.State(now).AdmitRatio < 1
 }
 
 // SendSpared is SendClassed for an attempt that the concurrency limit would have rejected.

@@ -59,7 +59,7 @@ func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
 // Restriction returns which attempts may be sent under the advice a, the limiter state w, and the
 // given state of the local breaker. It is valid on a nil Endpoint.
 func (e *Endpoint) Restriction(now time.Duration, a *model.Advice, w limiter.State, breaker string) model.Restriction {
-	return cmp.Or(a, noAdvice).Restriction(model.LocalState{Breaker: breaker, AdmitRatio: w.Through, Unresponsive: w.NoRetry, InOutage: e.InOutage(now, a)})
+	return cmp.Or(a, noAdvice).Restriction(model.LocalState{Breaker: breaker, AdmitRatio: w.AdmitRatio, Unresponsive: w.NoRetry, InOutage: e.InOutage(now, a)})
 }
 
 // cause returns what is wrong with an endpoint. own is what this process's latest attempts suggest.
@@ -70,9 +70,9 @@ func cause(r model.Restriction, a *model.Advice, w *limiter.State, ejected *mode
 		return model.CauseOverride
 	case r.Shared && a.Outage.State == model.Failing:
 		return model.CauseFailing
-	case r.Shared, w.Silent && w.Limit > 0, w.NoRetry:
+	case r.Shared, w.Unresponsive && w.Limit > 0, w.NoRetry:
 		return model.CauseUnresponsive
-	case w.Surge > 0:
+	case w.SpikeAdmitRatio > 0:
 		return model.CauseTrafficSpike
 	case throttled && a.Evidence.Stalled() && 2*a.Evidence.Silent >= a.Evidence.Failures, ejected.Share > 0 && ejected.Fault == model.FaultHangs:
 		return model.CauseUnresponsive

@@ -68,7 +68,7 @@ func (u *User) Leave() {
 		all = slices.DeleteFunc(slices.Clone(all), func(other *User) bool { return other == u })
 		e.users.Store(&all)
 		if p := told(e, func(u *User) *model.Place { return u.place.Load() }); p != nil {
-			e.window.Guest(p.Away)
+			e.window.SetSpillover(p.Away)
 		}
 	}
 }
@@ -87,7 +87,7 @@ func (e *Endpoint) InUse() bool {
 func (u *User) Locate(p model.Place) {
 	u.place.Store(&p)
 	if u.endpoint != nil {
-		u.endpoint.window.Guest(p.Away)
+		u.endpoint.window.SetSpillover(p.Away)
 	}
 }
 

@@ -41,7 +41,7 @@ const (
 // With returns a context whose calls have the class c. In the context of a request that has a class
 // itself, calls get at most that one.
 func With(ctx context.Context, c Class) context.Context {
-	return attempts.WithPriority(ctx, func(p *attempts.Priority) { p.Class, p.Given = min(max(c, p.Most), Sheddable), true })
+	return attempts.WithPriority(ctx, func(p *attempts.Priority) { p.Class, p.HasClass = min(max(c, p.MaxClass), Sheddable), true })
 }
 
 // Of returns the class of the calls that are made with a context.
@@ -61,8 +61,8 @@ func Of(ctx context.Context) Class { return attempts.Of(ctx).Priority.Class }
 // context of a request whose user was already set by a client that is trusted with CriticalPlus.
 func ForUser(ctx context.Context, user string) context.Context {
 	return attempts.WithPriority(ctx, func(p *attempts.Priority) {
-		if !p.Told {
-			p.Turn = userhash.Of(user, time.Now())
+		if !p.HashFromClient {
+			p.UserHash = userhash.Of(user, time.Now())
 		}
 	})
 }

@@ -83,8 +83,8 @@ func TestServers(t *testing.T) {
 // TestForUser checks that all calls for a user have the same user hash, which only trusted clients
 // can set.
 func TestForUser(t *testing.T) {
-	ann, bob := attempts.Of(priority.ForUser(t.Context(), "ann")).Turn(), attempts.Of(priority.ForUser(t.Context(), "bob")).Turn()
-	if ann == 0 || ann == bob || attempts.Of(t.Context()).Turn() != 0 {
+	ann, bob := attempts.Of(priority.ForUser(t.Context(), "ann")).UserHash(), attempts.Of(priority.ForUser(t.Context(), "bob")).UserHash()
+	if ann == 0 || ann == bob || attempts.Of(t.Context()).UserHash() != 0 {
 		t.Errorf("ann has turn %d, and bob %d", ann, bob)
 	}
 	h := http.Header{}
@@ -99,11 +99,11 @@ func TestForUser(t *testing.T) {
 		r := httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
 		r.Header = h
 		retryhttp.Handler(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-			got, again := attempts.Of(r.Context()).Turn(), attempts.Of(r.Context()).Turn()
+			got, again := attempts.Of(r.Context()).UserHash(), attempts.Of(r.Context()).UserHash()
 			if got != again || (got == ann) != trusted {
 				t.Errorf("trusted %v: the request has turn %d, then %d; the client has told %d", trusted, got, again, ann)
 			}
-			if other := attempts.Of(priority.ForUser(r.Context(), "bob")).Turn(); (other == ann) != trusted {
+			if other := attempts.Of(priority.ForUser(r.Context(), "bob")).UserHash(); (other == ann) != trusted {
 				t.Errorf("trusted %v: calls for bob have turn %d", trusted, other)
 			}
 			if priority.Of(priority.With(r.Context(), plus)) != plus {

@@ -77,7 +77,7 @@ func (l *limiter) release(cost float64) {
 func cost(n int) float64 { return float64(max(n, 0)) }
 
 // wait waits until a call is admitted. It returns the call's ID if it was queued.
-func (l *limiter) wait(ctx context.Context, cost float64) (client.Turn, error) {
+func (l *limiter) wait(ctx context.Context, cost float64) (client.WaitID, error) {
 	if ctx.Err() != nil {
 		return 0, l.reject(ctx, cost, 0, context.Cause(ctx))
 	}
@@ -100,7 +100,7 @@ func (l *limiter) wait(ctx context.Context, cost float64) (client.Turn, error) {
 		return 0, l.reject(ctx, cost, clock.Now()-began, err)
 	}
 	ended := clock.Now()
-	if ended-began >= attempts.Long {
+	if ended-began >= attempts.MinDownstreamWait {
 		attempts.Of(ctx).Request().Waited(began, ended)
 	}
 	if f := l.config.Hooks.Waited; f != nil {

@@ -52,7 +52,7 @@ type reservation struct {
 	limiter *limiter
 	cost    float64
 	began   time.Duration
-	id      client.Turn
+	id      client.WaitID
 	ready   <-chan struct{} // nil if the call was admitted at once
 	ok      bool
 }

@@ -96,8 +96,8 @@ func (c *a50) Retry(_ time.Duration, a *sim.Attempt, _ sim.Outcome) (time.Durati
 	return grpcWait(c.rand, n), n <= podRetries
 }
 
-// Shuns implements sim.Shunner.
-func (c *a50) Shuns(host int) bool { return c.hosts[host].ejected }
+// Ejects implements sim.Ejector.
+func (c *a50) Ejects(host int) bool { return c.hosts[host].ejected }
 
 // sweeps does the sweeps that were due until now.
 func (c *a50) sweeps(now time.Duration) {

@@ -171,5 +171,5 @@ func (b *failsafeBreaker) advance(now time.Duration) {
 	b.second = second
 }
 
-// Shuns implements sim.Shunner.
-func (c *failsafe) Shuns(endpoint int) bool { return c.breakers[endpoint].state == simbreaker.Open }
+// Ejects implements sim.Ejector.
+func (c *failsafe) Ejects(endpoint int) bool { return c.breakers[endpoint].state == simbreaker.Open }

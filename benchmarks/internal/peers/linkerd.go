@@ -160,5 +160,5 @@ func (c *linkerd) Retry(_ time.Duration, a *sim.Attempt, _ sim.Outcome) (time.Du
 	return time.Duration(float64(min(linkerdBackoff<<(n-1), linkerdMaxBackoff)) * (1 + c.rand.Float64())), n <= podRetries
 }
 
-// Shuns implements sim.Shunner.
-func (c *linkerd) Shuns(pod int) bool { return c.pods[pod].penalty > 0 }
+// Ejects implements sim.Ejector.
+func (c *linkerd) Ejects(pod int) bool { return c.pods[pod].penalty > 0 }

@@ -172,7 +172,7 @@ func newEnvoyPods(r envoyRules, leastRequest bool) func(time.Duration, sim.Env) 
 					return host
 				}
 			}
-			return c.env.Home // nothing is listed
+			return c.env.Preferred // nothing is listed
 		}
 		return c
 	}
@@ -191,5 +191,5 @@ func (c *envoy) leastRequest(fits func(host int) bool) (host int, ok bool) {
 	return one, true
 }
 
-// Shuns implements sim.Shunner.
-func (c *envoy) Shuns(host int) bool { return c.hosts[host].ejected && !c.panics() }
+// Ejects implements sim.Ejector.
+func (c *envoy) Ejects(host int) bool { return c.hosts[host].ejected && !c.panics() }

@@ -30,7 +30,7 @@ func serve(c sim.Client, now time.Duration, host, n int, o sim.Outcome) {
 // shunned are the hosts that a client avoids.
 func shunned(c sim.Client, hosts int) (l []int) {
 	for i := range hosts {
-		if c.(sim.Shunner).Shuns(i) {
+		if c.(sim.Ejector).Ejects(i) {
 			l = append(l, i)
 		}
 	}

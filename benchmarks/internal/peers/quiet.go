@@ -42,7 +42,7 @@ func Quiet() []sim.Strategy {
 			return func(time.Duration) int {
 				best, least, ties := 0, math.Inf(1), 0
 				for pod := range c.env.Endpoints {
-					switch wait := float64(c.env.InHand(pod)+1) / c.env.Speed(pod); {
+					switch wait := float64(c.env.Outstanding(pod)+1) / c.env.Speed(pod); {
 					case wait < least:
 						best, least, ties = pod, wait, 1
 					case wait == least:

@@ -23,7 +23,7 @@ func Zoned() []sim.Strategy {
 // nearest is the i-th nearest endpoint of a member, of those that its discovery lists: home,
 // then the others in turn, and home again.
 func nearest(e *sim.Env, i int) int {
-	for at := e.Home; ; at = (at + 1) % e.Endpoints {
+	for at := e.Preferred; ; at = (at + 1) % e.Endpoints {
 		if !e.Listed(at) {
 			continue
 		}

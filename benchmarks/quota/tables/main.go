@@ -61,7 +61,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		return fmt.Errorf("-seeds is %d; want 1 or more", *seeds)
 	}
 	var cells []*cell
-	for _, v := range quotasim.Vendors(*scale) {
+	for _, v := range quotasim.Providers(*scale) {
 		if !match.MatchString(v.Name) {
 			continue
 		}
@@ -74,7 +74,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 				if err != nil || n < 1 {
 					return fmt.Errorf("-n: %q is not a number of replicas", size)
 				}
-				cells = append(cells, &cell{Config: quotasim.Config{Vendor: v, Load: load, Members: n, Cut: min(*cut, n-1)}})
+				cells = append(cells, &cell{Config: quotasim.Config{Provider: v, Load: load, Members: n, Cut: min(*cut, n-1)}})
 			}
 		}
 	}
@@ -103,7 +103,7 @@ func (c *cell) run(seed uint64, seeds float64) {
 	c.Seed = seed
 	possible := quotasim.Possible(c.Config)
 	for i, limiter := range columns {
-		if c.has[i] = limiter.name != "rate" || c.Vendor.Limit.Per > 0; !c.has[i] { // x/time/rate needs a known limit.
+		if c.has[i] = limiter.name != "rate" || c.Provider.Limit.Per > 0; !c.has[i] { // x/time/rate needs a known limit.
 			continue
 		}
 		x := c.Config
@@ -138,7 +138,7 @@ func printCells(w io.Writer, cells []*cell, least float64) {
 		if lacks <= least {
 			continue
 		}
-		fmt.Fprintf(w, "| %s | %s | %d |", c.Vendor.Name, c.Load, c.Members)
+		fmt.Fprintf(w, "| %s | %s | %d |", c.Provider.Name, c.Load, c.Members)
 		for i := range columns {
 			row(w, c.good[i], c.refused[i], c.has[i])
 		}

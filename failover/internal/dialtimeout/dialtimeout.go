@@ -14,22 +14,22 @@ import (
 // Max is the longest dial timeout. The address of a deleted pod often drops packets, and without an
 // AttemptTimeout a call would wait there until its own deadline. Healthy pods accept in
 // milliseconds, or a second later if the first packet has to be retransmitted.
-const Limit = 1500 * time.Millisecond
+const Max = 1500 * time.Millisecond
 
 // minTimeout is the shortest dial timeout, however little time a call has left, since later calls
 // can use the connection too.
-const minTimeout = Limit / 3
+const minTimeout = Max / 3
 
 // ForDeadline returns the dial timeout for a call that has the given time left and can go to other
 // endpoints. That is half of the time: a response takes at least as long as connecting, so after a
 // slower dial it would come too late.
-func Patience(left time.Duration) time.Duration { return min(max(left/2, minTimeout), Limit) }
+func ForDeadline(left time.Duration) time.Duration { return min(max(left/2, minTimeout), Max) }
 
 type timeoutKey struct{}
 
 // IsTimeoutKey reports whether key is the context key under which Wrap looks up a call's dial
 // timeout.
-func IsPatienceKey(key any) bool { return key == timeoutKey{} }
+func IsTimeoutKey(key any) bool { return key == timeoutKey{} }
 
 // peakDialTime is a decaying maximum of recent dial times. It is 0 at first, and gaveUpEarly if a
 // shortened timeout expired before any dial had succeeded.
@@ -50,14 +50,14 @@ func (u *peakDialTime) timeout(ctx context.Context) time.Duration {
 	d, ok := ctx.Value(timeoutKey{}).(time.Duration)
 	known := u.Load()
 	if !ok || known == gaveUpEarly {
-		return Limit
+		return Max
 	}
-	return min(max(d, 2*time.Duration(known)), Limit)
+	return min(max(d, 2*time.Duration(known)), Max)
 }
 
 // HasSeveralEndpoints reports whether a *failover.Group has more than one endpoint. Package
 // failover sets it.
-var Several func(group any) bool
+var HasSeveralEndpoints func(group any) bool
 
 // SingleAttempt reports whether a *failover.Group allows the calls of a context only one attempt.
 // Package failover sets it.
@@ -69,7 +69,7 @@ type Dial = func(ctx context.Context, network, addr string) (net.Conn, error)
 // Wrap adds a timeout to dial, or to the default dialer if dial is nil. The timeout comes from the
 // context, is raised if dials are normally slow, and is at most Max. DNS resolution does not count:
 // it says nothing about the pod, and takes seconds if the first name server is down.
-func Within(dial Dial) Dial {
+func Wrap(dial Dial) Dial {
 	if dial == nil {
 		dial = new(net.Dialer).DialContext
 	}
@@ -90,7 +90,7 @@ func Within(dial Dial) Dial {
 			peak.record(time.Since(began))
 		case context.Cause(ctx) == notAccepted:
 			err = &net.OpError{Op: "dial", Net: network, Err: notAccepted}
-			if limit < Limit {
+			if limit < Max {
 				peak.CompareAndSwap(0, gaveUpEarly)
 			}
 		}

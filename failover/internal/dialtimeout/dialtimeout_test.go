@@ -34,7 +34,7 @@ func TestTimeoutExcludesDNS(t *testing.T) {
 					}
 				}
 				began := time.Now()
-				_, err := Within(func(ctx context.Context, _, _ string) (net.Conn, error) {
+				_, err := Wrap(func(ctx context.Context, _, _ string) (net.Conn, error) {
 					if trace := httptrace.ContextClientTrace(ctx); tc.lookup > 0 {
 						trace.DNSStart(httptrace.DNSStartInfo{})
 						if err := wait(ctx, tc.lookup); err != nil {
@@ -47,7 +47,7 @@ func TestTimeoutExcludesDNS(t *testing.T) {
 				if (err == nil) != tc.ok {
 					t.Errorf("got %v", err)
 				}
-				if err != nil && (!attempts.NoConnection(err) || !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != tc.lookup+Limit) {
+				if err != nil && (!attempts.NoConnection(err) || !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != tc.lookup+Max) {
 					t.Errorf("got %v after %v", err, time.Since(began))
 				}
 			})

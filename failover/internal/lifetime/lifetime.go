@@ -44,7 +44,7 @@ func Begin(caller, loop context.Context) Life {
 }
 
 // BeginCancellable is like Begin, for an attempt that can also be ended through CancelFunc.
-func BeginOwn(caller, loop context.Context) Life {
+func BeginCancellable(caller, loop context.Context) Life {
 	l := Begin(caller, loop)
 	if l.cancel == nil {
 		l.ctx, l.cancel = context.WithCancel(loop)
@@ -53,14 +53,14 @@ func BeginOwn(caller, loop context.Context) Life {
 }
 
 // CancelFunc returns the function that ends the attempt, or nil if only the loop can end it.
-func (l *Life) Cut() context.CancelFunc { return l.cancel }
+func (l *Life) CancelFunc() context.CancelFunc { return l.cancel }
 
 // Context returns the context for the attempt. It has the values of the loop's context.
 func (l *Life) Context() context.Context { return l.ctx }
 
 // Responded records that the endpoint has responded, and detaches the attempt from the loop's
 // context. It returns false if that context had already ended.
-func (l *Life) Answered() bool {
+func (l *Life) Responded() bool {
 	if l.alarm != nil {
 		return l.alarm.Stop()
 	}
@@ -84,7 +84,7 @@ func (l *Life) EndUnlessKept() {
 // End ends the life. It may be called several times, and by several goroutines.
 func (l *Life) End() {
 	if l.cancel != nil {
-		_ = l.Answered()
+		_ = l.Responded()
 		l.cancel()
 	}
 }

@@ -48,13 +48,13 @@ func testLife(t *testing.T, timed func(context.Context) (context.Context, func()
 	}
 	<-loop.Done()
 	synctest.Wait()
-	if ctx.Err() == nil || l.Answered() {
+	if ctx.Err() == nil || l.Responded() {
 		t.Error("late, and the context goes on")
 	}
 	// After the answer, the context lasts until what was kept ends.
 	l, loop = begin(caller)
 	ctx = l.Context()
-	if !l.Answered() {
+	if !l.Responded() {
 		t.Error("not answered in time")
 	}
 	end := l.Keep()
@@ -90,19 +90,19 @@ func TestLifeThatLeavesNothing(t *testing.T) {
 	loop := context.WithValue(t.Context(), key{}, "v")
 	same := lifetime.Begin(t.Context(), loop)
 	same.EndUnlessKept()
-	if same.Context() != loop || !same.Answered() || same.Keep() != nil {
+	if same.Context() != loop || !same.Responded() || same.Keep() != nil {
 		t.Error("there is more to it than the loop's context")
 	}
 }
 
 func TestCancellableLife(t *testing.T) {
 	loop := context.WithValue(t.Context(), key{}, "v")
-	l := lifetime.BeginOwn(t.Context(), loop)
+	l := lifetime.BeginCancellable(t.Context(), loop)
 	ctx := l.Context()
-	if ctx.Value(key{}) != "v" || !l.Answered() {
+	if ctx.Value(key{}) != "v" || !l.Responded() {
 		t.Error("it lacks the loop's values, or is late")
 	}
-	if l.Cut()(); ctx.Err() == nil || loop.Err() != nil {
+	if l.CancelFunc()(); ctx.Err() == nil || loop.Err() != nil {
 		t.Errorf("cut, and ended by %v, the loop's context by %v", ctx.Err(), loop.Err())
 	}
 	l.EndUnlessKept()
@@ -116,7 +116,7 @@ func TestCause(t *testing.T) {
 		defer leave()
 		loop, end := context.WithCancel(caller)
 		l := lifetime.Begin(caller, loop)
-		l.Answered()
+		l.Responded()
 		end()
 		defer l.Keep()()
 		<-l.Context().Done()

@@ -71,7 +71,7 @@ func (c *Cluster) wake() {
 func after(d time.Duration, f func()) {
 	due := clock.Now() + d
 	time.AfterFunc(d, func() {
-		procpause.Late(clock.Now(), clock.Now()-due)
+		procpause.RecordDelay(clock.Now(), clock.Now()-due)
 		f()
 	})
 }
@@ -137,13 +137,13 @@ func (c *Cluster) step(now time.Duration) bool {
 // publish has the advice say what the window of an endpoint does. It holds back nobody unless somebody calls.
 func publish(e *upstream.Endpoint, now time.Duration, called bool) {
 	w, was := e.Window(now), e.Advice().Given()
-	dims := called && w.Through < 1
+	dims := called && w.AdmitRatio < 1
 	if !dims && was.Phi == model.PhiFull {
 		return
 	}
 	a := upstream.Alone
 	if dims {
-		a.Phi, a.AsOf, a.Evidence = min(max(model.PhiOf(w.Through), 1), model.PhiFull-1), now, e.Own()
+		a.Phi, a.AsOf, a.Evidence = min(max(model.PhiOf(w.AdmitRatio), 1), model.PhiFull-1), now, e.Own()
 	}
 	e.Publish(a)
 }

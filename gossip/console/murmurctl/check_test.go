@@ -43,7 +43,7 @@ func TestCheck(t *testing.T) {
 	key, other := bytes.Repeat([]byte("k"), 32), bytes.Repeat([]byte("o"), 32)
 	members := live.Join(t, 3, gossip.Config{Cluster: "shop", Keys: [][]byte{key}})
 	at := members[0].Addr()
-	nobody := clustertest.Nobody(t)
+	nobody := clustertest.RefusingAddr(t)
 	for name, test := range map[string]struct {
 		cluster, seeds, bind string
 		key                  []byte

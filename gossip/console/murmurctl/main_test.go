@@ -160,7 +160,7 @@ func TestLaterKinds(t *testing.T) {
 		ID: override.NewID(), Version: 1, Kind: 200, Service: "payments", Author: "ada", Reason: "too much of it",
 		Issued: now, Expires: now.Add(time.Hour),
 	}
-	order, err := wire.AppendOrder(nil, &o)
+	order, err := wire.AppendOverrideBody(nil, &o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -210,7 +210,7 @@ func TestWrongUsage(t *testing.T) {
 		{"place", 2, "-console, -key, -cluster, -kind, -service, -reason"},
 		{"list -console", 2, "-console"},
 		{"list -console x", 1, "not a URL"},
-		{"list -console http://" + clustertest.Nobody(t), 1, "refused"},
+		{"list -console http://" + clustertest.RefusingAddr(t), 1, "refused"},
 		{"list extra -console", 2, "-console"},
 		{"public -key /nonexistent", 1, "no such file"},
 		{"list -h", 0, "-console"},

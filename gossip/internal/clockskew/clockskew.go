@@ -20,7 +20,7 @@ const (
 // Tracker compares clocks whenever a member responds to a probe. It implements
 // memberlist.PingDelegate, and is safe for concurrent use. Members of earlier releases send no time
 // and are not compared.
-type Book struct {
+type Tracker struct {
 	mu       sync.Mutex
 	readings map[string]reading
 }
@@ -31,13 +31,13 @@ type reading struct {
 }
 
 // AckPayload returns the time of this host.
-func (b *Book) AckPayload() []byte {
+func (b *Tracker) AckPayload() []byte {
 	return binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixMilli()))
 }
 
 // NotifyPingComplete records another host's time, which is assumed to have been read half a round
 // trip ago.
-func (b *Book) NotifyPingComplete(other *memberlist.Node, rtt time.Duration, payload []byte) {
+func (b *Tracker) NotifyPingComplete(other *memberlist.Node, rtt time.Duration, payload []byte) {
 	if len(payload) != 8 {
 		return
 	}
@@ -46,7 +46,7 @@ func (b *Book) NotifyPingComplete(other *memberlist.Node, rtt time.Duration, pay
 	b.record(other.Name, reading{theirs.Sub(now.Add(-rtt / 2)), now})
 }
 
-func (b *Book) record(member string, r reading) {
+func (b *Tracker) record(member string, r reading) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.readings == nil {
@@ -66,7 +66,7 @@ func (b *Book) record(member string, r reading) {
 
 // Behind returns how far this host's clock is behind the median of the other members' clocks. The
 // result is negative if it is ahead, and zero if nothing is known.
-func (b *Book) Behind() time.Duration {
+func (b *Tracker) Behind() time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	all := make([]time.Duration, 0, len(b.readings))

@@ -14,7 +14,7 @@ import (
 // the round trip is accounted for.
 func TestBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var b Book
+		var b Tracker
 		hear := func(name string, ahead time.Duration) {
 			sent := time.Now().Add(ahead - 50*time.Millisecond).UnixMilli()
 			b.NotifyPingComplete(&memberlist.Node{Name: name}, 100*time.Millisecond, binary.BigEndian.AppendUint64(nil, uint64(sent)))

@@ -231,14 +231,14 @@ func (k *Keychain) Choose(now time.Duration) (changed bool) {
 // Listen must be called with every packet, without its label. It identifies the key of members that
 // do not publish their keys.
 func (k *Keychain) Listen(from netip.AddrPort, packet []byte) {
-	if k == nil || !k.roster.Unheard() || !k.roster.Awaits(clock.Now(), from) {
+	if k == nil || !k.roster.HasUnknownKeys() || !k.roster.Awaits(clock.Now(), from) {
 		return
 	}
 	k.mu.Lock()
 	keys := k.keys // never changed in place
 	k.mu.Unlock()
 	if i := slices.IndexFunc(keys, func(key key) bool { return decrypts(key.bytes, packet, k.label) }); i >= 0 {
-		k.roster.Heard(from, keys[i].fingerprint)
+		k.roster.RecordKey(from, keys[i].fingerprint)
 	}
 }
 

@@ -31,7 +31,7 @@ func TestOneKeyKeepsNothing(t *testing.T) {
 			t.Errorf("%d keys: there is something to choose", len(keys))
 		}
 		r.NotifyJoin(&memberlist.Node{Name: "a", Addr: []byte{10, 0, 0, 1}, Port: 1})
-		if r.Unheard() {
+		if r.HasUnknownKeys() {
 			t.Errorf("%d keys: the roster waits to hear which", len(keys))
 		}
 	}

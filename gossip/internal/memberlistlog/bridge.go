@@ -54,7 +54,7 @@ const (
 )
 
 // Count returns how many lines were about the given problem.
-func (b *Bridge) Count(t Trouble) uint64 { return b.counts[t].Load() }
+func (b *Bridge) Count(t Problem) uint64 { return b.counts[t].Load() }
 
 // New returns a Bridge that forwards lines to a logger.
 func New(to *slog.Logger) *Bridge {
@@ -159,11 +159,11 @@ func splitLine(line []byte) (slog.Level, string) {
 // Problem is the reason why a peer's traffic could not be read. It is inferred from the text of a
 // line or an error, because memberlist has no typed errors. Tests of package gossip check that
 // memberlist still uses these texts.
-type Trouble uint8
+type Problem uint8
 
 // The kinds of problem.
 const (
-	Other  Trouble = iota
+	Other  Problem = iota
 	Key            // encrypted with another key, or only one side encrypts
 	Label          // the peer is in another cluster
 	HungUp         // the peer closed the connection without a response
@@ -181,8 +181,8 @@ var texts = [numProblems][]string{
 }
 
 // Classify returns the problem that a line or an error is about.
-func Classify(text string) Trouble {
-	for _, t := range []Trouble{Label, Key, HungUp} {
+func Classify(text string) Problem {
+	for _, t := range []Problem{Label, Key, HungUp} {
 		for _, part := range texts[t] {
 			if strings.Contains(text, part) {
 				return t

@@ -109,8 +109,8 @@ func TestMute(t *testing.T) {
 
 func TestClassify(t *testing.T) {
 	b := New(slog.New(slog.NewTextHandler(io.Discard, nil)))
-	want := map[Trouble]uint64{}
-	for text, trouble := range map[string]Trouble{
+	want := map[Problem]uint64{}
+	for text, trouble := range map[string]Problem{
 		`discarding packet with unacceptable label "x": from=1.2.3.4:5`:                              Label,
 		`discarding stream with unacceptable label "": from=1.2.3.4:5`:                               Label,
 		`failed to receive and remove the stream label header: EOF from=1.2.3.4:5`:                   Label,

@@ -8,7 +8,7 @@ import (
 
 // Describe says which paths are broken and which ports to open. It returns "" if there are no
 // faults. peers is the number of other members, and own is this member's port.
-func Words(faults []Fault, peers int, own uint16) string {
+func Describe(faults []Fault, peers int, own uint16) string {
 	type kind struct {
 		protocol string
 		inbound  bool

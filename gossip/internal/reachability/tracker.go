@@ -39,7 +39,7 @@ type Peer struct {
 
 // Tracker records which packets and connections have succeeded or failed. The zero value is ready
 // for use. A Tracker is safe for concurrent use.
-type Book struct {
+type Tracker struct {
 	mu        sync.Mutex
 	received  map[netip.AddrPort]time.Duration // when a packet last came from each address
 	known     map[netip.AddrPort]time.Duration // since when there has been a live member at each address
@@ -72,14 +72,14 @@ type failure struct {
 // A packet does not name its sender. With address translation, or if a host has several addresses,
 // its source differs from the member's advertised address. A lack of packets therefore means
 // nothing while the member responds to probes; see ProbeAcked.
-func (b *Book) Heard(now time.Duration, from netip.AddrPort) {
+func (b *Tracker) Received(now time.Duration, from netip.AddrPort) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	keep(&b.received, from, now)
 }
 
 // Has reports whether a packet has come from the address of a live member.
-func (b *Book) Has(from netip.AddrPort) bool {
+func (b *Tracker) Has(from netip.AddrPort) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	_, ok := b.received[from]
@@ -87,7 +87,7 @@ func (b *Book) Has(from netip.AddrPort) bool {
 }
 
 // Dialled records the result of opening a connection.
-func (b *Book) Dialled(now time.Duration, to netip.AddrPort, err error) {
+func (b *Tracker) Dialled(now time.Duration, to netip.AddrPort, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if err == nil {
@@ -100,7 +100,7 @@ func (b *Book) Dialled(now time.Duration, to netip.AddrPort, err error) {
 
 // ProbeAcked records that a member has responded to a UDP probe. This proves that packets arrive in
 // both directions, whatever their addresses are.
-func (b *Book) Answered(now time.Duration, member string) {
+func (b *Tracker) ProbeAcked(now time.Duration, member string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	keep(&b.acked, member, now)
@@ -108,7 +108,7 @@ func (b *Book) Answered(now time.Duration, member string) {
 }
 
 // Unprobed records that a member responded to a probe by TCP after it had not responded by UDP.
-func (b *Book) Unprobed(now time.Duration, member string) {
+func (b *Tracker) Unprobed(now time.Duration, member string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s, before := b.unprobed[member]
@@ -117,7 +117,7 @@ func (b *Book) Unprobed(now time.Duration, member string) {
 
 // SetMTUFault records a path on which only small datagrams arrive, or that there is none if f is
 // nil. One path is enough, because all paths of a host usually lead through the same tunnel.
-func (b *Book) Narrow(f *Fault) {
+func (b *Tracker) SetMTUFault(f *Fault) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.mtuFault = f
@@ -130,7 +130,7 @@ func (b *Book) Narrow(f *Fault) {
 // then returns its address in again, for the caller to retry. It does the same for a path that has
 // been failing for long: members connect to each other so rarely that the path could otherwise
 // count as blocked for hours after it was repaired.
-func (b *Book) Faults(now time.Duration, live []Peer) (faults []Fault, again netip.AddrPort) {
+func (b *Tracker) Faults(now time.Duration, live []Peer) (faults []Fault, again netip.AddrPort) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.known == nil {

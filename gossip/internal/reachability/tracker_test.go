@@ -35,14 +35,14 @@ func TestFaults(t *testing.T) {
 		"all but one are refused":  {refused: func(p Peer) bool { return p.Name != "m0" }, want: "TCP connections from here to m1 (10.0.0.1:7960) and 3 more fail (i/o timeout): let this host reach TCP port 7960 there"},
 		"neither protocol, to one": {silent: first, refused: first, want: "TCP connections from here to m0 (10.0.0.0:7960) fail (i/o timeout): let this host reach TCP port 7960 there; no UDP packets from m0 (10.0.0.0:7960) arrive here: open UDP port 7961 to this host"},
 	} {
-		var b Book
+		var b Tracker
 		live := peers(5)
 		is := func(f func(Peer) bool, p Peer) bool { return f != nil && f(p) }
 		var faults []Fault
 		for now := time.Hour; now < time.Hour+2*time.Minute; now += time.Second {
 			p := live[int(now/time.Second)%len(live)]
 			if !is(test.silent, p) {
-				b.Heard(now, p.Addr)
+				b.Received(now, p.Addr)
 			}
 			if is(test.refused, p) {
 				b.Dialled(now, p.Addr, down)
@@ -51,19 +51,19 @@ func TestFaults(t *testing.T) {
 				b.Unprobed(now, p.Name)
 			}
 			if is(test.answers, p) {
-				b.Answered(now, p.Name)
+				b.ProbeAcked(now, p.Name)
 			}
 			faults, _ = b.Faults(now, live)
 			if now < time.Hour+minFaultTime && len(faults) > 0 {
 				t.Errorf("%s: told of %+v after %v", name, faults, now-time.Hour)
 			}
 		}
-		if got := Words(faults, len(live), 7961); got != test.want {
+		if got := Describe(faults, len(live), 7961); got != test.want {
 			t.Errorf("%s: %q, want %q", name, got, test.want)
 		}
 		opened := time.Hour + 3*time.Minute
 		for _, p := range live {
-			b.Heard(opened, p.Addr)
+			b.Received(opened, p.Addr)
 			b.Dialled(opened, p.Addr, nil)
 		}
 		if faults, again := b.Faults(opened, live); len(faults) > 0 || again.IsValid() {
@@ -77,16 +77,16 @@ func TestFaults(t *testing.T) {
 
 // TestAckEndsFault checks that a fault ends when the member responds by UDP again.
 func TestAckEndsFault(t *testing.T) {
-	var b Book
+	var b Tracker
 	live := peers(1)
 	for now := time.Hour; now <= time.Hour+minFaultTime; now += time.Second {
-		b.Heard(now, live[0].Addr)
+		b.Received(now, live[0].Addr)
 		b.Unprobed(now, live[0].Name)
 	}
 	if faults, _ := b.Faults(time.Hour+minFaultTime, live); len(faults) != 1 {
 		t.Errorf("faults %+v, want one", faults)
 	}
-	b.Answered(time.Hour+minFaultTime, live[0].Name)
+	b.ProbeAcked(time.Hour+minFaultTime, live[0].Name)
 	if faults, _ := b.Faults(time.Hour+minFaultTime, live); len(faults) > 0 {
 		t.Errorf("faults %+v are left", faults)
 	}
@@ -95,14 +95,14 @@ func TestAckEndsFault(t *testing.T) {
 // TestLostAcks checks that failed probes are attributed to the inbound direction if nothing else
 // arrives from the member either, and never to the outbound one in the meantime.
 func TestLostAcks(t *testing.T) {
-	var b Book
+	var b Tracker
 	live := peers(5)
 	const want = "no UDP packets from any other member arrive here: open UDP port 7961 to this host"
 	got := ""
 	for now := time.Hour; now < time.Hour+time.Minute; now += time.Second {
 		b.Unprobed(now, live[int(now/time.Second)%len(live)].Name)
 		faults, _ := b.Faults(now, live)
-		if got = Words(faults, len(live), 7961); got != "" && got != want {
+		if got = Describe(faults, len(live), 7961); got != "" && got != want {
 			t.Fatalf("after %v: %q", now-time.Hour, got)
 		}
 	}
@@ -114,13 +114,13 @@ func TestLostAcks(t *testing.T) {
 // TestOneFailure checks that a connection that failed once, as to a member that did not listen
 // yet, is no fault but tried again.
 func TestOneFailure(t *testing.T) {
-	var b Book
+	var b Tracker
 	live := peers(2)
 	refused := errors.New("connection refused")
 	b.Dialled(time.Hour, live[1].Addr, refused)
 	for now := time.Hour; now < time.Hour+time.Minute; now += time.Second {
-		b.Heard(now, live[0].Addr)
-		b.Heard(now, live[1].Addr)
+		b.Received(now, live[0].Addr)
+		b.Received(now, live[1].Addr)
 		faults, again := b.Faults(now, live)
 		if late := now-time.Hour >= minFaultTime; len(faults) > 0 || again.IsValid() != late {
 			t.Fatalf("after %v: faults %+v, to try again %v", now-time.Hour, faults, again)
@@ -135,13 +135,13 @@ func TestOneFailure(t *testing.T) {
 // TestClosedPathsAreTriedAgain checks that all blocked paths are retried, one at a time, so that a
 // repair is noticed soon.
 func TestClosedPathsAreTriedAgain(t *testing.T) {
-	var b Book
+	var b Tracker
 	live := peers(3)
 	refused := errors.New("connection refused")
 	open := time.Hour + time.Minute
 	for now := time.Hour; ; now += time.Second {
 		for _, p := range live {
-			b.Heard(now, p.Addr)
+			b.Received(now, p.Addr)
 			if now <= time.Hour+minFaultTime { // after that nobody has another reason to connect
 				b.Dialled(now, p.Addr, refused)
 			}
@@ -164,13 +164,13 @@ func TestClosedPathsAreTriedAgain(t *testing.T) {
 
 // TestBounded checks that fabricated addresses cannot grow a Tracker without limit.
 func TestBounded(t *testing.T) {
-	var b Book
+	var b Tracker
 	for i := range 2 * maxEntries {
 		a := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, byte(i >> 16), byte(i >> 8), byte(i)}), 1)
-		b.Heard(1, a)
+		b.Received(1, a)
 		b.Dialled(1, a, errors.New("down"))
 		b.Unprobed(1, a.String())
-		b.Answered(1, fmt.Sprint("another ", a)) // not the same, because an answer removes what Unprobed notes
+		b.ProbeAcked(1, fmt.Sprint("another ", a)) // not the same, because an answer removes what Unprobed notes
 	}
 	if len(b.received) > maxEntries || len(b.failed) > maxEntries || len(b.unprobed) > maxEntries || len(b.acked) > maxEntries {
 		t.Errorf("%d, %d, %d and %d are kept", len(b.received), len(b.failed), len(b.unprobed), len(b.acked))
@@ -179,14 +179,14 @@ func TestBounded(t *testing.T) {
 
 // TestProcessPause checks that a process pause is not mistaken for blocked ports.
 func TestProcessPause(t *testing.T) {
-	var b Book
+	var b Tracker
 	live := peers(3)
 	now := time.Hour
 	run := func(lasting time.Duration, heard bool) (told []Fault) {
 		for end := now + lasting; now < end; now += 2 * time.Second {
 			for _, p := range live {
 				if heard {
-					b.Heard(now, p.Addr)
+					b.Received(now, p.Addr)
 				}
 			}
 			faults, _ := b.Faults(now, live)

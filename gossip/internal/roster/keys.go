@@ -188,7 +188,7 @@ func (r *Roster) Awaits(now time.Duration, from netip.AddrPort) bool {
 
 // RecordKey records that a packet from this address was encrypted with the key that has this
 // fingerprint.
-func (r *Roster) Heard(from netip.AddrPort, key string) {
+func (r *Roster) RecordKey(from netip.AddrPort, key string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	u := r.holders.unknown[from]
@@ -224,4 +224,4 @@ func (r *Roster) ChooseKey(now time.Duration, inUse int, since time.Duration) Ke
 }
 
 // HasUnknownKeys reports whether there may be members whose keys are not known yet.
-func (r *Roster) Unheard() bool { return r.unknownKeys.Load() > 0 }
+func (r *Roster) HasUnknownKeys() bool { return r.unknownKeys.Load() > 0 }

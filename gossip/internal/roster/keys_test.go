@@ -66,7 +66,7 @@ func TestHolders(t *testing.T) {
 				node.Meta = Meta{Zone: "z"}.Encode()
 				r.NotifyJoin(node)
 			case "is heard":
-				r.Heard(AddrOf(node), rapid.SampledFrom(own).Draw(t, "key"))
+				r.RecordKey(AddrOf(node), rapid.SampledFrom(own).Draw(t, "key"))
 			case "goes":
 				r.NotifyLeave(node)
 			case "keys change":

@@ -42,7 +42,7 @@ func (r *Roster) recordArrival(name string) {
 	m.arrived++
 	if IsSplit(m.arrived, len(r.live)+1) {
 		m.split, m.at = true, now
-		r.Healing.Give()
+		r.Healing.Notify()
 	}
 }
 
@@ -67,7 +67,7 @@ func (r *Roster) recordDeath(now time.Duration, at netip.AddrPort) {
 
 // DeclaredDead reports whether the last member at an address was declared dead. If packets arrive
 // from there, it is alive after all.
-func (r *Roster) GaveUp(at netip.AddrPort) bool {
+func (r *Roster) DeclaredDead(at netip.AddrPort) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	_, ok := r.declaredDead[at]

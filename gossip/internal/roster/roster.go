@@ -154,7 +154,7 @@ func (r *Roster) NotifyLeave(n *memberlist.Node) {
 
 // SetContactCheck sets the function that reports whether a packet has ever arrived from the address
 // of a live member. Without it, the roster assumes that one has.
-func (r *Roster) Hear(contacted func(netip.AddrPort) bool) {
+func (r *Roster) SetContactCheck(contacted func(netip.AddrPort) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.contacted = contacted
@@ -188,7 +188,7 @@ func (r *Roster) touch() {
 	if len(r.live) > 1 {
 		r.met.Store(true)
 	}
-	r.Changed.Give()
+	r.Changed.Notify()
 }
 
 // Freeze permanently removes all other members.

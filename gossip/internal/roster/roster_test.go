@@ -174,7 +174,7 @@ func TestDeadOnArrival(t *testing.T) {
 			return &memberlist.Node{Name: fmt.Sprint("m", i), Addr: net.IPv4(10, 0, 0, byte(i)).To4(), Port: 1}
 		}
 		contacted := map[netip.AddrPort]bool{AddrOf(node(5)): true, AddrOf(node(6)): true, AddrOf(node(7)): true}
-		r.Hear(func(a netip.AddrPort) bool { return contacted[a] })
+		r.SetContactCheck(func(a netip.AddrPort) bool { return contacted[a] })
 		for i := range 10 {
 			r.NotifyJoin(node(i))
 		}

@@ -48,7 +48,7 @@ func UsesOf(names []string) string {
 // one. Two programs are related if they use the same service or quota, or if one uses a service
 // with the other's name, which the other presumably serves. The relation is transitive. A program
 // counts as related if any of its replicas has not published what it uses.
-func Strangers(members []Member, program, own string) (unrelated []string) {
+func UnrelatedPrograms(members []Member, program, own string) (unrelated []string) {
 	if own == "" {
 		return nil
 	}

@@ -24,10 +24,10 @@ func TestUnrelatedPrograms(t *testing.T) {
 		{Meta: Meta{Program: "cinema", Uses: uses("films")}},
 		{Meta: Meta{Program: "films", Uses: uses("disks")}},
 	}
-	if got, want := Strangers(members, "gateway", members[0].Uses), []string{"cinema", "films"}; !slices.Equal(got, want) {
+	if got, want := UnrelatedPrograms(members, "gateway", members[0].Uses), []string{"cinema", "films"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if got := Strangers(members, "gateway", ""); got != nil {
+	if got := UnrelatedPrograms(members, "gateway", ""); got != nil {
 		t.Errorf("a program that uses nothing has nothing in common with %q", got)
 	}
 }

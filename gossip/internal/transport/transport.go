@@ -38,7 +38,7 @@ type Transport struct {
 	packetsIn, packetsOut, bytesIn, bytesOut, foreign atomic.Uint64
 
 	// Paths records which packets and connections succeed or fail.
-	Paths reachability.Book
+	Paths reachability.Tracker
 
 	mu     sync.Mutex
 	closed bool
@@ -83,7 +83,7 @@ func (t *Transport) pump() {
 				continue
 			}
 			from := addrOf(p.From)
-			t.Paths.Heard(clock.Now(), from)
+			t.Paths.Received(clock.Now(), from)
 			if t.onPacket != nil {
 				t.onPacket(from, content)
 			}
@@ -250,7 +250,7 @@ func (c *inboundConn) Read(b []byte) (int, error) {
 type Traffic struct {
 	PacketsIn, PacketsOut uint64
 	BytesIn, BytesOut     uint64
-	Strangers             uint64 // packets and connections that named another cluster, or none
+	Foreign               uint64 // packets and connections that named another cluster, or none
 	Connections           int    // connections that are currently open
 }
 
@@ -261,6 +261,6 @@ func (t *Transport) Traffic() Traffic {
 	t.mu.Unlock()
 	return Traffic{
 		PacketsIn: t.packetsIn.Load(), PacketsOut: t.packetsOut.Load(), BytesIn: t.bytesIn.Load(), BytesOut: t.bytesOut.Load(),
-		Strangers: t.foreign.Load(), Connections: open,
+		Foreign: t.foreign.Load(), Connections: open,
 	}
 }

@@ -47,7 +47,7 @@ func Set(ctx context.Context, h http.Header) {
 	}
 	set(PreviousAttempts, previous)
 	set(Timeout, timeoutValue(ctx))
-	set(Priority, t.TellClass())
+	set(Priority, t.PriorityHeader())
 }
 
 // timeoutValue returns the value of the Timeout header for a request with the context ctx: the

@@ -27,12 +27,12 @@ func End(ctx context.Context, failed bool) (downstream bool, cause string) {
 	var causes []causechain.Cause
 	paused, now := false, clock.Now()
 	for _, c := range calls {
-		failureRate, optional := dependencies.record(now, failureKind{c.Service, c.Lost}, failed)
+		failureRate, optional := dependencies.record(now, failureKind{c.Service, c.Final}, failed)
 		downstream = downstream || failed && failureRate > blameThreshold && !optional
-		if failed && failureRate >= namingThreshold && !optional && !c.Maybe {
-			causes = append(causes, causechain.Cause{Service: c.Service, Below: c.Below})
+		if failed && failureRate >= namingThreshold && !optional && !c.Uncertain {
+			causes = append(causes, causechain.Cause{Service: c.Service, Below: c.Cause})
 		}
-		paused = paused || c.Timeout > 0 && procpause.HeldUp(now, pauseLookback(&c)) > c.Timeout/2
+		paused = paused || c.Timeout > 0 && procpause.LongestDelay(now, pauseLookback(&c)) > c.Timeout/2
 	}
 	if paused { // a process pause may have caused the timeout, rather than the service
 		return downstream, ""
@@ -46,7 +46,7 @@ const recentPauses = 2 * time.Second
 // pauseLookback returns how far back a process pause casts doubt on the service's fault for c.
 func pauseLookback(c *attempts.Failure) time.Duration {
 	if c.Refused { // a refusal results from earlier failures
-		return procpause.LongAgo
+		return procpause.DelayMemory
 	}
 	return recentPauses
 }

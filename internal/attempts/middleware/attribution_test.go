@@ -212,10 +212,10 @@ func whatAnAnswerSays(t *testing.T) {
 	}{
 		{name: "its own fault", want: causechain.Own},
 		{name: "a call failed", calls: []attempts.Failure{payments}, want: "payments"},
-		{name: "so did one below", calls: []attempts.Failure{{Service: "payments", Below: "ledger"}}, want: "payments ledger"},
-		{name: "the last one counts", calls: []attempts.Failure{{Service: "payments", Below: "ledger"}, payments}, want: "payments"},
+		{name: "so did one below", calls: []attempts.Failure{{Service: "payments", Cause: "ledger"}}, want: "payments ledger"},
+		{name: "the last one counts", calls: []attempts.Failure{{Service: "payments", Cause: "ledger"}, payments}, want: "payments"},
 		{name: "two calls", calls: []attempts.Failure{{Service: "stock"}, payments}, want: "stock, payments"},
-		{name: "given up too soon", calls: []attempts.Failure{{Service: "payments", Maybe: true}}},
+		{name: "given up too soon", calls: []attempts.Failure{{Service: "payments", Uncertain: true}}},
 		{name: "timed out", calls: []attempts.Failure{waited}, held: timeout / 3, want: "payments"},
 		{name: "timed out while this process was held up", calls: []attempts.Failure{waited}, held: timeout},
 		{name: "timed out later", calls: []attempts.Failure{waited}, held: timeout, ago: 3 * time.Second, want: "payments"},
@@ -225,8 +225,8 @@ func whatAnAnswerSays(t *testing.T) {
 	} {
 		dependencies = dependencyTracker{}
 		if tc.held > 0 {
-			procpause.Late(clock.Now()-tc.ago, tc.held)
-			procpause.Late(clock.Now()-tc.ago, tc.held/2)
+			procpause.RecordDelay(clock.Now()-tc.ago, tc.held)
+			procpause.RecordDelay(clock.Now()-tc.ago, tc.held/2)
 		}
 		ctx, _ := request(t)
 		for _, c := range tc.calls {
@@ -235,11 +235,11 @@ func whatAnAnswerSays(t *testing.T) {
 		if _, word := End(ctx, true); word != tc.want {
 			t.Errorf("%s: it says %q, want %q", tc.name, word, tc.want)
 		}
-		time.Sleep(procpause.LongAgo)
+		time.Sleep(procpause.DelayMemory)
 	}
 
 	ctx, _ := request(t)
-	of(ctx).Unsure()
+	of(ctx).MarkUncertain()
 	if _, word := End(ctx, true); word != "" {
 		t.Errorf("nobody knows how a call has ended, and it says %q", word)
 	}
@@ -278,7 +278,7 @@ func TestFinalFailure(t *testing.T) {
 		ctx, _ := request(t)
 		of(ctx).Failed(attempts.Failure{Service: "payments"})
 		if tc.lost {
-			of(ctx).Lost("payments")
+			of(ctx).CallFailed("payments")
 		}
 		of(ctx).Succeeded("payments")
 		if below, word := End(ctx, true); below != tc.below || word != tc.word {

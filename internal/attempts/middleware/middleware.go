@@ -64,7 +64,7 @@ func ServeClass(ctx context.Context, values ...string) context.Context {
 			if c, ok := criticality.ParseClass(word); ok && c >= trusted {
 				class, known = max(c, class), true
 			}
-			if number, ok := strings.CutPrefix(word, attempts.TurnIs); ok && trusted == criticality.CriticalPlus {
+			if number, ok := strings.CutPrefix(word, attempts.UserHashPrefix); ok && trusted == criticality.CriticalPlus {
 				n, _ := strconv.ParseUint(number, 10, 16) // 0 if it is not a number
 				hash = max(hash, criticality.Turn(n))
 			}
@@ -75,13 +75,13 @@ func ServeClass(ctx context.Context, values ...string) context.Context {
 	}
 	return attempts.WithPriority(ctx, func(p *attempts.Priority) {
 		if hash > 0 {
-			p.Turn, p.Told = hash, true
+			p.UserHash, p.HashFromClient = hash, true
 		}
 		if known {
-			if p.Given {
+			if p.HasClass {
 				class = max(class, p.Class)
 			}
-			p.Class, p.Most, p.Given = class, class, true
+			p.Class, p.MaxClass, p.HasClass = class, class, true
 		}
 	})
 }

@@ -31,7 +31,7 @@ const (
 // the last two ticks, the share of slow successes, and the median in-flight count.
 type baseline struct{ failureRatio, shortFailureRatio, slowRatio, inFlight float64 }
 
-func (d *Tier) baseline() (base baseline) {
+func (d *Detector) baseline() (base baseline) {
 	var failing, short []float64
 	inFlight := make([]float64, 0, d.siblings.Len())
 	var all outcomes
@@ -67,7 +67,7 @@ type poolState struct {
 	highLatency, count int
 }
 
-func (d *Tier) poolState() (o poolState) {
+func (d *Detector) poolState() (o poolState) {
 	o.ejected = d.ejectedShare()
 	for _, s := range d.siblings.All() {
 		if s.admitted < 1 {
@@ -83,7 +83,7 @@ func (d *Tier) poolState() (o poolState) {
 }
 
 // maybeEject ejects an endpoint if it has a fault, and if rule 4 allows that.
-func (d *Tier) maybeEject(s *sibling, base *baseline, o *poolState) {
+func (d *Detector) maybeEject(s *sibling, base *baseline, o *poolState) {
 	fault := d.findFault(s, base, o.ejected < weakEvidenceShare)
 	highLatency, throttled := o.highLatency, o.throttled
 	if s.highLatency {
@@ -106,7 +106,7 @@ func (d *Tier) maybeEject(s *sibling, base *baseline, o *poolState) {
 
 // findFault compares an endpoint with the baseline of its siblings. If little traffic is redirected
 // so far, weakEvidence is set, and a pile-up is a fault even if responses are fast.
-func (d *Tier) findFault(s *sibling, base *baseline, weakEvidence bool) model.Fault {
+func (d *Detector) findFault(s *sibling, base *baseline, weakEvidence bool) model.Fault {
 	if s.pileUpTicks++; !d.pilesUp(s, base, weakEvidence) {
 		s.pileUpTicks = 0
 	}
@@ -135,7 +135,7 @@ func (d *Tier) findFault(s *sibling, base *baseline, weakEvidence bool) model.Fa
 // that serves more is slow but working, and is left to rebalancing: ejecting it would waste
 // capacity that the others may lack. No endpoint is judged in this way in its first second, because
 // a member's first report includes its in-flight attempts, but not those that have ended.
-func (d *Tier) pilesUp(s *sibling, base *baseline, weakEvidence bool) bool {
+func (d *Detector) pilesUp(s *sibling, base *baseline, weakEvidence bool) bool {
 	last := &s.last[1]
 	switch {
 	case d.now-s.since < minWindow:
@@ -154,7 +154,7 @@ func failureThreshold(usual, margin, n float64) float64 {
 }
 
 // setAdmitted sets the share of its first attempts that an endpoint gets, and resets its counts.
-func (d *Tier) setAdmitted(s *sibling, share float64) {
+func (d *Detector) setAdmitted(s *sibling, share float64) {
 	s.admitted, s.since, s.recent, s.pileUpTicks = min(share, 1), d.now, outcomes{}, 0
 	s.last, s.failureStreak = [2]outcomes{}, 0
 }

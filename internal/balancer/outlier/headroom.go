@@ -19,7 +19,7 @@ const (
 
 // redistribute updates the headroom of the remaining endpoints, and from it the share of each
 // ejected endpoint's traffic that goes to them.
-func (d *Tier) redistribute(dt float64) {
+func (d *Detector) redistribute(dt float64) {
 	o := d.poolState()
 	if o.ejected == 0 {
 		d.headroom = initialHeadroom

@@ -73,11 +73,11 @@ func (p *latencyAverage) add(took time.Duration) (slow bool) {
 func decayLatencies(siblings []Sibling, dt float64) {
 	sum, n, ended, all := 0., 0., 0., 0.
 	for _, s := range siblings {
-		if !s.Away {
-			ended += s.Calls.ended
+		if !s.OtherTier {
+			ended += s.Stats.ended
 			all++
 		}
-		if is := math.Abs(s.Calls.latency.read()); is > 0 && !s.Away {
+		if is := math.Abs(s.Stats.latency.read()); is > 0 && !s.OtherTier {
 			sum += math.Log(is)
 			n++
 		}
@@ -88,18 +88,18 @@ func decayLatencies(siblings []Sibling, dt float64) {
 	usual := math.Exp(sum / n)
 	idle := min(max(minIdleDecaySeconds, idleDecayCalls*dt*all/ended), latencyDecaySeconds)
 	for _, s := range siblings {
-		p := &s.Calls.latency
-		if s.Away {
+		p := &s.Stats.latency
+		if s.OtherTier {
 			continue
 		}
 		if is := p.read(); is < 0 {
 			p.write(min(-is, maxLatencyFactor*usual))
 		} else if is > 0 {
 			over := latencyDecaySeconds
-			if s.Calls.ended == 0 {
+			if s.Stats.ended == 0 {
 				over = idle
 			}
-			p.write(is * math.Pow(usual/(1-rebalanceWeight*s.Relief.Float())/is, dt/(dt+over)))
+			p.write(is * math.Pow(usual/(1-rebalanceWeight*s.Rebalanced.Float())/is, dt/(dt+over)))
 		}
 		p.slowAbove.Store(int64(slowFactor*usual*float64(time.Second)) + int64(slowSlack))
 	}
@@ -107,7 +107,7 @@ func decayLatencies(siblings []Sibling, dt float64) {
 
 // RecentLatency returns the average latency of this process's attempts at the endpoint in seconds,
 // but at least minLatency. It is 0 if that is unknown, and on a nil Stats.
-func (c *Calls) Pace() float64 {
+func (c *Stats) RecentLatency() float64 {
 	if c == nil {
 		return 0
 	}

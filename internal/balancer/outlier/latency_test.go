@@ -13,10 +13,10 @@ import (
 // others.
 func TestLatencyAverage(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	var o Own
+	var o Local
 	siblings := make([]Sibling, 5)
 	for i := range siblings {
-		siblings[i] = Sibling{Name: name(i), Calls: new(Calls), Weight: 1}
+		siblings[i] = Sibling{Name: name(i), Stats: new(Stats), Weight: 1}
 	}
 	now := time.Hour
 	run := func(ticks int, took func(pod int) time.Duration) {
@@ -25,7 +25,7 @@ func TestLatencyAverage(t *testing.T) {
 			for i, s := range siblings {
 				for range 10 {
 					if d := took(i); d > 0 {
-						s.Calls.Add(model.Success, d)
+						s.Stats.Add(model.Success, d)
 					}
 				}
 			}
@@ -33,9 +33,9 @@ func TestLatencyAverage(t *testing.T) {
 		}
 	}
 	most := func() (most float64) {
-		least := siblings[0].Calls.Pace()
+		least := siblings[0].Stats.RecentLatency()
 		for _, s := range siblings {
-			least, most = min(least, s.Calls.Pace()), max(most, s.Calls.Pace())
+			least, most = min(least, s.Stats.RecentLatency()), max(most, s.Stats.RecentLatency())
 		}
 		return most / least
 	}
@@ -52,7 +52,7 @@ func TestLatencyAverage(t *testing.T) {
 		}
 	}
 	run(20, func(pod int) time.Duration { return time.Duration(5+5*pod/4) * time.Millisecond })
-	if a, b := siblings[0].Calls.Pace(), siblings[4].Calls.Pace(); b < 1.8*a || b > 2.2*a {
+	if a, b := siblings[0].Stats.RecentLatency(), siblings[4].Stats.RecentLatency(); b < 1.8*a || b > 2.2*a {
 		t.Errorf("a pod that is half as fast has a pace of %.1f times that of another", b/a)
 	}
 	run(60, func(pod int) time.Duration { return time.Duration(1-pod/4) * 5 * time.Millisecond }) // none at the last
@@ -75,10 +75,10 @@ func TestTrafficShare(t *testing.T) {
 		{20, 4, 20 * time.Millisecond, .65, .75},
 		{20, 2, 20 * time.Millisecond, 0, 0},
 	} {
-		var o Own
+		var o Local
 		siblings := make([]Sibling, 4)
 		for i := range siblings {
-			siblings[i] = Sibling{Name: name(i), Calls: new(Calls), Weight: 1}
+			siblings[i] = Sibling{Name: name(i), Stats: new(Stats), Weight: 1}
 		}
 		siblings[0].Weight = float64(tc.weight)
 		for now := time.Hour; now < time.Hour+time.Minute; now += tick {
@@ -88,15 +88,15 @@ func TestTrafficShare(t *testing.T) {
 					n, took = tc.got, tc.took
 				}
 				for range n {
-					s.Calls.Add(model.Success, took)
+					s.Stats.Add(model.Success, took)
 				}
 			}
 			o.Step(now, siblings)
 		}
-		if p := siblings[0].Calls.Part(); float64(p) < tc.least || float64(p) > tc.most {
+		if p := siblings[0].Stats.TrafficShare(); float64(p) < tc.least || float64(p) > tc.most {
 			t.Errorf("%+v: it %v", tc, p)
 		}
-		if p := siblings[1].Calls.Part(); p != 0 {
+		if p := siblings[1].Stats.TrafficShare(); p != 0 {
 			t.Errorf("%+v: another %v", tc, p)
 		}
 	}
@@ -105,15 +105,15 @@ func TestTrafficShare(t *testing.T) {
 // TestLatencyWhenNoTimePasses checks that nothing decays between two steps at the same time, as
 // after a clock has jumped back.
 func TestLatencyWhenNoTimePasses(t *testing.T) {
-	var o Own
-	siblings := []Sibling{{Name: "a", Calls: new(Calls), Weight: 1}, {Name: "b", Calls: new(Calls), Weight: 1}}
+	var o Local
+	siblings := []Sibling{{Name: "a", Stats: new(Stats), Weight: 1}, {Name: "b", Stats: new(Stats), Weight: 1}}
 	for i, s := range siblings {
-		s.Calls.Add(model.Success, time.Duration(i+1)*10*time.Millisecond)
+		s.Stats.Add(model.Success, time.Duration(i+1)*10*time.Millisecond)
 	}
 	o.Step(time.Hour, siblings)
-	before := siblings[1].Calls.Pace()
+	before := siblings[1].Stats.RecentLatency()
 	o.Step(time.Hour, siblings)
-	if now := siblings[1].Calls.Pace(); before == 0 || now != before {
+	if now := siblings[1].Stats.RecentLatency(); before == 0 || now != before {
 		t.Errorf("the pace was %v, and is %v", before, now)
 	}
 }

@@ -11,15 +11,15 @@ import (
 
 // Local runs a Detector on the calls of this process only. The zero value is ready to use. Its
 // methods and those of Stats are safe for concurrent use.
-type Own struct {
+type Local struct {
 	due        atomic.Int64
 	anyEjected atomic.Bool
 	mu         sync.Mutex // guards detector, and the last readings of each Stats
-	detector   *Tier      // nil until the first Step
+	detector   *Detector  // nil until the first Step
 }
 
 // Stats counts the outcomes of this process's attempts at one endpoint.
-type Calls struct {
+type Stats struct {
 	ok       atomic.Uint64 // successes in the lower 32 bits, and the slow ones among them in the upper
 	failed   atomic.Uint64
 	ejection atomic.Pointer[ejection]
@@ -55,7 +55,7 @@ func (a *ejection) at(now time.Duration) model.Avoidance {
 const slowShift = 32
 
 // Add counts an attempt that has ended. On a nil Stats it does nothing.
-func (c *Calls) Add(o model.Outcome, took time.Duration) {
+func (c *Stats) Add(o model.Outcome, took time.Duration) {
 	switch {
 	case c == nil || o == model.Neutral:
 	case o == model.Success:
@@ -73,7 +73,7 @@ func (c *Calls) Add(o model.Outcome, took time.Duration) {
 
 // EjectedShare returns the share of the endpoint's first attempts that this process's own detector
 // sends to its siblings. On a nil Stats it returns 0.
-func (c *Calls) Avoid() model.Phi {
+func (c *Stats) EjectedShare() model.Phi {
 	if c == nil {
 		return 0
 	}
@@ -84,7 +84,7 @@ func (c *Calls) Avoid() model.Phi {
 }
 
 // Ejection returns whether, and why, this process's own detector has ejected the endpoint.
-func (c *Calls) Avoided(now time.Duration) model.Avoidance {
+func (c *Stats) Ejection(now time.Duration) model.Avoidance {
 	if c == nil {
 		return model.Avoidance{}
 	}
@@ -97,31 +97,31 @@ func (c *Calls) Avoided(now time.Duration) model.Avoidance {
 
 // Sibling is one of the endpoints of a service.
 type Sibling struct {
-	Name     string
-	Calls    *Calls
-	Waiting  int           // attempts in flight
-	Weight   float64       // its configured weight
-	Relief   model.Share   // share that the cluster redirects; see package rebalance
-	Capacity float64       // requests per second; 0 if unknown
-	SlowFrom time.Duration // the latency above which a success is slow; 0 if unknown
-	Judged   bool          // the cluster or an operator restricts it
-	Away     bool          // it is farther away than the others, and is not compared with them
-	Led      bool          // the cluster has ejected it, whatever this process finds
-	Forced   bool          // an operator has forbidden its ejection
+	Name           string
+	Stats          *Stats
+	InFlight       int           // attempts in flight
+	Weight         float64       // its configured weight
+	Rebalanced     model.Share   // share that the cluster redirects; see package rebalance
+	Capacity       float64       // requests per second; 0 if unknown
+	SlowFrom       time.Duration // the latency above which a success is slow; 0 if unknown
+	Restricted     bool          // the cluster or an operator restricts it
+	OtherTier      bool          // it is farther away than the others, and is not compared with them
+	ClusterEjected bool          // the cluster has ejected it, whatever this process finds
+	Forced         bool          // an operator has forbidden its ejection
 }
 
 // Change reports that this process has ejected an endpoint that the cluster has not, or has
 // restored it. In the second case Share is 0, and Age is how long the ejection lasted.
 type Change struct {
-	Name    string
-	Avoided model.Avoidance
+	Name     string
+	Ejection model.Avoidance
 }
 
 // stepInterval is how often Local evaluates the endpoints.
 const stepInterval = 250 * time.Millisecond
 
 // Due reports whether Step should be called. It returns true once per stepInterval.
-func (l *Own) Due(now time.Duration) bool {
+func (l *Local) Due(now time.Duration) bool {
 	due := l.due.Load()
 	wait := time.Duration(due) - now
 	// The second condition covers the first call, when due is not yet set.
@@ -129,53 +129,53 @@ func (l *Own) Due(now time.Duration) bool {
 }
 
 // AnyEjected reports whether this process had ejected any endpoint at the last Step.
-func (l *Own) Some() bool { return l.anyEjected.Load() }
+func (l *Local) AnyEjected() bool { return l.anyEjected.Load() }
 
 // Step evaluates the siblings' outcomes since the previous Step, and returns the changes.
-func (l *Own) Step(now time.Duration, siblings []Sibling) (changes []Change) {
+func (l *Local) Step(now time.Duration, siblings []Sibling) (changes []Change) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.detector == nil {
-		l.detector = new(Tier)
+		l.detector = new(Detector)
 	}
 	all := make([]Endpoint, 0, len(siblings))
 	dt := max(now-l.detector.now, 0).Seconds()
 	for _, s := range siblings {
-		e := s.Calls.read(s.Waiting)
-		s.Calls.traffic.count(e.Wanted, dt)
-		s.Calls.ended = e.OK + e.Failed
-		e.Strained = s.SlowFrom > 0 && math.Abs(s.Calls.latency.read()) > s.SlowFrom.Seconds()
-		if e.Name, e.Capacity, e.Dimmed = s.Name, s.Capacity, s.Judged; !s.Away {
+		e := s.Stats.read(s.InFlight)
+		s.Stats.traffic.count(e.FirstAttempts, dt)
+		s.Stats.ended = e.OK + e.Failed
+		e.HighLatency = s.SlowFrom > 0 && math.Abs(s.Stats.latency.read()) > s.SlowFrom.Seconds()
+		if e.Name, e.Capacity, e.Throttled = s.Name, s.Capacity, s.Restricted; !s.OtherTier {
 			all = append(all, e)
 		}
 	}
 	if now-l.detector.now >= staleAfter {
-		*l.detector = Tier{}
+		*l.detector = Detector{}
 	}
 	l.detector.Step(now, all)
 	decayLatencies(siblings, dt)
 	updateTrafficShares(siblings)
 	anyEjected := false
 	for _, s := range siblings {
-		was := s.Calls.ejection.Load()
-		share, fault := l.detector.Avoid(s.Name)
+		was := s.Stats.ejection.Load()
+		share, fault := l.detector.Ejection(s.Name)
 		if s.Forced {
 			share = 0
 		}
 		switch {
 		case share == 0:
-			s.Calls.ejection.Store(nil)
+			s.Stats.ejection.Store(nil)
 		case was == nil || was.isStale(now):
-			s.Calls.ejection.Store(&ejection{share, fault, now, now})
+			s.Stats.ejection.Store(&ejection{share, fault, now, now})
 		default:
-			s.Calls.ejection.Store(&ejection{share, fault, was.since, now})
+			s.Stats.ejection.Store(&ejection{share, fault, was.since, now})
 		}
 		anyEjected = anyEjected || share > 0
-		onlyLocal := share > 0 && !s.Led
+		onlyLocal := share > 0 && !s.ClusterEjected
 		switch {
-		case onlyLocal && !s.Calls.onlyLocal:
-			changes = append(changes, Change{s.Name, s.Calls.Avoided(now)})
-		case s.Calls.onlyLocal && share == 0:
+		case onlyLocal && !s.Stats.onlyLocal:
+			changes = append(changes, Change{s.Name, s.Stats.Ejection(now)})
+		case s.Stats.onlyLocal && share == 0:
 			until := now
 			if was.isStale(now) {
 				until = was.last
@@ -184,7 +184,7 @@ func (l *Own) Step(now time.Duration, siblings []Sibling) (changes []Change) {
 			over.Share = 0
 			changes = append(changes, Change{s.Name, over})
 		}
-		s.Calls.onlyLocal = onlyLocal // if the cluster has taken over, its own decision reports that
+		s.Stats.onlyLocal = onlyLocal // if the cluster has taken over, its own decision reports that
 	}
 	l.anyEjected.Store(anyEjected)
 	return changes
@@ -192,13 +192,13 @@ func (l *Own) Step(now time.Duration, siblings []Sibling) (changes []Change) {
 
 // read returns the counts since the previous reading. Retries count as first attempts here, because
 // only the endpoints' shares matter.
-func (c *Calls) read(inFlight int) Endpoint {
+func (c *Stats) read(inFlight int) Endpoint {
 	ok, failed := c.ok.Load(), c.failed.Load()
 	d := ok - c.seenOK
 	e := Endpoint{
-		OK: float64(uint32(d)), Long: float64(d >> slowShift), Failed: float64(failed - c.seenFailed), Waiting: float64(inFlight),
+		OK: float64(uint32(d)), SlowOK: float64(d >> slowShift), Failed: float64(failed - c.seenFailed), InFlight: float64(inFlight),
 	}
-	e.Wanted = max(e.OK+e.Failed+float64(inFlight-c.inFlight), 0)
+	e.FirstAttempts = max(e.OK+e.Failed+float64(inFlight-c.inFlight), 0)
 	c.seenOK, c.seenFailed, c.inFlight = ok, failed, inFlight
 	return e
 }

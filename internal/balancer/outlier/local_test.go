@@ -16,14 +16,14 @@ func name(i int) string { return fmt.Sprintf("pod-%03d", i) }
 // ejection, and does not apply it when it calls again: the endpoint may have been healthy for
 // hours.
 func TestLocalEjectionExpires(t *testing.T) {
-	var o Own
-	siblings := []Sibling{{Name: "a", Calls: new(Calls)}, {Name: "b", Calls: new(Calls)}, {Name: "c", Calls: new(Calls)}}
-	bad := siblings[0].Calls
+	var o Local
+	siblings := []Sibling{{Name: "a", Stats: new(Stats)}, {Name: "b", Stats: new(Stats)}, {Name: "c", Stats: new(Stats)}}
+	bad := siblings[0].Stats
 	now := time.Hour
 	call := func(a model.Outcome) []Change {
 		now += tick
 		for _, s := range siblings {
-			s.Calls.Add(model.Success, time.Millisecond)
+			s.Stats.Add(model.Success, time.Millisecond)
 		}
 		bad.Add(a, time.Millisecond)
 		return o.Step(now, siblings)
@@ -34,19 +34,19 @@ func TestLocalEjectionExpires(t *testing.T) {
 			began = now
 		}
 	}
-	if began == 0 || bad.Avoid() == 0 || bad.Avoided(now+time.Second).Share == 0 {
-		t.Fatalf("it fails, and is not avoided: %v", bad.Avoided(now))
+	if began == 0 || bad.EjectedShare() == 0 || bad.Ejection(now+time.Second).Share == 0 {
+		t.Fatalf("it fails, and is not avoided: %v", bad.Ejection(now))
 	}
 	ended := now
 	now += 12 * time.Hour
-	if a := bad.Avoided(now); a != (model.Avoidance{}) {
+	if a := bad.Ejection(now); a != (model.Avoidance{}) {
 		t.Errorf("after the night: %v", a)
 	}
 	changes := call(model.Success)
-	if bad.Avoid() > 0 || o.Some() {
+	if bad.EjectedShare() > 0 || o.AnyEjected() {
 		t.Error("what was known is twelve hours old, and calls still go by it")
 	}
-	if len(changes) != 1 || changes[0].Avoided.Share > 0 || changes[0].Avoided.Age != ended-began {
+	if len(changes) != 1 || changes[0].Ejection.Share > 0 || changes[0].Ejection.Age != ended-began {
 		t.Errorf("the log is told %+v, want that it was avoided for %v", changes, ended-began)
 	}
 }
@@ -55,28 +55,28 @@ func TestLocalEjectionExpires(t *testing.T) {
 // queue too, because they need its capacity.
 func TestLocalEjectsNothingInOverload(t *testing.T) {
 	for took, avoids := range map[time.Duration]bool{time.Millisecond: true, 200 * time.Millisecond: false} {
-		var o Own
+		var o Local
 		var siblings []Sibling
 		for i := range 5 {
-			siblings = append(siblings, Sibling{Name: name(i), Calls: new(Calls), SlowFrom: 100 * time.Millisecond})
+			siblings = append(siblings, Sibling{Name: name(i), Stats: new(Stats), SlowFrom: 100 * time.Millisecond})
 		}
 		now := time.Hour
 		for range 100 {
 			now += tick
 			for i, s := range siblings {
 				for range 8 {
-					s.Calls.Add(model.Success, took)
+					s.Stats.Add(model.Success, took)
 				}
 				if i == 0 {
-					s.Calls.Add(model.Slow, time.Second)
-					s.Calls.Add(model.Slow, time.Second)
-					s.Calls.Add(model.Slow, time.Second)
+					s.Stats.Add(model.Slow, time.Second)
+					s.Stats.Add(model.Slow, time.Second)
+					s.Stats.Add(model.Slow, time.Second)
 				}
 			}
 			o.Step(now, siblings)
 		}
-		if o.Some() != avoids {
-			t.Errorf("answers take %v: %v", took, siblings[0].Calls.Avoided(now))
+		if o.AnyEjected() != avoids {
+			t.Errorf("answers take %v: %v", took, siblings[0].Stats.Ejection(now))
 		}
 	}
 }

@@ -60,21 +60,21 @@ const (
 
 // Endpoint holds one endpoint's counts and state for one tick.
 type Endpoint struct {
-	Name       string
-	Wanted     float64 // first attempts that it received
-	Relief     float64 // share of its first attempts that went elsewhere; see package rebalance
-	OK, Failed float64 // attempts that ended
-	Slow       float64 // those of Failed that took long
-	Long       float64 // successes that took clearly longer than usual
-	Waiting    float64 // attempts in flight at the end of the tick
-	Capacity   float64 // requests per second; 0 if unknown
-	Dimmed     bool    // the cluster throttles it because it is overloaded
-	Strained   bool    // most successes took longer than they do when it is healthy
+	Name          string
+	FirstAttempts float64 // first attempts that it received
+	Rebalanced    float64 // share of its first attempts that went elsewhere; see package rebalance
+	OK, Failed    float64 // attempts that ended
+	SlowFailed    float64 // those of Failed that took long
+	SlowOK        float64 // successes that took clearly longer than usual
+	InFlight      float64 // attempts in flight at the end of the tick
+	Capacity      float64 // requests per second; 0 if unknown
+	Throttled     bool    // the cluster throttles it because it is overloaded
+	HighLatency   bool    // most successes took longer than they do when it is healthy
 }
 
 // Detector is the outlier detector for one set of siblings. The zero value is ready to use. It is
 // not safe for concurrent use.
-type Tier struct {
+type Detector struct {
 	siblings container.SortedTable[*sibling]
 	now      time.Duration
 	ticked   bool
@@ -121,7 +121,7 @@ func (o *outcomes) slowRatio() float64 { return o.slowOK / max(o.ok, 1) }
 
 // Step processes one tick, and forgets endpoints that are not listed. It returns the length of the
 // tick in seconds. If no time has passed, it returns 0 and changes nothing.
-func (d *Tier) Step(now time.Duration, endpoints []Endpoint) (dt float64) {
+func (d *Detector) Step(now time.Duration, endpoints []Endpoint) (dt float64) {
 	dt = (now - d.now).Seconds()
 	if !d.ticked {
 		dt = .25
@@ -153,7 +153,7 @@ func (d *Tier) Step(now time.Duration, endpoints []Endpoint) (dt float64) {
 
 // Ejection returns the share of the endpoint's first attempts that should go to its siblings, and
 // the reason.
-func (d *Tier) Avoid(name string) (model.Phi, model.Fault) {
+func (d *Detector) Ejection(name string) (model.Phi, model.Fault) {
 	if s := d.siblings.Get(name); s != nil && s.redirected > 0 {
 		return s.redirected, s.fault
 	}
@@ -161,23 +161,23 @@ func (d *Tier) Avoid(name string) (model.Phi, model.Fault) {
 }
 
 // Status is the detector's view of one endpoint.
-type Standing struct {
+type Status struct {
 	Share        float64 // its share of all first attempts if it is not ejected
 	Ejected      bool    // it has a fault, whether or not the others have capacity for its traffic
 	FastFailures float64 // fast failures in the last two ticks
 }
 
 // Status returns the status of an endpoint that was listed in the last Step.
-func (d *Tier) Standing(name string) Standing {
+func (d *Detector) Status(name string) Status {
 	s := d.siblings.Get(name)
-	return Standing{s.share, s.admitted != 1, s.lastTwoTicks().fastFailed}
+	return Status{s.share, s.admitted != 1, s.lastTwoTicks().fastFailed}
 }
 
 // Rate returns how many first attempts per second all siblings get.
-func (d *Tier) Rate() float64 { return d.rate }
+func (d *Detector) Rate() float64 { return d.rate }
 
 // record adds the counts of a tick that took dt seconds.
-func (d *Tier) record(endpoints []Endpoint, dt float64) {
+func (d *Detector) record(endpoints []Endpoint, dt float64) {
 	for _, s := range d.siblings.All() {
 		s.seen = false
 	}
@@ -189,7 +189,7 @@ func (d *Tier) record(endpoints []Endpoint, dt float64) {
 			s = d.add(e)
 		}
 		s.seen = true
-		total += e.Wanted
+		total += e.FirstAttempts
 	}
 	d.dropUnseen()
 	d.rate += (total/dt - d.rate) * (1 - math.Exp(-dt/ratePeriod.Seconds()))
@@ -202,18 +202,18 @@ func (d *Tier) record(endpoints []Endpoint, dt float64) {
 }
 
 // add adds an endpoint, with the average share of the first attempts.
-func (d *Tier) add(e *Endpoint) *sibling {
+func (d *Detector) add(e *Endpoint) *sibling {
 	n := float64(d.siblings.Len() + 1)
 	for _, s := range d.siblings.All() {
 		s.share *= (n - 1) / n
 	}
-	s := &sibling{name: e.Name, admitted: 1, share: 1 / n, usualInFlight: e.Waiting, since: d.now}
+	s := &sibling{name: e.Name, admitted: 1, share: 1 / n, usualInFlight: e.InFlight, since: d.now}
 	d.siblings.Set(s)
 	return s
 }
 
 // dropUnseen forgets the endpoints that are gone, and divides their share among the others.
-func (d *Tier) dropUnseen() {
+func (d *Detector) dropUnseen() {
 	had, left := d.siblings.Len(), 0.
 	d.siblings.DropFunc(func(s *sibling) bool { return !s.seen })
 	if d.siblings.Len() == had {
@@ -235,22 +235,22 @@ func (s *sibling) record(e *Endpoint, rate, dt float64) {
 		s.recent.ok *= keep
 		s.recent.failed *= keep
 		s.recent.slowOK *= keep
-		s.usualInFlight += (e.Waiting - s.usualInFlight) * (1 - math.Exp(-dt/inFlightPeriod.Seconds()))
+		s.usualInFlight += (e.InFlight - s.usualInFlight) * (1 - math.Exp(-dt/inFlightPeriod.Seconds()))
 	}
-	s.last[0], s.last[1] = s.last[1], outcomes{e.OK, e.Long, e.Failed, e.Failed - e.Slow}
+	s.last[0], s.last[1] = s.last[1], outcomes{e.OK, e.SlowOK, e.Failed, e.Failed - e.SlowFailed}
 	s.recent.ok += e.OK
 	s.recent.failed += e.Failed
-	s.recent.slowOK += e.Long
+	s.recent.slowOK += e.SlowOK
 	if s.failureStreak += e.Failed; e.OK > 0 {
 		s.failureStreak = 0
 	}
-	s.inFlight = e.Waiting
-	s.capacity, s.throttled, s.highLatency = e.Capacity, e.Dimmed, e.Strained
+	s.inFlight = e.InFlight
+	s.capacity, s.throttled, s.highLatency = e.Capacity, e.Throttled, e.HighLatency
 }
 
 // updateShares updates each endpoint's share of the first attempts. Ejected endpoints keep theirs,
 // and the others divide the rest.
-func (d *Tier) updateShares(endpoints []Endpoint, dt, ejected float64) {
+func (d *Detector) updateShares(endpoints []Endpoint, dt, ejected float64) {
 	total := 0.
 	for i := range endpoints {
 		if s := d.siblings.Get(endpoints[i].Name); s.admitted == 1 {
@@ -270,10 +270,10 @@ func (d *Tier) updateShares(endpoints []Endpoint, dt, ejected float64) {
 
 // beforeRebalancing returns how many first attempts the endpoint would have had without
 // rebalancing.
-func (e *Endpoint) beforeRebalancing() float64 { return e.Wanted / (1 - e.Relief) }
+func (e *Endpoint) beforeRebalancing() float64 { return e.FirstAttempts / (1 - e.Rebalanced) }
 
 // ejectedShare returns the share of all first attempts that belongs to ejected endpoints.
-func (d *Tier) ejectedShare() (sum float64) {
+func (d *Detector) ejectedShare() (sum float64) {
 	for _, s := range d.siblings.All() {
 		if s.admitted < 1 {
 			sum += s.share

@@ -33,7 +33,7 @@ type pod struct {
 
 // fleet calls its pods like members that follow a Detector.
 type fleet struct {
-	t      rebalance.Tier
+	t      rebalance.Rebalancer
 	now    time.Duration
 	rate   float64 // first attempts a second
 	pods   []pod
@@ -48,7 +48,7 @@ func newFleet(n int, rate float64) *fleet {
 func name(i int) string { return fmt.Sprintf("pod-%03d", i) }
 
 func (f *fleet) avoids(i int) float64 {
-	a, _ := f.t.Avoid(name(i))
+	a, _ := f.t.Ejection(name(i))
 	return a.Float()
 }
 
@@ -68,12 +68,12 @@ func (f *fleet) step() {
 			for i = f.random.IntN(len(f.pods)); f.avoids(i) > 0; i = f.random.IntN(len(f.pods)) {
 			}
 		}
-		for f.random.Float64() < f.t.Relief(name(i)).Float() {
+		for f.random.Float64() < f.t.RebalanceShare(name(i)).Float() {
 			i = f.random.IntN(len(f.pods))
 		}
 		f.got[i]++
 		p, e := &f.pods[i], &seen[i]
-		e.Wanted++
+		e.FirstAttempts++
 		switch {
 		case p.hangs, p.serves > 0:
 			p.waiting++
@@ -82,7 +82,7 @@ func (f *fleet) step() {
 		default:
 			e.OK++
 			if max(p.latency, .02)*f.random.ExpFloat64() > long {
-				e.Long++
+				e.SlowOK++
 			}
 		}
 	}
@@ -93,13 +93,13 @@ func (f *fleet) step() {
 		case p.serves > 0:
 			e.OK = min(math.Floor(p.serves*tick.Seconds()), p.waiting)
 			if (p.waiting-e.OK/2+.5)/p.serves > long {
-				e.Long = e.OK
+				e.SlowOK = e.OK
 			}
 			p.waiting -= e.OK
 		default:
-			p.waiting = math.Floor(e.Wanted / tick.Seconds() * p.latency)
+			p.waiting = math.Floor(e.FirstAttempts / tick.Seconds() * p.latency)
 		}
-		e.Name, e.Waiting, e.Capacity, e.Dimmed = name(i), p.waiting+p.polls, p.told, p.dimmed
+		e.Name, e.InFlight, e.Capacity, e.Throttled = name(i), p.waiting+p.polls, p.told, p.dimmed
 	}
 	f.t.Step(f.now, seen)
 }
@@ -142,7 +142,7 @@ func TestOneBadPodIsEjected(t *testing.T) {
 			}
 			tc.goes(&f.pods[3])
 			f.run(tc.known)
-			if _, fault := f.t.Avoid(name(3)); fault != tc.fault {
+			if _, fault := f.t.Ejection(name(3)); fault != tc.fault {
 				t.Errorf("after %v the fault is %v, want %v", tc.known, fault, tc.fault)
 			}
 			f.run(5 * time.Second) // until the others take all
@@ -340,7 +340,7 @@ func TestLongPolls(t *testing.T) {
 		for range 240 {
 			f.run(tick)
 			for i := range f.pods {
-				if a, fault := f.t.Avoid(name(i)); a > 0 {
+				if a, fault := f.t.Ejection(name(i)); a > 0 {
 					t.Fatalf("with %d new pods, %.2f of its calls avoid pod %d, since it %v", more, a.Float(), i, fault)
 				}
 			}
@@ -349,7 +349,7 @@ func TestLongPolls(t *testing.T) {
 	}
 	f.pods[0].hangs = true
 	f.run(time.Second)
-	if _, fault := f.t.Avoid(name(0)); fault != model.FaultHangs {
+	if _, fault := f.t.Ejection(name(0)); fault != model.FaultHangs {
 		t.Errorf("a second after it hangs, the fault is %v", fault)
 	}
 	f.run(time.Minute)
@@ -386,7 +386,7 @@ func TestBacklog(t *testing.T) {
 	f.pods[1].serves, f.pods[1].waiting = 50, 16
 	for range 8 {
 		f.run(tick)
-		if a, fault := f.t.Avoid(name(1)); a > 0 {
+		if a, fault := f.t.Ejection(name(1)); a > 0 {
 			t.Fatalf("%.2f of its calls avoid it, since it %v; %.0f wait", a.Float(), fault, f.pods[1].waiting)
 		}
 	}
@@ -402,7 +402,7 @@ func TestFirstReports(t *testing.T) {
 	f.pods[10].hangs = false
 	for range 20 {
 		f.run(tick)
-		if a, fault := f.t.Avoid(name(10)); a > 0 {
+		if a, fault := f.t.Ejection(name(10)); a > 0 {
 			t.Fatalf("%.2f of its calls avoid the new pod, since it %v", a.Float(), fault)
 		}
 	}
@@ -415,10 +415,10 @@ func TestStragglers(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	avoided := 0
 	for range 20 {
-		var own outlier.Own
+		var own outlier.Local
 		siblings := make([]outlier.Sibling, pods)
 		for i := range siblings {
-			siblings[i] = outlier.Sibling{Name: name(i), Calls: new(outlier.Calls)}
+			siblings[i] = outlier.Sibling{Name: name(i), Stats: new(outlier.Stats)}
 		}
 		for now := tick; now < 2*time.Minute; now += tick {
 			for range 5 {
@@ -426,11 +426,11 @@ func TestStragglers(t *testing.T) {
 				if random.IntN(1000) == 0 {
 					took = 500 * time.Millisecond
 				}
-				siblings[random.IntN(pods)].Calls.Add(model.Success, took)
+				siblings[random.IntN(pods)].Stats.Add(model.Success, took)
 			}
 			own.Step(now, siblings)
 			for _, s := range siblings {
-				if s.Calls.Avoid() > 0 {
+				if s.Stats.EjectedShare() > 0 {
 					avoided++
 				}
 			}
@@ -445,7 +445,7 @@ func TestStragglers(t *testing.T) {
 func TestBounds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(0, 12).Draw(t, "endpoints")
-		var tier outlier.Tier
+		var tier outlier.Detector
 		now := time.Duration(0)
 		for range rapid.IntRange(1, 60).Draw(t, "ticks") {
 			now += time.Duration(rapid.IntRange(1, 2000).Draw(t, "ms")) * time.Millisecond
@@ -456,15 +456,15 @@ func TestBounds(t *testing.T) {
 				}
 				count := rapid.Float64Range(0, 1000)
 				all = append(all, outlier.Endpoint{
-					Name: name(i), Wanted: count.Draw(t, "wanted"), OK: count.Draw(t, "ok"), Failed: count.Draw(t, "failed"), Long: count.Draw(t, "long"),
-					Waiting: count.Draw(t, "waiting"), Capacity: rapid.SampledFrom([]float64{0, 100}).Draw(t, "capacity"),
-					Dimmed: rapid.Bool().Draw(t, "dimmed"), Strained: rapid.Bool().Draw(t, "strained"),
+					Name: name(i), FirstAttempts: count.Draw(t, "wanted"), OK: count.Draw(t, "ok"), Failed: count.Draw(t, "failed"), SlowOK: count.Draw(t, "long"),
+					InFlight: count.Draw(t, "waiting"), Capacity: rapid.SampledFrom([]float64{0, 100}).Draw(t, "capacity"),
+					Throttled: rapid.Bool().Draw(t, "dimmed"), HighLatency: rapid.Bool().Draw(t, "strained"),
 				})
 			}
 			tier.Step(now, all)
 			well := 0
 			for i := range all {
-				a, fault := tier.Avoid(all[i].Name)
+				a, fault := tier.Ejection(all[i].Name)
 				if a == model.PhiFull || (a > 0) != (fault != model.FaultNone) {
 					t.Fatalf("%s: %v for %v", all[i].Name, a, fault)
 				}

@@ -32,7 +32,7 @@ func TestSlowerPodIsRebalanced(t *testing.T) {
 	}
 	f.pods[3] = pod{}
 	f.run(30 * time.Second)
-	if r := f.t.Relief(name(3)); r > model.ShareOf(.1) {
+	if r := f.t.RebalanceShare(name(3)); r > model.ShareOf(.1) {
 		t.Errorf("half a minute after it is well again, it leaves %.2f of its calls to others", r.Float())
 	}
 }
@@ -43,7 +43,7 @@ func TestPollsAreNoLoad(t *testing.T) {
 	f.pods[0].polls = 30
 	f.run(time.Minute)
 	for i := range f.pods {
-		if r := f.t.Relief(name(i)); r > 0 {
+		if r := f.t.RebalanceShare(name(i)); r > 0 {
 			t.Errorf("pod %d leaves %.2f of its calls to others", i, r.Float())
 		}
 	}
@@ -53,17 +53,17 @@ func TestPollsAreNoLoad(t *testing.T) {
 // been counted while they were in flight.
 func TestTimeoutsAreNoLoad(t *testing.T) {
 	for slow, relieved := range map[float64]bool{0: true, 5: false} {
-		var tier rebalance.Tier
+		var tier rebalance.Rebalancer
 		now := time.Hour
 		for range 20 {
 			now += tick
-			all := []outlier.Endpoint{{Name: name(0), Wanted: 25, OK: 20, Failed: 5, Slow: slow, Waiting: 20}}
+			all := []outlier.Endpoint{{Name: name(0), FirstAttempts: 25, OK: 20, Failed: 5, SlowFailed: slow, InFlight: 20}}
 			for i := 1; i < 5; i++ {
-				all = append(all, outlier.Endpoint{Name: name(i), Wanted: 25, OK: 25, Waiting: 20, Strained: true})
+				all = append(all, outlier.Endpoint{Name: name(i), FirstAttempts: 25, OK: 25, InFlight: 20, HighLatency: true})
 			}
 			tier.Step(now, all)
 		}
-		if r := tier.Relief(name(0)); (r > 0) != relieved {
+		if r := tier.RebalanceShare(name(0)); (r > 0) != relieved {
 			t.Errorf("%v of 5 failures are slow: it leaves %.2f of its calls to others", slow, r.Float())
 		}
 	}

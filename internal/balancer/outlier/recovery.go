@@ -17,13 +17,13 @@ const (
 )
 
 // probeShare returns the share of its first attempts that an ejected endpoint keeps as probes.
-func (d *Tier) probeShare(s *sibling) float64 {
+func (d *Detector) probeShare(s *sibling) float64 {
 	return min(maxProbeRate, maxProbeFraction*d.rate) / max(s.share*d.rate, .001)
 }
 
 // evaluateProbes doubles the traffic of an ejected endpoint if its attempts are as good as those of
 // its siblings, and otherwise returns it to the probe share.
-func (d *Tier) evaluateProbes(s *sibling, base *baseline) {
+func (d *Detector) evaluateProbes(s *sibling, base *baseline) {
 	age, n := d.now-s.since, s.recent.ended()
 	if age < minStepInterval || n < minStepOutcomes && (age < singleOutcomeAfter || n == 0) {
 		return

@@ -30,17 +30,17 @@ func (p *trafficShare) count(got, dt float64) {
 func updateTrafficShares(siblings []Sibling) {
 	got, weights, latencies, n := 0., 0., 0., 0.
 	for _, s := range siblings {
-		if !s.Away {
-			got += s.Calls.traffic.attempts
+		if !s.OtherTier {
+			got += s.Stats.traffic.attempts
 			weights += s.Weight
-			latencies += s.Calls.Pace()
+			latencies += s.Stats.RecentLatency()
 			n++
 		}
 	}
 	for _, s := range siblings {
-		c, is := s.Calls, 0.
+		c, is := s.Stats, 0.
 		due := got * s.Weight / weights
-		if !s.Away && due-c.traffic.attempts > shortfallDeviations*math.Sqrt(due) && c.traffic.attempts < maxReportedShare*due && c.Pace() > latencies/n {
+		if !s.OtherTier && due-c.traffic.attempts > shortfallDeviations*math.Sqrt(due) && c.traffic.attempts < maxReportedShare*due && c.RecentLatency() > latencies/n {
 			is = max(c.traffic.attempts/due, .01)
 		}
 		c.traffic.share.Store(math.Float64bits(is))
@@ -49,7 +49,7 @@ func updateTrafficShares(siblings []Sibling) {
 
 // TrafficShare returns which fraction of its weighted share of this process's attempts the endpoint
 // gets, or 0 if it gets about all of it. On a nil Stats it returns 0.
-func (c *Calls) Part() model.Part {
+func (c *Stats) TrafficShare() model.Part {
 	if c == nil {
 		return 0
 	}

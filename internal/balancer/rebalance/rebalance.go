@@ -34,15 +34,15 @@ const (
 
 // Rebalancer is an outlier.Detector that also rebalances the endpoints. The zero value is ready to
 // use. It is not safe for concurrent use.
-type Tier struct {
-	outlier.Tier
+type Rebalancer struct {
+	outlier.Detector
 	loads container.SortedTable[*endpointLoad]
 	dt    float64 // seconds that the last tick took
 }
 
 // endpointLoad is the load of an endpoint, compared with its siblings.
 type endpointLoad struct {
-	outlier.Standing
+	outlier.Status
 	name        string
 	throttled   bool
 	inFlight    float64       // attempts in flight
@@ -61,13 +61,13 @@ func (l *endpointLoad) Name() string { return l.name }
 
 // Step processes one tick, like outlier.Detector.Step. It fills in the Rebalanced field of the
 // endpoints.
-func (r *Tier) Step(now time.Duration, endpoints []outlier.Endpoint) {
+func (r *Rebalancer) Step(now time.Duration, endpoints []outlier.Endpoint) {
 	for i := range endpoints {
 		if l := r.loads.Get(endpoints[i].Name); l != nil {
-			endpoints[i].Relief = l.redirected
+			endpoints[i].Rebalanced = l.redirected
 		}
 	}
-	if dt := r.Tier.Step(now, endpoints); dt > 0 {
+	if dt := r.Detector.Step(now, endpoints); dt > 0 {
 		r.dt = dt
 		r.record(now, endpoints)
 	}
@@ -75,12 +75,12 @@ func (r *Tier) Step(now time.Duration, endpoints []outlier.Endpoint) {
 }
 
 // HasAny reports whether any of the endpoints was listed in the last Step.
-func (r *Tier) HasAny(endpoints []outlier.Endpoint) bool {
+func (r *Rebalancer) HasAny(endpoints []outlier.Endpoint) bool {
 	return slices.ContainsFunc(endpoints, func(e outlier.Endpoint) bool { return r.loads.Get(e.Name) != nil })
 }
 
 // record records the load of the listed endpoints, and forgets all others.
-func (r *Tier) record(now time.Duration, endpoints []outlier.Endpoint) {
+func (r *Rebalancer) record(now time.Duration, endpoints []outlier.Endpoint) {
 	for _, l := range r.loads.All() {
 		l.seen = false
 	}
@@ -88,11 +88,11 @@ func (r *Tier) record(now time.Duration, endpoints []outlier.Endpoint) {
 		e := &endpoints[i]
 		l := r.loads.Get(e.Name)
 		if l == nil {
-			l = &endpointLoad{name: e.Name, minInFlight: [2]float64{e.Waiting, e.Waiting}, since: now, speed: 1}
+			l = &endpointLoad{name: e.Name, minInFlight: [2]float64{e.InFlight, e.InFlight}, since: now, speed: 1}
 			r.loads.Set(l)
 		}
-		l.seen, l.Standing, l.throttled = true, r.Standing(e.Name), e.Dimmed
-		l.record(now, e.Waiting)
+		l.seen, l.Status, l.throttled = true, r.Status(e.Name), e.Throttled
+		l.record(now, e.InFlight)
 	}
 	r.loads.DropFunc(func(l *endpointLoad) bool { return !l.seen })
 }
@@ -123,7 +123,7 @@ func (l *endpointLoad) load() float64 {
 // persistent excess as the endpoint's speed, so that a slower endpoint needs no standing queue to
 // get fewer calls. A fast endpoint attracts no extra traffic directly, because all members would
 // rush there on stale information.
-func (r *Tier) rebalance() {
+func (r *Rebalancer) rebalance() {
 	throttled, shares, weights, load := 0, 0., 0., 0.
 	for _, l := range r.loads.All() {
 		if l.throttled {
@@ -163,7 +163,7 @@ func (r *Tier) rebalance() {
 
 // RebalanceShare returns the share of the first attempts drawn for an endpoint that should be drawn
 // again, because its siblings are less busy.
-func (r *Tier) Relief(name string) model.Share {
+func (r *Rebalancer) RebalanceShare(name string) model.Share {
 	if l := r.loads.Get(name); l != nil {
 		return model.ShareOf(l.redirected)
 	}

@@ -43,7 +43,7 @@ type Cluster interface {
 
 // Standalone returns the Rule of a process without a cluster. In each tier it takes the pods with
 // the lowest hash of the process's and the pod's name.
-func Alone(self string) Rule {
+func Standalone(self string) Rule {
 	return func(zone string, pods []Pod, size, _ int) (chosen []int) {
 		if len(pods) == 0 {
 			return nil
@@ -54,7 +54,7 @@ func Alone(self string) Rule {
 		}
 		byHash := func(a, b int) int { return bytes.Compare(hashes[a][:], hashes[b][:]) }
 		tiers := Tiers(zone, pods)
-		for t, n := range Parts(min(size, len(pods)), tiers) {
+		for t, n := range TierSizes(min(size, len(pods)), tiers) {
 			slices.SortFunc(tiers[t], byHash)
 			chosen = append(chosen, tiers[t][:n]...)
 		}
@@ -88,7 +88,7 @@ func Tiers(zone string, pods []Pod) [][]int {
 // nearest pods, which get the first attempts. The others are for failover, for example in another
 // zone. Either part is larger if there are too few pods for the other. n is at most the number of
 // all pods.
-func Parts(n int, tiers [][]int) []int {
+func TierSizes(n int, tiers [][]int) []int {
 	far := 0
 	for _, t := range tiers[1:] {
 		far += len(t)

@@ -45,7 +45,7 @@ func TestStandaloneSpreadsAndStays(t *testing.T) {
 	callers := make([]int, len(pods))
 	for i := range 200 {
 		self := Member{Name: fmt.Sprint("process-", i)}
-		before, after := Alone(self.Name)("", pods, 25, 25), Alone(self.Name)("", pods[:99], 25, 25)
+		before, after := Standalone(self.Name)("", pods, 25, 25), Standalone(self.Name)("", pods[:99], 25, 25)
 		for _, p := range before {
 			if callers[p]++; p != 99 && !slices.Contains(after, p) {
 				t.Errorf("%s leaves pod %d because another one has gone", self.Name, p)

@@ -22,11 +22,11 @@ func TestNow(t *testing.T) {
 // depend on the reading, so otherwise a test could always pass in one process and always fail in
 // the next.
 func TestVirtualTimeRepeats(t *testing.T) {
-	if now := Now(); now < Real {
+	if now := Now(); now < MinRealTime {
 		t.Errorf("real time reads %v, like virtual time", now)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		if now, want := Now(), 946684800*time.Second-123456789; now != want || now >= Real {
+		if now, want := Now(), 946684800*time.Second-123456789; now != want || now >= MinRealTime {
 			t.Errorf("virtual time begins at %d, want %d", now, want)
 		}
 	})

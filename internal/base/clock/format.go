@@ -7,7 +7,7 @@ import (
 )
 
 // Format formats a duration with one unit and little precision, such as "250 ms" or "3 min".
-func Span(d time.Duration) string {
+func Format(d time.Duration) string {
 	switch {
 	case d > 0 && d < time.Millisecond:
 		return "under 1 ms"

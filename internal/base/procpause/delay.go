@@ -18,12 +18,12 @@ type delay struct{ at, by time.Duration }
 var processDelays delays
 
 const (
-	LongAgo  = 10 * time.Second      // how long a delay is remembered
-	minDelay = 10 * time.Millisecond // shorter delays are ignored
+	DelayMemory = 10 * time.Second      // how long a delay is remembered
+	minDelay    = 10 * time.Millisecond // shorter delays are ignored
 )
 
 // RecordDelay records that an event in this process ran late by the given time.
-func Late(now, by time.Duration) {
+func RecordDelay(now, by time.Duration) {
 	if by >= minDelay {
 		processDelays.add(now, by)
 	}
@@ -32,12 +32,12 @@ func Late(now, by time.Duration) {
 func (d *delays) add(now, by time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.all = append(slices.DeleteFunc(d.all, func(x delay) bool { return x.by <= by || !x.counts(now, LongAgo) }), delay{now, by})
+	d.all = append(slices.DeleteFunc(d.all, func(x delay) bool { return x.by <= by || !x.counts(now, DelayMemory) }), delay{now, by})
 }
 
 // LongestDelay returns the longest delay that was recorded within the given time, which must not
 // exceed DelayMemory.
-func HeldUp(now, within time.Duration) time.Duration { return processDelays.longest(now, within) }
+func LongestDelay(now, within time.Duration) time.Duration { return processDelays.longest(now, within) }
 
 func (d *delays) longest(now, since time.Duration) time.Duration {
 	d.mu.Lock()

@@ -34,14 +34,14 @@ type pause struct{ from, to time.Duration }
 var process detector
 
 // RecordCall records that a call begins. Pauses are detected for ten seconds from then on.
-func Calling(now time.Duration) {
+func RecordCall(now time.Duration) {
 	if now-time.Duration(process.called.Load()) >= time.Second {
 		process.recordCall(now)
 	}
 }
 
 func (c *detector) recordCall(now time.Duration) {
-	if now < clock.Real {
+	if now < clock.MinRealTime {
 		return
 	}
 	c.called.Store(int64(now))
@@ -85,8 +85,8 @@ func (c *detector) overdue(now time.Duration) bool {
 
 // LastEnd returns when the last pause ended, or 0 if there was none. It returns now if a pause is
 // just ending.
-func Since(now time.Duration) time.Duration {
-	if now < clock.Real {
+func LastEnd(now time.Duration) time.Duration {
+	if now < clock.MinRealTime {
 		return 0
 	}
 	return process.lastEnd(now)
@@ -101,12 +101,12 @@ func (c *detector) lastEnd(now time.Duration) time.Duration {
 
 // PausedWithin returns for how much of the most recent period of the given length the process was
 // paused.
-func Lost(period time.Duration) time.Duration {
+func PausedWithin(period time.Duration) time.Duration {
 	if period <= pauseThreshold {
 		return 0
 	}
 	now := clock.Now()
-	if now < clock.Real || process.lastEnd(now) <= now-period {
+	if now < clock.MinRealTime || process.lastEnd(now) <= now-period {
 		return 0
 	}
 	return process.pausedWithin(now, period)

@@ -22,12 +22,12 @@ func TestMain(m *testing.M) {
 		os.Exit(m.Run())
 	}
 	start := clock.Now()
-	Calling(start)
+	RecordCall(start)
 	_, _ = os.Stdout.WriteString("ready\n")
 	_, _ = os.Stdin.Read(make([]byte, 1)) // the test writes while this process is stopped
-	first := Lost(clock.Now() - start)
+	first := PausedWithin(clock.Now() - start)
 	time.Sleep(5 * checkInterval)
-	then := Lost(clock.Now() - start)
+	then := PausedWithin(clock.Now() - start)
 	_, _ = os.Stdout.WriteString(first.String() + " " + then.String() + "\n")
 }
 
@@ -87,7 +87,7 @@ func TestStopped(t *testing.T) {
 // TestPauses runs a timeline: checks that are on time, a pause, its end, and a time without calls.
 func TestPauses(t *testing.T) {
 	var c detector
-	at := func(ms int) time.Duration { return clock.Real + time.Duration(ms)*time.Millisecond }
+	at := func(ms int) time.Duration { return clock.MinRealTime + time.Duration(ms)*time.Millisecond }
 	c.called.Store(int64(at(0)))
 	next := c.observe(0, at(0))
 	for i := range 10 {
@@ -127,10 +127,10 @@ func TestPauses(t *testing.T) {
 func TestVirtualTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := clock.Now()
-		Calling(began)
+		RecordCall(began)
 		time.Sleep(time.Minute)
-		if now := clock.Now(); Lost(now-began) != 0 || Since(now) != 0 {
-			t.Errorf("lost %v, awake since %v", Lost(now-began), Since(now))
+		if now := clock.Now(); PausedWithin(now-began) != 0 || LastEnd(now) != 0 {
+			t.Errorf("lost %v, awake since %v", PausedWithin(now-began), LastEnd(now))
 		}
 	})
 }

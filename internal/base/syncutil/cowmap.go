@@ -22,7 +22,7 @@ func (m *CopyOnWriteMap[K, V]) All() map[K]V {
 }
 
 // Update calls change with a copy of the map, which then replaces it. One update runs at a time.
-func (m *CopyOnWriteMap[K, V]) Change(change func(map[K]V)) {
+func (m *CopyOnWriteMap[K, V]) Update(change func(map[K]V)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	next := make(map[K]V, len(m.All())+1)

@@ -8,7 +8,7 @@ type Signal chan struct{}
 func NewSignal() Signal { return make(Signal, 1) }
 
 // Notify sends a notification, unless one is pending. It never blocks.
-func (s Signal) Give() {
+func (s Signal) Notify() {
 	select {
 	case s <- struct{}{}:
 	default:

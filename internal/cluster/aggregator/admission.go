@@ -96,7 +96,7 @@ type observation struct {
 }
 
 // step updates the admit ratio for one tick and returns the reason for its value.
-func (c *controller) step(now time.Duration, obs *observation) Why {
+func (c *controller) step(now time.Duration, obs *observation) Reason {
 	demand, dt := max(obs.demand, .01), Tick.Seconds()
 	if obs.ok > 0 {
 		c.lastSuccess = now
@@ -125,7 +125,7 @@ func (c *controller) step(now time.Duration, obs *observation) Why {
 	}
 	reason := Healthy
 	if c.contradicted(now, obs) {
-		return Returns
+		return Recovering
 	}
 	switch late := obs.rebalanced < rebalancingThreshold && (obs.latency > target || obs.latency > queueing && (c.admitRatio < 1 || inFlight > target*throughput)); {
 	case obs.ok == 0 && obs.missing >= minSampleSize && hasQuorum(obs.waiting, obs.present):
@@ -133,24 +133,24 @@ func (c *controller) step(now time.Duration, obs *observation) Why {
 			c.unresponsiveSince = now
 		}
 		floor = c.minRatio(now, demand)
-		c.admitRatio, reason = floor, Silent
+		c.admitRatio, reason = floor, Unresponsive
 		c.soleWitness = obs.present == 1
 	case obs.ok == 0:
 		if c.admitRatio < 1 {
-			reason = Silent
+			reason = Unresponsive
 		}
 	case c.unresponsiveSince > 0 && obs.latency <= target && hasQuorum(obs.succeeding, obs.present):
-		c.unresponsiveSince, c.recoveredAt, c.admitRatio, reason = 0, now, max(c.admitRatio, resumeFraction*c.capacity/demand), Returns
+		c.unresponsiveSince, c.recoveredAt, c.admitRatio, reason = 0, now, max(c.admitRatio, resumeFraction*c.capacity/demand), Recovering
 	case late && c.probingSince > 0:
-		if reason = Late; now-c.probingSince > rebaselineAfter+time.Duration(obs.latency*float64(time.Second)) {
-			c.baseline, reason = obs.latency, Returns
+		if reason = Overloaded; now-c.probingSince > rebaselineAfter+time.Duration(obs.latency*float64(time.Second)) {
+			c.baseline, reason = obs.latency, Recovering
 		}
 	case late && c.recoveredAt > 0 && (now-c.recoveredAt).Seconds() < obs.timeout: // these calls were sent before the recovery
-		reason = Late
+		reason = Overloaded
 	case late && c.admitRatio == 1 && !c.wasSlow: // one slow tick may be only a pause
-		c.wasSlow, reason = true, Late
+		c.wasSlow, reason = true, Overloaded
 	case late:
-		c.wasSlow, c.capacity, reason = true, throughput, Late
+		c.wasSlow, c.capacity, reason = true, throughput, Overloaded
 		c.admitRatio = (throughput + (targetUtilization*target*throughput-inFlight)/max(1, obs.timeout)) / demand
 	case c.admitRatio < 1:
 		growth := fastGrowth
@@ -159,7 +159,7 @@ func (c *controller) step(now time.Duration, obs *observation) Why {
 			growth = slowGrowth
 		}
 		c.admitRatio *= 1 + (growth-1)*dt/(feedbackDelay+obs.latency)
-		reason = Returns
+		reason = Recovering
 	default:
 		c.wasSlow = false
 		c.capacity += (throughput - c.capacity) * .1

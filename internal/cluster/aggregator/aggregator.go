@@ -215,17 +215,17 @@ func (agg *Aggregator) effectiveRatio(now time.Duration) float64 {
 
 // decide builds the Decision from the aggregator's state. missing is the number of attempts that
 // have had no response in time.
-func (agg *Aggregator) decide(t *Pool, reason Why, outage model.Outage, missing float64) Decision {
+func (agg *Aggregator) decide(t *Pool, reason Reason, outage model.Outage, missing float64) Decision {
 	w := agg.previous.plus(t.completed)
 	agg.previous = t.completed
 	d := Decision{
-		Phi: max(model.PhiOf(agg.controller.admitRatio), 1), Why: reason, Outage: outage,
+		Phi: max(model.PhiOf(agg.controller.admitRatio), 1), Reason: reason, Outage: outage,
 		L0: seconds(agg.baseline.value), SlowFrom: seconds(agg.slowThreshold()), Demand: agg.demand.value, Reporters: t.present,
 		Failing: t.count(func(r *contribution) bool { return r.failingTicks > 0 }), Pushback: agg.pushbackUntil - t.now, Mix: agg.updateMix(t), Target: t.target,
 	}
 	switch {
 	case d.Phi < model.PhiFull:
-		d.State, d.Mode, d.Patience = wire.Dim, coord.RetryNone, seconds(agg.timeout)
+		d.State, d.Mode, d.CallerTimeout = wire.Throttled, coord.RetryNone, seconds(agg.timeout)
 	case reason == Overridden:
 	case agg.controller.shedding.bansRetries():
 		d.State, d.Mode = wire.NotLoad, coord.RetryNone
@@ -237,7 +237,7 @@ func (agg *Aggregator) decide(t *Pool, reason Why, outage model.Outage, missing 
 		d.State = wire.NotLoad
 	}
 	if outage.State == model.Unresponsive {
-		d.Patience = seconds(agg.timeout)
+		d.CallerTimeout = seconds(agg.timeout)
 	}
 	if reason != Overridden {
 		d.Back = model.ShareOf(agg.controller.shedding.shedRatio)

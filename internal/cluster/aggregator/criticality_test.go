@@ -34,7 +34,7 @@ func TestMixWithoutOldMembers(t *testing.T) {
 		}
 	}
 	b.ticks(40, well)
-	for i := 0; i < 8 && b.d.State != wire.Dim; i++ {
+	for i := 0; i < 8 && b.d.State != wire.Throttled; i++ {
 		b.tick(load{slow: 100})
 	}
 	for _, m := range b.members[:3] {
@@ -55,14 +55,14 @@ func TestFullyShedMembersCount(t *testing.T) {
 		}
 	}
 	b.ticks(40, well)
-	for i := 0; i < 8 && b.d.State != wire.Dim; i++ {
+	for i := 0; i < 8 && b.d.State != wire.Throttled; i++ {
 		b.tick(load{ok: 60, latency: 60 * healthy, slow: 40})
 	}
 	for _, m := range b.members {
 		m.row.Sorts = true
 	}
 	b.ticks(12, load{ok: 60, latency: 60 * healthy, slow: 10, dimmed: 30}, load{ok: 60, latency: 60 * healthy, slow: 10, dimmed: 30}, load{dimmed: 100})
-	if b.d.State != wire.Dim || b.d.Demand < 1100 {
+	if b.d.State != wire.Throttled || b.d.Demand < 1100 {
 		t.Errorf("%v, demand %.0f a second, want 1200", b.d.State, b.d.Demand)
 	}
 }

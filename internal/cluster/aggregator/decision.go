@@ -11,43 +11,43 @@ import (
 // Decision is an aggregator's decision about an endpoint, with the evidence for it. Phi is the
 // admit ratio, L0 the baseline latency, and SlowFrom the latency above which a success is slow.
 type Decision struct {
-	Phi       model.Phi
-	Mode      coord.Mode
-	State     wire.State
-	Outage    model.Outage
-	Why       Why         // the reason for Phi
-	Mix       model.Mix   // distribution of first attempts over the criticality classes
-	Back      model.Share // share of first attempts to shed although Phi is 1, least critical first
-	Target    uint16      // the server concerned, if reporters call different ones; otherwise 0
-	L0        time.Duration
-	SlowFrom  time.Duration
-	Demand    float64 // first attempts per second that the reporting members wanted to send
-	Reporters int     // members with traffic in the last 5 s; if unhealthy, the last nonzero count
-	Failures  uint64  // failed attempts in the last Window
-	Outcomes  uint64
-	Silent    uint64        // the slow ones among Failures, mostly timeouts
-	Latency   time.Duration // mean latency of the successes in the last Window
-	Window    time.Duration // two ticks; longer if unhealthy and no attempt has completed recently
-	Failing   int           // members that have seen an attempt fail in the last two ticks
-	Pushback  time.Duration // how long retries must wait
-	Grant     float64       // retries that each first attempt may earn; 0: the default ratio
-	Patience  time.Duration // the caller timeout that the restriction is for (see Exempt); 0: any
+	Phi           model.Phi
+	Mode          coord.Mode
+	State         wire.State
+	Outage        model.Outage
+	Reason        Reason      // the reason for Phi
+	Mix           model.Mix   // distribution of first attempts over the criticality classes
+	Back          model.Share // share of first attempts to shed although Phi is 1, least critical first
+	Target        uint16      // the server concerned, if reporters call different ones; otherwise 0
+	L0            time.Duration
+	SlowFrom      time.Duration
+	Demand        float64 // first attempts per second that the reporting members wanted to send
+	Reporters     int     // members with traffic in the last 5 s; if unhealthy, the last nonzero count
+	Failures      uint64  // failed attempts in the last Window
+	Outcomes      uint64
+	Silent        uint64        // the slow ones among Failures, mostly timeouts
+	Latency       time.Duration // mean latency of the successes in the last Window
+	Window        time.Duration // two ticks; longer if unhealthy and no attempt has completed recently
+	Failing       int           // members that have seen an attempt fail in the last two ticks
+	Pushback      time.Duration // how long retries must wait
+	Grant         float64       // retries that each first attempt may earn; 0: the default ratio
+	CallerTimeout time.Duration // the caller timeout that the restriction is for (see Exempt); 0: any
 }
 
 // Reason explains the admit ratio of a Decision.
-type Why uint8
+type Reason uint8
 
 // The values of Reason.
 const (
-	Healthy    Why = iota // all calls are admitted
-	Silent                // no reporter gets a response
-	Late                  // latency is above the target, or would be with more calls
-	Returns               // latency is within the target again, and the admit ratio is rising
-	Shedding              // the endpoint rejects the calls that exceed its capacity
-	Overridden            // an operator's override is in force, so aggregators decide nothing
+	Healthy      Reason = iota // all calls are admitted
+	Unresponsive               // no reporter gets a response
+	Overloaded                 // latency is above the target, or would be with more calls
+	Recovering                 // latency is within the target again, and the admit ratio is rising
+	Shedding                   // the endpoint rejects the calls that exceed its capacity
+	Overridden                 // an operator's override is in force, so aggregators decide nothing
 )
 
-func (r Why) String() string {
+func (r Reason) String() string {
 	return [...]string{"healthy", "unresponsive", "overloaded", "recovering", "shedding load", "overridden"}[r]
 }
 

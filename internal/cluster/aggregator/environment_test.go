@@ -30,7 +30,7 @@ func TestTwoEnvironments(t *testing.T) {
 		b := newBench(t, 7)
 		b.called(4)
 		b.ticks(20, well)
-		if b.ticks(8, test.loads...); (b.d.State == wire.Dim) != test.dims || b.d.Target != 1 {
+		if b.ticks(8, test.loads...); (b.d.State == wire.Throttled) != test.dims || b.d.Target != 1 {
 			t.Errorf("%s: %v about server %d", name, b.d.State, b.d.Target)
 		}
 	}
@@ -44,7 +44,7 @@ func TestOwnServers(t *testing.T) {
 		m.row.Place.Target = uint16(i + 1)
 	}
 	b.ticks(20, well)
-	if b.ticks(8, load{slow: 100}); b.d.State != wire.Dim || b.d.Target != 0 || b.d.Reporters != 4 {
+	if b.ticks(8, load{slow: 100}); b.d.State != wire.Throttled || b.d.Target != 0 || b.d.Reporters != 4 {
 		t.Errorf("a proxy for each: %+v", b.d)
 	}
 	b = newBench(t, 4)

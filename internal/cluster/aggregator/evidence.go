@@ -25,7 +25,7 @@ func (agg *Aggregator) evidence(t *Pool, w *completed, d *Decision, missing uint
 	switch n := count(w.outcomes()); {
 	case n == 0 && d.State != wire.Closed && agg.last.outcomes > 0:
 		return agg.last.evidence
-	case n == 0 && (d.State == wire.Dim || d.Outage.Down()):
+	case n == 0 && (d.State == wire.Throttled || d.Outage.Down()):
 		return cmp.Or(t.inherited(), evidence{missing, missing, missing, 0, t.now - 2*Tick})
 	default:
 		return evidence{count(w.slow + w.fast), n, count(w.slow), seconds(w.latency.value()), t.now - 2*Tick}

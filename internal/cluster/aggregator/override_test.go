@@ -17,12 +17,12 @@ func TestOverrideSuspendsDecisions(t *testing.T) {
 	b.ticks(40, well)
 	b.ticks(8, load{slow: 100})
 	applyOverride(b, 1)
-	if d := b.ticks(4, load{slow: 3}); d.State != wire.Dim || d.Phi == model.PhiFull {
+	if d := b.ticks(4, load{slow: 3}); d.State != wire.Throttled || d.Phi == model.PhiFull {
 		t.Fatalf("with an order that only one member claims: %+v", d)
 	}
 	applyOverride(b, 5)
 	for range 20 {
-		if d := b.ticks(1, load{slow: 3}); d.State != wire.Closed || d.Phi != model.PhiFull || d.Mode != coord.RetryAll || d.Why != aggregator.Overridden {
+		if d := b.ticks(1, load{slow: 3}); d.State != wire.Closed || d.Phi != model.PhiFull || d.Mode != coord.RetryAll || d.Reason != aggregator.Overridden {
 			t.Fatalf("under an order: %+v", d)
 		}
 	}
@@ -33,7 +33,7 @@ func TestOverrideSuspendsDecisions(t *testing.T) {
 	for range 12 {
 		b.ticks(1, load{slow: 3})
 	}
-	if b.d.State != wire.Dim {
+	if b.d.State != wire.Throttled {
 		t.Errorf("after the order, attempts failing: %+v", b.d)
 	}
 

@@ -167,13 +167,13 @@ func check(t *rapid.T, s *tested) {
 		floor = min(max(stalledProbeRPS/demand, minAdmitFraction), 1)
 	}
 	switch {
-	case d.Phi == 0 || d.Phi.Float() < .99*floor && d.Why != Overridden && d.Phi > 1:
+	case d.Phi == 0 || d.Phi.Float() < .99*floor && d.Reason != Overridden && d.Phi > 1:
 		t.Fatalf("phi is %v where %.1f calls a second are wanted: too few probes to find out when it ends", d.Phi, d.Demand)
-	case d.State != wire.Dim && d.Phi != model.PhiFull:
+	case d.State != wire.Throttled && d.Phi != model.PhiFull:
 		t.Fatalf("state %v at phi %v", d.State, d.Phi)
-	case d.State == wire.Dim && (d.Mode != coord.RetryNone || d.Patience == 0 && s.timeout > 0):
+	case d.State == wire.Throttled && (d.Mode != coord.RetryNone || d.CallerTimeout == 0 && s.timeout > 0):
 		t.Fatalf("dimmed: %+v", d)
-	case d.State != wire.Dim && d.Outage.State != model.Unresponsive && d.Patience != 0 || d.State == wire.Closed && d.Mode != coord.RetryAll:
+	case d.State != wire.Throttled && d.Outage.State != model.Unresponsive && d.CallerTimeout != 0 || d.State == wire.Closed && d.Mode != coord.RetryAll:
 		t.Fatalf("not dimmed: %+v", d)
 	case d.L0 < 0 || d.SlowFrom < 0 || d.Latency < 0 || d.Demand < 0 || d.Failures > wire.MaxCount || d.Outcomes > wire.MaxCount,
 		d.Silent > d.Failures, d.Failures > d.Outcomes, d.Grant < 0, d.Grant > retriesPerSuccess,

@@ -114,7 +114,7 @@ func TestTimelines(t *testing.T) {
 		server    server
 		phi, most float64 // the share of the calls that may go in the end is between these
 		good      float64 // the least number of calls a second that are answered
-		why       aggregator.Why
+		why       aggregator.Reason
 	}
 	for _, tc := range []struct {
 		name  string
@@ -126,16 +126,16 @@ func TestTimelines(t *testing.T) {
 		}},
 		{name: "half of the capacity is lost", steps: []step{
 			{10 * s, good, 1, 1, 390, aggregator.Healthy},
-			{20 * s, half, .35, .6, 150, aggregator.Late},
+			{20 * s, half, .35, .6, 150, aggregator.Overloaded},
 			{10 * s, good, 1, 1, 300, aggregator.Healthy},
 		}},
 		{name: "it stalls", steps: []step{
 			{10 * s, good, 1, 1, 390, aggregator.Healthy},
-			{10 * s, down, .005, .011, 0, aggregator.Silent},
+			{10 * s, down, .005, .011, 0, aggregator.Unresponsive},
 			{10 * s, good, 1, 1, 300, aggregator.Healthy},
 		}},
 		{name: "it stalls before anybody knows it", steps: []step{
-			{2 * s, down, .005, .011, 0, aggregator.Silent},
+			{2 * s, down, .005, .011, 0, aggregator.Unresponsive},
 			{4 * s, good, 1, 1, 170, aggregator.Healthy},
 		}},
 		{name: "it pauses", steps: []step{
@@ -164,7 +164,7 @@ func TestTimelines(t *testing.T) {
 		}},
 		{name: "it stalls, and one of four says that it answers", steps: []step{
 			{10 * s, good, 1, 1, 390, aggregator.Healthy},
-			{10 * s, down, .005, .011, 0, aggregator.Silent},
+			{10 * s, down, .005, .011, 0, aggregator.Unresponsive},
 			{10 * s, good, 1, 1, 300, aggregator.Healthy},
 		}, lies: func(m *member) {
 			m.row.Totals.OK += 50
@@ -183,8 +183,8 @@ func TestTimelines(t *testing.T) {
 					p.tick()
 				}
 				admitRatio, got := p.d.Phi.Float(), p.good/x.lasts.Seconds()
-				if admitRatio < x.phi-.001 || admitRatio > x.most+.001 || got < x.good || p.d.Why != x.why {
-					t.Errorf("step %d: %.3f may go since %v, and %.0f a second are answered; want %v to %v since %v, and %v", i, admitRatio, p.d.Why, got, x.phi, x.most, x.why, x.good)
+				if admitRatio < x.phi-.001 || admitRatio > x.most+.001 || got < x.good || p.d.Reason != x.why {
+					t.Errorf("step %d: %.3f may go since %v, and %.0f a second are answered; want %v to %v since %v, and %v", i, admitRatio, p.d.Reason, got, x.phi, x.most, x.why, x.good)
 				}
 			}
 		})
@@ -198,7 +198,7 @@ func TestEvidenceBeforeAnyEnd(t *testing.T) {
 	for _, m := range b.members {
 		m.row.Flow.Waiting, m.row.Flow.Late = 30, 30
 	}
-	if d := b.tick(load{lost: 30}); d.Why != aggregator.Silent || d.Failures != 60 || d.Outcomes != 60 {
-		t.Errorf("%v, since %d of %d attempts have failed; want unresponsive, and 60 of 60", d.Why, d.Failures, d.Outcomes)
+	if d := b.tick(load{lost: 30}); d.Reason != aggregator.Unresponsive || d.Failures != 60 || d.Outcomes != 60 {
+		t.Errorf("%v, since %d of %d attempts have failed; want unresponsive, and 60 of 60", d.Reason, d.Failures, d.Outcomes)
 	}
 }

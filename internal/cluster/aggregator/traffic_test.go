@@ -119,7 +119,7 @@ func TestZonesAreBounded(t *testing.T) {
 func TestNotCalledAnyMore(t *testing.T) {
 	b := newBench(t, 3)
 	b.ticks(40, well)
-	if b.ticks(12, load{slow: 100}); b.d.State != wire.Dim {
+	if b.ticks(12, load{slow: 100}); b.d.State != wire.Throttled {
 		t.Fatalf("%v", b.d.State)
 	}
 	if b.ticks(int(20 * time.Second / aggregator.Tick)); b.d.Phi != model.PhiFull {

@@ -52,7 +52,7 @@ func (s *service) nextAdvice(now time.Duration, v *view, members int) model.Advi
 		if !h.fresh(now) || n == len(fresh) || h.elsewhere(v.target) {
 			continue
 		}
-		if alone, exempt := h.row.Reporters == 1 && !v.reporting(now), aggregator.Exempt(h.row.Patience, v.timeout); !h.unrestricted() && (alone || exempt) {
+		if alone, exempt := h.row.Reporters == 1 && !v.reporting(now), aggregator.Exempt(h.row.CallerTimeout, v.timeout); !h.unrestricted() && (alone || exempt) {
 			other := &relaxed[n]
 			*other = *h
 			other.row.Phi, other.row.Mode, other.row.Outage = model.PhiFull, coord.RetryAll, model.Outage{}
@@ -72,7 +72,7 @@ func (s *service) nextAdvice(now time.Duration, v *view, members int) model.Advi
 	v.fading.Set(fadeState{})
 	// Whatever the order, no single aggregator can determine the second value.
 	f := fresh[:n]
-	second := func(less func(a, b *Said) int) *storedVerdict {
+	second := func(less func(a, b *CompactVerdict) int) *storedVerdict {
 		// This stable insertion sort is much cheaper than package slices for three elements.
 		for i := 1; i < len(f); i++ {
 			for j := i; j > 0 && less(&f[j].row, &f[j-1].row) < 0; j-- {
@@ -81,17 +81,17 @@ func (s *service) nextAdvice(now time.Duration, v *view, members int) model.Advi
 		}
 		return f[1]
 	}
-	l0 := second(func(a, b *Said) int { return cmp.Compare(a.L0, b.L0) }).row.L0
+	l0 := second(func(a, b *CompactVerdict) int { return cmp.Compare(a.L0, b.L0) }).row.L0
 	a := model.Advice{Fresh: n, Lately: true}
 	a.Well, a.WellFrom = v.healthyPeriod(f)
 	a.Answers, a.Told = seenResponding(f, v.selfLimiting), v.selfLimiting
 	v.coordinated, v.coordinatedAt = true, now
-	a.Speed = model.Speed{Lately: second(func(a, b *Said) int { return cmp.Compare(b.Latency, a.Latency) }).row.Latency, Usually: l0}
-	a.SlowFrom = second(func(a, b *Said) int { return cmp.Compare(a.SlowFrom, b.SlowFrom) }).row.SlowFrom
-	a.Mode = second(func(a, b *Said) int { return cmp.Compare(b.Mode, a.Mode) }).row.Mode
-	a.Failing = floorPowerOfTwo(second(func(a, b *Said) int { return cmp.Compare(b.Failing, a.Failing) }).row.Failing)
-	a.Phi = second(func(a, b *Said) int { return cmp.Compare(a.Phi, b.Phi) }).row.Phi
-	a.Outage = second(func(a, b *Said) int { return b.outage().Compare(a.outage()) }).row.outage()
+	a.Speed = model.Speed{Lately: second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Latency, a.Latency) }).row.Latency, Usually: l0}
+	a.SlowFrom = second(func(a, b *CompactVerdict) int { return cmp.Compare(a.SlowFrom, b.SlowFrom) }).row.SlowFrom
+	a.Mode = second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Mode, a.Mode) }).row.Mode
+	a.Failing = floorPowerOfTwo(second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Failing, a.Failing) }).row.Failing)
+	a.Phi = second(func(a, b *CompactVerdict) int { return cmp.Compare(a.Phi, b.Phi) }).row.Phi
+	a.Outage = second(func(a, b *CompactVerdict) int { return b.outage().Compare(a.outage()) }).row.outage()
 	back := shedRatio(f)
 	if back > 0 && a.Phi == model.PhiFull && mixOf(f, model.PhiFull-back) != (model.Mix{}) {
 		// No member can see on its own how many more critical calls the others make.
@@ -104,16 +104,16 @@ func (s *service) nextAdvice(now time.Duration, v *view, members int) model.Advi
 	if a.InForce() {
 		a.Mix = mixOf(f, a.Phi)
 	}
-	ejection := second(func(a, b *Said) int { return cmp.Compare(b.Avoid, a.Avoid) })
+	ejection := second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Avoid, a.Avoid) })
 	if was := v.advice; ejection.row.Avoid > 0 {
 		a.Avoid, a.Fault, a.Avoiding = ejection.row.Avoid, ejection.row.Fault, was.Avoiding
 		if was.Avoid == 0 {
 			a.Avoiding = &model.Avoiding{AvoidedOn: ejection.evidence(), AvoidedAt: now}
 		}
 	}
-	a.Usual = meanRateOf(&second(func(a, b *Said) int { return cmp.Compare(a.Demand, b.Demand) }).row)
-	a.Fleet = fleetOf(&second(func(a, b *Said) int { return cmp.Compare(b.Reporters, a.Reporters) }).row)
-	a.Spillover = second(func(a, b *Said) int { return cmp.Compare(b.Spillover, a.Spillover) }).row.Spillover
+	a.Usual = meanRateOf(&second(func(a, b *CompactVerdict) int { return cmp.Compare(a.Demand, b.Demand) }).row)
+	a.Fleet = fleetOf(&second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Reporters, a.Reporters) }).row)
+	a.Spillover = second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Spillover, a.Spillover) }).row.Spillover
 	a.Relief = v.rebalancing(now, f)
 	a.Until = v.until(now, f)
 	if a.InForce() {
@@ -137,7 +137,7 @@ func (v *view) recentThrottling(now time.Duration) *model.Advice {
 
 // meanRateOf returns the calls per second of the average member, rounded to a power of two so that
 // it rarely changes.
-func meanRateOf(row *Said) float64 {
+func meanRateOf(row *CompactVerdict) float64 {
 	if row.Demand == 0 || row.Reporters == 0 {
 		return 0
 	}
@@ -146,7 +146,7 @@ func meanRateOf(row *Said) float64 {
 
 // fleetOf returns the number of members that call the endpoint, rounded up to a power of two so
 // that it rarely changes.
-func fleetOf(row *Said) int {
+func fleetOf(row *CompactVerdict) int {
 	if row.Reporters == 0 {
 		return 0
 	}

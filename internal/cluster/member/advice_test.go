@@ -13,8 +13,8 @@ import (
 // TestSecondMostRestrictive checks that advice takes the second most restrictive admit ratio and,
 // separately, the second most restrictive retry mode.
 func TestSecondMostRestrictive(t *testing.T) {
-	deeper := verdict(.125, coord.RetryNone, wire.Dim)
-	odd := verdict(.5, coord.RetryAll, wire.Dim) // no honest steward decides this
+	deeper := verdict(.125, coord.RetryNone, wire.Throttled)
+	odd := verdict(.5, coord.RetryAll, wire.Throttled) // no honest steward decides this
 	for _, c := range []struct {
 		name string
 		rows []wire.VerdictRow
@@ -52,7 +52,7 @@ func TestSecondMostRestrictive(t *testing.T) {
 func TestLongTimeoutsAreExempt(t *testing.T) {
 	exempt := func(patience time.Duration) wire.VerdictRow {
 		row := dim
-		row.Patience = patience
+		row.CallerTimeout = patience
 		return row
 	}
 	for _, c := range []struct {
@@ -89,7 +89,7 @@ func TestAdviceFades(t *testing.T) {
 		heard, tag, era := s.now, s.advice.Tag, s.advice.Era
 		for s.now < heard+19*time.Second {
 			if voices > 0 {
-				s.hear(s.stewards[0], verdict(.01, coord.RetryNone, wire.Dim))
+				s.hear(s.stewards[0], verdict(.01, coord.RetryNone, wire.Throttled))
 			}
 			s.tick()
 			switch gone := s.now - heard; {
@@ -182,8 +182,8 @@ func TestEndOfRestriction(t *testing.T) {
 		{closed, 0, 0},
 		{notLoad, 0, 0}, // phi stays 1
 		{dim, 1, 0},
-		{verdict(.5, coord.RetryNone, wire.Dim), 2, 0},
-		{verdict(1, coord.RetryNone, wire.Dim), 3, 0}, // on probation
+		{verdict(.5, coord.RetryNone, wire.Throttled), 2, 0},
+		{verdict(1, coord.RetryNone, wire.Throttled), 3, 0}, // on probation
 		{closed, 3, 1},
 		{notLoad, 3, 1},
 		{closed, 3, 2},

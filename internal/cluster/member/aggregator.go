@@ -51,12 +51,12 @@ func (n *Member) stepEndpoint(now time.Duration, service, program string, d *end
 		Demand:    uint64(min(is.Demand*1000+.5, wire.MaxCount)),
 		Reporters: uint64(is.Reporters), Failures: is.Failures, Outcomes: is.Outcomes, Silent: is.Silent,
 		Failing: uint64(is.Failing), Pushback: micro(is.Pushback), Grant: is.Grant, Target: is.Target,
-		Patience: micro(is.Patience), Mix: is.Mix, Back: is.Back, Outage: is.Outage, Spillover: d.agg.Spillover(&n.pool),
+		CallerTimeout: micro(is.CallerTimeout), Mix: is.Mix, Back: is.Back, Outage: is.Outage, Spillover: d.agg.Spillover(&n.pool),
 	}
 	// Swap, so that the next step reuses the old slices.
 	r.traffic, n.pool.Traffic = n.pool.Traffic, r.traffic
 	for _, z := range r.traffic.Zones {
-		if !z.Preferred && is.State != wire.Dim {
+		if !z.Preferred && is.State != wire.Throttled {
 			row.Zones = append(row.Zones, wire.ZoneShare{Name: z.Zone, Sigma: model.ShareOf(legacySpilloverShare)})
 		}
 	}
@@ -111,7 +111,7 @@ func (c *caller) Name() string { return c.member }
 // receiveReport records a report row by row.
 func (n *Member) receiveReport(now time.Duration, r *wire.Report) {
 	if !n.roster.Has(r.Origin.Member) {
-		n.stats.Drop(DropStranger)
+		n.stats.Drop(DropUnknownSender)
 		return
 	}
 	for i := range r.Rows {

@@ -53,7 +53,7 @@ func (f *flooded) report(from, service, endpoint string) *Output {
 func (f *flooded) verdict(from, service, endpoint string, admitRatio float64, state wire.State) *Output {
 	f.t.Helper()
 	row := wire.VerdictRow{Service: service, Endpoint: endpoint, Phi: model.PhiOf(admitRatio), State: state, Reporters: 2}
-	if state == wire.Dim {
+	if state == wire.Throttled {
 		row.Mode = coord.RetryNone
 	}
 	return f.deliver(wire.AppendVerdicts(nil, &wire.Verdicts{Origin: f.origin(from), Rows: []wire.VerdictRow{row}}))
@@ -111,15 +111,15 @@ const invented = 100_000
 func TestInventedNames(t *testing.T) {
 	for name, say := range map[string]func(f *flooded, i int){
 		"services in reports":   func(f *flooded, i int) { f.report("liar", fmt.Sprint("s", i), "e") },
-		"services in verdicts":  func(f *flooded, i int) { f.verdict("liar", fmt.Sprint("s", i), "e", .1, wire.Dim) },
+		"services in verdicts":  func(f *flooded, i int) { f.verdict("liar", fmt.Sprint("s", i), "e", .1, wire.Throttled) },
 		"endpoints in reports":  func(f *flooded, i int) { f.report("liar", "svc", fmt.Sprint("e", i)) },
-		"endpoints in verdicts": func(f *flooded, i int) { f.verdict("liar", "svc", fmt.Sprint("e", i), .1, wire.Dim) },
+		"endpoints in verdicts": func(f *flooded, i int) { f.verdict("liar", "svc", fmt.Sprint("e", i), .1, wire.Throttled) },
 		"members":               func(f *flooded, i int) { f.report(fmt.Sprint("m", i), "svc", "e") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := invented
-			if !testenv.Tests() || testenv.RaceDetector {
+			if !testenv.Slow() || testenv.RaceDetector {
 				n /= 10
 			}
 			f := flood(t)
@@ -131,7 +131,7 @@ func TestInventedNames(t *testing.T) {
 			}
 			f.tick()
 			d := f.n.Stats().Dropped
-			if d[DropFull]+d[DropStranger] < uint64(n-model.MaxJudged) {
+			if d[DropFull]+d[DropUnknownSender] < uint64(n-model.MaxJudged) {
 				t.Errorf("dropped %v of %d", d, n)
 			}
 			if got := f.n.services.Len(); got > MaxUsed {
@@ -147,7 +147,7 @@ func TestFloodDisplacesNoOthers(t *testing.T) {
 	f := flood(t)
 	for i := range 3000 {
 		f.report("liar", "svc", fmt.Sprint("reported-", i))
-		f.verdict("liar", "svc", fmt.Sprint("decided-", i), .1, wire.Dim)
+		f.verdict("liar", "svc", fmt.Sprint("decided-", i), .1, wire.Throttled)
 		f.report("liar", fmt.Sprint("s", i), "e")
 	}
 	mine := use("mine-0", "mine-1")
@@ -162,13 +162,13 @@ func TestFloodDisplacesNoOthers(t *testing.T) {
 			if i < model.MaxEndpoints/2 { // the rest of the room is for the names that this member uses
 				f.report("honest", "svc", e)
 			}
-			f.verdict("honest", "svc", e, .5, wire.Dim)
+			f.verdict("honest", "svc", e, .5, wire.Throttled)
 			f.report("liar", "svc", fmt.Sprint("reported-", lie))
-			f.verdict("liar", "svc", fmt.Sprint("decided-", lie), .1, wire.Dim)
+			f.verdict("liar", "svc", fmt.Sprint("decided-", lie), .1, wire.Throttled)
 			lie++
 		}
 		for _, from := range []string{"honest", "liar"} { // two members mention it
-			f.verdict(from, "svc", "mine-0", .5, wire.Dim)
+			f.verdict(from, "svc", "mine-0", .5, wire.Throttled)
 		}
 		f.report("honest", "real", "e")
 		f.tick(mine)
@@ -260,7 +260,7 @@ func TestManyPods(t *testing.T) {
 func TestForget(t *testing.T) {
 	f := flood(t)
 	f.report("honest", "others", "e")
-	f.verdict("honest", "elsewhere", "e", .1, wire.Dim)
+	f.verdict("honest", "elsewhere", "e", .1, wire.Throttled)
 	f.tick(use("e"))
 	if got := f.n.services.Len(); got != 3 {
 		t.Fatalf("%d services, want 3", got)
@@ -306,8 +306,8 @@ func TestForgottenAdviceIsTakenBack(t *testing.T) {
 		note(f.tick(use("mine")))
 		for j := range 10 {
 			name := fmt.Sprint("e", 10*i+j)
-			note(f.verdict("liar", "svc", name, .1, wire.Dim))
-			note(f.verdict("honest", "svc", name, .1, wire.Dim))
+			note(f.verdict("liar", "svc", name, .1, wire.Throttled))
+			note(f.verdict("honest", "svc", name, .1, wire.Throttled))
 		}
 		if i%40 == 39 {
 			f.now += time.Minute // all of them may make room

@@ -23,7 +23,7 @@ func TestMix(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newMember(t)
 			for i, aggregatorName := range s.stewards {
-				row := verdict(.25, coord.RetryNone, wire.Dim)
+				row := verdict(.25, coord.RetryNone, wire.Throttled)
 				row.Mix = c.told[i]
 				s.hear(aggregatorName, row)
 			}

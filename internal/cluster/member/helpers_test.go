@@ -146,7 +146,7 @@ func verdict(admitRatio float64, mode coord.Mode, state wire.State) wire.Verdict
 }
 
 var (
-	dim     = verdict(.25, coord.RetryNone, wire.Dim)
+	dim     = verdict(.25, coord.RetryNone, wire.Throttled)
 	notLoad = verdict(1, coord.RetryRatio, wire.NotLoad)
 	closed  = verdict(1, coord.RetryAll, wire.Closed)
 )

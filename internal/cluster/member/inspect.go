@@ -10,9 +10,9 @@ import (
 // Verdict is an aggregator's verdict as this member has stored it.
 type Verdict struct {
 	Origin wire.Origin
-	Row    *Said         // valid until the next call of a Member method
-	Age    time.Duration // since the verdict was decided
-	Fresh  bool          // it has not expired
+	Row    *CompactVerdict // valid until the next call of a Member method
+	Age    time.Duration   // since the verdict was decided
+	Fresh  bool            // it has not expired
 	// Elsewhere is set if the verdict is about a different server than the one that this member
 	// calls under the endpoint's name.
 	Elsewhere bool
@@ -39,7 +39,7 @@ func (n *Member) Verdicts(now time.Duration, service, endpoint string) iter.Seq[
 }
 
 // Contact describes the last message from another member.
-type Heard struct {
+type Contact struct {
 	At    time.Duration // when the message arrived
 	Trust float64       // its confidence in its own observations, 0 to 1; -1 if never reported
 }
@@ -47,7 +47,7 @@ type Heard struct {
 // LastContact returns the last contact with a member. It returns false if no message has arrived
 // from that member. That is normal: members write only to the aggregators of the services that they
 // use.
-func (n *Member) Heard(member string) (Heard, bool) {
+func (n *Member) LastContact(member string) (Contact, bool) {
 	h, ok := n.contacts[member]
 	return h, ok
 }
@@ -62,7 +62,7 @@ type Sizes struct {
 	Views int
 	// Aggregated is the largest number of endpoints of one service that the member aggregates,
 	// summed over programs. It is at most model.MaxJudged.
-	Duties int
+	Aggregated int
 	// Callers is the largest number of members that report about one service. It is at most the
 	// cluster size.
 	Callers int
@@ -76,7 +76,7 @@ func (n *Member) Sizes() (z Sizes) {
 	z.Services = n.services.Len()
 	for _, s := range n.services.All() {
 		z.Views = max(z.Views, s.views.Len())
-		z.Duties = max(z.Duties, s.aggregatedCount())
+		z.Aggregated = max(z.Aggregated, s.aggregatedCount())
 		callers := 0
 		for _, c := range s.programs {
 			callers += c.callers.Len()

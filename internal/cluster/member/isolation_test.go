@@ -55,7 +55,7 @@ func TestProcessPause(t *testing.T) {
 		}
 		out := s.tick()
 		told := [][]byte{}
-		for _, x := range out.Casts {
+		for _, x := range out.Broadcasts {
 			told = append(told, x.Data)
 		}
 		for _, x := range out.Sends {

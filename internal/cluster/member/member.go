@@ -40,7 +40,7 @@ type Member struct {
 	ticks    uint64
 	measured time.Duration // when the load was last measured
 
-	contacts map[string]Heard // by member name
+	contacts map[string]Contact // by member name
 
 	quotas container.SortedTable[*quotaState] // the quotas that this member aggregates
 	levels map[string]wire.Origin             // origin of the newest quota response, by aggregator
@@ -87,7 +87,7 @@ func (s *service) Name() string { return s.name }
 // New returns a member that knows only itself. incarnation orders processes that share a name,
 // but a name should be used for one process only.
 func New(self string, incarnation uint64) *Member {
-	n := &Member{self: self, incarnation: incarnation, contacts: map[string]Heard{}, soleMentions: map[string]int{}, levels: map[string]wire.Origin{}}
+	n := &Member{self: self, incarnation: incarnation, contacts: map[string]Contact{}, soleMentions: map[string]int{}, levels: map[string]wire.Origin{}}
 	n.encoder = wire.Encoder{Size: wire.MaxMessage, NextSeq: n.nextSeq}
 	n.SetMembers(NewRoster([]string{self}))
 	return n
@@ -99,9 +99,9 @@ func (n *Member) FitInto(bytes int) { n.encoder.Size = bytes }
 // Output lists the effects that the caller must carry out. It is valid until the next call of a
 // Member method.
 type Output struct {
-	Sends  []Send      // messages to one member each
-	Casts  []Broadcast // messages to all members
-	Advice []Advice    // to be published in this process
+	Sends      []Send      // messages to one member each
+	Broadcasts []Broadcast // messages to all members
+	Advice     []Advice    // to be published in this process
 
 	Decisions []Decision // this tick's decisions as an aggregator; see ListDecisions
 	Loads     []Load     // for the services in use, once a second
@@ -209,7 +209,7 @@ func (s *service) resign() { s.programs = nil }
 // MaxProcessPause is the longest pause of the process or machine after which a member keeps its
 // aggregator state. After a longer one it starts afresh, because it might otherwise announce an
 // incident that is over.
-const Overslept = 5 * time.Second
+const MaxProcessPause = 5 * time.Second
 
 // Samples holds the counters of one service, read by the caller.
 type Samples struct {
@@ -227,7 +227,7 @@ func (n *Member) Tick(now time.Duration, samples []Samples, health uint8, quotas
 	n.out.reset()
 	if !n.ticked { // load is measured from the first tick
 		n.ticked, n.measured = true, now
-	} else if now-n.tickedAt > Overslept {
+	} else if now-n.tickedAt > MaxProcessPause {
 		for _, s := range n.services.All() {
 			s.resign()
 		}
@@ -275,7 +275,7 @@ func (n *Member) Deliver(now time.Duration, data []byte) *Output {
 
 // recordContact records that a message has arrived from a member.
 func (n *Member) recordContact(now time.Duration, m *wire.Message) {
-	from, told := m.From(), Heard{At: now, Trust: -1}
+	from, told := m.From(), Contact{At: now, Trust: -1}
 	if r := m.Report; r != nil && len(r.Rows) > 0 {
 		told.Trust = float64(r.Rows[0].Health) / 255
 	} else if was, ok := n.contacts[from]; ok {

@@ -21,7 +21,7 @@ var anyVerdict = rapid.Custom(func(t *rapid.T) wire.VerdictRow {
 		Service: "svc", Endpoint: "e",
 		Phi:   model.Phi(rapid.SampledFrom([]uint16{0, 1, 100, 655, 4096, 16384, 40000, 65535}).Draw(t, "phi")),
 		Mode:  rapid.SampledFrom([]coord.Mode{coord.RetryAll, coord.RetryRatio, coord.RetryNone}).Draw(t, "mode"),
-		State: rapid.SampledFrom([]wire.State{wire.Closed, wire.NotLoad, wire.Dim}).Draw(t, "state"),
+		State: rapid.SampledFrom([]wire.State{wire.Closed, wire.NotLoad, wire.Throttled}).Draw(t, "state"),
 		L0:    span.Draw(t, "L0"), SlowFrom: span.Draw(t, "thr"), Latency: span.Draw(t, "latency"), Window: span.Draw(t, "window"),
 		Demand: count.Draw(t, "demand"), Reporters: rapid.SampledFrom([]uint64{0, 1, 2, wire.MaxCount}).Draw(t, "reporters"),
 		Failures: count.Draw(t, "failures"), Outcomes: count.Draw(t, "outcomes"),
@@ -137,7 +137,7 @@ var honest = rapid.Custom(func(t *rapid.T) wire.VerdictRow {
 	case 1:
 		return notLoad
 	}
-	return verdict(rapid.Float64Range(.001, 1).Draw(t, "phi"), coord.RetryNone, wire.Dim)
+	return verdict(rapid.Float64Range(.001, 1).Draw(t, "phi"), coord.RetryNone, wire.Throttled)
 })
 
 // TestIsolatedMember (G2) checks that a member which receives nothing from the other members never

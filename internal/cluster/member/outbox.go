@@ -63,7 +63,7 @@ func (n *Member) flushReports(now time.Duration, quotas []wire.QuotaRow) {
 	for _, row := range quotas {
 		var aggregators []string
 		if isBudget(&row) {
-			aggregators = n.roster.BudgetStewards(row.Name)
+			aggregators = n.roster.BudgetAggregators(row.Name)
 		} else {
 			_, _, aggregators = n.roster.Sharers(row.Name)
 		}

@@ -20,14 +20,14 @@ func (s *programState) detectOutliers(now time.Duration) {
 	for _, d := range s.endpoints.All() {
 		x, c := &d.traffic, &d.traffic.Outlier
 		e := outlier.Endpoint{
-			Name: d.endpoint, OK: c.OK, Failed: c.Failed, Slow: c.Slow, Long: c.Long, Waiting: c.InFlight, Capacity: x.Capacity,
-			Dimmed: d.row.State == wire.Dim, Strained: 2*x.SlowOK > x.OK,
+			Name: d.endpoint, OK: c.OK, Failed: c.Failed, SlowFailed: c.Slow, SlowOK: c.Long, InFlight: c.InFlight, Capacity: x.Capacity,
+			Throttled: d.row.State == wire.Throttled, HighLatency: 2*x.SlowOK > x.OK,
 		}
 		first, preferred := "", false
 		for _, z := range x.Zones {
 			if z.Preferred {
 				first, preferred = joined[z.Zone], true
-				e.Wanted += z.Demand
+				e.FirstAttempts += z.Demand
 			}
 		}
 		if preferred {
@@ -41,10 +41,10 @@ func (s *programState) detectOutliers(now time.Duration) {
 	was := s.tiers
 	s.tiers = nil
 	for _, first := range order {
-		endpoints, t := sets[first], new(rebalance.Tier)
+		endpoints, t := sets[first], new(rebalance.Rebalancer)
 		// Match sets by their endpoints and not by zones, because members of other zones come and
 		// go.
-		if at := slices.IndexFunc(was, func(t *rebalance.Tier) bool { return t.HasAny(endpoints) }); at >= 0 {
+		if at := slices.IndexFunc(was, func(t *rebalance.Rebalancer) bool { return t.HasAny(endpoints) }); at >= 0 {
 			t = was[at]
 			was = slices.Delete(was, at, at+1)
 		}
@@ -52,8 +52,8 @@ func (s *programState) detectOutliers(now time.Duration) {
 		s.tiers = append(s.tiers, t)
 		for i := range endpoints {
 			d := s.endpoints.Get(endpoints[i].Name)
-			d.row.Avoid, d.row.Fault = t.Avoid(d.endpoint)
-			d.row.Relief = t.Relief(d.endpoint)
+			d.row.Avoid, d.row.Fault = t.Ejection(d.endpoint)
+			d.row.Relief = t.RebalanceShare(d.endpoint)
 		}
 	}
 }

@@ -38,7 +38,7 @@ func TestZonesComeAndGo(t *testing.T) {
 			}
 			s.report(from, rows...)
 		}
-		for _, c := range s.tick().Casts {
+		for _, c := range s.tick().Broadcasts {
 			m, err := wire.Decode(c.Data)
 			if err != nil {
 				t.Fatal(err)
@@ -178,8 +178,8 @@ func TestSlowerPodIsRebalanced(t *testing.T) {
 			s.report(from, rows...)
 		}
 		out := s.tick()
-		if len(out.Casts) > 0 {
-			t.Fatalf("it gossips: %v", out.Casts)
+		if len(out.Broadcasts) > 0 {
+			t.Fatalf("it gossips: %v", out.Broadcasts)
 		}
 		for _, m := range out.Sends {
 			if v, err := wire.Decode(m.Data); err == nil && v.Verdicts != nil && m.To == s.others[0] {

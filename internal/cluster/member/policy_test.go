@@ -236,7 +236,7 @@ func (s *single) firstRows() (rows map[string]wire.VerdictRow) {
 	for _, send := range s.out.Sends {
 		take(send.To, send.Data)
 	}
-	for _, c := range s.out.Casts {
+	for _, c := range s.out.Broadcasts {
 		take("", c.Data)
 	}
 	return rows

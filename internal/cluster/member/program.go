@@ -21,8 +21,8 @@ type programState struct {
 	program   string
 	endpoints container.SortedTable[*endpointState]
 	callers   container.SortedTable[*caller]
-	callOrder []*caller         // the same callers, in the order of their first report
-	tiers     []*rebalance.Tier // sets of siblings
+	callOrder []*caller               // the same callers, in the order of their first report
+	tiers     []*rebalance.Rebalancer // sets of siblings
 
 	policy  uint32 // the majority's policy hash; 0 if no replica has reported one
 	drifted uint16 // replicas with another policy

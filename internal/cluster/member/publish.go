@@ -42,7 +42,7 @@ const admitRatioChangeThreshold = .25
 func (n *Member) publish(now time.Duration, s *service, d *endpointState) {
 	row := &d.row
 	notify, news := d.recordPushback(now, row.Pushback)
-	is := verdictSummary{row.Phi, row.Avoid, row.Mode, row.State == wire.Dim, row.Outage.State}
+	is := verdictSummary{row.Phi, row.Avoid, row.Mode, row.State == wire.Throttled, row.Outage.State}
 	changed := is.differs(d.sent)
 	if changed {
 		d.sent = is
@@ -156,8 +156,8 @@ type verdictSummary struct {
 	outage              model.OutageState
 }
 
-func (r *Said) summary() verdictSummary {
-	return verdictSummary{r.Phi, r.Avoid, r.Mode, r.State == wire.Dim, r.Outage.State}
+func (r *CompactVerdict) summary() verdictSummary {
+	return verdictSummary{r.Phi, r.Avoid, r.Mode, r.State == wire.Throttled, r.Outage.State}
 }
 
 // differs reports whether two verdicts of an aggregator lead members to behave clearly differently,
@@ -176,6 +176,6 @@ func (n *Member) broadcast(by wire.Origin, age time.Duration, row *wire.VerdictR
 	}
 	// Names may contain any byte, so length prefixes keep the key unambiguous.
 	key := string(binary.LittleEndian.AppendUint32([]byte{byte(len(by.Member)), byte(len(row.Service))}, row.Program)) + by.Member + row.Service + row.Endpoint
-	n.out.Casts = append(n.out.Casts, Broadcast{key, data})
+	n.out.Broadcasts = append(n.out.Broadcasts, Broadcast{key, data})
 	return nil
 }

@@ -130,13 +130,13 @@ func TestPushbackIsPublished(t *testing.T) {
 	}
 	s.node.ListDecisions()
 	step(10*time.Second, 0)
-	if d := s.out.Decisions[0].Is; d.Pushback != 0 || len(s.out.Casts) > 0 {
-		t.Fatalf("%v by one report, %d casts", d.Pushback, len(s.out.Casts))
+	if d := s.out.Decisions[0].Is; d.Pushback != 0 || len(s.out.Broadcasts) > 0 {
+		t.Fatalf("%v by one report, %d casts", d.Pushback, len(s.out.Broadcasts))
 	}
 	var casts, responses int
 	for i := range 40 {
 		step(10*time.Second, 10*time.Second)
-		casts += len(s.out.Casts)
+		casts += len(s.out.Broadcasts)
 		rows := told(b)
 		responses += len(rows)
 		if i == 0 && (len(rows) != 1 || rows[0].Pushback < 9*time.Second) {
@@ -148,8 +148,8 @@ func TestPushbackIsPublished(t *testing.T) {
 		t.Errorf("%d casts and %d answers in ten seconds", casts, responses)
 	}
 	step(30*time.Second, 30*time.Second)
-	if rows := told(a); len(s.out.Casts) != 1 || len(rows) != 1 || rows[0].Pushback < 29*time.Second {
-		t.Errorf("when it jumps: %d casts, %+v", len(s.out.Casts), rows)
+	if rows := told(a); len(s.out.Broadcasts) != 1 || len(rows) != 1 || rows[0].Pushback < 29*time.Second {
+		t.Errorf("when it jumps: %d casts, %+v", len(s.out.Broadcasts), rows)
 	}
 }
 
@@ -160,7 +160,7 @@ func TestPushbackIsPassedOnOnce(t *testing.T) {
 		m := newMember(t)
 		m.hear(m.stewards[0], closed)
 		m.wait(10 * time.Second)
-		casts := len(m.hear(m.stewards[0], pushback(d)).Casts)
+		casts := len(m.hear(m.stewards[0], pushback(d)).Broadcasts)
 		if casts != 1 {
 			t.Errorf("%v: %d casts at first", d, casts)
 		}
@@ -169,13 +169,13 @@ func TestPushbackIsPassedOnOnce(t *testing.T) {
 			if i%3 == 0 && d < 2*time.Second {
 				m.hear(m.stewards[0], closed)
 			}
-			casts += len(m.hear(m.stewards[0], pushback(d)).Casts)
+			casts += len(m.hear(m.stewards[0], pushback(d)).Broadcasts)
 		}
 		if casts != 1 {
 			t.Errorf("%v: %d casts in a minute", d, casts)
 		}
 		m.wait(6 * time.Second)
-		if n := len(m.hear(m.stewards[0], pushback(d)).Casts); n != 1 {
+		if n := len(m.hear(m.stewards[0], pushback(d)).Broadcasts); n != 1 {
 			t.Errorf("%v: %d casts after six seconds of silence", d, n)
 		}
 	}
@@ -270,7 +270,7 @@ func TestPushbackIsHandedOverWhole(t *testing.T) {
 	for _, aggregatorName := range m.stewards {
 		m.hearAs(wire.Origin{Member: aggregatorName, Incarnation: 1, Seq: 1000}, 0, row)
 	}
-	handed := m.node.Standing(m.now)[0].Verdicts
+	handed := m.node.Restrictions(m.now)[0].Verdicts
 	if len(handed) != len(m.stewards) {
 		t.Fatalf("%d verdicts are handed over, want %d", len(handed), len(m.stewards))
 	}

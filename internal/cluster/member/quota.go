@@ -17,14 +17,14 @@ const maxQuotas = 1024
 
 // Level is an aggregator's response about a quota of this process.
 type Level struct {
-	Quota, Steward string
-	quota.Answer
+	Quota, Aggregator string
+	quota.Allocation
 }
 
 // quotaState is an aggregator's state for one quota.
 type quotaState struct {
 	name     string
-	agg      *quota.Steward
+	agg      *quota.Aggregator
 	mentions quorum.Voices // members that report about it
 }
 
@@ -36,10 +36,10 @@ func (p *quotaState) Name() string { return p.name }
 func (n *Member) syncQuotaRoster() {
 	n.quotas.DropFunc(func(p *quotaState) bool {
 		live, missing, aggregators := n.roster.Sharers(p.name)
-		p.agg.Meet(live, missing, n.roster.Has)
+		p.agg.SetMembership(live, missing, n.roster.Has)
 		return !slices.Contains(aggregators, n.self)
 	})
-	n.retryPools.DropFunc(func(p *retryPool) bool { return !slices.Contains(n.roster.BudgetStewards(p.quota), n.self) })
+	n.retryPools.DropFunc(func(p *retryPool) bool { return !slices.Contains(n.roster.BudgetAggregators(p.quota), n.self) })
 	for from := range n.levels {
 		if !n.roster.Has(from) {
 			delete(n.levels, from)
@@ -66,7 +66,7 @@ func (n *Member) receiveQuotas(now time.Duration, from wire.Origin, rows []wire.
 		row := &rows[i]
 		if isBudget(row) {
 			if a, ok := n.receiveBudget(now, from, row); ok {
-				responses = append(responses, wire.LevelRow{Name: row.Name, Answer: a})
+				responses = append(responses, wire.LevelRow{Name: row.Name, Allocation: a})
 			}
 			continue
 		}
@@ -78,8 +78,8 @@ func (n *Member) receiveQuotas(now time.Duration, from wire.Origin, rows []wire.
 		if !row.Urgent {
 			continue
 		}
-		if a, ok := p.agg.Answer(now, from.Member); ok {
-			responses = append(responses, wire.LevelRow{Name: p.name, Answer: a})
+		if a, ok := p.agg.Allocate(now, from.Member); ok {
+			responses = append(responses, wire.LevelRow{Name: p.name, Allocation: a})
 		}
 		if row.Held { // other members may be waiting for a slot that is now free
 			places = append(places, p)
@@ -107,8 +107,8 @@ func (n *Member) quotaFor(now time.Duration, name, by string) *quotaState {
 			}
 			n.quotas.Drop(victim.name)
 		}
-		p = &quotaState{name: name, agg: quota.NewSteward(now)}
-		p.agg.Meet(live, missing, n.roster.Has)
+		p = &quotaState{name: name, agg: quota.NewAggregator(now)}
+		p.agg.SetMembership(live, missing, n.roster.Has)
 		n.quotas.Set(p)
 	}
 	p.mentions.Hear(now, by)
@@ -127,7 +127,7 @@ func (n *Member) stepQuotas(now time.Duration) {
 func (n *Member) sendQuotaChanges(now time.Duration, pools []*quotaState) {
 	var post outbox[wire.LevelRow]
 	for _, p := range pools {
-		p.agg.Tick(now, func(member string, a quota.Answer) { post.add(member, wire.LevelRow{Name: p.name, Answer: a}) })
+		p.agg.Tick(now, func(member string, a quota.Allocation) { post.add(member, wire.LevelRow{Name: p.name, Allocation: a}) })
 	}
 	for _, member := range post.order {
 		n.sendLevels(member, post.rows[member])
@@ -158,6 +158,6 @@ func (n *Member) receiveLevels(m *wire.Verdicts) {
 	}
 	n.levels[m.Origin.Member] = m.Origin
 	for i := range m.Levels {
-		n.out.Levels = append(n.out.Levels, Level{m.Levels[i].Name, m.Origin.Member, m.Levels[i].Answer})
+		n.out.Levels = append(n.out.Levels, Level{m.Levels[i].Name, m.Origin.Member, m.Levels[i].Allocation})
 	}
 }

@@ -85,7 +85,7 @@ func TestQuotaReports(t *testing.T) {
 func TestMembersWithoutQuotas(t *testing.T) {
 	s := newMember(t)
 	all := append([]string{s.self}, append(s.others, s.stewards...)...)
-	s.node.SetMembers(member.List{Names: all, Unable: s.stewards}.Roster())
+	s.node.SetMembers(member.List{Names: all, NoQuotas: s.stewards}.Roster())
 	got := reported(t, s.take(s.node.Ask(s.now, wants("svc", true))))
 	for _, aggregatorName := range s.stewards {
 		if got[aggregatorName] != nil {
@@ -120,7 +120,7 @@ func TestQuotaAggregator(t *testing.T) {
 	if told != 2 {
 		t.Errorf("it told a level that stays the same %d times in two seconds", told)
 	}
-	if n := s.node.Stats().Dropped[member.DropStranger]; n != 1 {
+	if n := s.node.Stats().Dropped[member.DropUnknownSender]; n != 1 {
 		t.Errorf("%d messages from strangers", n)
 	}
 }
@@ -129,13 +129,13 @@ func TestQuotaAggregator(t *testing.T) {
 func TestLevels(t *testing.T) {
 	s := newMember(t)
 	say := func(seq uint64, level float64) []member.Level {
-		data, err := wire.AppendVerdicts(nil, &wire.Verdicts{Origin: wire.Origin{Member: s.stewards[0], Incarnation: 1, Seq: seq}, Levels: []wire.LevelRow{{Name: "svc", Answer: quota.Answer{Level: level}}}})
+		data, err := wire.AppendVerdicts(nil, &wire.Verdicts{Origin: wire.Origin{Member: s.stewards[0], Incarnation: 1, Seq: seq}, Levels: []wire.LevelRow{{Name: "svc", Allocation: quota.Allocation{Level: level}}}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return s.take(s.node.Deliver(s.now, data)).Levels
 	}
-	if got := say(1000, 5); len(got) != 1 || got[0] != (member.Level{Quota: "svc", Steward: s.stewards[0], Answer: quota.Answer{Level: 5}}) {
+	if got := say(1000, 5); len(got) != 1 || got[0] != (member.Level{Quota: "svc", Aggregator: s.stewards[0], Allocation: quota.Allocation{Level: 5}}) {
 		t.Errorf("%+v", got)
 	}
 	if got := say(999, 50); len(got) > 0 {
@@ -168,7 +168,7 @@ func TestQuotasStandalone(t *testing.T) {
 	for i := range 8 {
 		got = append(got, n.Tick(time.Duration(i)*aggregator.Tick, nil, 255, wants("q", true)).Levels...)
 	}
-	if len(got) == 0 || got[0].Steward != "a" || len(n.Tick(3*time.Second, nil, 255).Sends) > 0 {
+	if len(got) == 0 || got[0].Aggregator != "a" || len(n.Tick(3*time.Second, nil, 255).Sends) > 0 {
 		t.Errorf("%+v", got)
 	}
 }
@@ -178,7 +178,7 @@ func TestTapeHasQuotas(t *testing.T) {
 	var tape replay.Tape
 	n := member.New("a", 1)
 	n.Listen(&tape)
-	n.SetMembers(member.List{Names: []string{"a", "b", "c", "old"}, Missing: 2, Unable: []string{"old"}}.Roster())
+	n.SetMembers(member.List{Names: []string{"a", "b", "c", "old"}, Missing: 2, NoQuotas: []string{"old"}}.Roster())
 	for i := range 8 {
 		n.Tick(time.Duration(i)*aggregator.Tick, []member.Samples{{Service: "svc", Endpoints: []model.Sample{{Endpoint: "e"}}}}, 255, wants("q", i%2 == 0))
 		n.Ask(time.Duration(i)*aggregator.Tick, wants("q", true))

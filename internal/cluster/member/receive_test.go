@@ -24,12 +24,12 @@ func TestDrops(t *testing.T) {
 	t.Run("verdict by a stranger", func(t *testing.T) {
 		s := newMember(t)
 		s.hear("stranger", dim)
-		s.dropped(member.DropStranger, 1)
+		s.dropped(member.DropUnknownSender, 1)
 	})
 	t.Run("report by a stranger", func(t *testing.T) {
 		s := newAggregator(t)
 		s.report("stranger", reportRow("e", 1))
-		s.dropped(member.DropStranger, 1)
+		s.dropped(member.DropUnknownSender, 1)
 	})
 	t.Run("verdicts by a member that is no steward", func(t *testing.T) {
 		s := newMember(t)
@@ -114,21 +114,21 @@ func TestRelay(t *testing.T) {
 	casts := func(o wire.Origin, age time.Duration, row wire.VerdictRow) int {
 		t.Helper()
 		out := s.hearAs(o, age, row)
-		for _, c := range out.Casts {
+		for _, c := range out.Broadcasts {
 			m, err := wire.Decode(c.Data)
 			if err != nil || m.Verdicts == nil || m.Verdicts.Origin != o || m.Verdicts.Age != age || len(m.Verdicts.Rows) != 1 || !reflect.DeepEqual(m.Verdicts.Rows[0], row) {
 				t.Errorf("relayed %+v, %v", m.Verdicts, err)
 			}
 		}
-		return len(out.Casts)
+		return len(out.Broadcasts)
 	}
 	for i, c := range []struct {
 		row  wire.VerdictRow
 		want int
 	}{
 		{closed, 0}, {closed, 0}, {dim, 1}, {dim, 0},
-		{verdict(.5, coord.RetryNone, wire.Dim), 1},
-		{verdict(1, coord.RetryNone, wire.Dim), 1},
+		{verdict(.5, coord.RetryNone, wire.Throttled), 1},
+		{verdict(1, coord.RetryNone, wire.Throttled), 1},
 		{verdict(1, coord.RetryNone, wire.NotLoad), 1},
 		{notLoad, 1}, {closed, 1}, {closed, 0},
 	} {
@@ -162,14 +162,14 @@ func TestBroadcastKeys(t *testing.T) {
 					t.Fatal(err)
 				}
 				out := n.Deliver(time.Hour, data)
-				if len(out.Casts) != 1 {
-					t.Fatalf("%d casts", len(out.Casts))
+				if len(out.Broadcasts) != 1 {
+					t.Fatalf("%d casts", len(out.Broadcasts))
 				}
 				what := fmt.Sprintf("%q of %q by %q", endpoint, service, aggregatorName)
-				if other, ok := keys[out.Casts[0].Key]; ok {
+				if other, ok := keys[out.Broadcasts[0].Key]; ok {
 					t.Errorf("%s has the key of %s", what, other)
 				}
-				keys[out.Casts[0].Key] = what
+				keys[out.Broadcasts[0].Key] = what
 			}
 		}
 	}
@@ -237,7 +237,7 @@ func TestSteadyFailuresAreNotBroadcast(t *testing.T) {
 			row.Totals, row.Timeout = totals, time.Second+time.Duration(i%5)*time.Millisecond
 			s.report(from, row)
 		}
-		casts += len(s.tick().Casts)
+		casts += len(s.tick().Broadcasts)
 	}
 	if casts > 2 {
 		t.Errorf("%d messages to all in 20 s", casts)

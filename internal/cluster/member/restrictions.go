@@ -9,18 +9,18 @@ import (
 )
 
 // Restriction is the cluster's decision about an endpoint that is restricted in some way.
-type Standing struct {
+type Restriction struct {
 	Service, Endpoint string
 	*model.Advice              // for this member, whether or not it uses the endpoint
 	Verdicts          [][]byte // the fresh verdicts, encoded for a joining member
 }
 
 // Restrictions returns all endpoints that any aggregator's fresh verdict restricts.
-func (n *Member) Standing(now time.Duration) (all []Standing) {
+func (n *Member) Restrictions(now time.Duration) (all []Restriction) {
 	for _, s := range n.services.All() {
 		for _, v := range s.views.All() {
 			if slices.ContainsFunc(v.verdicts, func(h storedVerdict) bool { return h.fresh(now) && (!h.unrestricted() || h.ends > now) }) {
-				all = append(all, Standing{s.name, v.endpoint, n.Advised(now, s.name, v.endpoint), v.messages(now, s.name)})
+				all = append(all, Restriction{s.name, v.endpoint, n.Advised(now, s.name, v.endpoint), v.messages(now, s.name)})
 			}
 		}
 	}

@@ -51,19 +51,19 @@ func (p *retryPool) Name() string { return p.key }
 
 // receiveBudget records a report about a retry budget, and returns the response if the report is
 // urgent.
-func (n *Member) receiveBudget(now time.Duration, from wire.Origin, row *wire.QuotaRow) (quota.Answer, bool) {
+func (n *Member) receiveBudget(now time.Duration, from wire.Origin, row *wire.QuotaRow) (quota.Allocation, bool) {
 	key := n.roster.Program(from.Member) + " " + row.Name // program names contain no space
 	p := n.retryPools.Get(key)
 	if p == nil {
-		if !slices.Contains(n.roster.BudgetStewards(row.Name), n.self) {
+		if !slices.Contains(n.roster.BudgetAggregators(row.Name), n.self) {
 			n.stats.Drop(DropNotMine)
-			return quota.Answer{}, false
+			return quota.Allocation{}, false
 		}
 		if n.retryPools.Len() >= maxQuotas {
 			victim, ok := pickVictim(now, from.Member, n.retryPools.All(), func(p *retryPool) *quorum.Voices { return &p.mentions })
 			if !ok {
 				n.stats.Drop(DropFull)
-				return quota.Answer{}, false
+				return quota.Allocation{}, false
 			}
 			n.retryPools.Drop(victim.key)
 		}
@@ -72,9 +72,9 @@ func (n *Member) receiveBudget(now time.Duration, from wire.Origin, row *wire.Qu
 	}
 	p.mentions.Hear(now, from.Member)
 	if p.pool.Report(now, from.Member, from.Incarnation, from.Seq, row.Report); !row.Urgent {
-		return quota.Answer{}, false
+		return quota.Allocation{}, false
 	}
-	return p.pool.Answer(now, from.Member)
+	return p.pool.Allocate(now, from.Member)
 }
 
 // shareBudgets lets each pool distribute its tokens, and sends the results to the members.
@@ -82,7 +82,7 @@ func (n *Member) shareBudgets(now time.Duration) {
 	n.retryPools.DropFunc(func(p *retryPool) bool { return now-p.mentions.At >= poolExpiry })
 	var post outbox[wire.LevelRow]
 	for _, p := range n.retryPools.All() {
-		p.pool.Tick(now, func(member string, a quota.Answer) { post.add(member, wire.LevelRow{Name: p.quota, Answer: a}) })
+		p.pool.Tick(now, func(member string, a quota.Allocation) { post.add(member, wire.LevelRow{Name: p.quota, Allocation: a}) })
 	}
 	for _, member := range post.order {
 		if n.roster.Has(member) {

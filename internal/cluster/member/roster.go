@@ -9,11 +9,11 @@ import (
 
 // List describes the cluster's membership.
 type List struct {
-	Names    []string          // of the live members, in any order
-	Programs map[string]string // by member, for those that announce theirs
-	Unable   []string          // members whose release does not support quotas
-	Unpooled []string          // the members whose release has no shared retry budget
-	Missing  int               // members that recently crashed or were cut off without leaving
+	Names          []string          // of the live members, in any order
+	Programs       map[string]string // by member, for those that announce theirs
+	NoQuotas       []string          // members whose release does not support quotas
+	NoSharedBudget []string          // the members whose release has no shared retry budget
+	Missing        int               // members that recently crashed or were cut off without leaving
 }
 
 // Roster is an indexed List. It is built once per change and shared by any number of members. It is
@@ -38,18 +38,18 @@ func (l List) Roster() *Roster {
 	for _, name := range l.Names {
 		r.has[name] = true
 	}
-	if r.sharers = r.members; len(l.Unable) > 0 {
-		r.sharers = slices.DeleteFunc(slices.Clone(r.members), func(m quorum.Member) bool { return slices.Contains(l.Unable, m.Name) })
+	if r.sharers = r.members; len(l.NoQuotas) > 0 {
+		r.sharers = slices.DeleteFunc(slices.Clone(r.members), func(m quorum.Member) bool { return slices.Contains(l.NoQuotas, m.Name) })
 	}
-	if r.poolers = r.members; len(l.Unpooled) > 0 {
-		r.poolers = slices.DeleteFunc(slices.Clone(r.members), func(m quorum.Member) bool { return slices.Contains(l.Unpooled, m.Name) })
+	if r.poolers = r.members; len(l.NoSharedBudget) > 0 {
+		r.poolers = slices.DeleteFunc(slices.Clone(r.members), func(m quorum.Member) bool { return slices.Contains(l.NoSharedBudget, m.Name) })
 	}
 	return r
 }
 
 // BudgetAggregators returns the aggregators of a retry budget, given its BudgetName. Unless
 // releases are mixed they are those of its service, so one message carries both reports.
-func (r *Roster) BudgetStewards(name string) []string {
+func (r *Roster) BudgetAggregators(name string) []string {
 	return quorum.Top(r.poolers, strings.TrimPrefix(name, budgetPrefix))
 }
 

@@ -12,7 +12,7 @@ type Drop uint8
 // The reasons to ignore a message or row.
 const (
 	DropStale         Drop = iota // not newer than what is stored: replayed, repeated or late
-	DropStranger                  // the sender is not a live member
+	DropUnknownSender             // the sender is not a live member
 	DropNotAggregator             // a verdict from a member that is not an aggregator of the service
 	DropNotMine                   // a report about a service that this member does not aggregate
 	DropFull                      // the limit on services, endpoints or reporters is reached

@@ -15,7 +15,7 @@ type storedVerdict struct {
 	origin wire.Origin
 	asOf   time.Duration // local time at which the verdict was decided
 	ends   time.Duration // the latest end of a pushback that this aggregator has announced
-	row    Said
+	row    CompactVerdict
 	// whole is the complete row, or nil if the verdict restricts nothing. A joining member relays
 	// such verdicts, and members of earlier releases need all their fields.
 	whole *wire.VerdictRow
@@ -23,8 +23,8 @@ type storedVerdict struct {
 
 // CompactVerdict holds the fields of a wire.VerdictRow that a member needs; see there for their
 // meaning. A member keeps three for each endpoint.
-type Said struct {
-	L0, SlowFrom, Latency, Window, Pushback, Patience      time.Duration
+type CompactVerdict struct {
+	L0, SlowFrom, Latency, Window, Pushback, CallerTimeout time.Duration
 	Demand, Reporters, Failures, Outcomes, Failing, Silent uint64
 
 	Program      uint32
@@ -40,8 +40,8 @@ type Said struct {
 }
 
 func newStoredVerdict(by wire.Origin, asOf time.Duration, r *wire.VerdictRow) storedVerdict {
-	h := storedVerdict{origin: by, asOf: asOf, row: Said{
-		r.L0, r.SlowFrom, r.Latency, r.Window, r.Pushback, r.Patience, r.Demand, r.Reporters, r.Failures, r.Outcomes, r.Failing, r.Silent,
+	h := storedVerdict{origin: by, asOf: asOf, row: CompactVerdict{
+		r.L0, r.SlowFrom, r.Latency, r.Window, r.Pushback, r.CallerTimeout, r.Demand, r.Reporters, r.Failures, r.Outcomes, r.Failing, r.Silent,
 		r.Program, r.Target, r.Phi, r.Avoid, r.Mode, r.State, r.Fault, r.Relief, r.Back, r.Mix, r.Outage, float32(r.Spillover),
 	}}
 	if h.row.Outage.State > model.Failing { // a state from a later release
@@ -124,7 +124,7 @@ func (h *storedVerdict) evidence() model.Evidence {
 // outage returns the state of the shared circuit breaker in the verdict. Aggregators of earlier
 // releases have no such state, so an unresponsive endpoint is inferred from a low admit ratio and
 // the evidence.
-func (r *Said) outage() model.Outage {
+func (r *CompactVerdict) outage() model.Outage {
 	stalled := r.Outcomes > 0 && 10*r.Failures > 9*r.Outcomes && 2*r.Silent > r.Failures
 	switch {
 	case r.Outage.State != model.NoOutage:

@@ -9,8 +9,8 @@ import (
 
 // The aggregators that turn retries off may report an outage that the advice does not have.
 func TestDecisiveVerdictWithoutOutage(t *testing.T) {
-	down := &storedVerdict{row: Said{Phi: model.PhiFull, Mode: coord.RetryRatio, Outage: model.Outage{State: model.Failing, ProbeChance: 1}}}
-	stricter := &storedVerdict{row: Said{Phi: model.PhiFull, Mode: coord.RetryNone}}
+	down := &storedVerdict{row: CompactVerdict{Phi: model.PhiFull, Mode: coord.RetryRatio, Outage: model.Outage{State: model.Failing, ProbeChance: 1}}}
+	stricter := &storedVerdict{row: CompactVerdict{Phi: model.PhiFull, Mode: coord.RetryNone}}
 	a := &model.Advice{Phi: model.PhiFull, Mode: coord.RetryRatio}
 	if got := decisive([]*storedVerdict{stricter, down}, a); got != down {
 		t.Errorf("got %+v, want the verdict whose retry mode is in force", got)

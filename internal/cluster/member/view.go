@@ -127,7 +127,7 @@ func (n *Member) receiveVerdicts(now time.Duration, m *wire.Verdicts) {
 		n.stats.Repeated++
 		return
 	case !n.roster.Has(from):
-		n.stats.Drop(DropStranger)
+		n.stats.Drop(DropUnknownSender)
 		return
 	}
 	n.receiveLevels(m)

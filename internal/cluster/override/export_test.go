@@ -18,7 +18,7 @@ func forced(t testing.TB, k ed25519.PrivateKey, o model.Override, fields ...byte
 // forcedAs is forced with a given ID and version.
 func forcedAs(t testing.TB, k ed25519.PrivateKey, o model.Override, fields ...byte) []byte {
 	t.Helper()
-	b, err := wire.AppendOrder(nil, &o)
+	b, err := wire.AppendOverrideBody(nil, &o)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -112,7 +112,7 @@ func Sign(key ed25519.PrivateKey, cluster string, o model.Override) ([]byte, err
 	if err := check(&o, !o.Revoked); err != nil {
 		return nil, err
 	}
-	body, err := wire.AppendOrder(nil, &o)
+	body, err := wire.AppendOverrideBody(nil, &o)
 	if err != nil {
 		return nil, err
 	}

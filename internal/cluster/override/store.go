@@ -69,7 +69,7 @@ type Error struct {
 func (e *Error) Error() string { return "override refused: " + refusals[e.Refusal].text }
 
 // Store holds the overrides that a member knows. It is not safe for concurrent use.
-type Book struct {
+type Store struct {
 	cluster       string
 	keys          map[keyID]ed25519.PublicKey
 	held          map[string]entry // by ID
@@ -90,8 +90,8 @@ func (e *entry) ended(now time.Time) bool {
 
 // NewStore returns a store for a cluster. It accepts overrides that are signed with one of the
 // given keys.
-func NewBook(cluster string, operators []ed25519.PublicKey) *Book {
-	b := &Book{
+func NewStore(cluster string, operators []ed25519.PublicKey) *Store {
+	b := &Store{
 		cluster: cluster, held: map[string]entry{},
 		verifications: rate.NewLimiter(verificationsPerSecond, 2*MaxHeld),
 	}
@@ -101,7 +101,7 @@ func NewBook(cluster string, operators []ed25519.PublicKey) *Book {
 
 // SetOperators replaces the operator keys, and drops the overrides that were signed with other
 // keys.
-func (b *Book) SetOperators(operators []ed25519.PublicKey) {
+func (b *Store) SetOperators(operators []ed25519.PublicKey) {
 	b.keys = map[keyID]ed25519.PublicKey{}
 	for _, key := range operators {
 		b.keys[idOf(key)] = slices.Clone(key)
@@ -113,13 +113,13 @@ func (b *Book) SetOperators(operators []ed25519.PublicKey) {
 }
 
 // Source says how an override has reached this member.
-type Way uint8
+type Source uint8
 
 const (
 	// Gossiped overrides can come from any member, so their verification is rate-limited. During a
 	// flood of forgeries most are refused as Paced without a check, and a genuine override has to
 	// arrive from another Source.
-	Gossiped Way = iota
+	Gossiped Source = iota
 
 	// Exchanged overrides come from another member's full state. The caller must stop reading a
 	// state after a BadSignature: members hold only verified overrides, so the sender is not a
@@ -133,19 +133,19 @@ const (
 )
 
 // Take is Accept for an override that was Gossiped.
-func (b *Book) Take(now time.Time, signed []byte) (o *model.Override, isNew bool, err error) {
+func (b *Store) Take(now time.Time, signed []byte) (o *model.Override, isNew bool, err error) {
 	return b.Accept(now, signed, Gossiped)
 }
 
 // refuse counts a refusal, and returns its error.
-func (b *Book) refuse(r Refusal) error {
+func (b *Store) refuse(r Refusal) error {
 	b.refused[r]++
 	return &Error{r}
 }
 
 // Accept verifies a signed override and stores it. If isNew is true, the caller must relay the
 // override to other members; otherwise the store already held it. Every error is an *Error.
-func (b *Book) Accept(now time.Time, signed []byte, source Way) (o *model.Override, isNew bool, err error) {
+func (b *Store) Accept(now time.Time, signed []byte, source Source) (o *model.Override, isNew bool, err error) {
 	if len(signed) <= overhead || len(signed) > MaxSigned {
 		return nil, false, b.refuse(Malformed)
 	}
@@ -199,7 +199,7 @@ func (b *Book) Accept(now time.Time, signed []byte, source Way) (o *model.Overri
 
 // reserve makes space for one more override, and reports whether it could. An override that is over
 // may evict another ended one. Active overrides are never evicted, so a new active one may not fit.
-func (b *Book) reserve(now time.Time, over bool) bool {
+func (b *Store) reserve(now time.Time, over bool) bool {
 	if over {
 		b.trim(now, MaxHeld-1)
 		return true
@@ -209,7 +209,7 @@ func (b *Book) reserve(now time.Time, over bool) bool {
 
 // trim keeps at most limit ended overrides. It first drops those whose older versions can be
 // replayed for the shortest time.
-func (b *Book) trim(now time.Time, limit int) {
+func (b *Store) trim(now time.Time, limit int) {
 	var ended []entry
 	for _, e := range b.held {
 		if e.ended(now) {
@@ -241,13 +241,13 @@ func newer(o *model.Override, signed []byte, was entry) bool {
 
 // Forget drops every override of which no version can be in force any more, and limits the
 // remaining ended ones to MaxHeld.
-func (b *Book) Forget(now time.Time) {
+func (b *Store) Forget(now time.Time) {
 	maps.DeleteFunc(b.held, func(_ string, e entry) bool { return now.After(e.until) })
 	b.trim(now, MaxHeld)
 }
 
 // Active returns the overrides in force, most recently issued first.
-func (b *Book) Active(now time.Time) []*model.Override {
+func (b *Store) Active(now time.Time) []*model.Override {
 	var all []*model.Override
 	for _, e := range b.held {
 		if !e.ended(now) {
@@ -262,7 +262,7 @@ func (b *Book) Active(now time.Time) []*model.Override {
 
 // Signed returns all overrides in their signed form, for a joining member. It includes ended ones,
 // so that an older version cannot be replayed to the new member.
-func (b *Book) Signed() [][]byte {
+func (b *Store) Signed() [][]byte {
 	all := make([][]byte, 0, len(b.held))
 	for _, e := range b.held {
 		all = append(all, e.signed)
@@ -271,4 +271,4 @@ func (b *Book) Signed() [][]byte {
 }
 
 // Refused returns how many overrides were refused, by Refusal.
-func (b *Book) Refused() [NumRefusals]uint64 { return b.refused }
+func (b *Store) Refused() [NumRefusals]uint64 { return b.refused }

@@ -53,7 +53,7 @@ func is(err error, r Refusal) bool {
 // refused, so no other member may get it from there. An expired override that comes from a member
 // is kept for those that join.
 func TestPlacedLate(t *testing.T) {
-	b := NewBook("shop", []ed25519.PublicKey{public(1)})
+	b := NewStore("shop", []ed25519.PublicKey{public(1)})
 	short := order()
 	short.Expires = now.Add(time.Minute)
 	signed, late := sign(t, key(1), short), now.Add(90*time.Second)
@@ -72,7 +72,7 @@ func TestPlacedLate(t *testing.T) {
 }
 
 func TestTaken(t *testing.T) {
-	b := NewBook("shop", []ed25519.PublicKey{public(1), public(2)})
+	b := NewStore("shop", []ed25519.PublicKey{public(1), public(2)})
 	o, isNew, err := b.Take(now, sign(t, key(2), order()))
 	if err != nil || !isNew {
 		t.Fatal(isNew, err)
@@ -117,7 +117,7 @@ func TestRefused(t *testing.T) {
 		{"expired", sign(t, key(1), old), Expired},
 		{"from the future", sign(t, key(1), early), FromFuture},
 	} {
-		b := NewBook("shop", []ed25519.PublicKey{public(1)})
+		b := NewStore("shop", []ed25519.PublicKey{public(1)})
 		o, _, err := b.Take(now, tc.signed)
 		if o != nil && err == nil || !is(err, tc.want) {
 			t.Errorf("%s: %v, want %v", tc.what, err, tc.want)
@@ -126,14 +126,14 @@ func TestRefused(t *testing.T) {
 			t.Errorf("%s: counted %v; %d are active", tc.what, n, len(b.Active(now)))
 		}
 	}
-	if _, _, err := NewBook("shop", nil).Take(now, sign(t, key(1), order())); !is(err, NoOperators) {
+	if _, _, err := NewStore("shop", nil).Take(now, sign(t, key(1), order())); !is(err, NoOperators) {
 		t.Errorf("without operators: %v", err)
 	}
 	long.Expires = now.Add(MaxLife + time.Second)
 	if _, err := Sign(key(1), "shop", long); err == nil {
 		t.Error("signed an override for more than a day")
 	}
-	b := NewBook("shop", []ed25519.PublicKey{public(1)})
+	b := NewStore("shop", []ed25519.PublicKey{public(1)})
 	if _, _, err := b.Take(now, forced(t, key(1), long)); !is(err, TooLong) {
 		t.Errorf("for over a day: %v", err)
 	}
@@ -151,7 +151,7 @@ func TestRefused(t *testing.T) {
 
 // TestEveryByteIsSigned checks that the signature is wrong if any byte has changed.
 func TestEveryByteIsSigned(t *testing.T) {
-	b := NewBook("shop", []ed25519.PublicKey{public(1)})
+	b := NewStore("shop", []ed25519.PublicKey{public(1)})
 	signed := sign(t, key(1), order())
 	for i := range signed {
 		x := bytes.Clone(signed)
@@ -177,7 +177,7 @@ func TestRevoked(t *testing.T) {
 	first, ends := sign(t, key(1), o), sign(t, key(2), short)
 	for _, last := range [][]byte{ends, sign(t, key(2), o.Revocation("bob", "all is well", now.Add(time.Minute)))} {
 		for _, seq := range [][][]byte{{first, last}, {last}} {
-			b := NewBook("shop", keys)
+			b := NewStore("shop", keys)
 			for _, x := range seq {
 				if _, isNew, err := b.Take(now.Add(time.Minute-1), x); !isNew || err != nil {
 					t.Fatal(isNew, err)
@@ -185,11 +185,11 @@ func TestRevoked(t *testing.T) {
 			}
 			for _, at := range []time.Duration{time.Minute, time.Hour, MaxLife - 1, MaxLife, MaxLife + Skew, 2 * MaxLife} {
 				at := now.Add(at)
-				joiner := NewBook("shop", keys)
+				joiner := NewStore("shop", keys)
 				for _, x := range b.Signed() {
 					_, _, _ = joiner.Take(at, x)
 				}
-				for _, b := range []*Book{b, joiner} {
+				for _, b := range []*Store{b, joiner} {
 					b.Forget(at)
 					if _, _, err := b.Take(at, first); !is(err, Superseded) && !is(err, Expired) {
 						t.Errorf("replayed after %v: %v", at.Sub(now), err)
@@ -212,7 +212,7 @@ func TestRevoked(t *testing.T) {
 	if _, err := Sign(key(1), "shop", hurried); err == nil {
 		t.Error("signed a revocation that ends before what it revokes may")
 	}
-	if b := NewBook("shop", keys); !is(second(b.Take(now, forcedAs(t, key(1), hurried))), Malformed) {
+	if b := NewStore("shop", keys); !is(second(b.Take(now, forcedAs(t, key(1), hurried))), Malformed) {
 		t.Error("took a revocation that ends before what it revokes may")
 	}
 	o.Version = math.MaxUint64
@@ -235,7 +235,7 @@ func TestLaterKinds(t *testing.T) {
 		t.Errorf("signed: %v", err)
 	}
 	signed := forced(t, key(1), later, 9, 0xff, 0)
-	b := NewBook("shop", []ed25519.PublicKey{public(1)})
+	b := NewStore("shop", []ed25519.PublicKey{public(1)})
 	o, isNew, err := b.Take(now, signed)
 	if err != nil || !isNew || o.Kind != later.Kind || o.Author != "ada" {
 		t.Fatalf("%+v, %t, %v", o, isNew, err)
@@ -262,7 +262,7 @@ func TestLaterKinds(t *testing.T) {
 // TestExpires checks that an override is in force until it expires by the clock, even if the
 // clock is set back.
 func TestExpires(t *testing.T) {
-	b := NewBook("shop", []ed25519.PublicKey{public(1)})
+	b := NewStore("shop", []ed25519.PublicKey{public(1)})
 	signed := sign(t, key(1), order())
 	if _, _, err := b.Take(now, signed); err != nil {
 		t.Fatal(err)
@@ -281,7 +281,7 @@ func TestExpires(t *testing.T) {
 // TestEviction checks that ended overrides do not displace new ones, and that the most harmless of
 // them are dropped first.
 func TestEviction(t *testing.T) {
-	b := NewBook("shop", []ed25519.PublicKey{public(1)})
+	b := NewStore("shop", []ed25519.PublicKey{public(1)})
 	var first []byte
 	for i := range MaxHeld + 10 {
 		o := order()
@@ -310,7 +310,7 @@ func TestEviction(t *testing.T) {
 
 // TestBounded checks that memory stays bounded however many overrides come and go.
 func TestBounded(t *testing.T) {
-	b := NewBook("shop", []ed25519.PublicKey{public(1)})
+	b := NewStore("shop", []ed25519.PublicKey{public(1)})
 	at := now
 	for range 4 {
 		for i := range MaxHeld {
@@ -332,7 +332,7 @@ func TestBounded(t *testing.T) {
 // TestPaced checks that only a few signatures are verified per second, however many overrides are
 // gossiped, and that gossip works again afterwards. The other sources work throughout.
 func TestPaced(t *testing.T) {
-	b := NewBook("shop", []ed25519.PublicKey{public(1)})
+	b := NewStore("shop", []ed25519.PublicKey{public(1)})
 	forged := sign(t, key(1), order())
 	for i := range uint64(10_000) {
 		x := bytes.Clone(forged)
@@ -379,7 +379,7 @@ func TestAnySequence(t *testing.T) {
 		}
 		var first map[string][]byte
 		for range 3 {
-			b := NewBook("shop", []ed25519.PublicKey{public(0), public(1)})
+			b := NewStore("shop", []ed25519.PublicKey{public(0), public(1)})
 			for _, x := range rapid.Permutation(append(said, said[0])).Draw(t, "sequence") {
 				_, _, _ = b.Take(now, x)
 			}
@@ -421,7 +421,7 @@ func FuzzTake(f *testing.F) {
 	genuine := sign(f, key(2), o)
 	f.Add(genuine)
 	f.Fuzz(func(t *testing.T, signed []byte) {
-		b := NewBook("shop", []ed25519.PublicKey{public(2)})
+		b := NewStore("shop", []ed25519.PublicKey{public(2)})
 		if o, _, err := b.Take(now, signed); err == nil && !bytes.Equal(signed, genuine) {
 			t.Fatalf("took %+v", o)
 		}

@@ -172,7 +172,7 @@ func (w *world) agrees() bool {
 
 func TestRandomHistoriesConverge(t *testing.T) {
 	seeds, switches, disagreements := uint64(300), uint64(0), 0
-	if testenv.Tests() {
+	if testenv.Slow() {
 		seeds = 5000
 	}
 	for seed := range seeds {

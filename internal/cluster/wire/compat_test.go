@@ -25,7 +25,7 @@ func TestNewerMinor(t *testing.T) {
 		Origin: Origin{Member: "m", Incarnation: 5, Seq: 7},
 		Rows: []VerdictRow{
 			{
-				Service: "s", Endpoint: "e", Phi: model.PhiFull - 1, Mode: coord.RetryRatio, State: Dim,
+				Service: "s", Endpoint: "e", Phi: model.PhiFull - 1, Mode: coord.RetryRatio, State: Throttled,
 				L0: 3 * us, SlowFrom: 4 * us, Latency: 5 * us, Window: 6 * us,
 				Demand: 7, Reporters: 8, Failures: 9, Outcomes: 10, Failing: 11, Pushback: 12 * us,
 				Good: .013, Zones: []ZoneShare{{"z", 100, .014}}, Policy: 15, Drift: 16,

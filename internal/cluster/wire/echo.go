@@ -14,10 +14,10 @@ import (
 // for its other fields. A member of the first release skips that section and responds that it has
 // nothing to lend, which proves only that the request arrived.
 type Echo struct {
-	Answer bool
-	Member string    // the sender
-	Nonce  uint64    // a response repeats the request's nonce
-	Clock  time.Time // the sender's clock, with millisecond precision
+	Response bool
+	Member   string    // the sender
+	Nonce    uint64    // a response repeats the request's nonce
+	Clock    time.Time // the sender's clock, with millisecond precision
 
 	// Connect, in a request, asks the receiver to connect back to the sender. In the response it
 	// holds the result.
@@ -65,7 +65,7 @@ const echoService = "(a test of the path)"
 // fit. An Echo without policies needs 50 bytes plus its names, even if size is smaller.
 func AppendEcho(dst []byte, e *Echo, size int) ([]byte, error) {
 	kind, start := KindAsk, len(dst)
-	if e.Answer {
+	if e.Response {
 		kind = KindLoan
 	}
 	b, err := AppendLoan(dst, kind, &Loan{Origin: Origin{Member: e.Member}, Service: echoService, Nonce: e.Nonce})
@@ -120,7 +120,7 @@ func DecodeEcho(b []byte) (e Echo, ok bool) {
 	if err != nil || l.Service != echoService {
 		return Echo{}, false
 	}
-	e = Echo{Answer: Kind(b[0]) == KindLoan, Member: l.Origin.Member, Nonce: l.Nonce, FirstRelease: echo == nil}
+	e = Echo{Response: Kind(b[0]) == KindLoan, Member: l.Origin.Member, Nonce: l.Nonce, FirstRelease: echo == nil}
 	if !e.FirstRelease && e.read(echo) != nil {
 		return Echo{}, false
 	}

@@ -23,8 +23,8 @@ func TestEcho(t *testing.T) {
 	for _, test := range []struct {
 		size, policies, want int
 	}{{MaxMessage, 0, 0}, {MaxMessage, 3, 3}, {1196, 256, 40}, {400, 256, 8}, {0, 5, 0}} {
-		in := Echo{Answer: test.policies > 0, Member: "web-7f9c-k2x4q", Nonce: 1 << 63, Clock: time.UnixMilli(1_800_000_000_123), Connect: ConnectFailed, First: 2, Total: 256, Policies: policies(test.policies)}
-		if !in.Answer {
+		in := Echo{Response: test.policies > 0, Member: "web-7f9c-k2x4q", Nonce: 1 << 63, Clock: time.UnixMilli(1_800_000_000_123), Connect: ConnectFailed, First: 2, Total: 256, Policies: policies(test.policies)}
+		if !in.Response {
 			in.Connect, in.To = ConnectWanted, "web-7f9c-x8b2n"
 		}
 		b, err := AppendEcho([]byte("before"), &in, test.size)
@@ -53,7 +53,7 @@ func TestEcho(t *testing.T) {
 // response, and that their response is understood.
 func TestEchoIsALoan(t *testing.T) {
 	for _, answer := range []bool{false, true} {
-		b, err := AppendEcho(nil, &Echo{Answer: answer, Member: "m", Nonce: 7, Clock: time.UnixMilli(1), Total: 1, Policies: policies(1)}, MaxMessage)
+		b, err := AppendEcho(nil, &Echo{Response: answer, Member: "m", Nonce: 7, Clock: time.UnixMilli(1), Total: 1, Policies: policies(1)}, MaxMessage)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -67,7 +67,7 @@ func TestEchoIsALoan(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if e, ok := DecodeEcho(b); !ok || !reflect.DeepEqual(e, Echo{Answer: true, Member: "m", Nonce: 7, FirstRelease: true}) {
+	if e, ok := DecodeEcho(b); !ok || !reflect.DeepEqual(e, Echo{Response: true, Member: "m", Nonce: 7, FirstRelease: true}) {
 		t.Errorf("%+v, %v", e, ok)
 	}
 	question.Service = "payments"
@@ -81,7 +81,7 @@ func TestEchoIsALoan(t *testing.T) {
 
 // FuzzDecodeEcho checks that whatever is accepted can be sent and arrives unchanged.
 func FuzzDecodeEcho(f *testing.F) {
-	for _, e := range []Echo{{Member: "m", Clock: time.UnixMilli(0)}, {Member: "m", Clock: time.UnixMilli(0), Connect: ConnectWanted, To: "o"}, {Answer: true, Member: "m", Nonce: 1, Clock: time.UnixMilli(5), First: 1, Total: 3, Policies: policies(2)}} {
+	for _, e := range []Echo{{Member: "m", Clock: time.UnixMilli(0)}, {Member: "m", Clock: time.UnixMilli(0), Connect: ConnectWanted, To: "o"}, {Response: true, Member: "m", Nonce: 1, Clock: time.UnixMilli(5), First: 1, Total: 3, Policies: policies(2)}} {
 		b, err := AppendEcho(nil, &e, 300)
 		if err != nil {
 			f.Fatal(err)

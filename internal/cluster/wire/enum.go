@@ -17,7 +17,7 @@ type enum struct {
 
 var (
 	modes  = enum{"mode", uint64(coord.RetryNone), uint64(coord.LastMode)}
-	states = enum{"state", uint64(Dim), uint64(LastState)}
+	states = enum{"state", uint64(Throttled), uint64(LastState)}
 )
 
 // compatible reads or writes the original field. An unknown value reads as the most restrictive.

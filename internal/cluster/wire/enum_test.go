@@ -83,9 +83,9 @@ func TestUnknownValuesCostNoRow(t *testing.T) {
 		want VerdictRow
 	}{
 		"mode":        {verdictRow("e", 0, 3), VerdictRow{Mode: coord.RetryNone}},
-		"state":       {verdictRow("e", 0, 0, 99), VerdictRow{State: Dim}},
+		"state":       {verdictRow("e", 0, 0, 99), VerdictRow{State: Throttled}},
 		"exact mode":  {append(verdictRow("e", 0, 2), 0, 0, 0, 0, 0, 0, 0, 0, 99), VerdictRow{Mode: coord.RetryNone}},
-		"exact state": {append(verdictRow("e", 0, 1, 2), 0, 0, 0, 0, 0, 0, 0, 0, 0, 99), VerdictRow{Mode: coord.RetryRatio, State: Dim}},
+		"exact state": {append(verdictRow("e", 0, 1, 2), 0, 0, 0, 0, 0, 0, 0, 0, 0, 99), VerdictRow{Mode: coord.RetryRatio, State: Throttled}},
 	} {
 		m, skipped, err := decode(verdicts(origin, service("s", c.row, verdictRow("f"))))
 		if err != nil || !skipped || len(m.Verdicts.Rows) != 2 {

@@ -55,7 +55,7 @@ func typicalVerdicts() *Verdicts {
 		Age:    1234 * ms,
 		Rows: []VerdictRow{
 			{
-				Service: "payments", Endpoint: "10.4.17.100:8443", Phi: 16384, Mode: coord.RetryNone, State: Dim,
+				Service: "payments", Endpoint: "10.4.17.100:8443", Phi: 16384, Mode: coord.RetryNone, State: Throttled,
 				L0: 11840 * us, SlowFrom: 111840 * us, Latency: 402113 * us, Window: 5 * time.Second,
 				Demand: 1_204_250, Reporters: 41, Failures: 3120, Outcomes: 4417,
 			},
@@ -88,7 +88,7 @@ func pushedVerdicts() *Verdicts {
 // largestVerdictRow has the longest value in every field.
 func largestVerdictRow() VerdictRow {
 	row := VerdictRow{
-		Service: strings.Repeat("s", coord.MaxName), Endpoint: strings.Repeat("e", coord.MaxName), Mode: coord.RetryNone, State: Dim,
+		Service: strings.Repeat("s", coord.MaxName), Endpoint: strings.Repeat("e", coord.MaxName), Mode: coord.RetryNone, State: Throttled,
 		L0: MaxSpan, SlowFrom: MaxSpan, Latency: MaxSpan, Window: MaxSpan,
 		Demand: MaxCount, Reporters: MaxCount, Failures: MaxCount, Outcomes: MaxCount, Failing: MaxCount, Pushback: MaxSpan,
 		Good: maxRate / 1000,
@@ -213,8 +213,8 @@ func goldenMessages() map[string]Message {
 		}}),
 		"verdicts-policy": verdicts(policyVerdicts()),
 		"verdicts-patience": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
-			{Service: "s", Endpoint: "e", Phi: 655, Mode: coord.RetryNone, State: Dim, Patience: 300 * ms},
-			{Service: "s", Endpoint: "f", Phi: 655, Mode: coord.RetryNone, State: Dim},
+			{Service: "s", Endpoint: "e", Phi: 655, Mode: coord.RetryNone, State: Throttled, CallerTimeout: 300 * ms},
+			{Service: "s", Endpoint: "f", Phi: 655, Mode: coord.RetryNone, State: Throttled},
 		}}),
 		"verdicts-relief": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
 			{Service: "s", Endpoint: "e", Phi: model.PhiFull, Relief: model.ShareOf(.4)},
@@ -225,7 +225,7 @@ func goldenMessages() map[string]Message {
 			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "f", Phi: model.PhiFull, Mix: model.Mix{Plus: 127}}},
 		}}),
 		"verdicts-mix": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
-			{Service: "s", Endpoint: "e", Phi: 655, Mode: coord.RetryNone, State: Dim, Mix: model.Mix{Plus: 42, SheddablePlus: 3, Sheddable: 40}},
+			{Service: "s", Endpoint: "e", Phi: 655, Mode: coord.RetryNone, State: Throttled, Mix: model.Mix{Plus: 42, SheddablePlus: 3, Sheddable: 40}},
 			{Service: "s", Endpoint: "f", Phi: model.PhiFull, Mix: model.Mix{Sheddable: 1}},
 		}}),
 		"verdicts-program": verdicts(programVerdicts()),
@@ -245,9 +245,9 @@ func goldenMessages() map[string]Message {
 		}}),
 		"report-quota-only": report(&Report{Origin: Origin{Member: "m"}, Quotas: []QuotaRow{{Name: "q", Report: quota.Report{HasLeft: true}}}}),
 		"verdicts-quotas": verdicts(&Verdicts{Origin: typicalVerdicts().Origin, Levels: []LevelRow{
-			{Name: "openai/gpt-x/tokens", Answer: quota.Answer{Level: 833.333333, Limit: 16666.666667, Others: 12.5, Spare: 3.25, Wanted: 33000}},
-			{Name: "paused", Answer: quota.Answer{}},
-			{Name: "unknown", Answer: quota.Answer{Level: maxAmount}},
+			{Name: "openai/gpt-x/tokens", Allocation: quota.Allocation{Level: 833.333333, Limit: 16666.666667, Others: 12.5, Spare: 3.25, Wanted: 33000}},
+			{Name: "paused", Allocation: quota.Allocation{}},
+			{Name: "unknown", Allocation: quota.Allocation{Level: maxAmount}},
 		}}),
 		"verdicts-max-age": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Age: MaxAge, Rows: []VerdictRow{{Service: "s", Endpoint: "e"}}}),
 	}

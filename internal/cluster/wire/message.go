@@ -119,7 +119,7 @@ type VerdictRow struct {
 	Grant float64
 	// CallerTimeout limits the restriction to members whose attempt timeout is less than four times
 	// as long. 0 means all members.
-	Patience time.Duration
+	CallerTimeout time.Duration
 	// Program is ProgramOf the program whose replicas the row is for. 0 means all members.
 	Program uint32
 	// Target identifies the server concerned if members call different ones under this endpoint
@@ -173,7 +173,7 @@ type QuotaRow struct {
 // LevelRow is an aggregator's response about one quota.
 type LevelRow struct {
 	Name string
-	quota.Answer
+	quota.Allocation
 }
 
 // State is an aggregator's assessment of one endpoint.
@@ -181,9 +181,9 @@ type State uint8
 
 // The states of an endpoint.
 const (
-	Closed  State = iota // healthy
-	NotLoad              // failing, but not throttled: retries are limited and the admit ratio is 1
-	Dim                  // overloaded or unresponsive: the admit ratio is reduced
+	Closed    State = iota // healthy
+	NotLoad                // failing, but not throttled: retries are limited and the admit ratio is 1
+	Throttled              // overloaded or unresponsive: the admit ratio is reduced
 
 	LastState State = iota - 1 // the last state that this build knows
 )
@@ -194,7 +194,7 @@ func (s State) String() string {
 		return "closed"
 	case NotLoad:
 		return "not-load"
-	case Dim:
+	case Throttled:
 		return "dim"
 	}
 	return "unknown"

@@ -36,7 +36,7 @@ func Override(b []byte) (signed []byte, ok bool) {
 
 // AppendOverrideBody appends the part of an override that is signed, whatever its kind. Times are
 // truncated to seconds.
-func AppendOrder(dst []byte, o *model.Override) ([]byte, error) {
+func AppendOverrideBody(dst []byte, o *model.Override) ([]byte, error) {
 	id, err := hex.DecodeString(o.ID)
 	if err != nil || len(id) != overrideID || hex.EncodeToString(id) != o.ID {
 		return dst, errorf(BadName, "ID is not %d lower-case hexadecimal digits; leave it empty for a new override", 2*overrideID)

@@ -22,7 +22,7 @@ func sampleOverride() *model.Override {
 const goldenBody = "000102030405060708090a0b0c0d0e0f" + "02" + "04" + "087061796d656e7473" + "026575" + "03616461" + "066465706c6f79" + "80f7c4d506" + "9093c5d506" + "01"
 
 func TestOverrideGolden(t *testing.T) {
-	b, err := AppendOrder(nil, sampleOverride())
+	b, err := AppendOverrideBody(nil, sampleOverride())
 	if err != nil || hex.EncodeToString(b) != goldenBody {
 		t.Errorf("%x, %v, want\n%s", b, err, goldenBody)
 	}
@@ -51,7 +51,7 @@ func TestBadOverrides(t *testing.T) {
 	} {
 		o := sampleOverride()
 		change(o)
-		if b, err := AppendOrder([]byte{1}, o); err == nil || len(b) != 1 {
+		if b, err := AppendOverrideBody([]byte{1}, o); err == nil || len(b) != 1 {
 			t.Errorf("%s: %x", what, b)
 		}
 	}
@@ -62,7 +62,7 @@ func TestBadOverrides(t *testing.T) {
 func TestLaterOverrides(t *testing.T) {
 	want := sampleOverride()
 	want.Kind, want.Endpoint = 200, ""
-	b, err := AppendOrder(nil, want)
+	b, err := AppendOverrideBody(nil, want)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,7 +93,7 @@ func FuzzDecodeOverrideBody(f *testing.F) {
 		if err != nil || unknown {
 			return
 		}
-		if again, err := AppendOrder(nil, o); err != nil || string(again) != string(b) {
+		if again, err := AppendOverrideBody(nil, o); err != nil || string(again) != string(b) {
 			t.Fatalf("%x, %v of\n%x", again, err, b)
 		}
 	})

@@ -106,7 +106,7 @@ func genQuota(t *rapid.T, name string) QuotaRow {
 
 func genLevel(t *rapid.T, name string) LevelRow {
 	amount := genAmount()
-	return LevelRow{Name: name, Answer: quota.Answer{
+	return LevelRow{Name: name, Allocation: quota.Allocation{
 		Level: amount.Draw(t, "level"), Limit: amount.Draw(t, "limit"), Others: amount.Draw(t, "others"),
 		Spare: amount.Draw(t, "spare"), Wanted: amount.Draw(t, "wanted"), Opens: rapid.Bool().Draw(t, "opens"),
 	}}
@@ -170,7 +170,7 @@ func genVerdicts(rows int) *rapid.Generator[*Verdicts] {
 			Failing: perhaps(count).Draw(t, "failing"), Pushback: perhaps(span).Draw(t, "pushback"),
 			Good: genRate().Draw(t, "good"), Zones: genZones().Draw(t, "zones"),
 			Policy: perhaps(rapid.Uint32()).Draw(t, "policy"), Drift: perhaps(count).Draw(t, "drift"),
-			Program: perhaps(rapid.Uint32()).Draw(t, "program"), Patience: perhaps(span).Draw(t, "patience"),
+			Program: perhaps(rapid.Uint32()).Draw(t, "program"), CallerTimeout: perhaps(span).Draw(t, "patience"),
 			Relief: model.Share(perhaps(rapid.Uint8()).Draw(t, "relief")), Mix: genMix(t),
 			Back:  model.Share(perhaps(rapid.Uint8()).Draw(t, "back")),
 			Yield: model.Share(perhaps(rapid.Uint8()).Draw(t, "yield")), Usually: genRate().Draw(t, "usually"),

@@ -102,7 +102,7 @@ func (row *VerdictRow) fields(c *codec) {
 	upTo(c, "avoid", &row.Avoid, uint64(model.PhiFull))
 	upTo(c, "fault", &row.Fault, math.MaxUint8)
 	upTo(c, "program", &row.Program, math.MaxUint32)
-	c.duration("caller timeout", &row.Patience, MaxSpan)
+	c.duration("caller timeout", &row.CallerTimeout, MaxSpan)
 	upTo(c, "relief", &row.Relief, math.MaxUint8)
 	c.mix(&row.Mix)
 	upTo(c, "back", &row.Back, math.MaxUint8)

@@ -34,7 +34,7 @@ func (Cluster) See(now time.Duration, e *upstream.Endpoint, s incident.Seen) inc
 	s.Advice, s.Shadow, s.Itself, s.Avoided = a.Given(), a.Shadow != nil, holdsBack(now, e), model.Both(a.Given().Avoided(now), s.Avoided)
 	if s.Itself && !s.Shadow && !a.InForce() {
 		own := *a
-		own.Phi, own.Source, own.Evidence, own.AsOf = model.PhiOf(e.Window(now).Through), model.SourceLocal, e.Own(), now
+		own.Phi, own.Source, own.Evidence, own.AsOf = model.PhiOf(e.Window(now).AdmitRatio), model.SourceLocal, e.Own(), now
 		s.Advice = &own
 	}
 	return s
@@ -98,11 +98,11 @@ func restricts(now time.Duration, a *model.Advice, r model.Restriction, shadow b
 
 // holdsBack reports whether the window of this member has no room for some calls.
 func holdsBack(now time.Duration, e *upstream.Endpoint) bool {
-	return !e.Advice().Ordered() && e.Window(now).Through < someLack
+	return !e.Advice().Ordered() && e.Window(now).AdmitRatio < someLack
 }
 
 // seenBy returns log attributes that say how many calls find room in the window, and what this process has seen.
 func seenBy(now time.Duration, e *upstream.Endpoint) []slog.Attr {
 	v := e.Own()
-	return append([]slog.Attr{slog.Float64("phi", e.Window(now).Through)}, monitor.Grounds(&v)...)
+	return append([]slog.Attr{slog.Float64("phi", e.Window(now).AdmitRatio)}, monitor.Grounds(&v)...)
 }

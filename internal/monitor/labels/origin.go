@@ -31,7 +31,7 @@ func Tell(now time.Duration, service string, entries map[string]string) {
 	if renew(now, service, entries) {
 		return
 	}
-	all.Change(func(all map[name]*found) {
+	all.Update(func(all map[name]*found) {
 		maps.DeleteFunc(all, func(_ name, f *found) bool { return now-time.Duration(f.last.Load()) >= keep })
 		for endpoint, entry := range entries {
 			n := name{service, endpoint}

@@ -8,7 +8,7 @@ import (
 
 // WaitID identifies a call in the wait queue. IDs increase in the order of arrival, and 0 means
 // none.
-type Turn uint64
+type WaitID uint64
 
 // minUrgentInterval is the minimum time between two urgent reports.
 const minUrgentInterval = 50 * time.Millisecond
@@ -21,7 +21,7 @@ const minUrgentInterval = 50 * time.Millisecond
 //	0, false  it is rejected, because it would have to wait too long
 //
 // Check NeedsUrgentReport afterwards.
-func (m *Member) Take(now time.Duration, cost float64, maxWait time.Duration) (Turn, bool) {
+func (m *Member) Take(now time.Duration, cost float64, maxWait time.Duration) (WaitID, bool) {
 	m.recordDemand(now, cost)
 	if !m.TooExpensive(cost) {
 		if m.queue.len() == 0 && m.wait(now, cost, cost) == 0 {
@@ -65,7 +65,7 @@ func (m *Member) TooExpensive(cost float64) bool {
 // Next returns the ID of the first queued call if that is admitted now. Otherwise it returns 0 and
 // the time after which to call Next again, which is 0 if the queue is empty. Also call Next after
 // Apply, SetMembership, SetLimit and Settle.
-func (m *Member) Next(now time.Duration) (Turn, time.Duration) {
+func (m *Member) Next(now time.Duration) (WaitID, time.Duration) {
 	if m.queue.len() == 0 {
 		return 0, 0
 	}
@@ -80,7 +80,7 @@ func (m *Member) Next(now time.Duration) (Turn, time.Duration) {
 
 // Leave removes a call from the queue. It returns false if the call has already been admitted; the
 // call must then be settled if it is not sent.
-func (m *Member) Leave(id Turn) bool {
+func (m *Member) Leave(id WaitID) bool {
 	at, found := m.queue.find(id)
 	if found {
 		m.sums.Denied += m.queue.calls[at].cost
@@ -90,7 +90,7 @@ func (m *Member) Leave(id Turn) bool {
 }
 
 // Delay returns how long a queued call will wait if nothing changes.
-func (m *Member) Delay(now time.Duration, id Turn) time.Duration {
+func (m *Member) Delay(now time.Duration, id WaitID) time.Duration {
 	at, found := m.queue.find(id)
 	if !found {
 		return 0

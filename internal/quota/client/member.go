@@ -61,7 +61,7 @@ type Member struct {
 type received struct {
 	by string
 	at time.Duration
-	quota.Answer
+	quota.Allocation
 }
 
 // prePartition is the state from when members began to go missing. Aggregators that were chosen
@@ -116,7 +116,7 @@ func (m *Member) adopt(now time.Duration, l limits.Limit, rate float64) {
 
 // SetMembership sets the aggregators and the numbers of live members, including this one, and of
 // missing members.
-func (m *Member) Meet(now time.Duration, live, missing int, aggregators []string) {
+func (m *Member) SetMembership(now time.Duration, live, missing int, aggregators []string) {
 	switch {
 	case missing == 0 || len(m.aggregators) == 0 || m.limit.Held():
 		m.partition.until = now
@@ -143,7 +143,7 @@ func (m *Member) Meet(now time.Duration, live, missing int, aggregators []string
 
 // Apply records an aggregator's allocation. Call Next afterwards, because queued calls may now be
 // admitted.
-func (m *Member) Told(now time.Duration, by string, a quota.Answer) {
+func (m *Member) Apply(now time.Duration, by string, a quota.Allocation) {
 	if a.Opens && !m.pause.hasRetryAfter && now-m.pause.from > quota.Epoch {
 		m.pause.open(now)
 	}
@@ -271,7 +271,7 @@ func (m *Member) Tick(now time.Duration) (quota.Report, bool) {
 
 // NeedsUrgentReport reports whether a call is waiting for an allocation. If so, send the result of
 // Urgent to the aggregators without waiting for the next tick.
-func (m *Member) Asks() bool { return m.urgent }
+func (m *Member) NeedsUrgentReport() bool { return m.urgent }
 
 // Urgent returns a report to which the aggregators respond at once.
 func (m *Member) Urgent(now time.Duration) quota.Report { return m.report(now, true) }

@@ -45,7 +45,7 @@ var tenASecond = client.Config{Limit: limits.Limit{Count: 10, Per: time.Second}}
 func TestStandaloneHonorsRejections(t *testing.T) {
 	m := client.NewMember(0, tenASecond)
 	m.Take(0, 1, 0)
-	m.Heard(0, 1, limits.Status{Refused: true, RetryAfter: 7 * time.Second})
+	m.RecordResponse(0, 1, limits.Status{Refused: true, RetryAfter: 7 * time.Second})
 	if _, ok := m.Take(0, 1, 6*time.Second); ok {
 		t.Error("a call waits that cannot go in time")
 	}
@@ -69,10 +69,10 @@ func TestRefusedLeavesNoDebt(t *testing.T) {
 	m := client.NewMember(0, client.Config{Limit: limits.Limit{Count: 600, Per: time.Minute, Burst: 20}})
 	for range 6 {
 		m.Take(0, 1, 0)
-		m.Heard(0, 1, limits.Status{})
+		m.RecordResponse(0, 1, limits.Status{})
 	}
 	m.Take(10*time.Second, 500, 0)
-	m.Heard(10*time.Second, 500, limits.Status{Refused: true})
+	m.RecordResponse(10*time.Second, 500, limits.Status{Refused: true})
 	if _, ok := m.Take(11*time.Second, 1, 0); !ok {
 		t.Error("the next call waits until the vendor has got what it has refused")
 	}
@@ -89,7 +89,7 @@ func TestPlausibleRetryAfter(t *testing.T) {
 	} {
 		m := client.NewMember(0, tenASecond)
 		m.Take(start, 1, 0)
-		m.Heard(start, 1, limits.Status{Refused: true, RetryAfter: tc.says, Per: tc.per})
+		m.RecordResponse(start, 1, limits.Status{Refused: true, RetryAfter: tc.says, Per: tc.per})
 		if _, ok := m.Take(start+tc.want-time.Second, 1, 0); ok {
 			t.Errorf("told to wait for %v, a call goes before %v are over", tc.says, tc.want)
 		}
@@ -105,7 +105,7 @@ func TestNaNIsIgnored(t *testing.T) {
 	for _, s := range []limits.Status{{Left: math.NaN(), Limit: 10}, {Left: 5, Limit: math.NaN()}} {
 		s.HasLeft = true
 		m := client.NewMember(0, tenASecond)
-		m.Heard(0, 1, s)
+		m.RecordResponse(0, 1, s)
 		m.Take(time.Minute, 10, 0)
 		if _, ok := m.Take(time.Minute, 1, 0); ok {
 			t.Errorf("after %+v an 11th call goes", s)
@@ -134,7 +134,7 @@ func TestStandaloneLearns(t *testing.T) {
 			t.Fatal("there is no limit yet")
 		}
 	}
-	m.Heard(time.Second, 1, limits.Status{HasLeft: true, Left: 40, Limit: 5000, Per: time.Hour, Reset: 1800 * time.Second})
+	m.RecordResponse(time.Second, 1, limits.Status{HasLeft: true, Left: 40, Limit: 5000, Per: time.Hour, Reset: 1800 * time.Second})
 	went := 0
 	for {
 		if _, ok := m.Take(time.Second, 1, 0); !ok {
@@ -145,7 +145,7 @@ func TestStandaloneLearns(t *testing.T) {
 	if went > 40 {
 		t.Errorf("%d calls went, and 40 were left", went)
 	}
-	m.Heard(time.Second, 1, limits.Status{HasLeft: true, Left: 0, Limit: 5000, Per: time.Hour, Reset: 1800 * time.Second})
+	m.RecordResponse(time.Second, 1, limits.Status{HasLeft: true, Left: 0, Limit: 5000, Per: time.Hour, Reset: 1800 * time.Second})
 	if s := m.Explain(time.Second); s.Paused != 0 || s.Limit.Per != time.Hour {
 		t.Errorf("what headers say with an accepted call stops others: %+v", s)
 	}
@@ -158,7 +158,7 @@ func TestLearnsWindow(t *testing.T) {
 		left, reset float64
 		want        time.Duration
 	}{{4000, 10, time.Minute}, {4990, 3599, time.Hour}, {100, 58.8, time.Hour}, {3, 1, time.Hour}} {
-		m.Heard(0, 1, limits.Status{HasLeft: true, Left: tc.left, Limit: 5000, Reset: time.Duration(tc.reset * float64(time.Second))})
+		m.RecordResponse(0, 1, limits.Status{HasLeft: true, Left: tc.left, Limit: 5000, Reset: time.Duration(tc.reset * float64(time.Second))})
 		if s := m.Explain(0); s.Limit.Per != tc.want {
 			t.Errorf("with %v left for %v s the limit is for %v, want %v", tc.left, tc.reset, s.Limit.Per, tc.want)
 		}
@@ -174,7 +174,7 @@ func TestLearnsLongWindow(t *testing.T) {
 		want             time.Duration
 	}{{0, 100, 50, time.Minute}, {49, 10, 1, time.Minute}, {51, 899, 899, 15 * time.Minute}, {900, 500, 50, 15 * time.Minute}} {
 		now := time.Duration(tc.now) * time.Second
-		m.Heard(now, 1, limits.Status{HasLeft: true, Left: tc.left, Limit: 900, Reset: time.Duration(tc.reset) * time.Second})
+		m.RecordResponse(now, 1, limits.Status{HasLeft: true, Left: tc.left, Limit: 900, Reset: time.Duration(tc.reset) * time.Second})
 		if got := m.Explain(now).Limit.Per; got != tc.want {
 			t.Errorf("after %v s the limit is for %v, want %v", tc.now, got, tc.want)
 		}
@@ -191,7 +191,7 @@ func TestLearnsBucket(t *testing.T) {
 	} {
 		s.HasLeft, s.Fills = true, true
 		m := client.NewMember(0, client.Config{})
-		m.Heard(0, 1, s)
+		m.RecordResponse(0, 1, s)
 		if got := m.Explain(0).Limit; got.Count != s.Limit || got.Per != time.Minute {
 			t.Errorf("%+v: learned %+v", s, got)
 		}
@@ -207,7 +207,7 @@ func TestPauses(t *testing.T) {
 		for now := begin; now < begin+2*time.Minute; now += 50 * time.Millisecond {
 			if _, ok := m.Take(now, 1, 0); ok {
 				tries = append(tries, now-begin)
-				m.Heard(now, 1, limits.Status{Refused: true})
+				m.RecordResponse(now, 1, limits.Status{Refused: true})
 			}
 		}
 		quiet := time.Duration(0)
@@ -218,7 +218,7 @@ func TestPauses(t *testing.T) {
 			t.Errorf("from %v on calls try after %v", begin, tries)
 		}
 		m.Take(begin+10*time.Minute, 1, 0)
-		m.Heard(begin+10*time.Minute, 1, limits.Status{})
+		m.RecordResponse(begin+10*time.Minute, 1, limits.Status{})
 	}
 }
 
@@ -227,10 +227,10 @@ func TestPauses(t *testing.T) {
 func TestRejectionsDoNotMakeHeadersStale(t *testing.T) {
 	m := client.NewMember(0, client.Config{})
 	s := limits.Status{HasLeft: true, Limit: 600, Per: time.Minute}
-	m.Heard(0, 1, s)
+	m.RecordResponse(0, 1, s)
 	s.Refused = true
 	for range 50 {
-		m.Heard(time.Second, 1, s)
+		m.RecordResponse(time.Second, 1, s)
 	}
 	if got := m.Explain(time.Second).Limit; got.Count != 600 {
 		t.Errorf("the limit is %+v", got)

@@ -28,12 +28,12 @@ func TestAggregatorsAfterAPartition(t *testing.T) {
 		m := client.NewMember(0, client.Config{Limit: limits.Limit{Count: 100, Per: time.Second}})
 		tell := func(now time.Duration, stewards []string, level float64) {
 			for _, s := range stewards {
-				m.Told(now, s, quota.Answer{Level: level, Limit: 100})
+				m.Apply(now, s, quota.Allocation{Level: level, Limit: 100})
 			}
 		}
-		m.Meet(0, 10, 0, old)
+		m.SetMembership(0, 10, 0, old)
 		tell(0, old, 20)
-		m.Meet(0, 10-tc.missing, tc.missing, tc.stewards)
+		m.SetMembership(0, 10-tc.missing, tc.missing, tc.stewards)
 		sent := 0
 		for now := tc.after; now < tc.after+4*time.Second; now += time.Millisecond {
 			tell(now, tc.stewards, 50)

@@ -122,7 +122,7 @@ func (s *pause) recordSend(now time.Duration) {
 // RecordResponse records the provider's response to a call with the given expected cost. It reports
 // whether the call counts as rejected. Such a call must not be settled, because its expected cost
 // is in both Used and Refused.
-func (m *Member) Heard(now time.Duration, cost float64, s limits.Status) (refused bool) {
+func (m *Member) RecordResponse(now time.Duration, cost float64, s limits.Status) (refused bool) {
 	if per := min(max(m.limit.Per, s.Per), maxRetryAfter); s.RetryAfter > max(per+per/20, suspectRetryAfter) {
 		s.RetryAfter = suspectRetryAfter
 	}

@@ -18,13 +18,13 @@ var stewards = []string{"x", "y", "z"}
 func TestNoAggregatorDecidesAlone(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := NewMember(0, Config{Limit: limits.Limit{Count: 100, Per: time.Second}})
-		m.Meet(0, 10, 0, stewards)
+		m.SetMembership(0, 10, 0, stewards)
 		a, b := rapid.Float64Range(0, 100).Draw(t, "a"), rapid.Float64Range(0, 100).Draw(t, "b")
 		lie := rapid.SampledFrom([]float64{0, 5, 50, 1e9}).Draw(t, "lie")
-		m.Told(0, "x", quota.Answer{Level: a})
-		m.Told(0, "y", quota.Answer{Level: b})
-		m.Told(0, "z", quota.Answer{Level: lie})
-		m.Told(0, "stranger", quota.Answer{Level: 1e9})
+		m.Apply(0, "x", quota.Allocation{Level: a})
+		m.Apply(0, "y", quota.Allocation{Level: b})
+		m.Apply(0, "z", quota.Allocation{Level: lie})
+		m.Apply(0, "stranger", quota.Allocation{Level: 1e9})
 		if rate, led := m.allowed(0); !led || rate < min(a, b) || rate > max(a, b) {
 			t.Errorf("%v a second, led %v", rate, led)
 		}
@@ -35,12 +35,12 @@ func TestNoAggregatorDecidesAlone(t *testing.T) {
 // so that both sides of a partition stay within the limit.
 func TestEqualShare(t *testing.T) {
 	m := NewMember(0, Config{Limit: limits.Limit{Count: 100, Per: time.Second}})
-	m.Meet(0, 4, 6, stewards)
-	m.Told(0, "x", quota.Answer{Level: 80})
+	m.SetMembership(0, 4, 6, stewards)
+	m.Apply(0, "x", quota.Allocation{Level: 80})
 	if s := m.Explain(0); s.Level != 10 || s.By != limits.ByPart {
 		t.Errorf("%v a second by %v, want 10 by its part", s.Level, s.By)
 	}
-	m.Told(0, "y", quota.Answer{Level: 70})
+	m.Apply(0, "y", quota.Allocation{Level: 70})
 	if s := m.Explain(0); s.Level != 70 || s.By != limits.ByStewards {
 		t.Errorf("%v a second by %v, want 70 by stewards", s.Level, s.By)
 	}
@@ -53,13 +53,13 @@ func TestEqualShare(t *testing.T) {
 // or its equal share.
 func TestSafe(t *testing.T) {
 	m := NewMember(0, Config{Limit: limits.Limit{Count: 100, Per: time.Second}, Safe: true})
-	m.Meet(0, 10, 0, stewards)
+	m.SetMembership(0, 10, 0, stewards)
 	for range 5 {
 		m.Take(0, 1, 0)
 	}
 	r := m.Urgent(0)
 	for i, by := range stewards {
-		m.Told(time.Millisecond, by, quota.Answer{Level: 90})
+		m.Apply(time.Millisecond, by, quota.Allocation{Level: 90})
 		want := 10.
 		if i > 0 {
 			want = r.Want
@@ -77,7 +77,7 @@ func TestAccounting(t *testing.T) {
 		const rate, burst = 10, 20
 		m := NewMember(0, Config{Limit: limits.Limit{Count: rate, Per: time.Second, Burst: burst}})
 		now := time.Duration(0)
-		var line []Turn
+		var line []WaitID
 		for range rapid.IntRange(1, 200).Draw(t, "steps") {
 			now += time.Duration(rapid.IntRange(0, 500).Draw(t, "ms")) * time.Millisecond
 			switch rapid.IntRange(0, 3).Draw(t, "what") {
@@ -137,11 +137,11 @@ func TestSettle(t *testing.T) {
 // during the pause, whatever the aggregators allocate.
 func TestHonorsItsOwnPause(t *testing.T) {
 	m := NewMember(0, Config{Limit: limits.Limit{Count: 10, Per: time.Second}})
-	m.Meet(0, 3, 0, stewards)
+	m.SetMembership(0, 3, 0, stewards)
 	sent := map[bool]int{}
 	for now := time.Duration(0); now < 70*time.Second; now += quota.Tick {
 		for _, by := range stewards {
-			m.Told(now, by, quota.Answer{Level: 10})
+			m.Apply(now, by, quota.Allocation{Level: 10})
 		}
 		for ok := true; ok; {
 			if _, ok = m.Take(now, 1, 0); ok {
@@ -150,12 +150,12 @@ func TestHonorsItsOwnPause(t *testing.T) {
 		}
 		switch now {
 		case 0: // that is less than a second, rounded up
-			m.Heard(now, 1, limits.Status{Refused: true, RetryAfter: time.Second})
+			m.RecordResponse(now, 1, limits.Status{Refused: true, RetryAfter: time.Second})
 			if s := m.Explain(now); s.Level != 10 {
 				t.Errorf("a short pause stops the member: %+v", s)
 			}
 		case time.Second:
-			m.Heard(now, 1, limits.Status{Refused: true, RetryAfter: time.Minute})
+			m.RecordResponse(now, 1, limits.Status{Refused: true, RetryAfter: time.Minute})
 		}
 	}
 	if sent[true] > 2 || sent[false] < 30 { // what came in since the last call may still go
@@ -186,17 +186,17 @@ func TestStandaloneConcurrencyLimit(t *testing.T) {
 // when all are free, so that it does not block the queue.
 func TestCostAboveConcurrencyLimit(t *testing.T) {
 	for live := 1; live < 3; live++ {
-		m, s := NewMember(0, Config{Limit: limits.Limit{Count: 10}}), quota.NewSteward(-time.Hour)
-		m.Meet(0, live, 0, stewards)
+		m, s := NewMember(0, Config{Limit: limits.Limit{Count: 10}}), quota.NewAggregator(-time.Hour)
+		m.SetMembership(0, live, 0, stewards)
 		m.Take(0, 1, 0)
 		first, _ := m.Take(0, 20, time.Hour)
 		second, _ := m.Take(0, 1, time.Hour)
-		var went []Turn
+		var went []WaitID
 		for now := time.Duration(0); now < 5*time.Second; now += quota.Tick {
 			s.Report(now, "a", 1, uint64(now/quota.Tick)+1, m.Urgent(now))
-			a, _ := s.Answer(now, "a")
+			a, _ := s.Allocate(now, "a")
 			for _, by := range stewards {
-				m.Told(now, by, a)
+				m.Apply(now, by, a)
 			}
 			switch now {
 			case time.Second:
@@ -211,7 +211,7 @@ func TestCostAboveConcurrencyLimit(t *testing.T) {
 				went = append(went, next)
 			}
 		}
-		if !slices.Equal(went, []Turn{first, second}) {
+		if !slices.Equal(went, []WaitID{first, second}) {
 			t.Errorf("of %d members one lets the calls %v go", live, went)
 		}
 	}
@@ -220,12 +220,12 @@ func TestCostAboveConcurrencyLimit(t *testing.T) {
 // TestIdleMember checks that an idle member reports that twice, and then stops reporting.
 func TestIdleMember(t *testing.T) {
 	m := NewMember(0, Config{Limit: limits.Limit{Count: 100, Per: time.Second}})
-	m.Meet(0, 10, 0, stewards)
+	m.SetMembership(0, 10, 0, stewards)
 	m.Take(0, 1, 0)
 	var next []int
 	for now := time.Duration(0); now < 10*time.Second; now += quota.Tick {
 		for _, by := range stewards {
-			m.Told(now, by, quota.Answer{Level: 50})
+			m.Apply(now, by, quota.Allocation{Level: 50})
 		}
 		if r, ok := m.Tick(now); ok {
 			next = append(next, r.Next)

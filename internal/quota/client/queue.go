@@ -6,12 +6,12 @@ import "slices"
 type waitQueue struct {
 	calls       []queuedCall
 	cost        float64 // the total cost of the queued calls
-	last        Turn
+	last        WaitID
 	typicalCost float64 // moving average of the cost of a call
 }
 
 type queuedCall struct {
-	id   Turn
+	id   WaitID
 	cost float64
 }
 
@@ -24,15 +24,15 @@ func (l *waitQueue) recordCost(cost float64) {
 	l.typicalCost += (cost - l.typicalCost) / 16
 }
 
-func (l *waitQueue) join(cost float64) Turn {
+func (l *waitQueue) join(cost float64) WaitID {
 	l.last++
 	l.calls = append(l.calls, queuedCall{l.last, cost})
 	l.cost += cost
 	return l.last
 }
 
-func (l *waitQueue) find(id Turn) (at int, found bool) {
-	return slices.BinarySearchFunc(l.calls, id, func(w queuedCall, id Turn) int { return int(w.id) - int(id) })
+func (l *waitQueue) find(id WaitID) (at int, found bool) {
+	return slices.BinarySearchFunc(l.calls, id, func(w queuedCall, id WaitID) int { return int(w.id) - int(id) })
 }
 
 func (l *waitQueue) drop(at int) {

@@ -32,12 +32,12 @@ func (e *Error) Error() string {
 	case e.Err == ErrTooExpensive:
 		s += fmt.Sprintf(": the limit is %v in %v", e.State.Limit.Count, e.State.Limit.Per)
 	case e.State.Paused > 0:
-		s += ": the provider accepts no calls for " + clock.Span(e.State.Paused)
+		s += ": the provider accepts no calls for " + clock.Format(e.State.Paused)
 	default:
 		s += ": " + e.State.Part()
 	}
 	if e.Wait > 0 && e.Wait < math.MaxInt64/4 {
-		s += "; the wait is " + clock.Span(e.Wait)
+		s += "; the wait is " + clock.Format(e.Wait)
 	}
 	return fmt.Sprintf("%s (%v)", s, e.Err)
 }

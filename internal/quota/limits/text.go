@@ -20,7 +20,7 @@ func (s State) String() string {
 		fmt.Fprintf(&b, "; other clients of the account use %s", formatRate(s.Others))
 	}
 	if s.Paused > 0 {
-		fmt.Fprintf(&b, "; the provider accepts no calls for %s", clock.Span(s.Paused))
+		fmt.Fprintf(&b, "; the provider accepts no calls for %s", clock.Format(s.Paused))
 	}
 	if s.Needed() > s.Rate && s.Rate > 0 {
 		fmt.Fprintf(&b, "; total demand is %s", formatRate(s.Needed()))

@@ -41,7 +41,7 @@ type Quota struct {
 
 // waiter is a queued call.
 type waiter struct {
-	id    client.Turn
+	id    client.WaitID
 	ready chan struct{} // closed when the call is admitted
 }
 
@@ -65,7 +65,7 @@ func (q *Quota) IsConcurrency() bool { return q.configured.Load().Held() }
 // Take requests admission for a call with the given expected cost, whose caller can wait for at
 // most maxWait. If ok is false, the call is rejected. Otherwise it is admitted at once if id is 0,
 // and else when ready is closed. A caller that stops waiting must call Return.
-func (q *Quota) Take(now time.Duration, cost float64, maxWait time.Duration) (id client.Turn, ready <-chan struct{}, ok bool) {
+func (q *Quota) Take(now time.Duration, cost float64, maxWait time.Duration) (id client.WaitID, ready <-chan struct{}, ok bool) {
 	q.mu.Lock()
 	id, ok = q.member.Take(now, cost, maxWait)
 	if id != 0 {
@@ -88,11 +88,11 @@ func (q *Quota) Try(now time.Duration, cost float64) bool {
 
 // Return gives back a call's position in the queue or, if it was admitted, its expected cost. It
 // reports whether the call was still queued.
-func (q *Quota) Return(now time.Duration, id client.Turn, cost float64) (waited bool) {
+func (q *Quota) Return(now time.Duration, id client.WaitID, cost float64) (waited bool) {
 	q.mu.Lock()
 	defer q.unlock()
 	if id != 0 && q.member.Leave(id) {
-		at, _ := slices.BinarySearchFunc(q.queue, id, func(p waiter, t client.Turn) int { return int(p.id) - int(t) })
+		at, _ := slices.BinarySearchFunc(q.queue, id, func(p waiter, t client.WaitID) int { return int(p.id) - int(t) })
 		q.queue = slices.Delete(q.queue, at, at+1)
 		waited = true
 	} else {
@@ -115,7 +115,7 @@ func (q *Quota) Settle(now time.Duration, expected, actual float64) {
 func (q *Quota) RecordResponse(now time.Duration, cost float64, s limits.Status) (refused bool) {
 	q.mu.Lock()
 	defer q.unlock()
-	refused = q.member.Heard(now, cost, s)
+	refused = q.member.RecordResponse(now, cost, s)
 	q.serve(now)
 	return refused
 }
@@ -130,7 +130,7 @@ func (q *Quota) SetLimit(now time.Duration, l limits.Limit) {
 }
 
 // Delay returns how long a queued call will wait if nothing changes.
-func (q *Quota) Delay(now time.Duration, id client.Turn) time.Duration {
+func (q *Quota) Delay(now time.Duration, id client.WaitID) time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.member.Delay(now, id)
@@ -192,7 +192,7 @@ func (q *Quota) schedule(wait time.Duration) {
 // unlock releases the lock, and notifies the driver if a call needs an allocation from the
 // aggregators.
 func (q *Quota) unlock() {
-	urgent := q.member.Asks()
+	urgent := q.member.NeedsUrgentReport()
 	q.mu.Unlock()
 	if !urgent {
 		return
@@ -207,22 +207,22 @@ func (q *Quota) unlock() {
 // OnUrgent sets the function that is called when a call needs an allocation from the aggregators.
 // The driver then gets the report from Urgent. The function must not block, and may be called
 // repeatedly until then.
-func (q *Quota) AskWith(f func()) { q.onUrgent.Store(&f) }
+func (q *Quota) OnUrgent(f func()) { q.onUrgent.Store(&f) }
 
 // SetMembership sets the quota's aggregators and the numbers of live members, including this one,
 // and of missing members.
-func (q *Quota) Meet(now time.Duration, live, missing int, aggregators []string) {
+func (q *Quota) SetMembership(now time.Duration, live, missing int, aggregators []string) {
 	q.mu.Lock()
 	defer q.unlock()
-	q.member.Meet(now, live, missing, aggregators)
+	q.member.SetMembership(now, live, missing, aggregators)
 	q.serve(now)
 }
 
 // Apply records an aggregator's allocation.
-func (q *Quota) Told(now time.Duration, by string, a quota.Answer) {
+func (q *Quota) Apply(now time.Duration, by string, a quota.Allocation) {
 	q.mu.Lock()
 	defer q.unlock()
-	q.member.Told(now, by, a)
+	q.member.Apply(now, by, a)
 	q.serve(now)
 }
 
@@ -238,7 +238,7 @@ func (q *Quota) Tick(now time.Duration) (quota.Report, bool) {
 func (q *Quota) Urgent(now time.Duration) (quota.Report, bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.member.Asks() {
+	if !q.member.NeedsUrgentReport() {
 		return quota.Report{}, false
 	}
 	return q.member.Urgent(now), true

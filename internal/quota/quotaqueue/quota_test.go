@@ -74,9 +74,9 @@ func TestUrgentReport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := quotaqueue.New(clock.Now(), "fleet", client.Config{Limit: limits.Limit{Count: 10, Per: time.Second}})
 		asked := make(chan struct{}, 100)
-		q.AskWith(func() { asked <- struct{}{} })
+		q.OnUrgent(func() { asked <- struct{}{} })
 		stewards := []string{"a", "b", "c"}
-		q.Meet(clock.Now(), 100, 0, stewards)
+		q.SetMembership(clock.Now(), 100, 0, stewards)
 		for range 3 { // the part of one among a hundred is far less
 			q.Take(clock.Now(), 1, 0)
 		}
@@ -90,7 +90,7 @@ func TestUrgentReport(t *testing.T) {
 		}
 		began := time.Now()
 		for _, s := range stewards {
-			q.Told(clock.Now(), s, quota.Answer{Level: 10, Limit: 10})
+			q.Apply(clock.Now(), s, quota.Allocation{Level: 10, Limit: 10})
 		}
 		<-ready
 		if d := time.Since(began); d > 500*time.Millisecond {

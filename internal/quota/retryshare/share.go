@@ -1,7 +1,7 @@
 // Package retryshare implements a member's side of the fleet-wide retry budget, a distributed token
 // bucket.
 //
-// Every token is earned by some member's budget.Account. In a fleet, an account may spend only a
+// Every token is earned by some member's budget.Budget. In a fleet, an account may spend only a
 // few of its tokens by itself, and lends those that overflow its bucket to a pool that three
 // aggregators keep (quota.RetryPool). A Share reports to them, and enforces what two of them have
 // granted with a rate.Limiter. A retry that finds no token asks the aggregators after its backoff.
@@ -38,7 +38,7 @@ const (
 
 // Share implements budget.Fleet. It is safe for concurrent use.
 type Share struct {
-	account *budget.Account
+	account *budget.Budget
 	ask     func() // makes the driver call Urgent
 
 	mu            sync.Mutex
@@ -67,7 +67,7 @@ type Share struct {
 type received struct {
 	by string
 	at time.Duration
-	quota.Answer
+	quota.Allocation
 }
 
 // request is one urgent request for the tokens of all waiting retries.
@@ -79,15 +79,15 @@ type request struct {
 }
 
 // New joins an account to the fleet's budget. ask must not block.
-func New(now time.Duration, a *budget.Account, ask func()) *Share {
-	s := &Share{account: a, ask: ask, tickedAt: now, fallbackUntil: now, refusedAt: now - quota.LongAgo, earned: a.Books().Earned}
+func New(now time.Duration, a *budget.Budget, ask func()) *Share {
+	s := &Share{account: a, ask: ask, tickedAt: now, fallbackUntil: now, refusedAt: now - quota.LongAgo, earned: a.Totals().Earned}
 	a.Join(s)
 	return s
 }
 
 // SetMembership sets the aggregators and the number of the program's replicas, including this one.
 // With fewer than two of either, the account follows local rules.
-func (s *Share) Meet(now time.Duration, replicas int, aggregators []string) {
+func (s *Share) SetMembership(now time.Duration, replicas int, aggregators []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.replicas, s.aggregators = replicas, aggregators
@@ -117,7 +117,7 @@ func (s *Share) Tick(now time.Duration) (r quota.Report, news bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if elapsed := quota.Since(now, s.tickedAt); elapsed > 0 {
-		earned, weight := s.account.Books().Earned, 1-quota.Decay(elapsed, wantSeconds)
+		earned, weight := s.account.Totals().Earned, 1-quota.Decay(elapsed, wantSeconds)
 		s.want += weight * (s.wanted/elapsed - s.want)
 		s.earning += weight * ((earned-s.earned).Float()/elapsed - s.earning)
 		s.wanted, s.earned, s.tickedAt = 0, earned, now
@@ -148,9 +148,9 @@ func (s *Share) Urgent(now time.Duration) (quota.Report, bool) {
 }
 
 func (s *Share) report() quota.Report {
-	books := s.account.Books()
+	books := s.account.Totals()
 	capacity := float64(fleetBurst - heldByMembers/max(s.replicas, 1)*s.replicas)
-	if !s.account.Pays() { // a hard limit allows each member a debt of one token
+	if !s.account.CreditsSuccesses() { // a hard limit allows each member a debt of one token
 		capacity = min(capacity, float64(s.replicas))
 	}
 	s.reported = quota.RetryReport{
@@ -161,7 +161,7 @@ func (s *Share) report() quota.Report {
 }
 
 // Apply records an aggregator's allocation.
-func (s *Share) Told(now time.Duration, by string, a quota.Answer) {
+func (s *Share) Apply(now time.Duration, by string, a quota.Allocation) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !slices.Contains(s.aggregators, by) {
@@ -285,8 +285,8 @@ func (s *Share) Deny(price budget.Tokens) {
 	s.wanted += price.Float()
 }
 
-// Figures implements budget.Fleet. The statistics come from the aggregator that responded last.
-func (s *Share) Figures(now time.Duration) (f coord.FleetBudget, asked, short uint64) {
+// Stats implements budget.Fleet. The statistics come from the aggregator that responded last.
+func (s *Share) Stats(now time.Duration) (f coord.FleetBudget, asked, short uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if n := len(s.allocations); n > 0 && now-s.allocations[n-1].at < figuresExpiry && s.hasFleet() {

@@ -18,7 +18,7 @@ type fleet struct {
 	seq      uint64
 	cutOff   bool
 	pools    []*quota.RetryPool
-	accounts []*budget.Account
+	accounts []*budget.Budget
 	shares   map[string]*retryshare.Share
 }
 
@@ -30,9 +30,9 @@ func newFleet(members int, rules budget.Rules) *fleet {
 		f.pools = append(f.pools, quota.NewRetryPool(f.now))
 	}
 	for i := range members {
-		a := budget.NewAccount(f.now, rules, upstream.NewService("svc"))
+		a := budget.New(f.now, rules, upstream.NewService("svc"))
 		s := retryshare.New(f.now, a, func() {})
-		s.Meet(f.now, members, stewards)
+		s.SetMembership(f.now, members, stewards)
 		f.accounts, f.shares[fmt.Sprint(i)] = append(f.accounts, a), s
 	}
 	f.tick()
@@ -45,8 +45,8 @@ func (f *fleet) send(member string, r quota.Report) {
 	}
 	for i, p := range f.pools {
 		if p.Report(f.now, member, 1, f.seq, r); r.Urgent {
-			a, _ := p.Answer(f.now, member)
-			f.shares[member].Told(f.now, stewards[i], a)
+			a, _ := p.Allocate(f.now, member)
+			f.shares[member].Apply(f.now, stewards[i], a)
 		}
 	}
 }
@@ -60,7 +60,7 @@ func (f *fleet) tick() {
 	}
 	for i, p := range f.pools {
 		if !f.cutOff {
-			p.Tick(f.now, func(member string, a quota.Answer) { f.shares[member].Told(f.now, stewards[i], a) })
+			p.Tick(f.now, func(member string, a quota.Allocation) { f.shares[member].Apply(f.now, stewards[i], a) })
 		}
 	}
 }
@@ -69,17 +69,17 @@ func (f *fleet) tick() {
 func (f *fleet) retries(member, n int) (paid int) {
 	a, name := f.accounts[member], fmt.Sprint(member)
 	for range n {
-		_, ok := a.Take(f.now, budget.Want{}, 0.999)
-		if !ok && a.Request(f.now, budget.Want{}) != nil {
+		_, ok := a.Take(f.now, budget.Retry{}, 0.999)
+		if !ok && a.Request(f.now, budget.Retry{}) != nil {
 			if r, urgent := f.shares[name].Urgent(f.now); urgent {
 				f.send(name, r)
 			}
-			_, ok = a.Take(f.now, budget.Want{}, 0.999)
+			_, ok = a.Take(f.now, budget.Retry{}, 0.999)
 		}
 		if ok {
 			paid++
 		} else {
-			a.Deny(budget.Want{})
+			a.Deny(budget.Retry{})
 		}
 	}
 	return paid
@@ -99,10 +99,10 @@ func TestBurstDoesNotGrowWithFleet(t *testing.T) {
 
 func TestMemberSpendsWhatOthersEarn(t *testing.T) {
 	const members, ticks = 20, 200
-	f, paid := newFleet(members, budget.Rules{Ratio: 0.1, Stipend: -1}), 0
+	f, paid := newFleet(members, budget.Rules{Ratio: 0.1, BaseRate: -1}), 0
 	for range ticks {
 		for _, a := range f.accounts {
-			a.FirstTry(f.now, coord.RetryAll)
+			a.FirstAttempt(f.now, coord.RetryAll)
 		}
 		paid += f.retries(0, 5)
 		f.tick()
@@ -110,7 +110,7 @@ func TestMemberSpendsWhatOthersEarn(t *testing.T) {
 	if earned := members * ticks / 10; paid < earned*8/10 || paid > earned+16 {
 		t.Errorf("one member paid for %d retries; the fleet has earned %d", paid, earned)
 	}
-	if books := f.accounts[0].Books(); books.Balance() != f.accounts[0].Balance() || books.Borrowed == 0 {
+	if books := f.accounts[0].Totals(); books.Balance() != f.accounts[0].Balance() || books.Borrowed == 0 {
 		t.Errorf("the balance is %v, and the books are %+v", f.accounts[0].Balance(), books)
 	}
 }
@@ -122,8 +122,8 @@ func TestCutOffMemberUsesItsOwnBucket(t *testing.T) {
 		t.Fatalf("%d retries were paid for before the stewards had failed to answer", paid)
 	}
 	f.tick()
-	if paid := f.retries(0, 30); paid != budget.PaidBurst {
-		t.Errorf("a member that is cut off paid for %d retries, want %d", paid, budget.PaidBurst)
+	if paid := f.retries(0, 30); paid != budget.CreditBurst {
+		t.Errorf("a member that is cut off paid for %d retries, want %d", paid, budget.CreditBurst)
 	}
 	f.cutOff = false
 	for range 6 * time.Second / quota.Tick {

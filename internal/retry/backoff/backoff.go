@@ -21,7 +21,7 @@ type Backoff struct {
 	// MaxRetryAfter is the longest delay that an endpoint may request. If it requests more, there
 	// is no retry. The default is DefaultMaxRetryAfter, or Max if that is longer. A negative value
 	// means that the endpoint's request is ignored.
-	MaxAsked time.Duration
+	MaxRetryAfter time.Duration
 	// Failing is how many members see failures, or 0 if unknown. From two on, the base grows with
 	// their number; see scaleForCluster.
 	Failing int
@@ -55,7 +55,7 @@ func (b Backoff) maxDelay() time.Duration {
 // MinDelay returns the minimum delay if the endpoint has requested retryAfter, and whether a retry
 // is allowed. A request above MaxRetryAfter is not shortened: the retry would still come too early
 // for the endpoint, and the caller would have waited for nothing.
-func (b Backoff) LeastWait(retryAfter time.Duration) (wait time.Duration, ok bool) {
+func (b Backoff) MinDelay(retryAfter time.Duration) (wait time.Duration, ok bool) {
 	limit := b.maxRetryAfter()
 	if limit < 0 {
 		return 0, true
@@ -65,10 +65,10 @@ func (b Backoff) LeastWait(retryAfter time.Duration) (wait time.Duration, ok boo
 
 // maxRetryAfter returns MaxRetryAfter with its default applied, or -1 if it is negative.
 func (b Backoff) maxRetryAfter() time.Duration {
-	if b.MaxAsked == 0 {
+	if b.MaxRetryAfter == 0 {
 		return b.defaultMaxRetryAfter()
 	}
-	return max(b.MaxAsked, -1)
+	return max(b.MaxRetryAfter, -1)
 }
 
 func (b Backoff) defaultMaxRetryAfter() time.Duration { return max(DefaultMaxRetryAfter, b.maxDelay()) }

@@ -50,7 +50,7 @@ func TestLongestDelay(t *testing.T) {
 // TestFullJitter checks that delays are uniform within [0, Longest], both ends included.
 func TestFullJitter(t *testing.T) {
 	wait := func(b Backoff, u float64) time.Duration {
-		d, _ := Pause{Backoff: b, Retry: 1, Room: NoDeadline}.Draw(u, 0)
+		d, _ := Delay{Backoff: b, Retry: 1, Remaining: NoDeadline}.Draw(u, 0)
 		return d
 	}
 	const forever, last = time.Duration(math.MaxInt64), 1 - 1.0/(1<<53)

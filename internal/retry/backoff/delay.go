@@ -8,23 +8,23 @@ import (
 // Delay holds everything that determines the delay before one retry: the backoff, the delay that
 // the endpoint has requested, the cluster-wide pause, and the caller's deadline. It is pure;
 // callers pass in the random numbers.
-type Pause struct {
+type Delay struct {
 	Backoff Backoff
 	Retry   int           // number of the retry, starting at 1
-	Typical time.Duration // median latency of the endpoint, or 0 if unknown
+	Latency time.Duration // median latency of the endpoint, or 0 if unknown
 
 	// RetryAfter is the minimum delay that the endpoint has requested for this call. If it exceeds
 	// Backoff.MaxRetryAfter, there is no retry. Up to a quarter is added as jitter, so that calls
 	// that got the same value do not return at the same instant.
-	Floor time.Duration
+	RetryAfter time.Duration
 
 	// SharedPause is how much longer all members pause their retries to the endpoint. The retries
 	// that accumulate meanwhile are spread over the time after the pause; see jitterAfterPause.
-	Shared time.Duration
+	SharedPause time.Duration
 
 	// Remaining is the time until the deadline, less the expected latency, or NoDeadline. The delay
 	// must be shorter than that.
-	Room time.Duration
+	Remaining time.Duration
 }
 
 // NoDeadline is the Remaining time of a call that has no deadline.
@@ -37,23 +37,23 @@ const NoDeadline = time.Duration(math.MaxInt64)
 // A cluster spreads retries over more time than a single member would. If that exceeds the
 // remaining time, the delay is drawn from the remaining time, so that the spreading alone never
 // ends a call.
-func (d Pause) Draw(u, v float64) (wait time.Duration, ok bool) {
-	standalone, remaining := d.Backoff, max(d.Room-1, 0)
+func (d Delay) Draw(u, v float64) (wait time.Duration, ok bool) {
+	standalone, remaining := d.Backoff, max(d.Remaining-1, 0)
 	standalone.Failing = 0
-	longest := max(standalone.Longest(d.Retry, d.Typical), min(d.Backoff.Longest(d.Retry, d.Typical), remaining))
+	longest := max(standalone.Longest(d.Retry, d.Latency), min(d.Backoff.Longest(d.Retry, d.Latency), remaining))
 	wait = draw(longest, u)
-	if d.Shared > 0 {
-		wait = d.Shared + max(min(max(wait, d.jitterAfterPause(v)), remaining-d.Shared), 0)
+	if d.SharedPause > 0 {
+		wait = d.SharedPause + max(min(max(wait, d.jitterAfterPause(v)), remaining-d.SharedPause), 0)
 	}
-	retryAfter, ok := d.Backoff.LeastWait(d.Floor)
+	retryAfter, ok := d.Backoff.MinDelay(d.RetryAfter)
 	if wait <= retryAfter {
 		// u is known to be small here, so rescale it to its full range.
-		if d.Shared == 0 && longest > retryAfter {
+		if d.SharedPause == 0 && longest > retryAfter {
 			u = min(u*float64(longest)/float64(max(retryAfter, 1)), 1)
 		}
 		wait = retryAfter + draw(max(min(retryAfter/4, (remaining-retryAfter)/2, NoDeadline-retryAfter), 0), u)
 	}
-	return wait, ok && wait < d.Room
+	return wait, ok && wait < d.Remaining
 }
 
 // jitterAfterPause returns how long after the end of a shared pause a retry is sent, unless its
@@ -67,7 +67,7 @@ func (d Pause) Draw(u, v float64) (wait time.Duration, ok bool) {
 // failure rate. The square root of a uniform number gives a triangular distribution, with which the
 // load starts at four times that rate and falls to zero. A fixed or minimum spread would suit only
 // one length, and would delay every retry after a shorter pause.
-func (d Pause) jitterAfterPause(v float64) time.Duration { return draw(d.Shared/2, math.Sqrt(v)) }
+func (d Delay) jitterAfterPause(v float64) time.Duration { return draw(d.SharedPause/2, math.Sqrt(v)) }
 
 // draw returns a duration that is uniform within [0, longest], both ends included, if u is
 // uniform in [0, 1).

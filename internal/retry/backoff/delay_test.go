@@ -50,42 +50,42 @@ func TestDelay(t *testing.T) {
 	const s, ms = time.Second, time.Millisecond
 	const last = 1 - 1.0/(1<<53)
 	for name, c := range map[string]struct {
-		p     Pause
+		p     Delay
 		u, v  float64
 		want  time.Duration
 		noFit bool
 	}{
-		"backoff":                          {Pause{Retry: 1}, .5, 0, 5 * ms, false},
-		"told":                             {Pause{Retry: 1, Floor: s}, .5, 0, s + s/8, false},
-		"told for less than the backoff":   {Pause{Retry: 8, Floor: s}, last, 0, 1280 * ms, false},
-		"shared":                           {Pause{Retry: 1, Shared: 4 * s}, 0, 0, 4 * s, false},
-		"shared, and backoff":              {Pause{Retry: 1, Shared: 4 * s}, .5, 0, 4*s + 5*ms, false},
-		"shared, last":                     {Pause{Retry: 1, Shared: 4 * s}, .5, last, 6 * s, false},
-		"shared, in the middle":            {Pause{Retry: 1, Shared: 4 * s}, .5, .25, 5 * s, false},
-		"shared, about to end":             {Pause{Retry: 1, Shared: 100 * ms}, .5, last, 150 * ms, false},
-		"told for longer than is shared":   {Pause{Backoff: Backoff{MaxAsked: 9 * s}, Retry: 1, Shared: 4 * s, Floor: 9 * s}, .5, last, 9*s + 9*s/8, false},
-		"told for too long":                {Pause{Retry: 1, Floor: DefaultMaxRetryAfter + 1}, .5, 0, DefaultMaxRetryAfter, true},
-		"told for as long as may be":       {Pause{Retry: 1, Floor: DefaultMaxRetryAfter}, .5, 0, DefaultMaxRetryAfter / 8 * 9, false},
-		"told for less than the longest":   {Pause{Backoff: Backoff{Max: 60 * s}, Retry: 1, Floor: 60 * s}, .5, 0, 60*s + 60*s/8, false},
-		"told for less than is allowed":    {Pause{Backoff: Backoff{MaxAsked: 60 * s}, Retry: 1, Floor: 60 * s}, .5, 0, 60*s + 60*s/8, false},
-		"told for more than is allowed":    {Pause{Backoff: Backoff{MaxAsked: s}, Retry: 1, Floor: 2 * s}, .5, 0, 2 * s, true},
-		"told in vain":                     {Pause{Backoff: Backoff{MaxAsked: -1}, Retry: 1, Floor: 60 * s}, .5, 0, 5 * ms, false},
-		"shared for longer than is told":   {Pause{Retry: 1, Shared: 30 * s}, 0, 0, 30 * s, false},
-		"room":                             {Pause{Retry: 1, Room: 6 * ms}, .5, 0, 5 * ms, false},
-		"no room":                          {Pause{Retry: 1, Room: 5 * ms}, .5, 0, 5 * ms, true},
-		"no room for what was told":        {Pause{Retry: 1, Floor: s, Room: s}, .5, 0, s, true},
-		"none at all":                      {Pause{Retry: 1, Room: -s}, 0, 0, 0, true},
-		"no wait, no room":                 {Pause{Backoff: Backoff{Base: -1}, Retry: 1, Room: 0}, .5, 0, 0, true},
-		"spread":                           {Pause{Backoff: Backoff{Failing: 16}, Retry: 1}, .5, 0, 25 * ms, false},
-		"spread within the room":           {Pause{Backoff: Backoff{Failing: 16}, Retry: 1, Room: 30*ms + 1}, .5, 0, 15 * ms, false},
-		"too little room even for one":     {Pause{Backoff: Backoff{Failing: 16}, Retry: 1, Room: 5 * ms}, .5, 0, 5 * ms, true},
-		"shared, within the room":          {Pause{Retry: 1, Shared: 4 * s, Room: 5*s + 1}, .5, last, 5 * s, false},
-		"shared, no room for it":           {Pause{Retry: 1, Shared: 4 * s, Room: 4 * s}, .5, 0, 4 * s, true},
-		"shared, room for nothing but it":  {Pause{Retry: 1, Shared: 4 * s, Room: 4*s + 2}, .5, last, 4*s + 1, false},
-		"no waits, but for what is shared": {Pause{Backoff: Backoff{Base: -1}, Retry: 1, Shared: s}, .5, 0, s, false},
+		"backoff":                          {Delay{Retry: 1}, .5, 0, 5 * ms, false},
+		"told":                             {Delay{Retry: 1, RetryAfter: s}, .5, 0, s + s/8, false},
+		"told for less than the backoff":   {Delay{Retry: 8, RetryAfter: s}, last, 0, 1280 * ms, false},
+		"shared":                           {Delay{Retry: 1, SharedPause: 4 * s}, 0, 0, 4 * s, false},
+		"shared, and backoff":              {Delay{Retry: 1, SharedPause: 4 * s}, .5, 0, 4*s + 5*ms, false},
+		"shared, last":                     {Delay{Retry: 1, SharedPause: 4 * s}, .5, last, 6 * s, false},
+		"shared, in the middle":            {Delay{Retry: 1, SharedPause: 4 * s}, .5, .25, 5 * s, false},
+		"shared, about to end":             {Delay{Retry: 1, SharedPause: 100 * ms}, .5, last, 150 * ms, false},
+		"told for longer than is shared":   {Delay{Backoff: Backoff{MaxRetryAfter: 9 * s}, Retry: 1, SharedPause: 4 * s, RetryAfter: 9 * s}, .5, last, 9*s + 9*s/8, false},
+		"told for too long":                {Delay{Retry: 1, RetryAfter: DefaultMaxRetryAfter + 1}, .5, 0, DefaultMaxRetryAfter, true},
+		"told for as long as may be":       {Delay{Retry: 1, RetryAfter: DefaultMaxRetryAfter}, .5, 0, DefaultMaxRetryAfter / 8 * 9, false},
+		"told for less than the longest":   {Delay{Backoff: Backoff{Max: 60 * s}, Retry: 1, RetryAfter: 60 * s}, .5, 0, 60*s + 60*s/8, false},
+		"told for less than is allowed":    {Delay{Backoff: Backoff{MaxRetryAfter: 60 * s}, Retry: 1, RetryAfter: 60 * s}, .5, 0, 60*s + 60*s/8, false},
+		"told for more than is allowed":    {Delay{Backoff: Backoff{MaxRetryAfter: s}, Retry: 1, RetryAfter: 2 * s}, .5, 0, 2 * s, true},
+		"told in vain":                     {Delay{Backoff: Backoff{MaxRetryAfter: -1}, Retry: 1, RetryAfter: 60 * s}, .5, 0, 5 * ms, false},
+		"shared for longer than is told":   {Delay{Retry: 1, SharedPause: 30 * s}, 0, 0, 30 * s, false},
+		"room":                             {Delay{Retry: 1, Remaining: 6 * ms}, .5, 0, 5 * ms, false},
+		"no room":                          {Delay{Retry: 1, Remaining: 5 * ms}, .5, 0, 5 * ms, true},
+		"no room for what was told":        {Delay{Retry: 1, RetryAfter: s, Remaining: s}, .5, 0, s, true},
+		"none at all":                      {Delay{Retry: 1, Remaining: -s}, 0, 0, 0, true},
+		"no wait, no room":                 {Delay{Backoff: Backoff{Base: -1}, Retry: 1, Remaining: 0}, .5, 0, 0, true},
+		"spread":                           {Delay{Backoff: Backoff{Failing: 16}, Retry: 1}, .5, 0, 25 * ms, false},
+		"spread within the room":           {Delay{Backoff: Backoff{Failing: 16}, Retry: 1, Remaining: 30*ms + 1}, .5, 0, 15 * ms, false},
+		"too little room even for one":     {Delay{Backoff: Backoff{Failing: 16}, Retry: 1, Remaining: 5 * ms}, .5, 0, 5 * ms, true},
+		"shared, within the room":          {Delay{Retry: 1, SharedPause: 4 * s, Remaining: 5*s + 1}, .5, last, 5 * s, false},
+		"shared, no room for it":           {Delay{Retry: 1, SharedPause: 4 * s, Remaining: 4 * s}, .5, 0, 4 * s, true},
+		"shared, room for nothing but it":  {Delay{Retry: 1, SharedPause: 4 * s, Remaining: 4*s + 2}, .5, last, 4*s + 1, false},
+		"no waits, but for what is shared": {Delay{Backoff: Backoff{Base: -1}, Retry: 1, SharedPause: s}, .5, 0, s, false},
 	} {
-		if c.p.Room == 0 && !c.noFit {
-			c.p.Room = NoDeadline
+		if c.p.Remaining == 0 && !c.noFit {
+			c.p.Remaining = NoDeadline
 		}
 		c.p.Backoff.Base, c.p.Backoff.Max = cmp.Or(c.p.Backoff.Base, usual.Base), cmp.Or(c.p.Backoff.Max, usual.Max)
 		if got, ok := c.p.Draw(c.u, c.v); ok == c.noFit || (got-c.want).Abs() > 10 {
@@ -100,25 +100,25 @@ func TestDelay(t *testing.T) {
 func TestDelayProperties(t *testing.T) {
 	span := rapid.Map(rapid.IntRange(0, 60_000), func(ms int) time.Duration { return time.Duration(ms) * time.Millisecond })
 	rapid.Check(t, func(t *rapid.T) {
-		p := Pause{
-			Backoff: Backoff{Base: span.Draw(t, "base") / 60, Max: 2 * time.Second, MaxAsked: 10 * time.Second, Failing: rapid.IntRange(0, 5000).Draw(t, "failing")},
-			Retry:   rapid.IntRange(1, 10).Draw(t, "retry"), Typical: span.Draw(t, "typical") / 60,
-			Room: rapid.OneOf(rapid.Just(NoDeadline), span).Draw(t, "room") - time.Millisecond,
+		p := Delay{
+			Backoff: Backoff{Base: span.Draw(t, "base") / 60, Max: 2 * time.Second, MaxRetryAfter: 10 * time.Second, Failing: rapid.IntRange(0, 5000).Draw(t, "failing")},
+			Retry:   rapid.IntRange(1, 10).Draw(t, "retry"), Latency: span.Draw(t, "typical") / 60,
+			Remaining: rapid.OneOf(rapid.Just(NoDeadline), span).Draw(t, "room") - time.Millisecond,
 		}
 		if rapid.Bool().Draw(t, "told") {
-			p.Floor = span.Draw(t, "floor") / 2
+			p.RetryAfter = span.Draw(t, "floor") / 2
 		}
 		if rapid.Bool().Draw(t, "pushed back") {
-			p.Shared = span.Draw(t, "shared") / 2
+			p.SharedPause = span.Draw(t, "shared") / 2
 		}
 		u, v := rapid.Float64Range(0, math.Nextafter(1, 0)).Draw(t, "u"), rapid.Float64Range(0, math.Nextafter(1, 0)).Draw(t, "v")
 		wait, ok := p.Draw(u, v)
 		switch {
-		case ok != (wait < p.Room && p.Floor <= 10*time.Second):
-			t.Fatalf("%v in %v: %v", wait, p.Room, ok)
-		case wait < p.Floor || wait < p.Shared:
-			t.Fatalf("%v, told %v, shared %v", wait, p.Floor, p.Shared)
-		case wait > max(p.Floor+p.Floor/4, p.Shared+max(2*time.Second, p.Shared/2)):
+		case ok != (wait < p.Remaining && p.RetryAfter <= 10*time.Second):
+			t.Fatalf("%v in %v: %v", wait, p.Remaining, ok)
+		case wait < p.RetryAfter || wait < p.SharedPause:
+			t.Fatalf("%v, told %v, shared %v", wait, p.RetryAfter, p.SharedPause)
+		case wait > max(p.RetryAfter+p.RetryAfter/4, p.SharedPause+max(2*time.Second, p.SharedPause/2)):
 			t.Fatalf("%v is longer than anything asks for", wait)
 		}
 		standalone := p
@@ -126,7 +126,7 @@ func TestDelayProperties(t *testing.T) {
 		if _, fits := standalone.Draw(u, v); fits && !ok {
 			t.Fatal("being spread has ended the call")
 		}
-		if standalone.Shared = 0; p.Shared < p.Room {
+		if standalone.SharedPause = 0; p.SharedPause < p.Remaining {
 			if _, fits := standalone.Draw(u, v); fits && !ok {
 				t.Fatal("what is shared has ended the call, though there is room for it")
 			}
@@ -146,7 +146,7 @@ func TestNoStampede(t *testing.T) {
 			left := time.Duration(float64(length) * (1 - float64(i)/calls))
 			v := math.Mod(float64(i)*math.Phi, 1) // evenly spread, and not in step
 			u := math.Mod(float64(i)*math.Sqrt2, 1)
-			wait, _ := Pause{Backoff: usual, Retry: 1, Shared: left, Room: NoDeadline}.Draw(u, v)
+			wait, _ := Delay{Backoff: usual, Retry: 1, SharedPause: left, Remaining: NoDeadline}.Draw(u, v)
 			came[(wait-left)/slot]++
 			uniform[max(time.Duration(v*float64(left/2)), time.Duration(u*float64(usual.Base)))/slot]++
 		}

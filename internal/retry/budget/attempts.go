@@ -13,7 +13,7 @@ import (
 //
 // An attempt that did not reach its endpoint can be taken over by another endpoint. It then costs
 // no token, and does not count towards the maximum.
-type Tries struct {
+type Attempts struct {
 	begun         int  // attempts begun after the first
 	sent          int  // attempts that were sent and have ended
 	takenOver     int  // sent attempts that do not count, because they were taken over
@@ -25,34 +25,34 @@ type Tries struct {
 }
 
 // Number returns the number of the current attempt, starting at 1.
-func (t *Tries) Number() int { return 1 + t.begun }
+func (t *Attempts) Number() int { return 1 + t.begun }
 
 // Counted is Number without the attempts that were taken over. It is 1 for what is still a first
 // attempt.
-func (t *Tries) Try() int { return 1 + t.begun - t.takenOver }
+func (t *Attempts) Counted() int { return 1 + t.begun - t.takenOver }
 
 // Sent returns how many attempts were sent.
-func (t *Tries) Sent() int { return t.sent }
+func (t *Attempts) Sent() int { return t.sent }
 
 // AnyTakenOver reports whether another endpoint has taken over an attempt.
-func (t *Tries) Spares() bool { return t.takenOver > 0 }
+func (t *Attempts) AnyTakenOver() bool { return t.takenOver > 0 }
 
 // Fresh reports whether no attempt that counts has been sent.
-func (t *Tries) Fresh() bool { return t.sent == t.takenOver }
+func (t *Attempts) Fresh() bool { return t.sent == t.takenOver }
 
 // More reports whether the call may make another attempt, given its maximum; see MaxAttempts.
-func (t *Tries) More(limit int) bool { return t.Try()+t.skipped < limit }
+func (t *Attempts) More(limit int) bool { return t.Counted()+t.skipped < limit }
 
 // Skip uses up an attempt without making it.
-func (t *Tries) Skip() { t.skipped++ }
+func (t *Attempts) Skip() { t.skipped++ }
 
 // Skipped returns how often Skip was called.
-func (t *Tries) Skipped() int { return t.skipped }
+func (t *Attempts) Skipped() int { return t.skipped }
 
 // MayMove reports whether the next attempt may follow at once, at another endpoint. After a refused
 // attempt it may if nothing else was sent. After one that was sent, a call that is limited to one
 // attempt may move only if that attempt reached no server.
-func (t *Tries) Moves(limit int, refused, unreached bool) bool {
+func (t *Attempts) MayMove(limit int, refused, unreached bool) bool {
 	if refused {
 		return t.Fresh()
 	}
@@ -61,7 +61,7 @@ func (t *Tries) Moves(limit int, refused, unreached bool) bool {
 
 // MarkFirstAttempt records that the first attempt was sent. It returns true once per call, when
 // that is to be reported to the Budget.
-func (t *Tries) FirstTry() bool {
+func (t *Attempts) MarkFirstAttempt() bool {
 	first := !t.firstReported
 	t.firstReported = true
 	return first
@@ -69,10 +69,10 @@ func (t *Tries) FirstTry() bool {
 
 // Unreached records that the attempt did not reach its endpoint, and that another endpoint is to
 // take it over at once.
-func (t *Tries) Unreached() { t.unreached = true }
+func (t *Attempts) Unreached() { t.unreached = true }
 
 // Taken records that an attempt is being sent, and reports whether it takes over the previous one.
-func (t *Tries) Taken() bool {
+func (t *Attempts) Taken() bool {
 	if !t.unreached {
 		return false
 	}
@@ -84,7 +84,7 @@ func (t *Tries) Taken() bool {
 
 // Untaken reports whether no endpoint has taken over the attempt for which Unreached was called.
 // That attempt then counts like any other.
-func (t *Tries) Untaken() bool {
+func (t *Attempts) Untaken() bool {
 	lost := t.unreached
 	t.unreached = false
 	return lost
@@ -92,15 +92,15 @@ func (t *Tries) Untaken() bool {
 
 // Moved records that the attempt has failed, and that the next one follows without a delay or a
 // token.
-func (t *Tries) Moved() { t.sent, t.begun, t.token = t.sent+1, t.begun+1, Token{} }
+func (t *Attempts) Moved() { t.sent, t.begun, t.token = t.sent+1, t.begun+1, Token{} }
 
 // HedgeFor returns the Attempts of a hedge, which has the number 2 and is paid for with t.
-func HedgeFor(t Token) Tries { return Tries{begun: 1, token: t} }
+func HedgeFor(t Token) Attempts { return Attempts{begun: 1, token: t} }
 
 // Hedged records that the first attempt had a hedge, which was attempt 2. The call continues as if
 // only one of the two had been sent. The other one is counted here, unless the first attempt was
 // refused.
-func (t *Tries) Raced(refused bool) {
+func (t *Attempts) Hedged(refused bool) {
 	t.begun = 1
 	if !refused {
 		t.sent++
@@ -108,11 +108,11 @@ func (t *Tries) Raced(refused bool) {
 }
 
 // Succeeded ends the call with an attempt that has succeeded.
-func (t *Tries) Succeeded() { t.sent++ }
+func (t *Attempts) Succeeded() { t.sent++ }
 
 // Failed records that an attempt was sent and has failed. If exempt is false, the attempts that
 // were taken over now count like any others: no endpoint was ever reached, and they had a cost.
-func (t *Tries) Failed(exempt bool) {
+func (t *Attempts) Failed(exempt bool) {
 	t.sent++
 	t.token = Token{} // it is spent
 	if !exempt {
@@ -121,7 +121,7 @@ func (t *Tries) Failed(exempt bool) {
 }
 
 // Refused records that an attempt was not sent, and refunds its token.
-func (t *Tries) Refused(b *Account) {
+func (t *Attempts) Refused(b *Budget) {
 	if b != nil {
 		b.Refund(t.token)
 	}
@@ -129,43 +129,43 @@ func (t *Tries) Refused(b *Account) {
 }
 
 // Decision is whether a retry is allowed, and if not, why.
-type Verdict uint8
+type Decision uint8
 
 // The decisions.
 const (
-	Allowed   Verdict = iota
-	Off               // the endpoint accepts no retries
-	NoRoom            // the delay would be too long
-	Exhausted         // the budget has no token
-	Futile            // recent retries after timeouts have timed out too
-	Unpaid            // allowed if the fleet pays for it after the delay; call Paid then
+	Allowed    Decision = iota
+	Off                 // the endpoint accepts no retries
+	NoTime              // the delay would be too long
+	Exhausted           // the budget has no token
+	Suppressed          // recent retries after timeouts have timed out too
+	Unpaid              // allowed if the fleet pays for it after the delay; call Paid then
 )
 
 // Decide decides whether a failed attempt is retried. It returns the backoff delay, or for NoTime
 // the delay that would have been necessary. Call BeginRetry after the delay. A nil budget allows
 // every retry. random returns a number in [0, 1).
-func (t *Tries) Again(now time.Duration, b *Account, w Want, d backoff.Pause, random func() float64) (time.Duration, Verdict) {
-	if t.afterTimeout && w.Hung && b != nil {
+func (t *Attempts) Decide(now time.Duration, b *Budget, w Retry, d backoff.Delay, random func() float64) (time.Duration, Decision) {
+	if t.afterTimeout && w.AfterTimeout && b != nil {
 		b.timeouts.recordRepeatedTimeout(now)
 	}
-	if t.afterTimeout = w.Hung; w.Mode == coord.RetryNone {
+	if t.afterTimeout = w.AfterTimeout; w.Mode == coord.RetryNone {
 		return 0, Off
 	}
-	d.Retry = t.Try()
+	d.Retry = t.Counted()
 	u, v := random(), 0.
-	if d.Shared > 0 {
+	if d.SharedPause > 0 {
 		v = random()
 	}
 	wait, ok := d.Draw(u, v)
 	if !ok {
-		return wait, NoRoom
+		return wait, NoTime
 	}
 	if b == nil {
 		return wait, Allowed
 	}
 	coin := random()
-	if w.Hung && b.Pays() && b.timeouts.suppress(now, coin) {
-		return 0, Futile
+	if w.AfterTimeout && b.CreditsSuccesses() && b.timeouts.suppress(now, coin) {
+		return 0, Suppressed
 	}
 	token, ok := b.Take(now, w, coin)
 	switch {
@@ -179,30 +179,30 @@ func (t *Tries) Again(now time.Duration, b *Account, w Want, d backoff.Pause, ra
 }
 
 // Paid sets the token of a retry whose decision was Unpaid.
-func (t *Tries) Paid(token Token) { t.token = token }
+func (t *Attempts) Paid(token Token) { t.token = token }
 
 // BeginRetry begins the retry after its delay.
-func (t *Tries) Waited() { t.begun++ }
+func (t *Attempts) BeginRetry() { t.begun++ }
 
 // Restart begins another attempt of a call that has ended. It counts as a first attempt again.
-func (t *Tries) Restart() { t.begun, t.takenOver, t.afterTimeout = t.sent, t.sent, false }
+func (t *Attempts) Restart() { t.begun, t.takenOver, t.afterTimeout = t.sent, t.sent, false }
 
 // Free reports whether the retry that Decide has allowed needs no token.
-func (t *Tries) Free() bool { return t.token.price == 0 }
+func (t *Attempts) Free() bool { return t.token.price == 0 }
 
 // Source returns where the token of the current attempt came from.
-func (t *Tries) Source() Source { return t.token.Source() }
+func (t *Attempts) Source() Source { return t.token.Source() }
 
 // MaxAttempts returns how many attempts a call may make. A configured number of 0 means the
 // default, which is higher if successes earn tokens.
-func Most(configured int, b *Account) int {
+func MaxAttempts(configured int, b *Budget) int {
 	switch {
 	case configured < 0:
 		return 1
 	case configured > 0:
 		return configured
-	case b != nil && b.Pays():
-		return GrantedAttempts
+	case b != nil && b.CreditsSuccesses():
+		return CreditMaxAttempts
 	}
 	return DefaultMaxAttempts
 }

@@ -43,7 +43,7 @@ func (b *Bucket) init(now time.Duration, balance Tokens) {
 //
 // If other goroutines change the bucket while it is read, each number is right by itself, but they
 // may not add up.
-type Books struct {
+type Totals struct {
 	Start  Tokens
 	Earned Tokens // by first attempts and successes
 	Minted Tokens // added at the base rate
@@ -55,8 +55,8 @@ type Books struct {
 }
 
 // Totals returns the totals so far.
-func (b *Bucket) Totals() Books {
-	return Books{
+func (b *Bucket) Totals() Totals {
+	return Totals{
 		Start: b.start, Earned: Tokens(b.earned.Load()), Minted: Tokens(b.minted.Load()),
 		Spent: Tokens(b.spent.Load()), Burned: Tokens(b.burned.Load()), Cut: Tokens(b.cut.Load()),
 		Lent: Tokens(b.lent.Load()), Borrowed: Tokens(b.borrowed.Load()),
@@ -64,7 +64,7 @@ func (b *Bucket) Totals() Books {
 }
 
 // Balance returns the balance that the totals imply.
-func (t *Books) Balance() Tokens {
+func (t *Totals) Balance() Tokens {
 	return t.Start + t.Earned + t.Minted + t.Borrowed - t.Spent - t.Lent - t.Burned - t.Cut
 }
 

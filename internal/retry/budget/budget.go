@@ -55,7 +55,7 @@ type Rules struct {
 	// BaseRate is how many tokens per second the whole cluster receives regardless of traffic. Each
 	// member adds its share (see Budget). The default is DefaultBaseRate. The public name is
 	// retry.BudgetConfig.Stipend.
-	Stipend float64
+	BaseRate float64
 
 	// MaxMembers is the largest number of members that the cluster can have, or 0 if
 	// unknown.
@@ -68,7 +68,7 @@ type Rules struct {
 // Hard reports whether the rules state an upper limit for all retries, as a share of the calls or
 // per second. Every attempt that follows one that has reached a server then costs a token.
 func (r Rules) Hard() bool {
-	return r.PerSecond > 0 || r.Ratio > 0 && r.Stipend < 0 || r.Ratio < 0 && r.Stipend > 0
+	return r.PerSecond > 0 || r.Ratio > 0 && r.BaseRate < 0 || r.Ratio < 0 && r.BaseRate > 0
 }
 
 // Budget is the retry budget of one service in one process: a token Bucket that follows Rules and,
@@ -79,7 +79,7 @@ func (r Rules) Hard() bool {
 // hard limit in any partition. Otherwise it is BaseRate divided by the largest recent cluster size,
 // and at most half of the member's own rate of first attempts. A member that has lost all others
 // then keeps its last share, and one that has never met another has no share.
-type Account struct {
+type Budget struct {
 	bucket Bucket
 	shared coord.Service
 	rules  atomic.Pointer[resolvedRules] // replaced by SetRules
@@ -102,18 +102,18 @@ type Account struct {
 
 // New returns a Budget. A nil service means that there is no cluster: no verdict drains the budget,
 // and there is no base rate unless MaxMembers is set.
-func NewAccount(now time.Duration, r Rules, shared coord.Service) *Account {
+func New(now time.Duration, r Rules, shared coord.Service) *Budget {
 	noCluster := shared == nil
 	if noCluster {
 		shared = coord.Nobody
 	}
-	b := &Account{shared: shared, coordinator: coord.CoordinatorOf(shared)}
+	b := &Budget{shared: shared, coordinator: coord.CoordinatorOf(shared)}
 	rules := r.resolve(noCluster)
 	b.rules.Store(rules)
-	start := Of(LeastClusterBurst)
+	start := Of(MinClusterBurst)
 	switch {
-	case b.Pays():
-		start = Of(PaidBurst)
+	case b.CreditsSuccesses():
+		start = Of(CreditBurst)
 	case rules.burst != 0:
 		start = max(rules.burst, 0)
 	case b.standalone(rules):
@@ -145,7 +145,7 @@ func (r Rules) resolve(noCluster bool) *resolvedRules {
 	v := &resolvedRules{
 		given: r, noCluster: noCluster,
 		ratio:      Of(orDefault(r.Ratio, DefaultRatio)),
-		baseRate:   orDefault(r.Stipend, DefaultStipend),
+		baseRate:   orDefault(r.BaseRate, DefaultBaseRate),
 		maxMembers: r.MaxMembers,
 		hard:       r.Hard(),
 
@@ -160,7 +160,7 @@ func (r Rules) resolve(noCluster bool) *resolvedRules {
 		v.burst = Of(DefaultBurst)
 	case r.MaxRatio > 0 || r.MaxRatio == 0 && r.Ratio == 0 && r.MaxMembers == 0:
 		most := Of(orDefault(r.MaxRatio, DefaultMaxRatio))
-		v.success = max(min(Of(SuccessPays), most-v.ratio), 0)
+		v.success = max(min(Of(SuccessCredit), most-v.ratio), 0)
 	}
 	return v
 }
@@ -168,7 +168,7 @@ func (r Rules) resolve(noCluster bool) *resolvedRules {
 // SetRules replaces the rules. The budget keeps its balance or its debt, except for tokens that no
 // longer fit, which are counted as cut. A larger bucket has to be filled by earning, so changing
 // the rules never creates tokens.
-func (b *Account) SetRules(now time.Duration, r Rules) {
+func (b *Budget) SetRules(now time.Duration, r Rules) {
 	old := b.rules.Load()
 	if r == old.given {
 		return
@@ -194,8 +194,8 @@ func orDefault(v, def float64) float64 {
 // FirstAttempt adds the tokens that a first attempt earns. mode is the retry mode of its endpoint.
 // Under RetryNone it earns nothing, because tokens that were saved up and then spent together would
 // overload the endpoint again.
-func (b *Account) FirstTry(now time.Duration, mode coord.Mode) {
-	if b.Earn(mode) {
+func (b *Budget) FirstAttempt(now time.Duration, mode coord.Mode) {
+	if b.FirstAttemptFast(mode) {
 		return
 	}
 	b.applyAdvice(now, mode)
@@ -207,7 +207,7 @@ func (b *Account) FirstTry(now time.Duration, mode coord.Mode) {
 // NestedFirstAttempt replaces FirstAttempt for a call that is made within another call's retry. To
 // the endpoint, this first attempt is a retry too. It therefore earns nothing and costs a token, so
 // that both loops together send no more retries than one may.
-func (b *Account) Repeated(now time.Duration, mode coord.Mode) {
+func (b *Budget) NestedFirstAttempt(now time.Duration, mode coord.Mode) {
 	b.applyAdvice(now, mode)
 	b.bucket.Charge(One)
 }
@@ -216,21 +216,21 @@ func (b *Account) Repeated(now time.Duration, mode coord.Mode) {
 // limits. There are thus few retries if almost everything fails, and every failure can be retried
 // if half of the attempts succeed. Package limiter bounds how many retries are in flight. Like
 // FirstAttempt, a success earns nothing while retries are off.
-func (b *Account) Succeeded(t *Tries) {
+func (b *Budget) Succeeded(t *Attempts) {
 	b.timeouts.recordSuccess(t.afterTimeout)
-	if limit := creditBurst + Tokens(b.surplus.Load()); b.Pays() && !b.bucket.holds(limit) && b.shared.Mode() != coord.RetryNone {
+	if limit := creditBurst + Tokens(b.surplus.Load()); b.CreditsSuccesses() && !b.bucket.holds(limit) && b.shared.Mode() != coord.RetryNone {
 		b.bucket.Earn(b.rules.Load().success, limit)
 	}
 }
 
 // CreditsSuccesses reports whether successes earn tokens.
-func (b *Account) Pays() bool { return b.rules.Load().success > 0 }
+func (b *Budget) CreditsSuccesses() bool { return b.rules.Load().success > 0 }
 
 // Hard reports whether the budget states an upper limit for all retries; see Rules.Hard.
-func (b *Account) Hard() bool { return b.rules.Load().hard }
+func (b *Budget) Hard() bool { return b.rules.Load().hard }
 
 // Ratio returns what the next first attempt earns. It is 0 while retries are off.
-func (b *Account) Earns() Tokens {
+func (b *Budget) Ratio() Tokens {
 	if b.shared.Mode() == coord.RetryNone {
 		return 0
 	}
@@ -240,7 +240,7 @@ func (b *Account) Earns() Tokens {
 // FirstAttemptFast is the fast path of FirstAttempt. It needs no clock reading, which would be a
 // tenth of the cost of a healthy call. If there is new advice to apply first, it does nothing and
 // returns false, and the caller must use FirstAttempt.
-func (b *Account) Earn(mode coord.Mode) bool {
+func (b *Budget) FirstAttemptFast(mode coord.Mode) bool {
 	if mode == coord.RetryNone || b.shared.Burns() != b.bucket.Drains() {
 		return false
 	}
@@ -251,25 +251,25 @@ func (b *Account) Earn(mode coord.Mode) bool {
 }
 
 // Retry describes a retry that needs a token.
-type Want struct {
+type Retry struct {
 	Mode coord.Mode // retry mode of its endpoint
 	// Nested means that the call is itself part of a retry. This retry then costs twice as much,
 	// because only one of the two loops should retry.
-	Double bool
+	Nested bool
 	// Failover means that the retry goes to another endpoint than the previous attempt, and that no
 	// downstream dependency caused the failure. One such retry per second needs no token. Otherwise
 	// a client that calls every few seconds, and earns almost nothing, could not leave an endpoint
 	// that is down. The other endpoint gets at most one such retry per call.
-	Turn bool
+	Failover bool
 	// AfterTimeout means that the previous attempt has timed out.
-	Hung bool
+	AfterTimeout bool
 }
 
 // freeFailoverInterval is the shortest time between two free retries; see Retry.Failover.
 const freeFailoverInterval = time.Second
 
-func (w Want) price() Tokens {
-	if w.Double {
+func (w Retry) price() Tokens {
+	if w.Nested {
 		return 2 * One
 	}
 	return One
@@ -300,7 +300,7 @@ const (
 // Take pays for a retry before its backoff delay. If the bucket holds the full price, Take spends
 // it. If not, the retry may be free (see Retry.Failover). Otherwise random decides, which must be
 // uniform in [0, 1) (see Bucket.Take).
-func (b *Account) Take(now time.Duration, w Want, random float64) (t Token, ok bool) {
+func (b *Budget) Take(now time.Duration, w Retry, random float64) (t Token, ok bool) {
 	if b.applyAdvice(now, w.Mode); w.Mode == coord.RetryNone {
 		return Token{}, false
 	}
@@ -311,7 +311,7 @@ func (b *Account) Take(now time.Duration, w Want, random float64) (t Token, ok b
 		return b.takePooled(now, t)
 	case b.bucket.Take(t.price, 1): // 1 rules out a debt
 		return t, b.withinRate(now, t)
-	case w.Turn && b.takeFreeFailover(now):
+	case w.Failover && b.takeFreeFailover(now):
 		return Token{}, true
 	case b.bucket.Take(t.price, random):
 		t.source = Debt
@@ -322,13 +322,13 @@ func (b *Account) Take(now time.Duration, w Want, random float64) (t Token, ok b
 
 // takeFreeFailover reports whether a failover retry is free now. It never is under a hard limit, or
 // if first attempts earn nothing, which means that the user wants no retries.
-func (b *Account) takeFreeFailover(now time.Duration) bool {
+func (b *Budget) takeFreeFailover(now time.Duration) bool {
 	r, last := b.rules.Load(), b.lastFreeFailover.Load()
 	return r.ratio > 0 && !r.hard && now-time.Duration(last) >= freeFailoverInterval && b.lastFreeFailover.CompareAndSwap(last, int64(now))
 }
 
 // Refund returns a token whose retry was never sent. Call it at most once per token.
-func (b *Account) Refund(t Token) {
+func (b *Budget) Refund(t Token) {
 	if t.price > 0 {
 		b.bucket.Refund(t.price, t.drains, b.limit())
 	}
@@ -336,7 +336,7 @@ func (b *Account) Refund(t Token) {
 
 // Tokens returns the balance, without the base rate since the last Take. It is at most the burst,
 // and at least -1, which is a debt.
-func (b *Account) Tokens(now time.Duration) float64 {
+func (b *Budget) Tokens(now time.Duration) float64 {
 	b.applyAdvice(now, coord.RetryAll)
 	if b.Pooled() { // the rest is about to be lent
 		return min(b.bucket.Balance(), b.size()).Float()
@@ -345,14 +345,14 @@ func (b *Account) Tokens(now time.Duration) float64 {
 }
 
 // Balance returns the current balance without applying new advice first.
-func (b *Account) Balance() Tokens { return b.bucket.Balance() }
+func (b *Budget) Balance() Tokens { return b.bucket.Balance() }
 
 // Totals accounts for all tokens that the budget has received and spent.
-func (b *Account) Books() Books { return b.bucket.Totals() }
+func (b *Budget) Totals() Totals { return b.bucket.Totals() }
 
 // applyAdvice drains the bucket if a new verdict demands that. The base rate for the time before is
 // then lost too, as it is while retries are off.
-func (b *Account) applyAdvice(now time.Duration, mode coord.Mode) {
+func (b *Budget) applyAdvice(now time.Duration, mode coord.Mode) {
 	burned, ok := b.bucket.Drain(b.shared.Burns(), min(b.Reserve(), b.size()))
 	if ok || mode == coord.RetryNone {
 		b.bucket.Refill(now, 0, b.limit())
@@ -364,7 +364,7 @@ func (b *Account) applyAdvice(now time.Duration, mode coord.Mode) {
 
 // standalone reports whether the budget has the default size of a process without a cluster,
 // because its member has never met another one, or is in shadow mode.
-func (b *Account) standalone(r *resolvedRules) bool {
+func (b *Budget) standalone(r *resolvedRules) bool {
 	if r.burst != 0 {
 		return false
 	}
@@ -373,10 +373,10 @@ func (b *Account) standalone(r *resolvedRules) bool {
 }
 
 // limit returns the most that the bucket may hold now, including tokens that it has yet to lend.
-func (b *Account) limit() Tokens { return b.size() + Tokens(b.surplus.Load()) }
+func (b *Budget) limit() Tokens { return b.size() + Tokens(b.surplus.Load()) }
 
 // size returns the capacity of the bucket, excluding tokens that it collects for lending.
-func (b *Account) size() Tokens {
+func (b *Budget) size() Tokens {
 	switch r := b.rules.Load(); {
 	case r.success > 0:
 		return creditBurst
@@ -387,15 +387,15 @@ func (b *Account) size() Tokens {
 	case r.burst < 0:
 		return One
 	}
-	c, limit := b.shared.Company(), Of(MostClusterBurst)
+	c, limit := b.shared.Company(), Of(MaxClusterBurst)
 	if !c.Few() {
-		limit = One * Tokens(min(max(c.Rate(), LeastClusterBurst), MostClusterBurst))
+		limit = One * Tokens(min(max(c.Rate(), MinClusterBurst), MaxClusterBurst))
 	}
 	return limit
 }
 
 // baseRate returns this member's share of the base rate, in tokens per second.
-func (b *Account) baseRate(now time.Duration, mode coord.Mode) float64 {
+func (b *Budget) baseRate(now time.Duration, mode coord.Mode) float64 {
 	if mode == coord.RetryNone {
 		return 0
 	}

@@ -18,12 +18,12 @@ import (
 // first attempt, per success and per second, and tokens saved up. It is written from the design and
 // not from the code.
 func bound(r Rules, cluster bool, width int) (ratio, success, stipend, saved float64) {
-	ratio, stipend, saved = r.Ratio, r.Stipend, r.Burst
+	ratio, stipend, saved = r.Ratio, r.BaseRate, r.Burst
 	if ratio == 0 {
 		ratio = DefaultRatio
 	}
 	if stipend == 0 {
-		stipend = DefaultStipend
+		stipend = DefaultBaseRate
 	}
 	switch {
 	case r.MaxMembers > 0:
@@ -37,13 +37,13 @@ func bound(r Rules, cluster bool, width int) (ratio, success, stipend, saved flo
 	case saved < 0:
 		saved = 1
 	case saved == 0 && cluster:
-		saved = MostClusterBurst
+		saved = MaxClusterBurst
 	case saved == 0:
 		saved = DefaultBurst
 	}
 	ratio = max(ratio, 0)
 	if free := r.MaxRatio == 0 && r.Ratio == 0 && r.MaxMembers == 0; cluster && r.Burst == 0 && (r.MaxRatio > ratio || free) {
-		success, saved = SuccessPays, PaidBurst
+		success, saved = SuccessCredit, CreditBurst
 		if !free {
 			success = min(success, r.MaxRatio-ratio)
 		}
@@ -67,7 +67,7 @@ func TestBudgetBoundHoldsInEveryPeriod(t *testing.T) {
 			Ratio:      given(1.5).Draw(t, "ratio"),
 			MaxRatio:   given(3).Draw(t, "max ratio"),
 			Burst:      given(4).Draw(t, "burst"),
-			Stipend:    given(20).Draw(t, "stipend"),
+			BaseRate:   given(20).Draw(t, "stipend"),
 			MaxMembers: rapid.SampledFrom([]int{0, 1, 7}).Draw(t, "max members"),
 		}
 		width := rapid.IntRange(2, 40).Draw(t, "width")
@@ -88,25 +88,25 @@ func TestBudgetBoundHoldsInEveryPeriod(t *testing.T) {
 			firsts, ok, sent, ret int
 		}
 		var m mark
-		a := NewAccount(m.now, rules, joined(service))
-		twin := NewAccount(m.now, rules, joined(service)) // driven like the hot path, without a clock if possible
+		a := New(m.now, rules, joined(service))
+		twin := New(m.now, rules, joined(service)) // driven like the hot path, without a clock if possible
 		var out, twinOut []Token
 		marks := []mark{m}
 		for range rapid.IntRange(1, 80).Draw(t, "ops") {
 			mode := rapid.SampledFrom([]coord.Mode{all, all, all, ratioOnly, none}).Draw(t, "mode")
 			switch rapid.IntRange(0, 10).Draw(t, "op") {
 			case 0, 1, 2:
-				a.FirstTry(m.now, mode)
-				if !twin.Earn(mode) {
-					twin.FirstTry(m.now, mode)
+				a.FirstAttempt(m.now, mode)
+				if !twin.FirstAttemptFast(mode) {
+					twin.FirstAttempt(m.now, mode)
 				}
 				if mode != none {
 					m.firsts++
 				}
 			case 3, 4, 5:
 				coin := rapid.Float64Range(0, unlucky).Draw(t, "coin")
-				token, ok := a.Take(m.now, Want{Mode: mode}, coin)
-				twinToken, _ := twin.Take(m.now, Want{Mode: mode}, coin)
+				token, ok := a.Take(m.now, Retry{Mode: mode}, coin)
+				twinToken, _ := twin.Take(m.now, Retry{Mode: mode}, coin)
 				if ok && mode == none {
 					t.Fatal("a retry although the cluster wants none")
 				}
@@ -124,8 +124,8 @@ func TestBudgetBoundHoldsInEveryPeriod(t *testing.T) {
 			case 7, 8:
 				m.now += time.Duration(rapid.Int64Range(0, int64(3*time.Second)).Draw(t, "step"))
 			case 9:
-				a.Succeeded(new(Tries))
-				twin.Succeeded(new(Tries))
+				a.Succeeded(new(Attempts))
+				twin.Succeeded(new(Attempts))
 				m.ok++
 			case 10:
 				if service == nil {
@@ -147,7 +147,7 @@ func TestBudgetBoundHoldsInEveryPeriod(t *testing.T) {
 			}
 			marks = append(marks, m)
 		}
-		books := a.Books()
+		books := a.Totals()
 		if got := books.Spent.Float(); got > float64(m.sent) || got < float64(m.sent-m.ret) {
 			t.Fatalf("%v spent for %d retries, %d of them given back", got, m.sent, m.ret)
 		}
@@ -170,12 +170,12 @@ func TestBudgetBoundHoldsInEveryPeriod(t *testing.T) {
 // goroutines, retries at double the price, and verdicts that come and go.
 func TestBudgetBoundHoldsConcurrently(t *testing.T) {
 	const hands, steps, width = 8, 4000, 10
-	rules := Rules{Burst: 3, Stipend: 500}
+	rules := Rules{Burst: 3, BaseRate: 500}
 	service := upstream.NewService("svc")
 	service.SetLoad(0, 1000, width)
 	ratio, _, stipend, saved := bound(rules, true, width)
 	const start = 5 * time.Second // the member is old enough to mint
-	a := NewAccount(start, rules, joined(service))
+	a := New(start, rules, joined(service))
 	var clock, sent, firsts atomic.Int64
 	clock.Store(int64(start))
 	var wg sync.WaitGroup
@@ -191,9 +191,9 @@ func TestBudgetBoundHoldsConcurrently(t *testing.T) {
 					service.Endpoint("a").Publish(model.Advice{Phi: model.PhiFull})
 				case k < 200:
 					firsts.Add(1)
-					a.FirstTry(now, all)
+					a.FirstAttempt(now, all)
 				default:
-					w := Want{Mode: all, Double: r.IntN(4) == 0}
+					w := Retry{Mode: all, Nested: r.IntN(4) == 0}
 					switch token, ok := a.Take(now, w, r.Float64()); {
 					case !ok:
 					case r.IntN(8) == 0:
@@ -209,7 +209,7 @@ func TestBudgetBoundHoldsConcurrently(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	books := a.Books()
+	books := a.Totals()
 	limit := ratio*float64(firsts.Load()) + stipend*(time.Duration(clock.Load())-start).Seconds() + saved + 1
 	if got := Tokens(sent.Load()).Float(); got > limit || got < limit/2 {
 		t.Errorf("retries for %v tokens; the bound is %v, and half of it should be reached", got, limit)

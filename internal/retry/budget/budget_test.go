@@ -22,7 +22,7 @@ const (
 // scene is a budget in the middle of a timeline, with its cluster.
 type scene struct {
 	t       *testing.T
-	account *Account
+	account *Budget
 	service *upstream.Service // nil: no cluster
 	now     time.Duration
 	out     []Token // taken and neither sent nor given back
@@ -43,7 +43,7 @@ type act func(*scene)
 func first(n int, m coord.Mode) act {
 	return func(s *scene) {
 		for range n {
-			s.account.FirstTry(s.now, m)
+			s.account.FirstAttempt(s.now, m)
 		}
 	}
 }
@@ -51,7 +51,7 @@ func first(n int, m coord.Mode) act {
 func take(m coord.Mode, coin float64, want bool) act {
 	return func(s *scene) {
 		s.t.Helper()
-		token, ok := s.account.Take(s.now, Want{Mode: m}, coin)
+		token, ok := s.account.Take(s.now, Retry{Mode: m}, coin)
 		if ok != want {
 			s.t.Errorf("at %v: took a token: %v, want %v", s.now, ok, want)
 		}
@@ -88,7 +88,7 @@ func nothing(*scene) {}
 
 func TestBudgetTimelines(t *testing.T) {
 	const s, ms = time.Second, time.Millisecond
-	const least, most = LeastClusterBurst, MostClusterBurst
+	const least, most = MinClusterBurst, MaxClusterBurst
 	type step struct {
 		at     time.Duration
 		do     act
@@ -171,7 +171,7 @@ func TestBudgetTimelines(t *testing.T) {
 			{0, nothing, least, 0},
 			{s, first(100, all), least, 0},
 		}},
-		{name: "strict stipend", rules: Rules{Ratio: -1, Burst: 5, Stipend: 50, MaxMembers: 100}, cluster: true, steps: []step{
+		{name: "strict stipend", rules: Rules{Ratio: -1, Burst: 5, BaseRate: 50, MaxMembers: 100}, cluster: true, steps: []step{
 			{0, take(all, unlucky, true), 4, 1},
 			{2 * s, take(all, unlucky, true), 4, 2}, // from the start, whoever is there
 			{2 * s, load(100, 4), 4, 2},
@@ -185,7 +185,7 @@ func TestBudgetTimelines(t *testing.T) {
 			{3 * s, take(all, unlucky, false), .5, 1},
 			{60 * s, take(all, unlucky, true), 0, 2},
 		}},
-		{name: "no stipend", rules: Rules{Burst: -1, Stipend: -1, MaxMembers: 1}, steps: []step{
+		{name: "no stipend", rules: Rules{Burst: -1, BaseRate: -1, MaxMembers: 1}, steps: []step{
 			{time.Hour, take(all, 0, false), 0, 0},
 		}},
 		{name: "the clock steps back", rules: Rules{Burst: -1, MaxMembers: 20}, steps: []step{
@@ -256,15 +256,15 @@ func TestBudgetTimelines(t *testing.T) {
 			if tc.alone {
 				s.service.Company().BeginAlone()
 			}
-			tc.rules.Ratio, tc.rules.Stipend = cmp.Or(tc.rules.Ratio, .1), cmp.Or(tc.rules.Stipend, 10)
-			s.account = NewAccount(0, tc.rules, joined(s.service))
+			tc.rules.Ratio, tc.rules.BaseRate = cmp.Or(tc.rules.Ratio, .1), cmp.Or(tc.rules.BaseRate, 10)
+			s.account = New(0, tc.rules, joined(s.service))
 			for i, step := range tc.steps {
 				s.now = step.at
 				step.do(s)
 				if got := s.account.Tokens(s.now); !near(got, step.tokens) {
 					t.Errorf("step %d, at %v: %v tokens, want %v", i, step.at, got, step.tokens)
 				}
-				books := s.account.Books()
+				books := s.account.Totals()
 				if got := books.Spent.Float(); got != step.spent {
 					t.Errorf("step %d, at %v: %v spent, want %v", i, step.at, got, step.spent)
 				}
@@ -290,9 +290,9 @@ func TestBurst(t *testing.T) {
 		full    float64
 	}{
 		{"alone", 0, 0, false, false, 0, DefaultBurst, DefaultBurst},
-		{"cluster, where successes pay", 0, 0, true, false, 1000, PaidBurst, PaidBurst},
-		{"cluster with a ratio", 0, .1, true, false, 0, LeastClusterBurst, MostClusterBurst},
-		{"busy cluster with a ratio", 0, .1, true, false, 1000, LeastClusterBurst, MostClusterBurst},
+		{"cluster, where successes pay", 0, 0, true, false, 1000, CreditBurst, CreditBurst},
+		{"cluster with a ratio", 0, .1, true, false, 0, MinClusterBurst, MaxClusterBurst},
+		{"busy cluster with a ratio", 0, .1, true, false, 1000, MinClusterBurst, MaxClusterBurst},
 		{"given", 3, 0, false, false, 0, 3, 3},
 		{"given in a cluster", 5, 0, true, false, 1000, 5, 5},
 		{"none", -1, 0, false, false, 0, 0, 1},
@@ -306,12 +306,12 @@ func TestBurst(t *testing.T) {
 			service.SetLoad(0, tc.rate, 3)
 			service.Shadow(upstream.ShadowByCluster, tc.shadow)
 		}
-		a := NewAccount(0, Rules{Burst: tc.burst, Ratio: tc.ratio}, joined(service))
+		a := New(0, Rules{Burst: tc.burst, Ratio: tc.ratio}, joined(service))
 		if got := a.Tokens(0); !near(got, tc.start) {
 			t.Errorf("%s: starts with %v, want %v", tc.name, got, tc.start)
 		}
 		for range 1000 {
-			a.FirstTry(0, all)
+			a.FirstAttempt(0, all)
 		}
 		if got := a.Tokens(0); !near(got, tc.full) {
 			t.Errorf("%s: is full with %v, want %v", tc.name, got, tc.full)
@@ -324,15 +324,15 @@ func TestBurst(t *testing.T) {
 func TestLowTrafficMember(t *testing.T) {
 	const s = time.Second
 	service := upstream.NewService("svc")
-	a := NewAccount(0, Rules{}, service)
+	a := New(0, Rules{}, service)
 	for at := s; at < 10*time.Minute; at += s {
 		calls := uint64(0)
 		if at%(3*s) == 0 {
 			calls = 1
-			a.FirstTry(at, all)
+			a.FirstAttempt(at, all)
 		}
 		if at > time.Minute && at%(9*s) == 0 {
-			if _, ok := a.Take(at, Want{Mode: all}, unlucky); !ok {
+			if _, ok := a.Take(at, Retry{Mode: all}, unlucky); !ok {
 				t.Fatalf("at %v: no retry, with %v tokens", at, a.Tokens(at))
 			}
 		}
@@ -342,10 +342,10 @@ func TestLowTrafficMember(t *testing.T) {
 
 func TestRatio(t *testing.T) {
 	for _, tc := range []struct{ ratio, want float64 }{{0, DefaultRatio}, {.25, .25}, {2, 2}, {-1, 0}, {math.Inf(-1), 0}} {
-		a := NewAccount(0, Rules{Ratio: tc.ratio, Burst: 5}, nil)
-		a.Take(0, Want{Mode: all}, unlucky)
-		a.Take(0, Want{Mode: all}, unlucky)
-		a.FirstTry(0, all)
+		a := New(0, Rules{Ratio: tc.ratio, Burst: 5}, nil)
+		a.Take(0, Retry{Mode: all}, unlucky)
+		a.Take(0, Retry{Mode: all}, unlucky)
+		a.FirstAttempt(0, all)
 		if got := a.Tokens(0) - 3; !near(got, tc.want) {
 			t.Errorf("with a ratio of %v a first try earned %v, want %v", tc.ratio, got, tc.want)
 		}
@@ -354,14 +354,14 @@ func TestRatio(t *testing.T) {
 
 // TestBudgetAllocatesNothing checks that neither a first attempt nor a retry allocates.
 func TestBudgetAllocatesNothing(t *testing.T) {
-	a := NewAccount(0, Rules{}, upstream.NewService("svc"))
+	a := New(0, Rules{}, upstream.NewService("svc"))
 	if n := testing.AllocsPerRun(100, func() {
-		a.FirstTry(0, all)
-		a.Succeeded(new(Tries))
-		if token, ok := a.Take(0, Want{Mode: all}, 0); ok {
+		a.FirstAttempt(0, all)
+		a.Succeeded(new(Attempts))
+		if token, ok := a.Take(0, Retry{Mode: all}, 0); ok {
 			a.Refund(token)
 		}
-		a.FirstTry(0, none)
+		a.FirstAttempt(0, none)
 	}); n != 0 {
 		t.Errorf("%v allocations", n)
 	}
@@ -372,15 +372,15 @@ func TestBudgetAllocatesNothing(t *testing.T) {
 func TestElasticBaseRateInAPartition(t *testing.T) {
 	const members, rate = 12, 1000
 	services := make([]*upstream.Service, members)
-	accounts := make([]*Account, members)
+	accounts := make([]*Budget, members)
 	for i := range services {
 		services[i] = upstream.NewService("svc")
-		accounts[i] = NewAccount(0, Rules{Ratio: -1, Burst: 100, Stipend: 10}, services[i])
+		accounts[i] = New(0, Rules{Ratio: -1, Burst: 100, BaseRate: 10}, services[i])
 	}
 	now := time.Duration(0)
 	minted := func() (sum float64) {
 		for _, a := range accounts {
-			sum += a.Books().Minted.Float()
+			sum += a.Totals().Minted.Float()
 		}
 		return sum
 	}
@@ -391,7 +391,7 @@ func TestElasticBaseRateInAPartition(t *testing.T) {
 			for i, a := range accounts {
 				services[i].SetLoad(now, rate, side)
 				for {
-					if _, ok := a.Take(now, Want{Mode: all}, unlucky); !ok {
+					if _, ok := a.Take(now, Retry{Mode: all}, unlucky); !ok {
 						break
 					}
 				}

@@ -7,7 +7,7 @@ package budget
 // The defaults of retry.Policy.
 const (
 	DefaultMaxAttempts = 3
-	GrantedAttempts    = 5 // replaces DefaultMaxAttempts if successes earn tokens
+	CreditMaxAttempts  = 5 // replaces DefaultMaxAttempts if successes earn tokens
 )
 
 // The defaults of retry.BudgetConfig. The golden traces in internal/sim/script depend on
@@ -16,14 +16,14 @@ const (
 	DefaultRatio    = 0.1 // tokens that a first attempt earns
 	DefaultMaxRatio = 3   // most tokens that a call earns
 	DefaultBurst    = 10  // bucket size without a cluster, in tokens
-	DefaultStipend  = 10  // tokens per second for the whole cluster
+	DefaultBaseRate = 10  // tokens per second for the whole cluster
 
-	SuccessPays = 1.5 // tokens that a success earns
-	PaidBurst   = 20  // bucket size if successes earn tokens
+	SuccessCredit = 1.5 // tokens that a success earns
+	CreditBurst   = 20  // bucket size if successes earn tokens
 
-	creditBurst = PaidBurst * One
+	creditBurst = CreditBurst * One
 
 	// These bound the default bucket size in a cluster if successes earn nothing; see Rules.Burst.
-	LeastClusterBurst = 1
-	MostClusterBurst  = 2
+	MinClusterBurst = 1
+	MaxClusterBurst = 2
 )

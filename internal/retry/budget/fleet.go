@@ -27,18 +27,18 @@ type Fleet interface {
 
 	// Stats returns the state of the fleet's budget, how many requests this member has sent, and
 	// how many of them were not granted in full.
-	Figures(now time.Duration) (f coord.FleetBudget, asked, short uint64)
+	Stats(now time.Duration) (f coord.FleetBudget, asked, short uint64)
 }
 
 // Key is the key under which a Budget is attached to its service; see coord.Service.
-type AccountKey struct{}
+type Key struct{}
 
 // Join sets the budget's Fleet. The budget follows local rules until Pool is called.
-func (b *Account) Join(f Fleet) { b.fleet.Store(&f) }
+func (b *Budget) Join(f Fleet) { b.fleet.Store(&f) }
 
 // Pool makes the budget a part of the fleet's budget. It may spend own tokens of its bucket without
 // asking, and collects up to surplus tokens for the next call of Lend.
-func (b *Account) Pool(own, surplus Tokens) {
+func (b *Budget) Pool(own, surplus Tokens) {
 	if b.shared.Company() == nil {
 		surplus = 0
 	}
@@ -47,17 +47,17 @@ func (b *Account) Pool(own, surplus Tokens) {
 }
 
 // Unpool makes the budget follow local rules.
-func (b *Account) Unpool() {
+func (b *Budget) Unpool() {
 	if b.surplus.Swap(0) != 0 {
 		b.bucket.Lend(b.size(), false)
 	}
 }
 
 // Pooled reports whether the budget is a part of the fleet's budget. It is false in shadow mode.
-func (b *Account) Pooled() bool { return b.surplus.Load() > 0 && b.shared.Company() != nil }
+func (b *Budget) Pooled() bool { return b.surplus.Load() > 0 && b.shared.Company() != nil }
 
 // Reserve returns how many tokens of the bucket cannot be spent at present.
-func (b *Account) Reserve() Tokens {
+func (b *Budget) Reserve() Tokens {
 	switch r := b.rules.Load(); {
 	case !b.Pooled():
 		return 0
@@ -70,7 +70,7 @@ func (b *Account) Reserve() Tokens {
 }
 
 // Lend gives the tokens that exceed the bucket's size to the fleet.
-func (b *Account) Lend(now time.Duration) {
+func (b *Budget) Lend(now time.Duration) {
 	if b.surplus.Load() == 0 {
 		return
 	}
@@ -87,13 +87,13 @@ func (b *Account) Lend(now time.Duration) {
 
 // InOutage reports whether the shared circuit breakers of all endpoints are open. No retry is paid
 // for then.
-func (b *Account) InOutage() bool {
+func (b *Budget) InOutage() bool {
 	_, down := b.coordinator.Outage()
 	return down
 }
 
 // takePooled is Take for a budget that is pooled.
-func (b *Account) takePooled(now time.Duration, t Token) (Token, bool) {
+func (b *Budget) takePooled(now time.Duration, t Token) (Token, bool) {
 	switch {
 	case b.InOutage():
 	case b.bucket.TakeAbove(t.price, b.Reserve()):
@@ -109,7 +109,7 @@ func (b *Account) takePooled(now time.Duration, t Token) (Token, bool) {
 }
 
 // Request asks the fleet for the price of a retry; see Fleet. Call Take again after the response.
-func (b *Account) Request(now time.Duration, w Want) <-chan struct{} {
+func (b *Budget) Request(now time.Duration, w Retry) <-chan struct{} {
 	if !b.Pooled() || b.InOutage() {
 		return nil
 	}
@@ -118,22 +118,22 @@ func (b *Account) Request(now time.Duration, w Want) <-chan struct{} {
 
 // TakeReserve pays for a retry from the reserve, because the aggregators have not responded in
 // time.
-func (b *Account) TakeReserve(now time.Duration, w Want) (Token, bool) {
+func (b *Budget) TakeReserve(now time.Duration, w Retry) (Token, bool) {
 	t := Token{drains: b.bucket.Drains(), price: w.price(), source: Held}
 	return t, !b.InOutage() && b.bucket.TakeAbove(t.price, 0) && b.withinRate(now, t)
 }
 
 // Deny records a retry that could not be paid for, so that the fleet knows of the demand.
-func (b *Account) Deny(w Want) {
+func (b *Budget) Deny(w Retry) {
 	if b.Pooled() {
 		(*b.fleet.Load()).Deny(w.price())
 	}
 }
 
 // FleetStats returns the result of Fleet.Stats, or zeros if there is no Fleet.
-func (b *Account) Figures(now time.Duration) (f coord.FleetBudget, asked, short uint64) {
+func (b *Budget) FleetStats(now time.Duration) (f coord.FleetBudget, asked, short uint64) {
 	if fleet := b.fleet.Load(); fleet != nil {
-		return (*fleet).Figures(now)
+		return (*fleet).Stats(now)
 	}
 	return f, 0, 0
 }

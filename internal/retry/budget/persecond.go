@@ -11,11 +11,11 @@ import (
 const burstSeconds = 0.2
 
 // PerSecond returns Rules.PerSecond, or 0 if there is no such limit.
-func (b *Account) PerSecond() float64 { return b.rules.Load().perSecond }
+func (b *Budget) PerSecond() float64 { return b.rules.Load().perSecond }
 
 // withinRate applies Rules.PerSecond to a retry that the local bucket has paid for, and refunds the
 // token if the retry exceeds it. A member that is cut off keeps to an equal share of the limit.
-func (b *Account) withinRate(now time.Duration, t Token) bool {
+func (b *Budget) withinRate(now time.Duration, t Token) bool {
 	r := b.rules.Load()
 	if r.limiter == nil {
 		return true

@@ -18,7 +18,7 @@ func TestEarnedTokens(t *testing.T) {
 		first   float64
 		success float64 // in a cluster; alone it is nothing
 	}{
-		{"as it comes", Rules{}, DefaultRatio, SuccessPays},
+		{"as it comes", Rules{}, DefaultRatio, SuccessCredit},
 		{"a ratio", Rules{Ratio: .2}, .2, 0},
 		{"no ratio", Rules{Ratio: -1}, 0, 0},
 		{"at most so many members", Rules{MaxMembers: 10}, DefaultRatio, 0},
@@ -28,30 +28,30 @@ func TestEarnedTokens(t *testing.T) {
 		{"a bound below the ratio", Rules{Ratio: .5, MaxRatio: .2}, .5, 0},
 		{"nothing beyond the ratio", Rules{MaxRatio: -1}, DefaultRatio, 0},
 	} {
-		earned := func(a *Account, by func()) float64 {
+		earned := func(a *Budget, by func()) float64 {
 			for range 100 { // make space in the bucket
-				a.Repeated(0, coord.RetryAll)
+				a.NestedFirstAttempt(0, coord.RetryAll)
 			}
-			before := a.Books().Earned
+			before := a.Totals().Earned
 			by()
-			return (a.Books().Earned - before).Float()
+			return (a.Totals().Earned - before).Float()
 		}
 		s := upstream.NewService("svc")
-		for where, a := range map[string]*Account{"alone": NewAccount(0, tt.rules, nil), "in a cluster": NewAccount(0, tt.rules, s)} {
-			if got := earned(a, func() { a.FirstTry(0, coord.RetryAll) }); !near(got, tt.first) || got != a.Earns().Float() {
-				t.Errorf("%s, %s: a first try is said to earn %v and earns %v, want %v", tt.name, where, a.Earns().Float(), got, tt.first)
+		for where, a := range map[string]*Budget{"alone": New(0, tt.rules, nil), "in a cluster": New(0, tt.rules, s)} {
+			if got := earned(a, func() { a.FirstAttempt(0, coord.RetryAll) }); !near(got, tt.first) || got != a.Ratio().Float() {
+				t.Errorf("%s, %s: a first try is said to earn %v and earns %v, want %v", tt.name, where, a.Ratio().Float(), got, tt.first)
 			}
 			want := tt.success
 			if where == "alone" {
 				want = 0
 			}
-			if got := earned(a, func() { a.Succeeded(new(Tries)) }); !near(got, want) {
+			if got := earned(a, func() { a.Succeeded(new(Attempts)) }); !near(got, want) {
 				t.Errorf("%s, %s: a success earns %v, want %v", tt.name, where, got, want)
 			}
 		}
-		a := NewAccount(0, tt.rules, s)
+		a := New(0, tt.rules, s)
 		s.Endpoint("a").Publish(model.Advice{Phi: model.PhiFull, RetriesOff: &model.Override{Kind: model.RetriesOff}})
-		if got := a.Earns(); got != 0 {
+		if got := a.Ratio(); got != 0 {
 			t.Errorf("%s: %v is earned while an operator has turned retries off", tt.name, got.Float())
 		}
 	}

@@ -31,7 +31,7 @@ func newBucket(r Rules) *bucket {
 		b.most = 1
 	}
 	if r.MaxMembers > 0 {
-		b.stipend = def(r.Stipend, DefaultStipend) / float64(r.MaxMembers)
+		b.stipend = def(r.BaseRate, DefaultBaseRate) / float64(r.MaxMembers)
 	}
 	return b
 }
@@ -59,15 +59,15 @@ func TestStandaloneIsATokenBucket(t *testing.T) {
 		of := func(name string, most float64) float64 {
 			return rapid.OneOf(rapid.SampledFrom([]float64{0, -1}), rapid.Float64Range(.01, most)).Draw(t, name)
 		}
-		rules := Rules{Ratio: of("ratio", 1), Burst: of("burst", 12), Stipend: of("stipend", 20), MaxMembers: rapid.SampledFrom([]int{0, 1, 9}).Draw(t, "max members")}
-		a, b := NewAccount(0, rules, nil), newBucket(rules)
+		rules := Rules{Ratio: of("ratio", 1), Burst: of("burst", 12), BaseRate: of("stipend", 20), MaxMembers: rapid.SampledFrom([]int{0, 1, 9}).Draw(t, "max members")}
+		a, b := New(0, rules, nil), newBucket(rules)
 		var now time.Duration
 		var out []Token
 		const rounding = 1e-3
 		for range rapid.IntRange(1, 100).Draw(t, "steps") {
 			switch rapid.IntRange(0, 7).Draw(t, "step") {
 			case 0, 1, 2:
-				if !a.Earn(all) {
+				if !a.FirstAttemptFast(all) {
 					t.Fatal("a first try needs a clock though there is no cluster")
 				}
 				b.add(b.ratio)
@@ -75,7 +75,7 @@ func TestStandaloneIsATokenBucket(t *testing.T) {
 				price := float64(rapid.IntRange(1, 2).Draw(t, "price"))
 				coin := rapid.Float64Range(0, unlucky).Draw(t, "coin")
 				before := b.tokens + b.stipend*(now-b.last).Seconds()
-				token, got := a.Take(now, Want{Mode: all, Double: price == 2}, coin)
+				token, got := a.Take(now, Retry{Mode: all, Nested: price == 2}, coin)
 				ok := b.take(now, price, coin)
 				if got != ok {
 					for _, edge := range []float64{price, 0, price - 1, coin * price} {

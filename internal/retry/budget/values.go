@@ -19,6 +19,6 @@ func (r Rules) Values(v coord.Values) coord.Values {
 		Number("per second", r.PerSecond).
 		Number("ratio", orDefault(r.Ratio, DefaultRatio)).
 		Number("burst", burst).
-		Number("stipend", orDefault(r.Stipend, DefaultStipend)).
+		Number("stipend", orDefault(r.BaseRate, DefaultBaseRate)).
 		Number("members", float64(r.MaxMembers))
 }

@@ -129,7 +129,7 @@ func (b *verdictLog) receive(w *sim.World, now time.Duration, data []byte) {
 		}
 		b.verdicts[p][v.Origin.Member] = entry{
 			v.Origin, now - v.Age, max(row.Phi, 1), row.Mode, row.Back, row.State, row.Reporters, pushbackEnd(now-v.Age, row.Pushback),
-			row.Avoid > 0, exempts(w, p, row.Patience),
+			row.Avoid > 0, exempts(w, p, row.CallerTimeout),
 		}
 	}
 }
@@ -162,14 +162,14 @@ func (b *verdictLog) recordOwnDecision(m *sim.Member, w *sim.World, now time.Dur
 	}
 	s := w.Service(p.service)
 	if d, ok := m.Decided(s.Name, s.Servers[p.endpoint].Name); ok {
-		e := entry{asOf: now, admitRatio: d.Phi, mode: d.Mode, shedShare: d.Back, state: d.State, reporters: uint64(d.Reporters), until: pushbackEnd(now, d.Pushback), exempts: exempts(w, p, d.Patience)}
+		e := entry{asOf: now, admitRatio: d.Phi, mode: d.Mode, shedShare: d.Back, state: d.State, reporters: uint64(d.Reporters), until: pushbackEnd(now, d.Pushback), exempts: exempts(w, p, d.CallerTimeout)}
 		for v := range m.Node().Verdicts(0, s.Name, s.Servers[p.endpoint].Name) {
 			if v.Origin.Member == b.self {
 				e.ejects = v.Row.Avoid > 0 // ejection follows from a comparison with other endpoints
 			}
 		}
 		b.verdicts[p][b.self] = e
-		b.unresponsive[p] = d.Why == aggregator.Silent || b.unresponsive[p] && d.Phi < model.PhiFull
+		b.unresponsive[p] = d.Reason == aggregator.Unresponsive || b.unresponsive[p] && d.Phi < model.PhiFull
 	}
 }
 

@@ -14,13 +14,13 @@ type budgetCheck struct {
 }
 
 // defaultBudget is the bound for members with the library's defaults.
-var defaultBudget = budgetCheck{budget.DefaultRatio, budget.SuccessPays, budget.DefaultStipend, budget.PaidBurst + 1}
+var defaultBudget = budgetCheck{budget.DefaultRatio, budget.SuccessCredit, budget.DefaultBaseRate, budget.CreditBurst + 1}
 
 // NoBaseRate declares that the members' budgets have no base retry rate.
 func (c *Checker) NoBaseRate() { c.budget.baseRate = 0 }
 
 // Strict declares that successes earn no retry tokens.
-func (c *Checker) Strict() { c.budget.perSuccess, c.budget.burst = 0, budget.MostClusterBurst+1 }
+func (c *Checker) Strict() { c.budget.perSuccess, c.budget.burst = 0, budget.MaxClusterBurst+1 }
 
 // Used returns the largest share of the allowed retries that was used at any time.
 func (c *Checker) Used() float64 { return c.used }
@@ -55,7 +55,7 @@ func (c *Checker) checkBalances(w *sim.World, m *sim.Member) {
 		if a == nil {
 			continue
 		}
-		books := a.Books()
+		books := a.Totals()
 		balance := a.Balance()
 		c.check(w, "G1", balance == books.Balance() && balance >= -budget.One && balance.Float() <= c.budget.burst-1,
 			"%s: the balance is %.3f, but credits and debits give %.3f: %+v", m.Name, balance.Float(), books.Balance().Float(), books)

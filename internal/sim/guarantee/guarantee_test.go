@@ -30,14 +30,14 @@ func TestStall(t *testing.T) {
 			t.Parallel()
 			seeds := uint64(20)
 			switch {
-			case !testenv.Tests() || testenv.RaceDetector:
+			case !testenv.Slow() || testenv.RaceDetector:
 				seeds = 2
 			case n > 12:
 				seeds = 5
 			}
 			for seed := range seeds {
 				c := guarantee.New()
-				config := sim.Config{Seed: seed, Members: n, Strategy: sim.Ours(sim.Options{}), Watch: c}
+				config := sim.Config{Seed: seed, Members: n, Strategy: sim.Murmuration(sim.Options{}), Watch: c}
 				if seed%2 == 0 {
 					config.Services = lowTraffic(n)
 				}
@@ -80,7 +80,7 @@ func TestSpillover(t *testing.T) {
 			testenv.Sample(t, load == 1000)
 			t.Parallel()
 			c := guarantee.New()
-			w := sim.New(sim.Config{Seed: 1, Members: 60, Zones: 2, Strategy: sim.Ours(sim.Options{}), Watch: c, Services: []sim.ServiceConfig{{
+			w := sim.New(sim.Config{Seed: 1, Members: 60, Zones: 2, Strategy: sim.Murmuration(sim.Options{}), Watch: c, Services: []sim.ServiceConfig{{
 				Load: load, Servers: []sim.ServerConfig{{Capacity: load}, {Capacity: .6 * load, Zone: 1}},
 			}}})
 			w.Run(10 * time.Second)
@@ -165,7 +165,7 @@ func cutOff(w *sim.World, x *rigged) (far *sim.Member) {
 // injectVerdict delivers an aggregator's verdict to the checker, and not to the member's node.
 func injectVerdict(t *testing.T, w *sim.World, x *rigged, member, agg *sim.Member, ratio model.Phi) {
 	t.Helper()
-	state := wire.Dim
+	state := wire.Throttled
 	if ratio == model.PhiFull {
 		state = wire.Closed
 	}
@@ -180,7 +180,7 @@ func injectVerdict(t *testing.T, w *sim.World, x *rigged, member, agg *sim.Membe
 }
 
 // injectRise shows the checker an aggregator that raises the admit ratio above the one in force.
-func injectRise(t *testing.T, w *sim.World, x *rigged, from, to float64, why aggregator.Why) {
+func injectRise(t *testing.T, w *sim.World, x *rigged, from, to float64, why aggregator.Reason) {
 	t.Helper()
 	agg := w.Aggregators(0)[0]
 	for _, other := range w.Aggregators(0)[1:] {
@@ -188,21 +188,21 @@ func injectRise(t *testing.T, w *sim.World, x *rigged, from, to float64, why agg
 	}
 	x.Decided(w, agg, &sim.Decision{
 		Service: "svc", Endpoint: "a",
-		Was: aggregator.Decision{Phi: model.PhiOf(from), State: wire.Dim},
-		Is:  aggregator.Decision{Phi: model.PhiOf(to), State: wire.Dim, Demand: 800, Why: why},
+		Was: aggregator.Decision{Phi: model.PhiOf(from), State: wire.Throttled},
+		Is:  aggregator.Decision{Phi: model.PhiOf(to), State: wire.Throttled, Demand: 800, Reason: why},
 	})
 }
 
 // TestDetectsViolations checks that the checker detects a violated guarantee, and names it.
 func TestDetectsViolations(t *testing.T) {
 	t.Parallel()
-	spender := sim.Ours(sim.Options{Rules: budget.Rules{Ratio: 4, Burst: 100}})
-	careless := sim.Ours(sim.Options{})
+	spender := sim.Murmuration(sim.Options{Rules: budget.Rules{Ratio: 4, Burst: 100}})
+	careless := sim.Murmuration(sim.Options{})
 	inner := careless.New
 	careless.New = func(now time.Duration, e sim.Env) sim.Client {
 		return &heedless{inner(now, e), map[*sim.Attempt]bool{}}
 	}
-	hesitant := sim.Ours(sim.Options{})
+	hesitant := sim.Murmuration(sim.Options{})
 	hesitant.New = func(now time.Duration, e sim.Env) sim.Client { return &timid{Client: inner(now, e)} }
 	for _, c := range []struct {
 		name, want string
@@ -257,10 +257,10 @@ func TestDetectsViolations(t *testing.T) {
 		{"calls are refused though all is well", "harm", hesitant, func(*testing.T, *sim.World, *rigged) {}, false},
 		{"first attempts that heed no advice", "G5", careless, func(*testing.T, *sim.World, *rigged) {}, true},
 		{"admit ratio rises by leaps", "G6", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
-			injectRise(t, w, x, .3, .65, aggregator.Returns)
+			injectRise(t, w, x, .3, .65, aggregator.Recovering)
 		}, false},
 		{"admit ratio rises at an unresponsive endpoint", "G6", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
-			injectRise(t, w, x, .01, .05, aggregator.Silent)
+			injectRise(t, w, x, .01, .05, aggregator.Unresponsive)
 		}, false},
 		{"spillover continues at an overloaded endpoint", "G7", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
 			for _, m := range w.Members() {
@@ -285,7 +285,7 @@ func TestDetectsViolations(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			if c.strategy.New == nil {
-				c.strategy = sim.Ours(sim.Options{})
+				c.strategy = sim.Murmuration(sim.Options{})
 			}
 			x, services := &rigged{Checker: guarantee.New()}, lowTraffic(12)
 			if c.want == "G7" {

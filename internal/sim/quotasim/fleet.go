@@ -23,13 +23,13 @@ type member struct {
 	f         *fleet
 	i         int
 	client    *client.Member
-	waiting   map[client.Turn]*call
+	waiting   map[client.WaitID]*call
 	timerGen  int
 	mean, dev float64 // moving mean and deviation of the latency, in seconds
 }
 
 type aggregator struct {
-	quota *quota.Steward
+	quota *quota.Aggregator
 	at    int // the member that runs it
 }
 
@@ -38,7 +38,7 @@ const detectionDelay = 10 * time.Second // until each side of a partition has de
 func newFleet(w *world) limiter {
 	f := &fleet{w: w}
 	for i := range w.n {
-		m := &member{f: f, i: i, waiting: map[client.Turn]*call{}, client: client.NewMember(w.now, client.Config{Limit: w.provider.Limit, Seed: w.r.Uint64()})}
+		m := &member{f: f, i: i, waiting: map[client.WaitID]*call{}, client: client.NewMember(w.now, client.Config{Limit: w.provider.Limit, Seed: w.r.Uint64()})}
 		f.members = append(f.members, m)
 		if w.n > 1 {
 			w.every(quota.Tick, func() {
@@ -75,14 +75,14 @@ func (f *fleet) setMembers(first, end, missing int) {
 		names = append(names, strconv.Itoa(i))
 		s := f.aggregatorAt(i)
 		if s == nil {
-			s = &aggregator{quota.NewSteward(f.w.now), i}
+			s = &aggregator{quota.NewAggregator(f.w.now), i}
 			f.aggregators = append(f.aggregators, s)
-			f.w.every(quota.Tick, func() { s.quota.Tick(f.w.now, func(to string, a quota.Answer) { f.sendReply(s, to, a) }) })
+			f.w.every(quota.Tick, func() { s.quota.Tick(f.w.now, func(to string, a quota.Allocation) { f.sendReply(s, to, a) }) })
 		}
-		s.quota.Meet(end-first, missing, func(name string) bool { return memberIndex(name) >= first && memberIndex(name) < end })
+		s.quota.SetMembership(end-first, missing, func(name string) bool { return memberIndex(name) >= first && memberIndex(name) < end })
 	}
 	for _, m := range f.members[first:end] {
-		m.client.Meet(f.w.now, end-first, missing, names)
+		m.client.SetMembership(f.w.now, end-first, missing, names)
 	}
 }
 
@@ -104,11 +104,11 @@ func (f *fleet) aggregatorAt(at int) *aggregator {
 // reachable reports whether messages from member a arrive at member b.
 func (f *fleet) reachable(a, b int) bool { return !f.cut || a < f.w.cut == (b < f.w.cut) }
 
-func (f *fleet) sendReply(s *aggregator, to string, a quota.Answer) {
+func (f *fleet) sendReply(s *aggregator, to string, a quota.Allocation) {
 	i := memberIndex(to)
 	if f.reachable(s.at, i) {
 		f.w.after(2*time.Millisecond, func() {
-			f.members[i].client.Told(f.w.now, strconv.Itoa(s.at), a)
+			f.members[i].client.Apply(f.w.now, strconv.Itoa(s.at), a)
 			f.members[i].serve()
 		})
 	}
@@ -125,11 +125,11 @@ func (m *member) report(r quota.Report) {
 		f.w.after(2*time.Millisecond, func() {
 			s.quota.Report(f.w.now, name, 1, seq, r)
 			if r.Urgent {
-				if a, ok := s.quota.Answer(f.w.now, name); ok {
+				if a, ok := s.quota.Allocate(f.w.now, name); ok {
 					f.sendReply(s, name, a)
 				}
 				if r.Held { // as package member does it
-					s.quota.Tick(f.w.now, func(to string, a quota.Answer) { f.sendReply(s, to, a) })
+					s.quota.Tick(f.w.now, func(to string, a quota.Allocation) { f.sendReply(s, to, a) })
 				}
 			}
 		})
@@ -137,7 +137,7 @@ func (m *member) report(r quota.Report) {
 }
 
 func (m *member) ask() {
-	if m.client.Asks() {
+	if m.client.NeedsUrgentReport() {
 		m.report(m.client.Urgent(m.f.w.now))
 	}
 }
@@ -198,7 +198,7 @@ func (f *fleet) record(c *call, s status, took time.Duration) {
 		m.dev += (max(took.Seconds()-m.mean, m.mean-took.Seconds()) - m.dev) / 8
 		m.mean += (took.Seconds() - m.mean) / 8
 	}
-	refused := m.client.Heard(w.now, c.cost, limits.Status{
+	refused := m.client.RecordResponse(w.now, c.cost, limits.Status{
 		Refused: s.refused, RetryAfter: s.retryAfter, HasLeft: s.hasLeft, Left: s.left, Limit: s.limit, Reset: s.reset, Fills: s.fills, Per: s.per, Took: took,
 	})
 	switch {

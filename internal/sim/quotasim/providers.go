@@ -26,7 +26,7 @@ const (
 )
 
 // Providers returns all providers. Their limits are those in their names, multiplied by scale.
-func Vendors(scale float64) (l []*Provider) {
+func Providers(scale float64) (l []*Provider) {
 	per := func(count float64, per time.Duration) limits.Limit {
 		return limits.Limit{Count: count * scale, Per: per}
 	}

@@ -10,7 +10,7 @@ import (
 
 func provider(t *testing.T, name string) *quotasim.Provider {
 	t.Helper()
-	for _, v := range quotasim.Vendors(1) {
+	for _, v := range quotasim.Providers(1) {
 		if v.Name == name {
 			return v
 		}
@@ -60,7 +60,7 @@ func TestProviders(t *testing.T) {
 		t.Run(tc.vendor+", "+tc.load, func(t *testing.T) {
 			testenv.Sample(t, tc.members < 20 || i%4 == 1)
 			t.Parallel()
-			c := quotasim.Config{Vendor: provider(t, tc.vendor), Load: tc.load, Members: tc.members, Limiter: "ours", Seed: 1}
+			c := quotasim.Config{Provider: provider(t, tc.vendor), Load: tc.load, Members: tc.members, Limiter: "ours", Seed: 1}
 			r := quotasim.Run(c)
 			if good := r.Good / quotasim.Possible(c); good < tc.good || r.Refused > tc.refused {
 				t.Errorf("%d members: %.3f of what is possible, and %.1f %% refused; want %v and %.1f %%", tc.members, good, 100*r.Refused, tc.good, 100*tc.refused)
@@ -77,7 +77,7 @@ func TestPartition(t *testing.T) {
 			t.Parallel()
 			good, refused := 0., 0.
 			for seed := range uint64(3) {
-				c := quotasim.Config{Vendor: provider(t, "bucket 100/s"), Load: "over", Members: tc.members, Cut: tc.off, Limiter: "ours", Seed: seed + 1}
+				c := quotasim.Config{Provider: provider(t, "bucket 100/s"), Load: "over", Members: tc.members, Cut: tc.off, Limiter: "ours", Seed: seed + 1}
 				r := quotasim.Run(c)
 				good, refused = good+r.Good/quotasim.Possible(c)/3, refused+r.Refused/3
 			}
@@ -90,7 +90,7 @@ func TestPartition(t *testing.T) {
 
 // TestSameSeed checks that a simulation depends on its seed only.
 func TestSameSeed(t *testing.T) {
-	c := quotasim.Config{Vendor: provider(t, "strangers take half"), Load: "waves", Members: 5, Limiter: "ours", Seed: 7}
+	c := quotasim.Config{Provider: provider(t, "strangers take half"), Load: "waves", Members: 5, Limiter: "ours", Seed: 7}
 	if a, b := quotasim.Run(c), quotasim.Run(c); a != b {
 		t.Errorf("%+v\n%+v", a, b)
 	}

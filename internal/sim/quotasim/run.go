@@ -8,13 +8,13 @@ import (
 
 // Config describes a simulation.
 type Config struct {
-	Vendor  *Provider
-	Load    string // see Loads
-	Members int
-	Limiter string // see Limiters
-	Cut     int    // members that are partitioned from the others during the third minute
-	Seed    uint64
-	Lasts   time.Duration // default 8 minutes
+	Provider *Provider
+	Load     string // see Loads
+	Members  int
+	Limiter  string // see Limiters
+	Cut      int    // members that are partitioned from the others during the third minute
+	Seed     uint64
+	Lasts    time.Duration // default 8 minutes
 }
 
 // Limiters are the limiters to compare, by name.
@@ -34,7 +34,7 @@ type Result struct {
 
 // Run runs a simulation.
 func Run(c Config) Result {
-	lasts, sc, n := cmp.Or(c.Lasts, 8*time.Minute), c.Vendor, c.Members
+	lasts, sc, n := cmp.Or(c.Lasts, 8*time.Minute), c.Provider, c.Members
 	w := &world{scheduler: &scheduler{r: rand.New(rand.NewPCG(c.Seed, 1))}, provider: sc, n: n, server: sc.make(), got: make([]float64, n), want: make([]float64, n), cut: c.Cut}
 	w.from = max(time.Minute, sc.from)
 	w.server.r = rand.New(rand.NewPCG(c.Seed, 2))
@@ -82,8 +82,8 @@ func Run(c Config) Result {
 // Possible returns how many calls could succeed at best. That is the oracle's result, without the
 // quota that the oracle would take from other users of the account.
 func Possible(c Config) float64 {
-	if c.Vendor.foreignRate > 0 && c.Load == "over" {
-		return c.Vendor.allowed * (cmp.Or(c.Lasts, 8*time.Minute) - time.Minute).Seconds()
+	if c.Provider.foreignRate > 0 && c.Load == "over" {
+		return c.Provider.allowed * (cmp.Or(c.Lasts, 8*time.Minute) - time.Minute).Seconds()
 	}
 	c.Limiter = "oracle"
 	return Run(c).Good

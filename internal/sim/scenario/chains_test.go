@@ -17,7 +17,7 @@ func TestChains(t *testing.T) {
 		t.Run(s.ID, func(t *testing.T) {
 			testenv.Sample(t, s.ID == "C2-half" || s.ID == "C3-hang" || s.ID == "CP-stall")
 			t.Parallel()
-			c := s.Run(Params{N: 24, Seed: 1, Strategy: sim.Ours(sim.Options{})}).Chain
+			c := s.Run(Params{N: 24, Seed: 1, Strategy: sim.Murmuration(sim.Options{})}).Chain
 			after := .95
 			if strings.HasPrefix(s.ID, "CP-") { // the backlog is worked off first
 				after = .9

@@ -38,7 +38,7 @@ func TestClasses(t *testing.T) {
 				t.Fatal(err)
 			}
 			s := found[0]
-			p := Params{N: c.members, Seed: 3, Strategy: sim.Ours(sim.Options{Alone: c.alone})}
+			p := Params{N: c.members, Seed: 3, Strategy: sim.Murmuration(sim.Options{Standalone: c.alone})}
 			without := s.Run(p)
 			p.Classes = true
 			r := s.Run(p)
@@ -58,7 +58,7 @@ func TestPages(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := found[0]
-	p := Params{N: 10, Seed: 3, Page: 10, Strategy: sim.Ours(sim.Options{})}
+	p := Params{N: 10, Seed: 3, Page: 10, Strategy: sim.Murmuration(sim.Options{})}
 	without := s.Run(p)
 	p.Classes = true
 	r := s.Run(p)
@@ -83,7 +83,7 @@ func TestGreedyMembers(t *testing.T) {
 	} {
 		t.Run(s.ID, func(t *testing.T) {
 			t.Parallel()
-			r := s.Run(Params{N: 10, Seed: 3, Strategy: sim.Ours(sim.Options{})})
+			r := s.Run(Params{N: 10, Seed: 3, Strategy: sim.Murmuration(sim.Options{})})
 			t.Logf("%.3f of the others' calls succeed, %.3f of all", r.Others, r.Goodput)
 			if r.Others < []float64{.98, .88, .85}[i] {
 				t.Error("out of bounds")

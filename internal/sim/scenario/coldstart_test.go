@@ -54,7 +54,7 @@ func TestFaultFromTheStart(t *testing.T) {
 				}
 				worst := 1.
 				for seed := range seeds {
-					worst = min(worst, s.Run(Params{N: n, Seed: uint64(seed + 1), Strategy: sim.Ours(sim.Options{})}).Goodput)
+					worst = min(worst, s.Run(Params{N: n, Seed: uint64(seed + 1), Strategy: sim.Murmuration(sim.Options{})}).Goodput)
 				}
 				t.Logf("%d members: %.3f succeed in the worst of %d runs", n, worst, seeds)
 				if worst < tc.goodput {

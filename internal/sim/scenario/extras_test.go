@@ -31,7 +31,7 @@ func TestSameDemand(t *testing.T) {
 				longStall.Run(Params{N: 5, Seed: 3, Capacity: 200, Strategy: strategy, Extras: []Extra{x}, Watch: &l})
 				return l.wanted
 			}
-			if ours, plain := wanted(sim.Ours(sim.Options{})), wanted(sim.NoRetries()); !slices.Equal(ours, plain) {
+			if ours, plain := wanted(sim.Murmuration(sim.Options{})), wanted(sim.NoRetries()); !slices.Equal(ours, plain) {
 				t.Errorf("%s: %v calls with the library's client, %v with one without retries", x.ID, ours, plain)
 			}
 		})

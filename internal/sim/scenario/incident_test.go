@@ -71,7 +71,7 @@ func TestIncidents(t *testing.T) {
 			}
 			for seed := range seeds {
 				l := &retryWatch{}
-				r := c.scenario.Run(Params{N: c.members, Capacity: c.capacity, Seed: seed, Strategy: sim.Ours(sim.Options{}), Watch: l})
+				r := c.scenario.Run(Params{N: c.members, Capacity: c.capacity, Seed: seed, Strategy: sim.Murmuration(sim.Options{}), Watch: l})
 				if r.Before > 0 {
 					t.Errorf("seed %d: throttled while healthy", seed)
 				}
@@ -90,7 +90,7 @@ func TestIncidentsAreReproducible(t *testing.T) {
 	t.Parallel()
 	history := func(seed uint64) string {
 		var b bytes.Buffer
-		r := longStall.Run(Params{N: 12, Seed: seed, Capacity: 500, Strategy: sim.Ours(sim.Options{}), Extras: Extras[:10], Trace: &b})
+		r := longStall.Run(Params{N: 12, Seed: seed, Capacity: 500, Strategy: sim.Murmuration(sim.Options{}), Extras: Extras[:10], Trace: &b})
 		if err := json.NewEncoder(&b).Encode(r); err != nil {
 			t.Fatal(err)
 		}

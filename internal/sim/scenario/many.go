@@ -40,7 +40,7 @@ const GossipCap = 56000
 // Run runs the simulation.
 func (s *Many) Run() (r ManyResult) {
 	setDefault(&s.Stall, 15*time.Second)
-	c := sim.Config{Seed: s.Seed, Members: s.N, Strategy: sim.Ours(sim.Options{})}
+	c := sim.Config{Seed: s.Seed, Members: s.N, Strategy: sim.Murmuration(sim.Options{})}
 	load := s.Each * float64(s.N)
 	for i := range s.Services {
 		c.Services = append(c.Services, sim.ServiceConfig{

@@ -22,7 +22,7 @@ func TestOrdinaryService(t *testing.T) {
 			testenv.Sample(t, calls <= 45)
 			t.Parallel()
 			for seed := range uint64(5) {
-				r := s[0].Run(Params{N: 3, Capacity: calls, Rho: 1, Seed: seed, Strategy: sim.Ours(sim.Options{})})
+				r := s[0].Run(Params{N: 3, Capacity: calls, Rho: 1, Seed: seed, Strategy: sim.Murmuration(sim.Options{})})
 				t.Logf("seed %d: %.3f of the calls succeed, all is well after %s", seed, r.Goodput, seconds(r.Recovery))
 				if r.Recovery == nil || *r.Recovery > 6 || r.Goodput < .68 {
 					t.Errorf("seed %d: out of bounds", seed)
@@ -59,7 +59,7 @@ func TestOrdinaryServiceWithErrors(t *testing.T) {
 			}
 			sum, seeds := 0., few(1, 2, 3, 4, 5, 6, 7, 8)
 			for _, seed := range seeds {
-				sum += s[0].Run(Params{N: 3, Capacity: test.capacity, Rho: test.calls / test.capacity, Seed: uint64(seed), Strategy: sim.Ours(sim.Options{}), Extras: extras}).Goodput
+				sum += s[0].Run(Params{N: 3, Capacity: test.capacity, Rho: test.calls / test.capacity, Seed: uint64(seed), Strategy: sim.Murmuration(sim.Options{}), Extras: extras}).Goodput
 			}
 			if mean := sum / float64(len(seeds)); mean < test.least {
 				t.Errorf("%.3f of the calls succeed", mean)
@@ -78,7 +78,7 @@ func TestOneBadPath(t *testing.T) {
 	}
 	for _, members := range []int{2, 3, 5} {
 		for seed := range uint64(3) {
-			if r := s[0].Run(Params{N: members, Capacity: 300, Rho: .8, Seed: seed, Strategy: sim.Ours(sim.Options{})}); r.Goodput < .97 {
+			if r := s[0].Run(Params{N: members, Capacity: 300, Rho: .8, Seed: seed, Strategy: sim.Murmuration(sim.Options{})}); r.Goodput < .97 {
 				t.Errorf("%d members, seed %d: %.3f of the calls succeed", members, seed, r.Goodput)
 			}
 		}
@@ -93,7 +93,7 @@ func TestVanishingCalls(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := s[0].Run(Params{N: 12, Capacity: 50, Timeout: 400 * time.Millisecond, Seed: 1, Strategy: sim.Ours(sim.Options{})})
+	r := s[0].Run(Params{N: 12, Capacity: 50, Timeout: 400 * time.Millisecond, Seed: 1, Strategy: sim.Murmuration(sim.Options{})})
 	if r.Goodput < .9 {
 		t.Errorf("%.3f of the calls succeed", r.Goodput)
 	}
@@ -114,7 +114,7 @@ func TestCostlyRefusals(t *testing.T) {
 	const seeds = 2
 	mean := 0.
 	for seed := range uint64(seeds) {
-		p := Params{N: 25, Capacity: 30, Rho: .87, Timeout: 1800 * time.Millisecond, Seed: seed, Strategy: sim.Ours(sim.Options{}), Extras: extras}
+		p := Params{N: 25, Capacity: 30, Rho: .87, Timeout: 1800 * time.Millisecond, Seed: seed, Strategy: sim.Murmuration(sim.Options{}), Extras: extras}
 		mean += s[0].Run(p).Goodput / seeds
 	}
 	if mean < .69 {

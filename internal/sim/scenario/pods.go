@@ -159,11 +159,11 @@ func (r *run) setListed(pod int, listed bool) {
 // PodFigures are the figures of the scenarios in Pods. They are about the calls that are made
 // during the fault.
 type PodFigures struct {
-	Goodput  float64  `json:"goodput"`      // share of the calls that succeeded
-	P99      float64  `json:"p99_s"`        // 99th percentile of how long calls took, with all their attempts and including those that failed
-	Attempts int      `json:"attempts_bad"` // attempts at the bad pods from 2 s after the onset on; in P7, all at pods that had gone
-	Known    *float64 `json:"known_s"`      // time until half of the members had ejected each bad pod; null: never, or there are none
-	Wrongly  float64  `json:"avoided_well"` // share of the time in which members had ejected a healthy pod
+	Goodput        float64  `json:"goodput"`      // share of the calls that succeeded
+	P99            float64  `json:"p99_s"`        // 99th percentile of how long calls took, with all their attempts and including those that failed
+	Attempts       int      `json:"attempts_bad"` // attempts at the bad pods from 2 s after the onset on; in P7, all at pods that had gone
+	Known          *float64 `json:"known_s"`      // time until half of the members had ejected each bad pod; null: never, or there are none
+	FalseEjections float64  `json:"avoided_well"` // share of the time in which members had ejected a healthy pod
 }
 
 // podWatch collects the data for PodFigures.
@@ -196,7 +196,7 @@ func (r *run) sampleEjections(start time.Duration) {
 	for i, pod := range r.Service(0).Servers {
 		n := 0
 		for _, m := range r.Live() {
-			if m.Shuns(0, i) {
+			if m.Ejects(0, i) {
 				n++
 			}
 		}
@@ -217,7 +217,7 @@ func (r *run) sampleEjections(start time.Duration) {
 
 func (r *run) podFigures(end int) *PodFigures {
 	w, s := r.pods, r.Service(0)
-	f := &PodFigures{Goodput: s.Count.Goodput(r.onset, end), Wrongly: float64(w.ejected) / float64(max(w.samples, 1))}
+	f := &PodFigures{Goodput: s.Count.Goodput(r.onset, end), FalseEjections: float64(w.ejected) / float64(max(w.samples, 1))}
 	if len(w.took) > 0 {
 		slices.Sort(w.took)
 		f.P99 = w.took[len(w.took)*99/100].Seconds()
@@ -243,7 +243,7 @@ func meanPods(l []Result) *PodFigures {
 	for _, r := range l {
 		m.Goodput += r.Pods.Goodput / n
 		m.P99 += r.Pods.P99 / n
-		m.Wrongly += r.Pods.Wrongly / n
+		m.FalseEjections += r.Pods.FalseEjections / n
 		attempts += r.Pods.Attempts
 		if r.Pods.Known == nil {
 			never = true

@@ -29,7 +29,7 @@ func (o *oracle) Retry(time.Duration, *sim.Attempt, sim.Outcome) (time.Duration,
 	return 0, false
 }
 
-func (o *oracle) Shuns(endpoint int) bool { return o.sure && endpoint == o.ejects }
+func (o *oracle) Ejects(endpoint int) bool { return o.sure && endpoint == o.ejects }
 
 // TestPodFigures checks the figures with clients whose behaviour is known.
 func TestPodFigures(t *testing.T) {
@@ -49,8 +49,8 @@ func TestPodFigures(t *testing.T) {
 	if f.Known == nil || *f.Known < 1 || *f.Known > 2 {
 		t.Errorf("half of the members eject the pod after %v s, want a little more than 1", f.Known)
 	}
-	if lost := 1 - f.Goodput; lost < .5/600 || lost > 3./600 || f.Attempts > 0 || f.Wrongly > 0 {
-		t.Errorf("%.4f of the calls fail, want a tenth of the first of 60 s; %d attempts and %.4f wrongly ejected, want none", lost, f.Attempts, f.Wrongly)
+	if lost := 1 - f.Goodput; lost < .5/600 || lost > 3./600 || f.Attempts > 0 || f.FalseEjections > 0 {
+		t.Errorf("%.4f of the calls fail, want a tenth of the first of 60 s; %d attempts and %.4f wrongly ejected, want none", lost, f.Attempts, f.FalseEjections)
 	}
 	if f.P99 >= 1 {
 		t.Errorf("99 %% of the calls take up to %v s, though far fewer time out", f.P99)
@@ -58,8 +58,8 @@ func TestPodFigures(t *testing.T) {
 
 	// A healthy pod is ejected instead, and the bad one takes a ninth of the calls.
 	f = run("P2", 5, 0)
-	if f.Known != nil || f.Wrongly < .99/9 || f.Wrongly > 1./9 {
-		t.Errorf("known after %v s, want never; healthy pods are ejected %.4f of the time, want a ninth", f.Known, f.Wrongly)
+	if f.Known != nil || f.FalseEjections < .99/9 || f.FalseEjections > 1./9 {
+		t.Errorf("known after %v s, want never; healthy pods are ejected %.4f of the time, want a ninth", f.Known, f.FalseEjections)
 	}
 	if want := 300 * 58 / 9; f.Attempts < want*9/10 || f.Attempts > want*11/10 || f.P99 != 1 {
 		t.Errorf("%d attempts at the bad pod, want about %d; p99 %v s, want the timeout", f.Attempts, want, f.P99)
@@ -89,7 +89,7 @@ func TestRollout(t *testing.T) {
 		t.Fatal(err)
 	}
 	late := map[int]bool{}
-	local := sim.Ours(sim.Options{Alone: true})
+	local := sim.Murmuration(sim.Options{Standalone: true})
 	begin := local.New
 	local.New = func(now time.Duration, e sim.Env) sim.Client { return visitor{begin(now, e), late} }
 	f := l[0].Run(Params{N: 20, Seed: 1, Strategy: local}).Pods

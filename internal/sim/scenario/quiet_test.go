@@ -16,7 +16,7 @@ func TestNoFalseAlarms(t *testing.T) {
 			testenv.Sample(t, s.ID == "Q-spells")
 			t.Parallel()
 			for _, alone := range []bool{false, true} {
-				f := s.Run(Params{N: 10, Seed: 7, Rho: .8, Strategy: sim.Ours(sim.Options{Alone: alone, MaxAttempts: 1})}).Quiet
+				f := s.Run(Params{N: 10, Seed: 7, Rho: .8, Strategy: sim.Murmuration(sim.Options{Standalone: alone, MaxAttempts: 1})}).Quiet
 				if f.Warnings > 0 || f.Errors > .0005 || f.P50 > .05 || f.P99 > .4 {
 					t.Errorf("%s, alone: %v: %+v", s.ID, alone, *f)
 				}

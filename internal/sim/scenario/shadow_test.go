@@ -57,7 +57,7 @@ func TestShadowRefusesNothingFalsely(t *testing.T) {
 			}
 			calls := 0
 			for seed := uint64(1); calls < n; seed++ {
-				r := s[0].Run(Params{N: 12, Shadow: 12, Seed: seed, Strategy: sim.Ours(sim.Options{})})
+				r := s[0].Run(Params{N: 12, Shadow: 12, Seed: seed, Strategy: sim.Murmuration(sim.Options{})})
 				calls += int(load * r.VirtualSec)
 				if r.Trips+r.RetryLimits > 0 || r.WouldRefuse.OK+r.WouldRefuse.Failed+r.WouldHold.OK+r.WouldHold.Failed > 0 {
 					t.Errorf("seed %d: would have refused %+v and held %+v", seed, r.WouldRefuse, r.WouldHold)
@@ -167,7 +167,7 @@ func mixed(s Scenario, shadow int, muted bool, seed uint64) (x mixture) {
 		}
 		r.at(warmUp, look)
 	}
-	x.Result = s.Run(Params{N: 12, Shadow: shadow, Seed: seed, Strategy: sim.Ours(sim.Options{})})
+	x.Result = s.Run(Params{N: 12, Shadow: shadow, Seed: seed, Strategy: sim.Murmuration(sim.Options{})})
 	end := int(s.Lasts / every)
 	x.follow, x.watch = follow[end].since(follow[0]), watch[end].since(watch[0])
 	const period = int(5 * time.Second / every)

@@ -19,7 +19,7 @@ func TestThousands(t *testing.T) {
 	t.Parallel()
 	stop, peak := watchHeap()
 	began := time.Now()
-	r := longStall.Run(Params{N: n, Seed: 1, Strategy: sim.Ours(sim.Options{})})
+	r := longStall.Run(Params{N: n, Seed: 1, Strategy: sim.Murmuration(sim.Options{})})
 	took := time.Since(began)
 	close(stop)
 	t.Logf("%d events, %.0f virtual seconds, in %v (%.2f million events a second), %d MB of heap at most, with whatever ran beside it",

@@ -37,7 +37,7 @@ func TestMerelySlow(t *testing.T) {
 					succeed := 0.
 					const seeds = 4
 					for seed := range seeds {
-						r := s.Run(Params{N: members, Seed: uint64(seed + 1), Timeout: 400 * time.Millisecond, Strategy: sim.Ours(sim.Options{Alone: alone})})
+						r := s.Run(Params{N: members, Seed: uint64(seed + 1), Timeout: 400 * time.Millisecond, Strategy: sim.Murmuration(sim.Options{Standalone: alone})})
 						succeed += r.Spare.InFault / seeds
 					}
 					t.Logf("%.3f succeed", succeed)

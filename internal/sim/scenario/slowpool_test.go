@@ -17,7 +17,7 @@ func TestSlowPool(t *testing.T) {
 	}
 	sum, seeds := 0., few(1, 2, 3, 4, 5, 6, 7, 8)
 	for _, seed := range seeds {
-		sum += s[0].Run(Params{N: 4, Rho: .12, Seed: uint64(seed), Strategy: sim.Ours(sim.Options{})}).Goodput
+		sum += s[0].Run(Params{N: 4, Rho: .12, Seed: uint64(seed), Strategy: sim.Murmuration(sim.Options{})}).Goodput
 	}
 	if mean := sum / float64(len(seeds)); mean < .73 {
 		t.Errorf("%.3f of the calls succeed; want .73", mean)

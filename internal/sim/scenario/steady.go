@@ -30,7 +30,7 @@ type SteadyResult struct {
 // Run runs the simulation.
 func (s *Steady) Run() SteadyResult {
 	w := sim.New(sim.Config{
-		Seed: s.Seed, Members: s.N, Strategy: sim.Ours(sim.Options{}),
+		Seed: s.Seed, Members: s.N, Strategy: sim.Murmuration(sim.Options{}),
 		Services: []sim.ServiceConfig{{Load: s.Load, Servers: []sim.ServerConfig{{Capacity: max(1.25*s.Load, 1000)}}}},
 	})
 	rng := w.FaultRand()

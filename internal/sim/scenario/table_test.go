@@ -52,7 +52,7 @@ func sizes(id string) []int {
 
 // brief reports whether tests must be quick: slow tests are off, or the race detector, which makes
 // tests ten times slower, is on. It would find little here, since a world runs on one goroutine.
-func brief() bool { return !testenv.Tests() || testenv.RaceDetector }
+func brief() bool { return !testenv.Slow() || testenv.RaceDetector }
 
 // runs runs a scenario with several seeds.
 func runs(s Scenario, n int, strategy func(sim.Options) sim.Strategy) (l []Result) {
@@ -78,7 +78,7 @@ func TestAll(t *testing.T) {
 				_, known := reference[s.ID]
 				testenv.Sample(t, known || slices.Contains([]string{"S4-30b", "S10", "S9r-failures-inflated"}, s.ID))
 				t.Parallel()
-				l := runs(s, n, sim.Ours)
+				l := runs(s, n, sim.Murmuration)
 				m, without := Mean(l), Mean(runs(s, n, func(sim.Options) sim.Strategy { return sim.NoRetries() }))
 				t.Logf("goodput %.3f, without retries %.3f; recovered in %s, %d trips", m.Goodput, without.Goodput, seconds(m.Recovery), m.Trips)
 				if least := without.Goodput - max(.01, worse[name]); m.Goodput < least {

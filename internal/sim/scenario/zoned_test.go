@@ -54,7 +54,7 @@ func spareZones(t *testing.T, s Scenario, extras []Extra) {
 			t.Run(fmt.Sprintf("%s %d members seed %d", name, members, seed+1), func(t *testing.T) {
 				testenv.Sample(t, slices.Contains([]string{"F1r", "F1r with split"}, name))
 				t.Parallel()
-				x := s.Run(Params{N: members, Seed: seed + 1, Strategy: sim.Ours(sim.Options{}), Extras: extras}).Spare
+				x := s.Run(Params{N: members, Seed: seed + 1, Strategy: sim.Murmuration(sim.Options{}), Extras: extras}).Spare
 				t.Logf("in the fault %.3f, of their own users %.3f; load over capacity %.2f in 5 s, %.2f in 1 s", x.InFault, x.Own, x.Mean, x.Peak)
 				if x.Mean > 1.08 || x.Peak > 1.65 { // spillover traffic finds the capacity by causing a short queue
 					t.Errorf("the load of a spare zone is %.2f of its capacity in 5 s, %.2f in 1 s", x.Mean, x.Peak)
@@ -86,7 +86,7 @@ func TestSpareZonesUnderChurn(t *testing.T) {
 		const seeds = 8
 		mean := 0.
 		for seed := range uint64(seeds) {
-			mean += s.Run(Params{N: 12, Seed: seed + 1, Strategy: sim.Ours(sim.Options{}), Extras: churn}).Spare.Own / seeds
+			mean += s.Run(Params{N: 12, Seed: seed + 1, Strategy: sim.Murmuration(sim.Options{}), Extras: churn}).Spare.Own / seeds
 		}
 		if t.Logf("%s: %.3f of their own users' calls succeed", s.ID, mean); mean < .97 {
 			t.Errorf("%s: want .97", s.ID)
@@ -110,7 +110,7 @@ func siblings(capacity, stated float64) Scenario {
 
 // budgeted is the library's client with the budget on which the bounds below depend, so that a new
 // default of the retry budget does not change the results.
-var budgeted = sim.Ours(sim.Options{Rules: budget.Rules{Ratio: .1, MaxRatio: 3, Stipend: 10}})
+var budgeted = sim.Murmuration(sim.Options{Rules: budget.Rules{Ratio: .1, MaxRatio: 3, BaseRate: 10}})
 
 // TestSiblingDies checks that the other endpoints of a tier take over the calls of one that is
 // down, as far as their capacity allows. The bounds for their load include some retries that the
@@ -198,7 +198,7 @@ func TestStandaloneSpillover(t *testing.T) {
 		t.Run(s.ID, func(t *testing.T) {
 			testenv.Sample(t, s.ID == "F1r")
 			t.Parallel()
-			x := s.Run(Params{N: 100, Seed: 1, Strategy: sim.Ours(sim.Options{Alone: true})}).Spare
+			x := s.Run(Params{N: 100, Seed: 1, Strategy: sim.Murmuration(sim.Options{Standalone: true})}).Spare
 			t.Logf("in the fault %.3f, of their own users %.3f; load over capacity %.2f in 5 s", x.InFault, x.Own, x.Mean)
 			if x.Own < .7 {
 				t.Errorf("%.3f of their own users' calls succeed", x.Own)

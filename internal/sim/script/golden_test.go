@@ -20,8 +20,8 @@ var rewrite = flag.Bool("rewrite", false, "write the new output of the scripts t
 // fixed is the configuration of the clients in the scenario files, so that few new defaults change
 // the files. The breakers keep their defaults, since an explicitly set rule behaves differently.
 var fixed = sim.Options{
-	Backoff: backoff.Backoff{Base: 10 * time.Millisecond, Max: 2 * time.Second, MaxAsked: 10 * time.Second},
-	Rules:   budget.Rules{Ratio: .1, MaxRatio: 3, Stipend: 10},
+	Backoff: backoff.Backoff{Base: 10 * time.Millisecond, Max: 2 * time.Second, MaxRetryAfter: 10 * time.Second},
+	Rules:   budget.Rules{Ratio: .1, MaxRatio: 3, BaseRate: 10},
 }
 
 // TestGolden runs the scenario files and compares the output with that in the files, where it is

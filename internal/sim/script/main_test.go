@@ -6,4 +6,4 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-func TestMain(m *testing.M) { testenv.Computing(m) }
+func TestMain(m *testing.M) { testenv.RunCPUBound(m) }

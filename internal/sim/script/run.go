@@ -85,10 +85,10 @@ func (r *run) strategy() sim.Strategy {
 		o.Rules.MaxRatio = -1
 		r.watch.Strict()
 	case budgetBare:
-		o.Rules.Stipend = -1
+		o.Rules.BaseRate = -1
 		r.watch.NoBaseRate()
 	}
-	return sim.Ours(o)
+	return sim.Murmuration(o)
 }
 
 // traceFilter forwards the trace, indented, while tracing is on.
@@ -247,7 +247,7 @@ func (r *run) show() {
 	for i, m := range r.deciders() {
 		for _, e := range s.Servers {
 			if d, ok := m.Decided(s.Name, e.Name); ok {
-				say("%s of %s: %v, admit ratio %.4f, retries %v%s (%v)", m.Name, e.Name, d.State, d.Phi.Float(), d.Mode, wait(d.Pushback), d.Why)
+				say("%s of %s: %v, admit ratio %.4f, retries %v%s (%v)", m.Name, e.Name, d.State, d.Phi.Float(), d.Mode, wait(d.Pushback), d.Reason)
 			} else if i < quorum.Stewards {
 				say("%s of %s: has no reports", m.Name, e.Name)
 			}
@@ -261,7 +261,7 @@ func (r *run) show() {
 func (r *run) limitedMembers() (n int) {
 	for _, m := range r.w.Live() {
 		for i := range r.w.Service(0).Servers {
-			if m.Limiter(0, i).Through < 1 {
+			if m.Limiter(0, i).AdmitRatio < 1 {
 				n++
 				break
 			}

@@ -100,7 +100,7 @@ func (t *tally) String() string {
 // number of histories, and START the first seed.
 func TestSoak(t *testing.T) {
 	seeds, start := 10, 1
-	if testenv.Tests() {
+	if testenv.Slow() {
 		seeds = 150
 	}
 	live := testing.Verbose()

@@ -49,7 +49,7 @@ func (x *attempts) Sent(w *sim.World, m *sim.Member, _ int, a *sim.Attempt) {
 // as standalone members under local rules. The test sets the budgets' burst, whose default depends
 // on the cluster, and disables the base rate, which exists only in a cluster.
 func TestIsolatedMembers(t *testing.T) {
-	decideAlike(t, budget.Rules{Burst: 5, Stipend: -1}, 0, func(s script.Script) script.Script {
+	decideAlike(t, budget.Rules{Burst: 5, BaseRate: -1}, 0, func(s script.Script) script.Script {
 		s = slices.DeleteFunc(honest(s), func(l script.Line) bool { return l.Name == "network" })
 		for i := range s {
 			if s[i].Name == "members" {
@@ -71,7 +71,7 @@ func decideAlike(t *testing.T, rules budget.Rules, shadow int, edit func(script.
 	t.Helper()
 	refused, retries, throttled := 0, 0, 0
 	seeds := uint64(10)
-	if testenv.Tests() {
+	if testenv.Slow() {
 		seeds = 30
 	}
 	for seed := uint64(1); seed <= seeds; seed++ {
@@ -82,7 +82,7 @@ func decideAlike(t *testing.T, rules budget.Rules, shadow int, edit func(script.
 			if alone {
 				watching = math.MaxInt - shadow
 			}
-			o := script.Options{Strategy: sim.Ours(sim.Options{Alone: alone, Rules: rules}), Watch: &histories[i], Shadow: watching}
+			o := script.Options{Strategy: sim.Murmuration(sim.Options{Standalone: alone, Rules: rules}), Watch: &histories[i], Shadow: watching}
 			if _, err := script.Run(s, o); err != nil {
 				t.Fatal(err)
 			}

@@ -114,7 +114,7 @@ func play(t *testing.T, s subject, tr trace, wrong func(*Breaker) machine) (diff
 		if w.cluster != nil {
 			tr.Config.Sequential = func(time.Duration) bool {
 				is := w.cluster.endpoint().Window(clock.Now())
-				return is.UnderWay == 0 && is.Through == 1
+				return is.InFlight == 0 && is.AdmitRatio == 1
 			}
 		}
 		if tr.Born == 0 {

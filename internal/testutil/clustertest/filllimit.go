@@ -10,7 +10,7 @@ import (
 
 // FillLimit makes this process set a concurrency limit for an endpoint, and fills it, so that a
 // further call with the given timeout is refused.
-func Crowd(e *upstream.Endpoint, timeout time.Duration) {
+func FillLimit(e *upstream.Endpoint, timeout time.Duration) {
 	now, as := clock.Now(), upstream.Asker{Timeout: timeout}
 	for range 120 { // negligible traffic would get no limit
 		now += time.Millisecond

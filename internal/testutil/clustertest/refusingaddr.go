@@ -8,7 +8,7 @@ import (
 // RefusingAddr returns a loopback address that refuses connections until the test ends. The test
 // may listen there itself. The system does not reassign the port, since a connection that was
 // accepted on it stays open.
-func Nobody(t testing.TB) string {
+func RefusingAddr(t testing.TB) string {
 	t.Helper()
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {

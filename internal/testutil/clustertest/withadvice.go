@@ -8,7 +8,7 @@ import (
 // WithAdvice calls look while the given advice, by endpoint, is in force. If the member has
 // published advice of its own in the meantime, WithAdvice publishes the given advice again and
 // repeats the call.
-func While(s *upstream.Service, all map[string]model.Advice, look func()) {
+func WithAdvice(s *upstream.Service, all map[string]model.Advice, look func()) {
 	for held := false; !held; {
 		for endpoint, a := range all {
 			s.Endpoint(endpoint).Publish(a)

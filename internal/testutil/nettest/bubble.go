@@ -28,7 +28,7 @@ import (
 // the race detector, which copes badly with many timers in one bubble.
 func InBubble(t *testing.T, test func(t testing.TB)) {
 	t.Helper()
-	if testenv.Tests() || testenv.RaceDetector {
+	if testenv.Slow() || testenv.RaceDetector {
 		test(t)
 		return
 	}

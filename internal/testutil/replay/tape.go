@@ -71,7 +71,7 @@ func (t *Tape) Began(self string, incarnation uint64) { t.Name, t.Incarnation = 
 
 // Met implements member.Listener.
 func (t *Tape) Met(r *member.Roster) {
-	t.add(Call{Do: doMembers, Names: r.Names, Missing: r.Missing, Unable: r.Unable, Programs: r.Programs}, nil)
+	t.add(Call{Do: doMembers, Names: r.Names, Missing: r.Missing, Unable: r.NoQuotas, Programs: r.Programs}, nil)
 }
 
 // Ticked implements member.Listener.
@@ -101,7 +101,7 @@ func (t *Tape) add(c Call, out *member.Output) {
 		for _, s := range out.Sends {
 			c.Sends = append(c.Sends, member.Send{To: s.To, Data: bytes.Clone(s.Data)})
 		}
-		for _, x := range out.Casts {
+		for _, x := range out.Broadcasts {
 			c.Casts = append(c.Casts, TapedCast{[]byte(x.Key), bytes.Clone(x.Data)})
 		}
 		c.Advice, c.Decisions, c.Loads = slices.Clone(out.Advice), slices.Clone(out.Decisions), slices.Clone(out.Loads)
@@ -145,7 +145,7 @@ func (t *Tape) Replay() error {
 		var out *member.Output
 		switch c.Do {
 		case doMembers:
-			n.SetMembers(member.List{Names: c.Names, Programs: c.Programs, Unable: c.Unable, Missing: c.Missing}.Roster())
+			n.SetMembers(member.List{Names: c.Names, Programs: c.Programs, NoQuotas: c.Unable, Missing: c.Missing}.Roster())
 			out = &member.Output{}
 		case doTick:
 			out = n.Tick(c.Now, c.Samples, c.Health, c.Quotas...)
@@ -164,8 +164,8 @@ func (t *Tape) Replay() error {
 }
 
 func (c *Call) compare(out *member.Output) error {
-	casts := make([]TapedCast, len(out.Casts))
-	for i, x := range out.Casts {
+	casts := make([]TapedCast, len(out.Broadcasts))
+	for i, x := range out.Broadcasts {
 		casts[i] = TapedCast{[]byte(x.Key), x.Data}
 	}
 	return cmp.Or(

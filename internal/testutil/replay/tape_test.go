@@ -19,7 +19,7 @@ import (
 // its aggregators crashes.
 func incidentTapes() []*replay.Tape {
 	w := sim.New(sim.Config{
-		Seed: 1, Members: 12, Strategy: sim.Ours(sim.Options{}),
+		Seed: 1, Members: 12, Strategy: sim.Murmuration(sim.Options{}),
 		Services: []sim.ServiceConfig{{Load: 400, Servers: []sim.ServerConfig{{Capacity: 1000}}}},
 	})
 	var tapes []*replay.Tape
@@ -85,16 +85,16 @@ func TestTapeIsACopy(t *testing.T) {
 	n.SetMembers(member.NewRoster([]string{"self", "other"}))
 	samples := []member.Samples{{Service: "svc", Endpoints: []model.Sample{{Endpoint: "e", Phi: model.PhiFull, Totals: model.Totals{Demand: 1, OK: 1}}}}}
 	n.Tick(time.Hour, samples, 200)
-	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{Origin: wire.Origin{Member: "other", Seq: 1}, Rows: []wire.VerdictRow{{Service: "svc", Endpoint: "e", State: wire.Dim, Phi: model.PhiOf(.25), Mode: coord.RetryNone, Outcomes: 10, Failures: 9, Reporters: 3}}})
+	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{Origin: wire.Origin{Member: "other", Seq: 1}, Rows: []wire.VerdictRow{{Service: "svc", Endpoint: "e", State: wire.Throttled, Phi: model.PhiOf(.25), Mode: coord.RetryNone, Outcomes: 10, Failures: 9, Reporters: 3}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	out := n.Deliver(time.Hour, data)
-	if len(out.Casts) != 1 {
-		t.Fatalf("%d casts", len(out.Casts))
+	if len(out.Broadcasts) != 1 {
+		t.Fatalf("%d casts", len(out.Broadcasts))
 	}
 	clear(data)
-	clear(out.Casts[0].Data)
+	clear(out.Broadcasts[0].Data)
 	clear(samples[0].Endpoints)
 	clear(samples)
 	if err := tape.Replay(); err != nil {

@@ -15,9 +15,9 @@ var processors sync.RWMutex
 // parallel.
 //
 // Tests that wait for the lock count towards -test.parallel.
-func Meanwhile(t *testing.T) {
+func ParallelCPUBound(t *testing.T) {
 	t.Helper()
-	if Tests() || RaceDetector {
+	if Slow() || RaceDetector {
 		return
 	}
 	t.Parallel()
@@ -28,9 +28,9 @@ func Meanwhile(t *testing.T) {
 // ParallelTimed is t.Parallel for a test with short timeouts. It never runs beside a test that has
 // called ParallelCPUBound. With SLOW=1 or the race detector, where other tests could delay it for
 // longer, the test is not parallel.
-func Punctual(t *testing.T) {
+func ParallelTimed(t *testing.T) {
 	t.Helper()
-	if Tests() || RaceDetector {
+	if Slow() || RaceDetector {
 		return
 	}
 	t.Parallel()

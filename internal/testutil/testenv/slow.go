@@ -6,12 +6,12 @@ import (
 )
 
 // Slow reports whether slow tests are enabled.
-func Tests() bool { return os.Getenv("SLOW") != "" && os.Getenv("SLOW") != "0" }
+func Slow() bool { return os.Getenv("SLOW") != "" && os.Getenv("SLOW") != "0" }
 
 // SlowOnly skips a test unless slow tests are enabled. why says how long the test takes.
 func SlowOnly(t testing.TB, why string) {
 	t.Helper()
-	if !Tests() {
+	if !Slow() {
 		t.Skip(why + "; set SLOW=1 to run it")
 	}
 }

@@ -52,7 +52,7 @@ type Attempt struct {
 	pass    Pass          // nil if the state machine has no say
 	counts  upstream.Attempt
 	wait    Wait
-	room    limiter.Sent
+	room    limiter.Permit
 }
 
 // patient reports whether attempts wait by their nature, like long polls and streams. They need no room in the window.
@@ -86,7 +86,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	if at.pass, probe, refusal = at.record.Enter(at.advice, at.terms, n > 1, at.Start); refusal != nil && !(at.shared && r.probesEarly(t)) {
 		return at.refused(ctx, at.barred(refusal))
 	}
-	procpause.Calling(at.Start)
+	procpause.RecordCall(at.Start)
 	shared := at.record.Shared
 	at.Probe = at.Probe || probe || at.shared && a.Outage.Down()
 	if at.marks = at.Probe || !shared.Calm() || a.Phi < model.PhiFull || a.Outage.State != model.NoOutage; at.marks {
@@ -136,7 +136,7 @@ func (at *Attempt) class() criticality.Class {
 
 // set finds out how long an attempt may go on. configured is the timeout of its breaker.
 func (w *Wait) set(ctx context.Context, t *attempts.Terms, configured time.Duration) {
-	if own := t.Limit(configured); own > 0 {
+	if own := t.AttemptTimeout(configured); own > 0 {
 		w.Timeout, w.Patience, w.Own = own, own, true
 	} else if deadline, ok := ctx.Deadline(); ok {
 		*w = waitUntil(deadline, t)
@@ -148,8 +148,8 @@ func (w *Wait) set(ctx context.Context, t *attempts.Terms, configured time.Durat
 // waitUntil returns the Wait of an attempt that only its caller's deadline ends.
 func waitUntil(deadline time.Time, t *attempts.Terms) Wait {
 	left := time.Until(deadline)
-	own, _ := t.Loop()
-	client := t.ByClient(deadline)
+	own, _ := t.EnclosingAttempt()
+	client := t.IsClientDeadline(deadline)
 	if own > 0 && left > own-min(own/10, 100*time.Millisecond) { // the attempt is just beginning, so this call is all of it
 		return Wait{Timeout: own, Own: true, Patience: own}
 	}
@@ -184,7 +184,7 @@ func (at *Attempt) admit() error {
 		r.Shared.Held()
 		return r.Dimmed(a, class, true)
 	}
-	if gate == upstream.Unaffected && (a.Told || a.Phi == model.PhiFull || r.Shared.Lets(a, class, at.terms.Turn(), random)) {
+	if gate == upstream.Unaffected && (a.Told || a.Phi == model.PhiFull || r.Shared.Lets(a, class, at.terms.UserHash(), random)) {
 		return nil
 	}
 	if !at.Queued {
@@ -196,7 +196,7 @@ func (at *Attempt) admit() error {
 // findRoom counts the attempt in the window of this process, or returns the refusal if there is no room for it.
 func (at *Attempt) findRoom() error {
 	r, n, now := at.record, at.n, at.Start
-	as := upstream.Asker{Turn: at.terms.Turn(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Probe: at.shared, Ahead: int(at.Ahead), Only: (r.OnlyOne.Load() || r.Standalone) && !r.abandoned(), Lenient: r.Standalone, Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Unsaid: at.wait.Unsaid, Spread: Spread(now)}
+	as := upstream.Asker{Turn: at.terms.UserHash(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Probe: at.shared, Ahead: int(at.Ahead), Only: (r.OnlyOne.Load() || r.Standalone) && !r.abandoned(), Lenient: r.Standalone, Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Unsaid: at.wait.Unsaid, Spread: Spread(now)}
 	if n <= 1 {
 		as.Class = at.terms.Priority.Class
 	}
@@ -214,7 +214,7 @@ func (at *Attempt) findRoom() error {
 	case n > 1:
 		r.Shared.Held()
 	}
-	return r.Crowded(now, refusal == limiter.Surge, n > 1)
+	return r.Crowded(now, refusal == limiter.Spike, n > 1)
 }
 
 // Reject counts a first attempt that a wait queue holds back with err, as if the breaker had rejected
@@ -268,7 +268,7 @@ func (at *Attempt) Context(ctx context.Context) context.Context {
 const renewsEvery = time.Second
 
 func (at *Attempt) marked(ctx context.Context) context.Context {
-	if r := at.record; at.Probe || r.Shared.Window(at.Start).Silent {
+	if r := at.record; at.Probe || r.Shared.Window(at.Start).Unresponsive {
 		last := r.renewedAt.Load()
 		if (last == 0 || at.Start-time.Duration(last) >= renewsEvery) && r.renewedAt.CompareAndSwap(last, int64(at.Start)) {
 			ctx = attempts.WithRenew(ctx)
@@ -298,13 +298,13 @@ func (at *Attempt) End(ctx context.Context, err error) {
 	if at.marks || at.borrows {
 		at.endNesting(err)
 	}
-	if err != nil || took >= attempts.Long || r.Classifies || r.Unreached() || at.terms.Request() != nil {
+	if err != nil || took >= attempts.MinDownstreamWait || r.Classifies || r.Unreached() || at.terms.Request() != nil {
 		at.judge(ctx, err)
 		took = at.Took
 	}
 	if at.Own != nil || at.Calls != nil {
 		if err == nil {
-			at.Took = max(took-at.Own.Waited(), 0) // for services that the endpoint calls
+			at.Took = max(took-at.Own.DownstreamTime(), 0) // for services that the endpoint calls
 		}
 		at.release()
 	}
@@ -331,9 +331,9 @@ func (at *Attempt) End(ctx context.Context, err error) {
 func (at *Attempt) judge(ctx context.Context, err error) {
 	r, request, now, stood := at.record, at.terms.Request(), at.Ended, false
 	at.Own.End() // before Classify, which may take long
-	if at.Took >= attempts.Long {
-		lost := procpause.Lost(at.Took)
-		if at.Took -= lost; at.Took >= attempts.Long {
+	if at.Took >= attempts.MinDownstreamWait {
+		lost := procpause.PausedWithin(at.Took)
+		if at.Took -= lost; at.Took >= attempts.MinDownstreamWait {
 			request.Waited(at.Start, now)
 		}
 		stood = lost > at.Took
@@ -351,7 +351,7 @@ func (at *Attempt) judge(ctx context.Context, err error) {
 	if at.Outcome = o; at.Own == nil && o != model.Success && o != model.Neutral && at.wait.Unsaid && !at.wait.Cancelled {
 		r.missed(now, took, e.Ended, o == model.Slow)
 	}
-	if most := at.wait.Patience; o == model.Failure && (most == 0 || took < most-most/4) && attempts.CutOff(err) { // not for a deadline that was passed on
+	if most := at.wait.Patience; o == model.Failure && (most == 0 || took < most-most/4) && attempts.IsGatewayTimeout(err) { // not for a deadline that was passed on
 		r.Shared.CutOff(now, took)
 	}
 }
@@ -401,9 +401,9 @@ func (at *Attempt) learn(ctx context.Context, took time.Duration) {
 	}
 	r.Latency.Add(took)
 	r.GivenUp.Answered(took)
-	if own := time.Duration(r.Timeout.Load()); own > 0 && own == t.Limit(own) { // not of calls that have a timeout of their own
+	if own := time.Duration(r.Timeout.Load()); own > 0 && own == t.AttemptTimeout(own) { // not of calls that have a timeout of their own
 		wait := time.Duration(0)
-		if limit, call := t.Loop(); limit == own { // the caller waits for longer than that
+		if limit, call := t.EnclosingAttempt(); limit == own { // the caller waits for longer than that
 			ctx = call
 		}
 		if until, ok := ctx.Deadline(); ok {

@@ -46,7 +46,7 @@ func (e *Ending) seeCaller(ctx context.Context, t *attempts.Terms) {
 		e.Left = left <= attempts.Margin(left+e.Took)+time.Millisecond // the time is told in milliseconds
 	}
 	if e.Left {
-		e.HungUp = e.Cancelled || limited && t.ByClient(until)
+		e.HungUp = e.Cancelled || limited && t.IsClientDeadline(until)
 		streams := t.Stopwatch != nil && t.Stopwatch.Open.Load()
 		e.GaveUp = !t.LongPoll && (!e.HungUp || !streams && (!e.Cancelled || context.Cause(ctx) == context.Canceled))
 	}

@@ -118,7 +118,7 @@ func (r *Record) Advice() *model.Advice { return r.Shared.Advice() }
 func (r *Record) Window() limiter.State { return r.Shared.Window(clock.Now()) }
 
 // Silent reports whether the endpoint answers nobody at present.
-func (r *Record) Silent() bool { return !r.Shared.Calm() && r.Window().Silent }
+func (r *Record) Silent() bool { return !r.Shared.Calm() && r.Window().Unresponsive }
 
 // HasRoom reports whether this process may have one more call, or retry, under way.
 func (r *Record) HasRoom(retry bool) bool {

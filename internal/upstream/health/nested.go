@@ -64,7 +64,7 @@ func (at *Attempt) beginNesting() {
 	r, a := at.record, at.advice
 	r.nesting.outer.Add(1)
 	w := r.Shared.Window(at.Start)
-	full := w.Silent || w.Limit > 0 && float64(w.UnderWay+1) > w.Limit
+	full := w.Unresponsive || w.Limit > 0 && float64(w.InFlight+1) > w.Limit
 	if full || at.Probe || !a.Told && a.Phi < model.PhiFull || a.Outage.Down() || r.nesting.slots.Load() != 0 {
 		at.permit = attempts.NewPermit(at.terms, r, r.Service, at.Start)
 	}

@@ -63,7 +63,7 @@ func (w Wait) String() string {
 	if w.Reason == 0 {
 		return "the call did not wait"
 	}
-	return fmt.Sprintf("the call waited %s in the queue because %s", clock.Span(w.Duration), w.Reason.clause())
+	return fmt.Sprintf("the call waited %s in the queue because %s", clock.Format(w.Duration), w.Reason.clause())
 }
 
 // Outcome says how a request to wait has ended.

@@ -116,7 +116,7 @@ func TestConcurrencyLimit(t *testing.T) {
 func TestNotSent(t *testing.T) {
 	l := limiter(t, quota.Config{Limit: quota.Limit{Count: 1, Per: time.Hour}})
 	c, url := client(t, l, func(http.ResponseWriter, *http.Request) {})
-	if resp, err := get(t, c, "http://"+clustertest.Nobody(t)+"/api"); err == nil {
+	if resp, err := get(t, c, "http://"+clustertest.RefusingAddr(t)+"/api"); err == nil {
 		resp.Body.Close()
 		t.Fatal("somebody answers")
 	}

@@ -49,7 +49,7 @@ import (
 
 // MinMembersPerPod is how many members each pod should have at least. Two must report a fault
 // before the cluster acts on it, and a third may have no calls just then.
-const Watchers = 3
+const MinMembersPerPod = 3
 
 // Rule returns the subset.Rule of a member. fleet returns the member's name and all live members,
 // or none once it has left the cluster. The Rule then keeps the last known members, because a new
@@ -99,10 +99,10 @@ func Choose(self subset.Member, members []subset.Member, pods []subset.Pod, size
 // assignTiers returns the indices of the pods of each of the members with the given keys. These
 // members have the same nearest pods as the given zone.
 func assignTiers(zone string, members []uint64, pods []subset.Pod, size, most int) [][]int {
-	each := max(float64(size), Watchers*float64(len(pods))/float64(len(members)))
+	each := max(float64(size), MinMembersPerPod*float64(len(pods))/float64(len(members)))
 	each = min(each, float64(most), float64(len(pods)))
 	near := subset.Tiers(zone, pods)
-	fewer, more := subset.Parts(int(each), near), subset.Parts(min(int(each)+1, len(pods)), near)
+	fewer, more := subset.TierSizes(int(each), near), subset.TierSizes(min(int(each)+1, len(pods)), near)
 	chosen := make([][]int, len(members))
 	for t, tier := range near {
 		quota := make([]int, len(members))

@@ -203,7 +203,7 @@ func TestStandalone(t *testing.T) {
 			}
 			return append(n, len(chosen))
 		}
-		if got, want := counts(subset.Alone(self.Name)(self.Zone, pods, most, most)), counts(Choose(self, nil, pods, size, most)); !slices.Equal(got, want) {
+		if got, want := counts(subset.Standalone(self.Name)(self.Zone, pods, most, most)), counts(Choose(self, nil, pods, size, most)); !slices.Equal(got, want) {
 			t.Fatalf("%d of each tier and in all, want %d", got, want)
 		}
 	})

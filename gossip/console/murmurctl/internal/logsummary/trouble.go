@@ -79,7 +79,7 @@ func (t *Trouble) String() string {
 	if len(says) > 0 {
 		is = says[0]
 	}
-	lasts, calls, whose := " for "+clock.Span(t.last.Sub(t.Began)), t.over, ""
+	lasts, calls, whose := " for "+clock.Format(t.last.Sub(t.Began)), t.over, ""
 	switch {
 	case calls.lines == 0: // it is not over
 		lasts, calls = " since "+t.Began.Format(time.TimeOnly), t.begun

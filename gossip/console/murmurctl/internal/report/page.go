@@ -22,7 +22,7 @@ const mostOpen = 10
 const mostPlotted = 200
 
 var page = template.Must(template.New("page").Funcs(template.FuncMap{
-	"number": number, "count": count, "span": clock.Span, "share": share, "plain": textutil.Printable, "all": all,
+	"number": number, "count": count, "span": clock.Format, "share": share, "plain": textutil.Printable, "all": all,
 }).Parse(source))
 
 // Page writes the report as a page of HTML that needs nothing else.

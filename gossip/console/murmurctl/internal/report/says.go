@@ -16,7 +16,7 @@ import (
 // Says is the headline of an incident: what was wrong, what callers experienced if that is known,
 // for how long, and where to look.
 func (x *Incident) Says() string {
-	lasted, because := clock.Span(x.Ended.Sub(x.Began)), x.because()
+	lasted, because := clock.Format(x.Ended.Sub(x.Began)), x.because()
 	if x.Ongoing() {
 		lasted = "ongoing, " + lasted + " so far"
 	}

@@ -48,7 +48,7 @@ func (x *Incident) cause() string {
 			told = fmt.Sprintf("The cluster detected it from the reports of %d replicas%s.", e.Reporters, on(e))
 		}
 		if early := by(model.SourceLocal); early != nil && early.BreakerOpen > 0 && early.Began.Add(time.Second).Before(r.Decided) {
-			told += fmt.Sprintf(" By then the local breaker of a replica had been open for %s.", clock.Span(r.Decided.Sub(early.Began)))
+			told += fmt.Sprintf(" By then the local breaker of a replica had been open for %s.", clock.Format(r.Decided.Sub(early.Began)))
 		}
 		return told
 	}
@@ -94,7 +94,7 @@ func (x *Incident) avoided() string {
 		whom += ", or would have without shadow mode,"
 	}
 	told := fmt.Sprintf("Outlier detection ejected %s for %s.",
-		whom, clock.Span(x.longest(func(r *gossip.Incident) time.Duration { return r.Avoided })))
+		whom, clock.Format(x.longest(func(r *gossip.Incident) time.Duration { return r.Avoided })))
 	if x.clustered && x.Members() == 1 && r.Decided.IsZero() {
 		told += " The cluster did not confirm that." + lookThere(r)
 	}
@@ -144,9 +144,9 @@ func (x *Incident) course() string {
 	if dimmed == 0 {
 		return told
 	}
-	told += fmt.Sprintf(" %s %s", lasted, clock.Span(dimmed))
+	told += fmt.Sprintf(" %s %s", lasted, clock.Format(dimmed))
 	if back := x.longest(func(r *gossip.Incident) time.Duration { return r.Recovery }); back > 0 {
-		told += fmt.Sprintf("; in the last %s of that traffic was restored gradually", clock.Span(min(back, dimmed)))
+		told += fmt.Sprintf("; in the last %s of that traffic was restored gradually", clock.Format(min(back, dimmed)))
 	}
 	return told + "."
 }

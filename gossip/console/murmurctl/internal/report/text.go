@@ -46,7 +46,7 @@ func (r *Report) Text(to io.Writer) error {
 		table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(table, "SERVICE\tINCIDENTS\tLASTED\tCALLS\tREJECTED\tWOULD BE\tOF THESE OK\tRETRIES")
 		for _, s := range r.Services() {
-			fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n", s.Name, s.Incidents, clock.Span(s.Lasted), number(s.Wanted()),
+			fmt.Fprintf(table, "%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n", s.Name, s.Incidents, clock.Format(s.Lasted), number(s.Wanted()),
 				number(s.NotSent()), number(all(s.Would.Refuse)), number(s.Would.Refuse.OK), number(s.Retries()))
 		}
 		if err := table.Flush(); err != nil {
