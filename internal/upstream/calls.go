@@ -157,10 +157,14 @@ func (r *recentOutcomes) serving(now time.Duration) bool {
 	return r.everOK && secondOf(now)-r.okAt < windowSeconds
 }
 
+func (r *recentOutcomes) failedLately(now time.Duration) bool {
+	return secondOf(now)-r.failedAt < failureStreakExpiry
+}
+
 // cause returns what a streak of failures says about the endpoint, or "" if there is none.
 func (r *recentOutcomes) cause(now time.Duration) model.Cause {
 	switch {
-	case r.streak < failureStreak || secondOf(now)-r.failedAt >= failureStreakExpiry:
+	case r.streak < failureStreak || !r.failedLately(now):
 		return ""
 	case r.timeouts:
 		return model.CauseUnresponsive

@@ -49,6 +49,9 @@ func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
 	if p := told(e, func(u *User) *model.Place { return u.place.Load() }); p != nil {
 		st.Spare = p.Away
 	}
+	if w.InFlight == 0 && !recent.failedLately(now) {
+		w.Unresponsive, w.NoRetry = false, false // the limiter learns of a recovery only from the next attempt
+	}
 	st.Cause = cause(st.Restriction, a, &w, &ejected, recent.cause(now))
 	if st.Ejected && !st.Restricted() {
 		st.DecidedBy = ejected.Source
