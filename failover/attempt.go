@@ -26,11 +26,11 @@ type attemptOptions struct {
 // those of ctx.
 //
 // Every call runs this function, so it is kept in one piece and checks cheaply before each
-// optional step.
-func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *retry.Call, opts attemptOptions, fn attemptFunc[T]) (v T, ran bool, err error) {
+// optional step. outcome is how the breaker has classified the attempt.
+func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *retry.Call, opts attemptOptions, fn attemptFunc[T]) (v T, ran bool, outcome model.Outcome, err error) {
 	// Ask for admission.
 	if err := t.checkSpillover(); err != nil {
-		return v, false, err
+		return v, false, model.Neutral, err
 	}
 	number := c.Try()
 	if opts.diversion != nil {
@@ -42,7 +42,7 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *re
 		at.Probe = w.outcome == waitqueue.Probe && t.Unreached()
 	}
 	if err := at.Begin(ctx, terms, &t.Record, number); err != nil {
-		return v, false, err
+		return v, false, model.Neutral, err
 	}
 	defer at.Abandon() // in case fn panics
 
@@ -97,5 +97,5 @@ func attempt[T any](ctx context.Context, terms *attempts.Terms, t *target, c *re
 	if g := t.group; at.Outcome == model.Slow || err != nil || t.pod != nil || g.detectsOutliers() || g.queue.Load() != nil || g.switcher != nil {
 		g.recordAttempt(t, &at, err, opts.released)
 	}
-	return v, true, err
+	return v, true, at.Outcome, err
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
+	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -29,6 +30,7 @@ type hedgeResult[T any] struct {
 	at      int        // the endpoint of the attempt whose result counts
 	v       T
 	ran     bool
+	outcome model.Outcome
 	err     error
 }
 
@@ -37,6 +39,7 @@ type hedgeResult[T any] struct {
 func attemptWithHedge[T any](ctx context.Context, terms *attempts.Terms, g *Group, r *endpointTable, at int, c retry.Call, fn attemptFunc[T]) hedgeResult[T] {
 	p := hedgeResult[T]{at: at}
 	other, ran, timeout := -1, false, g.current().Retry.AttemptTimeout
+	outcomes := [2]model.Outcome{model.Neutral, model.Neutral} // of the first attempt and of the hedge
 	to := func() (route retry.Route) {
 		other, route = r.hedgeRoute(at)
 		return route
@@ -51,16 +54,17 @@ func attemptWithHedge[T any](ctx context.Context, terms *attempts.Terms, g *Grou
 			}
 			defer endTicket(ticket) // in case fn panics
 		}
-		v, sent, err := attempt(ctx, terms, t, c, attemptOptions{timeout: timeout}, fn)
+		v, sent, outcome, err := attempt(ctx, terms, t, c, attemptOptions{timeout: timeout}, fn)
+		outcomes[min(c.Number(), 2)-1] = outcome
 		if settleTicket(ticket, sent, err); c.Number() == 1 {
 			ran = sent
 		}
 		return v, err
 	})
-	p.call, p.v, p.ran, p.err = c, v, ran, err
+	p.call, p.v, p.ran, p.outcome, p.err = c, v, ran, outcomes[0], err
 	p.hedged, p.hedgeAt = c.Number() > 1, other
 	if hedge {
-		p.at, p.ran = other, true
+		p.at, p.ran, p.outcome = other, true, outcomes[1]
 	}
 	return p
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/balancer"
+	"github.com/murmuration-go/murmuration/internal/model"
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 	"github.com/murmuration-go/murmuration/retry"
 )
@@ -29,12 +30,13 @@ type retryLoop struct {
 	ticket      limits.Ticket // the quotas that the current attempt holds; nil if it needs none
 	innerQuotas *innerQuotas  // nil until an attempt has found one exhausted
 
-	lastErr       error     // the failure or refusal of the last attempt
-	undivertedErr error     // that of the last attempt that was not a spillover
-	refusal       error     // the first refusal since the last retry began, ignoring spillover
-	diversion     diversion // set if the call has spilled over since the last retry began
-	failedAt      *target   // the endpoint of the last attempt that was sent and failed
-	callEnded     bool      // call has ended, and has recorded why
+	lastErr       error         // the failure or refusal of the last attempt
+	undivertedErr error         // that of the last attempt that was not a spillover
+	refusal       error         // the first refusal since the last retry began, ignoring spillover
+	diversion     diversion     // set if the call has spilled over since the last retry began
+	failedAt      *target       // the endpoint of the last attempt that was sent and failed
+	lastOutcome   model.Outcome // how the breaker has classified the last attempt that was sent
+	callEnded     bool          // call has ended, and has recorded why
 
 	// sentErr is the error of the last attempt that was sent and failed, and checkpoint is the
 	// state of call just after it. A call that has waited in the queue resumes from there.
@@ -136,9 +138,13 @@ func sendAttempt[T any](ctx, attemptCtx context.Context, l *retryLoop, fn attemp
 			l.course.Hedged(h.hedgeAt, h.at)
 		}
 		l.call = h.call
-		r = attemptResult[T]{l.targets[h.at], h.v, h.ran, h.err}
+		r, l.lastOutcome = attemptResult[T]{l.targets[h.at], h.v, h.ran, h.err}, h.outcome
 	default:
-		r.value, r.ran, r.err = attempt(attemptCtx, l.terms, r.target, &l.call, l.options(l.attemptTimeout()), fn)
+		var outcome model.Outcome
+		r.value, r.ran, outcome, r.err = attempt(attemptCtx, l.terms, r.target, &l.call, l.options(l.attemptTimeout()), fn)
+		if r.ran {
+			l.lastOutcome = outcome
+		}
 	}
 	return r
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"github.com/murmuration-go/murmuration/breaker"
 	"github.com/murmuration-go/murmuration/internal/attempts"
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 	"github.com/murmuration-go/murmuration/internal/model"
@@ -14,39 +13,48 @@ import (
 // Status says what the callers of a service experience in this process, and why. The log, incident
 // records, metrics and the console are made from the same value.
 //
-//	Service    string
-//	Impact     Impact           // calls succeed, are delayed, or fail
-//	Summary    string           // such as "eu is unresponsive; calls go to us and succeed"
-//	Cause      Cause            // what is wrong with the unhealthy endpoints, or else why calls fail
-//	DecidedBy  breaker.Source   // the highest authority that restricts one of them
-//	FailedOver bool             // calls succeed although a preferred endpoint is unhealthy
-//	Serving    []string         // the healthy endpoints at which attempts have recently succeeded
-//	Calls      CallCounts       // the calls within Window
-//	Window     time.Duration    // the last 3 s, or up to 10 s if there are few calls
-//	Waiting    int              // calls that are in the wait queue now
-//	Endpoints  []EndpointStatus
+//	Service string
+//	Impact  Impact
+//	// Summary is one sentence for people, such as "eu is unresponsive; calls go to us and succeed".
+//	Summary string
+//	// Cause is what is wrong with the unhealthy endpoints or, if there are none, why calls fail.
+//	// DecidedBy is the highest authority that restricts one of them, and local if none is restricted.
+//	Cause     Cause
+//	DecidedBy breaker.Source
+//	// FailedOver says that calls succeed at the endpoints in Serving although a preferred one is unhealthy.
+//	// Serving lists the healthy endpoints at which attempts have recently succeeded.
+//	FailedOver bool
+//	Serving    []string
+//	// Calls counts the calls within Window: the last 3 s, or up to 10 s if there are few calls.
+//	Calls     CallCounts
+//	Window    time.Duration
+//	Waiting   int              // calls that are in the wait queue now
+//	Endpoints []EndpointStatus // those in use, in the order of their first use
 type Status = model.ServiceStatus
 
 // EndpointStatus is the part of a Status that describes one endpoint.
 //
-//	Name             string
-//	Cause            Cause          // what is wrong with it; empty if it is healthy
+//	Name    string
+//	Cause   Cause // what is wrong with it
+//	Ejected bool  // outlier detection sends its first attempts to its siblings
+//	Spare   bool  // it is not one of the endpoints that this process prefers
+//	Serving bool  // an attempt has succeeded there within the last 10 s
+//
+// Its embedded Restriction says which attempts may be sent:
+//
 //	State            string         // closed, half-open, open or dimmed (throttled)
 //	AdmitRatio       float64        // share of first attempts that may be sent
 //	Shared           bool           // the circuit breaker that the members share is open
 //	DecidedBy        breaker.Source // who restricts or has ejected it; local if nobody has
 //	Retries          breaker.Mode   // which retries may be sent
 //	RetriesDecidedBy breaker.Source // who restricts them
-//	Ejected          bool           // outlier detection sends its first attempts to its siblings
-//	Spare            bool           // it is not one of the endpoints that this process prefers
-//	Serving          bool           // an attempt has succeeded there within the last 10 s
 type EndpointStatus = model.EndpointStatus
 
 // CallCounts counts calls, as opposed to their attempts. Its method SuccessRate returns the share of
 // the completed calls that have succeeded.
 //
 //	Succeeded uint64
-//	Failed    uint64 // after all retries, waiting and failover; not those that the caller cancelled
+//	Failed    uint64 // after all retries, waiting and failover
 //	Rejected  uint64 // of Failed, those of which no attempt was sent
 //	Waited    uint64 // calls that joined the wait queue, however they ended
 type CallCounts = model.CallCounts
@@ -79,32 +87,22 @@ const (
 // check, but is too slow to call for every request. Explain adds the evidence and the history.
 func (g *Group) Status() Status { return g.shared.Status(clock.Now()) }
 
-// countFailure counts a call that ends with err for Status, and returns err. It leaves out calls that
-// the caller has cancelled, long polls that have reached their deadline, and errors that are a valid
-// response, such as "not found".
-func (g *Group) countFailure(ctx context.Context, err error) error {
+// countFailure counts a call that ends with err for Status, and returns err. last is the outcome of its
+// last attempt that was sent. It leaves out calls that the caller has cancelled, long polls that have
+// reached their deadline, and errors that are a valid response, such as "not found".
+func (g *Group) countFailure(ctx context.Context, last model.Outcome, err error) error {
 	if errors.Is(ctx.Err(), context.Canceled) || ctx.Err() != nil && attempts.Of(ctx).LongPoll {
 		return err
 	}
 	e, sent := err.(*retry.Error)
-	if !sent || g.isFailure(e.Err) {
+	if !sent || last == model.Failure || last == model.Slow || last == model.Neutral && failsCaller(ctx, e.Err) {
 		g.shared.CallFailed(sent)
 	}
 	return err
 }
 
-// isFailure reports whether the error of a call's last attempt means that the service has failed it.
-func (g *Group) isFailure(last error) bool {
-	if attempts.Rejected(last) || attempts.MarkOf(last).Throttled {
-		return true
-	}
-	if classify := g.current().Breaker.Classify; classify != nil {
-		if o := classify(last); o != breaker.OutcomeDefault {
-			return o == breaker.OutcomeFailure
-		}
-	}
-	if m := attempts.MarkOf(last); m.NoFault {
-		return m.Downstream
-	}
-	return breaker.DefaultClassify(last) == breaker.OutcomeFailure
+// failsCaller reports whether an error for which the endpoint is not to blame is still a failed call.
+func failsCaller(ctx context.Context, err error) bool {
+	m := attempts.MarkOf(err)
+	return ctx.Err() != nil || m.Downstream || m.Throttled || m.LostConnAt != 0 || attempts.Rejected(err)
 }

@@ -63,3 +63,22 @@ func TestStatusCountsFailedCalls(t *testing.T) {
 		})
 	}
 }
+
+// TestCauseExpires checks that an endpoint which is no longer called does not stay unhealthy.
+func TestCauseExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, err := failover.New("svc", failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}, Retry: retry.Policy{MaxAttempts: 1, AttemptTimeout: time.Second}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = g.Close() }()
+		for range 8 {
+			_ = g.Do(retry.WithFailFast(t.Context()), func(ctx context.Context, _ failover.Endpoint) error { <-ctx.Done(); return ctx.Err() })
+		}
+		during := g.Status().Cause
+		time.Sleep(2 * time.Minute)
+		if after := g.Status(); during != failover.CauseUnresponsive || after.Cause != "" {
+			t.Errorf("the cause was %v, and two minutes later the status is %+v", during, after)
+		}
+	})
+}
