@@ -97,6 +97,8 @@ func (l *retryLoop) waitRequest(ctx context.Context, now time.Duration, ran bool
 		}
 	}
 	r.ProbeAt = max(now+l.probeDelay(ran, r.Until-now), w.stalledUntil)
+	ownBackoff := l.config.Retry.BaseDelay > 0 || l.maxAttempts() > 0 || w.awaited
+	r.MayHurry = !ownBackoff && !w.gated && w.stalledUntil <= now
 	return r, true
 }
 

@@ -96,6 +96,30 @@ func TestProbesRotate(t *testing.T) {
 	}
 }
 
+func TestUrgentCallTakesTheNextProbe(t *testing.T) {
+	for _, tc := range []struct {
+		name                   string
+		left                   time.Duration
+		mayHurry, unrepeatable bool
+		wantOld                bool
+	}{
+		{"short of time", urgency, true, false, true},
+		{"with time to spare", 5 * urgency, true, false, false},
+		{"with a configured backoff", urgency, false, false, false},
+		{"unrepeatable", urgency, true, true, false},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			r := newRig()
+			end := r.now + tc.left
+			old, _ := r.add(Request{Reason: Unavailable, ProbeAt: end, Until: end, Deadline: end + usual, MayHurry: tc.mayHurry, Unrepeatable: tc.unrepeatable})
+			r.add(Request{Reason: Unavailable})
+			if probes := r.advance(10 * ms); len(probes) != 1 || (probes[0] == old) != tc.wantOld {
+				t.Errorf("%d probes, of which the old call is one: %v", len(probes), slices.Contains(probes, old))
+			}
+		})
+	}
+}
+
 func TestSlowStart(t *testing.T) {
 	for _, tc := range []struct {
 		name    string

@@ -9,7 +9,7 @@
 //
 //  1. Probes. The timer releases at most one call per Config.ProbeInterval. A call that is about to
 //     expire may go after MinProbeInterval. During an outage none goes while the previous probe is
-//     in flight, for up to probeLease.
+//     in flight, for up to probeLease. A call that is short of time takes the turn of a newer one.
 //  2. Slow start. A successful attempt releases at most two calls. Two are released only while
 //     latency is near its baseline or the concurrency limit sets the pace, so the backlog grows
 //     into the server's spare capacity and no further. While old calls are short of time, each new

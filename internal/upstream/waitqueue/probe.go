@@ -40,7 +40,7 @@ func (q *core) sendProbe(now time.Duration) (next time.Duration) {
 	for _, l := range lanes {
 		c, due := chooseProbe(now, l.calls, q.stalled(now))
 		if c != nil {
-			q.startProbe(now, c)
+			q.startProbe(now, q.yieldToUrgent(now, c))
 			return now + q.ProbeInterval
 		}
 		if due > 0 {
@@ -109,6 +109,28 @@ func chooseProbe(now time.Duration, calls []*Call, stalled bool) (best *Call, du
 		}
 	}
 	return best, due
+}
+
+// yieldToUrgent returns the call that takes the turn of the probe that is due: the oldest call that is
+// short of time, or else due itself. When a server returns, the probes of all replicas reach it at
+// once and occupy it for a while. That capacity should go to the calls that cannot wait any longer.
+// The two calls exchange their backoff, so the number of probes stays the same.
+func (q *core) yieldToUrgent(now time.Duration, due *Call) *Call {
+	if due.lane != &q.main {
+		return due
+	}
+	best := due
+	for _, c := range q.main.calls {
+		r := &c.request
+		inTime := r.Deadline-now > q.expected && !c.hurried(now)
+		if r.MayHurry && !r.Unrepeatable && inTime && c.shortOfTime(now) && before(c, best) {
+			best = c
+		}
+	}
+	if best != due {
+		due.request.ProbeAt = max(best.request.ProbeAt, now+q.ProbeInterval)
+	}
+	return best
 }
 
 func (q *core) startProbe(now time.Duration, c *Call) {

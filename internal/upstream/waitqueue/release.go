@@ -125,8 +125,13 @@ func (q *core) urgent(now time.Duration) bool {
 	if q.down || q.limited || len(q.main.calls) == 0 {
 		return false
 	}
-	r := &q.main.calls[0].request
-	return r.LastChance && r.Until-now <= max(urgency, now-q.main.calls[0].since)
+	next := q.main.calls[0]
+	return next.request.LastChance && next.shortOfTime(now)
+}
+
+// shortOfTime reports whether the call has used half of its wait, or is within urgency of its end.
+func (c *Call) shortOfTime(now time.Duration) bool {
+	return c.request.Until-now <= max(urgency, now-c.since)
 }
 
 // swap releases the next call of the main lane in the place of a new call that has joined it. The
