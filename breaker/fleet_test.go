@@ -24,6 +24,7 @@ var errFleetServer = errors.New("server error")
 
 // breakerFleet has breakers for one server.
 type breakerFleet struct {
+	seed     string // the address of the idle member
 	busy     []*breaker.Breaker
 	idle     *breaker.Breaker // makes no calls in run
 	down     atomic.Bool
@@ -43,6 +44,7 @@ func inBreakerFleet(t *testing.T, n int, test func(testing.TB, *breakerFleet)) {
 		for _, m := range live.Join(t, n+1, gossip.Config{Cluster: "fleet"}) {
 			clustertest.Poll(t, "complete lists", func() bool { return len(m.Members()) == n+1 })
 			f.add(m)
+			f.seed = m.Addr()
 		}
 		f.busy, f.idle = f.busy[:n], f.busy[n]
 		f.run(10 * time.Second)
@@ -116,6 +118,29 @@ func TestIdleBreakerLearnsOfOutage(t *testing.T) {
 			t.Errorf("its calls are rejected with %#v", err)
 		}
 	})
+}
+
+// The seed hands over verdicts that it has received since its last tick, too. A new member that replaces
+// an aggregator may still have to wait for the next verdict, so the test allows a few such runs.
+func TestMemberThatJoinsAtOnceLearnsOfOutage(t *testing.T) {
+	const runs = 20
+	uninformed := 0
+	for range runs {
+		inBreakerFleet(t, 6, func(t testing.TB, f *breakerFleet) {
+			f.down.Store(true)
+			for i := 0; f.idle.State() == breaker.Closed && i < 500; i++ {
+				_ = f.busy[i%len(f.busy)].Do(t.Context(), f.serve)
+				time.Sleep(10 * time.Millisecond)
+			}
+			m := live.Join(t, 1, gossip.Config{Cluster: "fleet", Seeds: []string{f.seed}})[0]
+			if breaker.New("a", breaker.Config{Service: "payments", Cluster: m}).State() != breaker.Open {
+				uninformed++
+			}
+		})
+	}
+	if uninformed > runs*2/3 {
+		t.Errorf("in %d of %d runs the new member did not know of the outage", uninformed, runs)
+	}
 }
 
 func TestPlainBreakersShareProbesAndRecovery(t *testing.T) {

@@ -203,7 +203,11 @@ func (d *driver) carryOut(now time.Duration, out *member.Output) {
 	if d.noteAdvice(out.Advice) && d.watcher.between.Allow() {
 		d.watcher.observe(now, &d.known)
 	}
+	changed := len(out.Broadcasts) > 0
 	d.apply(now, out)
+	if changed { // a member that joins before the next tick must get the new verdicts too
+		d.noteStanding(now)
+	}
 }
 
 // meet updates the list of live members.
