@@ -338,6 +338,7 @@ func (at Attempt) End(o model.Outcome, took time.Duration) {
 	c, a := at.counts, e.advice.Load()
 	if a.Outage.State != model.NoOutage && o != model.Neutral && !a.Ordered() {
 		e.tally().gate.working.Store(o == model.Success)
+		e.tally().gate.timedOut.Store(o == model.Slow)
 	}
 	switch {
 	case o == model.Success:
