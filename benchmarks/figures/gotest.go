@@ -10,16 +10,16 @@ import (
 var (
 	running   = regexp.MustCompile(`^(?:=== (?:RUN|CONT|NAME) +|--- BENCH: )(\S+)$`)
 	framework = regexp.MustCompile(`^(=== .*|\s*--- (PASS|BENCH): .*|PASS|ok  \t.*|(goos|goarch|pkg|cpu): .*|Benchmark\S*)$`)
-	logged    = regexp.MustCompile(`^( {4,}\w+\.go:\d+: | {8})`) // and the lines after the first
+	logged    = regexp.MustCompile(`^( {4,}\w+\.go:\d+: | {8})`) // or a continuation line
 	benchmark = regexp.MustCompile(`^Benchmark([^/\s]+?)(?:/(parallel/)?(\S+?))?(?:-\d+)?\s+\d+\t(.*)$`)
 )
 
-// tidy leaves of what go test -v prints what the tests print, under the names of subtests,
-// and makes a table of benchmarks. What other commands print stays as it is.
+// tidy reduces the output of go test -v to what the tests log, under the names of their subtests,
+// and formats benchmark results as a table. It leaves the output of other commands unchanged.
 func tidy(printed string) string {
 	var out strings.Builder
-	var table measured
-	test, told := "", ""
+	var table benchTable
+	test, heading := "", ""
 	for line := range strings.Lines(printed) {
 		line = strings.TrimRight(line, "\n")
 		if m := running.FindStringSubmatch(line); m != nil {
@@ -32,14 +32,14 @@ func tidy(printed string) string {
 		if framework.MatchString(line) {
 			continue
 		}
-		if test != told {
+		if test != heading {
 			if out.Len() > 0 {
 				out.WriteString("\n")
 			}
 			if _, sub, ok := strings.Cut(test, "/"); ok {
 				fmt.Fprintf(&out, "%s:\n", strings.ReplaceAll(sub, "_", " "))
 			}
-			told = test
+			heading = test
 		}
 		if test != "" {
 			line = logged.ReplaceAllString(line, "")
@@ -52,15 +52,15 @@ func tidy(printed string) string {
 	return out.String() + table.String()
 }
 
-// measured are benchmarks, a row for each, with a column for each unit. What is measured on
-// one goroutine and, as "parallel/...", on several shares a row.
-type measured struct {
+// benchTable has a row per benchmark and a column per unit. A benchmark shares its row with its
+// "parallel/..." variant.
+type benchTable struct {
 	units []string
 	rows  [][2]string
 	cells map[[2]string]map[string]string
 }
 
-func (t *measured) add(name, subject string, parallel bool, values []string) {
+func (t *benchTable) add(name, subject string, parallel bool, values []string) {
 	row := [2]string{name, subject}
 	if t.cells == nil {
 		t.cells = map[[2]string]map[string]string{}
@@ -71,7 +71,7 @@ func (t *measured) add(name, subject string, parallel bool, values []string) {
 	}
 	for _, v := range values {
 		value, unit, _ := strings.Cut(strings.TrimSpace(v), " ")
-		if parallel && unit != "ns/op" { // the same as on one
+		if parallel && unit != "ns/op" { // equal to the serial figure
 			continue
 		} else if parallel {
 			unit += ", parallel"
@@ -83,7 +83,7 @@ func (t *measured) add(name, subject string, parallel bool, values []string) {
 	}
 }
 
-func (t *measured) String() string {
+func (t *benchTable) String() string {
 	if len(t.rows) == 0 {
 		return ""
 	}

@@ -1,11 +1,11 @@
-// Command figures runs every command that the documentation has figures of, and leaves a report
-// of what they print now.
+// Command figures reruns every command whose results the documentation quotes, and writes a report
+// of their current output.
 //
-//	go run ./figures -list           # the commands, and how long they take
+//	go run ./figures -list              # the commands, and how long they take
 //	go run ./figures -match quickstart
-//	go run ./figures -write          # and put what is printed into the pages
+//	go run ./figures -write             # also update the output in the pages
 //
-// The pages themselves say what to run; see mark. Progress goes to standard error.
+// The pages name the commands; see mark. Progress goes to standard error.
 package main
 
 import (
@@ -26,7 +26,7 @@ import (
 
 func main() { command.Main("figures", run) }
 
-// settings are what the flags say.
+// settings are the values of the flags.
 type settings struct {
 	report             string
 	write, list, about bool
@@ -41,10 +41,10 @@ func (s *settings) parse(args []string, stderr io.Writer) error {
 		f.PrintDefaults()
 	}
 	f.StringVar(&s.report, "o", "figures.md", "the report")
-	f.BoolVar(&s.write, "write", false, "also put what is printed into the pages, where they have it verbatim")
+	f.BoolVar(&s.write, "write", false, "also update the verbatim output in the pages")
 	match := f.String("match", "", "run only commands that match this regular expression")
 	f.BoolVar(&s.list, "list", false, "list the commands and how long they take, and run none")
-	f.BoolVar(&s.about, "about", false, "print what the report begins with, the versions and the machine, and run none")
+	f.BoolVar(&s.about, "about", false, "print only the header of the report: the versions and the machine")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (s *settings) parse(args []string, stderr io.Writer) error {
 	return errors.Join(faults...)
 }
 
-// pages are those of the documentation; top is the top of the repository.
+// pages returns the documentation pages of the repository whose root is top.
 func pages(top string) []string {
 	all := []string{filepath.Join(top, "README.md"), filepath.Join(top, "benchmarks", "README.md")}
 	for _, pattern := range []string{"docs/*.md", "benchmarks/*/*.md"} {
@@ -104,8 +104,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	return errors.Join(s.all(ctx, report, stderr), report.Close())
 }
 
-// all runs the commands, one after the other so that none disturbs another, and reports each
-// as it ends: whoever interrupts has what was done.
+// all runs the commands one at a time, so that they do not disturb each other. It reports each as
+// it ends, so that an interrupt keeps the finished results.
 func (s *settings) all(ctx context.Context, report, stderr io.Writer) error {
 	failed := 0
 	outputs := map[string]output{} // a command may be named twice

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// readme writes a README with fences as they are, which a raw string cannot have.
+// readme writes a README with code fences, which a raw string cannot contain.
 func readme(t *testing.T, text string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "README.md")
@@ -20,8 +20,8 @@ func readme(t *testing.T, text string) string {
 	return file
 }
 
-// TestRun: all commands run in the README's folder though one fails, the report has what they
-// print, and -write puts it where it belongs.
+// TestRun checks that all commands run in the README's folder even if one fails, that the report
+// has their output, and that -write updates the page.
 func TestRun(t *testing.T) {
 	file := readme(t, `# Birds
 
@@ -73,7 +73,8 @@ old
 	}
 }
 
-// TestInterrupt: what runs is told to end, and so is all that it has started; nothing runs after it.
+// TestInterrupt checks that an interrupt ends the running command and its children, and that no
+// further command starts.
 func TestInterrupt(t *testing.T) {
 	file := readme(t, "'(trap \"echo bye >&2; exit\" INT; echo hello >&2; while :; do :; done)'<!-- figures 1h -->, 'echo next >&2'<!-- figures 1s -->")
 	ctx, cancel := context.WithCancel(t.Context())
@@ -92,7 +93,7 @@ type writer func([]byte)
 
 func (w writer) Write(b []byte) (int, error) { w(b); return len(b), nil }
 
-// TestFaults: all that is wrong is told at once, and nothing runs.
+// TestFaults checks that all errors are reported together, and that nothing runs.
 func TestFaults(t *testing.T) {
 	file := readme(t, "no command <!-- figures 1s --> 'x'<!-- figures 1d --> 'y'<!-- figures 1m1 -->\n'z'\n<!-- figures 1s -->\n")
 	err := run(t.Context(), []string{"-match", "(", "missing.md", file}, io.Discard, io.Discard)
@@ -109,7 +110,7 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// TestTidy: of go test there remains what tests print, and benchmarks become a table.
+// TestTidy checks that only the tests' logs remain, and that benchmarks become a table.
 func TestTidy(t *testing.T) {
 	const printed = `=== RUN   TestA
     a_test.go:5: | a |

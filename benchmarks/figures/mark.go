@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// mark is a comment on a page, right behind a command that stands there for the reader, in
-// a code span or in a fence of sh. It says about how long the command takes, on two cores.
-// On a line of its own it says that what follows is what the command prints,
+// mark is an HTML comment in a page, directly after a command in a code span or an sh fence. It
+// gives the command's approximate duration on two cores. On its own line, it means that the
+// command's output follows:
 //
 //	```sh
 //	go run ./sim -markdown
@@ -22,16 +22,16 @@ import (
 //	...
 //	<!-- end -->
 //
-// and within a line that the figures in that sentence are found there:
+// Within a line, it means that the output contains the figures of that sentence:
 //
-//	Loans take a quarter of a millisecond (`go test -run Loans -v ./gossip`<!-- figures 20s -->).
+//	The call takes 250 ns (`go test -bench Call .`<!-- figures 20s -->).
 type mark struct {
 	file       string
 	line       int
 	command    string
 	takes      time.Duration
-	quoted     string // the sentence; or else
-	begin, end int    // where in the file the output is
+	quoted     string // the sentence of an inline mark
+	begin, end int    // otherwise, the offsets of the output in the file
 }
 
 var (
@@ -77,7 +77,7 @@ func read(file string) ([]mark, error) {
 	return found, errors.Join(faults...)
 }
 
-// sentence is what stands around a mark.
+// sentence returns the sentence that contains a mark.
 func sentence(text string, begin, end int) string {
 	if before := stops.FindAllStringIndex(text[:begin], -1); before != nil {
 		begin = before[len(before)-1][1]
@@ -88,8 +88,8 @@ func sentence(text string, begin, end int) string {
 	return strings.TrimSpace(text[begin:end])
 }
 
-// dir is where the command runs: the top of the module that the page belongs to, or the page's own
-// folder if it belongs to none.
+// dir returns where the command runs: the root of the page's module, or the page's folder if it is
+// in no module.
 func (m *mark) dir() string {
 	own := filepath.Dir(m.file)
 	for dir := own; ; dir = filepath.Join(dir, "..") {
@@ -102,7 +102,7 @@ func (m *mark) dir() string {
 	}
 }
 
-// write puts what was printed into the page, which may have changed since it was read.
+// write replaces the output in the page. It rereads the page, which may have changed.
 func (m *mark) write(printed string) error {
 	now, err := read(m.file)
 	if err != nil {
@@ -127,7 +127,7 @@ var (
 	digits = regexp.MustCompile(`\d*\.?\d+`)
 )
 
-// missing are the numbers of a passage that the output does not have, rounded as they are.
+// missing returns the numbers of a passage that the output lacks, at the passage's precision.
 func missing(passage, output string) (l []string) {
 	printed := digits.FindAllString(output, -1)
 numbers:
@@ -145,6 +145,6 @@ numbers:
 }
 
 func rounded(number string, decimals int) string {
-	x, _ := strconv.ParseFloat(number, 64) // it is one: the expressions see to it
+	x, _ := strconv.ParseFloat(number, 64) // The regular expressions match only numbers.
 	return strconv.FormatFloat(x, 'f', decimals, 64)
 }

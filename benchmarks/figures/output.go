@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// output is what came of a command.
+// output is the result of a command.
 type output struct {
 	text string
 	took time.Duration
@@ -23,12 +23,12 @@ type output struct {
 
 // run runs the command as a reader would; see dir.
 func (m *mark) run(ctx context.Context, stderr io.Writer) output {
-	var printed, told bytes.Buffer
+	var printed, errOutput bytes.Buffer
 	c := exec.CommandContext(ctx, "sh", "-ec", m.command)
 	c.Dir = m.dir()
-	c.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -count=1") // go test is not to remember what it once printed
-	c.Stdout, c.Stderr = &printed, io.MultiWriter(stderr, &told)
-	// What go run and go test start are to end too, and in their own ways.
+	c.Env = append(os.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -count=1") // disables the test cache
+	c.Stdout, c.Stderr = &printed, io.MultiWriter(stderr, &errOutput)
+	// Interrupt the whole process group, so that the children of go run and go test clean up too.
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGINT) }
 	c.WaitDelay = 10 * time.Second
@@ -37,18 +37,18 @@ func (m *mark) run(ctx context.Context, stderr io.Writer) output {
 	o := output{text: tidy(printed.String()), took: time.Since(began).Round(time.Second), err: err}
 	switch {
 	case err != nil:
-	case strings.Contains(told.String()+printed.String(), "no tests to run"):
+	case strings.Contains(errOutput.String()+printed.String(), "no tests to run"):
 		o.err = errors.New("there is no such test")
 	case strings.Contains(printed.String(), "--- SKIP: "):
 		o.err = errors.New("a test was skipped")
 	}
 	if o.err != nil {
-		o.text += told.String()
+		o.text += errOutput.String()
 	}
 	return o
 }
 
-// markdown has tables as they are, and all else in a fence.
+// markdown returns tables unchanged, and wraps other output in a fence.
 func markdown(printed string) string {
 	if strings.HasPrefix(printed, "|") || strings.Contains(printed, "\n|") {
 		return "\n" + printed + "\n"
@@ -56,7 +56,7 @@ func markdown(printed string) string {
 	return "```\n" + printed + "```\n"
 }
 
-// report tells what was printed, and beside it what the page says where it does not have it verbatim.
+// report writes the output, together with the sentence that quotes it, if there is one.
 func (m *mark) report(w io.Writer, o output) error {
 	fmt.Fprintf(w, "\n## %s:%d\n\n```sh\n%s\n```\n\n", m.file, m.line, m.command)
 	if m.quoted != "" {
@@ -72,20 +72,20 @@ func (m *mark) report(w io.Writer, o output) error {
 	return err
 }
 
-// about is a table of what the figures depend on.
+// about returns a table of the versions and the machine that the figures depend on.
 func about(ctx context.Context) string {
-	tell := func(name string, args ...string) string {
+	query := func(name string, args ...string) string {
 		b, err := exec.CommandContext(ctx, name, args...).Output()
 		if err != nil {
 			return "unknown"
 		}
 		return strings.TrimSpace(string(b))
 	}
-	// memberlist is what the gossip travels over; all others are compared with.
-	versions := tell("go", "list", "-m", "-f",
+	// List memberlist and the direct dependencies, which include the compared libraries.
+	versions := query("go", "list", "-m", "-f",
 		`{{if not (or .Main .Replace (and .Indirect (ne .Path "github.com/hashicorp/memberlist")))}}{{.Path}} {{.Version}}{{end}}`, "all")
-	commit := tell("git", "rev-parse", "--short", "HEAD")
-	if tell("git", "status", "--porcelain", "--", ":/*.go") != "" { // pages change on the way
+	commit := query("git", "rev-parse", "--short", "HEAD")
+	if query("git", "status", "--porcelain", "--", ":/*.go") != "" { // Pages change during the run.
 		commit += ", and changes"
 	}
 	return fmt.Sprintf("| date | %s |\n|---|---|\n| commit | %s |\n| Go | %s, %s/%s |\n| machine | %d cores, %s |\n| libraries | %s |\n",
@@ -94,7 +94,7 @@ func about(ctx context.Context) string {
 		strings.NewReplacer("\n", ", ", "github.com/", "").Replace(versions))
 }
 
-// processor is the model, where the system says it as Linux does.
+// processor returns the CPU model from /proc/cpuinfo.
 func processor() string {
 	info, _ := os.ReadFile("/proc/cpuinfo")
 	for line := range strings.Lines(string(info)) {

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// lookAtFlags has the commands of Go in a script take their flags and do nothing: programs
-// explain themselves, and tests are listed.
+// lookAtFlags rewrites the go commands of a script so that they only parse their flags: programs
+// print their help, and tests are listed.
 func lookAtFlags(script string) string {
 	lines := strings.Split(script, "\n")
 	for i, line := range lines {
@@ -26,7 +26,7 @@ func lookAtFlags(script string) string {
 	return strings.Join(lines, "\n")
 }
 
-// TestCommandsExist: the pages name no command, flag or test that is not there.
+// TestCommandsExist checks that every command, flag and test that the pages name exists.
 func TestCommandsExist(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds what the commands run, a minute")
@@ -53,13 +53,14 @@ func TestCommandsExist(t *testing.T) {
 }
 
 var (
-	// figure is a row with a cell that is a number, with a unit if any; settings have words.
+	// figure matches a table row with a numeric cell and an optional unit. Rows of settings have
+	// words.
 	figure = regexp.MustCompile(`(?m)^\|.*\| *[-+]?\d*\.?\d+( [a-zµ]{1,2}\b| [%/]|,|:| *\|).*$`)
-	// printed is a fence of no language with a fraction in it.
+	// printed matches a fence without a language that contains a decimal fraction.
 	printed = regexp.MustCompile("\n\n```\n[^`]*\\d\\.\\d[^`]*```")
 )
 
-// unmarked are the tables and outputs with figures that no command is named for.
+// unmarked returns the tables and outputs that have figures but no command.
 func unmarked(text string, marks []mark) (l []string) {
 	for i := len(marks) - 1; i >= 0; i-- {
 		if m := marks[i]; m.quoted == "" {
@@ -69,8 +70,8 @@ func unmarked(text string, marks []mark) (l []string) {
 	return append(figure.FindAllString(text, -1), printed.FindAllString(text, -1)...)
 }
 
-// TestFiguresAreMarked: one command reproduces them all. It looks at the pages that have any
-// output verbatim; in the tables of the others are settings.
+// TestFiguresAreMarked checks that this command can reproduce all figures. It covers only pages
+// with verbatim output, because the tables of other pages hold settings.
 func TestFiguresAreMarked(t *testing.T) {
 	looked, seen := 0, 0
 	for _, file := range pages("../..") {

@@ -17,32 +17,31 @@ import (
 
 const (
 	attemptTimeout = time.Second
-	healthy        = 3 * time.Millisecond // what a call takes
+	healthyLatency = 3 * time.Millisecond // latency of a call
 )
 
-// dependency is a service that is called: a function in the place of a server.
+// dependency is a called service, simulated by a function.
 type dependency struct {
 	name    string
 	stalled atomic.Bool
 }
 
 func (u *dependency) serve(ctx context.Context, _ failover.Endpoint) error {
-	wait := healthy
+	wait := healthyLatency
 	if u.stalled.Load() {
 		wait = time.Hour
 	}
 	return testbed.Sleep(ctx, wait)
 }
 
-// load is calls of all members to some services, by chance and whether or not earlier
-// ones have ended.
+// load is open-loop Poisson traffic from all members to some services.
 type load struct {
 	stop context.CancelFunc
 	work sync.WaitGroup
 }
 
-// call has all members call the services until end. Without a cluster each decides
-// alone, and nobody is told.
+// call starts calls from all members to the services, until load.end. If cluster is false, the
+// clients are standalone and cause no gossip.
 func (f *fleet) call(ctx context.Context, services []*dependency, cluster bool) (*load, error) {
 	l := &load{}
 	ctx, l.stop = context.WithCancel(ctx)
@@ -86,13 +85,14 @@ func (l *load) drive(ctx context.Context, services []*dependency, groups []*fail
 	}
 }
 
-// end waits until all calls have ended.
+// end cancels the calls and waits for them.
 func (l *load) end() {
 	l.stop()
 	l.work.Wait()
 }
 
-// endpoints returns the endpoints of a service. Many have names as long as those found by DNS.
+// endpoints returns the endpoints of a service. If there are several, their names are as long as
+// those from DNS discovery.
 func endpoints(n int) (l []failover.Endpoint) {
 	if n == 1 {
 		return []failover.Endpoint{{Name: "primary"}}
@@ -103,15 +103,15 @@ func endpoints(n int) (l []failover.Endpoint) {
 	return l
 }
 
-// upstreams names services that nobody has called yet.
-func upstreams(n int, name string) (l []*dependency) {
+// newDependencies returns n new services.
+func newDependencies(n int, name string) (l []*dependency) {
 	for i := range n {
 		l = append(l, &dependency{name: fmt.Sprintf("%s-%d", name, i+1)})
 	}
 	return l
 }
 
-// phi is what is in force at a member.
-func (f *fleet) phi(m *gossip.Cluster, u *dependency) float64 {
+// admitRatio returns the admit ratio that is in force at a member.
+func (f *fleet) admitRatio(m *gossip.Cluster, u *dependency) float64 {
 	return upstream.Resolve(m, u.name).Endpoint(endpoints(f.pods)[0].Name).Advice().Phi.Float()
 }

@@ -15,27 +15,28 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// lab is where it is measured: over sockets, or in virtual time.
+// lab is the environment of a measurement: real sockets, or virtual time.
 type lab struct {
 	settings
 	open network.Opener
-	addr func(member int) string // where the next member listens
-	cpu  func() time.Duration    // that this process has used; nil where it means nothing
-	// split cuts members off from all others, by their addresses; none heals the split.
+	addr func(member int) string // returns a member's bind address
+	cpu  func() time.Duration    // CPU time of this process; nil in virtual time
+	// split partitions the members with these addresses from the others. Without addresses, it
+	// heals the partition.
 	split func(addrs ...string)
 	note  func(string, ...any)
 }
 
-// fleet is the members and what they have sent.
+// fleet holds the members and a meter of their traffic.
 type fleet struct {
 	lab
 	meter   nettest.Meter
-	started int // members so far, those that are gone included
+	started int // including members that have left
 	members []*gossip.Cluster
 	seeds   []string
 }
 
-// start makes a member that joins.
+// start starts a member and joins the cluster.
 func (f *fleet) start(ctx context.Context, number int) (*gossip.Cluster, error) {
 	return gossip.Join(network.With(ctx, f.meter.Over(f.open)), gossip.Config{
 		Cluster: "cost", Bind: f.addr(number), AllowPlaintext: true, Seeds: f.seeds,
@@ -43,7 +44,7 @@ func (f *fleet) start(ctx context.Context, number int) (*gossip.Cluster, error) 
 	})
 }
 
-// add makes a member and keeps it.
+// add starts a member and adds it to the fleet.
 func (f *fleet) add(ctx context.Context) (*gossip.Cluster, error) {
 	f.started++
 	m, err := f.start(ctx, f.started)
@@ -53,14 +54,13 @@ func (f *fleet) add(ctx context.Context) (*gossip.Cluster, error) {
 	return m, err
 }
 
-// pace is how far apart the starts of a fleet's members are. Timers of members that
-// start at the same instant would stay in step. More than a hundred start within a second
-// all the same: every arrival is news to everybody who is there already, and where it comes
-// with others it is worked off with them.
+// pace returns the interval between the starts of members. Members that start at the same instant
+// would keep their timers in step. However, a large fleet starts within one second: every member
+// must process every join, and that is cheaper in batches.
 func pace(n int) time.Duration { return min(10*time.Millisecond, time.Second/time.Duration(n)) }
 
-// gather starts n members, one of which is everybody's seed, and waits until all know
-// all. It returns how long after the last start that was.
+// gather starts n members with the first as the seed. It returns the time from the last start until
+// all member lists are complete.
 func (f *fleet) gather(ctx context.Context, n int) (time.Duration, error) {
 	first, err := f.add(ctx)
 	if err != nil {
@@ -89,7 +89,7 @@ func (f *fleet) gather(ctx context.Context, n int) (time.Duration, error) {
 	return time.Since(last), err
 }
 
-// complete waits until all know all.
+// complete waits until all member lists are complete.
 func (f *fleet) complete(ctx context.Context) error {
 	n := len(f.members)
 	return f.until(ctx, "complete lists", func(m *gossip.Cluster) bool { return len(m.Members()) == n })
@@ -99,13 +99,13 @@ func lists(m *gossip.Cluster, name string) bool {
 	return slices.ContainsFunc(m.Members(), func(m gossip.Member) bool { return m.Name == name })
 }
 
-// patience is how long to wait for anything. Whoever misses an arrival by a lost packet
-// learns of it from an exchange of whole lists, some minutes later in a large fleet.
-const patience = 10 * time.Minute
+// waitTimeout limits every wait. A member that misses the gossip about a join learns of it from a
+// full state exchange, which can take minutes in a large fleet.
+const waitTimeout = 10 * time.Minute
 
-// until waits until a condition holds of every member.
+// until waits until a condition holds for every member.
 func (f *fleet) until(ctx context.Context, what string, ok func(*gossip.Cluster) bool) error {
-	if err := testbed.AwaitAll(ctx, f.members, patience, ok); err != nil {
+	if err := testbed.AwaitAll(ctx, f.members, waitTimeout, ok); err != nil {
 		return fmt.Errorf("waiting for %s: %w", what, err)
 	}
 	return nil

@@ -8,20 +8,20 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 )
 
-// joining is how long it takes members to come and to go, in seconds.
-type joining struct {
+// joinTimes holds the convergence times of joins and departures, in seconds.
+type joinTimes struct {
 	Virtual bool      `json:"virtual"`
 	Members int       `json:"members"`
-	Fleet   float64   `json:"fleet_s"`  // all start, 10 ms apart: from the last start until all know all
-	Join    []float64 `json:"join_s"`   // one more: until Join has returned
-	Known   []float64 `json:"known_s"`  // and until all know it
-	Left    []float64 `json:"left_s"`   // an old one leaves: until nobody lists it any more
-	Rejoin  []float64 `json:"rejoin_s"` // one crashes and starts anew at once: until all know the new one
-	Missed  []float64 `json:"missed_s"` // and until nobody lists the old one any more
+	Fleet   float64   `json:"fleet_s"`  // from the start of the last member until all lists are complete
+	Join    []float64 `json:"join_s"`   // until Join returns for an additional member
+	Known   []float64 `json:"known_s"`  // until all members list it
+	Left    []float64 `json:"left_s"`   // until no member lists one that has left
+	Rejoin  []float64 `json:"rejoin_s"` // until all members list the successor of one that crashed
+	Missed  []float64 `json:"missed_s"` // until no member lists the one that crashed
 }
 
-// join has members come and go.
-func (f *fleet) join(ctx context.Context, j *joining) error {
+// join measures joins, departures and crashes.
+func (f *fleet) join(ctx context.Context, j *joinTimes) error {
 	for range f.joins {
 		began := time.Now()
 		m, err := f.add(ctx)
@@ -33,8 +33,8 @@ func (f *fleet) join(ctx context.Context, j *joining) error {
 		if err != nil {
 			return err
 		}
-		// An old member leaves: one that has just joined still passes on what it has heard of
-		// all the others, and its farewell has to wait for that, in large fleets for too long.
+		// An old member leaves. A new one is still rebroadcasting its member list, which in a large
+		// fleet delays its leave message too much.
 		m = f.members[1]
 		f.members = slices.Delete(f.members, 1, 2)
 		began = time.Now()
@@ -48,13 +48,13 @@ func (f *fleet) join(ctx context.Context, j *joining) error {
 		if err := m.Close(); err != nil {
 			return err
 		}
-		f.note("a member joined, all knew it after %v; it left, and nobody listed it after %v", known, left)
+		f.note("a member joined, all knew it after %v; it left, and all had removed it after %v", known, left)
 		j.Join, j.Known, j.Left = append(j.Join, joined.Seconds()), append(j.Known, known.Seconds()), append(j.Left, left.Seconds())
 	}
 	for range f.joins {
 		last := f.members[len(f.members)-1]
 		f.members = f.members[:len(f.members)-1]
-		if err := last.Close(); err != nil { // no goodbye
+		if err := last.Close(); err != nil { // without Leave
 			return err
 		}
 		began := time.Now()
@@ -83,7 +83,7 @@ func (f *fleet) known(ctx context.Context, m *gossip.Cluster, began time.Time) (
 	return time.Since(began).Round(time.Millisecond), err
 }
 
-// missed waits until nobody lists m.
+// missed waits until no member lists m.
 func (f *fleet) missed(ctx context.Context, m *gossip.Cluster, began time.Time) (time.Duration, error) {
 	name := m.Health().Name
 	err := f.until(ctx, "departure", func(m *gossip.Cluster) bool { return !lists(m, name) })

@@ -1,15 +1,13 @@
-// Command gossipcost measures what the coordination costs and how fast it is: bytes,
-// packets and processor time a member, the time from a fault to the members acting on
-// it, and how long it takes to join, to come back, and to find together after a split.
-// It prints one Markdown table for each of these questions.
+// Command gossipcost measures the cost and speed of coordination: bytes, packets and CPU time per
+// member, the time from a fault until the members react, and the time to converge after a join, a
+// restart or a partition. It prints one Markdown table for each of these.
 //
-// All members run in this process, each with its own gossip node over real sockets of
-// loopback. What they call are functions and no servers, so that what is measured is the
-// coordination.
+// All members run in this process, each with its own gossip node on real loopback sockets. They
+// call functions instead of servers, so that only the coordination is measured.
 //
 //	go run ./gossipcost -n 10,30,60,100 -tables load
 //
-// More members than one machine can run are for virtual time; see TestVirtual.
+// For more members than one machine can run, see TestVirtual.
 package main
 
 import (
@@ -31,45 +29,45 @@ import (
 
 func main() { command.Main("gossipcost", run) }
 
-// settings are what the flags say.
+// settings are the values of the flags.
 type settings struct {
-	sizes  []int
-	tables []string
-	window time.Duration
-	settle time.Duration
-	runs   int     // of onset
-	joins  int     // each way
-	splits int     // of each kind
-	pods   int     // of each service
-	rate   float64 // calls a second of a member to a service
-	json   bool
+	sizes      []int
+	tables     []string
+	measureFor time.Duration
+	settle     time.Duration
+	runs       int     // of the onset measurement
+	joins      int     // and as many crashes
+	splits     int     // short ones, and as many long ones
+	pods       int     // endpoints per service
+	rate       float64 // calls per second, per member and service
+	json       bool
 }
 
-// The tables, each of which answers a question.
+// The names of the tables.
 const (
-	loads    = "load"
-	onsets   = "onset"
-	joinings = "join"
-	partings = "split"
+	loadTable  = "load"
+	onsetTable = "onset"
+	joinTable  = "join"
+	splitTable = "split"
 )
 
-var tables = []string{loads, onsets, joinings, partings}
+var tables = []string{loadTable, onsetTable, joinTable, splitTable}
 
 func (s *settings) wants(table string) bool { return slices.Contains(s.tables, table) }
 
-// parse reads the flags. No fleet may have more members than most.
+// parse reads the flags. It rejects fleets of more than most members.
 func (s *settings) parse(args []string, most int, stderr io.Writer) error {
 	f := flag.NewFlagSet("gossipcost", flag.ContinueOnError)
 	f.SetOutput(stderr)
 	sizes := f.String("n", "10,30,60,100", fmt.Sprintf("numbers of members, each 4 to %d", most))
 	wanted := f.String("tables", strings.Join(tables, ","), "what to measure and print")
-	f.DurationVar(&s.window, "window", 10*time.Second, "how long each load is measured")
+	f.DurationVar(&s.measureFor, "window", 10*time.Second, "how long each load is measured")
 	f.DurationVar(&s.settle, "settle", 6*time.Second, "how long each load is on before that")
 	f.IntVar(&s.runs, "runs", 10, "faults whose onset is measured, for each number of members")
 	f.IntVar(&s.joins, "joins", 3, "members that join, and that crash and come back, likewise")
 	f.IntVar(&s.splits, "splits", 2, "short splits, and long ones, likewise")
 	f.IntVar(&s.pods, "pods", 1, fmt.Sprintf("endpoints of each service, at most %d", failover.MaxEndpoints))
-	f.Float64Var(&s.rate, "rate", 4, "calls a second of each member to each active service")
+	f.Float64Var(&s.rate, "rate", 4, "calls per second of each member to each active service")
 	f.BoolVar(&s.json, "json", false, "print one JSON object instead of tables")
 	if err := f.Parse(args); err != nil {
 		return err
@@ -92,8 +90,8 @@ func (s *settings) parse(args []string, most int, stderr io.Writer) error {
 			bad("-tables has %q; there are %s", t, strings.Join(tables, ", "))
 		}
 	}
-	if s.window < time.Second || s.window > 10*time.Minute {
-		bad("-window is %v; it must be from 1s to 10m", s.window)
+	if s.measureFor < time.Second || s.measureFor > 10*time.Minute {
+		bad("-window is %v; it must be from 1s to 10m", s.measureFor)
 	}
 	if s.settle < time.Second || s.settle > 10*time.Minute {
 		bad("-settle is %v; it must be from 1s to 10m", s.settle)
@@ -124,7 +122,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	for _, n := range s.sizes {
 		network := nettest.NewFaulty(1)
 		l := lab{
-			settings: s, open: network.Open, addr: func(int) string { return "127.0.0.1:0" }, cpu: processor,
+			settings: s, open: network.Open, addr: func(int) string { return "127.0.0.1:0" }, cpu: cpuTime,
 			split: func(addrs ...string) { network.Split(ports(addrs)...) },
 			note: func(format string, args ...any) {
 				fmt.Fprintf(stderr, "%d members: %s\n", n, fmt.Sprintf(format, args...))
@@ -134,7 +132,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 			return err
 		}
 	}
-	return errors.Join(r.print(stdout, s.json), r.sound())
+	return errors.Join(r.print(stdout, s.json), r.validate())
 }
 
 func ports(addrs []string) (l []int) {

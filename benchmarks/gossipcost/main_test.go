@@ -37,7 +37,7 @@ func TestFlags(t *testing.T) {
 	}
 }
 
-// TestTables: what is printed is Markdown, one table for each question that was asked.
+// TestTables checks that the output has one Markdown table for each requested measurement.
 func TestTables(t *testing.T) {
 	used, more := .25, .75
 	r := report{
@@ -46,15 +46,15 @@ func TestTables(t *testing.T) {
 			{Members: 30, Load: alone, Bytes: 100, Packets: 2, CPU: &used},
 			{Members: 30, Load: five, Bytes: 5100, Packets: 50, CPU: &more},
 			{Virtual: true, Members: 300, Load: idle, Bytes: 200, Packets: 2},
-			{Virtual: true, Members: 300, Load: amiss, Bytes: 7200, Packets: 70},
+			{Virtual: true, Members: 300, Load: oneStalled, Bytes: 7200, Packets: 70},
 		},
-		Splits: []parting{{Members: 30, Short: []float64{3, 1, 2}, Long: []float64{9}, Lasted: []float64{90}}},
+		Splits: []healTimes{{Members: 30, Short: []float64{3, 1, 2}, Long: []float64{9}, Lasted: []float64{90}}},
 	}
-	if err := r.sound(); err != nil {
+	if err := r.validate(); err != nil {
 		t.Error(err)
 	}
 	r.Starved = []int{30}
-	if err := r.sound(); !errors.Is(err, errStarved) || !strings.Contains(err.Error(), "30") {
+	if err := r.validate(); !errors.Is(err, errStarved) || !strings.Contains(err.Error(), "30") {
 		t.Error(err)
 	}
 	var out strings.Builder
@@ -68,7 +68,7 @@ func TestTables(t *testing.T) {
 | 30 | 5 services, outside | 0.10 |  | 2.0 | 0.25 % |  |
 | 30 | 5 services | 5.10 | 5.00 | 50.0 | 0.75 % | 0.50 % |
 | 300, virtual time | nothing called | 0.20 |  | 2.0 |  |  |
-| 300, virtual time | 5 services, one amiss | 7.20 | 7.00 | 70.0 |  |  |
+| 300, virtual time | 5 services, one stalled | 7.20 | 7.00 | 70.0 |  |  |
 
 | members | after 20 s apart | after so long that all were forgotten | which was |
 |---|---|---|---|
@@ -89,15 +89,15 @@ func TestReal(t *testing.T) {
 	if err := json.Unmarshal([]byte(out.String()), &r); err != nil {
 		t.Fatal(err)
 	}
-	loads := map[string]cost{}
+	loadTable := map[string]cost{}
 	for _, c := range r.Costs {
-		loads[c.Load] = c
+		loadTable[c.Load] = c
 		if c.Virtual || c.Members != 4 || c.Packets <= 0 || c.CPU == nil || *c.CPU <= 0 {
 			t.Errorf("%+v", c)
 		}
 	}
-	if quiet, busy := loads[idle], loads[five]; len(loads) != 5 || busy.Bytes < 2*quiet.Bytes || loads[alone].Bytes > busy.Bytes/2 {
-		t.Errorf("%+v", loads)
+	if quiet, busy := loadTable[idle], loadTable[five]; len(loadTable) != 5 || busy.Bytes < 2*quiet.Bytes || loadTable[alone].Bytes > busy.Bytes/2 {
+		t.Errorf("%+v", loadTable)
 	}
 	if j := r.Joins[0]; len(j.Join) != 1 || len(j.Missed) != 1 || j.Missed[0] < 1 || j.Known[0] < j.Join[0] {
 		t.Errorf("%+v", j)
@@ -109,13 +109,13 @@ func TestReal(t *testing.T) {
 	}
 }
 
-// TestVirtual measures in virtual time, where a fleet may be larger than one machine
-// can run. VIRTUAL has the flags of the command:
+// TestVirtual measures in virtual time, which allows larger fleets than one machine can run.
+// VIRTUAL holds the flags of the command:
 //
 //	VIRTUAL="-n 300 -tables load" go test -timeout 0 -run Virtual -v ./gossipcost
 //
-// The members are real, memberlist included, and so are their messages; the network is
-// channels that lose 1 % of the packets.
+// The members and their messages are real, including memberlist. The network consists of channels
+// that lose 1 % of the packets.
 func TestVirtual(t *testing.T) {
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
@@ -141,18 +141,18 @@ func TestVirtual(t *testing.T) {
 				},
 			}
 			err := l.measure(t.Context(), n, &r)
-			time.Sleep(time.Minute) // memberlist's own goroutines end by their timeouts
+			time.Sleep(time.Minute) // memberlist's goroutines exit after their timeouts.
 			if err != nil {
 				t.Fatal(err)
 			}
 		})
 	}
 	if ok {
-		if err := r.print(os.Stdout, s.json); err != nil { // as it is, which a log is not
+		if err := r.print(os.Stdout, s.json); err != nil { // t.Log would indent the tables.
 			t.Fatal(err)
 		}
 	}
-	if err := r.sound(); err != nil {
+	if err := r.validate(); err != nil {
 		t.Error(err)
 	}
 	base := 0.
@@ -160,12 +160,12 @@ func TestVirtual(t *testing.T) {
 		if c.Load == idle {
 			base = c.Bytes
 		}
-		if limit := map[string]float64{five: 16e3, amiss: 26e3}[c.Load]; limit > 0 && (c.Bytes-base > limit || c.Bytes <= base) {
+		if limit := map[string]float64{five: 16e3, oneStalled: 26e3}[c.Load]; limit > 0 && (c.Bytes-base > limit || c.Bytes <= base) {
 			t.Errorf("%d members, %s: %.0f B/s over memberlist's %.0f; at most %.0f are due", c.Members, c.Load, c.Bytes-base, base, limit)
 		}
 	}
 	for _, p := range r.Splits {
-		if p.Lasted[0] < forgotten.Seconds() || slices.Max(append(p.Short, p.Long...)) > 180 { // memberlist alone would never heal the long one
+		if p.Lasted[0] < forgotten.Seconds() || slices.Max(append(p.Short, p.Long...)) > 180 { // memberlist alone would never heal the long partition.
 			t.Errorf("%+v", p)
 		}
 	}

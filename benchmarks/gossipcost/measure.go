@@ -12,45 +12,45 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// cost is what a member sends and what it takes of a processor, under one load.
+// cost is the network and CPU use of one member under one load.
 type cost struct {
 	Virtual bool     `json:"virtual"`
 	Members int      `json:"members"`
 	Load    string   `json:"load"`
-	Bytes   float64  `json:"bytes_per_s"`   // sent a second and member, without headers of IP, UDP and TCP
-	Packets float64  `json:"packets_per_s"` // likewise
+	Bytes   float64  `json:"bytes_per_s"`   // sent per second, without IP, UDP and TCP headers
+	Packets float64  `json:"packets_per_s"` // sent per second
 	CPU     *float64 `json:"cpu_percent"`   // of one core; null in virtual time
 }
 
-// The loads, in the order in which they are measured. The first is memberlist's own cost,
-// and nearly nothing else; the second is that of the calls.
+// The loads, in the order of measurement. The first two are baselines: the cost of memberlist
+// itself, and the cost of the calls themselves.
 const (
-	idle   = "nothing called"
-	alone  = "5 services, outside" // of the cluster, and otherwise as the next but one
-	one    = "1 service"
-	five   = "5 services"
-	amiss  = "5 services, one amiss"
-	active = 5 // services
+	idle       = "nothing called"
+	alone      = "5 services, outside" // like five, but outside the cluster
+	one        = "1 service"
+	five       = "5 services"
+	oneStalled = "5 services, one stalled"
+	active     = 5 // number of called services
 )
 
-// measure measures everything for a number of members.
+// measure takes all measurements for one fleet size.
 func (l *lab) measure(ctx context.Context, n int, r *report) (err error) {
 	f := &fleet{lab: *l}
 	defer func() { err = errors.Join(err, f.close()) }()
 	began := time.Now()
-	j := joining{Virtual: l.cpu == nil, Members: n}
+	j := joinTimes{Virtual: l.cpu == nil, Members: n}
 	fleet, err := f.gather(ctx, n)
 	if err != nil {
 		return err
 	}
 	j.Fleet = fleet.Seconds()
-	f.note("all knew all %v after the last had started", fleet.Round(time.Millisecond))
-	if f.wants(loads) {
+	f.note("converged %v after the last had started", fleet.Round(time.Millisecond))
+	if f.wants(loadTable) {
 		if err := f.costs(ctx, r); err != nil {
 			return err
 		}
 	}
-	if f.wants(onsets) {
+	if f.wants(onsetTable) {
 		o := onset{Virtual: l.cpu == nil, Members: n}
 		for range f.runs {
 			if err := f.fault(ctx, &o); err != nil {
@@ -59,15 +59,15 @@ func (l *lab) measure(ctx context.Context, n int, r *report) (err error) {
 		}
 		r.Onsets = append(r.Onsets, o)
 	}
-	if f.wants(joinings) {
+	if f.wants(joinTable) {
 		if err := f.join(ctx, &j); err != nil {
 			return err
 		}
 		r.Joins = append(r.Joins, j)
 	}
-	if f.wants(partings) {
-		p := parting{Virtual: l.cpu == nil, Members: n}
-		if err := f.part(ctx, &p); err != nil {
+	if f.wants(splitTable) {
+		p := healTimes{Virtual: l.cpu == nil, Members: n}
+		if err := f.partition(ctx, &p); err != nil {
 			return err
 		}
 		r.Splits = append(r.Splits, p)
@@ -78,7 +78,7 @@ func (l *lab) measure(ctx context.Context, n int, r *report) (err error) {
 	return nil
 }
 
-// late is the share of the members' ticks, four a second, that came over 100 ms late.
+// late returns the fraction of the members' 250 ms ticks that were over 100 ms late.
 func (f *fleet) late(began time.Time) float64 {
 	late := uint64(0)
 	for _, m := range f.members {
@@ -89,8 +89,8 @@ func (f *fleet) late(began time.Time) float64 {
 
 // costs measures each load.
 func (f *fleet) costs(ctx context.Context, r *report) error {
-	services := upstreams(active, "service")
-	for _, what := range []string{idle, alone, one, five, amiss} {
+	services := newDependencies(active, "service")
+	for _, what := range []string{idle, alone, one, five, oneStalled} {
 		called := services
 		switch what {
 		case idle:
@@ -103,8 +103,8 @@ func (f *fleet) costs(ctx context.Context, r *report) error {
 			return err
 		}
 		err = testbed.Sleep(ctx, f.settle)
-		if what == amiss {
-			services[0].stalled.Store(true) // and from here on: the worst of it is at the beginning
+		if what == oneStalled {
+			services[0].stalled.Store(true) // The start of a fault is its most expensive part.
 		}
 		c := f.watch(ctx, what)
 		services[0].stalled.Store(false)
@@ -112,7 +112,7 @@ func (f *fleet) costs(ctx context.Context, r *report) error {
 		if err := errors.Join(err, ctx.Err()); err != nil {
 			return err
 		}
-		f.note("%s: %.1f kB/s and %.0f packets/s a member", what, c.Bytes/1000, c.Packets)
+		f.note("%s: %.1f kB/s and %.0f packets/s per member", what, c.Bytes/1000, c.Packets)
 		r.Costs = append(r.Costs, c)
 	}
 	return nil
@@ -126,7 +126,7 @@ func (f *fleet) watch(ctx context.Context, what string) cost {
 		return f.cpu()
 	}
 	began, before, busy := time.Now(), f.meter.Sent(), used()
-	_ = testbed.Sleep(ctx, f.window)
+	_ = testbed.Sleep(ctx, f.measureFor)
 	took, after := time.Since(began).Seconds(), f.meter.Sent()
 	share := 1 / (took * float64(len(f.members)))
 	c := cost{
@@ -141,8 +141,8 @@ func (f *fleet) watch(ctx context.Context, what string) cost {
 	return c
 }
 
-// processor is the time that this process has used, in itself and in the kernel.
-func processor() time.Duration {
+// cpuTime returns the user and system CPU time of this process.
+func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
 		return 0
@@ -150,21 +150,21 @@ func processor() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// onset is how long it takes from a fault to the members acting on it, in seconds. In
-// each run a service that all have called for a while, and that was well, stops
-// answering; a member acts once its phi is below 1.
+// onset holds the times from a fault until the members react, in seconds. In each run, a healthy
+// service that all members call becomes unresponsive. A member has reacted once its admit ratio is
+// below 1.
 type onset struct {
 	Virtual bool      `json:"virtual"`
 	Members int       `json:"members"`
 	Half    []float64 `json:"half_s"`
-	Most    []float64 `json:"most_s"` // 99 % of them
+	Most    []float64 `json:"most_s"` // 99 % of the members
 	All     []float64 `json:"all_s"`
 }
 
-// fault is one run.
+// fault measures one onset.
 func (f *fleet) fault(ctx context.Context, o *onset) error {
-	u := upstreams(1, "fault")[0]
-	u.name += time.Now().Format("-150405.000") // with stewards of its own
+	u := newDependencies(1, "fault")[0]
+	u.name += time.Now().Format("-150405.000") // A new name selects new aggregators.
 	l, err := f.call(ctx, []*dependency{u}, true)
 	if err != nil {
 		return err
@@ -187,7 +187,7 @@ func (f *fleet) fault(ctx context.Context, o *onset) error {
 		}
 		at := time.Since(began)
 		waiting = slices.DeleteFunc(waiting, func(m *gossip.Cluster) bool {
-			acts := f.phi(m, u) < 1
+			acts := f.admitRatio(m, u) < 1
 			if acts {
 				acting = append(acting, at.Seconds())
 			}

@@ -9,27 +9,27 @@ import (
 	"strings"
 )
 
-// report is all that was measured.
+// report holds all measurements.
 type report struct {
-	Costs  []cost    `json:"costs"`
-	Onsets []onset   `json:"onsets"`
-	Joins  []joining `json:"joins"`
-	Splits []parting `json:"splits"`
-	// Starved are the numbers of members for which the machine had no time.
+	Costs  []cost      `json:"costs"`
+	Onsets []onset     `json:"onsets"`
+	Joins  []joinTimes `json:"joins"`
+	Splits []healTimes `json:"splits"`
+	// Starved lists the fleet sizes for which the machine was too busy.
 	Starved []int `json:"starved,omitempty"`
 }
 
-// errStarved is for figures that tell of other work on the machine and not of the members.
+// errStarved marks figures that reflect other load on the machine.
 var errStarved = errors.New("over a hundredth of the members' ticks came late: the machine was too busy for these figures")
 
-func (r *report) sound() error {
+func (r *report) validate() error {
 	if len(r.Starved) > 0 {
 		return fmt.Errorf("%v members: %w", r.Starved, errStarved)
 	}
 	return nil
 }
 
-// print writes what was measured as Markdown, a table a question, or as JSON.
+// print writes the measurements as Markdown tables or as JSON.
 func (r *report) print(w io.Writer, asJSON bool) error {
 	if asJSON {
 		return json.NewEncoder(w).Encode(r)
@@ -56,7 +56,7 @@ func (r *report) costs() *table {
 		if c.Load != idle && c.Load != alone {
 			over = fmt.Sprintf("%.2f", (c.Bytes-base[idle].Bytes)/1000)
 		}
-		if c.Load == five || c.Load == amiss {
+		if c.Load == five || c.Load == oneStalled {
 			calls = base[alone].CPU
 		}
 		t.row(members(c.Members, c.Virtual), c.Load, fmt.Sprintf("%.2f", c.Bytes/1000), over, fmt.Sprintf("%.1f", c.Packets), percent(c.CPU), percent(less(c.CPU, calls)))
@@ -67,16 +67,16 @@ func (r *report) costs() *table {
 func (r *report) onsets() *table {
 	t := newTable("members", "faults", "50 % act", "worst", "99 % act", "worst", "all act", "worst")
 	for _, o := range r.Onsets {
-		t.row(members(o.Members, o.Virtual), fmt.Sprint(len(o.All)), middle(o.Half), worst(o.Half), middle(o.Most), worst(o.Most), middle(o.All), worst(o.All))
+		t.row(members(o.Members, o.Virtual), fmt.Sprint(len(o.All)), median(o.Half), worst(o.Half), median(o.Most), worst(o.Most), median(o.All), worst(o.All))
 	}
 	return t
 }
 
 func (r *report) joins() *table {
-	t := newTable("members", "a fleet, after its last start", "one more is known to all", "one that leaves is listed by nobody",
-		"one that crashed: its successor is known to all", "and it is listed by nobody")
+	t := newTable("members", "a fleet, after its last start", "one more is known to all", "one that leaves is removed by all",
+		"one that crashed: its successor is known to all", "and it is removed by all")
 	for _, j := range r.Joins {
-		t.row(members(j.Members, j.Virtual), seconds(j.Fleet), middle(j.Known), middle(j.Left), middle(j.Rejoin), middle(j.Missed))
+		t.row(members(j.Members, j.Virtual), seconds(j.Fleet), median(j.Known), median(j.Left), median(j.Rejoin), median(j.Missed))
 	}
 	return t
 }
@@ -89,7 +89,7 @@ func (r *report) splits() *table {
 	return t
 }
 
-// table is one of Markdown.
+// table builds a Markdown table.
 type table struct {
 	text strings.Builder
 	rows int
@@ -129,8 +129,8 @@ func less(a, b *float64) *float64 {
 	return &d
 }
 
-// middle is the median, the upper one of two.
-func middle(l []float64) string {
+// median formats the median, or the upper of the two middle values.
+func median(l []float64) string {
 	l = slices.Sorted(slices.Values(l))
 	return seconds(l[len(l)/2])
 }

@@ -11,18 +11,18 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// TestManyEndpoints measures what a member takes that uses many endpoints: three members, each of them a steward of
-// all services, call services of as many endpoints as one may have. Time is virtual, so that a busy machine does not
-// spread the work over more of it; the processor is real.
+// TestManyEndpoints measures the cost of a member with many endpoints. Three members, each an
+// aggregator of all services, call services with the maximum number of endpoints. Time is virtual,
+// so that a busy machine does not stretch the work; the CPU time is real.
 //
 //	SLOW=1 go test -run ManyEndpoints -v ./gossipcost
 func TestManyEndpoints(t *testing.T) {
 	loads := []struct {
 		services int
-		rate     float64 // calls a second of each member to each service
-		amiss    bool    // all of them stop answering
+		rate     float64 // calls per second, per member and service
+		amiss    bool    // all services become unresponsive
 	}{{16, 4, false}, {40, 4, false}, {64, 4, false}, {64, 60, true}}
-	if !testenv.Slow() { // all take two minutes
+	if !testenv.Slow() { // All cases together take two minutes.
 		loads = loads[:1]
 	}
 	t.Log("| endpoints in use | calls a second | | CPU of a member | the calls' own | broadcasts dropped |")
@@ -30,15 +30,15 @@ func TestManyEndpoints(t *testing.T) {
 	for _, load := range loads {
 		synctest.Test(t, func(t *testing.T) {
 			f := &fleet{lab: lab{
-				settings: settings{pods: failover.MaxEndpoints, rate: load.rate, window: 10 * time.Second},
-				open:     nettest.NewVirtual(1).Open, cpu: processor,
+				settings: settings{pods: failover.MaxEndpoints, rate: load.rate, measureFor: 10 * time.Second},
+				open:     nettest.NewVirtual(1).Open, cpu: cpuTime,
 				addr: func(i int) string { return fmt.Sprintf("10.0.0.%d:7960", i) },
 				note: t.Logf,
 			}}
 			if _, err := f.gather(t.Context(), 3); err != nil {
 				t.Fatal(err)
 			}
-			services := upstreams(load.services, "service")
+			services := newDependencies(load.services, "service")
 			measure := func(cluster bool) cost {
 				l, err := f.call(t.Context(), services, cluster)
 				if err != nil {
@@ -67,7 +67,7 @@ func TestManyEndpoints(t *testing.T) {
 			if err := f.close(); err != nil {
 				t.Error(err)
 			}
-			time.Sleep(time.Minute) // memberlist's own goroutines end by their timeouts
+			time.Sleep(time.Minute) // memberlist's goroutines exit after their timeouts.
 		})
 	}
 }

@@ -8,28 +8,28 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// parting is how long it takes until all members know each other again after half of them
-// were cut off, in seconds from the moment in which the network is whole.
-type parting struct {
+// healTimes holds the times from the end of a partition into two halves until all member lists are
+// complete, in seconds.
+type healTimes struct {
 	Virtual bool      `json:"virtual"`
 	Members int       `json:"members"`
 	Short   []float64 `json:"short_s"`
 	Long    []float64 `json:"long_s"`
-	Lasted  []float64 `json:"lasted_s"` // the long ones
+	Lasted  []float64 `json:"lasted_s"` // durations of the long partitions
 }
 
 const (
-	// shortSplit is long enough for members to take some of the others for dead.
+	// shortSplit is long enough for members to declare some of the others dead.
 	shortSplit = 20 * time.Second
-	// forgotten is how long after the last was given up nobody tries the others any more.
-	// memberlist goes on sending to the dead for a minute; what brings the sides together
-	// after that is that members look for their seeds.
+	// forgotten is how long a long partition continues after the last member was declared dead.
+	// memberlist gossips to dead members for a minute; after that, only rejoining through the seeds
+	// heals the partition.
 	forgotten = 70 * time.Second
 )
 
-// part splits the fleet and lets it find together.
-func (f *fleet) part(ctx context.Context, p *parting) error {
-	half := len(f.members) / 2 // the seed stays on the other side
+// partition measures how the fleet heals after short and long partitions.
+func (f *fleet) partition(ctx context.Context, p *healTimes) error {
+	half := len(f.members) / 2 // The seed is in the first half.
 	var away []string
 	for _, m := range f.members[half:] {
 		away = append(away, m.Addr())
@@ -57,13 +57,13 @@ func (f *fleet) part(ctx context.Context, p *parting) error {
 		if err != nil {
 			return err
 		}
-		f.note("all knew all again %v after a split of %v, and %v after one of %v", short, shortSplit, long, lasted.Round(time.Second))
+		f.note("converged again %v after a split of %v, and %v after one of %v", short, shortSplit, long, lasted.Round(time.Second))
 		p.Short, p.Long, p.Lasted = append(p.Short, short.Seconds()), append(p.Long, long.Seconds()), append(p.Lasted, lasted.Seconds())
 	}
 	return nil
 }
 
-// apart waits until each half lists nobody but itself.
+// apart waits until each half lists only its own members.
 func (f *fleet) apart(ctx context.Context, half int) error {
 	side := map[*gossip.Cluster]int{}
 	for i, m := range f.members {
@@ -75,7 +75,7 @@ func (f *fleet) apart(ctx context.Context, half int) error {
 	return f.until(ctx, "two halves", func(m *gossip.Cluster) bool { return len(m.Members()) == side[m] })
 }
 
-// heal makes the network whole and waits until all know all.
+// heal ends the partition and waits until all member lists are complete.
 func (f *fleet) heal(ctx context.Context) (time.Duration, error) {
 	f.split()
 	began := time.Now()

@@ -7,60 +7,60 @@ import (
 	"time"
 )
 
-// The budget's numbers, which are the library's defaults.
+// The parameters of the retry budget, which are the library's defaults.
 const (
-	ratio   = .1 // retries that a first try earns
-	stipend = 10 // a second, of a service in the whole cluster
-	holds   = 3  // of a member: two tokens, and one of debt
-	slack   = 2  // counted here a moment later than there
+	ratio      = .1 // retries that a first attempt earns
+	baseRate   = 10 // retries per second, per service, for the whole cluster
+	bucketSize = 3  // of a member's bucket: two tokens, and one of debt
+	slack      = 2  // retries of tolerance, because the audit counts slightly later than the budget
 )
 
-// book counts the attempts at a service where they are sent, and holds them against
-// guarantee G1: in any window of time
+// budgetAudit counts the attempts that are sent to a service, and checks guarantee G1. In any
+// period:
 //
-//	retries <= ratio * first tries + stipend * time + members * (cap + 1)
+//	retries <= ratio * first attempts + baseRate * time + members * (cap + 1)
 //
-// Retries that were waiting when the window began had been paid for before. So with
+// Retries that were waiting at the start of the period were paid for earlier. Let
 //
-//	x = retries - ratio * first tries - stipend * time - holds * members ever started
+//	x = retries - ratio * first attempts - baseRate * time - bucketSize * members ever started
 //
-// it must never be above the lowest that x + holds * members at work + waiting has been.
-type book struct {
+// Then x must never exceed the lowest earlier value of x + bucketSize * running members + waiting.
+type budgetAudit struct {
 	mu                       sync.Mutex
 	began                    time.Time
 	first, retries, diverted uint64
 	started, working         int
 	waiting                  int
 	low                      float64
-	nearest                  float64 // how near to its bound it has been
+	nearest                  float64 // smallest distance to the bound so far
 	over                     func(by float64)
 }
 
-func newBook(began time.Time, over func(by float64)) *book {
-	return &book{began: began, low: math.Inf(1), nearest: math.Inf(1), over: over}
+func newBudgetAudit(began time.Time, over func(by float64)) *budgetAudit {
+	return &budgetAudit{began: began, low: math.Inf(1), nearest: math.Inf(1), over: over}
 }
 
-func (b *book) x() float64 {
-	return float64(b.retries) - ratio*float64(b.first) - stipend*time.Since(b.began).Seconds() - holds*float64(b.started)
+func (b *budgetAudit) x() float64 {
+	return float64(b.retries) - ratio*float64(b.first) - baseRate*time.Since(b.began).Seconds() - bucketSize*float64(b.started)
 }
 
-// check looks how far it is to the bound, the caller having the lock.
-func (b *book) check() {
-	room := b.low + slack - b.x()
-	if b.nearest = min(b.nearest, room); room < 0 {
-		b.over(-room)
+// check compares x with its bound. The caller must hold b.mu.
+func (b *budgetAudit) check() {
+	headroom := b.low + slack - b.x()
+	if b.nearest = min(b.nearest, headroom); headroom < 0 {
+		b.over(-headroom)
 	}
 }
 
-func (b *book) lower() {
-	b.low = min(b.low, b.x()+holds*float64(b.working)+float64(b.waiting))
+func (b *budgetAudit) lower() {
+	b.low = min(b.low, b.x()+bucketSize*float64(b.working)+float64(b.waiting))
 }
 
-func (b *book) joins() { b.change(func() { b.started++; b.working++ }) }
-func (b *book) ends()  { b.change(func() { b.working-- }) }
+func (b *budgetAudit) joins() { b.change(func() { b.started++; b.working++ }) }
+func (b *budgetAudit) ends()  { b.change(func() { b.working-- }) }
 
-// change makes a change, before and after which a window may begin or end.
-func (b *book) change(f func()) {
+// change applies f. A period may begin just before or just after the change.
+func (b *budgetAudit) change(f func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.lower()
@@ -68,35 +68,35 @@ func (b *book) change(f func()) {
 	b.lower()
 }
 
-// counts is what a book has counted.
+// counts holds the totals of an audit.
 type counts struct {
 	First    uint64  `json:"first_tries"`
 	Retries  uint64  `json:"retries"`
 	Diverted uint64  `json:"diverted"`
-	Room     float64 `json:"least_room"` // retries by which G1 would have let more
+	Headroom float64 `json:"least_room"` // smallest number of further retries that G1 allowed
 }
 
-func (b *book) counts() counts {
+func (b *budgetAudit) counts() counts {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	c := counts{First: b.first, Retries: b.retries, Diverted: b.diverted}
 	if b.retries > 0 {
-		c.Room = math.Round(b.nearest*10) / 10
+		c.Headroom = math.Round(b.nearest*10) / 10
 	}
 	return c
 }
 
-// entry is a call's.
+// entry is the audit state of one call.
 type entry struct {
-	book              *book
+	audit             *budgetAudit
 	sent              int
 	waiting, diverted bool
 }
 
 type entryKey struct{}
 
-func (b *book) begin(ctx context.Context) (context.Context, *entry) {
-	e := &entry{book: b}
+func (b *budgetAudit) begin(ctx context.Context) (context.Context, *entry) {
+	e := &entry{audit: b}
 	return context.WithValue(ctx, entryKey{}, e), e
 }
 
@@ -105,35 +105,35 @@ func entryOf(ctx context.Context) *entry {
 	return e
 }
 
-// attempt counts one that is about to be sent.
+// attempt counts an attempt that is about to be sent.
 func (e *entry) attempt() {
-	e.book.change(func() {
+	e.audit.change(func() {
 		e.noWait()
 		switch e.sent++; {
 		case e.diverted:
-			e.book.diverted++
+			e.audit.diverted++
 		case e.sent == 1:
-			e.book.first++
+			e.audit.first++
 		default:
-			e.book.retries++
-			e.book.check()
+			e.audit.retries++
+			e.audit.check()
 		}
 	})
 }
 
-// diverts tells that what follows is no retry.
-func (e *entry) diverts() { e.book.change(func() { e.diverted = true }) }
+// diverts records that the following attempts are spillover and not retries.
+func (e *entry) diverts() { e.audit.change(func() { e.diverted = true }) }
 
-// wait tells that a retry may follow, which is paid for.
+// wait records that a retry has been paid for and may follow.
 func (e *entry) wait() {
-	e.book.change(func() { e.waiting = true; e.book.waiting++ })
+	e.audit.change(func() { e.waiting = true; e.audit.waiting++ })
 }
 
-func (e *entry) end() { e.book.change(e.noWait) }
+func (e *entry) end() { e.audit.change(e.noWait) }
 
 func (e *entry) noWait() {
 	if e.waiting {
 		e.waiting = false
-		e.book.waiting--
+		e.audit.waiting--
 	}
 }

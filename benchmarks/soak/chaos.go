@@ -12,32 +12,33 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// event is a fault that befell the fleet.
+// event records an injected fault.
 type event struct {
 	At   float64 `json:"at_s"`
 	What string  `json:"what"`
 }
 
-// kind is a kind of fault. draw fixes everything by chance, says what happens, and
-// returns what makes it happen; that returns what ends it, nil if it has ended.
+// kind is a kind of fault. draw chooses its parameters at random, and returns a description and a
+// function that injects it. That function returns one that ends the fault, or nil if it is already
+// over.
 type kind struct {
 	name string
 	draw func(f *fleet, rng *rand.Rand) (what string, begin func(context.Context) (end func(), err error))
 }
 
 var kinds = []kind{
-	{"latency", toProxies(func(rng *rand.Rand) (trouble, string) {
+	{"latency", toProxies(func(rng *rand.Rand) (proxyFault, string) {
 		d := time.Duration(20+rng.IntN(680)) * time.Millisecond
-		return trouble{delay: d}, fmt.Sprintf("late by %v", d)
+		return proxyFault{delay: d}, fmt.Sprintf("delayed by %v", d)
 	})},
-	{"resets", toProxies(func(rng *rand.Rand) (trouble, string) {
+	{"resets", toProxies(func(rng *rand.Rand) (proxyFault, string) {
 		share := .02 + .5*rng.Float64()
-		return trouble{reset: share}, fmt.Sprintf("%.0f %% of pieces reset", 100*share)
+		return proxyFault{reset: share}, fmt.Sprintf("%.0f %% of chunks reset", 100*share)
 	})},
-	{"stall", toProxies(func(*rand.Rand) (trouble, string) { return trouble{stall: true}, "stalled" })},
-	{"refusals", toProxies(func(*rand.Rand) (trouble, string) { return trouble{refuse: true}, "connections refused" })},
+	{"stall", toProxies(func(*rand.Rand) (proxyFault, string) { return proxyFault{stall: true}, "stalled" })},
+	{"refusals", toProxies(func(*rand.Rand) (proxyFault, string) { return proxyFault{refuse: true}, "connections refused" })},
 	{"errors", func(f *fleet, rng *rand.Rand) (string, func(context.Context) (func(), error)) {
-		failing, name := f.zones, "all zones fail" // so that there is nowhere to turn to, and retries are what is left
+		failing, name := f.zones, "all zones fail" // Without a healthy zone, only retries can help.
 		if rng.IntN(2) == 0 {
 			z := pick(rng, f.zones)
 			failing, name = []*zone{z}, "zone "+z.name+" fails"
@@ -62,7 +63,7 @@ var kinds = []kind{
 	}},
 	{"delay", func(f *fleet, rng *rand.Rand) (string, func(context.Context) (func(), error)) {
 		most := time.Duration(50+rng.IntN(750)) * time.Millisecond
-		return fmt.Sprintf("gossip late by up to %v", most), func(context.Context) (func(), error) {
+		return fmt.Sprintf("gossip delayed by up to %v", most), func(context.Context) (func(), error) {
 			f.network.Delay(0, most)
 			return func() { f.network.Delay(0, 0) }, nil
 		}
@@ -75,14 +76,14 @@ var kinds = []kind{
 		}
 	}},
 	{"split", func(f *fleet, rng *rand.Rand) (string, func(context.Context) (func(), error)) {
-		away := some(rng, f.usual(), 1+rng.IntN(f.settings.members-1))
+		away := some(rng, f.permanent(), 1+rng.IntN(f.settings.members-1))
 		return fmt.Sprintf("gossip cut between %d members and the rest", len(away)), func(context.Context) (func(), error) {
 			f.network.Split(f.ports(away)...)
 			return func() { f.network.Split() }, nil
 		}
 	}},
 	{"crash", func(f *fleet, rng *rand.Rand) (string, func(context.Context) (func(), error)) {
-		dead := some(rng, f.usual(), 1+rng.IntN(max(f.settings.members/3, 1)))
+		dead := some(rng, f.permanent(), 1+rng.IntN(max(f.settings.members/3, 1)))
 		return fmt.Sprintf("%d members crash", len(dead)), func(ctx context.Context) (func(), error) {
 			for _, s := range dead {
 				f.stop(s, (*member).crash)
@@ -128,15 +129,15 @@ var kinds = []kind{
 
 func pick[T any](rng *rand.Rand, l []T) T { return l[rng.IntN(len(l))] }
 
-// some draws n of l.
+// some returns n random elements of l.
 func some[T any](rng *rand.Rand, l []T, n int) []T {
 	l = slices.Clone(l)
 	rng.Shuffle(len(l), func(i, j int) { l[i], l[j] = l[j], l[i] })
 	return l[:n]
 }
 
-// usual are the slots that are there all the time.
-func (f *fleet) usual() []*slot { return f.all()[:f.settings.members] }
+// permanent returns the slots that exist for the whole run.
+func (f *fleet) permanent() []*slot { return f.all()[:f.settings.members] }
 
 func (f *fleet) ports(slots []*slot) (l []int) {
 	f.mu.Lock()
@@ -150,8 +151,8 @@ func (f *fleet) ports(slots []*slot) (l []int) {
 	return l
 }
 
-// toProxies is trouble with the connections to one service in a zone, or to all of it.
-func toProxies(what func(*rand.Rand) (trouble, string)) func(*fleet, *rand.Rand) (string, func(context.Context) (func(), error)) {
+// toProxies returns a fault of the connections to one or all services of a zone.
+func toProxies(what func(*rand.Rand) (proxyFault, string)) func(*fleet, *rand.Rand) (string, func(context.Context) (func(), error)) {
 	return func(f *fleet, rng *rand.Rand) (string, func(context.Context) (func(), error)) {
 		z, at := pick(rng, f.zones), rng.IntN(len(services)+1)
 		affected := services
@@ -159,20 +160,20 @@ func toProxies(what func(*rand.Rand) (trouble, string)) func(*fleet, *rand.Rand)
 			affected = services[at : at+1]
 		}
 		t, name := what(rng)
-		set := func(t trouble) {
+		set := func(t proxyFault) {
 			for _, s := range affected {
 				z.proxies[s].set(t)
 			}
 		}
 		return fmt.Sprintf("%s in zone %s %s", strings.Join(affected, ", "), z.name, name), func(context.Context) (func(), error) {
 			set(t)
-			return func() { set(trouble{}) }, nil
+			return func() { set(proxyFault{}) }, nil
 		}
 	}
 }
 
-// strike has some faults befall the fleet at once for a while, and tells what they were.
-func (f *fleet) strike(ctx context.Context, rng *rand.Rand) (events []event) {
+// inject applies one to three faults at once for a random time, and returns their descriptions.
+func (f *fleet) inject(ctx context.Context, rng *rand.Rand) (events []event) {
 	var whats []string
 	var begins []func(context.Context) (func(), error)
 	for _, k := range some(rng, kinds, 1+rng.IntN(3)) {
@@ -182,16 +183,16 @@ func (f *fleet) strike(ctx context.Context, rng *rand.Rand) (events []event) {
 	}
 	under := strings.Join(whats, "; ")
 	lasts := time.Duration(3000+rng.IntN(10000)) * time.Millisecond
-	f.setUnder(under)
+	f.setActiveFaults(under)
 	f.note("for %v: %s", lasts, under)
 	var ends []func()
 	var mu sync.Mutex
 	var work sync.WaitGroup
 	for _, begin := range begins {
-		work.Go(func() { // those that take long go on beside the others
+		work.Go(func() { // Slow injections run concurrently with the others.
 			end, err := begin(ctx)
 			if err != nil && ctx.Err() == nil {
-				f.broken("a fault did not happen as it should: %v", err)
+				f.violate("a fault could not be injected: %v", err)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -205,12 +206,12 @@ func (f *fleet) strike(ctx context.Context, rng *rand.Rand) (events []event) {
 	for _, end := range ends {
 		end()
 	}
-	f.setUnder("after: " + under)
+	f.setActiveFaults("after: " + under)
 	return events
 }
 
-func (f *fleet) setUnder(what string) {
+func (f *fleet) setActiveFaults(what string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.under = what
+	f.activeFaults = what
 }

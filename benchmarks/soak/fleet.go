@@ -22,58 +22,58 @@ import (
 const (
 	cluster     = "soak"
 	rejoinEvery = 5 * time.Second
-	spareSlots  = 2 // members beyond the usual ones
+	spareSlots  = 2 // members in addition to the permanent ones
 )
 
-// fleet is the servers, the members and what is watched of them.
+// fleet holds the servers, the members and the observations.
 type fleet struct {
 	settings
 	log      io.Writer
 	network  *nettest.Faulty
 	operator ed25519.PrivateKey
 	zones    []*zone
-	books    map[string]*book // by service
+	audits   map[string]*budgetAudit // by service
 	gate     gate
 	began    time.Time
 	unused   float64 // bytes on the heap that are not the fleet's
 
 	calls, good, refused, refusals, diversions, budgetStops atomic.Uint64
 
-	rolling    sync.Mutex // one rollout at a time
-	starting   sync.Mutex // a member, or to be about to with other keys
-	mu         sync.Mutex
-	slots      []*slot
-	keys       [][]byte
-	closed     []farewell
-	violations []violation
-	broke      int
-	under      string // the faults under way
+	rolling        sync.Mutex // held during a rollout
+	starting       sync.Mutex // held while a member starts or the keys change
+	mu             sync.Mutex
+	slots          []*slot
+	keys           [][]byte
+	closed         []closedMember
+	violations     []violation
+	violationCount int
+	activeFaults   string // description of the active faults
 }
 
-// slot is a place for a member. Whoever is started there anew has the same address, and
-// is a new member nevertheless.
+// slot is a place for a member. A member that restarts in a slot has the same address, but a new
+// identity.
 type slot struct {
 	zone   string
-	addr   string // "" before the first
+	addr   string // "" until the first member starts
 	member *member
 }
 
-// violation is a promise that was broken.
+// violation records a broken guarantee.
 type violation struct {
 	At    float64 `json:"at_s"`
 	What  string  `json:"what"`
 	Under string  `json:"under"` // the faults at that time
 }
 
-const maxViolations = 20 // that are kept
+const maxViolations = 20 // number of violations that are kept
 
-func (f *fleet) broken(format string, args ...any) {
+func (f *fleet) violate(format string, args ...any) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.broke++; f.broke > maxViolations {
+	if f.violationCount++; f.violationCount > maxViolations {
 		return
 	}
-	v := violation{time.Since(f.began).Seconds(), fmt.Sprintf(format, args...), f.under}
+	v := violation{time.Since(f.began).Seconds(), fmt.Sprintf(format, args...), f.activeFaults}
 	f.violations = append(f.violations, v)
 	fmt.Fprintf(f.log, "%7.1f s  VIOLATION, seed %d: %s (%s)\n", v.At, f.seed, v.What, v.Under)
 }
@@ -86,7 +86,7 @@ func (f *fleet) note(format string, args ...any) {
 
 // newFleet starts the zones and the members.
 func newFleet(ctx context.Context, s settings, log io.Writer) (_ *fleet, err error) {
-	f := &fleet{settings: s, log: log, network: nettest.NewFaulty(s.seed), began: time.Now(), books: map[string]*book{}, under: "starting"}
+	f := &fleet{settings: s, log: log, network: nettest.NewFaulty(s.seed), began: time.Now(), audits: map[string]*budgetAudit{}, activeFaults: "starting"}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, f.close())
@@ -97,7 +97,7 @@ func newFleet(ctx context.Context, s settings, log io.Writer) (_ *fleet, err err
 	}
 	f.keys = [][]byte{newKey()}
 	for _, service := range services {
-		f.books[service] = newBook(f.began, func(by float64) { f.broken("G1: %.1f retries to %s more than the budget lets", by, service) })
+		f.audits[service] = newBudgetAudit(f.began, func(by float64) { f.violate("G1: %.1f retries to %s more than the budget allows", by, service) })
 	}
 	for i, name := range []string{"a", "b"} {
 		z, err := newZone(name, s.seed+uint64(10*i))
@@ -114,15 +114,15 @@ func newFleet(ctx context.Context, s settings, log io.Writer) (_ *fleet, err err
 	return f, nil
 }
 
-// most is how many members there can be at a time.
-func (f *fleet) most() int { return f.settings.members + spareSlots }
+// maxMembers returns the maximum number of concurrent members.
+func (f *fleet) maxMembers() int { return f.settings.members + spareSlots }
 
-// capacity is what a zone is said to take of the requests to a service: half as much
-// again as its own members send, so that a part only of what fails elsewhere may come,
-// and the rest is left to retries.
+// capacity returns the declared capacity of a zone for one service: 1.5 times the load of its own
+// members. Only a part of the other zone's failed calls can therefore spill over, and the rest is
+// retried.
 func (f *fleet) capacity() float64 { return 1.5 * f.rate * float64(f.settings.members) / 2 }
 
-// start starts a member in a slot, unless there is one.
+// start starts a member in a slot, unless the slot is occupied.
 func (f *fleet) start(ctx context.Context, s *slot) error {
 	f.starting.Lock()
 	defer f.starting.Unlock()
@@ -145,7 +145,7 @@ func (f *fleet) start(ctx context.Context, s *slot) error {
 	return nil
 }
 
-// add makes a slot.
+// add adds a slot.
 func (f *fleet) add(zone string) *slot {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -154,14 +154,14 @@ func (f *fleet) add(zone string) *slot {
 	return s
 }
 
-// all returns the slots, the usual ones first.
+// all returns the slots, the permanent ones first.
 func (f *fleet) all() []*slot {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.slots)
 }
 
-// stop takes a member out of its slot and ends it.
+// stop removes the member from a slot and ends it by calling how.
 func (f *fleet) stop(s *slot, how func(*member) error) {
 	f.mu.Lock()
 	m := s.member
@@ -171,12 +171,12 @@ func (f *fleet) stop(s *slot, how func(*member) error) {
 		return
 	}
 	if err := how(m); err != nil {
-		f.broken("closing a member: %v", err)
+		f.violate("closing a member: %v", err)
 	}
 }
 
-// living returns the members at work.
-func (f *fleet) living() (l []*member) {
+// running returns the running members.
+func (f *fleet) running() (l []*member) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, s := range f.slots {
@@ -187,7 +187,7 @@ func (f *fleet) living() (l []*member) {
 	return l
 }
 
-// seeds are the addresses of the first three slots, as a list of a DNS name would be.
+// seeds returns the addresses of the first three slots, as a DNS name would list them.
 func (f *fleet) seeds() (l []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -211,8 +211,7 @@ func (f *fleet) currentKeys() [][]byte {
 	return f.keys
 }
 
-// setKeys has members that start from now on use other keys. All others have been
-// started by then.
+// setKeys sets the keys of members that start from now on. It waits for any start in progress.
 func (f *fleet) setKeys(keys ...[]byte) {
 	f.starting.Lock()
 	defer f.starting.Unlock()
@@ -221,17 +220,17 @@ func (f *fleet) setKeys(keys ...[]byte) {
 	f.keys = keys
 }
 
-// close ends everything, the members side by side.
+// close closes all members and servers.
 func (f *fleet) close() error {
-	err := testbed.CloseAll(f.living(), (*member).leave)
+	err := testbed.CloseAll(f.running(), (*member).leave)
 	for _, z := range f.zones {
 		z.close()
 	}
 	return err
 }
 
-// ended counts a call.
-func (f *fleet) ended(err error) {
+// record counts the outcome of a call.
+func (f *fleet) record(err error) {
 	f.calls.Add(1)
 	var open *breaker.OpenError
 	switch {
@@ -242,24 +241,24 @@ func (f *fleet) ended(err error) {
 		f.refusal(open)
 	case errors.Is(err, retry.ErrRetriesOff):
 		f.refused.Add(1)
-		f.broken("an error says that retries are off and not by whom: %v", err)
+		f.violate("an error says that retries are off, but not who decided that: %v", err)
 	case errors.Is(err, retry.ErrBudgetExhausted):
 		f.budgetStops.Add(1)
 	}
 }
 
-// refusal checks that a refusal says why.
+// refusal checks that a refusal is explained.
 func (f *fleet) refusal(e *breaker.OpenError) {
 	f.refusals.Add(1)
 	if err := explained(e.Source, e.Age, &e.Evidence, e.Override); err != nil {
-		f.broken("a refusal is not explained, %v: %v", err, e)
+		f.violate("a refusal is not explained, %v: %v", err, e)
 	}
 }
 
-// diversion checks that a diversion says why.
+// diversion checks that a diversion is explained.
 func (f *fleet) diversion(e *failover.DivertedError) {
 	f.diversions.Add(1)
 	if err := explained(e.Source, e.Age, &e.Evidence, e.Override); err != nil {
-		f.broken("a diversion is not explained, %v: %v", err, e)
+		f.violate("a diversion is not explained, %v: %v", err, e)
 	}
 }

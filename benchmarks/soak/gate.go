@@ -2,12 +2,12 @@ package main
 
 import "sync"
 
-// gate keeps calls out while what they leave behind is looked at.
+// gate suspends calls while the memory use is measured.
 type gate struct {
-	mu    sync.Mutex
-	shut  bool
-	under int
-	idle  chan struct{} // closed when the last has left a gate that is shut
+	mu       sync.Mutex
+	shut     bool
+	inFlight int
+	idle     chan struct{} // closed when the last call has left a shut gate
 }
 
 func (g *gate) enter() bool {
@@ -16,23 +16,23 @@ func (g *gate) enter() bool {
 	if g.shut {
 		return false
 	}
-	g.under++
+	g.inFlight++
 	return true
 }
 
 func (g *gate) leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.under--; g.under == 0 && g.shut {
+	if g.inFlight--; g.inFlight == 0 && g.shut {
 		close(g.idle)
 	}
 }
 
-// close lets nobody in any more, and waits until all have left.
+// close blocks new calls, and waits for those in flight.
 func (g *gate) close() {
 	g.mu.Lock()
 	g.shut, g.idle = true, make(chan struct{})
-	if g.under == 0 {
+	if g.inFlight == 0 {
 		close(g.idle)
 	}
 	idle := g.idle

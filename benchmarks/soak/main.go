@@ -1,16 +1,14 @@
-// Command soak has a real fleet at work while faults befall it by chance, and watches
-// that what Murmuration promises holds.
+// Command soak runs a real fleet under random faults, and checks Murmuration's guarantees.
 //
-// Members, each with its own gossip node over real sockets and with clients over HTTP and
-// gRPC, call servers in two zones through proxies. Connections become slow, stall and
-// break, servers fail, packets of the gossip are lost, late, repeated and cut off, members
-// crash, come and go, all are restarted one by one, keys are replaced, and operators
-// overrule the cluster. The seed fixes what happens, in which order and for how long.
+// Each member has its own gossip node on real sockets, and calls HTTP and gRPC servers in two zones
+// through proxies. The faults include slow, stalled and reset connections; server errors; lost,
+// delayed and duplicated gossip; partitions; crashes, joins and rolling restarts; key rotation; and
+// overrides. The seed determines the faults, their order and their durations.
 //
 //	go run ./soak -for 30m
 //
-// It prints progress, then a summary, and exits with 1 if any promise was broken, with
-// the seed and the time. All of it stays on loopback.
+// It prints progress and a summary. After a violation it exits with status 1, and prints the seed
+// and the time. It uses only loopback.
 package main
 
 import (
@@ -27,23 +25,23 @@ import (
 
 func main() { command.Main("soak", run) }
 
-// settings are what the flags say.
+// settings are the values of the flags.
 type settings struct {
-	last    time.Duration
-	seed    uint64
-	members int
-	rate    float64 // calls a second of each member, of either kind
-	json    bool
-	every   time.Duration // between two lines of progress
+	duration time.Duration
+	seed     uint64
+	members  int
+	rate     float64 // calls per second, per member and protocol
+	json     bool
+	every    time.Duration // between two lines of progress
 }
 
 func (s *settings) parse(args []string, stderr io.Writer) error {
 	f := flag.NewFlagSet("soak", flag.ContinueOnError)
 	f.SetOutput(stderr)
-	f.DurationVar(&s.last, "for", 30*time.Minute, "how long faults happen; recovering and closing takes some seconds more, two minutes at most")
-	f.Uint64Var(&s.seed, "seed", 1, "fixes the faults")
+	f.DurationVar(&s.duration, "for", 30*time.Minute, "how long faults happen; recovering and closing takes some seconds more, two minutes at most")
+	f.Uint64Var(&s.seed, "seed", 1, "seed of the faults")
 	f.IntVar(&s.members, "members", 8, "members of the fleet, in both zones together")
-	f.Float64Var(&s.rate, "rate", 10, "calls a second of each member over HTTP, and as many over gRPC")
+	f.Float64Var(&s.rate, "rate", 10, "calls per second of each member over HTTP, and as many over gRPC")
 	f.BoolVar(&s.json, "json", false, "print the summary as one JSON object")
 	if err := f.Parse(args); err != nil {
 		return err
@@ -54,8 +52,8 @@ func (s *settings) parse(args []string, stderr io.Writer) error {
 	if f.NArg() > 0 {
 		bad("%q is not a flag", f.Arg(0))
 	}
-	if s.last < 10*time.Second || s.last > 12*time.Hour { // each revocation is kept for a day, and there is room for 256
-		bad("-for is %v; it must be from 10s to 12h", s.last)
+	if s.duration < 10*time.Second || s.duration > 12*time.Hour { // Each revocation is kept for a day, and at most 256 are.
+		bad("-for is %v; it must be from 10s to 12h", s.duration)
 	}
 	if s.members < 4 || s.members > 50 {
 		bad("-members is %d; it must be from 4 to 50", s.members)
@@ -75,7 +73,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if sum == nil {
 		return err
 	}
-	tell := sum.print // also when it was interrupted
+	tell := sum.print // even after an interrupt
 	if s.json {
 		tell = func(w io.Writer) error { return json.NewEncoder(w).Encode(sum) }
 	}

@@ -26,7 +26,7 @@ const (
 	callTimeout    = 3 * time.Second
 )
 
-// member is a replica of the calling service, as if it were a process of its own.
+// member is a replica of the calling service. In production, it would be a separate process.
 type member struct {
 	fleet   *fleet
 	cluster *gossip.Cluster
@@ -35,16 +35,16 @@ type member struct {
 	idle    func()
 	closers []func()
 
-	stop   chan struct{} // ends the calls
-	driver sync.WaitGroup
-	under  sync.WaitGroup // calls
-	health gossip.Health  // as it was looked at last
+	stop     chan struct{} // closed to stop the calls
+	driver   sync.WaitGroup
+	inFlight sync.WaitGroup
+	health   gossip.Health // at the previous check
 }
 
 // newMember joins the cluster, names the endpoints and wraps the transports.
 func (f *fleet) newMember(ctx context.Context, bind, zone string) (_ *member, err error) {
 	m := &member{fleet: f, groups: map[string]*failover.Group{}, calls: map[string]func(context.Context) error{}, stop: make(chan struct{})}
-	for _, b := range f.books {
+	for _, b := range f.audits {
 		b.joins()
 	}
 	defer func() {
@@ -62,13 +62,13 @@ func (f *fleet) newMember(ctx context.Context, bind, zone string) (_ *member, er
 		return nil, fmt.Errorf("join at %s: %w", bind, err)
 	}
 	for _, service := range services {
-		b := f.books[service]
+		b := f.audits[service]
 		c := failover.Config{
 			Cluster: m.cluster,
 			Retry: retry.Policy{AttemptTimeout: attemptTimeout, Hooks: retry.Hooks{
 				Wait: func(ctx context.Context, _ retry.Attempt, _ error, _ time.Duration) { entryOf(ctx).wait() },
 			}},
-			Budget:    retry.BudgetConfig{MaxMembers: f.most()},
+			Budget:    retry.BudgetConfig{MaxMembers: f.maxMembers()},
 			Breaker:   breaker.Config{Hooks: breaker.Hooks{Refused: func(_ context.Context, e *breaker.OpenError) { f.refusal(e) }}},
 			DrainOver: 2 * time.Second,
 			Hooks: failover.Hooks{DivertedFor: func(ctx context.Context, why *failover.DivertedError) {
@@ -109,7 +109,7 @@ func (c counting) RoundTrip(r *http.Request) (*http.Response, error) {
 	return c.base.RoundTrip(r)
 }
 
-func (m *member) overHTTP(g *failover.Group, b *book) {
+func (m *member) overHTTP(g *failover.Group, b *budgetAudit) {
 	base := testbed.NewTransport(16)
 	m.idle = base.CloseIdleConnections
 	m.closers = append(m.closers, base.CloseIdleConnections)
@@ -121,7 +121,7 @@ func (m *member) overHTTP(g *failover.Group, b *book) {
 	}
 }
 
-func (m *member) overGRPC(g *failover.Group, b *book) error {
+func (m *member) overGRPC(g *failover.Group, b *budgetAudit) error {
 	conn, err := testbed.Dial(g,
 		grpc.WithChainUnaryInterceptor(func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 			entryOf(ctx).attempt()
@@ -139,7 +139,7 @@ func (m *member) overGRPC(g *failover.Group, b *book) error {
 	return nil
 }
 
-// drive makes calls by chance, whether or not earlier ones have ended.
+// drive makes calls as a Poisson process, whether or not earlier ones have ended.
 func (m *member) drive(service string, call func(context.Context) error) {
 	t := time.NewTimer(0)
 	defer t.Stop()
@@ -150,20 +150,20 @@ func (m *member) drive(service string, call func(context.Context) error) {
 			return
 		}
 		if m.fleet.gate.enter() {
-			m.under.Go(func() {
+			m.inFlight.Go(func() {
 				defer m.fleet.gate.leave()
-				m.make(service, call)
+				m.makeCall(service, call)
 			})
 		}
 		t.Reset(testbed.Gap(m.fleet.rate))
 	}
 }
 
-// make makes a call, and takes what came of it into account.
-func (m *member) make(service string, call func(context.Context) error) {
+// makeCall makes one call and records its outcome.
+func (m *member) makeCall(service string, call func(context.Context) error) {
 	defer func() {
 		if p := recover(); p != nil {
-			m.fleet.broken("panic in a call to %s: %v", service, p)
+			m.fleet.violate("panic in a call to %s: %v", service, p)
 		}
 	}()
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
@@ -171,52 +171,52 @@ func (m *member) make(service string, call func(context.Context) error) {
 	began := time.Now()
 	err := call(ctx)
 	if took := time.Since(began); took > callTimeout+lateCall {
-		m.fleet.broken("a call to %s ended after %v; its deadline was %v", service, took, callTimeout)
+		m.fleet.violate("a call to %s ended after %v; its deadline was %v", service, took, callTimeout)
 	}
-	m.fleet.ended(err)
+	m.fleet.record(err)
 }
 
-const lateCall = 2 * time.Second // that a busy machine makes of it
+const lateCall = 2 * time.Second // tolerance for a busy machine
 
-// crash ends a member without goodbye: its gossip first, while calls are under way.
+// crash ends a member without Leave. It stops the gossip first, while calls are in flight.
 func (m *member) crash() error {
 	err := m.cluster.Close()
 	m.end()
 	return err
 }
 
-// leave ends a member in good order.
+// leave shuts a member down gracefully.
 func (m *member) leave() error {
 	close(m.stop)
 	m.driver.Wait()
-	m.under.Wait()
+	m.inFlight.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	_ = m.cluster.Leave(ctx) // what is lost on the way makes a crash of it
+	_ = m.cluster.Leave(ctx) // If the message is lost, the others see a crash.
 	err := m.cluster.Close()
 	m.end()
 	return err
 }
 
-// end ends what is left, the last thing opened first.
+// end releases the member's remaining resources in reverse order.
 func (m *member) end() {
-	m.fleet.letGo(m.cluster)
+	m.fleet.trackClosed(m.cluster)
 	select {
 	case <-m.stop:
 	default:
 		close(m.stop)
 	}
 	m.driver.Wait()
-	m.under.Wait()
+	m.inFlight.Wait()
 	for i := len(m.closers) - 1; i >= 0; i-- {
 		m.closers[i]()
 	}
-	for _, b := range m.fleet.books {
+	for _, b := range m.fleet.audits {
 		b.ends()
 	}
 }
 
-// explained says what is missing in the reasons for a decision, or nothing.
+// explained returns an error if the explanation of a decision is incomplete.
 func explained(by breaker.Source, age time.Duration, e *breaker.Evidence, o *breaker.Override) error {
 	switch {
 	case age < 0:
@@ -228,14 +228,14 @@ func explained(by breaker.Source, age time.Duration, e *breaker.Evidence, o *bre
 	case e.Outcomes == 0 || e.Reporters == 0:
 		return errors.New("no evidence")
 	case by == breaker.SourceCluster && e.Steward == "":
-		return errors.New("no steward")
+		return errors.New("no aggregator")
 	case by == breaker.SourceCluster && age > oldestAdvice:
 		return fmt.Errorf("it rests on a verdict of %v ago; %v is the most", age, oldestAdvice)
 	}
 	return nil
 }
 
-// oldestAdvice is for how long a verdict that nobody renews can count: 5 s, or 15 s if it
-// said that all is well, 10 s for which it is held, and until phi, doubling each second,
-// is 1 again from a thousandth.
+// oldestAdvice is how long a verdict can stay in force without renewal. It is valid for 5 s, or
+// 15 s if it was healthy, and is then held for 10 s. After that the admit ratio doubles each
+// second, from at least 0.001 to 1.
 const oldestAdvice = 35 * time.Second

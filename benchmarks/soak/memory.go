@@ -14,30 +14,29 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// heldFor is how long a closed member may stay in memory: memberlist's timers for members
-// that it suspected, of half a minute at most, hold it until they have run off.
-const heldFor = time.Minute
+// maxRetention is how long a closed member may stay in memory. memberlist's suspicion timers, which
+// last up to 30 s, refer to it until they fire.
+const maxRetention = time.Minute
 
-// farewell is a closed member, and when it was.
-type farewell struct {
+// closedMember records a closed member and when it was closed.
+type closedMember struct {
 	cluster weak.Pointer[gossip.Cluster]
 	at      time.Time
 }
 
-// letGo takes note of a closed member, which has to vanish from memory. There is none where
-// joining has failed.
-func (f *fleet) letGo(c *gossip.Cluster) {
+// trackClosed records a closed member, which must be garbage-collected. c is nil if Join failed.
+func (f *fleet) trackClosed(c *gossip.Cluster) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.closed = append(f.closed, farewell{weak.Make(c), time.Now()})
+	f.closed = append(f.closed, closedMember{weak.Make(c), time.Now()})
 }
 
-// vanish waits until no closed member is in memory any more: they weigh more than what the
-// trend is to tell. A short run has none.
-func (f *fleet) vanish(ctx context.Context) error {
-	for f.last >= trendFrom {
+// awaitCollected waits until all closed members have been collected, because they would outweigh
+// the memory trend. Short runs compute no trend and do not wait.
+func (f *fleet) awaitCollected(ctx context.Context) error {
+	for f.duration >= trendFrom {
 		runtime.GC()
-		if f.held() == 0 {
+		if f.retained() == 0 {
 			break
 		}
 		if err := testbed.Sleep(ctx, time.Second); err != nil {
@@ -49,13 +48,13 @@ func (f *fleet) vanish(ctx context.Context) error {
 
 const trendFrom = 3 * time.Minute
 
-// held counts the closed members that are still there, and tells of those that should not
-// be. A collection has just been.
-func (f *fleet) held() int {
+// retained counts the closed members that are still in memory, and reports those that are overdue.
+// Call it right after a garbage collection.
+func (f *fleet) retained() int {
 	f.mu.Lock()
 	late := 0
-	f.closed = slices.DeleteFunc(f.closed, func(c farewell) bool {
-		gone, due := c.cluster.Value() == nil, time.Since(c.at) > heldFor
+	f.closed = slices.DeleteFunc(f.closed, func(c closedMember) bool {
+		gone, due := c.cluster.Value() == nil, time.Since(c.at) > maxRetention
 		if due && !gone {
 			late++
 		}
@@ -64,12 +63,12 @@ func (f *fleet) held() int {
 	left := len(f.closed)
 	f.mu.Unlock()
 	if late > 0 {
-		f.broken("%d members are still in memory %v after they were closed", late, heldFor)
+		f.violate("%d members are still in memory %v after they were closed", late, maxRetention)
 	}
 	return left
 }
 
-// checkpoint is what is in memory while no call is under way.
+// checkpoint is the memory use while no call is in flight.
 type checkpoint struct {
 	At         float64 `json:"at_s"`
 	HeapMB     float64 `json:"heap_mb"` // of the fleet
@@ -79,21 +78,21 @@ type checkpoint struct {
 func (f *fleet) checkpoint() checkpoint {
 	f.gate.close()
 	defer f.gate.open()
-	for _, m := range f.living() {
+	for _, m := range f.running() {
 		m.idle()
 	}
 	c := checkpoint{At: time.Since(f.began).Seconds(), HeapMB: math.Inf(1), Goroutines: math.MaxInt}
 	for range 10 {
-		time.Sleep(50 * time.Millisecond) // the other ends of connections have closed in the end, too
+		time.Sleep(50 * time.Millisecond) // Let the peers of closed connections finish too.
 		c.HeapMB = min(c.HeapMB, (live()-f.unused)/1e6)
 		c.Goroutines = min(c.Goroutines, runtime.NumGoroutine())
 	}
-	_ = f.held()
+	_ = f.retained()
 	return c
 }
 
-// live is what a collection has found in use. Of several the least is meant: gossip goes on,
-// and each packet on its way holds the 64 kB into which memberlist has read it.
+// live returns the live heap after a garbage collection. Use the minimum of several readings:
+// gossip continues, and each packet in transit holds a 64 kB buffer of memberlist.
 func live() float64 {
 	runtime.GC()
 	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
@@ -101,17 +100,17 @@ func live() float64 {
 	return float64(sample[0].Value.Uint64())
 }
 
-// busiest is about twice as many goroutines as there are at any time: a hundred for each
-// member, and five for each call under way if all take as long as they may.
-func (s *settings) busiest() int {
+// maxGoroutines returns about twice the peak number of goroutines: 100 per member, and 5 per
+// in-flight call if all calls run until their deadline.
+func (s *settings) maxGoroutines() int {
 	calls := float64(len(services)) * s.rate * callTimeout.Seconds()
 	return min(s.members*int(100+5*calls), 50_000)
 }
 
-// empty returns what is in use before anything begins. For each goroutine that ends, the
-// runtime keeps half a kilobyte for the next one and never gives it back. So as to see what
-// grows besides, it is made to keep all it will from the beginning.
-func empty(goroutines int) float64 {
+// baselineHeap returns the live heap before the run. The runtime keeps about 500 bytes of each
+// finished goroutine for reuse and never frees them. Running the peak number of goroutines first
+// prevents that from looking like growth.
+func baselineHeap(goroutines int) float64 {
 	var all sync.WaitGroup
 	begin := make(chan struct{})
 	for range goroutines {

@@ -10,7 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testbed"
 )
 
-// restart starts a member where one was. The port may be busy for a moment.
+// restart starts a member in a slot. It retries, because the port may be busy briefly.
 func (f *fleet) restart(ctx context.Context, s *slot) {
 	var err error
 	for range 20 {
@@ -19,10 +19,10 @@ func (f *fleet) restart(ctx context.Context, s *slot) {
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-	f.broken("a member does not start: %v", err)
+	f.violate("a member does not start: %v", err)
 }
 
-// roll restarts all that are at work, one by one.
+// roll restarts the running members one by one.
 func (f *fleet) roll(ctx context.Context) {
 	f.rolling.Lock()
 	defer f.rolling.Unlock()
@@ -38,8 +38,8 @@ func (f *fleet) roll(ctx context.Context) {
 	}
 }
 
-// rotate replaces the key: one rollout brings the new one into use, and once all use it
-// another leaves the old one out. Members are given keys when they start.
+// rotate rotates the gossip key. One rollout adds the new key; once all members use it, a second
+// rollout removes the old one. Members get their keys only at start.
 func (f *fleet) rotate(ctx context.Context) {
 	old, next := f.currentKeys()[0], newKey()
 	was := f.keyInUse()
@@ -47,25 +47,24 @@ func (f *fleet) rotate(ctx context.Context) {
 	f.roll(ctx)
 	for began := time.Now(); f.keyInUse() == "" || f.keyInUse() == was; {
 		if time.Since(began) > keyWithin {
-			f.broken("%v after the last restart not all use the new key", keyWithin)
+			f.violate("%v after the last restart not all use the new key", keyWithin)
 			return
 		}
 		if testbed.Sleep(ctx, 250*time.Millisecond) != nil {
-			return // all keep what they have
+			return // All members keep both keys.
 		}
 	}
 	f.setKeys(next)
 	f.roll(ctx)
 }
 
-// keyWithin is how long after a rollout all members use its key.
+// keyWithin is the time after a rollout by which all members must use its key.
 const keyWithin = 30 * time.Second
 
-// keyInUse is the fingerprint of the key that all members encrypt with, or "" if there is
-// none.
+// keyInUse returns the fingerprint of the key that all members encrypt with, or "" if they differ.
 func (f *fleet) keyInUse() string {
 	key := ""
-	for _, m := range f.living() {
+	for _, m := range f.running() {
 		if k := m.cluster.Health().Key; key == "" || k == key {
 			key = k
 		} else {
@@ -75,8 +74,7 @@ func (f *fleet) keyInUse() string {
 	return key
 }
 
-// override places an operator's order, and revokes it half of the time before it
-// expires.
+// override places a random override. In half of the cases, it revokes it before it expires.
 func override(f *fleet, rng *rand.Rand) (string, func(context.Context) (func(), error)) {
 	o := gossip.Override{Kind: gossip.Freeze + gossip.OverrideKind(rng.IntN(int(gossip.RetriesOff))), Service: pick(rng, services), Author: "soak", Reason: "by chance"}
 	if o.Kind.OneEndpoint() || rng.IntN(2) == 0 {
@@ -84,31 +82,31 @@ func override(f *fleet, rng *rand.Rand) (string, func(context.Context) (func(), 
 	}
 	life, revoked := time.Duration(4+rng.IntN(17))*time.Second, rng.IntN(2) == 0
 	here, there := rng.Uint32(), rng.Uint32()
-	what := fmt.Sprintf("an operator orders %v of %s %s for %v", o.Kind, o.Service, o.Endpoint, life)
+	what := fmt.Sprintf("override %v of %s %s for %v", o.Kind, o.Service, o.Endpoint, life)
 	return what, func(context.Context) (func(), error) {
 		o.Issued = time.Now()
 		o.Expires = o.Issued.Add(life)
-		placed, err := f.order(o, here)
+		placed, err := f.place(o, here)
 		if err != nil || !revoked {
 			return nil, err
 		}
 		return func() {
 			if time.Now().After(placed.Expires.Add(-2 * time.Second)) {
-				return // over before long
+				return // It is about to expire.
 			}
-			if _, err := f.order(placed.Revocation("soak", "enough", time.Now()), there); err != nil {
-				f.broken("revoking %v: %v", &placed, err)
+			if _, err := f.place(placed.Revocation("soak", "enough", time.Now()), there); err != nil {
+				f.violate("revoking %v: %v", &placed, err)
 			}
 		}, nil
 	}
 }
 
-// order signs an order and places it at a member.
-func (f *fleet) order(o gossip.Override, at uint32) (gossip.Override, error) {
+// place signs an override and places it at a member.
+func (f *fleet) place(o gossip.Override, at uint32) (gossip.Override, error) {
 	signed, err := gossip.SignOverride(f.operator, cluster, o)
 	if err != nil {
 		return o, err
 	}
-	living := f.living()
+	living := f.running()
 	return living[int(at)%len(living)].cluster.PlaceOverride(signed)
 }

@@ -10,15 +10,15 @@ import (
 	"time"
 )
 
-// trouble is what a proxy does to connections.
-type trouble struct {
-	delay  time.Duration // of every piece, each way
-	reset  float64       // chance that a piece breaks its connection
-	stall  bool          // nothing gets through
-	refuse bool          // new connections are closed at once, and so are old ones
+// proxyFault is the fault that a proxy injects into connections.
+type proxyFault struct {
+	delay  time.Duration // of every chunk, in each direction
+	reset  float64       // probability that a chunk resets its connection
+	stall  bool          // forward nothing
+	refuse bool          // reset all new and existing connections
 }
 
-// proxy stands between clients and a server.
+// proxy is a TCP proxy between the clients and a server.
 type proxy struct {
 	listener net.Listener
 	target   string
@@ -26,8 +26,8 @@ type proxy struct {
 
 	mu      sync.Mutex
 	rng     *rand.Rand
-	trouble trouble
-	changed chan struct{} // closed when the trouble changes
+	fault   proxyFault
+	changed chan struct{} // closed when the fault changes
 	open    map[net.Conn]struct{}
 	closed  bool
 }
@@ -44,11 +44,11 @@ func newProxy(target string, seed uint64) (*proxy, error) {
 
 func (p *proxy) addr() string { return p.listener.Addr().String() }
 
-// set changes what happens from now on.
-func (p *proxy) set(t trouble) {
+// set replaces the fault.
+func (p *proxy) set(t proxyFault) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.trouble = t
+	p.fault = t
 	close(p.changed)
 	p.changed = make(chan struct{})
 	if t.refuse {
@@ -56,7 +56,7 @@ func (p *proxy) set(t trouble) {
 	}
 }
 
-// breakAll breaks all connections, by resets.
+// breakAll resets all connections.
 func (p *proxy) breakAll() {
 	for c := range p.open {
 		reset(c)
@@ -81,7 +81,7 @@ func (p *proxy) serve() {
 	}
 }
 
-// join connects a client with the server until either ends.
+// join connects a client to the server until either side closes.
 func (p *proxy) join(client net.Conn) {
 	if !p.track(client) {
 		return
@@ -95,20 +95,20 @@ func (p *proxy) join(client net.Conn) {
 	ended := make(chan struct{})
 	var once sync.Once
 	end := func() { once.Do(func() { close(ended) }) }
-	var ways sync.WaitGroup
-	for _, way := range [][2]net.Conn{{client, server}, {server, client}} {
-		ways.Go(func() {
+	var copying sync.WaitGroup
+	for _, direction := range [][2]net.Conn{{client, server}, {server, client}} {
+		copying.Go(func() {
 			defer end()
-			p.copy(way[1], way[0], ended)
+			p.copy(direction[1], direction[0], ended)
 		})
 	}
 	<-ended
 	_ = client.Close()
 	_ = server.Close()
-	ways.Wait()
+	copying.Wait()
 }
 
-// copy passes on what comes, piece by piece.
+// copy forwards data in chunks.
 func (p *proxy) copy(to, from net.Conn, ended <-chan struct{}) {
 	b := make([]byte, 4<<10)
 	for {
@@ -132,10 +132,10 @@ func (p *proxy) copy(to, from net.Conn, ended <-chan struct{}) {
 	}
 }
 
-// pass waits until a piece may go, and reports false if it breaks the connection.
+// pass waits until a chunk may be forwarded. It returns false if the connection must be reset.
 func (p *proxy) pass(ended <-chan struct{}) bool {
 	p.mu.Lock()
-	t, changed := p.trouble, p.changed
+	t, changed := p.fault, p.changed
 	broken := t.reset > 0 && p.rng.Float64() < t.reset
 	p.mu.Unlock()
 	for t.stall {
@@ -145,7 +145,7 @@ func (p *proxy) pass(ended <-chan struct{}) bool {
 			return false
 		}
 		p.mu.Lock()
-		t, changed = p.trouble, p.changed
+		t, changed = p.fault, p.changed
 		p.mu.Unlock()
 	}
 	if t.delay > 0 && !broken {
@@ -159,11 +159,11 @@ func (p *proxy) pass(ended <-chan struct{}) bool {
 	return !broken
 }
 
-// track keeps a connection, unless it is to be closed at once.
+// track registers a connection. If the proxy refuses connections, it resets it and returns false.
 func (p *proxy) track(c net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed || p.trouble.refuse {
+	if p.closed || p.fault.refuse {
 		reset(c)
 		return false
 	}
@@ -178,11 +178,11 @@ func (p *proxy) forget(c net.Conn) {
 	delete(p.open, c)
 }
 
-// close ends all connections and waits for everything.
+// close closes all connections and waits for the proxy's goroutines.
 func (p *proxy) close() {
 	p.mu.Lock()
 	p.closed = true
-	p.trouble = trouble{}
+	p.fault = proxyFault{}
 	close(p.changed)
 	p.changed = make(chan struct{})
 	p.breakAll()

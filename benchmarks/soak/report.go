@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// summary is what came of it all.
+// summary holds the results of a run.
 type summary struct {
 	Seed        uint64            `json:"seed"`
 	Members     int               `json:"members"`
 	For         float64           `json:"for_s"`
 	Took        float64           `json:"took_s"`
 	Faults      []event           `json:"faults"`
-	Coordinated []float64         `json:"coordinated_s"` // after bunches of faults, until all were coordinated
-	Recovered   []float64         `json:"recovered_s"`   // and until nobody restricted anything
+	Coordinated []float64         `json:"coordinated_s"` // from the end of each batch of faults until all members were coordinated
+	Recovered   []float64         `json:"recovered_s"`   // likewise, until no member restricted calls
 	Services    map[string]counts `json:"services"`
 	Calls       uint64            `json:"calls"`
 	Good        uint64            `json:"good"`
@@ -35,20 +35,21 @@ type summary struct {
 // trend is a straight line through the checkpoints, without the first fifth of them.
 type trend struct {
 	Mean   float64 `json:"mean"`
-	Growth float64 `json:"growth"` // over all the time
+	Growth float64 `json:"growth"` // over the whole period
 	Error  float64 `json:"error"`  // of the growth, two standard errors
 }
 
-// enough is how many checkpoints a trend takes.
-const enough = 8
+// minCheckpoints is the number of checkpoints that a trend needs.
+const minCheckpoints = 8
 
-// fit fits a line as Sen did (Journal of the American Statistical Association, 1968): its slope
-// is the median of those between any two points. Now and then a reading is a quarter too high,
-// since something large was under way, and by least squares two of them tilt the whole line.
+// fit fits a line with the Theil-Sen estimator (Sen, Journal of the American Statistical
+// Association, 1968): its slope is the median of the slopes between all pairs of points. Least
+// squares would not do: a large transient allocation occasionally raises a reading by a quarter,
+// and two such readings tilt the whole line.
 func fit(points []checkpoint, y func(checkpoint) float64) (t trend, ok bool) {
 	points = points[len(points)/5:]
 	n := float64(len(points))
-	if len(points) < enough {
+	if len(points) < minCheckpoints {
 		return t, false
 	}
 	var slopes []float64
@@ -67,16 +68,16 @@ func fit(points []checkpoint, y func(checkpoint) float64) (t trend, ok bool) {
 	return t, true
 }
 
-// flat is the growth, as a share of the mean, that is put up with.
-const flat = .1
+// maxGrowth is the tolerated growth, as a fraction of the mean.
+const maxGrowth = .1
 
-// grows reports whether the growth is more than that, and more than chance makes it.
-func (t trend) grows() bool { return t.Growth-t.Error > 0 && t.Growth > flat*t.Mean }
+// grows reports whether the growth exceeds both maxGrowth and its own error.
+func (t trend) grows() bool { return t.Growth-t.Error > 0 && t.Growth > maxGrowth*t.Mean }
 
-// fill takes over what the fleet has counted.
+// fill copies the fleet's counters into s, and checks the trends.
 func (f *fleet) fill(s *summary) {
 	s.Services = map[string]counts{}
-	for name, b := range f.books {
+	for name, b := range f.audits {
 		s.Services[name] = b.counts()
 		s.Started = b.started
 	}
@@ -84,44 +85,44 @@ func (f *fleet) fill(s *summary) {
 	s.Refusals, s.Diversions, s.BudgetStops = f.refusals.Load(), f.diversions.Load(), f.budgetStops.Load()
 	var ok bool
 	if s.HeapTrend, ok = fit(s.Checkpoints, func(c checkpoint) float64 { return c.HeapMB }); ok && s.HeapTrend.grows() {
-		f.broken("the heap grows: %+v MB", s.HeapTrend)
+		f.violate("the heap grows: %+v MB", s.HeapTrend)
 	}
 	if s.Goroutines, ok = fit(s.Checkpoints, func(c checkpoint) float64 { return float64(c.Goroutines) }); ok && s.Goroutines.grows() {
-		f.broken("goroutines become more: %+v", s.Goroutines)
+		f.violate("the number of goroutines grows: %+v", s.Goroutines)
 	}
 	s.Took = time.Since(f.began).Seconds()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	s.Broken, s.Violations = f.broke, f.violations
+	s.Broken, s.Violations = f.violationCount, f.violations
 }
 
-// progress tells how it goes.
+// progress prints a line of progress.
 func (f *fleet) progress() {
 	at := time.Since(f.began)
 	f.mu.Lock()
-	under, broke := f.under, f.broke
+	under, broke := f.activeFaults, f.violationCount
 	f.mu.Unlock()
-	line := fmt.Sprintf("%v left; calls %d, well %.1f %%, refused %d, diverted %d", max(f.last-at, 0).Round(time.Second),
+	line := fmt.Sprintf("%v left; calls %d, successful %.1f %%, refused %d, diverted %d", max(f.duration-at, 0).Round(time.Second),
 		f.calls.Load(), percent(f.good.Load(), f.calls.Load()), f.refused.Load(), f.diversions.Load())
 	for _, service := range services {
-		c := f.books[service].counts()
-		line += fmt.Sprintf("; %s: %d first tries, %d retries", service, c.First, c.Retries)
+		c := f.audits[service].counts()
+		line += fmt.Sprintf("; %s: %d first attempts, %d retries", service, c.First, c.Retries)
 	}
 	f.note("%s; violations %d; %s", line, broke, under)
 }
 
 func percent(a, b uint64) float64 { return 100 * float64(a) / float64(max(b, 1)) }
 
-// print tells it to people.
+// print writes the summary as text.
 func (s *summary) print(w io.Writer) error {
 	fmt.Fprintf(w, "seed %d, %d members (%d starts), %.0f s of faults, %.0f s in all\n", s.Seed, s.Members, s.Started, s.For, s.Took)
 	fmt.Fprintf(w, "%d faults; all were coordinated %s after them, and nothing was restricted any more %s after them\n",
 		len(s.Faults), spread(s.Coordinated), spread(s.Recovered))
-	fmt.Fprintf(w, "%d calls, %.2f %% of them well; %d refused, %d stopped by the budget; all of %d refusals and %d diversions explained\n",
+	fmt.Fprintf(w, "%d calls, %.2f %% of them successful; %d refused, %d stopped by the budget; all of %d refusals and %d diversions explained\n",
 		s.Calls, percent(s.Good, s.Calls), s.Refused, s.BudgetStops, s.Refusals, s.Diversions)
 	for _, service := range services {
 		c := s.Services[service]
-		fmt.Fprintf(w, "%s: %d first tries, %d retries, %d diverted; nearest to the bound of the budget by %.1f retries\n", service, c.First, c.Retries, c.Diverted, c.Room)
+		fmt.Fprintf(w, "%s: %d first attempts, %d retries, %d diverted; nearest to the bound of the budget by %.1f retries\n", service, c.First, c.Retries, c.Diverted, c.Headroom)
 	}
 	if s.HeapTrend.Mean > 0 {
 		fmt.Fprintf(w, "heap %.2f MB, growth %+.2f +- %.2f MB; goroutines %.0f, growth %+.1f +- %.1f; from %d checkpoints\n",
@@ -136,7 +137,7 @@ func (s *summary) print(w io.Writer) error {
 	return err
 }
 
-// spread is the median and the most of some times.
+// spread formats the median and the maximum of some times.
 func spread(l []float64) string {
 	if len(l) == 0 {
 		return "never"

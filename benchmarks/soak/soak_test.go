@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// TestSoak is a slice of the soak.
+// TestSoak runs a short soak.
 func TestSoak(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes 40 seconds or so")
@@ -55,7 +55,7 @@ func TestFlags(t *testing.T) {
 	}
 }
 
-// TestInterrupted: whoever has enough gets it over with at once, and nothing is left.
+// TestInterrupted checks that an interrupted run ends promptly and leaks nothing.
 func TestInterrupted(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
@@ -68,7 +68,7 @@ func TestInterrupted(t *testing.T) {
 	}
 }
 
-// TestSameSeedSameFaults: the seed fixes what happens.
+// TestSameSeedSameFaults checks that the seed determines the faults.
 func TestSameSeedSameFaults(t *testing.T) {
 	draw := func(seed uint64) (l []string) {
 		f := &fleet{settings: settings{members: 6, seed: seed}, zones: []*zone{{name: "a"}, {name: "b"}}}
@@ -89,11 +89,11 @@ func TestSameSeedSameFaults(t *testing.T) {
 	}
 }
 
-// TestBook: the book lets pass what the budget lets, in whatever window, and finds what is
-// beyond.
-func TestBook(t *testing.T) {
+// TestBudgetAudit checks that the audit accepts what the budget allows in any period, and detects
+// anything more.
+func TestBudgetAudit(t *testing.T) {
 	over := 0.
-	b := newBook(time.Now(), func(by float64) { over = by })
+	b := newBudgetAudit(time.Now(), func(by float64) { over = by })
 	b.joins()
 	call := func(retries int, paid bool) {
 		_, e := b.begin(t.Context())
@@ -110,22 +110,22 @@ func TestBook(t *testing.T) {
 		for range 9 {
 			call(0, false)
 		}
-		call(1, false) // what was earned
+		call(1, false) // the earned retry
 	}
-	call(holds+slack-1, false) // the reserve, of which the first of those ten took one
+	call(bucketSize+slack-1, false) // the reserve, less the token that the first of those ten calls took
 	if over != 0 {
 		t.Fatalf("%v over", over)
 	}
-	for range 100 { // what is earned meanwhile is not kept
+	for range 100 { // Tokens earned while the bucket is full are lost.
 		call(0, false)
 	}
-	call(holds+slack+1, false)
+	call(bucketSize+slack+1, false)
 	if over <= 0 || over > 1.01 {
 		t.Errorf("%v over", over)
 	}
 
 	over = 0
-	b = newBook(time.Now(), func(by float64) { over = by })
+	b = newBudgetAudit(time.Now(), func(by float64) { over = by })
 	b.joins()
 	var waiting []*entry
 	for range 50 {
@@ -134,9 +134,9 @@ func TestBook(t *testing.T) {
 		e.wait()
 		waiting = append(waiting, e)
 	}
-	b.change(func() { b.low = b.x() + holds + float64(b.waiting) }) // a window that begins here
+	b.change(func() { b.low = b.x() + bucketSize + float64(b.waiting) }) // A period begins here.
 	for _, e := range waiting {
-		e.attempt() // was paid for before
+		e.attempt() // paid for earlier
 		e.end()
 	}
 	if over != 0 || b.waiting != 0 {
@@ -150,7 +150,7 @@ func TestBook(t *testing.T) {
 	}
 }
 
-// TestExplained: each reason that lacks something is found.
+// TestExplained checks that every incomplete explanation is detected.
 func TestExplained(t *testing.T) {
 	whole := breaker.Evidence{Steward: "s", Reporters: 2, Failures: 5, Outcomes: 9}
 	order := &breaker.Override{Author: "ada", Reason: "the deploy"}
@@ -172,7 +172,7 @@ func TestExplained(t *testing.T) {
 	}
 }
 
-// TestTrend: growth is told from noise.
+// TestTrend checks that growth is distinguished from noise.
 func TestTrend(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	points := func(slope float64) (l []checkpoint) {
@@ -193,12 +193,12 @@ func TestTrend(t *testing.T) {
 	if steep, ok := fit(points(.3), heap); !ok || !steep.grows() {
 		t.Errorf("grows: %+v", steep)
 	}
-	if _, ok := fit(points(0)[:enough], heap); ok {
+	if _, ok := fit(points(0)[:minCheckpoints], heap); ok {
 		t.Error("too few points are taken for enough")
 	}
 }
 
-// TestProxy: what goes through, and what does not, under each trouble.
+// TestProxy checks what the proxy forwards under each fault.
 func TestProxy(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -243,39 +243,39 @@ func TestProxy(t *testing.T) {
 	if err := echo(c, ample); err != nil {
 		t.Fatal(err)
 	}
-	p.set(trouble{delay: 50 * time.Millisecond})
+	p.set(proxyFault{delay: 50 * time.Millisecond})
 	began := time.Now()
 	if err := echo(c, ample); err != nil || time.Since(began) < 100*time.Millisecond {
 		t.Errorf("late: %v after %v", err, time.Since(began))
 	}
-	p.set(trouble{stall: true})
+	p.set(proxyFault{stall: true})
 	if err := echo(c, 100*time.Millisecond); !late(err) {
 		t.Errorf("stalled: %v", err)
 	}
-	p.set(trouble{})
+	p.set(proxyFault{})
 	_ = c.SetDeadline(time.Now().Add(ample))
 	if _, err := io.ReadFull(c, make([]byte, 1)); err != nil {
 		t.Errorf("after the stall: %v", err)
 	}
-	p.set(trouble{reset: 1})
+	p.set(proxyFault{reset: 1})
 	if err := echo(c, ample); err == nil || late(err) {
 		t.Errorf("reset: %v", err)
 	}
-	p.set(trouble{})
+	p.set(proxyFault{})
 	c = dial()
 	if err := echo(c, ample); err != nil {
 		t.Fatal(err)
 	}
-	p.set(trouble{refuse: true})
+	p.set(proxyFault{refuse: true})
 	if err := echo(c, ample); err == nil || late(err) {
 		t.Errorf("refused, an old connection: %v", err)
 	}
-	if c, err := net.Dial("tcp", p.addr()); err == nil { // or even that fails
+	if c, err := net.Dial("tcp", p.addr()); err == nil { // The dial itself may fail.
 		if err := echo(c, ample); err == nil || late(err) {
 			t.Errorf("refused, a new connection: %v", err)
 		}
 		c.Close()
 	}
-	p.set(trouble{stall: true})
-	_ = echo(dial(), 10*time.Millisecond) // what is stalled does not hold up the closing
+	p.set(proxyFault{stall: true})
+	_ = echo(dial(), 10*time.Millisecond) // A stalled connection must not delay close.
 }

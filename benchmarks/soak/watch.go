@@ -16,42 +16,42 @@ import (
 )
 
 const (
-	coordinatedWithin = 45 * time.Second // of the end of all faults
-	wellWithin        = 90 * time.Second // and nobody restricts anything any more
-	freshest          = 8 * time.Second  // that verdicts are while all is well: stewards speak every 5 s
+	coordinatedWithin = 45 * time.Second // after the end of all faults
+	healthyWithin     = 90 * time.Second // likewise, until no member restricts calls
+	maxVerdictAge     = 8 * time.Second  // while healthy; aggregators renew verdicts every 5 s
 )
 
-// soak has it all happen, and returns what came of it.
+// soak performs a run and returns its summary.
 func soak(ctx context.Context, s settings, log io.Writer) (*summary, error) {
 	before := goleak.IgnoreCurrent()
-	unused := empty(s.busiest())
+	unused := baselineHeap(s.maxGoroutines())
 	f, err := newFleet(ctx, s, log)
 	if err != nil {
 		return nil, err
 	}
 	f.unused = unused
-	f.note("seed %d, %d members in two zones, %v", s.seed, s.members, s.last)
+	f.note("seed %d, %d members in two zones, %v", s.seed, s.members, s.duration)
 	watching, stop := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		f.watch(watching)
 	}()
-	sum := &summary{Seed: s.seed, Members: s.members, For: s.last.Seconds()}
-	err = f.ordeal(ctx, sum)
+	sum := &summary{Seed: s.seed, Members: s.members, For: s.duration.Seconds()}
+	err = f.runFaults(ctx, sum)
 	stop()
 	<-done
 	if closed := f.close(); closed != nil {
-		f.broken("closing: %v", closed)
+		f.violate("closing: %v", closed)
 	}
 	if leak := leaked(before); leak != nil {
-		f.broken("goroutines are left: %v", leak)
+		f.violate("goroutines are left: %v", leak)
 	}
 	f.fill(sum)
 	return sum, err
 }
 
-// leaked looks for goroutines that are left, some of which may be about to end.
+// leaked looks for leaked goroutines. It retries, because some may be about to exit.
 func leaked(before goleak.Option) (err error) {
 	for range 10 {
 		if err = goleak.Find(before); err == nil {
@@ -61,18 +61,18 @@ func leaked(before goleak.Option) (err error) {
 	return err
 }
 
-// ordeal has faults befall the fleet, one bunch after the other, until the time is over.
-// After most the fleet is left alone until it has recovered.
-func (f *fleet) ordeal(ctx context.Context, sum *summary) error {
+// runFaults injects batches of faults until the time is up. After two thirds of the batches, it
+// waits for the fleet to recover.
+func (f *fleet) runFaults(ctx context.Context, sum *summary) error {
 	rng := rand.New(rand.NewPCG(f.seed, 3))
-	deadline := f.began.Add(f.last)
+	deadline := f.began.Add(f.duration)
 	striking, end := context.WithDeadline(ctx, deadline)
 	defer end()
 	if err := f.recover(ctx, sum); err != nil {
 		return err
 	}
 	for {
-		sum.Faults = append(sum.Faults, f.strike(striking, rng)...)
+		sum.Faults = append(sum.Faults, f.inject(striking, rng)...)
 		if rng.IntN(3) == 0 && striking.Err() == nil {
 			continue
 		}
@@ -82,21 +82,21 @@ func (f *fleet) ordeal(ctx context.Context, sum *summary) error {
 	}
 }
 
-// recover waits until all is well, and looks at what there is in memory then.
+// recover waits until the fleet is healthy, and then takes a memory checkpoint.
 func (f *fleet) recover(ctx context.Context, sum *summary) error {
 	began := time.Now()
 	coordinated := false
 	for {
-		wrong, ill := f.ill()
+		wrong, restricted := f.problems()
 		if !coordinated && wrong == "" {
 			coordinated = true
 			sum.Coordinated = append(sum.Coordinated, time.Since(began).Seconds())
 		}
-		if wrong == "" && ill == "" {
+		if wrong == "" && restricted == "" {
 			break
 		}
-		if at := time.Since(began); !coordinated && at > coordinatedWithin || at > wellWithin {
-			f.broken("not recovered %v after the end of the faults: %s %s", at.Round(time.Second), wrong, ill)
+		if at := time.Since(began); !coordinated && at > coordinatedWithin || at > healthyWithin {
+			f.violate("not recovered %v after the end of the faults: %s %s", at.Round(time.Second), wrong, restricted)
 			break
 		}
 		if err := testbed.Sleep(ctx, 250*time.Millisecond); err != nil {
@@ -105,26 +105,26 @@ func (f *fleet) recover(ctx context.Context, sum *summary) error {
 	}
 	took := time.Since(began)
 	sum.Recovered = append(sum.Recovered, took.Seconds())
-	if err := f.vanish(ctx); err != nil {
+	if err := f.awaitCollected(ctx); err != nil {
 		return err
 	}
 	c := f.checkpoint()
 	sum.Checkpoints = append(sum.Checkpoints, c)
-	f.note("all well after %.1f s; heap %.2f MB, %d goroutines", took.Seconds(), c.HeapMB, c.Goroutines)
+	f.note("healthy after %.1f s; heap %.2f MB, %d goroutines", took.Seconds(), c.HeapMB, c.Goroutines)
 	return nil
 }
 
-// ill says what is wrong with the coordination, and what else with the fleet.
-func (f *fleet) ill() (wrong, ill string) {
+// problems describes what is wrong with the coordination, and which calls are still restricted.
+func (f *fleet) problems() (wrong, restricted string) {
 	var w, i []string
-	for _, m := range f.living() {
+	for _, m := range f.running() {
 		h := m.cluster.Health()
 		switch {
 		case h.Mode != gossip.ModeCoordinated:
 			w = append(w, fmt.Sprintf("%s is %v: %s.", h.Name, h.Mode, h.Reason))
 		case h.Members != f.settings.members:
 			w = append(w, fmt.Sprintf("%s knows %d members.", h.Name, h.Members))
-		case h.Endpoints < len(services) || h.VerdictAgeP99 > freshest || h.Coverage < 1:
+		case h.Endpoints < len(services) || h.VerdictAgeP99 > maxVerdictAge || h.Coverage < 1:
 			w = append(w, fmt.Sprintf("%s uses %d endpoints and has verdicts of %v ago, coverage %.2f.", h.Name, h.Endpoints, h.VerdictAgeP99, h.Coverage))
 		case h.Overrides > 0:
 			w = append(w, fmt.Sprintf("%s has %d overrides in force.", h.Name, h.Overrides))
@@ -140,11 +140,11 @@ func (f *fleet) ill() (wrong, ill string) {
 	return strings.Join(w, " "), strings.Join(i, " ")
 }
 
-// watch looks at every member each second, and tells how it goes.
+// watch examines every member each second, and prints progress.
 func (f *fleet) watch(ctx context.Context) {
 	told := time.Now()
 	for testbed.Sleep(ctx, time.Second) == nil {
-		for _, m := range f.living() {
+		for _, m := range f.running() {
 			f.examine(m)
 		}
 		if time.Since(told) >= f.every {
@@ -154,11 +154,11 @@ func (f *fleet) watch(ctx context.Context) {
 	}
 }
 
-// examine holds what a member says of itself against what can be.
+// examine checks that a member's health and state are plausible.
 func (f *fleet) examine(m *member) {
 	h, was := m.cluster.Health(), m.health
 	m.health = h
-	bad := func(format string, args ...any) { f.broken("%s: %s", h.Name, fmt.Sprintf(format, args...)) }
+	bad := func(format string, args ...any) { f.violate("%s: %s", h.Name, fmt.Sprintf(format, args...)) }
 	if h.Received < was.Received || h.Sent < was.Sent || h.Cast < was.Cast || h.BytesIn < was.BytesIn || h.BytesOut < was.BytesOut ||
 		h.PacketsIn < was.PacketsIn || h.PacketsOut < was.PacketsOut || h.LateTicks < was.LateTicks || h.LoanAsks < was.LoanAsks {
 		bad("a counter fell: %+v, was %+v", h, was)
@@ -173,7 +173,7 @@ func (f *fleet) examine(m *member) {
 	}
 	if !(h.Coverage >= 0 && h.Coverage <= 1 && h.Trust >= 0 && h.Trust <= 1) || h.Disagree < len(h.Disagreements) ||
 		h.VerdictAgeP50 < 0 || h.VerdictAgeP99 < h.VerdictAgeP50 || h.Members < 1 {
-		bad("makes no sense: %+v", h)
+		bad("implausible health: %+v", h)
 	}
 	for _, b := range m.cluster.Budgets() {
 		if b.Tokens < -1 || b.Tokens > 2 {
@@ -182,7 +182,7 @@ func (f *fleet) examine(m *member) {
 	}
 	for _, e := range m.cluster.Endpoints() {
 		if e.DecidedBy == breaker.SourceCluster.String() && (e.Age < 0 || e.Age > oldestAdvice) {
-			bad("what is in force of %s/%s is %v old", e.Service, e.Name, e.Age)
+			bad("the advice for %s/%s is %v old", e.Service, e.Name, e.Age)
 		}
 	}
 }

@@ -17,16 +17,16 @@ import (
 // The services: web is called over HTTP and rpc over gRPC.
 var services = []string{"web", "rpc"}
 
-// zone is a place with a server for each service, and a proxy before each.
+// zone has a server for each service, each behind a proxy.
 type zone struct {
 	name    string
-	failing atomic.Uint32 // of a hundred requests
+	failing atomic.Uint32 // percentage of requests that fail
 	arrived atomic.Uint64
 	proxies map[string]*proxy // by service
 	closers []func()
 }
 
-const work = 2 * time.Millisecond // that a request takes
+const serviceTime = 2 * time.Millisecond // latency of a request
 
 func newZone(name string, seed uint64) (_ *zone, err error) {
 	z := &zone{name: name, proxies: map[string]*proxy{}}
@@ -57,7 +57,7 @@ func newZone(name string, seed uint64) (_ *zone, err error) {
 
 func (z *zone) handle(ctx context.Context, _ string) error {
 	z.arrived.Add(1)
-	_ = testbed.Sleep(ctx, work)
+	_ = testbed.Sleep(ctx, serviceTime)
 	if rand.Uint32N(100) < z.failing.Load() {
 		return errors.New("injected fault")
 	}

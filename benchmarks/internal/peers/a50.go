@@ -7,16 +7,16 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// a50Rules are the settings of gRPC's outlier detection that rows differ in.
+// a50Rules are the settings of gRPC's outlier detection that differ between strategies.
 type a50Rules struct {
 	interval    time.Duration
 	maxEjected  int // percent of the hosts
-	rateVolume  int // requests an interval for a host's success rate to count
-	failPercent int // percent of failures over which a host is ejected
-	failVolume  int // requests an interval for that
+	rateVolume  int // minimum requests per interval for the success-rate rule
+	failPercent int // failure percentage above which a host is ejected
+	failVolume  int // minimum requests per interval for the failure-percentage rule
 }
 
-// The defaults of A50, and those that a client with few requests needs.
+// The defaults of gRFC A50, and settings for a client with few requests.
 var (
 	a50Defaults = a50Rules{interval: 10 * time.Second, maxEjected: 10, rateVolume: 100, failPercent: 85, failVolume: 50}
 	a50Tuned    = a50Rules{interval: 5 * time.Second, maxEjected: 50, rateVolume: 100, failPercent: 40, failVolume: 2}
@@ -29,22 +29,22 @@ const (
 	a50MinHosts     = 5 // with enough requests
 )
 
-// a50 is gRPC's outlier detection over its round robin, after gRFC A50 ("gRPC xDS
-// Outlier Detection Support", grpc/proposal) as grpc-go carries it out in
-// internal/xds/balancer/outlierdetection. Both algorithms are on; either is off unless a
-// config names it. Retries wait as those of grpc, and there are podRetries. They are not
-// throttled, which is optional: the throttle of A6's example would stop them for good
-// where one of ten hosts fails.
+// a50 models gRPC's outlier detection over round robin, following gRFC A50 ("gRPC xDS Outlier
+// Detection Support", grpc/proposal) as grpc-go implements it in
+// internal/xds/balancer/outlierdetection. Both algorithms are enabled; in gRPC each is off unless
+// the config names it. A call has up to podRetries retries, with the backoff of the type grpc. The
+// optional retry throttling is off, because the values of A6's example would stop retries
+// permanently when one of ten hosts fails.
 //
-// Every interval looks at the requests of the last one. A host is ejected if its success
-// rate is 1.9 standard deviations below the mean of at least 5 hosts with 100 requests
-// each, or if more than 85 % of at least 50 requests failed, again with 5 such hosts. It
-// is out for 30 s times the number of its ejections, at most 300 s, and that number falls by
-// one with each interval in which it is in. No more are ejected once 10 % are out.
+// Each sweep examines the requests of the last interval. A host is ejected if its success rate is
+// 1.9 standard deviations below the mean of at least 5 hosts with 100 requests each, or if more
+// than 85 % of at least 50 requests failed, again given 5 such hosts. An ejection lasts 30 s times
+// the host's ejection count, at most 300 s. The count falls by one in each interval in which the
+// host is not ejected. Ejections stop once 10 % of the hosts are ejected.
 //
-// Hosts that accept no connection leave the round robin until one is open, with the waits
-// of "GRPC Connection Backoff Protocol": 1 s times 1.6, at most 120 s, and 20 % more or
-// less. What was not sent is sent to the next host at once.
+// A host that refuses connections leaves the rotation until a connection succeeds. Redials follow
+// the "GRPC Connection Backoff Protocol": 1 s times 1.6, at most 120 s, with ±20 % jitter. A
+// request that was not sent goes to the next host immediately.
 type a50 struct {
 	env     sim.Env
 	rules   a50Rules
@@ -58,7 +58,7 @@ type a50 struct {
 
 type a50Host struct {
 	seen      tally // in this interval
-	ejections int   // what the next ejection's time depends on
+	ejections int   // multiplier of the next ejection time
 	ejected   bool
 	ejectedAt time.Duration
 }
@@ -67,7 +67,7 @@ func newA50(r a50Rules) func(time.Duration, sim.Env) sim.Client {
 	return func(now time.Duration, e sim.Env) sim.Client {
 		c := &a50{env: e, rules: r, rand: e.Rand, hosts: make([]a50Host, e.Endpoints)}
 		c.turns = newTurns(&c.env)
-		c.links = links{first: time.Second, most: 2 * time.Minute, factor: 1.6, jitter: .2, rand: e.Rand, hosts: make([]link, e.Endpoints)}
+		c.links = links{first: time.Second, longest: 2 * time.Minute, factor: 1.6, jitter: .2, rand: e.Rand, hosts: make([]link, e.Endpoints)}
 		c.sweepAt = now + time.Duration(e.Rand.Int64N(int64(r.interval)))
 		return c
 	}
@@ -89,7 +89,7 @@ func (c *a50) End(now time.Duration, a *sim.Attempt, o sim.Outcome, _ time.Durat
 }
 
 func (c *a50) Retry(_ time.Duration, a *sim.Attempt, _ sim.Outcome) (time.Duration, bool) {
-	if spare(a) {
+	if resendUnreached(a) {
 		return 0, true
 	}
 	n := number(a)
@@ -99,7 +99,7 @@ func (c *a50) Retry(_ time.Duration, a *sim.Attempt, _ sim.Outcome) (time.Durati
 // Ejects implements sim.Ejector.
 func (c *a50) Ejects(host int) bool { return c.hosts[host].ejected }
 
-// sweeps does the sweeps that were due until now.
+// sweeps runs the sweeps that are due by now.
 func (c *a50) sweeps(now time.Duration) {
 	for ; c.sweepAt <= now; c.sweepAt += c.rules.interval {
 		listed := c.discover()
@@ -119,7 +119,7 @@ func (c *a50) sweeps(now time.Duration) {
 	}
 }
 
-// discover forgets the hosts that are not listed any more, and returns how many are.
+// discover resets the hosts that discovery no longer lists, and returns the number of listed hosts.
 func (c *a50) discover() (listed int) {
 	for i := range c.hosts {
 		if c.env.Listed(i) {
@@ -134,7 +134,7 @@ func (c *a50) discover() (listed int) {
 	return listed
 }
 
-// withVolume returns the hosts that had so many requests in the last interval.
+// withVolume returns the hosts that had at least this many requests in the last interval.
 func (c *a50) withVolume(requests int) (l []*a50Host) {
 	for i := range c.hosts {
 		if h := &c.hosts[i]; h.seen.all >= requests {

@@ -12,33 +12,32 @@ const (
 	awsTokens   = 500
 	awsSuccess  = 1
 	awsCap      = 20 * time.Second
-	awsDoubling = 4 // attempts after which the wait is the cap: log2(20 s / 1 s)
+	awsDoubling = 4 // attempts after which the delay is the cap: log2(20 s / 1 s)
 )
 
-// What a retry costs. A call keeps a pointer to what its retry cost, which is
-// not an allocation.
+// The costs of a retry, in tokens. They are variables so that a call can point to one without
+// allocating.
 var (
 	awsCost        = 5
 	awsTimeoutCost = 10
 )
 
-// aws is the retry quota of aws-sdk-go-v2 (v1.47.7): aws/retry/standard.go,
-// middleware.go and jitter_backoff.go, aws/ratelimit/token_bucket.go.
+// aws models the retry quota of aws-sdk-go-v2 (v1.47.7): aws/retry/standard.go, middleware.go and
+// jitter_backoff.go, and aws/ratelimit/token_bucket.go.
 //
-// A client has 500 tokens. A retry takes 5, or 10 if it follows a timeout; with
-// too few left there is none. A retry that succeeds gives back what it took, and
-// every attempt that succeeds, first try or retry, gives 1. (The comment on
-// StandardOptions says first tries only; the middleware says so only when
-// AWS_NEW_RETRIES_2026 is set.) A retry that fails gives nothing back. The wait
-// before the n-th retry is random, from 0 to 2^n s (so up to 2 s before the
-// first), and 20 s from the fifth on. These waits are ten times and more those of
-// the other rows: retries of an outage come in for seconds after its end.
+// A client has 500 tokens. A retry costs 5, or 10 after a timeout, and is skipped if too few are
+// left. A successful retry refunds its cost; a failed one does not. Every successful attempt adds 1
+// token. (The comment on StandardOptions limits that to first attempts, but the middleware does so
+// only with AWS_NEW_RETRIES_2026.) The delay before the n-th retry is random between 0 and 2^n s,
+// and 20 s from the fifth retry on. That is at least ten times the delay of the other strategies,
+// so retries keep arriving for seconds after an outage.
 //
-// The SDK makes 3 attempts by default; here there are MaxRetries retries as in
-// the other rows, which only makes it spend its tokens sooner. Left out: what is
-// behind AWS_NEW_RETRIES_2026 (14 a retry, 5 for throttling, base 50 ms), which
-// is off unless asked for; the adaptive mode, which answers throttling errors,
-// and no simulated server tells those from others; the server's retry-after.
+// The SDK makes 3 attempts by default. The model makes MaxRetries retries like the other
+// strategies, which only spends the tokens sooner.
+//
+// Not modelled: AWS_NEW_RETRIES_2026 (14 tokens per retry, 5 after throttling, base delay 50 ms),
+// which is opt-in; the adaptive mode, which reacts to throttling errors that simulated servers do
+// not distinguish; and the server's Retry-After.
 type aws struct {
 	rand   *rand.Rand
 	tokens int
@@ -79,7 +78,7 @@ func (c *aws) Retry(_ time.Duration, a *sim.Attempt, o sim.Outcome) (time.Durati
 	return c.wait(a.N), true
 }
 
-// wait is the wait after the n-th attempt.
+// wait returns the delay after the n-th attempt.
 func (c *aws) wait(n int) time.Duration {
 	if n > awsDoubling {
 		return awsCap

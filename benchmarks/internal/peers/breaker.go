@@ -16,29 +16,28 @@ const (
 	gobreakerProbes  = 1
 )
 
-// gobreaker is sony/gobreaker v2.4.0 with its zero Settings (gobreaker.go), under
-// a retry loop: it opens after 6 failures in a row, refuses for 60 s, then lets
-// one request through at a time, which closes it or opens it again. Its Interval
-// is 0, so the row of failures has no age. A late result of an earlier
-// generation is dropped.
+// gobreaker models sony/gobreaker v2.4.0 with zero Settings (gobreaker.go), inside a retry loop. It
+// opens after 6 consecutive failures and refuses for 60 s. It then admits one request at a time,
+// which closes or reopens it. Its Interval is 0, so the failure count never expires. A late result
+// from an earlier generation is ignored.
 //
-// The breaker is asked for every attempt, and its refusal ends the call: an open
-// breaker is not worth a retry. The loop around it is that of backoff.
+// Every attempt passes the breaker, and a refusal ends the call, because retrying against an open
+// breaker is pointless. The retry loop is that of backoff.
 //
-// Nothing was left out of what zero Settings use. The test runs this and the real
-// one on the same traces in a synctest bubble.
+// The model covers everything that zero Settings use. A test runs it and the real library on the
+// same traces in a synctest bubble.
 type gobreaker struct {
 	rand    *rand.Rand
 	state   simbreaker.State
 	present *generation
-	openTo  time.Duration // open until after this
+	openTo  time.Duration // end of the open period
 }
 
-// generation is what gobreaker counts between two changes of state. A call keeps
-// a pointer to the one in which its attempt was let go, in place of a number.
+// generation holds gobreaker's counts between two state changes. In place of a generation number, a
+// call points to the generation that admitted its attempt.
 type generation struct {
-	requests int
-	inRow    int // failures
+	requests    int
+	consecutive int // consecutive failures
 }
 
 func newGobreaker(_ time.Duration, e sim.Env) sim.Client {
@@ -64,10 +63,10 @@ func (c *gobreaker) End(now time.Duration, a *sim.Attempt, o sim.Outcome, _ time
 	case o == sim.OK && c.state == simbreaker.HalfOpen:
 		c.turn(simbreaker.Closed)
 	case o == sim.OK:
-		c.present.inRow = 0
+		c.present.consecutive = 0
 	default:
-		c.present.inRow++
-		if c.state == simbreaker.HalfOpen || c.present.inRow >= gobreakerTrip {
+		c.present.consecutive++
+		if c.state == simbreaker.HalfOpen || c.present.consecutive >= gobreakerTrip {
 			c.turn(simbreaker.Open)
 			c.openTo = now + gobreakerTimeout
 		}
@@ -89,20 +88,18 @@ func (c *gobreaker) advance(now time.Duration) {
 
 func (c *gobreaker) turn(s simbreaker.State) { c.state, c.present = s, &generation{} }
 
-// breaker10s is gobreaker set as well as we know how, which is how package
-// breaker sets it when it is alone: a rolling window of 10 s in buckets of one,
-// open at 50 % failures of at least 20 requests or at 10 failures in a row, for
-// 10 s and up to one more at random, which gobreaker itself lacks and which
-// keeps the probes of a fleet apart. The machine is package simbreaker's, which is
-// tested against package breaker.
+// breaker10s is a well-tuned gobreaker, with the settings of a standalone breaker.Breaker: a
+// rolling window of 10 s in buckets of 1 s, and a threshold of 50 % failures in at least 20
+// requests or 10 consecutive failures. It stays open for 10 s plus up to 1 s of jitter, which
+// gobreaker lacks and which spreads the probes of a fleet. The state machine is that of package
+// simbreaker, which is tested against package breaker.
 //
-// It stands under the same loop as gobreaker: asked for every attempt, and a
-// refusal ends the call. It has no cluster, no budget and no other endpoint to
-// turn to; the shipped client without a cluster has a budget besides.
+// The retry loop is the same as for gobreaker. There is no cluster, budget or failover; a
+// standalone Murmuration client does have a budget.
 type breaker10s struct {
 	rand    *rand.Rand
 	machine *simbreaker.Breaker
-	free    []*simbreaker.Ticket // no longer in flight
+	free    []*simbreaker.Ticket // tickets for reuse
 }
 
 func newBreaker10s(now time.Duration, e sim.Env) sim.Client {

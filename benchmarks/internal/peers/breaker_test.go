@@ -12,7 +12,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// goes reports whether an attempt may be sent; it then ends as told.
+// goes reports whether an attempt is admitted. If so, it ends the attempt with the outcome o.
 func goes(c sim.Client, now time.Duration, o sim.Outcome) bool {
 	a := &sim.Attempt{N: 1}
 	if !c.Admit(now, a) {
@@ -34,7 +34,7 @@ func TestGobreakerTimeline(t *testing.T) {
 	times(5, func() { check("closed", true, sim.Failed) })
 	check("five failures are not six", true, sim.OK)
 	for range 5 {
-		now += time.Hour // a row has no age
+		now += time.Hour // The failure count does not expire.
 		check("closed", true, sim.TimedOut)
 	}
 	check("the sixth in a row opens", true, sim.Failed)
@@ -54,8 +54,8 @@ func TestGobreakerTimeline(t *testing.T) {
 	check("the next probe", true, sim.OK)
 	times(5, func() { check("closed, nothing counted", true, sim.Failed) })
 
-	// Results that come too late are dropped: of two attempts in flight when
-	// it opens, neither closes it nor counts.
+	// Late results are ignored: two attempts that are in flight when the breaker opens neither
+	// close it nor count.
 	late := []*sim.Attempt{{N: 1}, {N: 1}}
 	c.Admit(now, late[0])
 	c.Admit(now, late[1])
@@ -69,8 +69,7 @@ func TestGobreakerTimeline(t *testing.T) {
 	check("closed", true, sim.OK)
 }
 
-// TestRefusalEndsCall: the breaker opens at the second call's third attempt, and
-// that is the call's last.
+// TestRefusalEndsCall checks that the second call ends when its third attempt opens the breaker.
 func TestRefusalEndsCall(t *testing.T) {
 	c := newGobreaker(sim.Start, env(1))
 	if _, _, sent := call(c, sim.Start, 0, sim.Failed); sent != 4 {
@@ -81,7 +80,7 @@ func TestRefusalEndsCall(t *testing.T) {
 	}
 }
 
-// TestGobreakerIsGobreaker runs both on the same random traces.
+// TestGobreakerIsGobreaker runs the model and the library on the same random traces.
 func TestGobreakerIsGobreaker(t *testing.T) {
 	opened, seeds := 0, uint64(300)
 	if testing.Short() {
@@ -138,7 +137,7 @@ func twins(t *testing.T, seed uint64) (opened int) {
 		if ours.state.String() != state.String() {
 			t.Fatalf("seed %d, step %d: ours is %v, gobreaker %v", seed, i, ours.state, state)
 		}
-		if int(n.ConsecutiveFailures) != ours.present.inRow || int(n.Requests) != ours.present.requests {
+		if int(n.ConsecutiveFailures) != ours.present.consecutive || int(n.Requests) != ours.present.requests {
 			t.Fatalf("seed %d, step %d: ours counts %+v, gobreaker %+v", seed, i, *ours.present, n)
 		}
 		if state == upstream.StateOpen && was != state {
@@ -154,7 +153,7 @@ func TestBreaker10s(t *testing.T) {
 	now := sim.Start
 	for _, c := range []struct {
 		name string
-		ends []sim.Outcome // from the first on, a tenth of a second apart
+		ends []sim.Outcome // 100 ms apart
 		open bool
 	}{
 		{"nine in a row", repeat(9, sim.Failed), false},
@@ -197,8 +196,7 @@ func repeat(n int, o ...sim.Outcome) (all []sim.Outcome) {
 	return all
 }
 
-// TestBreaker10sSpreadsProbes: the breakers of a fleet that opened together do
-// not probe together.
+// TestBreaker10sSpreadsProbes checks that breakers that opened together do not probe together.
 func TestBreaker10sSpreadsProbes(t *testing.T) {
 	e := env(1)
 	early := 0

@@ -8,12 +8,12 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// step is a stretch of a budget's timeline.
+// step is one part of a budget's timeline.
 type step struct {
 	after   time.Duration
-	ok      int // first tries that succeed, and then
+	ok      int // successful first attempts at the start of the step
 	fail    sim.Outcome
-	granted int // of first tries that fail without end, those that may be retried
+	granted int // retries that are then granted to failing first attempts
 }
 
 func timeline(t *testing.T, newClient func(time.Duration, sim.Env) sim.Client, steps []step) {
@@ -32,7 +32,7 @@ func timeline(t *testing.T, newClient func(time.Duration, sim.Env) sim.Client, s
 func TestGRPCBurst(t *testing.T) {
 	timeline(t, newGRPC, []step{
 		{0, 0, sim.Failed, 4},          // 10 -> 6, the fifth finds 5
-		{time.Hour, 0, sim.Failed, 0},  // time gives nothing; 4
+		{time.Hour, 0, sim.Failed, 0},  // Time adds no tokens; 4
 		{0, 20, sim.TimedOut, 0},       // 6, the failure takes one
 		{0, 11, sim.TimedOut, 1},       // 6.1, leaves 5.1
 		{0, 1000, sim.Failed, 4},       // full again, and not more
@@ -43,8 +43,8 @@ func TestGRPCBurst(t *testing.T) {
 	})
 }
 
-// TestGRPCRatio: ten successes pay for one retry. With as many the budget holds
-// for ever, with fewer it ends and does not come back.
+// TestGRPCRatio checks that ten successes pay for one retry. At that ratio the budget lasts
+// forever; below it, the budget runs out permanently.
 func TestGRPCRatio(t *testing.T) {
 	for _, c := range []struct{ ok, least, most int }{{10, 1000, 1000}, {9, 30, 60}} {
 		client := newGRPC(0, env(1))
@@ -61,7 +61,7 @@ func TestGRPCRatio(t *testing.T) {
 	}
 }
 
-// TestGRPCRecovers: however long an outage was, 61 successes end it.
+// TestGRPCRecovers checks that 61 successes restore retries after an outage of any length.
 func TestGRPCRecovers(t *testing.T) {
 	c := newGRPC(0, env(1))
 	times(1000, func() { try(c, 0, sim.Failed) })
@@ -86,7 +86,7 @@ func TestGRPCLongestWait(t *testing.T) {
 
 func TestAWSBurst(t *testing.T) {
 	timeline(t, newAWS, []step{
-		{0, 1000, sim.Failed, 100}, // full is full
+		{0, 1000, sim.Failed, 100}, // The bucket is capped.
 		{time.Hour, 0, sim.Failed, 0},
 		{0, 4, sim.Failed, 0},
 		{0, 1, sim.Failed, 1}, // five successes pay for a retry,
@@ -96,7 +96,7 @@ func TestAWSBurst(t *testing.T) {
 	})
 }
 
-// TestAWSGivesBack: a retry that succeeds gives back what it took, and 1.
+// TestAWSGivesBack checks that a successful retry refunds its cost and adds one token.
 func TestAWSGivesBack(t *testing.T) {
 	for _, c := range []struct {
 		ends []sim.Outcome
@@ -118,7 +118,7 @@ func TestAWSGivesBack(t *testing.T) {
 	}
 }
 
-// TestAttemptUsedAgain: what a call left in its Attempt is nothing to the next.
+// TestAttemptUsedAgain checks that state left in a reused Attempt does not affect the next call.
 func TestAttemptUsedAgain(t *testing.T) {
 	a := &sim.Attempt{N: 1}
 	next := func(c sim.Client) time.Duration {
@@ -160,13 +160,13 @@ func TestFinagleBudget(t *testing.T) {
 	timeline(t, newFinagle, []step{
 		{0, 0, sim.Failed, 125}, // the reserve of 100, and a fifth of the 125 calls
 		{9900 * time.Millisecond, 0, sim.Failed, 0},
-		{9 * time.Second, 0, sim.TimedOut, 125},  // forgotten
+		{9 * time.Second, 0, sim.TimedOut, 125},  // expired
 		{10 * time.Second, 500, sim.Failed, 250}, // 100, a fifth of 500, and of 250
 	})
 }
 
-// TestFinagleReserve takes retries of one call that was paid for long ago, so
-// that there is the floor and nothing else.
+// TestFinagleReserve retries one call whose deposit has expired, so that only the reserve is
+// available.
 func TestFinagleReserve(t *testing.T) {
 	c := newFinagle(sim.Start, env(1))
 	take := func(now time.Duration) (n int) {
@@ -189,7 +189,8 @@ func TestFinagleReserve(t *testing.T) {
 	}
 }
 
-// TestFinagleShare: of many calls, a fifth and ten a second.
+// TestFinagleShare checks that the budget allows retries for a fifth of the calls, plus ten per
+// second.
 func TestFinagleShare(t *testing.T) {
 	c := newFinagle(sim.Start, env(1))
 	const rps, seconds = 500, 100
@@ -204,8 +205,8 @@ func TestFinagleShare(t *testing.T) {
 	}
 }
 
-// TestLeakySlices: what is added is there for 9 to 10 s, whatever is asked
-// meanwhile.
+// TestLeakySlices checks that an added value counts for 9 to 10 s, regardless of the queries in
+// between.
 func TestLeakySlices(t *testing.T) {
 	for _, every := range []time.Duration{7 * time.Millisecond, 333 * time.Millisecond, 999 * time.Millisecond, 4 * time.Second, time.Minute} {
 		l := leaky{old: sim.Start}
@@ -217,7 +218,7 @@ func TestLeakySlices(t *testing.T) {
 				gone = at - added
 			}
 		}
-		// Slices that are looked at late last longer: up to a second each.
+		// Slices that are accessed late last up to a second longer each.
 		if gone < 9*time.Second || gone > 10*time.Second+10*every {
 			t.Errorf("asked every %v, it was forgotten after %v", every, gone)
 		}
@@ -237,7 +238,7 @@ func TestSREProbability(t *testing.T) {
 		if got := max(s.rejects(sim.Start), 0); math.Abs(got-c.want) > 1e-12 {
 			t.Errorf("%d requests, %d accepts: rejects with %v, want %v", c.requests, c.accepts, got, c.want)
 		}
-		// It is two minutes until that is forgotten, and not less.
+		// The counts expire after two minutes, and not earlier.
 		s.advance(sim.Start + 119*time.Second)
 		if s.sum.requests != c.requests {
 			t.Error("forgotten within two minutes")
@@ -249,8 +250,8 @@ func TestSREProbability(t *testing.T) {
 	}
 }
 
-// TestSREOutage: with nothing accepted, the n-th request goes with probability
-// 1/n, refused ones counting too; with half accepted all go.
+// TestSREOutage checks that without accepts the n-th request is sent with probability 1/n, counting
+// refused requests too. If half are accepted, all are sent.
 func TestSREOutage(t *testing.T) {
 	sent := 0
 	const clients, requests = 50, 1000
@@ -289,8 +290,8 @@ func TestSRERetryBudget(t *testing.T) {
 	c := newSRE(sim.Start, env(1))
 	times(1000, func() { try(c, sim.Start, sim.OK) })
 	n := granted(t, c, sim.Start, sim.Failed)
-	// The n-th failure is retried if n - 1 retries are under 10 % of 1,000 + n
-	// requests. (The retries did not go, and so are not among those.)
+	// The n-th failure is retried if n - 1 retries are under 10 % of 1,000 + n requests. (The
+	// retries were not sent, so they do not count as requests.)
 	if n != 112 {
 		t.Errorf("%d retries, want 112", n)
 	}

@@ -11,9 +11,9 @@ import (
 const (
 	envoyBaseEjection = 30 * time.Second
 	envoyMaxEjection  = 300 * time.Second
-	envoyPanic        = 50 // percent healthy under which health is ignored
+	envoyPanic        = 50 // percentage of healthy hosts below which health is ignored
 	envoyBudget       = 20 // percent of the requests in flight
-	envoyMinRetries   = 3  // at once
+	envoyMinRetries   = 3  // concurrent retries that are always allowed
 	envoyBackoff      = 25 * time.Millisecond
 	envoyMaxBackoff   = 10 * envoyBackoff
 	envoyInterval     = 10 * time.Second
@@ -21,68 +21,61 @@ const (
 	envoyMinHosts     = 5 // with enough requests, for statistics
 )
 
-// envoyRules are the settings of Envoy's outlier detection that rows differ in.
+// envoyRules are the settings of Envoy's outlier detection that differ between strategies.
 type envoyRules struct {
 	interval    time.Duration
-	consecutive int // failures in a row that eject a host
+	consecutive int // consecutive failures that eject a host
 	maxEjected  int // percent of the hosts
-	rateVolume  int // requests an interval for a host's success rate to count
-	failPercent int // percent of failures that eject a host; 0: the rule is not enforced
-	failVolume  int // requests an interval for that
+	rateVolume  int // minimum requests per interval for the success-rate rule
+	failPercent int // failure percentage that ejects a host; 0 disables the rule
+	failVolume  int // minimum requests per interval for the failure-percentage rule
 }
 
 var envoyDefaults = envoyRules{interval: envoyInterval, consecutive: 5, maxEjected: 10, rateVolume: 100, failVolume: 50}
 
-// envoy is Envoy's passive health checking and its retries:
-// upstream/outlier_detection_impl.cc, upstream/resource_manager_impl.h,
-// router/retry_state_impl.cc, common/backoff_strategy.cc, and the protos
-// cluster/v3/outlier_detection and circuit_breaker. All numbers are defaults but
-// three, named below.
+// envoy models Envoy's outlier detection and retries: upstream/outlier_detection_impl.cc,
+// upstream/resource_manager_impl.h, router/retry_state_impl.cc, common/backoff_strategy.cc, and the
+// protos cluster/v3/outlier_detection and circuit_breaker. All values are defaults, except for
+// three that are listed below.
 //
-// Five failures in a row eject a host for 30 s times the number of its recent
-// ejections, at most 300 s; a sweep every 10 s takes hosts back, and lowers that
-// number once a sweep while a host stays in; there is no jitter. At most 10 % of the hosts are out
-// at once, though one always may be. If under 50 % of the hosts are in, Envoy
-// panics and uses all. Retries in backoff or in flight are at most 20 % of the
-// requests in flight, or 3. Waits are random, up to 25 ms, doubling to 250 ms.
+// Five consecutive failures eject a host for 30 s times its recent ejection count, at most 300 s,
+// without jitter. A sweep every 10 s returns hosts to service, and lowers the count of each host
+// that has stayed in service. It also ejects hosts whose success rate is 1.9 standard deviations
+// below the mean, if 5 hosts had 100 requests each. At most 10 % of the hosts are ejected at once,
+// but one always may be. If fewer than 50 % are healthy, Envoy enters panic mode and uses all.
+// Retries in backoff or in flight are limited to 20 % of the in-flight requests, or 3 if that is
+// more. Delays are random, with a maximum that doubles from 25 ms to 250 ms.
 //
-// With one endpoint this is the retry budget alone: the host is ejected, none is
-// left, panic sends everything to it all the same. Envoy's passive checks cannot
-// shed load, they only choose among hosts.
+// With one endpoint, only the retry budget has an effect: the host is ejected, and panic mode sends
+// it all traffic anyway. Outlier detection only chooses among hosts and cannot shed load.
 //
-// With more endpoints, the member's home has priority 0 and the others have
-// priority 1, in turn: what Istio makes of locality failover. Home takes all the
-// traffic while it is in and none while it is out. Panic goes by priority there;
-// since at most one host or a tenth of them is ever out, the rule above comes to
-// the same. An endpoint of the simulator is a whole zone's service in one host.
-// Of a zone with many, 10 % would be ejected at most and little would move; with
-// a higher percentage it would move as here.
+// With several endpoints, the member's preferred one has priority 0 and the others have priority 1,
+// as in Istio's locality failover. The preferred endpoint gets all traffic unless it is ejected.
+// Envoy evaluates panic mode per priority, which is equivalent here because at most one host or a
+// tenth of them is ejected. A simulated endpoint is a whole zone in one host. In a zone with many
+// hosts, at most 10 % would be ejected and little traffic would move; with a higher percentage it
+// would move as it does here.
 //
-// What is not the default: num_retries is 3 for 1, as in the other rows. The
-// retry budget, which is optional, is on, with the defaults of its fields;
-// without it at most 3 retries run at once. always_eject_one_host is on: it is
-// what Envoy did before the option came in 1.31, and without it nothing is ever
-// ejected among fewer than ten hosts.
+// The three changes are these. num_retries is 3 instead of 1, like the other strategies. The
+// optional retry budget is enabled with its defaults; without it, at most 3 retries run at once.
+// always_eject_one_host is enabled, which was the behaviour before the option appeared in 1.31;
+// without it, nothing is ejected among fewer than ten hosts.
 //
-// Each interval's success rates eject hosts that are 1.9 standard deviations below
-// the mean, if 5 hosts had 100 requests each.
-//
-// Left out: active health checks, which need an endpoint for them; the caps of
-// 1,024 requests and connections, which one member does not reach in the
-// scenarios. The attempt that has just failed does not count as in flight when
-// the budget is asked (in Envoy it does after an error and does not after a
-// timeout); it would be worth a fifth of a retry.
+// Not modelled: active health checks, which need a dedicated endpoint, and the limits of 1,024
+// requests and connections, which no member reaches in the scenarios. The attempt that has just
+// failed does not count as in flight for the budget. In Envoy it counts after an error but not
+// after a timeout, which is worth a fifth of a retry.
 type envoy struct {
-	env     sim.Env
-	rand    *rand.Rand
-	rules   envoyRules
-	choose  func(*sim.Attempt) int // the host for an attempt
-	most    int                    // retries of a call
-	hosts   []envoyHost
-	size    int // hosts that are listed
-	ejected int
-	sweepAt time.Duration // the next sweep
-	turn    int           // the host that had the last turn
+	env        sim.Env
+	rand       *rand.Rand
+	rules      envoyRules
+	choose     func(*sim.Attempt) int // selects the host of an attempt
+	maxRetries int                    // per call
+	hosts      []envoyHost
+	size       int // hosts that are listed
+	ejected    int
+	sweepAt    time.Duration // the next sweep
+	turn       int           // last host of the round robin
 
 	inFlight int // attempts
 	retries  int // waiting or in flight
@@ -90,7 +83,7 @@ type envoy struct {
 
 type envoyHost struct {
 	inFlight  int
-	failures  int // in a row
+	failures  int // consecutive
 	ejections int // recent
 	ejected   bool
 	ejectedAt time.Duration
@@ -99,10 +92,10 @@ type envoyHost struct {
 	seen      tally // in this interval
 }
 
-// newEnvoy starts the sweeps at a random time, as processes start.
+// newEnvoy starts the sweeps at a random phase, because processes start at different times.
 func newEnvoy(now time.Duration, e sim.Env) sim.Client {
 	c := startEnvoy(now, e, envoyDefaults)
-	c.choose, c.most = c.byPriority, MaxRetries
+	c.choose, c.maxRetries = c.byPriority, MaxRetries
 	return c
 }
 
@@ -136,7 +129,7 @@ func (c *envoy) End(now time.Duration, a *sim.Attempt, o sim.Outcome, _ time.Dur
 		h.failures = 0
 		return
 	}
-	// Exactly as many: failures of a host that is out count on and do nothing.
+	// The test is for equality, as in Envoy: further failures of an ejected host have no effect.
 	if h.failures++; h.failures == c.rules.consecutive && !h.ejected {
 		c.eject(now, h)
 		h.failures = 0
@@ -145,21 +138,21 @@ func (c *envoy) End(now time.Duration, a *sim.Attempt, o sim.Outcome, _ time.Dur
 
 func (c *envoy) Retry(now time.Duration, a *sim.Attempt, _ sim.Outcome) (time.Duration, bool) {
 	failed(a)
-	if a.N > c.most || c.retries >= max(c.inFlight*envoyBudget/100, envoyMinRetries) {
+	if a.N > c.maxRetries || c.retries >= max(c.inFlight*envoyBudget/100, envoyMinRetries) {
 		return 0, false
 	}
 	wait := time.Duration(c.rand.Int64N(int64(min(envoyBackoff<<(a.N-1), envoyMaxBackoff))))
-	if a.Until == 0 || now+wait < a.Until { // or else nobody waits for it, and it is not sent
+	if a.Until == 0 || now+wait < a.Until { // Otherwise the caller gives up first, and the retry is not sent.
 		c.retries++
 	}
 	return wait, true
 }
 
-// byPriority is home while it is in, and then the others in turn.
+// byPriority returns the preferred endpoint unless it is ejected, and otherwise the others in turn.
 func (c *envoy) byPriority(*sim.Attempt) int {
-	home := nearest(&c.env, 0)
-	if !c.hosts[home].ejected || c.panics() {
-		return home
+	preferred := nearest(&c.env, 0)
+	if !c.hosts[preferred].ejected || c.panics() {
+		return preferred
 	}
 	for range c.hosts {
 		c.turn = (c.turn + 1) % len(c.hosts)
@@ -167,13 +160,13 @@ func (c *envoy) byPriority(*sim.Attempt) int {
 			return c.turn
 		}
 	}
-	return home // nothing else is listed
+	return preferred // nothing else is listed
 }
 
-// panics reports whether so few hosts are in that all are used.
+// panics reports whether so few hosts are healthy that all are used.
 func (c *envoy) panics() bool { return 100*(c.size-c.ejected) < envoyPanic*c.size }
 
-// discover forgets what it knows of hosts that are not listed any more.
+// discover resets the state of hosts that discovery no longer lists.
 func (c *envoy) discover() {
 	c.size = 0
 	for i := range c.hosts {
@@ -189,7 +182,7 @@ func (c *envoy) discover() {
 	}
 }
 
-// eject takes a host out, if another may be out.
+// eject ejects a host, unless the maximum number is already ejected.
 func (c *envoy) eject(now time.Duration, h *envoyHost) {
 	if c.ejected > 0 && 100*(c.ejected+1) > c.rules.maxEjected*c.size {
 		return
@@ -201,8 +194,7 @@ func (c *envoy) eject(now time.Duration, h *envoyHost) {
 	}
 }
 
-// sweeps does the sweeps that were due until now. Between them nothing depends
-// on whether they have been done.
+// sweeps runs the sweeps that are due by now. Running them lazily does not change the result.
 func (c *envoy) sweeps(now time.Duration) {
 	for ; c.sweepAt <= now; c.sweepAt += c.rules.interval {
 		for i := range c.hosts {
@@ -224,7 +216,7 @@ func (c *envoy) sweeps(now time.Duration) {
 	}
 }
 
-// judge ejects the hosts that the statistics of the last interval speak against.
+// judge ejects the outliers of the last interval.
 func (c *envoy) judge() {
 	var rated, counted []*envoyHost
 	var rates []float64

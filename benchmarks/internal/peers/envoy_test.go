@@ -15,7 +15,7 @@ func newProxy(endpoints int) *envoy {
 	return c
 }
 
-// to makes a first try and returns where it went.
+// to makes a first attempt and returns its endpoint.
 func to(c sim.Client, now time.Duration, o sim.Outcome) int {
 	a := &sim.Attempt{N: 1}
 	c.Admit(now, a)
@@ -35,7 +35,7 @@ func TestEnvoyEjects(t *testing.T) {
 		}
 	}
 	times(4, func() { expect(0, 0, sim.Failed) })
-	expect(0, 0, sim.OK) // a row no more
+	expect(0, 0, sim.OK) // resets the consecutive failures
 	times(4, func() { expect(1, 0, sim.TimedOut) })
 	expect(1, 0, sim.Failed) // the fifth in a row
 	expect(1, 1, sim.OK)
@@ -46,22 +46,21 @@ func TestEnvoyEjects(t *testing.T) {
 	expect(39.9, 1, sim.OK) // 30 s are over, but no sweep came
 	expect(40, 0, sim.OK)
 
-	// Out again, now for 60 s.
+	// The second ejection lasts 60 s.
 	times(5, func() { expect(45, 0, sim.Failed) })
 	expect(100, 1, sim.OK)
 	expect(109.9, 1, sim.OK)
 	expect(110, 0, sim.OK)
 
-	// Each sweep that finds it in makes the next ejection one shorter: 120 and
-	// 130 lower the two to none, and so it is 30 s again.
+	// Each sweep that finds the host in service lowers its count. Those at 120 s and 130 s lower it
+	// from two to zero, so the next ejection lasts 30 s again.
 	expect(135, 0, sim.OK)
 	times(5, func() { expect(135, 0, sim.Failed) })
 	expect(169.9, 1, sim.OK)
 	expect(170, 0, sim.OK)
 }
 
-// TestEnvoyLongestEjection: a host that fails whenever it is in is out for 30 s
-// more each time, up to 300 s.
+// TestEnvoyLongestEjection checks that each ejection of a failing host is 30 s longer, up to 300 s.
 func TestEnvoyLongestEjection(t *testing.T) {
 	c := newProxy(2)
 	var outs []time.Duration
@@ -90,8 +89,7 @@ func TestEnvoyLongestEjection(t *testing.T) {
 	}
 }
 
-// TestEnvoyPanics: an only endpoint is ejected, and gets everything all the
-// same.
+// TestEnvoyPanics checks that a single endpoint gets all requests even when it is ejected.
 func TestEnvoyPanics(t *testing.T) {
 	c := newProxy(1)
 	for i := range 100 {
@@ -105,8 +103,8 @@ func TestEnvoyPanics(t *testing.T) {
 	}
 }
 
-// TestEnvoyMaxEjected: of 20 hosts two may be out, and the others share what
-// came for them.
+// TestEnvoyMaxEjected checks that two of 20 hosts may be ejected, and that the others share their
+// load.
 func TestEnvoyMaxEjected(t *testing.T) {
 	c := newProxy(20)
 	fail := func(host int) {
@@ -118,7 +116,7 @@ func TestEnvoyMaxEjected(t *testing.T) {
 		}
 	}
 	fail(0)
-	fail(0) // out already
+	fail(0) // already ejected
 	fail(7)
 	fail(8)
 	if c.ejected != 2 || c.hosts[8].ejected {
@@ -139,8 +137,8 @@ func TestEnvoyMaxEjected(t *testing.T) {
 	}
 }
 
-// TestEnvoyCountsExactly: failures of a host that is out do nothing, and once it
-// is back it takes five again.
+// TestEnvoyCountsExactly checks that failures of an ejected host have no effect, and that another
+// ejection needs five new failures.
 func TestEnvoyCountsExactly(t *testing.T) {
 	c := newProxy(1)
 	for range 23 {
@@ -168,7 +166,7 @@ func TestEnvoyRetryBudget(t *testing.T) {
 			t.Errorf("%d in flight: %d retries at once, want %d", c.inFlight, got, c.want)
 		}
 	}
-	// A retry's place is free again at its end, however that comes.
+	// A retry releases its slot when it ends, whatever the outcome.
 	p := newProxy(1)
 	for range 100 {
 		call(p, sim.Start, 0, sim.Failed)
@@ -179,7 +177,7 @@ func TestEnvoyRetryBudget(t *testing.T) {
 	}
 }
 
-// TestEnvoySweepsApart: proxies do not sweep in step.
+// TestEnvoySweepsApart checks that proxies do not sweep in step.
 func TestEnvoySweepsApart(t *testing.T) {
 	e := env(2)
 	first := 0

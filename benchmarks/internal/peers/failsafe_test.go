@@ -13,12 +13,12 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim/simbreaker"
 )
 
-// middle is a source of randomness that has no jitter.
+// middle is a random source that produces no jitter.
 type middle struct{}
 
 func (middle) Uint64() uint64 { return 1 << 52 }
 
-// TestFailsafeIsFailsafe runs the breaker and the library's on the same random traces.
+// TestFailsafeIsFailsafe runs the model's breaker and the library's on the same random traces.
 func TestFailsafeIsFailsafe(t *testing.T) {
 	states := map[simbreaker.State]circuitbreaker.State{
 		simbreaker.Closed: circuitbreaker.ClosedState, simbreaker.HalfOpen: circuitbreaker.HalfOpenState, simbreaker.Open: circuitbreaker.OpenState,
@@ -36,7 +36,7 @@ func TestFailsafeIsFailsafe(t *testing.T) {
 				now := time.Since(begin)
 				switch {
 				case flying == 0 || r.IntN(2) == 0:
-					goes := ours.lets(now)
+					goes := ours.admits(now)
 					if got := theirs.TryAcquirePermit(); got != goes {
 						t.Fatalf("seed %d, step %d: ours lets it go: %v, failsafe-go: %v", seed, i, goes, got)
 					}
@@ -68,7 +68,7 @@ func TestFailsafeIsFailsafe(t *testing.T) {
 	}
 }
 
-// TestFailsafeRounds: 50 failures of 101 are half of them, for the library too.
+// TestFailsafeRounds checks that 50 failures of 101 count as half, as in the library.
 func TestFailsafeRounds(t *testing.T) {
 	var ours failsafeBreaker
 	theirs := circuitbreaker.NewBuilder[any]().WithFailureRateThreshold(.5, 10, time.Hour).Build()
@@ -84,8 +84,8 @@ func TestFailsafeRounds(t *testing.T) {
 	}
 }
 
-// TestFailsafeBudget: of calls that fail together as many are retried as the library lets, and when all have
-// ended nothing is left under way.
+// TestFailsafeBudget checks that the model retries as many concurrent failures as the library, and
+// that its in-flight count returns to zero.
 func TestFailsafeBudget(t *testing.T) {
 	for _, calls := range []int{1, 3, 9, 50} {
 		c := newFailsafe(sim.Start, env(1)).(*failsafe)
@@ -114,13 +114,14 @@ func TestFailsafeBudget(t *testing.T) {
 			}
 		}
 		times(retried, func() { c.End(sim.Start, &sim.Attempt{N: 2}, sim.OK, 0) })
-		if c.underWay != 0 || c.retries != 0 {
-			t.Errorf("%d calls and %d retries stay under way of %d", c.underWay, c.retries, calls)
+		if c.inFlight != 0 || c.retries != 0 {
+			t.Errorf("%d calls and %d retries stay under way of %d", c.inFlight, c.retries, calls)
 		}
 	}
 }
 
-// TestFailsafeElsewhere: where a breaker is open, calls go on to the next endpoint, and end if there is none.
+// TestFailsafeElsewhere checks that calls skip endpoints with an open breaker, and end if none is
+// left.
 func TestFailsafeElsewhere(t *testing.T) {
 	c := newFailsafe(sim.Start, env(2))
 	for host := range 2 {
@@ -132,7 +133,7 @@ func TestFailsafeElsewhere(t *testing.T) {
 	if goes(c, sim.Start, sim.OK) {
 		t.Error("a call is sent although both breakers are open")
 	}
-	if c.(*failsafe).underWay != 0 {
+	if c.(*failsafe).inFlight != 0 {
 		t.Error("refused calls stay under way")
 	}
 }

@@ -10,7 +10,7 @@ import (
 // The defaults of Finagle's RetryBudget and RetryPolicy.tries.
 const (
 	finagleTTL      = 10 * time.Second
-	finagleFloor    = 10 // retries a second
+	finagleFloor    = 10 // retries per second
 	finagleDeposit  = 1000
 	finagleWithdraw = 5000 // a deposit is worth 0.2 retries
 	finagleReserve  = finagleFloor * int64(finagleTTL/time.Second) * finagleWithdraw
@@ -18,28 +18,24 @@ const (
 	finagleMax      = 200 * time.Millisecond
 )
 
-// finagle is Finagle's retry filter with its RetryBudget (develop branch:
-// finagle-core service/RetryBudget.scala, RetryFilter.scala, RetryPolicy.scala,
-// Backoff.scala, client/MethodBuilderRetry.scala; util-core TokenBucket.scala
-// and WindowedAdder.scala).
+// finagle models Finagle's retry filter with its RetryBudget (develop branch: finagle-core
+// service/RetryBudget.scala, RetryFilter.scala, RetryPolicy.scala, Backoff.scala,
+// client/MethodBuilderRetry.scala; util-core TokenBucket.scala and WindowedAdder.scala).
 //
-// By default 20 % of the calls may be retried, and 10 a second on top of that.
-// A call deposits 1,000 tokens, a retry withdraws 5,000, and both are forgotten
-// after 10 s; what the bucket holds beyond them is a reserve of 100 retries. So
-// a quiet client can spend 100 retries at once, and again 10 s later when the
-// withdrawals have been forgotten, whatever became of the calls.
+// By default, 20 % of the calls may be retried, plus 10 per second. A call deposits 1,000 tokens, a
+// retry withdraws 5,000, and both expire after 10 s. The bucket also has a reserve of 100 retries.
+// A quiet client can therefore spend 100 retries at once, and again 10 s later, regardless of the
+// calls' outcomes.
 //
-// Out of the box Finagle retries only what was never written or was refused with
-// a nack, at once. Here it is used the way that its guide shows for failures of
-// an idempotent service: MethodBuilder's retries with a classifier that calls
-// failures and timeouts retryable. Its waits are decorrelated jitter from 5 to
-// 200 ms, of which the first is always 5 ms. MethodBuilder makes 2 retries by
-// default; here MaxRetries.
+// By default, Finagle retries only requests that were never written or were nacked, without a
+// delay. The model follows Finagle's guide for idempotent services: MethodBuilder's retries, with a
+// classifier that treats failures and timeouts as retryable. The delays are decorrelated jitter
+// from 5 to 200 ms, and the first is always 5 ms. MethodBuilder makes 2 retries by default; the
+// model makes MaxRetries.
 //
-// Left out: failure accrual (5 failures in a row or a success rate under 0.8
-// mark an endpoint dead for 5 to 300 s). Finagle's balancers send to a dead
-// endpoint if there is no other, so that with one endpoint it changes nothing,
-// and this row is about the budget.
+// Not modelled: failure accrual (5 consecutive failures or a success rate under 0.8 mark an
+// endpoint dead for 5 to 300 s). Finagle's balancers use a dead endpoint if there is no other, so
+// it has no effect with one endpoint, and this strategy is about the budget.
 type finagle struct {
 	rand   *rand.Rand
 	budget leaky
@@ -66,36 +62,36 @@ func (c *finagle) Retry(now time.Duration, a *sim.Attempt, _ sim.Outcome) (time.
 	c.budget.add(now, -finagleWithdraw)
 	last, ok := a.State.(*time.Duration)
 	if !ok {
-		last = new(time.Duration) // the one allocation, for a call that fails
+		last = new(time.Duration) // the only allocation, and only for a call that fails
 		a.State = last
 	}
 	*last = c.decorrelated(*last)
 	return *last, true
 }
 
-// decorrelated is the wait that follows last, 0 being none.
+// decorrelated returns the delay that follows last, which is 0 before the first retry.
 func (c *finagle) decorrelated(last time.Duration) time.Duration {
 	if last == 0 {
 		return finagleStart
 	}
-	room := min(3*last, finagleMax) - last
-	if room <= 0 {
+	spread := min(3*last, finagleMax) - last
+	if spread <= 0 {
 		return last
 	}
-	return last + time.Duration(c.rand.Int64N(int64(room)))
+	return last + time.Duration(c.rand.Int64N(int64(spread)))
 }
 
-// finagleSlices make the window: nine kept and the one written to.
+// finagleSlices is the number of slices in the rolling window: nine complete ones and the current
+// one.
 const finagleSlices = 10
 
-// leaky is WindowedAdder: the sum of what was added within about the TTL. Its
-// slices do not begin at multiples of a second but when it was used first after
-// the last one's end.
+// leaky models WindowedAdder: the sum of the values added within about the TTL. A slice begins at
+// the first use after the previous one has ended, not at a multiple of a second.
 type leaky struct {
 	writer int64
 	kept   [finagleSlices - 1]int64
 	i      int
-	old    time.Duration // when the present slice began
+	old    time.Duration // when the current slice began
 }
 
 func (l *leaky) add(now time.Duration, n int64) {

@@ -17,26 +17,24 @@ const (
 	grpcMultiplier  = 2
 )
 
-// grpc is gRPC's client-side retry with its retry throttling, after gRFC A6
-// ("gRPC Retry Design", grpc/proposal) as grpc-go carries it out: retryThrottler
-// in clientconn.go, shouldRetry and finish in stream.go.
+// grpc models gRPC's client-side retries and retry throttling, following gRFC A6 ("gRPC Retry
+// Design", grpc/proposal) as grpc-go implements it: retryThrottler in clientconn.go, and
+// shouldRetry and finish in stream.go.
 //
-// gRPC has no defaults, retries are off unless a service config turns them on;
-// these are A6's examples, which nearly every config copies: maxTokens 10,
-// tokenRatio 0.1, maxAttempts 4 (5 is the cap), initialBackoff 0.1 s, maxBackoff
-// 1 s, backoffMultiplier 2. A failed attempt takes one token, down to 0; a call
-// that succeeds gives tokenRatio, up to maxTokens. A failure is retried if more
-// than half of maxTokens are left after it has taken its own. The n-th wait is
-// initial * multiplier^(n-1), at most maxBackoff, times 0.8 to 1.2, as grpc-go
-// has it now; A6 first had a random part of it. As in grpc-go, tokens are a
-// float64.
+// gRPC has no defaults, because retries are off unless a service config enables them. The model
+// uses A6's examples, which nearly every config copies: maxTokens 10, tokenRatio 0.1, maxAttempts 4
+// (the cap is 5), initialBackoff 0.1 s, maxBackoff 1 s and backoffMultiplier 2. A failed attempt
+// takes one token, down to 0, and a successful call adds tokenRatio, up to maxTokens. A failure is
+// retried if more than half of maxTokens remain afterwards. The n-th delay is initial *
+// multiplier^(n-1), at most maxBackoff, times 0.8 to 1.2, as in current grpc-go; A6 originally used
+// full jitter. As in grpc-go, tokens are a float64.
 //
-// One member is one channel, and so has one throttle. Left out: pushback, which
-// no simulated server sends; transparent retries, which are for streams the
-// server never saw; hedging, which grpc-go does not have. A6's attempts share
-// the call's deadline; here each has its own timeout (as with
-// perAttemptRecvTimeout, which other languages have) and a timeout counts as a
-// retryable code. Without that a call that hangs would not be retried at all.
+// Each member has one channel and therefore one throttle. In A6, attempts share the call's
+// deadline. Here each has its own timeout (like perAttemptRecvTimeout in other languages), and a
+// timeout is retryable; otherwise a call that hangs would never be retried.
+//
+// Not modelled: pushback, which no simulated server sends; transparent retries, which apply to
+// streams that the server never saw; and hedging, which grpc-go lacks.
 type grpc struct {
 	rand   *rand.Rand
 	tokens float64
@@ -63,7 +61,7 @@ func (c *grpc) Retry(_ time.Duration, a *sim.Attempt, _ sim.Outcome) (time.Durat
 	return grpcWait(c.rand, a.N), true
 }
 
-// grpcWait is the wait before the n-th retry.
+// grpcWait returns the delay before the n-th retry.
 func grpcWait(r *rand.Rand, n int) time.Duration {
 	wait := grpcInitial
 	for range n - 1 {

@@ -8,23 +8,23 @@ import (
 )
 
 // fill sends attempts until one is refused.
-func fill(c sim.Client) (underWay []*sim.Attempt) {
+func fill(c sim.Client) (inFlight []*sim.Attempt) {
 	for {
 		a := &sim.Attempt{N: 1}
 		if !c.Admit(sim.Start, a) {
-			return underWay
+			return inFlight
 		}
-		underWay = append(underWay, a)
+		inFlight = append(inFlight, a)
 	}
 }
 
-// TestLimits fills each limiter again and again with attempts that all end alike.
+// TestLimits repeatedly fills each limiter with attempts that have the same outcome.
 func TestLimits(t *testing.T) {
 	const ms = time.Millisecond
 	type round struct {
 		o    sim.Outcome
 		took time.Duration
-		want int // how many are let through at the same time after that
+		want int // the resulting limit
 	}
 	for _, c := range []struct {
 		name    string
@@ -32,7 +32,7 @@ func TestLimits(t *testing.T) {
 		rounds  []round
 	}{
 		{"aimd", 10, []round{
-			{sim.Failed, 10 * ms, 10}, // says nothing
+			{sim.Failed, 10 * ms, 10}, // ignored
 			{sim.GivenUp, 10 * ms, 10},
 			{sim.OK, 10 * ms, 16}, // six were sent while half of the limit was in use
 			{sim.TimedOut, time.Second, 1},
@@ -70,8 +70,8 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// TestLimitsFollowQueue has a server that answers one attempt after the other, each after 10 ms.
-// Callers wait for 1 s, so that it can answer 100 in time.
+// TestLimitsFollowQueue uses a server that processes attempts one at a time, in 10 ms each. Callers
+// wait for 1 s, so it can serve 100 queued attempts in time.
 func TestLimitsFollowQueue(t *testing.T) {
 	const each, timeout = 10 * time.Millisecond, time.Second
 	for _, c := range []struct {

@@ -8,45 +8,43 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// accrual are the settings of Linkerd's failure accrual.
+// accrual holds the settings of Linkerd's failure accrual.
 type accrual struct {
-	failures          int // in a row
+	failures          int // consecutive
 	shortest, longest time.Duration
 }
 
-// The defaults of the annotations balancer.linkerd.io/failure-accrual-consecutive-..., and
-// what suits a client with few requests.
+// The defaults of the annotations balancer.linkerd.io/failure-accrual-consecutive-..., and settings
+// for a client with few requests.
 var (
 	linkerdDefaults = accrual{7, time.Second, time.Minute}
 	linkerdTuned    = accrual{2, 5 * time.Second, time.Minute}
 )
 
 const (
-	linkerdJitter     = .5 // of a penalty, at most, on top of it
+	linkerdJitter     = .5 // maximum fraction that is added to a penalty
 	linkerdRTT        = 30 * time.Millisecond
 	linkerdDecay      = 10 * time.Second
 	linkerdBackoff    = 25 * time.Millisecond
 	linkerdMaxBackoff = 250 * time.Millisecond
 )
 
-// linkerd is the balancer of Linkerd's proxy with its circuit breaking: the reference page
+// linkerd models the load balancer and circuit breaking of Linkerd's proxy: the reference page
 // "Circuit Breaking", linkerd2-proxy's proxy/balance/src/pool/p2c.rs and
 // app/outbound/src/http/breaker/consecutive_failures.rs, and tower's load/peak_ewma.rs.
 //
-// Of two different pods drawn at random the one with the lower cost gets the request:
-// the moving average of its latency, which follows a rise at once and a fall within 10 s,
-// times one more than the requests in flight. Failure accrual, which is off unless a
-// service has the annotation, shuts a pod out after 7 failures in a row, for a second at
-// first. Then a single request may try it: after a success the pod is back, after a failure
-// it is shut out for twice as long, up to a minute, and up to half of that more by chance.
+// A request goes to the cheaper of two different random pods. The cost is the peak EWMA of the
+// latency, which follows a rise immediately and a fall within 10 s, times the in-flight requests
+// plus one. Failure accrual, which needs an annotation on the service, ejects a pod after 7
+// consecutive failures, initially for 1 s. A single request then probes the pod. A success restores
+// it; a failure doubles the penalty, up to a minute, plus up to 50 % jitter.
 //
-// Retries are those of the annotation retry.linkerd.io/http, with a limit of podRetries
-// for 1: they go through the balancer again, 25 ms later at first and up to as much
-// more, and have no budget. A pod that accepts no connection is not ready, and is dialled
-// again after 100 to 500 ms.
+// Retries follow the annotation retry.linkerd.io/http, with a limit of podRetries instead of 1.
+// They pass through the balancer again after an initial delay of 25 to 50 ms, and have no budget. A
+// pod that refuses connections is not ready, and is redialled after 100 to 500 ms.
 //
-// Left out: the queue in which requests wait for up to 3 s if no pod is ready; they fail at
-// once here, as they do there after that time.
+// Not modelled: the queue in which requests wait up to 3 s if no pod is ready. Here they fail
+// immediately instead of after that time.
 type linkerd struct {
 	env   sim.Env
 	rand  *rand.Rand
@@ -61,17 +59,17 @@ type linkerdPod struct {
 	updated  time.Duration
 	inFlight int
 
-	failures int           // in a row
-	penalty  time.Duration // the last one; 0 while the pod is in
-	until    time.Duration // when it ends
-	probing  bool          // the one request that may try the pod is under way
+	failures int           // consecutive
+	penalty  time.Duration // the latest penalty; 0 while the pod is in service
+	until    time.Duration // end of the penalty
+	probing  bool          // the probe is in flight
 }
 
 func newLinkerd(r accrual) func(time.Duration, sim.Env) sim.Client {
 	return func(now time.Duration, e sim.Env) sim.Client {
 		return &linkerd{
 			env: e, rand: e.Rand, rules: r, pods: make([]linkerdPod, e.Endpoints),
-			links: links{first: 100 * time.Millisecond, most: 500 * time.Millisecond, factor: 2, jitter: .1, rand: e.Rand, hosts: make([]link, e.Endpoints)},
+			links: links{first: 100 * time.Millisecond, longest: 500 * time.Millisecond, factor: 2, jitter: .1, rand: e.Rand, hosts: make([]link, e.Endpoints)},
 		}
 	}
 }
@@ -108,8 +106,8 @@ func (c *linkerd) cost(now time.Duration, pod int) float64 {
 	return p.latency * float64(p.inFlight+1)
 }
 
-// observe adds a latency to the average. Asking for the average adds 0, so that it falls
-// while there are no requests.
+// observe adds a latency to the average. Reading the average adds 0, so that it decays while there
+// are no requests.
 func (p *linkerdPod) observe(now time.Duration, latency float64) {
 	if !p.known {
 		p.known, p.latency, p.updated = true, linkerdRTT.Seconds(), now
@@ -139,7 +137,7 @@ func (c *linkerd) End(now time.Duration, a *sim.Attempt, o sim.Outcome, took tim
 		if p.failures++; p.failures == c.rules.failures {
 			c.shut(now, p, c.rules.shortest)
 		}
-	case now < p.until: // answers to what was sent before do not count
+	case now < p.until: // Responses to earlier requests do not count.
 	case o == sim.OK:
 		p.failures, p.penalty, p.probing = 0, 0, false
 	default:
@@ -153,7 +151,7 @@ func (c *linkerd) shut(now time.Duration, p *linkerdPod, penalty time.Duration) 
 }
 
 func (c *linkerd) Retry(_ time.Duration, a *sim.Attempt, _ sim.Outcome) (time.Duration, bool) {
-	if spare(a) {
+	if resendUnreached(a) {
 		return 0, true
 	}
 	n := number(a)

@@ -7,19 +7,18 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// links are the connections of a client that keeps one open to each host and sends
-// nothing to hosts without one. It tries to open a lost connection again after a wait
-// that grows. The simulator has no connections that a client could watch, so that the
-// first request finds out; it is sent to another host at once, as by the originals.
+// links models a client that keeps one connection to each host, uses only connected hosts, and
+// redials with backoff. The simulator has no connection state to watch, so the first request
+// detects a lost connection. As in the real clients, that request goes to another host immediately.
 type links struct {
-	first, most    time.Duration // waits
+	first, longest time.Duration // initial and maximum redial delay
 	factor, jitter float64
 	rand           *rand.Rand
 	hosts          []link
 }
 
 type link struct {
-	wait time.Duration // the last one; 0 while the connection is open
+	wait time.Duration // the latest delay; 0 while the connection is open
 	next time.Duration // when the host may be tried again
 }
 
@@ -32,26 +31,27 @@ func (l *links) ended(now time.Duration, a *sim.Attempt) {
 		*h = link{}
 		return
 	}
-	if now < h.next { // another attempt was faster
+	if now < h.next { // Another attempt has already recorded the failure.
 		return
 	}
-	h.wait = min(max(time.Duration(float64(h.wait)*l.factor), l.first), l.most)
+	h.wait = min(max(time.Duration(float64(h.wait)*l.factor), l.first), l.longest)
 	h.next = now + time.Duration(float64(h.wait)*(1+l.jitter*(2*l.rand.Float64()-1)))
 }
 
-// spare has an attempt that did not reach its host sent again, and reports whether it is.
-func spare(a *sim.Attempt) bool {
+// resendUnreached reports whether an attempt failed to reach its host. Such an attempt is resent
+// without counting as a retry.
+func resendUnreached(a *sim.Attempt) bool {
 	if !a.Unreached {
 		return false
 	}
-	failed(a).spared++
+	failed(a).resent++
 	return true
 }
 
-// number is that of the attempt, not counting those that reached no host.
+// number returns the number of an attempt, not counting attempts that reached no host.
 func number(a *sim.Attempt) int {
 	if p := pathOf(a); p != nil {
-		return a.N - p.spared
+		return a.N - p.resent
 	}
 	return a.N
 }

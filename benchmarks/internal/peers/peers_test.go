@@ -14,8 +14,8 @@ func env(endpoints int) sim.Env {
 	return sim.Env{Endpoints: endpoints, Timeout: time.Second, Rand: rand.New(rand.NewPCG(1, 2))}
 }
 
-// try makes a first try that ends at once, and reports whether it may be
-// retried. It is not.
+// try makes a first attempt that ends immediately. It reports whether a retry is allowed, but makes
+// none.
 func try(c sim.Client, now time.Duration, o sim.Outcome) bool {
 	a := &sim.Attempt{N: 1}
 	if !c.Admit(now, a) {
@@ -35,7 +35,7 @@ func times(n int, f func()) {
 	}
 }
 
-// granted is how many first tries fail before one may not be retried.
+// granted returns how many first attempts fail before a retry is denied.
 func granted(t *testing.T, c sim.Client, now time.Duration, o sim.Outcome) int {
 	t.Helper()
 	for n := range 1000 {
@@ -47,8 +47,8 @@ func granted(t *testing.T, c sim.Client, now time.Duration, o sim.Outcome) int {
 	return 0
 }
 
-// call makes a call whose attempts end as told, each took after it was sent, the
-// last outcome again and again. It returns what became of it and its waits.
+// call makes a call whose attempts end with the given outcomes after took; the last outcome
+// repeats. It returns the final outcome, the delays and the number of attempts.
 func call(c sim.Client, now, took time.Duration, ends ...sim.Outcome) (last sim.Outcome, waits []time.Duration, sent int) {
 	a := &sim.Attempt{N: 1}
 	for {
@@ -69,7 +69,7 @@ func call(c sim.Client, now, took time.Duration, ends ...sim.Outcome) (last sim.
 		waits = append(waits, wait)
 		now += wait
 		a.N++
-		a.Endpoint = 0 // home, as the world has it
+		a.Endpoint = 0 // the preferred endpoint, as the simulator sets it
 	}
 }
 
@@ -95,9 +95,9 @@ func warm(s sim.Strategy, e sim.Env) sim.Client {
 	return c
 }
 
-// TestRetriesOfOneCall has one call fail to the end.
+// TestRetriesOfOneCall counts the retries of a call whose attempts all fail.
 func TestRetriesOfOneCall(t *testing.T) {
-	retries := map[string]int{"no retries": 0, "sre throttle": 2} // three attempts, says the book
+	retries := map[string]int{"no retries": 0, "sre throttle": 2} // The SRE book allows three attempts.
 	for _, s := range All() {
 		want, ok := retries[s.Name]
 		if !ok {
@@ -115,7 +115,7 @@ func TestRetriesOfOneCall(t *testing.T) {
 	}
 }
 
-// TestRetryTooLate: a retry for which nobody will wait is not sent, and takes no room from others.
+// TestRetryTooLate checks that a retry after the caller's deadline is not sent and uses no budget.
 func TestRetryTooLate(t *testing.T) {
 	for _, name := range []string{"failsafe", "envoy outlier"} {
 		s, _ := ByName(name)
@@ -132,8 +132,8 @@ func TestRetryTooLate(t *testing.T) {
 	}
 }
 
-// TestWaits checks the range of the waits before each retry, over many calls of
-// fresh clients: that they keep to it, and that they fill it.
+// TestWaits checks, over many calls of new clients, that the delay before each retry stays within
+// its range and covers it.
 func TestWaits(t *testing.T) {
 	const ms = float64(time.Millisecond)
 	for _, c := range []struct {
@@ -218,8 +218,7 @@ func history(s sim.Strategy) uint64 {
 	return h.Sum64()
 }
 
-// TestAllocs checks that calls that succeed cost nothing but their work, and
-// that failures cost one allocation at most.
+// TestAllocs checks that a successful call allocates nothing, and a failed one at most once.
 func TestAllocs(t *testing.T) {
 	for _, s := range All() {
 		c := s.New(sim.Start, env(2))

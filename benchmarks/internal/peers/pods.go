@@ -8,14 +8,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// podRetries is the most retries of a call where there are many endpoints. It is as
-// many as murmuration makes by default, so that the rows differ in where they go.
+// podRetries is the maximum number of retries of a call with many endpoints. It is the same for all
+// strategies, so that they differ only in where attempts go.
 const podRetries = 2
 
-// Pods returns the strategies that know the single pods of a service, in the order of
-// tables. Those called tuned are set up for a client that sends each pod few requests:
-// a fleet of a hundred that makes 300 calls a second to ten pods has each member call
-// each pod once in three seconds, and the defaults are for far more.
+// Pods returns the strategies that balance over the pods of a service, in table order. The tuned
+// ones are configured for a client that sends each pod few requests. With 100 members, 300 calls
+// per second and ten pods, each member calls each pod once in 3 s; the defaults assume far more.
 func Pods() []sim.Strategy {
 	return []sim.Strategy{
 		{Name: "round robin", New: newRoundRobin},
@@ -29,11 +28,10 @@ func Pods() []sim.Strategy {
 	}
 }
 
-// path is what a client remembers of a call after its first failure, in the State of its
-// attempts.
+// path is the state of a call after its first failure. It is kept in Attempt.State.
 type path struct {
-	tried  uint64 // the hosts that have failed it, as a set of bits
-	spared int    // attempts that reached no host, and were sent to another one at once
+	tried  uint64 // bit set of the hosts at which the call has failed
+	resent int    // attempts that reached no host and were resent immediately
 }
 
 // pathOf returns the path of an attempt's call. It is nil before the first failure.
@@ -56,13 +54,13 @@ func failed(a *sim.Attempt) *path {
 	return p
 }
 
-// untried reports whether the attempt's call has not been at a host.
+// untried reports whether the attempt's call has not failed at a host.
 func untried(a *sim.Attempt, host int) bool {
 	p := pathOf(a)
 	return p == nil || p.tried&(1<<host) == 0
 }
 
-// turns takes the hosts of a service in turn, and begins with a random one.
+// turns selects the hosts of a service round-robin, starting at a random one.
 type turns struct {
 	env  *sim.Env
 	last int
@@ -81,7 +79,7 @@ func (t *turns) next(fits func(host int) bool) (host int, ok bool) {
 	return 0, false
 }
 
-func whichever(int) bool { return true }
+func anyHost(int) bool { return true }
 
 // fitting appends the hosts that are listed and fit to l.
 func fitting(l []int, e *sim.Env, fits func(host int) bool) []int {
@@ -105,8 +103,8 @@ func (t *tally) add(o sim.Outcome) {
 
 func (t *tally) rate() float64 { return float64(t.ok) / float64(t.all) }
 
-// outlying is the success rate under which a host is an outlier: so many standard
-// deviations below the mean.
+// outlying returns the success rate below which a host is an outlier: the mean minus stdevs
+// standard deviations.
 func outlying(rates []float64, stdevs float64) float64 {
 	mean, variance := 0., 0.
 	for _, r := range rates {
@@ -118,9 +116,9 @@ func outlying(rates []float64, stdevs float64) float64 {
 	return mean - stdevs*math.Sqrt(variance)
 }
 
-// roundRobin takes the pods in turn and knows nothing about them. A call that fails is
-// sent to two others, after the waits of backoff. It is what a load balancer does that
-// passes failures on to the next upstream and keeps no record.
+// roundRobin selects pods in turn and keeps no state about them. A failed call is retried at two
+// other pods, with the delays of backoff. It resembles a load balancer that passes failures to the
+// next upstream.
 type roundRobin struct {
 	turns turns
 	rand  *rand.Rand
@@ -131,7 +129,7 @@ func newRoundRobin(_ time.Duration, e sim.Env) sim.Client { return &roundRobin{n
 func (c *roundRobin) Admit(_ time.Duration, a *sim.Attempt) bool {
 	host, ok := c.turns.next(func(host int) bool { return untried(a, host) })
 	if !ok {
-		host, ok = c.turns.next(whichever)
+		host, ok = c.turns.next(anyHost)
 	}
 	a.Endpoint = host
 	return ok
@@ -144,20 +142,19 @@ func (c *roundRobin) Retry(_ time.Duration, a *sim.Attempt, _ sim.Outcome) (time
 	return fullJitter(c.rand, a.N), a.N <= podRetries
 }
 
-// envoyTuned ejects a pod after two failures in a row, or half of five requests in ten
-// seconds, and up to half of the pods.
+// envoyTuned ejects a pod after two consecutive failures, or if half of at least five requests in
+// 10 s fail. Up to half of the pods may be ejected.
 var envoyTuned = envoyRules{interval: envoyInterval, consecutive: 2, maxEjected: 50, rateVolume: 100, failPercent: 50, failVolume: 5}
 
-// newEnvoyPods returns an Envoy whose hosts are pods of one priority. Its balancer is
-// round robin, the default, or least request: of two hosts drawn at random the one with
-// fewer requests in flight (upstream/load_balancer_impl.cc and the extension
-// load_balancing_policies/least_request). Retries avoid the hosts that have failed the
-// call, by the predicate previous_hosts, as Istio configures it.
+// newEnvoyPods returns an Envoy whose hosts are pods of one priority. Its balancer is either round
+// robin, the default, or least request, which picks the less busy of two random hosts
+// (upstream/load_balancer_impl.cc and the extension load_balancing_policies/least_request). Retries
+// skip hosts at which the call has failed, by the predicate previous_hosts, as Istio configures it.
 func newEnvoyPods(r envoyRules, leastRequest bool) func(time.Duration, sim.Env) sim.Client {
 	return func(now time.Duration, e sim.Env) sim.Client {
 		c := startEnvoy(now, e, r)
 		inTurn := newTurns(&c.env)
-		c.most = podRetries
+		c.maxRetries = podRetries
 		c.choose = func(a *sim.Attempt) int {
 			all := c.panics()
 			in := func(host int) bool { return all || !c.hosts[host].ejected }

@@ -12,12 +12,12 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim/scenario"
 )
 
-// at is so many seconds after the start.
+// at returns the time that is the given seconds after the start.
 func at(seconds float64) time.Duration {
 	return sim.Start + time.Duration(seconds*float64(time.Second))
 }
 
-// serve has a host answer so many attempts, whoever was to get them.
+// serve records n outcomes at a host, regardless of which host the client selected.
 func serve(c sim.Client, now time.Duration, host, n int, o sim.Outcome) {
 	times(n, func() {
 		a := &sim.Attempt{N: 1}
@@ -27,7 +27,7 @@ func serve(c sim.Client, now time.Duration, host, n int, o sim.Outcome) {
 	})
 }
 
-// shunned are the hosts that a client avoids.
+// shunned returns the hosts that a client has ejected.
 func shunned(c sim.Client, hosts int) (l []int) {
 	for i := range hosts {
 		if c.(sim.Ejector).Ejects(i) {
@@ -37,7 +37,7 @@ func shunned(c sim.Client, hosts int) (l []int) {
 	return l
 }
 
-// TestRoundRobin: all pods get the same, and a call that fails tries two others.
+// TestRoundRobin checks that all pods get equal load, and that a failed call tries two others.
 func TestRoundRobin(t *testing.T) {
 	c := newRoundRobin(sim.Start, env(10))
 	seen := map[int]int{}
@@ -51,7 +51,7 @@ func TestRoundRobin(t *testing.T) {
 	for again := true; again; a.N++ {
 		c.Admit(sim.Start, a)
 		went[a.Endpoint] = true
-		times(9, func() { to(c, sim.Start, sim.OK) }) // its turn comes round to the same host
+		times(9, func() { to(c, sim.Start, sim.OK) }) // The rotation returns to the same host.
 		c.End(sim.Start, a, sim.Failed, 0)
 		_, again = c.Retry(sim.Start, a, sim.Failed)
 	}
@@ -74,8 +74,8 @@ func newPodProxy(r envoyRules, leastRequest bool) *envoy {
 	return c
 }
 
-// TestEnvoySuccessRate: a host that fails half of its requests is ejected by the sweep after an
-// interval in which it and four others had 100 requests, and not earlier.
+// TestEnvoySuccessRate checks that a host with 50 % failures is ejected by the first sweep after an
+// interval in which it and four others had 100 requests.
 func TestEnvoySuccessRate(t *testing.T) {
 	for _, tc := range []struct {
 		hosts, requests int
@@ -102,8 +102,8 @@ func TestEnvoySuccessRate(t *testing.T) {
 	}
 }
 
-// TestEnvoyOfPods: by default one of ten hosts may be out; if more than half may be and are, all are
-// used again.
+// TestEnvoyOfPods checks that by default one of ten hosts may be ejected, and that all hosts are
+// used again if more than half are ejected.
 func TestEnvoyOfPods(t *testing.T) {
 	c := newPodProxy(envoyDefaults, false)
 	serve(c, at(1), 3, 5, sim.Failed)
@@ -133,7 +133,7 @@ func TestEnvoyOfPods(t *testing.T) {
 	}
 }
 
-// TestEnvoyLeastRequest: a host where requests pile up gets one only if both draws hit it.
+// TestEnvoyLeastRequest checks that a backlogged host gets a request only if both draws select it.
 func TestEnvoyLeastRequest(t *testing.T) {
 	c := newPodProxy(envoyDefaults, true)
 	c.hosts[7].inFlight = 5
@@ -152,7 +152,7 @@ func TestEnvoyLeastRequest(t *testing.T) {
 func TestA50(t *testing.T) {
 	for _, tc := range []struct {
 		name              string
-		requests, failing int // of each of five hosts, and in percent at the first one
+		requests, failing int // requests at each of five hosts, and the failure percentage of the first
 		want              []int
 	}{
 		{"half fail, of 100", 100, 50, []int{0}},
@@ -182,8 +182,8 @@ func TestA50(t *testing.T) {
 	}
 }
 
-// TestA50Returns: a host is out for 30 s at first, and for 60 s when it fails again at once. A second
-// one is not ejected beside it, since 10 % are out.
+// TestA50Returns checks that a host is ejected for 30 s, and for 60 s if it fails again at once. A
+// second host is not ejected at the same time, because of the 10 % limit.
 func TestA50Returns(t *testing.T) {
 	c := newA50(a50Defaults)(sim.Start, env(10)).(*a50)
 	c.sweepAt = at(10)
@@ -200,7 +200,7 @@ func TestA50Returns(t *testing.T) {
 	for _, e := range []struct {
 		seconds float64
 		want    []int
-	}{{10, []int{0}}, {40, []int{0}}, {50, nil}} { // it takes more than 30 s, and a sweep
+	}{{10, []int{0}}, {40, []int{0}}, {50, nil}} { // It returns at the first sweep after more than 30 s.
 		to(c, at(e.seconds), sim.OK)
 		if l := shunned(c, 10); !slices.Equal(l, e.want) {
 			t.Errorf("after %v s %v are out, want %v", e.seconds, l, e.want)
@@ -218,8 +218,8 @@ func TestA50Returns(t *testing.T) {
 	}
 }
 
-// TestLinkerdAccrual: seven failures in a row shut a pod out. A single request tries it after each
-// penalty, which begins with a second, doubles, ends at a minute, and is up to half longer by chance.
+// TestLinkerdAccrual checks that seven consecutive failures eject a pod, and that a single request
+// probes it after each penalty. The penalty doubles from 1 s to 1 min, plus up to 50 % jitter.
 func TestLinkerdAccrual(t *testing.T) {
 	c := newLinkerd(linkerdDefaults)(sim.Start, env(1)).(*linkerd)
 	admits := func(now time.Duration) bool { return c.Admit(now, &sim.Attempt{N: 1}) }
@@ -251,7 +251,7 @@ func TestLinkerdAccrual(t *testing.T) {
 	}
 }
 
-// TestLinkerdCost: latency counts at once when it rises, and is forgotten within about 10 s.
+// TestLinkerdCost checks that a rise in latency counts immediately, and decays within about 10 s.
 func TestLinkerdCost(t *testing.T) {
 	c := newLinkerd(linkerdDefaults)(sim.Start, env(2)).(*linkerd)
 	near := func(what string, got, want float64) {
@@ -272,8 +272,8 @@ func TestLinkerdCost(t *testing.T) {
 	}
 }
 
-// TestUnreached: who keeps connections sends a request to another host at once if there is none, and
-// leaves that host alone until it may be dialled again.
+// TestUnreached checks that a client with persistent connections resends an unsent request
+// immediately, and skips the host until it may be redialled.
 func TestUnreached(t *testing.T) {
 	for name, again := range map[string]time.Duration{"grpc a50": time.Second, "linkerd": 100 * time.Millisecond} {
 		var c sim.Client
@@ -320,9 +320,9 @@ func TestUnreached(t *testing.T) {
 	}
 }
 
-// TestPodIncidents runs the incidents of single pods with 20 members, and holds the peers to what is
-// known of them: about a tenth of 300 calls a second goes to a bad pod that nobody avoids, failures in a
-// row are found out within seconds, and retries cannot help where all pods are too slow.
+// TestPodIncidents runs the pod incidents with 20 members, and checks the known behaviour of the
+// strategies. A bad pod that is not ejected gets about a tenth of 300 calls per second, consecutive
+// failures are detected within seconds, and retries cannot help if all pods are too slow.
 func TestPodIncidents(t *testing.T) {
 	type bounds struct {
 		goodput, attempts [2]float64
@@ -336,7 +336,7 @@ func TestPodIncidents(t *testing.T) {
 	}{
 		{"round robin,grpc a50", "P1,P2,P3,P4", ignored},
 		{"envoy,envoy tuned,grpc a50 tuned,linkerd,linkerd tuned", "P1,P2,P3", found},
-		{"envoy,linkerd", "P4", bounds{[2]float64{.99, 1}, [2]float64{700, 3500}}}, // failures in a row are rare
+		{"envoy,linkerd", "P4", bounds{[2]float64{.99, 1}, [2]float64{700, 3500}}}, // Consecutive failures are rare.
 		{"round robin", "P5", bounds{[2]float64{.85, .99}, [2]float64{5000, 9000}}},
 		{"envoy tuned,linkerd", "P5", bounds{[2]float64{.99, 1}, [2]float64{50, 1000}}},
 		{"round robin,envoy,envoy tuned,grpc a50,grpc a50 tuned,linkerd,linkerd tuned", "P6", overload},

@@ -7,20 +7,23 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// Quiet returns strategies that differ only in which pod gets a call, in the order of tables. They neither retry nor refuse.
+// Quiet returns load-balancing strategies that neither retry nor refuse, in table order.
 //
 //   - Round robin is the default of most clients and proxies.
-//   - Least request is Envoy's: of two pods drawn at random the one with fewer of the client's requests in flight.
+//   - Least request is Envoy's: the less busy of two random pods, by the client's in-flight
+//     requests.
 //   - Peak EWMA is Linkerd's; see linkerd.
-//   - gRPC's weighted round robin (gRFC A58) goes by what the pods report: requests a second by utilisation, which is what
-//     they can serve. It takes the last ten seconds and renews the weights every second. Here the reports are exact.
-//   - Ideal knows how many requests each pod has in hand, and how fast it is. Nobody can; it shows how much there is to win.
+//   - gRPC's weighted round robin (gRFC A58) weights each pod by its reported request rate divided
+//     by its utilisation. It averages over 10 s and updates the weights every second. Here the
+//     reports are exact.
+//   - Ideal knows the queue length and speed of each pod. No real client does; it shows the best
+//     possible result.
 func Quiet() []sim.Strategy {
 	return []sim.Strategy{
 		{Name: "round robin", New: chooser(func(c *choice) func(time.Duration) int {
 			turns := newTurns(&c.env)
 			return func(time.Duration) int {
-				pod, _ := turns.next(whichever)
+				pod, _ := turns.next(anyHost)
 				return pod
 			}
 		})},
@@ -57,7 +60,7 @@ func Quiet() []sim.Strategy {
 	}
 }
 
-// choice is a client without any other function than to choose a pod.
+// choice is a client that only selects a pod.
 type choice struct {
 	env      sim.Env
 	inFlight []int
@@ -65,7 +68,7 @@ type choice struct {
 	ended    func(now time.Duration, pod int, took time.Duration) // may be nil
 }
 
-// chooser returns the function that makes such clients. rule returns what chooses the pods of one of them.
+// chooser returns a constructor of such clients. rule returns the selection function of one client.
 func chooser(rule func(*choice) func(now time.Duration) int) func(time.Duration, sim.Env) sim.Client {
 	return func(_ time.Duration, e sim.Env) sim.Client {
 		c := &choice{env: e, inFlight: make([]int, e.Endpoints)}
@@ -90,7 +93,7 @@ func (c *choice) Retry(time.Duration, *sim.Attempt, sim.Outcome) (time.Duration,
 	return 0, false
 }
 
-// better returns the one of two different pods drawn at random that has the lower cost.
+// better returns the cheaper of two different random pods.
 func (c *choice) better(cost func(pod int) float64) int {
 	one, other := c.env.Rand.IntN(c.env.Endpoints), c.env.Rand.IntN(c.env.Endpoints-1)
 	if other >= one {

@@ -15,34 +15,31 @@ const (
 	sreRetries  = 10 // percent of the requests
 )
 
-// sre is adaptive throttling, with the book's two retry budgets: "Site
-// Reliability Engineering" (Beyer, Jones, Petoff, Murphy; O'Reilly 2016),
-// chapter 21, "Handling Overload", equation 21-1 and "Deciding to Retry".
+// sre models adaptive throttling with the two retry budgets of "Site Reliability Engineering"
+// (Beyer, Jones, Petoff, Murphy; O'Reilly 2016), chapter 21, "Handling Overload", equation 21-1 and
+// "Deciding to Retry".
 //
-// Over the last two minutes a client counts the requests that the application
-// asked for, those refused here among them, and those that the backend accepted.
-// It refuses a request with the probability
+// Over the last two minutes, a client counts the application's requests, including those that it
+// refused locally, and the requests that the backend accepted. It refuses a request with the
+// probability
 //
 //	max(0, (requests - K * accepts) / (requests + 1)), K = 2.
 //
-// A request is tried at most three times, that is, retried at most twice: the
-// book's cap, which is lower than MaxRetries and so holds. And it is retried
-// only while under 10 % of the client's requests are retries, here over the same
-// two minutes. A retry passes the throttle like any other request.
+// A request has at most three attempts. That is the book's cap, which applies because it is lower
+// than MaxRetries allows. A request is retried only while retries are under 10 % of the client's
+// requests, here over the same two minutes. A retry passes the throttle like any other request.
 //
-// Choices: only a success counts as accepted, since the simulated errors do not
-// say whether they are a rejection. The wait before a retry is fullJitter, as
-// chapter 22 wants ("always use randomized exponential backoff"), where chapter
-// 21 retries at once, at one of many other backend tasks; here there is one
-// queue, and waiting is the kinder choice. The two minutes are kept in buckets
-// of a second, so they are 119 to 120 s.
+// The model makes three choices. Only a success counts as accepted, because simulated errors do not
+// distinguish rejections. Retries use fullJitter, as chapter 22 advises ("always use randomized
+// exponential backoff"); chapter 21 retries immediately at one of many other tasks, but here there
+// is one queue, so waiting does less harm. The two minutes are kept in buckets of 1 s, so they last
+// 119 to 120 s.
 //
-// Left out: criticality and per-customer quotas, which no simulated call has;
-// the counter of tries by which backends answer "overloaded; don't retry", which
-// takes a backend that speaks it.
+// Not modelled: criticality and per-customer quotas, which simulated calls lack, and the attempt
+// counter with which backends respond "overloaded; don't retry", which needs backend support.
 type sre struct {
 	rand   *rand.Rand
-	second int64 // the youngest bucket's
+	second int64 // of the newest bucket
 	sum    sreCounts
 	bucket [sreWindow]sreCounts
 }
@@ -74,8 +71,7 @@ func (c *sre) Retry(now time.Duration, a *sim.Attempt, _ sim.Outcome) (time.Dura
 	return fullJitter(c.rand, a.N), true
 }
 
-// rejects is the probability with which a request is refused; not above 0 means
-// that it is not.
+// rejects returns the probability of refusing a request. It may be negative.
 func (c *sre) rejects(now time.Duration) float64 {
 	c.advance(now)
 	requests := float64(c.sum.requests)
@@ -88,7 +84,7 @@ func (c *sre) count(now time.Duration, n sreCounts) {
 	c.bucket[c.second%sreWindow].plus(n)
 }
 
-// advance forgets what is older than the window.
+// advance expires the buckets that have left the rolling window.
 func (c *sre) advance(now time.Duration) {
 	second := int64(now / time.Second)
 	if second-c.second >= sreWindow {

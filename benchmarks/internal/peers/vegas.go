@@ -9,30 +9,29 @@ import (
 // The defaults of VegasLimit.
 const (
 	vegasInitial = 20
-	vegasMost    = 1000
-	vegasProbe   = 30 // answers, times the limit, after which it measures anew
+	vegasMax     = 1000
+	vegasProbe   = 30 // the baseline is reset after this many samples per unit of the limit
 )
 
-// vegas is VegasLimit of Netflix's concurrency-limits (limit/VegasLimit.java), the
-// default of its limiters, which is limit/vegas.go in go-concurrency-limits.
-// failsafe-go's adaptivelimiter follows the same idea.
+// vegas models VegasLimit, the default algorithm of Netflix's concurrency-limits
+// (limit/VegasLimit.java; limit/vegas.go in go-concurrency-limits). failsafe-go's adaptivelimiter
+// follows the same idea.
 //
-// The quickest answer shows how long requests take without a queue, and so each
-// answer how many of the attempts under way wait in one:
+// The lowest latency is the no-load baseline, so each response gives an estimate of the number of
+// queued attempts:
 //
-//	queue = limit * (1 - quickest / took).
+//	queue = limit * (1 - baseline / latency)
 //
-// With log L for the decimal logarithm of the limit, at least 1, the limit grows by
-// 6 log L while the queue is at most log L, by log L up to 3 log L, and shrinks by
-// log L above 6 log L and after a timeout. Now and then the next answer takes the
-// place of the quickest one.
+// Let log L be the decimal logarithm of the limit, but at least 1. The limit grows by 6 log L while
+// the queue is at most log L, and by log L while it is below 3 log L. It shrinks by log L if the
+// queue exceeds 6 log L, and after a timeout. Periodically, the next latency replaces the baseline.
 //
-// A timeout is never the quickest. In the original it can be.
+// Unlike in the original, a timeout never becomes the baseline.
 type vegas struct {
 	rand     *rand.Rand
 	limit    float64
-	quickest time.Duration
-	answers  int // since it was last measured anew
+	baseline time.Duration
+	samples  int // since the baseline was last reset
 	jitter   float64
 }
 
@@ -44,23 +43,23 @@ func newVegas(r *rand.Rand) limit {
 
 func (l *vegas) now() float64 { return l.limit }
 
-func (l *vegas) spread() { l.answers, l.jitter = 0, .5+l.rand.Float64()/2 }
+func (l *vegas) spread() { l.samples, l.jitter = 0, .5+l.rand.Float64()/2 }
 
-func (l *vegas) learn(took time.Duration, underWay int, timedOut bool) {
-	l.answers++
-	probe := float64(l.answers) >= l.jitter*vegasProbe*l.limit
-	if !timedOut && (probe || l.quickest == 0 || took < l.quickest) {
-		if l.quickest = took; probe {
+func (l *vegas) learn(took time.Duration, inFlight int, timedOut bool) {
+	l.samples++
+	probe := float64(l.samples) >= l.jitter*vegasProbe*l.limit
+	if !timedOut && (probe || l.baseline == 0 || took < l.baseline) {
+		if l.baseline = took; probe {
 			l.spread()
 		}
 		return
 	}
 	step := max(1, math.Floor(math.Log10(l.limit)))
-	queue := math.Ceil(l.limit * (1 - float64(l.quickest)/float64(took)))
+	queue := math.Ceil(l.limit * (1 - float64(l.baseline)/float64(took)))
 	switch {
 	case timedOut:
 		l.limit -= step
-	case 2*float64(underWay) < l.limit: // it is not the limit that counts
+	case 2*float64(inFlight) < l.limit: // The load is well below the limit.
 	case queue <= step:
 		l.limit += 6 * step
 	case queue < 3*step:
@@ -68,5 +67,5 @@ func (l *vegas) learn(took time.Duration, underWay int, timedOut bool) {
 	case queue > 6*step:
 		l.limit -= step
 	}
-	l.limit = min(max(l.limit, 1), vegasMost)
+	l.limit = min(max(l.limit, 1), vegasMax)
 }

@@ -7,9 +7,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// Zoned returns the strategies that failover is compared with, in the order of
-// tables: besides those that know one endpoint or more, the two that most code
-// comes to.
+// Zoned returns the strategies with which zone failover is compared, in table order. Besides those
+// from All, it has the two that applications most often implement themselves.
 func Zoned() []sim.Strategy {
 	return []sim.Strategy{
 		sim.NoRetries(),
@@ -20,8 +19,8 @@ func Zoned() []sim.Strategy {
 	}
 }
 
-// nearest is the i-th nearest endpoint of a member, of those that its discovery lists: home,
-// then the others in turn, and home again.
+// nearest returns the i-th nearest endpoint that a member's discovery lists: the preferred one,
+// then the others in turn, and then the preferred one again.
 func nearest(e *sim.Env, i int) int {
 	for at := e.Preferred; ; at = (at + 1) % e.Endpoints {
 		if !e.Listed(at) {
@@ -34,11 +33,10 @@ func nearest(e *sim.Env, i int) int {
 	}
 }
 
-// breakerElsewhere is a circuit breaker for each endpoint in each client, and the
-// next endpoint where one is open: what a client-side failover library or a hand
-// with gobreaker makes of two regions (AWS SDK multi-region clients, Polly's
-// fallback around a breaker). The rule is that of breaker10s. A call that fails is
-// not sent again: the breakers alone move traffic.
+// breakerElsewhere has a circuit breaker per endpoint, and uses the next endpoint while one is
+// open. That is how client-side failover between two regions is usually built (AWS SDK multi-region
+// clients, Polly's fallback around a breaker, or gobreaker by hand). The breakers are those of
+// breaker10s. There are no retries, so only the breakers move traffic.
 type breakerElsewhere struct {
 	env      sim.Env
 	breakers []sim.Client // breaker10s, by endpoint
@@ -70,10 +68,9 @@ func (c *breakerElsewhere) Retry(time.Duration, *sim.Attempt, sim.Outcome) (time
 	return 0, false
 }
 
-// retryElsewhere retries every failure at the next endpoint, home again after the
-// last, with full jitter: what "retry with failover" means where nobody counts
-// (gRPC's pick_first over several addresses under a retry policy, most load
-// balancers' "next upstream").
+// retryElsewhere retries every failure at the next endpoint, with full jitter and no budget. It
+// resembles gRPC's pick_first over several addresses with a retry policy, and the "next upstream"
+// of most load balancers.
 type retryElsewhere struct {
 	env  sim.Env
 	rand *rand.Rand
