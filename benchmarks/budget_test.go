@@ -11,9 +11,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/retry/budget"
 )
 
-// budgets are what asking for a retry costs: a first try is counted, and a retry is
-// granted. A rate limiter knows nothing of first tries; that of x/time is one a
-// retry would ask.
+// budgets measure the cost of counting a first attempt and granting a retry. x/time/rate has no
+// notion of first attempts, so only its retry is measured.
 var budgets = []subject{
 	{"murmuration", func(tb testing.TB) func() {
 		a := budget.New(clock.Now(), budget.Rules{Ratio: 2}, nil)
@@ -24,7 +23,7 @@ var budgets = []subject{
 			}
 		}
 	}},
-	{"murmuration-first-try", func(testing.TB) func() { // nearly every call, and the bucket is full
+	{"murmuration-first-try", func(testing.TB) func() { // the common case, with a full bucket
 		a := budget.New(clock.Now(), budget.Rules{}, nil)
 		return func() { a.FirstAttemptFast(coord.RetryAll) }
 	}},
@@ -56,7 +55,7 @@ var budgets = []subject{
 	}},
 }
 
-// concurrencyBudget is what a retry policy of failsafe-go does with its budget.
+// concurrencyBudget has the methods that a failsafe-go retry policy calls on its budget.
 type concurrencyBudget interface {
 	RecordExecution()
 	TryAcquirePermit() bool
@@ -64,5 +63,5 @@ type concurrencyBudget interface {
 	ReleaseExecution()
 }
 
-// BenchmarkBudget is a first try and a retry as the budget alone sees them.
+// BenchmarkBudget measures the budget alone, for a first attempt and a retry.
 func BenchmarkBudget(b *testing.B) { benchmark(b, budgets) }

@@ -67,7 +67,7 @@ var healthy = []subject{
 		fn := func() error { return nil }
 		return func() { _ = x.Run(fn) }
 	}},
-	{"murmuration-class", func(tb testing.TB) func() { // the last one: from here on this process looks for classes
+	{"murmuration-class", func(tb testing.TB) func() { // last, because every later call in this process looks for a class
 		g := group(tb, failover.Config{Cluster: cluster(tb)})
 		ctx, fn := priority.With(context.Background(), priority.CriticalPlus), func(context.Context, failover.Endpoint) error { return nil }
 		return func() { _ = g.Do(ctx, fn) }
@@ -76,7 +76,7 @@ var healthy = []subject{
 
 var refused = []subject{
 	{"murmuration-dimmed", func(tb testing.TB) func() {
-		// A snapshot as a stalled endpoint gets it, kept in force.
+		// Keep the advice for a stalled endpoint in force.
 		s := clustertest.Of(upstream.NewService("svc"))
 		g := group(tb, failover.Config{Cluster: s})
 		s.Service.Endpoint("primary").Publish(model.Advice{Mode: coord.RetryNone, Tag: 1, Source: model.SourceCluster})
@@ -109,10 +109,9 @@ var refused = []subject{
 	}},
 }
 
-// retried are calls whose first attempt fails and whose second succeeds, with no
-// wait in between. No budget runs out and no breaker opens, though half of all
-// attempts fail, so that it is the same call each time; in a cluster the verdict
-// would soon be that retries are to stop.
+// retried are calls whose first attempt fails and whose second succeeds, without a delay. Budgets
+// and breakers are configured never to intervene, so that every call does the same work. In a
+// cluster, a verdict would soon stop the retries.
 var retried = []subject{
 	{"murmuration", func(tb testing.TB) func() {
 		g := group(tb, failover.Config{
@@ -168,12 +167,11 @@ func mustSucceed(tb testing.TB, call func() error) func() {
 	}
 }
 
-// BenchmarkHealthyCall is a call that succeeds, with all the bookkeeping and
-// nothing else.
+// BenchmarkHealthyCall measures the bookkeeping of a successful call.
 func BenchmarkHealthyCall(b *testing.B) { benchmark(b, healthy) }
 
-// BenchmarkRefusedCall is a call that is turned away.
+// BenchmarkRefusedCall measures a call that is refused.
 func BenchmarkRefusedCall(b *testing.B) { benchmark(b, refused) }
 
-// BenchmarkRetriedCall is a call that succeeds at the second attempt.
+// BenchmarkRetriedCall measures a call that succeeds at the second attempt.
 func BenchmarkRetriedCall(b *testing.B) { benchmark(b, retried) }

@@ -1,9 +1,8 @@
-// Package benchmarks compares Murmuration with its peers, side by side in one
-// run. It is a module of its own, so that the peers do not end up in the
-// dependency graph of those who use Murmuration.
+// Package benchmarks compares the per-call overhead of Murmuration and other libraries in one run.
+// It is a separate module, which keeps those libraries out of users' dependency graphs.
 //
 //	cd benchmarks && go test -bench . -benchmem
 //
-// Absolute times depend on the machine, so compare the ratios that BenchmarkRatios
-// reports. Tests limit allocations and memory, but not times.
+// Absolute times depend on the machine, so compare the ratios that BenchmarkRatios reports. Tests
+// limit allocations and memory, but not times.
 package benchmarks

@@ -14,7 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 )
 
-// retryPolicy is gRPC's own: retries and a budget, and no breaker.
+// retryPolicy enables gRPC's built-in retries and throttling. gRPC has no breaker.
 const retryPolicy = `{
 	"methodConfig": [{"name": [{}], "retryPolicy": {
 		"maxAttempts": 3, "initialBackoff": "0.01s", "maxBackoff": "2s", "backoffMultiplier": 2, "retryableStatusCodes": ["UNAVAILABLE"]
@@ -22,8 +22,7 @@ const retryPolicy = `{
 	"retryThrottling": {"maxTokens": 10, "tokenRatio": 0.1}
 }`
 
-// connections are the ways to make a unary call; "base" is a connection without
-// retries, beyond which the others are measured.
+// connections are the clients for unary calls. "base" has no retries and is the baseline.
 var connections = []struct {
 	name string
 	dial func(testing.TB, string, ...grpc.DialOption) grpc.ClientConnInterface
@@ -68,8 +67,8 @@ func dial(tb testing.TB, target string, opts ...grpc.DialOption) grpc.ClientConn
 	return conn
 }
 
-// unstarted are calls that are answered at once, before gRPC begins a stream. Its own
-// retries, which come after that, are not measured.
+// unstarted returns calls that an interceptor completes before gRPC starts a stream. gRPC's own
+// retries come later, and are not measured.
 func unstarted() (subjects []subject) {
 	answer := grpc.WithChainUnaryInterceptor(func(context.Context, string, any, any, *grpc.ClientConn, grpc.UnaryInvoker, ...grpc.CallOption) error {
 		return nil
@@ -85,7 +84,7 @@ func unstarted() (subjects []subject) {
 	return subjects
 }
 
-// called are calls of a server on loopback.
+// called returns calls to a server on loopback.
 func called() (subjects []subject) {
 	for _, c := range connections {
 		subjects = append(subjects, subject{c.name, func(tb testing.TB) func() {
@@ -122,9 +121,8 @@ func calling(tb testing.TB, conn grpc.ClientConnInterface) func() {
 	})
 }
 
-// BenchmarkGRPCStub is a unary call over a connection that does nothing: what counts
-// is the difference to "base".
+// BenchmarkGRPCStub measures a unary call over a no-op connection. Compare the results with "base".
 func BenchmarkGRPCStub(b *testing.B) { benchmark(b, unstarted()) }
 
-// BenchmarkGRPCLoopback is a unary call of a server in the same process.
+// BenchmarkGRPCLoopback measures a unary call to a server in the same process.
 func BenchmarkGRPCLoopback(b *testing.B) { benchmark(b, called()) }

@@ -14,8 +14,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 )
 
-// transports are the ways to send a request by a RoundTripper; "base" is the
-// RoundTripper itself, beyond which the others are measured.
+// transports are the HTTP clients. "base" is the bare RoundTripper and is the baseline.
 var transports = []struct {
 	name string
 	over func(testing.TB, http.RoundTripper, string) http.RoundTripper
@@ -44,14 +43,14 @@ var transports = []struct {
 		failed := func(r *http.Response, err error) bool { return err != nil || r.StatusCode >= 500 }
 		return failsafehttp.NewRoundTripper(base, guarded(failsafehttp.NewRetryPolicyBuilder(), failed)...)
 	}},
-	{"retryablehttp", func(_ testing.TB, base http.RoundTripper, _ string) http.RoundTripper { // retries alone
+	{"retryablehttp", func(_ testing.TB, base http.RoundTripper, _ string) http.RoundTripper { // retries only
 		c := retryablehttp.NewClient()
 		c.Logger, c.HTTPClient = nil, &http.Client{Transport: base}
 		return &retryablehttp.RoundTripper{Client: c}
 	}},
 }
 
-// stubbed are requests that are answered at once by what stands for the network.
+// stubbed returns requests to a stub transport that responds immediately.
 func stubbed() (subjects []subject) {
 	for _, t := range transports {
 		subjects = append(subjects, subject{t.name, func(tb testing.TB) func() {
@@ -61,7 +60,7 @@ func stubbed() (subjects []subject) {
 	return subjects
 }
 
-// served are requests to a server on loopback.
+// served returns requests to a server on loopback.
 func served() (subjects []subject) {
 	for _, t := range transports {
 		subjects = append(subjects, subject{t.name, func(tb testing.TB) func() {
@@ -75,7 +74,7 @@ func served() (subjects []subject) {
 	return subjects
 }
 
-// sending sends a request that can be cancelled, as most can, and reads the answer.
+// sending returns a function that sends a cancelable request, as most are, and reads the response.
 func sending(tb testing.TB, rt http.RoundTripper, url string) func() {
 	ctx, cancel := context.WithCancel(context.Background())
 	tb.Cleanup(cancel)
@@ -94,23 +93,22 @@ func sending(tb testing.TB, rt http.RoundTripper, url string) func() {
 	}
 }
 
-// stub answers at once.
+// stub is a transport that responds immediately.
 type stub struct{}
 
 func (stub) RoundTrip(*http.Request) (*http.Response, error) {
 	return &http.Response{StatusCode: http.StatusOK, ContentLength: -1, Body: empty{}}, nil
 }
 
-// empty is the body of an answer that has one, but nothing in it.
+// empty is a response body without content that is not http.NoBody.
 type empty struct{}
 
 func (empty) Read([]byte) (int, error)         { return 0, io.EOF }
 func (empty) WriteTo(io.Writer) (int64, error) { return 0, nil }
 func (empty) Close() error                     { return nil }
 
-// BenchmarkHTTPStub is a request over a transport that does nothing: what counts is
-// the difference to "base".
+// BenchmarkHTTPStub measures a request over a no-op transport. Compare the results with "base".
 func BenchmarkHTTPStub(b *testing.B) { benchmark(b, stubbed()) }
 
-// BenchmarkHTTPLoopback is a request to a server in the same process.
+// BenchmarkHTTPLoopback measures a request to a server in the same process.
 func BenchmarkHTTPLoopback(b *testing.B) { benchmark(b, served()) }

@@ -16,10 +16,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// TestMemory measures what a service holds on the heap after a first call, and how much more with further endpoints. In
-// a cluster that is what two members know, which are both in this process: the one that calls and another one, and each
-// is a steward. No service has a goroutine of its own, but without a cluster one works now and then until the last call
-// is ten seconds ago.
+// TestMemory measures the heap that a service retains after its first call, and the increase per
+// additional endpoint. With a cluster, the figure covers two members in this process, the caller
+// and one other, and both are aggregators. A service has no goroutine of its own, but without a
+// cluster one runs intermittently until 10 s after the last call.
 func TestMemory(t *testing.T) {
 	if testing.Short() || testenv.RaceDetector {
 		t.Skip("waits for a cluster; the race detector takes memory of its own")
@@ -33,11 +33,11 @@ func TestMemory(t *testing.T) {
 	}
 	c := clusterOf(t, 3)
 	third := each(t, inCluster, 2*time.Second, func(n int) any { return used(t, c, n, 1) })
-	t.Log("| held on the heap | bytes a service with one endpoint | each further endpoint |") // as README.md has it
+	t.Log("| held on the heap | bytes a service with one endpoint | each further endpoint |") // as in README.md
 	t.Log("|---|---|---|")
 	for _, row := range []struct {
 		name        string
-		bytes, most [2]float64 // most: with one endpoint, and for each further one
+		bytes, most [2]float64 // limits: with one endpoint, and per additional one
 	}{{"in a cluster", within, [2]float64{10_000, 4_800}}, {"without a cluster", without, [2]float64{5_000, 3_600}}} {
 		one, further := row.bytes[0], (row.bytes[1]-row.bytes[0])/more
 		t.Logf("| %s | %.0f | %.0f |", row.name, one, further)
@@ -54,7 +54,7 @@ func TestMemory(t *testing.T) {
 	}))
 }
 
-// used is the group of the n-th service, after a first call.
+// used returns the group of the n-th service, after its first call.
 func used(t *testing.T, c failover.Cluster, n, endpoints int) *failover.Group {
 	config := failover.Config{Cluster: c}
 	for i := range endpoints {
@@ -68,7 +68,7 @@ func used(t *testing.T, c failover.Cluster, n, endpoints int) *failover.Group {
 	return g
 }
 
-// each is what each of n things holds on the heap after a while.
+// each returns the heap that each of n objects retains after a delay.
 func each(t *testing.T, n int, while time.Duration, build func(int) any) float64 {
 	before, goroutines := heap(), runtime.NumGoroutine()
 	things := make([]any, n)
@@ -76,7 +76,7 @@ func each(t *testing.T, n int, while time.Duration, build func(int) any) float64
 		things[i] = build(i)
 	}
 	time.Sleep(while)
-	if more := runtime.NumGoroutine() - goroutines; more > 20 { // those of the cluster come and go
+	if more := runtime.NumGoroutine() - goroutines; more > 20 { // The number of the cluster's goroutines varies.
 		t.Errorf("%d things have %d goroutines", n, more)
 	}
 	held := float64(heap()) - float64(before)
@@ -84,12 +84,12 @@ func each(t *testing.T, n int, while time.Duration, build func(int) any) float64
 	return held / float64(n)
 }
 
-// heap is the least of several readings: messages that are under way come and go.
+// heap returns the minimum of several readings, because messages in transit add noise.
 func heap() uint64 {
 	least := uint64(math.MaxUint64)
 	for range 5 {
 		runtime.GC()
-		runtime.GC() // what finalizers and pools still held
+		runtime.GC() // frees what finalizers and pools still held
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
 		least = min(least, m.HeapAlloc)

@@ -8,7 +8,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// siblings are calls through groups of many endpoints and of few that are equally near.
+// siblings are calls through groups with many and with few equivalent endpoints.
 var siblings = []subject{among(64), among(2)}
 
 func among(n int) subject {

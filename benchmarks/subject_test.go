@@ -55,9 +55,9 @@ func group(tb testing.TB, c failover.Config) *failover.Group {
 	return g
 }
 
-// guarded returns the policies of failsafe-go that do what a Group does: retry with
-// a budget, and within it a breaker with the rule of package breaker. Its breaker of
-// consecutive failures is a tenth cheaper for a whole call and counts no ratio.
+// guarded returns the failsafe-go policies that match a Group: retries with a budget, around a
+// breaker with the rule of package breaker. failsafe-go's consecutive-failure breaker makes a call
+// a tenth cheaper, but tracks no failure ratio.
 func guarded[R any](retries retrypolicy.Builder[R], failure func(R, error) bool) []failsafe.Policy[R] {
 	b := circuitbreaker.NewBuilder[R]().WithFailureRateThreshold(.5, 20, 10*time.Second).WithDelay(10 * time.Second)
 	if failure != nil {
@@ -66,8 +66,7 @@ func guarded[R any](retries retrypolicy.Builder[R], failure func(R, error) bool)
 	return []failsafe.Policy[R]{retries.WithBudget(budget.New()).Build(), b.Build()}
 }
 
-// subject is one side of a comparison: a call that has been made ready, and can be
-// made by several goroutines at once.
+// subject is one side of a comparison: a prepared call that is safe for concurrent use.
 type subject struct {
 	name string
 	make func(testing.TB) func()

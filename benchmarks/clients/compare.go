@@ -7,19 +7,20 @@ import (
 	"strings"
 )
 
-// A way is how the tests send their calls. They find it in their environment, as SEND_BY.
-type way string
+// A mode selects the client through which the tests send their calls. They read it from the
+// environment variable SEND_BY.
+type mode string
 
 const (
-	plain   way = "plain"
-	wrapper way = "wrapper" // by one that does nothing but call the plain one
+	plain   mode = "plain"
+	wrapper mode = "wrapper" // a wrapper that only calls the plain client
 )
 
-// group is the way that is tested. The flag -per-host changes it.
-var group way = "group"
+// group is the mode under test. The flag -per-host changes it.
+var group mode = "group"
 
-// worse returns the tests that are all right in the first report and not in the second one. Tests of which a subtest is among
-// them are left out, since they fail for its sake.
+// worse returns the tests that pass in the first report but not in the second. It omits tests that
+// fail only because of a subtest.
 func worse(one, other report) []string {
 	var all []string
 	for test, o := range one.outcomes {
@@ -30,7 +31,7 @@ func worse(one, other report) []string {
 	return leaves(all)
 }
 
-// leaves returns, in order, the tests of which no subtest is among them.
+// leaves sorts the tests and returns those that have no subtest in the list.
 func leaves(tests []string) []string {
 	slices.Sort(tests)
 	return slices.DeleteFunc(slices.Clone(tests), func(parent string) bool {
@@ -38,8 +39,8 @@ func leaves(tests []string) []string {
 	})
 }
 
-// alone returns the test to run by itself to see this one: a test, or one of its own subtests.
-func alone(test string) string {
+// isolate returns the test to run in order to reproduce this one: its name, cut to two levels.
+func isolate(test string) string {
 	parts := strings.SplitN(test, "/", 3)
 	return strings.Join(parts[:min(len(parts), 2)], "/")
 }
@@ -53,7 +54,7 @@ func only(test string) string {
 	return strings.Join(parts, "/")
 }
 
-// each returns the results of fn for these tests in order, and each once.
+// each returns the distinct results of fn for the tests, sorted.
 func each(tests []string, fn func(string) string) []string {
 	set := map[string]bool{}
 	for _, t := range tests {
@@ -62,34 +63,34 @@ func each(tests []string, fn func(string) string) []string {
 	return slices.Sorted(maps.Keys(set))
 }
 
-// A difference is a test that is all right with the plain client, and not with ours.
+// A difference is a test that passes with the plain client, but not with Murmuration's.
 type difference struct {
-	test    string
-	said    string // by the test
-	anybody bool   // a wrapper that does nothing is no better, so this is not about us
+	test       string
+	output     string // of the test
+	anyWrapper bool   // the test also fails with a no-op wrapper, so Murmuration is not the cause
 }
 
 const (
-	enough = 2 // failures that make a difference
-	most   = 6 // runs in which a test that fails only now and then gets as far
+	minFailures = 2 // failures that establish a difference
+	maxRuns     = 6 // attempts to reproduce an intermittent failure
 )
 
-// examine finds out whether a test fails because of our client, or just now and then, as some do on a busy machine. It runs
-// the test by itself until that is clear. with has what the test did with our client among all others, if it ran.
-func examine(test string, with report, run func(way) (report, error)) ([]difference, error) {
-	failures, said := map[string]int{}, map[string]string{}
+// examine determines whether a test fails because of Murmuration's client or is merely flaky, by
+// running it repeatedly in isolation. with is the report of the full run with that client.
+func examine(test string, with report, run func(mode) (report, error)) ([]difference, error) {
+	failures, output := map[string]int{}, map[string]string{}
 	for t, o := range with.outcomes {
 		if o == failed && covers(test, t) {
 			failures[t]++
 		}
 	}
-	for n := 0; n < most && len(often(failures)) == 0; n++ {
+	for n := 0; n < maxRuns && len(often(failures)) == 0; n++ {
 		p, err := run(plain)
 		if err != nil {
 			return nil, err
 		}
 		if slices.ContainsFunc(slices.Collect(maps.Values(p.outcomes)), func(o outcome) bool { return !o.fine() }) {
-			return nil, nil // this is how it is with the plain client, too
+			return nil, nil // The test also fails with the plain client.
 		}
 		g, err := run(group)
 		if err != nil {
@@ -97,20 +98,20 @@ func examine(test string, with report, run func(way) (report, error)) ([]differe
 		}
 		for _, t := range worse(p, g) {
 			failures[t]++
-			said[t] = g.said[t]
+			output[t] = g.output[t]
 		}
 	}
 	var found []difference
 	for _, t := range often(failures) {
-		found = append(found, difference{test: t, said: said[t]})
+		found = append(found, difference{test: t, output: output[t]})
 	}
-	for n := 0; n < most && slices.ContainsFunc(found, func(d difference) bool { return !d.anybody }); n++ {
+	for n := 0; n < maxRuns && slices.ContainsFunc(found, func(d difference) bool { return !d.anyWrapper }); n++ {
 		w, err := run(wrapper)
 		if err != nil {
 			return nil, err
 		}
 		for i, d := range found {
-			found[i].anybody = d.anybody || !w.outcomes[d.test].fine()
+			found[i].anyWrapper = d.anyWrapper || !w.outcomes[d.test].fine()
 		}
 	}
 	return found, nil
@@ -119,7 +120,7 @@ func examine(test string, with report, run func(way) (report, error)) ([]differe
 func often(failures map[string]int) []string {
 	var tests []string
 	for t, n := range failures {
-		if n >= enough {
+		if n >= minFailures {
 			tests = append(tests, t)
 		}
 	}

@@ -28,7 +28,7 @@ func TestNames(t *testing.T) {
 		{"TestX/h1", "TestX/h1", "^TestX$/^h1$"},
 		{"TestX/h1/a+b", "TestX/h1", `^TestX$/^h1$/^a\+b$`},
 	} {
-		if got := alone(c.test); got != c.alone {
+		if got := isolate(c.test); got != c.alone {
 			t.Errorf("alone(%s) = %s", c.test, got)
 		}
 		if got := only(c.test); got != c.only {
@@ -44,23 +44,23 @@ func TestExamine(t *testing.T) {
 	const p, f, h = passed, failed, hung
 	for _, c := range []struct {
 		name    string
-		with    outcome // with our client, among all others
-		runs    map[way][]outcome
+		with    outcome // in the full run with Murmuration's client
+		runs    map[mode][]outcome
 		differs bool
 		anybody bool
 	}{
-		{"differs", f, map[way][]outcome{group: {f}}, true, false},
-		{"hangs", "", map[way][]outcome{group: {h, h}}, true, false},
+		{"differs", f, map[mode][]outcome{group: {f}}, true, false},
+		{"hangs", "", map[mode][]outcome{group: {h, h}}, true, false},
 		{"was in another one's way", f, nil, false, false},
-		{"every other time", f, map[way][]outcome{group: {p, p, f}}, true, false},
-		{"too seldom", "", map[way][]outcome{group: {p, f}}, false, false},
-		{"fails with the plain client, too", f, map[way][]outcome{plain: {p, f}, group: {p, f}}, false, false},
-		{"with any wrapper", f, map[way][]outcome{group: {f}, wrapper: {f}}, true, true},
-		{"with any wrapper, now and then", f, map[way][]outcome{group: {f}, wrapper: {p, p, f}}, true, true},
+		{"every other time", f, map[mode][]outcome{group: {p, p, f}}, true, false},
+		{"too seldom", "", map[mode][]outcome{group: {p, f}}, false, false},
+		{"fails with the plain client, too", f, map[mode][]outcome{plain: {p, f}, group: {p, f}}, false, false},
+		{"with any wrapper", f, map[mode][]outcome{group: {f}, wrapper: {f}}, true, true},
+		{"with any wrapper, now and then", f, map[mode][]outcome{group: {f}, wrapper: {p, p, f}}, true, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			ran := map[way]int{}
-			found, err := examine("TestX", outcomes(map[string]outcome{"TestX": c.with}), func(by way) (report, error) {
+			ran := map[mode]int{}
+			found, err := examine("TestX", outcomes(map[string]outcome{"TestX": c.with}), func(by mode) (report, error) {
 				n := ran[by]
 				ran[by]++
 				if n < len(c.runs[by]) {
@@ -68,13 +68,13 @@ func TestExamine(t *testing.T) {
 				}
 				return outcomes(map[string]outcome{"TestX": passed}), nil
 			})
-			if err != nil || (len(found) == 1) != c.differs || c.differs && found[0].anybody != c.anybody {
+			if err != nil || (len(found) == 1) != c.differs || c.differs && found[0].anyWrapper != c.anybody {
 				t.Errorf("found %v, %v", found, err)
 			}
 		})
 	}
 	broken := errors.New("no such program")
-	if _, err := examine("TestX", report{}, func(way) (report, error) { return report{}, broken }); !errors.Is(err, broken) {
+	if _, err := examine("TestX", report{}, func(mode) (report, error) { return report{}, broken }); !errors.Is(err, broken) {
 		t.Errorf("got %v", err)
 	}
 }

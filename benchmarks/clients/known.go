@@ -2,11 +2,11 @@ package main
 
 import "strings"
 
-// A known difference is one that is meant. It is a difference all the same, so each must stay.
+// known lists intentional differences. The command also reports one that has disappeared.
 type known struct {
 	suite string
 	why   string
-	tests []string // a test stands for its subtests, too
+	tests []string // each includes its subtests
 }
 
 var documented = []known{
@@ -25,5 +25,5 @@ var documented = []known{
 	}},
 }
 
-// covers reports whether a test is this one, or belongs to it.
+// covers reports whether test is the known test or one of its subtests.
 func covers(known, test string) bool { return test == known || strings.HasPrefix(test, known+"/") }

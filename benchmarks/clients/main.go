@@ -1,4 +1,5 @@
-// Clients runs the tests of other projects over our clients and over the plain ones, and tells which tests notice. See README.md.
+// Command clients runs the test suites of other projects with Murmuration's clients and with plain
+// ones, and reports the tests whose results differ. See README.md.
 package main
 
 import (
@@ -48,7 +49,7 @@ func run(ctx context.Context, name, tests string) (unexpected int, err error) {
 			return 0, fmt.Errorf("%s: %w", s.name, err)
 		}
 		if tests != "" {
-			r.gone = nil // most of them were not asked for
+			r.gone = nil // Most documented tests did not run.
 		}
 		fmt.Printf("%s  %d tests in %v\n\n", r, r.tests, time.Since(began).Round(time.Second))
 		unexpected += r.unexpected()
@@ -74,7 +75,7 @@ func (s suite) compare(ctx context.Context, pattern string) (*result, error) {
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	w := &workshop{dir: dir, overlay: map[string]string{}}
+	w := &workspace{dir: dir, overlay: map[string]string{}}
 	binaries, err := w.build(ctx, s)
 	if err != nil {
 		return nil, err
@@ -89,30 +90,31 @@ func (s suite) compare(ctx context.Context, pattern string) (*result, error) {
 	return r, nil
 }
 
-// compare runs a package's tests with the plain client, then with ours, and then those by themselves that seem to differ.
+// compare runs a package's tests with the plain client and with Murmuration's, and then reruns
+// those that differ in isolation.
 func (b binary) compare(ctx context.Context, pattern string, r *result) error {
 	p, err := b.all(ctx, plain, 2*time.Minute, pattern, nil)
 	if err != nil {
 		return err
 	}
 	r.tests += len(p.outcomes)
-	patience := 4*p.silence + time.Minute
+	idleTimeout := 4*p.maxIdle + time.Minute
 	expected := r.expected(p)
-	g, err := b.all(ctx, group, patience, pattern, expected)
+	g, err := b.all(ctx, group, idleTimeout, pattern, expected)
 	if err != nil {
 		return err
 	}
 	for t := range p.outcomes {
 		if slices.ContainsFunc(expected, func(known string) bool { return covers(known, t) }) {
-			g.outcomes[t] = failed // as when it was documented
+			g.outcomes[t] = failed // as documented
 		}
 	}
-	for _, test := range each(worse(p, g), alone) {
-		patience := patience
-		found, err := examine(test, g, func(by way) (report, error) {
-			r, err := b.run(ctx, by, patience, "-test.run="+only(test))
+	for _, test := range each(worse(p, g), isolate) {
+		idleTimeout := idleTimeout
+		found, err := examine(test, g, func(by mode) (report, error) {
+			r, err := b.run(ctx, by, idleTimeout, "-test.run="+only(test))
 			if by == plain {
-				patience = 4*r.silence + 10*time.Second // it is often much less than that of all tests
+				idleTimeout = 4*r.maxIdle + 10*time.Second // This is often much shorter than for the whole suite.
 			}
 			return r, err
 		})

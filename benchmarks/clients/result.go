@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// A result is what came out for a suite.
+// A result holds the findings for a suite.
 type result struct {
-	tests   int          // that ran
-	new     []difference // neither documented nor anybody's
-	anybody []difference
-	seen    map[string]difference // by the documented test
-	gone    []string              // documented tests without a difference
+	tests      int          // that ran
+	new        []difference // undocumented, and specific to Murmuration
+	anyWrapper []difference
+	seen       map[string]difference // by the documented test
+	gone       []string              // documented tests without a difference
 
 	known []known
 }
@@ -48,8 +48,8 @@ func (r *result) add(found []difference) {
 		case known != "":
 			r.seen[known] = d
 			r.gone = slices.DeleteFunc(r.gone, func(t string) bool { return t == known })
-		case d.anybody:
-			r.anybody = append(r.anybody, d)
+		case d.anyWrapper:
+			r.anyWrapper = append(r.anyWrapper, d)
 		default:
 			r.new = append(r.new, d)
 		}
@@ -67,13 +67,13 @@ func (r *result) documents(test string) string {
 	return ""
 }
 
-// unexpected is how many differences are not as documented.
+// unexpected returns the number of differences that are not as documented.
 func (r *result) unexpected() int { return len(r.new) + len(r.gone) }
 
 func (r *result) String() string {
 	var b strings.Builder
 	for _, d := range r.new {
-		fmt.Fprintf(&b, "  NEW   %s\n        %s\n", d.test, complaint(d.said))
+		fmt.Fprintf(&b, "  NEW   %s\n        %s\n", d.test, complaint(d.output))
 	}
 	for _, t := range r.gone {
 		fmt.Fprintf(&b, "  GONE  %s\n        is documented, and is no different any more\n", t)
@@ -89,7 +89,7 @@ func (r *result) String() string {
 			fmt.Fprintf(&b, "  known %s\n        %s\n", strings.Join(tests, ", "), k.why)
 		}
 	}
-	for _, d := range r.anybody {
+	for _, d := range r.anyWrapper {
 		fmt.Fprintf(&b, "  any   %s\n        fails with every wrapper of the plain client\n", d.test)
 	}
 	return b.String()
@@ -97,11 +97,11 @@ func (r *result) String() string {
 
 var places = regexp.MustCompile(`(?m)^ *([\w.]+\.go:\d+: .*(?:\n {8,}.*)*)`)
 
-// complaint returns the last thing that a test complained about, with its place, or else the reason of a panic.
-func complaint(said string) string {
-	_, panicked, _ := strings.Cut(said, "panic: ")
+// complaint returns a test's panic message, or else its last error with the source position.
+func complaint(output string) string {
+	_, panicked, _ := strings.Cut(output, "panic: ")
 	text, _, _ := strings.Cut(panicked, "\n")
-	if all := places.FindAllStringSubmatch(said, -1); panicked == "" && all != nil {
+	if all := places.FindAllStringSubmatch(output, -1); panicked == "" && all != nil {
 		text = strings.Join(strings.Fields(all[len(all)-1][1]), " ")
 	}
 	if text == "" {

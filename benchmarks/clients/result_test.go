@@ -15,7 +15,7 @@ func TestResult(t *testing.T) {
 	if got, want := r.expected(ran), []string{"TestKnown", "TestMended"}; !slices.Equal(got, want) {
 		t.Errorf("expects %q, want %q", got, want)
 	}
-	r.add([]difference{{test: "TestKnown/h1"}, {test: "TestNew", said: "    x_test.go:7: oh\n"}, {test: "TestAny", anybody: true}})
+	r.add([]difference{{test: "TestKnown/h1"}, {test: "TestNew", output: "    x_test.go:7: oh\n"}, {test: "TestAny", anyWrapper: true}})
 	if got, want := r.gone, []string{"TestMended", "TestRenamed"}; !slices.Equal(got, want) {
 		t.Errorf("gone are %q, want %q", got, want)
 	}
@@ -30,13 +30,13 @@ func TestResult(t *testing.T) {
 }
 
 func TestComplaint(t *testing.T) {
-	for said, want := range map[string]string{
+	for output, want := range map[string]string{
 		"=== RUN   TestX\n    x_test.go:3: first\n    x_test.go:4: second,\n        and more\n--- FAIL: TestX (0.00s)\n": "x_test.go:4: second, and more",
 		"    x_test.go:3: first\npanic: oh no\n\ngoroutine 7 [running]:\n":                                               "oh no",
 		"=== RUN   TestX\n": "did not end, or said nothing",
 	} {
-		if got := complaint(said); got != want {
-			t.Errorf("complaint(%q) = %q", said, got)
+		if got := complaint(output); got != want {
+			t.Errorf("complaint(%q) = %q", output, got)
 		}
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// An outcome is how a test ended, as in the output of go test -json, or how far it was when its process ended. The zero value
-// means that it did not begin.
+// An outcome is how a test ended, as in the output of go test -json, or its state when the process
+// exited. The zero value means that it did not start.
 type outcome string
 
 const (
@@ -24,7 +24,7 @@ const (
 	failed  outcome = "fail"
 	skipped outcome = "skip"
 	hung    outcome = "run"   // it was running
-	waiting outcome = "pause" // for others, since it is a parallel test
+	waiting outcome = "pause" // it is a parallel test that was waiting for others
 )
 
 func (o outcome) fine() bool { return o == passed || o == skipped }
@@ -32,23 +32,24 @@ func (o outcome) fine() bool { return o == passed || o == skipped }
 // A report has the outcomes of tests by their names, in which a slash separates a test from its subtests.
 type report struct {
 	outcomes map[string]outcome
-	said     map[string]string // by those that are not fine
-	silence  time.Duration     // the longest time in which no test said anything
+	output   map[string]string // of the tests that did not pass
+	maxIdle  time.Duration     // the longest time without output
 }
 
-func newReport() report { return report{outcomes: map[string]outcome{}, said: map[string]string{}} }
+func newReport() report { return report{outcomes: map[string]outcome{}, output: map[string]string{}} }
 
-// all runs all tests that match the pattern, except for some. If one of them ends the process, or hangs, the others run without it.
-func (b binary) all(ctx context.Context, by way, patience time.Duration, pattern string, except []string) (report, error) {
+// all runs the tests that match the pattern, apart from the exceptions. If a test crashes the
+// process or hangs, it reruns the others without that test.
+func (b binary) all(ctx context.Context, by mode, idleTimeout time.Duration, pattern string, except []string) (report, error) {
 	whole := newReport()
 	for {
-		r, err := b.run(ctx, by, patience, "-test.run="+pattern, "-test.skip="+strings.Join(each(except, only), "|"))
+		r, err := b.run(ctx, by, idleTimeout, "-test.run="+pattern, "-test.skip="+strings.Join(each(except, only), "|"))
 		if err != nil {
 			return whole, err
 		}
 		maps.Copy(whole.outcomes, r.outcomes)
-		maps.Copy(whole.said, r.said)
-		whole.silence = max(whole.silence, r.silence)
+		maps.Copy(whole.output, r.output)
+		whole.maxIdle = max(whole.maxIdle, r.maxIdle)
 		ended := r.ended()
 		if len(ended) == 0 {
 			return whole, nil
@@ -57,20 +58,20 @@ func (b binary) all(ctx context.Context, by way, patience time.Duration, pattern
 	}
 }
 
-// ended returns the tests that ended the process before its time: those that panicked, and those that were running, and not
-// just waiting for subtests.
+// ended returns the tests that ended the process prematurely: those that panicked, and those that
+// were running and not merely waiting for subtests.
 func (r report) ended() []string {
 	var tests []string
 	for test, o := range r.outcomes {
-		if o == hung || o == waiting || o == failed && strings.Contains(r.said[test], "\npanic: ") {
+		if o == hung || o == waiting || o == failed && strings.Contains(r.output[test], "\npanic: ") {
 			tests = append(tests, test)
 		}
 	}
-	return each(slices.DeleteFunc(leaves(tests), func(t string) bool { return r.outcomes[t] == waiting }), alone)
+	return each(slices.DeleteFunc(leaves(tests), func(t string) bool { return r.outcomes[t] == waiting }), isolate)
 }
 
-// run runs the tests that the flags select. It ends them if they say nothing for longer than it has patience.
-func (b binary) run(ctx context.Context, by way, patience time.Duration, selection ...string) (report, error) {
+// run runs the tests that the flags select. It kills them after idleTimeout without output.
+func (b binary) run(ctx context.Context, by mode, idleTimeout time.Duration, selection ...string) (report, error) {
 	tests := exec.CommandContext(ctx, b.path, slices.Concat([]string{"-test.v=test2json", "-test.timeout=0"}, b.flags, selection)...)
 	tests.Dir, tests.Env = b.dir, append(os.Environ(), "SEND_BY="+string(by))
 	events := exec.CommandContext(ctx, "go", "tool", "test2json")
@@ -83,28 +84,28 @@ func (b binary) run(ctx context.Context, by way, patience time.Duration, selecti
 		return report{}, err
 	}
 	tests.Stdout, tests.Stderr = in, in
-	tests.WaitDelay = time.Second // for what the tests may have started
+	tests.WaitDelay = time.Second // for child processes of the tests
 	if err := events.Start(); err != nil {
 		return report{}, err
 	}
 	if err := tests.Start(); err != nil {
 		return report{}, err
 	}
-	impatient := time.AfterFunc(patience, func() {
-		_ = tests.Process.Signal(syscall.SIGQUIT) // has it print where its goroutines are
+	watchdog := time.AfterFunc(idleTimeout, func() {
+		_ = tests.Process.Signal(syscall.SIGQUIT) // prints the goroutine stacks
 		time.AfterFunc(5*time.Second, func() { _ = tests.Process.Kill() })
 	})
-	defer impatient.Stop()
+	defer watchdog.Stop()
 	go func() {
-		_ = tests.Wait() // it fails if a test does
+		_ = tests.Wait() // Failed tests cause an error here.
 		_ = in.Close()
 	}()
-	last, silence := time.Now(), time.Duration(0)
+	last, maxIdle := time.Now(), time.Duration(0)
 	r, err := read(out, func() {
-		silence, last = max(silence, time.Since(last)), time.Now()
-		impatient.Reset(patience)
+		maxIdle, last = max(maxIdle, time.Since(last)), time.Now()
+		watchdog.Reset(idleTimeout)
 	})
-	r.silence = silence
+	r.maxIdle = maxIdle
 	return r, errors.Join(err, events.Wait(), ctx.Err())
 }
 
@@ -121,13 +122,13 @@ func read(out io.Reader, heard func()) (report, error) {
 		}
 		switch e.Action {
 		case "output":
-			r.said[e.Test] += e.Output
+			r.output[e.Test] += e.Output
 		case "cont":
 			r.outcomes[e.Test] = hung
 		default:
 			r.outcomes[e.Test] = outcome(e.Action)
 			if r.outcomes[e.Test].fine() {
-				delete(r.said, e.Test)
+				delete(r.output, e.Test)
 			}
 		}
 	}

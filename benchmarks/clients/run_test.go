@@ -30,8 +30,8 @@ something that the program printed by itself
 	if want := map[string]outcome{"TestGood": passed, "TestBad": failed, "TestEndless": hung, "TestWaits": waiting}; !maps.Equal(r.outcomes, want) {
 		t.Errorf("got %v, want %v", r.outcomes, want)
 	}
-	if len(r.said) != 1 || r.said["TestBad"] != "    x_test.go:1: oh\n" {
-		t.Errorf("said: %q", r.said)
+	if len(r.output) != 1 || r.output["TestBad"] != "    x_test.go:1: oh\n" {
+		t.Errorf("said: %q", r.output)
 	}
 }
 
@@ -58,7 +58,7 @@ func TestEnded(t *testing.T) {
 			[]string{"TestX/h1"},
 		},
 	} {
-		if got := (report{outcomes: c.outcomes, said: c.said}).ended(); !slices.Equal(got, c.want) {
+		if got := (report{outcomes: c.outcomes, output: c.said}).ended(); !slices.Equal(got, c.want) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

@@ -3,16 +3,16 @@ package main
 // A suite is the tests of another project.
 type suite struct {
 	name     string
-	module   string   // where the go command gets it, as path@version; empty for what comes with Go, and for our own
+	module   string   // path@version; empty for the standard library and for this module
 	packages []string // patterns, as for the go command
 	client   client
 	flags    []string // for the test binary
 }
 
-// A client is how the programs under test come to send through ours.
+// A client describes how to make a suite send through Murmuration's client.
 type client struct {
 	edits []edit
-	test  string // a file for each package with tests, without its package clause; it uses what the edits have added
+	test  string // source of a test file that is added to each package, without its package clause; it may use what the edits add
 }
 
 // An edit replaces a piece of a source file, which occurs in it exactly once.
@@ -26,7 +26,8 @@ var suites = []suite{
 	{name: "interop", packages: []string{"./interop"}},
 }
 
-// overHTTP puts our transport between every http.Client and the one that it has, since tests make their clients in many places.
+// overHTTP inserts Murmuration's transport into every http.Client, because tests create their
+// clients in many places.
 var overHTTP = client{
 	edits: []edit{{"net/http", "client.go", "func (c *Client) transport() RoundTripper {\n", `
 // SendBy returns the RoundTripper to use in place of a Client's own.

@@ -20,7 +20,7 @@ func TestManyEndpoints(t *testing.T) {
 	loads := []struct {
 		services int
 		rate     float64 // calls per second, per member and service
-		amiss    bool    // all services become unresponsive
+		stalled  bool    // all services become unresponsive
 	}{{16, 4, false}, {40, 4, false}, {64, 4, false}, {64, 60, true}}
 	if !testenv.Slow() { // All cases together take two minutes.
 		loads = loads[:1]
@@ -47,7 +47,7 @@ func TestManyEndpoints(t *testing.T) {
 				defer l.end()
 				time.Sleep(15 * time.Second)
 				for _, u := range services {
-					u.stalled.Store(cluster && load.amiss)
+					u.stalled.Store(cluster && load.stalled)
 				}
 				return f.watch(t.Context(), "")
 			}
@@ -57,11 +57,11 @@ func TestManyEndpoints(t *testing.T) {
 				dropped += m.Health().Dropped["cast-overflow"]
 			}
 			what := "all well"
-			if load.amiss {
+			if load.stalled {
 				what = "all stop answering"
 			}
 			t.Logf("| %d | %.0f | %s | %.0f %% | %.0f %% | %d |", load.services*failover.MaxEndpoints, load.rate*float64(load.services), what, *within.CPU, *outside.CPU, dropped)
-			if dropped > 0 && !load.amiss {
+			if dropped > 0 && !load.stalled {
 				t.Error("broadcasts are dropped although all is well")
 			}
 			if err := f.close(); err != nil {

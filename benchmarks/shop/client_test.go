@@ -19,7 +19,7 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// client is a way of calling.
+// client names a client strategy.
 type client string
 
 const (
@@ -31,10 +31,10 @@ const (
 
 var quiet = slog.New(slog.DiscardHandler)
 
-// joining returns a function that makes one more member of a cluster.
+// joining returns a function that adds a member to a cluster.
 func joining(t *testing.T, seed uint64) func() *gossip.Cluster {
 	ctx, n := network.With(t.Context(), nettest.NewVirtual(seed).Open), 0
-	t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's goroutines end when they time out
+	t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist's goroutines exit after their timeouts.
 	return func() *gossip.Cluster {
 		n++
 		m, err := gossip.Join(ctx, gossip.Config{
@@ -76,7 +76,8 @@ func (s *shop) clientOf(t *testing.T, service string, timeout time.Duration, mem
 	return &http.Client{Transport: failoverhttp.NewTransport(g, s)}
 }
 
-// guarded has a gobreaker count answers from 500 on as failures, and still returns them.
+// guarded is a transport whose gobreaker counts statuses of 500 or more as failures, but still
+// returns the responses.
 type guarded struct {
 	next    http.RoundTripper
 	breaker *gobreaker.CircuitBreaker[*http.Response]

@@ -1,3 +1,4 @@
-// Package shop has three tiers of services that call each other through the real HTTP clients and servers' middleware, on a simulated
-// clock. It consists of tests, since only they can have such a clock; see README.md.
+// Package shop simulates three tiers of services that call each other through the real HTTP clients
+// and server middleware, in virtual time. It consists of tests because testing/synctest provides
+// the clock; see README.md.
 package shop

@@ -19,14 +19,14 @@ import (
 // When the fault begins and ends, and when the last call is made.
 const faultFrom, faultTo, lasts = 15 * time.Second, 35 * time.Second, 85 * time.Second
 
-const hop = 200 * time.Microsecond // from one pod to another
+const hop = 200 * time.Microsecond // latency between two pods
 
-// fault is one way in which the shop breaks.
+// fault is one failure scenario of the shop.
 type fault struct {
-	name     string
-	query    time.Duration // that payments takes meanwhile; 0: as ever
-	patience time.Duration // of customers
-	rate     float64       // their calls a second
+	name          string
+	query         time.Duration // duration of a payments query during the fault; 0 for no change
+	callerTimeout time.Duration // of customers
+	rate          float64       // their calls per second
 }
 
 var faults = []fault{
@@ -39,12 +39,12 @@ var faults = []fault{
 	{"route", 0, 10 * time.Second, 30},
 }
 
-// timeouts are those of an attempt of the gateway, and of the tiers below; 0 is none.
+// timeouts are the attempt timeouts of the gateway and of the downstream tiers; 0 means none.
 type timeouts [2]time.Duration
 
 var below = map[string][]string{"gateway": {"orders"}, "orders": {"payments", "inventory"}, "payments": {"bank"}}
 
-// shop is all pods of one run. It is their network, too.
+// shop holds all pods of one run, and acts as their network.
 type shop struct {
 	fault
 	timeouts
@@ -58,13 +58,14 @@ type shop struct {
 	began    time.Time
 }
 
-// call is what became of one call of a customer.
+// call is the outcome of one customer's call.
 type call struct {
 	at time.Duration
 	ok bool
 }
 
-// run makes the calls of a seed, which are the same whatever the client. It must be in a bubble of package synctest.
+// run makes the calls of a seed, which do not depend on the client. It must be called in a synctest
+// bubble.
 func run(t *testing.T, f fault, limits timeouts, c client, seed uint64) []*call {
 	s := &shop{
 		fault: f, timeouts: limits, client: c, pods: map[string]http.Handler{}, database: make(chan struct{}, 12),
@@ -81,7 +82,7 @@ func run(t *testing.T, f fault, limits timeouts, c client, seed uint64) []*call 
 	var calls []*call
 	var all sync.WaitGroup
 	defer all.Wait()
-	customer, r := &http.Client{Transport: s, Timeout: f.patience}, rand.New(rand.NewPCG(seed, 0))
+	customer, r := &http.Client{Transport: s, Timeout: f.callerTimeout}, rand.New(rand.NewPCG(seed, 0))
 	for s.began = time.Now(); time.Since(s.began) < lasts; time.Sleep(time.Duration(r.ExpFloat64() / f.rate * float64(time.Second))) {
 		c, route := &call{at: time.Since(s.began)}, "invoice"
 		if x := r.Float64(); x < .25 {
@@ -95,7 +96,7 @@ func run(t *testing.T, f fault, limits timeouts, c client, seed uint64) []*call 
 	return calls
 }
 
-// ask returns the status of the answer, or 0 if there is none.
+// ask returns the status of the response, or 0 if there is none.
 func ask(ctx context.Context, c *http.Client, service, route string) int {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+service+"/"+route, nil)
 	if err != nil {
@@ -110,7 +111,7 @@ func ask(ctx context.Context, c *http.Client, service, route string) int {
 	return resp.StatusCode
 }
 
-// start starts all pods, and waits until those of a cluster know each other.
+// start starts all pods, and waits until their cluster has formed, if they have one.
 func (s *shop) start(t *testing.T, seed uint64) {
 	join := joining(t, seed)
 	for _, service := range []string{"gateway", "orders", "payments", "inventory", "bank"} {
@@ -141,7 +142,7 @@ func (s *shop) start(t *testing.T, seed uint64) {
 	}
 }
 
-// RoundTrip takes a request to a pod, or to any pod of a service.
+// RoundTrip delivers a request to a pod, or to any pod of a service.
 func (s *shop) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err := req.Context().Err(); err != nil {
 		return nil, err
@@ -216,7 +217,8 @@ func (p *pod) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// lookUp makes a query, whether or not somebody still waits for the answer. One that came during the fault remains slow.
+// lookUp runs a query, even if the caller has given up. A query that arrived during the fault
+// remains slow.
 func (p *pod) lookUp(during bool) {
 	p.connections <- struct{}{}
 	defer func() { <-p.connections }()

@@ -13,13 +13,13 @@ var seeds = flag.Int("seeds", 0, "print the whole table, with means of so many s
 
 const ms = time.Millisecond
 
-// shares are of the calls from the beginning of the fault on.
+// shares are fractions of the calls from the start of the fault on.
 type shares struct {
-	during, after float64 // that succeed, of those that were made then
-	saved, harmed float64 // of all, that succeed where the same plain calls fail, and the reverse
+	during, after float64 // success rates during and after the fault
+	saved, harmed float64 // calls that succeed where the plain client's fail, and the reverse
 }
 
-// compare returns the means of some seeds for plain calls and the other clients.
+// compare returns the means over several seeds, for the plain client and the others.
 func compare(t *testing.T, f fault, limits timeouts, seeds int, others ...client) map[client]*shares {
 	means := map[client]*shares{}
 	for seed := range uint64(seeds) {
@@ -39,7 +39,7 @@ func compare(t *testing.T, f fault, limits timeouts, seeds int, others ...client
 	return means
 }
 
-// add adds a run with a weight. without has the same calls, made plainly.
+// add adds a run with a weight. without holds the same calls, made with the plain client.
 func (s *shares) add(calls, without []*call, weight float64) {
 	share := func(from, to time.Duration, is func(ok, plainly bool) bool) float64 {
 		n, all := 0., 0.
@@ -66,12 +66,13 @@ func (l timeouts) String() string {
 	return fmt.Sprintf("%v, %v", l[0], l[1])
 }
 
-// TestNoHarm has rows of the table that each depend on a rule which nothing else shows at work. Runs differ, as goroutines do.
+// TestNoHarm checks rows of the table that each depend on a rule that no other test exercises.
+// Results vary with goroutine scheduling.
 func TestNoHarm(t *testing.T) {
 	for rule, row := range map[string]struct {
 		fault
 		timeouts
-		behind float64 // during the fault; without the rule it is at least twice as much
+		behind float64 // tolerated deficit during the fault; without the rule it is at least twice as large
 	}{
 		"a tier is not silent that blames the one below":  {faults[0], timeouts{time.Second, time.Second}, .03},
 		"no tier retries what has timed out for slowness": {faults[1], timeouts{400 * ms, 400 * ms}, .05},

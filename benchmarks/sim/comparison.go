@@ -8,19 +8,19 @@ import (
 	"slices"
 )
 
-// comparison has how some policies and their peers fare in each cell.
+// comparison holds the results of some policies and their peers in each cell.
 type comparison struct {
 	subjects, peers []string
 	cells           []*standing
 }
 
-// standing is how all policies fare in a cell.
+// standing holds the results of all policies in one cell.
 type standing struct {
 	cell job
 	by   map[string]*figures
 }
 
-// best returns the peer with the highest goodput, and that.
+// best returns the peer with the highest goodput, and that goodput.
 func (s *standing) best(peers []string) (who string, goodput float64) {
 	goodput = -1
 	for _, p := range peers {
@@ -53,9 +53,10 @@ func mean(cells []*standing, of func(*standing) float64) (sum float64) {
 	return sum
 }
 
-const ahead = .02 // more than chance makes of two seeds
+const ahead = .02 // a lead in goodput that exceeds the noise of two seeds
 
-// print prints tables in Markdown: the whole, each policy's worst cells, kinds of cells, and the peers.
+// print prints Markdown tables: the totals, each policy's worst cells, the kinds of cells, and the
+// peers.
 func (c *comparison) print(w io.Writer, worst int) error {
 	whole, kinds, each := c.whole(), c.byKind(), c.each()
 	err := whole.print(w, fmt.Sprintf("%d cells", len(c.cells)))
@@ -66,7 +67,7 @@ func (c *comparison) print(w io.Writer, worst int) error {
 	return errors.Join(err, kinds.after(w, "kind"), each.after(w, "peer"))
 }
 
-// after prints a table behind another one, if it has any rows.
+// after prints a table below another one, unless it has no rows.
 func (g *grid) after(w io.Writer, first string) error {
 	if len(g.rows) == 0 {
 		return nil
@@ -119,7 +120,7 @@ func (c *comparison) bests(cells []*standing) string {
 	return fmt.Sprintf("%.3f", mean(cells, func(s *standing) float64 { _, x := s.best(c.peers); return x }))
 }
 
-// worst are the cells in which a peer is ahead of a policy by most.
+// worst returns the cells in which a peer has the largest lead over a policy.
 func (c *comparison) worst(policy string, most int) (g grid) {
 	cells := slices.Clone(c.cells)
 	slices.SortStableFunc(cells, func(a, b *standing) int { return cmp.Compare(c.behind(b, policy), c.behind(a, policy)) })

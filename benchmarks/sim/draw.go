@@ -9,20 +9,20 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim/scenario"
 )
 
-// What is drawn from. Left out are scenarios in which members lie or send much more than usual, and faults of the
-// gossip, which the peers do not have.
+// The scenarios and server models that draw chooses from. It omits dishonest members, unusually
+// heavy senders and gossip faults, which do not apply to the peers.
 const (
 	drawnScenarios = "S1,S1s,S2,S3,S3w,S3q,S3r,S4,S5,S6,S6r,S7,S10,S11,S11r,S12,S15,S34"
 	drawnServers   = "none,exponential,bimodal,pauses,pauses-3-8,pauses-5-5,spells,slower,floor,drops,cancels,tiny-queue,dear-refusals,connections"
 )
 
-// draw returns n ways to fail, each with a seed of its own. The same seed always draws the same, and with a greater n
-// the same and more.
+// draw returns n random failure cases, each with its own seed. The same seed gives the same cases,
+// and a larger n only appends to them.
 func draw(n int, seed uint64) (cells []job) {
 	r := rand.New(rand.NewPCG(seed, 1))
 	scenarios, err := scenario.Find(drawnScenarios)
 	if err != nil {
-		panic(err) // they are named here
+		panic(err) // The names are constants.
 	}
 	servers := strings.Split(drawnServers, ",")
 	for range n {
@@ -43,7 +43,7 @@ func draw(n int, seed uint64) (cells []job) {
 	return cells
 }
 
-// between draws from a range in which each doubling is equally likely.
+// between draws from a log-uniform distribution.
 func between(r *rand.Rand, least, most float64) float64 {
 	return least * math.Pow(most/least, r.Float64())
 }

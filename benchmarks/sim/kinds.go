@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// kind are cells that have something in common.
+// kind is a set of cells with a common property.
 type kind struct {
 	name  string
 	cells []*standing
 }
 
-// kinds groups the cells, once by each thing in which they differ.
+// kinds groups the cells by each property in which they differ.
 func (c *comparison) kinds() []kind {
 	return slices.Concat(
 		byName(c.named(func(j *job) string { return j.scenario.ID })),
@@ -21,13 +21,13 @@ func (c *comparison) kinds() []kind {
 		c.ranged("capacity %v/s", func(j *job) float64 { return j.params.Capacity }),
 		c.ranged("load %v", func(j *job) float64 { return j.params.Rho }),
 		c.ranged("timeout %v s", func(j *job) float64 { return j.params.Timeout.Seconds() }),
-		c.ranged("%v calls a second and member", func(j *job) float64 {
+		c.ranged("%v calls per second and member", func(j *job) float64 {
 			return j.params.Rho * j.params.Capacity / float64(j.params.N)
 		}),
 	)
 }
 
-// named groups them by a name. There are no kinds if all cells have the same.
+// named groups the cells by a name. It returns nil if all have the same name.
 func (c *comparison) named(name func(*job) string) (l []kind) {
 	for _, s := range c.cells {
 		n := name(&s.cell)
@@ -48,7 +48,8 @@ func byName(l []kind) []kind {
 	return l
 }
 
-// ranged groups them by a number: by each there is, or in three ranges with about as many cells each.
+// ranged groups the cells by a number: by value if there are few, or else in three ranges of about
+// equal size.
 func (c *comparison) ranged(format string, number func(*job) float64) []kind {
 	const few = 4
 	cells := slices.SortedStableFunc(slices.Values(c.cells), func(a, b *standing) int {

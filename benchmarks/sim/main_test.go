@@ -17,7 +17,7 @@ func output1(t *testing.T, args ...string) string {
 	return out.String()
 }
 
-// TestJSON: an object a run, with the fields that programs rely on.
+// TestJSON checks that each run prints an object with the fields that programs rely on.
 func TestJSON(t *testing.T) {
 	out := output1(t, "-json", "-scenario", "S1", "-n", "5,10", "-seeds", "2", "-policy", "murmuration,no retries,backoff")
 	lines := strings.Split(strings.TrimSpace(out), "\n")
@@ -42,7 +42,7 @@ func TestJSON(t *testing.T) {
 	}
 }
 
-// TestSameSeedSameOutput: whatever runs beside it.
+// TestSameSeedSameOutput checks that concurrent runs do not affect each other.
 func TestSameSeedSameOutput(t *testing.T) {
 	args := []string{"-json", "-scenario", "S3,S9-well", "-n", "10", "-seeds", "2", "-policy", "all", "-fault", "none,loss+churn"}
 	one := output1(t, append(args, "-workers", "1")...)
@@ -69,7 +69,7 @@ func TestTables(t *testing.T) {
 	if out := output1(t, append(pods, "-markdown")...); strings.Count(out, "| scenario, members | round robin | linkerd |\n") != 2 || strings.Count(out, "\n| P6, 5 | ") != 2 {
 		t.Errorf("the tables of single pods are\n%s", out)
 	}
-	if out := output1(t, pods...); !strings.Contains(out, " attempts at the bad pods; half of the members avoid them after - s") {
+	if out := output1(t, pods...); !strings.Contains(out, " attempts at the bad pods; half of the members eject them after - s") {
 		t.Errorf("the table of single pods is\n%s", out)
 	}
 	quiet := []string{"-scenario", "Q-equal", "-n", "5", "-seeds", "1", "-policy", "quiet", "-rho", ".5"}

@@ -13,8 +13,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim/scenario"
 )
 
-// mapped are the flags of -map.
-type mapped struct {
+// mapFlags are the flags of -map.
+type mapFlags struct {
 	on      bool
 	against string
 	draw    int
@@ -22,11 +22,11 @@ type mapped struct {
 	keep    string
 }
 
-func (m *mapped) flags(f *flag.FlagSet) {
-	f.BoolVar(&m.on, "map", false, "compare -policy with the best peer in each of 384 ordinary ways to fail, or in those that the other flags name")
+func (m *mapFlags) flags(f *flag.FlagSet) {
+	f.BoolVar(&m.on, "map", false, "compare -policy with the best peer in each of 384 ordinary failure cases, or in those that the other flags name")
 	f.StringVar(&m.against, "against", "peers", "with -map: the policies to compare with; peers are all but murmuration")
-	f.IntVar(&m.draw, "draw", 0, "with -map: so many ways to fail, drawn by -seed")
-	f.IntVar(&m.worst, "worst", 12, "with -map: how many ways to list in which a peer is ahead, the worst first")
+	f.IntVar(&m.draw, "draw", 0, "with -map: number of random failure cases, drawn from -seed")
+	f.IntVar(&m.worst, "worst", 12, "with -map: number of cases to list in which a peer is ahead, worst first")
 	f.StringVar(&m.keep, "keep", "", "with -map: measure the peers, and keep their figures in this file; sim/peers.csv is built in")
 }
 
@@ -36,7 +36,7 @@ const (
 	mapSeeds = 2
 )
 
-// mapDefaults are what the flags that say what to run mean with -map.
+// mapDefaults are the defaults of the other flags with -map.
 var mapDefaults = map[string]string{
 	"scenario": "S1s,S3,S3w,S3q,S4-30f,S4-60b,S7,S11",
 	"n":        "3,12",
@@ -48,8 +48,8 @@ var mapDefaults = map[string]string{
 	"seeds":    fmt.Sprint(mapSeeds),
 }
 
-// complete gives flags that are not set the defaults of -map.
-func (m *mapped) complete(f *flag.FlagSet) error {
+// complete validates the flags, and applies the defaults of -map to those that are not set.
+func (m *mapFlags) complete(f *flag.FlagSet) error {
 	set := map[string]bool{}
 	f.Visit(func(x *flag.Flag) { set[x.Name] = true })
 	if !m.on {
@@ -87,7 +87,7 @@ func (m *mapped) complete(f *flag.FlagSet) error {
 	return nil
 }
 
-// runMap runs the policies in each cell of the map, and the peers where their figures are not known.
+// runMap runs the policies in each cell of the map, and the peers whose results are not cached.
 func (o *options) runMap(stdout, stderr io.Writer) error {
 	subjects, err := findPolicies(o.policies, o.alone)
 	if err != nil {
@@ -103,7 +103,7 @@ func (o *options) runMap(stdout, stderr io.Writer) error {
 		return slices.ContainsFunc(subjects, func(s sim.Strategy) bool { return s.Name == p.Name })
 	})
 	if len(others) == 0 {
-		return errors.New("-against: there is nobody to compare with")
+		return errors.New("-against: there is no policy to compare with")
 	}
 	var cells []job
 	if o.draw > 0 {
@@ -117,7 +117,7 @@ func (o *options) runMap(stdout, stderr io.Writer) error {
 	}
 	c := comparison{subjects: names(subjects), peers: names(others)}
 	var jobs []job
-	var fill []*figures // for each so many jobs as there are seeds
+	var fill []*figures // one for each group of o.seeds jobs
 	for _, at := range cells {
 		s := &standing{cell: at, by: map[string]*figures{}}
 		c.cells = append(c.cells, s)
@@ -156,7 +156,7 @@ func names(policies []sim.Strategy) (l []string) {
 	return l
 }
 
-// flags are those with which the command runs a cell.
+// flags returns the command-line flags that reproduce a cell.
 func (j *job) flags() string {
 	p := &j.params
 	s := fmt.Sprintf("-scenario %s -n %d -capacity %g -timeout %v -fault %s", j.scenario.ID, p.N, p.Capacity, p.Timeout, j.extras())
@@ -169,7 +169,7 @@ func (j *job) flags() string {
 	return s
 }
 
-// extras are the faults that are combined with the scenario, as -fault takes them.
+// extras returns the additional faults of a cell, in the syntax of -fault.
 func (j *job) extras() string {
 	var l []string
 	for _, x := range j.params.Extras {
@@ -181,10 +181,10 @@ func (j *job) extras() string {
 	return strings.Join(l, "+")
 }
 
-// figures are a policy's in a cell.
+// figures are the results of a policy in a cell.
 type figures struct{ goodput, needless float64 }
 
-// collector takes the means of the seeds.
+// collector averages the results over the seeds.
 type collector struct {
 	seeds int
 	fill  []*figures

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestMap runs a slice of the map. The peers' figures are the same whether they are run or known.
+// TestMap runs a part of the map, and checks that the peers' cached results equal fresh ones.
 func TestMap(t *testing.T) {
 	t.Parallel()
 	args := []string{"-map", "-scenario", "S1s,S3", "-n", "3", "-capacity", "50", "-timeout", "400ms", "-fault", "none,spells"}
@@ -31,7 +31,7 @@ func TestMap(t *testing.T) {
 	}
 }
 
-// TestDraw: the flags that are printed for a cell that was drawn run it again.
+// TestDraw checks that the printed flags of a random cell reproduce it.
 func TestDraw(t *testing.T) {
 	t.Parallel()
 	cells := draw(100, 7)
@@ -58,7 +58,7 @@ func TestDraw(t *testing.T) {
 	}
 }
 
-// TestComparison has figures that were made up.
+// TestComparison checks the tables of invented results.
 func TestComparison(t *testing.T) {
 	c := comparison{subjects: []string{"us"}, peers: []string{"a", "b"}}
 	for i, goodput := range [][3]float64{{.9, .8, .7}, {.5, .53, .4}, {.6, .1, .9}, {.7, .71, .7}} {
@@ -92,7 +92,7 @@ func TestComparison(t *testing.T) {
 	}
 }
 
-// TestRanges: numbers of which there are many are sorted into three ranges.
+// TestRanges checks that many distinct values are grouped into three ranges.
 func TestRanges(t *testing.T) {
 	var c comparison
 	for _, j := range draw(90, 1) {

@@ -11,13 +11,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim/scenario"
 )
 
-// output is told the results in order.
+// output receives the results in order.
 type output interface {
 	result(scenario.Result) error
 	end() error
 }
 
-// lines prints a JSON object a run.
+// lines prints one JSON object per run.
 type lines struct{ w io.Writer }
 
 func (l *lines) result(r scenario.Result) error { return json.NewEncoder(l.w).Encode(r) }
@@ -54,7 +54,7 @@ func (t *table) result(r scenario.Result) error {
 			"", x.InFault, x.Own, x.Mean, x.Peak, seconds(x.Shifted))
 	}
 	if x := m.Pods; x != nil && err == nil {
-		_, err = fmt.Fprintf(t.w, "%-18s in the fault %.4f succeed, 99 %% of the calls within %.0f ms; %d attempts at the bad pods; half of the members avoid them after %s s, and healthy ones %.2f %% of the time\n",
+		_, err = fmt.Fprintf(t.w, "%-18s in the fault %.4f succeed, 99 %% of the calls within %.0f ms; %d attempts at the bad pods; half of the members eject them after %s s, and healthy ones %.2f %% of the time\n",
 			"", x.Goodput, 1000*x.P99, x.Attempts, tenths(x.Known), 100*x.FalseEjections)
 	}
 	if x := m.Quiet; x != nil && err == nil {
@@ -62,7 +62,7 @@ func (t *table) result(r scenario.Result) error {
 			"", 1000*x.P50, 1000*x.P99, 1000*x.P999, 100*x.Errors, x.Warnings)
 	}
 	if x := m.Chain; x != nil && err == nil {
-		_, err = fmt.Fprintf(t.w, "%-18s %.3f succeed before, %.3f in the fault, %.3f after it; %.2f attempts a call reach the last service; members are restricted for %.1f s, by service\n",
+		_, err = fmt.Fprintf(t.w, "%-18s %.3f succeed before, %.3f in the fault, %.3f after it; %.2f attempts per call reach the last service; members are restricted for %.1f s, by service\n",
 			"", x.Before, x.InFault, x.After, x.Attempts, x.Restricted)
 	}
 	return err
@@ -71,14 +71,14 @@ func (t *table) result(r scenario.Result) error {
 func (t *table) end() error {
 	_, err := fmt.Fprintf(t.w, `
 Means of %d seeds; peak and trips: the most, and all together.
-amplification  attempts over first tries wanted, from the onset to 10 s after the fault
+amplification  attempts per call, from the onset to 10 s after the fault
 peak           most attempts of a second over the capacity, from 4 s after the onset
 goodput        share of the calls that succeeded, from the onset to 60 s after the fault
-needless       share of them that were refused though the endpoint would have answered them in time
-unretried      share of them that failed and were not sent again though that would have been answered
+needless       share of them that were refused though the endpoint would have served them in time
+unretried      share of them that failed and were not retried though a retry would have succeeded
 recovery_s     from the end of the fault until 97 %% of calls succeed for 5 s
 attempts_down  that reached the endpoint while it was down
-trips          times that advice began to dim a member
+trips          times that advice began to throttle a member
 `, t.seeds)
 	return err
 }
@@ -101,17 +101,17 @@ func seconds(s *float64) string {
 	return fmt.Sprintf("%.0f", *s)
 }
 
-// matrix prints goodput and recovery in Markdown, a column for each policy, and
-// below what else is told of murmuration. A policy that is alone has a column for
-// each number of members, and nothing below.
+// matrix prints goodput and recovery as a Markdown table with a column per policy, followed by
+// Murmuration's other figures. With a single policy, it has a column per fleet size and no second
+// table.
 type matrix struct {
-	w     io.Writer
-	seeds int
-	alone bool
-	group []scenario.Result
+	w         io.Writer
+	seeds     int
+	onePolicy bool
+	group     []scenario.Result
 	grid
-	avoided grid     // for scenarios with single pods: who avoids which pods
-	ours    []string // lines of the second table
+	ejections grid     // outlier ejection, in the pod scenarios
+	ours      []string // lines of the second table
 }
 
 // grid is a table in Markdown. Rows and columns are in the order in which they were first set.
@@ -157,7 +157,7 @@ func (m *matrix) result(r scenario.Result) error {
 	mean := scenario.Mean(m.group)
 	m.group = m.group[:0]
 	row, column := fmt.Sprintf("%s, %d", mean.Scenario, mean.N), mean.Policy
-	if m.alone {
+	if m.onePolicy {
 		row, column = mean.Scenario, fmt.Sprintf("%d members", mean.N)
 	}
 	if mean.Shadow > 0 {
@@ -179,7 +179,7 @@ func (m *matrix) result(r scenario.Result) error {
 	}
 	if x := mean.Pods; x != nil {
 		m.set(row, column, fmt.Sprintf("%.2f / %.0f / %d", 100*x.Goodput, 1000*x.P99, x.Attempts))
-		m.avoided.set(row, column, fmt.Sprintf("%s / %.1f", tenths(x.Known), 100*x.FalseEjections))
+		m.ejections.set(row, column, fmt.Sprintf("%s / %.1f", tenths(x.Known), 100*x.FalseEjections))
 		return nil
 	}
 	if x := mean.Chain; x != nil {
@@ -191,14 +191,14 @@ func (m *matrix) result(r scenario.Result) error {
 		return nil
 	}
 	m.set(row, column, fmt.Sprintf("%.2f / %s", mean.Goodput, seconds(mean.Recovery)))
-	if strings.HasPrefix(mean.Policy, "murmuration") && !m.alone {
+	if strings.HasPrefix(mean.Policy, "murmuration") && !m.onePolicy {
 		m.ours = append(m.ours, fmt.Sprintf("| %s | %s | %.2f | %.2f | %.2f | %s | %.1f / %.1f | %d | %d |", row, mean.Policy,
 			mean.Amplification, mean.OnsetPeak, mean.Peak, share(mean.Retried), 100*mean.Needless, 100*mean.Unretried, mean.AttemptsDown, mean.Trips))
 	}
 	return nil
 }
 
-// tenths is a time in seconds that there may be none of.
+// tenths formats an optional time in seconds.
 func tenths(s *float64) string {
 	if s == nil {
 		return "-"
@@ -206,7 +206,7 @@ func tenths(s *float64) string {
 	return fmt.Sprintf("%.1f", *s)
 }
 
-// share is one of what there may be none of.
+// share formats an optional fraction.
 func share(s *float64) string {
 	if s == nil {
 		return "-"
@@ -216,38 +216,38 @@ func share(s *float64) string {
 
 func (m *matrix) end() error {
 	first := "scenario, members"
-	if m.alone {
+	if m.onePolicy {
 		first = "scenario"
 	}
 	if err := m.print(m.w, first); err != nil {
 		return err
 	}
-	if len(m.avoided.rows) > 0 {
-		fmt.Fprint(m.w, "\nSeconds until half of the members avoid each bad pod / share of the time, in %, that members avoid a\nhealthy one:\n\n")
-		return m.avoided.print(m.w, first)
+	if len(m.ejections.rows) > 0 {
+		fmt.Fprint(m.w, "\nSeconds until half of the members eject each bad pod / share of the time, in %, that members eject a\nhealthy one:\n\n")
+		return m.ejections.print(m.w, first)
 	}
 	if len(m.ours) == 0 {
 		return nil
 	}
 	_, err := fmt.Fprintf(m.w, `
-Murmuration's other figures in the same runs: attempts over first tries (fault + 10 s), the most
+Murmuration's other figures in the same runs: attempts per call (fault + 10 s), the most
 attempts of a second over the capacity in the first 4 s and after that (the worst of the seeds),
 how many of the retries that calls wanted were made, the harm (calls in a hundred that were refused, or
-failed and were not sent again, though the endpoint would have answered in time), attempts that reached
-the endpoint while it was down, and how often advice began to dim a member (all seeds together).
+failed and were not retried, though the endpoint would have responded in time), attempts that reached
+the endpoint while it was down, and how often advice began to throttle a member (all seeds together).
 
 `+"| scenario, members | policy | amplification | onset peak | peak | retries made / wanted | harm, %% | attempts while down | trips |\n|---|---|---|---|---|---|---|---|---|\n%s\n",
 		strings.Join(m.ours, "\n"))
 	return err
 }
 
-// progress keeps people informed about a long run.
+// progress prints the progress of a long run.
 type progress struct {
 	w           io.Writer
 	quiet       bool
 	total, have int
 	began       time.Time
-	told        time.Time
+	printed     time.Time
 }
 
 func newProgress(w io.Writer, total int, quiet bool) *progress {
@@ -256,10 +256,10 @@ func newProgress(w io.Writer, total int, quiet bool) *progress {
 
 func (p *progress) step(r scenario.Result) {
 	p.have++
-	if p.quiet || time.Since(p.told) < time.Second && p.have < p.total {
+	if p.quiet || time.Since(p.printed) < time.Second && p.have < p.total {
 		return
 	}
-	p.told = time.Now()
+	p.printed = time.Now()
 	spent := time.Since(p.began)
 	left := time.Duration(float64(spent) / float64(p.have) * float64(p.total-p.have))
 	fmt.Fprintf(p.w, "%d of %d runs, %v, about %v left; last: %s, %d members, %s\n",

@@ -1,5 +1,6 @@
-// Package interop runs gRPC's interoperability tests, which all of its implementations have to pass, over a connection that
-// the environment variable SEND_BY selects: a failovergrpc.Conn (group), or a plain grpc.ClientConn.
+// Package interop runs gRPC's interoperability tests, which every implementation must pass. The
+// environment variable SEND_BY selects the connection: a failovergrpc.Conn (group), or a plain
+// grpc.ClientConn.
 package interop
 
 import (
@@ -19,8 +20,8 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failovergrpc"
 )
 
-// The names are those of doc/interop-test-descriptions.md in gRPC's repository. Left out are those that need credentials, a
-// balancer of their own, or a server that lasts.
+// The names are those of doc/interop-test-descriptions.md in gRPC's repository. Cases that need
+// credentials, a custom balancer or a long-running server are omitted.
 var cases = map[string]func(context.Context, testgrpc.TestServiceClient, ...grpc.CallOption){
 	"empty_unary":                 interop.DoEmptyUnaryCall,
 	"large_unary":                 interop.DoLargeUnaryCall,

@@ -1,5 +1,5 @@
-// Package overhttp sends the requests of other people's programs through failoverhttp, as if their authors had made a group for
-// each service that they call. The tests of a project start a server for each test, and here each of these is such a service.
+// Package overhttp routes the requests of other projects' tests through failoverhttp, as if their
+// authors had created a group for each service. Each test server counts as one service.
 package overhttp
 
 import (
@@ -14,8 +14,9 @@ import (
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 )
 
-// Chosen returns the RoundTripper that the environment variable SEND_BY asks for: base itself, a Transport for each server over it
-// (group), a PerHost (perhost), or one that does nothing but call it (wrapper). The same base always gets the same one.
+// Chosen returns the RoundTripper that the environment variable SEND_BY selects: base itself, a
+// Transport for each server (group), a PerHost (perhost), or a no-op wrapper (wrapper). It returns
+// the same one for the same base.
 func Chosen(base http.RoundTripper) http.RoundTripper {
 	switch os.Getenv("SEND_BY") {
 	case "group":
@@ -30,7 +31,7 @@ func Chosen(base http.RoundTripper) http.RoundTripper {
 	return base
 }
 
-var chosen sync.Map // by what is below them
+var chosen sync.Map // by base transport
 
 func kept(base, over http.RoundTripper) http.RoundTripper {
 	if !reflect.TypeOf(base).Comparable() {
@@ -58,12 +59,13 @@ type servers struct {
 func (s *servers) RoundTrip(r *http.Request) (*http.Response, error) {
 	t, err := s.to(first(r).URL)
 	if err != nil {
-		return s.base.RoundTrip(r) // to an address for which nobody could make a group
+		return s.base.RoundTrip(r) // No group can be created for this address.
 	}
 	return t.RoundTrip(r)
 }
 
-// first returns the request that was redirected until it became r. A program has one Transport for all of them.
+// first returns the original request of a chain of redirects. A real program uses one Transport for
+// the whole chain.
 func first(r *http.Request) *http.Request {
 	for r.Response != nil && r.Response.Request != nil {
 		r = r.Response.Request

@@ -24,7 +24,8 @@ func TestChosen(t *testing.T) {
 	}
 }
 
-// A redirect to another server stays with the group of the first one, as with any client that has one Transport.
+// A redirect to another server stays with the first server's group, as in a client with one
+// Transport.
 func TestRedirected(t *testing.T) {
 	second := httptest.NewServer(http.NotFoundHandler())
 	defer second.Close()

@@ -10,9 +10,9 @@ import (
 	"strings"
 )
 
-// A workshop is a temporary folder in which the tests of a suite are built. It has a copy of each file that is edited, and the go
-// command reads that in place of the original, which stays as it is.
-type workshop struct {
+// A workspace is a temporary folder in which the tests of a suite are built. Edited files are
+// copies, which the go command reads through an overlay; the originals are not modified.
+type workspace struct {
 	dir     string
 	overlay map[string]string // the copy, by the path of the original
 }
@@ -20,13 +20,13 @@ type workshop struct {
 // A binary is a package's tests, ready to run.
 type binary struct {
 	path  string // of the program
-	dir   string // where it expects to run
+	dir   string // its working directory
 	pkg   string
 	flags []string
 }
 
-func (w *workshop) build(ctx context.Context, s suite) ([]binary, error) {
-	// The module's own go.mod stays as it is, too.
+func (w *workspace) build(ctx context.Context, s suite) ([]binary, error) {
+	// Use copies, so that the module's own files are not modified.
 	for _, name := range []string{"go.mod", "go.sum"} {
 		b, err := os.ReadFile(name)
 		if err != nil {
@@ -69,8 +69,8 @@ func (w *workshop) build(ctx context.Context, s suite) ([]binary, error) {
 	return built, nil
 }
 
-// copy puts a module into a folder beside ours, and has the go command use that.
-func (w *workshop) copy(ctx context.Context, module string) error {
+// copy copies a module into the workspace, and adds a replace directive for it.
+func (w *workspace) copy(ctx context.Context, module string) error {
 	out, err := w.command(ctx, "mod download", "-json", module)
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func (w *workshop) copy(ctx context.Context, module string) error {
 }
 
 // apply edits a copy of a file.
-func (w *workshop) apply(ctx context.Context, e edit) error {
+func (w *workspace) apply(ctx context.Context, e edit) error {
 	found, err := w.list(ctx, e.library)
 	if err != nil {
 		return err
@@ -117,8 +117,8 @@ func (e edit) in(text string) (string, error) {
 	return strings.Replace(text, e.old, e.new, 1), nil
 }
 
-// put has the go command read this text as if it were that file.
-func (w *workshop) put(file, text string) error {
+// put makes the go command read text in place of a file.
+func (w *workspace) put(file, text string) error {
 	if strings.HasPrefix(file, w.dir) {
 		return os.WriteFile(file, []byte(text), 0o600)
 	}
@@ -142,7 +142,7 @@ type listed struct {
 	TestGoFiles, XTestGoFiles []string
 }
 
-func (w *workshop) list(ctx context.Context, patterns ...string) ([]listed, error) {
+func (w *workspace) list(ctx context.Context, patterns ...string) ([]listed, error) {
 	out, err := w.command(ctx, "list", append([]string{"-json=ImportPath,Dir,Name,TestGoFiles,XTestGoFiles"}, patterns...)...)
 	if err != nil {
 		return nil, err
@@ -161,8 +161,8 @@ func (w *workshop) list(ctx context.Context, patterns ...string) ([]listed, erro
 	return all, nil
 }
 
-// command runs the go command with the workshop's go.mod and files, and returns what it prints.
-func (w *workshop) command(ctx context.Context, verb string, args ...string) (string, error) {
+// command runs the go command with the workspace's go.mod and overlay, and returns its output.
+func (w *workspace) command(ctx context.Context, verb string, args ...string) (string, error) {
 	flags := strings.Fields(verb)
 	switch verb {
 	case "mod download":

@@ -9,7 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim/scenario"
 )
 
-// TestKeptPeers measures each peer anew in one cell.
+// TestKeptPeers checks the cached result of each peer in one cell.
 func TestKeptPeers(t *testing.T) {
 	t.Parallel()
 	o := options{}

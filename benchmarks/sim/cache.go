@@ -8,17 +8,19 @@ import (
 	"strconv"
 )
 
-// kept has the peers' figures on the map, since they change only with the simulator and the peers. -keep writes it.
+// cachedPeers holds the peers' results on the map, which change only with the simulator and the
+// peers. -keep writes the file.
 //
 //go:embed peers.csv
-var kept []byte
+var cachedPeers []byte
 
-// known returns the goodput of peers by the flags of a cell, if the seeds and the calls are those of the map.
+// known returns the cached goodput of the peers by the flags of a cell, or nil if the options
+// differ from those of the map.
 func (o *options) known() map[string]map[string]float64 {
 	if o.draw > 0 || o.seed != mapSeed || o.seeds != mapSeeds || o.classes || o.page != 1 || o.json {
 		return nil
 	}
-	return read(kept)
+	return read(cachedPeers)
 }
 
 func read(file []byte) map[string]map[string]float64 {
