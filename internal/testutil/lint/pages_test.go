@@ -21,7 +21,7 @@ type page struct {
 // allPages reads the README, the folder docs and the pages of the benchmarks.
 func allPages(t *testing.T) (all []page) {
 	t.Helper()
-	for _, pattern := range []string{"README.md", "docs/*.md", "benchmarks/README.md", "benchmarks/*/*.md"} {
+	for _, pattern := range []string{"README.md", "ARCHITECTURE.md", "docs/*.md", "benchmarks/README.md", "benchmarks/*/*.md"} {
 		files, err := fs.Glob(os.DirFS("../../.."), pattern)
 		if err != nil || len(files) == 0 {
 			t.Fatalf("%d pages are %s: %v", len(files), pattern, err)
@@ -153,16 +153,16 @@ func TestLinks(t *testing.T) {
 	})
 }
 
-// TestMapOfTheCode checks that the folders and files exist that docs/contributing.md sends people to.
+// TestMapOfTheCode checks that the folders and files exist that ARCHITECTURE.md names.
 func TestMapOfTheCode(t *testing.T) {
-	_, places, found := strings.Cut(read(t, "docs/contributing.md"), "\n## Where to change what\n")
+	_, places, found := strings.Cut(read(t, "ARCHITECTURE.md"), "\n## Where to change what\n")
 	all := regexp.MustCompile("`([a-z]+(?:/[a-z0-9.]+)+)`").FindAllStringSubmatch(places, -1)
 	if !found || len(all) < 20 {
-		t.Errorf("docs/contributing.md names %d places", len(all))
+		t.Errorf("ARCHITECTURE.md names %d places", len(all))
 	}
 	for _, m := range all {
 		if _, err := os.Stat(filepath.Join("..", "..", "..", filepath.FromSlash(m[1]))); err != nil {
-			t.Errorf("docs/contributing.md names %s: %v", m[1], err)
+			t.Errorf("ARCHITECTURE.md names %s: %v", m[1], err)
 		}
 	}
 }
