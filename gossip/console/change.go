@@ -21,12 +21,12 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-const maxBody = 8 << 10 // bytes of the body of a POST
+const maxBodyBytes = 8 << 10 // bytes of the body of a POST
 
-// Bearer returns a function for Options.Authorize that tells authors apart by their bearer
-// tokens. The map has the token of each author; an author whose token is empty is not let in. White space, quotes and a
-// byte-order mark around a token do not count, since files and what is read from them often have them.
-// Send tokens only over TLS or within a trusted network.
+// Bearer returns a function for Options.Authorize that identifies authors by their bearer tokens.
+// The map has the token of each author; an author whose token is empty is denied access. White
+// space, quotes and a byte-order mark around a token are ignored, because tokens that are read from
+// files often have them. Send tokens only over TLS or within a trusted network.
 func Bearer(tokens map[string]string) func(*http.Request) (author string, err error) {
 	sums := map[[sha256.Size]byte]string{}
 	for author, token := range tokens {
@@ -40,7 +40,7 @@ func Bearer(tokens map[string]string) func(*http.Request) (author string, err er
 			return "", errors.New("the request needs a bearer token, in the header Authorization: Bearer TOKEN")
 		}
 		sum := sha256.Sum256([]byte(textutil.TrimVariable(token)))
-		for known, who := range sums { // always compares with all, so that the time taken reveals nothing
+		for known, who := range sums { // compare with every token to avoid a timing leak
 			if subtle.ConstantTimeCompare(known[:], sum[:]) == 1 {
 				author = who
 			}
@@ -52,9 +52,9 @@ func Bearer(tokens map[string]string) func(*http.Request) (author string, err er
 	}
 }
 
-// order is the body of a POST. It has an override that is already signed, the fields of one
+// changeRequest is the body of a POST. It has an override that is already signed, the fields of one
 // for this console to sign, or the ID of one to revoke.
-type order struct {
+type changeRequest struct {
 	Signed []byte `json:"signed"`
 
 	Kind     gossip.OverrideKind `json:"kind"`
@@ -67,19 +67,19 @@ type order struct {
 	Revoke string `json:"revoke"` // ID of the override to end
 }
 
-// fault is an error together with the HTTP status of its answer.
-type fault struct {
+// statusError is an error with the HTTP status code to respond with.
+type statusError struct {
 	status int
 	err    error
 }
 
-func (f *fault) Error() string { return f.err.Error() }
+func (f *statusError) Error() string { return f.err.Error() }
 
-func faultf(status int, format string, args ...any) *fault {
-	return &fault{status, fmt.Errorf(format, args...)}
+func statusErrorf(status int, format string, args ...any) *statusError {
+	return &statusError{status, fmt.Errorf(format, args...)}
 }
 
-// overrides answers with the overrides in force, and with what this console lets people change.
+// overrides serves the overrides in force, and whether this console accepts and signs changes.
 func (h *handler) overrides(w http.ResponseWriter, r *http.Request) {
 	h.json(w, struct {
 		Cluster string `json:"cluster"`
@@ -87,7 +87,7 @@ func (h *handler) overrides(w http.ResponseWriter, r *http.Request) {
 		Writable bool `json:"writable"`
 		Signs    bool `json:"signs"`
 		preview
-	}{h.c.Name(), toldOverrides(h.c.Overrides()), h.authorize != nil, h.signer != nil, h.preview(r)})
+	}{h.c.Name(), listOverrides(h.c.Overrides()), h.authorize != nil, h.signer != nil, h.preview(r)})
 }
 
 // change handles the POST that places or revokes an override.
@@ -107,52 +107,55 @@ func (h *handler) change(w http.ResponseWriter, r *http.Request) {
 			"service", o.Service, "endpoint", o.Endpoint, "revoked", o.Revoked, "id", o.ID)
 	}
 	if err != nil {
-		if h.audits.Allow() || author != "" {
+		if h.logLimiter.Allow() || author != "" {
 			h.log.Warn("console: a request to place or revoke an override was refused", "by", author, "from", r.RemoteAddr, "error", err)
 		}
 		status := http.StatusUnprocessableEntity
-		var f *fault
+		var f *statusError
 		if errors.As(err, &f) {
 			status = f.status
 		}
 		var q *question
 		if errors.As(err, &q) {
-			h.answer(w, http.StatusConflict, map[string]any{"error": q.Text, "over": q.Over})
+			h.respond(w, http.StatusConflict, map[string]any{"error": q.Text, "over": q.Over})
 			return
 		}
 		if status == http.StatusUnauthorized {
 			w.Header().Set("WWW-Authenticate", "Bearer")
 		}
-		h.answer(w, status, map[string]string{"error": err.Error()})
+		h.respond(w, status, map[string]string{"error": err.Error()})
 		return
 	}
-	if warning := h.note(&placed[0]); note == "" || warning == "" {
+	if warning := h.warning(&placed[0]); note == "" || warning == "" {
 		note += warning
 	} else {
 		note += "; " + warning
 	}
-	h.answer(w, http.StatusCreated, map[string]any{"override": told(placed[0]), "note": note})
+	h.respond(w, http.StatusCreated, map[string]any{"override": overrideJSON(placed[0]), "note": note})
 }
 
-// clockMost is how far this host's clock may be off before its member may refuse orders that others obey, or end them at another time.
-const clockMost = 30 * time.Second
+// maxClockSkew is how far this host's clock may differ from the others. Beyond it, this member may
+// reject overrides that other members obey, or expire them at a different time.
+const maxClockSkew = 30 * time.Second
 
-// apart says that a member's clock is that far behind those of most others, or returns "".
-func apart(behind time.Duration) string {
+// clockSkewWarning returns a warning if this member's clock, which is behind those of most others
+// by the given duration, is off by more than maxClockSkew. Otherwise it returns "".
+func clockSkewWarning(behind time.Duration) string {
 	way := "behind"
 	if behind < 0 {
 		way = "ahead of"
 	}
-	if behind.Abs() <= clockMost {
+	if behind.Abs() <= maxClockSkew {
 		return ""
 	}
 	return fmt.Sprintf("the clock of this member's host is %v %s those of most others, so they may refuse this, or end it earlier or later; synchronize the clocks, for example with NTP", behind.Abs().Round(time.Second), way)
 }
 
-// note warns the author of an accepted override if it has no effect on this member, or that of a revocation
-// if another override now decides instead.
-func (h *handler) note(o *gossip.Override) string {
-	if clocks := apart(h.c.Health().ClockBehind); clocks != "" {
+// warning returns a warning for the author of an accepted override, or "". It warns if clocks
+// differ, if the override has no effect on this member, or if another override remains in force
+// after a revocation.
+func (h *handler) warning(o *gossip.Override) string {
+	if clocks := clockSkewWarning(h.c.Health().ClockBehind); clocks != "" {
 		return clocks
 	}
 	if o.Revoked {
@@ -181,7 +184,7 @@ func (h *handler) note(o *gossip.Override) string {
 	r := scope.Resolve(o.Kind, typed, h.knownEndpoints())
 	shadow := slices.ContainsFunc(h.c.Endpoints(), func(e gossip.Endpoint) bool { return e.Service == o.Service && e.Shadow != nil })
 	switch {
-	case r.Note != "": // it was signed elsewhere
+	case r.Note != "": // signed elsewhere, with a name that was not resolved
 		return fmt.Sprintf("this override has no effect, because members do not recognize the name: revoke it, and place one for the service %q and the endpoint %q",
 			r.Scopes[0].Service, r.Scopes[0].Endpoint)
 	case r.Unknown != "":
@@ -193,36 +196,36 @@ func (h *handler) note(o *gossip.Override) string {
 }
 
 // readChange authorizes and decodes a POST. The author is "" unless the request is authorized.
-func (h *handler) readChange(r *http.Request) (author string, want *order, err error) {
+func (h *handler) readChange(r *http.Request) (author string, want *changeRequest, err error) {
 	if h.authorize == nil {
-		return "", nil, faultf(http.StatusForbidden, "this console is read-only, since its Options.Authorize is not set; use the console of a member that has it set")
+		return "", nil, statusErrorf(http.StatusForbidden, "this console is read-only, since its Options.Authorize is not set; use the console of a member that has it set")
 	}
 	if err := h.origins.Check(r); err != nil {
-		return "", nil, &fault{http.StatusForbidden, err}
+		return "", nil, &statusError{http.StatusForbidden, err}
 	}
 	if author, err = h.authorize(r); err != nil {
-		return "", nil, &fault{http.StatusUnauthorized, err}
+		return "", nil, &statusError{http.StatusUnauthorized, err}
 	}
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/json" {
-		return author, nil, faultf(http.StatusUnsupportedMediaType, "the Content-Type must be application/json")
+		return author, nil, statusErrorf(http.StatusUnsupportedMediaType, "the Content-Type must be application/json")
 	}
-	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody+1))
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxBodyBytes+1))
 	switch {
 	case err != nil:
-		return author, nil, &fault{http.StatusBadRequest, err}
-	case len(body) > maxBody:
-		return author, nil, faultf(http.StatusRequestEntityTooLarge, "the body is longer than %d bytes", maxBody)
+		return author, nil, &statusError{http.StatusBadRequest, err}
+	case len(body) > maxBodyBytes:
+		return author, nil, statusErrorf(http.StatusRequestEntityTooLarge, "the body is longer than %d bytes", maxBodyBytes)
 	}
-	want = new(order)
+	want = new(changeRequest)
 	if err := json.Unmarshal(body, want); err != nil {
-		return author, nil, faultf(http.StatusBadRequest, "the body cannot be decoded: %w", err)
+		return author, nil, statusErrorf(http.StatusBadRequest, "the body cannot be decoded: %w", err)
 	}
 	return author, want, nil
 }
 
-// apply places what the author wants. If it returns an error, it may have placed some overrides.
+// apply places the requested overrides. If it returns an error, it may have placed some of them.
 // The note explains how the scope was resolved.
-func (h *handler) apply(author string, want *order) (placed []gossip.Override, note string, err error) {
+func (h *handler) apply(author string, want *changeRequest) (placed []gossip.Override, note string, err error) {
 	signed := [][]byte{want.Signed}
 	if want.Signed == nil {
 		if signed, note, err = h.sign(author, want); err != nil {
@@ -234,16 +237,16 @@ func (h *handler) apply(author string, want *order) (placed []gossip.Override, n
 		if err != nil {
 			return placed, "", err
 		}
-		h.sentBy(&o, author)
+		h.recordSender(&o, author)
 		placed = append(placed, o)
 	}
 	return placed, note, nil
 }
 
 // sign signs the overrides or the revocation that an author wants, with Options.Signer.
-func (h *handler) sign(author string, want *order) (signed [][]byte, note string, err error) {
+func (h *handler) sign(author string, want *changeRequest) (signed [][]byte, note string, err error) {
 	if h.signer == nil {
-		return nil, "", faultf(http.StatusForbidden, "this console does not sign overrides, since its Options.Signer is not set; place or revoke them with murmurctl")
+		return nil, "", statusErrorf(http.StatusForbidden, "this console does not sign overrides, since its Options.Signer is not set; place or revoke them with murmurctl")
 	}
 	all, note, err := h.overridesFor(author, want, time.Now().UTC().Truncate(time.Second))
 	if err != nil {
@@ -252,7 +255,7 @@ func (h *handler) sign(author string, want *order) (signed [][]byte, note string
 	for _, o := range all {
 		b, err := gossip.SignOverride(h.signer, h.c.Name(), o)
 		if err != nil {
-			return nil, "", &fault{http.StatusBadRequest, err}
+			return nil, "", &statusError{http.StatusBadRequest, err}
 		}
 		signed = append(signed, b)
 	}
@@ -261,14 +264,14 @@ func (h *handler) sign(author string, want *order) (signed [][]byte, note string
 
 // overridesFor returns the unsigned overrides or the revocation that an author wants. The error is
 // a *question if the author must confirm something first.
-func (h *handler) overridesFor(author string, want *order, now time.Time) (all []gossip.Override, note string, err error) {
+func (h *handler) overridesFor(author string, want *changeRequest, now time.Time) (all []gossip.Override, note string, err error) {
 	if want.Revoke != "" {
 		for _, o := range h.c.Overrides() {
 			if o.ID == want.Revoke {
 				return []gossip.Override{o.Revocation(author, want.Reason, now)}, "", nil
 			}
 		}
-		return nil, "", faultf(http.StatusNotFound, "no override with the ID %.40q is in force", want.Revoke)
+		return nil, "", statusErrorf(http.StatusNotFound, "no override with the ID %.40q is in force", want.Revoke)
 	}
 	resolved := h.resolve(want.Kind, scope.Scope{Service: want.Service, Endpoint: want.Endpoint})
 	if want.Over != nil {
@@ -293,7 +296,7 @@ func (h *handler) overridesFor(author string, want *order, now time.Time) (all [
 	return all, resolved.Note, nil
 }
 
-// Validate returns an error that names every fault of the options, or nil.
+// Validate returns an error that lists every invalid option, or nil.
 func (o Options) Validate() error {
 	var errs []error
 	if o.Signer != nil && len(o.Signer) != ed25519.PrivateKeySize {

@@ -2,9 +2,9 @@ package console
 
 import "github.com/murmuration-go/murmuration/gossip"
 
-// firstKinds is the last kind of override that the first release has. Its murmurctl cannot
-// read a document in which "overrides" has a later kind.
-const firstKinds = gossip.RetriesOff
+// lastOriginalKind is the highest override kind of the first release. The murmurctl of that release
+// cannot read a document in which "overrides" has a later kind.
+const lastOriginalKind = gossip.RetriesOff
 
 // laterOverride is an override of a kind that was added after the first release.
 type laterOverride struct {
@@ -33,20 +33,21 @@ type firstOverride struct {
 	overruled
 }
 
-// overruled says that an override has no effect.
+// overruled identifies the override that takes precedence over a listed one, if there is any.
 type overruled struct {
-	By     string `json:"overruled_by,omitempty"` // ID of the override that counts instead
+	By     string `json:"overruled_by,omitempty"` // ID of the override that takes precedence
 	Author string `json:"overruled_by_author,omitempty"`
 }
 
-func toldOverrides(all []gossip.Override) overrides {
+// listOverrides splits the overrides into original and later kinds, and marks the overruled ones.
+func listOverrides(all []gossip.Override) overrides {
 	o := overrides{[]firstOverride{}, []laterOverride{}}
 	for _, x := range all {
 		var no overruled
 		if by := overruledBy(&x, all); by != nil {
 			no = overruled{by.ID, by.Author}
 		}
-		if x.Kind <= firstKinds {
+		if x.Kind <= lastOriginalKind {
 			o.First = append(o.First, firstOverride{x, no})
 		} else {
 			l := later(x)
@@ -57,9 +58,9 @@ func toldOverrides(all []gossip.Override) overrides {
 	return o
 }
 
-// told returns an override in the form in which the answer to its POST has it.
-func told(o gossip.Override) any {
-	if o.Kind <= firstKinds {
+// overrideJSON returns an override in the form that the response to its POST has.
+func overrideJSON(o gossip.Override) any {
+	if o.Kind <= lastOriginalKind {
 		return o
 	}
 	return later(o)

@@ -24,20 +24,20 @@ import (
 
 // Options configure a Handler. The zero value gives a read-only console.
 type Options struct {
-	// Logger receives a line for each viewer that is turned away or too slow, and for
-	// each request that tries to change something, whether or not it is refused.
-	// Default: slog.Default at the time of the call of Handler.
+	// Logger receives a line for each viewer that is rejected or too slow, and for each request to
+	// place or revoke an override, whether or not it is accepted. Default: slog.Default at the time
+	// Handler is called.
 	Logger *slog.Logger
 
-	// Authorize is called for each request that wants to change something, or asks whether that
-	// would contradict somebody, and for no other. It returns who sent the request, or an error if that is not allowed. The
-	// author becomes the Author of an override that this console signs. Default: nobody
-	// may change anything; the console is read-only. Bearer returns one for bearer tokens.
+	// Authorize is called for each request that places or revokes an override, or that checks an
+	// override for conflicts, and for no other request. It returns the sender's name, or an error
+	// if the sender is not authorized. The name becomes the Author of an override that this console
+	// signs. Default: the console is read-only. Bearer returns an implementation for bearer tokens.
 	Authorize func(r *http.Request) (author string, err error)
 
-	// Signer is an operator's private key, with which this process signs the overrides
-	// that are placed on its page. Whoever breaks into the process gets the key. Default:
-	// the console accepts only overrides that were signed elsewhere, as by murmurctl.
+	// Signer is an operator's private key, with which this process signs the overrides that are
+	// placed on its page. An attacker who compromises the process obtains the key. Default: the
+	// console accepts only overrides that were signed elsewhere, such as by murmurctl.
 	Signer ed25519.PrivateKey
 }
 
@@ -64,11 +64,12 @@ var pages = map[string]struct{ file, kind string }{
 	"uplot/LICENSE":           {"uplot/LICENSE", "text/plain; charset=utf-8"},
 }
 
-// mostBusy is how many of the expensive requests are served at the same time; see few.
-const mostBusy = 4
+// maxExpensiveRequests is the number of expensive requests that are served concurrently; see
+// limitConcurrency.
+const maxExpensiveRequests = 4
 
 const (
-	placing = "api/v1/overrides" // the only path that accepts POST
+	overridesPath = "api/v1/overrides" // the only path that accepts POST
 
 	script = "text/javascript; charset=utf-8"
 	style  = "text/css; charset=utf-8"
@@ -76,22 +77,22 @@ const (
 
 // handler serves one member's console.
 type handler struct {
-	c      *gossip.Cluster
-	log    *slog.Logger
-	routes map[string]http.HandlerFunc
-	board  board
+	c         *gossip.Cluster
+	log       *slog.Logger
+	routes    map[string]http.HandlerFunc
+	snapshots snapshotCache
 
 	authorize func(*http.Request) (string, error) // nil: read-only
 	signer    ed25519.PrivateKey
 	origins   *http.CrossOriginProtection
 
-	busy   chan struct{} // holds an element for each expensive request in progress
-	audits *rate.Limiter // limits the log lines about refused requests of unknown authors
+	busy       chan struct{} // holds an element for each expensive request in progress
+	logLimiter *rate.Limiter // limits the log lines about refused requests of unknown authors
 
-	mu      sync.Mutex
-	viewers int
-	senders map[string]string              // who sent the orders in force that came through this console, by their IDs
-	ending  map[*http.Server]chan struct{} // each channel is closed when its server shuts down
+	mu        sync.Mutex
+	viewers   int
+	senders   map[string]string              // token owner by ID, for overrides placed through this console
+	shutdowns map[*http.Server]chan struct{} // each channel is closed when its server shuts down
 }
 
 // Handler returns the console of a member; see the package comment. From this call on the
@@ -102,9 +103,9 @@ func Handler(c *gossip.Cluster, o Options) http.Handler {
 		panic(err)
 	}
 	h := &handler{
-		c: c, log: o.Logger, board: board{c: c, writable: o.Authorize != nil, signs: o.Signer != nil}, ending: map[*http.Server]chan struct{}{}, senders: map[string]string{},
+		c: c, log: o.Logger, snapshots: snapshotCache{c: c, writable: o.Authorize != nil, signs: o.Signer != nil}, shutdowns: map[*http.Server]chan struct{}{}, senders: map[string]string{},
 		authorize: o.Authorize, signer: o.Signer, origins: http.NewCrossOriginProtection(),
-		busy: make(chan struct{}, mostBusy), audits: rate.NewLimiter(1, 10),
+		busy: make(chan struct{}, maxExpensiveRequests), logLimiter: rate.NewLimiter(1, 10),
 	}
 	h.log = cmp.Or(h.log, slog.Default())
 	c.History("", time.Now())
@@ -112,12 +113,12 @@ func Handler(c *gossip.Cluster, o Options) http.Handler {
 		"api/v1/snapshot":  h.snapshot,
 		"api/v1/health":    func(w http.ResponseWriter, _ *http.Request) { h.json(w, c.Health()) },
 		"api/v1/members":   func(w http.ResponseWriter, _ *http.Request) { h.json(w, list(c.Members())) },
-		"api/v1/services":  h.few(func(w http.ResponseWriter, _ *http.Request) { h.json(w, list(c.Services())) }),
-		"api/v1/endpoints": h.few(func(w http.ResponseWriter, _ *http.Request) { h.json(w, list(endpoints(c, c.Decisions(allDecisions)))) }),
-		"api/v1/decisions": h.few(h.decisions),
-		"api/v1/history":   h.few(h.history),
-		"api/v1/incidents": h.few(h.incidents),
-		placing:            h.overrides,
+		"api/v1/services":  h.limitConcurrency(func(w http.ResponseWriter, _ *http.Request) { h.json(w, list(c.Services())) }),
+		"api/v1/endpoints": h.limitConcurrency(func(w http.ResponseWriter, _ *http.Request) { h.json(w, list(endpoints(c, c.Decisions(allDecisions)))) }),
+		"api/v1/decisions": h.limitConcurrency(h.decisions),
+		"api/v1/history":   h.limitConcurrency(h.history),
+		"api/v1/incidents": h.limitConcurrency(h.incidents),
+		overridesPath:      h.overrides,
 		"api/v1/stream":    h.stream,
 	}
 	for at, p := range pages {
@@ -141,24 +142,24 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case at == "" && !strings.HasSuffix(asked, "/"): // the page's relative links need the slash
 		head.Set("Location", "./"+path.Base(asked)+"/")
 		w.WriteHeader(http.StatusTemporaryRedirect)
-	case at == placing && r.Method == http.MethodPost:
+	case at == overridesPath && r.Method == http.MethodPost:
 		h.change(w, r)
 	case r.Method != http.MethodGet && r.Method != http.MethodHead:
 		allow := "GET, HEAD"
-		if at == placing {
+		if at == overridesPath {
 			allow += ", POST"
 		}
 		head.Set("Allow", allow)
-		http.Error(w, "the console accepts only GET and HEAD, and POST to "+placing, http.StatusMethodNotAllowed)
+		http.Error(w, "the console accepts only GET and HEAD, and POST to "+overridesPath, http.StatusMethodNotAllowed)
 	default:
 		h.routes[at](w, r)
 	}
 }
 
-// route finds the route that a request is for. With http.ServeMux, r.Pattern tells where the
-// handler is mounted. Other routers do not tell, so route then looks for a route at the end
-// of the path. Such a router may itself be mounted at the root of a ServeMux; in that case the
-// route is what follows the path element "murmuration".
+// route finds the route of a request. With http.ServeMux, r.Pattern shows where the handler is
+// mounted. Other routers do not set it, so route then looks for a route at the end of the path.
+// Such a router may itself be mounted at the root of a ServeMux; in that case the route is what
+// follows the path element "murmuration".
 func (h *handler) route(r *http.Request) (at string, known bool) {
 	p := strings.TrimPrefix(r.URL.Path, "/")
 	_, mount, _ := strings.Cut(r.Pattern, "/") // a pattern is [METHOD ][HOST]/[PATH]
@@ -186,38 +187,39 @@ func static(file, kind string) http.HandlerFunc {
 	tag := `"` + hex.EncodeToString(sum[:8]) + `"`
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", kind)
-		w.Header().Set("Cache-Control", "no-cache") // the browser asks each time whether the file has changed
+		w.Header().Set("Cache-Control", "no-cache") // the browser revalidates on every load
 		w.Header().Set("ETag", tag)
 		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
 	}
 }
 
-// few serves at most mostBusy requests at the same time, since each may need megabytes. The others wait until the
-// viewers who hold them up have been dropped.
-func (h *handler) few(serve http.HandlerFunc) http.HandlerFunc {
+// limitConcurrency serves at most maxExpensiveRequests at a time, because each may need megabytes
+// of memory. Further requests wait slightly longer than writeTimeout, which is long enough for
+// stalled clients to be dropped.
+func (h *handler) limitConcurrency(serve http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		late := time.NewTimer(takeWithin + time.Second)
+		late := time.NewTimer(writeTimeout + time.Second)
 		defer late.Stop()
 		select {
 		case h.busy <- struct{}{}:
 			defer func() { <-h.busy }()
-			p := &prompt{ResponseWriter: w}
+			p := &deadlineWriter{ResponseWriter: w}
 			serve(p, r)
 			if errors.Is(p.err, os.ErrDeadlineExceeded) {
-				h.log.Warn("console: a large answer broke off, because the viewer did not read on", "from", r.RemoteAddr, "for", takeWithin)
+				h.log.Warn("console: a large response was aborted because the viewer stopped reading", "from", r.RemoteAddr, "for", writeTimeout)
 			}
 		case <-r.Context().Done():
 		case <-late.C:
 			w.Header().Set("Retry-After", "1")
-			http.Error(w, "the console is busy preparing other large answers; try again in a second", http.StatusServiceUnavailable)
+			http.Error(w, "the console is busy preparing other large responses; try again in a second", http.StatusServiceUnavailable)
 		}
 	}
 }
 
-func (h *handler) json(w http.ResponseWriter, v any) { h.answer(w, http.StatusOK, v) }
+func (h *handler) json(w http.ResponseWriter, v any) { h.respond(w, http.StatusOK, v) }
 
-// answer sends a status, and a value as JSON.
-func (h *handler) answer(w http.ResponseWriter, status int, v any) {
+// respond writes a status code, and a value as JSON.
+func (h *handler) respond(w http.ResponseWriter, status int, v any) {
 	body, err := json.Marshal(v)
 	if err != nil {
 		h.fail(w, err)
@@ -229,8 +231,8 @@ func (h *handler) answer(w http.ResponseWriter, status int, v any) {
 }
 
 func (h *handler) fail(w http.ResponseWriter, err error) {
-	h.log.Error("console: cannot encode an answer as JSON", "error", err)
-	http.Error(w, "the answer could not be encoded as JSON; this member's log says why", http.StatusInternalServerError)
+	h.log.Error("console: cannot encode a response as JSON", "error", err)
+	http.Error(w, "the response could not be encoded as JSON; this member's log says why", http.StatusInternalServerError)
 }
 
 func write(w http.ResponseWriter, body []byte) {

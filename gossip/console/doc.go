@@ -4,10 +4,10 @@
 //
 //	mux.Handle("/debug/murmuration/", console.Handler(cluster, console.Options{}))
 //
-// The page shows the names and addresses of services and members, but no keys, to everybody
-// who can reach it, so mount it on an internal listener. Pages of other sites cannot change
-// anything through it, but they could read it by DNS rebinding. To prevent that, give the
-// internal listener host names of its own, or check the Host header before the request gets here.
+// The page shows the names and addresses of services and members, but no keys, to any client that
+// can reach it, so mount it on an internal listener. Pages of other sites cannot change anything
+// through it, but they could read it by DNS rebinding. To prevent that, give the internal listener
+// its own host names, or check the Host header before the request gets here.
 //
 // The handler works below any path that ends in a slash, with or without http.StripPrefix.
 // It accepts a nil or closed cluster, and the page then says so.
@@ -27,21 +27,22 @@
 //	    services       as in api/v1/services. If endpoints are left out, their lists of endpoints
 //	                   are empty, and serving has at most three names
 //	    endpoints      at most 512 entries as in api/v1/endpoints; endpoints_left_out counts the
-//	                   others. If any are left out, those in trouble come first
+//	                   others. If any are left out, unhealthy or restricted ones come first
 //	    decisions      the last 200 of gossip.Decision, the newest first
 //	    budgets        a list of gossip.Budget
 //	    queues         a list of gossip.Queue, {service, waiting, reason, longest_wait}, for each
 //	                   service with calls that are waiting in this member. It does not include the
 //	                   calls of other members
 //	    active         a list of gossip.Active, for each active/passive group of this member
-//	    quotas         what vendors allow, as this member knows it: a list of {name, limit, learned,
-//	                   held, level, decided_by, wanted, needed, others, paused, waiting, used, refused,
-//	                   waited, denied}. The limit is what all may use a second, or 0 if it is not known
-//	                   yet; needed is how large it would have to be. Level and wanted are this member's
-//	                   part and what it would use. If held is true, they are calls at the same time. The
-//	                   last four are sums since the member started, as in quota.Sums
-//	    overrides      the gossip.Override in force; overruled_by has the ID, and overruled_by_author the
-//	                   author, of another one because of which it has no effect
+//	    quotas         the rate limits of API providers: a list of {name, limit, learned, held,
+//	                   level, decided_by, wanted, needed, others, paused, waiting, used, refused,
+//	                   waited, denied}. limit is the rate for the whole fleet, or 0 if it is not
+//	                   known yet; needed is the limit that would meet the fleet's demand. level
+//	                   and wanted are this member's share and demand. If held is true, these are
+//	                   numbers of concurrent calls. The last four are totals since the member
+//	                   started, as in quota.Sums
+//	    overrides      the gossip.Override in force; if another override takes precedence,
+//	                   overruled_by has its ID and overruled_by_author its author
 //	    later_overrides  the overrides in force whose kind was added after the first release: like
 //	                   gossip.Override, but kind is always a number, such as kind-7, and name is the
 //	                   name of the kind. Without a name, this member does not obey the override
@@ -49,8 +50,8 @@
 //	    signs          whether this console signs overrides itself
 //	    history_without  number of endpoints without a history: only the first 256 have one
 //	    incidents      number of incidents in api/v1/incidents
-//	    ongoing_incidents  a list of gossip.Incident that are not over, without their course
-//	    last_incident  ID of the newest of them; missing if there is none
+//	    ongoing_incidents  a list of gossip.Incident that are not over, without their time series
+//	    last_incident  ID of the newest incident in api/v1/incidents; missing if there is none
 //	api/v1/health      a gossip.Health
 //	api/v1/members     all of gossip.Member
 //	api/v1/services    a gossip.ServiceStatus for each service: what its callers experience
@@ -58,25 +59,26 @@
 //	    load           the last second as {phi, wanted, ok, failed, rejected, retries, demand},
 //	                   see gossip.Point, or null
 //	    last           the last gossip.Decision about which calls may go to the endpoint, or null
-//	    verdicts       a list of gossip.Verdict: what each steward says
-//	    window         part of gossip.Endpoint: how many calls this member may have under way there, or
-//	                   0 while there is no limit; under_way is how many it has, and reason says in
-//	                   words why others are held back
+//	    verdicts       a list of gossip.Verdict: the verdict of each aggregator
+//	    window         part of gossip.Endpoint: this member's concurrency limit, or 0 if there is
+//	                   none. under_way is the number of in-flight requests, and reason explains
+//	                   why further calls are refused
 //	    avoided        part of gossip.Endpoint: {share, fault, source, age, evidence}, see
-//	                   gossip.Avoidance. It is there only while first attempts avoid the endpoint
+//	                   gossip.Avoidance. It is present only while the endpoint is ejected
 //	    speed          part of gossip.Endpoint: {lately, usually}, see gossip.Speed
-//	    part           part of gossip.Endpoint: how much of its part of this process's first attempts
-//	                   it gets. It is there only if that is clearly less than all of it
+//	    part           part of gossip.Endpoint: the endpoint's load-balancing weight in this
+//	                   process. It is present only if it is clearly less than 1
 //	api/v1/decisions   the last 200 of gossip.Decision; with ?service= all that are kept about
 //	                   that service
 //	api/v1/history     {without, series}: one series for each endpoint, {service, endpoint, at, phi,
 //	                   wanted, ok, failed, rejected, retries, demand}. The last eight are columns with
 //	                   one number for each second; at is in Unix milliseconds. ?service= selects one
 //	                   service, and ?since= (Unix milliseconds) only what is newer
-//	api/v1/incidents   the last 100 of gossip.Incident, the newest first, those of other members
-//	                   included that this one was told of when it joined. They lack their course,
-//	                   unless there is ?courses=true; ?id= selects one, which has it. ?ongoing=true puts
-//	                   this member's incidents that are not over in front, each with ongoing: true
+//	api/v1/incidents   the last 100 of gossip.Incident, the newest first, including those that this
+//	                   member received from others when it joined. The time series (course) is
+//	                   included only with ?courses=true, or with ?id=, which selects one incident.
+//	                   ?ongoing=true puts this member's ongoing incidents in front, each with
+//	                   ongoing: true
 //	api/v1/overrides   {cluster, overrides, later_overrides, writable, signs}; see Overrides below. With
 //	                   ?kind=, service=, endpoint=, author= and key= also question, {text, over}, if such an
 //	                   override needs a confirmation; sender, the author according to Options.Authorize;
@@ -85,11 +87,12 @@
 //	api/v1/stream      Server-Sent Events: an event "snapshot" with the above, each second
 //
 // At most 16 viewers may read the stream at the same time. A stream ends when its viewer
-// leaves or takes longer than 5 s to accept an event, or when the http.Server shuts down.
-// All viewers see the same snapshots, which are made only while somebody is looking.
+// disconnects or takes longer than 5 s to accept an event, or when the http.Server shuts down. All
+// viewers share the same snapshots, which are built only on demand.
 //
-// Endpoints, decisions, history and incidents can be large answers. Four of them are made at the same time, and
-// others wait. A viewer that accepts nothing for 5 s gets no more.
+// The responses for services, endpoints, decisions, history and incidents can be large. At most
+// four of them are served concurrently, and further requests wait. A client that reads nothing for
+// 5 s is disconnected.
 //
 // # Growth of the JSON
 //
@@ -114,15 +117,15 @@
 //   - The console signs it with its Options.Signer: {kind, service, endpoint, reason, seconds}
 //     places an override, and {revoke: ID, reason} ends one. With {over: ""} it first asks, by
 //     status 409, if the override would contradict one of another person, or if its service or
-//     endpoint matches nothing known. The answer has {error, over}; to confirm, repeat the request
-//     with these values in over, separated by commas.
+//     endpoint matches nothing known. The response has {error, over}; to confirm, repeat the
+//     request with these values in over, separated by commas.
 //
 // Before it signs, the console translates an endpoint from the spelling of any alert, span or log
 // to the name that members use. A name that stands for several pods may yield one override for
-// each; the answer has the first, and its note lists all.
+// each; the response has the first, and its note lists all.
 //
-// The answer to success is 201 with {override, note}; an override of a later kind has the form
-// that it has in later_overrides. Other answers have {error} and one of these statuses:
+// A successful request gets status 201 with {override, note}; an override of a later kind has the
+// same form as in later_overrides. Other responses have {error} and one of these statuses:
 //
 //	400  the body or the override in it is not valid
 //	401  Options.Authorize did not accept the request
@@ -133,9 +136,9 @@
 //	415  the body is not application/json
 //	422  the member refused the override: see gossip.OverrideRefusal
 //
-// Orders are of different people if their authors differ, the keys that signed them, or the tokens that they came with, as far
-// as this console knows those.
+// Two overrides count as placed by different people if they differ in their author, in the key that
+// signed them, or in the owner of the bearer token, as far as this console knows these.
 //
-// Each request that places or revokes an override is logged with its author. Of the requests that
-// Options.Authorize or an earlier check turns away, only about one a second is logged.
+// Each request that places or revokes an override is logged with its author. Requests that
+// Options.Authorize or an earlier check rejects are logged at most about once per second.
 package console

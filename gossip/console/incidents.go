@@ -7,7 +7,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 )
 
-// incidents answers with the incidents that are over and, on request, those that are not.
+// incidents serves the finished incidents and, on request, the ongoing ones.
 func (h *handler) incidents(w http.ResponseWriter, r *http.Request) {
 	q, all := r.URL.Query(), h.c.Incidents()
 	if q.Get("ongoing") == "true" || q.Has("id") {

@@ -7,7 +7,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
-// quota is this member's part in what a vendor allows. Rates are in units a second or, if Held is set, calls at the same time.
+// quota is this member's share of an API provider's rate limit. Rates are in units per second or,
+// if Held is set, numbers of concurrent calls.
 type quota struct {
 	Name      string        `json:"name"`
 	Limit     float64       `json:"limit"` // 0: not known yet

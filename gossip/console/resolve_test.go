@@ -99,13 +99,13 @@ func TestServiceOfAnotherMember(t *testing.T) {
 	nettest.InBubble(t, func(t testing.TB) {
 		members := live.Join(t, 2, gossip.Config{Cluster: "shop"})
 		upstream.Resolve(members[1], "search").Endpoint("a")
-		asks := func(service string) bool {
+		needsConfirmation := func(service string) bool {
 			rec := httptest.NewRecorder()
 			console.Handler(members[0], quiet).ServeHTTP(rec, httptest.NewRequest(http.MethodGet, "/api/v1/overrides?kind=freeze&service="+service, nil))
 			return strings.Contains(rec.Body.String(), `"question"`)
 		}
-		clustertest.Poll(t, "the other member's announcement", func() bool { return !asks("search") })
-		if !asks("saerch") {
+		clustertest.Poll(t, "the other member's announcement", func() bool { return !needsConfirmation("search") })
+		if !needsConfirmation("saerch") {
 			t.Error("a service that no member calls is accepted")
 		}
 	})

@@ -14,12 +14,12 @@ import (
 )
 
 const (
-	every        = time.Second // shortest time between two snapshots
-	mostShown    = 512         // most members, and most endpoints, in a snapshot
-	mostDecided  = 200         // most decisions in a snapshot
-	mostServing  = 3           // most serving endpoints of a service in a snapshot that leaves out endpoints
-	allDecisions = math.MaxInt
-	loadIsOld    = 3 * time.Second // older loads are not shown
+	snapshotInterval = time.Second // minimum time between two snapshots
+	maxListed        = 512         // limit on members, and on endpoints, in a snapshot
+	maxDecisions     = 200         // limit on decisions in a snapshot
+	maxServing       = 3           // limit on a service's serving endpoints in a truncated snapshot
+	allDecisions     = math.MaxInt
+	maxLoadAge       = 3 * time.Second // older loads are not shown
 )
 
 // snapshot is everything that the page shows.
@@ -48,7 +48,7 @@ type snapshot struct {
 	LastIncident   string            `json:"last_incident,omitempty"`
 }
 
-// endpoint is an endpoint with its load, the last decision about it and the stewards' verdicts.
+// endpoint is an endpoint with its load, the last decision about it and the aggregators' verdicts.
 type endpoint struct {
 	gossip.Endpoint
 	Load     *load            `json:"load"`
@@ -67,12 +67,13 @@ type load struct {
 	Demand   float64 `json:"demand"`
 }
 
-func look(c *gossip.Cluster, seq uint64, now time.Time) *snapshot {
+// buildSnapshot collects the member's state, and truncates long lists.
+func buildSnapshot(c *gossip.Cluster, seq uint64, now time.Time) *snapshot {
 	decisions := c.Decisions(allDecisions)
 	s := &snapshot{
 		Seq: seq, At: now, Cluster: c.Name(), Zone: c.Zone(), Health: c.Health(),
 		Members: list(c.Members()), Services: list(c.Services()), Ongoing: list(c.OngoingIncidents()), Endpoints: list(endpoints(c, decisions)),
-		Decisions: list(decisions[:min(len(decisions), mostDecided)]), Budgets: list(c.Budgets()), Quotas: quotas(c), overrides: toldOverrides(c.Overrides()),
+		Decisions: list(decisions[:min(len(decisions), maxDecisions)]), Budgets: list(c.Budgets()), Quotas: quotas(c), overrides: listOverrides(c.Overrides()),
 		Queues: list(c.Queues()), Active: list(c.Active()), HistoryWithout: c.History("", now).Without,
 	}
 	for i := range s.Ongoing {
@@ -81,22 +82,22 @@ func look(c *gossip.Cluster, seq uint64, now time.Time) *snapshot {
 	if all := c.Incidents(); len(all) > 0 {
 		s.Incidents, s.LastIncident = len(all), all[0].ID
 	}
-	if n := len(s.Members) - mostShown; n > 0 {
-		s.Members, s.MembersLeftOut = s.Members[:mostShown], n
+	if n := len(s.Members) - maxListed; n > 0 {
+		s.Members, s.MembersLeftOut = s.Members[:maxListed], n
 	}
-	if n := len(s.Endpoints) - mostShown; n > 0 {
-		slices.SortStableFunc(s.Endpoints, func(a, b endpoint) int { return cmp.Compare(a.trouble(), b.trouble()) })
-		s.Endpoints, s.EndpointsLeftOut = s.Endpoints[:mostShown], n
+	if n := len(s.Endpoints) - maxListed; n > 0 {
+		slices.SortStableFunc(s.Endpoints, func(a, b endpoint) int { return cmp.Compare(a.sortKey(), b.sortKey()) })
+		s.Endpoints, s.EndpointsLeftOut = s.Endpoints[:maxListed], n
 		for i := range s.Services {
 			status := &s.Services[i]
-			status.Endpoints, status.Serving = status.Endpoints[:0], status.Serving[:min(len(status.Serving), mostServing)]
+			status.Endpoints, status.Serving = status.Endpoints[:0], status.Serving[:min(len(status.Serving), maxServing)]
 		}
 	}
 	return s
 }
 
-// trouble is the sort key of an endpoint: 0 if a person should look at it, else 1.
-func (e *endpoint) trouble() int {
+// sortKey is 0 for an endpoint that is unhealthy or restricted, and otherwise 1.
+func (e *endpoint) sortKey() int {
 	if e.Cause != "" || e.DecidedBy != "local" || e.Phi < 1 || e.OwnPathBroken || e.Breaker != "closed" || e.Pushback > 0 || e.Avoided.Share > 0 {
 		return 0
 	}
@@ -107,13 +108,13 @@ func (e *endpoint) trouble() int {
 func endpoints(c *gossip.Cluster, decisions []gossip.Decision) []endpoint {
 	type key struct{ service, endpoint string }
 	last := map[key]*gossip.Decision{}
-	for i := range slices.Backward(decisions) { // from the oldest to the newest, which stays in the map
-		if d := &decisions[i]; d.Avoided == nil { // the endpoint itself says whether it is avoided
+	for i := range slices.Backward(decisions) { // oldest first, so that the newest stays in the map
+		if d := &decisions[i]; d.Avoided == nil { // ejections are shown in Endpoint.Avoided instead
 			last[key{d.Service, d.Endpoint}] = d
 		}
 	}
 	loads := map[key]*load{}
-	for _, s := range c.History("", time.Now().Add(-loadIsOld)).Series {
+	for _, s := range c.History("", time.Now().Add(-maxLoadAge)).Series {
 		if n := len(s.Points); n > 0 {
 			p := &s.Points[n-1]
 			loads[key{s.Service, s.Endpoint}] = &load{p.Phi, p.Wanted, p.OK, p.Failed, p.Rejected, p.Retries, p.Demand}
@@ -132,46 +133,46 @@ func endpoints(c *gossip.Cluster, decisions []gossip.Decision) []endpoint {
 	return all
 }
 
-// board makes the snapshots that all viewers share.
-type board struct {
+// snapshotCache builds and caches the snapshots that all viewers share.
+type snapshotCache struct {
 	c        *gossip.Cluster
 	writable bool // overrides may be placed here
 	signs    bool // this console signs overrides itself
 
 	mu   sync.Mutex
-	last *shot
+	last *encodedSnapshot
 	seq  uint64
 }
 
-// shot is an encoded snapshot. It is immutable.
-type shot struct {
+// encodedSnapshot is a snapshot that is ready to be sent. It is immutable.
+type encodedSnapshot struct {
 	seq   uint64
 	at    time.Time
 	body  []byte // JSON
 	event []byte // the same as a server-sent event
 }
 
-// look returns the last snapshot, or makes a new one if that is a second old.
-func (b *board) look() (*shot, error) {
+// get returns the cached snapshot, or builds a new one if that is snapshotInterval old.
+func (b *snapshotCache) get() (*encodedSnapshot, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := time.Now()
-	if b.last != nil && now.Sub(b.last.at) < every {
+	if b.last != nil && now.Sub(b.last.at) < snapshotInterval {
 		return b.last, nil
 	}
-	next := look(b.c, b.seq+1, now)
+	next := buildSnapshot(b.c, b.seq+1, now)
 	next.Writable, next.Signs = b.writable, b.signs
 	body, err := json.Marshal(next)
 	if err != nil {
 		return nil, err
 	}
 	b.seq++
-	b.last = &shot{seq: b.seq, at: now, body: body, event: fmt.Appendf(nil, "event: snapshot\nid: %d\ndata: %s\n\n", b.seq, body)}
+	b.last = &encodedSnapshot{seq: b.seq, at: now, body: body, event: fmt.Appendf(nil, "event: snapshot\nid: %d\ndata: %s\n\n", b.seq, body)}
 	return b.last, nil
 }
 
 func (h *handler) snapshot(w http.ResponseWriter, _ *http.Request) {
-	s, err := h.board.look()
+	s, err := h.snapshots.get()
 	if err != nil {
 		h.fail(w, err)
 		return
@@ -180,7 +181,7 @@ func (h *handler) snapshot(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (h *handler) decisions(w http.ResponseWriter, r *http.Request) {
-	service, n := r.URL.Query().Get("service"), mostDecided
+	service, n := r.URL.Query().Get("service"), maxDecisions
 	if service != "" {
 		n = allDecisions
 	}

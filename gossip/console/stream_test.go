@@ -98,9 +98,9 @@ func (v *viewer) seen() string {
 	return strings.Join(v.ids, " ")
 }
 
-// look lets a viewer read the stream until ctx ends. The returned channel is closed when the
+// buildSnapshot lets a viewer read the stream until ctx ends. The returned channel is closed when the
 // stream has ended.
-func look(ctx context.Context, h http.Handler, v *viewer) <-chan struct{} {
+func buildSnapshot(ctx context.Context, h http.Handler, v *viewer) <-chan struct{} {
 	done := make(chan struct{})
 	v.ResponseRecorder = httptest.NewRecorder()
 	go func() {
@@ -119,10 +119,10 @@ func TestViewersShareSnapshots(t *testing.T) {
 		ctx, leave := context.WithCancel(t.Context())
 		var first, late viewer
 		began := time.Now()
-		slow := look(ctx, h, &viewer{stuck: true})
-		a := look(ctx, h, &first)
+		slow := buildSnapshot(ctx, h, &viewer{stuck: true})
+		a := buildSnapshot(ctx, h, &first)
 		time.Sleep(2300 * time.Millisecond)
-		b := look(ctx, h, &late)
+		b := buildSnapshot(ctx, h, &late)
 		<-slow
 		if took := time.Since(began); took != 5*time.Second {
 			t.Errorf("the slow one was let go after %v", took)
@@ -137,7 +137,7 @@ func TestViewersShareSnapshots(t *testing.T) {
 		time.Sleep(time.Hour)
 		var next viewer
 		ctx, leave = context.WithCancel(t.Context())
-		a = look(ctx, h, &next)
+		a = buildSnapshot(ctx, h, &next)
 		synctest.Wait()
 		if next.seen() != "7" {
 			t.Errorf("an hour later: %s", next.seen())
@@ -153,20 +153,20 @@ func TestViewersAreLimited(t *testing.T) {
 		ctx, leave := context.WithCancel(t.Context())
 		var all []<-chan struct{}
 		one, leaveOne := context.WithCancel(ctx)
-		all = append(all, look(one, h, &viewer{}))
+		all = append(all, buildSnapshot(one, h, &viewer{}))
 		for range 15 {
-			all = append(all, look(ctx, h, &viewer{}))
+			all = append(all, buildSnapshot(ctx, h, &viewer{}))
 		}
 		synctest.Wait()
 		var more viewer
-		<-look(ctx, h, &more)
+		<-buildSnapshot(ctx, h, &more)
 		if more.Code != http.StatusServiceUnavailable || more.Header().Get("Retry-After") == "" || !strings.Contains(more.Body.String(), "16 viewers") {
 			t.Errorf("the 17th: %d %s", more.Code, more.Body)
 		}
 		leaveOne()
 		<-all[0]
 		var again viewer
-		all = append(all, look(ctx, h, &again))
+		all = append(all, buildSnapshot(ctx, h, &again))
 		synctest.Wait()
 		if again.Code != http.StatusOK || again.seen() != "1" {
 			t.Errorf("when one has left: %d, %s", again.Code, again.seen())

@@ -51,7 +51,7 @@ func BenchmarkReport(b *testing.B) {
 				}
 				for b.Loop() {
 					var out bytes.Buffer
-					err := tellAll(b.Context(), []string{"-html", filepath.Join(dir, "report.html"), file}, &out, io.Discard)
+					err := writeReport(b.Context(), []string{"-html", filepath.Join(dir, "report.html"), file}, &out, io.Discard)
 					if err != nil || bytes.Contains(out.Bytes(), []byte("About the records")) {
 						b.Fatalf("the log was not read completely: %v\n%.500s", err, out.Bytes())
 					}

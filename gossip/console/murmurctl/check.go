@@ -19,16 +19,17 @@ import (
 // errUnhealthy is returned after the problems have been printed.
 var errUnhealthy = errors.New("problems were found")
 
-// check joins the cluster for some seconds with the settings of a service, and says what is wrong.
+// check joins the cluster for a few seconds with the settings of a service, and prints the problems
+// that it finds.
 func check(ctx context.Context, args []string, out, errs io.Writer) error {
 	f := newFlags("check", errs)
 	cluster := f.setting("cluster", "GOSSIP_CLUSTER", "gossip.Config.Cluster of the service")
 	seeds := f.setting("seeds", "GOSSIP_SEEDS", "gossip.Config.Seeds, separated by commas")
-	f.must = []string{"cluster", "seeds"}
+	f.required = []string{"cluster", "seeds"}
 	keys := f.setting("keys", keyFileVariable, "files with gossip.Config.Keys, separated by commas; each has a key as it is, or as hex or base64")
 	bind := f.String("bind", gossip.DefaultBind, "gossip.Config.Bind; another port is used if a replica listens there, and a loopback address if all seeds have one")
 	advertise := f.String("advertise", "", "gossip.Config.Advertise")
-	wait := f.span("for", 5*time.Second, "`duration` to wait for other members")
+	wait := f.duration("for", 5*time.Second, "`duration` to wait for other members")
 	asJSON := f.Bool("json", false, "print a JSON object")
 	if err := f.parse(args); err != nil {
 		return err
@@ -38,20 +39,20 @@ func check(ctx context.Context, args []string, out, errs io.Writer) error {
 		Logger: slog.New(slog.DiscardHandler), AllowPlaintext: *keys == "", Zone: checkZone,
 	}
 	files := split(*keys)
-	var ways [][]reading
+	var candidates [][]keyDecoding
 	for _, file := range files {
 		all, err := readKey(file, errs)
 		if err != nil {
 			return err
 		}
-		ways = append(ways, all)
+		candidates = append(candidates, all)
 	}
-	found, err := lookWith(ctx, c, *wait, files, combine(ways))
+	found, err := inspectWithKeys(ctx, c, *wait, files, combine(candidates))
 	if err != nil {
 		return err
 	}
 	if env := textutil.TrimVariable(os.Getenv(keyFileVariable)); env == *keys {
-		found.judgeEnvironment(env, ways)
+		found.diagnoseEnvironment(env, candidates)
 	}
 	if !*asJSON {
 		out = terminal{out}
@@ -74,26 +75,27 @@ func split(list string) (all []string) {
 	return all
 }
 
-// lookWith looks with each combination of the keys in turn until it finds another member. With all of
-// them at once the others could not read some of what this member sends.
-func lookWith(ctx context.Context, c gossip.Config, wait time.Duration, files []string, ways [][]reading) (first *checked, err error) {
-	for _, way := range ways {
+// inspectWithKeys inspects the cluster with each combination of key decodings in turn, until it
+// finds another member. If it used all decodings at once, other members could not decrypt some of
+// its messages.
+func inspectWithKeys(ctx context.Context, c gossip.Config, wait time.Duration, files []string, candidates [][]keyDecoding) (first *checkResult, err error) {
+	for _, decodings := range candidates {
 		c.Keys = nil
-		for _, r := range way {
+		for _, r := range decodings {
 			c.Keys = append(c.Keys, r.key)
 		}
-		found, err := look(ctx, c, wait)
+		found, err := inspect(ctx, c, wait)
 		if err != nil {
 			return nil, err
 		}
 		if len(found.Members) > 1 {
-			found.keys = way
-			found.noteReplaced(files, way)
-			for i, r := range way {
-				if len(ways) > 1 {
+			found.keys = decodings
+			found.noteRotation(files, decodings)
+			for i, r := range decodings {
+				if len(candidates) > 1 {
 					found.Notes = append(found.Notes, fmt.Sprintf("the other members use the key in %s %s, with %d bytes", files[i], r.how, len(r.key)))
 				}
-				if r.how != asItIs {
+				if r.how != rawEncoding {
 					found.Notes = append(found.Notes, fmt.Sprintf("%s has the key %s; a service must decode it for gossip.Config.Keys, and a file that GOSSIP_KEY_FILE names must have the bytes themselves", files[i], r.how))
 				}
 			}
@@ -103,13 +105,13 @@ func lookWith(ctx context.Context, c gossip.Config, wait time.Duration, files []
 			first = found
 		}
 	}
-	if len(ways) > 1 {
+	if len(candidates) > 1 {
 		first.Notes = append(first.Notes, "a file in -keys can be read in several ways, as it is or as hex or base64; all were tried")
 	}
 	return first, nil
 }
 
-// anyPort returns a gossip.Config.Bind of the same host, with a port that is free.
+// anyPort returns a gossip.Config.Bind with the same host and an ephemeral port.
 func anyPort(bind string) string {
 	host, _, err := net.SplitHostPort(bind)
 	if err != nil { // no port
@@ -118,8 +120,9 @@ func anyPort(bind string) string {
 	return net.JoinHostPort(host, "0")
 }
 
-// checkZone is the zone of checks. It tells them from replicas in the console, and for other checks: a firewall
-// may well close the port that a check uses beside a replica.
+// checkZone is the zone that a check joins with. It distinguishes checks from replicas in the
+// console. It also lets concurrent checks ignore each other, because a firewall may block the port
+// that a check uses next to a replica.
 const checkZone = "murmurctl check"
 
 // withoutChecks returns the members without other checks, which may run at the same time.
@@ -127,34 +130,37 @@ func withoutChecks(members []gossip.Member) []gossip.Member {
 	return slices.DeleteFunc(members, func(m gossip.Member) bool { return m.Zone == checkZone && !m.Self })
 }
 
-// withoutPort returns a gossip.Config.Advertise for a member that uses another port than the service does. It
-// fails if others reach the address by translation, which leads to the port of the service only.
+// withoutPort returns a gossip.Config.Advertise for a member that uses a different port than the
+// service. It fails if the address is behind NAT, which forwards only the service's port.
 func withoutPort(advertise string) (string, error) {
 	host, _, err := net.SplitHostPort(advertise)
 	if err != nil { // no port
 		host = advertise
 	}
-	if host != "" && !isOwn(host) {
+	if host != "" && !isInterfaceAddr(host) {
 		return "", fmt.Errorf("and others reach %s by that port only, since no interface here has this address: run the check on another host, or stop the replica first", advertise)
 	}
 	return host, nil
 }
 
-// look looks from this host alone if all seeds are here and all members are, so that nothing is open to others meanwhile.
-func look(ctx context.Context, c gossip.Config, wait time.Duration) (*checked, error) {
-	if at := here(&c); at != "" {
+// inspect inspects the cluster. If all seeds are loopback addresses, it first binds to loopback, so
+// that it exposes no port to other hosts. It repeats the inspection with the configured address
+// only if it finds a member on another host.
+func inspect(ctx context.Context, c gossip.Config, wait time.Duration) (*checkResult, error) {
+	if at := loopbackBind(&c); at != "" {
 		local := c
 		local.Bind = at
-		found, err := lookFrom(ctx, local, wait)
-		if err != nil || !slices.ContainsFunc(found.Members, elsewhere) {
+		found, err := joinAndProbe(ctx, local, wait)
+		if err != nil || !slices.ContainsFunc(found.Members, isRemote) {
 			return found, err
 		}
 	}
-	return lookFrom(ctx, c, wait)
+	return joinAndProbe(ctx, c, wait)
 }
 
-// here returns a gossip.Config.Bind that only this host reaches, if all seeds are on it and the user has chosen no other.
-func here(c *gossip.Config) string {
+// loopbackBind returns a loopback address for gossip.Config.Bind if all seeds are loopback
+// addresses and the user has set no address. Otherwise it returns "".
+func loopbackBind(c *gossip.Config) string {
 	if c.Bind != gossip.DefaultBind || c.Advertise != "" || len(c.Seeds) == 0 || slices.ContainsFunc(c.Seeds, func(s string) bool { return !isLoopback(s) }) {
 		return ""
 	}
@@ -165,23 +171,23 @@ func here(c *gossip.Config) string {
 	return net.JoinHostPort(host, strings.TrimPrefix(gossip.DefaultBind, ":"))
 }
 
-// isLoopback reports whether an address with a port is one that only this host reaches.
+// isLoopback reports whether a host:port is a loopback address.
 func isLoopback(addr string) bool {
 	host, _, _ := net.SplitHostPort(strings.TrimPrefix(addr, "dns+"))
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
-// elsewhere reports whether a member is on another host.
-func elsewhere(m gossip.Member) bool {
+// isRemote reports whether a member is on another host.
+func isRemote(m gossip.Member) bool {
 	host, _, _ := net.SplitHostPort(m.Addr)
-	return !isLoopback(m.Addr) && !isOwn(host)
+	return !isLoopback(m.Addr) && !isInterfaceAddr(host)
 }
 
-// lookFrom joins, asks every member for an answer, and leaves.
-func lookFrom(ctx context.Context, c gossip.Config, wait time.Duration) (*checked, error) {
-	found := &checked{Cluster: c.Cluster}
+// joinAndProbe joins the cluster, probes every member, and leaves.
+func joinAndProbe(ctx context.Context, c gossip.Config, wait time.Duration) (*checkResult, error) {
+	found := &checkResult{Cluster: c.Cluster}
 	m, err := gossip.Join(ctx, c)
-	if err != nil && strings.Contains(err.Error(), "address already in use") { // memberlist keeps the text alone
+	if err != nil && strings.Contains(err.Error(), "address already in use") { // memberlist does not wrap the error
 		found.inUse = c.Bind
 		if c.Advertise, err = withoutPort(c.Advertise); err != nil {
 			return nil, fmt.Errorf("%s is in use, probably by a replica, %w", c.Bind, err)
@@ -204,19 +210,19 @@ func lookFrom(ctx context.Context, c gossip.Config, wait time.Duration) (*checke
 			return nil, err
 		}
 	}
-	if err := pause(ctx, time.Second); err != nil { // for the rest of the members
+	if err := pause(ctx, time.Second); err != nil { // wait for the remaining members to appear
 		return nil, err
 	}
 	probed := m.Probe(ctx)
-	if probed.Unreachable, err = withoutEnded(ctx, probed.Unreachable, members); err != nil {
+	if probed.Unreachable, err = withoutExited(ctx, probed.Unreachable, members); err != nil {
 		return nil, err
 	}
 	if err := awaitKey(ctx, m, c.Keys); err != nil {
 		return nil, err
 	}
 	found.Address, found.Members, found.key = m.Addr(), members(), m.Health().Key
-	found.judgeBind(c.Advertise, probed.Ahead)
-	found.judge(m.Health(), probed)
+	found.diagnoseBind(c.Advertise, probed.Ahead)
+	found.diagnose(m.Health(), probed)
 	return found, nil
 }
 

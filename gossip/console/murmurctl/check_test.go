@@ -103,7 +103,7 @@ func TestCheckAsJSON(t *testing.T) {
 	t.Parallel()
 	members := live.Join(t, 2, gossip.Config{Cluster: "shop"})
 	status, out, errs := ctl(t, "check", "-cluster", "shop", "-seeds", members[0].Addr(), "-bind", "127.0.0.1:0", "-json")
-	var found checked
+	var found checkResult
 	if err := json.Unmarshal([]byte(out), &found); err != nil || status != 0 || len(found.Members) != 3 || found.Problems == nil || len(found.Problems) > 0 {
 		t.Errorf("status %d, %v: %s%s", status, err, out, errs)
 	}
@@ -204,7 +204,7 @@ func TestHere(t *testing.T) {
 		{gossip.DefaultBind, "10.0.0.1", "127.0.0.1:7960", ""},
 		{"0.0.0.0:7962", "", "127.0.0.1:7960", ""},
 	} {
-		if got := here(&gossip.Config{Bind: tt.bind, Advertise: tt.advertise, Seeds: strings.Split(tt.seeds, ",")}); got != tt.want {
+		if got := loopbackBind(&gossip.Config{Bind: tt.bind, Advertise: tt.advertise, Seeds: strings.Split(tt.seeds, ",")}); got != tt.want {
 			t.Errorf("%+v: %q", tt, got)
 		}
 	}
@@ -217,7 +217,7 @@ func TestHere(t *testing.T) {
 		own[a.(*net.IPNet).IP.String()] = false
 	}
 	for ip, want := range own {
-		if elsewhere(gossip.Member{Addr: net.JoinHostPort(ip, "7960")}) != want {
+		if isRemote(gossip.Member{Addr: net.JoinHostPort(ip, "7960")}) != want {
 			t.Errorf("a member at %s is elsewhere: %v", ip, !want)
 		}
 	}
@@ -245,7 +245,7 @@ func TestPortTaken(t *testing.T) {
 
 // TestJudge checks what is said of faults that a test cannot make on one host.
 func TestJudge(t *testing.T) {
-	r := checked{Cluster: "shop", Address: "10.0.0.1:7960"}
+	r := checkResult{Cluster: "shop", Address: "10.0.0.1:7960"}
 	for i, name := range []string{"check", "web-1", "web-2", "web-3", "web-4"} {
 		r.Members = append(r.Members, gossip.Member{Name: name, Addr: fmt.Sprintf("10.0.0.%d:7960", i+1)})
 	}
@@ -256,7 +256,7 @@ func TestJudge(t *testing.T) {
 		}
 		return all
 	}
-	r.judge(gossip.Health{Seeds: []gossip.Seed{{Seed: "dns+shop:7960", Error: "no such host"}}, LabelMismatches: 7}, gossip.Probed{
+	r.diagnose(gossip.Health{Seeds: []gossip.Seed{{Seed: "dns+shop:7960", Error: "no such host"}}, LabelMismatches: 7}, gossip.Probed{
 		Unreachable: slices.Concat(to("tcp", true, 0, 1, 2, 3, 4), to("tcp", false, 0, 3), to("udp", false, 0, 1, 2), to("udp", false, 1232, 4)),
 		Ahead:       map[string]time.Duration{"web-1": 3 * time.Minute, "web-2": 3 * time.Minute, "web-3": 3*time.Minute + 400*time.Millisecond, "web-4": time.Hour},
 		Seeds: []gossip.Unreachable{
@@ -294,10 +294,10 @@ func TestJudge(t *testing.T) {
 // TestJudgeOwnClock checks that this host's clock is found to be wrong although the replica on it agrees with
 // the check.
 func TestJudgeOwnClock(t *testing.T) {
-	r := checked{Address: "10.0.0.1:40000", Members: []gossip.Member{
+	r := checkResult{Address: "10.0.0.1:40000", Members: []gossip.Member{
 		{Name: "check", Addr: "10.0.0.1:40000"}, {Name: "web-1", Addr: "10.0.0.1:7960"}, {Name: "web-2", Addr: "10.0.0.2:7960"}, {Name: "web-3", Addr: "10.0.0.3:7960"},
 	}}
-	r.judgeClocks(map[string]time.Duration{"web-1": 0, "web-2": -2 * time.Minute, "web-3": -2 * time.Minute})
+	r.diagnoseClocks(map[string]time.Duration{"web-1": 0, "web-2": -2 * time.Minute, "web-3": -2 * time.Minute})
 	if want := "the clock of this host is 2m0s ahead of that of most members"; len(r.Problems) != 1 || r.Problems[0].What != want {
 		t.Errorf("got %+v, want %q", r.Problems, want)
 	}
@@ -306,8 +306,8 @@ func TestJudgeOwnClock(t *testing.T) {
 // TestNoteMute checks that a member which has not told its clock and policies is named, unless it is named as
 // silent or as of the first release anyway.
 func TestNoteMute(t *testing.T) {
-	r := checked{Members: []gossip.Member{{Name: "check", Self: true}, {Name: "told"}, {Name: "busy"}, {Name: "silent"}, {Name: "first"}}}
-	r.noteMute(gossip.Probed{
+	r := checkResult{Members: []gossip.Member{{Name: "check", Self: true}, {Name: "told"}, {Name: "busy"}, {Name: "silent"}, {Name: "first"}}}
+	r.noteUnchecked(gossip.Probed{
 		Ahead: map[string]time.Duration{"told": 0}, Unreachable: []gossip.Unreachable{{Member: "silent", Protocol: "udp"}}, FirstRelease: []string{"first"},
 	})
 	if len(r.Notes) != 1 || !strings.HasPrefix(r.Notes[0], "busy: no response about clocks and policies") {
@@ -351,12 +351,12 @@ func TestReadKey(t *testing.T) {
 
 // TestCombine checks that each reading of one file is tried with each of the other.
 func TestCombine(t *testing.T) {
-	a, b, c := reading{how: "a"}, reading{how: "b"}, reading{how: "c"}
-	for _, test := range []struct{ files, want [][]reading }{
-		{nil, [][]reading{nil}},
-		{[][]reading{{a, b}}, [][]reading{{a}, {b}}},
-		{[][]reading{{a, b}, {c}}, [][]reading{{a, c}, {b, c}}},
-		{[][]reading{{a, b}, {c, a}}, [][]reading{{a, c}, {b, c}, {a, a}, {b, a}}},
+	a, b, c := keyDecoding{how: "a"}, keyDecoding{how: "b"}, keyDecoding{how: "c"}
+	for _, test := range []struct{ files, want [][]keyDecoding }{
+		{nil, [][]keyDecoding{nil}},
+		{[][]keyDecoding{{a, b}}, [][]keyDecoding{{a}, {b}}},
+		{[][]keyDecoding{{a, b}, {c}}, [][]keyDecoding{{a, c}, {b, c}}},
+		{[][]keyDecoding{{a, b}, {c, a}}, [][]keyDecoding{{a, c}, {b, c}, {a, a}, {b, a}}},
 	} {
 		if got := combine(test.files); !reflect.DeepEqual(got, test.want) {
 			t.Errorf("%v: got %v, want %v", test.files, got, test.want)
@@ -390,10 +390,10 @@ func TestAnyPort(t *testing.T) {
 
 // TestCheckOtherKey checks that a replica with another key is not taken for one behind a closed port.
 func TestCheckOtherKey(t *testing.T) {
-	r := checked{Cluster: "shop", Address: "10.0.0.1:7960", Members: []gossip.Member{
+	r := checkResult{Cluster: "shop", Address: "10.0.0.1:7960", Members: []gossip.Member{
 		{Name: "check", Addr: "10.0.0.1:7960", Self: true}, {Name: "web-1", Addr: "10.0.0.2:7960"}, {Name: "web-2", Addr: "10.0.0.3:7960"},
 	}}
-	r.judge(gossip.Health{DecryptFailures: 60}, gossip.Probed{Unreachable: []gossip.Unreachable{
+	r.diagnose(gossip.Health{DecryptFailures: 60}, gossip.Probed{Unreachable: []gossip.Unreachable{
 		{Member: "web-2", Addr: "10.0.0.3:7960", Protocol: "tcp", Error: "i/o timeout"},
 		{Member: "web-1", Addr: "10.0.0.2:7960", Protocol: "udp"}, {Member: "web-2", Addr: "10.0.0.3:7960", Protocol: "udp"},
 	}})

@@ -9,38 +9,42 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/override"
 )
 
-// ahead returns how far a clock is ahead that has told its time in the header Date, which has only whole seconds. It returns
-// 0 if that is no more than they and the way of the answer may account for, or if there is no such header.
-func ahead(date string, now time.Time) time.Duration {
-	const vague = 3 * time.Second
-	told, err := http.ParseTime(date)
+// clockOffset returns how far a server's clock is ahead of now, according to its Date header. It
+// returns 0 if the header is missing, or if its one-second resolution and the network delay could
+// explain the difference.
+func clockOffset(date string, now time.Time) time.Duration {
+	const tolerance = 3 * time.Second
+	serverTime, err := http.ParseTime(date)
 	if err != nil {
 		return 0
 	}
-	if d := told.Add(time.Second / 2).Sub(now).Round(time.Second); d.Abs() > vague {
+	if d := serverTime.Add(time.Second / 2).Sub(now).Round(time.Second); d.Abs() > tolerance {
 		return d
 	}
 	return 0
 }
 
-// now returns the time by the console's clock, which says when overrides end there.
+// now returns the time by the console's clock, which determines when overrides expire there.
 func (r *remote) now() time.Time { return time.Now().Add(r.ahead) }
 
-// clocks says that this host's clock and the console's are apart, or returns "".
-func (r *remote) clocks() string {
-	if r.ahead.Abs() <= clockMost {
+// clockSkewWarning returns a warning if this host's clock and the console's differ by more than
+// maxClockSkew, and otherwise "".
+func (r *remote) clockSkewWarning() string {
+	if r.ahead.Abs() <= maxClockSkew {
 		return ""
 	}
-	way := "behind"
+	direction := "behind"
 	if r.ahead < 0 {
-		way = "ahead of"
+		direction = "ahead of"
 	}
-	return fmt.Sprintf("this host's clock is %v %s that of the console's host", r.ahead.Abs(), way)
+	return fmt.Sprintf("this host's clock is %v %s that of the console's host", r.ahead.Abs(), direction)
 }
 
-// inTime returns an error if a new override would be over by the console's clock, or not begun. The console's member would refuse
-// it, but one of an earlier release would hand it to others, who may then obey what was said to be refused.
-func (r *remote) inTime(o *gossip.Override) error {
+// checkValidity returns an error if, by the console's clock, a new override has already expired or
+// was issued in the future. The console's member would reject it, but a member of an earlier
+// release would still forward it. Other members might then obey an override that was reported as
+// rejected.
+func (r *remote) checkValidity(o *gossip.Override) error {
 	if now := r.now(); r.ahead == 0 || now.Before(o.Expires) && !o.Issued.After(now.Add(override.Skew)) {
 		return nil
 	}

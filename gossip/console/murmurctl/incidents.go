@@ -23,7 +23,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
-// source says where records come from, and which of them are wanted.
+// source has the flags that select the inputs and filter the incident records.
 type source struct {
 	*flags
 	consoles *string
@@ -33,7 +33,7 @@ type source struct {
 
 func newSource(name string, errs io.Writer) *source {
 	f := newFlags(name, errs)
-	f.logs = true
+	f.acceptsFiles = true
 	f.Usage = func() {
 		fmt.Fprintf(errs, "usage: murmurctl %s [flags] [LOG...]\nWithout logs and consoles, or for a log named -, it reads standard input.\n", name)
 		f.PrintDefaults()
@@ -45,9 +45,10 @@ func newSource(name string, errs io.Writer) *source {
 	}
 }
 
-// read returns the records that are wanted, and notes about what is missing. Of logs without any it returns what they say of
-// services. There is an error only if nothing could be read at all.
-func (s *source) read(ctx context.Context, now time.Time) (all []gossip.Incident, says []*logsummary.Trouble, notes []string, err error) {
+// read returns the selected records, and notes about missing data. If there are no records, it
+// returns the problems that the logs' warnings describe instead. Apart from invalid flags, it
+// returns an error only if no input could be read.
+func (s *source) read(ctx context.Context, now time.Time) (all []gossip.Incident, outages []*logsummary.Outage, notes []string, err error) {
 	if *s.days < 1 || *s.days > 3660 {
 		return nil, nil, nil, fmt.Errorf("-days is %d; it must be from 1 to 3660", *s.days)
 	}
@@ -55,7 +56,7 @@ func (s *source) read(ctx context.Context, now time.Time) (all []gossip.Incident
 	consoles, logs := split(*s.consoles), []string{}
 	for _, name := range s.files {
 		if strings.HasPrefix(name, "http://") || strings.HasPrefix(name, "https://") {
-			consoles = append(consoles, strings.TrimSuffix(name, ",")) // of a list with spaces
+			consoles = append(consoles, strings.TrimSuffix(name, ",")) // from a list such as "a, b"
 		} else {
 			logs = append(logs, name)
 		}
@@ -67,39 +68,39 @@ func (s *source) read(ctx context.Context, now time.Time) (all []gossip.Incident
 			return nil, nil, nil, errors.New("there is nothing to read: name consoles with -console, or log files, or pipe a log to standard input")
 		}
 	}
-	faults := s.ask(ctx, &set, consoles)
+	failures := s.fetch(ctx, &set, consoles)
 	for _, name := range logs {
 		if name == "-" {
-			in := &counted{in: os.Stdin}
-			if faults = append(faults, set.Read("standard input", in)); in.n == 0 {
+			in := &countingReader{in: os.Stdin}
+			if failures = append(failures, set.Read("standard input", in)); in.n == 0 {
 				notes = append(notes, "standard input was empty; if another command should have filled it, see whether that one failed")
 			}
 			continue
 		}
-		faults = append(faults, readLog(&set, name))
+		failures = append(failures, readLog(&set, name))
 	}
-	faults = slices.DeleteFunc(faults, func(err error) bool { return err == nil })
+	failures = slices.DeleteFunc(failures, func(err error) bool { return err == nil })
 	all = set.All()
-	if len(faults) == sources && len(all) == 0 {
-		return nil, nil, nil, errors.Join(faults...)
+	if len(failures) == sources && len(all) == 0 {
+		return nil, nil, nil, errors.Join(failures...)
 	}
-	for _, err := range faults {
+	for _, err := range failures {
 		notes = append(notes, "not complete: "+err.Error())
 	}
 	if set.Broken > 0 {
-		notes = append(notes, fmt.Sprintf("lines that seem to be records, but cannot be read: %d; the first is %v", set.Broken, set.First))
+		notes = append(notes, fmt.Sprintf("lines that seem to be records, but cannot be read: %d; the first is %v", set.Broken, set.FirstBroken))
 	}
 	if set.TooLong > 0 {
 		notes = append(notes, fmt.Sprintf("not complete: lines or JSON values that are too long (over %d MB), so that records in them are missing: %d; the first is %s. Write each record on a line of its own, as jq -c '.[]' does for an array",
 			records.MaxLineMB, set.TooLong, set.FirstTooLong))
 	}
 	if len(all) == 0 {
-		says = slices.DeleteFunc(logsummary.Merge(set.Says), func(t *logsummary.Trouble) bool {
+		outages = slices.DeleteFunc(logsummary.Merge(set.Warnings), func(t *logsummary.Outage) bool {
 			return *s.service != "" && t.Service != *s.service || t.Began.Year() > 0 && t.Began.Before(now.AddDate(0, 0, -*s.days))
 		})
 	}
-	if len(all) == 0 && set.Told > 0 {
-		notes = append(notes, fmt.Sprintf("lines that report problems with endpoints: %d, but no record; a record is logged when the incident is over, at level INFO, or at DEBUG if the program has set no handler for slog. gossip.Config.IncidentFile and consoles also have the records", set.Told))
+	if len(all) == 0 && set.WarningCount > 0 {
+		notes = append(notes, fmt.Sprintf("lines that report problems with endpoints: %d, but no record; a record is logged when the incident is over, at level INFO, or at DEBUG if the program has set no handler for slog. gossip.Config.IncidentFile and consoles also have the records", set.WarningCount))
 	}
 	if set.Later > 0 {
 		notes = append(notes, fmt.Sprintf("records in the format of a later release, which are left out: %d; its murmurctl reads them", set.Later))
@@ -118,11 +119,11 @@ func (s *source) read(ctx context.Context, now time.Time) (all []gossip.Incident
 			notes = append(notes, fmt.Sprintf("no record is of the service %s, but there are some of %s", *s.service, list(slices.Sorted(maps.Keys(others)))))
 		}
 	}
-	return all, says, notes, nil
+	return all, outages, notes, nil
 }
 
-// ask reads the records of all consoles at the same time.
-func (s *source) ask(ctx context.Context, set *records.Set, consoles []string) (faults []error) {
+// fetch reads the records of all consoles concurrently.
+func (s *source) fetch(ctx context.Context, set *records.Set, consoles []string) (failures []error) {
 	var work sync.WaitGroup
 	var mu sync.Mutex
 	for _, at := range consoles {
@@ -135,20 +136,20 @@ func (s *source) ask(ctx context.Context, set *records.Set, consoles []string) (
 					err = errors.Join(err, fmt.Errorf("%s: %w", at, e))
 				}
 			}
-			faults = append(faults, err)
+			failures = append(failures, err)
 		})
 	}
 	work.Wait()
-	return faults
+	return failures
 }
 
-// counted counts what is read.
-type counted struct {
+// countingReader counts the bytes that are read.
+type countingReader struct {
 	in io.Reader
 	n  int
 }
 
-func (c *counted) Read(p []byte) (n int, err error) {
+func (c *countingReader) Read(p []byte) (n int, err error) {
 	n, err = c.in.Read(p)
 	c.n += n
 	return n, err
@@ -173,7 +174,7 @@ func incidents(ctx context.Context, args []string, out, errs io.Writer) error {
 	if err := s.parse(args); err != nil {
 		return err
 	}
-	all, says, notes, err := s.read(ctx, time.Now())
+	all, outages, notes, err := s.read(ctx, time.Now())
 	if err != nil {
 		return err
 	}
@@ -192,10 +193,10 @@ func incidents(ctx context.Context, args []string, out, errs io.Writer) error {
 		}
 		return nil
 	}
-	for _, t := range says {
+	for _, t := range outages {
 		fmt.Fprintf(out, "%s  %v\n", t.When(), t)
 	}
-	if len(all) == 0 && len(says) > 0 {
+	if len(all) == 0 && len(outages) > 0 {
 		return nil
 	}
 	if len(all) == 0 {
@@ -206,25 +207,25 @@ func incidents(ctx context.Context, args []string, out, errs io.Writer) error {
 	fmt.Fprintln(w, "BEGAN\tCALLS\tREJECTED\tWOULD HAVE BEEN\tREPLICAS\tWHAT HAPPENED")
 	for _, x := range slices.Backward(report.Merge(all)) {
 		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\n", x.Began.Local().Format(time.DateTime),
-			x.Wanted(), x.NotSent(), x.Would.Refuse.OK+x.Would.Refuse.Failed, x.Members(), x.Says())
+			x.Wanted(), x.NotSent(), x.Would.Refuse.OK+x.Would.Refuse.Failed, x.Members(), x.Headline())
 	}
 	return w.Flush()
 }
 
-// tellAll writes a report.
-func tellAll(ctx context.Context, args []string, out, errs io.Writer) error {
+// writeReport implements the command report.
+func writeReport(ctx context.Context, args []string, out, errs io.Writer) error {
 	s := newSource("report", errs)
 	file := s.String("html", "", "also write the report to this file, as a self-contained page")
 	if err := s.parse(args); err != nil {
 		return err
 	}
 	now := time.Now()
-	all, says, notes, err := s.read(ctx, now)
+	all, outages, notes, err := s.read(ctx, now)
 	if err != nil {
 		return err
 	}
 	r := report.New(now.AddDate(0, 0, -*s.days), now, all, notes)
-	r.Says = says
+	r.Outages = outages
 	text := r.Text(out)
 	if *file == "" {
 		return text

@@ -18,7 +18,7 @@ import (
 
 func keygen(_ context.Context, args []string, out, errs io.Writer) error {
 	f := newFlags("keygen", errs)
-	file := f.need("out", "file to write the private key to; it must not exist yet")
+	file := f.requiredString("out", "file to write the private key to; it must not exist yet")
 	if err := f.parse(args); err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func keygen(_ context.Context, args []string, out, errs io.Writer) error {
 
 func public(_ context.Context, args []string, out, errs io.Writer) error {
 	f := newFlags("public", errs)
-	file := f.need("key", "file of the operator's private key")
+	file := f.requiredString("key", "file of the operator's private key")
 	if err := f.parse(args); err != nil {
 		return err
 	}
@@ -61,11 +61,11 @@ func public(_ context.Context, args []string, out, errs io.Writer) error {
 	return nil
 }
 
-// readSecret reads a file with a key. If every user of this host can read it too, that goes to notes.
+// readSecret reads a key file, and writes a warning to notes if the file is world-readable.
 func readSecret(file string, notes io.Writer) ([]byte, error) {
 	b, exposed, err := keychain.ReadFile(file)
 	if exposed {
-		tell(notes, "every user of this host can read "+file+"; let only its owner read it, with chmod 600")
+		printNote(notes, "every user of this host can read "+file+"; let only its owner read it, with chmod 600")
 	}
 	return b, err
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// listAll lists the overrides that a member knows. With the consoles of several members there is an error if these do not
-// know the same ones.
+// listAll lists the overrides that a member knows. Given several consoles, it returns an error if
+// their members do not all have the same overrides.
 func listAll(ctx context.Context, args []string, out, errs io.Writer) error {
 	f := newFlags("list", errs)
-	at := f.need("console", "URL of a member's console; or several, separated by commas, to see whether these members have the same overrides")
+	at := f.requiredString("console", "URL of a member's console; or several, separated by commas, to see whether these members have the same overrides")
 	if err := f.parse(args); err != nil {
 		return err
 	}
@@ -33,7 +33,7 @@ func listAll(ctx context.Context, args []string, out, errs io.Writer) error {
 	if err := first.print(out, r.now()); err != nil {
 		return err
 	}
-	if note := r.clocks(); note != "" {
+	if note := r.clockSkewWarning(); note != "" {
 		fmt.Fprintf(errs, "note: %s; ENDS IN goes by the latter\n", note)
 	}
 	var faults []error
@@ -47,16 +47,17 @@ func listAll(ctx context.Context, args []string, out, errs io.Writer) error {
 			faults = append(faults, fmt.Errorf("%s belongs to cluster %q, and %s to %q", at, other.Cluster, consoles[0], first.Cluster))
 			continue
 		}
-		faults = append(faults, lacks(at, &other, &first), lacks(consoles[0], &first, &other))
+		faults = append(faults, missingOverrides(at, &other, &first), missingOverrides(consoles[0], &first, &other))
 	}
 	return errors.Join(faults...)
 }
 
-// lacks returns an error that names the overrides that a console's member lacks, although another member has them.
-func lacks(at string, s, other *state) error {
+// missingOverrides returns an error that lists the overrides in other that are missing from s, the
+// state of the console at the given URL.
+func missingOverrides(at string, s, other *overrideState) error {
 	var missing []string
 	for _, o := range other.all() {
-		if !slices.ContainsFunc(s.all(), func(x *listed) bool { return x.ID == o.ID }) {
+		if !slices.ContainsFunc(s.all(), func(x *listedOverride) bool { return x.ID == o.ID }) {
 			missing = append(missing, fmt.Sprintf("%s (%v of %s)", o.ID[:min(len(o.ID), shortID)], o.Kind, model.Scope(&o.Override)))
 		}
 	}
@@ -67,25 +68,25 @@ func lacks(at string, s, other *state) error {
 }
 
 // all returns the overrides of all kinds.
-func (s *state) all() (all []*listed) {
+func (s *overrideState) all() (all []*listedOverride) {
 	for i := range s.Overrides {
 		all = append(all, &s.Overrides[i])
 	}
 	for i := range s.Later {
-		all = append(all, &s.Later[i].listed)
+		all = append(all, &s.Later[i].listedOverride)
 	}
 	return all
 }
 
 // print writes the overrides as a table. now is the time by the console's clock.
-func (s *state) print(out io.Writer, now time.Time) error {
+func (s *overrideState) print(out io.Writer, now time.Time) error {
 	if len(s.Overrides)+len(s.Later) == 0 {
 		_, err := fmt.Fprintf(out, "no override is in force in cluster %s\n", textutil.Printable(s.Cluster))
 		return err
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "ID\tKIND\tSCOPE\tAUTHOR\tENDS IN\tREASON")
-	line := func(kind string, o *listed) {
+	line := func(kind string, o *listedOverride) {
 		scope, author, reason := textutil.Printable(model.Scope(&o.Override)), textutil.Printable(o.Author), textutil.Printable(o.Reason)
 		if o.OverruledBy != "" {
 			kind += ", overruled by " + o.OverruledBy[:min(len(o.OverruledBy), shortID)] + " (" + o.OverruledByAuthor + ")"
@@ -96,7 +97,7 @@ func (s *state) print(out io.Writer, now time.Time) error {
 		line(s.Overrides[i].Kind.String(), &s.Overrides[i])
 	}
 	for i := range s.Later {
-		line(s.Later[i].kind(), &s.Later[i].listed)
+		line(s.Later[i].kind(), &s.Later[i].listedOverride)
 	}
 	return w.Flush()
 }

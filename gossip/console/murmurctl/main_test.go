@@ -334,7 +334,7 @@ func TestByToken(t *testing.T) {
 		{"ada", "", "ada"}, {"ada", "ada", "ada"}, {"root", "ada", "ada"}, {"", "ada", "ada"}, {"ubuntu", "ada", "ubuntu (ada)"},
 		{"ada", "on call", "ada (on call)"}, {long, "ada", "ada"},
 	} {
-		if got := byToken(tt[0], tt[1]); got != tt[2] {
+		if got := authorName(tt[0], tt[1]); got != tt[2] {
 			t.Errorf("user %q with the token of %q: %q, want %q", tt[0], tt[1], got, tt[2])
 		}
 	}

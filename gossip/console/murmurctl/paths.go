@@ -11,7 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 )
 
-// pathKind is what faults of paths have in common if they are reported as one.
+// pathKind groups the network path failures that are reported as one problem.
 type pathKind struct {
 	protocol    string // "tcp", "udp" or "" for both
 	inbound     bool
@@ -20,15 +20,15 @@ type pathKind struct {
 	othersReach bool
 }
 
-// judgePaths reports each kind of fault once, however many members it concerns.
-func (r *checked) judgePaths(faults []gossip.Unreachable) {
+// diagnosePaths reports each kind of path failure once, however many members it affects.
+func (r *checkResult) diagnosePaths(faults []gossip.Unreachable) {
 	concerned, first := map[pathKind][]string{}, map[pathKind]gossip.Unreachable{}
 	var kinds []pathKind
 	for _, u := range faults {
 		k := pathKind{u.Protocol, u.Inbound, u.To, u.Bytes, u.OthersReach}
-		if isSilent(faults, u.Member) && !u.Inbound {
+		if isUnreachable(faults, u.Member) && !u.Inbound {
 			if u.Protocol == "udp" {
-				continue // the fault of TCP stands for both
+				continue // the TCP failure represents both protocols
 			}
 			k.protocol = ""
 		}
@@ -39,14 +39,14 @@ func (r *checked) judgePaths(faults []gossip.Unreachable) {
 	}
 	for _, k := range kinds {
 		if k.inbound && k.to == "" && r.inUse != "" {
-			continue // a firewall may well close the port that was used instead
+			continue // a firewall may block the fallback port of this check
 		}
-		r.judgePath(k, concerned[k], first[k].Error)
+		r.diagnosePath(k, concerned[k], first[k].Error)
 	}
 }
 
-// isSilent reports whether a member answers this host neither by TCP nor by UDP.
-func isSilent(faults []gossip.Unreachable, member string) bool {
+// isUnreachable reports whether a member responds to this host over neither TCP nor UDP.
+func isUnreachable(faults []gossip.Unreachable, member string) bool {
 	fails := func(protocol string) bool {
 		return slices.ContainsFunc(faults, func(u gossip.Unreachable) bool {
 			return u.Member == member && u.Protocol == protocol && !u.Inbound && u.Bytes == 0
@@ -55,20 +55,22 @@ func isSilent(faults []gossip.Unreachable, member string) bool {
 	return fails("tcp") && fails("udp")
 }
 
-// forgotten is how long it takes at most until a replica that has ended without Leave is no member any more.
-const forgotten = 10 * time.Second
+// failureDetectionTime is the longest time until the cluster removes a replica that has exited
+// without calling Leave.
+const failureDetectionTime = 10 * time.Second
 
-// withoutEnded returns the faults without those of replicas that have just ended, or are no members at all. While the host of a silent
-// member refuses connections, it waits for the other members to notice that the replica is gone.
-func withoutEnded(ctx context.Context, faults []gossip.Unreachable, members func() []gossip.Member) ([]gossip.Unreachable, error) {
-	for end := time.Now().Add(forgotten); time.Now().Before(end); {
+// withoutExited removes the failures that involve replicas which have just exited or are not
+// members. While the host of an unreachable member refuses connections, it waits for the cluster to
+// detect that the replica is gone.
+func withoutExited(ctx context.Context, faults []gossip.Unreachable, members func() []gossip.Member) ([]gossip.Unreachable, error) {
+	for end := time.Now().Add(failureDetectionTime); time.Now().Before(end); {
 		live := map[string]bool{"": true} // To is mostly empty
 		for _, m := range members() {
 			live[m.Name] = true
 		}
 		faults = slices.DeleteFunc(faults, func(u gossip.Unreachable) bool { return !live[u.Member] || !live[u.To] })
 		if !slices.ContainsFunc(faults, func(u gossip.Unreachable) bool {
-			return !u.Inbound && strings.Contains(u.Error, "connection refused") && isSilent(faults, u.Member)
+			return !u.Inbound && strings.Contains(u.Error, "connection refused") && isUnreachable(faults, u.Member)
 		}) {
 			break
 		}
@@ -79,9 +81,10 @@ func withoutEnded(ctx context.Context, faults []gossip.Unreachable, members func
 	return faults, nil
 }
 
-// judgePath reports one kind of fault. why is the error of the first connection that failed, if any.
-func (r *checked) judgePath(k pathKind, members []string, why string) {
-	who, all := r.whole(members)
+// diagnosePath reports one kind of path failure. why is the error of the first failed connection,
+// if any.
+func (r *checkResult) diagnosePath(k pathKind, members []string, why string) {
+	who, all := r.describeMembers(members)
 	there := r.ports(members)
 	_, here, _ := net.SplitHostPort(r.Address)
 	but, look := "", ""
@@ -93,26 +96,26 @@ func (r *checked) judgePath(k pathKind, members []string, why string) {
 	}
 	switch {
 	case k.to != "" && k.protocol == "tcp":
-		r.bad(fmt.Sprintf("open %s to this host, TCP and UDP", r.ports([]string{k.to})),
+		r.addProblem(fmt.Sprintf("open %s to this host, TCP and UDP", r.ports([]string{k.to})),
 			"%s: connections from there to the replica on this host, %s, fail", who, r.member(k.to))
 	case k.to != "":
-		r.bad(fmt.Sprintf("open UDP %s between this host and those members, in both directions", r.ports([]string{k.to})),
+		r.addProblem(fmt.Sprintf("open UDP %s between this host and those members, in both directions", r.ports([]string{k.to})),
 			"%s: no response over UDP from the replica on this host, %s", who, r.member(k.to))
 	case k.inbound:
 		do := fmt.Sprintf("let those members reach port %s here, TCP and UDP", here)
 		if all {
 			do = fmt.Sprintf("open port %s to this host, TCP and UDP; if others reach this host at another address, set gossip.Config.Advertise to that, and -advertise here", here)
 		}
-		r.bad(do, "%s: connections from there to this host at %s fail", who, r.Address)
+		r.addProblem(do, "%s: connections from there to this host at %s fail", who, r.Address)
 	case k.protocol == "":
 		if !k.othersReach {
 			look = "; if that host is reached at another address, set gossip.Config.Advertise there"
 		}
-		r.bad(fmt.Sprintf("let this host reach %s there, TCP and UDP", there)+look, "%s: no response over TCP (%s) or UDP%s", who, why, but)
+		r.addProblem(fmt.Sprintf("let this host reach %s there, TCP and UDP", there)+look, "%s: no response over TCP (%s) or UDP%s", who, why, but)
 	case k.protocol == "tcp":
-		r.bad(fmt.Sprintf("let this host reach %s there, TCP and UDP", there)+look, "%s: connections from this host to there fail (%s)%s", who, why, but)
+		r.addProblem(fmt.Sprintf("let this host reach %s there, TCP and UDP", there)+look, "%s: connections from this host to there fail (%s)%s", who, why, but)
 	case k.bytes > 0:
-		r.bad("let packets of 1,280 bytes through: raise the MTU of the tunnel or network between them, or let it pass on fragments",
+		r.addProblem("let packets of 1,280 bytes through: raise the MTU of the tunnel or network between them, or let it pass on fragments",
 			"%s: small UDP datagrams get there and back, but those of %d bytes get lost", who, k.bytes)
 	default:
 		do := fmt.Sprintf("open UDP %s between this host and those members, in both directions", there) + look
@@ -122,12 +125,13 @@ func (r *checked) judgePath(k pathKind, members []string, why string) {
 		if r.inUse != "" {
 			do += fmt.Sprintf("; if only %s is open, stop the replica here and run this again, since this check had to use port %s", there, here)
 		}
-		r.bad(do, "%s: no response over UDP%s", who, but)
+		r.addProblem(do, "%s: no response over UDP%s", who, but)
 	}
 }
 
-// whole names some members in a sentence, and reports whether they are all other members, or all on other hosts.
-func (r *checked) whole(members []string) (who string, all bool) {
+// describeMembers formats a set of members for a message. It also reports whether the set has all
+// other members, or all members on other hosts.
+func (r *checkResult) describeMembers(members []string) (who string, all bool) {
 	here, _, _ := net.SplitHostPort(r.Address)
 	away := 0
 	for _, m := range r.Members {
@@ -157,7 +161,7 @@ func (r *checked) whole(members []string) (who string, all bool) {
 }
 
 // ports names the ports of some members: "port 7960", or "ports 7960 and 7961".
-func (r *checked) ports(members []string) string {
+func (r *checkResult) ports(members []string) string {
 	var all []string
 	for _, name := range members {
 		if _, port, _ := net.SplitHostPort(r.addr(name)); !slices.Contains(all, port) {

@@ -34,14 +34,14 @@ func TestJudgeReplicaHere(t *testing.T) {
 		"UDP from one only": {others: away, faults: from("udp", away[1]), says: "web-3 (10.0.0.3:7960): no response over UDP from the replica on this host, web-1 (10.0.0.1:7960)\n  → open UDP port 7960"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := checked{Cluster: "shop", Address: "10.0.0.1:40000", inUse: ":7960"}
+			r := checkResult{Cluster: "shop", Address: "10.0.0.1:40000", inUse: ":7960"}
 			r.Members = append([]gossip.Member{{Name: "check", Addr: r.Address}, here}, test.others...)
 			told := map[string]time.Duration{}
 			for _, m := range r.Members[1:] {
 				told[m.Name] = 0
 			}
-			r.judgeBind("", told)
-			r.judge(gossip.Health{}, gossip.Probed{Unreachable: test.faults, Ahead: told})
+			r.diagnoseBind("", told)
+			r.diagnose(gossip.Health{}, gossip.Probed{Unreachable: test.faults, Ahead: told})
 			var b strings.Builder
 			if err := r.print(&b, false); err != nil {
 				t.Fatal(err)
@@ -88,8 +88,8 @@ func TestJudgePaths(t *testing.T) {
 			"let those members reach port 7960 here, TCP and UDP",
 		},
 	} {
-		r := checked{Address: members[0].Addr, Members: members}
-		r.judgePaths(test.faults)
+		r := checkResult{Address: members[0].Addr, Members: members}
+		r.diagnosePaths(test.faults)
 		if want := []problem{{test.what, test.do}}; !slices.Equal(r.Problems, want) {
 			t.Errorf("%s: got %+v\nwant %+v", name, r.Problems, want)
 		}
@@ -109,12 +109,12 @@ func TestWithoutEnded(t *testing.T) {
 		took time.Duration
 	}{
 		"ended": {3 * time.Second, 0, 3 * time.Second},
-		"runs":  {time.Hour, 2, forgotten},
+		"runs":  {time.Hour, 2, failureDetectionTime},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
-				got, err := withoutEnded(t.Context(), slices.Clone(refused), func() []gossip.Member {
+				got, err := withoutExited(t.Context(), slices.Clone(refused), func() []gossip.Member {
 					if time.Since(began) >= test.ends {
 						return []gossip.Member{{Name: "web-3"}}
 					}

@@ -21,17 +21,17 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 )
 
-// remote is the console of a member, at the URL of its page.
+// remote is an HTTP client for a member's console, identified by the URL of its page.
 type remote struct {
 	at    string
-	ahead time.Duration // how far its clock is ahead of this host's, to a second, as its last answer told
+	ahead time.Duration // offset of its clock from this host's, from the last Date header
 }
 
-// state is a console's answer to GET api/v1/overrides.
-type state struct {
-	Cluster   string   `json:"cluster"`
-	Overrides []listed `json:"overrides"`
-	Later     []later  `json:"later_overrides"`
+// overrideState is a console's response to GET api/v1/overrides.
+type overrideState struct {
+	Cluster   string           `json:"cluster"`
+	Overrides []listedOverride `json:"overrides"`
+	Later     []laterOverride  `json:"later_overrides"`
 	Question  *struct {
 		Text string   `json:"text"`
 		Over []string `json:"over"`
@@ -40,8 +40,9 @@ type state struct {
 	Resolved *scope.Resolution `json:"resolved"` // nil if the console is of an earlier release
 }
 
-// listed is an override as a console lists it. Those of the first releases do not say whether it is overruled.
-type listed struct {
+// listedOverride is an override as a console lists it. Consoles of the first releases do not report
+// whether it is overruled.
+type listedOverride struct {
 	gossip.Override
 	OverruledBy       string `json:"overruled_by"`
 	OverruledByAuthor string `json:"overruled_by_author"`
@@ -49,14 +50,14 @@ type listed struct {
 
 const shortID = 4 // digits of an ID that are enough in a list, and for the flags -id and -over
 
-// later is an override of a kind that was added after the first release.
-type later struct {
-	listed
+// laterOverride is an override of a kind that was added after the first release.
+type laterOverride struct {
+	listedOverride
 	Name string `json:"name"` // name of the kind; empty if the console's member does not know it
 }
 
 // kind names the kind, and says so if the console's member does not obey it.
-func (o *later) kind() string {
+func (o *laterOverride) kind() string {
 	switch {
 	case o.Name == "":
 		return o.Kind.String() + ", not obeyed there"
@@ -67,7 +68,7 @@ func (o *later) kind() string {
 }
 
 // find returns the only override whose ID begins with id.
-func (s *state) find(id string) (found gossip.Override, err error) {
+func (s *overrideState) find(id string) (found gossip.Override, err error) {
 	n := 0
 	for _, o := range s.all() {
 		if strings.HasPrefix(o.ID, id) {
@@ -84,13 +85,13 @@ func (s *state) find(id string) (found gossip.Override, err error) {
 	return found, fmt.Errorf("the IDs of %d overrides begin with %s; give more digits", n, id)
 }
 
-func (r *remote) list(ctx context.Context) (s state, err error) {
+func (r *remote) list(ctx context.Context) (s overrideState, err error) {
 	return s, r.do(ctx, http.MethodGet, overridesPath, nil, &s)
 }
 
-// listOf is list for a console that must belong to the given cluster. A query may have an order about which the
-// console should ask.
-func (r *remote) listOf(ctx context.Context, cluster string, query url.Values) (s state, err error) {
+// listOf is like list, but fails unless the console belongs to the given cluster. The query may
+// describe an override for the console to check.
+func (r *remote) listOf(ctx context.Context, cluster string, query url.Values) (s overrideState, err error) {
 	err = r.do(ctx, http.MethodGet, overridesPath+"?"+query.Encode(), nil, &s)
 	if err == nil && s.Cluster != cluster {
 		err = fmt.Errorf("this console belongs to cluster %q, but -cluster is %q", s.Cluster, cluster)
@@ -117,11 +118,11 @@ func (r *remote) resolve(ctx context.Context, cluster string, o *gossip.Override
 	return scope.Resolve(o.Kind, typed, known), nil
 }
 
-// ask returns an error if o contradicts another person's override that over does not name. The
-// scope of o must be resolved. If user is set, the author is only the login name on this host, and
-// ask adds the owner of the token.
-func (r *remote) ask(ctx context.Context, key ed25519.PrivateKey, cluster string, o *gossip.Override, over string, user bool) error {
-	asked := func() (state, error) {
+// checkConflicts returns an error if o contradicts another person's override that over does not
+// name. The scope of o must be resolved. If user is set, the author is only the login name on this
+// host, and checkConflicts adds the owner of the token to it.
+func (r *remote) checkConflicts(ctx context.Context, key ed25519.PrivateKey, cluster string, o *gossip.Override, over string, user bool) error {
+	asked := func() (overrideState, error) {
 		return r.listOf(ctx, cluster, url.Values{
 			"kind": {o.Kind.String()}, "service": {o.Service}, "endpoint": {o.Endpoint}, "author": {o.Author},
 			"over": {over + "," + scope.Confirmed},
@@ -129,7 +130,7 @@ func (r *remote) ask(ctx context.Context, key ed25519.PrivateKey, cluster string
 		})
 	}
 	s, err := asked()
-	if who := byToken(o.Author, s.Sender); err == nil && user && who != o.Author {
+	if who := authorName(o.Author, s.Sender); err == nil && user && who != o.Author {
 		o.Author = who
 		s, err = asked()
 	}
@@ -146,47 +147,48 @@ func (r *remote) ask(ctx context.Context, key ed25519.PrivateKey, cluster string
 	return fmt.Errorf("not placed: %s\n  → agree with the other author, or repeat the command with -over %s", s.Question.Text, strings.Join(short, ","))
 }
 
-// byToken names the author of an order who is known by the name of a user and by a token. Many may share one of them.
-func byToken(user, token string) string {
+// authorName combines a login name and the owner of a token into an author, because several people
+// may share either of them.
+func authorName(user, token string) string {
 	both := user + " (" + token + ")"
 	switch {
 	case token == "" || user == token:
 		return user
-	case user == "" || user == nobody || len(both) > wire.MaxAuthor:
+	case user == "" || user == sharedUser || len(both) > wire.MaxAuthor:
 		return token
 	}
 	return both
 }
 
-// order signs an override and places it. If the member has something to add, that goes to notes.
-func (r *remote) order(ctx context.Context, notes io.Writer, key ed25519.PrivateKey, cluster string, o gossip.Override) (gossip.Override, error) {
+// signAndPlace signs an override and places it. It writes the member's note, if any, to notes.
+func (r *remote) signAndPlace(ctx context.Context, notes io.Writer, key ed25519.PrivateKey, cluster string, o gossip.Override) (gossip.Override, error) {
 	signed, err := gossip.SignOverride(key, cluster, o)
 	if err != nil {
 		return o, err
 	}
 	o, note, err := r.place(ctx, signed)
-	tell(notes, note)
+	printNote(notes, note)
 	return o, err
 }
 
-// tell writes a note, if there is one.
-func tell(notes io.Writer, note string) {
+// printNote writes a note unless it is empty.
+func printNote(notes io.Writer, note string) {
 	if note != "" {
 		fmt.Fprintln(notes, "note:", textutil.Printable(note))
 	}
 }
 
 func (r *remote) place(ctx context.Context, signed []byte) (o gossip.Override, note string, err error) {
-	var answer struct {
+	var result struct {
 		Override gossip.Override `json:"override"`
 		Note     string          `json:"note"`
 	}
-	err = r.do(ctx, http.MethodPost, overridesPath, map[string][]byte{"signed": signed}, &answer)
-	return answer.Override, answer.Note, err
+	err = r.do(ctx, http.MethodPost, overridesPath, map[string][]byte{"signed": signed}, &result)
+	return result.Override, result.Note, err
 }
 
-// incidents returns the records that the console's member keeps, with their courses. Consoles of
-// earlier releases leave out the incidents that are not over.
+// incidents returns the records that the console's member keeps, with their time series. Consoles
+// of earlier releases omit ongoing incidents.
 func (r *remote) incidents(ctx context.Context) (all []gossip.Incident, err error) {
 	return all, r.do(ctx, http.MethodGet, "api/v1/incidents?courses=true&ongoing=true", nil, &all)
 }
@@ -194,14 +196,14 @@ func (r *remote) incidents(ctx context.Context) (all []gossip.Incident, err erro
 const (
 	overridesPath = "api/v1/overrides"
 
-	patience  = 10 * time.Second
-	maxAnswer = 8 << 20
+	requestTimeout   = 10 * time.Second
+	maxResponseBytes = 8 << 20
 
-	mostQuoted = 200 // characters of an answer that is no console's, such as a proxy's page
+	maxQuoted = 200 // characters quoted from a non-JSON error, such as a proxy's page
 )
 
-// do sends a request to a path below that of the console, and decodes the answer.
-func (r *remote) do(ctx context.Context, method, path string, body, answer any) error {
+// do sends a request to a path relative to the console's URL, and decodes the response.
+func (r *remote) do(ctx context.Context, method, path string, body, result any) error {
 	at := textutil.TrimSpace(r.at)
 	if strings.Count(at, "://") > 1 && strings.ContainsAny(at, " ,;|") {
 		return fmt.Errorf("-console %q has several URLs: list, incidents and report take them with commas between, and other commands take one", at)
@@ -216,7 +218,7 @@ func (r *remote) do(ctx context.Context, method, path string, body, answer any) 
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	path, query, _ := strings.Cut(path, "?")
 	to := base.JoinPath(path)
@@ -233,31 +235,31 @@ func (r *remote) do(ctx context.Context, method, path string, body, answer any) 
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("%s did not respond within %v; check the address, and whether firewalls let this host reach it", base.Redacted(), patience)
+		return fmt.Errorf("%s did not respond within %v; check the address, and whether firewalls let this host reach it", base.Redacted(), requestTimeout)
 	}
 	if err != nil {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }()
-	r.ahead = ahead(resp.Header.Get("Date"), time.Now())
-	if resp.Request.Method != method { // a redirect has made a GET of it, which changes nothing
+	r.ahead = clockOffset(resp.Header.Get("Date"), time.Now())
+	if resp.Request.Method != method { // a redirect turned the POST into a GET
 		return fmt.Errorf("%s redirects to %s, so nothing was placed or revoked; give -console the latter URL, without api/v1/overrides at its end", base.Redacted(), resp.Request.URL.Redacted())
 	}
-	data, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	data, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err != nil {
-		return fmt.Errorf("the answer of %s broke off: %w", base.Redacted(), err)
+		return fmt.Errorf("the response of %s was cut off: %w", base.Redacted(), err)
 	}
 	if resp.StatusCode/100 != 2 {
 		var fault struct {
 			Error string `json:"error"`
 		}
 		if json.Unmarshal(data, &fault) != nil || fault.Error == "" {
-			fault.Error = fmt.Sprintf("%.*s", mostQuoted, strings.TrimSpace(string(data)))
+			fault.Error = fmt.Sprintf("%.*s", maxQuoted, strings.TrimSpace(string(data)))
 		}
-		return errors.Join(fmt.Errorf("%s answered %s: %s", base.Redacted(), resp.Status, fault.Error), hint(resp.StatusCode))
+		return errors.Join(fmt.Errorf("%s responded with %s: %s", base.Redacted(), resp.Status, fault.Error), hint(resp.StatusCode))
 	}
-	if err := json.Unmarshal(data, answer); err != nil {
-		return fmt.Errorf("the answer of %s is not that of a console; check -console, and whether a login page answers instead: %w", base.Redacted(), err)
+	if err := json.Unmarshal(data, result); err != nil {
+		return fmt.Errorf("the response of %s is not that of a console; check -console, and whether a login page responds instead: %w", base.Redacted(), err)
 	}
 	return nil
 }

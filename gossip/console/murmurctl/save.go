@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 )
 
-// save writes a file such that its old content stays if the new one cannot be written. Anything but a file, such as
-// /dev/stdout or a pipe, is written to as it is.
+// save replaces a file atomically, so that the old content survives a failed write. A path that is
+// not a regular file, such as /dev/stdout or a pipe, is written to directly.
 func save(path string, content []byte) error {
 	mode := fs.FileMode(0o644)
 	info, err := os.Stat(path)
@@ -24,7 +24,7 @@ func save(path string, content []byte) error {
 		return err
 	}
 	next, err := os.CreateTemp(filepath.Dir(path), ".murmurctl-*")
-	if errors.Is(err, fs.ErrPermission) { // the file may be written, but not its folder
+	if errors.Is(err, fs.ErrPermission) { // the file may be writable although its directory is not
 		return os.WriteFile(path, content, mode)
 	}
 	if err != nil {
@@ -40,7 +40,7 @@ func save(path string, content []byte) error {
 	return nil
 }
 
-// create writes a new file, and leaves none if that fails.
+// create writes a new file, and removes it if the write fails.
 func create(path string, content []byte, mode fs.FileMode) error {
 	err := os.WriteFile(path, content, mode)
 	if err != nil {

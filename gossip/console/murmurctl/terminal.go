@@ -7,7 +7,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
-// terminal writes text such that names in it cannot steer a terminal. Each Write must have whole characters.
+// terminal is a writer that replaces control characters, so that names cannot inject escape
+// sequences. Each Write must consist of whole characters.
 type terminal struct{ to io.Writer }
 
 func (t terminal) Write(text []byte) (int, error) {

@@ -56,8 +56,8 @@ export function sync(parent, list, create, update) {
   for (const el of had.values()) remove(el)
 }
 
-// rowsOf fills a table with a row for each of a list of [key, ...], or says that there
-// are none.
+// rowsOf fills a table with one row for each item of a list of [key, ...], or with a placeholder if
+// the list is empty.
 export function rowsOf(body, list, none, create, update) {
   const columns = body.parentElement.querySelectorAll("th").length
   const empty = [Symbol.for("none")]

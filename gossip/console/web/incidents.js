@@ -52,7 +52,7 @@ function mark() {
 async function show(id) {
   const r = await fetch(`api/v1/incidents?id=${encodeURIComponent(id)}`).then((a) => (a.ok ? a.json() : [])).catch(() => [])
   if (r.length === 0) {
-    known = "" // it is gone, so the list is old
+    known = "" // the incident has been evicted, so refresh the list
     return
   }
   chosen = id

@@ -2,7 +2,7 @@
 // Plots of the last 15 minutes, and their data: one column for each quantity.
 
 const seconds = 900
-const least = 120 // s that a plot spans, also when there is less to show
+const least = 120 // minimum time span of a plot, in seconds
 const columns = ["phi", "wanted", "ok", "failed", "rejected"]
 const kept = new Map() // by key: {at, phi, ...}
 const shown = new Set() // plots in view
@@ -32,7 +32,7 @@ const row = (s, i) => Object.fromEntries(columns.map((c) => [c, s[c][i]]))
 export function fill(history) {
   for (const s of history.series) {
     const k = key(s.service, s.endpoint)
-    const live = kept.get(k) // may reach further
+    const live = kept.get(k) // may have newer points
     kept.delete(k)
     s.at.forEach((at, i) => add(k, at / 1000, row(s, i)))
     live?.at.forEach((at, i) => add(k, at, row(live, i)))
@@ -81,7 +81,7 @@ const kinds = {
   },
 }
 
-// stepped draws a value from the point before to its own, because it is the average of that interval.
+// stepped draws each value back to the previous point, because it is the average of that interval.
 const stepped = uPlot.paths.stepped({ align: -1 })
 
 kinds.incidentAdmitted = { ...kinds.admitted, paths: stepped }
@@ -119,7 +119,7 @@ matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => {
   for (const box of document.querySelectorAll(".plot")) box.plot.remake()
 })
 
-// Plot fills a figure, whose height is the style sheet's.
+// Plot draws into a figure element, whose height the style sheet sets.
 export class Plot {
   constructor(k, kind, title) {
     this.k = k
@@ -166,7 +166,7 @@ export class Plot {
   sync = "murmuration" // plots with the same key share a cursor
   incrs = [30, 60, 180, 300] // seconds between two times on the axis
 
-  // past is what the plot shows: a column of times in seconds, and one for each quantity.
+  // past returns the plot's data: a column of times in seconds, and one for each quantity.
   past() {
     return kept.get(this.k)
   }
@@ -204,8 +204,8 @@ export class Plot {
     else if (this.u.width !== width) this.u.setSize({ width, height: 112 })
   }
 
-  // end releases everything that would keep the plot in memory. uPlot itself has a list of all plots with
-  // the same cursor.
+  // end releases all references to the plot, including uPlot's own list of the plots that share a
+  // cursor.
   end() {
     watcher.unobserve(this.box)
     sizer.unobserve(this.box)

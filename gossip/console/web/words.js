@@ -30,7 +30,7 @@ export function plain(text) {
   return String(text).replace(/[\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]/g, "\ufffd")
 }
 
-// short leaves out most of the random part of a member's name.
+// short abbreviates the random suffix of a member's name.
 export function short(name) {
   return name.replace(/-([0-9a-f]{4})[0-9a-f]{12}$/, "-$1…")
 }
@@ -159,7 +159,7 @@ export function decider(source) {
   return { cluster: "the cluster", operator: "an operator" }[source] ?? "this member"
 }
 
-// admitted returns the share of first attempts that may be sent. The field phi leaves out the local breaker.
+// admitted returns the effective admit ratio. The field phi does not reflect the local breaker.
 export function admitted(e) {
   return e.state === "open" ? 0 : e.phi
 }
@@ -285,7 +285,7 @@ export function scope(o) {
   return o.endpoint ? `${o.service} / ${o.endpoint}` : `${o.service} (all endpoints)`
 }
 
-// heard says when the last message of a member arrived.
+// heard says how long ago the last message of a member arrived.
 export function heard(m, at, extra) {
   return m.heard ? `${span(since(m.heard, at) + extra)} ago` : "none yet"
 }

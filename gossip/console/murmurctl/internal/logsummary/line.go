@@ -1,4 +1,6 @@
-// Package logsummary reads what logs say of services, for people, and sums up what several replicas have said of the same trouble.
+// Package logsummary parses the human-readable log lines about a degraded service, and merges the
+// lines of several replicas into one summary per outage. murmurctl uses it for logs that have no
+// incident records.
 package logsummary
 
 import (
@@ -7,16 +9,16 @@ import (
 	"time"
 )
 
-// Line is what a line of a log says of a service.
+// Line is a parsed log line that reports the start or the end of a service's outage.
 type Line struct {
-	Service      string
-	Does, Why    string    // such as "hangs on both pods", and ": look at payments"; empty in the line that ends the trouble
-	Began, Ended time.Time // Ended is zero unless it is over. Without a date in the log they are of the year 0. The zone is that of the log.
+	Service        string
+	Condition, Why string    // such as "has been slow" and ": look at payments"; empty in a recovery line
+	Began, Ended   time.Time // in the log's time zone, and in year 0 if it has no dates; Ended is zero until recovery
 
-	Failed, Calls, Refused uint64 // Refused are among Failed
+	Failed, Calls, Refused uint64 // Failed includes Refused
 	Waited                 uint64 // calls that had to wait in the queue
 
-	logged string // when
+	logged string // the line's timestamp, which distinguishes otherwise equal lines
 }
 
 const (
@@ -27,18 +29,19 @@ const (
 	// waited also matches the wording in the logs of earlier releases.
 	waited = `(\d+) calls (?:had to wait in the queue|without any timeout had to wait for room)`
 
-	// fate has five groups: three for the calls that failed, and one for each place of waited.
-	fate = `(?:` + failed + `(?:; ` + waited + `)?|` + waited + `)`
+	// callCounts has five groups: three for the calls that failed, and one for each occurrence of
+	// waited.
+	callCounts = `(?:` + failed + `(?:; ` + waited + `)?|` + waited + `)`
 )
 
 // The patterns also match the wording of earlier releases, such as "hangs" and "answers again".
 var (
-	begins = regexp.MustCompile(from + `((?:has been |hangs|fails|is slow|does badly)[^"]*?) since ` + timeOfDay + `([^"]*?)\. ` + fate)
-	ends   = regexp.MustCompile(from + `(?:has recovered|answers again|has not been called for a minute)\. From ` + timeOfDay + ` to ` + timeOfDay + ` ` + fate)
+	begins = regexp.MustCompile(from + `((?:has been |hangs|fails|is slow|does badly)[^"]*?) since ` + timeOfDay + `([^"]*?)\. ` + callCounts)
+	ends   = regexp.MustCompile(from + `(?:has recovered|answers again|has not been called for a minute)\. From ` + timeOfDay + ` to ` + timeOfDay + ` ` + callCounts)
 	stamp  = regexp.MustCompile(`\d{4}[-/]\d\d[-/]\d\d[ T]\d\d:\d\d:\d\d(?:\.\d+)?`)
 )
 
-// Read returns what a text says, if it has such a line.
+// Read parses the first line in text that reports the start of an outage, or else its end.
 func Read(text []byte) (l Line, found bool) {
 	m := begins.FindSubmatchIndex(text)
 	over := m == nil
@@ -58,26 +61,26 @@ func Read(text []byte) (l Line, found bool) {
 		return n
 	}
 	var logged time.Time
-	if all := stamp.FindAll(text[:m[0]], -1); all != nil { // the last one is the program's own, and in its zone
+	if all := stamp.FindAll(text[:m[0]], -1); all != nil { // the last timestamp is the program's own, in its time zone
 		l.logged = string(all[len(all)-1])
 		logged, _ = time.Parse("2006-01-02 15:04:05", l.logged[:4]+"-"+l.logged[5:7]+"-"+l.logged[8:10]+" "+l.logged[11:19])
 	}
-	n := len(m)/2 - 5 // the first group of fate
+	n := len(m)/2 - 5 // the first group of callCounts
 	l.Service, l.Failed, l.Calls, l.Refused = part(1), count(n), count(n+1), count(n+2)
 	l.Waited = count(n+3) + count(n+4)
 	if !over {
-		l.Does, l.Began, l.Why = part(2), at(part(3), logged), part(4)
+		l.Condition, l.Began, l.Why = part(2), nearestTime(part(3), logged), part(4)
 		return l, true
 	}
-	l.Began, l.Ended = at(part(2), logged), at(part(3), logged)
+	l.Began, l.Ended = nearestTime(part(2), logged), nearestTime(part(3), logged)
 	if l.Began.After(l.Ended) { // midnight was between them
 		l.Began = l.Began.AddDate(0, 0, -1)
 	}
 	return l, true
 }
 
-// at returns when it was so late, as near as possible to another time.
-func at(clock string, near time.Time) time.Time {
+// nearestTime returns the instant with the given time of day that is closest to near.
+func nearestTime(clock string, near time.Time) time.Time {
 	t, _ := time.Parse(time.TimeOnly, clock) // the year 0
 	if near.IsZero() {
 		return t

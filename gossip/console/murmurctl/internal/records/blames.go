@@ -8,7 +8,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// parseBlames reads what fmt makes of a []model.Blame, as in a log line that is text: [payments > ledger (41) none of its calls (3)].
+// parseBlames parses a []model.Blame as fmt prints it in a text log, such as "[payments > ledger
+// (41) none of its calls (3)]".
 func parseBlames(text string) (all []model.Blame, err error) {
 	rest, begins := strings.CutPrefix(text, "[")
 	rest, ends := strings.CutSuffix(rest, "]")

@@ -19,10 +19,11 @@ import (
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
-// pairs are the fields of a record as text, by their names in JSON, such as calls.wanted.
+// pairs maps the dotted JSON names of a record's fields, such as calls.wanted, to their text.
 type pairs map[string]string
 
-// get returns a field. Some log stores have no dots in names, as in calls_wanted.
+// get returns a field. It also accepts underscores for dots, as in calls_wanted, because some log
+// stores rename fields that way.
 func (p pairs) get(name string) (text string, ok bool) {
 	if text, ok = p[name]; !ok {
 		text, ok = p[strings.ReplaceAll(name, ".", "_")]
@@ -30,8 +31,9 @@ func (p pairs) get(name string) (text string, ok bool) {
 	return text, ok
 }
 
-// some reports whether a group has a field that is not empty. A table has columns for groups that a record lacks.
-func (p pairs) some(group string) bool {
+// hasGroup reports whether a group has a non-empty field. A CSV table has empty columns for the
+// groups that a record lacks.
+func (p pairs) hasGroup(group string) bool {
 	low := strings.ReplaceAll(group, ".", "_")
 	for name, text := range p {
 		if text != "" && (strings.HasPrefix(name, group) || strings.HasPrefix(name, low)) {
@@ -41,8 +43,9 @@ func (p pairs) some(group string) bool {
 	return false
 }
 
-// needed are fields that every record has. They are the first and the last ones, so a log line that was cut off lacks some.
-var needed = []string{"version", "id", "service", "endpoint", "began", "ended", "calls.wanted", "borrowed"}
+// requiredFields are present in every record. They include the first and the last fields, so a
+// truncated log line lacks some of them.
+var requiredFields = []string{"version", "id", "service", "endpoint", "began", "ended", "calls.wanted", "borrowed"}
 
 // parseText reads the record in a line that a slog.TextHandler or slog's default handler has written:
 // pairs such as service=payments calls.wanted=12, after whatever comes before them.
@@ -51,7 +54,7 @@ func parseText(line string) (r gossip.Incident, err error) {
 	return all.record(group)
 }
 
-// parseJSON reads the record in a JSON object. group is what the logger's groups have put before the names.
+// parseJSON reads the record in a JSON object. group is the prefix that slog groups add to keys.
 func parseJSON(value json.RawMessage, fields map[string]json.RawMessage, group string) (r gossip.Incident, err error) {
 	if !utf8.Valid(value) {
 		return r, errEncoding
@@ -61,11 +64,11 @@ func parseJSON(value json.RawMessage, fields map[string]json.RawMessage, group s
 	return all.record(group)
 }
 
-// add adds the fields of a JSON object. Arrays stay JSON, unless they have just one text, number or bool: Elasticsearch
-// answers so if it is asked for fields. Null is an empty text.
+// add flattens the fields of a JSON object into p. Arrays remain JSON, except that an array of one
+// scalar is unwrapped, because Elasticsearch returns fields in that form. Null becomes "".
 func (p pairs) add(group string, fields map[string]json.RawMessage) {
 	for name, value := range fields {
-		value = single(value)
+		value = unwrapScalar(value)
 		var inner map[string]json.RawMessage
 		var text string
 		switch {
@@ -81,7 +84,7 @@ func (p pairs) add(group string, fields map[string]json.RawMessage) {
 	}
 }
 
-func single(value json.RawMessage) json.RawMessage {
+func unwrapScalar(value json.RawMessage) json.RawMessage {
 	var all []json.RawMessage
 	if value[0] == '[' && json.Unmarshal(value, &all) == nil && len(all) == 1 && !bytes.ContainsRune([]byte("{["), rune(all[0][0])) {
 		return all[0]
@@ -89,7 +92,7 @@ func single(value json.RawMessage) json.RawMessage {
 	return value
 }
 
-// pairsOf splits a line into its pairs. group is what the logger's groups have put before the names.
+// pairsOf splits a line into its key=value pairs. group is the prefix that slog groups add to keys.
 func pairsOf(line string) (all pairs, group string) {
 	all = pairs{}
 	for line = strings.TrimSpace(line); line != ""; line = strings.TrimLeftFunc(line, unicode.IsSpace) {
@@ -105,7 +108,7 @@ func pairsOf(line string) (all pairs, group string) {
 		line = line[end+1:]
 		var value string
 		if quoted, err := strconv.QuotedPrefix(line); err == nil && quoted[0] == '"' { // slog uses no other quotes
-			if value = quoted; utf8.ValidString(quoted) { // otherwise Unquote would hide it
+			if value = quoted; utf8.ValidString(quoted) { // Unquote would mask invalid UTF-8
 				value, _ = strconv.Unquote(quoted)
 			}
 			line = line[len(quoted):]
@@ -129,14 +132,15 @@ var (
 	errUnit     = errors.New("it is not clear whether durations such as dimmed are in seconds, milliseconds or nanoseconds; use the file of gossip.Config.IncidentFile, or a console")
 )
 
-// record makes a record of the pairs. Loggers write durations as text, such as 1m30s, or as numbers of a unit that
-// they do not tell. Then the record has the one with which it makes sense.
+// record builds a record from the pairs. Loggers write durations either as text, such as 1m30s, or
+// as numbers without a unit. For numbers, record tries each unit and takes the one that gives
+// plausible durations.
 func (p pairs) record(group string) (r gossip.Incident, err error) {
-	if v, err := strconv.Atoi(whole(p[group+"version"])); err == nil && v > incident.Version {
+	if v, err := strconv.Atoi(trimZeroFraction(p[group+"version"])); err == nil && v > incident.Version {
 		r.Version = v
-		return r, nil // nothing else of it is known
+		return r, nil // the other fields may have changed their meaning
 	}
-	for _, name := range needed {
+	for _, name := range requiredFields {
 		if _, ok := p.get(group + name); !ok {
 			return r, errDamaged
 		}
@@ -149,13 +153,13 @@ func (p pairs) record(group string) (r gossip.Incident, err error) {
 		if err := x.fill(reflect.ValueOf(&read).Elem(), group); err != nil {
 			return r, err
 		}
-		if !x.bare {
+		if !x.unitless {
 			return read, nil
 		}
-		if unit == time.Nanosecond && !x.odd {
+		if unit == time.Nanosecond && !x.outOfRange {
 			ours = read
 		}
-		if !x.odd && makesSense(&read) {
+		if !x.outOfRange && plausible(&read) {
 			r = read
 			sensible++
 		}
@@ -163,15 +167,15 @@ func (p pairs) record(group string) (r gossip.Incident, err error) {
 	switch {
 	case sensible == 1:
 		return r, nil
-	case sensible == 0 && ours.Version > 0: // the format itself has nanoseconds
+	case sensible == 0 && ours.Version > 0: // fall back to the native unit, nanoseconds
 		return ours, nil
 	}
 	return gossip.Incident{}, errUnit
 }
 
-// makesSense reports whether the durations of a record fit its times, and those that are counted in ticks of a
-// quarter of a second are not much shorter than one.
-func makesSense(r *gossip.Incident) bool {
+// plausible reports whether the durations of a record fit between its start and end, and whether
+// those that are counted in 250 ms ticks are not much shorter than one tick.
+func plausible(r *gossip.Incident) bool {
 	const tick, longest = 200 * time.Millisecond, 2 * time.Minute
 	lasted := r.Ended.Sub(r.Began) + 2*time.Second // a logger may round times to seconds
 	for _, d := range []time.Duration{r.Dimmed, r.Recovery, r.BreakerOpen, r.Avoided} {
@@ -185,10 +189,10 @@ func makesSense(r *gossip.Incident) bool {
 
 // filler sets the fields of a struct from pairs.
 type filler struct {
-	pairs pairs
-	unit  time.Duration // of durations that are numbers
-	bare  bool          // there are some, other than 0
-	odd   bool          // and in this unit one is too long, or no whole number of nanoseconds
+	pairs      pairs
+	unit       time.Duration // of durations that are numbers
+	unitless   bool          // a nonzero duration was a number without a unit
+	outOfRange bool          // in this unit, a duration overflows or has fractional nanoseconds
 }
 
 func (x *filler) fill(to reflect.Value, group string) error {
@@ -196,13 +200,13 @@ func (x *filler) fill(to reflect.Value, group string) error {
 		name, option, _ := strings.Cut(to.Type().Field(i).Tag.Get("json"), ",")
 		field := to.Field(i)
 		if text, ok := x.pairs.get(group + name); ok {
-			if text == "" && option != "" { // it may be missing, and log stores fill such gaps
+			if text == "" && option != "" { // log stores write "" for an omitted optional field
 				continue
 			}
 			if err := x.set(field, text); err != nil {
 				return fmt.Errorf("%s is %.40q: %w", name, text, err)
 			}
-		} else if field.Kind() == reflect.Struct && field.Type() != reflect.TypeFor[time.Time]() && (option == "" || x.pairs.some(group+name+".")) {
+		} else if field.Kind() == reflect.Struct && field.Type() != reflect.TypeFor[time.Time]() && (option == "" || x.pairs.hasGroup(group+name+".")) {
 			if err := x.fill(field, group+name+"."); err != nil {
 				return err
 			}
@@ -227,25 +231,25 @@ func (x *filler) set(to reflect.Value, text string) (err error) {
 		if !utf8.ValidString(text) {
 			return errEncoding
 		}
-		to.SetString(strings.ReplaceAll(text, "\u00a0", " ")) // which web pages and mail programs make of a space
+		to.SetString(strings.ReplaceAll(text, "\u00a0", " ")) // browsers and mail clients substitute no-break spaces
 	case reflect.Bool:
 		var v bool
 		v, err = strconv.ParseBool(text)
 		to.SetBool(v)
 	case reflect.Int:
 		var v int64
-		v, err = strconv.ParseInt(whole(text), 10, 64)
+		v, err = strconv.ParseInt(trimZeroFraction(text), 10, 64)
 		to.SetInt(v)
 	case reflect.Uint64:
 		var v uint64
-		v, err = strconv.ParseUint(whole(text), 10, 64)
+		v, err = strconv.ParseUint(trimZeroFraction(text), 10, 64)
 		to.SetUint(v)
 	case reflect.Float64:
 		var v float64
 		v, err = parseNumber(text)
 		to.SetFloat(v)
 	case reflect.Slice:
-		if blames, ok := to.Addr().Interface().(*[]model.Blame); ok && !json.Valid([]byte(text)) { // a slog.TextHandler writes them for people
+		if blames, ok := to.Addr().Interface().(*[]model.Blame); ok && !json.Valid([]byte(text)) { // the form of slog.TextHandler
 			*blames, err = parseBlames(text)
 			return err
 		}
@@ -273,8 +277,8 @@ func parseNames(text string) (names []string) {
 	return []string{text}
 }
 
-// fillAll sets a slice of structs from JSON that has, for example, numbers as text. Only files have slices, and their
-// durations are in nanoseconds.
+// fillAll sets a slice of structs from loosely typed JSON, which may have numbers as strings. Only
+// incident files have such slices, and their durations are in nanoseconds.
 func fillAll(to reflect.Value, text string) error {
 	var all []map[string]json.RawMessage
 	if err := json.Unmarshal([]byte(text), &all); err != nil {
@@ -291,8 +295,8 @@ func fillAll(to reflect.Value, text string) error {
 	return nil
 }
 
-// whole returns 12 for 12.0, as log stores write whole numbers that they keep as others.
-func whole(text string) string {
+// trimZeroFraction turns "12.0" into "12". Some log stores keep integers as floats.
+func trimZeroFraction(text string) string {
 	number, part, _ := strings.Cut(text, ".")
 	if strings.Trim(part, "0") == "" {
 		return number
@@ -309,17 +313,17 @@ func parseNumber(text string) (v float64, err error) {
 
 func (x *filler) duration(text string) (time.Duration, error) {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && x.unit == time.Nanosecond {
-		x.bare = x.bare || n != 0
+		x.unitless = x.unitless || n != 0
 		return time.Duration(n), nil
 	}
 	v, err := parseNumber(text)
 	if err != nil {
 		return time.ParseDuration(text)
 	}
-	x.bare = x.bare || v != 0
+	x.unitless = x.unitless || v != 0
 	v *= float64(x.unit)
 	if whole := math.Round(v); math.Abs(v) >= math.MaxInt64 || x.unit == time.Nanosecond && v != whole {
-		x.odd = true
+		x.outOfRange = true
 		return 0, nil
 	}
 	return time.Duration(math.Round(v)), nil
@@ -328,8 +332,8 @@ func (x *filler) duration(text string) (time.Duration, error) {
 // layouts are those of RFC 3339, of zap, and of time.Time's String.
 var layouts = []string{time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05 -0700 MST"}
 
-// parseTime reads a time in one of the layouts, also with a space for the T, or the number of seconds, milliseconds,
-// microseconds or nanoseconds since 1970. These are told apart by their size.
+// parseTime parses a time in one of the layouts, with a T or a space after the date, or a Unix time
+// in seconds, milliseconds, microseconds or nanoseconds. It infers the unit from the magnitude.
 func parseTime(text string) (t time.Time, err error) {
 	if v, err := parseNumber(text); err == nil {
 		unit := time.Second
@@ -337,7 +341,7 @@ func parseTime(text string) (t time.Time, err error) {
 			v /= 1000
 		}
 		whole, part := math.Modf(v)
-		return time.Unix(int64(whole), int64(part*1e9)).Round(time.Microsecond).UTC(), nil // no logger's number is more accurate
+		return time.Unix(int64(whole), int64(part*1e9)).Round(time.Microsecond).UTC(), nil // the precision of a float64
 	}
 	if day := len(time.DateOnly); len(text) > day && text[day] == ' ' {
 		text = text[:day] + "T" + text[day+1:]

@@ -18,44 +18,46 @@ import (
 )
 
 const (
-	mostNested = 32  // JSON values and texts, one within the other, as log stores and container runtimes wrap them
-	mostTries  = 100 // places in a line at which a JSON value may seem to begin
+	maxNesting   = 32  // depth of the JSON values and strings that log stores wrap records in
+	maxJSONTries = 100 // failed attempts to decode a JSON value in one line
 )
 
 var errDamaged = errors.New("the record is cut off or damaged")
 
-// found is what a part of a log has: records, and what is wrong with others.
-type found struct {
-	records []gossip.Incident
-	faults  []error
-	tooLong bool              // the line exceeds maxLine, so it was not searched for records
-	told    bool              // it has none, but tells of trouble with a service or an endpoint
-	says    []logsummary.Line // what a log says of services, for people
+// findings is the result of searching a part of a log: records, and errors for unreadable ones.
+type findings struct {
+	records  []gossip.Incident
+	faults   []error
+	tooLong  bool              // the line exceeds maxLine, so it was not searched for records
+	warned   bool              // there is no record, but a warning about a service or an endpoint
+	warnings []logsummary.Line // the warnings that logsummary could parse
 }
 
-func (f *found) add(more found) {
+func (f *findings) add(more findings) {
 	f.records = append(f.records, more.records...)
 	f.faults = append(f.faults, more.faults...)
 }
 
-func (f *found) empty() bool { return len(f.records)+len(f.faults) == 0 }
+func (f *findings) empty() bool { return len(f.records)+len(f.faults) == 0 }
 
-// one returns what reading a single record has led to.
-func one(r gossip.Incident, err error) found {
+// oneRecord wraps the result of parsing a single record.
+func oneRecord(r gossip.Incident, err error) findings {
 	if err != nil {
-		return found{faults: []error{err}}
+		return findings{faults: []error{err}}
 	}
-	return found{records: []gossip.Incident{r}}
+	return findings{records: []gossip.Incident{r}}
 }
 
-// signs are what tells a text about incidents from others. All records have the first one, unless they are cut off.
-var signs = [][]byte{
-	[]byte("lowest_phi"), []byte("found_by"), []byte("record of an incident of an endpoint"), []byte(fileSign),
-	numbered("lowest_phi", ","), numbered("lowest_phi", ", "),
+// recordMarkers identify text that may contain a record. Every record has the first marker, unless
+// it is truncated.
+var recordMarkers = [][]byte{
+	[]byte("lowest_phi"), []byte("found_by"), []byte("record of an incident of an endpoint"), []byte(fileLinePrefix),
+	asByteList("lowest_phi", ","), asByteList("lowest_phi", ", "),
 }
 
-// numbered returns a text as the numbers of its bytes. So journalctl writes a message that has colours in JSON.
-func numbered(text, comma string) []byte {
+// asByteList formats text as a list of byte values. The JSON output of journalctl has this form for
+// messages with colour codes.
+func asByteList(text, comma string) []byte {
 	all := make([]string, len(text))
 	for i := range all {
 		all[i] = strconv.Itoa(int(text[i]))
@@ -63,30 +65,31 @@ func numbered(text, comma string) []byte {
 	return []byte(strings.Join(all, comma))
 }
 
-// fileSign is how each line of gossip.Config.IncidentFile begins.
-const fileSign = `{"version":1,"id":`
+// fileLinePrefix begins each line of gossip.Config.IncidentFile.
+const fileLinePrefix = `{"version":1,"id":`
 
-// warnings are in the lines at level Warn that a log has when an incident begins. Its record comes when it is over, at level Info, or
-// at level Debug where the log is for people.
+// warnings are fragments of the lines that are logged at level Warn when an incident begins. The
+// record follows when the incident is over, at level Info, or at level Debug with the default
+// handler. The list includes the wording of earlier releases, which stored logs have.
 var warnings = [][]byte{
 	[]byte(" calls failed"), []byte(" calls got no good answer"), []byte("lets only part of the calls to an endpoint through"), []byte("allows no retries to an endpoint"),
 	[]byte("throttles calls to an endpoint"), []byte("an endpoint is ejected"),
 	[]byte("first attempts avoid an endpoint"), []byte(" had to wait in the queue"), []byte(" had to wait for room"),
 }
 
-// without returns what there is to say of a text without a record.
-func without(text []byte) found {
-	f := found{told: slices.ContainsFunc(warnings, func(w []byte) bool { return bytes.Contains(text, w) })}
-	if f.told {
+// findWarning searches text that has no record for a warning about an incident.
+func findWarning(text []byte) findings {
+	f := findings{warned: slices.ContainsFunc(warnings, func(w []byte) bool { return bytes.Contains(text, w) })}
+	if f.warned {
 		if l, ok := logsummary.Read(text); ok {
-			f.says = []logsummary.Line{l}
+			f.warnings = []logsummary.Line{l}
 		}
 	}
 	return f
 }
 
-func signed(text []byte) bool {
-	return slices.ContainsFunc(signs, func(sign []byte) bool { return bytes.Contains(text, sign) })
+func hasMarker(text []byte) bool {
+	return slices.ContainsFunc(recordMarkers, func(sign []byte) bool { return bytes.Contains(text, sign) })
 }
 
 var (
@@ -94,7 +97,8 @@ var (
 	errMixed  = errors.New("a part of this file is in UTF-16, and another one is not, as when PowerShell appends to a file with >>; save each part as a file of its own")
 )
 
-// asUTF16 is a sign as UTF-16 has it, and asPairs are signs in UTF-8 that were read as if they were UTF-16.
+// asUTF16 is a record marker in UTF-16. asPairs are UTF-8 markers that were wrongly decoded as
+// UTF-16, at an even and at an odd offset.
 var (
 	asUTF16 = []byte("l\x00o\x00w\x00e\x00s\x00t\x00_\x00p\x00h\x00i")
 	asPairs = [][]byte{paired("lowest_phi"), paired("owest_ph")}
@@ -108,8 +112,9 @@ func paired(text string) []byte {
 	return []byte(string(all))
 }
 
-// alien returns what is wrong with a line that is of another kind than the lines before it.
-func alien(line []byte) error {
+// checkEncoding returns an error if a line is compressed or encoded differently from the start of
+// the file.
+func checkEncoding(line []byte) error {
 	switch {
 	case bytes.HasPrefix(line, []byte("\x1f\x8b\x08")):
 		return errPacked
@@ -119,17 +124,18 @@ func alien(line []byte) error {
 	return nil
 }
 
-// scan takes what each line of a text has, or each JSON value that takes several lines.
-func scan(text *bufio.Reader, depth int, take func(line int, f found)) error {
-	l := &lines{in: text, tooLong: func(n int) { take(n, found{tooLong: true}) }}
+// scan searches each line of text, or each JSON value or CSV row that spans several lines, and
+// passes the findings to take.
+func scan(text *bufio.Reader, depth int, take func(line int, f findings)) error {
+	l := &lines{in: text, tooLong: func(n int) { take(n, findings{tooLong: true}) }}
 	var t *table
 	for {
 		line, err := l.next()
 		n := l.n
 		switch {
 		case errors.Is(err, errLong):
-			if signed(line) {
-				take(n, found{faults: []error{errLong}})
+			if hasMarker(line) {
+				take(n, findings{faults: []error{errLong}})
 			}
 			continue
 		case errors.Is(err, io.EOF):
@@ -137,11 +143,11 @@ func scan(text *bufio.Reader, depth int, take func(line int, f found)) error {
 		case err != nil:
 			return err
 		}
-		if err := alien(line); err != nil {
-			take(n, found{faults: []error{err}})
+		if err := checkEncoding(line); err != nil {
+			take(n, findings{faults: []error{err}})
 			continue
 		}
-		if signed(line) {
+		if hasMarker(line) {
 			if head := tableOf(line); head != nil {
 				t = head
 				continue
@@ -159,7 +165,7 @@ func scan(text *bufio.Reader, depth int, take func(line int, f found)) error {
 				continue
 			}
 		}
-		for opens(line) {
+		for opensJSON(line) {
 			value, rest, read := l.value(line)
 			if value != nil {
 				take(n, inValue(value, depth))
@@ -181,12 +187,12 @@ func scan(text *bufio.Reader, depth int, take func(line int, f found)) error {
 
 // inLine finds the records in a line: JSON values, alone or behind a prefix, a row of CSV with one of them, or the
 // text that slog writes.
-func inLine(line []byte, depth int) (f found) {
-	if !signed(line) {
-		return without(line)
+func inLine(line []byte, depth int) (f findings) {
+	if !hasMarker(line) {
+		return findWarning(line)
 	}
-	if depth > mostNested {
-		return one(gossip.Incident{}, errDamaged)
+	if depth > maxNesting {
+		return oneRecord(gossip.Incident{}, errDamaged)
 	}
 	if f = withJSON(line, depth); !f.empty() {
 		return f
@@ -197,15 +203,15 @@ func inLine(line []byte, depth int) (f found) {
 	return withPairs(line)
 }
 
-// withPairs finds the record in the text of slog.
-func withPairs(line []byte) found {
-	return one(parseText(string(line)))
+// withPairs parses a line in the key=value format of slog.
+func withPairs(line []byte) findings {
+	return oneRecord(parseText(string(line)))
 }
 
 // withJSON finds the records in the JSON values of a line.
-func withJSON(line []byte, depth int) (f found) {
+func withJSON(line []byte, depth int) (f findings) {
 	at := 0
-	for tries := 0; tries < mostTries; {
+	for tries := 0; tries < maxJSONTries; {
 		next := bytes.IndexAny(line[at:], "{[")
 		if next < 0 {
 			break
@@ -218,7 +224,7 @@ func withJSON(line []byte, depth int) (f found) {
 			at += int(d.InputOffset())
 			continue
 		}
-		if bytes.HasPrefix(line[at:], []byte(fileSign)) { // another one may follow, by a process that did not know of this one
+		if bytes.HasPrefix(line[at:], []byte(fileLinePrefix)) { // truncated; a restarted process may have appended another record
 			f.faults = append(f.faults, errDamaged)
 		}
 		tries++
@@ -228,13 +234,13 @@ func withJSON(line []byte, depth int) (f found) {
 }
 
 // inRow finds the records in the cells of a row of CSV, as log stores and spreadsheets write it.
-func inRow(line []byte, depth int) (f found) {
+func inRow(line []byte, depth int) (f findings) {
 	for _, comma := range ",;\t" {
 		if !bytes.Contains(line, []byte(string(comma)+`"`)) && !bytes.HasPrefix(line, []byte(`"`)) {
 			continue
 		}
 		for _, cell := range cells(line, comma) {
-			if len(cell) >= len(line)-1 || !signed([]byte(cell)) { // it is no row, or another cell
+			if len(cell) >= len(line)-1 || !hasMarker([]byte(cell)) { // not a row, or a cell without a record
 				continue
 			}
 			in := withJSON([]byte(cell), depth+1)
@@ -250,20 +256,20 @@ func inRow(line []byte, depth int) (f found) {
 	return f
 }
 
-// inValue finds the records in a JSON value that is a record or has some, also in texts within it.
-func inValue(value json.RawMessage, depth int) (f found) {
-	if !signed(value) {
-		return without(value)
+// inValue finds the records in a JSON value: the value itself, nested values, and nested strings.
+func inValue(value json.RawMessage, depth int) (f findings) {
+	if !hasMarker(value) {
+		return findWarning(value)
 	}
-	if depth > mostNested {
-		return one(gossip.Incident{}, errDamaged)
+	if depth > maxNesting {
+		return oneRecord(gossip.Incident{}, errDamaged)
 	}
 	switch value[0] {
 	case '{':
 		return inObject(value, depth)
 	case '[':
-		if text := unnumbered(value); text != nil {
-			_ = scan(bufio.NewReader(bytes.NewReader(text)), depth+1, func(_ int, more found) { f.add(more) }) // in memory, so there is no error
+		if text := fromByteList(value); text != nil {
+			_ = scan(bufio.NewReader(bytes.NewReader(text)), depth+1, func(_ int, more findings) { f.add(more) }) // in memory, so there is no error
 			return f
 		}
 		var all []json.RawMessage
@@ -273,17 +279,17 @@ func inValue(value json.RawMessage, depth int) (f found) {
 		}
 	case '"':
 		if !utf8.Valid(value) {
-			return one(gossip.Incident{}, errEncoding)
+			return oneRecord(gossip.Incident{}, errEncoding)
 		}
 		var text string
 		_ = json.Unmarshal(value, &text)
-		_ = scan(bufio.NewReader(strings.NewReader(text)), depth+1, func(_ int, more found) { f.add(more) }) // in memory, so there is no error
+		_ = scan(bufio.NewReader(strings.NewReader(text)), depth+1, func(_ int, more findings) { f.add(more) }) // in memory, so there is no error
 	}
 	return f
 }
 
-// unnumbered returns the text whose bytes a JSON array has as numbers, or nil.
-func unnumbered(array json.RawMessage) []byte {
+// fromByteList decodes a JSON array of byte values, or returns nil.
+func fromByteList(array json.RawMessage) []byte {
 	var all []uint16 // encoding/json would read bytes from base64
 	if json.Unmarshal(array, &all) != nil {
 		return nil
@@ -295,15 +301,15 @@ func unnumbered(array json.RawMessage) []byte {
 	return text
 }
 
-func inObject(value json.RawMessage, depth int) (f found) {
-	var fields map[string]json.RawMessage // of two values for one key, as when the logger has an attribute "service", the last is the record's
+func inObject(value json.RawMessage, depth int) (f findings) {
+	var fields map[string]json.RawMessage // the last duplicate key wins, which is the record's, not the logger's
 	_ = json.Unmarshal(value, &fields)
 	for key := range fields {
 		if group, ok := strings.CutSuffix(key, "lowest_phi"); ok {
-			return one(parseJSON(value, fields, group))
+			return oneRecord(parseJSON(value, fields, group))
 		}
 	}
-	var all []found
+	var all []findings
 	single := false
 	for _, key := range slices.Sorted(maps.Keys(fields)) {
 		in := inValue(fields[key], depth+1)
@@ -311,7 +317,7 @@ func inObject(value json.RawMessage, depth int) (f found) {
 		single = single || len(in.records) == 1 && len(in.faults) == 0
 	}
 	for _, in := range all {
-		if !single || len(in.records) > 0 { // beside a whole line log stores have what they have made of its parts
+		if !single || len(in.records) > 0 { // ignore errors in the fields that a log store has extracted from a complete line
 			f.add(in)
 		}
 	}

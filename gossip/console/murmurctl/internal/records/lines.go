@@ -16,7 +16,8 @@ const maxLine = MaxLineMB << 20
 
 var errLong = errors.New("the line is too long")
 
-// colours are what programs write around names and values for a terminal. JSON and slog never have them within texts.
+// colours matches ANSI colour codes. JSON and slog escape them inside strings, so removing them
+// does not change a value.
 var colours = regexp.MustCompile(`\x1b\[[0-9;]*m`)
 
 // lines reads a text line by line, and joins the lines that a container runtime has split. Lines
@@ -97,17 +98,17 @@ func withoutColours(line []byte) []byte {
 	return colours.ReplaceAll(line, nil)
 }
 
-// opens reports whether a line may be the first one of a JSON value that goes on in the next line, as programs
-// write it for people.
-func opens(line []byte) bool {
+// opensJSON reports whether a line may be the first line of a pretty-printed JSON value.
+func opensJSON(line []byte) bool {
 	line = bytes.TrimSpace(line)
 	return len(line) > 0 && bytes.IndexByte([]byte("{["), line[0]) >= 0 && bytes.IndexByte([]byte("{[,"), line[len(line)-1]) >= 0
 }
 
-// value returns the text of the JSON value that the given line opens, and what follows it in its last line. If there
-// is none, value returns the lines that it has read, and the last one may begin another value.
+// value returns the JSON value that begins in the given line, and the rest of the value's last
+// line. If there is no valid value, it returns the lines that it has consumed, of which the last
+// may begin another value.
 func (l *lines) value(first []byte) (value, rest []byte, read [][]byte) {
-	r := &feed{l: l, read: [][]byte{first}, left: first, size: len(first), start: l.n}
+	r := &lineFeeder{l: l, read: [][]byte{first}, left: first, size: len(first), start: l.n}
 	d := json.NewDecoder(r)
 	if err := d.Decode((*json.RawMessage)(&value)); err != nil {
 		return nil, nil, r.read
@@ -117,8 +118,8 @@ func (l *lines) value(first []byte) (value, rest []byte, read [][]byte) {
 	return value, last[len(last)-(r.size-int(d.InputOffset())):], nil
 }
 
-// feed gives a decoder one line after the other, and never more than it asks for.
-type feed struct {
+// lineFeeder supplies a JSON decoder with one line at a time, and never reads ahead.
+type lineFeeder struct {
 	l     *lines
 	read  [][]byte
 	left  []byte // of the last line
@@ -126,7 +127,7 @@ type feed struct {
 	start int // the number of the first line
 }
 
-func (f *feed) Read(p []byte) (n int, err error) {
+func (f *lineFeeder) Read(p []byte) (n int, err error) {
 	if len(f.left) == 0 {
 		line, err := f.l.next()
 		if err == nil || errors.Is(err, errLong) {

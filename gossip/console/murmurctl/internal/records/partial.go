@@ -14,7 +14,7 @@ const (
 	dockerPartSize = 16 << 10 // Docker splits longer lines into parts of this many bytes
 	maxCRIHeader   = 512      // bytes before the tag of a CRI entry, including a prefix
 	maxOpenStreams = 1024     // streams that may have an unfinished line at the same time
-	maxShortParts  = 1024     // short Docker entries that are held back as possible parts
+	maxShortParts  = 1024     // short Docker entries that are buffered as possible parts
 )
 
 // criTime matches the timestamp of a CRI entry. Tools such as grep may put a prefix before it.

@@ -53,7 +53,7 @@ func wantRecords(t *testing.T, log string, want ...gossip.Incident) {
 	t.Helper()
 	var s Set
 	if err := s.Read("log", strings.NewReader(log)); err != nil || s.Broken+s.TooLong > 0 || !reflect.DeepEqual(s.All(), want) {
-		t.Errorf("got %d of %d records, or other ones: %v, %v", len(s.All()), len(want), err, s.First)
+		t.Errorf("got %d of %d records, or other ones: %v, %v", len(s.All()), len(want), err, s.FirstBroken)
 	}
 }
 
@@ -98,8 +98,8 @@ func TestLineWithoutLastPart(t *testing.T) {
 
 	var s Set
 	log := "a line\n" + criEntry("stderr", line[:50], false) + criEntry("stderr", line[50:len(line)-50], false)
-	if err := s.Read("log", strings.NewReader(log)); err != nil || s.Broken != 1 || !strings.Contains(s.First.Error(), "line 2:") {
-		t.Errorf("a line that is cut off: %v, %d damaged, %v", err, s.Broken, s.First)
+	if err := s.Read("log", strings.NewReader(log)); err != nil || s.Broken != 1 || !strings.Contains(s.FirstBroken.Error(), "line 2:") {
+		t.Errorf("a line that is cut off: %v, %d damaged, %v", err, s.Broken, s.FirstBroken)
 	}
 }
 

@@ -1,5 +1,6 @@
-// Package records finds the records of incidents in whatever users have: the file that
-// gossip.Config.IncidentFile names, and logs in which the lines about incidents are a few among many.
+// Package records parses and deduplicates incident records. It reads the file that
+// gossip.Config.IncidentFile names, and extracts records from mixed logs and from exports of log
+// stores, whatever their compression and text encoding.
 package records
 
 import (
@@ -21,17 +22,17 @@ import (
 type Set struct {
 	all map[string]gossip.Incident // by their ID
 
-	Again  int   // records that were there already
-	Later  int   // records that were left out, because a later release gives their fields another meaning
-	Broken int   // lines that seem to be records, but cannot be read
-	First  error // says what is wrong with the first of those
-	Told   int   // lines that tell of trouble with an endpoint, as a log has them beside the records
+	Duplicates   int   // duplicate records
+	Later        int   // records that were skipped because they have a newer format version
+	Broken       int   // lines that seem to be records, but cannot be read
+	FirstBroken  error // the error of the first broken line
+	WarningCount int   // warning lines about a service or an endpoint
 
 	TooLong      int    // lines, or JSON values over several lines, that exceed MaxLineMB
 	FirstTooLong string // the file and line number of the first of those
 
-	Says []logsummary.Line          // what logs say of services, for people
-	said map[logsummary.Line]string // in which file that was first
+	Warnings    []logsummary.Line          // the parsed warning lines
+	warningFile map[logsummary.Line]string // the file in which each line was first seen
 }
 
 // All returns the records in the order in which they began. It leaves out the interim record of an
@@ -59,7 +60,7 @@ func (s *Set) All() []gossip.Incident {
 	return all
 }
 
-// Add adds a record. It returns an error if the record cannot be true.
+// Add adds a record. It returns an error if the record is invalid.
 func (s *Set) Add(r gossip.Incident) error {
 	switch {
 	case r.Version > incident.Version:
@@ -71,7 +72,7 @@ func (s *Set) Add(r gossip.Incident) error {
 		return errors.New("the record is damaged: its incident ends before it begins")
 	}
 	r.LowestPhi = min(max(r.LowestPhi, 0), 1)
-	if !drawable(r.Course) {
+	if !validCourse(r.Course) {
 		r.Course = nil
 	}
 	id := r.ID
@@ -79,8 +80,8 @@ func (s *Set) Add(r gossip.Incident) error {
 		id = fmt.Sprint(r.Member, r.Service, r.Endpoint, r.Began.UnixNano())
 	}
 	if was, ok := s.all[id]; ok {
-		s.Again++
-		if len(r.Course) <= len(was.Course) { // a log line has no course, but the file has
+		s.Duplicates++
+		if len(r.Course) <= len(was.Course) { // prefer the copy with a time series, which log lines lack
 			return nil
 		}
 	}
@@ -91,9 +92,9 @@ func (s *Set) Add(r gossip.Incident) error {
 	return nil
 }
 
-// drawable reports whether a course runs forward and has numbers that can be.
-func drawable(course []gossip.IncidentPoint) bool {
-	const most = 1e9 // attempts a second
+// validCourse reports whether a time series is in chronological order and has its values in range.
+func validCourse(course []gossip.IncidentPoint) bool {
+	const most = 1e9 // attempts per second
 	at := time.Duration(0)
 	for _, p := range course {
 		if p.At < at || min(p.Phi, p.Attempts, p.Failed, p.Refused, p.Spared) < 0 || p.Phi > 1 || max(p.Attempts, p.Failed, p.Refused, p.Spared) > most {
@@ -104,33 +105,34 @@ func drawable(course []gossip.IncidentPoint) bool {
 	return true
 }
 
-// Read adds the records of a file: a log, as text or JSON, a file of records, the answer of a console, or what a log
-// store has exported, in UTF-8 or UTF-16, and compressed by gzip, bzip2 or zip or not at all. The name is for errors. A
-// file that breaks off is read up to there, and what the error says is missing.
+// Read adds the records in a file: a text or JSON log, an incident file, a console's response, or
+// an export of a log store. The file may be in UTF-8 or UTF-16, and may be compressed with gzip,
+// bzip2 or zip. name is used in errors. If the file is truncated, Read keeps the records before
+// that point and returns an error that says what is missing.
 func (s *Set) Read(name string, file io.Reader) error {
 	return unpack(name, file, 0, s.text)
 }
 
 func (s *Set) text(name string, text *bufio.Reader) error {
-	head, _ := text.Peek(headLength) // an error comes again when the rest is read
-	kind, elsewhere := notText(head), fromConsole(head)
+	head, _ := text.Peek(headLength) // an error recurs when the rest is read
+	kind, elsewhere := binaryKind(head), consoleResponseKind(head)
 	last, some := 0, false
-	err := scan(text, 0, func(line int, f found) {
+	err := scan(text, 0, func(line int, f findings) {
 		last, some = line, some || !f.empty()
 		if f.tooLong {
 			s.TooLong++
 			s.FirstTooLong = cmp.Or(s.FirstTooLong, fmt.Sprintf("%s, line %d", name, line))
 		}
-		if f.told {
-			s.Told++
-			for _, l := range f.says {
-				if was, ok := s.said[l]; ok && was != name { // two files have the same log
+		if f.warned {
+			s.WarningCount++
+			for _, l := range f.warnings {
+				if was, ok := s.warningFile[l]; ok && was != name { // two files have the same log
 					continue
 				}
-				if s.said == nil {
-					s.said = map[logsummary.Line]string{}
+				if s.warningFile == nil {
+					s.warningFile = map[logsummary.Line]string{}
 				}
-				s.said[l], s.Says = name, append(s.Says, l)
+				s.warningFile[l], s.Warnings = name, append(s.Warnings, l)
 			}
 		}
 		for i := range f.records {
@@ -140,8 +142,8 @@ func (s *Set) text(name string, text *bufio.Reader) error {
 		}
 		for _, err := range f.faults {
 			s.Broken++
-			if s.First == nil {
-				s.First = fmt.Errorf("%s, line %d: %w", name, line, err)
+			if s.FirstBroken == nil {
+				s.FirstBroken = fmt.Errorf("%s, line %d: %w", name, line, err)
 			}
 		}
 	})
@@ -158,8 +160,8 @@ func (s *Set) text(name string, text *bufio.Reader) error {
 	return nil
 }
 
-// Since leaves out the records of incidents that were over before the earliest time of interest, and
-// counts them.
+// Since returns the records of incidents that ended at or after earliest, and the number of older
+// ones.
 func Since(all []gossip.Incident, earliest time.Time) (since []gossip.Incident, older int) {
 	for _, r := range all {
 		if r.Ended.Before(earliest) {

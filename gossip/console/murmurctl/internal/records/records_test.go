@@ -76,7 +76,7 @@ func TestFormats(t *testing.T) {
 	} {
 		var s Set
 		if err := s.Read("log", strings.NewReader("a line\n"+tt.line+"another, service=x\n")); err != nil || s.Broken > 0 {
-			t.Errorf("%s: %v, %v", tt.name, err, s.First)
+			t.Errorf("%s: %v, %v", tt.name, err, s.FirstBroken)
 		}
 		if all := s.All(); len(all) != 1 || !reflect.DeepEqual(all[0], tt.want) {
 			t.Errorf("%s:\n%+v\nwant\n%+v\nfrom %s", tt.name, all, tt.want, tt.line)
@@ -152,8 +152,8 @@ func TestUntidy(t *testing.T) {
 		if len(all) != 3 || len(all[0].Course) != 1 || all[1].ID != two.ID || all[1].FoundBy != breaker.SourceCluster || all[2].Course != nil {
 			t.Errorf("%s: %+v", name, all)
 		}
-		if s.Again != 2 || s.Later != 1 || s.Broken != 2 || !strings.Contains(s.First.Error(), "line 6: the record is damaged") {
-			t.Errorf("%s: %d again, %d later, %d broken: %v", name, s.Again, s.Later, s.Broken, s.First)
+		if s.Duplicates != 2 || s.Later != 1 || s.Broken != 2 || !strings.Contains(s.FirstBroken.Error(), "line 6: the record is damaged") {
+			t.Errorf("%s: %d again, %d later, %d broken: %v", name, s.Duplicates, s.Later, s.Broken, s.FirstBroken)
 		}
 	}
 }

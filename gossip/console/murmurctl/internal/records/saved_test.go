@@ -137,10 +137,10 @@ func TestSaved(t *testing.T) {
 				t.Errorf("%s, %s: %v", name, code, err)
 			}
 			if got := s.All(); !reflect.DeepEqual(got, tt.want) {
-				t.Errorf("%s, %s: %v\n%+v\nwant\n%+v", name, code, s.First, got, tt.want)
+				t.Errorf("%s, %s: %v\n%+v\nwant\n%+v", name, code, s.FirstBroken, got, tt.want)
 			}
-			if half := name == "after half a record"; s.Again != 0 || (s.Broken > 0) != half {
-				t.Errorf("%s, %s: %d again, %d broken: %v", name, code, s.Again, s.Broken, s.First)
+			if half := name == "after half a record"; s.Duplicates != 0 || (s.Broken > 0) != half {
+				t.Errorf("%s, %s: %d again, %d broken: %v", name, code, s.Duplicates, s.Broken, s.FirstBroken)
 			}
 		}
 	}
@@ -184,7 +184,7 @@ func TestUnits(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := s.All(); len(got) != 1 || !reflect.DeepEqual(got[0], want) {
-				t.Errorf("%s: %v\n%+v\nwant\n%+v\nfrom %s", name, s.First, got, want, line)
+				t.Errorf("%s: %v\n%+v\nwant\n%+v\nfrom %s", name, s.FirstBroken, got, want, line)
 			}
 		}
 	}
@@ -194,8 +194,8 @@ func TestUnits(t *testing.T) {
 	unclear.Ended = unclear.Began.Add(10 * time.Minute)
 	unclear.Dimmed, unclear.Recovery, unclear.BreakerOpen, unclear.Avoided, unclear.Evidence = 300*time.Second, 0, 0, 0, gossip.Evidence{}
 	var s Set
-	if err := s.Read("log", strings.NewReader(logged(t, &unclear, false, number(time.Second)))); err != nil || len(s.All()) != 0 || s.Broken != 1 || !strings.Contains(s.First.Error(), "seconds, milliseconds") {
-		t.Errorf("%v, %v, %+v", err, s.First, s.All())
+	if err := s.Read("log", strings.NewReader(logged(t, &unclear, false, number(time.Second)))); err != nil || len(s.All()) != 0 || s.Broken != 1 || !strings.Contains(s.FirstBroken.Error(), "seconds, milliseconds") {
+		t.Errorf("%v, %v, %+v", err, s.FirstBroken, s.All())
 	}
 }
 
@@ -265,7 +265,7 @@ func TestPacked(t *testing.T) {
 		var s Set
 		err := s.Read("saved", strings.NewReader(tt.file))
 		if err == nil {
-			err = s.First
+			err = s.FirstBroken
 		}
 		if len(s.All()) != tt.n || (err == nil) != (tt.problem == "") || err != nil && !strings.Contains(err.Error(), tt.problem) {
 			t.Errorf("%s: %d records, %v", name, len(s.All()), err)
@@ -315,7 +315,7 @@ func TestJoined(t *testing.T) {
 		var s Set
 		err := s.Read("saved", strings.NewReader(tt.file))
 		if err == nil {
-			err = s.First
+			err = s.FirstBroken
 		}
 		if len(s.All()) != 1 || err == nil || !strings.Contains(err.Error(), tt.problem) {
 			t.Errorf("%s: %d records, %v", name, len(s.All()), err)
@@ -329,7 +329,7 @@ func TestLongLine(t *testing.T) {
 		var s Set
 		long := io.MultiReader(strings.NewReader(sign), io.LimitReader(zeros{}, maxLine), strings.NewReader("\n"+enc(t, record(1), "")))
 		if err := s.Read("log", long); err != nil || len(s.All()) != 1 || (s.Broken == 1) != (sign != "") {
-			t.Errorf("%q: %v, %v, %d records", sign, err, s.First, len(s.All()))
+			t.Errorf("%q: %v, %v, %d records", sign, err, s.FirstBroken, len(s.All()))
 		}
 	}
 }
@@ -363,8 +363,8 @@ func TestWithoutInfo(t *testing.T) {
 		if err := s.Read("log", strings.NewReader(text+"\n")); err != nil {
 			t.Fatal(err)
 		}
-		if told := s.Told == 1; told != strings.Contains(text, "WARN") || s.Told > 1 {
-			t.Errorf("%s: %d lines tell of trouble", name, s.Told)
+		if told := s.WarningCount == 1; told != strings.Contains(text, "WARN") || s.WarningCount > 1 {
+			t.Errorf("%s: %d lines tell of trouble", name, s.WarningCount)
 		}
 	}
 }
@@ -387,7 +387,7 @@ func TestLinesAboutWaitingCalls(t *testing.T) {
 		} {
 			var s Set
 			err := s.Read("log", strings.NewReader(text+" service=orders\n"))
-			if all := logsummary.Merge(s.Says); err != nil || len(all) != 1 || !strings.HasSuffix(all[0].String(), ". "+want) {
+			if all := logsummary.Merge(s.Warnings); err != nil || len(all) != 1 || !strings.HasSuffix(all[0].String(), ". "+want) {
 				t.Errorf("%q is read as %v, with error %v", text, all, err)
 			}
 		}
@@ -410,11 +410,11 @@ func TestWhatLogsSay(t *testing.T) {
 		var s Set
 		err := s.Read("log", strings.NewReader(text))
 		lines := strings.Count(text, "\n")
-		if all := logsummary.Merge(s.Says); err != nil || len(s.Says) != lines || len(all) != 1 || !strings.HasPrefix(all[0].String(), want) {
-			t.Errorf("%s: %v, %+v\n%s", name, err, s.Says, text)
+		if all := logsummary.Merge(s.Warnings); err != nil || len(s.Warnings) != lines || len(all) != 1 || !strings.HasPrefix(all[0].String(), want) {
+			t.Errorf("%s: %v, %+v\n%s", name, err, s.Warnings, text)
 		}
-		if err := s.Read("the same log", strings.NewReader(text)); err != nil || len(s.Says) != lines {
-			t.Errorf("%s: %d lines, after it was read again %d: %v", name, lines, len(s.Says), err)
+		if err := s.Read("the same log", strings.NewReader(text)); err != nil || len(s.Warnings) != lines {
+			t.Errorf("%s: %d lines, after it was read again %d: %v", name, lines, len(s.Warnings), err)
 		}
 	}
 }

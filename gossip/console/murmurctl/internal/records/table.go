@@ -10,17 +10,18 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 )
 
-// table is CSV in which each field of a record has a column of its own. Log stores export lines so that they have parsed.
+// table describes a CSV file with one column for each field of a record. Log stores export parsed
+// lines in this form.
 type table struct {
 	comma rune
 	names []string
-	group string // what the names of a record's fields begin with
+	group string // common prefix of the record's column names
 }
 
-// mostBroken is how many line breaks a row of a table may have within its cells.
-const mostBroken = 200
+// maxRowLines is the number of lines that a row with line breaks in its cells may span.
+const maxRowLines = 200
 
-// tableOf returns the table whose header a line is, or nil.
+// tableOf parses a line as the header of a table. It returns nil if the line is not a header.
 func tableOf(line []byte) *table {
 	for _, comma := range ",;\t" {
 		names := cells(line, comma)
@@ -46,7 +47,7 @@ func cells(line []byte, comma rune) []string {
 	return all
 }
 
-// cells returns the values of a row, or nil if a line has too few commas to be even the greater part of one.
+// cells returns the values of a row, or nil if the line has too few separators for half a row.
 func (t *table) cells(line []byte) []string {
 	if bytes.Count(line, []byte(string(t.comma))) < len(t.names)/2 {
 		return nil
@@ -54,36 +55,36 @@ func (t *table) cells(line []byte) []string {
 	return cells(line, t.comma)
 }
 
-// row finds the record in a row. It reports false if the line is no row of the table.
-func (t *table) row(line []byte) (f found, ok bool) {
+// row finds the record in a row. It returns false if the line is not a row of the table.
+func (t *table) row(line []byte) (f findings, ok bool) {
 	values := t.cells(line)
 	if len(values) != len(t.names) {
-		return one(gossip.Incident{}, errDamaged), t.begins(values)
+		return oneRecord(gossip.Incident{}, errDamaged), t.isTruncatedRecord(values)
 	}
 	if f = inRow(line, 0); !f.empty() { // another cell has the whole line
 		return f, true
 	}
 	all := pairs{}
 	for i, name := range t.names {
-		if all[name] = strings.TrimSpace(values[i]); all[name] == "-" { // so Kibana writes that there is none
+		if all[name] = strings.TrimSpace(values[i]); all[name] == "-" { // Kibana's placeholder for a missing value
 			all[name] = ""
 		}
 	}
-	if all[t.group+"lowest_phi"] == "" && all[t.group+"began"] == "" { // another line of the log
+	if all[t.group+"lowest_phi"] == "" && all[t.group+"began"] == "" { // a log line that is not a record
 		return f, true
 	}
 	r, err := all.record(t.group)
 	if err != nil {
 		err = fmt.Errorf("%w; export the lines as they were logged, or as JSON", err)
 	}
-	return one(r, err), true
+	return oneRecord(r, err), true
 }
 
-// begins reports whether the values are those of a record's row that was cut off.
-func (t *table) begins(values []string) bool {
+// isTruncatedRecord reports whether the values are the beginning of a record's row.
+func (t *table) isTruncatedRecord(values []string) bool {
 	for i, value := range values[:min(len(values), len(t.names))] {
 		if name, ok := strings.CutPrefix(t.names[i], t.group); ok && slices.Contains([]string{"began", "decided", "ended"}, name) {
-			if at, err := parseTime(value); err == nil && at.Year() > 2000 { // any number is a time
+			if at, err := parseTime(value); err == nil && at.Year() > 2000 { // any number parses as a Unix time
 				return true
 			}
 		}
@@ -92,20 +93,20 @@ func (t *table) begins(values []string) bool {
 }
 
 // inLine finds the records in a line that may be a row.
-func (t *table) inLine(line []byte, depth int) found {
+func (t *table) inLine(line []byte, depth int) findings {
 	if f, ok := t.row(line); ok {
 		return f
 	}
 	return inLine(line, depth)
 }
 
-// rows returns the row that begins with a line, also if its cells have line breaks. If there is no such row, it returns
-// the lines that it has read.
+// rows returns the row that begins with line, joining further lines if its cells contain line
+// breaks. If the lines do not form a row, it returns them separately.
 func (t *table) rows(line []byte, l *lines) [][]byte {
 	read, row := [][]byte{line}, slices.Clone(line)
 	for bytes.Count(row, []byte(`"`))%2 != 0 {
 		next, err := l.next()
-		if err != nil || len(read) == mostBroken {
+		if err != nil || len(read) == maxRowLines {
 			return read
 		}
 		read, row = append(read, next), append(row, next...)

@@ -67,7 +67,7 @@ func TestTable(t *testing.T) {
 				for name, file := range map[string]string{"one file": file, "two files in one": file + enc(t, want[0], "") + file, "a table and a log": alone + logs} {
 					var s Set
 					if err := s.Read("saved.csv", strings.NewReader(file)); err != nil || s.Broken > 0 {
-						t.Errorf("%q, %s, %s: %v, %v", comma, way, name, err, s.First)
+						t.Errorf("%q, %s, %s: %v, %v", comma, way, name, err, s.FirstBroken)
 					}
 					if got := s.All(); !reflect.DeepEqual(got, want) {
 						t.Errorf("%q, %s, %s:\n%+v\nwant\n%+v", comma, way, name, got, want)
@@ -100,8 +100,8 @@ func TestDamagedTable(t *testing.T) {
 	} {
 		var s Set
 		err := s.Read("saved.csv", strings.NewReader(header+bad+good))
-		if got := s.All(); err != nil || len(got) != 1 || got[0].ID != two.ID || s.Broken != 1 || !strings.Contains(fmt.Sprint(s.First), "line 2: ") {
-			t.Errorf("%s: %v, %d records, %d broken: %v", what, err, len(got), s.Broken, s.First)
+		if got := s.All(); err != nil || len(got) != 1 || got[0].ID != two.ID || s.Broken != 1 || !strings.Contains(fmt.Sprint(s.FirstBroken), "line 2: ") {
+			t.Errorf("%s: %v, %d records, %d broken: %v", what, err, len(got), s.Broken, s.FirstBroken)
 		}
 	}
 }

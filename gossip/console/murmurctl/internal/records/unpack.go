@@ -16,29 +16,30 @@ import (
 )
 
 const (
-	mostPacked = 4         // how many formats may be one in another, such as gzip in zip
-	maxArchive = 256 << 20 // bytes of a zip archive, which is held in memory
-	headLength = 512       // bytes by which the format of a file is told
+	maxPackDepth = 4         // depth of nested compression, such as gzip in zip
+	maxArchive   = 256 << 20 // bytes of a zip archive, which is held in memory
+	headLength   = 512       // bytes that are used to detect a file's format
 )
 
-// strange are formats that the standard library cannot read, and the commands that can.
-var strange = []struct{ magic, name, command string }{
+// unsupportedFormats are the compression formats that the standard library cannot read, with the
+// commands that can.
+var unsupportedFormats = []struct{ magic, name, command string }{
 	{"\xfd7zXZ\x00", "xz", "xz -dc"},
 	{"\x28\xb5\x2f\xfd", "zstd", "zstd -dc"},
 	{"\x04\x22\x4d\x18", "lz4", "lz4 -dc"},
 	{"7z\xbc\xaf\x27\x1c", "7-Zip", "7z x -so"},
 }
 
-// unpack calls read with the plain text that is in a file, in UTF-8: once, or for each file of an archive. The
-// name is for errors.
+// unpack decompresses a file, converts it to UTF-8, and calls read with the text. For an archive it
+// calls read once per file. name is used in errors.
 func unpack(name string, file io.Reader, depth int, read func(name string, text *bufio.Reader) error) error {
 	in := bufio.NewReaderSize(file, 64<<10)
-	head, _ := in.Peek(headLength) // an error comes again when the rest is read
+	head, _ := in.Peek(headLength) // an error recurs when the rest is read
 	begins := func(magic string) bool { return bytes.HasPrefix(head, []byte(magic)) }
-	if depth > mostPacked {
+	if depth > maxPackDepth {
 		return fmt.Errorf("%s is packed too many times; unpack it first", name)
 	}
-	for _, f := range strange {
+	for _, f := range unsupportedFormats {
 		if begins(f.magic) {
 			return fmt.Errorf("%s is compressed by %s, which murmurctl cannot read; unpack it and pipe the result to murmurctl, as in %s FILE | murmurctl report", name, f.name, f.command)
 		}
@@ -77,7 +78,7 @@ func unzip(name string, in io.Reader, depth int, read func(string, *bufio.Reader
 		switch {
 		case f.Name == "[Content_Types].xml":
 			return fmt.Errorf("%s is a document of an office program; save it as plain text or CSV", name)
-		case f.FileInfo().IsDir(), strings.HasPrefix(f.Name, "__MACOSX/"): // what macOS adds
+		case f.FileInfo().IsDir(), strings.HasPrefix(f.Name, "__MACOSX/"): // metadata that macOS adds
 			continue
 		case f.Flags&1 != 0:
 			faults = append(faults, fmt.Errorf("%s is encrypted; unpack it first", inner))
@@ -93,12 +94,12 @@ func unzip(name string, in io.Reader, depth int, read func(string, *bufio.Reader
 	return errors.Join(faults...)
 }
 
-// notText returns what a file seems to be whose text begins with head, or "" for text.
-func notText(head []byte) string {
-	if len(head) > 262 && string(head[257:262]) == "ustar" { // logs in it can be read as they are, but not if they are compressed
+// binaryKind describes the type of a binary file that begins with head. It returns "" for text.
+func binaryKind(head []byte) string {
+	if len(head) > 262 && string(head[257:262]) == "ustar" { // only uncompressed logs inside it are readable
 		return "a tar archive, so unpack it first, as in tar -xf FILE"
 	}
-	head = bytes.TrimLeft(head, "\x00") // a log that was cut off while a program wrote to it begins with zeros
+	head = bytes.TrimLeft(head, "\x00") // a log that was truncated while open begins with zeros
 	kind := http.DetectContentType(head)
 	if len(head) == 0 || strings.HasPrefix(kind, "text/") {
 		return ""
@@ -106,14 +107,14 @@ func notText(head []byte) string {
 	return kind
 }
 
-// fromConsole returns what a text seems to be that begins with head, if that is an answer of a console without records, or
-// of a proxy before it.
-func fromConsole(head []byte) string {
+// consoleResponseKind describes the text that begins with head, if it is a console response without
+// records or a proxy's web page. Otherwise it returns "".
+func consoleResponseKind(head []byte) string {
 	if bytes.Contains(bytes.ToLower(head), []byte("<html")) {
 		return "a web page, perhaps one to log in"
 	}
-	head = bytes.Join(bytes.Fields(head), nil) // it may have been formatted
-	for _, a := range answers {
+	head = bytes.Join(bytes.Fields(head), nil) // it may be pretty-printed
+	for _, a := range consoleResponses {
 		if bytes.HasPrefix(head, []byte(a.begins)) && bytes.Contains(head, []byte(a.has)) {
 			return a.name + " of a console"
 		}
@@ -121,8 +122,8 @@ func fromConsole(head []byte) string {
 	return ""
 }
 
-// answers are what else a console has under api/v1, and how that begins.
-var answers = []struct{ begins, has, name string }{
+// consoleResponses identifies the other documents under api/v1 by their beginning.
+var consoleResponses = []struct{ begins, has, name string }{
 	{`{"seq":`, "", "a snapshot"},
 	{`{"mode":`, `"reason":`, "the health"},
 	{`[{"name":`, `"addr":`, "the list of members"},

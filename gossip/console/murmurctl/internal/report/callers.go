@@ -105,7 +105,7 @@ func outcomes(c model.CallCounts) string {
 // with what its callers experienced.
 func (r *Report) lead() (paragraphs []string) {
 	describe := func(label string, x *Incident) string {
-		return strings.TrimSpace(fmt.Sprintf("%s %s: %s. %s", label, x.Began.Format("2 January at 15:04:05"), x.Says(), outcomes(x.Callers)))
+		return strings.TrimSpace(fmt.Sprintf("%s %s: %s. %s", label, x.Began.Format("2 January at 15:04:05"), x.Headline(), outcomes(x.Callers)))
 	}
 	ongoing := 0
 	for _, x := range slices.Backward(r.Incidents) {

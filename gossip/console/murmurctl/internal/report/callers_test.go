@@ -53,8 +53,8 @@ func TestCallsAreCountedOnce(t *testing.T) {
 	a, b, again := unresponsive(0, "a", callers), unresponsive(0, "b", callers), unresponsive(0, "a", callers)
 	again.Began, again.Ended = a.Ended, a.Ended.Add(time.Second)
 	x := Merge([]gossip.Incident{a, b, again, unresponsive(1, "a", callers)})[0]
-	if x.Callers.Failed != 300 || !strings.HasPrefix(x.Says(), "payments is unresponsive; calls fail") {
-		t.Errorf("%+v: %s", x.Callers, x.Says())
+	if x.Callers.Failed != 300 || !strings.HasPrefix(x.Headline(), "payments is unresponsive; calls fail") {
+		t.Errorf("%+v: %s", x.Callers, x.Headline())
 	}
 }
 

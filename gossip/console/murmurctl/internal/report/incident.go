@@ -1,4 +1,5 @@
-// Package report tells the story of incidents from the records that each member has made of them.
+// Package report merges the members' incident records by service and time, and renders them as a
+// text or HTML report.
 package report
 
 import (
@@ -9,7 +10,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 )
 
-// Incident is what all members together saw of an incident of one service.
+// Incident is the merged records of all members about one incident of a service.
 type Incident struct {
 	Service      string
 	Began, Ended time.Time // by the clocks of the members that saw it first and last
@@ -17,13 +18,13 @@ type Incident struct {
 	Sums
 }
 
-// apart is how far the times of records about the same incident may be apart: members notice it within
-// a second or two of each other, and their clocks may differ by some seconds. It is less than the
-// ten seconds that lie at least between two incidents of one endpoint at the same member.
-const apart = 5 * time.Second
+// mergeGap is the largest gap between records of the same incident. Members detect an incident
+// within a second or two of each other, and their clocks may differ by a few seconds. The gap is
+// less than the ten seconds that always separate two incidents of one endpoint at one member.
+const mergeGap = 5 * time.Second
 
-// Merge finds out which records are about the same incident: those of the same service whose times overlap, of whichever
-// of its endpoints. The incidents are in the order in which they began.
+// Merge groups records into incidents. Records belong together if they have the same service and
+// overlap in time, regardless of their endpoint. The incidents are sorted by their start.
 func Merge(records []gossip.Incident) (all []*Incident) {
 	records = slices.Clone(records)
 	slices.SortStableFunc(records, func(a, b gossip.Incident) int {
@@ -31,7 +32,7 @@ func Merge(records []gossip.Incident) (all []*Incident) {
 	})
 	var x *Incident
 	for _, r := range records {
-		if x == nil || r.Service != x.Service || r.Began.Sub(x.Ended) > apart {
+		if x == nil || r.Service != x.Service || r.Began.Sub(x.Ended) > mergeGap {
 			x = &Incident{Service: r.Service, Began: r.Began, Ended: r.Ended}
 			all = append(all, x)
 		}
@@ -48,33 +49,34 @@ func Merge(records []gossip.Incident) (all []*Incident) {
 	return all
 }
 
-// first returns the record with the earliest decision among those that fit, or nil.
+// first returns the matching record with the earliest decision, or nil.
 func (x *Incident) first(fits func(*gossip.Incident) bool) *gossip.Incident {
 	var first *gossip.Incident
 	for i := range x.Records {
 		r := &x.Records[i]
-		if fits(r) && (first == nil || when(r).Before(when(first))) {
+		if fits(r) && (first == nil || decisionTime(r).Before(decisionTime(first))) {
 			first = r
 		}
 	}
 	return first
 }
 
-// bad returns the first record that says that first attempts avoided the endpoint, or nil.
-func (x *Incident) bad() *gossip.Incident {
+// firstEjection returns the first record in which the endpoint was ejected, or nil.
+func (x *Incident) firstEjection() *gossip.Incident {
 	return x.first(func(r *gossip.Incident) bool { return r.Avoided > 0 })
 }
 
-// when is the time of a record's first decision.
-func when(r *gossip.Incident) time.Time {
+// decisionTime returns the time of a record's first decision.
+func decisionTime(r *gossip.Incident) time.Time {
 	if r.Decided.IsZero() {
 		return r.Began
 	}
 	return r.Decided
 }
 
-// longest returns the longest of a duration that each record has. A member has several records of an endpoint if it began or ceased
-// to follow the cluster meanwhile; those count together.
+// longest returns the maximum of a duration over all pairs of member and endpoint. A member has
+// several records of an endpoint if it entered or left shadow mode during the incident; their
+// durations are added.
 func (x *Incident) longest(of func(*gossip.Incident) time.Duration) (most time.Duration) {
 	type seen struct{ member, endpoint string }
 	all := map[seen]time.Duration{}
@@ -87,11 +89,11 @@ func (x *Incident) longest(of func(*gossip.Incident) time.Duration) (most time.D
 	return most
 }
 
-// lowest is the smallest fraction of first tries that any member was told to send.
-func (x *Incident) lowest() float64 {
-	phi := 1.
+// lowestAdmitRatio returns the lowest admit ratio at any member.
+func (x *Incident) lowestAdmitRatio() float64 {
+	ratio := 1.
 	for i := range x.Records {
-		phi = min(phi, x.Records[i].LowestPhi)
+		ratio = min(ratio, x.Records[i].LowestPhi)
 	}
-	return phi
+	return ratio
 }

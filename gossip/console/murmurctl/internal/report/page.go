@@ -15,22 +15,23 @@ import (
 //go:embed page.html
 var source string
 
-// mostOpen is how many incidents are shown with their story at once. Readers unfold the others.
-const mostOpen = 10
+// maxExpanded is the number of incidents that are initially expanded on the page.
+const maxExpanded = 10
 
-// mostPlotted keeps the page of ten thousand records small enough to be mailed.
-const mostPlotted = 200
+// maxPlotted is the number of incidents that get a plot. It keeps a page of ten thousand records
+// small enough for email.
+const maxPlotted = 200
 
 var page = template.Must(template.New("page").Funcs(template.FuncMap{
 	"number": number, "count": count, "span": clock.Format, "share": share, "plain": textutil.Printable, "all": all,
 }).Parse(source))
 
-// Page writes the report as a page of HTML that needs nothing else.
+// Page writes the report as a self-contained HTML page.
 func (r *Report) Page(to io.Writer) error {
 	return page.Execute(to, view{r, r.index()})
 }
 
-// view is the report with what the page needs beside it.
+// view is the data of the page's template.
 type view struct {
 	*Report
 	shown map[*Incident]shown
@@ -42,16 +43,16 @@ type shown struct {
 	Open, Plotted bool
 }
 
-// index numbers the incidents, and chooses those of which the page tells most: those in which most calls
-// were or would have been refused.
+// index numbers the incidents, and chooses which are expanded and plotted: those in which the most
+// calls were rejected, or would have been.
 func (r *Report) index() map[*Incident]shown {
-	order := slices.Clone(r.Incidents)
-	slices.SortStableFunc(order, func(a, b *Incident) int {
+	ranked := slices.Clone(r.Incidents)
+	slices.SortStableFunc(ranked, func(a, b *Incident) int {
 		return cmp.Or(cmp.Compare(b.NotMade(), a.NotMade()), cmp.Compare(b.Ended.Sub(b.Began), a.Ended.Sub(a.Began)))
 	})
 	all := map[*Incident]shown{}
-	for rank, x := range order {
-		all[x] = shown{Open: rank < mostOpen, Plotted: rank < mostPlotted}
+	for rank, x := range ranked {
+		all[x] = shown{Open: rank < maxExpanded, Plotted: rank < maxPlotted}
 	}
 	for i, x := range r.Incidents {
 		s := all[x]
@@ -76,7 +77,7 @@ func (v view) Calendar() (rows []struct {
 	Date time.Time
 	Bars []Bar
 }) {
-	const every = 31 // days
+	const maxFullCalendarDays = 31 // longest period for which empty days are shown
 	to := v.To
 	for day := midnight(to); !day.Before(midnight(v.From)); day = day.AddDate(0, 0, -1) {
 		next := day.AddDate(0, 0, 1)
@@ -91,7 +92,7 @@ func (v view) Calendar() (rows []struct {
 			of := func(t time.Time) float64 { return 100 * min(max(float64(t.Sub(day))/float64(next.Sub(day)), 0), 1) }
 			row.Bars = append(row.Bars, Bar{x, of(x.Began), of(x.Ended) - of(x.Began)})
 		}
-		if len(row.Bars) > 0 || v.To.Sub(v.From) < every*24*time.Hour {
+		if len(row.Bars) > 0 || v.To.Sub(v.From) < maxFullCalendarDays*24*time.Hour {
 			rows = append(rows, row)
 		}
 	}

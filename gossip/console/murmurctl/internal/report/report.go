@@ -11,16 +11,16 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
-// Report is what there is to tell about a period.
+// Report describes the incidents of a period.
 type Report struct {
 	From, To  time.Time
-	Incidents []*Incident           // in the order in which they began
-	Says      []*logsummary.Trouble // what logs without records say, the last one first
-	Notes     []string              // what was wrong with the input
+	Incidents []*Incident          // in the order in which they began
+	Outages   []*logsummary.Outage // outages from logs without records, the newest first
+	Notes     []string             // what was wrong with the input
 	Sums
 }
 
-// New returns the report about a period. Its days are those of the location of to.
+// New returns the report for a period. It groups incidents into days in the time zone of to.
 func New(from, to time.Time, records []gossip.Incident, notes []string) *Report {
 	r := &Report{From: from.In(to.Location()), To: to, Incidents: Merge(records), Notes: notes}
 	for _, x := range r.Incidents {
@@ -51,7 +51,7 @@ func (r *Report) Title() string {
 
 // Summary returns the opening paragraphs: first what callers experienced, and then what was rejected.
 func (r *Report) Summary() []string {
-	if len(r.Incidents) == 0 && len(r.Says) > 0 {
+	if len(r.Incidents) == 0 && len(r.Outages) > 0 {
 		return []string{"The logs have no incident records, which would have more detail, but they report these problems:"}
 	}
 	if len(r.Incidents) == 0 {
@@ -59,10 +59,10 @@ func (r *Report) Summary() []string {
 	}
 	paragraphs := append(r.lead(), fmt.Sprintf("There %s of %s, recorded by %s.%s The records cover only the calls during incidents.",
 		there(len(r.Incidents), "incident"), count(uint64(len(r.Services())), "service"), count(uint64(r.Members()), "replica"), r.impacts()))
-	if r.Watched.Members() > 0 {
+	if r.Shadow.Members() > 0 {
 		paragraphs = append(paragraphs, r.shadowSummary())
 	}
-	if r.Followed.Members() > 0 {
+	if r.Enforcing.Members() > 0 {
 		paragraphs = append(paragraphs, r.rejectionSummary())
 	}
 	return paragraphs
@@ -76,12 +76,12 @@ func (r *Report) shadowSummary() string {
 	}
 	n := all(r.Would.Refuse)
 	s := fmt.Sprintf("%s in shadow mode, in which %s. %s would have rejected %s of these %s during incidents.",
-		were(uint64(r.Watched.Members()), "replica"), mode, Capital(r.Who()), none(n), count(r.Watched.Wanted, "call"))
+		were(uint64(r.Shadow.Members()), "replica"), mode, Capital(r.Who()), numberOrNone(n), count(r.Shadow.Wanted, "call"))
 	if n > 0 {
 		s += fmt.Sprintf(" %s of those failed anyway. %s (%s) succeeded. Rejecting those would have been wrong, except under overload, where it frees capacity for other calls.",
 			number(r.Would.Refuse.Failed), number(r.Would.Refuse.OK), share(r.Would.Refuse.OK, n))
 	}
-	if own := r.Watched.Refused; own > 0 {
+	if own := r.Shadow.Refused; own > 0 {
 		s += fmt.Sprintf(" %s rejected by the replicas themselves.", were(own, "further call"))
 	}
 	if m := r.Would.Miss; m.Sent+m.Lost > 0 {
@@ -89,7 +89,7 @@ func (r *Report) shadowSummary() string {
 			count(m.Sent+m.Lost, "call"), r.Who(), number(m.Sent), count(r.Lost(), "call"))
 	}
 	if n += all(r.Would.Hold); n > 0 {
-		s += fmt.Sprintf(" The endpoints would have been spared %s of %s.", number(n), count(r.Watched.Attempts, "attempt"))
+		s += fmt.Sprintf(" The endpoints would have been spared %s of %s.", number(n), count(r.Shadow.Attempts, "attempt"))
 	}
 	return s + byClass(all(r.Would.Refuse), "calls that would have been rejected", &r.Would.ByClass)
 }
@@ -97,10 +97,10 @@ func (r *Report) shadowSummary() string {
 // rejectionSummary says how many first attempts were kept from the affected endpoints. A rejected
 // attempt is not a failed call, since the call may succeed later or at another endpoint.
 func (r *Report) rejectionSummary() string {
-	f := &r.Followed
-	s := fmt.Sprintf("At the affected endpoints, %s rejected %s of %s", r.Refuser(), none(r.Refused()), count(f.Wanted, "first attempt"))
-	if r.Ordered > 0 && r.Ordered < r.Refused() {
-		s += fmt.Sprintf(", %s of them in incidents with an override", number(r.Ordered))
+	f := &r.Enforcing
+	s := fmt.Sprintf("At the affected endpoints, %s rejected %s of %s", r.Refuser(), numberOrNone(r.Refused()), count(f.Wanted, "first attempt"))
+	if r.Overridden > 0 && r.Overridden < r.Refused() {
+		s += fmt.Sprintf(", %s of them in incidents with an override", number(r.Overridden))
 	}
 	s += "."
 	if f.ByBreaker > 0 {
@@ -112,15 +112,15 @@ func (r *Report) rejectionSummary() string {
 	return s + byClass(r.Refused(), "rejected attempts", &f.ByClass)
 }
 
-// Service is what happened to one service in all of its incidents.
+// Service has the totals of one service over all its incidents.
 type Service struct {
 	Name      string
 	Incidents int
-	Lasted    time.Duration // all of them together
+	Lasted    time.Duration // total duration of the incidents
 	Sums
 }
 
-// Services returns the services, first those that had the longest incidents.
+// Services returns the services, sorted by the total duration of their incidents, longest first.
 func (r *Report) Services() (all []*Service) {
 	known := map[string]*Service{}
 	for _, x := range r.Incidents {

@@ -165,7 +165,7 @@ func TestWays(t *testing.T) {
 		{"some watch", []gossip.Incident{follow, watch}, []string{"1,917, 865", "903, 861", "up to 2,732, about 868", "1,677, 625 to 864"}},
 	} {
 		var got []string
-		for _, w := range New(now, now, tt.records, nil).Ways() {
+		for _, w := range New(now, now, tt.records, nil).Strategies() {
 			got = append(got, w.Attempts+", "+w.Succeeded)
 		}
 		if !slices.Equal(got, tt.want) {
@@ -177,7 +177,7 @@ func TestWays(t *testing.T) {
 // TestTooFewWatched checks that the report does not ask for a replica in shadow mode if there is one.
 func TestTooFewWatched(t *testing.T) {
 	follow, watch := record(0, stall, "payments", "eu", false), record(1, stall, "payments", "eu", true)
-	watch.Would.Refuse = gossip.Spared{Failed: enough - 1}
+	watch.Would.Refuse = gossip.Spared{Failed: minShadowSample - 1}
 	text, _ := write(t, New(now, now, []gossip.Incident{follow, watch}, nil))
 	if !strings.Contains(text, "their outcome is unknown. The replicas in shadow mode made too few such calls for an estimate") {
 		t.Error(text)
@@ -204,10 +204,10 @@ func TestMany(t *testing.T) {
 		t.Errorf("%d incidents", len(r.Incidents))
 	}
 	_, page := write(t, r)
-	if n := strings.Count(page, "<svg"); n != mostPlotted || len(page) > 5<<20 {
+	if n := strings.Count(page, "<svg"); n != maxPlotted || len(page) > 5<<20 {
 		t.Errorf("%d plots in %d bytes", n, len(page))
 	}
-	if n := strings.Count(page, "<details open"); n != mostOpen {
+	if n := strings.Count(page, "<details open"); n != maxExpanded {
 		t.Errorf("%d incidents are open", n)
 	}
 }
@@ -238,12 +238,12 @@ func TestAnyNumbers(t *testing.T) {
 				t.Errorf("no story of %+v", x)
 			}
 			if p := x.Plot(); p != nil {
-				drawn := p.Phi
+				drawn := p.Throttled
 				for _, l := range p.Lines {
 					drawn += " " + l.Points
 				}
 				for _, f := range strings.FieldsFunc(drawn, func(r rune) bool { return r == ' ' || r == ',' }) {
-					if v, err := strconv.ParseFloat(f, 64); err != nil || v < 0 || v > wide {
+					if v, err := strconv.ParseFloat(f, 64); err != nil || v < 0 || v > plotWidth {
 						t.Errorf("%s in a plot: %v", f, err)
 					}
 				}

@@ -12,74 +12,75 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// Story tells what happened, in paragraphs for somebody who was not there.
-func (x *Incident) Story() (told []string) {
-	for _, s := range []string{outcomes(x.Callers), x.where(), x.cause(), x.avoided(), x.named(), x.course(), x.followed(), x.watched(), x.both(), x.gaps()} {
+// Story describes the incident in paragraphs, for a reader who did not witness it.
+func (x *Incident) Story() (text []string) {
+	for _, s := range []string{outcomes(x.Callers), x.endpointsParagraph(), x.detectionParagraph(), x.ejectionParagraph(), x.causeParagraph(), x.restrictionParagraph(), x.enforcingParagraph(), x.shadowParagraph(), x.modeChangeParagraph(), x.gapsParagraph()} {
 		if s != "" {
-			told = append(told, s)
+			text = append(text, s)
 		}
 	}
-	return told
+	return text
 }
 
-const mostNamed = 10
+// maxNamed is the number of endpoints that a paragraph lists by name.
+const maxNamed = 10
 
-// where names the endpoints, unless Says does.
-func (x *Incident) where() string {
+// endpointsParagraph lists the affected endpoints, unless the headline already names them.
+func (x *Incident) endpointsParagraph() string {
 	at := x.endpoints(func(*gossip.Incident) bool { return true })
-	if len(at) == 1 && (at[0] == x.Service || strings.Contains(x.Says(), textutil.Printable(at[0]))) {
+	if len(at) == 1 && (at[0] == x.Service || strings.Contains(x.Headline(), textutil.Printable(at[0]))) {
 		return ""
 	}
-	if n := len(at) - mostNamed; n > 0 {
-		at = append(at[:mostNamed], fmt.Sprintf("%d others", n))
+	if n := len(at) - maxNamed; n > 0 {
+		at = append(at[:maxNamed], fmt.Sprintf("%d others", n))
 	}
 	return "Affected endpoints: " + textutil.Printable(strings.Join(at, ", ")) + "."
 }
 
-// cause says who found the incident, and on what evidence.
-func (x *Incident) cause() string {
+// detectionParagraph says who detected the incident, and on what evidence.
+func (x *Incident) detectionParagraph() string {
 	by := func(s model.Source) *gossip.Incident {
 		return x.first(func(r *gossip.Incident) bool { return r.FoundBy == s })
 	}
 	if r := x.first(func(r *gossip.Incident) bool { return !r.Decided.IsZero() && r.Evidence.Steward != "" }); r != nil {
 		e := &r.Evidence
-		told := "The cluster detected it" + on(e) + "."
+		text := "The cluster detected it" + evidenceClause(e) + "."
 		if e.Reporters > 1 {
-			told = fmt.Sprintf("The cluster detected it from the reports of %d replicas%s.", e.Reporters, on(e))
+			text = fmt.Sprintf("The cluster detected it from the reports of %d replicas%s.", e.Reporters, evidenceClause(e))
 		}
 		if early := by(model.SourceLocal); early != nil && early.BreakerOpen > 0 && early.Began.Add(time.Second).Before(r.Decided) {
-			told += fmt.Sprintf(" By then the local breaker of a replica had been open for %s.", clock.Format(r.Decided.Sub(early.Began)))
+			text += fmt.Sprintf(" By then the local breaker of a replica had been open for %s.", clock.Format(r.Decided.Sub(early.Began)))
 		}
-		return told
+		return text
 	}
 	if r := x.first(func(r *gossip.Incident) bool { return r.Override != "" }); r != nil {
 		return "An override was in force: " + textutil.Printable(r.Override) + "."
 	}
 	if r := x.first(func(r *gossip.Incident) bool { return r.Alone && (r.Dimmed > 0 || r.Retries != coord.RetryAll) }); r != nil {
-		return "The replica detected it by itself" + on(&r.Evidence) + "."
+		return "The replica detected it by itself" + evidenceClause(&r.Evidence) + "."
 	}
 	if r := x.first(func(r *gossip.Incident) bool { return r.FoundBy == model.SourceLocal && r.Evidence.State != "" }); r != nil {
-		return "A replica detected it by itself" + on(&r.Evidence) + "."
+		return "A replica detected it by itself" + evidenceClause(&r.Evidence) + "."
 	}
 	if r := by(model.SourceLocal); r != nil {
-		told := "Only local breakers stopped calls."
+		text := "Only local breakers stopped calls."
 		if x.clustered {
-			told = "Only local breakers stopped calls; the cluster did not."
+			text = "Only local breakers stopped calls; the cluster did not."
 		}
 		if r.Evidence.Outcomes > 0 {
-			told += " When the first one opened, " + r.Evidence.String() + "."
+			text += " When the first one opened, " + r.Evidence.String() + "."
 		}
 		if x.clustered && x.Members() == 1 {
-			told += lookThere(r)
+			text += checkMemberHint(r)
 		}
-		return told
+		return text
 	}
 	return "The cluster restricted it; the records do not say why."
 }
 
-// avoided says that first attempts avoided some endpoints.
-func (x *Incident) avoided() string {
-	r := x.bad()
+// ejectionParagraph says which endpoints outlier detection ejected, and for how long.
+func (x *Incident) ejectionParagraph() string {
+	r := x.firstEjection()
 	if r == nil {
 		return ""
 	}
@@ -87,53 +88,54 @@ func (x *Incident) avoided() string {
 	switch at := x.endpoints(func(r *gossip.Incident) bool { return r.Avoided > 0 }); {
 	case len(at) > 1:
 		whom = fmt.Sprintf("%d pods", len(at))
-	case x.where() != "":
+	case x.endpointsParagraph() != "":
 		whom = textutil.Printable(at[0])
 	}
-	if x.Followed.Members() == 0 {
+	if x.Enforcing.Members() == 0 {
 		whom += ", or would have without shadow mode,"
 	}
-	told := fmt.Sprintf("Outlier detection ejected %s for %s.",
+	text := fmt.Sprintf("Outlier detection ejected %s for %s.",
 		whom, clock.Format(x.longest(func(r *gossip.Incident) time.Duration { return r.Avoided })))
 	if x.clustered && x.Members() == 1 && r.Decided.IsZero() {
-		told += " The cluster did not confirm that." + lookThere(r)
+		text += " The cluster did not confirm that." + checkMemberHint(r)
 	}
-	return told
+	return text
 }
 
-// lookThere says where else than at the endpoint the cause may be if only one member has seen trouble.
-func lookThere(r *gossip.Incident) string {
+// checkMemberHint points to the member as a possible cause. It is used if only that member saw
+// failures.
+func checkMemberHint(r *gossip.Incident) string {
 	return fmt.Sprintf(" Also check %s and its network path.", textutil.Printable(r.Member))
 }
 
-// on adds what a decision rests on, in the words that errors have for it.
-func on(e *gossip.Evidence) string {
+// evidenceClause formats the evidence for a decision in the same wording as errors.
+func evidenceClause(e *gossip.Evidence) string {
 	if e.Outcomes == 0 {
 		return ""
 	}
 	return ": " + e.String()
 }
 
-// course says what was or would have been ordered, and for how long.
-func (x *Incident) course() string {
+// restrictionParagraph says how calls were restricted, or would have been, and for how long.
+func (x *Incident) restrictionParagraph() string {
 	were, lasted := "were", "The restriction lasted"
-	if x.Followed.Members() == 0 {
+	if x.Enforcing.Members() == 0 {
 		were, lasted = "would have been", "The restriction would have lasted"
 	}
-	phi := x.lowest()
-	dimmed := x.longest(func(r *gossip.Incident) time.Duration { return r.Dimmed })
+	admitRatio := x.lowestAdmitRatio()
+	throttled := x.longest(func(r *gossip.Incident) time.Duration { return r.Dimmed })
 	mode := coord.RetryAll
 	for i := range x.Records {
 		mode = max(mode, x.Records[i].Retries)
 	}
-	var told string
+	var text string
 	switch {
-	case phi == 1 && x.bad() != nil:
-		return "" // that it was avoided says more than what held for the few calls that it still got
-	case phi == 0:
-		told = fmt.Sprintf("For a time no calls %s admitted.", were)
-	case phi < 1:
-		told = fmt.Sprintf("At worst %s of the calls %s admitted.", percent(phi), were)
+	case admitRatio == 1 && x.firstEjection() != nil:
+		return "" // the ejection matters more than the retry mode of the few remaining calls
+	case admitRatio == 0:
+		text = fmt.Sprintf("For a time no calls %s admitted.", were)
+	case admitRatio < 1:
+		text = fmt.Sprintf("At worst %s of the calls %s admitted.", percent(admitRatio), were)
 	case mode == coord.RetryNone:
 		return fmt.Sprintf("All calls %s admitted, but no retries.", were)
 	case mode == coord.RetryRatio:
@@ -141,104 +143,105 @@ func (x *Incident) course() string {
 	default:
 		return ""
 	}
-	if dimmed == 0 {
-		return told
+	if throttled == 0 {
+		return text
 	}
-	told += fmt.Sprintf(" %s %s", lasted, clock.Format(dimmed))
+	text += fmt.Sprintf(" %s %s", lasted, clock.Format(throttled))
 	if back := x.longest(func(r *gossip.Incident) time.Duration { return r.Recovery }); back > 0 {
-		told += fmt.Sprintf("; in the last %s of that traffic was restored gradually", clock.Format(min(back, dimmed)))
+		text += fmt.Sprintf("; in the last %s of that traffic was restored gradually", clock.Format(min(back, throttled)))
 	}
-	return told + "."
+	return text + "."
 }
 
-// followed says what became of the calls of those who did as the cluster decided.
-func (x *Incident) followed() string {
-	s := &x.Followed
+// enforcingParagraph describes the calls of the members that enforced the cluster's decisions.
+func (x *Incident) enforcingParagraph() string {
+	s := &x.Enforcing
 	if s.Members() == 0 {
 		return ""
 	}
-	told := x.calls(s, "followed the cluster")
-	if n := less(s.Refused, s.ByBreaker); n > 0 {
-		told += fmt.Sprintf(" %s rejected by %s.", were(n, "first attempt"), x.Refuser()) + byClass(n, "rejected attempts", &s.ByClass)
+	text := x.callsSentence(s, "followed the cluster")
+	if n := clampedSub(s.Refused, s.ByBreaker); n > 0 {
+		text += fmt.Sprintf(" %s rejected by %s.", were(n, "first attempt"), x.Refuser()) + byClass(n, "rejected attempts", &s.ByClass)
 	}
 	if s.Diverted > 0 {
-		told += fmt.Sprintf(" %s went on to another endpoint.", count(s.Diverted, "call"))
+		text += fmt.Sprintf(" %s went on to another endpoint.", count(s.Diverted, "call"))
 	}
-	told += fmt.Sprintf(" %s sent", were(s.Retries, "retry"))
+	text += fmt.Sprintf(" %s sent", were(s.Retries, "retry"))
 	var not []string
 	if s.Held > 0 {
-		not = append(not, some(s.Held)+" not, because retries were off")
+		not = append(not, countWere(s.Held)+" not, because retries were off")
 	}
 	if s.Denied > 0 {
-		not = append(not, some(s.Denied)+" not, because the budget was empty")
+		not = append(not, countWere(s.Denied)+" not, because the budget was empty")
 	}
 	if len(not) > 0 {
-		told += "; " + strings.Join(not, ", and ")
+		text += "; " + strings.Join(not, ", and ")
 	}
-	return told + "."
+	return text + "."
 }
 
-// watched says what became of the calls of those in shadow mode, and what the cluster would have done.
-func (x *Incident) watched() string {
-	s, w := &x.Watched, &x.Would
+// shadowParagraph describes the calls of the members in shadow mode, and what the cluster would
+// have done with them.
+func (x *Incident) shadowParagraph() string {
+	s, w := &x.Shadow, &x.Would
 	if s.Members() == 0 {
 		return ""
 	}
-	told := x.calls(s, "ran in shadow mode")
-	if n := less(s.Refused, s.ByBreaker); n > 0 {
-		told += fmt.Sprintf(" %s rejected by a replica that had throttled the endpoint by itself.", were(n, "call"))
+	text := x.callsSentence(s, "ran in shadow mode")
+	if n := clampedSub(s.Refused, s.ByBreaker); n > 0 {
+		text += fmt.Sprintf(" %s rejected by a replica that had throttled the endpoint by itself.", were(n, "call"))
 	}
 	switch n := all(w.Refuse); {
 	case n == 0:
-		told += fmt.Sprintf(" %s would have rejected none of them.", Capital(x.Who()))
+		text += fmt.Sprintf(" %s would have rejected none of them.", Capital(x.Who()))
 	case w.Refuse.OK == 0:
-		told += fmt.Sprintf(" %s would have rejected %s. All of these failed anyway.", Capital(x.Who()), count(n, "call"))
+		text += fmt.Sprintf(" %s would have rejected %s. All of these failed anyway.", Capital(x.Who()), count(n, "call"))
 	default:
-		told += fmt.Sprintf(" %s would have rejected %s. %s of these failed anyway, and %s (%s) succeeded: rejecting those would have been wrong, unless it had freed capacity for others.",
+		text += fmt.Sprintf(" %s would have rejected %s. %s of these failed anyway, and %s (%s) succeeded: rejecting those would have been wrong, unless it had freed capacity for others.",
 			Capital(x.Who()), count(n, "call"), number(w.Refuse.Failed), number(w.Refuse.OK), share(w.Refuse.OK, n))
 	}
-	told += byClass(all(w.Refuse), "calls that would have been rejected", &w.ByClass)
+	text += byClass(all(w.Refuse), "calls that would have been rejected", &w.ByClass)
 	if w.Divert > 0 {
-		told += fmt.Sprintf(" Another endpoint had capacity for %s of them.", number(w.Divert))
+		text += fmt.Sprintf(" Another endpoint had capacity for %s of them.", number(w.Divert))
 	}
 	if s.Retries > 0 {
-		told += fmt.Sprintf(" %s sent", were(s.Retries, "retry"))
+		text += fmt.Sprintf(" %s sent", were(s.Retries, "retry"))
 		if n := all(w.Hold); n > 0 {
-			told += fmt.Sprintf("; %s would have allowed %s of them, and of the others %s succeeded", x.Who(), number(less(s.Retries, n)), number(w.Hold.OK))
+			text += fmt.Sprintf("; %s would have allowed %s of them, and of the others %s succeeded", x.Who(), number(clampedSub(s.Retries, n)), number(w.Hold.OK))
 		}
-		told += "."
+		text += "."
 	}
-	return told
+	return text
 }
 
-// both says how many members followed the cluster for a part of the time, and only watched for the rest.
-func (x *Incident) both() string {
-	n := uint64(x.Followed.Members() + x.Watched.Members() - x.Members())
+// modeChangeParagraph counts the members that were in shadow mode for only part of the incident.
+func (x *Incident) modeChangeParagraph() string {
+	n := uint64(x.Enforcing.Members() + x.Shadow.Members() - x.Members())
 	if n == 0 {
 		return ""
 	}
 	return count(n, "replica") + " did both, one after the other, for example during a local-rules override."
 }
 
-// calls says how many calls some members wanted to make, and how they went.
-func (x *Incident) calls(s *Side, did string) string {
+// callsSentence says how many calls a group of members made, and how many attempts failed.
+func (x *Incident) callsSentence(s *GroupSums, did string) string {
 	who := "The replica"
 	if n := s.Members(); n > 1 {
 		who = fmt.Sprintf("The %d replicas", n)
 	}
-	if x.Followed.Members() > 0 && x.Watched.Members() > 0 || did == "ran in shadow mode" {
+	if x.Enforcing.Members() > 0 && x.Shadow.Members() > 0 || did == "ran in shadow mode" {
 		who += " that " + did
 	}
-	told := fmt.Sprintf("%s directed %s to the affected endpoints. %s of %s failed.", who, count(s.Wanted, "call"), number(s.Failed), count(s.Attempts, "attempt"))
+	text := fmt.Sprintf("%s directed %s to the affected endpoints. %s of %s failed.", who, count(s.Wanted, "call"), number(s.Failed), count(s.Attempts, "attempt"))
 	if s.ByBreaker > 0 {
-		told += fmt.Sprintf(" %s rejected by a local breaker.", were(s.ByBreaker, "first attempt"))
+		text += fmt.Sprintf(" %s rejected by a local breaker.", were(s.ByBreaker, "first attempt"))
 	}
-	return told
+	return text
 }
 
-// gaps says what the records lack.
-func (x *Incident) gaps() string {
-	var told []string
+// gapsParagraph says what is missing from the records.
+func (x *Incident) gapsParagraph() string {
+	var text []string
 	most, cut := 0, 0
 	for i := range x.Records {
 		most = max(most, x.Records[i].Evidence.Reporters)
@@ -247,10 +250,10 @@ func (x *Incident) gaps() string {
 		}
 	}
 	if n := x.Members(); most > n {
-		told = append(told, fmt.Sprintf("At least %d replicas called the endpoint, but there are records of only %d. The numbers are those of the latter.", most, n))
+		text = append(text, fmt.Sprintf("At least %d replicas called the endpoint, but there are records of only %d. The numbers are those of the latter.", most, n))
 	}
 	if cut > 0 {
-		told = append(told, fmt.Sprintf("%s calling the endpoint before it was over.", count(uint64(cut), "replica stopped", "replicas stopped")))
+		text = append(text, fmt.Sprintf("%s calling the endpoint before it was over.", count(uint64(cut), "replica stopped", "replicas stopped")))
 	}
-	return strings.Join(told, " ")
+	return strings.Join(text, " ")
 }

@@ -10,22 +10,22 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// Sums are what became of the calls of several members.
+// Sums has the call totals of several members.
 type Sums struct {
-	Followed Side // by members that did as the cluster decided
-	Watched  Side // by members in shadow mode, which only heard what the cluster would have them do
-	Would    gossip.IncidentWould
-	Ordered  uint64 // calls that were refused in incidents in which an operator gave an order, whether by that or by the cluster
+	Enforcing  GroupSums // members that enforced the cluster's decisions
+	Shadow     GroupSums // members in shadow mode, which only recorded the cluster's decisions
+	Would      gossip.IncidentWould
+	Overridden uint64 // calls rejected in incidents with an override, whether by it or by the cluster
 
 	// Callers counts calls by their final outcome, as far as the records have that.
 	Callers model.CallCounts
 
-	rejecters  rejecters
-	clustered  bool   // some of them had a cluster
-	sentInVain uint64 // of Would.Miss.Sent, how many would have failed if the endpoint had failed them as often as others
+	rejecters       rejecters
+	clustered       bool   // at least one member was in a cluster
+	wouldHaveFailed uint64 // how many of Would.Miss.Sent would have failed, at the endpoint's failure rate
 }
 
-// Who says who restricts endpoints beyond the members' own breakers.
+// Who names the authority that restricts endpoints, apart from local breakers.
 func (s *Sums) Who() string {
 	if s.clustered {
 		return "the cluster"
@@ -89,17 +89,17 @@ func (s *Sums) Refuser() string {
 	return strings.Join(names, " or ")
 }
 
-// Side is what became of the calls of the members that did the same.
-type Side struct {
+// GroupSums has the call totals of the members in one mode: enforcing or shadow.
+type GroupSums struct {
 	gossip.IncidentCalls
-	Vain    uint64 // refused calls that would have failed, because no other call succeeded at the time
-	members map[string]bool
+	RejectedWhileDown uint64 // rejected calls that would have failed, since no attempt succeeded at the time
+	members           map[string]bool
 }
 
-// Members returns how many there are.
-func (s *Side) Members() int { return len(s.members) }
+// Members returns the number of members in the group.
+func (s *GroupSums) Members() int { return len(s.members) }
 
-func (s *Side) add(c *gossip.IncidentCalls, members map[string]bool) {
+func (s *GroupSums) add(c *gossip.IncidentCalls, members map[string]bool) {
 	if s.members == nil {
 		s.members = map[string]bool{}
 	}
@@ -118,41 +118,42 @@ func (s *Side) add(c *gossip.IncidentCalls, members map[string]bool) {
 
 // record adds what one member has recorded.
 func (s *Sums) record(r *gossip.Incident) {
-	side := &s.Followed
+	side := &s.Enforcing
 	if r.Shadow {
-		side = &s.Watched
+		side = &s.Shadow
 	}
 	side.add(&r.Calls, map[string]bool{r.Member: true})
-	side.Vain += vain(r)
+	side.RejectedWhileDown += rejectedWhileDown(r)
 	s.clustered = s.clustered || !r.Alone
-	if r.Override != "" && !r.Shadow { // in shadow mode a replica obeys no order
-		s.Ordered += less(r.Calls.Refused, r.Calls.ByBreaker)
+	if r.Override != "" && !r.Shadow { // a replica in shadow mode ignores overrides
+		s.Overridden += clampedSub(r.Calls.Refused, r.Calls.ByBreaker)
 	}
 	s.rejecters |= rejectersOf(r)
 	s.would(&r.Would)
 	if r.Calls.Attempts > 0 {
-		s.sentInVain += uint64(math.Round(float64(r.Would.Miss.Sent) * min(float64(r.Calls.Failed)/float64(r.Calls.Attempts), 1)))
+		s.wouldHaveFailed += uint64(math.Round(float64(r.Would.Miss.Sent) * min(float64(r.Calls.Failed)/float64(r.Calls.Attempts), 1)))
 	} else {
-		s.sentInVain += r.Would.Miss.Sent
+		s.wouldHaveFailed += r.Would.Miss.Sent
 	}
 }
 
 // add adds other sums.
 func (s *Sums) add(o *Sums) {
-	s.Followed.add(&o.Followed.IncidentCalls, o.Followed.members)
-	s.Watched.add(&o.Watched.IncidentCalls, o.Watched.members)
-	s.Followed.Vain += o.Followed.Vain
-	s.Watched.Vain += o.Watched.Vain
+	s.Enforcing.add(&o.Enforcing.IncidentCalls, o.Enforcing.members)
+	s.Shadow.add(&o.Shadow.IncidentCalls, o.Shadow.members)
+	s.Enforcing.RejectedWhileDown += o.Enforcing.RejectedWhileDown
+	s.Shadow.RejectedWhileDown += o.Shadow.RejectedWhileDown
 	s.would(&o.Would)
-	s.Ordered += o.Ordered
+	s.Overridden += o.Overridden
 	s.Callers.Add(o.Callers)
 	s.rejecters |= o.rejecters
-	s.sentInVain += o.sentInVain
+	s.wouldHaveFailed += o.wouldHaveFailed
 	s.clustered = s.clustered || o.clustered
 }
 
-// vain returns how many calls a member refused while none of those succeeded that it sent. Without a course it is not known.
-func vain(r *gossip.Incident) uint64 {
+// rejectedWhileDown returns the number of calls that a member rejected while all its attempts
+// failed. It returns 0 for a record without a time series.
+func rejectedWhileDown(r *gossip.Incident) uint64 {
 	n, down, from := 0., false, time.Duration(0)
 	for _, p := range r.Course {
 		if p.Attempts > 0 {
@@ -186,40 +187,43 @@ func addClasses(to, n *gossip.ClassCounts) {
 
 // Members returns how many members have recorded anything.
 func (s *Sums) Members() int {
-	all := maps.Clone(s.Followed.members)
+	all := maps.Clone(s.Enforcing.members)
 	if all == nil {
-		return len(s.Watched.members)
+		return len(s.Shadow.members)
 	}
-	maps.Copy(all, s.Watched.members)
+	maps.Copy(all, s.Shadow.members)
 	return len(all)
 }
 
 // Wanted returns how many calls there were.
-func (s *Sums) Wanted() uint64 { return s.Followed.Wanted + s.Watched.Wanted }
+func (s *Sums) Wanted() uint64 { return s.Enforcing.Wanted + s.Shadow.Wanted }
 
 // Retries returns how many retries were sent.
-func (s *Sums) Retries() uint64 { return s.Followed.Retries + s.Watched.Retries }
+func (s *Sums) Retries() uint64 { return s.Enforcing.Retries + s.Shadow.Retries }
 
-// Refused returns how many calls were refused, but not by members' own breakers.
-func (s *Sums) Refused() uint64 { return less(s.Followed.Refused, s.Followed.ByBreaker) }
+// Refused returns the number of calls that enforcing members rejected, excluding rejections by
+// local breakers.
+func (s *Sums) Refused() uint64 { return clampedSub(s.Enforcing.Refused, s.Enforcing.ByBreaker) }
 
-// NotSent returns how many calls were refused, whoever did that.
-func (s *Sums) NotSent() uint64 { return s.Followed.Refused + s.Watched.Refused }
+// NotSent returns the number of calls that were rejected for any reason.
+func (s *Sums) NotSent() uint64 { return s.Enforcing.Refused + s.Shadow.Refused }
 
-// NotMade returns how many calls were refused or would have been, but not by members' own breakers.
+// NotMade returns the number of calls that were rejected or would have been, excluding rejections
+// by local breakers.
 func (s *Sums) NotMade() uint64 { return s.Refused() + all(s.Would.Refuse) }
 
-// Lost returns how many calls succeeded, here or at another endpoint, that might have failed if those who watched had followed the
-// cluster: it would have refused them, or sent them to an endpoint that failed others.
+// Lost returns the number of successful calls that might have failed if the members in shadow mode
+// had enforced the cluster's decisions. The cluster would have rejected these calls, or sent them
+// to a failing endpoint.
 func (s *Sums) Lost() uint64 {
 	w := &s.Would
-	return less(w.Refuse.OK, less(w.Divert, w.Refuse.Failed)) + w.Miss.Lost + s.sentInVain
+	return clampedSub(w.Refuse.OK, clampedSub(w.Divert, w.Refuse.Failed)) + w.Miss.Lost + s.wouldHaveFailed
 }
 
-func (s *Sums) attempts() uint64 { return s.Followed.Attempts + s.Watched.Attempts }
-func (s *Sums) ok() uint64       { return less(s.attempts(), s.Followed.Failed+s.Watched.Failed) }
+func (s *Sums) attempts() uint64 { return s.Enforcing.Attempts + s.Shadow.Attempts }
+func (s *Sums) ok() uint64       { return clampedSub(s.attempts(), s.Enforcing.Failed+s.Shadow.Failed) }
 
 func all(s gossip.Spared) uint64 { return s.OK + s.Failed }
 
-// less returns a-b, or 0 where records contradict themselves.
-func less(a, b uint64) uint64 { return a - min(a, b) }
+// clampedSub returns a-b, or 0 if inconsistent records make b larger than a.
+func clampedSub(a, b uint64) uint64 { return a - min(a, b) }

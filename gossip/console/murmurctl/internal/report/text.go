@@ -10,16 +10,17 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
-const columns = 100
+// lineWidth is the width of the text report in characters.
+const lineWidth = 100
 
-// Text writes the report for a terminal or a mail.
+// Text writes the report as plain text.
 func (r *Report) Text(to io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s (times in %s)\n\n", r.Title(), r.To.Format("MST"))
 	for _, s := range r.Summary() {
 		wrap(&b, "", s)
 	}
-	for _, t := range r.Says {
+	for _, t := range r.Outages {
 		b.WriteString("\n")
 		wrap(&b, "  ", fmt.Sprintf("%s  %v.", t.When(), t))
 	}
@@ -27,7 +28,7 @@ func (r *Report) Text(to io.Writer) error {
 		fmt.Fprintf(&b, "\n%s\n", d.Date.Format("Monday, 2 January"))
 		for _, x := range d.Incidents {
 			b.WriteString("\n")
-			wrap(&b, "  ", x.Began.Format("15:04:05")+" "+x.Says()+".")
+			wrap(&b, "  ", x.Began.Format("15:04:05")+" "+x.Headline()+".")
 			for _, s := range x.Story() {
 				wrap(&b, "    ", s)
 			}
@@ -35,12 +36,12 @@ func (r *Report) Text(to io.Writer) error {
 	}
 	if len(r.Incidents) > 0 {
 		b.WriteString("\nWhat other strategies would have done, during the incidents:\n")
-		for _, w := range r.Ways() {
+		for _, w := range r.Strategies() {
 			numbers := fmt.Sprintf("%s attempts, %s calls succeeded", w.Attempts, w.Succeeded)
 			if w.Attempts == unknown {
 				numbers = unknown
 			}
-			wrap(&b, "  ", fmt.Sprintf("%s: %s (%s)", w.Name, numbers, w.Because))
+			wrap(&b, "  ", fmt.Sprintf("%s: %s (%s)", w.Name, numbers, w.Basis))
 		}
 		b.WriteString("\n")
 		table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
@@ -63,7 +64,7 @@ func (r *Report) Text(to io.Writer) error {
 	return err
 }
 
-// wrap writes a paragraph in lines of at most so many columns, unless a word is longer.
+// wrap writes a paragraph in lines of at most lineWidth characters. It does not break words.
 func wrap(b *strings.Builder, indent, text string) {
 	at := 0
 	for _, word := range strings.Fields(text) {
@@ -72,7 +73,7 @@ func wrap(b *strings.Builder, indent, text string) {
 		case at == 0:
 			b.WriteString(indent)
 			at = len(indent)
-		case at+1+n > columns:
+		case at+1+n > lineWidth:
 			b.WriteString("\n" + indent)
 			at = len(indent)
 		default:

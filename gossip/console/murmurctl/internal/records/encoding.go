@@ -1,4 +1,3 @@
-// Package records makes UTF-8 of the text in files.
 package records
 
 import (
@@ -9,8 +8,8 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// Decoder returns what makes UTF-8 of a file that begins with head. It goes by the byte-order mark, or else by the
-// zeros that UTF-16 has beside ASCII characters.
+// Decoder returns a transformer to UTF-8 for a file that begins with head. It detects the encoding
+// by the byte-order mark, or else by the zero bytes that UTF-16 has in ASCII characters.
 func Decoder(head []byte) transform.Transformer {
 	little, big := unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM), unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM)
 	switch {

@@ -17,7 +17,7 @@ func number(n uint64) string {
 	return s
 }
 
-// count writes how many things there are. The plural is regular, unless it is given.
+// count formats a number with its noun. The plural is regular unless many gives it.
 func count(n uint64, one string, many ...string) string {
 	stem, y := strings.CutSuffix(one, "try")
 	switch {
@@ -31,7 +31,7 @@ func count(n uint64, one string, many ...string) string {
 	return number(n) + " " + one + "s"
 }
 
-// were writes how many things something was done to.
+// were formats a count as a subject with its verb, such as "1 call was" or "No calls were".
 func were(n uint64, one string) string {
 	switch n {
 	case 0:
@@ -42,15 +42,16 @@ func were(n uint64, one string) string {
 	return count(n, one) + " were"
 }
 
-// some writes how many of the things just named were so.
-func some(n uint64) string {
+// countWere is like were without the noun: "1 was" or "2 were".
+func countWere(n uint64) string {
 	if n == 1 {
 		return "1 was"
 	}
 	return number(n) + " were"
 }
 
-// byClass is a sentence that says how many of n calls were of other classes than critical. It is empty if none were.
+// byClass returns a sentence that breaks n calls down by criticality, omitting the class critical.
+// It returns "" if all calls were critical.
 func byClass(n uint64, refused string, c *gossip.ClassCounts) string {
 	var parts []string
 	for _, x := range []struct {
@@ -58,7 +59,7 @@ func byClass(n uint64, refused string, c *gossip.ClassCounts) string {
 		class string
 	}{{c.Sheddable, "sheddable"}, {c.SheddablePlus, "sheddable-plus"}, {c.CriticalPlus, "critical-plus"}} {
 		if x.n > 0 {
-			parts = append(parts, some(x.n)+" "+x.class)
+			parts = append(parts, countWere(x.n)+" "+x.class)
 		}
 	}
 	if len(parts) == 0 {
@@ -67,18 +68,18 @@ func byClass(n uint64, refused string, c *gossip.ClassCounts) string {
 	return fmt.Sprintf(" Of %s %s %s.", number(n), refused, strings.Join(parts, ", "))
 }
 
-// none writes a part of a number of things.
-func none(n uint64) string {
+// numberOrNone formats a number, or "none" for 0.
+func numberOrNone(n uint64) string {
 	if n == 0 {
 		return "none"
 	}
 	return number(n)
 }
 
-// Capital writes a text as the beginning of a sentence.
+// Capital capitalizes the first letter of s.
 func Capital(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
 
-// there writes how many things there were.
+// there formats a count to follow "There", such as "was 1 incident" or "were 2 incidents".
 func there(n int, one string) string {
 	if n == 1 {
 		return "was 1 " + one
@@ -86,7 +87,7 @@ func there(n int, one string) string {
 	return "were " + count(uint64(n), one)
 }
 
-// share writes a part of a whole as a percentage. Only nothing is 0 %, and only all is 100 %.
+// share formats part/whole as a percentage. It never rounds to 0 % or to 100 %.
 func share(part, whole uint64) string {
 	if whole == 0 {
 		return "0 %"

@@ -12,15 +12,15 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
-// Trouble is what all replicas together have said of a service.
-type Trouble struct {
+// Outage is the merged log lines of all replicas about one period in which a service was degraded.
+type Outage struct {
 	Service     string
 	Began, last time.Time
-	said        map[sentence]int
+	wordings    map[sentence]int
 	begun, over sum
 }
 
-type sentence struct{ does, why string }
+type sentence struct{ condition, why string }
 
 // sum adds up the calls of several lines.
 type sum struct {
@@ -34,21 +34,21 @@ func (s *sum) add(l *Line) {
 	s.waited += l.Waited
 }
 
-// apart is how far the times may be apart at which replicas notice the same.
-const apart = 10 * time.Second
+// mergeGap is the largest gap between lines of different replicas that belong to the same outage.
+const mergeGap = 10 * time.Second
 
-// Merge sums up lines whose times overlap. The trouble that began last comes first.
-func Merge(all []Line) (troubles []*Trouble) {
+// Merge merges the lines of each service whose times overlap. It returns the newest outage first.
+func Merge(all []Line) (outages []*Outage) {
 	all = slices.Clone(all)
 	slices.SortStableFunc(all, func(a, b Line) int { return cmp.Or(cmp.Compare(a.Service, b.Service), a.Began.Compare(b.Began)) })
-	var t *Trouble
+	var t *Outage
 	for _, l := range all {
-		if t == nil || t.Service != l.Service || l.Began.Sub(t.last) > apart {
-			t = &Trouble{Service: l.Service, Began: l.Began, last: l.Began, said: map[sentence]int{}}
-			troubles = append(troubles, t)
+		if t == nil || t.Service != l.Service || l.Began.Sub(t.last) > mergeGap {
+			t = &Outage{Service: l.Service, Began: l.Began, last: l.Began, wordings: map[sentence]int{}}
+			outages = append(outages, t)
 		}
 		if l.Ended.IsZero() {
-			t.said[sentence{l.Does, l.Why}]++
+			t.wordings[sentence{l.Condition, l.Why}]++
 			t.begun.add(&l)
 			continue
 		}
@@ -57,27 +57,28 @@ func Merge(all []Line) (troubles []*Trouble) {
 			t.last = l.Ended
 		}
 	}
-	slices.SortStableFunc(troubles, func(a, b *Trouble) int { return b.Began.Compare(a.Began) })
-	return troubles
+	slices.SortStableFunc(outages, func(a, b *Outage) int { return b.Began.Compare(a.Began) })
+	return outages
 }
 
-// When says when it began.
-func (t *Trouble) When() string {
+// When formats the start of the outage.
+func (t *Outage) When() string {
 	if t.Began.Year() == 0 {
 		return t.Began.Format(time.TimeOnly)
 	}
 	return t.Began.Format(time.DateTime)
 }
 
-// String says what was wrong, in the words that most replicas had for it. Those that know where to look come first.
-func (t *Trouble) String() string {
+// String describes the outage in the wording that most replicas logged. It prefers a wording that
+// names the dependency or pod to look at.
+func (t *Outage) String() string {
 	known := func(s sentence) int { return min(strings.Index(s.why, ": look at "), 0) }
-	says := slices.SortedFunc(maps.Keys(t.said), func(a, b sentence) int {
-		return cmp.Or(cmp.Compare(known(b), known(a)), cmp.Compare(t.said[b], t.said[a]), cmp.Compare(a.does+a.why, b.does+b.why))
+	wordings := slices.SortedFunc(maps.Keys(t.wordings), func(a, b sentence) int {
+		return cmp.Or(cmp.Compare(known(b), known(a)), cmp.Compare(t.wordings[b], t.wordings[a]), cmp.Compare(a.condition+a.why, b.condition+b.why))
 	})
-	is := sentence{does: "was degraded"} // the log does not go back to the beginning
-	if len(says) > 0 {
-		is = says[0]
+	is := sentence{condition: "was degraded"} // the log does not go back to the beginning
+	if len(wordings) > 0 {
+		is = wordings[0]
 	}
 	lasts, calls, whose := " for "+clock.Format(t.last.Sub(t.Began)), t.over, ""
 	switch {
@@ -86,8 +87,8 @@ func (t *Trouble) String() string {
 	case calls.lines > 1:
 		whose = fmt.Sprintf(" of %d replicas", calls.lines)
 	}
-	if state, ok := strings.CutPrefix(is.does, "has been "); ok && t.over.lines > 0 {
-		is.does = "was " + state
+	if state, ok := strings.CutPrefix(is.condition, "has been "); ok && t.over.lines > 0 {
+		is.condition = "was " + state
 	}
 	cost := fmt.Sprintf("%d of %d calls%s failed", calls.failed, calls.calls, whose)
 	switch {
@@ -99,5 +100,5 @@ func (t *Trouble) String() string {
 	if calls.waited > 0 {
 		cost += fmt.Sprintf("; %d calls had to wait in the queue", calls.waited)
 	}
-	return textutil.Printable(t.Service + " " + is.does + lasts + is.why + ". " + cost)
+	return textutil.Printable(t.Service + " " + is.condition + lasts + is.why + ". " + cost)
 }

@@ -46,22 +46,22 @@ func (h *handler) contradicts(o *gossip.Override, token, over string) *question 
 	for _, x := range h.c.Overrides() {
 		inForce = append(inForce, &x)
 	}
-	is := *o // as it will be: later than all others
+	is := *o // as it will be once placed: newer than all others
 	is.Issued = is.Issued.Add(time.Second)
 	known := confirmations(over)
-	asks := func(x *model.Override) bool {
-		return h.others(x, o, token) && !slices.ContainsFunc(known, func(id string) bool { return strings.HasPrefix(x.ID, id) })
+	needsConfirmation := func(x *model.Override) bool {
+		return h.placedByOther(x, o, token) && !slices.ContainsFunc(known, func(id string) bool { return strings.HasPrefix(x.ID, id) })
 	}
 	q := &question{}
 	for _, x := range inForce {
-		if is.Overrules(x) && asks(x) {
-			q.Text = cmp.Or(q.Text, "this would overrule "+ordered(x))
+		if is.Overrules(x) && needsConfirmation(x) {
+			q.Text = cmp.Or(q.Text, "this would overrule "+describeOverride(x))
 			q.Over = append(q.Over, x.ID)
 		}
 	}
 	for _, x := range is.LeavesNothing(inForce, h.endpointsOf(o.Service)) {
-		if asks(x) && !slices.Contains(q.Over, x.ID) {
-			q.Text = cmp.Or(q.Text, fmt.Sprintf("no endpoint of %s would be left, because of %s", o.Service, ordered(x)))
+		if needsConfirmation(x) && !slices.Contains(q.Over, x.ID) {
+			q.Text = cmp.Or(q.Text, fmt.Sprintf("no endpoint of %s would be left, because of %s", o.Service, describeOverride(x)))
 			q.Over = append(q.Over, x.ID)
 		}
 	}
@@ -74,9 +74,11 @@ func (h *handler) contradicts(o *gossip.Override, token, over string) *question 
 	return q
 }
 
-// others reports whether somebody else than the author of o has ordered x. Names alone do not tell: on a shared host everybody may
-// have the same. So who has another key or token is another person, too. The token is known of orders that came through this console.
-func (h *handler) others(x, o *model.Override, token string) bool {
+// placedByOther reports whether x was placed by someone other than the author of o. Author names
+// are not enough, because users of a shared host may all have the same one, so a different key or
+// token owner also means a different person. The token owner is known only for overrides that were
+// placed through this console.
+func (h *handler) placedByOther(x, o *model.Override, token string) bool {
 	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
 	h.mu.Lock()
 	sent := h.senders[x.ID]
@@ -84,8 +86,9 @@ func (h *handler) others(x, o *model.Override, token string) bool {
 	return x.Author != o.Author || differ(x.Key, o.Key) || differ(sent, token)
 }
 
-// sentBy remembers whose token an order in force came with.
-func (h *handler) sentBy(o *gossip.Override, token string) {
+// recordSender stores the owner of the token with which an override was placed, and forgets the
+// senders of overrides that are no longer in force.
+func (h *handler) recordSender(o *gossip.Override, token string) {
 	inForce := h.c.Overrides()
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -97,8 +100,8 @@ func (h *handler) sentBy(o *gossip.Override, token string) {
 	}
 }
 
-// ordered says who has ordered what, when and why.
-func ordered(x *model.Override) string {
+// describeOverride returns the author, kind, scope, age and reason of an override as text.
+func describeOverride(x *model.Override) string {
 	return fmt.Sprintf("%s, who placed %v of %s %v ago: %q", x.Author, x.Kind, model.Scope(x), time.Since(x.Issued).Round(time.Second), x.Reason)
 }
 
@@ -111,7 +114,7 @@ func (h *handler) endpointsOf(service string) (names []string) {
 	return names
 }
 
-// preview is the answer to a query that describes an override before it is signed.
+// preview is the response to a query that describes an override before it is signed.
 type preview struct {
 	Question *question         `json:"question,omitempty"`
 	Sender   string            `json:"sender,omitempty"` // according to Options.Authorize
@@ -147,7 +150,7 @@ func (h *handler) preview(r *http.Request) (p preview) {
 	return p
 }
 
-// overruledBy returns the override because of which x has no effect, or nil.
+// overruledBy returns the override that takes precedence over x, or nil.
 func overruledBy(x *gossip.Override, all []gossip.Override) *gossip.Override {
 	for i := range all {
 		if o := &all[i]; o.ID != x.ID && o.Outranks(x) {

@@ -13,10 +13,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/monitor"
 )
 
-// Says is the headline of an incident: what was wrong, what callers experienced if that is known,
-// for how long, and where to look.
-func (x *Incident) Says() string {
-	lasted, because := clock.Format(x.Ended.Sub(x.Began)), x.because()
+// Headline summarizes an incident: what was wrong, what callers experienced if that is known, for
+// how long, and where to look.
+func (x *Incident) Headline() string {
+	lasted, because := clock.Format(x.Ended.Sub(x.Began)), x.rootCause()
 	if x.Ongoing() {
 		lasted = "ongoing, " + lasted + " so far"
 	}
@@ -36,7 +36,7 @@ func (x *Incident) Says() string {
 		state = monitor.Does(model.FaultFails)
 	case len(at) > 1:
 		where = fmt.Sprintf(" on %d pods", len(at))
-	case x.bad() != nil:
+	case x.firstEjection() != nil:
 		where, pod = " on 1 pod", at[0]
 	case at[0] != x.Service:
 		where = " at " + at[0]
@@ -47,7 +47,8 @@ func (x *Incident) Says() string {
 	return textutil.Printable(x.Service + " was" + strings.TrimPrefix(state, "is") + where + " for " + lasted + monitor.Why(because != nil, because, pod))
 }
 
-// fault returns what was wrong where most calls failed or were held back, or would have been.
+// fault returns the fault that accounts for the most calls that failed, were rejected, or would
+// have been rejected.
 func (x *Incident) fault() (worst model.Fault) {
 	cost := map[model.Fault]uint64{}
 	for i := range x.Records {
@@ -64,7 +65,7 @@ func (x *Incident) fault() (worst model.Fault) {
 	return worst
 }
 
-// faultOf returns what was wrong with an endpoint, as far as a record says so.
+// faultOf infers an endpoint's fault from a record.
 func faultOf(r *gossip.Incident) model.Fault {
 	switch e := &r.Evidence; {
 	case r.Fault != model.FaultNone && r.Dimmed == 0:
@@ -80,9 +81,10 @@ func faultOf(r *gossip.Incident) model.Fault {
 	return model.FaultFails
 }
 
-// because returns the services below that are to blame, if most failed answers agree on them and are not few.
-func (x *Incident) because() []string {
-	names, failed := map[string]uint64{}, x.Followed.Failed+x.Watched.Failed
+// rootCause returns the chain of downstream dependencies that caused the failures, if most failed
+// responses name the same chain and there are enough of them.
+func (x *Incident) rootCause() []string {
+	names, failed := map[string]uint64{}, x.Enforcing.Failed+x.Shadow.Failed
 	for i := range x.Records {
 		for _, b := range x.Records[i].Because {
 			names[strings.Join(b.Services, model.Calls)] += b.Answers
@@ -91,7 +93,7 @@ func (x *Incident) because() []string {
 	return monitor.Agreed(names, max(3, failed/4))
 }
 
-// endpoints returns the names of those whose records fit.
+// endpoints returns the sorted endpoint names of the matching records.
 func (x *Incident) endpoints(fits func(*gossip.Incident) bool) []string {
 	all := map[string]bool{}
 	for i := range x.Records {
