@@ -303,7 +303,7 @@ func (o Options) Validate() error {
 		errs = append(errs, fmt.Errorf("console: Options.Signer has %d bytes; an ed25519 private key has %d; gossip.ParseOperatorPrivate reads one from PEM", len(o.Signer), ed25519.PrivateKeySize))
 	}
 	if o.Signer != nil && o.Authorize == nil {
-		errs = append(errs, errors.New("console: Options.Signer is set, but nobody may place overrides, since Options.Authorize is not set"))
+		errs = append(errs, errors.New("console: Options.Signer is set, but overrides cannot be placed, since Options.Authorize is not set"))
 	}
 	return errors.Join(errs...)
 }

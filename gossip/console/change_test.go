@@ -83,9 +83,9 @@ func wish() asked {
 
 const bearer, letMeIn = "Authorization", "Bearer s3cret"
 
-// TestOrdersOfThePage places and revokes an override with a bearer token. The author is the
-// owner of the token, whatever the request claims. Each request is logged, but never the token.
-func TestOrdersOfThePage(t *testing.T) {
+// TestPlaceAndRevoke places and revokes an override with a bearer token. The author is the owner of
+// the token, whatever the request claims. Each request is logged, but never the token.
+func TestPlaceAndRevoke(t *testing.T) {
 	key, pub := operatorKey(1)
 	var log bytes.Buffer
 	c, s := one(t, console.Options{
@@ -239,8 +239,8 @@ func TestOptions(t *testing.T) {
 	console.Handler(nil, console.Options{Signer: key})
 }
 
-// TestOrderForAllServices gives an order for all services. Only one of the kinds can be.
-func TestOrderForAllServices(t *testing.T) {
+// TestOverrideForAllServices places an override for all services, which only one kind supports.
+func TestOverrideForAllServices(t *testing.T) {
 	key, pub := operatorKey(1)
 	_, s := one(t, console.Options{Authorize: console.Bearer(map[string]string{"ada": "a"}), Signer: key}, pub)
 	for kind, says := range map[string]string{"freeze": "this has no effect, since only local-rules can be for all services", "local-rules": ""} {
@@ -251,8 +251,9 @@ func TestOrderForAllServices(t *testing.T) {
 	}
 }
 
-// TestOrderInShadowMode places an order by a member that does not obey it, which its author must know.
-func TestOrderInShadowMode(t *testing.T) {
+// TestOverrideInShadowMode checks that the author is warned if the member is in shadow mode and
+// ignores the override.
+func TestOverrideInShadowMode(t *testing.T) {
 	key, pub := operatorKey(1)
 	c, s := one(t, console.Options{Authorize: console.Bearer(map[string]string{"ada": "a"}), Signer: key}, pub)
 	g, err := failover.New("payments", failover.Config{Cluster: c, Endpoints: []failover.Endpoint{{Name: "eu"}}, Shadow: true})

@@ -12,8 +12,8 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/console"
 )
 
-// TestContradictions has two people give orders that contradict each other. The second one is asked first, places the
-// order all the same, and the list says which one counts.
+// TestContradictions has two people place conflicting overrides. The second must confirm, and the
+// list then shows which override takes precedence.
 func TestContradictions(t *testing.T) {
 	for _, tt := range []struct {
 		first, second string // kind and endpoint
@@ -85,8 +85,9 @@ func TestContradictions(t *testing.T) {
 	}
 }
 
-// TestNoQuestion checks that programs which do not know of questions place what they want, as they always have.
-func TestNoQuestion(t *testing.T) {
+// TestNoConfirmationWithoutOver checks that clients which do not support confirmations can still
+// place overrides.
+func TestNoConfirmationWithoutOver(t *testing.T) {
 	key, pub := operatorKey(1)
 	c, s := one(t, console.Options{Authorize: console.Bearer(map[string]string{"ada": "a", "bob": "b"}), Signer: key}, pub)
 	for _, o := range []asked{{"kind": "force-open"}, {"kind": "force-closed"}} {

@@ -11,8 +11,8 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/console"
 )
 
-// TestViewersThatStopReading has as many of them as there may be large answers at a time. Another viewer waits until
-// they are dropped.
+// TestViewersThatStopReading fills all slots for large responses with stalled clients. Another
+// client waits until they are dropped.
 func TestViewersThatStopReading(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := console.Handler(nil, quiet)
@@ -32,7 +32,7 @@ func TestViewersThatStopReading(t *testing.T) {
 	})
 }
 
-// TestTokensOfFiles has tokens as files have them.
+// TestTokensOfFiles uses tokens with the extra characters that files often add.
 func TestTokensOfFiles(t *testing.T) {
 	who := console.Bearer(map[string]string{"ada": "s3cret\n", "bob": "\ufeffother\r\n", "nobody": " \n", "eve": `"quoted"`})
 	for token, want := range map[string]string{"s3cret": "ada", "other": "bob", "": "", "\n": "", "s3cre": "", "quoted": "eve", `"quoted"`: "eve"} {

@@ -26,7 +26,7 @@ func open(t *testing.T, m *gossip.Cluster, service, endpoint string) {
 	})
 }
 
-// The list of incidents is short, and each is there in full.
+// TestIncidents checks that the list omits the time series, and that a single incident includes it.
 func TestIncidents(t *testing.T) {
 	t.Parallel()
 	m := live.Join(t, 1, gossip.Config{Cluster: "shop"})[0]

@@ -35,7 +35,7 @@ var paths = []string{
 	"api/v1/snapshot", "api/v1/health", "api/v1/members", "api/v1/services", "api/v1/endpoints", "api/v1/decisions", "api/v1/history", "api/v1/incidents", "api/v1/overrides",
 }
 
-// TestJSON has three members dim an endpoint, and finds that in the answers of all paths.
+// TestJSON has three members throttle an endpoint, and checks the responses of all paths.
 func TestJSON(t *testing.T) {
 	t.Parallel()
 	key, pub := operatorKey(1)

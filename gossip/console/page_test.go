@@ -23,8 +23,9 @@ func pass(h http.Handler, pattern string) http.Handler {
 	})
 }
 
-// TestOrdersOnThePage checks that the page offers every kind of order that this version obeys.
-func TestOrdersOnThePage(t *testing.T) {
+// TestOverrideKindsOnThePage checks that the page offers every kind of override that this version
+// obeys.
+func TestOverrideKindsOnThePage(t *testing.T) {
 	page, err := os.ReadFile("web/index.html")
 	if err != nil {
 		t.Fatal(err)
@@ -36,8 +37,8 @@ func TestOrdersOnThePage(t *testing.T) {
 	}
 }
 
-// TestMounts checks that the console works wherever it is mounted, and that it answers 404
-// to paths that it does not have.
+// TestMounts checks that the console works wherever it is mounted, and responds with 404 to unknown
+// paths.
 func TestMounts(t *testing.T) {
 	h := console.Handler(nil, quiet)
 	under := func(pattern string, h http.Handler) http.Handler {

@@ -68,7 +68,7 @@ func (h *handler) stream(w http.ResponseWriter, r *http.Request) {
 		timer.Reset(time.Until(s.at.Add(snapshotInterval)))
 	}
 	if r.Context().Err() == nil {
-		h.log.Warn("console: live updates to a viewer broke off; a browser reconnects by itself", "error", err)
+		h.log.Warn("console: live updates to a viewer were interrupted; a browser reconnects by itself", "error", err)
 	}
 }
 

@@ -110,9 +110,8 @@ func buildSnapshot(ctx context.Context, h http.Handler, v *viewer) <-chan struct
 	return done
 }
 
-// TestViewersShareSnapshots checks that all viewers see the same snapshots, and that these are
-// made only while somebody is looking. A viewer that accepts nothing is dropped and delays
-// nobody.
+// TestViewersShareSnapshots checks that all viewers see the same snapshots, which are built only on
+// demand. A stalled viewer is dropped and does not delay the others.
 func TestViewersShareSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := console.Handler(nil, quiet)

@@ -38,9 +38,9 @@ console.log(JSON.stringify(%s))`
 const say = `Object.fromEntries(input.map((e) =>
   [e.name, [say.condition(e), say.share(say.admitted(e)), say.retries(e), say.pushback(e, 0)].join("; ")]))`
 
-// TestWhatIsRestrictedWherePhiIsOne checks that the JSON and the page show what keeps calls
-// from an endpoint even if its phi is 1.
-func TestWhatIsRestrictedWherePhiIsOne(t *testing.T) {
+// TestRestrictionsAtFullAdmitRatio checks that the JSON and the page show an endpoint's
+// restrictions even if its admit ratio is 1.
+func TestRestrictionsAtFullAdmitRatio(t *testing.T) {
 	t.Parallel()
 	m := live.Join(t, 1, gossip.Config{Cluster: "shop"})[0]
 	at := serve(t, console.Handler(m, quiet)).URL + "/api/v1/endpoints"
@@ -92,9 +92,10 @@ const sayAvoided = `({
   ...Object.fromEntries(input.decisions.map((d) => [d.endpoint, say.decided(d) + ", " + say.reason(d)])),
 })`
 
-// TestAvoided checks that the JSON and the page say which endpoint first attempts avoid, why, since when,
-// and by whose evidence, and which one gets fewer calls. The last decision about an endpoint stays the one about which calls may go.
-func TestAvoided(t *testing.T) {
+// TestEjection checks that the JSON and the page show which endpoint is ejected, why, since when
+// and on whose evidence, and which one has a lower weight. An ejection does not replace the
+// endpoint's last decision.
+func TestEjection(t *testing.T) {
 	m := live.Join(t, 1, gossip.Config{Cluster: "shop"})[0]
 	at := serve(t, console.Handler(m, quiet)).URL + "/api/v1/"
 	s := upstream.Resolve(m, "svc")
@@ -145,8 +146,8 @@ func TestAvoided(t *testing.T) {
 	}
 }
 
-// TestBadPodInWords checks how the page tells of an incident in which a bad pod's calls went to others.
-func TestBadPodInWords(t *testing.T) {
+// TestEjectionIncidentInWords checks how the page describes an incident in which a pod was ejected.
+func TestEjectionIncidentInWords(t *testing.T) {
 	t.Parallel()
 	r := gossip.Incident{
 		FoundBy: breaker.SourceCluster, Decided: time.Now(), Evidence: gossip.Evidence{Steward: "web-1", Failures: 2, Outcomes: 2, Reporters: 4},
@@ -164,8 +165,9 @@ func TestBadPodInWords(t *testing.T) {
 	}
 }
 
-// TestSpeedInWords checks that the page does not say that an endpoint answers within 0 ms at which nothing succeeds.
-func TestSpeedInWords(t *testing.T) {
+// TestLatencyInWords checks that the page does not show a latency of 0 ms for an endpoint without
+// successes.
+func TestLatencyInWords(t *testing.T) {
 	t.Parallel()
 	got := inWords(t, `Object.fromEntries(input.map((e) => [e.name, say.latency(e)]))`, []gossip.Endpoint{
 		{Name: "new"}, {Name: "well", Speed: gossip.Speed{Lately: 13 * time.Millisecond, Usually: 12 * time.Millisecond}},
@@ -235,7 +237,7 @@ func TestClassesInWords(t *testing.T) {
 	}
 }
 
-// TestShortSpans checks that no duration is said to be none.
+// TestShortSpans checks that no positive duration is shown as zero.
 func TestShortSpans(t *testing.T) {
 	t.Parallel()
 	got := inWords(t, `Object.fromEntries(Object.entries(input).map(([k, ns]) => [k, say.span(ns)]))`, map[string]time.Duration{
@@ -260,9 +262,9 @@ func TestClocksInWords(t *testing.T) {
 	}
 }
 
-// TestTurningMarks checks that a name or a reason cannot turn the direction of what the page writes behind it, and that all of the page's text
-// goes that way.
-func TestTurningMarks(t *testing.T) {
+// TestBidiControls checks that a name or a reason cannot reverse the direction of the text after
+// it, and that all text on the page is sanitized.
+func TestBidiControls(t *testing.T) {
 	t.Parallel()
 	got := inWords(t, `({name: say.plain(input)})`, "pay\u202estnem\u2066 \u200f<b>")
 	if want := "pay\uFFFDstnem\uFFFD \uFFFD<b>"; got["name"] != want {
@@ -293,5 +295,16 @@ func TestEvidenceInWords(t *testing.T) {
 		if got := inWords(t, `({why: say.why(input)})`, e)["why"]; got != e.String() {
 			t.Errorf("the page says %q, and errors say %q", got, e.String())
 		}
+	}
+}
+
+// TestSharedBreakerInWords checks that the list of decisions, like the line of the service, calls
+// an open shared breaker open, although its admit ratio is above 0 because of the probes.
+func TestSharedBreakerInWords(t *testing.T) {
+	t.Parallel()
+	state := map[string]any{"source": "cluster", "state": "dimmed", "phi": .0625, "retries": "none", "shared_breaker": true}
+	got := inWords(t, `{ decision: say.decided(input), breaker: say.breaker(input) }`, state)
+	if want := map[string]string{"decision": "shared breaker open, retries off", "breaker": "open"}; !maps.Equal(got, want) {
+		t.Errorf("the page says %q, want %q", got, want)
 	}
 }

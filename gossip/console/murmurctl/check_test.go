@@ -109,7 +109,8 @@ func TestCheckAsJSON(t *testing.T) {
 	}
 }
 
-// TestCheckIgnoresChecks checks that another check is no member, even while nobody else is found.
+// TestCheckIgnoresChecks checks that another check does not count as a member, even if no other
+// member is found.
 func TestCheckIgnoresChecks(t *testing.T) {
 	t.Parallel()
 	nettest.InBubble(t, checkIgnoresChecks)
@@ -127,8 +128,7 @@ func checkIgnoresChecks(t testing.TB) {
 	}
 }
 
-// TestCheckTriesKeys checks that a key file which can be read in several ways is read in the way that
-// suits the members.
+// TestCheckTriesKeys checks that an ambiguous key file is decoded in the way that the members use.
 func TestCheckTriesKeys(t *testing.T) {
 	t.Parallel()
 	digits := []byte(strings.Repeat("0af1", 8)) // 32 bytes as they are, 16 in hex, 24 in base64
@@ -192,8 +192,9 @@ func TestCheckPrograms(t *testing.T) {
 	}
 }
 
-// TestHere checks that a check listens on loopback only if all seeds do, and nothing else was asked for.
-func TestHere(t *testing.T) {
+// TestLoopbackBind checks that a check binds to loopback only if all seeds are loopback addresses
+// and no address is configured.
+func TestLoopbackBind(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ bind, advertise, seeds, want string }{
 		{gossip.DefaultBind, "", "127.0.0.1:7960,localhost:7961", "127.0.0.1:7960"},
@@ -228,7 +229,7 @@ func TestHere(t *testing.T) {
 	}
 }
 
-// TestPortTaken checks what is said if another program listens where the service is to listen.
+// TestPortTaken checks the message for another program that listens on the service's port.
 func TestPortTaken(t *testing.T) {
 	t.Parallel()
 	members := live.Join(t, 2, gossip.Config{Cluster: "shop"})
@@ -243,8 +244,8 @@ func TestPortTaken(t *testing.T) {
 	}
 }
 
-// TestJudge checks what is said of faults that a test cannot make on one host.
-func TestJudge(t *testing.T) {
+// TestDiagnose checks the messages for failures that a test cannot cause on one host.
+func TestDiagnose(t *testing.T) {
 	r := checkResult{Cluster: "shop", Address: "10.0.0.1:7960"}
 	for i, name := range []string{"check", "web-1", "web-2", "web-3", "web-4"} {
 		r.Members = append(r.Members, gossip.Member{Name: name, Addr: fmt.Sprintf("10.0.0.%d:7960", i+1)})
@@ -291,9 +292,9 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// TestJudgeOwnClock checks that this host's clock is found to be wrong although the replica on it agrees with
-// the check.
-func TestJudgeOwnClock(t *testing.T) {
+// TestDiagnoseOwnClock checks that this host's clock is reported as wrong although the replica on
+// it agrees with the check.
+func TestDiagnoseOwnClock(t *testing.T) {
 	r := checkResult{Address: "10.0.0.1:40000", Members: []gossip.Member{
 		{Name: "check", Addr: "10.0.0.1:40000"}, {Name: "web-1", Addr: "10.0.0.1:7960"}, {Name: "web-2", Addr: "10.0.0.2:7960"}, {Name: "web-3", Addr: "10.0.0.3:7960"},
 	}}
@@ -303,9 +304,9 @@ func TestJudgeOwnClock(t *testing.T) {
 	}
 }
 
-// TestNoteMute checks that a member which has not told its clock and policies is named, unless it is named as
-// silent or as of the first release anyway.
-func TestNoteMute(t *testing.T) {
+// TestNoteUnchecked checks that a member which has not reported its clock and policies is listed,
+// unless it is already listed as unreachable or as running the first release.
+func TestNoteUnchecked(t *testing.T) {
 	r := checkResult{Members: []gossip.Member{{Name: "check", Self: true}, {Name: "told"}, {Name: "busy"}, {Name: "silent"}, {Name: "first"}}}
 	r.noteUnchecked(gossip.Probed{
 		Ahead: map[string]time.Duration{"told": 0}, Unreachable: []gossip.Unreachable{{Member: "silent", Protocol: "udp"}}, FirstRelease: []string{"first"},
@@ -349,7 +350,7 @@ func TestReadKey(t *testing.T) {
 	}
 }
 
-// TestCombine checks that each reading of one file is tried with each of the other.
+// TestCombine checks that each decoding of one file is combined with each decoding of the other.
 func TestCombine(t *testing.T) {
 	a, b, c := keyDecoding{how: "a"}, keyDecoding{how: "b"}, keyDecoding{how: "c"}
 	for _, test := range []struct{ files, want [][]keyDecoding }{

@@ -90,7 +90,7 @@ func TestIncidentsFromEverywhere(t *testing.T) {
 	}
 }
 
-// One console that does not answer is a gap in the report. If there is nothing else it is an error.
+// TestGaps checks that an unreachable console yields a note, or an error if it is the only input.
 func TestGaps(t *testing.T) {
 	a, _ := recorded()
 	gone := httptest.NewServer(http.NotFoundHandler())
@@ -125,7 +125,8 @@ func TestTooLongLineIsNoted(t *testing.T) {
 	}
 }
 
-// TestNoRecords checks that a log without records, in which there are incidents, is not taken for one of quiet days.
+// TestNoRecords checks that a log with warnings but no records is not reported as free of
+// incidents.
 func TestNoRecords(t *testing.T) {
 	log := write(t, []byte("level=WARN msg=\"gossip: the cluster lets only part of the calls to an endpoint through\" service=payments\n"))
 	if status, out, errs := ctl(t, "incidents", log); status != 0 || !strings.Contains(errs, "lines that report problems with endpoints: 1, but no record") {

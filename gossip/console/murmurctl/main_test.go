@@ -180,8 +180,8 @@ func TestLaterKinds(t *testing.T) {
 	}
 }
 
-// TestRevokeOneOfTwo gives the same order twice, as two people do in an incident. Who takes one of them back
-// must be told that the other one is still in force.
+// TestRevokeOneOfTwo places the same override twice, as two people may in an incident. Revoking one
+// must warn that the other is still in force.
 func TestRevokeOneOfTwo(t *testing.T) {
 	file, c, page := operator(t)
 	for _, scope := range [][]string{{"-endpoint", "eu"}, nil} {
@@ -240,7 +240,8 @@ func TestRedirect(t *testing.T) {
 	}
 }
 
-// An order that puts members on local rules covers a whole service, or all of them, and no endpoint.
+// TestLocalRules checks that a local-rules override covers one service or all services, but not a
+// single endpoint.
 func TestLocalRules(t *testing.T) {
 	file, c, page := operator(t)
 	order := []string{"place", "-console", page, "-key", file, "-cluster", "shop", "-kind", "local-rules", "-service", "*", "-author", "ada", "-reason", "to compare"}
@@ -255,7 +256,8 @@ func TestLocalRules(t *testing.T) {
 	}
 }
 
-// TestContradiction has somebody overrule another person's order: murmurctl asks before it signs anything.
+// TestContradiction checks that murmurctl requires a confirmation before it signs an override that
+// overrules another person's.
 func TestContradiction(t *testing.T) {
 	file, c, page := operator(t)
 	order := func(kind, author string, more ...string) (int, string) {
@@ -281,8 +283,8 @@ func TestContradiction(t *testing.T) {
 	}
 }
 
-// TestSharedUser has two people work as the same user of a host. Who has another key or another token is asked all the same before
-// both zones are without calls, and whoever has both is not asked about their own orders.
+// TestSharedUser has two people share a login name. A different key or token still requires a
+// confirmation before both zones are cut off, while a person's own overrides require none.
 func TestSharedUser(t *testing.T) {
 	var files []string
 	var keys []ed25519.PublicKey
@@ -327,8 +329,9 @@ func TestSharedUser(t *testing.T) {
 	}
 }
 
-// TestByToken checks that an order names both its author's user and token, where many may share one of them.
-func TestByToken(t *testing.T) {
+// TestAuthorName checks that the author has both the login name and the token's owner, since either
+// may be shared.
+func TestAuthorName(t *testing.T) {
 	long := strings.Repeat("x", 60)
 	for _, tt := range [][3]string{
 		{"ada", "", "ada"}, {"ada", "ada", "ada"}, {"root", "ada", "ada"}, {"", "ada", "ada"}, {"ubuntu", "ada", "ubuntu (ada)"},
@@ -340,7 +343,7 @@ func TestByToken(t *testing.T) {
 	}
 }
 
-// TestColours has names and reasons that could steer a terminal.
+// TestColours uses names and reasons that contain terminal escape sequences.
 func TestColours(t *testing.T) {
 	file, _, page := operator(t)
 	t.Setenv("MURMURCTL_TOKEN", "'s3cret'\n") // from a file of variables
@@ -361,8 +364,8 @@ func TestColours(t *testing.T) {
 	}
 }
 
-// TestConsoleSteersNoTerminal lists what a console says that somebody else runs.
-func TestConsoleSteersNoTerminal(t *testing.T) {
+// TestConsoleCannotInjectEscapes lists the overrides of an untrusted console.
+func TestConsoleCannotInjectEscapes(t *testing.T) {
 	const evil = "\x1b[31m\u202e\nID"
 	for _, overrides := range []string{`[]`, `[{"id": "1\u001b[31m\u202e\nID", "kind": "freeze", "service": "*", "overruled_by": "\u001b[3", "overruled_by_author": "\u202e\n"}]`} {
 		answer, err := json.Marshal(map[string]any{"cluster": evil, "overrides": json.RawMessage(overrides), "later_overrides": []any{map[string]any{"id": evil, "kind": "freeze", "name": evil}}[:len(overrides)/3%2]})
@@ -378,7 +381,7 @@ func TestConsoleSteersNoTerminal(t *testing.T) {
 	}
 }
 
-// TestExposedKey uses a key that every user of the host can read: that is said, and not refused.
+// TestExposedKey checks that a world-readable key causes a warning but is accepted.
 func TestExposedKey(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "operator.pem")
 	if _, _, errs := ctl(t, "keygen", "-out", file); !strings.Contains(errs, file) {
@@ -400,7 +403,7 @@ func TestDurationWithoutUnit(t *testing.T) {
 	}
 }
 
-// TestAllServices gives an order for all services of a kind that would then have no effect.
+// TestAllServices places an override for all services with a kind that does not support that.
 func TestAllServices(t *testing.T) {
 	file, c, page := operator(t)
 	status, _, errs := ctl(t, "place", "-console", page, "-key", file, "-cluster", "shop", "-kind", "freeze", "-service", "*", "-author", "ada", "-reason", "x")
@@ -409,7 +412,7 @@ func TestAllServices(t *testing.T) {
 	}
 }
 
-// TestAuthorRoot gives an order as several people on one host may be called.
+// TestAuthorRoot places an override with the shared login name root.
 func TestAuthorRoot(t *testing.T) {
 	file, c, page := operator(t)
 	for author, noted := range map[string]bool{"root": true, "ada": false} {
@@ -423,8 +426,8 @@ func TestAuthorRoot(t *testing.T) {
 	}
 }
 
-// TestClocksApart places an order by a console whose host has another time than this one.
-func TestClocksApart(t *testing.T) {
+// TestClockSkew places an override through a console whose clock differs from this host's.
+func TestClockSkew(t *testing.T) {
 	file, c, page := operator(t)
 	member, err := url.Parse(page)
 	if err != nil {
@@ -468,7 +471,8 @@ func TestClocksApart(t *testing.T) {
 	}
 }
 
-// TestListSeveral checks whether all members have an order, of which one has other operators.
+// TestListSeveral compares the overrides of several members, one of which trusts different
+// operators.
 func TestListSeveral(t *testing.T) {
 	file, c, page := operator(t)
 	_, _, same := operator(t)

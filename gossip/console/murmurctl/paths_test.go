@@ -10,9 +10,9 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 )
 
-// TestJudgeReplicaHere checks what is said of the replica on this host, which has the port that the check
-// would use.
-func TestJudgeReplicaHere(t *testing.T) {
+// TestDiagnoseLocalReplica checks the messages about the replica on this host, which occupies the
+// port that the check would use.
+func TestDiagnoseLocalReplica(t *testing.T) {
 	here := gossip.Member{Name: "web-1", Addr: "10.0.0.1:7960"}
 	away := []gossip.Member{{Name: "web-2", Addr: "10.0.0.2:7960"}, {Name: "web-3", Addr: "10.0.0.3:7960"}}
 	from := func(protocol string, members ...gossip.Member) (all []gossip.Unreachable) {
@@ -53,9 +53,9 @@ func TestJudgeReplicaHere(t *testing.T) {
 	}
 }
 
-// TestJudgePaths checks that a member which answers neither by TCP nor by UDP is one problem, and that it is said
-// whether others reach it, and at which ports.
-func TestJudgePaths(t *testing.T) {
+// TestDiagnosePaths checks that a member which responds over neither TCP nor UDP is one problem,
+// and that the message has its ports and whether others reach it.
+func TestDiagnosePaths(t *testing.T) {
 	silent := func(others bool, members ...gossip.Member) (all []gossip.Unreachable) {
 		for _, m := range members {
 			for _, protocol := range []string{"tcp", "udp"} {
@@ -96,9 +96,9 @@ func TestJudgePaths(t *testing.T) {
 	}
 }
 
-// TestWithoutEnded checks that a replica that has ended is no problem once the others have noticed, and that a
-// firewall which refuses connections remains one.
-func TestWithoutEnded(t *testing.T) {
+// TestWithoutExited checks that an exited replica is not a problem once the cluster has removed it,
+// and that a firewall which refuses connections remains one.
+func TestWithoutExited(t *testing.T) {
 	refused := []gossip.Unreachable{
 		{Member: "web-2", Protocol: "tcp", Error: "connect: connection refused"}, {Member: "web-2", Protocol: "udp", Error: "no answer"},
 		{Member: "web-3", Protocol: "tcp", Inbound: true, To: "a check"},

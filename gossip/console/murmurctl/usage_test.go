@@ -79,7 +79,8 @@ type full struct{}
 
 func (full) Write([]byte) (int, error) { return 0, errors.New("no space left") }
 
-// TestFullDisk prints to a file for which there is no room. Nobody must take that for success, nor a new key for none.
+// TestFullDisk checks that a failed write of the output is an error, and that keygen still says
+// where the new key is.
 func TestFullDisk(t *testing.T) {
 	file, c, page := operator(t)
 	next := filepath.Join(t.TempDir(), "next.pem")
@@ -102,7 +103,7 @@ func TestFullDisk(t *testing.T) {
 	}
 }
 
-// TestInterrupt ends murmurctl while it reads a pipe to which nothing comes any more.
+// TestInterrupt interrupts murmurctl while it is blocked on a pipe.
 func TestInterrupt(t *testing.T) {
 	if runtime.GOOS == "windows" {
 		t.Skip("a test cannot interrupt another process there")
@@ -150,8 +151,9 @@ func TestToken(t *testing.T) {
 	}
 }
 
-// TestBadAnswers asks what is no console, or none that works. With several consoles the error has to name the one.
-func TestBadAnswers(t *testing.T) {
+// TestBadResponses queries servers that are not working consoles. With several consoles, the error
+// must name the faulty one.
+func TestBadResponses(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case strings.HasPrefix(r.URL.Path, "/half/"):
@@ -163,15 +165,15 @@ func TestBadAnswers(t *testing.T) {
 		_, _ = io.WriteString(w, "[{")
 	}))
 	defer s.Close()
-	for path, says := range map[string]string{"/half/": "the answer of " + s.URL + "/half/ broke off", "/proxy/": s.URL + "/proxy/ answered 502", "/": "is not that of a console"} {
+	for path, says := range map[string]string{"/half/": "the response of " + s.URL + "/half/ was cut off", "/proxy/": s.URL + "/proxy/ responded with 502", "/": "is not that of a console"} {
 		if status, _, errs := ctl(t, "incidents", "-console", s.URL+path); status != 1 || !strings.Contains(errs, says) || len(errs) > 500 {
 			t.Errorf("%s: %d, %s", path, status, errs)
 		}
 	}
 }
 
-// TestNoAnswer asks a console that accepts the connection, and says nothing.
-func TestNoAnswer(t *testing.T) {
+// TestUnresponsiveConsole queries a console that accepts the connection but never responds.
+func TestUnresponsiveConsole(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	defer s.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond) // in place of patience
@@ -181,7 +183,7 @@ func TestNoAnswer(t *testing.T) {
 	}
 }
 
-// TestSudo checks who the author of an order is that somebody places by sudo.
+// TestSudo checks the default author of an override that is placed under sudo.
 func TestSudo(t *testing.T) {
 	t.Setenv("SUDO_USER", "")
 	self := login()

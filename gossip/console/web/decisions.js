@@ -32,13 +32,18 @@ function ceased(d) {
   return !d.avoided && d.source === "local" && d.state === "closed"
 }
 
+// source returns who made a decision. The shared breaker is always opened by the cluster.
+function source(d) {
+  return d.avoided?.source ?? (d.shared_breaker ? "cluster" : d.source)
+}
+
 function write(decisions) {
   const nth = new Map() // two decisions may have the same time
   rows($("decisions"), decisions.map((d) => {
     const k = JSON.stringify([d.at, d.service, d.endpoint, d.phi, d.retries])
     nth.set(k, (nth.get(k) ?? 0) + 1)
     const age = d.age >= 1e8 ? `, on evidence ${say.span(d.age)} old` : ""
-    return [k + nth.get(k), [say.clock(d.at), `${d.service} / ${d.endpoint}`, say.decided(d), (ceased(d) ? "–" : say.decider(d.avoided?.source ?? d.source, d.evidence)) + age, say.reason(d)],
+    return [k + nth.get(k), [say.clock(d.at), `${d.service} / ${d.endpoint}`, say.decided(d), (ceased(d) ? "–" : say.decider(source(d))) + age, say.reason(d)],
       d.avoided?.share > 0 ? "warn" : d.phi < 1 || d.retries !== "all" ? "warn" : ""]
   }), "None yet.")
 }

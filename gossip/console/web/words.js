@@ -306,6 +306,7 @@ export function reason(d) {
 // decided says what a decision has changed.
 export function decided(d) {
   if (d.avoided) return d.avoided.share > 0 ? ejected(d.avoided) : "no longer ejected"
+  if (d.shared_breaker) return "shared breaker open, retries off" // d.phi only stands for the probes
   if (d.source === "local" && d.state !== "closed" && d.state !== "dimmed") return `local breaker ${d.state}`
   return opinion(d)
 }

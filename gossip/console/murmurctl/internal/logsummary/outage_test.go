@@ -16,7 +16,8 @@ time=2026-12-24T00:00:01.250+01:00 level=WARN msg="gossip: payments fails since 
 2026/12/24 05:00:00 INFO gossip: mail has not been called for a minute. From 04:58:00 to 04:58:30 4 of 4 calls failed
 2026/12/24 05:00:01 INFO gossip: started`
 
-// TestMerge checks that what several replicas say of a service is told once, with the service to look at if one of them knows it.
+// TestMerge checks that the lines of several replicas become one outage, which names the dependency
+// if any replica does.
 func TestMerge(t *testing.T) {
 	var all []Line
 	for text := range strings.Lines(night) {
@@ -59,7 +60,7 @@ gossip: payments has been degraded since 17:00:00: eu is unresponsive; calls go 
 	}
 }
 
-// TestWithoutDates checks that lines without a date are told with the time only.
+// TestWithoutDates checks that lines without a date are shown with the time only.
 func TestWithoutDates(t *testing.T) {
 	l, ok := Read([]byte("gossip: pay\x1bments hangs since 23:59:56, and no cause behind it is known. 9 of 10 calls failed"))
 	if all := Merge([]Line{l}); !ok || all[0].When() != "23:59:56" || all[0].String() != "pay\uFFFDments hangs since 23:59:56, and no cause behind it is known. 9 of 10 calls failed" {

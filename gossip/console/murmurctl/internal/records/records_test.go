@@ -114,7 +114,7 @@ func slogDefault(t *testing.T, r gossip.Incident) string {
 	return b.String()
 }
 
-// What users have is not tidy: lines are cut off, come twice, or are those of a later release.
+// TestUntidy reads lines that are truncated, duplicated, or from a later release.
 func TestUntidy(t *testing.T) {
 	line := func(r any) string {
 		b, err := json.Marshal(r)
@@ -158,7 +158,7 @@ func TestUntidy(t *testing.T) {
 	}
 }
 
-// A compressed log that breaks off is read as far as it goes.
+// TestTornGzip checks that a truncated compressed log is read up to the truncation.
 func TestTornGzip(t *testing.T) {
 	var packed bytes.Buffer
 	z := gzip.NewWriter(&packed)

@@ -394,8 +394,8 @@ func TestLinesAboutWaitingCalls(t *testing.T) {
 	}
 }
 
-// TestWhatLogsSay checks that the sentences about services are found in a log that has no records.
-func TestWhatLogsSay(t *testing.T) {
+// TestWarningLines checks that the warnings about services are found in a log that has no records.
+func TestWarningLines(t *testing.T) {
 	const first, last = `orders fails since 16:06:08, because its calls to payments fail: look at payments. 11 of 12 calls failed, 2 of them not sent`, `orders hangs on 1 of 3 pods since 16:06:08: look at 10.0.0.1:80. 0 of 40 calls failed`
 	const want = "orders fails since 16:06:08, because its calls to payments fail: look at payments. "
 	var b, standard strings.Builder

@@ -78,7 +78,7 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// TestDamagedTable has a row that was cut off, and times and numbers as a spreadsheet shows them to people.
+// TestDamagedTable reads a truncated row, and times and numbers in a spreadsheet's display format.
 func TestDamagedTable(t *testing.T) {
 	one, two := record(1), record(2)
 	fields, next := flat(t, &one), flat(t, &two)

@@ -7,8 +7,9 @@ import (
 	"github.com/murmuration-go/murmuration/gossip"
 )
 
-// TestWhoseCallFailed checks that the report adds up what failed answers have told several members.
-func TestWhoseCallFailed(t *testing.T) {
+// TestCauseChains checks that the report adds up the cause chains that several members have
+// received.
+func TestCauseChains(t *testing.T) {
 	a, b := record(1, stall, "orders", "eu", false), record(2, stall, "orders", "eu", false)
 	a.Evidence.Silent = 41
 	a.Because = []gossip.Blame{{Services: []string{"payments", "ledger"}, Answers: 200}, {Answers: 3}}

@@ -11,8 +11,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// TestBadPod checks that the report names a bad pod whose calls went to others, and says what was wrong with it.
-func TestBadPod(t *testing.T) {
+// TestEjectedPod checks that the report names an ejected pod and its fault.
+func TestEjectedPod(t *testing.T) {
 	r := gossip.Incident{
 		Version: 1, ID: "shop-1/1", Member: "shop-1", Service: "payments", Endpoint: "10.0.0.7:80", Began: stall, Ended: stall.Add(time.Minute),
 		FoundBy: breaker.SourceCluster, Decided: stall, Evidence: gossip.Evidence{Steward: "shop-2", Reporters: 4, Failures: 2, Outcomes: 2},
@@ -64,7 +64,7 @@ func TestOneServiceOneIncident(t *testing.T) {
 	}
 }
 
-// TestNothingWrong checks that the report says of a service only that it was restricted if an operator has ordered that.
+// TestNothingWrong checks that a service under an override is reported only as restricted.
 func TestNothingWrong(t *testing.T) {
 	r := record(1, stall, "payments", "eu", false)
 	r.FoundBy, r.Override, r.Evidence = breaker.SourceOperator, "force-open by ada until 2026-12-15T15:00:00Z: \"x\"", gossip.Evidence{}

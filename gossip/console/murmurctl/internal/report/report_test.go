@@ -94,8 +94,8 @@ func write(t *testing.T, r *Report) (text, page string) {
 	return strings.Join(strings.Fields(a.String()), " "), b.String()
 }
 
-// What several members recorded of one incident is one incident, although their clocks differ. What
-// came three minutes later is another, as is what happened at another endpoint.
+// TestMerge checks that the records of several members form one incident although their clocks
+// differ, and that unrelated records stay separate.
 func TestMerge(t *testing.T) {
 	all := Merge(story())
 	var got []string
@@ -108,7 +108,8 @@ func TestMerge(t *testing.T) {
 	}
 }
 
-// The report tells a team lead what happened on Tuesday, and what would have.
+// TestStory checks the description of what happened, and of what would have happened outside shadow
+// mode.
 func TestStory(t *testing.T) {
 	text, page := write(t, New(now.AddDate(0, 0, -14), now, story(), []string{"of " + evil + "\x1b[2J"}))
 	for _, want := range []string{
@@ -149,8 +150,9 @@ func TestStory(t *testing.T) {
 	}
 }
 
-// What nobody can know is not told as a number.
-func TestWays(t *testing.T) {
+// TestStrategies checks the estimates for other strategies, and that an unknown outcome gets no
+// number.
+func TestStrategies(t *testing.T) {
 	follow, watch := record(0, stall, "payments", "eu", false), record(1, stall, "payments", "eu", true)
 	free := follow // its calls failed fast, and the cluster let them all through
 	free.Calls = gossip.IncidentCalls{Wanted: 1094, Attempts: 1094, Failed: 910}
@@ -174,8 +176,9 @@ func TestWays(t *testing.T) {
 	}
 }
 
-// TestTooFewWatched checks that the report does not ask for a replica in shadow mode if there is one.
-func TestTooFewWatched(t *testing.T) {
+// TestShadowSampleTooSmall checks that the report does not ask for a replica in shadow mode if
+// there is one.
+func TestShadowSampleTooSmall(t *testing.T) {
 	follow, watch := record(0, stall, "payments", "eu", false), record(1, stall, "payments", "eu", true)
 	watch.Would.Refuse = gossip.Spared{Failed: minShadowSample - 1}
 	text, _ := write(t, New(now, now, []gossip.Incident{follow, watch}, nil))
@@ -212,7 +215,8 @@ func TestMany(t *testing.T) {
 	}
 }
 
-// Whatever the numbers are, a report says something, and no line of a plot leaves it.
+// TestAnyNumbers checks that arbitrary counts yield a report, and that all lines stay within their
+// plot.
 func TestAnyNumbers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.Uint64Range(0, 1000)
@@ -255,8 +259,9 @@ func TestAnyNumbers(t *testing.T) {
 	})
 }
 
-// The report about a process without a cluster speaks of none, except for what it cannot know.
-func TestStoryOfOneAlone(t *testing.T) {
+// TestStandaloneStory checks that the report about a standalone process does not attribute
+// decisions to a cluster.
+func TestStandaloneStory(t *testing.T) {
 	r := gossip.Incident{
 		Version: 1, ID: "job/1", Member: "job", Alone: true, Service: "payments", Endpoint: "eu", Began: stall, Ended: stall.Add(20 * time.Second),
 		FoundBy: breaker.SourceLocal, Evidence: gossip.Evidence{State: "dim", Reporters: 1, Failures: 41, Outcomes: 60}, LowestPhi: .05, Dimmed: 9 * time.Second, Retries: breaker.RetryNone,
@@ -281,7 +286,8 @@ func TestStoryOfOneAlone(t *testing.T) {
 	}
 }
 
-// TestMissed has a replica that watched send calls to another endpoint by itself. The report counts what following would have cost them.
+// TestMissed has a replica in shadow mode divert calls by itself. The report counts the calls that
+// enforcing the cluster's decisions would have lost.
 func TestMissed(t *testing.T) {
 	watch := record(1, stall, "payments", "eu", true)
 	watch.Calls = gossip.IncidentCalls{Wanted: 900, Attempts: 100, Failed: 80, Refused: 800, ByBreaker: 800}
@@ -313,8 +319,9 @@ func TestClasses(t *testing.T) {
 	}
 }
 
-// TestWatchersDecide checks that the report says what replicas in shadow mode have refused by themselves.
-func TestWatchersDecide(t *testing.T) {
+// TestShadowReplicasReject checks that the report shows what replicas in shadow mode have rejected
+// by themselves.
+func TestShadowReplicasReject(t *testing.T) {
 	r := record(1, stall, "payments", "eu", true)
 	r.FoundBy, r.Decided, r.Would, r.LowestPhi, r.Dimmed, r.Retries = breaker.SourceLocal, time.Time{}, gossip.IncidentWould{}, 1, 0, breaker.RetryAll
 	r.Evidence.Steward, r.Evidence.Reporters = "", 1
@@ -355,8 +362,8 @@ func TestSwitchedOff(t *testing.T) {
 	}
 }
 
-// TestOrdered checks that the cluster is not said to have refused what an operator did.
-func TestOrdered(t *testing.T) {
+// TestOverrideRejections checks that rejections by an override are not attributed to the cluster.
+func TestOverrideRejections(t *testing.T) {
 	r, other := record(1, stall, "payments", "eu", false), record(1, stall.Add(time.Hour), "payments", "eu", false)
 	r.FoundBy, r.Override, r.Evidence = breaker.SourceOperator, "force-open by ada until 2026-12-15T15:00:00Z: \"x\"", gossip.Evidence{}
 	watched := record(2, stall.Add(time.Hour), "payments", "eu", true) // which tells of the cluster's refusals, and not of an operator's
@@ -375,8 +382,9 @@ func TestOrdered(t *testing.T) {
 	}
 }
 
-// TestQuick checks that a report speaks of no difference that nobody would notice.
-func TestQuick(t *testing.T) {
+// TestNegligibleLatency checks that the report omits latency differences that are too small to
+// notice.
+func TestNegligibleLatency(t *testing.T) {
 	r := record(1, stall, "payments", "eu", false)
 	r.Evidence.Latency, r.Evidence.Baseline = 900*time.Microsecond, 300*time.Microsecond
 	if text, _ := write(t, New(now.AddDate(0, 0, -14), now, []gossip.Incident{r}, nil)); strings.Contains(text, "successes take") {
