@@ -18,113 +18,116 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/internal/transport"
 )
 
-// addressEvery is how often a member checks that its host still has the address that the others were told.
-const addressEvery = 3 * time.Second
+// addressCheckInterval is how often a member checks that its host still has the advertised address.
+const addressCheckInterval = 3 * time.Second
 
-// errStranded is the error of a member that nobody could reach.
-var errStranded = errors.New("this host has no address at which other members can reach it; connect it to a network, or bind to 127.0.0.1 if all members run on this host")
+// errNoAddress means that the host has no address at which other members could reach it.
+var errNoAddress = errors.New("this host has no address at which other members can reach it; connect it to a network, or bind to 127.0.0.1 if all members run on this host")
 
-// follow keeps this member at an address that its host has. The host may have none when the member starts, such
-// as a laptop on a train, and it may get another one later.
-func (c *cluster) follow(ctx context.Context) {
-	for pause(ctx, addressEvery) {
-		at := c.at()
+// watchAddress keeps the advertised address valid until ctx ends. A host may start without a
+// network, as a laptop can, and its address may change later.
+func (c *cluster) watchAddress(ctx context.Context) {
+	for sleep(ctx, addressCheckInterval) {
+		at := c.advertisedAddr()
 		if own, err := hostAddrs(); err != nil || !at.Addr().IsLoopback() && slices.Contains(own, at.Addr()) {
-			c.stranded.Store(false)
+			c.addressLost.Store(false)
 			continue
 		}
-		c.stranded.Store(true)
+		c.addressLost.Store(true)
 		if c.bind.concrete() {
 			continue
 		}
 		if a, chosen, err := advertised(ctx, c.cfg, c.bind, c.seeds); err == nil {
-			c.move(ctx, netip.AddrPortFrom(a.Addr(), at.Port()), chosen)
+			c.changeAddress(ctx, netip.AddrPortFrom(a.Addr(), at.Port()), chosen)
 		}
 	}
 }
 
-// guess is an address that was chosen while no seed resolved, as where a name exists only once a replica runs. A host with several
-// networks may have taken that of the wrong one.
-type guess struct {
-	settled bool      // a seed has resolved since, or the others reach this member there
-	met     time.Time // when there was first another member
+// provisionalAddr tracks an address that was chosen before any seed resolved, as happens when a DNS
+// name exists only once a replica runs. On a host with several networks, it may belong to the wrong
+// one.
+type provisionalAddr struct {
+	settled     bool      // a seed has resolved, or peers can reach the address
+	firstPeerAt time.Time // when the first peer appeared
 }
 
-// settling is for how long a member that others have found may still take another address: they may have found it by the right one, and
-// then look for it at the wrong one.
-const settling = 30 * time.Second
+// addressSettleTime is how long after the first peer appears a provisional address may still
+// change. Peers may have found the member at the right address, and then try the advertised one.
+const addressSettleTime = 30 * time.Second
 
-// over reports whether the address stays as it is.
-func (g *guess) over(now time.Time, alone bool) bool {
-	if !alone && g.met.IsZero() {
-		g.met = now
+// isFinal reports whether the address may no longer change.
+func (g *provisionalAddr) isFinal(now time.Time, alone bool) bool {
+	if !alone && g.firstPeerAt.IsZero() {
+		g.firstPeerAt = now
 	}
-	g.settled = g.settled || !g.met.IsZero() && now.Sub(g.met) > settling
+	g.settled = g.settled || !g.firstPeerAt.IsZero() && now.Sub(g.firstPeerAt) > addressSettleTime
 	return g.settled
 }
 
-// chooser returns a function that chooses this member's address again when the first seed has resolved.
-func (c *cluster) chooser() func(ctx context.Context, seeds []netip.AddrPort) {
-	var g guess
+// addressChooser returns a function that chooses this member's address again once a seed resolves.
+func (c *cluster) addressChooser() func(ctx context.Context, seeds []netip.AddrPort) {
+	var g provisionalAddr
 	return func(ctx context.Context, seeds []netip.AddrPort) {
-		if g.over(time.Now(), c.roster.Len() < 2) {
+		if g.isFinal(time.Now(), c.roster.Len() < 2) {
 			return
 		}
-		ip, seed := towards(seeds, c.bind)
-		if g.settled = ip.IsValid(); g.settled && ip != c.at().Addr() {
-			c.move(ctx, netip.AddrPortFrom(ip, c.at().Port()), bySeed+seed.String())
+		ip, seed := routeToSeed(seeds, c.bind)
+		if g.settled = ip.IsValid(); g.settled && ip != c.advertisedAddr().Addr() {
+			c.changeAddress(ctx, netip.AddrPortFrom(ip, c.advertisedAddr().Port()), bySeed+seed.String())
 		}
 	}
 }
 
-// move gives this member another address. memberlist cannot do that, so a new one takes the old one's place.
-// The old one leaves first, because the others accept another address at once only if the member has left, and
-// else when it has been dead for half a minute.
-func (c *cluster) move(ctx context.Context, to netip.AddrPort, chosen string) {
-	c.changing.Lock()
+// changeAddress advertises a new address. memberlist cannot change its address, so a new instance
+// replaces the old one. The old instance leaves first, because peers accept a new address
+// immediately only from a member that has left. Otherwise they wait until it has been dead for 30
+// s.
+func (c *cluster) changeAddress(ctx context.Context, to netip.AddrPort, chosen string) {
+	c.nodeLock.Lock()
 	if ctx.Err() != nil { // Leave or Close has begun
-		c.changing.Unlock()
+		c.nodeLock.Unlock()
 		return
 	}
-	others, old, from := c.roster.Members(), c.ml.Load(), c.at()
-	_ = old.Leave(time.Second) // an error only means that the others take longer
+	others, old, from := c.roster.Members(), c.ml.Load(), c.advertisedAddr()
+	_ = old.Leave(time.Second) // on error, peers just take longer to notice
 	c.addr.Store(&to)
 	c.roster.Forget()
-	err := c.createList()
+	err := c.createMemberlist()
 	if err == nil {
 		_ = old.Shutdown()
-		c.stranded.Store(false)
+		c.addressLost.Store(false)
 	}
-	c.changing.Unlock()
-	if err != nil { // unlikely, since the old one could be made
+	c.nodeLock.Unlock()
+	if err != nil { // unlikely, since the old instance was created the same way
 		c.cfg.Logger.Error("gossip: cannot take this host's new address; restart this process", "address", to.String(), "error", err)
 		return
 	}
 	c.cfg.Logger.Info("gossip: this member has moved to another address", "was", from.String(), "address", to.String(), "chosen", chosen)
 	for _, m := range others {
 		if !m.Self && c.roster.Len() < 2 && ctx.Err() == nil {
-			_ = c.exchange(m.Addr) // otherwise the seeds lead to them
+			_ = c.exchange(m.Addr) // on error, the joiner finds the peers through the seeds
 		}
 	}
 }
 
-func (c *cluster) createList() (err error) {
+func (c *cluster) createMemberlist() (err error) {
 	labelled(c.name, func() {
 		var ml *memberlist.Memberlist
-		if ml, err = memberlist.Create(c.listConfig()); err == nil {
+		if ml, err = memberlist.Create(c.memberlistConfig()); err == nil {
 			c.ml.Store(ml)
 		}
 	})
 	return err
 }
 
-// lost says why nobody can reach this member, if this host does not have its address; "" if it has.
-func (c *cluster) lost() string {
-	switch at := c.at().Addr(); {
-	case !c.stranded.Load():
+// addressProblem describes why peers cannot reach this member if the host lacks the advertised
+// address. Otherwise it returns "".
+func (c *cluster) addressProblem() string {
+	switch at := c.advertisedAddr().Addr(); {
+	case !c.addressLost.Load():
 		return ""
 	case at.IsLoopback():
-		return errStranded.Error()
+		return errNoAddress.Error()
 	default:
 		return fmt.Sprintf("this host no longer has the address %v, at which the other members look for this one", at)
 	}
@@ -147,12 +150,12 @@ type sharedTransport struct{ *transport.Transport }
 // Shutdown does nothing: Cluster.Close shuts the transport down.
 func (sharedTransport) Shutdown() error { return nil }
 
-// elsewhere are addresses reserved for documentation (RFC 5737, RFC 3849). No network uses them,
-// so packets to them would take the default route.
-var elsewhere = []netip.AddrPort{netip.MustParseAddrPort("203.0.113.1:9"), netip.MustParseAddrPort("[2001:db8::1]:9")}
+// documentationAddrs are addresses reserved for documentation (RFC 5737, RFC 3849). No network uses
+// them, so packets to them would take the default route.
+var documentationAddrs = []netip.AddrPort{netip.MustParseAddrPort("203.0.113.1:9"), netip.MustParseAddrPort("[2001:db8::1]:9")}
 
-// advertised chooses the address that other members are told, and says how it was chosen. The port
-// may be 0. The lookup of seeds gets half of ctx's time, so that the rest is left for joining them.
+// advertised chooses the address to advertise, and describes how it was chosen. The port may be 0.
+// Resolving the seeds gets half of ctx's time, which leaves the rest for joining them.
 func advertised(ctx context.Context, c Config, bind bindAddr, seeds []seed) (a netip.AddrPort, chosen string, err error) {
 	given, err := parseAdvertise(c.Advertise)
 	if err != nil || given.IsValid() {
@@ -167,12 +170,13 @@ func advertised(ctx context.Context, c Config, bind bindAddr, seeds []seed) (a n
 		defer cancel()
 	}
 	addrs, _ := resolveAll(ctx, c.resolver, seeds, func(netip.AddrPort) bool { return false })
-	if ip, seed := towards(addrs, bind); ip.IsValid() {
+	if ip, seed := routeToSeed(addrs, bind); ip.IsValid() {
 		return netip.AddrPortFrom(ip, 0), bySeed + seed.String(), nil
 	}
-	// Not the first interface: their order means nothing, and it may be a bridge within this host.
-	for _, a := range elsewhere {
-		if ip, ok := sourceTo(a); ok && bind.reaches(ip) {
+	// Prefer the default route to the first interface: the order of interfaces is arbitrary, and
+	// the first may be a bridge within this host.
+	for _, a := range documentationAddrs {
+		if ip, ok := sourceTo(a); ok && bind.reachableAt(ip) {
 			return netip.AddrPortFrom(permanent(ip), 0), "by the default route", nil
 		}
 	}
@@ -182,22 +186,23 @@ func advertised(ctx context.Context, c Config, bind bindAddr, seeds []seed) (a n
 
 const bySeed = "by the route to seed "
 
-// towards returns this host's address on the way to the first of the seeds to which there is one. It is not valid if there is none.
-func towards(seeds []netip.AddrPort, bind bindAddr) (ip netip.Addr, seed netip.AddrPort) {
+// routeToSeed returns the local address of the route to the first routable seed, and that seed. ip
+// is invalid if no seed is routable.
+func routeToSeed(seeds []netip.AddrPort, bind bindAddr) (ip netip.Addr, seed netip.AddrPort) {
 	seeds = slices.Clone(seeds)
-	commonFirst(seeds)
+	sortCommonFamilyFirst(seeds)
 	for _, a := range seeds[:min(len(seeds), 8)] {
-		if ip, ok := sourceTo(a); ok && bind.reaches(ip) {
+		if ip, ok := sourceTo(a); ok && bind.reachableAt(ip) {
 			return permanent(ip), a
 		}
 	}
 	return netip.Addr{}, netip.AddrPort{}
 }
 
-// commonFirst moves the addresses of the more common IP family to the front, or IPv4 if there are
-// as many of both. If some members have only IPv4, or only IPv6, that is the family that all
-// members have, and so they can all reach each other.
-func commonFirst(addrs []netip.AddrPort) {
+// sortCommonFamilyFirst moves the addresses of the more common IP family to the front, preferring
+// IPv4 in a tie. If some members have only IPv4, or only IPv6, that is the family that all members
+// have, so all of them can reach each other.
+func sortCommonFamilyFirst(addrs []netip.AddrPort) {
 	four := 0
 	for _, a := range addrs {
 		if a.Addr().Is4() {
@@ -216,9 +221,9 @@ func commonFirst(addrs []netip.AddrPort) {
 	})
 }
 
-// reaches reports whether other hosts may reach this one at ip if it listens at b, which is all
-// interfaces.
-func (b bindAddr) reaches(ip netip.Addr) bool {
+// reachableAt reports whether other hosts may be able to reach this one at ip. b must be a wildcard
+// address.
+func (b bindAddr) reachableAt(ip netip.Addr) bool {
 	return ip.IsGlobalUnicast() && (ip.Is4() || !b.addr.Is4())
 }
 
@@ -232,13 +237,13 @@ func firstAddr(bind bindAddr) (netip.Addr, error) {
 }
 
 func firstOf(own []netip.Addr, bind bindAddr) (netip.Addr, error) {
-	if i := slices.IndexFunc(own, bind.reaches); i >= 0 {
+	if i := slices.IndexFunc(own, bind.reachableAt); i >= 0 {
 		return own[i], nil
 	}
-	if slices.ContainsFunc(own, bindAddr{}.reaches) {
+	if slices.ContainsFunc(own, bindAddr{}.reachableAt) {
 		return netip.Addr{}, &ConfigError{"Bind", fmt.Sprintf("is %v, which listens on IPv4 only, but other members can reach this host only by IPv6; leave out the host, as in %q", bind.addr, DefaultBind)}
 	}
-	return netip.Addr{}, errStranded
+	return netip.Addr{}, errNoAddress
 }
 
 // sourceTo returns the local address from which packets to a would be sent. It sends none.
@@ -269,8 +274,9 @@ func ownAddr(self netip.AddrPort, bind bindAddr) func(netip.AddrPort) bool {
 	return func(a netip.AddrPort) bool { return own[a] }
 }
 
-// permanent returns an address that this host keeps, in place of a temporary one. Linux prefers temporary IPv6 addresses for
-// connections to others, and gives them up after a day (RFC 8981). Elsewhere permanent returns ip.
+// permanent replaces a temporary IPv6 address with a permanent one. Linux prefers temporary
+// addresses for outgoing connections, and drops them after a day (RFC 8981). On other systems
+// permanent returns ip.
 func permanent(ip netip.Addr) netip.Addr {
 	if !ip.Is6() {
 		return ip
@@ -285,11 +291,11 @@ func permanent(ip netip.Addr) netip.Addr {
 // Flags of an address in /proc/net/if_inet6, from linux/if_addr.h.
 const (
 	flagTemporary = 0x01
-	flagUnusable  = 0x08 | 0x20 | 0x40 // another host has it, it is about to go, or it is still being checked
+	flagUnusable  = 0x08 | 0x20 | 0x40 // duplicate, deprecated or tentative
 )
 
-// permanentIn is permanent with the content of /proc/net/if_inet6. Each line has an address, and in hexadecimal numbers the
-// interface, the length of the prefix, the scope and the flags.
+// permanentIn implements permanent, given the content of /proc/net/if_inet6. Each line has an
+// address, followed by the interface, prefix length, scope and flags in hexadecimal.
 func permanentIn(table string, ip netip.Addr) netip.Addr {
 	type entry struct {
 		network netip.Prefix

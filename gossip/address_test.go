@@ -26,9 +26,9 @@ func TestMove(t *testing.T) {
 		m.waitMembers(t, 3)
 	}
 	moved := all[2]
-	to := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.2"), moved.at().Port())
+	to := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.2"), moved.advertisedAddr().Port())
 	began := time.Now()
-	moved.move(t.Context(), to, "by the test")
+	moved.changeAddress(t.Context(), to, "by the test")
 	clustertest.Poll(t, "the new address", func() bool {
 		n := 0
 		for _, m := range all {
@@ -129,8 +129,8 @@ func TestNameComesLater(t *testing.T) {
 	clustertest.Poll(t, "the members to meet in the network of the service", func() bool { return at("10.77.0.1", 2) })
 }
 
-// TestGuess checks until when a member may take another address than it has begun with.
-func TestGuess(t *testing.T) {
+// TestProvisionalAddr checks how long a member may change its initial address.
+func TestProvisionalAddr(t *testing.T) {
 	began := time.Now()
 	for _, tt := range []struct {
 		met, now time.Duration // when it has met others, if ever, and when the first seed resolves
@@ -138,11 +138,11 @@ func TestGuess(t *testing.T) {
 	}{
 		{0, time.Hour, false}, {time.Second, 20 * time.Second, false}, {time.Second, time.Minute, true},
 	} {
-		var g guess
+		var g provisionalAddr
 		if tt.met > 0 {
-			g.over(began.Add(tt.met), false)
+			g.isFinal(began.Add(tt.met), false)
 		}
-		if got := g.over(began.Add(tt.now), tt.met == 0); got != tt.over {
+		if got := g.isFinal(began.Add(tt.now), tt.met == 0); got != tt.over {
 			t.Errorf("%+v: %v", tt, got)
 		}
 	}

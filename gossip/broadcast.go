@@ -10,44 +10,45 @@ import (
 	"github.com/murmuration-go/murmuration/internal/cluster/wire"
 )
 
-// cast is a message on its way to all members: a verdict or an operator's order. It may wait in a
-// queue, so each transmission contains the age that the message has by then.
-type cast struct {
+// broadcast is a message for all members: a verdict or an override. It may wait in a queue, so each
+// transmission carries the message's age at that moment.
+type broadcast struct {
 	key  string
 	data []byte
 	age  time.Duration // its age when it was queued
 	at   time.Duration // when it was queued
 }
 
-func newCast(key string, data []byte, now time.Duration) *cast {
-	c := &cast{key: key, data: bytes.Clone(data), at: now}
+func newBroadcast(key string, data []byte, now time.Duration) *broadcast {
+	c := &broadcast{key: key, data: bytes.Clone(data), at: now}
 	c.age, _ = wire.Age(data)
 	return c
 }
 
-func (c *cast) Name() string { return c.key }
-func (c *cast) Finished()    {}
+func (c *broadcast) Name() string { return c.key }
+func (c *broadcast) Finished()    {}
 
-func (c *cast) Invalidates(other memberlist.Broadcast) bool {
+func (c *broadcast) Invalidates(other memberlist.Broadcast) bool {
 	o, ok := other.(memberlist.NamedBroadcast)
 	return ok && o.Name() == c.key
 }
 
 // Message returns a copy, because several transmissions may be in progress at once.
-func (c *cast) Message() []byte {
+func (c *broadcast) Message() []byte {
 	b := bytes.Clone(c.data)
 	wire.SetAge(b, c.age+clock.Now()-c.at)
 	return b
 }
 
-// anchor stays in a queue for ever, since nothing has room for it. When a queue is empty memberlist numbers its messages from 1
-// again, also while it is just sending the last one. Two messages with the same number and length then took each other's place,
-// and one of them, such as the revocation of an order, reached nobody before members exchanged their full state.
-type anchor struct{}
+// queueAnchor keeps a broadcast queue from becoming empty: it is too large for any packet, so it is
+// never sent. memberlist restarts its message IDs at 1 when a queue is empty, even while the last
+// message is being transmitted. Two messages with the same ID and length would then replace each
+// other, and one of them, perhaps a revocation, would be lost until the next push/pull.
+type queueAnchor struct{}
 
-var noRoom = make([]byte, 1<<17)
+var oversizedMessage = make([]byte, 1<<17)
 
-func (anchor) Invalidates(memberlist.Broadcast) bool { return false }
-func (anchor) Message() []byte                       { return noRoom }
-func (anchor) Finished()                             {}
-func (anchor) UniqueBroadcast()                      {}
+func (queueAnchor) Invalidates(memberlist.Broadcast) bool { return false }
+func (queueAnchor) Message() []byte                       { return oversizedMessage }
+func (queueAnchor) Finished()                             {}
+func (queueAnchor) UniqueBroadcast()                      {}

@@ -8,11 +8,11 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// TestNoCastTakesAnothersPlace checks that messages of the same length are all sent as often as they should be, though the
-// queue has been empty but for one that was just being sent.
-func TestNoCastTakesAnothersPlace(t *testing.T) {
+// TestBroadcastIDsAreUnique checks that messages of the same length are all retransmitted in full,
+// even if the queue held only a message that was being sent.
+func TestBroadcastIDsAreUnique(t *testing.T) {
 	q := memberlist.TransmitLimitedQueue{RetransmitMult: 3, NumNodes: func() int { return 5 }}
-	q.QueueBroadcast(anchor{})
+	q.QueueBroadcast(queueAnchor{})
 	sent := map[string]int{}
 	send := func(room int) {
 		for _, b := range q.GetBroadcasts(2, room) {
@@ -21,7 +21,7 @@ func TestNoCastTakesAnothersPlace(t *testing.T) {
 	}
 	const messages = 10
 	for i := range messages {
-		q.QueueBroadcast(newCast(fmt.Sprint("key ", i), bytes.Repeat([]byte{'a' + byte(i)}, 100), 0))
+		q.QueueBroadcast(newBroadcast(fmt.Sprint("key ", i), bytes.Repeat([]byte{'a' + byte(i)}, 100), 0))
 		send(110) // room for one
 	}
 	for range 3 * messages {

@@ -15,38 +15,39 @@ import (
 // budgetShare is this process's share of the retry budget for a service.
 type budgetShare struct {
 	*retryshare.Share
-	quota string // its name in reports
+	quota string // the budget's name in quota reports
 }
 
-// budgetReport is the method of a share that makes a report.
+// budgetReport is the Share method that produces a report: Tick or Urgent.
 type budgetReport func(*retryshare.Share, time.Duration) (quota.Report, bool)
 
-// joinBudget connects the budget of a service, once the service has one.
+// joinBudget connects a service's retry budget to the cluster, once the service has one.
 func (d *driver) joinBudget(now time.Duration, s *usedService) {
 	if s.budget != nil {
 		return
 	}
-	if account, ok := s.svc.Attached(budget.Key{}).(*budget.Budget); ok {
-		s.budget = &budgetShare{retryshare.New(now, account, d.c.asks.Notify), member.BudgetName(s.name)}
-		d.meetBudget(now, s)
+	if bucket, ok := s.svc.Attached(budget.Key{}).(*budget.Budget); ok {
+		s.budget = &budgetShare{retryshare.New(now, bucket, d.c.urgentReport.Notify), member.BudgetName(s.name)}
+		d.setBudgetMembers(now, s)
 	}
 }
 
-// meetBudget tells the share of a service who takes part in the budget.
-func (d *driver) meetBudget(now time.Duration, s *usedService) {
+// setBudgetMembers updates the members and aggregators of a service's shared retry budget.
+func (d *driver) setBudgetMembers(now time.Duration, s *usedService) {
 	if b := s.budget; b != nil {
-		b.SetMembership(now, d.sharers.BudgetSharers(d.c.name), d.sharers.BudgetAggregators(b.quota))
+		b.SetMembership(now, d.membership.BudgetSharers(d.c.name), d.membership.BudgetAggregators(b.quota))
 	}
 }
 
-// leaveBudget makes the budget of a service follow local rules, because nothing drives its share any more.
+// leaveBudget returns a service's retry budget to local rules when the driver stops updating it.
 func leaveBudget(now time.Duration, s *usedService) {
 	if s.budget != nil {
 		s.budget.SetMembership(now, 1, nil)
 	}
 }
 
-// budgetReports returns what this process has to say about its budgets: in a tick, or since a retry waits.
+// budgetReports returns this process's reports on its retry budgets, either for a tick or urgently
+// because a retry is waiting.
 func (d *driver) budgetReports(now time.Duration, report budgetReport) (rows []wire.QuotaRow) {
 	for _, s := range d.used.All() {
 		if d.joinBudget(now, s); s.budget == nil {
@@ -59,8 +60,8 @@ func (d *driver) budgetReports(now time.Duration, report budgetReport) (rows []w
 	return rows
 }
 
-// passBudgetLevels passes on what the stewards have answered about budgets.
-func (d *driver) passBudgetLevels(now time.Duration, levels []member.Level) {
+// applyBudgetAllocations passes the aggregators' allocations to the retry budgets.
+func (d *driver) applyBudgetAllocations(now time.Duration, levels []member.Level) {
 	for _, s := range d.used.All() {
 		for _, l := range levels {
 			if b := s.budget; b != nil && l.Quota == b.quota {

@@ -12,10 +12,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// TestClosedIsLetGo checks that the memory of a closed member is released, at the latest when the
+// TestClosedMemberIsReleased checks that the memory of a closed member is released, at the latest when the
 // timers have ended that memberlist starts for members that it suspects. The other members forget the
 // closed member as well.
-func TestClosedIsLetGo(t *testing.T) {
+func TestClosedMemberIsReleased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, 5, 3)
 		f.until(t, "complete lists", time.Minute, f.complete(5))
@@ -46,7 +46,7 @@ func TestClosedIsLetGo(t *testing.T) {
 	})
 }
 
-// TestEndpointsMadeWhileClosing checks that Close also ends an operator's order for endpoints that the
+// TestEndpointsMadeWhileClosing checks that Close also ends an override for endpoints that the
 // program begins to use at the same moment. Nothing else would ever end it.
 func TestEndpointsMadeWhileClosing(t *testing.T) {
 	key, operators := operator(1)

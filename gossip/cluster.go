@@ -1,6 +1,8 @@
-// Package gossip connects the replicas of your services, so that they retry, break and fail over as
-// one. It finds the other members, tells them what this process sees of the services that it
-// calls, and brings back advice for packages retry, breaker and failover.
+// Package gossip coordinates retries, circuit breaking and failover across the replicas of your
+// services, with no central server. Replicas find each other by SWIM gossip. Each one reports the
+// outcomes of its calls to three aggregators, which are members chosen for each service by
+// rendezvous hashing. The aggregators broadcast their verdicts, from which every member derives the
+// advice that packages retry, breaker and failover follow.
 //
 //	c, err := gossip.Join(ctx, gossip.Config{
 //		Cluster: "shop",
@@ -8,36 +10,36 @@
 //		Keys:    [][]byte{key},
 //	})
 //
-//	// when the process ends, with a new ctx that leaves two seconds for it:
+//	// At shutdown, with a new ctx that allows two seconds:
 //	err = c.Leave(ctx)
 //	err = c.Close()
 //
-// Pass the *Cluster to failover.Config, breaker.Config or retry.BudgetConfig. Call Leave before
-// Close: a member that only closes looks crashed to the others. [membership.Cluster] has all methods.
+// Pass the [Cluster] to failover.Config, breaker.Config or retry.BudgetConfig. Call Leave before
+// Close, because the others treat a member that only closes as crashed.
 //
-// Your calls never depend on the cluster. With a nil *Cluster ("no cluster"), without peers, or
-// after the peers are lost, a member follows its local rules. Health says in which state the
-// member is, and why.
+// Calls never depend on the cluster. With a nil *Cluster ("no cluster"), without peers, or after
+// losing its peers, a process follows its local rules. Cluster.Health reports the member's mode and
+// the reason for it.
 //
 // No request waits for the cluster. Calls only count their outcomes in memory, and about a dozen
 // goroutines, most of them memberlist's, exchange messages every 250 ms.
 //
 // # Network
 //
-// Members talk by SWIM gossip (github.com/hashicorp/memberlist) over one port, both UDP and TCP.
-// All traffic is encrypted with the keys in the Config. Members ignore traffic of clusters with
-// another name.
+// Members communicate through github.com/hashicorp/memberlist on one port, both UDP and TCP. All
+// traffic is encrypted with Config.Keys. Members ignore traffic from clusters with another name.
 //
-// Whoever holds a key is trusted as a member. The control law limits the damage that one broken
-// member can do, but not the damage that several can do together.
+// Any process that holds a key is trusted as a member. Decisions need a quorum, which limits the
+// damage from one faulty member, but not from several together.
 //
 // # More
 //
-//   - [Deployment]: manifests, alerts, replacing the key, finding out what is wrong
+//   - [Deployment]: manifests, alerts, key rotation, troubleshooting
 //   - [How it works], with a glossary
-//   - [Incident records], which Incidents, Hooks.Incident, the log and Config.IncidentFile have
+//   - [Incident records], as found in Cluster.Incidents, Hooks.Incident, the log and
+//     Config.IncidentFile
 //   - [Operators], who can overrule the cluster if Config.Operators is set
-//   - [Limits] of a cluster's size
+//   - [Limits] on a cluster's size
 //
 // [Deployment]: https://github.com/murmuration-go/murmuration/blob/main/docs/deployment.md
 // [How it works]: https://github.com/murmuration-go/murmuration/blob/main/docs/how-it-works.md
@@ -69,54 +71,58 @@ import (
 )
 
 const (
-	leaveAtMost  = 5 * time.Second // the longest time that Leave takes
-	leaveAtLeast = time.Second     // what the message gets although ctx ends before, as when a server's shutdown has taken all the time
+	maxLeaveTime = 5 * time.Second // upper bound on Leave
+	// minLeaveTime is the time allowed for the leave message even if ctx ends sooner, as when a
+	// server's shutdown has used up the deadline.
+	minLeaveTime = time.Second
 
-	gossipEvery = 100 * time.Millisecond // how often memberlist sends messages
-	gossipTo    = 4                      // to so many members
-	gossipMult  = 4                      // and each of them so many times, times the digits of the number of members
+	gossipInterval       = 100 * time.Millisecond // between memberlist's gossip rounds
+	gossipFanout         = 4                      // members contacted in each round
+	gossipRetransmitMult = 4                      // transmissions of a message, times log10(cluster size)
 )
 
-// cluster is what is behind a Cluster, whose comments say what the exported methods do.
+// cluster implements Cluster, which documents the exported methods.
 type cluster struct {
-	cfg       Config
-	name      string
-	addr      atomic.Pointer[netip.AddrPort] // that the others are told; see at
-	stranded  atomic.Bool                    // this host does not have that address
-	suspended atomic.Bool                    // see Suspend
-	bind      bindAddr
-	seeds     []seed
-	maxCast   int
-	ml        atomic.Pointer[memberlist.Memberlist]
-	changing  turn // held for each change of this member's entry in ml: two at once are a data race, and the older one may win
-	transport *transport.Transport
-	bridge    *memberlistlog.Bridge
-	roster    *roster.Roster
-	keys      *keychain.Keychain
-	delegate  *delegate
-	orders    *orders
-	queue     memberlist.TransmitLimitedQueue
-	standing  atomic.Pointer[inForce]
+	cfg          Config
+	name         string
+	addr         atomic.Pointer[netip.AddrPort] // the advertised address
+	addressLost  atomic.Bool                    // this host no longer has the advertised address
+	suspended    atomic.Bool                    // see Suspend
+	bind         bindAddr
+	seeds        []seed
+	maxBroadcast int // size limit of a broadcast, in bytes
+	ml           atomic.Pointer[memberlist.Memberlist]
+	// nodeLock serializes changes to this member's entry in ml. Concurrent changes are a data race,
+	// and the older one may win.
+	nodeLock     chanMutex
+	transport    *transport.Transport
+	bridge       *memberlistlog.Bridge
+	roster       *roster.Roster
+	keys         *keychain.Keychain
+	delegate     *delegate
+	overrides    *overrideSet
+	queue        memberlist.TransmitLimitedQueue
+	restrictions atomic.Pointer[restrictionSnapshot]
 
 	switchovers switchovers
 
-	described  syncutil.Signal // the metadata have changed; see announce
-	asks       syncutil.Signal // a call waits for what the stewards of a quota say
-	clocks     clockskew.Tracker
-	echoes     echoes
-	doubtful   chan netip.AddrPort // members to be connected to; see tryAgain
-	stopDriver chan struct{}
-	driverDone chan struct{}
-	stopJoiner context.CancelFunc
-	background sync.WaitGroup // the joiner, rejoin, and whatever else waits for other members
-	gone       chan struct{}  // closed when leave has returned
-	close      sync.Once
-	closeErr   error
+	metaChanged  syncutil.Signal // the metadata has changed; see publishMetadata
+	urgentReport syncutil.Signal // a call is waiting for a quota allocation
+	clocks       clockskew.Tracker
+	echoes       echoes
+	reconnects   chan netip.AddrPort // addresses to reconnect to; see runReconnects
+	stopDriver   chan struct{}
+	driverDone   chan struct{}
+	stopJoiner   context.CancelFunc
+	background   sync.WaitGroup // all goroutines that wait for other members
+	leaveDone    chan struct{}  // closed when leave has returned
+	close        sync.Once
+	closeErr     error
 
-	refused          atomic.Uint64 // services for which there was no room
-	refusedEndpoints atomic.Uint64 // endpoints for which there was no room
-	refusedQuotas    atomic.Uint64 // quotas for which there was no room
-	made             atomic.Uint64 // endpoints made so far; see newService
+	refusedServices  atomic.Uint64 // services refused at the limit
+	refusedEndpoints atomic.Uint64 // endpoints refused at the limit
+	refusedQuotas    atomic.Uint64 // quotas refused at the limit
+	endpointsCreated atomic.Uint64 // endpoints created so far; see newService
 	history          history
 	incidents        incidents
 	incidentFile     *incidentFile
@@ -140,14 +146,14 @@ func (c *cluster) Closed() bool {
 }
 
 func (c *cluster) Members() []Member {
-	return c.history.heard(c.members())
+	return c.history.withLastContact(c.members())
 }
 
 func (c *cluster) Addr() string {
-	return c.at().String()
+	return c.advertisedAddr().String()
 }
 
-func (c *cluster) at() netip.AddrPort { return *c.addr.Load() }
+func (c *cluster) advertisedAddr() netip.AddrPort { return *c.addr.Load() }
 
 func (c *cluster) Zone() string {
 	return c.cfg.Zone
@@ -161,12 +167,12 @@ func (c *cluster) Leave(ctx context.Context) error {
 	}
 	c.left = true
 	done := make(chan error, 1)
-	wait := leaveAtMost
+	wait := maxLeaveTime
 	if d, ok := ctx.Deadline(); ok {
-		wait = min(wait, max(time.Until(d), leaveAtLeast)) // Close waits for what ctx leaves no time for
+		wait = min(wait, max(time.Until(d), minLeaveTime)) // if ctx ends sooner, Close waits for the rest
 	}
-	c.background.Go(func() { // Close does not wait for background yet, because closed is not set
-		defer close(c.gone)
+	c.background.Go(func() { // safe: closed is unset, so Close is not waiting yet
+		defer close(c.leaveDone)
 		done <- c.leave(time.Now().Add(wait))
 	})
 	c.mu.Unlock()
@@ -184,29 +190,30 @@ func (c *cluster) Leave(ctx context.Context) error {
 	}
 }
 
-// leave first announces in the metadata that this member is about to go, and then goes. A member
-// that misses the announcement takes this one for crashed. That does no harm, except that it
-// counts as missing for some minutes.
+// leave sets the Leaving flag in the metadata, and then leaves the memberlist. A peer that misses
+// the flag treats this member as crashed. That is harmless, except that the peer counts it as
+// missing for a few minutes.
 func (c *cluster) leave(deadline time.Time) error {
-	c.delegate.describe(func(m *roster.Meta) { m.Leaving = true })
+	c.delegate.updateMeta(func(m *roster.Meta) { m.Leaving = true })
 	left := func() time.Duration { return max(time.Until(deadline), time.Millisecond) }
-	c.changing.Lock()
-	defer c.changing.Unlock()
+	c.nodeLock.Lock()
+	defer c.nodeLock.Unlock()
 	ml := c.ml.Load()
-	_ = ml.UpdateNode(min(left()/2, sentWithin(ml.NumMembers())))
-	err := ml.Leave(min(left(), sentWithin(ml.NumMembers())))
+	_ = ml.UpdateNode(min(left()/2, broadcastTimeout(ml.NumMembers())))
+	err := ml.Leave(min(left(), broadcastTimeout(ml.NumMembers())))
 	if ml.NumMembers() == 0 {
-		return nil // the others have left meanwhile, so that there is nobody to tell
+		return nil // the others have left too, so the message has no recipient
 	}
 	return err
 }
 
-// sentWithin returns the time in which memberlist surely sends a message in a cluster of n members, unless they all leave
-// meanwhile: then it waits for somebody to send it to.
-func sentWithin(n int) time.Duration {
-	times := gossipMult * math.Ceil(math.Log10(float64(n+1)))
-	rounds := math.Ceil(times / float64(min(max(n-1, 1), gossipTo)))
-	return time.Duration(3*rounds)*gossipEvery + time.Second/2
+// broadcastTimeout returns an upper bound on the time that memberlist needs to transmit a broadcast
+// in a cluster of n members. If all peers leave meanwhile, memberlist waits indefinitely for a
+// recipient, so callers need this timeout.
+func broadcastTimeout(n int) time.Duration {
+	times := gossipRetransmitMult * math.Ceil(math.Log10(float64(n+1)))
+	rounds := math.Ceil(times / float64(min(max(n-1, 1), gossipFanout)))
+	return time.Duration(3*rounds)*gossipInterval + time.Second/2
 }
 
 func (c *cluster) Close() error {
@@ -217,7 +224,7 @@ func (c *cluster) Close() error {
 		c.mu.Unlock()
 		c.stopJoiner()
 		if leaving {
-			<-c.gone // memberlist panics if Leave is called after Shutdown
+			<-c.leaveDone // memberlist panics if Leave is called after Shutdown
 		}
 		close(c.stopDriver)
 		<-c.driverDone
@@ -233,8 +240,8 @@ func (c *cluster) Close() error {
 
 // shutdown ends memberlist and closes the sockets.
 func (c *cluster) shutdown() error {
-	c.changing.Lock()
-	defer c.changing.Unlock()
+	c.nodeLock.Lock()
+	defer c.nodeLock.Unlock()
 	return errors.Join(c.transport.Shutdown(), c.ml.Load().Shutdown())
 }
 
@@ -242,7 +249,8 @@ func (c *cluster) send(to memberlist.Address, data []byte) error {
 	return c.ml.Load().SendToAddress(to, data)
 }
 
-// exchange connects to an address, and exchanges the lists of members and the full state with whoever answers.
+// exchange performs a push/pull with the member at addr: both sides exchange their member lists and
+// full state over TCP.
 func (c *cluster) exchange(addr string) error {
 	_, err := c.ml.Load().Join([]string{addr})
 	return err
@@ -252,9 +260,9 @@ func (c *cluster) decryptFailures() uint64 { return c.bridge.Count(memberlistlog
 
 func (c *cluster) labelMismatches() uint64 { return c.transport.Traffic().Foreign }
 
-// whyAlone collects what can explain why this member has no peer, if it has none.
-func (c *cluster) whyAlone() (left bool, s whyAlone) {
-	s = whyAlone{seeds: c.cfg.Seeds, decrypt: c.decryptFailures(), labels: c.labelMismatches()}
+// standaloneCauses collects the facts that can explain why this member has no peer.
+func (c *cluster) standaloneCauses() (left bool, s standaloneCauses) {
+	s = standaloneCauses{seeds: c.cfg.Seeds, decrypt: c.decryptFailures(), labels: c.labelMismatches()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.tried, s.last = c.tried || len(s.seeds) == 0, c.lastRound

@@ -54,10 +54,10 @@ type Config struct {
 	// Advertise is the address at which other members reach this one: "ip" or "ip:port".
 	// Without a port, or with port 0, it is the port that this member listens on.
 	//
-	// Set it if the member is behind address translation, or if the others are not reached by
-	// the default route. Otherwise Join chooses an address, and logs how it chose it. If the host
-	// has none, the member works alone. It chooses anew when the host gets an address, and when
-	// the host no longer has the one in use. It takes the first of these that exists:
+	// Set it if the member is behind address translation, or if the default route does not lead to
+	// the other members. Otherwise Join chooses an address and logs how it was chosen. If the host
+	// has no usable address, the member runs standalone. It chooses again when the host gains an
+	// address or loses the one in use. The first of these that exists is used:
 	//
 	//   - the address in Bind, if that names a single one
 	//   - the local address from which packets to the first seed are sent, if a seed can be
@@ -65,46 +65,45 @@ type Config struct {
 	//   - the local address of the default route
 	//   - the first global unicast address of an interface
 	//
-	// On Linux a temporary IPv6 address is replaced by a lasting one of the same network.
+	// On Linux a temporary IPv6 address is replaced by a permanent one on the same network.
 	Advertise string
 
-	// Seeds say where to find other members. Each entry, of at most MaxSeeds, is "host:port",
-	// "dns+name:port" (every A and AAAA record of the name) or "dnssrv+name" (SRV records).
-	// Names are looked up again on every use. Seeds may include this member itself, and not all
-	// of them need to answer. A member without seeds waits for others to join it, as the first
-	// member of a cluster does. White space around an entry does not count, nor do empty entries
-	// if there are others, so a list from a variable can be split at its commas.
+	// Seeds lists up to MaxSeeds places to find other members. Each entry is "host:port",
+	// "dns+name:port" (every A and AAAA record of the name) or "dnssrv+name" (SRV records). Names
+	// are resolved again on every use. Seeds may include this member itself, and not all of them
+	// need to respond. A member without seeds waits for others to join it, as the first member of a
+	// cluster does. White space around an entry is ignored, as are empty entries if there are
+	// others, so a comma-separated variable can simply be split.
 	Seeds []string
 
-	// Keys encrypt all traffic (AES-GCM). Each is 16, 24 or 32 random bytes long. Without Keys
-	// the traffic is plaintext, which is only allowed on a loopback address or with
-	// AllowPlaintext. If a key has the right length only without a line break at its end or a
-	// byte-order mark, as files may have them, these do not count.
+	// Keys encrypt all traffic (AES-GCM). Each is 16, 24 or 32 random bytes. Without Keys the
+	// traffic is plaintext, which is allowed only on a loopback address or with AllowPlaintext. A
+	// trailing line break or a byte-order mark, as found in files, is removed if the key has a
+	// valid length only without it.
 	//
-	// A member decrypts with every key. It encrypts with the first one as soon as all live
-	// members hold that, and until then with one that the others can read. So one rolling
-	// restart with {new, old} replaces a key. Some seconds after the last restart Health.Key
-	// has changed on all members, and the next rollout may leave the old key out. SetKeys replaces
-	// keys without a restart.
+	// A member decrypts with every key. It encrypts with the first key once all live members hold
+	// it, and until then with one that the others can decrypt. One rolling restart with {new, old}
+	// therefore rotates a key. A few seconds after the last restart, Health.Key has changed on all
+	// members, and the next rollout can drop the old key. SetKeys rotates keys without a restart.
 	//
 	// Keys after the 32nd are only used to decrypt.
 	Keys [][]byte
 
-	// AllowPlaintext permits a Bind beyond loopback without Keys. Then anybody who can reach the
-	// port can dim every endpoint.
+	// AllowPlaintext permits a Bind beyond loopback without Keys. Anyone who can reach the port can
+	// then throttle every endpoint.
 	AllowPlaintext bool
 
 	// Operators are the public keys of the people who may place overrides, at most MaxOperators.
-	// All members must have the same ones. Without Operators nobody can overrule the cluster,
-	// not even somebody who holds its Keys. SetOperators replaces them without a restart.
+	// All members must have the same ones. Without Operators no override is accepted, even from a
+	// holder of Keys. SetOperators replaces them without a restart.
 	Operators []ed25519.PublicKey
 
-	// Shadow makes this process decide by itself, for all services, exactly as without a
-	// cluster. The member still reports and hears. For each call it works out what the cluster would
-	// have decided, and compares that with how the call ended; Incidents has the results. To watch
-	// single services, set Shadow in their failover.Config instead.
+	// Shadow makes this process follow only its local rules for all services, exactly as without a
+	// cluster. The member still sends reports and receives verdicts. For each call it computes what
+	// the cluster would have decided and compares that with the outcome; Incidents has the results.
+	// To evaluate single services, set Shadow in their failover.Config instead.
 	//
-	// Members that follow the cluster and members in shadow mode work in one cluster.
+	// A cluster can mix members in shadow mode with members that follow it.
 	Shadow bool
 
 	// Zone is the zone that this member runs in, at most 64 bytes. The others see it in Members,
@@ -114,10 +113,10 @@ type Config struct {
 	// Program is the name of the program that this process runs, at most 64 bytes without spaces. The
 	// default is the name by which the program was started, without its folder.
 	//
-	// All programs of an environment share one cluster. What the replicas of one program see of a service decides for
-	// that program only, and only among them do different settings count as policy drift. So set it if several
-	// programs have the same file name, such as "app", if one file does the work of several, or if its name
-	// changes with each version.
+	// All programs of an environment share one cluster. The observations of a program's replicas
+	// decide only for that program, and only differences among them count as policy drift. Set
+	// Program if several programs have the same file name, such as "app", if one binary has several
+	// roles, or if the file name changes with each version.
 	Program string
 
 	// MaxMembers has no effect.
@@ -130,39 +129,39 @@ type Config struct {
 	//
 	//   - this member's name and address
 	//   - each change of mode
-	//   - what is wrong with a service whose calls fail, since when and where to look, and when that is over
-	//   - each Incident when it is over, for machines; at level debug if the program has set neither Logger
-	//     nor a handler for package slog, unless the member is in shadow mode
+	//   - the diagnosis for a service whose calls fail, and its recovery
+	//   - each completed Incident, in machine-readable form; at level debug if the program has set
+	//     neither Logger nor a handler for package slog, unless the member is in shadow mode
 	//   - when endpoint discovery keeps failing for a failover.Group, and when it recovers
-	//   - operators' orders
-	//   - when this member encrypts with another one of Keys
+	//   - overrides
+	//   - each change of the encryption key
 	//   - memberlist's own lines
 	//
 	// The default is slog.Default at the time of Join.
 	Logger *slog.Logger
 
-	// Hooks are functions that are called when something changes.
+	// Hooks are optional callbacks for changes in the cluster.
 	Hooks Hooks
 
-	// IncidentFile is the path of a file to which this member appends each Incident when it is over,
-	// as a line of JSON. Only the file's owner can read it. Several processes may share the file, and
-	// it may be renamed at any time. If it cannot be written, the log says so and nothing else
-	// happens. By default no file is written.
+	// IncidentFile is the path of a file to which this member appends each completed Incident, as a
+	// line of JSON. Only the file's owner can read it. Several processes may share the file, and it
+	// may be renamed at any time. Write errors are logged and otherwise ignored. By default no file
+	// is written.
 	IncidentFile string
 
-	// RequireSeeds makes Join fail if, within JoinTimeout, no seed answers and no other member
-	// joins this one. Without it, a member that finds nobody works alone and keeps trying, so
+	// RequireSeeds makes Join fail if, within JoinTimeout, no seed responds and no other member
+	// joins this one. By default a member that finds no peer runs standalone and keeps trying, so
 	// that a process does not depend on its peers to start.
 	RequireSeeds bool
 
-	// JoinTimeout is the longest time that Join waits for look-ups and for the first seed to
-	// answer. Without RequireSeeds Join returns earlier if all seeds that it asked have failed.
-	// The default is 3 s. If it is negative, Join does not wait for seeds, nor for the look-up
-	// that helps to choose the address to advertise.
+	// JoinTimeout is the longest time that Join waits for DNS lookups and for the first seed to
+	// respond. Without RequireSeeds, Join returns earlier if all the seeds that it tried have
+	// failed. The default is 3 s. If it is negative, Join waits neither for seeds nor for the
+	// lookup that helps to choose the advertised address.
 	JoinTimeout time.Duration
 
 	// RejoinInterval is how often the member looks up its seeds and joins those that are not
-	// members yet. This heals a split network. The time between two rounds is random, from half
+	// members yet. This heals a network partition. The time between two rounds is random, from half
 	// to twice the interval. The first rounds follow each other faster, starting at a tenth of a
 	// second, and a member that has never found a peer tries every 1 to 5 s. The default is
 	// 30 s. If it is negative, the member stops when it has found a peer or JoinTimeout has
@@ -170,10 +169,10 @@ type Config struct {
 	RejoinInterval time.Duration
 
 	resolver resolver        // replaces the system's resolver, for tests
-	hears    member.Listener // what the node does, for tests
+	listener member.Listener // observes the protocol state machine, for tests
 
-	recordLevel   slog.Level    // at which incident records are logged
-	exchangeEvery time.Duration // between two exchanges of full state with another member; default 30 s, negative: never, for tests
+	recordLevel      slog.Level    // log level of incident records
+	pushPullInterval time.Duration // push/pull interval, for tests; default 30 s, negative: never
 }
 
 // ConfigError describes one fault in a Config.
@@ -202,7 +201,7 @@ func (c Config) Validate() error {
 		fault("Bind", "%v", err)
 	} else if len(c.Keys) == 0 && !c.AllowPlaintext && !bind.loopback() {
 		fault("Keys", "are missing, although other hosts can reach Bind %q; give the same key of 32 random bytes to all "+
-			"members, bind to 127.0.0.1 if all of them run on this host, or set AllowPlaintext if nobody else can reach the port", cmp.Or(c.Bind, DefaultBind))
+			"members, bind to 127.0.0.1 if all of them run on this host, or set AllowPlaintext if no untrusted host can reach the port", cmp.Or(c.Bind, DefaultBind))
 	}
 	if _, err := parseAdvertise(c.Advertise); err != nil {
 		fault("Advertise", "%v", err)
@@ -243,8 +242,8 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// keysOf returns copies of the keys, as they are used.
-func keysOf(given [][]byte) [][]byte {
+// normalizeKeys returns copies of the keys, trimmed as Config.Keys describes.
+func normalizeKeys(given [][]byte) [][]byte {
 	keys := slices.Clone(given)
 	for i, k := range keys {
 		keys[i] = slices.Clone(textutil.TrimKey(k, validKey))
@@ -255,7 +254,7 @@ func keysOf(given [][]byte) [][]byte {
 func validKey(k []byte) bool { return memberlist.ValidateKey(k) == nil }
 
 func keyFaults(keys [][]byte) (errs []error) {
-	for i, k := range keysOf(keys) {
+	for i, k := range normalizeKeys(keys) {
 		if !validKey(k) {
 			errs = append(errs, &ConfigError{
 				fmt.Sprintf("Keys[%d]", i),
@@ -281,18 +280,19 @@ func operatorFaults(operators []ed25519.PublicKey) (errs []error) {
 	return errs
 }
 
-// private returns a copy that shares no memory with the caller's Config and has its defaults
+// withDefaults returns a copy that shares no memory with the caller's Config and has its defaults
 // filled in.
-func (c Config) private() Config {
+func (c Config) withDefaults() Config {
 	c.Bind = cmp.Or(c.Bind, DefaultBind)
 	c.Seeds = trimSeeds(c.Seeds)
-	c.Keys = keysOf(c.Keys)
-	c.Program = cmp.Or(c.Program, program())
+	c.Keys = normalizeKeys(c.Keys)
+	c.Program = cmp.Or(c.Program, defaultProgram())
 	c.JoinTimeout = cmp.Or(c.JoinTimeout, defaultJoinTimeout)
 	c.RejoinInterval = cmp.Or(c.RejoinInterval, DefaultRejoinInterval)
-	c.exchangeEvery = cmp.Or(c.exchangeEvery, 30*time.Second)
+	c.pushPullInterval = cmp.Or(c.pushPullInterval, 30*time.Second)
 	if c.Logger == nil {
-		// Records are for machines, and people read the log of a program that has chosen no logger and no handler.
+		// Incident records are meant for machines. If the program has configured neither a logger
+		// nor a handler, its log is probably read by people.
 		if c.Logger = slog.Default(); fmt.Sprintf("%T", c.Logger.Handler()) == "*slog.defaultHandler" {
 			c.recordLevel = slog.LevelDebug
 		}
@@ -319,7 +319,7 @@ func (b bindAddr) host() string {
 
 func (b bindAddr) loopback() bool { return b.addr.IsLoopback() }
 
-// concrete reports whether the address is a single one, which other members can be told.
+// concrete reports whether b names a single address, which can be advertised.
 func (b bindAddr) concrete() bool { return b.addr.IsValid() && !b.addr.IsUnspecified() }
 
 func parseBind(s string) (b bindAddr, err error) {

@@ -105,7 +105,7 @@ func faults(err error) (all []*ConfigError) {
 
 func TestConfigIsCopied(t *testing.T) {
 	c := Config{Cluster: "test", Seeds: []string{"a:1"}, Keys: [][]byte{append(bytes.Repeat([]byte("k"), 16), '\n')}}
-	p := c.private()
+	p := c.withDefaults()
 	c.Seeds[0], c.Keys[0][0] = "b:2", 'x'
 	if p.Seeds[0] != "a:1" || p.Keys[0][0] != 'k' || len(p.Keys[0]) != 16 {
 		t.Error("the member shares its config with the caller")

@@ -26,10 +26,10 @@ func (c *cluster) SetKeys(keys [][]byte) error {
 	if faults := keyFaults(keys); len(faults) > 0 {
 		return errors.Join(faults...)
 	}
-	own := keysOf(keys) // the caller may change its slices
+	own := normalizeKeys(keys) // the caller may change its slices
 	if c.keys.Set(clock.Now(), own) {
-		c.cfg.Logger.Info("gossip: this member has been given other keys", "keys", len(own))
-		c.tellAboutSelf()
+		c.cfg.Logger.Info("gossip: encryption keys replaced", "keys", len(own))
+		c.metadataChanged()
 	}
 	return nil
 }
@@ -38,14 +38,14 @@ func (c *cluster) SetOperators(operators []ed25519.PublicKey) error {
 	if faults := operatorFaults(operators); len(faults) > 0 {
 		return errors.Join(faults...)
 	}
-	c.orders.setOperators(operators)
+	c.overrides.setOperators(operators)
 	return nil
 }
 
-// chooseKey encrypts with the key that suits the live members best.
+// chooseKey selects the encryption key according to the keys that the live members hold.
 func (d *driver) chooseKey(now time.Duration) {
 	if d.c.keys.Choose(now) {
-		d.c.tellAboutSelf()
+		d.c.metadataChanged()
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 )
 
 // TestDatagramsFit checks that no datagram is larger than every path can carry whole, encryption
-// and the cluster's name included, although each member reports on many endpoints in trouble.
+// and the cluster's name included, although each member reports on many failing endpoints.
 func TestDatagramsFit(t *testing.T) {
 	testenv.ParallelCPUBound(t)
 	for _, name := range []string{"shop", strings.Repeat("x", MaxClusterName)} {
@@ -46,8 +46,8 @@ func TestDatagramsFit(t *testing.T) {
 					call(ep, false)
 				}
 			}
-			if most := net.Largest(); most > datagram || most < datagram*3/4 {
-				t.Errorf("the largest datagram has %d bytes, want at most %d", most, datagram)
+			if most := net.Largest(); most > maxDatagram || most < maxDatagram*3/4 {
+				t.Errorf("the largest datagram has %d bytes, want at most %d", most, maxDatagram)
 			}
 		})
 	}

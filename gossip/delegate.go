@@ -17,18 +17,18 @@ const (
 	// inboxSize is how many messages can wait for the driver.
 	inboxSize = 4096
 
-	// maxQueued is how many casts can wait to be gossiped.
+	// maxQueued is how many broadcasts can wait to be gossiped.
 	maxQueued = 4096
 )
 
-// delegate handles memberlist's callbacks about messages. They never block.
+// delegate implements memberlist.Delegate. Its callbacks never block.
 type delegate struct {
 	keys      *keychain.Keychain
-	inbox     chan *inbound // of pointers to save memory, because it is nearly always empty
-	orders    *orders
+	inbox     chan *inbound // holds pointers to save memory, as it is nearly always empty
+	overrides *overrideSet
 	incidents *incidents
-	handover  func(state []byte) []byte // Cluster.appendHandover
-	packets   atomic.Uint64             // packets that had room for broadcasts
+	handover  func(state []byte) []byte // cluster.appendHandover
+	packets   atomic.Uint64             // calls of GetBroadcasts
 
 	received, oversized, overflow atomic.Uint64
 
@@ -36,8 +36,8 @@ type delegate struct {
 	meta roster.Meta // without Keys, which the keychain has
 }
 
-// inbound is a message and the time at which it arrived, or only a channel to be closed when its turn
-// comes.
+// inbound is a received message with its arrival time. If done is set, it is instead a barrier: the
+// driver closes done after handling all earlier messages.
 type inbound struct {
 	data []byte
 	at   time.Duration
@@ -52,8 +52,9 @@ func (d *delegate) NodeMeta(int) []byte {
 	return m.Encode()
 }
 
-// describe changes what this member says about itself, and reports whether that is news. See tellAboutSelf.
-func (d *delegate) describe(change func(*roster.Meta)) (news bool) {
+// updateMeta changes this member's metadata, and reports whether it differs from before. If so, the
+// caller calls metadataChanged.
+func (d *delegate) updateMeta(change func(*roster.Meta)) (changed bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	was := d.meta
@@ -61,32 +62,33 @@ func (d *delegate) describe(change func(*roster.Meta)) (news bool) {
 	return d.meta != was
 }
 
-// LocalState returns what this member hands over to another one. join says that one of them joins the
+// LocalState returns the state to send in a push/pull. join is true if one side is joining the
 // other.
 func (d *delegate) LocalState(join bool) []byte {
-	b := d.orders.state()
+	b := d.overrides.state()
 	if join {
 		b = d.handover(b)
 	}
 	return b
 }
 
-// MergeRemoteState takes in another member's state.
-func (d *delegate) MergeRemoteState(b []byte, _ bool) { d.takeHandover(d.orders.merge(time.Now(), b)) }
+// MergeRemoteState merges the state that another member sent in a push/pull.
+func (d *delegate) MergeRemoteState(b []byte, _ bool) {
+	d.mergeHandover(d.overrides.merge(time.Now(), b))
+}
 
-// GetBroadcasts fills the room that is left in a packet. Packets take turns: one takes operators'
-// orders first and then verdicts, the next one verdicts first. So neither can block the other,
-// however many there are.
+// GetBroadcasts fills the remaining space in a packet. Overrides and verdicts get priority in
+// alternate packets, so neither can starve the other.
 func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
-	first, second := &d.orders.news, d.orders.casts
+	first, second := &d.overrides.queue, d.overrides.verdictQueue
 	if d.packets.Add(1)%2 == 0 {
 		first, second = second, first
 	}
-	casts := first.GetBroadcasts(overhead, limit)
-	for _, b := range casts {
+	messages := first.GetBroadcasts(overhead, limit)
+	for _, b := range messages {
 		limit -= overhead + len(b)
 	}
-	return append(casts, second.GetBroadcasts(overhead, limit)...)
+	return append(messages, second.GetBroadcasts(overhead, limit)...)
 }
 
 // NotifyMsg passes a copy of a message to the driver. If the message is too long or the inbox is

@@ -41,14 +41,14 @@ func TestNotifyMsgNeverBlocks(t *testing.T) {
 	}
 }
 
-// TestAgesGrowWhileWaiting checks that every transmission of a cast contains the age that the cast
-// has by then, and that a message that has waited in the inbox is delivered with its full age.
+// TestAgesGrowWhileWaiting checks that every transmission of a broadcast carries its current age,
+// and that the time in the inbox is added to a message's age.
 func TestAgesGrowWhileWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		data := verdictsBy(t, "a", 1, wire.VerdictRow{Service: "s", Endpoint: "e"})
 		wire.SetAge(data, time.Second)
-		c := newCast("k", data, clock.Now())
-		wire.SetAge(data, time.Hour) // newCast must have made a copy
+		c := newBroadcast("k", data, clock.Now())
+		wire.SetAge(data, time.Hour) // newBroadcast must have made a copy
 		age := func(b []byte) time.Duration {
 			a, ok := wire.Age(b)
 			if !ok {
@@ -70,7 +70,7 @@ func TestAgesGrowWhileWaiting(t *testing.T) {
 
 		m := &inbound{data: bytes.Clone(first), at: clock.Now()}
 		time.Sleep(time.Second)
-		d := &driver{c: &cluster{roster: roster.New("self")}, known: known{node: member.New("self", 1)}}
+		d := &driver{c: &cluster{roster: roster.New("self")}, driverState: driverState{node: member.New("self", 1)}}
 		d.deliver(m)
 		if a := age(m.data); a != 2*time.Second {
 			t.Errorf("delivered with age %v", a)
@@ -78,13 +78,13 @@ func TestAgesGrowWhileWaiting(t *testing.T) {
 	})
 }
 
-func TestCastsReplaceEachOther(t *testing.T) {
-	q := memberlist.TransmitLimitedQueue{RetransmitMult: castMult, NumNodes: func() int { return 5 }}
+func TestBroadcastsReplaceEachOther(t *testing.T) {
+	q := memberlist.TransmitLimitedQueue{RetransmitMult: verdictRetransmitMult, NumNodes: func() int { return 5 }}
 	row := wire.VerdictRow{Service: "s", Endpoint: "e"}
 	old, newer := verdictsBy(t, "a", 1, row), verdictsBy(t, "a", 2, row)
-	q.QueueBroadcast(newCast("a/s/e", old, clock.Now()))
-	q.QueueBroadcast(newCast("a/s/f", old, clock.Now()))
-	q.QueueBroadcast(newCast("a/s/e", newer, clock.Now()))
+	q.QueueBroadcast(newBroadcast("a/s/e", old, clock.Now()))
+	q.QueueBroadcast(newBroadcast("a/s/f", old, clock.Now()))
+	q.QueueBroadcast(newBroadcast("a/s/e", newer, clock.Now()))
 	if q.NumQueued() != 2 {
 		t.Errorf("%d queued, want 2", q.NumQueued())
 	}
@@ -100,21 +100,21 @@ func TestCastsReplaceEachOther(t *testing.T) {
 			}
 		}
 	}
-	if sent != castMult || q.NumQueued() != 0 {
-		t.Errorf("sent %d times, %d left; want %d and none", sent, q.NumQueued(), castMult)
+	if sent != verdictRetransmitMult || q.NumQueued() != 0 {
+		t.Errorf("sent %d times, %d left; want %d and none", sent, q.NumQueued(), verdictRetransmitMult)
 	}
 }
 
-// TestOrdersAndVerdictsTakeTurns checks that neither orders nor verdicts block the others when each
-// could fill all packets, and that no packet gets more than it has room for.
-func TestOrdersAndVerdictsTakeTurns(t *testing.T) {
+// TestOverridesAndVerdictsAlternate checks that neither overrides nor verdicts starve the other
+// when each could fill all packets, and that no packet exceeds its size limit.
+func TestOverridesAndVerdictsAlternate(t *testing.T) {
 	verdicts := &memberlist.TransmitLimitedQueue{RetransmitMult: 99, NumNodes: func() int { return 99 }}
-	d := &delegate{orders: newOrders(Config{Cluster: "test"}, verdicts)}
+	d := &delegate{overrides: newOverrideSet(Config{Cluster: "test"}, verdicts)}
 	for i := range 50 {
-		d.orders.news.QueueBroadcast(newCast(fmt.Sprint(i), wire.AppendOverride(nil, make([]byte, override.MaxSigned)), clock.Now()))
-		verdicts.QueueBroadcast(newCast(fmt.Sprint(i), append([]byte{byte(wire.KindVerdicts), wire.Version}, make([]byte, 900)...), clock.Now()))
+		d.overrides.queue.QueueBroadcast(newBroadcast(fmt.Sprint(i), wire.AppendOverride(nil, make([]byte, override.MaxSigned)), clock.Now()))
+		verdicts.QueueBroadcast(newBroadcast(fmt.Sprint(i), append([]byte{byte(wire.KindVerdicts), wire.Version}, make([]byte, 900)...), clock.Now()))
 	}
-	const overhead, limit = 3, udpBuffer - castOverhead
+	const overhead, limit = 3, udpBuffer - broadcastOverhead
 	for i := range 10 {
 		orders, used := 0, 0
 		casts := d.GetBroadcasts(overhead, limit)
@@ -135,21 +135,21 @@ func TestOrdersAndVerdictsTakeTurns(t *testing.T) {
 	}
 }
 
-// TestLargestCastFits checks that the largest cast fits into a packet, even with a key and the
-// longest name of a cluster. Otherwise it would wait in memberlist's queue for ever.
-func TestLargestCastFits(t *testing.T) {
+// TestLargestBroadcastFits checks that the largest broadcast fits into a packet, even with a key
+// and the longest cluster name. Otherwise it would stay in memberlist's queue forever.
+func TestLargestBroadcastFits(t *testing.T) {
 	name := func(n int) string { return strings.Repeat("x", n) }
 	big := verdictsBy(t, name(wire.MaxMember), 1<<63, wire.VerdictRow{
 		Service: name(coord.MaxName), Endpoint: name(coord.MaxName), Mode: coord.RetryNone, State: wire.Throttled,
 		L0: wire.MaxSpan, SlowFrom: wire.MaxSpan, Latency: wire.MaxSpan, Window: wire.MaxSpan,
 		Demand: wire.MaxCount, Reporters: wire.MaxCount, Failures: wire.MaxCount, Outcomes: wire.MaxCount,
 	})
-	c, _, err := start(t.Context(), Config{Cluster: name(MaxClusterName), Bind: "127.0.0.1:0"}.private())
+	c, _, err := start(t.Context(), Config{Cluster: name(MaxClusterName), Bind: "127.0.0.1:0"}.withDefaults())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.shutdown()
-	if len(big) > c.maxCast {
-		t.Errorf("the largest cast has %d bytes, %d fit", len(big), c.maxCast)
+	if len(big) > c.maxBroadcast {
+		t.Errorf("the largest cast has %d bytes, %d fit", len(big), c.maxBroadcast)
 	}
 }

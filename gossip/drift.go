@@ -19,16 +19,16 @@ func policyText(hash uint32) string {
 	return fmt.Sprintf("%08x", hash)
 }
 
-// drift fills in what Health says about policies. It also logs when this member's policy begins to
-// differ from that of most replicas of its program.
-func (w *watcher) drift(now time.Duration, k *known, h *Health) {
+// checkDrift sets the policy drift in h. It also logs when this member's policy begins to differ
+// from that of most replicas of its program.
+func (w *watcher) checkDrift(now time.Duration, k *driverState, h *Health) {
 	for x := range k.node.Drifts(now) {
 		if s := k.used.Get(x.Service); s != nil && x.Program == w.c.cfg.Program {
-			if x.IsOdd() && !s.odd {
-				w.c.cfg.Logger.Warn("gossip: this member's endpoints or settings for a service differ from those of most replicas of its program; unless a rollout is under way, run murmurctl check, which names the settings to compare",
+			if x.IsOdd() && !s.driftLogged {
+				w.c.cfg.Logger.Warn("gossip: this member's endpoints or settings for a service differ from those of most replicas of its program; unless a rollout is in progress, run murmurctl check, which names the settings to compare",
 					"service", x.Service, "program", x.Program, "own", policyText(x.Own), "most", policyText(x.Policy), "differ", x.Members)
 			}
-			s.odd = x.IsOdd()
+			s.driftLogged = x.IsOdd()
 		}
 		if x.Policy != 0 {
 			h.PolicyDrift = append(h.PolicyDrift, driftOf(&x))
@@ -36,7 +36,7 @@ func (w *watcher) drift(now time.Duration, k *known, h *Health) {
 	}
 	h.Drifting = len(h.PolicyDrift)
 	slices.SortFunc(h.PolicyDrift, func(a, b Drift) int {
-		if a.Own != b.Own { // those of this member come first, because the list may be cut off
+		if a.Own != b.Own { // this member's own come first, because the list may be truncated
 			if a.Own {
 				return -1
 			}
@@ -44,7 +44,7 @@ func (w *watcher) drift(now time.Duration, k *known, h *Health) {
 		}
 		return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Program, b.Program))
 	})
-	h.PolicyDrift = h.PolicyDrift[:min(h.Drifting, mostShown)]
+	h.PolicyDrift = h.PolicyDrift[:min(h.Drifting, maxListed)]
 }
 
 func driftOf(d *member.Drift) Drift {
@@ -54,9 +54,9 @@ func driftOf(d *member.Drift) Drift {
 	}
 }
 
-// compare returns the services for which not all replicas of a program have the same policy. policies has
-// what members say, by name.
-func compare(policies map[string][]wire.PolicyOf, members []Member) (all []Drift) {
+// comparePolicies returns the services for which the replicas of a program have different policies.
+// policies holds each member's reported policies, by member name.
+func comparePolicies(policies map[string][]wire.PolicyOf, members []Member) (all []Drift) {
 	type use struct{ service, program string }
 	users := map[use]map[string]coord.PolicyHashes{} // by member
 	for _, m := range members {
@@ -83,8 +83,8 @@ func compare(policies map[string][]wire.PolicyOf, members []Member) (all []Drift
 	return all
 }
 
-// driftAmong compares the policies of replicas for one service with the one that most of them have. As
-// among stewards, the smaller hash wins if two are equally common.
+// driftAmong compares the replicas' policies for one service with the most common one. As in the
+// aggregators, the smaller hash wins a tie.
 func driftAmong(users map[string]coord.PolicyHashes) (d Drift) {
 	count := map[coord.PolicyHashes]int{}
 	for _, p := range users {

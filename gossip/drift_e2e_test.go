@@ -14,7 +14,7 @@ import (
 )
 
 // TestPolicyDrift gives one of four members another policy. That member learns that it differs, and
-// the stewards name it. When it has the same policy as the others, the drift ends.
+// the aggregators name it. When it has the same policy as the others, the drift ends.
 func TestPolicyDrift(t *testing.T) {
 	t.Parallel()
 	nettest.InBubble(t, policyDrift)
@@ -64,7 +64,7 @@ func policyDrift(t testing.TB) {
 				named++
 			}
 		}
-		return named == expected(len(all))
+		return named == aggregatorCount(len(all))
 	})
 	const line = "this member's endpoints or settings for a service differ"
 	if n := odd.log.count(line); n != 1 {

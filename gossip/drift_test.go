@@ -12,10 +12,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// hearing is a watcher of a node that hears two stewards, b and c.
+// hearing is a watcher of a node that hears two aggregators, b and c.
 type hearing struct {
 	*watcher
-	known
+	driverState
 	t       *testing.T
 	log     *lines
 	now     time.Duration
@@ -28,7 +28,7 @@ func newHearing(t *testing.T, services int) *hearing {
 	n := member.New("a", 1)
 	n.SetMembers(member.NewRoster([]string{"a", "b", "c"}))
 	b.watcher = newWatcher(&cluster{cfg: Config{Logger: slog.New(slog.NewTextHandler(b.log, nil))}})
-	b.known = known{node: n}
+	b.driverState = driverState{node: n}
 	for i := range services {
 		name := fmt.Sprintf("svc-%02d", i)
 		b.used.Set(&usedService{name: name})
@@ -38,7 +38,7 @@ func newHearing(t *testing.T, services int) *hearing {
 	return b
 }
 
-// hear makes both stewards say which policy most members have for the first services.
+// hear makes both aggregators say which policy most members have for the first services.
 func (b *hearing) hear(services int, policy uint32, drift uint64) {
 	b.t.Helper()
 	v := &wire.Verdicts{Origin: wire.Origin{Incarnation: 1}}
@@ -58,7 +58,7 @@ func (b *hearing) hear(services int, policy uint32, drift uint64) {
 }
 
 func (b *hearing) health() (h Health) {
-	b.drift(b.now, &b.known, &h)
+	b.checkDrift(b.now, &b.driverState, &h)
 	return h
 }
 
@@ -97,7 +97,7 @@ func TestDriftIsLoggedOnce(t *testing.T) {
 func TestDriftsAreBounded(t *testing.T) {
 	b := newHearing(t, 80)
 	b.hear(80, 5, 1)
-	if h := b.health(); h.Drifting != 80 || len(h.PolicyDrift) != mostShown || h.PolicyDrift[0].Service != "svc-00" {
+	if h := b.health(); h.Drifting != 80 || len(h.PolicyDrift) != maxListed || h.PolicyDrift[0].Service != "svc-00" {
 		t.Errorf("%d of %d", len(h.PolicyDrift), h.Drifting)
 	}
 	for i := range b.samples {

@@ -24,24 +24,26 @@ import (
 
 const (
 	tick       = aggregator.Tick
-	delaysKept = int(2 * time.Second / tick) // ticks whose delays are kept for Trust
+	delaysKept = int(2 * time.Second / tick) // ticks in the rolling window for Health.Trust
 )
 
-// driver owns the node. Its goroutine passes messages, the list of members and the time to the
-// node, and carries out what the node asks for. What people are told of that is up to the watcher.
+// driver is the event loop that owns the node, which is the deterministic protocol state machine
+// (member.Member). It feeds the node messages, membership changes and the time, and executes the
+// node's output. The watcher handles all reporting.
 type driver struct {
 	c *cluster
-	known
+	driverState
 	watcher *watcher
 
-	sharers *member.Roster // the members, as quotas were last told
-	told    time.Duration  // when the others last heard for which service the calls of this process fail
-	ticks   int
-	echoes  *rate.Limiter // of this member's answers to an Echo
+	membership            *member.Roster // the membership last passed to the node and the quotas
+	dependencyAnnouncedAt time.Duration  // when the failing dependency was last announced
+	ticks                 int
+	echoes                *rate.Limiter // limits responses to Echo requests
 }
 
-// known is what the driver knows. The watcher reads it, and writes nothing but its own notes there.
-type known struct {
+// driverState is the driver's state. The watcher reads it, and writes only to the fields that are
+// marked as its own.
+type driverState struct {
 	node *member.Member
 
 	members []roster.Member
@@ -49,33 +51,33 @@ type known struct {
 
 	used container.SortedTable[*usedService]
 
-	strangers strangers
+	unrelated unrelatedPrograms
 
-	delays  [delaysKept]time.Duration // of the last ticks
+	delays  [delaysKept]time.Duration // ring buffer of recent tick delays
 	counted counters
 }
 
-// usedService is a service of this process.
+// usedService is a service that this process calls.
 type usedService struct {
 	name      string
 	svc       *upstream.Service
 	endpoints container.SortedTable[*usedEndpoint]
 	budget    *budgetShare // nil while the service has no retry budget
 
-	// The watcher's notes.
-	notes monitor.Service
-	odd   bool // this member's policy differs from that of most replicas of its program, and that has been logged
+	// These fields belong to the watcher.
+	notes       monitor.Service
+	driftLogged bool // this member's policy drift has been logged
 }
 
 // Name returns the service's name.
 func (s *usedService) Name() string { return s.name }
 
 type usedEndpoint struct {
-	service string
-	ep      *upstream.Endpoint
-	advice  *model.Advice      // the cluster's advice, in force (or about to be) unless an operator orders something else
-	orders  *override.Enforcer // nil until there is an order about it
-	notes   notes              // the watcher's
+	service  string
+	ep       *upstream.Endpoint
+	advice   *model.Advice      // the cluster's latest advice, before overrides are applied
+	enforcer *override.Enforcer // nil until an override covers the endpoint
+	notes    endpointNotes      // belongs to the watcher
 }
 
 // Name returns the endpoint's name.
@@ -83,22 +85,22 @@ func (u *usedEndpoint) Name() string { return u.ep.Name() }
 
 // counters holds what the driver counts for Health.
 type counters struct {
-	sent, cast, sendErrors, prunedCasts uint64
-	lateTicks, lostTicks                uint64
+	sent, broadcasts, sendErrors, prunedBroadcasts uint64
+	lateTicks, lostTicks                           uint64
 }
 
 func newDriver(c *cluster, incarnation uint64) *driver {
 	n := member.New(c.name, incarnation)
-	n.Listen(c.cfg.hears)
-	n.FitInto(c.maxCast)
+	n.Listen(c.cfg.listener)
+	n.FitInto(c.maxBroadcast)
 	return &driver{
-		c: c, known: known{node: n, addrs: map[string]string{}},
-		sharers: new(member.Roster), watcher: newWatcher(c), echoes: rate.NewLimiter(echoesMost, echoesMost),
+		c: c, driverState: driverState{node: n, addrs: map[string]string{}},
+		membership: new(member.Roster), watcher: newWatcher(c), echoes: rate.NewLimiter(maxEchoesPerSecond, maxEchoesPerSecond),
 	}
 }
 
 // endpoint returns the named endpoint, or nil if this process does not use it.
-func (k *known) endpoint(service, name string) *usedEndpoint {
+func (k *driverState) endpoint(service, name string) *usedEndpoint {
 	if s := k.used.Get(service); s != nil {
 		return s.endpoints.Get(name)
 	}
@@ -106,7 +108,7 @@ func (k *known) endpoint(service, name string) *usedEndpoint {
 }
 
 // endpoints yields the endpoints of all services.
-func (k *known) endpoints(yield func(*usedEndpoint) bool) {
+func (k *driverState) endpoints(yield func(*usedEndpoint) bool) {
 	for _, s := range k.used.All() {
 		for _, u := range s.endpoints.All() {
 			if !yield(u) {
@@ -119,13 +121,13 @@ func (k *known) endpoints(yield func(*usedEndpoint) bool) {
 // run drives the node until stop is closed. It starts at a random phase, so that the ticks of
 // different processes are spread over the interval.
 func (d *driver) run(stop <-chan struct{}) {
-	defer d.resign()
-	defer func() { d.c.switchovers.meet(clock.Now(), nil) }() // the groups go on alone
+	defer d.revertToLocal()
+	defer func() { d.c.switchovers.setMembers(clock.Now(), nil) }() // active/passive groups continue standalone
 	d.c.roster.SetContactCheck(d.c.transport.Paths.Has)
 	due := clock.Now() + rand.N(tick)
 	timer := time.NewTimer(due - clock.Now())
 	defer timer.Stop()
-	d.meet(clock.Now())
+	d.updateMembers(clock.Now())
 	for {
 		select {
 		case <-stop:
@@ -133,14 +135,14 @@ func (d *driver) run(stop <-chan struct{}) {
 		case m := <-d.c.delegate.inbox:
 			d.deliver(m)
 		case <-d.c.roster.Changed:
-			d.meet(clock.Now())
-		case <-d.c.asks:
-			d.askStewards(clock.Now())
-		case <-d.c.orders.changed:
+			d.updateMembers(clock.Now())
+		case <-d.c.urgentReport:
+			d.sendUrgentReports(clock.Now())
+		case <-d.c.overrides.changed:
 			d.enforceAll(clock.Now())
 		case <-timer.C:
 			now := clock.Now()
-			d.late(now - due)
+			d.recordTickDelay(now - due)
 			procpause.RecordDelay(now, now-due)
 			d.tick(now)
 			for due += tick; due <= now; due += tick {
@@ -151,37 +153,37 @@ func (d *driver) run(stop <-chan struct{}) {
 	}
 }
 
-// trust returns how far this member trusts its own view, 0 to 255.
+// trust returns Health.Trust, scaled to the range 0 to 255.
 func (d *driver) trust() uint8 { return uint8(trustOf(slices.Max(d.delays[:]))*255 + .5) }
 
-func (d *driver) late(delay time.Duration) {
+func (d *driver) recordTickDelay(delay time.Duration) {
 	d.delays[d.ticks%delaysKept] = delay
 	d.ticks++
-	if delay > lateFrom {
+	if delay > lateTickDelay {
 		d.counted.lateTicks++
 	}
 }
 
-// deliver passes a message to the node. It adds the time that the message waited here to the age
-// that the message gives.
+// deliver dispatches a received message. Before passing a message to the node, it adds the time
+// spent in the inbox to the message's age.
 func (d *driver) deliver(m *inbound) {
 	now := clock.Now()
 	select {
-	case <-d.c.roster.Changed: // the message may come from a member that has only just arrived
-		d.meet(now)
+	case <-d.c.roster.Changed: // the sender may have only just joined
+		d.updateMembers(now)
 	default:
 	}
 	if m.done != nil {
-		d.noteStanding(now)
+		d.snapshotRestrictions(now)
 		close(m.done)
 		return
 	}
 	if signed, ok := wire.Override(m.data); ok {
-		_, _ = d.c.orders.take(time.Now(), signed, override.Gossiped) // the book counts refused orders
+		_, _ = d.c.overrides.accept(time.Now(), signed, override.Gossiped) // the store counts rejections
 		return
 	}
 	if e, ok := wire.DecodeEcho(m.data); ok {
-		d.echoed(&e, len(m.data))
+		d.handleEcho(&e, len(m.data))
 		return
 	}
 	if s, ok := wire.DecodeSwitchover(m.data); ok {
@@ -195,23 +197,23 @@ func (d *driver) deliver(m *inbound) {
 }
 
 func (d *driver) handle(now time.Duration, data []byte) {
-	d.carryOut(now, d.node.Deliver(now, data))
+	d.applyBetweenTicks(now, d.node.Deliver(now, data))
 }
 
-// carryOut carries out what the node asks for between two ticks.
-func (d *driver) carryOut(now time.Duration, out *member.Output) {
-	if d.noteAdvice(out.Advice) && d.watcher.between.Allow() {
-		d.watcher.observe(now, &d.known)
+// applyBetweenTicks executes output that the node has produced between two ticks.
+func (d *driver) applyBetweenTicks(now time.Duration, out *member.Output) {
+	if d.noteAdvice(out.Advice) && d.watcher.extraScans.Allow() {
+		d.watcher.observe(now, &d.driverState)
 	}
 	changed := len(out.Broadcasts) > 0
 	d.apply(now, out)
 	if changed { // a member that joins before the next tick must get the new verdicts too
-		d.noteStanding(now)
+		d.snapshotRestrictions(now)
 	}
 }
 
-// meet updates the list of live members.
-func (d *driver) meet(now time.Duration) {
+// updateMembers passes the current list of live members to every component that depends on it.
+func (d *driver) updateMembers(now time.Duration) {
 	live := d.c.roster.Members()
 	d.members = live
 	clear(d.addrs)
@@ -220,18 +222,18 @@ func (d *driver) meet(now time.Duration) {
 			d.addrs[m.Name] = m.Addr
 		}
 	}
-	d.c.switchovers.meet(now, live)
-	d.strangers.judge(live, d.c.cfg.Program)
-	d.sharers = d.c.rosterOf(live, d.c.roster.Missing(now))
-	d.node.SetMembers(d.sharers)
+	d.c.switchovers.setMembers(now, live)
+	d.unrelated.update(live, d.c.cfg.Program)
+	d.membership = d.c.rosterOf(live, d.c.roster.Missing(now))
+	d.node.SetMembers(d.membership)
 	for _, q := range d.c.allShares() {
-		meet(now, q, d.sharers)
+		setQuotaMembers(now, q, d.membership)
 	}
 	for _, s := range d.used.All() {
-		d.meetBudget(now, s)
+		d.setBudgetMembers(now, s)
 	}
 	d.chooseKey(now)
-	d.watcher.observe(now, &d.known)
+	d.watcher.observe(now, &d.driverState)
 }
 
 // rosterOf returns the list of members as the node and the quotas need it.
@@ -253,25 +255,25 @@ func (c *cluster) rosterOf(live []roster.Member, missing int) *member.Roster {
 }
 
 func (d *driver) tick(now time.Duration) {
-	if was := d.sharers.Missing; was > 0 && d.c.roster.Missing(now) != was {
-		d.meet(now)
+	if was := d.membership.Missing; was > 0 && d.c.roster.Missing(now) != was {
+		d.updateMembers(now)
 	}
 	d.chooseKey(now)
 	samples := d.sample(now)
-	d.tellUses(now)
-	d.c.orders.expire(time.Now())
-	d.enforceOrders(now)
+	d.announceUses(now)
+	d.c.overrides.expire(time.Now())
+	d.refreshOverrides(now)
 	out := d.node.Tick(now, samples, d.trust(), d.reports(now, share.Tick, (*retryshare.Share).Tick)...)
 	d.noteAdvice(out.Advice)
-	d.watcher.observe(now, &d.known)
-	d.tellBelow(now)
+	d.watcher.observe(now, &d.driverState)
+	d.announceFailingDependency(now)
 	d.apply(now, out)
-	d.noteStanding(now)
+	d.snapshotRestrictions(now)
 	if q := &d.c.queue; q.NumQueued() > maxQueued {
-		d.counted.prunedCasts += uint64(q.NumQueued() - maxQueued)
+		d.counted.prunedBroadcasts += uint64(q.NumQueued() - maxQueued)
 		q.Prune(maxQueued)
 	}
-	d.watcher.record(now, &d.known)
+	d.watcher.record(now, &d.driverState)
 }
 
 // sample reads the counters of every service of this process.
@@ -284,7 +286,7 @@ func (d *driver) sample(now time.Duration) []member.Samples {
 		all := member.Samples{Service: s.name, Policy: s.svc.Policy().Hash(), Endpoints: make([]model.Sample, 0, len(used))}
 		for _, u := range used {
 			sample := u.ep.Sample()
-			d.watcher.count(now, u, &sample)
+			d.watcher.track(now, u, &sample)
 			all.Endpoints = append(all.Endpoints, sample)
 		}
 		samples = append(samples, all)
@@ -292,7 +294,7 @@ func (d *driver) sample(now time.Duration) []member.Samples {
 	return samples
 }
 
-// apply carries out what the node asks for.
+// apply executes the node's output.
 func (d *driver) apply(now time.Duration, out *member.Output) {
 	for _, a := range out.Advice {
 		if u := d.endpoint(a.Service, a.Endpoint); u != nil { // the node also advises on endpoints that only other members use
@@ -314,29 +316,29 @@ func (d *driver) apply(now time.Duration, out *member.Output) {
 			d.counted.sendErrors++
 		}
 	}
-	d.gossip(now, out)
-	d.passLevels(now, out)
+	d.queueBroadcasts(now, out)
+	d.applyAllocations(now, out)
 }
 
-// gossip gives memberlist the messages for all members.
-func (d *driver) gossip(now time.Duration, out *member.Output) {
+// queueBroadcasts hands the node's broadcasts to memberlist.
+func (d *driver) queueBroadcasts(now time.Duration, out *member.Output) {
 	if len(d.addrs) == 0 {
 		return
 	}
 	for _, c := range out.Broadcasts {
-		if len(c.Data) > d.c.maxCast {
-			d.counted.prunedCasts++ // too long for any packet
+		if len(c.Data) > d.c.maxBroadcast {
+			d.counted.prunedBroadcasts++ // too long for any packet
 			continue
 		}
-		d.counted.cast++
-		d.c.queue.QueueBroadcast(newCast(c.Key, c.Data, now))
+		d.counted.broadcasts++
+		d.c.queue.QueueBroadcast(newBroadcast(c.Key, c.Data, now))
 	}
 }
 
-// resign puts local rules in force for all services, including those that came or went since the
+// revertToLocal returns all services to local rules, including those added or removed since the
 // last tick.
-func (d *driver) resign() {
-	d.keepPart(clock.Now())
+func (d *driver) revertToLocal() {
+	d.keepQuotaShares(clock.Now())
 	d.watcher.endpoint.Next()
 	for _, s := range d.used.All() {
 		for _, u := range s.endpoints.All() {

@@ -25,7 +25,7 @@ func call(e *upstream.Endpoint, ok bool) {
 }
 
 // TestMembersActAsOne lets each member see only a part of an endpoint's failures. All members must
-// dim that endpoint, none may dim a healthy one, and Close must end the advice.
+// throttle that endpoint, none may throttle a healthy one, and Close must end the advice.
 func TestMembersActAsOne(t *testing.T) {
 	t.Parallel()
 	a := join(t, Config{})

@@ -12,36 +12,36 @@ import (
 )
 
 const (
-	echoTimeout = 500 * time.Millisecond
-	dialTimeout = time.Second
-	echoesMost  = 20 // how many a member answers in a second
+	echoTimeout        = 500 * time.Millisecond
+	dialTimeout        = time.Second
+	maxEchoesPerSecond = 20 // Echo requests that a member responds to
 )
 
-// echoes matches the answers of other members with the questions of this one. See wire.Echo.
+// echoes matches responses from other members with this member's requests. See wire.Echo.
 type echoes struct {
 	mu      sync.Mutex
-	waiting map[uint64]chan *wire.Echo // by nonce; each has room for the answer
+	waiting map[uint64]chan *wire.Echo // by nonce; each has a buffer of one
 }
 
-// expect returns a channel that gets the answer with the given nonce.
+// expect returns a channel that receives the response with the given nonce.
 func (e *echoes) expect(nonce uint64) <-chan *wire.Echo {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.waiting == nil {
 		e.waiting = map[uint64]chan *wire.Echo{}
 	}
-	answer := make(chan *wire.Echo, 1)
-	e.waiting[nonce] = answer
-	return answer
+	response := make(chan *wire.Echo, 1)
+	e.waiting[nonce] = response
+	return response
 }
 
-// heard passes on an answer, which may be nil, to whoever expects it.
-func (e *echoes) heard(nonce uint64, answer *wire.Echo) {
+// resolve completes the request with the given nonce, if it is pending. response may be nil.
+func (e *echoes) resolve(nonce uint64, response *wire.Echo) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if to := e.waiting[nonce]; to != nil {
 		delete(e.waiting, nonce)
-		to <- answer
+		to <- response
 	}
 }
 
@@ -54,23 +54,23 @@ func (c *cluster) echoOverhead() int {
 	return overhead
 }
 
-// answer is what a member has said about itself.
-type answer struct {
+// echoResponse is a member's response to an Echo request.
+type echoResponse struct {
 	*wire.Echo
-	ahead time.Duration // its clock, less that of this host
+	ahead time.Duration // the member's clock minus this host's
 }
 
-// echo sends a question to a member in a datagram of so many bytes. It returns nil if no answer comes
-// in time.
-func (c *cluster) echo(ctx context.Context, m Member, question wire.Echo, bytes int) *answer {
-	e := &question
+// echo sends a request to a member in a datagram of the given size. It returns nil if no response
+// arrives in time.
+func (c *cluster) echo(ctx context.Context, m Member, request wire.Echo, bytes int) *echoResponse {
+	e := &request
 	e.Member, e.Nonce, e.Clock = c.name, rand.Uint64(), time.Now()
 	data, err := wire.AppendEcho(nil, e, bytes-c.echoOverhead())
 	if err != nil {
 		return nil
 	}
-	heard := c.echoes.expect(e.Nonce)
-	defer c.echoes.heard(e.Nonce, nil)
+	pending := c.echoes.expect(e.Nonce)
+	defer c.echoes.resolve(e.Nonce, nil)
 	if c.send(memberlist.Address{Addr: m.Addr, Name: m.Name}, data) != nil {
 		return nil
 	}
@@ -84,31 +84,32 @@ func (c *cluster) echo(ctx context.Context, m Member, question wire.Echo, bytes 
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	select {
-	case a := <-heard:
+	case a := <-pending:
 		now := time.Now()
-		return &answer{a, a.Clock.Sub(now.Add(-now.Sub(e.Clock) / 2))} // it read its clock half a round trip ago
+		// The member read its clock half a round trip ago.
+		return &echoResponse{a, a.Clock.Sub(now.Add(-now.Sub(e.Clock) / 2))}
 	case <-ctx.Done():
 		return nil
 	}
 }
 
-// echoed answers an Echo of another member, or passes on its answer to one of this member. The
-// answer has as many bytes as the question.
-func (d *driver) echoed(e *wire.Echo, bytes int) {
+// handleEcho responds to another member's Echo request, or delivers the response to one of this
+// member's. A response has the same size as its request.
+func (d *driver) handleEcho(e *wire.Echo, bytes int) {
 	if e.Response {
-		d.c.echoes.heard(e.Nonce, e)
+		d.c.echoes.resolve(e.Nonce, e)
 		return
 	}
 	addr, ok := d.addrs[e.Member]
 	if !ok || !d.echoes.Allow() {
 		return
 	}
-	answer := &wire.Echo{Response: true, Member: d.c.name, Nonce: e.Nonce, Clock: time.Now(), First: min(e.First, d.used.Len()), Total: d.used.Len()}
-	for _, s := range d.used.All()[answer.First:] {
-		answer.Policies = append(answer.Policies, wire.PolicyOf{Service: s.name, PolicyHashes: s.svc.Policy().Hashes()})
+	response := &wire.Echo{Response: true, Member: d.c.name, Nonce: e.Nonce, Clock: time.Now(), First: min(e.First, d.used.Len()), Total: d.used.Len()}
+	for _, s := range d.used.All()[response.First:] {
+		response.Policies = append(response.Policies, wire.PolicyOf{Service: s.name, PolicyHashes: s.svc.Policy().Hashes()})
 	}
 	reply := func() {
-		if data, err := wire.AppendEcho(nil, answer, bytes); err == nil {
+		if data, err := wire.AppendEcho(nil, response, bytes); err == nil {
 			_ = d.c.send(memberlist.Address{Addr: addr, Name: e.Member}, data)
 		}
 	}
@@ -126,11 +127,11 @@ func (d *driver) echoed(e *wire.Echo, bytes int) {
 	d.c.background.Go(func() { // Close waits for background only after the driver has ended
 		switch {
 		case d.c.connect(to) != nil:
-			answer.Connect = wire.ConnectFailed
+			response.Connect = wire.ConnectFailed
 		case e.To != "" && d.c.ping(to) != nil:
-			answer.Connect = wire.ProbeFailed
+			response.Connect = wire.ProbeFailed
 		default:
-			answer.Connect = wire.ConnectDone
+			response.Connect = wire.ConnectDone
 		}
 		reply()
 	})

@@ -13,7 +13,7 @@ import (
 func (c *cluster) Services() []ServiceStatus {
 	var all []ServiceStatus
 	now := clock.Now()
-	for _, s := range c.using() {
+	for _, s := range c.openServices() {
 		all = append(all, s.Status(now))
 	}
 	return all
@@ -22,7 +22,7 @@ func (c *cluster) Services() []ServiceStatus {
 func (c *cluster) Endpoints() []Endpoint {
 	var all []Endpoint
 	now := clock.Now()
-	for _, s := range c.using() {
+	for _, s := range c.openServices() {
 		for _, ep := range s.Endpoints() {
 			all = append(all, describeEndpoint(now, s.Name(), ep))
 		}
@@ -33,7 +33,7 @@ func (c *cluster) Endpoints() []Endpoint {
 	return all
 }
 
-// describeEndpoint takes the state, the admit ratio, the retry mode and who decided them from the
+// describeEndpoint takes the state, the admit ratio, the retry mode and their sources from the
 // endpoint's Status, as errors, metrics and the log do. The other fields are supporting detail.
 func describeEndpoint(now time.Duration, service string, ep *upstream.Endpoint) Endpoint {
 	status, a, limit := ep.Status(now), ep.Advice(), ep.Window(now)
@@ -50,7 +50,7 @@ func describeEndpoint(now time.Duration, service string, ep *upstream.Endpoint) 
 		Fresh: given.Fresh, Classes: given.Cut.Told(), Speed: given.Speed,
 	}
 	if e.Breaker != model.StateClosed && status.DecidedBy == model.SourceLocal {
-		e.Phi = 1 // Phi has never included the local breaker, and programs rely on that
+		e.Phi = 1 // Phi excludes the local breaker, and programs rely on that
 	}
 	if a.Shadow != nil {
 		would := opinion(a.Shadow.Phi, a.Shadow.RetryMode())

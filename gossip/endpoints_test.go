@@ -83,8 +83,8 @@ func TestEndpointsComeAndGo(t *testing.T) {
 	})
 }
 
-// TestTooManyEndpoints opens two groups of a service that have too many endpoints between them.
-// That is logged once. When one group gives up its endpoints, there is room for those of the other.
+// TestTooManyEndpoints opens two groups of a service that together exceed the endpoint limit, which
+// is logged once. When one group releases its endpoints, those of the other are accepted.
 func TestTooManyEndpoints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &lines{}
@@ -147,9 +147,9 @@ func TestEndpointIsKeptForAWhile(t *testing.T) {
 	})
 }
 
-// TestWindowIsTold checks that a process says how many calls it may have under way, and why: while an endpoint answers, while it
-// hangs, after that, and while an operator decides.
-func TestWindowIsTold(t *testing.T) {
+// TestConcurrencyLimitIsReported checks the reported concurrency limit and its reason while an
+// endpoint is healthy, unresponsive, recovered, and under an override.
+func TestConcurrencyLimitIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := single(t, &lines{})
 		b := breaker.New("a", breaker.Config{Service: "svc", Cluster: m, AttemptTimeout: time.Second})

@@ -13,28 +13,28 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/textutil"
 )
 
-// FromEnvironment takes the settings that are still empty from these variables, which the manifests in
-// examples/kubernetes set:
+// FromEnvironment fills the fields that are still empty from these variables, which the manifests
+// in examples/kubernetes set:
 //
 //	GOSSIP_CLUSTER   Cluster
 //	GOSSIP_SEEDS     Seeds, separated by commas or white space
-//	GOSSIP_KEY_FILE  the name of a file with the only one of Keys
+//	GOSSIP_KEY_FILE  the path of a file that holds the single entry of Keys
 //	ZONE             Zone
 //
-// White space and quotes around a value, as a file of variables may have them, do not count.
+// White space and quotes around a value, as found in env files, are ignored.
 //
-// It logs a warning if every user of the host can read the file. It fails, and changes nothing, if
-// the file cannot be read or is larger than 16 kB, or if a variable has nearly one of these names,
-// such as GOSSIP_KEYFILE. Join checks the values.
+// FromEnvironment logs a warning if the key file is world-readable. It fails without changing
+// anything if the file cannot be read or is larger than 16 kB, or if a variable's name looks like a
+// misspelling of one of these, such as GOSSIP_KEYFILE. Join validates the values.
 func (c *Config) FromEnvironment() error {
-	if err := misspelt(os.Environ()); err != nil {
+	if err := checkSpelling(os.Environ()); err != nil {
 		return err
 	}
-	if file := variable("GOSSIP_KEY_FILE"); len(c.Keys) == 0 && file != "" {
+	if file := getenv("GOSSIP_KEY_FILE"); len(c.Keys) == 0 && file != "" {
 		key, exposed, err := keychain.ReadFile(file)
 		if err != nil {
 			if at := (*fs.PathError)(nil); errors.As(err, &at) {
-				err = at.Err // without the name, since that is the key itself if somebody has put it there
+				err = at.Err // omit the path, which may be the key itself, set by mistake
 			}
 			return fmt.Errorf("gossip: the file that GOSSIP_KEY_FILE names cannot be read: %w", err)
 		}
@@ -43,23 +43,24 @@ func (c *Config) FromEnvironment() error {
 			cmp.Or(c.Logger, slog.Default()).Warn("gossip: every user of this host can read the file with the key", "file", file)
 		}
 	}
-	if seeds := variable("GOSSIP_SEEDS"); len(c.Seeds) == 0 && seeds != "" {
+	if seeds := getenv("GOSSIP_SEEDS"); len(c.Seeds) == 0 && seeds != "" {
 		c.Seeds = textutil.SplitList(seeds)
 	}
 	if c.Cluster == "" {
-		c.Cluster = variable("GOSSIP_CLUSTER")
+		c.Cluster = getenv("GOSSIP_CLUSTER")
 	}
 	if c.Zone == "" {
-		c.Zone = variable("ZONE")
+		c.Zone = getenv("ZONE")
 	}
 	return nil
 }
 
-func variable(name string) string { return textutil.TrimVariable(os.Getenv(name)) }
+func getenv(name string) string { return textutil.TrimVariable(os.Getenv(name)) }
 
-// misspelt finds a variable that stands in the place of one of ours. Others may begin with GOSSIP_ too: Kubernetes sets
-// GOSSIP_SERVICE_HOST where a Service is called gossip.
-func misspelt(environ []string) error {
+// checkSpelling returns an error if a variable looks like a misspelling of one of ours that is
+// unset. It cannot reject all unknown GOSSIP_ variables: Kubernetes sets GOSSIP_SERVICE_HOST if a
+// Service is named gossip.
+func checkSpelling(environ []string) error {
 	plain := func(name string) string {
 		return strings.TrimSuffix(strings.ReplaceAll(strings.ToUpper(name), "_", ""), "S")
 	}

@@ -52,8 +52,8 @@ func TestFromEnvironment(t *testing.T) {
 	}
 }
 
-// TestFromEnvironmentHidesKeys checks the error for somebody who has put the key itself into the variable: it names the
-// variable, and not the key, since it will stand in a log.
+// TestFromEnvironmentHidesKeys checks the error when the variable holds the key instead of a path.
+// The error is logged, so it must name the variable and not the key.
 func TestFromEnvironmentHidesKeys(t *testing.T) {
 	const key = "c2VjcmV0IHNlY3JldCBzZWNyZXQ="
 	t.Setenv("GOSSIP_KEY_FILE", key)
@@ -99,8 +99,8 @@ func TestFromEnvironmentExposedKey(t *testing.T) {
 	}
 }
 
-// TestFromEnvironmentMisspelt checks that a variable with nearly the right name is not passed over: without its key a replica
-// would be alone.
+// TestFromEnvironmentMisspelt checks that a misspelt variable is an error. If it were ignored, the
+// replica would lack its key and run standalone.
 func TestFromEnvironmentMisspelt(t *testing.T) {
 	for wrong, right := range map[string]string{
 		"GOSSIP_KEYFILE": "GOSSIP_KEY_FILE", "GOSSIP_KEY": "GOSSIP_KEY_FILE", "GOSSIP_SEED": "GOSSIP_SEEDS", "gossip_cluster": "GOSSIP_CLUSTER",

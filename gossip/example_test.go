@@ -2,11 +2,14 @@ package gossip_test
 
 import (
 	"context"
+	"crypto/ed25519"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"time"
 
+	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/gossip"
 )
 
@@ -99,4 +102,93 @@ func ExampleCluster_none() {
 	h := none.Health()
 	fmt.Println(h.Mode, "-", h.Reason)
 	// Output: alone - no cluster: gossip.Join was not called or has failed; working with local rules
+}
+
+// Groups that are given the cluster share their breaker state and retry budget with the other
+// replicas.
+func Example() {
+	ctx := context.Background()
+	cluster, err := gossip.Join(ctx, gossip.Config{
+		Cluster: "shop",
+		Bind:    "127.0.0.1:0", // in production, set Seeds and Keys instead
+		Logger:  slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer func() { _ = errors.Join(cluster.Leave(ctx), cluster.Close()) }()
+
+	payments, err := failover.New("payments", failover.Config{
+		Cluster:   cluster,
+		Endpoints: []failover.Endpoint{{Name: "eu", URL: "https://payments.example"}},
+	})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer func() { _ = payments.Close() }()
+
+	for _, e := range cluster.Endpoints() {
+		fmt.Printf("%s/%s is %s, with admit ratio %v\n", e.Service, e.Name, e.State, e.Phi)
+	}
+	// Output: payments/eu is closed, with admit ratio 1
+}
+
+// FromEnvironment fills only the fields that the program has left empty.
+func ExampleConfig_FromEnvironment() {
+	_ = os.Setenv("GOSSIP_SEEDS", "10.0.0.1:7960, 10.0.0.2:7960") // normally set by the deployment
+	defer func() { _ = os.Unsetenv("GOSSIP_SEEDS") }()
+
+	config := gossip.Config{Cluster: "shop"}
+	if err := config.FromEnvironment(); err != nil {
+		fmt.Println(err)
+		return
+	}
+	fmt.Println(config.Cluster, config.Seeds)
+	// Output: shop [10.0.0.1:7960 10.0.0.2:7960]
+}
+
+// An operator signs an override, and any member can place it for the whole cluster. The command
+// murmurctl does the same through a member's console.
+func ExampleSignOverride() {
+	public, private, err := ed25519.GenerateKey(nil) // see ParseOperator for stored keys
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	ctx := context.Background()
+	cluster, err := gossip.Join(ctx, gossip.Config{
+		Cluster:   "shop",
+		Bind:      "127.0.0.1:0",
+		Operators: []ed25519.PublicKey{public},
+		Logger:    slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	defer func() { _ = errors.Join(cluster.Leave(ctx), cluster.Close()) }()
+
+	now := time.Now()
+	signed, err := gossip.SignOverride(private, "shop", gossip.Override{
+		Kind:     gossip.Drain,
+		Service:  "payments",
+		Endpoint: "eu",
+		Author:   "alice",
+		Reason:   "database maintenance",
+		Issued:   now,
+		Expires:  now.Add(time.Hour),
+	})
+	if err == nil {
+		_, err = cluster.PlaceOverride(signed)
+	}
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	for _, o := range cluster.Overrides() {
+		fmt.Printf("%v %s/%s: %s\n", o.Kind, o.Service, o.Endpoint, o.Reason)
+	}
+	// Output: drain payments/eu: database maintenance
 }

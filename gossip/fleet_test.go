@@ -20,9 +20,10 @@ type fleet struct {
 	eps     []*upstream.Endpoint
 }
 
-// seldom is in how many steps of a test in virtual time a member makes a call if it is to do what the cluster says: twice a
-// second. Members that make more calls find out by themselves how many there is room for.
-const seldom = 10
+// lowTrafficSteps is the number of virtual-time steps between the calls of a low-traffic member,
+// which follows the cluster's verdicts: two calls a second. Busier members use their own
+// concurrency limit.
+const lowTrafficSteps = 10
 
 // launch starts n members, one after the other. The first two are the seeds of the others.
 func launch(t *testing.T, n int, seed uint64) *fleet {
@@ -54,8 +55,8 @@ func (f *fleet) close(t *testing.T) {
 	time.Sleep(time.Minute) // memberlist's goroutines end when they time out
 }
 
-// notSteward returns the number of a member that only applies what the stewards of a service decide.
-func (f *fleet) notSteward(service string) int {
+// nonAggregator returns the index of a member that is not an aggregator of the service.
+func (f *fleet) nonAggregator(service string) int {
 	names := make([]string, len(f.members))
 	for i, m := range f.members {
 		names[i] = m.name

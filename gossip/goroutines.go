@@ -8,19 +8,19 @@ import (
 	"time"
 )
 
-// memberlist does not wait for its goroutines when it shuts down. A probe of a peer that does not
-// answer goes on until it times out: after a second, or up to eight if the network looks bad. So
-// memberlist is started with a pprof label, which all its goroutines inherit. Close waits until no
-// goroutine has the label, and in a profile the label shows which member a goroutine belongs to.
+// memberlist does not wait for its goroutines when it shuts down. A probe of an unresponsive peer
+// runs until it times out: after a second, or up to eight on a bad network. So memberlist is
+// started with a pprof label, which all its goroutines inherit. Close waits until no goroutine has
+// the label, and in a profile the label shows which member a goroutine belongs to.
 const (
-	memberLabel = "murmuration_member"
-	probeLasts  = 10 * time.Second // the longest time that a probe takes
+	memberLabel      = "murmuration_member"
+	maxProbeDuration = 10 * time.Second // the longest time that a probe takes
 )
 
 // labelled runs start and gives the member's label to all goroutines that it starts.
 func labelled(member string, start func()) {
 	ended := make(chan struct{})
-	go func() { // on a new goroutine, to leave the labels of the caller's alone
+	go func() { // a new goroutine leaves the caller's labels unchanged
 		defer close(ended)
 		pprof.Do(context.Background(), pprof.Labels(memberLabel, member), func(context.Context) { start() })
 	}()
@@ -39,8 +39,8 @@ func awaitLabelled(member string) error {
 		switch {
 		case !bytes.Contains(profile.Bytes(), label):
 			return nil
-		case time.Since(began) > probeLasts:
-			return fmt.Errorf("gossip: close: some goroutines of memberlist still run after %v; a goroutine profile shows what they wait for, under the label %s", probeLasts, label)
+		case time.Since(began) > maxProbeDuration:
+			return fmt.Errorf("gossip: close: some goroutines of memberlist still run after %v; a goroutine profile shows what they wait for, under the label %s", maxProbeDuration, label)
 		}
 		time.Sleep(pause)
 	}

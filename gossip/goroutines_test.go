@@ -41,7 +41,7 @@ func TestCloseWaitsForProbes(t *testing.T) {
 		}
 	}
 	for began := time.Now(); !probing(t); {
-		if time.Since(began) > patience {
+		if time.Since(began) > waitTimeout {
 			t.Fatal("the dead are not probed")
 		}
 		runtime.Gosched()

@@ -14,28 +14,30 @@ import (
 	"github.com/murmuration-go/murmuration/internal/monitor/incident/handover"
 )
 
-// A process that starts in mid-incident must not send its first calls as if all were well. So whoever
-// answers a member that joins hands over the verdicts that restrict an endpoint,
-// at the end of the state that members exchange (see orders.state). An endpoint that the process then
-// begins to use has the cluster's advice from its first call on.
+// A process that starts during an incident must not send its first calls unrestricted. The member
+// that accepts a join therefore appends the verdicts that restrict endpoints to its push/pull state
+// (see overrideSet.state). The cluster's advice then applies from the new process's first call to
+// an endpoint.
 
-// inForce is what the cluster has in force, whether or not this process uses the endpoints.
-type inForce struct {
+// restrictionSnapshot lists the cluster's current restrictions, whether or not this process uses
+// the endpoints.
+type restrictionSnapshot struct {
 	at  time.Duration
 	all []member.Restriction
 }
 
-// noteStanding notes what is in force.
-func (d *driver) noteStanding(now time.Duration) {
-	is, was := d.node.Restrictions(now), d.c.standing.Load()
+// snapshotRestrictions publishes the node's current restrictions to other goroutines.
+func (d *driver) snapshotRestrictions(now time.Duration) {
+	is, was := d.node.Restrictions(now), d.c.restrictions.Load()
 	if len(is) > 0 || was != nil && len(was.all) > 0 {
-		d.c.standing.Store(&inForce{now, is})
+		d.c.restrictions.Store(&restrictionSnapshot{now, is})
 	}
 }
 
-// standingOn returns the cluster's advice for an endpoint that this process begins to use.
-func (c *cluster) standingOn(service, endpoint string) (model.Advice, bool) {
-	if s := c.standing.Load(); s != nil {
+// restrictionOn returns the cluster's advice for an endpoint that this process begins to use, if
+// the endpoint is restricted.
+func (c *cluster) restrictionOn(service, endpoint string) (model.Advice, bool) {
+	if s := c.restrictions.Load(); s != nil {
 		for i := range s.all {
 			if x := &s.all[i]; x.Service == service && x.Endpoint == endpoint {
 				return *x.Advice, true
@@ -45,28 +47,28 @@ func (c *cluster) standingOn(service, endpoint string) (model.Advice, bool) {
 	return model.Advice{}, false
 }
 
-// A member that joins is also told of the last incidents, so that a rolling restart does not lose them.
+// A joining member also receives the latest incidents, so that they survive a rolling restart.
 
 const (
-	// endOfOrders stands in the exchanged state where the length of a further order would. Members of
-	// older releases stop reading there, since the state is not that long. Verdicts follow, each
-	// preceded by its length.
-	endOfOrders = math.MaxUint64
+	// endOfOverrides takes the place of the next override's length in the push/pull state. Members
+	// of older releases stop reading there, because the length exceeds the state. Verdicts follow,
+	// each preceded by its length.
+	endOfOverrides = math.MaxUint64
 
-	// endOfVerdicts stands where the length of a further verdict would. Incidents follow, the newest
-	// first, each preceded by its length.
+	// endOfVerdicts takes the place of the next verdict's length. Incidents follow, newest first,
+	// each preceded by its length.
 	endOfVerdicts = 0
 
-	maxIncidentState = 128 << 10 // bytes that all incidents may take
+	maxIncidentState = 128 << 10 // size limit of all incidents together, in bytes
 )
 
-// appendHandover appends to the state what only a member that joins is told, as far as there is room.
+// appendHandover appends the verdicts and incidents for a joining member, up to maxState bytes.
 func (c *cluster) appendHandover(state []byte) []byte {
 	if len(state)+binary.MaxVarintLen64 > maxState {
 		return state
 	}
-	state = binary.AppendUvarint(state, endOfOrders)
-	state = c.appendStanding(state)
+	state = binary.AppendUvarint(state, endOfOverrides)
+	state = c.appendVerdicts(state)
 	if len(state) == maxState {
 		return state
 	}
@@ -74,9 +76,9 @@ func (c *cluster) appendHandover(state []byte) []byte {
 	return c.incidents.appendTo(state)
 }
 
-// appendStanding appends the verdicts in force.
-func (c *cluster) appendStanding(state []byte) []byte {
-	s := c.standing.Load()
+// appendVerdicts appends the verdicts behind the current restrictions.
+func (c *cluster) appendVerdicts(state []byte) []byte {
+	s := c.restrictions.Load()
 	if s == nil {
 		return state
 	}
@@ -99,13 +101,13 @@ func (x *incidents) appendTo(state []byte) []byte {
 	x.mu.Lock()
 	all := slices.Clone(x.all)
 	x.mu.Unlock()
-	room := min(maxState, len(state)+maxIncidentState)
+	limit := min(maxState, len(state)+maxIncidentState)
 	for _, r := range all {
 		b := r.Hand()
 		if len(b) == 0 {
 			continue
 		}
-		if len(state)+binary.MaxVarintLen16+len(b) > room {
+		if len(state)+binary.MaxVarintLen16+len(b) > limit {
 			break
 		}
 		state = appendEntry(state, b)
@@ -113,41 +115,41 @@ func (x *incidents) appendTo(state []byte) []byte {
 	return state
 }
 
-// takeHandover takes in what appendHandover has written. rest is what follows the orders.
-func (d *delegate) takeHandover(rest []byte) {
+// mergeHandover reads what appendHandover has written. rest is the state after the overrides.
+func (d *delegate) mergeHandover(rest []byte) {
 	for range inboxSize / 2 {
-		m, ok := next(&rest)
+		m, ok := nextEntry(&rest)
 		if !ok {
 			return
 		}
 		if len(m) == endOfVerdicts {
-			d.incidents.take(time.Now(), rest)
+			d.incidents.merge(time.Now(), rest)
 			return
 		}
 		d.NotifyMsg(m)
 	}
 }
 
-// take takes in what appendTo has written.
-func (x *incidents) take(now time.Time, rest []byte) {
+// merge adds the incidents that appendTo has written.
+func (x *incidents) merge(now time.Time, rest []byte) {
 	for range maxIncidents {
-		b, ok := next(&rest)
+		b, ok := nextEntry(&rest)
 		if !ok {
 			return
 		}
-		if r := handover.Read(b, now); r != nil && r.Member != x.self { // this member knows its own better
+		if r := handover.Read(b, now); r != nil && r.Member != x.self { // never accept a peer's copy of our own
 			x.add(r)
 		}
 	}
 }
 
-// appendEntry appends what next reads.
+// appendEntry appends a length-prefixed entry, as read by nextEntry.
 func appendEntry(all, entry []byte) []byte {
 	return append(binary.AppendUvarint(all, uint64(len(entry))), entry...)
 }
 
-// next takes the first of several entries, each preceded by its length, from the front of all.
-func next(all *[]byte) (entry []byte, ok bool) {
+// nextEntry removes the first length-prefixed entry from all and returns it.
+func nextEntry(all *[]byte) (entry []byte, ok bool) {
 	n, size := binary.Uvarint(*all)
 	if size <= 0 || n > uint64(len(*all)-size) {
 		return nil, false

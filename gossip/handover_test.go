@@ -21,8 +21,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// TestNewcomerFollowsAtOnce checks that a process that starts in mid-incident has the cluster's advice
-// before its first call, for every endpoint that the others hold back.
+// TestNewcomerFollowsAtOnce checks that a process that starts during an incident has the cluster's
+// advice for every restricted endpoint before its first call.
 func TestNewcomerFollowsAtOnce(t *testing.T) {
 	if testenv.RaceDetector {
 		t.Skip("see size")
@@ -71,23 +71,23 @@ func TestNewcomerFollowsAtOnce(t *testing.T) {
 	})
 }
 
-// TestStandingInState checks what a member reads from the state that another one hands over, wherever
-// it is cut off, and that members of older releases stop after the orders.
-func TestStandingInState(t *testing.T) {
+// TestVerdictsInState checks how a member reads a handover that is truncated at any point, and that
+// members of older releases stop after the overrides.
+func TestVerdictsInState(t *testing.T) {
 	k, operators := operator(1)
 	c := Config{Cluster: "test", Operators: operators, Logger: slog.New(slog.DiscardHandler)}
 	var from cluster
 	from.queue.NumNodes = func() int { return 1 }
-	from.orders = newOrders(c, &from.queue)
-	if _, err := from.orders.take(time.Now(), signed(t, k, anOrder(ForceOpen)), override.Gossiped); err != nil {
+	from.overrides = newOverrideSet(c, &from.queue)
+	if _, err := from.overrides.accept(time.Now(), signed(t, k, anOrder(ForceOpen)), override.Gossiped); err != nil {
 		t.Fatal(err)
 	}
 	verdicts := [][]byte{
 		verdictsBy(t, "a", 1, wire.VerdictRow{Service: "payments", Endpoint: "eu"}),
 		verdictsBy(t, "b", 1, wire.VerdictRow{Service: "payments", Endpoint: "eu"}),
 	}
-	from.standing.Store(&inForce{clock.Now(), []member.Restriction{{Service: "payments", Endpoint: "eu", Verdicts: verdicts}}})
-	plain := from.orders.state()
+	from.restrictions.Store(&restrictionSnapshot{clock.Now(), []member.Restriction{{Service: "payments", Endpoint: "eu", Verdicts: verdicts}}})
+	plain := from.overrides.state()
 	from.incidents.add(&incident.Record{
 		Version: 1, ID: "a/1", Member: "a", Service: "payments", Endpoint: "eu", Began: time.Unix(1e9, 0).UTC(), Ended: time.Unix(1e9+9, 0).UTC(),
 	})
@@ -98,9 +98,9 @@ func TestStandingInState(t *testing.T) {
 		t.Errorf("an older release takes the end of the orders for an order of %d bytes; %d follow", n, rest)
 	}
 	for cut := range len(state) + 1 {
-		to := &delegate{inbox: make(chan *inbound, inboxSize), orders: newOrders(c, &from.queue), incidents: &incidents{}}
+		to := &delegate{inbox: make(chan *inbound, inboxSize), overrides: newOverrideSet(c, &from.queue), incidents: &incidents{}}
 		to.MergeRemoteState(state[:cut], true)
-		if got := len(to.orders.active()); (got == 1) != (cut >= len(plain)) {
+		if got := len(to.overrides.active()); (got == 1) != (cut >= len(plain)) {
 			t.Fatalf("%d orders from the first %d of %d bytes", got, cut, len(state))
 		}
 		if cut < len(state) {

@@ -16,12 +16,12 @@ import (
 
 // Reasons for Health.Dropped, in addition to those of member.Drop.
 const (
-	dropOverflow  = "overflow"           // a message: the queue of incoming messages was full
-	dropOversized = "oversized"          // a message: it was longer than any valid one
-	dropMembers   = "member-refused"     // a member: its name or address was bad, or there were too many members
-	dropServices  = "too-many-services"  // a service: this process uses too many
-	dropEndpoints = "too-many-endpoints" // an endpoint: its service has too many in use
-	dropCasts     = "cast-overflow"      // a broadcast: it was too long, or the queue of outgoing ones was full
+	dropOverflow   = "overflow"           // a message: the queue of incoming messages was full
+	dropOversized  = "oversized"          // a message: it was longer than any valid one
+	dropMembers    = "member-refused"     // a member: its name or address was bad, or there were too many members
+	dropServices   = "too-many-services"  // a service: this process uses too many
+	dropEndpoints  = "too-many-endpoints" // an endpoint: its service has too many in use
+	dropBroadcasts = "cast-overflow"      // a broadcast: it was too long, or the outgoing queue was full
 )
 
 func (c *cluster) setHealth(h Health, s member.Stats, pruned uint64) {
@@ -34,7 +34,7 @@ func (c *cluster) Health() Health {
 	c.mu.Lock()
 	h, stats, pruned, r, closed := c.health, c.stats, c.pruned, c.lastRound, c.closed
 	c.mu.Unlock()
-	h.Key, h.Shadow = c.keys.Current(), c.shadowOf()
+	h.Key, h.Shadow = c.keys.Current(), c.shadowReason()
 	h.Seeds = append([]Seed(nil), r.seeds...)
 	if r.err != nil {
 		h.SeedError = r.err.Error()
@@ -48,14 +48,14 @@ func (c *cluster) Health() Health {
 	for d, n := range stats.Dropped {
 		h.Dropped[member.Drop(d).String()] = n
 	}
-	c.orders.fill(&h)
+	c.overrides.fillHealth(&h)
 	d, t := c.delegate, c.transport.Traffic()
 	h.Dropped[dropOverflow] = d.overflow.Load()
 	h.Dropped[dropOversized] = d.oversized.Load()
 	h.Dropped[dropMembers] = c.roster.Refused()
-	h.Dropped[dropServices] = c.refused.Load()
+	h.Dropped[dropServices] = c.refusedServices.Load()
 	h.Dropped[dropEndpoints] = c.refusedEndpoints.Load()
-	h.Dropped[dropCasts] = pruned
+	h.Dropped[dropBroadcasts] = pruned
 	h.Received = d.received.Load()
 	h.PacketsIn, h.PacketsOut = t.PacketsIn, t.PacketsOut
 	h.BytesIn, h.BytesOut = t.BytesIn, t.BytesOut
@@ -67,59 +67,62 @@ func (c *cluster) Health() Health {
 	return h
 }
 
-// timeouts fills in what Health says about timeouts.
-func (w *watcher) timeouts(k *known, h *Health) {
+// checkTimeouts sets h.TimeoutFaults.
+func (w *watcher) checkTimeouts(k *driverState, h *Health) {
 	for _, s := range k.used.All() {
-		if m := s.svc.Timing().Misfit(); m != (upstream.Misfit{}) && len(h.TimeoutFaults) < mostShown {
+		if m := s.svc.Timing().Misfit(); m != (upstream.Misfit{}) && len(h.TimeoutFaults) < maxListed {
 			h.TimeoutFaults = append(h.TimeoutFaults, TimeoutFault{Service: s.name, AttemptTimeout: m.Timeout, CallersWait: m.Waits, AnswersTake: m.Takes})
 		}
 	}
 }
 
-func opinion(phi model.Phi, m coord.Mode) Opinion {
-	return Opinion{Phi: phi.Float(), Retries: m.String()}
+func opinion(ratio model.Phi, m coord.Mode) Opinion {
+	return Opinion{Phi: ratio.Float(), Retries: m.String()}
 }
 
 func differ(o, p Opinion) bool {
-	return o.Retries != p.Retries || (o.Phi < 1) != (p.Phi < 1) || o.Phi > p.Phi*apart || p.Phi > o.Phi*apart
+	return o.Retries != p.Retries || (o.Phi < 1) != (p.Phi < 1) || o.Phi > p.Phi*disagreementFactor || p.Phi > o.Phi*disagreementFactor
 }
 
 const (
-	apart     = 2.0 // factor between two phi that makes them differ; phi can double at once, so less may only mean that one steward spoke later
-	mostShown = 64  // the most disagreements that Health lists, and the most drifts
+	// disagreementFactor is the factor by which two admit ratios must differ to disagree. The ratio
+	// can double in one step, so a smaller difference may only mean that one verdict is newer.
+	disagreementFactor = 2.0
+	// maxListed limits the length of lists in Health, such as Disagreements and PolicyDrift.
+	maxListed = 64
 )
 
-// verdictSummary collects what Health says about verdicts.
+// verdictSummary accumulates the ages of verdicts and their disagreements for Health.
 type verdictSummary struct {
-	ages  []time.Duration
-	apart []Disagreement
+	ages          []time.Duration
+	disagreements []Disagreement
 }
 
-// add takes all verdicts about one endpoint.
+// add records all verdicts about one endpoint.
 //
 // It compares them with each other, and not with the advice in force. A member that has enough
 // traffic follows its own concurrency limit instead of the verdicts, so its advice can differ from
 // verdicts that are unanimous.
 func (t *verdictSummary) add(service, endpoint string, verdicts []member.Verdict) {
 	counts := func(v *member.Verdict) bool { return v.Fresh && !v.Elsewhere }
-	phis, modes := make([]model.Phi, 0, quorum.Stewards), make([]coord.Mode, 0, quorum.Stewards)
+	ratios, modes := make([]model.Phi, 0, quorum.Stewards), make([]coord.Mode, 0, quorum.Stewards)
 	for i := range verdicts {
 		v := &verdicts[i]
 		t.ages = append(t.ages, v.Age)
 		if counts(v) {
-			phis, modes = append(phis, v.Row.Phi), append(modes, v.Row.Mode)
+			ratios, modes = append(ratios, v.Row.Phi), append(modes, v.Row.Mode)
 		}
 	}
-	if len(phis) < 2 {
+	if len(ratios) < 2 {
 		return // the cluster has decided nothing
 	}
-	slices.Sort(phis)
+	slices.Sort(ratios)
 	slices.Sort(modes)
-	agreed := opinion(phis[1], modes[len(modes)-2]) // the second most restrictive of each
+	agreed := opinion(ratios[1], modes[len(modes)-2]) // the second most restrictive of each
 	for i := range verdicts {
 		v := &verdicts[i]
 		if says := opinion(v.Row.Phi, v.Row.Mode); counts(v) && differ(says, agreed) {
-			t.apart = append(t.apart, Disagreement{Service: service, Endpoint: endpoint, Steward: v.Origin.Member, Says: says, InForce: agreed})
+			t.disagreements = append(t.disagreements, Disagreement{Service: service, Endpoint: endpoint, Steward: v.Origin.Member, Says: says, InForce: agreed})
 		}
 	}
 }
@@ -132,12 +135,12 @@ func (t *verdictSummary) percentile(p float64) time.Duration {
 	return t.ages[max(int(math.Ceil(p*float64(len(t.ages)))), 1)-1]
 }
 
-func (t *verdictSummary) tell(h *Health) {
+func (t *verdictSummary) fillHealth(h *Health) {
 	slices.Sort(t.ages)
 	h.VerdictAgeP50, h.VerdictAgeP99 = t.percentile(.5), t.percentile(.99)
-	slices.SortFunc(t.apart, func(a, b Disagreement) int {
+	slices.SortFunc(t.disagreements, func(a, b Disagreement) int {
 		return cmp.Or(cmp.Compare(a.Service, b.Service), cmp.Compare(a.Endpoint, b.Endpoint), cmp.Compare(a.Steward, b.Steward))
 	})
-	h.Disagree = len(t.apart)
-	h.Disagreements = t.apart[:min(len(t.apart), mostShown)]
+	h.Disagree = len(t.disagreements)
+	h.Disagreements = t.disagreements[:min(len(t.disagreements), maxListed)]
 }

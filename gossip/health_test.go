@@ -19,31 +19,33 @@ func TestTrust(t *testing.T) {
 	}
 }
 
-func TestJudge(t *testing.T) {
-	ok := situation{members: 3, trust: 1, endpoints: 2}
+func TestEvaluateMode(t *testing.T) {
+	ok := modeInputs{members: 3, trust: 1, endpoints: 2}
 	tests := []struct {
 		name   string
-		change func(*situation)
+		change func(*modeInputs)
 		mode   Mode
 		reason string
 	}{
-		{"well", func(*situation) {}, ModeCoordinated, "3 members"},
-		{"short", func(s *situation) { s.short = 1 }, ModeDegraded, "1 of 2 endpoints"},
-		{"late", func(s *situation) { s.trust, s.delay = .4, 700*time.Millisecond }, ModeDegraded, "up to 700ms late"},
-		{"left", func(s *situation) { s.left = true }, ModeAlone, "has left"},
-		{"first", func(s *situation) { s.members = 1 }, ModeAlone, "no seeds are configured"},
-		{"waiting", func(s *situation) { s.members, s.alone.seeds = 1, []string{"a:1"} }, ModeAlone, "not answered yet"},
-		{"itself", func(s *situation) { s.members, s.alone = 1, whyAlone{seeds: []string{"a:1"}, tried: true} }, ModeAlone, "resolve only to this member"},
-		{"refused", func(s *situation) {
-			s.members, s.alone = 1, whyAlone{seeds: []string{"a:1", "b:2"}, tried: true, last: round{tried: 1, err: errors.New("connection refused")}}
-		}, ModeAlone, "no peer answers at these seeds: a:1, b:2 (connection refused: nothing listens there, or a firewall refuses)"},
-		{"gone", func(s *situation) { s.members, s.alone = 1, whyAlone{seeds: []string{"a:1"}, tried: true, met: true} }, ModeAlone, "are gone"},
-		{"strangers", func(s *situation) { s.members, s.alone = 1, whyAlone{decrypt: 2, labels: 3} }, ModeAlone, "2 packets or connections could not be decrypted with Keys; 3 packets"},
+		{"well", func(*modeInputs) {}, ModeCoordinated, "3 members"},
+		{"short", func(s *modeInputs) { s.uncovered = 1 }, ModeDegraded, "1 of 2 endpoints"},
+		{"late", func(s *modeInputs) { s.trust, s.delay = .4, 700*time.Millisecond }, ModeDegraded, "up to 700ms late"},
+		{"left", func(s *modeInputs) { s.left = true }, ModeAlone, "has left"},
+		{"first", func(s *modeInputs) { s.members = 1 }, ModeAlone, "no seeds are configured"},
+		{"waiting", func(s *modeInputs) { s.members, s.alone.seeds = 1, []string{"a:1"} }, ModeAlone, "not responded yet"},
+		{"itself", func(s *modeInputs) { s.members, s.alone = 1, standaloneCauses{seeds: []string{"a:1"}, tried: true} }, ModeAlone, "resolve only to this member"},
+		{"refused", func(s *modeInputs) {
+			s.members, s.alone = 1, standaloneCauses{seeds: []string{"a:1", "b:2"}, tried: true, last: round{tried: 1, err: errors.New("connection refused")}}
+		}, ModeAlone, "no peer responds at these seeds: a:1, b:2 (connection refused: nothing listens there, or a firewall refuses)"},
+		{"gone", func(s *modeInputs) {
+			s.members, s.alone = 1, standaloneCauses{seeds: []string{"a:1"}, tried: true, hadPeer: true}
+		}, ModeAlone, "are gone"},
+		{"strangers", func(s *modeInputs) { s.members, s.alone = 1, standaloneCauses{decrypt: 2, labels: 3} }, ModeAlone, "2 packets or connections could not be decrypted with Keys; 3 packets"},
 	}
 	for _, test := range tests {
 		s := ok
 		test.change(&s)
-		mode, reason := s.judge()
+		mode, reason := s.evaluate()
 		if mode != test.mode || !strings.Contains(reason, test.reason) {
 			t.Errorf("%s: %v, %q; want %v, %q", test.name, mode, reason, test.mode, test.reason)
 		}
@@ -53,7 +55,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-func TestMood(t *testing.T) {
+func TestModeTracker(t *testing.T) {
 	const a, d, c = ModeAlone, ModeDegraded, ModeCoordinated
 	for _, test := range []struct {
 		name string
@@ -66,10 +68,10 @@ func TestMood(t *testing.T) {
 		{"solitude counts at once", []Mode{c, d, d, d, a}, []Mode{c, c, c, d, a}},
 		{"company without verdicts", []Mode{a, d, d, d}, []Mode{a, a, a, d}},
 	} {
-		var m modeInForce
+		var m modeTracker
 		for i, mode := range test.say {
 			was := m.mode
-			changed := m.move(time.Duration(i)*time.Second, mode, "why")
+			changed := m.update(time.Duration(i)*time.Second, mode, "why")
 			if m.mode != test.want[i] || changed != (m.mode != was) {
 				t.Errorf("%s: second %d: %v (changed %v), want %v", test.name, i, m.mode, changed, test.want[i])
 			}
@@ -77,16 +79,16 @@ func TestMood(t *testing.T) {
 	}
 }
 
-func TestMoodIsLoggedOnce(t *testing.T) {
+func TestModeIsLoggedOnce(t *testing.T) {
 	var out bytes.Buffer
 	log := slog.New(slog.NewTextHandler(&out, nil))
-	var m modeInForce
+	var m modeTracker
 	lines := func() int { return strings.Count(out.String(), "\n") }
-	s := &situation{members: 1, alone: whyAlone{seeds: []string{"a:1"}}}
+	s := &modeInputs{members: 1, alone: standaloneCauses{seeds: []string{"a:1"}}}
 	at := func(now time.Duration, reason string) {
 		was := m.mode
-		changed := m.move(now, ModeAlone, reason)
-		m.say(log, now, changed, was, s)
+		changed := m.update(now, ModeAlone, reason)
+		m.logChange(log, now, changed, was, s)
 	}
 	at(0, "not yet")
 	if lines() != 0 {
@@ -110,7 +112,7 @@ func TestMoodIsLoggedOnce(t *testing.T) {
 		t.Errorf("want a line for another reason, and not each time: %s", &out)
 	}
 	was := m.mode
-	m.say(log, 0, m.move(105*time.Second, ModeCoordinated, "3 members"), was, s)
+	m.logChange(log, 0, m.update(105*time.Second, ModeCoordinated, "3 members"), was, s)
 	if lines() != 3 || !strings.Contains(out.String(), "level=INFO msg=\"gossip: mode is coordinated\" was=alone reason=\"3 members\"") {
 		t.Errorf("a change of mode: %s", &out)
 	}

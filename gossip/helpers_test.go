@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 // opened is a Cluster whose insides a test can see. Its exported methods are those of the Cluster, since that is embedded less deeply.
 type opened struct {
@@ -36,7 +36,7 @@ type insides struct{ *cluster }
 
 // joinOpen is Join, without Hooks.Joined.
 func joinOpen(ctx context.Context, c Config) (*opened, error) {
-	cl, err := enter(ctx, c)
+	cl, err := joinCluster(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -100,7 +100,7 @@ func (m *hooked) tell(f func()) {
 // wait waits until a condition is true. It checks whenever a hook is called.
 func (m *hooked) wait(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	deadline := time.NewTimer(patience)
+	deadline := time.NewTimer(waitTimeout)
 	defer deadline.Stop()
 	for {
 		m.mu.Lock()

@@ -16,7 +16,7 @@ func TestHistoryKeepsTheLast(t *testing.T) {
 	var p series
 	start := time.UnixMilli(1_000_000)
 	for i := range 2*maxPoints + 7 {
-		p.add(point{at: start.Add(time.Duration(i) * time.Second).UnixMilli(), phi: 1, wanted: float32(i)}, nil)
+		p.add(point{at: start.Add(time.Duration(i) * time.Second).UnixMilli(), admitRatio: 1, wanted: float32(i)}, nil)
 		kept := p.since(0)
 		first := max(i+1-maxPoints, 0)
 		if len(kept) != i+1-first || kept[0].Wanted != float64(first) || kept[len(kept)-1].Wanted != float64(i) {

@@ -34,7 +34,7 @@ import (
 // bench is a member without a running driver: the test plays the driver.
 func bench(t testing.TB, peers ...string) *driver {
 	t.Helper()
-	c, _, err := start(t.Context(), Config{Cluster: "test", Bind: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}.private())
+	c, _, err := start(t.Context(), Config{Cluster: "test", Bind: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)}.withDefaults())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +47,7 @@ func bench(t testing.TB, peers ...string) *driver {
 		c.roster.NotifyJoin(&memberlist.Node{Name: name, Addr: net.IPv4(127, 0, 0, 1).To4(), Port: uint16(9 + i)})
 	}
 	d := newDriver(c, 1)
-	d.meet(clock.Now())
+	d.updateMembers(clock.Now())
 	return d
 }
 
@@ -186,9 +186,9 @@ func (y *tally) add(b []byte, members map[string]bool, self string) {
 	}
 }
 
-// TestHostileMessages lets one member and some strangers send lies and random bytes. That must not
-// change the advice about a healthy endpoint. Each message must be counted exactly once, by what
-// became of it, and no memory may grow.
+// TestHostileMessages has one member and some unknown senders send false reports and random bytes.
+// The advice about a healthy endpoint must not change, each message must be counted exactly once by
+// its outcome, and memory must not grow.
 func TestHostileMessages(t *testing.T) {
 	n := 1_000_000
 	if !testenv.Slow() || testenv.RaceDetector {
@@ -280,7 +280,7 @@ func TestHostileMessages(t *testing.T) {
 	if s.Dropped[member.DropUnknownSender] != want.stranger {
 		t.Errorf("%d strangers, want %d", s.Dropped[member.DropUnknownSender], want.stranger)
 	}
-	d.watcher.observe(clock.Now(), &d.known)
+	d.watcher.observe(clock.Now(), &d.driverState)
 	h := d.c.Health()
 	if h.Received != fed || h.Dropped[dropOversized] != want.oversized || h.Dropped[dropOverflow] != 0 {
 		t.Errorf("received %d, oversized %d, overflow %d", h.Received, h.Dropped[dropOversized], h.Dropped[dropOverflow])
@@ -421,7 +421,7 @@ func TestHostileConnections(t *testing.T) {
 		t.Errorf("Close took %v", took)
 	}
 	for _, c := range conns {
-		c.SetReadDeadline(time.Now().Add(patience))
+		c.SetReadDeadline(time.Now().Add(waitTimeout))
 		if _, err := c.Read(make([]byte, 1)); errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Error("a connection outlived its member")
 		}
@@ -447,7 +447,7 @@ func TestCompressedMessages(t *testing.T) {
 		if _, err := c.Write(compressed(t, key, make([]byte, size))); err != nil {
 			t.Fatal(err)
 		}
-		c.SetReadDeadline(time.Now().Add(patience))
+		c.SetReadDeadline(time.Now().Add(waitTimeout))
 		if _, err := io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("a message of %d bytes is still being read", size)
 		}

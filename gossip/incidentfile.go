@@ -9,26 +9,26 @@ import (
 	"time"
 )
 
-// incidentFile appends records to Config.IncidentFile. It has a goroutine of its own, because the disk
-// may be slow, and the file may be a pipe that nobody reads. A nil incidentFile writes nothing.
+// incidentFile appends records to Config.IncidentFile. It has its own goroutine, because the disk
+// may be slow, and the file may be a pipe without a reader. A nil incidentFile writes nothing.
 type incidentFile struct {
 	path  string
 	log   *slog.Logger
 	queue chan *Incident
 	done  chan struct{} // closed when everything is written
 
-	full    bool // some records are missing, and the log says so; for the driver
-	failing bool // the last line was not written, and the log says so
-	torn    bool // the last line is incomplete, if that cannot be read from the file, as from a pipe
+	full    bool // a queue overflow has been logged; used only by the driver
+	failing bool // the last write failed, and that has been logged
+	torn    bool // the last write was partial; used if the file cannot be read back
 }
 
 const (
 	incidentQueue = 1000            // records that can wait to be written
-	writeAtMost   = 2 * time.Second // how long a pipe may take to accept a record, and the file to be complete when the member is closed
+	writeTimeout  = 2 * time.Second // for one write to a pipe, and for the flush in close
 )
 
-// openIncidentFile starts to write, and creates the file at once, so that a path that does not work is
-// noticed before there is an incident.
+// openIncidentFile starts the writer, which creates the file immediately, so that a bad path is
+// noticed before the first incident.
 func openIncidentFile(path string, log *slog.Logger) *incidentFile {
 	if path == "" {
 		return nil
@@ -38,7 +38,7 @@ func openIncidentFile(path string, log *slog.Logger) *incidentFile {
 	return f
 }
 
-// write never waits. Only the driver calls it.
+// write queues a record without blocking. Only the driver calls it.
 func (f *incidentFile) write(r *Incident) {
 	if f == nil {
 		return
@@ -53,14 +53,14 @@ func (f *incidentFile) write(r *Incident) {
 	}
 }
 
-// close waits until everything is written, but no longer than writeAtMost, since nothing can interrupt
-// a disk that hangs.
+// close waits until all records are written, but no longer than writeTimeout, because a write to a
+// hung disk cannot be interrupted.
 func (f *incidentFile) close() {
 	if f == nil {
 		return
 	}
 	close(f.queue)
-	late := time.NewTimer(writeAtMost)
+	late := time.NewTimer(writeTimeout)
 	defer late.Stop()
 	select {
 	case <-f.done:
@@ -70,18 +70,18 @@ func (f *incidentFile) close() {
 
 func (f *incidentFile) run() {
 	defer close(f.done)
-	f.tell(f.append(nil))
+	f.logResult(f.append(nil))
 	for r := range f.queue {
 		line, err := json.Marshal(r)
 		if err == nil {
 			err = f.append(append(line, '\n'))
 		}
-		f.tell(err)
+		f.logResult(err)
 	}
 }
 
-// tell logs the first of several errors in a row, and their end.
-func (f *incidentFile) tell(err error) {
+// logResult logs the first of consecutive write errors, and the next success.
+func (f *incidentFile) logResult(err error) {
 	switch {
 	case err == nil && f.failing:
 		f.log.Info("gossip: writing to Config.IncidentFile works again; incidents that ended in the meantime are missing there", "file", f.path)
@@ -91,14 +91,15 @@ func (f *incidentFile) tell(err error) {
 	f.failing = err != nil
 }
 
-// append opens the file for each line, so that it may be renamed or removed at any time. The line is
-// written at once, since other processes may use the same file.
+// append reopens the file for each line, so that it may be renamed or removed at any time. It uses
+// a single write, because other processes may share the file.
 func (f *incidentFile) append(line []byte) error {
-	file, err := os.OpenFile(f.path, os.O_APPEND|os.O_CREATE|os.O_WRONLY|syscall.O_NONBLOCK, 0o600) // not to wait for a pipe's reader
+	// O_NONBLOCK avoids waiting for a pipe's reader.
+	file, err := os.OpenFile(f.path, os.O_APPEND|os.O_CREATE|os.O_WRONLY|syscall.O_NONBLOCK, 0o600)
 	if err != nil {
 		return err
 	}
-	_ = file.SetWriteDeadline(time.Now().Add(writeAtMost)) // files other than pipes have none
+	_ = file.SetWriteDeadline(time.Now().Add(writeTimeout)) // only pipes support deadlines
 	if len(line) > 0 && f.unfinished(file) {
 		line = append([]byte{'\n'}, line...)
 	}
@@ -109,7 +110,8 @@ func (f *incidentFile) append(line []byte) error {
 	return errors.Join(err, file.Close())
 }
 
-// unfinished reports whether the last line of the file is incomplete. It may be that of a process that was killed.
+// unfinished reports whether the file's last line is incomplete, for example because the process
+// that wrote it was killed.
 func (f *incidentFile) unfinished(file *os.File) bool {
 	info, err := file.Stat()
 	if err != nil || !info.Mode().IsRegular() {
@@ -118,7 +120,7 @@ func (f *incidentFile) unfinished(file *os.File) bool {
 	if info.Size() == 0 {
 		return false
 	}
-	r, err := os.Open(f.path) // the other one can only be written, so that a pipe without a reader is noticed
+	r, err := os.Open(f.path) // file is write-only, so that a pipe without a reader is detected
 	if err != nil {
 		return f.torn
 	}

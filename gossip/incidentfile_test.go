@@ -75,11 +75,11 @@ func TestIncidentFile(t *testing.T) {
 	}
 }
 
-// TestIncidentFileWorksAgain checks that the log tells once when a file that could not be written can be.
+// TestIncidentFileWorksAgain checks that recovery from write errors is logged once.
 func TestIncidentFileWorksAgain(t *testing.T) {
 	folder, log := filepath.Join(t.TempDir(), "log"), &lines{}
 	f := &incidentFile{path: filepath.Join(folder, "incidents"), log: slog.New(slog.NewTextHandler(log, nil))}
-	write := func() { f.tell(f.append([]byte("{}\n"))) }
+	write := func() { f.logResult(f.append([]byte("{}\n"))) }
 	write()
 	if err := os.Mkdir(folder, 0o700); err != nil {
 		t.Fatal(err)
@@ -109,9 +109,9 @@ func TestTornLine(t *testing.T) {
 	}
 }
 
-// TestIncidentIsTold checks that a member that is closed in mid-incident tells everybody of it: the
-// list, the hook, the file and the log.
-func TestIncidentIsTold(t *testing.T) {
+// TestIncidentIsReportedOnClose checks that closing a member during an incident delivers the record
+// to the list, the hook, the file and the log.
+func TestIncidentIsReportedOnClose(t *testing.T) {
 	path, log := filepath.Join(t.TempDir(), "incidents"), &lines{}
 	var told []Incident
 	m, err := joinOpen(t.Context(), Config{

@@ -20,7 +20,7 @@ func (c *cluster) OngoingIncidents() []Incident {
 }
 
 // recordOngoing replaces the interim records of the incidents that are not over.
-func (w *watcher) recordOngoing(k *known) {
+func (w *watcher) recordOngoing(k *driverState) {
 	var all []Incident
 	for u := range k.endpoints {
 		if r := w.endpoint.Ongoing(&u.notes.Endpoint); r != nil {
@@ -37,7 +37,7 @@ func (w *watcher) recordOngoing(k *known) {
 	x.ongoing = all
 }
 
-// incidents are those that this member knows of.
+// incidents holds the incident records of this member, and those received from others.
 type incidents struct {
 	self string // this member's name
 
@@ -56,7 +56,8 @@ func (x *incidents) list() []Incident {
 	return all
 }
 
-// add keeps an incident, unless it is known already or older than all others that there is room for.
+// add stores a completed incident unless it is a duplicate, and keeps the newest maxIncidents. It
+// removes the interim record for the same endpoint.
 func (x *incidents) add(r *Incident) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -38,7 +38,7 @@ func TestFleetRecordsIncident(t *testing.T) {
 		healthy := true
 		steps := 0
 		load := func() { // each member calls so seldom that it does what the cluster says
-			if steps++; steps%seldom != 0 {
+			if steps++; steps%lowTrafficSteps != 0 {
 				return
 			}
 			for i, ep := range f.eps {
@@ -152,8 +152,8 @@ func TestHostileIncidents(t *testing.T) {
 	x := incidents{self: "me"}
 	own := record("me", 500)
 	x.add(own)
-	x.take(now, state(record("a", 1), record("a", 1), record("me", 501), record("a", 3), record("a", 2)))
-	x.take(now, append(state(record("a", 4)), 0xff, 0xff, 0xff, 0xff, 0x7f))
+	x.merge(now, state(record("a", 1), record("a", 1), record("me", 501), record("a", 3), record("a", 2)))
+	x.merge(now, append(state(record("a", 4)), 0xff, 0xff, 0xff, 0xff, 0x7f))
 	var ids []string
 	for _, r := range x.list() {
 		ids = append(ids, r.ID)
@@ -162,7 +162,7 @@ func TestHostileIncidents(t *testing.T) {
 		t.Errorf("kept %q, want %q", ids, want)
 	}
 	for i := range 3 * maxIncidents {
-		x.take(now, state(record("b", i)))
+		x.merge(now, state(record("b", i)))
 	}
 	if all := x.list(); len(all) != maxIncidents || all[0].ID != own.ID || all[1].ID != "b/299" || all[99].ID != "b/201" {
 		t.Errorf("%d kept, from %s to %s", len(all), all[0].ID, all[len(all)-1].ID)

@@ -13,7 +13,7 @@ func (c *cluster) Name() string {
 
 func (c *cluster) Decisions(n int) []Decision {
 	var all []Decision
-	for _, s := range c.using() {
+	for _, s := range c.openServices() {
 		for _, d := range s.Log().Decisions() {
 			all = append(all, Decision{Service: s.Name(), Decision: d})
 		}
@@ -25,7 +25,7 @@ func (c *cluster) Decisions(n int) []Decision {
 
 func (c *cluster) Budgets() []Budget {
 	var all []Budget
-	for _, s := range c.using() {
+	for _, s := range c.openServices() {
 		if b, ok := s.Budget(); ok {
 			all = append(all, Budget{Service: s.Name(), BudgetStats: b, Burns: s.Burns()})
 		}
@@ -35,7 +35,7 @@ func (c *cluster) Budgets() []Budget {
 
 func (c *cluster) Queues() []Queue {
 	var all []Queue
-	for _, s := range c.using() {
+	for _, s := range c.openServices() {
 		if q := s.QueueStatus(); q.Waiting > 0 {
 			all = append(all, Queue{
 				Service: s.Name(), Waiting: q.Waiting, Reason: q.Reason().String(), LongestWait: q.Longest,
@@ -47,7 +47,7 @@ func (c *cluster) Queues() []Queue {
 
 func (c *cluster) CoordLookups() []*upstream.Lookup {
 	var all []*upstream.Lookup
-	for _, s := range c.using() {
+	for _, s := range c.openServices() {
 		all = append(all, s.Lookups()...)
 	}
 	return all
@@ -55,8 +55,9 @@ func (c *cluster) CoordLookups() []*upstream.Lookup {
 
 func (c *cluster) CoordLogger() monitor.Logger { return c.cfg.Logger }
 
-// using returns the services of this process by name, or none if the cluster is closed.
-func (c *cluster) using() []*upstream.Service {
+// openServices returns the services of this process, sorted by name, or nil if the cluster is
+// closed.
+func (c *cluster) openServices() []*upstream.Service {
 	if c.Closed() {
 		return nil
 	}

@@ -163,8 +163,8 @@ func TestServicesAreBounded(t *testing.T) {
 	}
 }
 
-// TestAlone checks that a member that finds nobody says so, in Health and in one line of the log.
-func TestAlone(t *testing.T) {
+// TestStandalone checks that a member that finds nobody says so, in Health and in one line of the log.
+func TestStandalone(t *testing.T) {
 	k1, k2 := [][]byte{bytes.Repeat([]byte("1"), 32)}, [][]byte{bytes.Repeat([]byte("2"), 16)}
 	tests := []struct {
 		name           string
@@ -174,7 +174,7 @@ func TestAlone(t *testing.T) {
 		reason         string // part of the member's Health.Reason
 		decrypt, label bool   // which failures the peer counts
 	}{
-		{name: "no peer", nobody: true, reason: "no peer answers at these seeds: 127.0.0.1:"},
+		{name: "no peer", nobody: true, reason: "no peer responds at these seeds: 127.0.0.1:"},
 		{name: "another key", peer: Config{Keys: k1}, self: Config{Keys: k2}, reason: "compare Keys", decrypt: true},
 		{name: "no key", peer: Config{Keys: k1}, reason: "compare Keys", decrypt: true},
 		{name: "a key too many", self: Config{Keys: k1}, reason: "compare Keys", decrypt: true},

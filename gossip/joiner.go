@@ -16,44 +16,50 @@ import (
 )
 
 const (
-	seedTimeout = time.Second             // how long a round waits for a seed
-	firstLookup = time.Second             // how long the first round waits for look-ups; it doubles up to lookupTimeout
-	firstPause  = 100 * time.Millisecond  // between the first two rounds; it doubles after each round,
-	joinPause   = 300 * time.Millisecond  // up to this while Join may be waiting and nobody is found,
-	alonePause  = 2500 * time.Millisecond // up to this later while nobody is found, and else up to the interval
+	seedTimeout        = time.Second // how long a round waits for a seed
+	firstLookupTimeout = time.Second // for the first round's lookups; doubles up to lookupTimeout
+
+	// The delay between rounds doubles after each round. Once a peer has been found, its cap is
+	// Config.RejoinInterval.
+	firstRoundDelay      = 100 * time.Millisecond  // after the first round
+	joiningRoundDelay    = 300 * time.Millisecond  // cap without a peer, while Join may be waiting
+	standaloneRoundDelay = 2500 * time.Millisecond // cap without a peer, after that
 )
 
-// joiner looks for other members. It keeps looking, because a split that lasts for over a minute
-// does not heal by itself.
+// joiner discovers peers through the seeds. It keeps running after the first success, because
+// memberlist does not heal a partition that lasts for over a minute.
 type joiner struct {
 	until    time.Time // Join may be waiting until then
 	seeds    []seed
 	resolver resolver
 	interval time.Duration
-	own      func() func(netip.AddrPort) bool        // returns a function that reports whether an address leads to this member
-	choose   func(context.Context, []netip.AddrPort) // is told of each round's addresses, own ones included; nil: nobody asks
-	known    func(netip.AddrPort) bool               // reports whether a live member has this address
-	alone    func() bool
-	four     func() bool // reports whether others reach this member by IPv4
-	keys     *keychain.Keychain
-	join     func(netip.AddrPort) error
-	after    func(round)    // called after every round
-	joins    sync.WaitGroup // attempts to join that are in progress
+	// own returns a function that reports whether an address leads to this member.
+	own func() func(netip.AddrPort) bool
+	// choose, if not nil, receives each round's addresses, including this member's own.
+	choose func(context.Context, []netip.AddrPort)
+	known  func(netip.AddrPort) bool // reports whether a live member has this address
+	alone  func() bool
+	ipv4   func() bool // reports whether others reach this member by IPv4
+	keys   *keychain.Keychain
+	join   func(netip.AddrPort) error
+	after  func(round)    // called after every round
+	joins  sync.WaitGroup // attempts to join that are in progress
 }
 
-// errOwn is the answer of this member itself, to which a seed may lead by an address that no interface
-// has: that of a load balancer in front of all members, or one that only this host knows for its own name.
-var errOwn = errors.New("this member has answered itself")
+// errSelfJoin means that a seed led back to this member through an address that no interface has,
+// such as that of a load balancer in front of all members, or one to which only this host resolves
+// its own name.
+var errSelfJoin = errors.New("the seed leads back to this member")
 
 // round is the result of one round of joining.
 type round struct {
 	seeds []Seed
-	tried int   // addresses that were asked and do not lead to this member
-	err   error // the last error, if nobody answered
+	tried int   // addresses contacted, excluding those that lead to this member
+	err   error // the last error, if no seed responded
 }
 
-// run makes rounds until ctx ends. The first rounds follow each other closely even if somebody has
-// answered. When a fleet starts, some members do not listen yet, and the others may have met in
+// run performs rounds until ctx ends. The first rounds follow each other closely even after a
+// success: when a fleet starts, some members are not listening yet, and the rest may have formed
 // several separate groups.
 func (j *joiner) run(ctx context.Context) {
 	if len(j.seeds) == 0 {
@@ -61,10 +67,10 @@ func (j *joiner) run(ctx context.Context) {
 	}
 	defer j.joins.Wait()
 	met := false
-	// Look-ups are short at first, because a resolver repeats a lost query only after 5 s. They get longer even
-	// while Join is waiting, because the answer may come only after that.
-	lookup := firstLookup
-	for every := firstPause; ; every *= 2 {
+	// The lookup timeout is short at first, because a resolver repeats a lost query only after 5 s.
+	// It grows even while Join is waiting, because a response may need that long.
+	lookup := firstLookupTimeout
+	for every := firstRoundDelay; ; every *= 2 {
 		j.after(j.round(ctx, lookup))
 		lookup = min(2*lookup, lookupTimeout)
 		met = met || !j.alone()
@@ -75,19 +81,18 @@ func (j *joiner) run(ctx context.Context) {
 		case met:
 			every = min(every, j.interval)
 		case joining:
-			every = min(every, joinPause)
+			every = min(every, joiningRoundDelay)
 		default:
-			every = min(every, alonePause)
+			every = min(every, standaloneRoundDelay)
 		}
-		if !pause(ctx, between(every/2, every*2)) {
+		if !sleep(ctx, randomBetween(every/2, every*2)) {
 			return
 		}
 	}
 }
 
-// round looks up the seeds, which may take as long as lookup, and joins a few of those that are not
-// members yet, all at the same time. It ends when the first has answered. Others may still answer
-// later.
+// round resolves the seeds within the timeout lookup, and concurrently joins a few that are not
+// members yet. It returns at the first success; the other attempts continue in the background.
 func (j *joiner) round(ctx context.Context, lookup time.Duration) (r round) {
 	brief, cancel := context.WithTimeout(ctx, lookup)
 	defer cancel()
@@ -112,12 +117,12 @@ func (j *joiner) round(ctx context.Context, lookup time.Duration) (r round) {
 			r.err = errors.New(s.Error)
 		}
 	}
-	if !j.alone() { // the addresses of the other family would lead to members that are known by one of this family
-		addrs = ofFamily(addrs, j.four())
+	if !j.alone() { // the other family's addresses would lead to known members
+		addrs = ofFamily(addrs, j.ipv4())
 	}
 	addrs = slices.DeleteFunc(addrs, j.known)
 	rand.Shuffle(len(addrs), func(a, b int) { addrs[a], addrs[b] = addrs[b], addrs[a] })
-	addrs = addrs[:min(len(addrs), seedsARound)]
+	addrs = addrs[:min(len(addrs), seedsPerRound)]
 	r.tried = len(addrs)
 	defer func() { j.keys.Tried(j.alone()) }()
 	for turn := 0; len(addrs) > 0 && (turn == 0 || j.alone()); turn++ {
@@ -125,7 +130,7 @@ func (j *joiner) round(ctx context.Context, lookup time.Duration) (r round) {
 			break
 		}
 		var own int
-		addrs, own, r.err = j.ask(ctx, addrs, r.err)
+		addrs, own, r.err = j.joinAny(ctx, addrs, r.err)
 		if r.tried -= own; r.err == nil {
 			break
 		}
@@ -133,24 +138,24 @@ func (j *joiner) round(ctx context.Context, lookup time.Duration) (r round) {
 	return r
 }
 
-// ask joins members, all at the same time, until the first has answered. If none does, it returns
-// those that may accept another key, and the last error, or last if there was none. Answers of this member
-// itself do not count, except in own.
-func (j *joiner) ask(ctx context.Context, addrs []netip.AddrPort, last error) (unread []netip.AddrPort, own int, _ error) {
-	type answer struct {
+// joinAny joins addrs concurrently, and returns at the first success. If all fail, it returns the
+// addresses that may accept another key, and the last error, or last if there was none. Addresses
+// that lead back to this member are only counted in own.
+func (j *joiner) joinAny(ctx context.Context, addrs []netip.AddrPort, last error) (wrongKey []netip.AddrPort, own int, _ error) {
+	type result struct {
 		from netip.AddrPort
 		err  error
 	}
-	answers := make(chan answer, len(addrs))
+	results := make(chan result, len(addrs))
 	for _, a := range addrs {
-		j.joins.Go(func() { answers <- answer{a, j.join(a)} })
+		j.joins.Go(func() { results <- result{a, j.join(a)} })
 	}
 	late := time.NewTimer(seedTimeout)
 	defer late.Stop()
 	for range addrs {
 		select {
-		case a := <-answers:
-			if errors.Is(a.err, errOwn) {
+		case a := <-results:
+			if errors.Is(a.err, errSelfJoin) {
 				own++
 				continue
 			}
@@ -158,20 +163,20 @@ func (j *joiner) ask(ctx context.Context, addrs []netip.AddrPort, last error) (u
 				return nil, own, nil
 			}
 			if memberlistlog.Classify(last.Error()) == memberlistlog.Key {
-				unread = append(unread, a.from)
+				wrongKey = append(wrongKey, a.from)
 			}
 		case <-late.C:
-			return unread, own, cmp.Or(last, lateError(addrs[0]))
+			return wrongKey, own, cmp.Or(last, seedTimeoutError(addrs[0]))
 		case <-ctx.Done():
 			return nil, own, last
 		}
 	}
-	return unread, own, last
+	return wrongKey, own, last
 }
 
-// lateError is the error of a seed that neither answers nor refuses the connection.
-func lateError(seed netip.AddrPort) error {
-	return fmt.Errorf("%v does not answer within %v", seed, seedTimeout)
+// seedTimeoutError is the error for a seed that neither responds nor refuses the connection.
+func seedTimeoutError(seed netip.AddrPort) error {
+	return fmt.Errorf("%v does not respond within %v", seed, seedTimeout)
 }
 
-func between(a, b time.Duration) time.Duration { return a + rand.N(max(b-a, 1)) }
+func randomBetween(a, b time.Duration) time.Duration { return a + rand.N(max(b-a, 1)) }

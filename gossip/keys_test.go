@@ -96,9 +96,9 @@ func keyReplaced(t testing.TB) {
 	keysMeet(t, "the new key alone", newKey, fleet...)
 }
 
-// TestKeysSetAnew checks that a running fleet goes from one key to another although its members get
+// TestSetKeysRotates checks that a running fleet goes from one key to another although its members get
 // the new key one after the other and none is ever given both, and that the old key is dropped.
-func TestKeysSetAnew(t *testing.T) {
+func TestSetKeysRotates(t *testing.T) {
 	t.Parallel()
 	fleet := []*hooked{join(t, Config{Keys: onlyOld})}
 	for range 2 {
@@ -181,8 +181,8 @@ func joinReleased(t *testing.T, key []byte) released {
 	return released{m}
 }
 
-// TestKeyOfReleasedMember checks that members use the key that such a member is heard to encrypt
-// with, whichever of them joins the other.
+// TestKeyOfReleasedMember checks that members use the key with which a member of an earlier release
+// is seen to encrypt, whichever side joins the other.
 func TestKeyOfReleasedMember(t *testing.T) {
 	t.Parallel()
 	t.Run("has the first key", func(t *testing.T) {

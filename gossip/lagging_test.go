@@ -13,8 +13,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// TestNewcomerSparesLaggard has a member start with the new key alone while another one still lacks that. Those that hold both
-// keys stay with the laggard, and take in the newcomer as soon as everybody has the new key.
+// TestNewcomerSparesLaggard starts a member with only the new key while another still lacks it.
+// Members with both keys stay connected to the lagging one, and admit the newcomer once all have
+// the new key.
 func TestNewcomerSparesLaggard(t *testing.T) {
 	testenv.ParallelCPUBound(t)
 	for _, size := range []int{2, 3, 6} {

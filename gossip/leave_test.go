@@ -11,7 +11,7 @@ import (
 
 // TestLeaveWithoutTime checks that a member announces its departure even if its context has already
 // expired, as after a slow server shutdown. The other members must not suspect a crash. The
-// announcement gets only leaveAtLeast of real time, which a busy machine can miss.
+// announcement gets only minLeaveTime of real time, which a busy machine can miss.
 func TestLeaveWithoutTime(t *testing.T) {
 	t.Parallel()
 	testenv.Timed(t, testLeaveWithoutTime)

@@ -9,41 +9,42 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
 )
 
-// steady is for how long a process must have used the same services before it tells the others which they are. Programs begin to use
-// them one after the other.
-const steady = 5 * time.Second
+// usesStableAfter is how long the set of services and quotas must be unchanged before it is
+// announced. It avoids an announcement for each one while a program starts.
+const usesStableAfter = 5 * time.Second
 
-// strangers finds out which programs of the cluster have nothing in common with this one.
-type strangers struct {
-	uses  string        // what this process uses, as roster.UsesOf has it
-	since time.Duration // since when
-	told  bool          // the others have been told
-	names []string      // the programs
+// unrelatedPrograms tracks the programs in the cluster that have no service or quota in common with
+// this one.
+type unrelatedPrograms struct {
+	uses      string        // this process's services and quotas, encoded by roster.UsesOf
+	since     time.Duration // when uses last changed
+	announced bool          // uses has been announced
+	names     []string      // the unrelated programs
 }
 
-// use takes in what this process uses. It reports whether the others should be told.
-func (s *strangers) use(now time.Duration, live []roster.Member, program, uses string) (tell bool) {
+// setUses records what this process uses, and reports whether to announce it now.
+func (s *unrelatedPrograms) setUses(now time.Duration, live []roster.Member, program, uses string) (announce bool) {
 	if uses != s.uses {
-		s.uses, s.since, s.told = uses, now, false
+		s.uses, s.since, s.announced = uses, now, false
 	}
-	if s.told || now-s.since < steady {
+	if s.announced || now-s.since < usesStableAfter {
 		return false
 	}
-	s.told = true
-	s.judge(live, program)
+	s.announced = true
+	s.update(live, program)
 	return true
 }
 
-// judge finds the programs anew. Until it is clear what this process uses there are none.
-func (s *strangers) judge(live []roster.Member, program string) {
+// update recomputes the list. It is empty until this process's uses are stable.
+func (s *unrelatedPrograms) update(live []roster.Member, program string) {
 	s.names = nil
-	if s.told {
+	if s.announced {
 		s.names = roster.UnrelatedPrograms(live, program, s.uses)
 	}
 }
 
-// tellUses tells the others which services and quotas this process uses, if that has changed.
-func (d *driver) tellUses(now time.Duration) {
+// announceUses announces the services and quotas that this process uses, if they have changed.
+func (d *driver) announceUses(now time.Duration) {
 	var names []string
 	for _, s := range d.used.All() {
 		names = append(names, "service "+s.name)
@@ -52,8 +53,8 @@ func (d *driver) tellUses(now time.Duration) {
 		names = append(names, "quota "+q.Name())
 	}
 	uses := roster.UsesOf(names)
-	if d.strangers.use(now, d.members, d.c.cfg.Program, uses) && d.c.delegate.describe(func(m *roster.Meta) { m.Uses = uses }) {
-		d.c.tellAboutSelf()
+	if d.unrelated.setUses(now, d.members, d.c.cfg.Program, uses) && d.c.delegate.updateMeta(func(m *roster.Meta) { m.Uses = uses }) {
+		d.c.metadataChanged()
 	}
 }
 
@@ -64,26 +65,27 @@ func (c *cluster) CoordPeersCall(service string) bool {
 	})
 }
 
-// strangers fills in what Health says about programs that have nothing in common with this one, and logs their names.
-func (w *watcher) strangers(k *known, h *Health) {
-	h.Strangers = k.strangers.names[:min(len(k.strangers.names), mostShown)]
-	if slices.Equal(h.Strangers, w.strange) {
+// checkUnrelated sets h.Strangers, and logs the list when it changes.
+func (w *watcher) checkUnrelated(k *driverState, h *Health) {
+	h.Strangers = k.unrelated.names[:min(len(k.unrelated.names), maxListed)]
+	if slices.Equal(h.Strangers, w.unrelated) {
 		return
 	}
-	if w.strange = h.Strangers; len(w.strange) > 0 {
+	if w.unrelated = h.Strangers; len(w.unrelated) > 0 {
 		w.c.cfg.Logger.Info("gossip: other programs in this cluster call no service that this one calls; if they belong to something else, give each side a Config.Cluster and Config.Keys of its own",
-			"programs", strings.Join(w.strange, ", "), "program", w.c.cfg.Program, "cluster", w.c.cfg.Cluster)
+			"programs", strings.Join(w.unrelated, ", "), "program", w.c.cfg.Program, "cluster", w.c.cfg.Cluster)
 	}
 }
 
-// mostTell is how many replicas of a program tell the others for which service their calls fail. In a large fleet all of them find
-// out at the same time, and each tells everybody.
-const mostTell = 16
+// maxAnnouncers is how many replicas of a program announce a failing dependency. In a large fleet
+// all replicas detect it at the same time, and each announcement goes to every member.
+const maxAnnouncers = 16
 
-// tellBelow tells the others for which service the calls of this process fail, if that has changed. Members that call this process
-// may get no answer while it waits for that service, and must not blame it.
-func (d *driver) tellBelow(now time.Duration) {
-	if now-d.told < time.Second { // all members hear each change
+// announceFailingDependency announces the downstream service whose calls fail in this process, if
+// that has changed. Members that call this process may time out while it waits for that service,
+// and need the announcement to attribute the failure correctly.
+func (d *driver) announceFailingDependency(now time.Duration) {
+	if now-d.dependencyAnnouncedAt < time.Second { // rate-limited, because each change goes to every member
 		return
 	}
 	before := 0
@@ -92,35 +94,36 @@ func (d *driver) tellBelow(now time.Duration) {
 			before++
 		}
 	}
-	below := ""
-	if before < mostTell {
-		below = d.watcher.endpoint.Below()
+	dependency := ""
+	if before < maxAnnouncers {
+		dependency = d.watcher.endpoint.Below()
 	}
-	if d.c.delegate.describe(func(m *roster.Meta) { m.Below = below }) {
-		d.c.tellAboutSelf()
-		d.told = now
+	if d.c.delegate.updateMeta(func(m *roster.Meta) { m.Below = dependency }) {
+		d.c.metadataChanged()
+		d.dependencyAnnouncedAt = now
 	}
 }
 
-// tellAboutSelf has this member's changed metadata sent to the others. It does not wait.
-func (c *cluster) tellAboutSelf() { c.described.Notify() }
+// metadataChanged schedules a broadcast of this member's metadata. It does not block.
+func (c *cluster) metadataChanged() { c.metaChanged.Notify() }
 
-// announce gives memberlist this member's metadata whenever they have changed, until ctx ends.
-func (c *cluster) announce(ctx context.Context) {
+// publishMetadata passes each change of this member's metadata to memberlist, until ctx ends.
+func (c *cluster) publishMetadata(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-c.described:
+		case <-c.metaChanged:
 		}
-		c.changing.Lock()
-		_ = c.ml.Load().UpdateNode(time.Nanosecond) // it is gossiped in any case; with 0 this would wait until then
-		c.changing.Unlock()
+		c.nodeLock.Lock()
+		_ = c.ml.Load().UpdateNode(time.Nanosecond) // gossiped despite the timeout; 0 would block
+		c.nodeLock.Unlock()
 	}
 }
 
-// turn is a lock that is held while time passes. Unlike a sync.Mutex it lets the clock of a synctest bubble go on.
-type turn chan struct{}
+// chanMutex is a mutex that may be held while time passes. Unlike with a sync.Mutex, a goroutine
+// that waits for it does not stop the clock of a synctest bubble.
+type chanMutex chan struct{}
 
-func (t turn) Lock()   { t <- struct{}{} }
-func (t turn) Unlock() { <-t }
+func (t chanMutex) Lock()   { t <- struct{}{} }
+func (t chanMutex) Unlock() { <-t }

@@ -14,17 +14,17 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// TestLastDescriptionCounts changes what a member says about itself faster than memberlist takes it in, up to the moment when
-// the member leaves. The others must end up with the last of it, and the race detector must find nothing.
-func TestLastDescriptionCounts(t *testing.T) {
+// TestLastMetadataWins changes a member's metadata faster than memberlist accepts it, until the
+// member leaves. The peers must end up with the last value, without a data race.
+func TestLastMetadataWins(t *testing.T) {
 	t.Parallel()
 	a := join(t, Config{})
 	b := join(t, Config{Seeds: []string{a.Addr()}})
 	a.waitMembers(t, 2)
 	change := func(zones int) {
 		for i := range zones {
-			b.delegate.describe(func(m *roster.Meta) { m.Zone = strconv.Itoa(i + 1) })
-			b.tellAboutSelf()
+			b.delegate.updateMeta(func(m *roster.Meta) { m.Zone = strconv.Itoa(i + 1) })
+			b.metadataChanged()
 		}
 	}
 	change(500)
@@ -42,8 +42,9 @@ func TestLastDescriptionCounts(t *testing.T) {
 	}
 }
 
-// TestCloseAfterNews checks that Close does not wait for news that can no longer be sent.
-func TestCloseAfterNews(t *testing.T) {
+// TestCloseAfterMetadataChange checks that Close does not wait for metadata that can no longer be
+// sent.
+func TestCloseAfterMetadataChange(t *testing.T) {
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// TestTwoEnvironments checks that staging and production that share a cluster are told apart: the
-// stall of staging dims nothing in production, and both hear what is wrong.
+// TestTwoEnvironments checks that staging and production are distinguished if they share a cluster:
+// a stall in staging throttles nothing in production, and both report the misconfiguration.
 func TestTwoEnvironments(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n, production = 7, 4

@@ -14,16 +14,26 @@ import (
 // whole service, and otherwise the one issued last counts. Freeze, ForceClosed and ForceOpen
 // replace each other in this way, and so do Drain and Prefer.
 //
-// When an override ends that held back first attempts, they return over five seconds. The
-// stewards then start afresh, without what they knew about the endpoint before.
+// When an override that restricted first attempts ends, they ramp up over five seconds. The
+// aggregators then discard their earlier state for the endpoint.
 const (
-	Freeze      = model.Freeze      // what is in force at each member stays in force; only the share of diverted calls may still fall
-	ForceClosed = model.ForceClosed // every first attempt is sent, and retries as the budget allows
-	ForceOpen   = model.ForceOpen   // nothing is sent
-	Drain       = model.Drain       // calls move to the other endpoints, over the time in failover's Config.DrainOver
-	Prefer      = model.Prefer      // the first attempts of all members move to this endpoint, over the same time
-	RetriesOff  = model.RetriesOff  // no retries; a call that fails may still be diverted to an endpoint that has room
-	LocalRules  = model.LocalRules  // members follow their local rules only, as after Suspend; covers a whole service, or with Service "*" all of them
+	// Freeze keeps each member's current advice in force. Only the share of diverted calls may
+	// still fall.
+	Freeze = model.Freeze
+	// ForceClosed sends every first attempt, and retries as the budget allows.
+	ForceClosed = model.ForceClosed
+	// ForceOpen sends nothing to the endpoint.
+	ForceOpen = model.ForceOpen
+	// Drain moves calls to the other endpoints, over the period failover.Config.DrainOver.
+	Drain = model.Drain
+	// Prefer moves the first attempts of all members to this endpoint, over the same period.
+	Prefer = model.Prefer
+	// RetriesOff disables retries. A failed call may still be diverted to an endpoint with spare
+	// capacity.
+	RetriesOff = model.RetriesOff
+	// LocalRules makes members follow only their local rules, as after Suspend. It covers a whole
+	// service, or all services if Service is "*".
+	LocalRules = model.LocalRules
 )
 
 // MaxOverrideLife is the longest time for which an override can be in force.
@@ -58,11 +68,11 @@ func SignOverride(key ed25519.PrivateKey, cluster string, o Override) ([]byte, e
 }
 
 func (c *cluster) PlaceOverride(signed []byte) (Override, error) {
-	return c.orders.take(time.Now(), signed, override.Placed)
+	return c.overrides.accept(time.Now(), signed, override.Placed)
 }
 
 func (c *cluster) Overrides() []Override {
-	active := c.orders.active()
+	active := c.overrides.active()
 	all := make([]Override, len(active))
 	for i, o := range active {
 		all[i] = *o

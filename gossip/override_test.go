@@ -60,7 +60,7 @@ func orderedBy(t testing.TB, who string) [][]byte {
 	return [][]byte{wire.AppendOverride(nil, signed(t, k, o))}
 }
 
-// TestOverrideReachesAll places an order at one member. It must be in force at all members,
+// TestOverrideReachesAll places an override at one member. It must be in force at all members,
 // including one that joins later, until it is revoked at another member.
 func TestOverrideReachesAll(t *testing.T) {
 	t.Parallel()
@@ -119,9 +119,9 @@ func overrideReachesAll(t testing.TB) {
 	})
 }
 
-// TestOperatorsSetAnew checks that a running member obeys the orders of a new operator, and no longer
-// those of a former one.
-func TestOperatorsSetAnew(t *testing.T) {
+// TestSetOperators checks that a running member applies the overrides of a new operator, and no
+// longer those of a removed one.
+func TestSetOperators(t *testing.T) {
 	t.Parallel()
 	nettest.InBubble(t, operatorsSetAnew)
 }
@@ -153,8 +153,8 @@ func operatorsSetAnew(t testing.TB) {
 	}
 }
 
-// TestStolenKey checks what somebody can do who has the gossip key but no operator's key. The
-// members hear them, but they can neither place an override nor replay one.
+// TestStolenKey checks that an attacker with the gossip key but no operator's key can send messages
+// to members, but can neither place nor replay an override.
 func TestStolenKey(t *testing.T) {
 	key := bytes.Repeat([]byte{7}, 32)
 	k, operators := operator(1)
@@ -200,9 +200,9 @@ func TestStolenKey(t *testing.T) {
 	}
 }
 
-// TestLaterKindsAreNotObeyed checks that an order of a kind from a later version is logged and
-// changes nothing.
-func TestLaterKindsAreNotObeyed(t *testing.T) {
+// TestUnknownKindsAreNotApplied checks that an override of a kind from a later version is logged
+// and changes nothing.
+func TestUnknownKindsAreNotApplied(t *testing.T) {
 	k, operators := operator(1)
 	m := join(t, Config{Operators: operators})
 	eu := upstream.Resolve(m, "payments").Endpoint("eu")
@@ -259,39 +259,39 @@ func TestExpiry(t *testing.T) {
 func TestState(t *testing.T) {
 	k, operators := operator(1)
 	d := bench(t)
-	d.c.orders = newOrders(Config{Cluster: "test", Operators: operators, Logger: d.c.cfg.Logger}, &d.c.queue)
-	from := newOrders(Config{Cluster: "test", Operators: operators, Logger: d.c.cfg.Logger}, &d.c.queue)
+	d.c.overrides = newOverrideSet(Config{Cluster: "test", Operators: operators, Logger: d.c.cfg.Logger}, &d.c.queue)
+	from := newOverrideSet(Config{Cluster: "test", Operators: operators, Logger: d.c.cfg.Logger}, &d.c.queue)
 	now := time.Now()
 	for range 3 {
-		if _, err := from.take(now, signed(t, k, anOrder(Freeze)), override.Gossiped); err != nil {
+		if _, err := from.accept(now, signed(t, k, anOrder(Freeze)), override.Gossiped); err != nil {
 			t.Fatal(err)
 		}
 	}
 	state := from.state()
 	for i := range state {
-		d.c.orders.merge(now, state[:i])
-		d.c.orders.merge(now, append([]byte{stateVersion, 0xff}, state[:i]...))
+		d.c.overrides.merge(now, state[:i])
+		d.c.overrides.merge(now, append([]byte{stateVersion, 0xff}, state[:i]...))
 	}
-	d.c.orders.merge(now, append([]byte{stateVersion + 1}, state[1:]...))
-	if n := len(d.c.orders.active()); n != 2 {
+	d.c.overrides.merge(now, append([]byte{stateVersion + 1}, state[1:]...))
+	if n := len(d.c.overrides.active()); n != 2 {
 		t.Errorf("%d orders of what was cut off before the third", n)
 	}
-	if d.c.orders.merge(now, state); len(d.c.orders.active()) != 3 {
-		t.Errorf("%d orders", len(d.c.orders.active()))
+	if d.c.overrides.merge(now, state); len(d.c.overrides.active()) != 3 {
+		t.Errorf("%d orders", len(d.c.overrides.active()))
 	}
-	if d.c.orders.news.NumQueued() != 1 || d.c.queue.NumQueued() != 1+3 { // each has its anchor
+	if d.c.overrides.queue.NumQueued() != 1 || d.c.queue.NumQueued() != 1+3 { // each has its anchor
 		t.Error("what a joiner hears of old it tells like something new")
 	}
 }
 
-// TestForgedState checks that a state is read only up to the first order that nobody has signed. So it cannot make a member
-// check many signatures.
+// TestForgedState checks that a state is read only up to the first forged override, so that it
+// cannot make a member verify many signatures.
 func TestForgedState(t *testing.T) {
 	k, operators := operator(1)
 	c := Config{Cluster: "test", Operators: operators, Logger: slog.New(slog.DiscardHandler)}
 	var casts memberlist.TransmitLimitedQueue
 	casts.NumNodes = func() int { return 1 }
-	o := newOrders(c, &casts)
+	o := newOverrideSet(c, &casts)
 	state := []byte{stateVersion}
 	for i := range 4 {
 		x := signed(t, k, anOrder(Freeze))
@@ -300,15 +300,16 @@ func TestForgedState(t *testing.T) {
 		}
 		state = append(binary.AppendUvarint(state, uint64(len(x))), x...)
 	}
-	rest := o.merge(time.Now(), append(binary.AppendUvarint(state, endOfOrders), "verdicts"...))
-	if n := o.book.Refused()[override.BadSignature]; n != 1 || len(o.active()) != 1 || rest != nil {
+	rest := o.merge(time.Now(), append(binary.AppendUvarint(state, endOfOverrides), "verdicts"...))
+	if n := o.store.Refused()[override.BadSignature]; n != 1 || len(o.active()) != 1 || rest != nil {
 		t.Errorf("%d signatures were found to be wrong, %d orders are in force, and %q is read", n, len(o.active()), rest)
 	}
 }
 
-// TestOrdersDuringFlood lets a holder of the gossip key send all members far more forged orders than they can look at. An
-// operator's order must still be accepted, and reach all of them within seconds.
-func TestOrdersDuringFlood(t *testing.T) {
+// TestOverridesDuringFlood has a holder of the gossip key send far more forged overrides than
+// members may verify. A genuine override must still be accepted, and reach all members within
+// seconds.
+func TestOverridesDuringFlood(t *testing.T) {
 	testenv.ParallelCPUBound(t)
 	n := min(size(t), 5)
 	synctest.Test(t, func(t *testing.T) {
@@ -327,7 +328,7 @@ func TestOrdersDuringFlood(t *testing.T) {
 		defer flood.Wait()
 		defer end()
 		flood.Go(func() {
-			for pause(ctx, time.Millisecond) {
+			for sleep(ctx, time.Millisecond) {
 				for _, m := range f.members {
 					m.delegate.NotifyMsg(wire.AppendOverride(nil, forged))
 				}
@@ -356,7 +357,7 @@ func TestOrdersDuringFlood(t *testing.T) {
 func TestFreeze(t *testing.T) {
 	k, operators := operator(1)
 	d := bench(t)
-	d.c.orders = newOrders(Config{Cluster: "test", Operators: operators, Logger: d.c.cfg.Logger}, &d.c.queue)
+	d.c.overrides = newOverrideSet(Config{Cluster: "test", Operators: operators, Logger: d.c.cfg.Logger}, &d.c.queue)
 	ep := upstream.Resolve(membership.Of(d.c), "payments").Endpoint("eu")
 	now := clock.Now()
 	d.tick(now)
@@ -365,7 +366,7 @@ func TestFreeze(t *testing.T) {
 	said := func(phi float64) {
 		d.advise(now, u, &model.Advice{Phi: model.PhiOf(phi), Fresh: 3, Source: model.SourceCluster, Mode: coord.RetryNone})
 	}
-	if _, err := d.c.orders.take(time.Now(), signed(t, k, anOrder(Freeze)), override.Gossiped); err != nil {
+	if _, err := d.c.overrides.accept(time.Now(), signed(t, k, anOrder(Freeze)), override.Gossiped); err != nil {
 		t.Fatal(err)
 	}
 	d.enforceAll(now)
@@ -381,14 +382,14 @@ func TestFreeze(t *testing.T) {
 	}
 	later := anOrder(ForceClosed)
 	later.Issued = later.Issued.Add(time.Second)
-	if _, err := d.c.orders.take(time.Now(), signed(t, k, later), override.Gossiped); err != nil {
+	if _, err := d.c.overrides.accept(time.Now(), signed(t, k, later), override.Gossiped); err != nil {
 		t.Fatal(err)
 	}
 	d.enforceAll(now)
 	if a := ep.Advice(); a.Phi != model.PhiFull || a.Mode != coord.RetryAll || a.Source != model.SourceOperator {
 		t.Errorf("issued later: %+v", a)
 	}
-	if d.c.orders.expire(time.Now().Add(2 * time.Hour)); len(d.c.orders.active()) != 0 {
+	if d.c.overrides.expire(time.Now().Add(2 * time.Hour)); len(d.c.overrides.active()) != 0 {
 		t.Fatal("in force for ever")
 	}
 	said(.125)
@@ -397,9 +398,9 @@ func TestFreeze(t *testing.T) {
 	}
 }
 
-// TestOrdersEndWithTheCluster checks that local rules are in force after Close, also for an
+// TestOverridesEndWithTheCluster checks that local rules are in force after Close, also for an
 // endpoint that nobody had used before, and for one that is made later.
-func TestOrdersEndWithTheCluster(t *testing.T) {
+func TestOverridesEndWithTheCluster(t *testing.T) {
 	k, operators := operator(1)
 	m := join(t, Config{Operators: operators})
 	o := anOrder(ForceOpen)
@@ -440,9 +441,9 @@ func TestRefusalsAreDocumented(t *testing.T) {
 	}
 }
 
-// TestCrossingOrders has two people contradict each other in the same second, so that nobody could be asked. The log says
-// whose order counts, whichever comes first.
-func TestCrossingOrders(t *testing.T) {
+// TestConflictingOverrides places two contradictory overrides in the same second. The log must name
+// the one that applies, whichever arrives first.
+func TestConflictingOverrides(t *testing.T) {
 	k, operators := operator(1)
 	stops, opens := anOrder(ForceOpen), anOrder(ForceClosed)
 	stops.ID, stops.Version, stops.Author = strings.Repeat("1", 32), 1, "ada"

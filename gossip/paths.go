@@ -13,29 +13,29 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
-// pings handles memberlist's callbacks about probes by UDP.
+// pings implements memberlist.PingDelegate, which observes UDP probes.
 type pings struct {
 	*clockskew.Tracker
 	paths *reachability.Tracker
 }
 
-// NotifyPingComplete is called when a member has answered a probe by UDP.
+// NotifyPingComplete is called when a member has acknowledged a UDP probe.
 func (p pings) NotifyPingComplete(other *memberlist.Node, rtt time.Duration, payload []byte) {
 	p.Tracker.NotifyPingComplete(other, rtt, payload)
 	p.paths.ProbeAcked(clock.Now(), other.Name)
 }
 
 const (
-	reachEvery      = 2 * time.Second // between two checks of the paths
-	mostUnreachable = 64              // the most paths that Health lists
+	pathCheckInterval = 2 * time.Second // between two checks of the paths
+	maxUnreachable    = 64              // the most paths that Health lists
 
-	sizesFrom = 10 * time.Second // shortest time between two large datagrams of trySizes
-	sizesTo   = 20 * time.Second // longest
+	minMTUProbeInterval = 10 * time.Second // shortest time between two MTU probes
+	maxMTUProbeInterval = 20 * time.Second // longest time between two MTU probes
 )
 
-// reach finds out which members this one cannot talk to, and fills in what Health says about that.
-func (w *watcher) reach(now time.Duration, k *known, h *Health) {
-	if now-w.faultsAt >= reachEvery {
+// checkPaths detects broken paths between this member and others, and sets h.Unreachable.
+func (w *watcher) checkPaths(now time.Duration, k *driverState, h *Health) {
+	if now-w.faultsAt >= pathCheckInterval {
 		live := make([]reachability.Peer, 0, len(k.addrs))
 		for _, m := range k.members {
 			if a, err := netip.ParseAddrPort(m.Addr); err == nil && !m.Self {
@@ -46,17 +46,18 @@ func (w *watcher) reach(now time.Duration, k *known, h *Health) {
 		w.faults, again = w.c.transport.Paths.Faults(now, live)
 		w.faultsAt = now
 		if again.IsValid() {
-			w.c.doubt(again)
+			w.c.requestReconnect(again)
 		}
 	}
-	h.Unreachable = append(h.Unreachable, w.faults[:min(len(w.faults), mostUnreachable)]...)
+	h.Unreachable = append(h.Unreachable, w.faults[:min(len(w.faults), maxUnreachable)]...)
 }
 
-// trySizes sends another member a datagram as large as those of gossip now and then. Some tunnels lose these and tell nobody, while the
-// small ones that tell who is alive arrive. A loss counts if it happens twice, since a network may lose anything.
-func (c *cluster) trySizes(ctx context.Context) {
+// probeMTU periodically sends a full-size gossip datagram to a random member, to detect MTU black
+// holes. Some tunnels drop large datagrams without an error, while the small ones of failure
+// detection still arrive. A fault is reported after two losses in a row, since one can be chance.
+func (c *cluster) probeMTU(ctx context.Context) {
 	var m Member
-	for lost := 0; pause(ctx, between(sizesFrom, sizesTo)); {
+	for lost := 0; sleep(ctx, randomBetween(minMTUProbeInterval, maxMTUProbeInterval)); {
 		if all := c.members(); lost == 0 {
 			m = all[rand.IntN(len(all))]
 		}

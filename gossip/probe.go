@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	probesAtOnce = 16  // members that Probe asks at a time
-	probeTries   = 3   // packets to each, since one may be lost
-	smallEcho    = 512 // bytes of a datagram that every path carries
+	probeConcurrency = 16  // members that Probe contacts concurrently
+	probeTries       = 3   // packets sent to each member, since some may be lost
+	smallEcho        = 512 // size in bytes of a datagram that every path carries
 )
 
 func (c *cluster) Probe(ctx context.Context) (p Probed) {
@@ -26,12 +26,12 @@ func (c *cluster) Probe(ctx context.Context) (p Probed) {
 	var mu sync.Mutex
 	policies := map[string][]wire.PolicyOf{}
 	others := slices.DeleteFunc(c.members(), func(m Member) bool { return m.Self })
-	var elsewhere []Member // those on other hosts that can be asked about paths
+	var remote []Member // members on other hosts that can test paths for us
 	forEach(ctx, others, func(m Member) {
 		tcp := c.probeTCP(m)
-		udp, told := c.probeUDP(ctx, m)
+		udp, response := c.probeUDP(ctx, m)
 		var inbound *Unreachable
-		if told != nil && !told.FirstRelease {
+		if response != nil && !response.FirstRelease {
 			inbound = c.probeInbound(ctx, m)
 		}
 		mu.Lock()
@@ -42,31 +42,31 @@ func (c *cluster) Probe(ctx context.Context) (p Probed) {
 			}
 		}
 		switch {
-		case told == nil:
-		case told.FirstRelease:
+		case response == nil:
+		case response.FirstRelease:
 			p.FirstRelease = append(p.FirstRelease, m.Name)
 		default:
-			policies[m.Name], p.Ahead[m.Name] = told.Policies, told.ahead
-			if !c.isBeside(m) {
-				elsewhere = append(elsewhere, m)
+			policies[m.Name], p.Ahead[m.Name] = response.Policies, response.ahead
+			if !c.onSameHost(m) {
+				remote = append(remote, m)
 			}
 		}
 	})
-	p.Unreachable = append(p.Unreachable, c.probeBeside(ctx, elsewhere, others)...)
-	c.compareReach(ctx, elsewhere, p.Unreachable)
+	p.Unreachable = append(p.Unreachable, c.probeSameHost(ctx, remote, others)...)
+	c.compareReach(ctx, remote, p.Unreachable)
 	slices.SortFunc(p.Unreachable, func(a, b Unreachable) int {
 		return cmp.Or(cmp.Compare(a.Protocol, b.Protocol), cmp.Compare(a.Member, b.Member), cmp.Compare(a.To, b.To))
 	})
 	slices.Sort(p.FirstRelease)
-	p.PolicyDrift = compare(policies, others)
+	p.PolicyDrift = comparePolicies(policies, others)
 	return p
 }
 
-// forEach calls do for each element, for probesAtOnce of them at a time, and waits for all. It makes no
-// more calls once ctx has ended.
+// forEach calls do for each element, with at most probeConcurrency calls in parallel, and waits for
+// them. It starts no more calls once ctx has ended.
 func forEach[T any](ctx context.Context, elements []T, do func(T)) {
 	var all sync.WaitGroup
-	slots := make(chan struct{}, probesAtOnce)
+	slots := make(chan struct{}, probeConcurrency)
 	for _, e := range elements {
 		slots <- struct{}{}
 		if ctx.Err() != nil {
@@ -80,16 +80,16 @@ func forEach[T any](ctx context.Context, elements []T, do func(T)) {
 	all.Wait()
 }
 
-// probeSeeds joins the seeds that are not members, and returns those with which that fails.
+// probeSeeds tries to join the seeds that are not members, and returns the failures.
 func (c *cluster) probeSeeds(ctx context.Context) (faults []Unreachable) {
 	addrs, _ := resolveAll(ctx, c.cfg.resolver, c.seeds, func(netip.AddrPort) bool { return false })
-	addrs = slices.DeleteFunc(ofFamily(addrs, c.at().Addr().Is4()), c.roster.Has)
+	addrs = slices.DeleteFunc(ofFamily(addrs, c.advertisedAddr().Addr().Is4()), c.roster.Has)
 	var mu sync.Mutex
-	forEach(ctx, addrs[:min(len(addrs), mostUnreachable)], func(a netip.AddrPort) {
+	forEach(ctx, addrs[:min(len(addrs), maxUnreachable)], func(a netip.AddrPort) {
 		u := c.probeTCP(Member{Addr: a.String()})
 		if u == nil {
 			if err := c.exchange(a.String()); err != nil {
-				u = &Unreachable{Addr: a.String(), Protocol: "tcp", Error: unlisted(err)}
+				u = &Unreachable{Addr: a.String(), Protocol: "tcp", Error: trimMultiError(err)}
 			}
 		}
 		if u != nil {
@@ -120,27 +120,27 @@ func (c *cluster) connect(m Member) error {
 	return errors.Join(memberlist.AddLabelHeaderToStream(conn, c.cfg.Cluster), conn.Close())
 }
 
-// probeUDP returns nil if datagrams of any size get through to the member and back. It also returns
-// the member's policies, unless that fails.
-func (c *cluster) probeUDP(ctx context.Context, m Member) (*Unreachable, *answer) {
+// probeUDP returns a nil fault if datagrams of all sizes reach the member and come back. It also
+// returns the member's policies, if it could fetch them.
+func (c *cluster) probeUDP(ctx context.Context, m Member) (*Unreachable, *echoResponse) {
 	fault := &Unreachable{Member: m.Name, Addr: m.Addr, Protocol: "udp"}
 	if err := c.ping(m); err != nil {
 		fault.Error = err.Error()
 		return fault, nil
 	}
-	large := min(wire.MaxMessage+c.echoOverhead(), datagram)
-	if told := c.policies(ctx, m, large); told != nil {
-		return nil, told
+	large := min(wire.MaxMessage+c.echoOverhead(), maxDatagram)
+	if response := c.fetchPolicies(ctx, m, large); response != nil {
+		return nil, response
 	}
-	told := c.policies(ctx, m, smallEcho)
-	if told == nil {
-		return nil, nil // the member has too much to do, or does not know this one yet
+	response := c.fetchPolicies(ctx, m, smallEcho)
+	if response == nil {
+		return nil, nil // the member is busy, or does not know this one yet
 	}
-	if again := c.policies(ctx, m, large); again != nil { // it had too much to do before
+	if again := c.fetchPolicies(ctx, m, large); again != nil { // it was only busy before
 		return nil, again
 	}
 	fault.Bytes = large
-	return fault, told
+	return fault, response
 }
 
 func (c *cluster) ping(m Member) error {
@@ -158,16 +158,16 @@ func (c *cluster) ping(m Member) error {
 
 // probeInbound asks a member to open a connection to this one. It returns nil unless that fails.
 func (c *cluster) probeInbound(ctx context.Context, m Member) *Unreachable {
-	if c.askPath(ctx, m, "") != wire.ConnectFailed {
+	if c.probeIndirect(ctx, m, "") != wire.ConnectFailed {
 		return nil
 	}
 	return &Unreachable{Member: m.Name, Addr: m.Addr, Protocol: "tcp", Inbound: true}
 }
 
-// policies asks a member for its policies in datagrams of so many bytes, as often as it takes to get
-// all of them. It returns nil if an answer is missing.
-func (c *cluster) policies(ctx context.Context, m Member, bytes int) *answer {
-	ask := func(first int) (a *answer) {
+// fetchPolicies fetches all of a member's policies, page by page, in datagrams of the given size.
+// It returns nil if a response is missing.
+func (c *cluster) fetchPolicies(ctx context.Context, m Member, bytes int) *echoResponse {
+	ask := func(first int) (a *echoResponse) {
 		for try := 0; a == nil && try < probeTries; try++ {
 			a = c.echo(ctx, m, wire.Echo{First: first}, bytes)
 		}
@@ -187,19 +187,18 @@ func (c *cluster) policies(ctx context.Context, m Member, bytes int) *answer {
 	return all
 }
 
-// mostAsked is how many members are asked whether they reach one that this member does not reach.
-const mostAsked = 2
+// maxIndirectProbes is how many members are asked to test one that this member cannot reach.
+const maxIndirectProbes = 2
 
-// isBeside reports whether a member is on the host of this one.
-func (c *cluster) isBeside(m Member) bool {
+// onSameHost reports whether m runs on this member's host.
+func (c *cluster) onSameHost(m Member) bool {
 	a, err := netip.ParseAddrPort(m.Addr)
-	return err == nil && a.Addr() == c.at().Addr()
+	return err == nil && a.Addr() == c.advertisedAddr().Addr()
 }
 
-// askPath asks a member whether it can connect to the member of the given name, which then also has to answer
-// it by UDP. If the name is empty, it asks for a connection to this member. It returns NoConnect if that stays
-// unknown.
-func (c *cluster) askPath(ctx context.Context, m Member, to string) wire.Connect {
+// probeIndirect asks m to test TCP and UDP to the member named to. If to is empty, it asks m to
+// connect to this member. It returns NoConnect if the result is unknown.
+func (c *cluster) probeIndirect(ctx context.Context, m Member, to string) wire.Connect {
 	for range probeTries {
 		if a := c.echo(ctx, m, wire.Echo{Connect: wire.ConnectWanted, To: to}, smallEcho); a != nil {
 			return a.Connect
@@ -208,16 +207,17 @@ func (c *cluster) askPath(ctx context.Context, m Member, to string) wire.Connect
 	return wire.NoConnect
 }
 
-// probeBeside returns the paths that fail from members on other hosts to the other ones on this host.
-func (c *cluster) probeBeside(ctx context.Context, elsewhere, others []Member) (faults []Unreachable) {
+// probeSameHost returns the broken paths from members on other hosts to the other members on this
+// host.
+func (c *cluster) probeSameHost(ctx context.Context, remote, others []Member) (faults []Unreachable) {
 	var mu sync.Mutex
-	forEach(ctx, elsewhere, func(m Member) {
+	forEach(ctx, remote, func(m Member) {
 		for _, to := range others {
-			if !c.isBeside(to) {
+			if !c.onSameHost(to) {
 				continue
 			}
 			fault := Unreachable{Member: m.Name, Addr: m.Addr, Inbound: true, To: to.Name}
-			switch c.askPath(ctx, m, to.Name) {
+			switch c.probeIndirect(ctx, m, to.Name) {
 			case wire.ConnectFailed:
 				fault.Protocol = "tcp"
 			case wire.ProbeFailed:
@@ -233,32 +233,32 @@ func (c *cluster) probeBeside(ctx context.Context, elsewhere, others []Member) (
 	return faults
 }
 
-// compareReach finds out which of the members that this one does not reach are reached by others, and sets
-// OthersReach in their faults.
-func (c *cluster) compareReach(ctx context.Context, elsewhere []Member, faults []Unreachable) {
-	silent := map[string][]*Unreachable{}
+// compareReach sets OthersReach in the faults of members that this member cannot reach but others
+// can.
+func (c *cluster) compareReach(ctx context.Context, remote []Member, faults []Unreachable) {
+	unreachable := map[string][]*Unreachable{}
 	var names []string
 	for i := range faults {
 		u := &faults[i]
 		if u.Inbound || u.Bytes > 0 {
 			continue
 		}
-		if silent[u.Member] == nil {
+		if unreachable[u.Member] == nil {
 			names = append(names, u.Member)
 		}
-		silent[u.Member] = append(silent[u.Member], u)
+		unreachable[u.Member] = append(unreachable[u.Member], u)
 	}
-	forEach(ctx, names[:min(len(names), probesAtOnce)], func(name string) {
+	forEach(ctx, names[:min(len(names), probeConcurrency)], func(name string) {
 		asked := 0
-		for _, m := range elsewhere {
+		for _, m := range remote {
 			if m.Name == name {
 				continue
 			}
-			if asked++; asked > mostAsked {
+			if asked++; asked > maxIndirectProbes {
 				return
 			}
-			got := c.askPath(ctx, m, name)
-			for _, u := range silent[name] {
+			got := c.probeIndirect(ctx, m, name)
+			for _, u := range unreachable[name] {
 				u.OthersReach = u.OthersReach || got == wire.ConnectDone || got == wire.ProbeFailed && u.Protocol == "tcp"
 			}
 			if got == wire.ConnectDone {

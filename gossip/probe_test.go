@@ -26,8 +26,8 @@ func use(c *opened, services int, ratio float64) {
 	}
 }
 
-// TestProbe checks that Probe finds nothing where all is well, tells the policies that differ even if
-// they need several datagrams, and finds a path that takes only small datagrams.
+// TestProbe checks that Probe finds no fault in a healthy cluster, reports differing policies even
+// if they need several datagrams, and finds a path that carries only small datagrams.
 func TestProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, 4, 1)
@@ -62,7 +62,7 @@ func TestProbe(t *testing.T) {
 		if want := (Unreachable{Member: odd.name, Addr: odd.Addr(), Protocol: "udp", Bytes: p.Unreachable[0].Bytes}); p.Unreachable[0] != want || want.Bytes < 1200 || len(p.PolicyDrift) != services {
 			t.Errorf("through a tunnel: %+v and %d services, want %+v and %d", p.Unreachable, len(p.PolicyDrift), want, services)
 		}
-		f.net.Narrow(odd.Addr(), datagram)
+		f.net.Narrow(odd.Addr(), maxDatagram)
 		f.net.Refuse(observer.Addr())
 		p = observer.Probe(t.Context())
 		if len(p.Unreachable) != 3 || p.Unreachable[0].Protocol != "tcp" || !p.Unreachable[0].Inbound {
@@ -81,9 +81,9 @@ func TestProbe(t *testing.T) {
 	})
 }
 
-// TestProbeBeside checks that members on other hosts are asked whether they reach the other member on this
+// TestProbeSameHost checks that members on other hosts are asked whether they reach the other member on this
 // host, by TCP and by UDP, and that members on this host are not.
-func TestProbeBeside(t *testing.T) {
+func TestProbeSameHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, 3, 1)
 		beside := f.members[0]
@@ -120,8 +120,8 @@ func TestProbeBeside(t *testing.T) {
 	})
 }
 
-// TestProbeCompares checks that Probe tells a member that only this one does not reach from one that nobody
-// reaches.
+// TestProbeCompares checks that Probe distinguishes a member that only this one cannot reach from
+// one that no member can reach.
 func TestProbeCompares(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, 4, 1)
@@ -172,7 +172,7 @@ func TestProbeFillsDatagrams(t *testing.T) {
 				all = append(all, m)
 			}
 			time.Sleep(5 * time.Second)
-			for most, want := range map[int]int{datagram: 0, datagram - 1: 1} {
+			for most, want := range map[int]int{maxDatagram: 0, maxDatagram - 1: 1} {
 				paths.Narrow(all[0].Addr(), most)
 				if p := all[1].Probe(t.Context()); len(p.Unreachable) != want {
 					t.Errorf("with datagrams of at most %d bytes: %+v", most, p)
@@ -204,8 +204,8 @@ func TestProbeSeeds(t *testing.T) {
 	}
 }
 
-// TestCompare checks which members are said to differ, and in what.
-func TestCompare(t *testing.T) {
+// TestComparePolicies checks which members are said to differ, and in what.
+func TestComparePolicies(t *testing.T) {
 	usual := coord.PolicyHashes{All: 5, Group: 1, Budget: 2, Breakers: 3}
 	odd := coord.PolicyHashes{All: 4, Group: 9, Budget: 2, Breakers: 8}
 	say := func(p coord.PolicyHashes) []wire.PolicyOf { return []wire.PolicyOf{{Service: "pay", PolicyHashes: p}} }
@@ -243,7 +243,7 @@ func TestCompare(t *testing.T) {
 			}
 			members = append(members, m)
 		}
-		if got := compare(test.members, members); !reflect.DeepEqual(got, test.want) {
+		if got := comparePolicies(test.members, members); !reflect.DeepEqual(got, test.want) {
 			t.Errorf("%s: got %+v\nwant %+v", name, got, test.want)
 		}
 	}

@@ -9,9 +9,9 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/internal/roster"
 )
 
-// program returns the default of Config.Program. It is the name by which the program was started rather
-// than that of its file, which may be a new one with each version, behind a link.
-func program() string {
+// defaultProgram returns the default of Config.Program. It prefers the name by which the program
+// was started to the executable's, which may be a versioned file behind a symbolic link.
+func defaultProgram() string {
 	if len(os.Args) > 0 && os.Args[0] != "" {
 		return programOf(os.Args[0])
 	}
@@ -19,7 +19,7 @@ func program() string {
 	return programOf(file)
 }
 
-// programOf makes the path of a program its name. What a name cannot have becomes a hyphen.
+// programOf derives a program name from a path. Invalid characters become hyphens.
 func programOf(path string) string {
 	base := filepath.Base(path)
 	name := base
@@ -32,5 +32,5 @@ func programOf(path string) string {
 		}
 		return '-'
 	}, name)
-	return strings.ToValidUTF8(name[:min(len(name), MaxProgram)], "") // the cut may be within a character
+	return strings.ToValidUTF8(name[:min(len(name), MaxProgram)], "") // truncation may split a rune
 }

@@ -29,8 +29,8 @@ func TestProgramOf(t *testing.T) {
 	}
 }
 
-// TestProgramsAreTold checks that all members know the program of each.
-func TestProgramsAreTold(t *testing.T) {
+// TestProgramsAreAnnounced checks that all members know the program of each.
+func TestProgramsAreAnnounced(t *testing.T) {
 	a := join(t, Config{Program: "checkout"})
 	b := join(t, Config{Seeds: []string{a.Addr()}})
 	for _, m := range []*hooked{a, b} {

@@ -13,12 +13,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota/retryshare"
 )
 
-// share is this process's part in a quota, as the driver sees it. Package turns has the only kind, and says what the methods do. It
-// is not named here, so that a member without quotas does not link it.
+// share is this process's share of a quota, as the driver sees it. The only implementation, under
+// internal/quota, documents the methods. The interface keeps that code out of programs that use no
+// quotas.
 type share interface {
 	limits.Quota
 	OnUrgent(f func())
-	SetMembership(now time.Duration, live, missing int, stewards []string)
+	SetMembership(now time.Duration, live, missing int, aggregators []string)
 	Apply(now time.Duration, by string, a quota.Allocation)
 	Tick(now time.Duration) (quota.Report, bool)
 	Urgent(now time.Duration) (quota.Report, bool)
@@ -27,13 +28,14 @@ type share interface {
 func (c *cluster) HoldQuota(name string, create func() limits.Quota) (q limits.Quota, done func()) {
 	q, done, full := hold(c, &c.shares, name, func() share {
 		q := create().(share)
-		q.OnUrgent(c.asks.Notify)
+		q.OnUrgent(c.urgentReport.Notify)
 		now := clock.Now()
-		meet(now, q, c.rosterOf(c.roster.Members(), c.roster.Missing(now))) // the driver may not have heard of those whom this process has just joined
+		// Read the roster directly: the driver may not have seen members that were just joined.
+		setQuotaMembers(now, q, c.rosterOf(c.roster.Members(), c.roster.Missing(now)))
 		return q
 	})
 	if full && c.refusedQuotas.Add(1) == 1 {
-		c.cfg.Logger.Warn("gossip: too many quotas are in use, so this process keeps to this one and to any further ones by itself: "+
+		c.cfg.Logger.Warn("gossip: too many quotas are in use, so this one and any further ones are enforced locally only: "+
 			"close limiters that are no longer used, and give those for the same quota the same name", "quota", name, "in_use", member.MaxUsed)
 	}
 	return q, done
@@ -47,16 +49,16 @@ func (c *cluster) CoordQuotas() []limits.Quota {
 	return all
 }
 
-// allShares returns this process's parts in quotas, by name.
+// allShares returns this process's shares of quotas, sorted by name.
 func (c *cluster) allShares() []share { return held(c, &c.shares) }
 
-func meet(now time.Duration, q share, r *member.Roster) {
-	live, missing, stewards := r.Sharers(q.Name())
-	q.SetMembership(now, live, missing, stewards)
+func setQuotaMembers(now time.Duration, q share, r *member.Roster) {
+	live, missing, aggregators := r.Sharers(q.Name())
+	q.SetMembership(now, live, missing, aggregators)
 }
 
-// reports returns what this process has to say about its quotas and retry budgets, by name: in a tick, or
-// since a call waits.
+// reports returns this process's reports on its quotas and retry budgets, sorted by name, either
+// for a tick or urgently because a call is waiting.
 func (d *driver) reports(now time.Duration, report func(share, time.Duration) (quota.Report, bool), budget budgetReport) []wire.QuotaRow {
 	rows := d.budgetReports(now, budget)
 	for _, q := range d.c.allShares() {
@@ -68,19 +70,19 @@ func (d *driver) reports(now time.Duration, report func(share, time.Duration) (q
 	return slices.CompactFunc(rows, func(a, b wire.QuotaRow) bool { return a.Name == b.Name }) // a message cannot repeat a name
 }
 
-// askStewards reports about the quotas for which a call waits.
-func (d *driver) askStewards(now time.Duration) {
+// sendUrgentReports reports to the aggregators on the quotas for which a call is waiting.
+func (d *driver) sendUrgentReports(now time.Duration) {
 	if rows := d.reports(now, share.Urgent, (*retryshare.Share).Urgent); len(rows) > 0 {
-		d.carryOut(now, d.node.Ask(now, rows...))
+		d.applyBetweenTicks(now, d.node.Ask(now, rows...))
 	}
 }
 
-// passLevels passes on what the stewards have answered.
-func (d *driver) passLevels(now time.Duration, out *member.Output) {
+// applyAllocations passes the aggregators' allocations to the quotas and retry budgets.
+func (d *driver) applyAllocations(now time.Duration, out *member.Output) {
 	if len(out.Levels) == 0 {
 		return
 	}
-	d.passBudgetLevels(now, out.Levels)
+	d.applyBudgetAllocations(now, out.Levels)
 	for _, q := range d.c.allShares() {
 		for _, l := range out.Levels {
 			if l.Quota == q.Name() {
@@ -90,10 +92,11 @@ func (d *driver) passLevels(now time.Duration, out *member.Output) {
 	}
 }
 
-// keepPart leaves each quota of this process its part of the limit, now that it does not hear the others any more.
-func (d *driver) keepPart(now time.Duration) {
+// keepQuotaShares limits each quota to this process's share when the driver stops, by counting all
+// other members as missing.
+func (d *driver) keepQuotaShares(now time.Duration) {
 	for _, q := range d.c.allShares() {
-		live, missing, _ := d.sharers.Sharers(q.Name())
+		live, missing, _ := d.membership.Sharers(q.Name())
 		q.SetMembership(now, 1, live-1+missing, nil)
 	}
 }

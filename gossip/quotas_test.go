@@ -21,8 +21,8 @@ func aHundred() limits.Quota {
 	return quotaqueue.New(clock.Now(), "vendor", client.Config{Limit: limits.Limit{Count: 100, Per: time.Second, Burst: 100}, Seed: 1})
 }
 
-// TestFleetSharesQuota has one member after the other make most of the calls to a vendor, twice as many as it allows. Then half of
-// the members are cut off.
+// TestFleetSharesQuota has each member in turn make most of the calls to an API provider, at twice
+// the allowed rate. Then half of the members are cut off.
 func TestFleetSharesQuota(t *testing.T) {
 	testenv.ParallelCPUBound(t)
 	n := size(t)
@@ -84,7 +84,7 @@ func TestFleetSharesQuota(t *testing.T) {
 	})
 }
 
-// TestHoldQuota checks who gets which part.
+// TestHoldQuota checks which share each caller of HoldQuota gets.
 func TestHoldQuota(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, 2, 4)

@@ -10,35 +10,35 @@ import (
 )
 
 const (
-	rejoinFrom = time.Second     // shortest time between two exchanges of a member
-	rejoinTo   = 6 * time.Second // longest
-	missedTo   = 2 * time.Second // longest while operators' orders may be missing, which are urgent
+	minRejoinDelay       = time.Second     // shortest time between two extra push/pulls
+	maxRejoinDelay       = 6 * time.Second // longest time between them
+	maxUrgentRejoinDelay = 2 * time.Second // the same while overrides may be missing, which is urgent
 )
 
-// rejoin helps the two sides of a split to find together again.
+// rejoin speeds up convergence after a network partition heals.
 //
-// Each side has declared the members of the other side dead. It believes that one of them is alive
-// only when that member says so anew, and a member does that when it hears that it is thought dead.
-// Gossip tells most of this to most members within seconds. A member that misses something would
-// have to wait for memberlist's next exchange of full lists, which can take a minute or more in
-// larger fleets. So while many members reappear at once, each member exchanges lists with others
-// chosen at random. It does the same while forged orders keep it from looking at all that are gossiped.
+// Each side has declared the other side's members dead. It accepts one as alive again only when
+// that member refutes its death, which the member does on learning of it. Gossip delivers most of
+// these messages within seconds. A member that misses one would have to wait for memberlist's next
+// push/pull, which can take a minute or more in larger fleets. So while many members are
+// reappearing, each member performs extra push/pulls with random peers. It does the same while a
+// flood of forged overrides may have displaced genuine ones.
 func (c *cluster) rejoin(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-c.roster.Healing:
-		case <-c.orders.missed:
+		case <-c.overrides.dropped:
 		}
 		for {
-			longest := rejoinTo
-			if c.orders.missing(time.Now()) {
-				longest = missedTo
+			longest := maxRejoinDelay
+			if c.overrides.mayBeIncomplete(time.Now()) {
+				longest = maxUrgentRejoinDelay
 			} else if !c.roster.IsHealing(clock.Now()) {
 				break
 			}
-			if !pause(ctx, between(rejoinFrom, longest)) {
+			if !sleep(ctx, randomBetween(minRejoinDelay, longest)) {
 				break
 			}
 			all := c.roster.Members()
@@ -49,42 +49,43 @@ func (c *cluster) rejoin(ctx context.Context) {
 	}
 }
 
-// heard takes in every packet of this cluster, without its label.
+// onPacket is called with every packet of this cluster, without its label.
 //
-// A member whose host has slept, or has stood still while it was moved or copied, does not notice that the
-// others have given it up. It takes them for alive, and they ignore what it reports. They would tell it with
-// the next exchange of full lists, which can take some minutes in larger fleets. So whoever hears such a
-// member exchanges lists with it at once.
-func (c *cluster) heard(from netip.AddrPort, packet []byte) {
+// A member that was paused, as when its host slept or was migrated or cloned, does not notice that
+// its peers have declared it dead and ignore its reports. It would find out at the next push/pull,
+// which can take minutes in larger fleets. So a member that receives a packet from a dead peer
+// starts a push/pull with it immediately.
+func (c *cluster) onPacket(from netip.AddrPort, packet []byte) {
 	c.keys.Listen(from, packet)
 	if c.roster.DeclaredDead(from) {
-		c.doubt(from)
+		c.requestReconnect(from)
 	}
 }
 
-// doubt has tryAgain connect to an address, unless it is trying another one.
-func (c *cluster) doubt(a netip.AddrPort) {
+// requestReconnect asks runReconnects to connect to an address. The request is dropped if another
+// one is in progress.
+func (c *cluster) requestReconnect(a netip.AddrPort) {
 	select {
-	case c.doubtful <- a:
+	case c.reconnects <- a:
 	default:
 	}
 }
 
-// tryAgain opens connections to members to which one has failed, so that it becomes known whether
-// they can be reached, and to those that were given up and are heard again.
-func (c *cluster) tryAgain(ctx context.Context) {
+// runReconnects performs the requested push/pulls until ctx ends. They retest members after a
+// failed connection, and revive members that send packets after being declared dead.
+func (c *cluster) runReconnects(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case a := <-c.doubtful:
-			_ = c.exchange(a.String()) // the transport notes the result
+		case a := <-c.reconnects:
+			_ = c.exchange(a.String()) // the transport records the result
 		}
 	}
 }
 
-// pause waits for d. It reports false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
+// sleep waits for d. It reports false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {

@@ -11,10 +11,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/nettest"
 )
 
-// TestSleeperComesBack lets a member's host sleep until the others have declared the member dead. It does
-// not notice that by itself. The others must tell it within seconds of its return, although members
-// exchange their full lists so seldom in a large cluster. Here they never do.
-func TestSleeperComesBack(t *testing.T) {
+// TestPausedMemberRejoins pauses a member until the others have declared it dead, which it cannot
+// detect itself. They must notify it within seconds of its return, without relying on the periodic
+// push/pull, which is rare in a large cluster and off here.
+func TestPausedMemberRejoins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 6
 		f := &fleet{net: nettest.NewVirtual(5)}
@@ -22,7 +22,7 @@ func TestSleeperComesBack(t *testing.T) {
 		for i := range n {
 			m, err := joinOpen(network.With(t.Context(), f.net.Open), Config{
 				Cluster: "test", Bind: fmt.Sprintf("10.0.0.%d:7960", i+1), AllowPlaintext: true, Seeds: []string{"10.0.0.1:7960"},
-				Logger: slog.New(slog.DiscardHandler), exchangeEvery: -1,
+				Logger: slog.New(slog.DiscardHandler), pushPullInterval: -1,
 			})
 			if err != nil {
 				t.Fatal(err)

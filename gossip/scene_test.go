@@ -22,16 +22,16 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// scene stands for several processes that gossip and call a server, all over real sockets. It logs
-// what the coordination tells them.
+// scene simulates several processes that gossip and call a server, all over real sockets. It
+// records the notifications that they get from the coordination.
 type scene struct {
 	t         *testing.T
 	network   *nettest.Faulty
 	server    *httptest.Server
 	service   string
 	stewarded []string   // the stewards before the incident
-	patients  []*patient // the processes that have not crashed
-	log       story
+	patients  []*process // the processes that have not crashed
+	log       eventLog
 
 	mu      sync.Mutex
 	stalled chan struct{} // closed when the server recovers; nil while it is healthy
@@ -41,8 +41,8 @@ type scene struct {
 	done sync.WaitGroup
 }
 
-// patient is one process.
-type patient struct {
+// process is one process of a scene.
+type process struct {
 	id      int
 	cluster *opened
 	seen    *upstream.Endpoint
@@ -52,7 +52,7 @@ type patient struct {
 }
 
 func newScene(t *testing.T, n int) *scene {
-	s := &scene{t: t, network: nettest.NewFaulty(1), stop: make(chan struct{}), log: story{decided: map[int]int{}, health: map[int]Health{}}}
+	s := &scene{t: t, network: nettest.NewFaulty(1), stop: make(chan struct{}), log: eventLog{decided: map[int]int{}, health: map[int]Health{}}}
 	s.server = httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		s.mu.Lock()
 		stalled := s.stalled
@@ -74,7 +74,7 @@ func newScene(t *testing.T, n int) *scene {
 	})
 	var seeds []string
 	for id := range n {
-		p := &patient{id: id, dead: make(chan struct{})}
+		p := &process{id: id, dead: make(chan struct{})}
 		var err error
 		p.cluster, err = joinOpen(network.With(t.Context(), s.network.Open), Config{
 			Cluster: "test", Bind: "127.0.0.1:0", Seeds: seeds, Logger: slog.New(slog.DiscardHandler),
@@ -90,12 +90,12 @@ func newScene(t *testing.T, n int) *scene {
 		seeds = append(seeds, p.cluster.Addr())
 		s.patients = append(s.patients, p)
 	}
-	s.waitFor("the members to meet", func(p *patient) bool { return p.cluster.Health().Members == n })
+	s.waitFor("the members to meet", func(p *process) bool { return p.cluster.Health().Members == n })
 	return s
 }
 
 // serve makes all processes call a service at the server from now on, and waits until they hear its
-// stewards.
+// aggregators.
 func (s *scene) serve(service string) {
 	s.t.Helper()
 	s.service = service
@@ -128,7 +128,7 @@ func (s *scene) serve(service string) {
 		p.seen = upstream.Resolve(p.cluster, service).Endpoint("a")
 		s.background(func(stop <-chan struct{}) { s.drive(p, stop) })
 	}
-	s.waitFor("stewards to be heard", func(p *patient) bool {
+	s.waitFor("stewards to be heard", func(p *process) bool {
 		h := p.cluster.Health()
 		return h.Endpoints == 1 && h.Coverage == 1 && h.Mode == ModeCoordinated
 	})
@@ -139,7 +139,7 @@ func (s *scene) background(f func(stop <-chan struct{})) { s.done.Go(func() { f(
 
 // drive makes a process's calls without waiting for earlier ones to end. In between it records what
 // the coordination tells the process.
-func (s *scene) drive(p *patient, stop <-chan struct{}) {
+func (s *scene) drive(p *process, stop <-chan struct{}) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -174,7 +174,7 @@ func (s *scene) drive(p *patient, stop <-chan struct{}) {
 
 // failed records a request that failed because of the coordination. It runs on the goroutine of
 // that request, before the caller knows.
-func (s *scene) failed(p *patient, e *breaker.OpenError) {
+func (s *scene) failed(p *process, e *breaker.OpenError) {
 	if e.Window > 0 {
 		return // nobody else has decided that
 	}
@@ -209,8 +209,8 @@ func (s *scene) recover() {
 	s.stalled = nil
 }
 
-// top returns a service's stewards according to this process.
-func (p *patient) top(service string) []string {
+// top returns a service's aggregators according to this process.
+func (p *process) top(service string) []string {
 	var names []string
 	for _, m := range p.cluster.Members() {
 		names = append(names, m.Name)
@@ -218,9 +218,9 @@ func (p *patient) top(service string) []string {
 	return member.NewRoster(names).Top(service)
 }
 
-func (s *scene) find(name string) *patient {
+func (s *scene) find(name string) *process {
 	s.t.Helper()
-	i := slices.IndexFunc(s.patients, func(p *patient) bool { return p.cluster.name == name })
+	i := slices.IndexFunc(s.patients, func(p *process) bool { return p.cluster.name == name })
 	if i < 0 {
 		s.t.Fatalf("there is no %s", name)
 	}
@@ -228,22 +228,22 @@ func (s *scene) find(name string) *patient {
 }
 
 // crash ends a process without telling the others.
-func (s *scene) crash(p *patient) {
+func (s *scene) crash(p *process) {
 	close(p.dead)
 	_ = p.cluster.Close()
-	s.patients = slices.DeleteFunc(s.patients, func(o *patient) bool { return o == p })
+	s.patients = slices.DeleteFunc(s.patients, func(o *process) bool { return o == p })
 }
 
 // waitFor waits until a condition is true for all processes. It waits longer than other tests do,
 // because memberlist needs more time to declare a member dead if only few members are left to
 // confirm it.
-func (s *scene) waitFor(what string, so func(*patient) bool) {
+func (s *scene) waitFor(what string, so func(*process) bool) {
 	s.t.Helper()
-	late := time.NewTimer(3 * patience)
+	late := time.NewTimer(3 * waitTimeout)
 	defer late.Stop()
 	every := time.NewTicker(tick / 10)
 	defer every.Stop()
-	for slices.ContainsFunc(s.patients, func(p *patient) bool { return !so(p) }) {
+	for slices.ContainsFunc(s.patients, func(p *process) bool { return !so(p) }) {
 		select {
 		case <-every.C:
 		case <-late.C:
@@ -260,5 +260,5 @@ func (s *scene) waitRefused(n int) {
 	for _, p := range s.patients {
 		before[p.id] = s.log.count(p.id, failure)
 	}
-	s.waitFor("requests to be refused", func(p *patient) bool { return s.log.count(p.id, failure) >= before[p.id]+n })
+	s.waitFor("requests to be refused", func(p *process) bool { return s.log.count(p.id, failure) >= before[p.id]+n })
 }

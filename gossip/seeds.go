@@ -15,12 +15,13 @@ import (
 )
 
 const (
-	maxSeedAddrs  = 1024 // the most addresses that are used, of all seeds together
-	seedsARound   = 3    // the most seeds that are joined in one round
-	lookupsAtOnce = 32   // the most targets of SRV records that are looked up at the same time
+	maxSeedAddrs      = 1024 // addresses used, over all seeds
+	seedsPerRound     = 3    // addresses joined in one round
+	lookupConcurrency = 32   // SRV targets resolved concurrently
 
-	// lookupTimeout is long enough for a host whose first name server is dead. Its resolver turns to the
-	// second one only after 5 s, and begins anew with each search domain and with each SRV record's target.
+	// lookupTimeout is long enough for a host whose first name server is down. The resolver falls
+	// back to the second one only after 5 s, and does so again for each search domain and each SRV
+	// target.
 	lookupTimeout = 30 * time.Second
 )
 
@@ -30,8 +31,8 @@ type resolver interface {
 	LookupSRV(ctx context.Context, service, proto, name string) (string, []*net.SRV, error)
 }
 
-// trimSeeds returns the entries of Config.Seeds without what a list that is split at its commas may leave in them:
-// "a:7960, b:7960," has white space, and an empty entry at its end.
+// trimSeeds removes white space and empty entries, such as those left by splitting "a:7960,
+// b:7960," at its commas.
 func trimSeeds(seeds []string) (list []string) {
 	for _, s := range seeds {
 		if s = textutil.TrimSpace(s); s != "" {
@@ -52,7 +53,7 @@ func parseSeed(s string) (seed, error) {
 	fail := func(why string) (seed, error) {
 		return seed{}, fmt.Errorf("%q %s; use host:port, dns+name:port or dnssrv+name", s, why)
 	}
-	if why := miswritten(s); why != "" {
+	if why := commonMistake(s); why != "" {
 		return fail(why)
 	}
 	if name, ok := strings.CutPrefix(s, "dnssrv+"); ok {
@@ -85,8 +86,8 @@ func parseSeed(s string) (seed, error) {
 	return seed{text: s, host: host, port: p}, nil
 }
 
-// miswritten recognises what people often write instead of a seed. It returns "" for anything else.
-func miswritten(s string) string {
+// commonMistake describes a common mistake in the syntax of a seed, or returns "" if s has none.
+func commonMistake(s string) string {
 	switch {
 	case s == "":
 		return "is empty, as if it came from a variable that is not set"
@@ -128,7 +129,7 @@ func (s seed) resolve(ctx context.Context, r resolver) ([]netip.AddrPort, error)
 	records = slices.DeleteFunc(records[:min(len(records), maxSeedAddrs)], func(rec *net.SRV) bool { return rec.Port == 0 })
 	found, errs := make([][]netip.AddrPort, len(records)), make([]error, len(records))
 	var wg sync.WaitGroup
-	free := make(chan struct{}, lookupsAtOnce)
+	free := make(chan struct{}, lookupConcurrency)
 	for i, rec := range records {
 		free <- struct{}{}
 		wg.Go(func() {
@@ -140,7 +141,8 @@ func (s seed) resolve(ctx context.Context, r resolver) ([]netip.AddrPort, error)
 	if addrs := slices.Concat(found...); len(addrs) > 0 {
 		return addrs, nil
 	}
-	return nil, errors.Join(err, errors.Join(errs...)) // LookupSRV may return an error about invalid records together with the valid ones
+	// LookupSRV may return an error about invalid records together with the valid ones.
+	return nil, errors.Join(err, errors.Join(errs...))
 }
 
 func lookup(ctx context.Context, r resolver, host string, port uint16) ([]netip.AddrPort, error) {
@@ -188,12 +190,12 @@ func resolveAll(ctx context.Context, r resolver, seeds []seed, own func(netip.Ad
 	return all, status
 }
 
-// ofFamily returns the addresses that are IPv4, or those that are IPv6, unless there are none. A member
-// is reached by one family only, even if its name leads to addresses of both.
-func ofFamily(addrs []netip.AddrPort, four bool) []netip.AddrPort {
+// ofFamily returns the IPv4 addresses if ipv4 is true, and otherwise the IPv6 addresses. If there
+// are none, it returns all. A member advertises only one family, even if its name resolves to both.
+func ofFamily(addrs []netip.AddrPort, ipv4 bool) []netip.AddrPort {
 	var same []netip.AddrPort
 	for _, a := range addrs {
-		if a.Addr().Is4() == four {
+		if a.Addr().Is4() == ipv4 {
 			same = append(same, a)
 		}
 	}

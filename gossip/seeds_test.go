@@ -196,7 +196,7 @@ func TestAdvertised(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got, chosen, err := advertised(t.Context(), Config{Advertise: test.advertise}.private(), bind, nil)
+		got, chosen, err := advertised(t.Context(), Config{Advertise: test.advertise}.withDefaults(), bind, nil)
 		if err != nil || got.String() != test.want || chosen != test.chosen {
 			t.Errorf("bind %s, advertise %s: %v %s, %v; want %s %s", test.bind, test.advertise, got, chosen, err, test.want, test.chosen)
 		}
@@ -211,7 +211,7 @@ func TestAdvertisedOnAllInterfaces(t *testing.T) {
 		t.Skip("this host has no address to tell: ", err)
 	}
 	byDefault, chosen := own, "as the first of this host's interfaces; set Advertise if others cannot reach it"
-	if ip, ok := sourceTo(elsewhere[0]); ok {
+	if ip, ok := sourceTo(documentationAddrs[0]); ok {
 		byDefault, chosen = ip, "by the default route"
 	}
 	for _, test := range []struct {
@@ -229,7 +229,7 @@ func TestAdvertisedOnAllInterfaces(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				defer cancel()
-				c := Config{resolver: names{a: map[string][]string{"shop": test.known}}}.private()
+				c := Config{resolver: names{a: map[string][]string{"shop": test.known}}}.withDefaults()
 				got, chosen, err := advertised(ctx, c, bindAddr{addr: netip.IPv4Unspecified()}, []seed{{"dns+shop:7960", "shop", 7960}})
 				if err != nil || got.Addr() != test.want || chosen != test.chosen {
 					t.Errorf("%v %s, %v; want %v %s", got, chosen, err, test.want, test.chosen)
@@ -304,9 +304,9 @@ func TestOwnAddressIsNoSeed(t *testing.T) {
 	}
 }
 
-// TestSeedLeadsBack gives members a load balancer as a seed that leads back to them. A member must not take
-// its own answer for that of another one, which would end the search before it has tried the key that the
-// other one reads.
+// TestSeedLeadsBack gives members a load balancer as a seed that leads back to them. A member must
+// not mistake its own response for a peer's, which would end the search before it has tried the
+// peer's key.
 func TestSeedLeadsBack(t *testing.T) {
 	other := join(t, Config{Keys: onlyNew})
 	addr, balancer := balanced(t)
@@ -316,7 +316,7 @@ func TestSeedLeadsBack(t *testing.T) {
 	}
 	addr, balancer = balanced(t)
 	alone := join(t, Config{Bind: addr, Seeds: []string{balancer}})
-	if _, s := alone.whyAlone(); !strings.Contains(s.reason(), "resolve only to this member") {
+	if _, s := alone.standaloneCauses(); !strings.Contains(s.reason(), "resolve only to this member") {
 		t.Errorf("reason %q", s.reason())
 	}
 }
@@ -375,7 +375,7 @@ func TestCommonFamilyFirst(t *testing.T) {
 		{parse(six, also6), parse(six, also6)},
 	} {
 		got := slices.Clone(test.addrs)
-		if commonFirst(got); !slices.Equal(got, test.want) {
+		if sortCommonFamilyFirst(got); !slices.Equal(got, test.want) {
 			t.Errorf("%v: %v, want %v", test.addrs, got, test.want)
 		}
 	}

@@ -13,14 +13,14 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// keepIdle is how long a service or an endpoint is kept after its last user has gone. If a group is
-// closed and opened again within that time, it finds its budget and the cluster's advice. An idle
-// one is dropped at once if another one needs the room.
+// keepIdle is how long a service or an endpoint is kept after its last user has released it. A
+// group that is closed and reopened within that time keeps its budget and the cluster's advice. An
+// idle entry is evicted immediately if the table is full.
 const keepIdle = 10 * time.Second
 
 func (c *cluster) HoldService(name string) (s *upstream.Service, done func()) {
 	s, done, full := hold(c, &c.services, name, func() *upstream.Service { return c.newService(name) })
-	if full && c.refused.Add(1) == 1 {
+	if full && c.refusedServices.Add(1) == 1 {
 		c.cfg.Logger.Warn("gossip: too many services are in use, so calls to this one and to any further ones follow local rules only: "+
 			"close groups and breakers that are no longer used, and give those for the same service the same name",
 			"service", name, "in_use", member.MaxUsed)
@@ -28,22 +28,23 @@ func (c *cluster) HoldService(name string) (s *upstream.Service, done func()) {
 	return s, done
 }
 
-// hold finds or makes a service or a quota, and counts one more user of it until done is called. full says that there was no room
-// for it. v is also zero if the name is not valid, or the Cluster is closed.
+// hold finds or creates a service or a quota, and holds a reference to it until done is called. v
+// is zero if the table is full, the name is invalid, or the Cluster is closed.
 func hold[V any](c *cluster, table *upstream.InUse[V], name string, create func() V) (v V, done func(), full bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed || coord.CheckName(name) != nil {
 		return v, func() {}, false
 	}
-	u, _ := table.Take(name, create) // the driver finds out which one made room
+	u, _ := table.Take(name, create) // the driver detects any eviction itself
 	if u == nil {
 		return v, func() {}, true
 	}
 	return u.Value, u.DoneOnce(&c.mu), false
 }
 
-// held returns the services or the quotas of this process by name, including those that the driver has not taken up yet.
+// held returns the services or the quotas of this process, sorted by name, including those that the
+// driver has not seen yet.
 func held[V any](c *cluster, table *upstream.InUse[V]) []V {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -54,8 +55,8 @@ func held[V any](c *cluster, table *upstream.InUse[V]) []V {
 	return all
 }
 
-// refuse counts an endpoint for which its service has no room, and logs the first one.
-func (c *cluster) refuse(service, endpoint string) {
+// refuseEndpoint counts an endpoint that exceeds its service's limit, and logs the first one.
+func (c *cluster) refuseEndpoint(service, endpoint string) {
 	if c.refusedEndpoints.Add(1) == 1 {
 		c.cfg.Logger.Warn("gossip: a service has too many endpoints in use, so calls to this endpoint and to any further ones follow local rules only: "+
 			"close groups and breakers that are no longer used, or spread the endpoints over several services",
@@ -63,9 +64,10 @@ func (c *cluster) refuse(service, endpoint string) {
 	}
 }
 
-// newService makes a service. The counters of its endpoints start at zero, even if the stewards
-// have heard higher ones from an earlier service of the same name. That is safe because no two
-// endpoints made here ever use the same tag, and stewards count each new tag from zero.
+// newService creates a service. The counters of its endpoints start at zero, even if the
+// aggregators have received higher ones from an earlier service of the same name. That is safe
+// because each endpoint created here gets a unique tag, and aggregators count each new tag from
+// zero.
 func (c *cluster) newService(name string) *upstream.Service {
 	s := upstream.NewService(name)
 	if !c.roster.Met() {
@@ -73,28 +75,29 @@ func (c *cluster) newService(name string) *upstream.Service {
 	}
 	c.applyShadow(s)
 	s.ReportAttempts()
-	s.WhenFull(func(endpoint string) { c.refuse(s.Name(), endpoint) })
+	s.WhenFull(func(endpoint string) { c.refuseEndpoint(s.Name(), endpoint) })
 	s.BeginWith(func(ep *upstream.Endpoint) model.Advice {
 		is := *ep.Advice()
-		if standing, ok := c.standingOn(s.Name(), ep.Name()); ok {
-			is = standing
+		if restriction, ok := c.restrictionOn(s.Name(), ep.Name()); ok {
+			is = restriction
 		}
-		is.Tag = (c.made.Add(1) - 1) << 16
+		is.Tag = (c.endpointsCreated.Add(1) - 1) << 16
 		var o override.Enforcer
-		a := o.Enforce(clock.Now(), is, c.orders.on(s.Name(), ep.Name()))
+		a := o.Enforce(clock.Now(), is, c.overrides.on(s.Name(), ep.Name()))
 		a.Tag = is.Tag
 		return a
 	})
 	return s
 }
 
-// syncServices takes up new services and lets go of the services and quotas that nobody uses any more.
+// syncServices starts tracking new services, and drops unused services and quotas.
 func (d *driver) syncServices(now time.Duration) {
 	d.c.mu.Lock()
 	d.c.services.Forget(now - keepIdle)
 	d.c.shares.Forget(now - keepIdle)
 	for _, u := range d.c.services.All() {
-		if d.used.Get(u.Name) == nil { // otherwise an old service of that name is dropped first, and the node must see a tick without it
+		// An old service of the same name is dropped first: the node must see a tick without it.
+		if d.used.Get(u.Name) == nil {
 			d.used.Set(&usedService{name: u.Name, svc: u.Value, notes: monitor.Service{Service: u.Value}})
 		}
 	}
@@ -109,15 +112,14 @@ func (d *driver) syncServices(now time.Duration) {
 	d.c.mu.Unlock()
 	for _, s := range gone {
 		for _, u := range s.endpoints.All() {
-			d.watcher.gone(u)
+			d.watcher.removeEndpoint(u)
 		}
 		leaveBudget(now, s)
 		s.svc.Release()
 	}
 }
 
-// endpointsOf returns the endpoints of a service. Before that it takes up new ones and lets go of
-// those that nobody uses any more.
+// endpointsOf returns the endpoints of a service, after adding new ones and dropping unused ones.
 func (d *driver) endpointsOf(now time.Duration, s *usedService) []*usedEndpoint {
 	s.svc.Forget(now - keepIdle)
 	present := s.svc.Endpoints()
@@ -125,18 +127,18 @@ func (d *driver) endpointsOf(now time.Duration, s *usedService) []*usedEndpoint 
 	for _, ep := range present {
 		u := s.endpoints.Get(ep.Name())
 		if u == nil {
-			u = &usedEndpoint{service: s.name, ep: ep, notes: notes{Endpoint: monitor.Endpoint{Endpoint: ep, Service: &s.notes}}}
+			u = &usedEndpoint{service: s.name, ep: ep, notes: endpointNotes{Endpoint: monitor.Endpoint{Endpoint: ep, Service: &s.notes}}}
 			s.endpoints.Set(u)
 			d.advise(now, u, d.node.Advised(now, s.name, ep.Name()))
 		}
-		if u.ep == ep { // otherwise an old endpoint of that name is dropped first, as in syncServices
+		if u.ep == ep { // an old endpoint of that name is dropped first, as in syncServices
 			all = append(all, u)
 		}
 	}
 	if len(all) < s.endpoints.Len() {
 		for _, u := range slices.Clone(s.endpoints.All()) {
 			if !slices.Contains(all, u) {
-				d.watcher.gone(u)
+				d.watcher.removeEndpoint(u)
 				s.endpoints.Drop(u.Name())
 			}
 		}

@@ -141,9 +141,9 @@ func TestServiceIsKeptWhileInUse(t *testing.T) {
 	}
 }
 
-// TestServiceBeginsAfresh closes a group while its endpoint is down, and opens it again much later.
-// The member must learn that the endpoint is still down, and the stewards must hear the member when
-// the endpoint has recovered.
+// TestServiceBeginsAfresh closes a group while its endpoint is down, and reopens it much later. The
+// member must learn that the endpoint is still down, and the aggregators must accept its reports
+// when the endpoint has recovered.
 func TestServiceBeginsAfresh(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 5

@@ -7,8 +7,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// SuspendVariable is the environment variable that suspends every member that is started with it, as
-// Suspend does. Empty, 0, false, no and off mean that it is not set. Resume ends it.
+// SuspendVariable is the environment variable that makes a member start suspended, as after
+// Suspend. The values "", 0, false, no and off count as unset. Resume ends the suspension.
 const SuspendVariable = "MURMURATION_SUSPEND"
 
 func (c *cluster) Suspend() {
@@ -23,7 +23,7 @@ func (c *cluster) Resume() {
 	}
 }
 
-// suspend reports whether that changes anything.
+// suspend sets the suspended state of all services, and reports whether it has changed.
 func (c *cluster) suspend(on bool) (changed bool) {
 	changed = c.suspended.Swap(on) != on
 	for {
@@ -31,16 +31,16 @@ func (c *cluster) suspend(on bool) (changed bool) {
 		for _, s := range held(c, &c.services) {
 			s.Shadow(upstream.ShadowBySwitch, is)
 		}
-		if c.suspended.Load() == is { // else somebody has changed it meanwhile
+		if c.suspended.Load() == is { // otherwise a concurrent call has changed it
 			return changed
 		}
 	}
 }
 
-// suspendedByEnvironment reports whether SuspendVariable says so. In doubt it does: whoever sets a
-// switch for emergencies wants it to work.
+// suspendedByEnvironment reports whether SuspendVariable is set. Unknown values count as set,
+// because an emergency switch should not fail on a typo.
 func suspendedByEnvironment() bool {
-	switch strings.ToLower(variable(SuspendVariable)) {
+	switch strings.ToLower(getenv(SuspendVariable)) {
 	case "", "0", "false", "no", "off":
 		return false
 	}
@@ -51,19 +51,20 @@ func suspendedByEnvironment() bool {
 func (c *cluster) applyShadow(s *upstream.Service) {
 	s.Shadow(upstream.ShadowBySwitch, c.suspended.Load())
 	s.Shadow(upstream.ShadowByCluster, c.cfg.Shadow)
-	s.Shadow(upstream.ShadowByOrder, model.LocalRulesFor(c.orders.active(), s.Name()) != nil)
+	s.Shadow(upstream.ShadowByOrder, model.LocalRulesFor(c.overrides.active(), s.Name()) != nil)
 }
 
-// applyShadowOrders follows operators' orders that turn shadow mode on or off.
-func (c *cluster) applyShadowOrders() {
+// applyShadowOverrides turns shadow mode on or off according to the LocalRules overrides.
+func (c *cluster) applyShadowOverrides() {
 	for _, s := range held(c, &c.services) {
-		s.Shadow(upstream.ShadowByOrder, model.LocalRulesFor(c.orders.active(), s.Name()) != nil)
+		s.Shadow(upstream.ShadowByOrder, model.LocalRulesFor(c.overrides.active(), s.Name()) != nil)
 	}
 }
 
-// shadowOf says in words why all services of this process are in shadow mode, or "" if they are not.
-func (c *cluster) shadowOf() string {
-	switch o := model.LocalRulesFor(c.orders.active(), model.AllServices); {
+// shadowReason describes why all services of this process are in shadow mode, or returns "" if they
+// are not.
+func (c *cluster) shadowReason() string {
+	switch o := model.LocalRulesFor(c.overrides.active(), model.AllServices); {
 	case c.suspended.Load():
 		return "this process follows local rules only, because the coordination was suspended by Suspend or " + SuspendVariable + "; to end that, call Resume, or restart without the variable"
 	case c.cfg.Shadow:

@@ -22,7 +22,7 @@ func TestSuspend(t *testing.T) {
 		f.until(t, "complete lists", 3*time.Minute, f.complete(6))
 		steps := 0
 		load := func() { // each member calls so seldom that it does what the cluster says
-			if steps++; steps%seldom == 0 {
+			if steps++; steps%lowTrafficSteps == 0 {
 				for _, ep := range f.eps {
 					call(ep, false)
 				}
@@ -44,7 +44,7 @@ func TestSuspend(t *testing.T) {
 		if a := ep.Advice(); a.InForce() || a.Coordinated() {
 			t.Fatalf("in force after Suspend: %+v", *a)
 		}
-		for range 50 * seldom {
+		for range 50 * lowTrafficSteps {
 			load()
 			time.Sleep(tick / 5)
 			if ep.Advice().InForce() {
@@ -73,9 +73,9 @@ func TestSuspend(t *testing.T) {
 	})
 }
 
-// TestLocalRulesByOrder checks that an operator can put all members into shadow mode, for one service
-// or all, and that other orders have no effect there.
-func TestLocalRulesByOrder(t *testing.T) {
+// TestLocalRulesByOverride checks that an operator can put all members into shadow mode, for one
+// service or all, and that other overrides have no effect there.
+func TestLocalRulesByOverride(t *testing.T) {
 	k, operators := operator(1)
 	a := join(t, Config{Operators: operators})
 	b := join(t, Config{Operators: operators, Seeds: []string{a.Addr()}, RequireSeeds: true})

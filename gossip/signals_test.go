@@ -15,9 +15,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// The tests in this file check that a process is told about each change in the coordination before
-// the first request fails because of it. They run over real sockets, with incidents of every kind.
-// They check the order of events, and no times.
+// The tests in this file check that a process is notified of each change in the coordination before
+// the first request fails because of it. They use real sockets and incidents of every kind, and
+// check the sequence of events, not their timing.
 
 // TestSignalsOfAStall is incident S1: the server stalls.
 func TestSignalsOfAStall(t *testing.T) {
@@ -30,8 +30,8 @@ func TestSignalsOfAStall(t *testing.T) {
 	s.check()
 }
 
-// TestSignalsOfASplit is incident S8: the gossip network splits 60 to 40 while the server stalls.
-// One of the stewards is on the smaller side, which has to appoint others.
+// TestSignalsOfASplit is incident S8: the gossip network is partitioned 60 to 40 while the server
+// stalls. One aggregator is on the smaller side, which has to choose the others anew.
 func TestSignalsOfASplit(t *testing.T) {
 	testenv.SlowOnly(t, "takes 20 seconds")
 	t.Parallel()
@@ -40,7 +40,7 @@ func TestSignalsOfASplit(t *testing.T) {
 	s.stall()
 	s.waitRefused(5)
 	stewards := s.stewarded
-	far := []*patient{s.find(stewards[2])}
+	far := []*process{s.find(stewards[2])}
 	for _, p := range s.patients {
 		if len(far) < 3 && !slices.Contains(stewards, p.cluster.name) {
 			far = append(far, p)
@@ -51,15 +51,15 @@ func TestSignalsOfASplit(t *testing.T) {
 		ports = append(ports, int(netip.MustParseAddrPort(p.cluster.Addr()).Port()))
 	}
 	s.network.Split(ports...)
-	s.waitFor("the sides to miss each other", func(p *patient) bool { return p.cluster.Health().Missing > 0 })
+	s.waitFor("the sides to miss each other", func(p *process) bool { return p.cluster.Health().Missing > 0 })
 	s.waitRefused(5)
 	s.recover()
 	s.check()
 }
 
-// TestSignalsOfStewardsThatCrash lets two stewards crash, one after the other, while the server
-// stalls. The remaining members hear only one steward until others have been appointed.
-func TestSignalsOfStewardsThatCrash(t *testing.T) {
+// TestSignalsOfAggregatorCrashes crashes two aggregators, one after the other, while the server
+// stalls. The remaining members have only one aggregator until replacements take over.
+func TestSignalsOfAggregatorCrashes(t *testing.T) {
 	testenv.SlowOnly(t, "takes up to 15 seconds")
 	for crashes := 1; crashes <= 2; crashes++ {
 		t.Run(fmt.Sprint(crashes), func(t *testing.T) {
@@ -71,7 +71,7 @@ func TestSignalsOfStewardsThatCrash(t *testing.T) {
 			for _, name := range s.stewarded[:crashes] {
 				s.crash(s.find(name))
 			}
-			s.waitFor("the crash to be noticed", func(p *patient) bool { return p.cluster.Health().Members == 5-crashes })
+			s.waitFor("the crash to be noticed", func(p *process) bool { return p.cluster.Health().Members == 5-crashes })
 			s.waitRefused(5)
 			s.recover()
 			s.check()
@@ -79,9 +79,9 @@ func TestSignalsOfStewardsThatCrash(t *testing.T) {
 	}
 }
 
-// TestSignalsOfALiar is incident S9: one steward lies. While the server is healthy, no request may
-// be refused because of it. That the steward disagrees with the others must be told before any
-// request is refused.
+// TestSignalsOfALiar is incident S9: one aggregator sends false verdicts. While the server is
+// healthy, they must not cause a refusal. The disagreement must be reported before any request is
+// refused.
 func TestSignalsOfALiar(t *testing.T) {
 	testenv.SlowOnly(t, "takes some seconds of fleets on sockets")
 	for name, lie := range map[string]wire.VerdictRow{
@@ -96,7 +96,7 @@ func TestSignalsOfALiar(t *testing.T) {
 				return slices.ContainsFunc(h.Disagreements, func(d Disagreement) bool { return d.Steward == liar })
 			}
 			if lie.Phi < model.PhiFull {
-				s.waitFor("the lie to be noticed", func(p *patient) bool { h := p.cluster.Health(); return disagrees(&h) })
+				s.waitFor("the lie to be noticed", func(p *process) bool { h := p.cluster.Health(); return disagrees(&h) })
 				if n := s.log.count(-1, func(l line) bool { return l.what == "failure" }); n > 0 {
 					t.Errorf("%d requests failed for what one steward says", n)
 				}
@@ -117,7 +117,7 @@ func TestSignalsOfALiar(t *testing.T) {
 	}
 }
 
-// lies adds a member that becomes a steward of the service and repeats the same verdict for ever.
+// lies adds a member that becomes an aggregator of the service and repeats the same verdict for ever.
 // It returns the member's name.
 func (s *scene) lies(row wire.VerdictRow) string {
 	s.t.Helper()
@@ -125,7 +125,7 @@ func (s *scene) lies(row wire.VerdictRow) string {
 	if _, err := d.c.ml.Load().Join([]string{s.patients[0].cluster.Addr()}); err != nil {
 		s.t.Fatal(err)
 	}
-	s.waitFor("the liar to be known", func(p *patient) bool { return p.cluster.Health().Members == len(s.patients)+1 })
+	s.waitFor("the liar to be known", func(p *process) bool { return p.cluster.Health().Members == len(s.patients)+1 })
 	service := "svc"
 	for i := 0; !slices.Contains(s.patients[0].top(service), d.c.name); i++ {
 		service = fmt.Sprint("svc-", i)

@@ -26,7 +26,7 @@ func TestRequiredSeedsAreWaitedFor(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := &lateNames{after: 2, ip: netip.MustParseAddr(host)}
-	b := join(t, Config{Seeds: []string{"dns+shop:" + port}, resolver: r, RequireSeeds: true, JoinTimeout: patience, RejoinInterval: -1})
+	b := join(t, Config{Seeds: []string{"dns+shop:" + port}, resolver: r, RequireSeeds: true, JoinTimeout: waitTimeout, RejoinInterval: -1})
 	if n := len(b.Members()); n != 2 {
 		t.Errorf("%d members, want 2", n)
 	}
@@ -64,14 +64,14 @@ func TestSeedsBehindDeadNameServer(t *testing.T) {
 type secondServer struct{ names }
 
 func (s secondServer) LookupNetIP(ctx context.Context, network, host string) ([]netip.Addr, error) {
-	if !pause(ctx, 5200*time.Millisecond) {
+	if !sleep(ctx, 5200*time.Millisecond) {
 		return nil, ctx.Err()
 	}
 	return s.names.LookupNetIP(ctx, network, host)
 }
 
 func (s secondServer) LookupSRV(ctx context.Context, service, proto, name string) (string, []*net.SRV, error) {
-	if !pause(ctx, 5200*time.Millisecond) {
+	if !sleep(ctx, 5200*time.Millisecond) {
 		return "", nil, ctx.Err()
 	}
 	return s.names.LookupSRV(ctx, service, proto, name)
@@ -130,7 +130,7 @@ func TestPaceOfRounds(t *testing.T) {
 		early    int              // minimum number of rounds within joinTimeout
 		late     [2]time.Duration // range of the time between two rounds in the long run; 0: there are no more rounds
 	}{
-		{"alone", false, 30 * time.Second, 5, [2]time.Duration{alonePause / 2, alonePause * 2}},
+		{"alone", false, 30 * time.Second, 5, [2]time.Duration{standaloneRoundDelay / 2, standaloneRoundDelay * 2}},
 		{"in company", true, 30 * time.Second, 3, [2]time.Duration{15 * time.Second, time.Minute}},
 		{"alone, only at Join", false, -1, 5, [2]time.Duration{}},
 		{"in company, only at Join", true, -1, 1, [2]time.Duration{}},
@@ -144,7 +144,7 @@ func TestPaceOfRounds(t *testing.T) {
 					own:   func() func(netip.AddrPort) bool { return notOwn },
 					known: func(netip.AddrPort) bool { return false },
 					alone: func() bool { return !test.company },
-					four:  func() bool { return true },
+					ipv4:  func() bool { return true },
 					join:  func(netip.AddrPort) error { return errors.New("refused") },
 					after: func(round) { at = append(at, time.Since(began)) },
 				}
@@ -174,7 +174,7 @@ func TestMembersOfTwoFamilies(t *testing.T) {
 	met := map[netip.AddrPort]bool{netip.MustParseAddrPort("10.0.0.1:7960"): true, netip.MustParseAddrPort("10.0.0.2:7960"): true}
 	for _, alone := range []bool{true, false} {
 		j := &joiner{
-			seeds: []seed{{"dns+shop:7960", "shop", 7960}}, four: func() bool { return true },
+			seeds: []seed{{"dns+shop:7960", "shop", 7960}}, ipv4: func() bool { return true },
 			resolver: names{a: map[string][]string{"shop": {"10.0.0.1", "fd00::1", "10.0.0.2", "fd00::2"}}},
 			own:      func() func(netip.AddrPort) bool { return notOwn },
 			known:    func(a netip.AddrPort) bool { return !alone && met[a] },

@@ -25,8 +25,8 @@ import (
 
 const (
 	switchoverInbox = 1024      // messages that may wait for a group; a poll gets one from each peer
-	maxLostPeers    = 128       // that a group keeps trying to reach
-	lostPeerExpiry  = time.Hour // after which only memberlist's rejoin finds a lost peer
+	maxLostPeers    = 128       // lost peers that a group keeps trying to reach
+	lostPeerExpiry  = time.Hour // after this, only a rejoin finds a lost peer
 )
 
 // switchovers are the active/passive groups of this process.
@@ -64,11 +64,12 @@ func (c *cluster) CoordSwitchover(service string) (peerlink.Link, error) {
 		return nil, fmt.Errorf("a member of a cluster can have active/passive groups for at most %d services", roster.MaxSwitchovers)
 	}
 	s.links = append(s.links, l)
-	l.meet(clock.Now(), c.roster.Members())
+	l.setMembers(clock.Now(), c.roster.Members())
 	return l, nil
 }
 
-// announceSwitchovers puts the services of the links into this member's metadata, unless they are too many.
+// announceSwitchovers puts the services of the links into this member's metadata. It reports false
+// if there are too many.
 func (c *cluster) announceSwitchovers(links []*switchoverLink) bool {
 	services := make([]string, len(links))
 	for i, l := range links {
@@ -78,22 +79,22 @@ func (c *cluster) announceSwitchovers(links []*switchoverLink) bool {
 	if marks == "" && len(links) > 0 {
 		return false
 	}
-	if c.delegate.describe(func(m *roster.Meta) { m.Switchovers = marks }) {
-		c.tellAboutSelf()
+	if c.delegate.updateMeta(func(m *roster.Meta) { m.Switchovers = marks }) {
+		c.metadataChanged()
 	}
 	return true
 }
 
-// meet updates the peers of all groups.
-func (s *switchovers) meet(now time.Duration, live []roster.Member) {
+// setMembers updates the peers of all groups.
+func (s *switchovers) setMembers(now time.Duration, live []roster.Member) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, l := range s.links {
-		l.meet(now, live)
+		l.setMembers(now, live)
 	}
 }
 
-func (l *switchoverLink) meet(now time.Duration, members []roster.Member) {
+func (l *switchoverLink) setMembers(now time.Duration, members []roster.Member) {
 	var peers switchover.Peers
 	was, mark := l.known, roster.UsesOf([]string{l.service})
 	l.known = map[string]switchoverPeer{}
@@ -162,7 +163,7 @@ func (l *switchoverLink) Publish(a model.Active)            { l.active.Store(&a)
 func (l *switchoverLink) Logger() monitor.Logger            { return l.cluster.cfg.Logger }
 
 func (l *switchoverLink) Orders(endpoint string) model.Orders {
-	return l.cluster.orders.on(l.service, endpoint)
+	return l.cluster.overrides.on(l.service, endpoint)
 }
 
 func (l *switchoverLink) Siblings() bool {

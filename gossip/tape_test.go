@@ -94,7 +94,7 @@ func record(t *testing.T) []*replay.Tape {
 	var breakers []*breaker.Breaker
 	for range taped {
 		tape := &replay.Tape{}
-		m := join(t, Config{Seeds: seeds, RequireSeeds: seeds != nil, JoinTimeout: patience, hears: tape})
+		m := join(t, Config{Seeds: seeds, RequireSeeds: seeds != nil, JoinTimeout: waitTimeout, listener: tape})
 		if seeds == nil {
 			seeds = []string{m.Addr()}
 		}
@@ -130,7 +130,7 @@ func record(t *testing.T) []*replay.Tape {
 	began := time.Now()
 	clustertest.Poll(t, "verdicts that all is well", all(func(i int) bool { return advice(i).Coordinated() && !advice(i).InForce() }))
 	srv.stalled.Store(true)
-	// Not the breakers' status: a member's own window dims it before any steward has seen enough.
+	// Not the breakers' status: a member's own window dims it before any aggregator has seen enough.
 	clustertest.Poll(t, "verdicts that dim", all(func(i int) bool { return advice(i).Coordinated() && advice(i).Phi < model.PhiFull }))
 	dimmed := time.Since(began)
 	srv.stalled.Store(false)
@@ -158,7 +158,7 @@ func closeAll(members []*hooked) []error {
 	return errs
 }
 
-// said counts what a member decided as a steward, and what it followed.
+// said counts what a member decided as an aggregator, and what it followed.
 type said struct{ dimmed, raised, followed, eased int }
 
 func hear(t *testing.T, tape *replay.Tape) (n said) {

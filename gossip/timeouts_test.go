@@ -9,7 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-func TestTimeoutsThatDoNotSuit(t *testing.T) {
+func TestUnsuitableTimeouts(t *testing.T) {
 	d := bench(t)
 	for service, takes := range map[string]time.Duration{"reports": 900 * time.Millisecond, "payments": 14 * time.Millisecond, "stock": 14 * time.Millisecond} {
 		svc := upstream.Resolve(membership.Of(d.c), service)
@@ -24,7 +24,7 @@ func TestTimeoutsThatDoNotSuit(t *testing.T) {
 	}
 	now := clock.Now()
 	d.sample(now)
-	d.watcher.observe(now, &d.known)
+	d.watcher.observe(now, &d.driverState)
 	said := map[string]string{}
 	for _, f := range d.c.Health().TimeoutFaults {
 		said[f.Service] = f.String()

@@ -6,10 +6,9 @@ import (
 	"testing"
 )
 
-// TestStrangers checks that a connection does not count as a stranger's if it is closed before it
-// has named its cluster. Such connections come from members that crash, and from checks whether a
-// port is open.
-func TestStrangers(t *testing.T) {
+// TestLabelMismatches checks that a connection that closes before naming its cluster is not counted
+// as a label mismatch. Such connections come from crashing members and from port checks.
+func TestLabelMismatches(t *testing.T) {
 	m := join(t, Config{Cluster: "test"})
 	for _, test := range []struct {
 		says      string

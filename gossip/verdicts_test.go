@@ -43,7 +43,7 @@ func TestDisagreements(t *testing.T) {
 		test.last.Origin.Member = "m"
 		s.add("svc", "a", []member.Verdict{test.others, test.others, test.last})
 		var h Health
-		s.tell(&h)
+		s.fillHealth(&h)
 		if h.Disagree != test.want || len(h.Disagreements) != test.want {
 			t.Errorf("%s: %d disagree: %+v", test.name, h.Disagree, h.Disagreements)
 		}
@@ -61,7 +61,7 @@ func TestDisagreements(t *testing.T) {
 
 func TestStanding(t *testing.T) {
 	var h Health
-	new(verdictSummary).tell(&h)
+	new(verdictSummary).fillHealth(&h)
 	if h.VerdictAgeP50 != 0 || h.VerdictAgeP99 != 0 || h.Disagree != 0 {
 		t.Errorf("of no verdicts: %+v", h)
 	}
@@ -74,11 +74,11 @@ func TestStanding(t *testing.T) {
 		healthy := member.Verdict{Row: &member.CompactVerdict{Phi: model.PhiFull}, Age: v.Age, Fresh: true}
 		s.add("svc", "a", []member.Verdict{healthy, healthy, v})
 	}
-	s.tell(&h)
+	s.fillHealth(&h)
 	if h.VerdictAgeP50 != 100*time.Millisecond || h.VerdictAgeP99 != 198*time.Millisecond {
 		t.Errorf("percentiles of 1 to 200 ms: %v, %v", h.VerdictAgeP50, h.VerdictAgeP99)
 	}
-	if h.Disagree != 200 || len(h.Disagreements) != mostShown || h.Disagreements[0].Steward != "m001" {
+	if h.Disagree != 200 || len(h.Disagreements) != maxListed || h.Disagreements[0].Steward != "m001" {
 		t.Errorf("%d of %d disagreements are shown, from %q on", len(h.Disagreements), h.Disagree, h.Disagreements[0].Steward)
 	}
 }

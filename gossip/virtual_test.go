@@ -26,10 +26,10 @@ func size(t *testing.T) int {
 	return 10
 }
 
-// TestFleetDimsAndRecovers lets an endpoint fail slowly. All members must dim it alike within a few
-// seconds, let about three probes a second through while it is down, and let all calls through
+// TestFleetThrottlesAndRecovers lets an endpoint fail slowly. All members must throttle it equally
+// within a few seconds, send about three probes a second while it is down, and admit all calls
 // again when it has recovered.
-func TestFleetDimsAndRecovers(t *testing.T) {
+func TestFleetThrottlesAndRecovers(t *testing.T) {
 	testenv.ParallelCPUBound(t)
 	n := size(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -43,7 +43,7 @@ func TestFleetDimsAndRecovers(t *testing.T) {
 		load := func() { // each member calls so seldom that it does what the cluster says
 			steps++
 			for i, ep := range f.eps {
-				if (steps+i)%seldom != 0 {
+				if (steps+i)%lowTrafficSteps != 0 {
 					continue
 				}
 				wanted++
@@ -161,12 +161,13 @@ func TestLostMemberFadesToLocalRules(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, n, 3)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(n))
-		// A steward goes on to decide, for itself. The few calls that it still hears of may all go as probes.
-		i := f.notSteward("payments")
+		// An aggregator keeps deciding for itself. The few calls that it still sees may all be sent
+		// as probes.
+		i := f.nonAggregator("payments")
 		lost, ep := f.members[i], f.eps[i]
 		steps := 0
 		load := func() { // each member calls so seldom that it does what the cluster says
-			if steps++; steps%seldom == 0 {
+			if steps++; steps%lowTrafficSteps == 0 {
 				for _, ep := range f.eps {
 					call(ep, false)
 				}
@@ -201,9 +202,9 @@ func TestLostMemberFadesToLocalRules(t *testing.T) {
 	})
 }
 
-// TestStewardsCrash checks that a crashed member is missed within a few seconds, and that other
-// stewards take over without letting go of the endpoint in between.
-func TestStewardsCrash(t *testing.T) {
+// TestAggregatorsCrash checks that a crash is detected within a few seconds, and that other
+// aggregators take over without lifting the endpoint's restriction in between.
+func TestAggregatorsCrash(t *testing.T) {
 	testenv.ParallelCPUBound(t)
 	n := size(t)
 	synctest.Test(t, func(t *testing.T) {

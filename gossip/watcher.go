@@ -16,58 +16,61 @@ import (
 	"github.com/murmuration-go/murmuration/internal/monitor/clusterlog"
 )
 
-const outOfUse = int8(2 * time.Second / tick) // ticks without traffic after which an endpoint is no longer in use
+const idleTicks = int8(2 * time.Second / tick) // ticks without traffic that end an endpoint's use
 
-// watcher tells people what happens: by Health, the log, hooks, records of incidents, and the history.
+// watcher is the member's observability layer. It maintains Health, the incident records and the
+// history, writes the log and calls the hooks.
 //
-// The driver calls it at each tick, and when members or advice have changed, with what it knows by then.
-// The watcher does not know the driver, and decides nothing about calls. Its methods for drift, paths and the history
-// are in the files of these subjects. Package watch tells of single endpoints.
+// The driver calls it with its current state at each tick, and when the members or the advice have
+// changed. The watcher has no reference to the driver, and makes no decisions about calls. Its
+// methods for drift, paths and the history are in the files of those names. Package monitor reports
+// on single endpoints.
 type watcher struct {
 	c *cluster
 
-	mode    modeInForce
+	mode    modeTracker
 	since   time.Time // when the mode began
-	met     bool      // there has been another member
-	members int       // as Hooks.MembersChanged was last told
+	hadPeer bool      // the member has had a peer
+	members int       // the count last passed to Hooks.MembersChanged
 
-	split, mixed, closed, lost bool // the log has told of a split, of members that call different servers, of faults, of a lost address
+	// Each flag is true while a warning about that condition stands in the log.
+	splitLogged, mixedLogged, pathsLogged, addressLogged bool
 
-	strange []string // programs that have nothing in common with this one, as the log last had them
+	unrelated []string // the unrelated programs last logged
 
 	faults   []reachability.Fault // paths to other members that do not work
 	faultsAt time.Duration        // when faults was updated
 
 	endpoint *monitor.Watcher
 
-	// between limits how often the watcher looks at everything between two ticks. Where thousands of
-	// endpoints fail at once, it would otherwise take more time than all that it watches.
-	between *rate.Limiter
+	// extraScans limits the scans of all endpoints between two ticks. When thousands of endpoints
+	// fail at once, the scans would otherwise cost more than the coordination itself.
+	extraScans *rate.Limiter
 
 	recorded time.Duration // when the last point of the history was added
 }
 
-// notes are what the watcher keeps about an endpoint.
-type notes struct {
+// endpointNotes is the watcher's state for an endpoint.
+type endpointNotes struct {
 	monitor.Endpoint
 	from   time.Duration // when the traffic began
-	last   time.Duration // when there was last any
+	last   time.Duration // when there was last traffic
 	busy   int8          // ticks for which the endpoint stays in use without further traffic
 	inUse  bool
 	series *series // nil if no history is kept
 }
 
 func newWatcher(c *cluster) *watcher {
-	w := &watcher{c: c, since: time.Now(), recorded: clock.Now(), faultsAt: clock.Now(), between: rate.NewLimiter(20, 20)}
-	w.endpoint = monitor.New(monitor.Watcher{Member: &monitor.Member{Name: c.name}, Zone: c.cfg.Zone, Log: c.cfg.Logger, Level: c.cfg.recordLevel, Record: w.keep, Cluster: clusterlog.Cluster(func(endpoint string) (called, below string) {
+	w := &watcher{c: c, since: time.Now(), recorded: clock.Now(), faultsAt: clock.Now(), extraScans: rate.NewLimiter(20, 20)}
+	w.endpoint = monitor.New(monitor.Watcher{Member: &monitor.Member{Name: c.name}, Zone: c.cfg.Zone, Log: c.cfg.Logger, Level: c.cfg.recordLevel, Record: w.recordIncident, Cluster: clusterlog.Cluster(func(endpoint string) (called, below string) {
 		m, called := c.roster.At(endpoint)
 		return called, m.Below
 	})})
 	return w
 }
 
-// keep keeps the record of an incident, and passes it on.
-func (w *watcher) keep(r *Incident) {
+// recordIncident stores a completed incident, and passes it to the file and the hook.
+func (w *watcher) recordIncident(r *Incident) {
 	w.c.incidents.add(r)
 	w.c.incidentFile.write(r)
 	if f := w.c.cfg.Hooks.Incident; f != nil {
@@ -75,15 +78,15 @@ func (w *watcher) keep(r *Incident) {
 	}
 }
 
-// gone ends what is told of an endpoint that this process has ceased to use.
-func (w *watcher) gone(u *usedEndpoint) {
+// removeEndpoint drops the history of an endpoint that is no longer used, and ends its incident.
+func (w *watcher) removeEndpoint(u *usedEndpoint) {
 	w.c.history.forget(u.notes.series)
 	w.endpoint.Gone(&u.notes.Endpoint)
 }
 
-// count takes in the counters of an endpoint. It works out whether the endpoint is in use: it had traffic
-// in the last two seconds, and the traffic began long enough ago that verdicts can be expected.
-func (w *watcher) count(now time.Duration, u *usedEndpoint, sample *model.Sample) {
+// track records the counters of an endpoint, and determines whether it is in use: it had traffic in
+// the last two seconds, and the traffic began long enough ago that verdicts can be expected.
+func (w *watcher) track(now time.Duration, u *usedEndpoint, sample *model.Sample) {
 	n := &u.notes
 	called := sample.Totals != n.Totals
 	w.endpoint.Track(&n.Endpoint, sample)
@@ -92,44 +95,44 @@ func (w *watcher) count(now time.Duration, u *usedEndpoint, sample *model.Sample
 		if n.busy == 0 {
 			n.from = now
 		}
-		n.busy, n.last = outOfUse, now
+		n.busy, n.last = idleTicks, now
 	case n.busy > 0:
 		n.busy--
 	}
-	n.inUse = n.busy > 0 && now-n.from >= settle
+	n.inUse = n.busy > 0 && now-n.from >= modeSettleTime
 }
 
-// observe updates Health, and tells the log and the hooks what has changed.
-func (w *watcher) observe(now time.Duration, k *known) {
+// observe updates Health, and reports changes to the log and the hooks.
+func (w *watcher) observe(now time.Duration, k *driverState) {
 	missing, members, delay := w.c.roster.Missing(now), max(len(k.members), 1), slices.Max(k.delays[:])
 	h := Health{
 		Name: w.c.name, Members: members, Services: k.used.Len(), Missing: missing, SplitSuspected: roster.IsSplit(missing, members),
 		Trust: trustOf(delay), TickDelay: delay, LateTicks: k.counted.lateTicks, LostTicks: k.counted.lostTicks,
-		Sent: k.counted.sent, Cast: k.counted.cast, SendErrors: k.counted.sendErrors,
+		Sent: k.counted.sent, Cast: k.counted.broadcasts, SendErrors: k.counted.sendErrors,
 	}
-	short := w.endpoints(now, k, &h)
+	uncovered := w.checkEndpoints(now, k, &h)
 	h.Troubles = w.endpoint.Troubles()
-	mixed := mixedWords(h.MixedEndpoints)
-	w.tell(&w.mixed, mixed != "", "gossip: not all members call the same servers; two environments may share this cluster",
-		"gossip: there is no sign any more that members call different servers under the same endpoint name", asReason(mixed)...)
-	w.drift(now, k, &h)
-	w.timeouts(k, &h)
-	w.strangers(k, &h)
-	w.tell(&w.split, h.SplitSuspected, "gossip: several members have vanished; if they still run, the network is split and each side decides for itself; if they were stopped, call Leave before Close",
+	mixed := describeMixed(h.MixedEndpoints)
+	w.logTransition(&w.mixedLogged, mixed != "", "gossip: not all members call the same servers; two environments may share this cluster",
+		"gossip: there is no sign any more that members call different servers under the same endpoint name", reasonAttr(mixed)...)
+	w.checkDrift(now, k, &h)
+	w.checkTimeouts(k, &h)
+	w.checkUnrelated(k, &h)
+	w.logTransition(&w.splitLogged, h.SplitSuspected, "gossip: several members have vanished; if they still run, the network is split and each side decides for itself; if they were stopped, call Leave before Close",
 		"gossip: a split is no longer suspected: the missing members are back, were replaced, or have been gone for five minutes", "missing", missing, "members", members)
-	w.reach(now, k, &h)
-	closed := reachability.Describe(w.faults, len(k.addrs), w.c.at().Port())
-	w.tell(&w.closed, closed != "", "gossip: traffic between this member and some others fails, so its breakers and retries may miss what those members see",
-		"gossip: the traffic that failed between this member and others works again, or those members are gone", asReason(closed)...)
+	w.checkPaths(now, k, &h)
+	brokenPaths := reachability.Describe(w.faults, len(k.addrs), w.c.advertisedAddr().Port())
+	w.logTransition(&w.pathsLogged, brokenPaths != "", "gossip: traffic between this member and some others fails, so its breakers and retries may miss what those members see",
+		"gossip: the traffic that failed between this member and others works again, or those members are gone", reasonAttr(brokenPaths)...)
 
-	s := situation{members: members, trust: h.Trust, delay: delay, endpoints: h.Endpoints, short: short}
-	s.left, s.alone = w.c.whyAlone()
-	w.met = w.met || len(k.addrs) > 0
-	s.alone.met = w.met
-	mode, reason := s.judge()
-	lost := w.c.lost()
-	w.tell(&w.lost, lost != "", "gossip: other members cannot reach this one", "gossip: this host has an address again at which other members reach this one", asReason(lost)...)
-	for _, why := range []string{lost, w.c.shadowOf(), mixed, closed} {
+	s := modeInputs{members: members, trust: h.Trust, delay: delay, endpoints: h.Endpoints, uncovered: uncovered}
+	s.left, s.alone = w.c.standaloneCauses()
+	w.hadPeer = w.hadPeer || len(k.addrs) > 0
+	s.alone.hadPeer = w.hadPeer
+	mode, reason := s.evaluate()
+	lost := w.c.addressProblem()
+	w.logTransition(&w.addressLogged, lost != "", "gossip: other members cannot reach this one", "gossip: this host has an address again at which other members reach this one", reasonAttr(lost)...)
+	for _, why := range []string{lost, w.c.shadowReason(), mixed, brokenPaths} {
 		if why != "" && (mode != ModeAlone || why == lost) {
 			reason += "; " + why
 		}
@@ -138,13 +141,13 @@ func (w *watcher) observe(now time.Duration, k *known) {
 		h.Coverage = 0
 	}
 	from := w.mode.mode
-	changed := w.mode.move(now, mode, reason)
+	changed := w.mode.update(now, mode, reason)
 	if changed {
 		w.since = time.Now()
 	}
 	h.Mode, h.Reason, h.Since = w.mode.mode, w.mode.reason, w.since
-	w.c.setHealth(h, k.node.Stats(), k.counted.prunedCasts)
-	w.mode.say(w.c.cfg.Logger, now, changed, from, &s)
+	w.c.setHealth(h, k.node.Stats(), k.counted.prunedBroadcasts)
+	w.mode.logChange(w.c.cfg.Logger, now, changed, from, &s)
 	if f := w.c.cfg.Hooks.ModeChange; f != nil && changed {
 		f(from, w.mode.mode, w.mode.reason)
 	}
@@ -154,15 +157,15 @@ func (w *watcher) observe(now time.Duration, k *known) {
 	w.members = len(k.members)
 }
 
-// endpoints fills in what Health says about endpoints, and logs what begins and ends there. It returns for
-// how many of those in use fewer than two stewards are heard.
-func (w *watcher) endpoints(now time.Duration, k *known, h *Health) (short int) {
+// checkEndpoints sets the endpoint fields of h, and logs restrictions that begin or end. It returns
+// the number of endpoints in use with fewer than two fresh verdicts.
+func (w *watcher) checkEndpoints(now time.Duration, k *driverState, h *Health) (uncovered int) {
 	var t verdictSummary
 	var verdicts []member.Verdict // reused for each endpoint
 	fresh := 0
 	for u := range k.endpoints {
 		w.endpoint.Tell(now, &u.notes.Endpoint, u.advice)
-		// Calls leave an endpoint that cannot be reached, and the probes that remain are too few to
+		// Calls fail over from an unreachable endpoint, and the remaining probes are too few to
 		// count as use.
 		if now-u.notes.last < monitor.Abandoned && u.ep.OwnPathBroken() {
 			h.OwnPaths = append(h.OwnPaths, u.service+"/"+u.ep.Name())
@@ -181,24 +184,24 @@ func (w *watcher) endpoints(now time.Duration, k *known, h *Health) (short int) 
 			h.MixedEndpoints = append(h.MixedEndpoints, u.service+"/"+u.ep.Name())
 		}
 		h.Endpoints++
-		fresh += min(u.advice.Fresh, expected(h.Members))
+		fresh += min(u.advice.Fresh, aggregatorCount(h.Members))
 		if u.advice.Fresh < 2 {
-			short++
+			uncovered++
 		}
 	}
 	slices.Sort(h.OwnPaths)
 	slices.Sort(h.MixedEndpoints)
-	t.tell(h)
+	t.fillHealth(h)
 	h.Coverage = 1
 	if h.Endpoints > 0 {
-		h.Coverage = float64(fresh) / float64(h.Endpoints*expected(h.Members))
+		h.Coverage = float64(fresh) / float64(h.Endpoints*aggregatorCount(h.Members))
 	}
-	return short
+	return uncovered
 }
 
-// mixedWords says what is wrong where members call different servers under an endpoint's name; ""
-// if they do not.
-func mixedWords(endpoints []string) string {
+// describeMixed describes the problem that members call different servers under the given endpoint
+// names. It returns "" if there are none.
+func describeMixed(endpoints []string) string {
 	if len(endpoints) == 0 {
 		return ""
 	}
@@ -206,22 +209,22 @@ func mixedWords(endpoints []string) string {
 		"): wait if a rollout changes the URL; if two environments share the cluster, give each its own Config.Cluster and key; otherwise give each server an endpoint name of its own"
 }
 
-// tell logs when something begins to be the case, and when that is over. told is whether it has logged the
-// beginning.
-func (w *watcher) tell(told *bool, is bool, begins, ends string, attrs ...any) {
+// logTransition logs begins when a condition becomes true, and ends when it becomes false. logged
+// holds the previous state.
+func (w *watcher) logTransition(logged *bool, is bool, begins, ends string, attrs ...any) {
 	switch log := w.c.cfg.Logger; {
-	case is && !*told:
+	case is && !*logged:
 		log.Warn(begins, attrs...)
-	case !is && *told:
+	case !is && *logged:
 		log.Info(ends, attrs...)
 	}
-	*told = is
+	*logged = is
 }
 
-// asReason returns a log attribute, or none if there are no words.
-func asReason(words string) []any {
-	if words == "" {
+// reasonAttr returns the log attribute "reason", or nothing if text is empty.
+func reasonAttr(text string) []any {
+	if text == "" {
 		return nil
 	}
-	return []any{"reason", words}
+	return []any{"reason", text}
 }

@@ -16,16 +16,16 @@ type unreachable struct{}
 func (unreachable) OwnPath() bool { return true }
 func (unreachable) State() string { return "open" }
 
-// TestOwnPathIsToldBetweenProbes checks that Health goes on naming an endpoint that this member cannot
-// reach while its calls go elsewhere and only probes are left, but not when nobody calls any more.
-func TestOwnPathIsToldBetweenProbes(t *testing.T) {
+// TestOwnPathIsReportedBetweenProbes checks that Health keeps listing an unreachable endpoint while
+// its calls fail over and only probes remain, but not after all calls have stopped.
+func TestOwnPathIsReportedBetweenProbes(t *testing.T) {
 	d := bench(t)
 	ep := upstream.Resolve(membership.Of(d.c), "payments").Endpoint("eu")
 	ep.Join(unreachable{})
 	now := clock.Now()
 	told := func() bool {
 		d.sample(now)
-		d.watcher.observe(now, &d.known)
+		d.watcher.observe(now, &d.driverState)
 		return slices.Equal(d.c.Health().OwnPaths, []string{"payments/eu"})
 	}
 	for probe := range 3 {

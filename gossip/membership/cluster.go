@@ -1,8 +1,10 @@
-// Package membership has the Cluster that gossip.Join returns, and all that it tells. Package gossip has each of these types under
-// the same name, so programs need not import this one. Config, Join and the kinds of override are those of package gossip.
+// Package membership defines Cluster, the handle that gossip.Join returns, and the types in which a
+// member reports its state. Package gossip has an alias for each type, so programs need not import
+// this package. Config, Join and the override kinds that the comments mention are in package
+// gossip.
 //
-// It knows no network. So package otel can take a Cluster, and a program with telemetry but no cluster links neither package gossip
-// nor memberlist.
+// This package contains no networking code. Package otel can therefore accept a Cluster, and a
+// program with telemetry but no cluster links neither package gossip nor memberlist.
 package membership
 
 import (
@@ -20,22 +22,22 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// Cluster is this process's membership of a cluster. Its methods are safe for concurrent use. A
-// nil *Cluster stands for "no cluster", and all methods work on it. The same holds for a zero Cluster.
+// Cluster is this process's membership of a cluster. Its methods are safe for concurrent use. A nil
+// or zero Cluster means "no cluster", and all methods work on it.
 type Cluster struct{ member member }
 
-// self returns the member, which is none for a nil or zero Cluster.
+// self returns the implementation, which is noMember for a nil or zero Cluster.
 func (c *Cluster) self() member {
 	if c == nil || c.member == nil {
-		return none{}
+		return noMember{}
 	}
 	return c.member
 }
 
-// open is self for what a closed member cannot do.
+// open is like self, but also returns noMember if the member is closed.
 func (c *Cluster) open() member {
 	if c.self().Closed() {
-		return none{}
+		return noMember{}
 	}
 	return c.self()
 }
@@ -45,7 +47,7 @@ var (
 	_ subset.Cluster  = (*Cluster)(nil)
 )
 
-// member does what the methods of a Cluster say.
+// member is the implementation behind a Cluster. The methods are documented on Cluster.
 type member interface {
 	Closed() bool
 	Leave(ctx context.Context) error
@@ -75,7 +77,8 @@ type member interface {
 	CoordQuotas() []limits.Quota
 }
 
-// Of is for package gossip, which has the only kind of member. Programs call gossip.Join.
+// Of wraps the implementation in package gossip. It is for the library's own use; programs call
+// gossip.Join.
 func Of(m member) *Cluster { return &Cluster{m} }
 
 // Member is a live member of the cluster.
@@ -85,43 +88,46 @@ type Member struct {
 	Zone string `json:"zone,omitempty"`
 	Self bool   `json:"self,omitempty"`
 
-	// Version is the version of this module in the member's program. It is empty if the member does
-	// not tell it: its release does not, or its program was built from a checkout.
+	// Version is the version of this module in the member's program. It is empty if the member's
+	// release does not announce it, or if the program was built from a checkout.
 	Version string `json:"version,omitempty"`
 
-	// Program is the name of the member's program: Config.Program there. It is empty if the member's
-	// release does not tell it.
+	// Program is the member's Config.Program. It is empty if the member's release does not announce
+	// it.
 	Program string `json:"program,omitempty"`
 
-	// ActivePassive says that the member's release takes part in active/passive failover. Members of
-	// earlier releases choose their endpoints by themselves.
+	// ActivePassive is true if the member's release takes part in active/passive failover. Members
+	// of earlier releases choose their endpoints independently.
 	ActivePassive bool `json:"active_passive,omitempty"`
 
-	// Heard is when this member last sent a message to the member that was asked, and Trust how
-	// far it trusted its own view then, from 0 to 1.
+	// Heard is when the local member last received a message from this member. Trust is the
+	// confidence, from 0 to 1, that this member reported in that message; see Health.Trust.
 	//
-	// They are recorded from the first call of History on. They are set only for members that
-	// have a reason to send such messages: members report to the stewards of the services that
-	// they use.
+	// Both are recorded from the first call of History on. They are set only for members that send
+	// messages to the local one: a member reports only to the aggregators of the services that it
+	// calls.
 	Heard time.Time `json:"heard,omitzero"`
 	Trust *float64  `json:"trust,omitempty"`
 }
 
-// Leave tells the other members that this one is leaving, and waits until the message is on its
-// way. That takes some tenths of a second, or more than one if all leave at once. It takes 5 s at most, or until ctx ends;
-// then the error says which, and Close gives the message up to a second. From then on the member follows local rules. It
-// cannot join again: call Close next. Leaving twice does nothing.
+// Leave announces to the other members that this one is leaving, and waits until the announcement
+// has been sent. That takes a few tenths of a second, or over a second if all members leave at
+// once. Leave returns an error after 5 s or when ctx ends; Close then waits up to a second for the
+// announcement.
+//
+// After Leave the process follows local rules. The member cannot join again, so call Close next. A
+// second call of Leave does nothing.
 func (c *Cluster) Leave(ctx context.Context) error { return c.self().Leave(ctx) }
 
 // Close closes the sockets and waits until every goroutine has ended. From then on this process
 // follows local rules. Closing twice does nothing.
 //
-// Close does not tell the other members. Call Leave first if the process ends in good order.
-// Otherwise the others find out only after some seconds and take this member for crashed; if
-// several members close without leaving, that looks like a split network.
+// Close does not notify the other members, so call Leave first in a graceful shutdown. Otherwise
+// the others notice only after several seconds and treat this member as crashed. If several members
+// close without leaving, the others suspect a network partition.
 //
-// Close usually takes some milliseconds. If this member is just probing a peer that does not
-// answer, Close waits until the probe times out: about a second, and at most ten.
+// Close usually takes a few milliseconds. If the member is probing an unresponsive peer, Close
+// waits until the probe times out: about a second, and at most ten.
 func (c *Cluster) Close() error { return c.self().Close() }
 
 // Name returns Config.Cluster. The name of this member is in Health.
@@ -139,17 +145,17 @@ func (c *Cluster) Members() []Member { return c.self().Members() }
 // Health returns the state of the coordination. It is at most one tick (250 ms) old.
 func (c *Cluster) Health() Health { return c.self().Health() }
 
-// Probe finds out what keeps members from working together. It asks
+// Probe actively diagnoses connectivity and configuration problems between members. It
 //
-//   - the seeds that are not members to let this one join
-//   - each other member for an answer, by TCP and by UDP, there also in datagrams as large as those of
-//     gossip
-//   - each other member to connect to this one, and to tell its clock and its policies
-//   - members on other hosts whether they reach the other members on this one, and those that this one does
-//     not reach
+//   - tries to join the seeds that are not members
+//   - contacts every other member by TCP and by UDP, including with full-size gossip datagrams
+//   - asks every other member to connect back, and to report its clock and its policies
+//   - asks members on other hosts whether they can reach the other members on this host, and the
+//     members that this one cannot reach
 //
-// It takes up to ten seconds for each 16 members that do not answer, and ends early when ctx
-// ends. Health.Unreachable has what the member notices by itself, after half a minute or more.
+// Probe takes up to ten seconds for every 16 unresponsive members, and returns early when ctx ends.
+// Health.Unreachable lists the faults that the member detects passively, which takes half a minute
+// or more.
 func (c *Cluster) Probe(ctx context.Context) Probed { return c.open().Probe(ctx) }
 
 // Services returns what the callers of each service experience in this process, sorted by service.
@@ -165,10 +171,10 @@ func (c *Cluster) Services() []ServiceStatus {
 // none if the cluster is closed or nil.
 func (c *Cluster) Endpoints() []Endpoint { return c.self().Endpoints() }
 
-// Decisions returns the latest decisions of this process about all services, at most n, the
-// newest first. The last 256 for each service are kept. While first attempts avoid an endpoint, what
-// restricts only its retries is left out, since that may change with every probe. There are none if the
-// cluster is closed or nil.
+// Decisions returns this process's latest n decisions about all services, newest first. The last
+// 256 are kept for each service. While an endpoint is ejected, decisions that restrict only its
+// retries are omitted, because they may change with every probe. There are none if the cluster is
+// closed or nil.
 func (c *Cluster) Decisions(n int) []Decision { return c.self().Decisions(n) }
 
 // Budgets returns the retry budgets of this process that take part in the cluster, sorted by
@@ -216,14 +222,14 @@ func (c *Cluster) History(service string, since time.Time) History {
 	return c.self().History(service, since)
 }
 
-// Verdicts returns the stewards' verdicts about the endpoints that History covers, as they were at
-// most a second ago. They are in the order in which the endpoints were first seen, and recorded
-// from the first call of History on.
+// Verdicts returns the aggregators' verdicts about the endpoints that History covers, as of at most
+// a second ago. They are recorded from the first call of History on, and listed in the order in
+// which the endpoints were first seen.
 func (c *Cluster) Verdicts() []Verdict { return c.self().Verdicts() }
 
-// Incidents returns the last 100 incidents that are over, the newest first. That includes incidents
-// of other members, which this one was told of when it joined; Incident.Member says whose they are.
-// Do not change their Course.
+// Incidents returns the last 100 completed incidents, newest first. They include incidents of other
+// members that this member received when it joined; Incident.Member names the origin. The caller
+// must not modify their Course.
 func (c *Cluster) Incidents() []Incident { return c.self().Incidents() }
 
 // OngoingIncidents returns interim records of at most 100 of this member's incidents that are not
@@ -236,32 +242,31 @@ func (c *Cluster) OngoingIncidents() []Incident {
 	return nil
 }
 
-// Suspend makes this process follow its local rules only, for all services and at once, until Resume. It
-// then decides by itself, as without a cluster.
-// It is the switch for when the coordination itself does harm, so it needs nothing from the other
-// members and waits for nothing.
+// Suspend makes this process follow only its local rules, as without a cluster, for all services
+// and with immediate effect, until Resume is called. It is the kill switch for when the
+// coordination itself does harm, so it neither blocks nor depends on other members.
 //
-// The member stays in the cluster in shadow mode: it reports and hears as before, and its Incidents
-// tell what the cluster would have done. Operators' orders have no effect on it. An operator can put
-// all members into this state by an order of the kind LocalRules.
+// The member stays in the cluster in shadow mode: it sends reports and receives verdicts as before,
+// and its Incidents show what the cluster would have done. Overrides have no effect on it. An
+// operator can put all members into this state with a LocalRules override.
 func (c *Cluster) Suspend() { c.self().Suspend() }
 
-// Resume ends Suspend: what the cluster advises by now is in force at once.
+// Resume ends Suspend. The cluster's current advice applies immediately.
 func (c *Cluster) Resume() { c.self().Resume() }
 
 // SetKeys replaces Config.Keys while the member runs, for example after a mounted Secret has
 // changed. Setting the same keys again does nothing, so a program may simply do so every few seconds.
 //
-// The members need not get the new keys at the same time. Each of them goes on using a key that was
-// left out until all live members hold a new one, and for ten minutes at most. Members that have not
-// got a new key by then are cut off.
+// The members need not get the new keys at the same time. Each member keeps using a removed key
+// until all live members hold a new one, for at most ten minutes. Members that have no new key by
+// then are cut off.
 //
 // The error is a *ConfigError for each fault, as from Validate. Encryption cannot be turned on or off
 // while a member runs.
 func (c *Cluster) SetKeys(keys [][]byte) error { return c.self().SetKeys(keys) }
 
-// SetOperators replaces Config.Operators while the member runs. Overrides that were signed with a key
-// that is not among them any more end here at once. Give all members the same keys.
+// SetOperators replaces Config.Operators while the member runs. Overrides signed with a removed key
+// end immediately on this member. Give all members the same keys.
 func (c *Cluster) SetOperators(operators []ed25519.PublicKey) error {
 	return c.self().SetOperators(operators)
 }
@@ -273,9 +278,9 @@ func (c *Cluster) PlaceOverride(signed []byte) (Override, error) {
 	return c.open().PlaceOverride(signed)
 }
 
-// Overrides returns the overrides in force, the latest issued first. Some may be of a kind that
-// only a later release knows, so that their Kind.Known is false. This member passes them on but
-// does not obey them.
+// Overrides returns the overrides in force, most recently issued first. Some may be of a kind that
+// only a later release knows, for which Kind.Known is false. This member forwards those but does
+// not apply them.
 func (c *Cluster) Overrides() []Override { return c.self().Overrides() }
 
 // CoordService returns the state that this process shares for a service that it calls. The same
@@ -288,32 +293,42 @@ func (c *Cluster) CoordService(name string) coord.Service {
 	return s
 }
 
-// HoldService is CoordService for a caller that will stop using the service, such as a
-// failover.Group that is closed one day. The caller then calls done. The service is forgotten ten
-// seconds after its last user has done so.
+// HoldService is like CoordService, but reference-counted: the caller calls done when it stops
+// using the service. The service is dropped ten seconds after its last user has done so.
+//
+// Deprecated: HoldService is for the library's own use.
 func (c *Cluster) HoldService(name string) (s *upstream.Service, done func()) {
 	return c.self().HoldService(name)
 }
 
-// CoordMembers returns the name of this member, and the names and zones of all live members. A
-// failover.Group calls it to work out which endpoints each member uses. If the Cluster is nil, left
-// or closed, there are none.
+// CoordMembers returns the name of this member, and the names and zones of all live members, from
+// which a failover.Group computes each member's subset of endpoints. There are no members if the
+// Cluster is nil or closed, or after Leave.
+//
+// Deprecated: CoordMembers is for the library's own use. Programs call Members.
 func (c *Cluster) CoordMembers() (self string, all []subset.Member) { return c.self().CoordMembers() }
 
-// CoordSubset returns the rule by which a failover.Group works that out. If the Cluster is nil, there is none.
+// CoordSubset returns the rule by which a failover.Group assigns subsets of endpoints to members,
+// or nil if the Cluster is nil.
+//
+// Deprecated: CoordSubset is for the library's own use.
 func (c *Cluster) CoordSubset() subset.Rule { return c.self().CoordSubset() }
 
-// HoldQuota returns this process's part in a quota that the members share: what create makes, or what another user in the
-// process has made under that name. The caller calls done when it does not use the quota any more. The quota is forgotten ten
-// seconds after its last user has done so.
+// HoldQuota returns this process's share of a cluster-wide quota. It calls create unless the
+// process already has a quota of that name. The caller calls done when it stops using the quota,
+// which is dropped ten seconds after its last user has done so.
 //
-// It returns nil, which stands for "no cluster", if the Cluster is nil or closed, if the name is empty, longer than 64 bytes
-// or not UTF-8, and if 256 other quotas are in use.
+// It returns nil, which stands for "no cluster", if the Cluster is nil or closed, if the name is
+// empty, longer than 64 bytes or not UTF-8, and if 256 other quotas are in use.
+//
+// Deprecated: HoldQuota is for the library's own use.
 func (c *Cluster) HoldQuota(name string, create func() limits.Quota) (q limits.Quota, done func()) {
 	return c.self().HoldQuota(name, create)
 }
 
-// CoordSwitchover connects an active/passive group to its peers. It is for package failover.
+// CoordSwitchover connects an active/passive failover.Group to its peers.
+//
+// Deprecated: CoordSwitchover is for the library's own use.
 func (c *Cluster) CoordSwitchover(service string) (peerlink.Link, error) {
 	if m, ok := c.self().(peerlink.Cluster); ok {
 		return m.CoordSwitchover(service)
@@ -321,10 +336,14 @@ func (c *Cluster) CoordSwitchover(service string) (peerlink.Link, error) {
 	return nil, nil
 }
 
-// CoordQuotas returns this process's parts in the quotas that it uses, by name. Package console shows them.
+// CoordQuotas returns this process's shares of the quotas that it uses, sorted by name.
+//
+// Deprecated: CoordQuotas is for the library's own use.
 func (c *Cluster) CoordQuotas() []limits.Quota { return c.self().CoordQuotas() }
 
-// CoordLookups returns the status of endpoint discovery in this process. It is for package otel.
+// CoordLookups returns the status of endpoint discovery in this process.
+//
+// Deprecated: CoordLookups is for the library's own use.
 func (c *Cluster) CoordLookups() []*upstream.Lookup {
 	if m, ok := c.self().(interface{ CoordLookups() []*upstream.Lookup }); ok {
 		return m.CoordLookups()
@@ -333,13 +352,17 @@ func (c *Cluster) CoordLookups() []*upstream.Lookup {
 }
 
 // CoordPeersCall reports whether another member has announced that it calls the service. Members
-// announce short hashes, so there are rare false positives. It is for package console.
+// announce short hashes, so there are rare false positives.
+//
+// Deprecated: CoordPeersCall is for the library's own use.
 func (c *Cluster) CoordPeersCall(service string) bool {
 	m, ok := c.self().(interface{ CoordPeersCall(string) bool })
 	return ok && m.CoordPeersCall(service)
 }
 
-// CoordLogger returns the member's logger, or nil if there is no member. It is for package failover.
+// CoordLogger returns the member's logger, or nil if there is no member.
+//
+// Deprecated: CoordLogger is for the library's own use.
 func (c *Cluster) CoordLogger() monitor.Logger {
 	if m, ok := c.self().(interface{ CoordLogger() monitor.Logger }); ok {
 		return m.CoordLogger()
@@ -347,39 +370,39 @@ func (c *Cluster) CoordLogger() monitor.Logger {
 	return nil
 }
 
-// none is the member of "no cluster".
-type none struct{}
+// noMember is the null implementation of member, which stands for "no cluster".
+type noMember struct{}
 
-func (none) Closed() bool                                   { return true }
-func (none) Leave(context.Context) error                    { return nil }
-func (none) Close() error                                   { return nil }
-func (none) Name() string                                   { return "" }
-func (none) Addr() string                                   { return "" }
-func (none) Zone() string                                   { return "" }
-func (none) Members() []Member                              { return nil }
-func (none) Probe(context.Context) Probed                   { return Probed{} }
-func (none) Endpoints() []Endpoint                          { return nil }
-func (none) Decisions(int) []Decision                       { return nil }
-func (none) Budgets() []Budget                              { return nil }
-func (none) History(string, time.Time) History              { return History{} }
-func (none) Verdicts() []Verdict                            { return nil }
-func (none) Incidents() []Incident                          { return nil }
-func (none) Suspend()                                       {}
-func (none) Resume()                                        {}
-func (none) SetKeys([][]byte) error                         { return nil }
-func (none) SetOperators([]ed25519.PublicKey) error         { return nil }
-func (none) Overrides() []Override                          { return nil }
-func (none) HoldService(string) (*upstream.Service, func()) { return nil, func() {} }
-func (none) CoordMembers() (string, []subset.Member)        { return "", nil }
-func (none) CoordSubset() subset.Rule                       { return nil }
-func (none) CoordQuotas() []limits.Quota                    { return nil }
+func (noMember) Closed() bool                                   { return true }
+func (noMember) Leave(context.Context) error                    { return nil }
+func (noMember) Close() error                                   { return nil }
+func (noMember) Name() string                                   { return "" }
+func (noMember) Addr() string                                   { return "" }
+func (noMember) Zone() string                                   { return "" }
+func (noMember) Members() []Member                              { return nil }
+func (noMember) Probe(context.Context) Probed                   { return Probed{} }
+func (noMember) Endpoints() []Endpoint                          { return nil }
+func (noMember) Decisions(int) []Decision                       { return nil }
+func (noMember) Budgets() []Budget                              { return nil }
+func (noMember) History(string, time.Time) History              { return History{} }
+func (noMember) Verdicts() []Verdict                            { return nil }
+func (noMember) Incidents() []Incident                          { return nil }
+func (noMember) Suspend()                                       {}
+func (noMember) Resume()                                        {}
+func (noMember) SetKeys([][]byte) error                         { return nil }
+func (noMember) SetOperators([]ed25519.PublicKey) error         { return nil }
+func (noMember) Overrides() []Override                          { return nil }
+func (noMember) HoldService(string) (*upstream.Service, func()) { return nil, func() {} }
+func (noMember) CoordMembers() (string, []subset.Member)        { return "", nil }
+func (noMember) CoordSubset() subset.Rule                       { return nil }
+func (noMember) CoordQuotas() []limits.Quota                    { return nil }
 
-func (none) HoldQuota(string, func() limits.Quota) (limits.Quota, func()) { return nil, func() {} }
+func (noMember) HoldQuota(string, func() limits.Quota) (limits.Quota, func()) { return nil, func() {} }
 
-func (none) Health() Health {
+func (noMember) Health() Health {
 	return Health{Reason: "no cluster: gossip.Join was not called or has failed; working with local rules"}
 }
 
-func (none) PlaceOverride([]byte) (Override, error) {
+func (noMember) PlaceOverride([]byte) (Override, error) {
 	return Override{}, errors.New("gossip: cannot place an override: this process has not joined a cluster, or has closed its membership")
 }

@@ -7,93 +7,105 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// Endpoint is an endpoint that this process uses, as the cluster sees it, and what this process does about it.
+// Endpoint describes an endpoint that this process uses: the cluster's view of it, and the
+// restrictions that apply in this process.
 type Endpoint struct {
 	Service string `json:"service"`
 	Name    string `json:"name"`
 
-	// Opinion has the admit ratio and the retry mode that apply to the calls of this process,
-	// whoever has decided them. Phi stays 1 while only the local breaker is open; see State.
+	// Opinion has the admit ratio and the retry mode that apply to the calls of this process, from
+	// any source. Phi stays 1 while only the local breaker is open; see State.
 	Opinion
 
-	// State is the state of the circuit breaker as callers meet it, whoever has decided it: closed,
-	// half-open, open or dimmed (throttled). SharedBreaker says that the breaker that the members
-	// share is open.
+	// State is the effective state of the circuit breaker, from any source: closed, half-open, open
+	// or dimmed (throttled). SharedBreaker is true if the cluster's shared breaker is open.
 	State         string `json:"state"`
 	SharedBreaker bool   `json:"shared_breaker,omitzero"`
 
 	// Cause is what is wrong with the endpoint. It is empty if the endpoint is healthy.
 	Cause Cause `json:"cause,omitempty"`
 
-	// RetriesDecidedBy is who restricts retries: "local", "cluster" or "operator".
+	// RetriesDecidedBy is the source of the retry restriction: "local", "cluster" or "operator".
 	RetriesDecidedBy string `json:"retries_decided_by"`
 
-	// Window is how many calls this process may have under way there, so that they are answered in time. It is 0 while there is
-	// no limit: until answers are late. UnderWay is how many there are, without those that wait by their nature, like streams.
+	// Window is this process's adaptive concurrency limit for the endpoint. It is 0, meaning no
+	// limit, until latency exceeds the target. UnderWay is the number of in-flight requests,
+	// excluding long-lived ones such as streams.
 	Window   int `json:"window"`
 	UnderWay int `json:"under_way"`
-	// Reason says why calls are held back: "answers are late", "nobody is answered", "all attempts fail",
-	// "many calls at once" (this process
-	// suddenly makes several times as many as usual), "refused for load" or "an operator decides". It is "well" if they are not.
+	// Reason is why calls are restricted. Cause gives the same in standard terms. The values are:
+	//
+	//   - "well": calls are not restricted
+	//   - "answers are late": latency is above the target
+	//   - "nobody is answered": the endpoint is unresponsive
+	//   - "all attempts fail": the endpoint responds only with errors
+	//   - "many calls at once": a traffic spike in this process
+	//   - "refused for load": the endpoint is overloaded
+	//   - "an operator decides": an override applies
 	Reason string `json:"reason"`
 
-	// Classes is the fraction of the first attempts of each class that may go or, in shadow mode, that could. It is zero
-	// unless they differ.
+	// Classes is the admit ratio for each criticality class or, in shadow mode, the ratio that
+	// would apply. It is zero unless the classes differ.
 	Classes ClassShares `json:"classes,omitzero"`
-	// Surge is the share of its first attempts that this process keeps to, because it suddenly wants to make several times as
-	// many as usual while the service is strained. It is 0 if it does not.
+	// Surge is the admit ratio during a traffic spike: this process's request rate has suddenly
+	// grown to several times the usual one while the service is overloaded. It is 0 otherwise.
 	Surge float64 `json:"surge,omitzero"`
 	// Shadow is what would be in force if this process followed the cluster. It is nil unless the
 	// process is in shadow mode, in which it decides by itself, as without a cluster.
 	Shadow *Opinion `json:"shadow,omitempty"`
-	// Spill is 1 if a call of this process may come here now after it failed or was refused at another endpoint, and else 0.
+	// Spill is 1 if the endpoint currently accepts spillover, that is, calls of this process that
+	// failed or were refused at another endpoint. It is 0 otherwise.
 	Spill float64 `json:"spill"`
 
-	// DecidedBy is who restricts or ejects the endpoint, as in errors and metrics: "cluster",
-	// "operator" or "local". It is "local" if nothing is restricted. Evidence is what the cluster has
-	// observed, and Age is how old that is.
+	// DecidedBy is the source of the restriction or ejection, as in errors and metrics: "cluster",
+	// "operator" or "local". It is "local" if nothing is restricted. Evidence is what the cluster
+	// has observed, and Age is the age of that evidence.
 	DecidedBy string        `json:"decided_by"`
 	Evidence  Evidence      `json:"evidence,omitzero"`
 	Age       time.Duration `json:"age,omitzero"`
 
-	// Began is the evidence on which the endpoint began to be restricted, and For how long ago that was. They are zero if
-	// Evidence is hardly later.
+	// Began is the evidence on which the restriction began, and For is the time since then. Both
+	// are zero if Evidence is about as old.
 	Began Evidence      `json:"began,omitzero"`
 	For   time.Duration `json:"for,omitzero"`
 
-	// Override is the operator's order that decided, if there is one. Routing is the order that
-	// moves calls away from this endpoint or to it.
+	// Override is the operator's override that determines the state, if any. Routing is the
+	// override that moves calls to or away from this endpoint.
 	Override *Override `json:"override,omitempty"`
 	Routing  *Override `json:"routing,omitempty"`
 
-	// Pushback is how much longer retries must wait because the endpoint has asked two members
-	// for a pause, for example by Retry-After. It is 0 if it has not. First attempts do not wait.
+	// Pushback is the remaining time for which retries must wait because the endpoint has asked two
+	// members to back off, for example with Retry-After. It is 0 otherwise. First attempts do not
+	// wait.
 	Pushback time.Duration `json:"pushback"`
 
 	// Grant is always zero.
 	Grant Grant `json:"grant,omitzero"`
 
-	// Avoided says whether first attempts avoid the endpoint, because others that are equally near do
-	// much better. The cluster decides that, or this process alone.
+	// Avoided describes the endpoint's ejection by outlier detection: first attempts skip it
+	// because equally near endpoints perform much better. Either the cluster or this process
+	// decides that.
 	Avoided Avoidance `json:"avoided,omitzero"`
 
-	// Part is how much of its part of this process's first attempts the endpoint gets.
+	// Part is the endpoint's weight after load-based rebalancing: the fraction that it gets of its
+	// configured share of this process's first attempts.
 	Part Part `json:"part,omitzero"`
 
-	// Speed is how long the endpoint takes, beside what it usually takes.
+	// Speed is the endpoint's current latency, together with its usual latency.
 	Speed Speed `json:"speed,omitzero"`
 
 	// Breaker is the state of this process's own breaker: closed, half-open or open. It is closed
 	// while the cluster or an operator decides instead of the breaker.
 	Breaker string `json:"breaker"`
 
-	// Because says what most failed answers of the last ten seconds, to this process, say about whose call failed.
+	// Because is the cause chain, naming the downstream dependency at fault, that most failed
+	// responses to this process carried in the last ten seconds.
 	Because Because `json:"because,omitzero"`
 
-	Fresh int `json:"fresh"` // stewards whose verdict is fresh, at most three
+	Fresh int `json:"fresh"` // aggregators whose verdict is fresh, at most three
 
-	// OwnPathBroken says that this process fails to reach the endpoint although the cluster has
-	// recent reports about it and finds nothing wrong.
+	// OwnPathBroken is true if this process cannot reach the endpoint although the cluster has
+	// recent reports about it and finds it healthy.
 	OwnPathBroken bool `json:"own_path_broken"`
 }
 
@@ -104,22 +116,23 @@ type ServiceStatus = model.ServiceStatus
 // Cause is what is wrong with an endpoint. See failover.Cause for its values.
 type Cause = model.Cause
 
-// Opinion says which calls may go to an endpoint.
+// Opinion is an admit ratio and a retry mode for an endpoint.
 type Opinion struct {
-	Phi     float64 `json:"phi"`     // fraction of first attempts that may go, 0 to 1
-	Retries string  `json:"retries"` // which retries may go: all, ratio (those that first attempts have earned) or none
+	Phi     float64 `json:"phi"`     // admit ratio: the fraction of first attempts allowed, 0 to 1
+	Retries string  `json:"retries"` // retries allowed: all, ratio (as earned by first attempts) or none
 }
 
-// Verdict is what a steward has decided about an endpoint, as this member has heard it.
+// Verdict is one aggregator's decision about an endpoint, as this member last received it. An
+// aggregator is one of the three members that collect the cluster's reports about a service.
 type Verdict struct {
 	Service  string `json:"service"`
 	Endpoint string `json:"endpoint"`
-	Steward  string `json:"steward"` // name of the member that gave the verdict
-	State    string `json:"state"`   // closed, not-load or dim
+	Steward  string `json:"steward"` // name of the aggregator
+	State    string `json:"state"`   // closed, not-load or dim (throttled)
 	Opinion
-	BreakerOpen bool          `json:"breaker_open,omitzero"` // the shared circuit breaker is to be open
-	Age         time.Duration `json:"age"`                   // time since the steward decided
-	Fresh       bool          `json:"fresh"`                 // the verdict counts; what two fresh verdicts agree on is in force
+	BreakerOpen bool          `json:"breaker_open,omitzero"` // the aggregator votes to open the shared breaker
+	Age         time.Duration `json:"age"`                   // time since the aggregator decided
+	Fresh       bool          `json:"fresh"`                 // not expired; what two fresh verdicts agree on applies
 }
 
 // Decision is a change in how this process treats an endpoint. Its embedded Decision has
@@ -140,9 +153,9 @@ type Decision struct {
 	model.Decision
 }
 
-// Budget is the retry budget of a service. Its embedded BudgetStats say what became of this process's
-// tokens since the budget was made, and their field Fleet describes the budget of all replicas. See
-// retry.BudgetStats and retry.FleetBudget.
+// Budget is the retry budget of a service. Its embedded BudgetStats account for this process's
+// tokens since the budget was created, and their field Fleet describes the budget of all replicas.
+// See retry.BudgetStats and retry.FleetBudget.
 //
 //	Tokens   float64 // held now; negative is a debt
 //	Start    float64 // held when it was made
@@ -181,27 +194,30 @@ type Queue struct {
 // Evidence says what a decision of the cluster is based on. See breaker.Evidence for its fields.
 type Evidence = model.Evidence
 
-// Grant is always zero. Members of earlier releases were granted retries. See breaker.Grant for its fields.
+// Grant is always zero. Only members of earlier releases are granted retries. See breaker.Grant for
+// its fields.
 type Grant = model.Grant
 
-// Avoidance says that first attempts avoid an endpoint, and why. See breaker.Avoidance for its fields.
+// Avoidance describes an ejection by outlier detection. See breaker.Avoidance for its fields.
 type Avoidance = model.Avoidance
 
-// Part is how much an endpoint gets of the first attempts that its weight gives it; see breaker.Part.
+// Part is an endpoint's weight after load-based rebalancing; see breaker.Part.
 type Part = model.Part
 
-// ClassShares has a share for each class of calls. See breaker.ClassShares for its fields.
+// ClassShares has an admit ratio for each criticality class. See breaker.ClassShares for its
+// fields.
 type ClassShares = model.ClassShares
 
-// Speed is how long an endpoint takes for the attempts that succeed. See breaker.Speed for its fields.
+// Speed is the latency of an endpoint's successful attempts. See breaker.Speed for its fields.
 type Speed = model.Speed
 
-// Because says what most failed answers of an endpoint name. See breaker.Because for its fields.
+// Because is the cause chain in most of an endpoint's failed responses. See breaker.Because for its
+// fields.
 type Because = model.Because
 
-// Override is an operator's order about a service or one of its endpoints. It overrules the
-// cluster and the local breakers of all members until it expires or is revoked. It never allows
-// more retries than the budget has tokens for.
+// Override is an operator's signed instruction about a service or one of its endpoints. It takes
+// precedence over the cluster and the local breakers of all members until it expires or is revoked.
+// It never allows more retries than the budget has tokens for.
 //
 //	ID       string       // 32 hexadecimal digits
 //	Version  uint64       // the highest of an ID counts
@@ -217,12 +233,12 @@ type Because = model.Because
 //
 // To revoke an override, sign and place what its method Revocation returns.
 //
-// Members keep overrides in memory only. They remember a revocation for a day, so that nobody can
-// place the revoked override again. If all members are stopped at the same time, they forget
-// both, and somebody who kept a copy of a revoked override can place it again until it expires.
-// So give overrides a short life.
+// Members keep overrides in memory only. They remember a revocation for a day, so that the revoked
+// override cannot be replayed. If all members stop at the same time, they forget both, and a saved
+// copy of a revoked override can be placed again until it expires. Give overrides a short lifetime
+// for that reason.
 type Override = model.Override
 
-// OverrideKind says what an operator orders. Members of a later release may know kinds that this
-// version does not; the method Known tells.
+// OverrideKind is the action of an override. Members of a later release may use kinds that this
+// version does not know, for which the method Known returns false.
 type OverrideKind = model.OverrideKind

@@ -22,9 +22,9 @@ type Series struct {
 // Point is what happened at an endpoint within about a second. Rates are per second.
 type Point struct {
 	At  time.Time // end of that second
-	Phi float64   // fraction of first attempts that may go, at that time; 0 unless this process's own breaker is closed
+	Phi float64   // admit ratio at that time; 0 unless the local breaker is closed
 
-	Wanted   float64 // first attempts of this process, including dimmed ones
+	Wanted   float64 // first attempts of this process, including throttled ones
 	OK       float64 // attempts of this process that succeeded
 	Failed   float64 // attempts of this process that failed
 	Rejected float64 // first attempts of this process that were not sent to this endpoint
@@ -32,13 +32,13 @@ type Point struct {
 	Demand   float64 // first attempts of the whole cluster; 0 while unknown
 }
 
-// Incident is what one process saw of an incident of one endpoint. It begins when the cluster, an
-// operator or the process's own breaker restricts the endpoint, or when first attempts begin to avoid
-// it, and is over when that has not been so for 10 seconds. In shadow mode, what the cluster would have
-// done counts.
+// Incident is one process's record of an incident at one endpoint. An incident begins when the
+// cluster, an operator or the local breaker restricts the endpoint, or when the endpoint is
+// ejected. It ends when none of that has applied for 10 seconds. In shadow mode, what the cluster
+// would have done counts.
 //
-// All members that call the endpoint have an Incident of their own. A page of the documentation,
-// docs/telemetry.md#incident-records, describes the JSON, the log line and the file.
+// Every member that calls the endpoint keeps its own record. The JSON, the log line and the file
+// are described in docs/telemetry.md#incident-records.
 //
 //	Version  int    // of the format: 1
 //	ID       string // unique: the member's name and a number
@@ -76,15 +76,15 @@ type Point struct {
 //	Course      []IncidentPoint // at most 60 points; none in a record that came from another member
 type Incident = incident.Record
 
-// Blame counts failed answers that say the same about whose call failed. They come from internal servers: see
-// retryhttp.Internal. String says who is named, and by how many.
+// Blame counts the failed responses that carried the same cause chain. Internal servers send these
+// chains; see retryhttp.Internal. String names the dependency and the number of responses.
 //
 //	Services []string // the one that the endpoint called, then the one that that called; none: no call of the endpoint's own failed
 //	Answers  uint64
 type Blame = model.Blame
 
-// IncidentCalls counts what became of a process's calls to an endpoint during an incident. Attempts
-// count when they end, and not at all if the caller cancelled them.
+// IncidentCalls counts the outcomes of a process's calls to an endpoint during an incident. An
+// attempt is counted when it ends, unless the caller cancelled it.
 //
 //	Wanted    uint64      // first tries that callers wanted to send
 //	Attempts  uint64      // that the endpoint got, retries included
@@ -109,7 +109,7 @@ type IncidentCalls = incident.Calls
 //	ServedBy  []string // other endpoints that served calls meanwhile, at most three
 type IncidentCallers = incident.Callers
 
-// IncidentWould counts what would have become of calls that were made in shadow mode.
+// IncidentWould counts what the cluster would have done with calls made in shadow mode.
 //
 //	Refuse  Spared      // first tries
 //	Hold    Spared      // retries
@@ -118,7 +118,7 @@ type IncidentCallers = incident.Callers
 //	ByClass ClassCounts // of Refuse; zero if all were critical
 type IncidentWould = incident.Would
 
-// IncidentPoint is a part of the course of an incident: the time since the point before it.
+// IncidentPoint is one interval of an incident's timeline, which begins at the previous point.
 //
 //	At       time.Duration // when it ended, since Began
 //	Phi      float64       // the fraction of first tries that could go, the own breaker aside, on average
@@ -128,20 +128,21 @@ type IncidentWould = incident.Would
 //	Spared   float64 // attempts that would have been refused or held back, in shadow mode
 type IncidentPoint = incident.Point
 
-// Missed counts calls that a process sent to another endpoint by itself, and that might have failed if it had followed the cluster.
+// Missed counts calls that a process diverted to another endpoint by its local rules, and that
+// might have failed if it had followed the cluster.
 //
 //	Sent uint64 // the cluster would have sent them to this endpoint
 //	Lost uint64 // it would have refused them, and no other endpoint would have taken them
 type Missed = model.Missed
 
-// Spared counts attempts that the cluster would not have let go, by how they ended.
+// Spared counts the attempts that the cluster would have refused, by outcome.
 //
 //	OK     uint64 // wrong to refuse, unless that had left room for others
 //	Failed uint64
 type Spared = model.Spared
 
-// ClassCounts counts calls of each class; see package retry/priority. The zero ClassCounts says that all calls were
-// critical, or that there were none.
+// ClassCounts counts calls by criticality class; see package retry/priority. The zero value means
+// that all calls were critical, or that there were none.
 //
 //	CriticalPlus  uint64
 //	Critical      uint64

@@ -1,9 +1,9 @@
 package membership
 
-// Hooks are optional functions that are called when something changes. Except for Joined they run
-// on the goroutine that does the coordination, after Health and Members have been updated. They
-// must return quickly, because meanwhile nothing is sent and no advice is renewed. They must not
-// call Close, which waits for that goroutine, nor Leave, which takes long.
+// Hooks are optional callbacks for changes in the cluster. Except for Joined, they run on the
+// coordination goroutine, after Health and Members have been updated. They must return quickly,
+// because no messages are sent and no advice is renewed while they run. They must not call Close,
+// which waits for that goroutine, or Leave, which blocks for a long time.
 type Hooks struct {
 	// Joined is called once, with the Cluster that Join is about to return, on Join's goroutine.
 	Joined func(c *Cluster)
@@ -15,7 +15,7 @@ type Hooks struct {
 	// at nearly the same time may cause a single call.
 	MembersChanged func(n int)
 
-	// Incident is called when an incident of an endpoint is over, as this process saw it. It is not
-	// called for the incidents of other members.
+	// Incident is called with this process's record when an incident at an endpoint has ended. It
+	// is not called for the incidents of other members.
 	Incident func(Incident)
 }

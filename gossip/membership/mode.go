@@ -5,11 +5,11 @@ type Mode uint8
 
 // The modes, from no coordination to full coordination.
 const (
-	// ModeAlone means that there is no other live member. Local rules apply.
+	// ModeAlone means that the member is standalone: no other member is alive. Local rules apply.
 	ModeAlone Mode = iota
-	// ModeDegraded means that there are other members, but the coordination is incomplete: for
-	// some endpoint in use this member hears fewer than two stewards, or this process runs too
-	// late to do its own part. Local rules apply to the endpoints with fewer than two stewards.
+	// ModeDegraded means that there are other members, but the coordination is incomplete: an
+	// endpoint in use has fewer than two fresh verdicts, or this process's ticks are too late for
+	// it to take part reliably. Local rules apply to the endpoints with fewer than two verdicts.
 	ModeDegraded
 	// ModeCoordinated means that there are at least two fresh verdicts for every endpoint in
 	// use.
@@ -34,7 +34,7 @@ func (m Mode) String() string {
 func (m Mode) MarshalText() ([]byte, error) { return []byte(m.String()), nil }
 
 // UnmarshalText reads the name of a mode. A name that this version does not know, from a later
-// release, gives ModeAlone, the mode that promises least.
+// release, gives ModeAlone, the mode with the fewest guarantees.
 func (m *Mode) UnmarshalText(b []byte) error {
 	*m = ModeAlone
 	for c := ModeAlone; c <= lastMode; c++ {

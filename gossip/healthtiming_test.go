@@ -15,10 +15,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// TestHealthTellsBeforeAdviceIsFollowed checks that Health shows a change in the coordination
-// before any call can be refused because of it: that verdicts differ from what is in force, and
-// that the stewards are no longer heard.
-func TestHealthTellsBeforeAdviceIsFollowed(t *testing.T) {
+// TestHealthUpdatesBeforeAdvice checks that Health shows disagreeing verdicts and the loss of
+// aggregators before any call can be refused because of them.
+func TestHealthUpdatesBeforeAdvice(t *testing.T) {
 	const one, other = "one", "other"
 	d := bench(t, one, other)
 	svc := upstream.Resolve(membership.Of(d.c), "payments")
@@ -65,8 +64,8 @@ func TestHealthTellsBeforeAdviceIsFollowed(t *testing.T) {
 	}
 }
 
-// TestMassFailureDoesNotSwampTheWatcher checks that the watcher does not look at all endpoints for each of many
-// messages that begin to hold back calls.
+// TestMassFailureDoesNotSwampTheWatcher checks that the watcher does not scan all endpoints for
+// each of many messages that restrict an endpoint.
 func TestMassFailureDoesNotSwampTheWatcher(t *testing.T) {
 	const one, other = "one", "other"
 	d := bench(t, one, other)

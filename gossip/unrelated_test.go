@@ -13,9 +13,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// TestProgramsApart has three programs in a cluster, of which one calls other services than the rest. Both sides name each other, until it
-// begins to call a service of theirs.
-func TestProgramsApart(t *testing.T) {
+// TestUnrelatedPrograms runs three programs in a cluster, one of which has no service in common
+// with the rest. Each side reports the other until that program begins to call one of their
+// services.
+func TestUnrelatedPrograms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fleet{net: nettest.NewVirtual(1)}
 		t.Cleanup(func() { f.close(t) })

@@ -14,9 +14,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestSolitary has a member that is alone in its cluster make calls that all fail, or nearly do. Its log must say so, as that of a
+// TestStandaloneLogsFailures has a member that is alone in its cluster make calls that all fail, or nearly do. Its log must say so, as that of a
 // process without a cluster does.
-func TestSolitary(t *testing.T) {
+func TestStandaloneLogsFailures(t *testing.T) {
 	for name, tt := range map[string]struct {
 		every time.Duration
 		call  func(context.Context) error

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// TestNarrowPath has the datagrams of one member get lost if they are larger than some tunnels carry. It says so, and when that is over.
-func TestNarrowPath(t *testing.T) {
+// TestMTUBlackHole drops one member's large datagrams, as some tunnels do. The member must report
+// the fault and its end.
+func TestMTUBlackHole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, 5, 1)
 		f.until(t, "complete lists", 3*time.Minute, f.complete(5))

@@ -9,9 +9,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// TestEndpointGoesInTrouble checks that the log does not leave open what became of an endpoint that was in
-// trouble, such as a bad pod which was replaced.
-func TestEndpointGoesInTrouble(t *testing.T) {
+// TestRemovedEndpointIsLogged checks that the log reports the removal of an unhealthy endpoint,
+// such as an ejected pod that was replaced.
+func TestRemovedEndpointIsLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &lines{}
 		m := single(t, log)

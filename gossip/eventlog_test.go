@@ -10,8 +10,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// story records what all processes are told, in a single order.
-type story struct {
+// eventLog records the notifications of all processes in a single sequence.
+type eventLog struct {
 	mu      sync.Mutex
 	lines   []line
 	decided map[int]int    // number of decisions recorded, by process
@@ -30,16 +30,15 @@ type line struct {
 	late     bool // the incident had begun
 }
 
-func (l *story) add(n line) {
+func (l *eventLog) add(n line) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n.late = l.stalled
 	l.lines = append(l.lines, n)
 }
 
-// look records what a process is told at this moment, if that is new. The caller holds the story's
-// lock.
-func (l *story) look(p *patient) {
+// look records a process's current state, if it has changed. The caller holds the log's lock.
+func (l *eventLog) look(p *process) {
 	all := p.seen.Log().Decisions()
 	for _, d := range all[l.decided[p.id]:] {
 		l.lines = append(l.lines, line{id: p.id, what: "decision", decision: d})
@@ -54,7 +53,7 @@ func (l *story) look(p *patient) {
 }
 
 // of returns the lines of one process, or of all processes if id is negative.
-func (l *story) of(id int) (lines []line) {
+func (l *eventLog) of(id int) (lines []line) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, n := range l.lines {
@@ -65,7 +64,7 @@ func (l *story) of(id int) (lines []line) {
 	return lines
 }
 
-func (l *story) count(id int, is func(line) bool) (n int) {
+func (l *eventLog) count(id int, is func(line) bool) (n int) {
 	for _, one := range l.of(id) {
 		if is(one) {
 			n++
@@ -74,9 +73,9 @@ func (l *story) count(id int, is func(line) bool) (n int) {
 	return n
 }
 
-// check looks at every request that failed because of the coordination, and checks that the process
-// had been told the reason before: the decision; if too few stewards are heard, that too; and if
-// stewards decided that have taken over from members that are gone, that those are gone.
+// check verifies, for every request that failed because of the coordination, that the process had
+// been notified of the reason before: of the decision, of any lack of aggregators, and of the loss
+// of any members whose replacements made the decision.
 func (s *scene) check() {
 	s.t.Helper()
 	s.end()
@@ -129,5 +128,5 @@ func (l *line) explains(e *breaker.OpenError) bool {
 	return d.Phi == e.Phi
 }
 
-// short reports whether Health says that fewer than two stewards are heard.
+// short reports whether Health shows fewer than two fresh verdicts.
 func short(h Health) bool { return h.Mode != ModeCoordinated || h.Coverage < .6 }

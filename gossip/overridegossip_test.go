@@ -17,13 +17,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// TestOrdersReachEverybody checks that gossip alone brings every order and every revocation to
-// every member, even if a third of the members have just crashed. The exchange of full state, which
-// would also bring them, is off. ORDERS sets how many orders are placed for each size of the
-// cluster, to measure:
+// TestOverridesReachAllByGossip checks that gossip alone delivers every override and revocation to
+// every member, even if a third of the members have just crashed. Push/pull, which would also
+// deliver them, is off. For measurements, ORDERS sets the number of overrides for each cluster
+// size:
 //
-//	ORDERS=200 go test -timeout 0 -run OrdersReachEverybody -v ./gossip
-func TestOrdersReachEverybody(t *testing.T) {
+//	ORDERS=200 go test -timeout 0 -run OverridesReachAllByGossip -v ./gossip
+func TestOverridesReachAllByGossip(t *testing.T) {
 	orders := 4
 	if s := os.Getenv("ORDERS"); s != "" {
 		var err error
@@ -37,7 +37,7 @@ func TestOrdersReachEverybody(t *testing.T) {
 			var took []time.Duration
 			for fleet := 0; len(took) < orders; fleet++ {
 				t.Run(fmt.Sprint(fleet), func(t *testing.T) {
-					took = append(took, crashed(t, n).order(t, min(orders-len(took), aCrash))...)
+					took = append(took, crashed(t, n).place(t, min(orders-len(took), overridesPerCrash))...)
 				})
 				if t.Failed() {
 					return
@@ -49,9 +49,9 @@ func TestOrdersReachEverybody(t *testing.T) {
 	}
 }
 
-// aCrash is how many orders are placed after each crash. It is limited because memberlist gossips
-// to dead members for one minute only.
-const aCrash = 50
+// overridesPerCrash is how many overrides are placed after each crash. It is limited because
+// memberlist gossips to dead members for only one minute.
+const overridesPerCrash = 50
 
 // survivors are the members that have not crashed.
 type survivors struct {
@@ -63,7 +63,7 @@ type survivors struct {
 // crash.
 func crashed(t *testing.T, n int) *survivors {
 	key, operators := operator(1)
-	c := Config{Operators: operators, Logger: slog.New(slog.DiscardHandler), exchangeEvery: -1}
+	c := Config{Operators: operators, Logger: slog.New(slog.DiscardHandler), pushPullInterval: -1}
 	var all []*hooked
 	for range n {
 		m := join(t, c)
@@ -81,9 +81,9 @@ func crashed(t *testing.T, n int) *survivors {
 	return &survivors{key, all[:n-n/3]}
 }
 
-// order places n orders and revocations, in turn, at members chosen at random. It returns how long
-// each took until it was in force at all members.
-func (s *survivors) order(t *testing.T, n int) (took []time.Duration) {
+// place alternates n overrides and revocations at random members. It returns how long each took to
+// be in force at all members.
+func (s *survivors) place(t *testing.T, n int) (took []time.Duration) {
 	var last Override
 	for i := range n {
 		revokes := i%2 == 1

@@ -8,9 +8,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// TestFirstBeginsAlone checks that a member counts as a lone client only until it first meets another
+// TestFirstBeginsStandalone checks that a member counts as a lone client only until it first meets another
 // member, and not again when it is left alone.
-func TestFirstBeginsAlone(t *testing.T) {
+func TestFirstBeginsStandalone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, 2, 4)
 		first := upstream.Resolve(f.members[0], "payments")
