@@ -56,7 +56,7 @@ type OverrideRefusal = override.Refusal
 
 // OverrideError is the error of PlaceOverride for an override that was refused.
 //
-//	Refusal OverrideRefusal // why
+//	Refusal OverrideRefusal // the reason
 type OverrideError = override.Error
 
 // SignOverride signs an override for the named cluster with an operator's private key, whose

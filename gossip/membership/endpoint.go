@@ -194,8 +194,8 @@ type Queue struct {
 // Evidence says what a decision of the cluster is based on. See breaker.Evidence for its fields.
 type Evidence = model.Evidence
 
-// Grant is always zero. Only members of earlier releases are granted retries. See breaker.Grant for
-// its fields.
+// Grant is always zero. Only members of earlier releases are granted retries.
+// See breaker.Grant for its fields.
 type Grant = model.Grant
 
 // Avoidance describes an ejection by outlier detection. See breaker.Avoidance for its fields.
@@ -204,15 +204,15 @@ type Avoidance = model.Avoidance
 // Part is an endpoint's weight after load-based rebalancing; see breaker.Part.
 type Part = model.Part
 
-// ClassShares has an admit ratio for each criticality class. See breaker.ClassShares for its
-// fields.
+// ClassShares has an admit ratio for each criticality class.
+// See breaker.ClassShares for its fields.
 type ClassShares = model.ClassShares
 
 // Speed is the latency of an endpoint's successful attempts. See breaker.Speed for its fields.
 type Speed = model.Speed
 
-// Because is the cause chain in most of an endpoint's failed responses. See breaker.Because for its
-// fields.
+// Because is the cause chain in most of an endpoint's failed responses.
+// See breaker.Because for its fields.
 type Because = model.Because
 
 // Override is an operator's signed instruction about a service or one of its endpoints. It takes
