@@ -13,8 +13,8 @@ import (
 // call has ended; only the first time counts. If done is never called, nothing blocks
 // forever, but the call stays counted as in flight.
 //
-// done cannot know why the caller gave up. If the caller has cancelled the call, pass an
-// error marked by Neutral, or it counts as a failure.
+// done cannot see the caller's context. If the caller has cancelled the call, pass an error marked
+// by Neutral, or it counts as a failure.
 func (b *Breaker) Allow() (done func(error), err error) {
 	ctx := context.Background()
 	var begun health.Attempt

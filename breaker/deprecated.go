@@ -7,8 +7,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// Takes reports whether an attempt that failed or was dimmed at another endpoint may be
-// sent to this one.
+// Takes reports whether the endpoint accepts spillover: an attempt that failed or was throttled at
+// another endpoint.
 //
 // Deprecated: a failover.Group does this for you.
 func (b *Breaker) Takes() bool { return b.record.Takes() }
@@ -18,7 +18,7 @@ func (b *Breaker) Takes() bool { return b.record.Takes() }
 // Deprecated: a failover.Group does this for you.
 func (b *Breaker) Needed() { b.shared.Needed() }
 
-// Planned returns false: members do not plan together any more which calls come from elsewhere. Each asks Takes.
+// Planned always returns false. Each member decides on spillover by itself; see Takes.
 //
 // Deprecated: a failover.Group does this for you.
 func (b *Breaker) Planned() bool { return false }
@@ -28,8 +28,8 @@ func (b *Breaker) Planned() bool { return false }
 // Deprecated: a failover.Group does this for you.
 func (b *Breaker) Hasten() bool { return b.record.Hasten() }
 
-// Locate tells the cluster this process's zone, whether its home is another endpoint, and
-// the capacity of this one.
+// Locate reports to the cluster this process's zone, whether it prefers another endpoint, and the
+// capacity of this one.
 //
 // Deprecated: a failover.Group does this for you.
 func (b *Breaker) Locate(zone string, away bool, capacity float64) {
@@ -41,10 +41,10 @@ func (b *Breaker) Locate(zone string, away bool, capacity float64) {
 // Deprecated: a failover.Group does this for you.
 func (b *Breaker) LogTo(log *upstream.Log) { b.log = cmp.Or(b.log, log) }
 
-// Ordered returns what an operator has ordered about where first attempts go: model.Drain,
-// model.Prefer, or 0 for nothing.
+// Ordered returns the kind of the routing override in force: model.Drain, model.Prefer, or 0 if
+// there is none.
 //
-// Deprecated: a failover.Group does this for you, and Status has the order.
+// Deprecated: a failover.Group does this for you, and Status.Routing has the override.
 func (b *Breaker) Ordered() model.OverrideKind {
 	if o := b.shared.Advice().Routing; o != nil {
 		return o.Kind

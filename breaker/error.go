@@ -15,7 +15,7 @@ import (
 // ErrOpen matches every refusal by a breaker, by errors.Is.
 var ErrOpen = errors.New("breaker: open")
 
-// Source says who made a decision.
+// Source identifies who made a decision.
 type Source = model.Source
 
 // The sources of a decision, in rising order of authority.
@@ -25,7 +25,7 @@ const (
 	SourceOperator = model.SourceOperator // a person, by an override
 )
 
-// Evidence says what a decision is based on.
+// Evidence holds the observations on which a decision is based.
 //
 //	Steward   string        // who decided; "" for this member
 //	State     string        // closed, not-load or dim
@@ -39,17 +39,17 @@ const (
 //	Demand    float64       // first tries wanted per second, cluster-wide
 type Evidence = model.Evidence
 
-// Grant is how many retries each first attempt to an endpoint earned, in the records of earlier releases. Now calls that succeed
-// pay for retries, and it is always zero.
+// Grant is the number of retries that each first attempt to an endpoint earned. It occurs only in
+// the records of earlier releases, and is otherwise zero.
 //
 //	Retries  float64       // that a first try may earn; a budget may have a limit of its own
 //	Evidence Evidence      // what that rests on
 //	Age      time.Duration // of the evidence
 type Grant = model.Grant
 
-// Avoidance says that first attempts avoid an endpoint, because others that are equally near do much
-// better. A few still go there, to find out when it has recovered. The zero Avoidance means that they
-// do not avoid it. String describes it in a sentence.
+// Avoidance describes an ejection by outlier detection: first attempts skip the endpoint because
+// others in its tier perform much better. A few probes still go there, to detect its recovery. The
+// zero Avoidance means that the endpoint is not ejected. String describes it in a sentence.
 //
 //	Share    float64       // of its first attempts that go to the others
 //	Fault    Fault         // what is wrong with it
@@ -58,41 +58,43 @@ type Grant = model.Grant
 //	Evidence Evidence      // what that rests on, if the cluster has decided it
 type Avoidance = model.Avoidance
 
-// Speed is how long an endpoint takes for the attempts that succeed, and how long it usually takes, by the reports of all members.
-// The zero Speed says that this is not known. String says it in words.
+// Speed holds the recent and the usual latency of an endpoint's successful attempts, from the
+// reports of all members. The zero Speed means unknown. String describes it in words.
 //
 //	Lately  time.Duration // in the last half second with any
 //	Usually time.Duration // while all is well
 type Speed = model.Speed
 
-// Because says what most failed answers of an endpoint name. They come from internal servers: see retryhttp.Internal. The
-// zero Because says that no answer has said anything. String says it in a sentence.
+// Because is the cause chain that most failed responses of an endpoint carry. Only internal servers
+// send one; see retryhttp.Internal. The zero Because means that no response carried one. String
+// describes it in a sentence.
 //
 //	Services string // "payments", or "payments > ledger" if that one's call to ledger has failed; "": no call of the endpoint's own failed
 //	Named    uint64 // failed answers that say so
 //	Answered uint64 // failed answers that say anything about that
 type Because = model.Because
 
-// Part is how much an endpoint gets of the first attempts that its weight gives it, if that is clearly less than all
-// because it has more to do than others that are equally near. 0 means that it gets its part. String says so in words.
+// Part is an endpoint's weight after load-based rebalancing: the fraction of its configured share
+// of first attempts that it gets while it is busier than others in its tier. 0 means that it gets
+// its full share. String describes it in words.
 type Part = model.Part
 
-// Fault is what is wrong with an endpoint that first attempts avoid.
+// Fault is the reason for which an endpoint is ejected.
 type Fault = model.Fault
 
 // The faults.
 const (
 	FaultNone  = model.FaultNone
-	FaultFails = model.FaultFails // more of its attempts fail
-	FaultHangs = model.FaultHangs // attempts pile up there without an answer
-	FaultSlow  = model.FaultSlow  // its answers take several times as long
+	FaultFails = model.FaultFails // its failure rate is higher than that of the others
+	FaultHangs = model.FaultHangs // it is unresponsive, and attempts pile up
+	FaultSlow  = model.FaultSlow  // its latency is several times that of the others
 )
 
-// Class says how much a call matters; see package retry/priority, which has names for the classes.
+// Class is the criticality of a call. Package retry/priority names the classes.
 type Class = criticality.Class
 
-// ClassShares has a share for each class, from 0 to 1. The zero ClassShares says that classes make no difference. String
-// has all of them as percentages.
+// ClassShares holds a share from 0 to 1 for each class. The zero ClassShares means that all classes
+// are treated alike. String formats the shares as percentages.
 //
 //	CriticalPlus  float64
 //	Critical      float64
@@ -100,7 +102,8 @@ type Class = criticality.Class
 //	Sheddable     float64
 type ClassShares = model.ClassShares
 
-// Override is an operator's order. Do not change it. See gossip/membership.Override for its fields.
+// Override is an operator's override. Do not modify it. See gossip/membership.Override for its
+// fields.
 type Override = model.Override
 
 // OpenError is the error of a call that was refused: nothing was sent. It matches ErrOpen.
@@ -109,70 +112,68 @@ type Override = model.Override
 type OpenError struct {
 	Service, Endpoint string
 
-	// Source says who decided. Age is how old the evidence was when this error was made:
-	// how long ago the local breaker opened, or the cluster reached its verdict. The error
-	// is renewed every 250 ms.
+	// Source is who decided. Age is how old the evidence was when this error was created: how long
+	// ago the local breaker opened, or the cluster reached its verdict. The error is renewed every
+	// 250 ms.
 	Source Source
 	Age    time.Duration
 
-	// Phi is the fraction of first attempts that may go. It is 0 if the local breaker is
-	// open, or the shared one because attempts fail fast.
+	// Phi is the admit ratio: the fraction of first attempts that may be sent. It is 0 if the local
+	// breaker is open, or if the shared one is open because attempts fail fast.
 	Phi float64
 
-	// Class is the class of the call, and Classes the fraction of the first attempts of each class that may go. They are
-	// zero unless that differs from class to class.
+	// Class is the criticality of the call, and Classes the admit ratio of each class. Both are
+	// zero unless the ratio differs between classes.
 	Class   Class
 	Classes ClassShares
 
-	// Spillover is set if the attempt would have exceeded this process's part of failover.Endpoint.Capacity.
-	// It is that part, in attempts a second.
+	// Spillover is this process's share of failover.Endpoint.Capacity, in attempts per second. It
+	// is set only if the attempt would have exceeded that share.
 	Spillover float64
 
-	// Outage says that the circuit breaker which all members share is open, or has only just closed.
-	// Source is then SourceCluster.
+	// Outage reports that the circuit breaker which all members share is open, or has only just
+	// closed. Source is then SourceCluster.
 	Outage bool
 
-	// Retry says that the call was a retry and was refused because retries are off.
+	// Retry reports that the call was a retry, and was refused because retries are off.
 	Retry bool
 
-	// Surge says that this process suddenly makes several times as many calls to the service as usual while that is
-	// strained. So that others do not lose theirs, it keeps to the share Phi of its first attempts. Source is then
-	// SourceLocal.
+	// Surge reports a traffic spike: this process suddenly makes several times its usual number of
+	// calls while the service is overloaded. To protect other callers, it admits only the fraction
+	// Phi of its first attempts. Source is then SourceLocal.
 	Surge bool
 
-	// Window is how many calls this process may have under way to the endpoint, if the call was refused because so many are:
-	// more are not answered in time. Then Source is SourceLocal, and Phi the share of the first attempts that have found room
-	// lately. It is 0 if there is another reason.
+	// Window is the concurrency limit, if the call was refused because this process had reached it,
+	// and otherwise 0. Source is then SourceLocal, and Phi is the fraction of recent first attempts
+	// that the limit admitted.
 	Window int
 
-	// RetryIn is how long the local breaker stays open, unless Hasten ends that. It is 0 if
-	// the cluster decided, because the cluster lets single calls through all the time.
+	// RetryIn is how long the local breaker stays open, unless it probes early. It is 0 if the
+	// cluster decided, because the cluster admits single calls all the time.
 	RetryIn time.Duration
 
 	// Evidence is what the decision is based on.
 	//
-	// The local breaker counts this process's own attempts: of Outcomes attempts in the
-	// Window, Failures failed, and that opened it. If the two numbers are the same, it
-	// opened because so many attempts failed in a row, or because its probe failed, which
-	// is a row of one.
+	// The local breaker counts this process's own attempts: it opened because Failures of the
+	// Outcomes attempts in the rolling window failed. If the two numbers are equal, it opened on
+	// that many consecutive failures, or on a failed probe if they are 1.
 	//
-	// If an operator decided, Override has the order. Age is then how long the order has
-	// been in force here or, if it is Revoked, how long ago it ended: the load comes back
-	// over some seconds.
+	// If an operator decided, Override is set. Age is then how long the override has been in force
+	// here or, if it is Revoked, how long ago it ended: traffic ramps up over some seconds.
 	Evidence Evidence
 	Override *Override // nil unless an operator decided
 
-	// Began is the evidence on which the cluster, or this process without one, began to restrict the endpoint, and For is
-	// how long ago that was. They are zero if Evidence is hardly later.
+	// Began is the evidence on which the cluster, or a standalone process, began to restrict the
+	// endpoint, and For is how long ago that was. Both are zero if Evidence is about as old.
 	Began Evidence
 	For   time.Duration
 
-	// Waited says how long the call waited in a queue before it gave up, and why; see retry.QueueWait.
-	// QueueFull says that it could not wait, because too many calls did.
+	// Waited is how long and why the call waited in a queue before it gave up; see retry.QueueWait.
+	// QueueFull reports that it could not wait because the queue was full.
 	Waited    waitqueue.Wait
 	QueueFull bool
 
-	look string // ends the text; see board.Endpoint.Look
+	look string // suffix of the message; see upstream.Endpoint.CauseHint
 }
 
 func (e *OpenError) Error() string {
@@ -186,7 +187,7 @@ func (e *OpenError) Error() string {
 	return text
 }
 
-// decision says who has rejected the call, and why.
+// decision describes who refused the call, and why.
 func (e *OpenError) decision() string {
 	what, by := "call", "the cluster"
 	if e.Retry {
@@ -231,7 +232,7 @@ func (e *OpenError) decision() string {
 	return s + e.look
 }
 
-// ofClass says how many calls of the same class may go, if the class makes a difference.
+// ofClass describes the admit ratio of the call's class, if that differs from the overall ratio.
 func (e *OpenError) ofClass() string {
 	if e.Classes == (ClassShares{}) || e.Classes.Of(e.Class) == e.Phi {
 		return ""
@@ -242,7 +243,7 @@ func (e *OpenError) ofClass() string {
 	return fmt.Sprintf(", and none that are %v", e.Class)
 }
 
-// opened says what opened the local breaker.
+// opened describes what opened the local breaker.
 func (e *OpenError) opened() string {
 	v := &e.Evidence
 	what := fmt.Sprintf("the last %d attempts failed", v.Failures)
@@ -270,8 +271,8 @@ func (e *OpenError) Is(target error) bool { return target == ErrOpen }
 // NotSent returns true: the call never reached the endpoint.
 func (e *OpenError) NotSent() bool { return true }
 
-// ByVerdict reports whether the cluster or an operator decided, or load did. Other members then refuse
-// as well, so the caller of this process need not try another one.
+// ByVerdict reports whether the cluster, an operator or the concurrency limit refused the call.
+// Other members then refuse it as well, so this process's caller need not try another replica.
 func (e *OpenError) ByVerdict() bool { return e.Source != SourceLocal || e.Window > 0 }
 
 // Timeout returns false. With Temporary it makes an OpenError a net.Error.
@@ -280,7 +281,7 @@ func (e *OpenError) Timeout() bool { return false }
 // Temporary returns true: a later call may be let through.
 func (e *OpenError) Temporary() bool { return true }
 
-// dimmed prepares the error for the first attempts of a class that are refused under the advice a.
+// throttleError returns the error for first attempts of class c that the advice a refuses.
 func dimmed(service, endpoint string, a *model.Advice, c Class) error {
 	e := &OpenError{
 		Service: service, Endpoint: endpoint, Source: a.Source,

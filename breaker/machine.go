@@ -12,7 +12,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
 )
 
-// machine is a Breaker as a health.Breaker, which documents the methods. They are not for users.
+// machine adapts a Breaker to health.Breaker, which documents the methods. It is a separate type to
+// keep them out of the public API.
 type machine Breaker
 
 func (m *machine) OwnPath() bool { return (*Breaker)(m).OwnPath() }
@@ -36,7 +37,8 @@ func (m *machine) Dimmed(a *model.Advice, c criticality.Class, retry bool) error
 		if err := a.RefusalOf(c); err != nil {
 			return err
 		}
-		return dimmed(m.config.Load().Service, m.endpoint, a, c) // the advice was published before the cluster could prepare refusals
+		// The advice was published before RefuseWith was called, so it has no cached error.
+		return dimmed(m.config.Load().Service, m.endpoint, a, c)
 	}
 	by := a
 	if !a.InForce() && a.Shaky != nil {
@@ -90,8 +92,8 @@ func (m *machine) Hasten() bool { return m.hasten(false) }
 
 func (m *machine) Expedite() bool { return m.hasten(true) }
 
-// hasten lets the next call through as the probe. With atOnce it does so however briefly the breaker
-// has been open, unless the last probe has timed out.
+// hasten admits the next call as the probe. With atOnce it skips the minimum open time, unless the
+// last probe has timed out.
 func (m *machine) hasten(atOnce bool) bool {
 	b := (*Breaker)(m)
 	a := b.shared.Advice()
@@ -111,8 +113,9 @@ func (m *machine) hasten(atOnce bool) bool {
 	return true
 }
 
-// Enter returns no pass while the cluster's advice is in force, since the machine then rests. Nor does it while an operator
-// has frozen the machine, which then stays as it is.
+// Enter returns no pass while the cluster's advice is binding, since the state machine is then
+// bypassed. It also returns none while an operator has frozen the state machine, which then keeps
+// its state.
 func (m *machine) Enter(a *model.Advice, t *attempts.Terms, retry bool, now time.Duration) (_ health.Pass, probe bool, _ error) {
 	b, l := (*Breaker)(m), m.life.Load()
 	if a.Binds() {
@@ -180,8 +183,9 @@ func (b *Breaker) replace(a *model.Advice, now time.Duration) *local {
 	return b.install(old, newLocal(b, max(old.era, a.Era), wary))
 }
 
-// rest replaces a machine that is not closed with one that is, since others decide from now on. So whoever hears of changes
-// does not take it for open as long as that lasts.
+// reset replaces a state machine that is not closed with a closed one, when the cluster takes over
+// or a second probe succeeds. Otherwise hooks and the log would show the breaker as open for as
+// long as the advice lasts.
 func (b *Breaker) rest(old *local) {
 	b.mu.Lock()
 	if b.life.Load() != old {
@@ -191,7 +195,7 @@ func (b *Breaker) rest(old *local) {
 	b.install(old, newLocal(b, old.era, false))
 }
 
-// install puts a new machine in the place of the old one, tells of the change, and unlocks mu.
+// install replaces the old state machine with l, unlocks mu, and reports the state change.
 func (b *Breaker) install(old, l *local) *local {
 	c := change{from: State(old.state.Load()), to: Closed}
 	if c.from != c.to {

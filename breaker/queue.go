@@ -46,7 +46,7 @@ func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *health
 			return c, nil
 		}
 	}
-	if outcome.Proceeds() { // the endpoint is no longer merely busy, which the others must learn too
+	if outcome.Proceeds() { // the endpoint is no longer just busy, so wake the other waiters
 		q.Flush()
 	}
 	e, ok := rejection.(*OpenError)
@@ -62,12 +62,12 @@ func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *health
 	return nil, &own
 }
 
-// onlyBusy reports whether a rejection is by the concurrency limit of an endpoint that responds.
+// onlyBusy reports whether a rejection comes from the concurrency limit of a responsive endpoint.
 func (b *Breaker) onlyBusy(rejection error) bool {
 	e, ok := rejection.(*OpenError)
 	return ok && e.Window > 0 && !b.record.Silent()
 }
 
 // waitsForSlots reports whether calls wait at the concurrency limit. They do not if the program has
-// said how the breaker rejects calls.
+// set OpenTimeout or the rule for opening.
 func (c *Config) waitsForSlots() bool { return !c.ruled && !c.ownOpenTimeout }

@@ -6,9 +6,11 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 )
 
-// Renew reports whether a function that is called through a Breaker had better use a new connection, given its context: none of the
-// last attempts was answered, and the connections that are open may lead to a server that has been replaced. Programs that keep
-// their own connections, as to a database, should close them then, as examples/databases does. That is true once a second at most.
+// Renew reports whether a function that a Breaker has called with ctx should use a new connection.
+// That is the case when recent attempts got no response, since the open connections may lead to a
+// server that has been replaced. Programs that manage their own connections, such as those to a
+// database, should then close them, as examples/databases does. Renew is true for at most one
+// attempt per second.
 //
-// Connections over HTTP need none of this. Package failoverhttp renews them by itself.
+// HTTP clients do not need Renew: package failoverhttp replaces their connections by itself.
 func Renew(ctx context.Context) bool { return attempts.Of(ctx).Renew() }

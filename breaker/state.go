@@ -17,7 +17,7 @@ const (
 	Closed   State = iota // lets every call through
 	HalfOpen              // lets one probe at a time through
 	Open                  // refuses every call, except for the few probes of a breaker that the cluster has opened
-	Dimmed                // lets through the fraction of first attempts that the cluster allows
+	Dimmed                // throttled: admits only a fraction of first attempts
 )
 
 func (s State) String() string {
@@ -37,13 +37,13 @@ func (s State) String() string {
 // MarshalText returns the name of the state.
 func (s State) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// Mode says which retries may go.
+// Mode specifies which retries may be sent.
 type Mode = coord.Mode
 
 // The retry modes, from the least to the most restrictive.
 const (
-	RetryAll   = coord.RetryAll   // all that the budget can pay for
-	RetryRatio = coord.RetryRatio // as RetryAll; members of earlier releases kept to what they had earned themselves
+	RetryAll   = coord.RetryAll   // all retries that the budget allows
+	RetryRatio = coord.RetryRatio // like RetryAll; only members of earlier releases distinguish it
 	RetryNone  = coord.RetryNone  // no retries
 )
 
@@ -51,25 +51,25 @@ const (
 type Status struct {
 	State      State
 	Source     Source        // who restricts first attempts or, if they are not restricted, retries
-	Phi        float64       // fraction of first attempts that may go, or have found room in the Window lately; 0 if open, 1 if closed
-	Classes    ClassShares   // the same for each class; zero unless they differ
-	Surge      float64       // share of its first attempts that this process keeps to, since it suddenly makes several times as many; 0: all
-	Window     int           // how many calls this process may have under way; 0: any number
-	UnderWay   int           // how many it has
-	Retries    Mode          // which retries may go
+	Phi        float64       // admit ratio, set by the cluster or the concurrency limit; 0 if open, 1 if closed
+	Classes    ClassShares   // admit ratio of each class; zero unless they differ
+	Surge      float64       // admit ratio during a local traffic spike; 0 if there is none
+	Window     int           // concurrency limit of this process; 0 if there is none
+	UnderWay   int           // in-flight requests of this process
+	Retries    Mode          // which retries may be sent
 	Age        time.Duration // how old the evidence is
 	Evidence   Evidence      // what the decision is based on; for a local one, this process's own attempts
-	Began      Evidence      // on which the endpoint began to be restricted, if Evidence is clearly later; else zero
-	For        time.Duration // how long ago that was
-	Override   *Override     // the operator's order that decided, or froze the local breaker; nil if there is none
-	RetriesOff *Override     // the operator's order that turned retries off, or nil
-	Routing    *Override     // the operator's order that moves calls away from the endpoint or to it, or nil
+	Began      Evidence      // evidence when the restriction began; zero if Evidence is about as old
+	For        time.Duration // how long ago the restriction began, if Began is set
+	Override   *Override     // the override that decided, or that froze the local breaker; or nil
+	RetriesOff *Override     // the override that turned retries off, or nil
+	Routing    *Override     // the override that drains or prefers the endpoint, or nil
 	Pushback   time.Duration // how long all members pause their retries; see Breaker.Pushback
-	Failing    int           // how many members see the endpoint fail; see Breaker.Failing
-	Spill      float64       // share of the calls that fail elsewhere which the cluster would let come here; each process decides that by its Window
-	Grant      Grant         // always zero; members of earlier releases were granted retries
-	Speed      Speed         // how long the endpoint takes, beside what it usually takes
-	Avoided    Avoidance     // whether first attempts go to other endpoints, because these do much better
+	Failing    int           // approximate number of members that saw a failure in the last 0.5 s
+	Spill      float64       // 1 if the endpoint has capacity for spillover in a coordinated cluster; else 0
+	Grant      Grant         // always zero; kept for compatibility
+	Speed      Speed         // recent and usual latency of the endpoint
+	Avoided    Avoidance     // whether and why the cluster has ejected the endpoint
 }
 
 // State returns what the breaker does with calls now. Reading the state never changes it.
@@ -116,7 +116,8 @@ func stateNamed(name string) State {
 	return Dimmed
 }
 
-// own returns the state in which the next call would find the breaker, apart from throttling.
+// localState returns the state in which the next call would find the breaker, apart from
+// throttling.
 func (b *Breaker) own() State {
 	a, now := b.shared.Advice(), clock.Now()
 	if a.Outage.State == model.Failing && b.shared.InOutage(now, a) {
@@ -125,9 +126,9 @@ func (b *Breaker) own() State {
 	return b.life.Load().stateAt(a, now)
 }
 
-// stateAt returns the state in which a call would find the local machine. It does not ask gobreaker,
-// whose State method turns an open breaker half-open. A machine that others overrule is closed: it
-// rejects nothing, and starts afresh afterwards.
+// stateAt returns the state in which a call would find the local state machine. It does not ask
+// gobreaker, whose State method turns an open breaker half-open. A state machine that advice
+// overrules counts as closed: it rejects nothing, and restarts afterwards.
 func (l *local) stateAt(a *model.Advice, now time.Duration) State {
 	if a.Binds() || l.era < a.Era || l.stuck(now) {
 		return Closed

@@ -8,13 +8,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/limiter"
 )
 
-// This file makes Hooks.StateChange follow Breaker.State, whoever has caused the change.
+// This file makes Hooks.StateChange follow Breaker.State, whatever caused the change.
 
 // notifier delivers state changes to the hook one at a time and in order, so that each change begins
 // with the state in which the previous one ended.
 type notifier struct {
 	mu         sync.Mutex
-	last       State // the end of the last change in pending, or that was delivered
+	last       State // the target state of the newest change, pending or delivered
 	pending    []change
 	delivering bool
 }
@@ -57,7 +57,7 @@ func (b *Breaker) deliver() {
 	}
 }
 
-// note reports a change of the local state machine, unless the cluster or an operator hides it.
+// notifyChange reports a change of the local state machine, unless advice or an override masks it.
 func (b *Breaker) note(c change) {
 	if b.notifier == nil {
 		return
@@ -78,7 +78,8 @@ func (b *Breaker) observe() bool {
 	w := b.shared.Window(now)
 	state := stateNamed(b.shared.Restriction(now, a, w, b.life.Load().stateAt(a, now).String()).State)
 	if state == HalfOpen && b.notifier.state() == Open {
-		return false // an early probe may come twice a second, so the machine reports only one that succeeds
+		// An early probe may come twice a second, so only one that succeeds is reported.
+		return false
 	}
 	return b.notifier.record(state)
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// crowded has the refusals for calls that find no room. Each is prepared for many calls.
+// limitErrors caches the errors for calls that the concurrency limit refuses: one each for first
+// attempts, traffic spikes and retries.
 type crowded [3]atomic.Pointer[refusal]
 
 func (m *machine) Crowded(now time.Duration, surge, retry bool) error {
@@ -27,14 +28,14 @@ func (m *machine) Crowded(now time.Duration, surge, retry bool) error {
 	}
 	r := &refusal{made: now, err: *b.full(now)}
 	if r.err.Surge, r.err.Retry = surge, retry; surge {
-		r.err.Window = 0 // it is not why
+		r.err.Window = 0 // the limit is not the reason
 	}
 	at.Store(r)
 	b.notify()
 	return &r.err
 }
 
-// full returns the refusal of a call because of those that are under way.
+// newLimitError returns the error for a call that the concurrency limit refuses.
 func (b *Breaker) full(now time.Duration) *OpenError {
 	w := b.shared.Window(now)
 	return &OpenError{
@@ -43,7 +44,8 @@ func (b *Breaker) full(now time.Duration) *OpenError {
 	}
 }
 
-// seen returns on what the window rests. If no attempt has ended lately, these are the ones that got no answer before, or still wait.
+// limitEvidence returns the evidence behind the concurrency limit. If no attempt has ended
+// recently, it counts the attempts that timed out earlier or are overdue.
 func (b *Breaker) seen(w *limiter.State) Evidence {
 	v, n := b.shared.Own(), uint64(w.Missed)
 	if v.Outcomes == 0 {
@@ -52,18 +54,21 @@ func (b *Breaker) seen(w *limiter.State) Evidence {
 	return v
 }
 
-// leavesLoad reports whether the local machine leaves it to others to judge what may be load: the window of this process, and
-// the cluster. It then opens only if hardly anything succeeds. Who has set the rule for opening means it, and only the cluster
-// knows better.
+// delegatesOverload reports whether the local state machine leaves possible overload to the
+// concurrency limit and the cluster. It then opens only if almost no attempt succeeds. A rule for
+// opening that the program has set takes precedence over the limit, but not over the cluster.
 func (b *Breaker) leavesLoad(a *model.Advice) bool {
 	return a.Lately && !(b.config.Load().ruled && a.Alone()) && !b.shared.WatchOnly()
 }
 
-// oldConnections is how long after an answer broken connections may all be old ones, to a server that has gone. Each call uses one up,
-// and then new ones are made. If there are other endpoints, calls had better go there.
+// staleConnectionPeriod is how long after a success broken connections may all be stale ones to a
+// server that has gone. Each call uses one up, after which new ones are dialled. If there are other
+// endpoints, calls should go there instead.
 const oldConnections = 5 * time.Second
 
-// judged returns what the local machine is told of an attempt, once the window has been told.
+// localOutcome returns the outcome that the local state machine counts for an attempt. It is
+// neutral for failures that stale connections or overload explain. The limiter has already recorded
+// the attempt.
 func (b *Breaker) judged(o model.Outcome, err error, now time.Duration) model.Outcome {
 	elsewhere := b.record.Service != nil && !b.record.OnlyOne.Load()
 	switch {
@@ -75,7 +80,8 @@ func (b *Breaker) judged(o model.Outcome, err error, now time.Duration) model.Ou
 	return o
 }
 
-// responseGaps is for how many usual gaps between two successes a server still counts as working.
+// responseGaps is how long after its last success a server still counts as working, in multiples of
+// the usual time between two successes.
 const responseGaps = 4
 
 // fullButWorking reports whether an attempt was rejected by a server that goes on serving others: one
@@ -102,8 +108,9 @@ func (r *rejections) add(now time.Duration) time.Duration {
 	return now - time.Duration(r.first.Load())
 }
 
-// hangs reports whether the concurrency limit of a standalone breaker has found the endpoint unresponsive,
-// and has been lowered for that. Timeouts then open the breaker, so that its state and hooks report them.
+// unresponsive reports whether the concurrency limit of a standalone breaker has found the endpoint
+// unresponsive, and has been lowered for that. Timeouts then open the breaker, so that its state
+// and hooks report them.
 func (b *Breaker) hangs(now time.Duration) bool {
 	if !b.record.Standalone {
 		return false
@@ -112,8 +119,9 @@ func (b *Breaker) hangs(now time.Duration) bool {
 	return w.NoRetry && w.Limit > 0
 }
 
-// oneByOne reports whether this process makes one call after the other. Its window always has room for that, so if each of them
-// times out, only the local machine can see to it that the next ones go elsewhere.
+// sequential reports whether this process makes one call at a time. The concurrency limit always
+// admits such calls, so if each of them times out, only the local state machine can redirect the
+// next ones.
 func (b *Breaker) oneByOne(now time.Duration) bool {
 	w := b.shared.Window(now)
 	return w.InFlight == 0 && w.AdmitRatio == 1

@@ -4,8 +4,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// TellBudget says by which rules the service's retry budget works, and sets the function that returns its state. Only the
-// first one counts.
+// TellBudget records the settings of the service's retry budget, and sets the function that returns
+// its state. Only the first such function is kept.
 func (s *Service) TellBudget(rules coord.Values, stats func() coord.BudgetStats) {
 	s.policy.Tell(PartBudget, rules)
 	s.budget.CompareAndSwap(nil, &stats)

@@ -111,8 +111,8 @@ func (c *callCounter) recent(now time.Duration) (n model.CallCounts, failed mode
 	return n, failed, window
 }
 
-// recentOutcomes is what an endpoint remembers of its latest attempts. The counts are readings of
-// cumulative counters and may wrap, since only their differences matter.
+// recentOutcomes summarises an endpoint's latest attempts. The counts are readings of cumulative
+// counters and may wrap, since only their differences matter.
 type recentOutcomes struct {
 	ok, timedOut, failed, rejected, retries, excused uint32
 
@@ -122,8 +122,8 @@ type recentOutcomes struct {
 	everOK         bool
 }
 
-// countOutcomes passes on the attempts that have ended since the last reading. The caller holds mu,
-// and has collected the counters.
+// countOutcomes adds the attempts that have ended since the last reading to e.recent and to the
+// service's call counts. The caller holds mu, and has collected the counters.
 func (e *Endpoint) countOutcomes(now time.Duration) {
 	r, t, n := &e.recent, cmp.Or(e.tallied.Load(), &noTally), &e.sums.attempts
 	grown := func(was *uint32, is uint64) uint64 {
@@ -161,7 +161,8 @@ func (r *recentOutcomes) failedLately(now time.Duration) bool {
 	return secondOf(now)-r.failedAt < failureStreakExpiry
 }
 
-// cause returns what a streak of failures says about the endpoint, or "" if there is none.
+// cause returns the cause that the current streak of failures suggests, or "" if there is no
+// streak.
 func (r *recentOutcomes) cause(now time.Duration) model.Cause {
 	switch {
 	case r.streak < failureStreak || !r.failedLately(now):

@@ -7,29 +7,31 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
-// classed is what an endpoint knows of classes: above all how many first attempts are not critical. It has none until there
-// is one, so that programs without classes pay nothing.
+// classCounters holds an endpoint's counters by criticality class. It is allocated on first use, so
+// that programs without classes pay nothing.
 type classed struct {
 	shard   []classShard
-	refused [criticality.Classes]atomic.Uint64 // by the advice in force
-	spared  [criticality.Classes]atomic.Uint64 // the same in shadow mode, where they were sent all the same
-	owed    atomic.Int64                       // first attempts that could have gone and have not, times PhiFull; see Lets
+	refused [criticality.Classes]atomic.Uint64 // refused by the advice in force
+	spared  [criticality.Classes]atomic.Uint64 // would have been refused, but sent in shadow mode
+	owed    atomic.Int64                       // unused admissions, in units of 1/AdmitAll; see AdmitClass
 	own     ownMix                             // the endpoint's mu guards it
 }
 
 type classShard struct {
-	wanted [criticality.Classes]atomic.Uint64 // that of Critical stays 0: it is what Wanted counts and no other class does
-	_      [32]byte                           // a cache line for each shard
+	// The entry for Critical stays 0. That count is the total demand minus the other classes.
+	wanted [criticality.Classes]atomic.Uint64
+	_      [32]byte // a cache line for each shard
 }
 
-// Classed counts the class of a first attempt that the caller wants to send, in addition to Wanted. spread is the same.
+// CountClass counts the class of a first attempt that the caller wants to send. It complements
+// CountDemand, and takes the same spread.
 func (e *Endpoint) Classed(c criticality.Class, spread uint32) {
 	if e != nil && c != criticality.Critical {
 		e.countClass(c, spread)
 	}
 }
 
-// classes returns what the endpoint knows of classes, from now on.
+// classes returns the endpoint's class counters, and allocates them if necessary.
 func (e *Endpoint) classes() *classed {
 	if e.classed.Load() == nil {
 		e.classed.CompareAndSwap(nil, &classed{shard: make([]classShard, shards)})
@@ -51,28 +53,31 @@ func (c *classed) read() (n [criticality.Classes]uint64) {
 	return n
 }
 
-// spareClass counts the class of a first attempt that would have been refused, which Classed has counted before.
+// countWouldRefuseClass counts the class of a first attempt that would have been refused outside
+// shadow mode. CountClass has already counted that attempt.
 func (e *Endpoint) spareClass(c criticality.Class) {
 	if all := e.classed.Load(); all != nil && c != criticality.Critical {
 		all.spared[criticality.Of(c)].Add(1)
 	}
 }
 
-// Users make more calls or fewer, so a part of the users is not the same part of the calls. What could have gone and has not
-// is owed to others.
+// End users differ in their call rates, so admitting a share of the users does not admit the same
+// share of the calls. Unused admissions accumulate as a deficit, which lets further users in.
 const (
-	owedTurns = 128 // calls for which twice as many users would be let through
-	owedAny   = 32  // calls above which the next call goes, whose ever it is
+	owedTurns = 128 // deficit, in calls, at which twice as many users are admitted
+	owedAny   = 32  // deficit, in calls, above which the next call of any user is admitted
 )
 
-// Lets decides whether a first attempt goes under advice that dims. t is 0 if it has no turn; r is uniformly random.
+// AdmitClass decides whether a first attempt of class c may be sent under advice that throttles. t
+// is the user hash, or 0 if the call has none. Users with low hashes are admitted first, so that
+// each user's calls are mostly all admitted or all refused. r is uniformly random.
 func (e *Endpoint) Lets(a *model.Advice, c criticality.Class, t criticality.Turn, r uint32) bool {
 	if e == nil {
 		return true
 	}
 	phi := a.Lets(c)
 	if t == 0 || phi <= model.Probed || phi == model.PhiFull || a.Evidence.Stalled() {
-		return e.Admit(phi, r) // probes must come evenly, whoever calls
+		return e.Admit(phi, r) // probes must be evenly spaced, regardless of the user
 	}
 	all := e.classes()
 	owed := all.owed.Add(int64(phi)) / int64(model.PhiFull)
@@ -83,8 +88,8 @@ func (e *Endpoint) Lets(a *model.Advice, c criticality.Class, t criticality.Turn
 	return goes
 }
 
-// refusedByClass returns how many first attempts of each class were refused, and how many would have been. Those that are
-// critical are left out.
+// refusedByClass returns how many first attempts of each class were refused, and how many would
+// have been outside shadow mode. It omits the class Critical.
 func (e *Endpoint) refusedByClass() (refused, would model.ClassCounts) {
 	all := e.classed.Load()
 	if all == nil {
@@ -97,19 +102,20 @@ func (e *Endpoint) refusedByClass() (refused, would model.ClassCounts) {
 	return read(&all.refused), read(&all.spared)
 }
 
-// ownMix is how this process's own first attempts spread over the classes.
+// localMix tracks the distribution of this process's first attempts over the classes.
 type ownMix struct {
 	was    [criticality.Classes]uint64
-	recent [criticality.Classes]float64 // each tick weighs less than the next one, but while there are few calls older ones count
+	recent [criticality.Classes]float64 // decaying counts; the decay slows when calls are few
 	last   model.Mix                    // of the last tick with calls
 }
 
 const (
-	recentFades = .7 // half in two ticks
+	recentFades = .7 // weight kept per tick, which gives a half-life of two ticks
 	recentFew   = 16
 )
 
-// add takes in a tick in which so many first attempts were wanted, and the counts of the classes.
+// add records one tick. wanted is the number of first attempts in that tick, and now holds the
+// cumulative counts by class.
 func (o *ownMix) add(wanted uint64, now [criticality.Classes]uint64) {
 	var fresh [criticality.Classes]float64
 	others, all := 0., 0.
@@ -134,7 +140,8 @@ func (o *ownMix) add(wanted uint64, now [criticality.Classes]uint64) {
 	o.last = model.MixOf(fresh)
 }
 
-// ownMix returns how this process's own first attempts spread over the classes. The caller must hold mu.
+// localMix returns the distribution of this process's first attempts over the classes. The caller
+// must hold mu.
 func (e *Endpoint) ownMix() model.Mix {
 	if all := e.classed.Load(); all != nil {
 		return model.MixOf(all.own.recent)
@@ -142,8 +149,8 @@ func (e *Endpoint) ownMix() model.Mix {
 	return model.Mix{}
 }
 
-// cut works out which classes may go under the advice. Without the mix of all members, each goes by its own. The caller
-// must hold mu.
+// cut computes the admit ratio of each class under the advice. If the advice lacks the cluster-wide
+// class mix, the local mix is used. The caller must hold mu.
 func (e *Endpoint) cut(a *model.Advice) model.Cut {
 	if a.Phi == model.PhiFull || a.Ordered() {
 		return model.Cut{}
@@ -155,7 +162,9 @@ func (e *Endpoint) cut(a *model.Advice) model.Cut {
 	switch phi := a.Phi; {
 	case mix == model.Mix{}:
 		return model.Cut{}
-	case a.Evidence.Stalled(): // whoever could choose to make the probes could also see to it that none succeeds
+	// All classes probe equally. A client that could choose a class to send all the probes could
+	// also make all of them fail.
+	case a.Evidence.Stalled():
 		return model.Cut{phi, phi, phi, phi}
 	default:
 		return mix.Cut(phi)

@@ -12,7 +12,7 @@ func Resolve(c Cluster, service string) *Service {
 	return s
 }
 
-// Keeper is a Cluster in which a service that is not used any more makes room for others.
+// Keeper is a Cluster that can evict unused services to free their slots for others.
 type Keeper interface {
 	Cluster
 	// HoldService is CoordService for callers that stop using the service at some time. They

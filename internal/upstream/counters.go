@@ -8,12 +8,12 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// A healthy call costs two atomic additions here, one when it is sent and one when it ends, because numbers that grow together
-// share a word. The reader empties the words, so they need only hold what one tick brings: fewer than 2^24 successes and 2^40
-// microseconds.
+// A healthy call costs two atomic additions here, one when it is sent and one when it ends, because
+// counts that grow together are packed into one word. The reader resets the words, so they need to
+// hold only one tick's worth: fewer than 2^24 successes and 2^40 microseconds.
 const (
-	wantedShift = 32 // first attempts that were wanted are above, attempts that were sent below
-	okShift     = 40 // successes are above, their microseconds below
+	wantedShift = 32 // bit offset of the demand; the lower bits count sent attempts
+	okShift     = 40 // bit offset of the successes; the lower bits sum their latency in µs
 )
 
 func okWord(latency time.Duration) uint64 {
@@ -21,18 +21,21 @@ func okWord(latency time.Duration) uint64 {
 	return 1<<okShift + uint64(min(us, 1<<36))
 }
 
-// counters count the attempts that are sent under one tag, until the endpoint collects the numbers. They fill a cache line.
+// counters count the attempts that are sent under one tag (a period with a constant admit ratio)
+// until the endpoint collects the counts. They fill one cache line.
 //
-// When the tag changes they are retired, and collected once more. Whoever adds to them after that sees that they are retired, and
-// collects them itself. So no count is lost, and none belongs to a tag under which its attempt was not sent.
+// When the tag changes, the counters are retired and collected once more. A goroutine that adds to
+// them later sees the retired flag and collects them itself. So no count is lost, and none is
+// attributed to a tag under which its attempt was not sent.
 type counters struct {
 	calls, ok, failSlow, failFast, neutral, strained atomic.Uint64
 
 	retired atomic.Bool
-	shards  atomic.Pointer[[]counters] // count in place of these once the endpoint has turned out to be busy
+	shards  atomic.Pointer[[]counters] // used instead once the endpoint is busy
 }
 
-// busy is from how many attempts between two readings processors may get in each other's way.
+// shardThreshold is the number of attempts between two readings at which the counters are sharded
+// to avoid contention between processors.
 const busy = 1000
 
 // shards is a power of two and at least GOMAXPROCS, up to 64. Calls on different processors
@@ -55,7 +58,7 @@ func (e *Endpoint) countsOf(a *model.Advice) *counters {
 	return a.Counts.(*counters)
 }
 
-// shard returns where an attempt is counted from its beginning to its end.
+// shard returns the counters that an attempt uses from its beginning to its end.
 func (c *counters) shard(spread uint32) *counters {
 	if all := c.shards.Load(); all != nil {
 		return &(*all)[spread&shardMask]
@@ -63,7 +66,7 @@ func (c *counters) shard(spread uint32) *counters {
 	return c
 }
 
-// sums are what an endpoint has collected under all tags.
+// sums are the totals that an endpoint has collected over all tags.
 type sums struct {
 	attempts                  model.TagCounts
 	wanted, neutral, strained uint64
@@ -98,7 +101,7 @@ func (e *Endpoint) collect(c *counters, tag *model.TagCounts, retire bool) {
 // collectPresent collects what has been counted under the present tag. The caller must hold mu.
 func (e *Endpoint) collectPresent() { e.collect(e.countsOf(e.advice.Load()), &e.tagged, false) }
 
-// collectRetired collects what has been added to counters that are retired.
+// collectRetired collects counts that were added to counters after their retirement.
 func (e *Endpoint) collectRetired(c *counters) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -13,24 +13,26 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
-// Endpoint is what a member knows about one endpoint of a service: the counters that it reports
-// and the advice that it follows. All methods are safe for concurrent use. A nil Endpoint
-// stands for "no cluster"; its methods count nothing and restrict nothing.
+// Endpoint is a member's state for one endpoint of a service: the counters that it reports and the
+// advice that it follows. All methods are safe for concurrent use. A nil Endpoint stands for "no
+// cluster"; its methods count nothing and restrict nothing.
 type Endpoint struct {
 	service  *Service
 	name     string
 	advice   atomic.Pointer[model.Advice]
 	timeout  atomic.Int64 // last attempt timeout in ns
-	untimed  atomic.Bool  // that was only what a deadline left, or a guess
-	implicit atomic.Bool  // it stands for a service without breakers; see Service.Attempted
-	patient  atomic.Int32 // attempts under way that wait by their nature; see Attempt.Patient
+	untimed  atomic.Bool  // timeout is derived from a deadline, or is the default
+	implicit atomic.Bool  // stands for a service without breakers; see Service.Attempted
+	patient  atomic.Int32 // long-lived attempts in flight; see Attempt.LongLived
 	pushed   atomic.Int64 // see PushedBack
 	users    atomic.Pointer[[]*User]
 	classed  atomic.Pointer[classed]
 	tallied  atomic.Pointer[tally] // nil until there is something to count
-	named    atomic.Pointer[named] // likewise
-	window   *limiter.Limiter      // of the calls under way
-	first    *counters             // of the first tag. Its advice has no Counts, so that endpoints can share it
+	named    atomic.Pointer[named] // nil until a failed response names a cause
+	window   *limiter.Limiter      // the adaptive concurrency limit
+	// first holds the counters of the first tag. The advice of that tag has no Counts, so that
+	// endpoints can share one Advice value.
+	first *counters
 
 	mu     sync.Mutex // guards the fields below, publishing and changes of users
 	sums   sums
@@ -39,7 +41,7 @@ type Endpoint struct {
 	quota  *quota // nil while there is none
 	own    own
 	recent recentOutcomes
-	listed *model.Advice // the advice to which the last decision in the log led; see aside
+	listed *model.Advice // the advice as of the last logged decision; see skipLog
 	unused bool          // all users have left
 	ended  bool          // the endpoint is forgotten; later advice is ignored
 }
@@ -84,20 +86,21 @@ func (e *Endpoint) Advice() *model.Advice {
 	return e.advice.Load()
 }
 
-// Publish puts a in force and sets its numbers, or keeps it aside in shadow mode. Tagged counters
-// start from zero when Phi changes. Only the cluster's driver calls it.
+// Publish puts a in force and sets its Tag and Era. In shadow mode it only records a. The tagged
+// counters restart from zero when the admit ratio changes. Only the cluster's driver calls Publish.
 func (e *Endpoint) Publish(a model.Advice) {
 	if e != nil {
 		e.update(func(*model.Advice) model.Advice { return a })
 	}
 }
 
-// renew puts in force what follows from the advice that was given last, because something else has changed.
+// republish publishes the cluster's last advice again, after a change of a local setting that
+// affects it, such as shadow mode.
 func (e *Endpoint) renew() {
 	e.update(func(was *model.Advice) model.Advice { return *was.Given() })
 }
 
-// update changes the advice, and then tells those who must act on the change.
+// update changes the advice, and then notifies routing watchers, wait queues and observers.
 func (e *Endpoint) update(next func(was *model.Advice) model.Advice) {
 	was, is := e.change(next)
 	if is.Routing != was.Routing {
@@ -112,7 +115,7 @@ func (e *Endpoint) update(next func(was *model.Advice) model.Advice) {
 	e.observe()
 }
 
-// begin is Publish for a new endpoint that nobody has seen yet. Its tags continue from a's.
+// begin is Publish for a new endpoint that no caller can see yet. Its tags continue from a's.
 func (e *Endpoint) begin(a model.Advice) {
 	if a == Alone && e.service.InShadow() == 0 {
 		e.advice.Store(&Alone)
@@ -122,8 +125,8 @@ func (e *Endpoint) begin(a model.Advice) {
 	e.change(func(*model.Advice) model.Advice { return a })
 }
 
-// change replaces the advice by what next returns for it. It returns the advice that was in force
-// before, and that is now.
+// change replaces the advice with the result of next. It returns the advice in force before and
+// after the change.
 func (e *Endpoint) change(next func(was *model.Advice) model.Advice) (was, is *model.Advice) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -135,7 +138,8 @@ func (e *Endpoint) change(next func(was *model.Advice) model.Advice) (was, is *m
 	return was, e.advice.Load()
 }
 
-// follow replaces the advice old by what is given now, or in shadow mode by what this process decides by itself.
+// apply replaces the advice old with given. In shadow mode it installs standalone advice that
+// refers to given. The caller must hold mu.
 func (e *Endpoint) follow(old, given *model.Advice) {
 	if given.Outage.State == model.Failing && e.tolerant() {
 		given.Outage = model.Outage{}
@@ -164,7 +168,8 @@ func (e *Endpoint) follow(old, given *model.Advice) {
 		return a.Outage.Down() || !a.Told && (a.Phi < model.PhiFull || a.RetryMode() == coord.RetryNone)
 	}
 	if was := cmp.Or(e.listed, old); !aside(was, a) {
-		if d, ok := decision(e.name, was, a); ok { // before the advice, so that a caller refused by it finds the decision in the log
+		// The decision is logged before the advice is stored, so that a refused caller finds it.
+		if d, ok := decision(e.name, was, a); ok {
 			e.service.log.Add(d)
 		}
 		e.listed = a
@@ -178,7 +183,8 @@ func (e *Endpoint) follow(old, given *model.Advice) {
 	}
 }
 
-// refuse prepares the errors for the first attempts that the advice refuses.
+// prepareRefusals creates the errors for the first attempts that the advice refuses, so that
+// refusing a call does not allocate.
 func (e *Endpoint) refuse(a *model.Advice) {
 	f := e.service.refusal.Load()
 	if f == nil || (a.Told || a.Phi == model.PhiFull) && !a.Outage.Down() {
@@ -197,8 +203,9 @@ func (e *Endpoint) refuse(a *model.Advice) {
 	}
 }
 
-// Wanted counts a first attempt that the caller wants to send, and that is counted neither as sent nor as refused. spread is
-// any number that differs from call to call.
+// CountDemand counts a first attempt that the caller wants to send, and that is counted neither as
+// sent nor as refused. spread selects a counter shard; it can be any number that varies between
+// calls.
 func (e *Endpoint) Wanted(spread uint32) {
 	if e == nil {
 		return
@@ -209,28 +216,29 @@ func (e *Endpoint) Wanted(spread uint32) {
 	}
 }
 
-// Needed counts a call whose first attempt at this endpoint, its home, failed or was dimmed.
+// CountSpilloverDemand counts a call whose first attempt failed or was throttled at this endpoint,
+// its preferred one.
 func (e *Endpoint) Needed() {
 	if e != nil {
 		e.tally().need.Add(1)
 	}
 }
 
-// Admit decides whether a first attempt may be sent when the fraction phi of them may. r is
-// uniformly random. Every attempt has the same chance, phi, but the admitted ones are spread
-// more evenly than by independent coins. A cluster sends only a few probes a second, and these
-// should neither bunch up nor fail to come by chance.
+// Admit decides whether a first attempt may be sent at the admit ratio phi. r is uniformly random.
+// Every attempt is admitted with probability phi, but admissions are spaced more evenly than
+// independent draws would be. A cluster sends only a few probes per second, and chance should
+// neither bunch them up nor leave long gaps.
 //
-// Each attempt adds a step to a sum, and is admitted if the sum passes a whole number. The
-// average step is phi. Steps vary by half of that, so that no pattern in the traffic can fall
-// into step with them. For phi above one half, where gaps are rare, Admit is a plain coin.
+// Each attempt adds a step to an accumulator, and is admitted if the sum passes a whole number. The
+// average step is phi. Steps vary by half of that, so that no periodic traffic can synchronise with
+// them. Above a ratio of 0.5, where gaps are rare, Admit makes an independent draw.
 func (e *Endpoint) Admit(phi model.Phi, r uint32) bool {
 	if e == nil || phi > model.PhiFull/2 {
 		return model.Phi(r) < phi || phi == model.PhiFull
 	}
 	passed := &e.tally().passed
 	if passed.Load() == 0 {
-		passed.CompareAndSwap(0, uint64(r)|1) // members must not be in step with each other
+		passed.CompareAndSwap(0, uint64(r)|1) // a random start desynchronises the members
 	}
 	p := uint64(phi)
 	step := p/2 + uint64(r)%(p+1+p&1) // phi on average
@@ -238,9 +246,9 @@ func (e *Endpoint) Admit(phi model.Phi, r uint32) bool {
 	return sum>>16 != (sum-step)>>16
 }
 
-// Attempt is an attempt under way, together with the place where its outcome is counted. The
-// zero Attempt counts nothing. It has four fields in four words, because
-// the compiler keeps no struct with more in registers and every call passes one on.
+// Attempt is an in-flight attempt, with the counters that will receive its outcome. The zero
+// Attempt counts nothing. It has four fields in four words, because every call passes one around
+// and the compiler keeps no larger struct in registers.
 type Attempt struct {
 	endpoint *Endpoint
 	counts   *counters
@@ -248,11 +256,12 @@ type Attempt struct {
 	as       struct {
 		retry   bool
 		patient bool
-		spared  int8 // 0, or the rank of its class and 1; see Endpoint.spares
+		spared  int8 // in shadow mode, 1 + its class index if it would be refused; else 0
 	}
 }
 
-// Send is SendClassed for a retry, or else for an attempt whose demand is counted elsewhere.
+// Send is SendClassed for a retry or, if retry is false, for an attempt whose demand is counted
+// elsewhere.
 func (e *Endpoint) Send(a *model.Advice, timeout time.Duration, retry bool, spread uint32) Attempt {
 	if retry {
 		return e.SendClassed(a, criticality.Critical, timeout, 2, spread)
@@ -260,8 +269,10 @@ func (e *Endpoint) Send(a *model.Advice, timeout time.Duration, retry bool, spre
 	return e.SendClassed(a, criticality.Critical, timeout, 0, spread)
 }
 
-// SendClassed counts the n-th attempt of a call (see breaker.DoAttempt), which is about to be sent under advice a. For a first
-// attempt that includes Wanted and Classed. timeout is the attempt's timeout, or 0 if it has none; spread is the same as for Wanted.
+// SendClassed counts an attempt that is about to be sent under the advice a. n is 1 for a first
+// attempt, higher for a retry, and 0 for an attempt whose demand is counted elsewhere. For a first
+// attempt it includes CountDemand and CountClass. timeout is the attempt's timeout, or 0 if it has
+// none. spread is as for CountDemand.
 func (e *Endpoint) SendClassed(a *model.Advice, c criticality.Class, timeout time.Duration, n int, spread uint32) Attempt {
 	if e == nil {
 		return Attempt{timeout: timeout}
@@ -278,14 +289,14 @@ func (e *Endpoint) SendClassed(a *model.Advice, c criticality.Class, timeout tim
 		e.Classed(c, spread)
 	}
 	if a.Shadow == nil || !e.spares(a.Shadow, c, n > 1, spread) {
-		at.counts.calls.Add(word) // if they have just been retired, End collects it
+		at.counts.calls.Add(word) // if the counters were just retired, End collects this
 	} else if at.as.spared = int8(criticality.Of(c)) + 1; n == 1 {
 		e.Wanted(spread)
 	}
 	return at
 }
 
-// AttemptTimeout returns the timeout that attempts have by configuration, or 0 if they have none.
+// AttemptTimeout returns the configured timeout of attempts, or 0 if they have none.
 func (e *Endpoint) AttemptTimeout() time.Duration {
 	if e == nil || e.untimed.Load() {
 		return 0
@@ -293,15 +304,16 @@ func (e *Endpoint) AttemptTimeout() time.Duration {
 	return time.Duration(e.timeout.Load())
 }
 
-// Untimed says that attempts have no timeout of their own, so that only their callers end them.
+// SetUntimed records whether attempts lack a timeout of their own, so that only their callers end
+// them.
 func (e *Endpoint) Untimed(is bool) {
 	if e != nil && e.untimed.Load() != is {
 		e.untimed.Store(is)
 	}
 }
 
-// Patient returns the attempt as one that waits by its nature, for news or for its caller: a long poll, a stream or
-// an upload. While such an attempt is under way it is never late.
+// LongLived returns the attempt marked as a long poll, a stream or an upload. Such an attempt waits
+// for events or for its caller by design, so it never counts as overdue while it is in flight.
 func (at Attempt) Patient() Attempt {
 	e := at.endpoint
 	if e == nil {
@@ -314,7 +326,7 @@ func (at Attempt) Patient() Attempt {
 	return at
 }
 
-// Patient returns how many such attempts are under way.
+// LongLived returns the number of long-lived attempts in flight.
 func (e *Endpoint) Patient() int {
 	if e == nil {
 		return 0
@@ -386,7 +398,7 @@ func (e *Endpoint) SampleAt(now time.Duration) model.Sample {
 	return s
 }
 
-// Glance reads the counters between two ticks.
+// Peek reads the counters between two ticks, without advancing the per-tick history.
 func (e *Endpoint) Glance(now time.Duration) model.Sample {
 	if e == nil {
 		return model.Sample{Phi: model.PhiFull}
@@ -396,14 +408,15 @@ func (e *Endpoint) Glance(now time.Duration) model.Sample {
 	return e.read(now)
 }
 
-// longestTold is the longest time that members say their callers wait. A deadline may be days away.
+// maxReportedTimeout caps the caller timeout that a member reports. A deadline may be days away.
 const longestTold = 5 * time.Minute
 
 // read reads the counters. The caller must hold mu.
 func (e *Endpoint) read(now time.Duration) model.Sample {
 	a := e.advice.Load().Given()
 	s := model.Sample{Endpoint: e.name, Phi: a.Phi, Tag: a.Tag, Timeout: time.Duration(e.timeout.Load()), Ordered: a.Ordered(), Implicit: e.implicit.Load()}
-	if p := e.window.CallerTimeout(); p > 0 && e.untimed.Load() { // stewards go by the same time as the window
+	// Aggregators use the same estimate of the caller timeout as the limiter.
+	if p := e.window.CallerTimeout(); p > 0 && e.untimed.Load() {
 		s.Timeout = min(p, longestTold)
 	}
 	s.Sorts = a.Cut != model.Cut{}
@@ -411,7 +424,7 @@ func (e *Endpoint) read(now time.Duration) model.Sample {
 		s.Mix = c.own.last
 	}
 	t, all := cmp.Or(e.tallied.Load(), &noTally), &e.sums.attempts
-	s.Totals.RetriesOK = t.retriesOK.Load() // before those of which they are a part
+	s.Totals.RetriesOK = t.retriesOK.Load() // read first, so that it never exceeds Retries
 	s.Totals.Retries = t.retries.Load()
 	s.Totals.ProbeDemand = t.gate.probeDemand()
 	e.collectPresent()

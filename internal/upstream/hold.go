@@ -14,10 +14,10 @@ func (s *Service) Endpoint(name string) *Endpoint {
 	return e
 }
 
-// Hold returns the endpoint with the given name. While anybody holds it, the same name gives
-// the same pointer. A holder that stops using the endpoint calls done; further calls of done do
-// nothing. An endpoint without holders is forgotten by Forget, or at once if another one needs
-// the room.
+// Hold returns the endpoint with the given name, and takes a reference to it. While the endpoint
+// has a holder, the same name gives the same pointer. A holder that stops using the endpoint calls
+// done; further calls of done do nothing. An endpoint without holders is removed by Forget, or at
+// once if a new endpoint needs its slot.
 //
 // Hold returns nil, which counts nothing, for a bad name, and when MaxEndpoints others are held.
 func (s *Service) Hold(name string) (e *Endpoint, done func()) {
@@ -55,7 +55,7 @@ func (s *Service) hold(name string) *Use[*Endpoint] {
 	return u
 }
 
-// Forget forgets the endpoints that nobody has held since the given time. Only the cluster's
+// Forget removes the endpoints that have had no holder since the given time. Only the cluster's
 // driver calls it.
 func (s *Service) Forget(since time.Duration) {
 	s.mu.Lock()
@@ -77,7 +77,7 @@ func (s *Service) ended(gone []*Use[*Endpoint]) {
 	s.endpoints.Store(&left)
 }
 
-// end puts local rules in force for good. Some callers may still use the endpoint.
+// end puts local rules in force permanently. Some callers may still use the endpoint.
 func (e *Endpoint) end() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -86,17 +86,19 @@ func (e *Endpoint) end() {
 	e.follow(was, &model.Advice{Phi: model.PhiFull, SlowFrom: was.SlowFrom})
 }
 
-// Release puts local rules in force for all endpoints, and for those that are made from now on, because
-// nobody will renew the advice about them. Only the cluster's driver calls it.
+// Release puts local rules in force for all current and future endpoints, because the cluster will
+// publish no further advice. Only the cluster's driver calls it.
 func (s *Service) Release() {
 	s.mu.Lock()
 	s.initial.Store(nil)
-	all := s.Endpoints() // an endpoint is made with the lock held, so it is either here or begins without advice
+	// Endpoints are created under the lock, so each is in this list or begins without advice.
+	all := s.Endpoints()
 	s.mu.Unlock()
 	for _, e := range all {
 		e.Publish(model.Advice{Phi: model.PhiFull, SlowFrom: e.Advice().SlowFrom})
 	}
 }
 
-// WhenFull sets a function that gets the name of each endpoint for which there is no room.
+// WhenFull sets a function that is called with the name of each endpoint that Hold turns down
+// because the table is full.
 func (s *Service) WhenFull(f func(endpoint string)) { s.full.Store(&f) }

@@ -20,8 +20,8 @@ type implicitEndpoint struct {
 	release  func()
 }
 
-// ReportAttempts makes Attempted count attempts. Only a cluster that has stewards calls it, before the
-// service is used.
+// ReportAttempts makes Attempted count attempts. Only a cluster that has aggregators calls it,
+// before the service is used.
 func (s *Service) ReportAttempts() { s.implicit = new(implicitEndpoint) }
 
 // Attempted implements coord.Coordinator.

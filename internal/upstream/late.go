@@ -7,25 +7,27 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// lateParts is how many parts the time has that an attempt may take. It is late after one more, so that attempts which
-// end at their own timeout are never late.
+// overdueSteps is the number of steps into which an attempt's allowed time is divided. An attempt
+// is overdue one step after that time, so that attempts which end at their own timeout never are.
 const lateParts = 4
 
-// late counts the attempts under way that have had no answer for clearly longer than they should take. An
-// attempt without a timeout says nothing until it ends, and by then many more may have been sent to an endpoint
-// that hangs. To find such attempts without a timer for each, it remembers how many had been sent by then; if
-// fewer than that have ended since, the others are late.
+// overdueCounter counts the in-flight attempts that have waited for a response clearly longer than
+// expected. An attempt without a timeout gives no evidence until it ends, and by then many more may
+// have been sent to an unresponsive endpoint. To avoid a timer for each attempt, the counter keeps
+// snapshots of the number of attempts sent. In-flight attempts in excess of those sent since an old
+// enough snapshot must be overdue.
 type late struct {
-	may  time.Duration // what an attempt may take
+	may  time.Duration // how long an attempt may take
 	sent [lateParts + 2]struct {
 		n  uint64 // attempts sent so far
 		at time.Duration
-	} // the last one first
+	} // newest first
 }
 
-// note notes how many attempts have been sent. An attempt may take as long as its timeout, or half a second if it has
-// none, and ten times as long as successes take on average. Before the first one nobody knows that, so it may take half of the
-// time that callers wait.
+// record takes a snapshot of the number of attempts sent, and updates the allowed time. That time
+// is the attempt's timeout, or 0.5 s if it has none, and at least ten times the mean latency of
+// successes. Until the first success the latency is unknown, so an attempt without a timeout is
+// allowed half of the caller timeout.
 func (l *late) note(now time.Duration, s *model.Sample, untimed bool) {
 	l.may = max(s.Timeout, coord.DefaultAttemptTimeout/4)
 	if untimed {
@@ -36,13 +38,14 @@ func (l *late) note(now time.Duration, s *model.Sample, untimed bool) {
 	} else if untimed {
 		l.may = max(l.may, s.Timeout/2)
 	}
-	if since := now - l.sent[0].at; since >= l.may/lateParts || since < 0 { // at first the time says nothing
+	// since can be negative at first, when the snapshot has no real time yet.
+	if since := now - l.sent[0].at; since >= l.may/lateParts || since < 0 {
 		copy(l.sent[1:], l.sent[:])
 		l.sent[0].n, l.sent[0].at = s.Flow.Sent, now
 	}
 }
 
-// count returns how many attempts are late. waiting are under way now.
+// count returns the number of overdue attempts. waiting is the number now in flight.
 func (l *late) count(now time.Duration, sent, waiting uint64) uint64 {
 	for _, then := range l.sent {
 		if now-then.at >= l.may+l.may/lateParts && then.n > 0 {

@@ -40,8 +40,8 @@ func (l *Log) Add(d model.Decision) {
 	l.count++
 }
 
-// repeats reports whether d only says again what the last decision does. When a dimming ends, the breaker says too that it
-// is closed.
+// repeats reports whether d duplicates the last decision. This happens when throttling ends,
+// because the breaker then also reports that it is closed.
 func (l *Log) repeats(d model.Decision) bool {
 	if l.count == 0 {
 		return false
@@ -65,7 +65,7 @@ func (l *Log) Decisions() []model.Decision {
 	return slices.Concat(l.kept[oldest:], l.kept[:oldest])
 }
 
-// inForce returns a Decision with what is in force under the advice.
+// inForce returns a Decision that describes the restrictions of the advice.
 func inForce(endpoint string, is *model.Advice) model.Decision {
 	d := model.Decision{At: time.Now(), Endpoint: endpoint, Source: is.Source, State: "closed", Phi: is.Phi.Float(), Retries: is.RetryMode()}
 	if is.Outage.Down() {
@@ -80,8 +80,8 @@ func inForce(endpoint string, is *model.Advice) model.Decision {
 	return d
 }
 
-// avoiding returns the Decision by which the cluster has first attempts begin to avoid an endpoint,
-// or cease to, or false if a change of advice does neither.
+// ejectionDecision returns the Decision that records the start or the end of an endpoint's ejection
+// by the cluster, or false if the change of advice is neither.
 func avoiding(endpoint string, was, is *model.Advice) (model.Decision, bool) {
 	if (is.Avoid > 0) == (was.Avoid > 0) {
 		return model.Decision{}, false
@@ -98,9 +98,10 @@ func avoiding(endpoint string, was, is *model.Advice) (model.Decision, bool) {
 	return d, true
 }
 
-// aside reports whether a change of advice is not worth a Decision: it restricts only retries to an endpoint that first attempts
-// avoid. The few that still go there say little about retries, and would change that with every other probe, for hours if need
-// be. What is still in force when first attempts cease to avoid it gets its Decision then.
+// skipLog reports whether a change of advice only restricts retries to an ejected endpoint, and so
+// is not worth logging. The few probes that still go there are weak evidence about retries, and
+// could flip the retry mode with every other probe for hours. Restrictions that remain when the
+// ejection ends are logged then.
 func aside(was, is *model.Advice) bool {
 	return is.Avoid > 0 && is.Mode != coord.RetryAll && was.Phi == model.PhiFull && is.Phi == model.PhiFull &&
 		is.Override == was.Override && is.RetriesOff == was.RetriesOff && is.Routing == was.Routing
@@ -109,7 +110,8 @@ func aside(was, is *model.Advice) bool {
 // decision returns the Decision that a change of advice amounts to, or false if it changes
 // nothing for callers.
 func decision(endpoint string, was, is *model.Advice) (model.Decision, bool) {
-	same := is.Phi == was.Phi || is.Told && was.Told && max(is.Phi, was.Phi) < model.PhiFull // the window of this process moves all the time
+	// An informational admit ratio follows the concurrency limit, which changes constantly.
+	same := is.Phi == was.Phi || is.Told && was.Told && max(is.Phi, was.Phi) < model.PhiFull
 	if is.Outage.Down() || was.Outage.Down() {
 		same = is.Outage.State == was.Outage.State && is.Admitted() == was.Admitted()
 	}

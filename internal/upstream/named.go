@@ -12,27 +12,28 @@ import (
 )
 
 const (
-	namedFor  = 10 * time.Second // how long an answer counts for Because
-	mostNamed = 16               // different words that an endpoint's answers are remembered for
+	namedFor  = 10 * time.Second // how long a response counts for Causes
+	mostNamed = 16               // distinct cause chains tracked per endpoint
 )
 
-// named counts what the failed answers of an endpoint say about whose call failed; see package because.
+// causeCounter counts the cause chains in an endpoint's failed responses. A cause chain names the
+// downstream dependency whose call failed; see package causechain.
 type named struct {
 	mu     sync.Mutex
-	all    map[string]uint64 // by word, since the beginning
+	all    map[string]uint64 // cumulative, by encoded chain
 	recent []said            // the newest last
 
-	excused atomic.Uint64 // see Excuse
+	excused atomic.Uint64 // see RecordDownstreamFailure
 }
 
-// said is how many answers have said a word within a second.
+// causeBucket counts the responses that carried one cause chain within one second.
 type said struct {
 	word    string
 	at      time.Duration
 	answers uint64
 }
 
-// answers returns what failed answers have said, or nil if none has said anything.
+// causeCounts returns the endpoint's causeCounter, or nil if nothing has been recorded.
 func (e *Endpoint) answers() *named {
 	if e == nil {
 		return nil
@@ -40,7 +41,8 @@ func (e *Endpoint) answers() *named {
 	return e.named.Load()
 }
 
-// Named counts a failed answer that has said a word. An empty one says nothing.
+// RecordCause counts a failed response that carried the encoded cause chain. It ignores an empty
+// chain.
 func (e *Endpoint) Named(now time.Duration, word string) {
 	if e == nil || word == "" {
 		return
@@ -48,7 +50,7 @@ func (e *Endpoint) Named(now time.Duration, word string) {
 	n := syncutil.LoadOrInit(&e.named)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.all[word] == 0 && len(n.all) >= mostNamed { // an endpoint that makes up names is not worth the room
+	if n.all[word] == 0 && len(n.all) >= mostNamed { // bounds memory if an endpoint invents names
 		return
 	}
 	if n.all == nil {
@@ -64,7 +66,8 @@ func (e *Endpoint) Named(now time.Duration, word string) {
 	n.recent = append(slices.DeleteFunc(n.recent, func(s said) bool { return now-s.at >= namedFor }), said{word, now, 1})
 }
 
-// Excuse counts a failed answer for which the endpoint is not to blame, since a service below it has failed.
+// RecordDownstreamFailure counts a failed response that was caused by a downstream dependency and
+// not by the endpoint itself.
 func (e *Endpoint) Excuse(now time.Duration) {
 	if e != nil {
 		e.window.RecordDownstreamFailure(now)
@@ -72,7 +75,7 @@ func (e *Endpoint) Excuse(now time.Duration) {
 	}
 }
 
-// Excused returns how many such answers there were.
+// DownstreamFailures returns the number of calls of RecordDownstreamFailure.
 func (e *Endpoint) Excused() uint64 {
 	if n := e.answers(); n != nil {
 		return n.excused.Load()
@@ -80,7 +83,8 @@ func (e *Endpoint) Excused() uint64 {
 	return 0
 }
 
-// Because returns what the failed answers of the last ten seconds say about whose call failed, the most frequent first.
+// Causes returns the cause chains in the failed responses of the last ten seconds, the most
+// frequent first.
 func (e *Endpoint) Because(now time.Duration) []model.Blame {
 	n := e.answers()
 	if n == nil {
@@ -100,7 +104,8 @@ func (e *Endpoint) Because(now time.Duration) []model.Blame {
 	return blames(sums)
 }
 
-// Look ends the text of a refusal with the service to look at, if the log has named one, or failed answers agree on one.
+// CauseHint returns a suffix for error messages that names the dependency to investigate. It is
+// empty unless the log has named one, or the failed responses agree on one.
 func (e *Endpoint) Look(now time.Duration) string {
 	if e == nil {
 		return ""
@@ -114,7 +119,8 @@ func (e *Endpoint) Look(now time.Duration) string {
 	return ""
 }
 
-// BecauseSince returns the same for all answers since an earlier call, which has returned was. The first call gets nil.
+// CausesSince is like Causes for all responses since an earlier call, which returned was. Pass nil
+// in the first call.
 func (e *Endpoint) BecauseSince(was map[string]uint64) (now map[string]uint64, since []model.Blame) {
 	n := e.answers()
 	if n == nil {
@@ -135,7 +141,8 @@ func (e *Endpoint) BecauseSince(was map[string]uint64) (now map[string]uint64, s
 	return now, blames(sums)
 }
 
-// blames returns the most frequent words, four at most. It takes them out of answers.
+// topCauses returns the most frequent chains, at most model.MaxBlames, and removes them from
+// counts.
 func blames(answers map[string]uint64) (all []model.Blame) {
 	for len(answers) > 0 && len(all) < model.MaxBlames {
 		most := ""

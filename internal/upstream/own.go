@@ -7,12 +7,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// own remembers what became of this process's attempts in the last two seconds.
+// localHistory holds the totals of this process's attempts at each tick of the last two seconds.
 type own struct {
-	seen [9]reading // the last tick first
+	seen [9]reading // newest first
 }
 
-// reading is what Own needs of the model.Totals at a time. The counts may wrap, since only their differences matter.
+// reading is the part of model.Totals that LocalEvidence needs. The counts may wrap, since only
+// their differences matter.
 type reading struct {
 	at, latency                    time.Duration
 	demand, ok, failSlow, failFast uint32
@@ -23,7 +24,8 @@ func (o *own) note(now time.Duration, t *model.Totals) {
 	o.seen[0] = reading{now, t.OKLatency, uint32(t.Demand), uint32(t.OK), uint32(t.FailSlow), uint32(t.FailFast)}
 }
 
-// Own returns what this process has seen lately of the endpoint, on which its window rests.
+// LocalEvidence returns this process's recent outcomes at the endpoint. It explains decisions of
+// the concurrency limiter.
 func (e *Endpoint) Own() model.Evidence {
 	if e == nil {
 		return model.Evidence{}

@@ -10,8 +10,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// Policy holds hashes of this process's settings for its calls of one service. All replicas of a
-// program should have the same settings. Tell does nothing on a nil Policy.
+// Policy holds hashes of this process's settings for its calls of one service, so that members can
+// detect configuration drift: all replicas of a program should have the same settings. Set does
+// nothing on a nil Policy.
 type Policy struct {
 	mu    sync.Mutex
 	parts []policyPart // one for each endpoint, and a few more
@@ -24,8 +25,8 @@ type policyPart struct {
 	hash uint64
 }
 
-// Tell sets the values of one part of the settings. They must be the values in force, with
-// defaults filled in, and the same in every process. The last call for a part counts.
+// Set sets the values of one part of the settings. They must be the values in force, with defaults
+// filled in, and the same in every process. The last call for a part wins.
 func (p *Policy) Tell(part string, v coord.Values) { p.replace(part, policyPart{part, v.Hash()}) }
 
 // forget removes a part.
@@ -58,7 +59,7 @@ func hashOf(parts []uint64) uint32 {
 	return max(all.Sum32(), 1)
 }
 
-// The parts that packages failover and retry tell.
+// The names of the parts that packages failover and retry set.
 const (
 	PartGroup  = "group"
 	PartBudget = "budget"
@@ -82,7 +83,7 @@ func (p *Policy) Hashes() coord.PolicyHashes {
 	return coord.PolicyHashes{All: p.hash.Load(), Group: hashOf(group), Budget: hashOf(budget), Breakers: hashOf(breakers)}
 }
 
-// TellPolicy sets this process's settings for its calls of the endpoint.
+// SetPolicy sets this process's settings for its calls of the endpoint.
 func (e *Endpoint) TellPolicy(v coord.Values) {
 	if e != nil {
 		e.service.policy.Tell(e.part(), v)

@@ -11,8 +11,8 @@ import (
 // probeTick is the period to which model.Outage.ProbeChance refers.
 const probeTick = 250 * time.Millisecond
 
-// resentHandicap is how many times less the demand of a call counts if the call has been sent before. The
-// fleet then probes mostly with first attempts, and with retries only if it has nothing else.
+// resentDemandDivisor scales down the probe demand of a call that has been sent before. The fleet
+// then probes mostly with first attempts, and with retries only if it has nothing else.
 const resentHandicap = 8
 
 // Admission is what the shared circuit breaker does with an attempt.
@@ -39,8 +39,8 @@ type probeGate struct {
 	asked  time.Duration // when a call last asked; 0 if none has in this outage
 }
 
-// Gate applies the shared circuit breaker to an attempt. It uses only Retry, Diverted, Queued, Resent,
-// Renews and Spread of the Asker.
+// Gate applies the shared circuit breaker to an attempt. It uses only the fields Retry, Diverted,
+// Queued, Resent, Renews and Spread of the Request.
 func (e *Endpoint) Gate(now time.Duration, a *model.Advice, as Asker) Admission {
 	if e == nil || a.Outage.State == model.NoOutage {
 		return Unaffected

@@ -38,8 +38,9 @@ func (e *Endpoint) PushedBack(now, d time.Duration) {
 	}
 }
 
-// A quota concerns everybody only if nothing succeeds for proofOfQuota and at least metQuota
-// attempts have met it. If nothing has ever succeeded, one attempt is enough.
+// A quota error is shared with other members only if no attempt succeeds for quotaConfirmPeriod and
+// at least minQuotaErrors attempts have received it. If no attempt has ever succeeded, one is
+// enough.
 const (
 	proofOfQuota = 2 * time.Second
 	metQuota     = 5
@@ -49,12 +50,12 @@ const (
 // customer while all others are served.
 type quota struct {
 	seen, until time.Duration
-	ok          uint64 // Endpoint.served at the time it was seen
-	met         int    // attempts that have met it since
+	ok          uint64 // Endpoint.successes at the time it was seen
+	met         int    // attempts that have received it since
 }
 
-// OverQuota is PushedBack for an answer that blames the caller's quota. Other members learn of
-// it only if no attempt succeeds in the two seconds after it.
+// OverQuota is PushedBack for a response that blames the caller's quota. Other members learn of it
+// only if no attempt succeeds in the following two seconds.
 func (e *Endpoint) OverQuota(now, d time.Duration) {
 	if e == nil || d <= 0 {
 		return
@@ -68,14 +69,14 @@ func (e *Endpoint) OverQuota(now, d time.Duration) {
 	e.quota.until = max(e.quota.until, now+min(d, model.MaxPushback))
 }
 
-// served returns how many attempts have succeeded. The caller must hold mu.
+// successes returns how many attempts have succeeded. The caller must hold mu.
 func (e *Endpoint) served() uint64 {
 	e.collectPresent()
 	return e.sums.attempts.OK
 }
 
-// judgeQuota shares a quota with other members if no attempt seems to get past it. The caller
-// must hold mu.
+// confirmQuota turns a quota error into a shared pushback if it appears to affect all attempts. The
+// caller must hold mu.
 func (e *Endpoint) judgeQuota(now time.Duration) {
 	if q := e.quota; q != nil && now-q.seen >= proofOfQuota {
 		if e.served() == q.ok && (q.met >= metQuota || q.ok == 0) {

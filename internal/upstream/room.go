@@ -10,39 +10,40 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
-// parts is which part of the window the calls of each class may fill, the highest class first. Where there is no room for
-// all, those of a lower class find it full while there is some left for the others.
+// classShares is the share of the concurrency limit that each class may fill, the highest class
+// first. Under overload, lower classes reach their share while capacity remains for higher ones.
 var parts = [criticality.Classes]float64{1.5, 1, .6, .3}
 
-// turnPart is by how much a user's turn changes that, so that some users have all of their calls and not all of them some.
+// userHashShare is the most by which a user's hash lowers that share. Some users then have all
+// their calls served, rather than all users some of their calls.
 const turnPart = .25
 
-// queuedPart is how much of that a call without any timeout may fill after a wait. Such calls go on waiting
-// in a lasting overload, and would leave no slot for the others. Other waiting calls may fill all of it, or
-// new calls would starve them.
+// queuedShare scales the share of a call without any timeout once it has waited. Such calls keep
+// waiting in a lasting overload, and would leave no slot for the others. Other waiting calls keep
+// their full share, or new calls would starve them.
 const queuedPart = .9
 
-// Asker is an attempt that asks for room.
+// Request describes an attempt that asks for admission.
 type Asker struct {
 	Class    criticality.Class
 	Turn     criticality.Turn
 	Retry    bool
-	Diverted bool // from another endpoint
-	Queued   bool // its call has asked before
+	Diverted bool // it spills over from another endpoint
+	Queued   bool // its call has been refused before, and has waited
 	Resent   bool // its call has been sent before, and has waited since
 	Renews   bool // its transport replaces stale connections by itself
 	Probe    bool // Gate has admitted it as one of the fleet's probes
 	Ahead    int  // waiting calls that have precedence over it
 	Only     bool // no other endpoint could take it
-	Lenient  bool // see window.Caller
+	Lenient  bool // see limiter.Request
 	Timeout  time.Duration
-	Chosen   bool   // by a client of this process
-	Unsaid   bool   // by the program
-	Spread   uint32 // any number that differs from call to call
+	Chosen   bool   // a client of this process chose Timeout
+	Unsaid   bool   // the program set no timeout
+	Spread   uint32 // any number that varies between calls
 }
 
-// Enter counts an attempt that is about to be sent in the window of this process, unless there is no room for it. When it
-// is over, pass the result to Over.
+// Acquire takes a slot of the concurrency limit for an attempt that is about to be sent, or returns
+// the reason for refusing it. When the attempt ends, pass the permit to Release.
 func (e *Endpoint) Enter(now time.Duration, a *model.Advice, as Asker) (limiter.Permit, limiter.Refusal) {
 	if e == nil || a.Ordered() {
 		return 0, limiter.None
@@ -52,7 +53,8 @@ func (e *Endpoint) Enter(now time.Duration, a *model.Advice, as Asker) (limiter.
 	return e.window.Acquire(now, c)
 }
 
-// hasMoved reports whether there is a surge at this endpoint only because calls avoid others, or are back after they have avoided this one.
+// trafficShifted reports whether a traffic spike at this endpoint is only a shift within the
+// service, as when another endpoint is ejected or the ejection of this one ends.
 func (e *Endpoint) hasMoved() bool {
 	all := e.service.Endpoints()
 	if len(all) < 2 || e.window.Healthy() {
@@ -68,12 +70,13 @@ func (e *Endpoint) hasMoved() bool {
 	return !everywhere.IsSpike()
 }
 
-// HasRoom reports whether Enter would find room.
+// HasCapacity reports whether Acquire would succeed.
 func (e *Endpoint) HasRoom(now time.Duration, a *model.Advice, as Asker) bool {
 	return e == nil || a.Ordered() || e.WatchOnly() || e.window.HasCapacity(now, e.caller(now, a, as))
 }
 
-// Counted is the part of Enter that is enough for most calls while all is well. It returns false if Enter must be asked.
+// AcquireFast is the fast path of Acquire for a healthy endpoint. If it returns false, call
+// Acquire.
 func (e *Endpoint) Counted(now time.Duration) (limiter.Permit, bool) {
 	if e == nil {
 		return 0, true
@@ -98,19 +101,20 @@ func (e *Endpoint) caller(now time.Duration, a *model.Advice, as Asker) limiter.
 	}
 }
 
-// EndedWell is the part of Over that is enough for most calls while all is well. It returns false if Over must be told.
+// ReleaseFast is the fast path of Release for a healthy endpoint. If it returns false, call
+// Release.
 func (e *Endpoint) EndedWell(s limiter.Permit, took time.Duration) bool {
 	return e == nil || e.window.ReleaseFast(s, took)
 }
 
-// Leave takes back an attempt for which there was room, and that needs none after all.
+// Cancel returns a permit without recording an outcome.
 func (e *Endpoint) Leave(s limiter.Permit) {
 	if e != nil {
 		e.window.Cancel(s)
 	}
 }
 
-// Over takes in how an attempt has ended for which there was room.
+// Release returns a permit and records the outcome of its attempt.
 func (e *Endpoint) Over(now time.Duration, s limiter.Permit, o model.Outcome, took, timeout time.Duration) {
 	switch {
 	case e == nil:
@@ -122,17 +126,19 @@ func (e *Endpoint) Over(now time.Duration, s limiter.Permit, o model.Outcome, to
 	}
 }
 
-// CutOff tells the window that a proxy has ended an attempt after so long.
+// RecordProxyTimeout reports to the limiter that a proxy timed out an attempt after took.
 func (e *Endpoint) CutOff(now, took time.Duration) {
 	if e != nil {
 		e.window.RecordProxyTimeout(now, took)
 	}
 }
 
-// Calm reports whether all is well, so that there is no need to ask for the state of the window.
+// LimiterHealthy reports whether the limiter restricts nothing, so that callers can skip
+// LimiterState.
 func (e *Endpoint) Calm() bool { return e == nil || e.window.Healthy() || e.WatchOnly() }
 
-// Window returns the state of the window. On a nil Endpoint there is no limit.
+// LimiterState returns the state of the concurrency limiter. A nil or watch-only Endpoint has no
+// limit.
 func (e *Endpoint) Window(now time.Duration) limiter.State {
 	if e == nil || e.WatchOnly() {
 		return limiter.State{AdmitRatio: 1}

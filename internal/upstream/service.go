@@ -14,15 +14,17 @@ import (
 // about them. It is safe for concurrent use.
 type Service struct {
 	name      string
-	burns     atomic.Uint64            // how often advice has emptied the retry budget
-	watchOnly bool                     // see SetWatchOnly
-	shadow    atomic.Uint32            // a ShadowBy
-	Cause     atomic.Pointer[[]string] // the services for which this one fails, each for the next, by the log; nil: none
-	company   coord.Company
-	policy    *Policy // nil without a cluster, since there is nobody to compare it with
-	timing    Timing
-	log       Log
-	calls     callCounter
+	burns     atomic.Uint64 // how often advice has emptied the retry budget
+	watchOnly bool          // see SetWatchOnly
+	shadow    atomic.Uint32 // a ShadowBy
+	// Cause is the chain of downstream dependencies that the log last blamed for this service's
+	// failures, nearest first. It is nil if there is none.
+	Cause   atomic.Pointer[[]string]
+	company coord.Company
+	policy  *Policy // nil without a cluster, where there are no peers to compare with
+	timing  Timing
+	log     Log
+	calls   callCounter
 
 	routing  watchers
 	implicit *implicitEndpoint // nil unless ReportAttempts was called
@@ -39,13 +41,14 @@ type Service struct {
 	attached []attachment
 }
 
-// attachment is what Attach keeps.
+// attachment is a value stored by Attach.
 type attachment struct{ key, value any }
 
-// NewService returns the state of a service about which a member knows nothing yet.
+// NewService returns the initial state of a service in a cluster.
 func NewService(name string) *Service { return newService(name, new(Policy)) }
 
-// NewAlone is NewService for a process without a cluster. Its endpoints begin with the advice Alone.
+// NewStandalone is NewService for a process without a cluster. Its endpoints begin with the advice
+// Standalone.
 func NewAlone(name string) *Service {
 	s := newService(name, nil)
 	s.company.BeginAlone()
@@ -59,13 +62,15 @@ func newService(name string, p *Policy) *Service {
 	return s
 }
 
-// CoordService makes a Service the Cluster of those who share a hold on it.
+// CoordService implements Cluster, so that the holder of a Service can share it with components
+// that expect a Cluster.
 func (s *Service) CoordService(string) coord.Service { return s }
 
 // Name returns the service's name.
 func (s *Service) Name() string { return s.name }
 
-// Company returns what is known about the other members that call the service; nil in shadow mode, in which there are none.
+// Company returns the estimate of the cluster size for the service. It returns nil in shadow mode,
+// in which the process acts as if it had no cluster.
 func (s *Service) Company() *coord.Company {
 	if s.InShadow() != 0 {
 		return nil
@@ -76,7 +81,7 @@ func (s *Service) Company() *coord.Company {
 // Policy returns the hashes of this process's settings for the service; nil without a cluster.
 func (s *Service) Policy() *Policy { return s.policy }
 
-// Timing returns what is known about how long calls take.
+// Timing returns the service's latency and caller timeout statistics.
 func (s *Service) Timing() *Timing { return &s.timing }
 
 // Log returns the last decisions about the service's endpoints.
@@ -89,9 +94,8 @@ func (s *Service) BeginWith(f func(e *Endpoint) model.Advice) { s.initial.Store(
 // Endpoints returns all endpoints. The caller must not change the slice.
 func (s *Service) Endpoints() []*Endpoint { return *s.endpoints.Load() }
 
-// Mode returns which retries are allowed at the least restricted endpoint of the service. It is
-// for callers that do not say which endpoint they will use: a retry is worthwhile if any
-// endpoint accepts it.
+// Mode returns which retries are allowed at the least restricted endpoint of the service. It is for
+// callers that do not specify an endpoint: a retry is worthwhile if any endpoint accepts it.
 func (s *Service) Mode() coord.Mode {
 	list := *s.endpoints.Load()
 	if len(list) == 0 {
@@ -107,8 +111,9 @@ func (s *Service) Mode() coord.Mode {
 	return least
 }
 
-// RefuseWith sets the function that creates the error for a dimmed first attempt of a class. Only the
-// first call counts, because all users of a service in one process share its advice.
+// RefuseWith sets the function that creates the error for a throttled first attempt of a given
+// class. Only the first call has an effect, because all users of a service in one process share its
+// advice.
 func (s *Service) RefuseWith(f func(service, endpoint string, a *model.Advice, c criticality.Class) error) {
 	s.refusal.CompareAndSwap(nil, &f)
 }

@@ -10,23 +10,24 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
-// A process in shadow mode hears what the cluster advises but decides by itself, as without a cluster. For each
-// attempt it works out whether the cluster would have let it go, by the same code that decides when it follows, and
-// compares that with how the attempt ended. So it knows which refusals would have been wrong.
+// A process in shadow mode receives the cluster's advice but decides by itself, as it would without
+// a cluster. For each attempt it computes whether the advice would have admitted it, with the same
+// code that enforces advice, and compares that with the outcome. This shows which refusals would
+// have been wrong.
 //
-// Its reports hold only the attempts that it would have sent. To the stewards it looks like a member
-// that follows them, and no part of the law has to know of shadow mode. In particular, what they
-// decide does not wait for an effect that shadow mode prevents: a few probes that succeed end a
-// restriction, as they do when everybody follows.
+// Its reports include only the attempts that the advice would have admitted. To the aggregators it
+// looks like a member that follows them, so admission control needs no knowledge of shadow mode. In
+// particular, their verdicts do not wait for an effect that shadow mode prevents: a few successful
+// probes end a restriction, as they do when all members follow the advice.
 
-// ShadowBy is who has turned shadow mode on for a service. It stays on until everybody has turned it
-// off who has turned it on.
+// ShadowBy is the set of sources that have turned shadow mode on for a service. Shadow mode stays
+// on until all of them have turned it off.
 type ShadowBy uint32
 
-// Those who can turn shadow mode on.
+// The sources that can turn shadow mode on.
 const (
 	ShadowBySwitch  ShadowBy = 1 << iota // the program's or the environment's switch
-	ShadowByOrder                        // an operator's order
+	ShadowByOrder                        // an operator's override
 	ShadowByCluster                      // the configuration of the cluster's member
 	ShadowByService                      // the configuration of the service
 )
@@ -46,18 +47,18 @@ func (s *Service) Shadow(by ShadowBy, on bool) {
 	}
 }
 
-// Alone is the advice of a process for itself. Its windows see to it that calls are answered in time, so its breakers open only
-// where hardly anything succeeds.
+// Standalone is the advice of a process that decides by itself. Its concurrency limits handle
+// overload, so its breakers open only if almost no attempt succeeds.
 var Alone = model.Advice{Phi: model.PhiFull, Told: true, Lately: true}
 
-// alone returns the advice in force in shadow mode while the cluster gives other advice.
+// shadowAdvice returns the advice in force in shadow mode, given the cluster's advice.
 func alone(given *model.Advice) *model.Advice {
 	a := Alone
 	a.Shadow, a.Counts = given, given.Counts
 	return &a
 }
 
-// InShadow returns who has turned shadow mode on, or 0 if it is off.
+// InShadow returns the sources that have turned shadow mode on, or 0 if it is off.
 func (s *Service) InShadow() ShadowBy { return ShadowBy(s.shadow.Load()) }
 
 // SetWatchOnly turns on the shadow mode of a process without a cluster. Its concurrency limits then count
@@ -67,15 +68,16 @@ func (s *Service) SetWatchOnly() { s.watchOnly = true }
 // WatchOnly reports whether SetWatchOnly has been called.
 func (s *Service) WatchOnly() bool { return s.watchOnly }
 
-// WatchOnly reports whether the service of the endpoint only watches.
+// WatchOnly reports whether the endpoint's service is watch-only; see Service.SetWatchOnly.
 func (e *Endpoint) WatchOnly() bool { return e != nil && e.service.watchOnly }
 
-// WouldReject reports whether the concurrency limit of an endpoint that only watches would have rejected calls lately.
+// WouldReject reports whether the concurrency limit of a watch-only endpoint would have rejected
+// calls recently.
 func (e *Endpoint) WouldReject(now time.Duration) bool {
 	return e != nil && e.window.State(now).AdmitRatio < 1
 }
 
-// SendSpared is SendClassed for an attempt that the concurrency limit would have rejected.
+// SendWouldReject is SendClassed for an attempt that the concurrency limit would have rejected.
 func (e *Endpoint) SendSpared(a *model.Advice, c criticality.Class, timeout time.Duration, n int, spread uint32) Attempt {
 	if e == nil {
 		return Attempt{timeout: timeout}
@@ -88,20 +90,21 @@ func (e *Endpoint) SendSpared(a *model.Advice, c criticality.Class, timeout time
 	return at
 }
 
-// spares reports whether an attempt that is sent would not have been sent if this process followed what the cluster advises.
-// spread is the same as for Wanted.
+// wouldRefuse reports whether the cluster's advice, given, would have refused an attempt that is
+// being sent. spread is as for CountDemand.
 func (e *Endpoint) spares(given *model.Advice, c criticality.Class, retry bool, spread uint32) bool {
 	if retry {
 		return !given.Retries()
 	}
-	if given.Outage.State == model.Failing { // close to the share of a member with a call in each tick
+	// This approximates the probe share of a member that has a call in every tick.
+	if given.Outage.State == model.Failing {
 		return !e.Admit(given.Outage.ProbeChance, e.tally().draw(spread))
 	}
 	would := given.Lets(c)
 	return !given.Told && would < model.PhiFull && !e.Admit(would, e.tally().draw(spread))
 }
 
-// spared counts an attempt that would not have been sent, once it has ended.
+// countWouldRefuse counts the outcome of an attempt that would have been refused.
 func (e *Endpoint) spared(c criticality.Class, retry bool, o model.Outcome) {
 	t := &e.tally().wouldRefuse
 	if retry {
@@ -124,8 +127,9 @@ func (e *Endpoint) spared(c criticality.Class, retry bool, o model.Outcome) {
 	}
 }
 
-// moved counts a first attempt that this process itself has refused, if another endpoint takes it. Whoever follows the cluster may
-// lose such a call. While the cluster decides nothing, own breakers do so there too.
+// countLocalSpillover compares a first attempt that this process refused, and that another endpoint
+// can take, with what the cluster's advice would have done: send it here, or lose it. Nothing is
+// counted unless the advice is binding, because otherwise the local breakers decide in both modes.
 func (e *Endpoint) moved(given *model.Advice, c criticality.Class, spread uint32) {
 	if !given.Binds() || !e.service.takes(e, func(o *Endpoint) *model.Advice {
 		if o.Breaker() != "closed" {
@@ -143,7 +147,8 @@ func (e *Endpoint) moved(given *model.Advice, c criticality.Class, spread uint32
 	}
 }
 
-// wouldTake reports whether another endpoint than home would have taken a call that was refused there.
+// wouldSpillOver reports whether, under the cluster's advice, another endpoint would have accepted
+// a call that was refused at preferred.
 func (s *Service) wouldTake(home *Endpoint) bool {
 	return s.takes(home, func(e *Endpoint) *model.Advice {
 		if a := e.Advice().Given(); a.Phi == model.PhiFull && a.Mode != coord.RetryNone {
@@ -153,11 +158,12 @@ func (s *Service) wouldTake(home *Endpoint) bool {
 	})
 }
 
-// takes reports whether another endpoint than home has room for a call. by returns the advice by which it takes calls that were refused
-// at home, or nil if it takes none.
+// canSpillOver reports whether an endpoint other than preferred has capacity for a call. by returns
+// the advice under which an endpoint accepts spillover, or nil if it accepts none.
 func (s *Service) takes(home *Endpoint, by func(*Endpoint) *model.Advice) bool {
 	home.mu.Lock()
-	now := cmp.Or(home.own.seen[0].at, clock.Now()) // the time of the last tick, which is right in the simulator too
+	// The time of the last tick is also correct in the simulator, unlike the clock.
+	now := cmp.Or(home.own.seen[0].at, clock.Now())
 	home.mu.Unlock()
 	for _, e := range s.Endpoints() {
 		if e == home {

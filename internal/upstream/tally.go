@@ -9,7 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
-// tally counts what a healthy endpoint never sees.
+// tally holds the counters that a healthy endpoint never needs. It is allocated on first use.
 type tally struct {
 	passed                             atomic.Uint64 // see Admit
 	refused, byBreaker, held, diverted atomic.Uint64
@@ -24,8 +24,8 @@ var noTally tally
 
 func (e *Endpoint) tally() *tally { return syncutil.LoadOrInit(&e.tallied) }
 
-// draw returns a random number. It does not take one from a common source, because a simulation has to
-// repeat its history. So it scrambles spread, and how often it was called.
+// draw returns a pseudo-random number, which is a hash of spread and of the number of draws so far.
+// It uses no global source, because simulations must be reproducible.
 func (t *tally) draw(spread uint32) uint32 {
 	x := spread ^ t.drawn.Add(1)*0x9e3779b9
 	x = (x ^ x>>16) * 0x85ebca6b // the last steps of MurmurHash3
@@ -37,12 +37,12 @@ type spared struct{ ok, failed atomic.Uint64 }
 
 func (s *spared) read() model.Spared { return model.Spared{OK: s.ok.Load(), Failed: s.failed.Load()} }
 
-// Tally returns the present numbers.
+// Tally returns the current counts of refused and diverted attempts.
 func (e *Endpoint) Tally() model.Tally {
 	if e == nil {
 		return model.Tally{}
 	}
-	refused, would := e.refusedByClass() // before all of them, so that they are never more
+	refused, would := e.refusedByClass() // read first, so that they never exceed the totals
 	t := cmp.Or(e.tallied.Load(), &noTally)
 	return model.Tally{
 		Refused: t.refused.Load(), ByBreaker: t.byBreaker.Load(), Held: t.held.Load(), Diverted: t.diverted.Load(),
@@ -52,8 +52,8 @@ func (e *Endpoint) Tally() model.Tally {
 	}
 }
 
-// Refused counts a first attempt that the advice in force has refused. spread is the same as for
-// Wanted, which it includes, as it does Classed.
+// Refused counts a first attempt that the advice or the concurrency limit has refused. It includes
+// CountDemand and CountClass, and takes the same spread.
 func (e *Endpoint) Refused(c criticality.Class, spread uint32) {
 	if e == nil {
 		return
@@ -67,7 +67,7 @@ func (e *Endpoint) Refused(c criticality.Class, spread uint32) {
 	}
 }
 
-// RefusedByBreaker counts a first attempt that this process's own breaker has refused. It includes Wanted and Classed, too.
+// RefusedByBreaker is Refused for a first attempt that the local breaker has refused.
 func (e *Endpoint) RefusedByBreaker(c criticality.Class, spread uint32) {
 	if e == nil {
 		return
@@ -79,14 +79,14 @@ func (e *Endpoint) RefusedByBreaker(c criticality.Class, spread uint32) {
 	}
 }
 
-// Held counts a retry that was not made because none are allowed.
+// RetryRefused counts a retry that was not sent because retries are not allowed.
 func (e *Endpoint) Held() {
 	if e != nil {
 		e.tally().held.Add(1)
 	}
 }
 
-// Diverted counts a call that left this endpoint, its home, for another one.
+// Diverted counts a call that spilled over from this endpoint, its preferred one, to another.
 func (e *Endpoint) Diverted() {
 	if e != nil {
 		e.tally().diverted.Add(1)
@@ -102,15 +102,15 @@ func (s *Service) Held(endpoint string) {
 	}
 }
 
-// Denied counts a retry to the endpoint that the budget did not pay for.
+// Denied counts a retry to the endpoint that the retry budget denied.
 func (e *Endpoint) Denied() {
 	if e != nil {
 		e.tally().denied.Add(1)
 	}
 }
 
-// Denied counts a retry to the named endpoint that the budget did not pay for. With an empty
-// name the retry could have gone to any endpoint, and it counts at all of them.
+// Denied counts a retry to the named endpoint that the retry budget denied. An empty name means
+// that the retry could have gone to any endpoint, so it counts at all of them.
 func (s *Service) Denied(endpoint string) {
 	for _, e := range s.Endpoints() {
 		if endpoint == "" || e.name == endpoint {

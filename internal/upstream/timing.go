@@ -7,16 +7,16 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/quantile"
 )
 
-// Timing learns how long a service takes and how long its callers wait, to tell whether the AttemptTimeout suits
-// both. It is safe for concurrent use. A nil Timing learns nothing.
+// Timing tracks a service's latency and its callers' timeouts, to detect an AttemptTimeout that
+// does not fit them. It is safe for concurrent use. A nil Timing records nothing.
 type Timing struct {
 	timeout atomic.Int64
 	takes   quantile.P95    // of the attempts that succeed
 	wait    quantile.Median // of the time that callers with a deadline leave for an attempt
 }
 
-// Add takes in an attempt that has succeeded. timeout is the configured one; wait is how long the caller would have
-// waited for the attempt, or 0 if it has no deadline.
+// Add records a successful attempt. timeout is the configured one. wait is how long the caller
+// would have waited for the attempt, or 0 if it has no deadline.
 func (t *Timing) Add(timeout, took, wait time.Duration) {
 	if t == nil || timeout <= 0 {
 		return
@@ -28,18 +28,20 @@ func (t *Timing) Add(timeout, took, wait time.Duration) {
 	}
 }
 
-// Misfit is an AttemptTimeout that does not suit. The zero Misfit is none.
+// TimeoutMismatch describes an AttemptTimeout that is too short or too long. The zero value means
+// that it fits.
 type Misfit struct {
 	Timeout time.Duration
-	Takes   time.Duration // set if that is too much for the Timeout: 95 % of the answers take less
-	Waits   time.Duration // set if that is too little for the Timeout: half of the callers wait for less
+	Takes   time.Duration // the 95th percentile, if it is too close to Timeout
+	Waits   time.Duration // the median, if it is no longer than Timeout
 }
 
-// cutting is the share of the timeout that one answer in twenty may take. If it takes more, about one in a hundred is
-// cut off.
+// maxTailFraction is the largest acceptable ratio of the 95th percentile of the latency to the
+// timeout. Above it, about 1% of attempts time out.
 const cutting = .7
 
-// Misfit returns what is wrong with the AttemptTimeout. It needs some answers first.
+// Mismatch returns what is wrong with the AttemptTimeout. It reports nothing until there are enough
+// samples.
 func (t *Timing) Misfit() (m Misfit) {
 	timeout := time.Duration(t.timeout.Load())
 	if takes := t.takes.Value(); t.takes.Warm() && takes > time.Duration(cutting*float64(timeout)) {

@@ -2,35 +2,36 @@ package upstream
 
 import "sync/atomic"
 
-// UnderWay counts the calls that this member has under way at an endpoint. Make one with
-// NewUnderWay. All methods are safe for concurrent use.
+// InFlight counts this member's in-flight calls to an endpoint, for load balancing. Create one with
+// NewInFlight. All methods are safe for concurrent use.
 //
 // A call counts until it ends, or until it has outlasted hundreds of later ones. Streams and long
 // polls may last for hours in which they are no work for the endpoint. If they counted all that
 // time, an endpoint with many of them would get no other calls.
 //
-// To forget such calls without a clock, the calls are counted in two parts, by when they began.
-// Now and then the older part is forgotten, the younger one becomes the older, and calls that
-// begin from then on are counted in a new one. Each call keeps its part and is taken off there
-// when it ends, whether or not that still counts.
+// To drop such calls without reading a clock, InFlight counts calls in two generations.
+// Periodically the older generation is dropped, the younger one takes its place, and new calls are
+// counted in a fresh one. Each call keeps a pointer to its generation and decrements that when it
+// ends, even if the generation has been dropped.
 type UnderWay struct {
 	parts [2]atomic.Pointer[Calls]
-	young atomic.Uint32 // the index of the part in which new calls are counted
+	young atomic.Uint32 // the index of the generation that counts new calls
 	_     [40]byte
-	reads atomic.Int64 // since a part was last forgotten
+	reads atomic.Int64 // calls of Read since the last rotation
 }
 
-// Calls is a number of calls that began at about the same time.
+// Calls is one generation of an InFlight: the calls that began at about the same time.
 type Calls struct {
 	n    atomic.Int64
-	open atomic.Int64 // those of them that have been answered
+	open atomic.Int64 // calls that have a response but are still open
 	_    [48]byte     // calls to different endpoints change different cache lines
 }
 
-// Open is a call that has been answered and is not over, such as a stream or a response whose body is being read.
+// Open is a call that has received its response but has not ended, such as a stream or a response
+// whose body is being read.
 type Open Calls
 
-// NewUnderWay returns an UnderWay without calls.
+// NewInFlight returns an InFlight without calls.
 func NewUnderWay() *UnderWay {
 	u := new(UnderWay)
 	for i := range u.parts {
@@ -39,7 +40,7 @@ func NewUnderWay() *UnderWay {
 	return u
 }
 
-// Begin counts a call that begins. Call End of the result when it ends. On a nil UnderWay Begin
+// Begin counts a new call. Call End on the result when the call ends. On a nil InFlight, Begin
 // returns nil.
 func (u *UnderWay) Begin() *Calls {
 	if u == nil {
@@ -50,14 +51,14 @@ func (u *UnderWay) Begin() *Calls {
 	return c
 }
 
-// End takes off a call that has ended. On nil it does nothing.
+// End removes a call that has ended. On nil it does nothing.
 func (c *Calls) End() {
 	if c != nil {
 		c.n.Add(-1)
 	}
 }
 
-// Open is Begin for what a call has opened.
+// Open is Begin for a stream or a response body that stays open after the response has arrived.
 func (u *UnderWay) Open() *Open {
 	c := u.Begin()
 	if c != nil {
@@ -66,7 +67,7 @@ func (u *UnderWay) Open() *Open {
 	return (*Open)(c)
 }
 
-// End takes off a call that is over. On nil it does nothing.
+// End removes an open call that has ended. On nil it does nothing.
 func (o *Open) End() {
 	if o != nil {
 		o.open.Add(-1)
@@ -74,7 +75,8 @@ func (o *Open) End() {
 	}
 }
 
-// Unanswered returns how many of the calls under way have had no answer. On a nil UnderWay it returns 0.
+// AwaitingResponse returns how many in-flight calls have no response yet. On a nil InFlight it
+// returns 0.
 func (u *UnderWay) Unanswered() (n int) {
 	if u == nil {
 		return 0
@@ -86,9 +88,9 @@ func (u *UnderWay) Unanswered() (n int) {
 	return max(n, 0)
 }
 
-// Read returns the number of calls under way. It is meant to be called once for each call that
-// might go to the endpoint, because that is how an UnderWay knows how many later calls there were.
-// On a nil UnderWay it returns 0.
+// Read returns the number of in-flight calls. Call it once for each call that might go to the
+// endpoint, because InFlight measures the age of a call by the number of reads. On a nil InFlight
+// it returns 0.
 func (u *UnderWay) Read() int {
 	if u == nil {
 		return 0
@@ -105,8 +107,8 @@ func (u *UnderWay) Read() int {
 	return int(n)
 }
 
-// forget forgets the older part. A part in which all calls have ended is used again, so that
-// nothing is allocated where there are no long calls.
+// rotate drops the older generation. A generation whose calls have all ended is reused, so that
+// nothing is allocated unless there are long-lived calls.
 func (u *UnderWay) forget() {
 	older := 1 - u.young.Load()
 	if u.parts[older].Load().n.Load() != 0 {

@@ -9,9 +9,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/clock"
 )
 
-// InUse is a table of named values that several parts of a process use, such as the endpoints
-// of a service. A value that nobody uses any more is forgotten after a while, or at once if
-// another one needs the room. The owner's lock must guard the table.
+// InUse is a bounded table of named, reference-counted values, such as the endpoints of a service.
+// An entry without users is removed by Forget, or at once if a new entry needs its slot. The
+// owner's lock must guard the table.
 type InUse[V any] struct {
 	most int
 	all  []*Use[V] // by name
@@ -26,16 +26,16 @@ type Use[V any] struct {
 	since time.Duration // when the last user was done
 }
 
-// NewInUse returns a table with room for most entries.
+// NewInUse returns a table that holds at most limit entries.
 func NewInUse[V any](most int) InUse[V] { return InUse[V]{most: most} }
 
 func (t *InUse[V]) find(name string) (at int, found bool) {
 	return slices.BinarySearchFunc(t.all, name, func(u *Use[V], name string) int { return strings.Compare(u.Name, name) })
 }
 
-// Take returns the entry with the given name and counts one more user. If there is none it
-// creates one. When the table is full, the entry that has been unused for longest makes room
-// and is returned in madeRoom. If all entries are in use, Take returns nil.
+// Take returns the entry with the given name and counts one more user. If there is none it creates
+// one. When the table is full, the entry that has been unused for longest is removed and returned
+// in evicted. If all entries are in use, Take returns nil.
 func (t *InUse[V]) Take(name string, create func() V) (u *Use[V], madeRoom []*Use[V]) {
 	at, found := t.find(name)
 	if !found {
@@ -51,7 +51,7 @@ func (t *InUse[V]) Take(name string, create func() V) (u *Use[V], madeRoom []*Us
 	return t.all[at], madeRoom
 }
 
-// Done says that one user does not use the entry any more.
+// Done releases one user's reference to the entry.
 func (u *Use[V]) Done(now time.Duration) { u.users, u.since = u.users-1, now }
 
 // DoneOnce returns a function that calls Done with the owner's lock held. Further calls of it do nothing.
@@ -67,7 +67,7 @@ func (u *Use[V]) DoneOnce(owner *sync.Mutex) func() {
 	}
 }
 
-// makeRoom forgets the entry that has been unused for longest, if there is one.
+// evictOldest removes the entry that has been unused for longest, if there is one.
 func (t *InUse[V]) makeRoom() []*Use[V] {
 	var oldest *Use[V]
 	for _, u := range t.all {
@@ -78,7 +78,7 @@ func (t *InUse[V]) makeRoom() []*Use[V] {
 	return t.forget(func(u *Use[V]) bool { return u == oldest })
 }
 
-// Forget forgets the entries that nobody has used since the given time, and returns them.
+// Forget removes the entries that have had no user since the given time, and returns them.
 func (t *InUse[V]) Forget(since time.Duration) []*Use[V] {
 	return t.forget(func(u *Use[V]) bool { return u.users == 0 && u.since <= since })
 }

@@ -8,10 +8,11 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// User is a user of an endpoint in this process, such as a breaker, with what it tells about the endpoint. Of several
-// users the one that came last counts, among those that tell something. When the last one leaves, what it has told stays.
+// User is a component of this process that uses an endpoint, such as a breaker, with the properties
+// that it reports for the endpoint. For each property, the most recently joined user that reports
+// it wins. When the last user leaves, its properties stay in effect.
 type User struct {
-	endpoint *Endpoint // nil: nobody asks
+	endpoint *Endpoint // nil if there is no shared state to report to
 	own      Own
 	place    atomic.Pointer[model.Place]
 	avoided  atomic.Pointer[func(now time.Duration) model.Avoidance]
@@ -19,13 +20,13 @@ type User struct {
 	tolerant atomic.Bool
 }
 
-// Own is what a breaker knows of its endpoint by itself.
+// LocalBreaker gives access to the local state of an endpoint's breaker.
 type Own interface {
-	OwnPath() bool // this member fails to reach the endpoint, although the cluster finds nothing wrong with it
+	OwnPath() bool // only this member fails to reach the endpoint
 	State() string // closed, half-open or open
 }
 
-// Observer is an Own that wants to check its state with each tick and after each change of advice.
+// Observer is a LocalBreaker that rechecks its state at each tick and after each change of advice.
 type Observer interface{ Observe() }
 
 func (e *Endpoint) observe() {
@@ -52,7 +53,7 @@ func (e *Endpoint) Join(own Own) *User {
 	return u
 }
 
-// Leave says that what the user has told does not hold any more.
+// Leave removes the user and, unless it is the last one, withdraws its properties.
 func (u *User) Leave() {
 	e := u.endpoint
 	if e == nil {
@@ -73,7 +74,7 @@ func (u *User) Leave() {
 	}
 }
 
-// InUse reports whether the endpoint has not been left by all its users.
+// InUse reports false once all users of the endpoint have left, and on a nil Endpoint.
 func (e *Endpoint) InUse() bool {
 	if e == nil {
 		return false
@@ -83,7 +84,8 @@ func (e *Endpoint) InUse() bool {
 	return !e.unused
 }
 
-// Locate tells how this member uses the endpoint.
+// Locate records this member's zone, whether it prefers another endpoint, and the capacity of this
+// one.
 func (u *User) Locate(p model.Place) {
 	u.place.Store(&p)
 	if u.endpoint != nil {
@@ -107,13 +109,14 @@ func (e *Endpoint) tolerant() bool {
 	return len(all) > 0 && all[len(all)-1].tolerant.Load()
 }
 
-// TellAvoided sets the function that returns whether this member alone avoids the endpoint.
+// SetEjectionFunc sets the function that reports whether local outlier detection has ejected the
+// endpoint.
 func (u *User) TellAvoided(f func(now time.Duration) model.Avoidance) { u.avoided.Store(&f) }
 
-// TellPart sets the function that returns how much of its part of this member's first attempts the endpoint gets.
+// SetWeightFunc sets the function that returns the result of Endpoint.Weight.
 func (u *User) TellPart(f func() model.Part) { u.part.Store(&f) }
 
-// joined returns the users, the last one last.
+// joined returns the users in the order in which they joined.
 func (e *Endpoint) joined() []*User {
 	if e != nil {
 		if all := e.users.Load(); all != nil {
@@ -126,7 +129,7 @@ func (e *Endpoint) joined() []*User {
 // Joined reports whether the endpoint has, or had, a user.
 func (e *Endpoint) Joined() bool { return len(e.joined()) > 0 }
 
-// told returns what the last user has told that has told anything, or nil.
+// lastReported returns the property that by extracts from the most recent user that has it, or nil.
 func told[T any](e *Endpoint, by func(u *User) *T) *T {
 	for _, u := range slices.Backward(e.joined()) {
 		if t := by(u); t != nil {
@@ -143,8 +146,8 @@ func (u *User) breaker() *Own {
 	return &u.own
 }
 
-// OwnPathBroken reports whether this member fails to reach the endpoint although the cluster,
-// which has heard of that, finds nothing wrong with it.
+// OwnPathBroken reports whether this member fails to reach the endpoint although the cluster, which
+// has received its reports, considers the endpoint healthy.
 func (e *Endpoint) OwnPathBroken() bool {
 	own := told(e, (*User).breaker)
 	return own != nil && (*own).OwnPath()
@@ -158,7 +161,7 @@ func (e *Endpoint) Breaker() string {
 	return "closed"
 }
 
-// Avoided returns whether, and why, the first attempts of this member avoid the endpoint.
+// Ejection returns whether and why the endpoint is ejected, by the cluster or by this member.
 func (e *Endpoint) Avoided(now time.Duration) model.Avoidance {
 	if e == nil {
 		return model.Avoidance{}
@@ -170,7 +173,8 @@ func (e *Endpoint) Avoided(now time.Duration) model.Avoidance {
 	return model.Both(e.Advice().Avoided(now), own)
 }
 
-// Part returns how much of its part of this member's first attempts the endpoint gets.
+// Weight returns the fraction of its configured share of this member's first attempts that the
+// endpoint gets after load-based rebalancing, or 0 if it gets its full share.
 func (e *Endpoint) Part() model.Part {
 	if f := told(e, func(u *User) *func() model.Part { return u.part.Load() }); f != nil {
 		return (*f)()
@@ -178,8 +182,8 @@ func (e *Endpoint) Part() model.Part {
 	return 0
 }
 
-// Through returns the share of first attempts that may be sent, whoever has decided that. While
-// this member's own breaker is not closed it is 0, although the breaker sends probes.
+// AdmitRatio returns the admit ratio of the advice in force. It returns 0 while the local breaker
+// is not closed, although that breaker sends probes.
 func (e *Endpoint) Through() float64 {
 	if e.Breaker() != "closed" {
 		return 0

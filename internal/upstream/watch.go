@@ -11,8 +11,8 @@ type watchers struct {
 	all []*func()
 }
 
-// WatchRouting calls f after each change of an operator's routing orders for the service's
-// endpoints, until stop is called. f runs on the goroutine that publishes advice.
+// WatchRouting calls f after each change of the routing overrides for the service's endpoints,
+// until stop is called. f runs on the goroutine that publishes advice.
 func (s *Service) WatchRouting(f func()) (stop func()) {
 	w := &s.routing
 	w.mu.Lock()

@@ -15,21 +15,22 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// Attempt is one attempt at an endpoint, and has what its outcome is counted in. A breaker and a group make theirs alike:
+// Attempt is one attempt at an endpoint, with the permits and counters that receive its outcome.
+// Breakers and groups use it in the same way:
 //
 //	Begin ──> Context ──> the attempt is sent ──> End, or Abandon after a panic
 //
-// Each healthy call comes through here, and a function call costs a twentieth of what reading the clock does. So what only some
-// attempts need stands behind a condition, in a function of its own.
+// Every healthy call runs this code, and a function call costs about 5% of a clock reading. So work
+// that only some attempts need is in separate functions, behind inline conditions.
 type Attempt struct {
-	// What a group has it hold until it ends. Either may be nil.
+	// A group sets these, and the attempt releases them when it ends. Either may be nil.
 	Calls *upstream.Calls
 	Own   *attempts.Context
 
 	Start time.Duration // by clock.Now
 
 	// End sets these.
-	Took    time.Duration // without what the endpoint has waited for others
+	Took    time.Duration // excludes time that the endpoint spent on downstream calls
 	Ended   time.Duration
 	Outcome model.Outcome
 
@@ -40,26 +41,28 @@ type Attempt struct {
 	Probe  bool  // it tests whether the endpoint has recovered; Begin also sets it for the breaker's probe
 
 	n       uint8            // 0: it is diverted; 1: a first attempt; 2: a retry
-	marks   bool             // its context may have something to say; see Context
-	over    bool             // it has been counted
+	marks   bool             // it was admitted under a restriction; see Context
+	over    bool             // its outcome has been counted
 	borrows bool             // it has one of the slots for inner calls; see nesting
-	spared  bool             // the concurrency limit would have rejected it, but only watches
+	spared  bool             // a watch-only concurrency limit would have rejected it
 	permit  *attempts.Permit // nil unless it shares its admission; see nesting
 	shared  bool             // it is one of the probes of the shared circuit breaker
 	record  *Record
 	terms   *attempts.Terms
 	advice  *model.Advice // under which it was sent
-	pass    Pass          // nil if the state machine has no say
+	pass    Pass          // nil if the state machine is bypassed
 	counts  upstream.Attempt
 	wait    Wait
 	room    limiter.Permit
 }
 
-// patient reports whether attempts wait by their nature, like long polls and streams. They need no room in the window.
+// longLived reports whether attempts are long polls or streams, which wait by design. They are
+// exempt from the concurrency limit.
 func patient(t *attempts.Terms) bool { return t.Stopwatch != nil || t.LongPoll }
 
-// Begin begins the n-th attempt of a call (see breaker.DoAttempt), unless the cluster, the window or the state machine refuses it.
-// at must be the zero Attempt but for what a wait queue sets, and t the Terms of ctx.
+// Begin starts an attempt, unless the cluster's advice, the concurrency limit or the local breaker
+// refuses it. n is 0 for a spillover attempt, 1 for a first attempt and higher for a retry. at must
+// be zero except for the fields that a wait queue sets, and t must be the Terms of ctx.
 func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n int) (refusal error) {
 	a := r.Shared.Advice()
 	at.record, at.terms, at.advice, at.n = r, t, a, uint8(min(uint(n), 2))
@@ -113,7 +116,8 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	return nil
 }
 
-// beginNested begins the attempt without asking anybody, if it is made within another one at the same endpoint.
+// beginNested starts the attempt without admission checks if it is made within another attempt at
+// the same endpoint, and reports whether it did.
 func (at *Attempt) beginNested(ctx context.Context) bool {
 	if at.Start = clock.Now(); !at.admitNested(at.Start) {
 		return false
@@ -134,7 +138,7 @@ func (at *Attempt) class() criticality.Class {
 	return at.terms.Priority.Class
 }
 
-// set finds out how long an attempt may go on. configured is the timeout of its breaker.
+// set computes the time limit of an attempt. configured is the AttemptTimeout of its breaker.
 func (w *Wait) set(ctx context.Context, t *attempts.Terms, configured time.Duration) {
 	if own := t.AttemptTimeout(configured); own > 0 {
 		w.Timeout, w.Patience, w.Own = own, own, true
@@ -145,19 +149,22 @@ func (w *Wait) set(ctx context.Context, t *attempts.Terms, configured time.Durat
 	}
 }
 
-// waitUntil returns the Wait of an attempt that only its caller's deadline ends.
+// limitFromDeadline returns the TimeLimit of an attempt that only its caller's deadline ends.
 func waitUntil(deadline time.Time, t *attempts.Terms) Wait {
 	left := time.Until(deadline)
 	own, _ := t.EnclosingAttempt()
 	client := t.IsClientDeadline(deadline)
-	if own > 0 && left > own-min(own/10, 100*time.Millisecond) { // the attempt is just beginning, so this call is all of it
+	// If the enclosing attempt has only just begun, this call is all of it and inherits its
+	// timeout.
+	if own > 0 && left > own-min(own/10, 100*time.Millisecond) {
 		return Wait{Timeout: own, Own: true, Patience: own}
 	}
 	left = max(left, 100*time.Millisecond)
 	return Wait{Timeout: min(left, 10*time.Second), Cancelled: client, Unsaid: client, Patience: left}
 }
 
-// telling returns the timeout by which an outcome counts as slow. What a client has chosen for its own request is none.
+// reported returns the timeout against which an outcome counts as slow. A deadline that a client
+// chose for its own request is not trusted for that.
 func (w *Wait) telling() time.Duration {
 	if w.Cancelled {
 		return coord.DefaultAttemptTimeout
@@ -165,7 +172,8 @@ func (w *Wait) telling() time.Duration {
 	return w.Timeout
 }
 
-// admit applies the cluster's advice to a first attempt that it restricts, or to any other. It counts those that it refuses.
+// admit applies the cluster's advice to a retry, a spillover attempt or a restricted first attempt.
+// It counts the attempts that it refuses.
 func (at *Attempt) admit() error {
 	r, a, n, class := at.record, at.advice, at.n, at.class()
 	random := rand.Uint32()
@@ -177,7 +185,7 @@ func (at *Attempt) admit() error {
 	case at.shared:
 		return nil
 	case n == 0 && gate == upstream.Unaffected && a.Mode != coord.RetryNone && (a.Told || a.Phi == model.PhiFull):
-		return nil // a diverted attempt is no retry, so it may go even if an operator has turned retries off
+		return nil // spillover is not a retry, so it is allowed even if retries are off
 	case n != 1 && a.Retries():
 		return nil
 	case n != 1:
@@ -193,7 +201,7 @@ func (at *Attempt) admit() error {
 	return r.Dimmed(a, class, false)
 }
 
-// findRoom counts the attempt in the window of this process, or returns the refusal if there is no room for it.
+// acquireSlot takes a slot of the concurrency limit, or returns the refusal if none is free.
 func (at *Attempt) findRoom() error {
 	r, n, now := at.record, at.n, at.Start
 	as := upstream.Asker{Turn: at.terms.UserHash(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Probe: at.shared, Ahead: int(at.Ahead), Only: (r.OnlyOne.Load() || r.Standalone) && !r.abandoned(), Lenient: r.Standalone, Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Unsaid: at.wait.Unsaid, Spread: Spread(now)}
@@ -217,14 +225,15 @@ func (at *Attempt) findRoom() error {
 	return r.Crowded(now, refusal == limiter.Spike, n > 1)
 }
 
-// Reject counts a first attempt that a wait queue holds back with err, as if the breaker had rejected
-// it. t are the Terms of ctx.
+// Reject counts a first attempt that a wait queue refuses with err, as if the breaker had rejected
+// it. t must be the Terms of ctx.
 func (r *Record) Reject(ctx context.Context, t *attempts.Terms, err error) {
 	at := Attempt{record: r, terms: t, n: 1, Start: clock.Now()}
 	_ = at.refused(ctx, at.barred(err))
 }
 
-// barred takes back an attempt that the state machine has refused with err, and returns that.
+// rejectedByBreaker returns the slot of an attempt that the state machine has refused with err,
+// counts the refusal, and returns err.
 func (at *Attempt) barred(err error) error {
 	shared := at.record.Shared
 	shared.Leave(at.room)
@@ -234,7 +243,8 @@ func (at *Attempt) barred(err error) error {
 	return err
 }
 
-// refused tells the breaker of a refusal if anybody wants to know, and returns it.
+// refused reports a refusal if there is a hook or an inbound request to receive it, and returns
+// err.
 func (at *Attempt) refused(ctx context.Context, err error) error {
 	if at.record.Hooked || at.terms.Request() != nil {
 		at.tell(ctx, err)
@@ -252,11 +262,11 @@ func (at *Attempt) tell(ctx context.Context, refusal error) {
 	at.record.Refused(ctx, refusal, at.terms.Request(), at.wait.Timeout)
 }
 
-// RetryMode returns which retries the advice allows under which the attempt is sent.
+// RetryMode returns the retry mode of the advice under which the attempt was sent.
 func (at *Attempt) RetryMode() coord.Mode { return at.advice.RetryMode() }
 
-// Context returns the context for the attempt, given that of its caller. It may say that the attempt is a probe, or had better use a new
-// connection.
+// Context derives the attempt's context from that of its caller. The result may mark the attempt as
+// a probe, ask for a new connection, or carry a permit for nested calls.
 func (at *Attempt) Context(ctx context.Context) context.Context {
 	if at.marks {
 		return at.marked(ctx)
@@ -264,7 +274,7 @@ func (at *Attempt) Context(ctx context.Context) context.Context {
 	return ctx
 }
 
-// renewsEvery is how often an attempt is told to use a new connection.
+// renewInterval is the minimum time between two attempts that are asked to use a new connection.
 const renewsEvery = time.Second
 
 func (at *Attempt) marked(ctx context.Context) context.Context {
@@ -283,7 +293,7 @@ func (at *Attempt) marked(ctx context.Context) context.Context {
 	return ctx
 }
 
-// release gives back what the attempt holds while it is under way.
+// release frees what the attempt holds while it is in flight.
 func (at *Attempt) release() {
 	at.Own.End()
 	at.Calls.End()
@@ -304,7 +314,8 @@ func (at *Attempt) End(ctx context.Context, err error) {
 	}
 	if at.Own != nil || at.Calls != nil {
 		if err == nil {
-			at.Took = max(took-at.Own.DownstreamTime(), 0) // for services that the endpoint calls
+			// Time that the endpoint spent waiting for its dependencies is not its own latency.
+			at.Took = max(took-at.Own.DownstreamTime(), 0)
 		}
 		at.release()
 	}
@@ -312,7 +323,8 @@ func (at *Attempt) End(ctx context.Context, err error) {
 		at.count(err)
 		return
 	}
-	at.over = true // what count does, for a success; to call that would add 4 % to a healthy call
+	// This is count, inlined for a success. Calling it would add 4% to a healthy call.
+	at.over = true
 	at.record.Streak.Add(model.Success)
 	at.counts.End(model.Success, at.Took)
 	if shared := at.record.Shared; !shared.EndedWell(at.room, at.Took) {
@@ -327,7 +339,8 @@ func (at *Attempt) End(ctx context.Context, err error) {
 	}
 }
 
-// judge finds the outcome of an attempt that is not simply a quick success, and tells the request for which it was made.
+// judge classifies an attempt that is not a plain, fast success, and reports the result to the
+// inbound request.
 func (at *Attempt) judge(ctx context.Context, err error) {
 	r, request, now, stood := at.record, at.terms.Request(), at.Ended, false
 	at.Own.End() // before Classify, which may take long
@@ -351,12 +364,15 @@ func (at *Attempt) judge(ctx context.Context, err error) {
 	if at.Outcome = o; at.Own == nil && o != model.Success && o != model.Neutral && at.wait.Unsaid && !at.wait.Cancelled {
 		r.missed(now, took, e.Ended, o == model.Slow)
 	}
-	if most := at.wait.Patience; o == model.Failure && (most == 0 || took < most-most/4) && attempts.IsGatewayTimeout(err) { // not for a deadline that was passed on
+	// A gateway timeout close to the caller's deadline comes from that deadline, not from a proxy's
+	// own.
+	if most := at.wait.Patience; o == model.Failure && (most == 0 || took < most-most/4) && attempts.IsGatewayTimeout(err) {
 		r.Shared.CutOff(now, took)
 	}
 }
 
-// Abandon counts a failure unless End has counted the attempt: its function has panicked or ended its goroutine, or Classify has.
+// Abandon counts a failure unless End has counted the attempt. It is deferred, to cover a panic or
+// runtime.Goexit in the attempt's function or in Classify.
 func (at *Attempt) Abandon() {
 	if !at.over {
 		at.abandon()
@@ -372,7 +388,8 @@ func (at *Attempt) abandon() {
 	at.count(nil)
 }
 
-// count tells any other outcome than success to the cluster, the window and the state machine.
+// count reports any outcome other than success to the shared counters, the limiter and the state
+// machine.
 func (at *Attempt) count(err error) {
 	r, o, took := at.record, at.Outcome, at.Took
 	at.over = true
@@ -393,17 +410,19 @@ func (at *Attempt) count(err error) {
 	}
 }
 
-// learn takes in how long a successful attempt took.
+// recordLatency records the latency of a successful attempt.
 func (at *Attempt) learn(ctx context.Context, took time.Duration) {
 	r, t := at.record, at.terms
-	if t.LongPoll { // it took as long as it had to wait for news
+	if t.LongPoll { // its duration is waiting time, not latency
 		return
 	}
 	r.Latency.Add(took)
 	r.GivenUp.Answered(took)
-	if own := time.Duration(r.Timeout.Load()); own > 0 && own == t.AttemptTimeout(own) { // not of calls that have a timeout of their own
+	// Calls that override the timeout say nothing about the configured one.
+	if own := time.Duration(r.Timeout.Load()); own > 0 && own == t.AttemptTimeout(own) {
 		wait := time.Duration(0)
-		if limit, call := t.EnclosingAttempt(); limit == own { // the caller waits for longer than that
+		// The caller's deadline is that of the whole call, not that of the enclosing attempt.
+		if limit, call := t.EnclosingAttempt(); limit == own {
 			ctx = call
 		}
 		if until, ok := ctx.Deadline(); ok {
@@ -413,6 +432,6 @@ func (at *Attempt) learn(ctx context.Context, took time.Duration) {
 	}
 }
 
-// Spread turns a time into a number that differs from call to call. This is cheaper than
-// drawing one.
+// Spread derives a number that varies between calls from a clock reading. This is cheaper than
+// drawing a random number.
 func Spread(now time.Duration) uint32 { return uint32(now>>3) ^ uint32(now>>9) }

@@ -8,34 +8,37 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts"
 )
 
-// Ending is how an attempt has ended, for its breaker to judge.
+// Ending describes how an attempt ended. The breaker classifies it.
 type Ending struct {
 	Err      error
 	Took     time.Duration
-	Stood    bool              // this process has mostly stood still meanwhile, so that no answer could have reached it
-	Wait     Wait              // how long it might have gone on
+	Stood    bool              // this process was paused for most of the attempt
+	Wait     Wait              // how long the attempt was allowed to take
 	SlowFrom time.Duration     // of the advice under which it was sent
-	Request  *attempts.Request // for which it was made, or nil
+	Request  *attempts.Request // the inbound request that it was made for, or nil
 
-	// The rest is about the caller, and false if the attempt has succeeded.
+	// The remaining fields describe the caller, and are false if the attempt succeeded.
 	Ended     bool // its context has ended
-	Cancelled bool // and not by its deadline
+	Cancelled bool // its context has ended, but not by its deadline
 
-	// Left says that the context has ended, or that so little is left until its deadline that the server may have given up for it: a
-	// server that is told how long its caller waits ends a little earlier, to say why it has failed.
+	// CallerGone is set if the context has ended, or is so close to its deadline that the server
+	// may have given up. A server that receives the caller's deadline stops slightly early, to
+	// report why it failed.
 	Left bool
 
-	// HungUp says that the caller has left before its deadline, or at one that the client of a request has chosen. Both say
-	// as much about the client as about the endpoint: anybody can send a request that takes long, and wait for a moment only.
+	// HungUp is set if the caller cancelled before its deadline, or reached a deadline that the
+	// client of an inbound request chose. Both are weak evidence about the endpoint, because any
+	// client can send a slow request and wait only briefly.
 	HungUp bool
 
-	// GaveUp says that the caller has left because somebody did not want to wait any longer.
-	// A cancellation with a cause has another reason: the call lost against its hedge, say, or
-	// a sibling of it has failed, as in an errgroup. Long polls and open streams end without news as a matter of course.
+	// GaveUp is set if the caller left because it did not want to wait any longer. A cancellation
+	// with a cause has another reason: for example, the call lost against its hedge, or another
+	// call in its errgroup failed. GaveUp is also unset for long polls and for open streams that
+	// are cancelled, because these normally end that way.
 	GaveUp bool
 }
 
-// seeCaller fills in what the context of the caller says, whose Terms are t.
+// inspectCaller fills in the fields that describe the caller. t must be the Terms of ctx.
 func (e *Ending) seeCaller(ctx context.Context, t *attempts.Terms) {
 	gone := ctx.Err()
 	e.Ended, e.Left = gone != nil, gone != nil
@@ -43,7 +46,8 @@ func (e *Ending) seeCaller(ctx context.Context, t *attempts.Terms) {
 	until, limited := ctx.Deadline()
 	if limited && !e.Left {
 		left := time.Until(until)
-		e.Left = left <= attempts.Margin(left+e.Took)+time.Millisecond // the time is told in milliseconds
+		// Deadlines are propagated in whole milliseconds.
+		e.Left = left <= attempts.Margin(left+e.Took)+time.Millisecond
 	}
 	if e.Left {
 		e.HungUp = e.Cancelled || limited && t.IsClientDeadline(until)

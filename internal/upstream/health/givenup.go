@@ -8,28 +8,30 @@ import (
 	"github.com/murmuration-go/murmuration/internal/base/quantile"
 )
 
-// GivenUp judges attempts that ended because nobody waited for them any longer. The zero GivenUp is ready to use, and
-// safe for concurrent use.
+// ResponseTracker tracks the latency and the spacing of responses, to decide whether an attempt
+// that its caller abandoned is evidence against the endpoint. The zero ResponseTracker is ready to
+// use, and safe for concurrent use.
 //
-// Who gives up first does not matter. It may be the caller, by a deadline, or the caller's own caller, whose client goes
-// away and so cancels the request that is being served. In a chain of services with the same timeout that is the
-// rule, because the upper one gives up some milliseconds earlier. If that said nothing, a service that answers nobody
-// would leave no evidence.
+// It does not matter which hop gives up first. The caller may reach its deadline, or the caller's
+// own client may disconnect and so cancel the inbound request. The latter is normal in a chain of
+// services with equal timeouts, because the outer one expires a few milliseconds earlier. If
+// cancellations were ignored, an unresponsive service would leave no evidence.
 type GivenUp struct {
-	tail   quantile.P95    // of the latency of answers
-	missed atomic.Uint32   // attempts given up since one was last answered
-	left   atomic.Uint32   // separate times at which callers have hung up since then; see Record.SameLeave
-	last   atomic.Int64    // when one was, to within often
-	gap    quantile.Median // of the time between answers, if that is often or more
+	tail   quantile.P95    // of the latency of successful attempts
+	missed atomic.Uint32   // attempts abandoned since the last success
+	left   atomic.Uint32   // distinct cancellations since then; see Record.DuplicateCancel
+	last   atomic.Int64    // time of the last success, to within successResolution
+	gap    quantile.Median // of the times between successes that reach successResolution
 }
 
-// often is how closely the time of the last answer is known. Nothing else keeps healthy calls from writing it all the time.
+// successResolution is the precision of the time of the last success. Without it, every healthy
+// call would write to that shared word.
 const often = 10 * time.Millisecond
 
-// Answered takes in how long a successful attempt took. It is enough to add one now and then.
+// AddLatency records the latency of a successful attempt. A sample of the attempts is enough.
 func (g *GivenUp) Answered(took time.Duration) { g.tail.Add(took) }
 
-// Succeeded notes that an attempt was answered at now.
+// Succeeded records that an attempt succeeded at now.
 func (g *GivenUp) Succeeded(now time.Duration) {
 	if g.missed.Load() != 0 { // the check spares healthy calls the write
 		g.missed.Store(0)
@@ -47,25 +49,26 @@ func (g *GivenUp) Succeeded(now time.Duration) {
 // Tail returns the 95th percentile of the latency of successful attempts, or 0 if that is unknown.
 func (g *GivenUp) Tail() time.Duration { return g.tail.Value() }
 
-// Gap returns how much time usually lies between two answers, or often if that is less or unknown.
+// Gap returns the median time between two successes, or successResolution if that is shorter or
+// unknown.
 func (g *GivenUp) Gap() time.Duration { return max(g.gap.Value(), often) }
 
-// AnsweredWithin reports whether an attempt was answered less than d before now.
+// SucceededWithin reports whether an attempt succeeded less than d before now.
 func (g *GivenUp) AnsweredWithin(d, now time.Duration) bool {
 	last := time.Duration(g.last.Load())
 	return last != 0 && now-last < d
 }
 
-// Wait is how long an attempt that was given up might have gone on.
+// TimeLimit describes how long an attempt is allowed to take.
 type Wait struct {
-	Timeout   time.Duration // its own timeout, or else what the deadline left, or else a second
-	Patience  time.Duration // how long its caller waits for an answer that is of use
-	Own       bool          // it has one of its own
-	Cancelled bool          // it had no deadline, or that was not over, or a client has chosen it
-	Unsaid    bool          // the program has not said Patience: there is no deadline, or a client has chosen it
+	Timeout   time.Duration // its own timeout, or else the time to the deadline, or else 1 s
+	Patience  time.Duration // how long a response is useful to the caller
+	Own       bool          // the attempt has a timeout of its own
+	Cancelled bool          // it was cancelled early, or a client chose its deadline
+	Unsaid    bool          // there is no deadline, or a client chose it
 }
 
-// Known returns Patience, or 0 if the program has not said it.
+// Known returns CallerTimeout, or 0 if the program has not set it.
 func (w *Wait) Known() time.Duration {
 	if w.Unsaid {
 		return 0
@@ -73,34 +76,35 @@ func (w *Wait) Known() time.Duration {
 	return w.Patience
 }
 
-// mostMissed is how many attempts may be given up in a row, with no other end between them, before they are evidence
-// even though each was given up too soon by itself. If one call in three is answered in time, such a row comes by
-// chance once in thousands of calls.
+// maxMissed is how many consecutive attempts may be abandoned before they count as evidence, even
+// though each was abandoned too early to count by itself. If one call in three succeeds in time,
+// such a streak occurs by chance once in thousands of calls.
 const mostMissed = 20
 
-// Overdue reports whether an attempt that was given up at now counts as one without an answer: it had run for clearly longer
-// than nearly all answers take. thr is the latency above which the cluster calls a success slow, or 0.
+// Overdue reports whether an attempt that was abandoned at now counts as timed out, because it ran
+// clearly longer than nearly all responses take. thr is the latency above which the cluster
+// considers a success slow, or 0.
 //
-// Anybody can ask for what takes long and go away, as often as he likes. So an attempt that was cancelled counts only if nobody
-// was answered while it ran.
+// Any client can repeatedly send a slow request and disconnect. So a cancelled attempt counts only
+// if no attempt succeeded while it ran.
 //
-// How long answers take is not known at first, and thr is then a part of the time allowed. That time is mostly what the
-// deadline left, so it would always be exceeded. Hence half of it.
+// Until the latency is known, the threshold is half of the allowed time. The whole of it would not
+// work: it is usually the time left until the deadline.
 func (g *GivenUp) Overdue(now, took, thr time.Duration, w Wait) bool {
 	long := max(thr, 2*g.tail.Value())
 	switch {
 	case long == 0 && !w.Own && w.Cancelled:
-		long = math.MaxInt64 // nothing tells how long the attempt might have gone on
+		long = math.MaxInt64 // there is no basis for a threshold
 	case long == 0:
 		long = w.Timeout / 2
 	case w.Own:
 		long = min(long, w.Timeout-w.Timeout/5) // it was about to time out
 	}
-	some := w.Timeout / 2 // after that time there should have been some answers
+	some := w.Timeout / 2 // some responses should have arrived by then
 	if !w.Own && w.Cancelled {
 		some = max(some, g.tail.Value()/2) // the time allowed is only a guess
 	}
-	if tail := g.tail.Value(); tail > 0 { // nearly all answers come sooner
+	if tail := g.tail.Value(); tail > 0 { // nearly all responses arrive sooner
 		some = min(some, tail)
 	}
 	if last := time.Duration(g.last.Load()); w.Cancelled && last != 0 && last > now-took && last <= now {

@@ -10,20 +10,21 @@ import (
 )
 
 const (
-	hangsFrom = 5 * time.Second  // callers who leave sooner are in haste
-	briefRow  = 3                // attempts in a row that fail by themselves, or whose callers are in haste, and so show that others will
-	cutHolds  = 10 * time.Minute // how long a timeout is remembered of which nobody has told
+	hangsFrom = 5 * time.Second  // a caller that leaves sooner has a short timeout
+	briefRow  = 3                // consecutive attempts that end soon and so predict the same of others
+	cutHolds  = 10 * time.Minute // how long an observed, unconfigured timeout is remembered
 )
 
-// hangs is how attempts without any timeout have ended that got no good answer.
+// untimedFailures tracks how failed attempts without any configured timeout have ended.
 type hangs struct {
 	mu         sync.Mutex
-	brief      int           // in a row; see briefRow
+	brief      int           // consecutive attempts that ended soon; see shortStreak
 	at         time.Duration // when the last one ended
-	cut, cutAt time.Duration // after how long one has timed out all the same, and when; 0: none has
+	cut, cutAt time.Duration // duration and time of the last one that timed out anyway; 0 if none
 }
 
-// missed takes in such an attempt. left says that its caller has gone.
+// recordUntimedFailure records a failed attempt that had no configured timeout. left reports that
+// its caller's context has ended.
 func (r *Record) missed(now, took time.Duration, left, timedOut bool) {
 	h := syncutil.LoadOrInit(&r.hangs)
 	h.mu.Lock()
@@ -39,8 +40,9 @@ func (r *Record) missed(now, took time.Duration, left, timedOut bool) {
 	}
 }
 
-// Hangs returns for how long an attempt without any timeout would go on if it got no answer, by what became of others. The function that
-// makes it may have a timeout of its own. It is 0 while such attempts end soon anyway.
+// ExpectedHang estimates from earlier attempts how long an attempt without a configured timeout
+// would block if it got no response. The function that makes the attempt may have a timeout of its
+// own. The result is 0 while such attempts end soon anyway, and math.MaxInt64 if no bound is known.
 func (r *Record) Hangs() time.Duration {
 	h, now := r.hangs.Load(), clock.Now()
 	if h == nil {

@@ -1,5 +1,7 @@
-// Package health has what a process knows of an endpoint from its own attempts. Each Attempt writes it, a breaker judges by it, and the
-// group that the breaker belongs to chooses endpoints by it.
+// Package health implements passive health checking: it tracks an endpoint's health from the
+// outcomes of this process's own attempts. An Attempt passes the admission checks (cluster advice,
+// concurrency limit and local circuit breaker) and writes its outcome to the endpoint's Record. The
+// breaker uses the Record to classify outcomes, and a failover group uses it to choose endpoints.
 package health
 
 import (
@@ -17,25 +19,27 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// Record is what one breaker knows of its endpoint. It is safe for concurrent use once it is open.
+// Record is one breaker's health record of its endpoint. It is safe for concurrent use after Open.
 //
-// A group makes the Record itself, and gives it to breaker.New as the Cluster. So the breaker shares the group's hold on the
-// service, and takes no further room in the cluster.
+// A group creates the Record itself, and passes it to breaker.New as the Cluster. The breaker then
+// shares the group's reference to the service, and takes no further slot in the cluster.
 type Record struct {
 	Service *upstream.Service // of the group; nil outside of one
 
-	// As the breaker is configured.
-	Owner      string       // the name of what the endpoint belongs to
+	// These fields are copied from the breaker's configuration.
+	Owner      string       // the service's name, or else the endpoint's
 	Timeout    atomic.Int64 // the attempt timeout, as a time.Duration
-	Classifies bool         // even a success has to be judged
-	Standalone bool         // it belongs to no group and no cluster, and has a concurrency limit of its own
-	Hooked     bool         // a hook wants to know of refusals
+	Classifies bool         // Classify is set, so even a success must be classified
+	Standalone bool         // no group and no cluster, but a concurrency limit of its own
+	Hooked     bool         // Hooks.Refused is set
 
-	Shared *upstream.Endpoint // what all users in this process count, and the advice; nil: local only
-	User   *upstream.User     // tells them what only this one knows
+	Shared *upstream.Endpoint // process-wide counters and advice; nil if there are none
+	User   *upstream.User     // reports this breaker's properties to Shared
 	Breaker
 
-	OnlyOne atomic.Bool // no other endpoint could take its calls, and the user leaves it to the breaker how long it stays open
+	// OnlyEndpoint is set if no other endpoint could take the calls, and the program has not
+	// configured how long the breaker stays open.
+	OnlyOne atomic.Bool
 	Streak  model.Streak
 	Latency quantile.Median // of the attempts that succeed
 	GivenUp GivenUp
@@ -50,44 +54,45 @@ type Record struct {
 
 	hangs atomic.Pointer[hangs] // nil until an attempt without any timeout has failed
 
-	awayAt    atomic.Int64 // when the last attempt did not reach the endpoint; 0 if it did
+	awayAt    atomic.Int64 // when the last attempt failed to reach the endpoint; 0 if it did not fail
 	leftAt    atomic.Int64 // when a cancelled attempt last counted
-	renewedAt atomic.Int64 // when an attempt was last told to use a new connection
+	renewedAt atomic.Int64 // when an attempt was last asked to use a new connection
 }
 
-// Breaker is what only the state machine of a breaker can say or do.
+// Breaker is the interface to the state machine of a circuit breaker.
 type Breaker interface {
 	upstream.Own
 
-	// Enter asks it to let an attempt through, and says whether that is the probe. The Pass is nil if it has no say.
+	// Enter asks the state machine to admit an attempt, and reports whether the attempt is the
+	// probe. The Pass is nil if the state machine is bypassed.
 	Enter(a *model.Advice, t *attempts.Terms, retry bool, now time.Duration) (p Pass, probe bool, refusal error)
 
-	// Judge returns the outcome of an attempt, and passes on what else its error says.
+	// Judge classifies an attempt, and records any pushback or cause chain in its error.
 	Judge(Ending) model.Outcome
 
-	// Dimmed returns the refusal of an attempt by advice, and Crowded that of one for which the window has no room.
+	// ThrottleError returns the error for an attempt that the advice refuses, and LimitError the
+	// error for one that the concurrency limit refuses.
 	Dimmed(a *model.Advice, c criticality.Class, retry bool) error
 	Crowded(now time.Duration, surge, retry bool) error
 
-	// Refused tells of a refusal: the hook, and the request that is being served, if there is one. timeout is how long the attempt
-	// might have taken.
+	// Refused reports a refusal to the hook and to the inbound request, if there is one. timeout is
+	// how long the attempt could have taken.
 	Refused(ctx context.Context, refusal error, r *attempts.Request, timeout time.Duration)
 
-	// Made reports whether a rejection is one of this breaker's.
+	// Made reports whether this breaker created the rejection.
 	Made(rejection error) bool
 
-	// Accepts reports whether it lets diverted attempts through.
+	// Accepts reports whether the breaker admits spillover attempts.
 	Accepts() bool
 
-	// Deserted reports whether it is open because nobody listened, as far as the last attempts could tell at once. Then a probe
-	// costs nothing.
+	// FailsFast reports whether the breaker was opened by attempts that could not connect, and no
+	// early probe has timed out since. A probe then costs almost nothing.
 	Deserted() bool
 
-	// Hasten lets the next call through as the probe before OpenTimeout has passed, for callers
-	// that have no other endpoint to turn to. It returns false and changes nothing unless the
-	// breaker has been open for half a second, or less if nobody listens there, and by its own rules
-	// rather than by advice. That time doubles with each hastened probe that times out, up to
-	// OpenTimeout.
+	// Hasten admits the next call as the probe before OpenTimeout has passed, for callers that have
+	// no other endpoint. It returns false and changes nothing unless the local rules, not advice,
+	// have kept the breaker open for 0.5 s, or less if the endpoint refuses connections. That time
+	// doubles with each early probe that times out, up to OpenTimeout.
 	Hasten() bool
 
 	// Expedite is Hasten for the probes of a wait queue, which sets their pace itself. It does not
@@ -97,7 +102,8 @@ type Breaker interface {
 
 // Pass is the permission of a state machine for an attempt.
 type Pass interface {
-	// Succeeded and End tell how the attempt has ended, once the window has been told. spread differs from call to call.
+	// Succeeded and End report the outcome of the attempt, after the limiter has recorded it.
+	// spread is any number that varies between calls.
 	Succeeded(spread uint32)
 	End(o model.Outcome, err error, now time.Duration)
 }
@@ -105,7 +111,7 @@ type Pass interface {
 // CoordService implements upstream.Cluster.
 func (r *Record) CoordService(string) coord.Service { return r.Service }
 
-// Open begins the record of a breaker. shared may be nil.
+// Open connects the record to its breaker and to the shared state, which may be nil.
 func (r *Record) Open(shared *upstream.Endpoint, b Breaker) {
 	r.Shared, r.Breaker = shared, b
 	r.User = shared.Join(b)
@@ -114,22 +120,22 @@ func (r *Record) Open(shared *upstream.Endpoint, b Breaker) {
 // Advice returns the advice in force.
 func (r *Record) Advice() *model.Advice { return r.Shared.Advice() }
 
-// Window returns the state of this process's window.
+// LimiterState returns the state of the concurrency limiter.
 func (r *Record) Window() limiter.State { return r.Shared.Window(clock.Now()) }
 
-// Silent reports whether the endpoint answers nobody at present.
+// Unresponsive reports whether the limiter considers the endpoint unresponsive.
 func (r *Record) Silent() bool { return !r.Shared.Calm() && r.Window().Unresponsive }
 
-// HasRoom reports whether this process may have one more call, or retry, under way.
+// HasCapacity reports whether the concurrency limit would admit one more first attempt or retry.
 func (r *Record) HasRoom(retry bool) bool {
 	return r.Shared.HasRoom(clock.Now(), r.Advice(), upstream.Asker{Retry: retry})
 }
 
-// Takes reports whether there is room for an attempt that failed or was refused at another endpoint, the caller's home. It counts
-// and reserves nothing.
+// AcceptsSpillover reports whether the endpoint would admit an attempt that failed or was refused
+// at the caller's preferred endpoint. It counts and reserves nothing.
 func (r *Record) Takes() bool { return r.HasRoom(false) && r.Accepts() }
 
-// NoRetry returns the refusal of a retry for which the window has no room.
+// NoRetry returns the error for a retry that the concurrency limit refuses.
 func (r *Record) NoRetry() error { return r.Crowded(clock.Now(), false, true) }
 
 // probesEarly reports whether a probe of the shared circuit breaker may pass this process's open
@@ -139,7 +145,8 @@ func (r *Record) probesEarly(t *attempts.Terms) bool {
 	return !r.OwnOpenTimeout.Load() && (r.Service == nil || r.OnlyOne.Load() || harmless)
 }
 
-// Reached notes whether an attempt has reached the endpoint. It has not if its name does not resolve, or nothing listens there.
+// Reached records whether an attempt reached the endpoint. It did not if the name does not resolve
+// or the connection was refused.
 func (r *Record) Reached(is bool) {
 	if !is {
 		r.awayAt.Store(int64(clock.Now()))
@@ -151,8 +158,8 @@ func (r *Record) Reached(is bool) {
 // Unreached reports whether the last attempt did not reach the endpoint.
 func (r *Record) Unreached() bool { return r.awayAt.Load() != 0 }
 
-// Away is Unreached if that was less than a minute ago. After that the endpoint may be back, and if calls went on passing it over,
-// nobody would find out.
+// RecentlyUnreached is Unreached limited to the last minute. After that the endpoint may be back,
+// and its recovery would go unnoticed if calls kept skipping it.
 func (r *Record) Away() bool {
 	at := r.awayAt.Load()
 	return at != 0 && clock.Now()-time.Duration(at) < time.Minute
@@ -161,11 +168,13 @@ func (r *Record) Away() bool {
 // Clean reports whether the last attempts reached the endpoint and succeeded.
 func (r *Record) Clean() bool { return r.Streak.Clean() && !r.Unreached() }
 
-// SameLeave reports whether an attempt was cancelled so soon after another one that has counted that no answer was due between them.
-// Who closes a page with a dozen slow charts has lost patience once, and not a dozen times in a row. Nor can a stranger make up a row
-// of failures between two requests of others.
+// DuplicateCancel reports whether an attempt was cancelled so soon after the last counted
+// cancellation that no response was due in between. A user who closes a page with a dozen slow
+// charts is one event, not a dozen consecutive failures. This also keeps an untrusted client from
+// fabricating a streak of failures between two requests of other clients.
 //
-// That holds only until callers have left hangUps times without any answer in between. Then every such attempt counts.
+// After maxCancellations counted cancellations without a response in between, every cancellation
+// counts.
 func (r *Record) SameLeave() bool {
 	if r.abandoned() {
 		return false
@@ -178,20 +187,21 @@ func (r *Record) SameLeave() bool {
 	return false
 }
 
-// hangUps is how often callers must have cancelled overdue attempts, at separate times and without any
-// answer in between, before the endpoint counts as unresponsive.
+// maxCancellations is how often callers must have cancelled overdue attempts, at separate times and
+// without any response in between, before the endpoint counts as unresponsive.
 const hangUps = 3
 
-// abandoned reports whether callers keep hanging up because the endpoint answers nobody.
+// abandoned reports whether callers keep cancelling because the endpoint is unresponsive.
 func (r *Record) abandoned() bool { return r.GivenUp.left.Load() >= hangUps }
 
-// Losses knows when connections to an endpoint were last lost. The zero Losses is ready to use, and safe for concurrent use.
+// Losses deduplicates lost connections to an endpoint. The zero Losses is ready to use, and safe
+// for concurrent use.
 type Losses struct{ at atomic.Int64 }
 
-// IsNew takes in that an attempt has lost the connection that it had from a time on. It returns false if another attempt has
-// reported that already: one that ended while this one was running. When a load balancer is replaced, a dozen requests fail with
-// it, but they are not a dozen failures in a row. An endpoint that loses every connection is still found out, by the attempts that
-// start later.
+// IsNew records that an attempt lost a connection that it had held since the given time. It returns
+// false if another attempt has reported a loss after that time. When a load balancer is replaced, a
+// dozen requests fail together, but they are one event and not a dozen consecutive failures. An
+// endpoint that loses every connection is still detected by the attempts that start later.
 func (l *Losses) IsNew(since time.Duration) bool {
 	for {
 		last := l.at.Load()

@@ -17,14 +17,14 @@ import (
 // maxNestedSlots is how many inner calls may be in flight that do not use the context of their outer attempt.
 const maxNestedSlots = 16
 
-// nestedSlotsExpire is for how long those slots last. Any call can take one, so they must not weaken the
-// limit for the whole of a lasting overload.
+// nestedSlotsExpire is how long those slots last. Any call can take one, so they must not weaken
+// the limit for the whole of a lasting overload.
 const nestedSlotsExpire = 30 * time.Second
 
 // nesting recognises inner calls that have a context of their own, such as the request for an access
 // token. It learns that there are any when an attempt fails with its own breaker's rejection.
 type nesting struct {
-	slots     atomic.Int32 // for such calls; it doubles with each of those failures, until nothing is restricted any more
+	slots     atomic.Int32 // doubles with each such failure; reset when restrictions end
 	learnedAt atomic.Int64 // the time of the last such failure
 	inFlight  atomic.Int32 // calls that have a slot
 	outer     atomic.Int32 // attempts in flight that were admitted under a restriction
@@ -70,7 +70,7 @@ func (at *Attempt) beginNesting() {
 	}
 }
 
-// endNesting ends what the attempt has lent or borrowed. err is its error, if that is known.
+// endNesting releases the attempt's permit or nested slot. err is its error, if that is known.
 func (at *Attempt) endNesting(err error) {
 	n := &at.record.nesting
 	if at.borrows {

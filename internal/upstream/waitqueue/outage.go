@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	minOutageCalls     = 3     // calls that must fail in a row before new calls are held back
+	minOutageCalls     = 3     // calls that must fail in a row before new calls are queued
 	maxOutageCalls     = 32    // the same if most calls have been failing anyway
 	falseAlarmRate     = 0.001 // accepted probability that such a row is chance
 	failureRateSamples = 32    // attempts over which the failure rate is averaged
@@ -30,7 +30,7 @@ type health struct {
 	upSince     time.Duration // when the last outage ended
 	lastTrouble time.Duration // when an attempt last failed, or a call last asked to wait
 	failedCalls int           // distinct calls since the last success whose failure shows an outage
-	holdAfter   int           // value of failedCalls from which new calls are held back
+	holdAfter   int           // value of failedCalls from which new calls are queued
 
 	successes   uint64        // successful attempts so far
 	streak      int           // successes since the last failure

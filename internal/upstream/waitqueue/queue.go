@@ -203,7 +203,7 @@ func (q *Queue) Flush() {
 }
 
 // Recovered tells the queue that another process has reached the service after an outage. A waiting
-// call then probes it at once, and new calls are no longer held back.
+// call then probes it at once, and new calls no longer have to wait.
 func (q *Queue) Recovered() {
 	now := q.lock()
 	defer q.unlock(now)
