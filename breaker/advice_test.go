@@ -24,7 +24,7 @@ func (c *advisor) publish(a model.Advice) { c.endpoint().Publish(a) }
 
 func (c *advisor) clear() { c.publish(model.Advice{Phi: model.PhiFull}) }
 
-func TestDimmingLetsAFractionThrough(t *testing.T) {
+func TestThrottlingAdmitsAFraction(t *testing.T) {
 	const n = 20_000
 	for _, phi := range []float64{0, .01, .25, .9} {
 		c := newAdvisor()
@@ -48,7 +48,7 @@ func TestDimmingLetsAFractionThrough(t *testing.T) {
 	}
 }
 
-func TestRefusalSaysWhoAndWhy(t *testing.T) {
+func TestRefusalHasSourceAndEvidence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		evidence := breaker.Evidence{Steward: "m3", State: "dim", Failures: 9, Outcomes: 10, Reporters: 4}
 		for _, early := range []bool{false, true} { // published before there was a breaker
@@ -76,9 +76,9 @@ func TestRefusalSaysWhoAndWhy(t *testing.T) {
 	})
 }
 
-// TestLocalMachineRestsUnderAdvice checks that the local machine rests while advice is in
-// force, and that a new one with empty counts starts when the advice ends.
-func TestLocalMachineRestsUnderAdvice(t *testing.T) {
+// TestAdviceBypassesLocalBreaker checks that the local state machine is bypassed while advice is in
+// force, and restarts with empty counts when the advice ends.
+func TestAdviceBypassesLocalBreaker(t *testing.T) {
 	for _, a := range []model.Advice{
 		{Phi: model.PhiFull, Mode: coord.RetryRatio, Source: model.SourceCluster},
 		{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster},
@@ -123,9 +123,9 @@ func TestClusterDoesNotDelayLocalTrip(t *testing.T) {
 	}
 }
 
-// TestPartialFailuresAreTheClusters checks that a coordinated cluster judges partial
-// failures, and that the local machine opens only if hardly any call succeeds.
-func TestPartialFailuresAreTheClusters(t *testing.T) {
+// TestClusterHandlesPartialFailures checks that a coordinated cluster handles partial failures, and
+// that the local breaker opens only if almost no call succeeds.
+func TestClusterHandlesPartialFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, tc := range []struct {
 			lately   bool

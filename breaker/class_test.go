@@ -12,8 +12,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry/priority"
 )
 
-// TestDimmingByClass lets half of all calls through, of which a third each is critical-plus, critical and sheddable.
-func TestDimmingByClass(t *testing.T) {
+// TestThrottlingByClass checks that an admit ratio of 0.5 is divided by class, when a third each of
+// the calls are critical-plus, critical and sheddable.
+func TestThrottlingByClass(t *testing.T) {
 	c := newAdvisor()
 	b := breaker.New("a", in(c))
 	defer b.Close()

@@ -40,10 +40,10 @@ func TestClose(t *testing.T) {
 	breaker.New("a", breaker.Config{}).Close() // without a cluster
 }
 
-// TestCloseEndsWhatTheBreakerTells checks that the cluster goes by the breakers that are in use: neither by
-// the state in which another one was closed, nor by that of a breaker that is made later and closed first.
-// Once all are closed, it goes by the last one.
-func TestCloseEndsWhatTheBreakerTells(t *testing.T) {
+// TestCloseWithdrawsBreakerState checks that the cluster sees the state of the breakers in use, not
+// that of a closed one, whether it was created earlier or later. Once all are closed, it sees the
+// last one.
+func TestCloseWithdrawsBreakerState(t *testing.T) {
 	c := newCluster()
 	first, second := breaker.New("a", in(c)), breaker.New("a", in(c))
 	e := c.Service.Endpoints()[0]
@@ -67,9 +67,10 @@ func TestCloseEndsWhatTheBreakerTells(t *testing.T) {
 	}
 }
 
-// TestCloseEndsPlace checks that a group which is closed does not leave its view of an endpoint behind, such as
-// another server under the same name. The cluster would take the process for one of another environment.
-func TestCloseEndsPlace(t *testing.T) {
+// TestCloseWithdrawsPlace checks that a closed group does not leave its view of an endpoint behind,
+// such as another server under the same name. The cluster would assign the process to the wrong
+// environment.
+func TestCloseWithdrawsPlace(t *testing.T) {
 	c := newCluster()
 	lasting, brief := breaker.New("a", in(c)), breaker.New("a", in(c))
 	defer lasting.Close()

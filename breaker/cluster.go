@@ -19,7 +19,7 @@ func (b *Breaker) InTrouble() bool { return b.shared.Advice().InForce() }
 //
 // Deprecated: OwnPath is for the library's own use.
 func (b *Breaker) OwnPath() bool {
-	l := b.life.Load()
+	l := b.current.Load()
 	if State(l.state.Load()) == Closed {
 		return false
 	}
@@ -28,7 +28,7 @@ func (b *Breaker) OwnPath() bool {
 }
 
 // logChange records a state change of the local state machine in the decision log.
-func (b *Breaker) write(c change) {
+func (b *Breaker) logChange(c change) {
 	phi := 1.0
 	if c.to == Open {
 		phi = 0

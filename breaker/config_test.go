@@ -109,8 +109,9 @@ func TestLocalRules(t *testing.T) {
 	}
 }
 
-// TestRowIsOfTheWindow checks that failures in a row count only within the window.
-func TestRowIsOfTheWindow(t *testing.T) {
+// TestStreakIsWithinRollingWindow checks that consecutive failures count only within the rolling
+// window.
+func TestStreakIsWithinRollingWindow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{Window: 10 * time.Second, ConsecutiveFailures: 10})
 		for range 40 {

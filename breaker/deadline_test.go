@@ -34,9 +34,9 @@ const (
 	never = time.Hour
 )
 
-// TestImpatientCallsHarmNobody checks that calls that give up before the endpoint usually
-// answers say nothing about it, so that more patient calls are not refused.
-func TestImpatientCallsHarmNobody(t *testing.T) {
+// TestShortDeadlinesAreNeutral checks that calls whose deadline is shorter than the usual latency
+// are neutral, so that calls with longer deadlines are not refused.
+func TestShortDeadlinesAreNeutral(t *testing.T) {
 	for name, thr := range map[string]time.Duration{
 		"alone":                             0,
 		"in a cluster":                      usual + usual/10,
@@ -62,10 +62,9 @@ func TestImpatientCallsHarmNobody(t *testing.T) {
 	}
 }
 
-// TestBlackHoleIsSeenByDeadlinesAlone checks that an endpoint that never answers opens the
-// breaker even if callers set nothing but deadlines: soon if these are longer than the
-// endpoint usually takes, and later if not.
-func TestBlackHoleIsSeenByDeadlinesAlone(t *testing.T) {
+// TestDeadlinesDetectUnresponsiveEndpoint checks that an unresponsive endpoint opens the breaker
+// even if callers set only deadlines: soon if these exceed the usual latency, and later if not.
+func TestDeadlinesDetectUnresponsiveEndpoint(t *testing.T) {
 	for name, tc := range map[string]struct {
 		deadline time.Duration
 		thr      time.Duration // 0: alone
@@ -104,9 +103,9 @@ func TestBlackHoleIsSeenByDeadlinesAlone(t *testing.T) {
 	}
 }
 
-// TestHopelessDeadlinesSayNothing checks that deadlines too short for any answer are never
+// TestImpossibleDeadlinesAreNeutral checks that deadlines too short for any response are never
 // evidence, however many are missed.
-func TestHopelessDeadlinesSayNothing(t *testing.T) {
+func TestImpossibleDeadlinesAreNeutral(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{})
 		for range 1000 {
@@ -117,8 +116,8 @@ func TestHopelessDeadlinesSayNothing(t *testing.T) {
 	})
 }
 
-// TestLongPolls checks that long polls that end without news do not open the breaker, and
-// do not keep other probes out.
+// TestLongPolls checks that long polls that end without an event do not open the breaker, and do
+// not block other probes.
 func TestLongPolls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{})

@@ -173,7 +173,7 @@ type OpenError struct {
 	Waited    waitqueue.Wait
 	QueueFull bool
 
-	look string // suffix of the message; see upstream.Endpoint.CauseHint
+	causeHint string // suffix of the message; see upstream.Endpoint.CauseHint
 }
 
 func (e *OpenError) Error() string {
@@ -203,9 +203,9 @@ func (e *OpenError) decision() string {
 	case e.Spillover > 0:
 		return s + fmt.Sprintf(": local spillover limit of %.3g attempts a second reached, which follows from the endpoint's Capacity", e.Spillover)
 	case e.Source == SourceLocal && e.Window > 0 && e.Retry:
-		return s + fmt.Sprintf(": local concurrency limit of %d leaves no capacity for retries (%v)%s", e.Window, e.Evidence, e.look)
+		return s + fmt.Sprintf(": local concurrency limit of %d leaves no capacity for retries (%v)%s", e.Window, e.Evidence, e.causeHint)
 	case e.Source == SourceLocal && e.Window > 0:
-		return s + fmt.Sprintf(": local concurrency limit of %d reached (%v)%s", e.Window, e.Evidence, e.look)
+		return s + fmt.Sprintf(": local concurrency limit of %d reached (%v)%s", e.Window, e.Evidence, e.causeHint)
 	case e.Source == SourceLocal:
 		s += ": local circuit breaker is open: " + e.opened()
 		if e.RetryIn > 0 {
@@ -229,7 +229,7 @@ func (e *OpenError) decision() string {
 	if e.Evidence.Steward != "" {
 		s += " (" + model.Decided(model.Reason(e.Evidence, e.Began, e.For), &e.Evidence, e.Age) + ")"
 	}
-	return s + e.look
+	return s + e.causeHint
 }
 
 // ofClass describes the admit ratio of the call's class, if that differs from the overall ratio.
@@ -282,10 +282,10 @@ func (e *OpenError) Timeout() bool { return false }
 func (e *OpenError) Temporary() bool { return true }
 
 // throttleError returns the error for first attempts of class c that the advice a refuses.
-func dimmed(service, endpoint string, a *model.Advice, c Class) error {
+func throttleError(service, endpoint string, a *model.Advice, c Class) error {
 	e := &OpenError{
 		Service: service, Endpoint: endpoint, Source: a.Source,
-		Age: max(clock.Now()-a.AsOf, 0), Phi: a.Phi.Float(), Evidence: a.Evidence, Override: a.Override, look: a.Look,
+		Age: max(clock.Now()-a.AsOf, 0), Phi: a.Phi.Float(), Evidence: a.Evidence, Override: a.Override, causeHint: a.Look,
 	}
 	e.Began, e.For = a.Began(clock.Now())
 	if a.Outage.Down() || a.Outage.State == model.Recovering && !a.Binds() {

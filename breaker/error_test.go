@@ -38,9 +38,9 @@ func TestOpenErrorOfTheLocalMachine(t *testing.T) {
 	})
 }
 
-// TestOpenErrorTellsWhatOpenedIt checks that the error says which rule opened the breaker,
-// with the numbers of that rule.
-func TestOpenErrorTellsWhatOpenedIt(t *testing.T) {
+// TestOpenErrorNamesTheRule checks that the error names the rule that opened the breaker, with the
+// numbers of that rule.
+func TestOpenErrorNamesTheRule(t *testing.T) {
 	for name, tc := range map[string]struct {
 		ok, failed, again int // calls that succeed, fail, and succeed, before all fail
 		config            breaker.Config

@@ -51,3 +51,47 @@ func ExampleBreaker_Allow() {
 	fmt.Println(b.State())
 	// Output: closed
 }
+
+func ExampleBreaker_Status() {
+	b := breaker.New("eu-1", breaker.Config{ConsecutiveFailures: 2})
+	defer b.Close()
+	for range 2 {
+		_ = b.Do(context.Background(), func(context.Context) error {
+			return errors.New("internal server error")
+		})
+	}
+	st := b.Status()
+	fmt.Printf("%v: %d of %d attempts failed\n", st.State, st.Evidence.Failures, st.Evidence.Outcomes)
+	// Output: open: 2 of 2 attempts failed
+}
+
+func ExampleNeutral() {
+	b := breaker.New("eu-1", breaker.Config{ConsecutiveFailures: 1})
+	defer b.Close()
+	err := b.Do(context.Background(), func(context.Context) error {
+		// The request is at fault, not the endpoint.
+		return breaker.Neutral(errors.New("invalid card number"))
+	})
+	fmt.Println(err)
+	fmt.Println(b.State())
+	// Output:
+	// invalid card number
+	// closed
+}
+
+func ExampleHooks() {
+	b := breaker.New("eu-1", breaker.Config{
+		Service:             "payments",
+		ConsecutiveFailures: 1,
+		Hooks: breaker.Hooks{
+			StateChange: func(service, endpoint string, from, to breaker.State) {
+				fmt.Printf("%s/%s: %v -> %v\n", service, endpoint, from, to)
+			},
+		},
+	})
+	defer b.Close()
+	_ = b.Do(context.Background(), func(context.Context) error {
+		return errors.New("internal server error")
+	})
+	// Output: payments/eu-1: closed -> open
+}

@@ -154,12 +154,12 @@ func (w *twins) land(i int) {
 // endpoints that were not reached, but such errors are not among the results.)
 func (w *twins) step(d time.Duration) {
 	for i := len(w.flying) - 1; i >= 0; i-- {
-		if clock.Now()+d-w.flying[i].since > stuckAfter {
+		if clock.Now()+d-w.flying[i].since > stuckProbeTimeout {
 			w.land(i)
 		}
 	}
-	for ; d > 0; d -= expires / 2 {
-		time.Sleep(min(d, expires/2))
+	for ; d > 0; d -= idleExpiry / 2 {
+		time.Sleep(min(d, idleExpiry/2))
 		w.state()
 	}
 }
@@ -169,7 +169,7 @@ func (w *twins) step(d time.Duration) {
 func TestDoFollowsGobreaker(t *testing.T) {
 	property(t, func(t *rapid.T) {
 		b := New("a", drawConfig(t))
-		openFor := b.life.Load().openFor()
+		openFor := b.current.Load().openFor()
 		g := gobreaker.NewCircuitBreaker[any](settings(*b.config.Load(), openFor))
 		our := func(fn func() error) (ran bool) {
 			swallow(func() {
@@ -190,7 +190,7 @@ func TestDoFollowsGobreaker(t *testing.T) {
 			begin: func() (func(error), func(error)) { return fly(our), fly(their) },
 		}
 		w.run()
-		if b.life.Load().openFor() != openFor {
+		if b.current.Load().openFor() != openFor {
 			t.Fatal("the machine was replaced on the way")
 		}
 	})
@@ -214,7 +214,7 @@ func fly(do func(fn func() error) bool) func(error) {
 func TestAllowFollowsGobreaker(t *testing.T) {
 	property(t, func(t *rapid.T) {
 		b := New("a", drawConfig(t))
-		openFor := b.life.Load().openFor()
+		openFor := b.current.Load().openFor()
 		g := gobreaker.NewTwoStepCircuitBreaker[any](settings(*b.config.Load(), openFor))
 		begin := func() (func(error), func(error)) {
 			ours, err := b.Allow()
@@ -289,7 +289,7 @@ func TestRareTraces(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := New("a", tc.config)
-				g := gobreaker.NewTwoStepCircuitBreaker[any](settings(*b.config.Load(), b.life.Load().openFor()))
+				g := gobreaker.NewTwoStepCircuitBreaker[any](settings(*b.config.Load(), b.current.Load().openFor()))
 				tc.trace(func() func(error) {
 					ours, refused := b.Allow()
 					theirs, refusal := g.Allow()

@@ -74,9 +74,9 @@ func TestRefusedHookGetsTheErrorReturned(t *testing.T) {
 	}
 }
 
-// TestOwnStateIsToldToTheCluster checks that the cluster can read the state of the local
-// breaker without changing it.
-func TestOwnStateIsToldToTheCluster(t *testing.T) {
+// TestClusterReadsLocalState checks that the cluster can read the state of the local breaker
+// without changing it.
+func TestClusterReadsLocalState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, changes := newCluster(), 0
 		config := in(c)
@@ -107,9 +107,9 @@ func TestOwnStateIsToldToTheCluster(t *testing.T) {
 	})
 }
 
-// TestLogTellsBeforeAnybodyIsRefused checks that, when a call is refused, the reason is
-// already in the log, whichever goroutine opened the breaker.
-func TestLogTellsBeforeAnybodyIsRefused(t *testing.T) {
+// TestDecisionIsLoggedBeforeRefusal checks that the reason for a refusal is already in the log,
+// whichever goroutine opened the breaker.
+func TestDecisionIsLoggedBeforeRefusal(t *testing.T) {
 	for range 2000 {
 		var log upstream.Log
 		var untold atomic.Int64

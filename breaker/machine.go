@@ -17,19 +17,19 @@ import (
 type machine Breaker
 
 func (m *machine) OwnPath() bool { return (*Breaker)(m).OwnPath() }
-func (m *machine) State() string { return (*Breaker)(m).own().String() }
+func (m *machine) State() string { return (*Breaker)(m).localState().String() }
 
 // Reconfigure replaces the thresholds and timeouts of a breaker that belongs to a failover.Group, which
 // has validated c. The breaker keeps its state and its counts. The other fields of c are not used.
 func (m *machine) Reconfigure(c Config) {
 	next := *m.config.Load()
 	next.MinRequests, next.FailureRatio, next.ConsecutiveFailures = c.MinRequests, c.FailureRatio, c.ConsecutiveFailures
-	next.OpenTimeout, next.AttemptTimeout, next.byChance = c.OpenTimeout, c.AttemptTimeout, false
+	next.OpenTimeout, next.AttemptTimeout, next.adaptiveStreak = c.OpenTimeout, c.AttemptTimeout, false
 	next = next.withDefaults()
 	m.config.Store(&next)
 	m.shared.TellPolicy(next.policy())
 	(*Breaker)(m).updateRecord()
-	m.life.Load().refusal.Store(nil) // it has the time of the next probe
+	m.current.Load().refusal.Store(nil) // it has the time of the next probe
 }
 
 func (m *machine) Dimmed(a *model.Advice, c criticality.Class, retry bool) error {
@@ -38,13 +38,13 @@ func (m *machine) Dimmed(a *model.Advice, c criticality.Class, retry bool) error
 			return err
 		}
 		// The advice was published before RefuseWith was called, so it has no cached error.
-		return dimmed(m.config.Load().Service, m.endpoint, a, c)
+		return throttleError(m.config.Load().Service, m.endpoint, a, c)
 	}
 	by := a
 	if !a.InForce() && a.Shaky != nil {
 		by = a.Shaky
 	}
-	e := dimmed(m.config.Load().Service, m.endpoint, by, criticality.Critical).(*OpenError)
+	e := throttleError(m.config.Load().Service, m.endpoint, by, criticality.Critical).(*OpenError)
 	e.Retry = true
 	if _, e.Source = a.RetryRule(false, false); a.RetriesOff != nil {
 		e.Age, e.Evidence, e.Override = max(clock.Now()-a.RetriesOffAt, 0), Evidence{}, a.RetriesOff
@@ -84,8 +84,8 @@ func (m *machine) Accepts() bool {
 }
 
 func (m *machine) Deserted() bool {
-	l := m.life.Load()
-	return l.away.Load() && l.hastened.Load() == 0
+	l := m.current.Load()
+	return l.unreachable.Load() && l.earlyProbes.Load() == 0
 }
 
 func (m *machine) Hasten() bool { return m.hasten(false) }
@@ -102,14 +102,14 @@ func (m *machine) hasten(atOnce bool) bool {
 	}
 	now := clock.Now()
 	l := b.machine(a, now)
-	wait := min(l.soon(), l.openFor())
-	if atOnce && l.hastened.Load() == 0 {
+	wait := min(l.minOpenTime(), l.openFor())
+	if atOnce && l.earlyProbes.Load() == 0 {
 		wait = 0
 	}
-	if State(l.state.Load()) != Open || now-time.Duration(l.openedAt.Load()) <= wait || l.hasty.Swap(true) {
+	if State(l.state.Load()) != Open || now-time.Duration(l.openedAt.Load()) <= wait || l.probeEarly.Swap(true) {
 		return false
 	}
-	l.hastened.Add(1)
+	l.earlyProbes.Add(1)
 	return true
 }
 
@@ -117,10 +117,10 @@ func (m *machine) hasten(atOnce bool) bool {
 // bypassed. It also returns none while an operator has frozen the state machine, which then keeps
 // its state.
 func (m *machine) Enter(a *model.Advice, t *attempts.Terms, retry bool, now time.Duration) (_ health.Pass, probe bool, _ error) {
-	b, l := (*Breaker)(m), m.life.Load()
+	b, l := (*Breaker)(m), m.current.Load()
 	if a.Binds() {
 		if State(l.state.Load()) != Closed && !a.Frozen {
-			b.rest(l)
+			b.reset(l)
 		}
 		return nil, false, nil
 	}
@@ -128,7 +128,7 @@ func (m *machine) Enter(a *model.Advice, t *attempts.Terms, retry bool, now time
 		return p, false, nil
 	}
 	second := retry && l.secondProbe.Load()
-	if e := l.stillRefuses(a, now); e != nil && !second {
+	if e := l.cachedRefusal(a, now); e != nil && !second {
 		return nil, false, e
 	}
 	if l = b.machine(a, now); a.Frozen {
@@ -142,7 +142,7 @@ func (m *machine) Enter(a *model.Advice, t *attempts.Terms, retry bool, now time
 		return nil, false, l.refuse(a, now)
 	}
 	if probe = p.closed == nil; probe {
-		p.attend(t)
+		p.watchIdle(t)
 	} else {
 		b.notify() // the concurrency limit may have ceased to reject calls
 	}
@@ -164,7 +164,7 @@ func (b *Breaker) frozen(l *local, a *model.Advice) error {
 // machine returns the local state machine. It replaces the machine if the cluster's advice
 // has ended since the machine began, and if the machine is stuck.
 func (b *Breaker) machine(a *model.Advice, now time.Duration) *local {
-	l := b.life.Load()
+	l := b.current.Load()
 	if l.era == a.Era && !l.stuck(now) {
 		return l
 	}
@@ -173,22 +173,22 @@ func (b *Breaker) machine(a *model.Advice, now time.Duration) *local {
 
 func (b *Breaker) replace(a *model.Advice, now time.Duration) *local {
 	b.mu.Lock()
-	old := b.life.Load()
+	old := b.current.Load()
 	stuck := old.stuck(now)
 	if old.era >= a.Era && !stuck {
 		b.mu.Unlock() // another goroutine has replaced it
 		return old
 	}
-	wary := old.era >= a.Era && old.probe.Load() != nil // a breaker that has merely been unused starts like a new one
-	return b.install(old, newLocal(b, max(old.era, a.Era), wary))
+	probation := old.era >= a.Era && old.probe.Load() != nil // a breaker that has merely been unused starts like a new one
+	return b.install(old, newLocal(b, max(old.era, a.Era), probation))
 }
 
 // reset replaces a state machine that is not closed with a closed one, when the cluster takes over
 // or a second probe succeeds. Otherwise hooks and the log would show the breaker as open for as
 // long as the advice lasts.
-func (b *Breaker) rest(old *local) {
+func (b *Breaker) reset(old *local) {
 	b.mu.Lock()
-	if b.life.Load() != old {
+	if b.current.Load() != old {
 		b.mu.Unlock()
 		return
 	}
@@ -199,12 +199,12 @@ func (b *Breaker) rest(old *local) {
 func (b *Breaker) install(old, l *local) *local {
 	c := change{from: State(old.state.Load()), to: Closed}
 	if c.from != c.to {
-		b.write(c)
+		b.logChange(c)
 	}
-	b.life.Store(l)
+	b.current.Store(l)
 	b.mu.Unlock()
 	if c.from != c.to {
-		b.note(c)
+		b.notifyChange(c)
 	}
 	return l
 }

@@ -135,9 +135,9 @@ func TestOutcomes(t *testing.T) {
 // errNotFound is the answer that something does not exist, marked as failoverhttp and failovergrpc do.
 var errNotFound = retry.Permanent(breaker.Neutral(errors.New("no such token")))
 
-// TestHardlyEverFound checks that a breaker is not opened by the few failures of a service that is asked about things which
-// hardly ever exist, and that it closes again after an outage.
-func TestHardlyEverFound(t *testing.T) {
+// TestNotFoundCountsAsSuccess checks that a few failures do not open the breaker of a service that
+// mostly responds "not found", and that the breaker closes again after an outage.
+func TestNotFoundCountsAsSuccess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{})
 		for range 100 {

@@ -11,9 +11,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// TestSuccessesAtOnceAreAllCounted checks that the failure ratio includes every success in
-// the window, although most of them take no lock.
-func TestSuccessesAtOnceAreAllCounted(t *testing.T) {
+// TestConcurrentSuccessesAreCounted checks that the failure ratio includes every success in the
+// rolling window, although most of them take no lock.
+func TestConcurrentSuccessesAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{Window: 10 * time.Second, ConsecutiveFailures: -1, FailureRatio: .5})
 		succeed := func() {

@@ -10,9 +10,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// TestBreakersTellTheirPolicy checks that a breaker reports its settings, however they were
+// TestBreakersReportTheirPolicy checks that a breaker reports its settings, however they were
 // given, and that the report does not depend on the number of endpoints.
-func TestBreakersTellTheirPolicy(t *testing.T) {
+func TestBreakersReportTheirPolicy(t *testing.T) {
 	tell := func(c breaker.Config, endpoints ...string) uint32 {
 		s := upstream.NewService("svc")
 		c.Service, c.Cluster = "svc", &cluster{clustertest.Of(s)}

@@ -14,10 +14,10 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestPushbackIsNoted checks that the breaker notes an endpoint's request for a pause,
-// however the call was made. If the error is neutral, the request may be about the caller
-// alone, and counts only if nothing succeeds for a while.
-func TestPushbackIsNoted(t *testing.T) {
+// TestPushbackIsRecorded checks that the breaker records an endpoint's pushback, however the call
+// was made. If the error is neutral, the pushback may concern only this caller, and counts only if
+// nothing succeeds for a while.
+func TestPushbackIsRecorded(t *testing.T) {
 	down := errors.New("down")
 	nested := &retry.Error{Attempts: 1, Err: retry.After(down, 7*time.Second)} // another service asked for that
 	for name, tc := range map[string]struct {
@@ -66,9 +66,9 @@ func TestPushbackIsNoted(t *testing.T) {
 	}
 }
 
-// TestPushbackRefusesNobody checks that a shared pause only informs those who ask for it:
-// it refuses no call, and the local machine keeps working.
-func TestPushbackRefusesNobody(t *testing.T) {
+// TestPushbackRefusesNoCall checks that a shared pause is only informational: it refuses no call,
+// and the local state machine keeps working.
+func TestPushbackRefusesNoCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newAdvisor()
 		b := breaker.New("a", in(c))

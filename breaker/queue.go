@@ -70,4 +70,4 @@ func (b *Breaker) onlyBusy(rejection error) bool {
 
 // waitsForSlots reports whether calls wait at the concurrency limit. They do not if the program has
 // set OpenTimeout or the rule for opening.
-func (c *Config) waitsForSlots() bool { return !c.ruled && !c.ownOpenTimeout }
+func (c *Config) waitsForSlots() bool { return !c.customRule && !c.ownOpenTimeout }

@@ -78,7 +78,7 @@ func (b *Breaker) State() State { return b.Status().State }
 // Status returns the state, who decided it, on what evidence, and how old that is.
 func (b *Breaker) Status() Status {
 	a, now := b.shared.Advice(), clock.Now()
-	w, l := b.shared.Window(now), b.life.Load()
+	w, l := b.shared.Window(now), b.current.Load()
 	own := l.stateAt(a, now)
 	r := b.shared.Restriction(now, a, w, own.String())
 	st := Status{
@@ -98,7 +98,7 @@ func (b *Breaker) Status() Status {
 	case own != Closed:
 		st.Evidence, st.Age = l.evidence(), max(now-time.Duration(l.openedAt.Load()), 0)
 	case st.State == Dimmed:
-		st.Evidence = b.seen(&w)
+		st.Evidence = b.limitEvidence(&w)
 	}
 	if a.Coordinated() && st.State == Closed && b.shared.HasRoom(now, a, upstream.Asker{}) {
 		st.Spill = 1
@@ -118,12 +118,12 @@ func stateNamed(name string) State {
 
 // localState returns the state in which the next call would find the breaker, apart from
 // throttling.
-func (b *Breaker) own() State {
+func (b *Breaker) localState() State {
 	a, now := b.shared.Advice(), clock.Now()
 	if a.Outage.State == model.Failing && b.shared.InOutage(now, a) {
 		return Open
 	}
-	return b.life.Load().stateAt(a, now)
+	return b.current.Load().stateAt(a, now)
 }
 
 // stateAt returns the state in which a call would find the local state machine. It does not ask

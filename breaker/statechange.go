@@ -58,7 +58,7 @@ func (b *Breaker) deliver() {
 }
 
 // notifyChange reports a change of the local state machine, unless advice or an override masks it.
-func (b *Breaker) note(c change) {
+func (b *Breaker) notifyChange(c change) {
 	if b.notifier == nil {
 		return
 	}
@@ -76,7 +76,7 @@ func (b *Breaker) observe() bool {
 	}
 	a, now := b.shared.Advice(), clock.Now()
 	w := b.shared.Window(now)
-	state := stateNamed(b.shared.Restriction(now, a, w, b.life.Load().stateAt(a, now).String()).State)
+	state := stateNamed(b.shared.Restriction(now, a, w, b.current.Load().stateAt(a, now).String()).State)
 	if state == HalfOpen && b.notifier.state() == Open {
 		// An early probe may come twice a second, so only one that succeeds is reported.
 		return false

@@ -113,9 +113,9 @@ func TestProbeThatDoesNotReturn(t *testing.T) {
 	}
 }
 
-// TestSilentStreamAsAProbe checks that a probe that has opened a stream keeps others out
-// for a second, and that its result counts as long as no other probe has decided.
-func TestSilentStreamAsAProbe(t *testing.T) {
+// TestIdleStreamAsProbe checks that a probe that has opened a stream blocks other probes for a
+// second, and that its result counts unless another probe has decided.
+func TestIdleStreamAsProbe(t *testing.T) {
 	for name, tc := range map[string]struct {
 		err  error
 		want breaker.State
@@ -160,9 +160,9 @@ func TestSilentStreamAsAProbe(t *testing.T) {
 	}
 }
 
-// TestSuspicionEndsWithASuccess checks that after a stuck probe, one success restores the
+// TestProbationEndsWithASuccess checks that after a stuck probe, one success restores the
 // usual rule.
-func TestSuspicionEndsWithASuccess(t *testing.T) {
+func TestProbationEndsWithASuccess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := opened(t, breaker.Config{})
 		_, _ = b.Allow()

@@ -8,8 +8,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// TestAdmitIsFair checks that in the long run the admitted share is phi, for any phi, and also
-// if only every second or third call is looked at.
+// TestAdmitIsFair checks that the long-run admitted share equals the admit ratio, also for every
+// second or third call taken by itself.
 func TestAdmitIsFair(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, f := range []float64{.003, .01, .1, .25, .3333, .4, .5, .7, .99} {

@@ -9,12 +9,12 @@ import (
 
 // classCounters holds an endpoint's counters by criticality class. It is allocated on first use, so
 // that programs without classes pay nothing.
-type classed struct {
-	shard   []classShard
-	refused [criticality.Classes]atomic.Uint64 // refused by the advice in force
-	spared  [criticality.Classes]atomic.Uint64 // would have been refused, but sent in shadow mode
-	owed    atomic.Int64                       // unused admissions, in units of 1/AdmitAll; see AdmitClass
-	own     ownMix                             // the endpoint's mu guards it
+type classCounters struct {
+	shard       []classShard
+	refused     [criticality.Classes]atomic.Uint64 // refused by the advice in force
+	wouldRefuse [criticality.Classes]atomic.Uint64 // would have been refused, but sent in shadow mode
+	deficit     atomic.Int64                       // unused admissions, in units of 1/AdmitAll; see AdmitClass
+	mix         localMix                           // the endpoint's mu guards it
 }
 
 type classShard struct {
@@ -32,11 +32,11 @@ func (e *Endpoint) Classed(c criticality.Class, spread uint32) {
 }
 
 // classes returns the endpoint's class counters, and allocates them if necessary.
-func (e *Endpoint) classes() *classed {
-	if e.classed.Load() == nil {
-		e.classed.CompareAndSwap(nil, &classed{shard: make([]classShard, shards)})
+func (e *Endpoint) classes() *classCounters {
+	if e.byClass.Load() == nil {
+		e.byClass.CompareAndSwap(nil, &classCounters{shard: make([]classShard, shards)})
 	}
-	return e.classed.Load()
+	return e.byClass.Load()
 }
 
 func (e *Endpoint) countClass(c criticality.Class, spread uint32) {
@@ -44,7 +44,7 @@ func (e *Endpoint) countClass(c criticality.Class, spread uint32) {
 }
 
 // read returns the counts of each class. That of Critical stays 0.
-func (c *classed) read() (n [criticality.Classes]uint64) {
+func (c *classCounters) read() (n [criticality.Classes]uint64) {
 	for i := range c.shard {
 		for class := range n {
 			n[class] += c.shard[i].wanted[class].Load()
@@ -55,17 +55,17 @@ func (c *classed) read() (n [criticality.Classes]uint64) {
 
 // countWouldRefuseClass counts the class of a first attempt that would have been refused outside
 // shadow mode. CountClass has already counted that attempt.
-func (e *Endpoint) spareClass(c criticality.Class) {
-	if all := e.classed.Load(); all != nil && c != criticality.Critical {
-		all.spared[criticality.Of(c)].Add(1)
+func (e *Endpoint) countWouldRefuseClass(c criticality.Class) {
+	if all := e.byClass.Load(); all != nil && c != criticality.Critical {
+		all.wouldRefuse[criticality.Of(c)].Add(1)
 	}
 }
 
 // End users differ in their call rates, so admitting a share of the users does not admit the same
 // share of the calls. Unused admissions accumulate as a deficit, which lets further users in.
 const (
-	owedTurns = 128 // deficit, in calls, at which twice as many users are admitted
-	owedAny   = 32  // deficit, in calls, above which the next call of any user is admitted
+	doublingDeficit = 128 // deficit, in calls, at which twice as many users are admitted
+	maxDeficit      = 32  // deficit, in calls, above which the next call of any user is admitted
 )
 
 // AdmitClass decides whether a first attempt of class c may be sent under advice that throttles. t
@@ -80,10 +80,10 @@ func (e *Endpoint) Lets(a *model.Advice, c criticality.Class, t criticality.Turn
 		return e.Admit(phi, r) // probes must be evenly spaced, regardless of the user
 	}
 	all := e.classes()
-	owed := all.owed.Add(int64(phi)) / int64(model.PhiFull)
-	goes := owed > owedAny || int64(t) <= int64(phi)+int64(phi)*owed/owedTurns
+	owed := all.deficit.Add(int64(phi)) / int64(model.PhiFull)
+	goes := owed > maxDeficit || int64(t) <= int64(phi)+int64(phi)*owed/doublingDeficit
 	if goes {
-		all.owed.Add(-int64(model.PhiFull))
+		all.deficit.Add(-int64(model.PhiFull))
 	}
 	return goes
 }
@@ -91,7 +91,7 @@ func (e *Endpoint) Lets(a *model.Advice, c criticality.Class, t criticality.Turn
 // refusedByClass returns how many first attempts of each class were refused, and how many would
 // have been outside shadow mode. It omits the class Critical.
 func (e *Endpoint) refusedByClass() (refused, would model.ClassCounts) {
-	all := e.classed.Load()
+	all := e.byClass.Load()
 	if all == nil {
 		return refused, would
 	}
@@ -99,24 +99,24 @@ func (e *Endpoint) refusedByClass() (refused, would model.ClassCounts) {
 		of := func(c criticality.Class) uint64 { return n[criticality.Of(c)].Load() }
 		return model.ClassCounts{CriticalPlus: of(criticality.CriticalPlus), SheddablePlus: of(criticality.SheddablePlus), Sheddable: of(criticality.Sheddable)}
 	}
-	return read(&all.refused), read(&all.spared)
+	return read(&all.refused), read(&all.wouldRefuse)
 }
 
 // localMix tracks the distribution of this process's first attempts over the classes.
-type ownMix struct {
+type localMix struct {
 	was    [criticality.Classes]uint64
 	recent [criticality.Classes]float64 // decaying counts; the decay slows when calls are few
 	last   model.Mix                    // of the last tick with calls
 }
 
 const (
-	recentFades = .7 // weight kept per tick, which gives a half-life of two ticks
-	recentFew   = 16
+	mixDecay      = .7 // weight kept per tick, which gives a half-life of two ticks
+	minMixSamples = 16 // decay slows to keep about this many calls in the counts
 )
 
 // add records one tick. wanted is the number of first attempts in that tick, and now holds the
 // cumulative counts by class.
-func (o *ownMix) add(wanted uint64, now [criticality.Classes]uint64) {
+func (o *localMix) add(wanted uint64, now [criticality.Classes]uint64) {
 	var fresh [criticality.Classes]float64
 	others, all := 0., 0.
 	for i := range now {
@@ -132,7 +132,7 @@ func (o *ownMix) add(wanted uint64, now [criticality.Classes]uint64) {
 	}
 	keep := 1.
 	if all > 0 {
-		keep = min(max(recentFades, (recentFew-n)/all), 1)
+		keep = min(max(mixDecay, (minMixSamples-n)/all), 1)
 	}
 	for i := range fresh {
 		o.recent[i] = o.recent[i]*keep + fresh[i]
@@ -142,9 +142,9 @@ func (o *ownMix) add(wanted uint64, now [criticality.Classes]uint64) {
 
 // localMix returns the distribution of this process's first attempts over the classes. The caller
 // must hold mu.
-func (e *Endpoint) ownMix() model.Mix {
-	if all := e.classed.Load(); all != nil {
-		return model.MixOf(all.own.recent)
+func (e *Endpoint) localMix() model.Mix {
+	if all := e.byClass.Load(); all != nil {
+		return model.MixOf(all.mix.recent)
 	}
 	return model.Mix{}
 }
@@ -157,7 +157,7 @@ func (e *Endpoint) cut(a *model.Advice) model.Cut {
 	}
 	mix := a.Mix
 	if mix == (model.Mix{}) {
-		mix = e.ownMix()
+		mix = e.localMix()
 	}
 	switch phi := a.Phi; {
 	case mix == model.Mix{}:

@@ -26,8 +26,8 @@ func call(e *upstream.Endpoint, n int, rng *rand.Rand) (went [criticality.Classe
 	return went
 }
 
-// TestHigherClassesGoFirst dims an endpoint to a half: all critical-plus calls go, half of the critical ones, and no
-// sheddable one.
+// TestHigherClassesGoFirst checks that an admit ratio of 0.5 admits all critical-plus calls, half
+// of the critical ones, and no sheddable one.
 func TestHigherClassesGoFirst(t *testing.T) {
 	for name, mix := range map[string]model.Mix{
 		"by the mix of all members": {Plus: 42, Sheddable: 42},
@@ -52,8 +52,8 @@ func TestHigherClassesGoFirst(t *testing.T) {
 	}
 }
 
-// TestProbesAreOfAllClasses checks that while nothing succeeds, the calls of no class alone find out when that is over.
-func TestProbesAreOfAllClasses(t *testing.T) {
+// TestAllClassesProbe checks that all classes share the probes while nothing succeeds.
+func TestAllClassesProbe(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	e := upstream.NewService("s").Endpoint("e")
 	call(e, 3000, rng)
@@ -64,7 +64,8 @@ func TestProbesAreOfAllClasses(t *testing.T) {
 	}
 }
 
-// TestWithoutClasses checks that phi is the same for all while nobody uses classes, and while an operator has set it.
+// TestWithoutClasses checks that the admit ratio is the same for all classes while no caller uses
+// classes, and while an operator has set it.
 func TestWithoutClasses(t *testing.T) {
 	e := upstream.NewService("s").Endpoint("e")
 	e.Wanted(0)
@@ -86,8 +87,9 @@ func TestWithoutClasses(t *testing.T) {
 	}
 }
 
-// TestUsersAreServedWhole lets a half of the calls go: all calls of a user go, or none does.
-func TestUsersAreServedWhole(t *testing.T) {
+// TestUsersAreAdmittedConsistently checks that at an admit ratio of 0.5 each user has either all
+// calls admitted or none.
+func TestUsersAreAdmittedConsistently(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	e := upstream.NewService("s").Endpoint("e")
 	e.Publish(model.Advice{Phi: model.PhiFull / 2, Source: model.SourceCluster})
@@ -113,7 +115,7 @@ func TestUsersAreServedWhole(t *testing.T) {
 	}
 }
 
-// TestOneUser checks that phi holds in the long run where a single user makes all calls.
+// TestOneUser checks that the admit ratio holds in the long run if a single user makes all calls.
 func TestOneUser(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, turn := range []criticality.Turn{1, criticality.Turn(model.PhiFull)} {

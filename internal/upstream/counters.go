@@ -28,7 +28,7 @@ func okWord(latency time.Duration) uint64 {
 // them later sees the retired flag and collects them itself. So no count is lost, and none is
 // attributed to a tag under which its attempt was not sent.
 type counters struct {
-	calls, ok, failSlow, failFast, neutral, strained atomic.Uint64
+	calls, ok, failSlow, failFast, neutral, slowOK atomic.Uint64
 
 	retired atomic.Bool
 	shards  atomic.Pointer[[]counters] // used instead once the endpoint is busy
@@ -36,7 +36,7 @@ type counters struct {
 
 // shardThreshold is the number of attempts between two readings at which the counters are sharded
 // to avoid contention between processors.
-const busy = 1000
+const shardThreshold = 1000
 
 // shards is a power of two and at least GOMAXPROCS, up to 64. Calls on different processors
 // then mostly write to different cache lines.
@@ -68,8 +68,8 @@ func (c *counters) shard(spread uint32) *counters {
 
 // sums are the totals that an endpoint has collected over all tags.
 type sums struct {
-	attempts                  model.TagCounts
-	wanted, neutral, strained uint64
+	attempts                model.TagCounts
+	wanted, neutral, slowOK uint64
 }
 
 // collect empties counters and their shards into the sums and into tag, and may retire them. The caller must hold mu.
@@ -88,12 +88,12 @@ func (e *Endpoint) collect(c *counters, tag *model.TagCounts, retire bool) {
 	}
 	e.sums.wanted += calls >> wantedShift
 	e.sums.neutral += neutral
-	e.sums.strained += c.strained.Swap(0)
+	e.sums.slowOK += c.slowOK.Swap(0)
 	if all := c.shards.Load(); all != nil {
 		for i := range *all {
 			e.collect(&(*all)[i], tag, retire)
 		}
-	} else if sent >= busy && shards > 1 && c == e.countsOf(e.advice.Load()) && !retire {
+	} else if sent >= shardThreshold && shards > 1 && c == e.countsOf(e.advice.Load()) && !retire {
 		c.shards.Store(new(make([]counters, shards)))
 	}
 }

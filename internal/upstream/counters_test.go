@@ -53,14 +53,14 @@ func TestOnlyBusyEndpointsHaveShards(t *testing.T) {
 		e.Sample()
 		return e.first.shards.Load() != nil
 	}
-	if tick(busy-1) || tick(busy-1) || !tick(busy) {
-		t.Fatalf("there must be shards from %d calls a tick on", busy)
+	if tick(shardThreshold-1) || tick(shardThreshold-1) || !tick(shardThreshold) {
+		t.Fatalf("there must be shards from %d calls a tick on", shardThreshold)
 	}
-	tick(10 * busy)
+	tick(10 * shardThreshold)
 	under := e.SendClassed(e.Advice(), criticality.Critical, 0, 1, 2)
 	e.Publish(model.Advice{Phi: model.PhiFull / 2})
 	under.End(model.Success, 0)
-	const calls = 13*busy - 1
+	const calls = 13*shardThreshold - 1
 	if s := e.Sample(); s.Totals != (model.Totals{Demand: calls, OK: calls}) || s.Tagged != (model.TagCounts{}) || s.Flow != (model.Flow{Sent: calls}) {
 		t.Errorf("after %d calls and a new tag the sample is %+v", calls, s)
 	}

@@ -43,7 +43,7 @@ func (s *Service) hold(name string) *Use[*Endpoint] {
 		if f := s.initial.Load(); f != nil {
 			made.begin((*f)(made))
 		} else if s.InShadow() != 0 {
-			made.renew()
+			made.republish()
 		}
 		return made
 	})
@@ -83,7 +83,7 @@ func (e *Endpoint) end() {
 	defer e.mu.Unlock()
 	e.ended = true
 	was := e.advice.Load()
-	e.follow(was, &model.Advice{Phi: model.PhiFull, SlowFrom: was.SlowFrom})
+	e.apply(was, &model.Advice{Phi: model.PhiFull, SlowFrom: was.SlowFrom})
 }
 
 // Release puts local rules in force for all current and future endpoints, because the cluster will

@@ -18,7 +18,8 @@ func names(s *Service) (all []string) {
 	return all
 }
 
-// An endpoint is kept while somebody holds it, and after that until it is forgotten.
+// TestEndpointsAreHeld checks that an endpoint is kept while it has a holder, and afterwards until
+// Forget.
 func TestEndpointsAreHeld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewService("svc")
@@ -53,9 +54,9 @@ func TestEndpointsAreHeld(t *testing.T) {
 	})
 }
 
-// When there is no room, the endpoint makes room that has been without a holder for longest. If
-// all are held, WhenFull's function is called.
-func TestEndpointsMakeRoom(t *testing.T) {
+// TestUnusedEndpointIsEvicted checks that a full table evicts the endpoint that has had no holder
+// for longest. If all are held, the function set by WhenFull is called.
+func TestUnusedEndpointIsEvicted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewService("svc")
 		var refused []string

@@ -82,7 +82,7 @@ func inForce(endpoint string, is *model.Advice) model.Decision {
 
 // ejectionDecision returns the Decision that records the start or the end of an endpoint's ejection
 // by the cluster, or false if the change of advice is neither.
-func avoiding(endpoint string, was, is *model.Advice) (model.Decision, bool) {
+func ejectionDecision(endpoint string, was, is *model.Advice) (model.Decision, bool) {
 	if (is.Avoid > 0) == (was.Avoid > 0) {
 		return model.Decision{}, false
 	}
@@ -102,7 +102,7 @@ func avoiding(endpoint string, was, is *model.Advice) (model.Decision, bool) {
 // is not worth logging. The few probes that still go there are weak evidence about retries, and
 // could flip the retry mode with every other probe for hours. Restrictions that remain when the
 // ejection ends are logged then.
-func aside(was, is *model.Advice) bool {
+func skipLog(was, is *model.Advice) bool {
 	return is.Avoid > 0 && is.Mode != coord.RetryAll && was.Phi == model.PhiFull && is.Phi == model.PhiFull &&
 		is.Override == was.Override && is.RetriesOff == was.RetriesOff && is.Routing == was.Routing
 }

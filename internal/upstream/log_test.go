@@ -94,9 +94,9 @@ func TestDecisionsOfAdvice(t *testing.T) {
 	}
 }
 
-// The log has a decision when first attempts begin to avoid an endpoint and one when they cease to,
-// however their share changes in between. Either says what else is in force.
-func TestDecisionsToAvoid(t *testing.T) {
+// TestEjectionDecisions checks that the log has one decision when an ejection starts and one when
+// it ends, however the ejected share changes in between. Both record what else is in force.
+func TestEjectionDecisions(t *testing.T) {
 	s := NewService("svc")
 	e := s.Endpoint("a")
 	why := model.Evidence{Steward: "m1", Reporters: 5, Failures: 3, Outcomes: 4}
@@ -127,9 +127,9 @@ func TestDecisionsToAvoid(t *testing.T) {
 	}
 }
 
-// TestProbesFillNoLog checks that the log leaves out what single probes say about retries to an endpoint that first attempts
-// avoid, and that it is complete again when they cease to.
-func TestProbesFillNoLog(t *testing.T) {
+// TestProbesDoNotFloodTheLog checks that the log omits changes of the retry mode at an ejected
+// endpoint, and catches up when the ejection ends.
+func TestProbesDoNotFloodTheLog(t *testing.T) {
 	s := NewService("svc")
 	e := s.Endpoint("a")
 	well := model.Advice{Phi: model.PhiFull}
@@ -163,8 +163,8 @@ func TestProbesFillNoLog(t *testing.T) {
 	}
 }
 
-// A caller that is refused finds the decision behind it in the log.
-func TestDecisionsAreToldFirst(t *testing.T) {
+// TestDecisionIsLoggedBeforeAdvice checks that a refused caller finds the decision in the log.
+func TestDecisionIsLoggedBeforeAdvice(t *testing.T) {
 	s := NewService("svc")
 	e := s.Endpoint("a")
 	const rounds = 20_000

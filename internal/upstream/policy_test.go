@@ -12,7 +12,7 @@ import (
 
 // The hash does not depend on the order in which parts are set, on their earlier values, or on
 // how many parts have the same values. It does depend on the values.
-func TestPolicyIsWhatIsToldLast(t *testing.T) {
+func TestPolicyHashUsesLatestValues(t *testing.T) {
 	values := rapid.Map(rapid.StringMatching(`[a-c]{1,3}`), coord.ValuesOf)
 	rapid.Check(t, func(t *rapid.T) {
 		last := rapid.MapOfN(rapid.StringMatching(`[a-z]{1,4}`), values, 1, 8).Draw(t, "parts")

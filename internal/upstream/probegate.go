@@ -13,7 +13,7 @@ const probeTick = 250 * time.Millisecond
 
 // resentDemandDivisor scales down the probe demand of a call that has been sent before. The fleet
 // then probes mostly with first attempts, and with retries only if it has nothing else.
-const resentHandicap = 8
+const resentDemandDivisor = 8
 
 // Admission is what the shared circuit breaker does with an attempt.
 type Admission uint8
@@ -70,7 +70,7 @@ func (e *Endpoint) InOutage(now time.Duration, a *model.Advice) bool {
 	}
 	// A pool that the library does not manage may be full of connections to a server that has gone. Each
 	// request uses up one of them, which would take minutes at the pace of the fleet's probes.
-	w := e.window.State(now)
+	w := e.limiter.State(now)
 	return (w.Unresponsive || e.tally().gate.timedOut.Load()) && (!w.ToleratesMisses || e.tally().gate.renews.Load())
 }
 
@@ -82,7 +82,7 @@ func (g *probeGate) admits(now time.Duration, o model.Outage, resent bool, rando
 		g.credit, wanted = float64(random)/(1<<32), probeTick
 	}
 	if g.asked = now; resent && o.Down() {
-		wanted /= resentHandicap
+		wanted /= resentDemandDivisor
 	}
 	g.demand.Add(uint64(wanted))
 	if g.credit += o.ProbeChance.Float() * wanted.Seconds() / probeTick.Seconds(); g.credit < 1 {

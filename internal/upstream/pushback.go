@@ -15,9 +15,9 @@ func pack(seen, d time.Duration) int64 {
 	return int64(seen/time.Millisecond)<<pushedShift | int64((d+time.Millisecond-1)/time.Millisecond)
 }
 
-func unpack(word int64) (seen, until time.Duration) {
-	seen = time.Duration(word>>pushedShift) * time.Millisecond
-	return seen, seen + time.Duration(word&(1<<pushedShift-1))*time.Millisecond
+func unpack(chain int64) (seen, until time.Duration) {
+	seen = time.Duration(chain>>pushedShift) * time.Millisecond
+	return seen, seen + time.Duration(chain&(1<<pushedShift-1))*time.Millisecond
 }
 
 // PushedBack records that an attempt came back with a request to send no retries for d, of
@@ -42,8 +42,8 @@ func (e *Endpoint) PushedBack(now, d time.Duration) {
 // at least minQuotaErrors attempts have received it. If no attempt has ever succeeded, one is
 // enough.
 const (
-	proofOfQuota = 2 * time.Second
-	metQuota     = 5
+	quotaConfirmPeriod = 2 * time.Second
+	minQuotaErrors     = 5
 )
 
 // quota is a pushback that blames the caller's quota, not the endpoint. It may concern one
@@ -62,7 +62,7 @@ func (e *Endpoint) OverQuota(now, d time.Duration) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if ok := e.served(); e.quota == nil || e.quota.until <= now || e.quota.ok != ok {
+	if ok := e.successes(); e.quota == nil || e.quota.until <= now || e.quota.ok != ok {
 		e.quota = &quota{seen: now, until: now, ok: ok}
 	}
 	e.quota.met++
@@ -70,16 +70,16 @@ func (e *Endpoint) OverQuota(now, d time.Duration) {
 }
 
 // successes returns how many attempts have succeeded. The caller must hold mu.
-func (e *Endpoint) served() uint64 {
+func (e *Endpoint) successes() uint64 {
 	e.collectPresent()
 	return e.sums.attempts.OK
 }
 
 // confirmQuota turns a quota error into a shared pushback if it appears to affect all attempts. The
 // caller must hold mu.
-func (e *Endpoint) judgeQuota(now time.Duration) {
-	if q := e.quota; q != nil && now-q.seen >= proofOfQuota {
-		if e.served() == q.ok && (q.met >= metQuota || q.ok == 0) {
+func (e *Endpoint) confirmQuota(now time.Duration) {
+	if q := e.quota; q != nil && now-q.seen >= quotaConfirmPeriod {
+		if e.successes() == q.ok && (q.met >= minQuotaErrors || q.ok == 0) {
 			e.PushedBack(now, q.until-now)
 		}
 		e.quota = nil
@@ -88,9 +88,9 @@ func (e *Endpoint) judgeQuota(now time.Duration) {
 
 // pushback returns the pushback to share with other members, if there is one.
 func (e *Endpoint) pushback(now time.Duration) model.Pushback {
-	word := e.pushed.Load()
-	seen, until := unpack(word)
-	if word == 0 || now-seen > model.PushbackTold || until <= now {
+	chain := e.pushed.Load()
+	seen, until := unpack(chain)
+	if chain == 0 || now-seen > model.PushbackTold || until <= now {
 		return model.Pushback{}
 	}
 	return model.Pushback{Left: until - now, Ago: max(now-seen, 0)}

@@ -126,8 +126,8 @@ func TestTaggedCountsBelongToTheirTag(t *testing.T) {
 	}
 }
 
-// TestGrounds checks that a sample carries the evidence for the cluster's phi and how far back
-// that reaches. An operator's phi has an order instead of evidence.
+// TestGrounds checks that a sample carries the evidence for the cluster's admit ratio, and the
+// period that it covers. A ratio set by an override has no evidence.
 func TestGrounds(t *testing.T) {
 	e := NewService("svc").Endpoint("a")
 	why := model.Evidence{Failures: 30, Outcomes: 40, Window: time.Second, Latency: time.Millisecond}

@@ -19,12 +19,12 @@ type Service struct {
 	shadow    atomic.Uint32 // a ShadowBy
 	// Cause is the chain of downstream dependencies that the log last blamed for this service's
 	// failures, nearest first. It is nil if there is none.
-	Cause   atomic.Pointer[[]string]
-	company coord.Company
-	policy  *Policy // nil without a cluster, where there are no peers to compare with
-	timing  Timing
-	log     Log
-	calls   callCounter
+	Cause       atomic.Pointer[[]string]
+	clusterSize coord.Company
+	policy      *Policy // nil without a cluster, where there are no peers to compare with
+	timing      Timing
+	log         Log
+	calls       callCounter
 
 	routing  watchers
 	implicit *implicitEndpoint // nil unless ReportAttempts was called
@@ -51,7 +51,7 @@ func NewService(name string) *Service { return newService(name, new(Policy)) }
 // Standalone.
 func NewAlone(name string) *Service {
 	s := newService(name, nil)
-	s.company.BeginAlone()
+	s.clusterSize.BeginAlone()
 	s.BeginWith(func(*Endpoint) model.Advice { return Alone })
 	return s
 }
@@ -75,7 +75,7 @@ func (s *Service) Company() *coord.Company {
 	if s.InShadow() != 0 {
 		return nil
 	}
-	return &s.company
+	return &s.clusterSize
 }
 
 // Policy returns the hashes of this process's settings for the service; nil without a cluster.
@@ -121,7 +121,7 @@ func (s *Service) RefuseWith(f func(service, endpoint string, a *model.Advice, c
 // SetLoad sets the number of first attempts in the last second, and the number of live members,
 // this one included. Only the cluster's driver calls it.
 func (s *Service) SetLoad(now time.Duration, rate uint64, members int) {
-	s.company.See(now, rate, members)
+	s.clusterSize.See(now, rate, members)
 }
 
 // Attach returns the value kept under key. If there is none it calls create to make it; create

@@ -52,9 +52,9 @@ func TestAttachMakesOneOfAKind(t *testing.T) {
 	}
 }
 
-// A member's share of the stipend depends on the largest recent membership. A newcomer gets
-// none, and a member that has lost the others never gets more than before.
-func TestWidth(t *testing.T) {
+// TestClusterSize checks that a member's share of the base retry rate depends on the largest recent
+// cluster size. A new member gets none, and a partitioned member never gets more than before.
+func TestClusterSize(t *testing.T) {
 	s := NewService("svc")
 	for _, step := range []struct {
 		at      time.Duration

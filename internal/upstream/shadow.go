@@ -42,7 +42,7 @@ func (s *Service) Shadow(by ShadowBy, on bool) {
 	}
 	if (was != 0) != (s.InShadow() != 0) {
 		for _, e := range s.Endpoints() {
-			e.renew()
+			e.republish()
 		}
 	}
 }
@@ -52,7 +52,7 @@ func (s *Service) Shadow(by ShadowBy, on bool) {
 var Alone = model.Advice{Phi: model.PhiFull, Told: true, Lately: true}
 
 // shadowAdvice returns the advice in force in shadow mode, given the cluster's advice.
-func alone(given *model.Advice) *model.Advice {
+func shadowAdvice(given *model.Advice) *model.Advice {
 	a := Alone
 	a.Shadow, a.Counts = given, given.Counts
 	return &a
@@ -74,7 +74,7 @@ func (e *Endpoint) WatchOnly() bool { return e != nil && e.service.watchOnly }
 // WouldReject reports whether the concurrency limit of a watch-only endpoint would have rejected
 // calls recently.
 func (e *Endpoint) WouldReject(now time.Duration) bool {
-	return e != nil && e.window.State(now).AdmitRatio < 1
+	return e != nil && e.limiter.State(now).AdmitRatio < 1
 }
 
 // SendWouldReject is SendClassed for an attempt that the concurrency limit would have rejected.
@@ -92,7 +92,7 @@ func (e *Endpoint) SendSpared(a *model.Advice, c criticality.Class, timeout time
 
 // wouldRefuse reports whether the cluster's advice, given, would have refused an attempt that is
 // being sent. spread is as for CountDemand.
-func (e *Endpoint) spares(given *model.Advice, c criticality.Class, retry bool, spread uint32) bool {
+func (e *Endpoint) wouldRefuse(given *model.Advice, c criticality.Class, retry bool, spread uint32) bool {
 	if retry {
 		return !given.Retries()
 	}
@@ -105,7 +105,7 @@ func (e *Endpoint) spares(given *model.Advice, c criticality.Class, retry bool, 
 }
 
 // countWouldRefuse counts the outcome of an attempt that would have been refused.
-func (e *Endpoint) spared(c criticality.Class, retry bool, o model.Outcome) {
+func (e *Endpoint) countWouldRefuse(c criticality.Class, retry bool, o model.Outcome) {
 	t := &e.tally().wouldRefuse
 	if retry {
 		t = &e.tally().wouldHold
@@ -121,8 +121,8 @@ func (e *Endpoint) spared(c criticality.Class, retry bool, o model.Outcome) {
 	if retry {
 		return
 	}
-	e.spareClass(c)
-	if e.service.wouldTake(e) {
+	e.countWouldRefuseClass(c)
+	if e.service.wouldSpillOver(e) {
 		e.tally().wouldDivert.Add(1)
 	}
 }
@@ -130,8 +130,8 @@ func (e *Endpoint) spared(c criticality.Class, retry bool, o model.Outcome) {
 // countLocalSpillover compares a first attempt that this process refused, and that another endpoint
 // can take, with what the cluster's advice would have done: send it here, or lose it. Nothing is
 // counted unless the advice is binding, because otherwise the local breakers decide in both modes.
-func (e *Endpoint) moved(given *model.Advice, c criticality.Class, spread uint32) {
-	if !given.Binds() || !e.service.takes(e, func(o *Endpoint) *model.Advice {
+func (e *Endpoint) countLocalSpillover(given *model.Advice, c criticality.Class, spread uint32) {
+	if !given.Binds() || !e.service.canSpillOver(e, func(o *Endpoint) *model.Advice {
 		if o.Breaker() != "closed" {
 			return nil
 		}
@@ -140,17 +140,17 @@ func (e *Endpoint) moved(given *model.Advice, c criticality.Class, spread uint32
 		return
 	}
 	switch {
-	case !e.spares(given, c, false, spread):
+	case !e.wouldRefuse(given, c, false, spread):
 		e.tally().wouldSend.Add(1)
-	case !e.service.wouldTake(e):
+	case !e.service.wouldSpillOver(e):
 		e.tally().wouldLose.Add(1)
 	}
 }
 
 // wouldSpillOver reports whether, under the cluster's advice, another endpoint would have accepted
 // a call that was refused at preferred.
-func (s *Service) wouldTake(home *Endpoint) bool {
-	return s.takes(home, func(e *Endpoint) *model.Advice {
+func (s *Service) wouldSpillOver(preferred *Endpoint) bool {
+	return s.canSpillOver(preferred, func(e *Endpoint) *model.Advice {
 		if a := e.Advice().Given(); a.Phi == model.PhiFull && a.Mode != coord.RetryNone {
 			return a
 		}
@@ -160,13 +160,13 @@ func (s *Service) wouldTake(home *Endpoint) bool {
 
 // canSpillOver reports whether an endpoint other than preferred has capacity for a call. by returns
 // the advice under which an endpoint accepts spillover, or nil if it accepts none.
-func (s *Service) takes(home *Endpoint, by func(*Endpoint) *model.Advice) bool {
-	home.mu.Lock()
+func (s *Service) canSpillOver(preferred *Endpoint, by func(*Endpoint) *model.Advice) bool {
+	preferred.mu.Lock()
 	// The time of the last tick is also correct in the simulator, unlike the clock.
-	now := cmp.Or(home.own.seen[0].at, clock.Now())
-	home.mu.Unlock()
+	now := cmp.Or(preferred.history.seen[0].at, clock.Now())
+	preferred.mu.Unlock()
 	for _, e := range s.Endpoints() {
-		if e == home {
+		if e == preferred {
 			continue
 		}
 		if a := by(e); a != nil && e.HasRoom(now, a, Asker{Class: criticality.Critical}) {

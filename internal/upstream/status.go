@@ -46,7 +46,7 @@ func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
 		Name: e.name, Restriction: e.Restriction(now, a, w, e.Breaker()),
 		Ejected: ejected.Share > 0, Serving: recent.serving(now),
 	}
-	if p := told(e, func(u *User) *model.Place { return u.place.Load() }); p != nil {
+	if p := lastReported(e, func(u *User) *model.Place { return u.place.Load() }); p != nil {
 		st.Spare = p.Away
 	}
 	if w.InFlight == 0 && !recent.failedLately(now) {

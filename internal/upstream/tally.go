@@ -14,7 +14,7 @@ type tally struct {
 	passed                             atomic.Uint64 // see Admit
 	refused, byBreaker, held, diverted atomic.Uint64
 	retries, retriesOK, denied, need   atomic.Uint64
-	wouldRefuse, wouldHold             spared
+	wouldRefuse, wouldHold             shadowOutcomes
 	wouldDivert, wouldSend, wouldLose  atomic.Uint64
 	drawn                              atomic.Uint32
 	gate                               probeGate
@@ -33,9 +33,11 @@ func (t *tally) draw(spread uint32) uint32 {
 	return x ^ x>>16
 }
 
-type spared struct{ ok, failed atomic.Uint64 }
+type shadowOutcomes struct{ ok, failed atomic.Uint64 }
 
-func (s *spared) read() model.Spared { return model.Spared{OK: s.ok.Load(), Failed: s.failed.Load()} }
+func (s *shadowOutcomes) read() model.Spared {
+	return model.Spared{OK: s.ok.Load(), Failed: s.failed.Load()}
+}
 
 // Tally returns the current counts of refused and diverted attempts.
 func (e *Endpoint) Tally() model.Tally {
@@ -60,10 +62,10 @@ func (e *Endpoint) Refused(c criticality.Class, spread uint32) {
 	}
 	e.tally().refused.Add(1)
 	if e.Classed(c, spread); c != criticality.Critical {
-		e.classed.Load().refused[criticality.Of(c)].Add(1)
+		e.byClass.Load().refused[criticality.Of(c)].Add(1)
 	}
 	if given := e.advice.Load().Shadow; given != nil {
-		e.moved(given, c, spread)
+		e.countLocalSpillover(given, c, spread)
 	}
 }
 
@@ -75,7 +77,7 @@ func (e *Endpoint) RefusedByBreaker(c criticality.Class, spread uint32) {
 	e.Classed(c, spread)
 	e.tally().byBreaker.Add(1)
 	if given := e.advice.Load().Shadow; given != nil {
-		e.moved(given, criticality.Critical, 0)
+		e.countLocalSpillover(given, criticality.Critical, 0)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 // does not fit them. It is safe for concurrent use. A nil Timing records nothing.
 type Timing struct {
 	timeout atomic.Int64
-	takes   quantile.P95    // of the attempts that succeed
+	latency quantile.P95    // of the attempts that succeed
 	wait    quantile.Median // of the time that callers with a deadline leave for an attempt
 }
 
@@ -22,7 +22,7 @@ func (t *Timing) Add(timeout, took, wait time.Duration) {
 		return
 	}
 	t.timeout.Store(int64(timeout))
-	t.takes.Add(took)
+	t.latency.Add(took)
 	if wait > 0 {
 		t.wait.Add(wait)
 	}
@@ -38,13 +38,13 @@ type Misfit struct {
 
 // maxTailFraction is the largest acceptable ratio of the 95th percentile of the latency to the
 // timeout. Above it, about 1% of attempts time out.
-const cutting = .7
+const maxTailFraction = .7
 
 // Mismatch returns what is wrong with the AttemptTimeout. It reports nothing until there are enough
 // samples.
 func (t *Timing) Misfit() (m Misfit) {
 	timeout := time.Duration(t.timeout.Load())
-	if takes := t.takes.Value(); t.takes.Warm() && takes > time.Duration(cutting*float64(timeout)) {
+	if takes := t.latency.Value(); t.latency.Warm() && takes > time.Duration(maxTailFraction*float64(timeout)) {
 		m = Misfit{Timeout: timeout, Takes: takes}
 	}
 	if wait := t.wait.Value(); t.wait.Warm() && wait <= timeout {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestMisfit(t *testing.T) {
+func TestTimeoutMismatch(t *testing.T) {
 	const ms = time.Millisecond
 	for name, tc := range map[string]struct {
 		timeout, takes, wait time.Duration

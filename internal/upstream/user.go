@@ -15,8 +15,8 @@ type User struct {
 	endpoint *Endpoint // nil if there is no shared state to report to
 	own      Own
 	place    atomic.Pointer[model.Place]
-	avoided  atomic.Pointer[func(now time.Duration) model.Avoidance]
-	part     atomic.Pointer[func() model.Part]
+	ejection atomic.Pointer[func(now time.Duration) model.Avoidance]
+	weight   atomic.Pointer[func() model.Part]
 	tolerant atomic.Bool
 }
 
@@ -68,8 +68,8 @@ func (u *User) Leave() {
 	default:
 		all = slices.DeleteFunc(slices.Clone(all), func(other *User) bool { return other == u })
 		e.users.Store(&all)
-		if p := told(e, func(u *User) *model.Place { return u.place.Load() }); p != nil {
-			e.window.SetSpillover(p.Away)
+		if p := lastReported(e, func(u *User) *model.Place { return u.place.Load() }); p != nil {
+			e.limiter.SetSpillover(p.Away)
 		}
 	}
 }
@@ -89,7 +89,7 @@ func (e *Endpoint) InUse() bool {
 func (u *User) Locate(p model.Place) {
 	u.place.Store(&p)
 	if u.endpoint != nil {
-		u.endpoint.window.SetSpillover(p.Away)
+		u.endpoint.limiter.SetSpillover(p.Away)
 	}
 }
 
@@ -100,7 +100,7 @@ func (u *User) Tolerate(tolerant bool) {
 		return
 	}
 	if e := u.endpoint; e != nil && e.Advice().Outage.State == model.Failing {
-		e.renew()
+		e.republish()
 	}
 }
 
@@ -111,10 +111,10 @@ func (e *Endpoint) tolerant() bool {
 
 // SetEjectionFunc sets the function that reports whether local outlier detection has ejected the
 // endpoint.
-func (u *User) TellAvoided(f func(now time.Duration) model.Avoidance) { u.avoided.Store(&f) }
+func (u *User) TellAvoided(f func(now time.Duration) model.Avoidance) { u.ejection.Store(&f) }
 
 // SetWeightFunc sets the function that returns the result of Endpoint.Weight.
-func (u *User) TellPart(f func() model.Part) { u.part.Store(&f) }
+func (u *User) TellPart(f func() model.Part) { u.weight.Store(&f) }
 
 // joined returns the users in the order in which they joined.
 func (e *Endpoint) joined() []*User {
@@ -130,7 +130,7 @@ func (e *Endpoint) joined() []*User {
 func (e *Endpoint) Joined() bool { return len(e.joined()) > 0 }
 
 // lastReported returns the property that by extracts from the most recent user that has it, or nil.
-func told[T any](e *Endpoint, by func(u *User) *T) *T {
+func lastReported[T any](e *Endpoint, by func(u *User) *T) *T {
 	for _, u := range slices.Backward(e.joined()) {
 		if t := by(u); t != nil {
 			return t
@@ -149,13 +149,13 @@ func (u *User) breaker() *Own {
 // OwnPathBroken reports whether this member fails to reach the endpoint although the cluster, which
 // has received its reports, considers the endpoint healthy.
 func (e *Endpoint) OwnPathBroken() bool {
-	own := told(e, (*User).breaker)
+	own := lastReported(e, (*User).breaker)
 	return own != nil && (*own).OwnPath()
 }
 
 // Breaker returns the state of this member's own breaker, or closed if it has none.
 func (e *Endpoint) Breaker() string {
-	if own := told(e, (*User).breaker); own != nil {
+	if own := lastReported(e, (*User).breaker); own != nil {
 		return (*own).State()
 	}
 	return "closed"
@@ -167,7 +167,7 @@ func (e *Endpoint) Avoided(now time.Duration) model.Avoidance {
 		return model.Avoidance{}
 	}
 	var own model.Avoidance
-	if f := told(e, func(u *User) *func(time.Duration) model.Avoidance { return u.avoided.Load() }); f != nil {
+	if f := lastReported(e, func(u *User) *func(time.Duration) model.Avoidance { return u.ejection.Load() }); f != nil {
 		own = (*f)(now)
 	}
 	return model.Both(e.Advice().Avoided(now), own)
@@ -176,7 +176,7 @@ func (e *Endpoint) Avoided(now time.Duration) model.Avoidance {
 // Weight returns the fraction of its configured share of this member's first attempts that the
 // endpoint gets after load-based rebalancing, or 0 if it gets its full share.
 func (e *Endpoint) Part() model.Part {
-	if f := told(e, func(u *User) *func() model.Part { return u.part.Load() }); f != nil {
+	if f := lastReported(e, func(u *User) *func() model.Part { return u.weight.Load() }); f != nil {
 		return (*f)()
 	}
 	return 0

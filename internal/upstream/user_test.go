@@ -12,7 +12,7 @@ type state string
 func (s state) OwnPath() bool { return s == "open" }
 func (s state) State() string { return string(s) }
 
-// TestUsers checks that the last user counts for what it has told, and those before it for the rest.
+// TestUsers checks that each property comes from the most recent user that reports it.
 func TestUsers(t *testing.T) {
 	e := NewService("payments").Endpoint("a")
 	check := func(when, breaker string, target uint16, avoided float64) {

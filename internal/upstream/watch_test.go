@@ -6,7 +6,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// TestWatchRouting checks that a watcher is called for changes of routing orders, and for
+// TestWatchRouting checks that a watcher is called for changes of routing overrides, and for
 // nothing else, until it stops watching.
 func TestWatchRouting(t *testing.T) {
 	s := NewService("svc")

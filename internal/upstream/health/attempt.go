@@ -40,25 +40,25 @@ type Attempt struct {
 	Resent bool  // it counts as a retry, although it is admitted like a first attempt
 	Probe  bool  // it tests whether the endpoint has recovered; Begin also sets it for the breaker's probe
 
-	n       uint8            // 0: it is diverted; 1: a first attempt; 2: a retry
-	marks   bool             // it was admitted under a restriction; see Context
-	over    bool             // its outcome has been counted
-	borrows bool             // it has one of the slots for inner calls; see nesting
-	spared  bool             // a watch-only concurrency limit would have rejected it
-	permit  *attempts.Permit // nil unless it shares its admission; see nesting
-	shared  bool             // it is one of the probes of the shared circuit breaker
-	record  *Record
-	terms   *attempts.Terms
-	advice  *model.Advice // under which it was sent
-	pass    Pass          // nil if the state machine is bypassed
-	counts  upstream.Attempt
-	wait    Wait
-	room    limiter.Permit
+	n           uint8            // 0: it is diverted; 1: a first attempt; 2: a retry
+	restricted  bool             // it was admitted under a restriction; see Context
+	counted     bool             // its outcome has been counted
+	borrows     bool             // it has one of the slots for inner calls; see nesting
+	wouldReject bool             // a watch-only concurrency limit would have rejected it
+	permit      *attempts.Permit // nil unless it shares its admission; see nesting
+	shared      bool             // it is one of the probes of the shared circuit breaker
+	record      *Record
+	terms       *attempts.Terms
+	advice      *model.Advice // under which it was sent
+	pass        Pass          // nil if the state machine is bypassed
+	counts      upstream.Attempt
+	limit       Wait
+	slot        limiter.Permit
 }
 
 // longLived reports whether attempts are long polls or streams, which wait by design. They are
 // exempt from the concurrency limit.
-func patient(t *attempts.Terms) bool { return t.Stopwatch != nil || t.LongPoll }
+func longLived(t *attempts.Terms) bool { return t.Stopwatch != nil || t.LongPoll }
 
 // Begin starts an attempt, unless the cluster's advice, the concurrency limit or the local breaker
 // refuses it. n is 0 for a spillover attempt, 1 for a first attempt and higher for a retry. at must
@@ -74,44 +74,44 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 			return at.refused(ctx, refusal)
 		}
 	}
-	at.wait.set(ctx, at.terms, time.Duration(at.record.Timeout.Load()))
+	at.limit.set(ctx, at.terms, time.Duration(at.record.Timeout.Load()))
 	at.Start = clock.Now()
 	var counted bool
 	if at.Ahead == 0 { // the fast path checks no limit, so it would overtake waiting calls
-		at.room, counted = at.record.Shared.Counted(at.Start)
+		at.slot, counted = at.record.Shared.Counted(at.Start)
 	}
-	if !counted && !patient(at.terms) {
-		if refusal = at.findRoom(); refusal != nil {
+	if !counted && !longLived(at.terms) {
+		if refusal = at.acquireSlot(); refusal != nil {
 			return at.refused(ctx, refusal)
 		}
 	}
 	var probe bool
 	if at.pass, probe, refusal = at.record.Enter(at.advice, at.terms, n > 1, at.Start); refusal != nil && !(at.shared && r.probesEarly(t)) {
-		return at.refused(ctx, at.barred(refusal))
+		return at.refused(ctx, at.rejectedByBreaker(refusal))
 	}
 	procpause.RecordCall(at.Start)
 	shared := at.record.Shared
 	at.Probe = at.Probe || probe || at.shared && a.Outage.Down()
-	if at.marks = at.Probe || !shared.Calm() || a.Phi < model.PhiFull || a.Outage.State != model.NoOutage; at.marks {
+	if at.restricted = at.Probe || !shared.Calm() || a.Phi < model.PhiFull || a.Outage.State != model.NoOutage; at.restricted {
 		at.beginNesting()
 	} else if r.nesting.slots.Load() != 0 {
 		r.nesting.slots.Store(0)
 	}
-	shared.Untimed(!at.wait.Own)
+	shared.Untimed(!at.limit.Own)
 	if n = int(at.n); at.Resent {
 		n = 2
 	} else if at.Queued {
 		n = 0
 	}
-	if at.spared {
-		at.counts = shared.SendSpared(at.advice, at.class(), at.wait.telling(), n, Spread(at.Start))
+	if at.wouldReject {
+		at.counts = shared.SendSpared(at.advice, at.class(), at.limit.reported(), n, Spread(at.Start))
 	} else {
-		at.counts = shared.SendClassed(at.advice, at.class(), at.wait.telling(), n, Spread(at.Start))
+		at.counts = shared.SendClassed(at.advice, at.class(), at.limit.reported(), n, Spread(at.Start))
 	}
-	if patient(at.terms) {
+	if longLived(at.terms) {
 		at.counts = at.counts.Patient()
-		at.record.Shared.Leave(at.room)
-		at.room = 0
+		at.record.Shared.Leave(at.slot)
+		at.slot = 0
 	}
 	return nil
 }
@@ -122,9 +122,9 @@ func (at *Attempt) beginNested(ctx context.Context) bool {
 	if at.Start = clock.Now(); !at.admitNested(at.Start) {
 		return false
 	}
-	at.wait.set(ctx, at.terms, time.Duration(at.record.Timeout.Load()))
-	at.counts = at.record.Shared.SendClassed(at.advice, at.class(), at.wait.telling(), 0, Spread(at.Start))
-	if patient(at.terms) {
+	at.limit.set(ctx, at.terms, time.Duration(at.record.Timeout.Load()))
+	at.counts = at.record.Shared.SendClassed(at.advice, at.class(), at.limit.reported(), 0, Spread(at.Start))
+	if longLived(at.terms) {
 		at.counts = at.counts.Patient()
 	}
 	return true
@@ -143,14 +143,14 @@ func (w *Wait) set(ctx context.Context, t *attempts.Terms, configured time.Durat
 	if own := t.AttemptTimeout(configured); own > 0 {
 		w.Timeout, w.Patience, w.Own = own, own, true
 	} else if deadline, ok := ctx.Deadline(); ok {
-		*w = waitUntil(deadline, t)
+		*w = limitFromDeadline(deadline, t)
 	} else {
 		w.Timeout, w.Unsaid = coord.DefaultAttemptTimeout, true
 	}
 }
 
 // limitFromDeadline returns the TimeLimit of an attempt that only its caller's deadline ends.
-func waitUntil(deadline time.Time, t *attempts.Terms) Wait {
+func limitFromDeadline(deadline time.Time, t *attempts.Terms) Wait {
 	left := time.Until(deadline)
 	own, _ := t.EnclosingAttempt()
 	client := t.IsClientDeadline(deadline)
@@ -165,7 +165,7 @@ func waitUntil(deadline time.Time, t *attempts.Terms) Wait {
 
 // reported returns the timeout against which an outcome counts as slow. A deadline that a client
 // chose for its own request is not trusted for that.
-func (w *Wait) telling() time.Duration {
+func (w *Wait) reported() time.Duration {
 	if w.Cancelled {
 		return coord.DefaultAttemptTimeout
 	}
@@ -202,20 +202,20 @@ func (at *Attempt) admit() error {
 }
 
 // acquireSlot takes a slot of the concurrency limit, or returns the refusal if none is free.
-func (at *Attempt) findRoom() error {
+func (at *Attempt) acquireSlot() error {
 	r, n, now := at.record, at.n, at.Start
-	as := upstream.Asker{Turn: at.terms.UserHash(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Probe: at.shared, Ahead: int(at.Ahead), Only: (r.OnlyOne.Load() || r.Standalone) && !r.abandoned(), Lenient: r.Standalone, Timeout: at.wait.Patience, Chosen: at.wait.Cancelled, Unsaid: at.wait.Unsaid, Spread: Spread(now)}
+	as := upstream.Asker{Turn: at.terms.UserHash(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Probe: at.shared, Ahead: int(at.Ahead), Only: (r.OnlyOne.Load() || r.Standalone) && !r.abandoned(), Lenient: r.Standalone, Timeout: at.limit.Patience, Chosen: at.limit.Cancelled, Unsaid: at.limit.Unsaid, Spread: Spread(now)}
 	if n <= 1 {
 		as.Class = at.terms.Priority.Class
 	}
 	var refusal limiter.Refusal
-	switch at.room, refusal = r.Shared.Enter(now, at.advice, as); {
+	switch at.slot, refusal = r.Shared.Enter(now, at.advice, as); {
 	case refusal == limiter.None:
 		return nil
 	case r.Service != nil && at.terms.Permits(r.Service, now): // outer attempts at two endpoints would wait for each other's slots
 		return nil
 	case r.Shared.WatchOnly():
-		at.spared = true
+		at.wouldReject = true
 		return nil
 	case n == 1 && !at.Queued:
 		r.Shared.Refused(as.Class, Spread(now))
@@ -229,14 +229,14 @@ func (at *Attempt) findRoom() error {
 // it. t must be the Terms of ctx.
 func (r *Record) Reject(ctx context.Context, t *attempts.Terms, err error) {
 	at := Attempt{record: r, terms: t, n: 1, Start: clock.Now()}
-	_ = at.refused(ctx, at.barred(err))
+	_ = at.refused(ctx, at.rejectedByBreaker(err))
 }
 
 // rejectedByBreaker returns the slot of an attempt that the state machine has refused with err,
 // counts the refusal, and returns err.
-func (at *Attempt) barred(err error) error {
+func (at *Attempt) rejectedByBreaker(err error) error {
 	shared := at.record.Shared
-	shared.Leave(at.room)
+	shared.Leave(at.slot)
 	if at.n == 1 && !at.Queued {
 		shared.RefusedByBreaker(at.class(), Spread(at.Start))
 	}
@@ -247,19 +247,19 @@ func (at *Attempt) barred(err error) error {
 // err.
 func (at *Attempt) refused(ctx context.Context, err error) error {
 	if at.record.Hooked || at.terms.Request() != nil {
-		at.tell(ctx, err)
+		at.reportRefusal(ctx, err)
 	}
 	return err
 }
 
-func (at *Attempt) tell(ctx context.Context, refusal error) {
+func (at *Attempt) reportRefusal(ctx context.Context, refusal error) {
 	if at.Queued {
 		return
 	}
-	if at.wait.Timeout == 0 {
-		at.wait.set(ctx, at.terms, time.Duration(at.record.Timeout.Load()))
+	if at.limit.Timeout == 0 {
+		at.limit.set(ctx, at.terms, time.Duration(at.record.Timeout.Load()))
 	}
-	at.record.Refused(ctx, refusal, at.terms.Request(), at.wait.Timeout)
+	at.record.Refused(ctx, refusal, at.terms.Request(), at.limit.Timeout)
 }
 
 // RetryMode returns the retry mode of the advice under which the attempt was sent.
@@ -268,19 +268,19 @@ func (at *Attempt) RetryMode() coord.Mode { return at.advice.RetryMode() }
 // Context derives the attempt's context from that of its caller. The result may mark the attempt as
 // a probe, ask for a new connection, or carry a permit for nested calls.
 func (at *Attempt) Context(ctx context.Context) context.Context {
-	if at.marks {
+	if at.restricted {
 		return at.marked(ctx)
 	}
 	return ctx
 }
 
 // renewInterval is the minimum time between two attempts that are asked to use a new connection.
-const renewsEvery = time.Second
+const renewInterval = time.Second
 
 func (at *Attempt) marked(ctx context.Context) context.Context {
 	if r := at.record; at.Probe || r.Shared.Window(at.Start).Unresponsive {
 		last := r.renewedAt.Load()
-		if (last == 0 || at.Start-time.Duration(last) >= renewsEvery) && r.renewedAt.CompareAndSwap(last, int64(at.Start)) {
+		if (last == 0 || at.Start-time.Duration(last) >= renewInterval) && r.renewedAt.CompareAndSwap(last, int64(at.Start)) {
 			ctx = attempts.WithRenew(ctx)
 		}
 	}
@@ -305,7 +305,7 @@ func (at *Attempt) End(ctx context.Context, err error) {
 	took := at.terms.Stopwatch.Took(at.Start, clock.Now())
 	at.Took, at.Ended = took, at.Start+took
 	r := at.record
-	if at.marks || at.borrows {
+	if at.restricted || at.borrows {
 		at.endNesting(err)
 	}
 	if err != nil || took >= attempts.MinDownstreamWait || r.Classifies || r.Unreached() || at.terms.Request() != nil {
@@ -324,49 +324,49 @@ func (at *Attempt) End(ctx context.Context, err error) {
 		return
 	}
 	// This is count, inlined for a success. Calling it would add 4% to a healthy call.
-	at.over = true
+	at.counted = true
 	at.record.Streak.Add(model.Success)
 	at.counts.End(model.Success, at.Took)
-	if shared := at.record.Shared; !shared.EndedWell(at.room, at.Took) {
-		shared.Over(at.Ended, at.room, model.Success, at.Took, at.wait.Known())
+	if shared := at.record.Shared; !shared.EndedWell(at.slot, at.Took) {
+		shared.Over(at.Ended, at.slot, model.Success, at.Took, at.limit.Known())
 	}
 	if at.pass != nil {
 		at.pass.Succeeded(Spread(at.Start))
 	}
 	at.record.GivenUp.Succeeded(at.Ended)
 	if !at.record.Latency.Warm() || Spread(at.Start)&15 == 0 {
-		at.learn(ctx, took)
+		at.recordLatency(ctx, took)
 	}
 }
 
 // judge classifies an attempt that is not a plain, fast success, and reports the result to the
 // inbound request.
 func (at *Attempt) judge(ctx context.Context, err error) {
-	r, request, now, stood := at.record, at.terms.Request(), at.Ended, false
+	r, request, now, paused := at.record, at.terms.Request(), at.Ended, false
 	at.Own.End() // before Classify, which may take long
 	if at.Took >= attempts.MinDownstreamWait {
 		lost := procpause.PausedWithin(at.Took)
 		if at.Took -= lost; at.Took >= attempts.MinDownstreamWait {
 			request.Waited(at.Start, now)
 		}
-		stood = lost > at.Took
+		paused = lost > at.Took
 	}
 	if err == nil && !r.Classifies && !r.Unreached() {
 		request.Succeeded(r.Owner)
 		return
 	}
 	took := at.Took
-	e := Ending{Err: err, Took: took, Stood: stood, Wait: at.wait, SlowFrom: at.advice.SlowFrom, Request: request}
+	e := Ending{Err: err, Took: took, Stood: paused, Wait: at.limit, SlowFrom: at.advice.SlowFrom, Request: request}
 	if err != nil {
-		e.seeCaller(ctx, at.terms)
+		e.inspectCaller(ctx, at.terms)
 	}
 	o := r.Judge(e)
-	if at.Outcome = o; at.Own == nil && o != model.Success && o != model.Neutral && at.wait.Unsaid && !at.wait.Cancelled {
-		r.missed(now, took, e.Ended, o == model.Slow)
+	if at.Outcome = o; at.Own == nil && o != model.Success && o != model.Neutral && at.limit.Unsaid && !at.limit.Cancelled {
+		r.recordUntimedFailure(now, took, e.Ended, o == model.Slow)
 	}
 	// A gateway timeout close to the caller's deadline comes from that deadline, not from a proxy's
 	// own.
-	if most := at.wait.Patience; o == model.Failure && (most == 0 || took < most-most/4) && attempts.IsGatewayTimeout(err) {
+	if most := at.limit.Patience; o == model.Failure && (most == 0 || took < most-most/4) && attempts.IsGatewayTimeout(err) {
 		r.Shared.CutOff(now, took)
 	}
 }
@@ -374,7 +374,7 @@ func (at *Attempt) judge(ctx context.Context, err error) {
 // Abandon counts a failure unless End has counted the attempt. It is deferred, to cover a panic or
 // runtime.Goexit in the attempt's function or in Classify.
 func (at *Attempt) Abandon() {
-	if !at.over {
+	if !at.counted {
 		at.abandon()
 	}
 }
@@ -392,7 +392,7 @@ func (at *Attempt) abandon() {
 // machine.
 func (at *Attempt) count(err error) {
 	r, o, took := at.record, at.Outcome, at.Took
-	at.over = true
+	at.counted = true
 	r.Streak.Add(o)
 	if o != model.Neutral {
 		pause, _ := attempts.Pushback(err)
@@ -402,8 +402,8 @@ func (at *Attempt) count(err error) {
 		}
 	}
 	at.counts.End(o, took)
-	if !r.Shared.EndedWell(at.room, took) {
-		r.Shared.Over(at.Ended, at.room, o, took, at.wait.Known())
+	if !r.Shared.EndedWell(at.slot, took) {
+		r.Shared.Over(at.Ended, at.slot, o, took, at.limit.Known())
 	}
 	if at.pass != nil {
 		at.pass.End(o, err, at.Ended)
@@ -411,7 +411,7 @@ func (at *Attempt) count(err error) {
 }
 
 // recordLatency records the latency of a successful attempt.
-func (at *Attempt) learn(ctx context.Context, took time.Duration) {
+func (at *Attempt) recordLatency(ctx context.Context, took time.Duration) {
 	r, t := at.record, at.terms
 	if t.LongPoll { // its duration is waiting time, not latency
 		return

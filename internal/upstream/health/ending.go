@@ -39,7 +39,7 @@ type Ending struct {
 }
 
 // inspectCaller fills in the fields that describe the caller. t must be the Terms of ctx.
-func (e *Ending) seeCaller(ctx context.Context, t *attempts.Terms) {
+func (e *Ending) inspectCaller(ctx context.Context, t *attempts.Terms) {
 	gone := ctx.Err()
 	e.Ended, e.Left = gone != nil, gone != nil
 	e.Cancelled = e.Ended && !errors.Is(gone, context.DeadlineExceeded)

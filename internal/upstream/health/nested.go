@@ -79,12 +79,12 @@ func (at *Attempt) endNesting(err error) {
 	if at.permit != nil {
 		at.permit.End()
 	}
-	if at.marks {
+	if at.restricted {
 		n.outer.Add(-1)
 	}
 	if rejection, ok := errors.AsType[attempts.Rejection](err); ok && at.record.Made(rejection) {
 		n.learnedAt.Store(int64(clock.Now()))
 		n.slots.Store(min(max(2*n.slots.Load(), 1), maxNestedSlots))
 	}
-	at.borrows, at.marks, at.permit = false, false, nil
+	at.borrows, at.restricted, at.permit = false, false, nil
 }

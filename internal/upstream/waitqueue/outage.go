@@ -8,7 +8,7 @@ import (
 const (
 	minOutageCalls     = 3     // calls that must fail in a row before new calls are queued
 	maxOutageCalls     = 32    // the same if most calls have been failing anyway
-	falseAlarmRate     = 0.001 // accepted probability that such a row is chance
+	falseAlarmRate     = 0.001 // accepted probability that such a streak is due to chance
 	failureRateSamples = 32    // attempts over which the failure rate is averaged
 	latencySamples     = 4     // successes over which the current latency is averaged
 
@@ -41,7 +41,7 @@ type health struct {
 	lastFailed    time.Duration // when an attempt last failed
 	timedOut      bool          // that attempt timed out
 	lastRejection time.Duration // when an attempt last failed fast right after a success
-	failureRate   float64       // moving average over the attempts that the queue is told of
+	failureRate   float64       // moving average over the attempts reported to the queue
 	rateBefore    float64       // failureRate as of the last success, which an outage does not inflate
 
 	baseline  time.Duration // median latency while hardly any attempt failed; 0 if unknown
@@ -60,7 +60,8 @@ func (h *health) markDown(now, forgetAfter time.Duration) {
 	h.lastTrouble = now
 }
 
-// unlikelyRow returns how many failures in a row chance does not explain at a failure rate.
+// unlikelyRow returns the length of a streak of failures that is unlikely at the given failure
+// rate.
 func unlikelyRow(rate float64) int {
 	if rate <= 0 {
 		return minOutageCalls
@@ -69,7 +70,7 @@ func unlikelyRow(rate float64) int {
 	return int(min(max(row, minOutageCalls), maxOutageCalls))
 }
 
-// confirmed reports whether so many calls have failed that new ones should not be sent.
+// confirmed reports whether enough calls have failed to queue new calls instead of sending them.
 func (h *health) confirmed() bool { return h.down && h.failedCalls >= h.holdAfter }
 
 func (h *health) recordFailure(now, median time.Duration, timedOut bool) {

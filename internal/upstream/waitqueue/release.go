@@ -97,8 +97,8 @@ func (q *core) release(now time.Duration, l *lane, n int) {
 	}
 }
 
-// next returns the next call of a lane, or nil. It first ends the wait of calls that could not get
-// their response before their deadline any more, since the server would work on them in vain.
+// next returns the next call of a lane, or nil. It first ends the wait of calls that can no longer
+// get a response before their deadline, since the server's work on them would be wasted.
 func (q *core) next(now time.Duration, l *lane) *Call {
 	for len(l.calls) > 0 {
 		c := l.calls[0]

@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestInUse checks that a table never forgets an entry in use, never holds more than it has
-// room for, and finds every entry by its name.
+// TestInUse checks that a table never removes an entry in use, never exceeds its limit, and finds
+// every entry by name.
 func TestInUse(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const most = 4

@@ -14,10 +14,10 @@ import "sync/atomic"
 // counted in a fresh one. Each call keeps a pointer to its generation and decrements that when it
 // ends, even if the generation has been dropped.
 type UnderWay struct {
-	parts [2]atomic.Pointer[Calls]
-	young atomic.Uint32 // the index of the generation that counts new calls
-	_     [40]byte
-	reads atomic.Int64 // calls of Read since the last rotation
+	generations [2]atomic.Pointer[Calls]
+	young       atomic.Uint32 // the index of the generation that counts new calls
+	_           [40]byte
+	reads       atomic.Int64 // calls of Read since the last rotation
 }
 
 // Calls is one generation of an InFlight: the calls that began at about the same time.
@@ -34,8 +34,8 @@ type Open Calls
 // NewInFlight returns an InFlight without calls.
 func NewUnderWay() *UnderWay {
 	u := new(UnderWay)
-	for i := range u.parts {
-		u.parts[i].Store(new(Calls))
+	for i := range u.generations {
+		u.generations[i].Store(new(Calls))
 	}
 	return u
 }
@@ -46,7 +46,7 @@ func (u *UnderWay) Begin() *Calls {
 	if u == nil {
 		return nil
 	}
-	c := u.parts[u.young.Load()].Load()
+	c := u.generations[u.young.Load()].Load()
 	c.n.Add(1)
 	return c
 }
@@ -81,8 +81,8 @@ func (u *UnderWay) Unanswered() (n int) {
 	if u == nil {
 		return 0
 	}
-	for i := range u.parts {
-		c := u.parts[i].Load()
+	for i := range u.generations {
+		c := u.generations[i].Load()
 		n += int(c.n.Load() - c.open.Load())
 	}
 	return max(n, 0)
@@ -95,24 +95,24 @@ func (u *UnderWay) Read() int {
 	if u == nil {
 		return 0
 	}
-	n := u.parts[0].Load().n.Load() + u.parts[1].Load().n.Load()
+	n := u.generations[0].Load().n.Load() + u.generations[1].Load().n.Load()
 	if n <= 0 {
 		return 0
 	}
 	// While an endpoint gets its share, about n calls might go there in the time that one takes.
 	// So ordinary calls end long before they are forgotten, however many there are.
 	if r := u.reads.Add(1); r > 500+16*n && u.reads.CompareAndSwap(r, 0) {
-		u.forget()
+		u.rotate()
 	}
 	return int(n)
 }
 
 // rotate drops the older generation. A generation whose calls have all ended is reused, so that
 // nothing is allocated unless there are long-lived calls.
-func (u *UnderWay) forget() {
+func (u *UnderWay) rotate() {
 	older := 1 - u.young.Load()
-	if u.parts[older].Load().n.Load() != 0 {
-		u.parts[older].Store(new(Calls))
+	if u.generations[older].Load().n.Load() != 0 {
+		u.generations[older].Store(new(Calls))
 	}
 	u.young.Store(older)
 }

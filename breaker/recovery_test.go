@@ -43,8 +43,9 @@ func TestLostConnectionIsOneEvent(t *testing.T) {
 	})
 }
 
-// TestForgotten checks that a breaker opened long ago refuses nobody, and starts like a new one.
-func TestForgotten(t *testing.T) {
+// TestIdleOpenBreakerExpires checks that a breaker that opened long ago refuses no call, and starts
+// like a new one.
+func TestIdleOpenBreakerExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{})
 		times(20, b, errDown)
@@ -60,9 +61,10 @@ func TestForgotten(t *testing.T) {
 	})
 }
 
-// TestForgottenIsShownAsClosed checks that the cluster does not show an endpoint as half-open for ever after
-// calls to it have ended while the breaker was open, as at a spare endpoint. The next call finds it closed.
-func TestForgottenIsShownAsClosed(t *testing.T) {
+// TestExpiredBreakerIsShownAsClosed checks that the cluster does not show an endpoint as half-open
+// forever if calls to it ended while the breaker was open, as at a spare endpoint. The next call
+// finds it closed.
+func TestExpiredBreakerIsShownAsClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster()
 		b := breaker.New("a", in(c))
@@ -76,10 +78,10 @@ func TestForgottenIsShownAsClosed(t *testing.T) {
 	})
 }
 
-// TestNotThere checks that the breaker probes soon, and not only after the whole open time,
-// if the name or the port of the endpoint appears a moment later because a process is
-// starting. If it never appears, the breaker probes less and less often.
-func TestNotThere(t *testing.T) {
+// TestUnreachableEndpointIsProbedEarly checks that the breaker probes before the open time has
+// passed if the endpoint's name or port is unreachable, as while a process starts. If it stays
+// unreachable, the probes back off.
+func TestUnreachableEndpointIsProbedEarly(t *testing.T) {
 	for name, err := range map[string]error{
 		"a closed port":   &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED},
 		"an unknown name": &net.DNSError{Err: "no such host", IsNotFound: true},

@@ -59,8 +59,9 @@ func TestTimeoutsOfTheRetryLoop(t *testing.T) {
 	}
 }
 
-// TestOneOfManyCalls checks that the timeout of a job is not taken for that of the calls that it makes.
-func TestOneOfManyCalls(t *testing.T) {
+// TestJobTimeoutIsNotCallTimeout checks that the timeout of a job is not taken for that of the
+// calls that it makes.
+func TestJobTimeoutIsNotCallTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := newCluster()
 		b := breaker.New("a", in(cl))

@@ -13,8 +13,8 @@ import (
 // An entry without users is removed by Forget, or at once if a new entry needs its slot. The
 // owner's lock must guard the table.
 type InUse[V any] struct {
-	most int
-	all  []*Use[V] // by name
+	limit int
+	all   []*Use[V] // by name
 }
 
 // Use is an entry of the table.
@@ -27,7 +27,7 @@ type Use[V any] struct {
 }
 
 // NewInUse returns a table that holds at most limit entries.
-func NewInUse[V any](most int) InUse[V] { return InUse[V]{most: most} }
+func NewInUse[V any](limit int) InUse[V] { return InUse[V]{limit: limit} }
 
 func (t *InUse[V]) find(name string) (at int, found bool) {
 	return slices.BinarySearchFunc(t.all, name, func(u *Use[V], name string) int { return strings.Compare(u.Name, name) })
@@ -36,11 +36,11 @@ func (t *InUse[V]) find(name string) (at int, found bool) {
 // Take returns the entry with the given name and counts one more user. If there is none it creates
 // one. When the table is full, the entry that has been unused for longest is removed and returned
 // in evicted. If all entries are in use, Take returns nil.
-func (t *InUse[V]) Take(name string, create func() V) (u *Use[V], madeRoom []*Use[V]) {
+func (t *InUse[V]) Take(name string, create func() V) (u *Use[V], evicted []*Use[V]) {
 	at, found := t.find(name)
 	if !found {
-		if len(t.all) >= t.most {
-			if madeRoom = t.makeRoom(); madeRoom == nil {
+		if len(t.all) >= t.limit {
+			if evicted = t.evictOldest(); evicted == nil {
 				return nil, nil
 			}
 			at, _ = t.find(name)
@@ -48,7 +48,7 @@ func (t *InUse[V]) Take(name string, create func() V) (u *Use[V], madeRoom []*Us
 		t.all = slices.Insert(t.all, at, &Use[V]{Name: name, Value: create()})
 	}
 	t.all[at].users++
-	return t.all[at], madeRoom
+	return t.all[at], evicted
 }
 
 // Done releases one user's reference to the entry.
@@ -68,7 +68,7 @@ func (u *Use[V]) DoneOnce(owner *sync.Mutex) func() {
 }
 
 // evictOldest removes the entry that has been unused for longest, if there is one.
-func (t *InUse[V]) makeRoom() []*Use[V] {
+func (t *InUse[V]) evictOldest() []*Use[V] {
 	var oldest *Use[V]
 	for _, u := range t.all {
 		if u.users == 0 && (oldest == nil || u.since < oldest.since) {

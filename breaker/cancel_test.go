@@ -13,9 +13,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/attempts/middleware"
 )
 
-// TestCallsGivenUp checks when a cancelled call counts as one without an answer, at an endpoint that
-// usually answers after 60 ms.
-func TestCallsGivenUp(t *testing.T) {
+// TestCancelledCalls checks that a cancelled call counts as a timeout only if it is overdue, at an
+// endpoint with a usual latency of 60 ms.
+func TestCancelledCalls(t *testing.T) {
 	const second = time.Second
 	for name, tc := range map[string]struct {
 		timeout time.Duration // of the attempt; 0: none
@@ -66,9 +66,9 @@ func TestCallsGivenUp(t *testing.T) {
 	}
 }
 
-// TestTimeOfAClient has requests end at a time that their client has chosen. That counts like a client who goes away: only if
-// nobody else is answered. Nor does anybody take it for what an attempt may usually take.
-func TestTimeOfAClient(t *testing.T) {
+// TestClientChosenDeadline checks that a deadline chosen by the client of a request counts like a
+// disconnect: only if no other attempt succeeds. Nor is it taken for the usual timeout of attempts.
+func TestClientChosenDeadline(t *testing.T) {
 	const patience = usual * 3 / 2
 	within := func(ctx context.Context) (context.Context, context.CancelFunc) {
 		return context.WithTimeout(ctx, patience)
@@ -122,8 +122,9 @@ func TestTimeOfAClient(t *testing.T) {
 	}
 }
 
-// Somebody opens a page with a dozen slow charts and leaves. That is one person who has lost patience.
-func TestAPageWithManyCharts(t *testing.T) {
+// TestSimultaneousCancellationsCountOnce checks that a user who leaves a page with a dozen slow
+// charts counts as one cancellation.
+func TestSimultaneousCancellationsCountOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{})
 		for range 200 {
@@ -153,8 +154,9 @@ func TestAPageWithManyCharts(t *testing.T) {
 	})
 }
 
-// A stranger sends a dozen requests between two of others, each for something slow, and waits for a moment only.
-func TestStrangerAtAQuietServer(t *testing.T) {
+// TestUntrustedClientAtQuietServer checks that an untrusted client cannot open the breaker by
+// sending and cancelling a dozen slow requests between two requests of other clients.
+func TestUntrustedClientAtQuietServer(t *testing.T) {
 	for _, gap := range []time.Duration{400 * time.Millisecond, 5 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			b := breaker.New("a", breaker.Config{})
@@ -179,8 +181,9 @@ func TestStrangerAtAQuietServer(t *testing.T) {
 	}
 }
 
-// Most people do not wait for the suggestions of a language model, which takes two seconds.
-func TestSuggestionsThatNobodyWaitsFor(t *testing.T) {
+// TestMostlyAbandonedCalls checks that calls which most users abandon, such as suggestions that
+// take a language model two seconds, do not open the breaker.
+func TestMostlyAbandonedCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := breaker.New("a", breaker.Config{})
 		call := func(leaves time.Duration) error {
@@ -208,9 +211,9 @@ func TestSuggestionsThatNobodyWaitsFor(t *testing.T) {
 	})
 }
 
-// Long polls that are answered just before their end do not show that the timeout is too short, nor how long
-// ordinary answers take.
-func TestLongPollsSayNothingAboutTimeouts(t *testing.T) {
+// TestLongPollsDoNotAffectTiming checks that long polls that get a response just before their end
+// affect neither the timeout diagnosis nor the latency estimate.
+func TestLongPollsDoNotAffectTiming(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := newCluster()
 		c := in(cl)

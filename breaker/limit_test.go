@@ -56,9 +56,9 @@ func begin(t *testing.T, b *breaker.Breaker, n int) (end func()) {
 	}
 }
 
-// TestNoRoom checks that a process has no more calls under way than are answered in time, that a refusal says so, and that all
-// calls go again once answers are quick.
-func TestNoRoom(t *testing.T) {
+// TestConcurrencyLimit checks that in-flight requests are limited while latency is above the
+// target, that the error reports the limit, and that the limit is lifted once latency recovers.
+func TestConcurrencyLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := strained(t)
 		fits := b.Status().Window
@@ -92,8 +92,9 @@ func TestNoRoom(t *testing.T) {
 	})
 }
 
-// TestNoneHasEnded checks that refusals have a reason also while all calls that show it still wait.
-func TestNoneHasEnded(t *testing.T) {
+// TestLimitEvidenceWithoutOutcomes checks that refusals carry evidence even while all the attempts
+// behind it are still in flight.
+func TestLimitEvidenceWithoutOutcomes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newAdvisor()
 		c.publish(upstream.Alone)
@@ -119,8 +120,9 @@ func TestNoneHasEnded(t *testing.T) {
 	})
 }
 
-// TestNoRoomForRetries checks that retries leave half of the window to first attempts.
-func TestNoRoomForRetries(t *testing.T) {
+// TestRetriesUseHalfTheLimit checks that retries leave half of the concurrency limit to first
+// attempts.
+func TestRetriesUseHalfTheLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := strained(t)
 		end := begin(t, b, b.Status().Window/2)
@@ -136,8 +138,9 @@ func TestNoRoomForRetries(t *testing.T) {
 	})
 }
 
-// TestLongPollsNeedNoRoom checks that calls which wait by their nature go when there is no room, and take none from others.
-func TestLongPollsNeedNoRoom(t *testing.T) {
+// TestLongPollsAreExemptFromLimit checks that long polls are admitted at the concurrency limit, and
+// take no slot from other calls.
+func TestLongPollsAreExemptFromLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := strained(t)
 		news, over := make(chan struct{}), make(chan error)
@@ -160,15 +163,15 @@ func TestLongPollsNeedNoRoom(t *testing.T) {
 	})
 }
 
-// TestWhoJudgesTimeouts checks whether timeouts open the breaker of a process without a cluster. If many calls time out
-// together, that may be load, which is up to the window, unless the user has set a rule. If one after the other does, the window
-// always has room, so the breaker has to open.
-func TestWhoJudgesTimeouts(t *testing.T) {
+// TestWhenTimeoutsOpenTheBreaker checks that concurrent timeouts in a process without a cluster are
+// left to the concurrency limit, since load may cause them, unless the program has set a rule.
+// Sequential timeouts never reach the limit, so they must open the breaker.
+func TestWhenTimeoutsOpenTheBreaker(t *testing.T) {
 	for _, tc := range []struct {
-		name     string
-		config   breaker.Config
-		together int
-		opens    bool
+		name         string
+		config       breaker.Config
+		together     int
+		tripEvidence bool
 	}{
 		{"many at a time", breaker.Config{}, 20, false},
 		{"by the user's rule", breaker.Config{ConsecutiveFailures: 5}, 20, true},
@@ -199,7 +202,7 @@ func TestWhoJudgesTimeouts(t *testing.T) {
 					}
 					opened = opened || b.State() == breaker.Open
 				}
-				if opened != tc.opens {
+				if opened != tc.tripEvidence {
 					t.Errorf("it has opened: %v", opened)
 				}
 			})

@@ -17,16 +17,16 @@ import (
 // services with equal timeouts, because the outer one expires a few milliseconds earlier. If
 // cancellations were ignored, an unresponsive service would leave no evidence.
 type GivenUp struct {
-	tail   quantile.P95    // of the latency of successful attempts
-	missed atomic.Uint32   // attempts abandoned since the last success
-	left   atomic.Uint32   // distinct cancellations since then; see Record.DuplicateCancel
-	last   atomic.Int64    // time of the last success, to within successResolution
-	gap    quantile.Median // of the times between successes that reach successResolution
+	tail          quantile.P95    // of the latency of successful attempts
+	missed        atomic.Uint32   // attempts abandoned since the last success
+	cancellations atomic.Uint32   // distinct cancellations since then; see Record.DuplicateCancel
+	last          atomic.Int64    // time of the last success, to within successResolution
+	gap           quantile.Median // of the times between successes that reach successResolution
 }
 
 // successResolution is the precision of the time of the last success. Without it, every healthy
 // call would write to that shared word.
-const often = 10 * time.Millisecond
+const successResolution = 10 * time.Millisecond
 
 // AddLatency records the latency of a successful attempt. A sample of the attempts is enough.
 func (g *GivenUp) Answered(took time.Duration) { g.tail.Add(took) }
@@ -36,10 +36,10 @@ func (g *GivenUp) Succeeded(now time.Duration) {
 	if g.missed.Load() != 0 { // the check spares healthy calls the write
 		g.missed.Store(0)
 	}
-	if g.left.Load() != 0 {
-		g.left.Store(0)
+	if g.cancellations.Load() != 0 {
+		g.cancellations.Store(0)
 	}
-	if since := now - time.Duration(g.last.Load()); since >= often || since < 0 {
+	if since := now - time.Duration(g.last.Load()); since >= successResolution || since < 0 {
 		if g.last.Swap(int64(now)) != 0 && since > 0 {
 			g.gap.Add(since)
 		}
@@ -51,7 +51,7 @@ func (g *GivenUp) Tail() time.Duration { return g.tail.Value() }
 
 // Gap returns the median time between two successes, or successResolution if that is shorter or
 // unknown.
-func (g *GivenUp) Gap() time.Duration { return max(g.gap.Value(), often) }
+func (g *GivenUp) Gap() time.Duration { return max(g.gap.Value(), successResolution) }
 
 // SucceededWithin reports whether an attempt succeeded less than d before now.
 func (g *GivenUp) AnsweredWithin(d, now time.Duration) bool {
@@ -79,7 +79,7 @@ func (w *Wait) Known() time.Duration {
 // maxMissed is how many consecutive attempts may be abandoned before they count as evidence, even
 // though each was abandoned too early to count by itself. If one call in three succeeds in time,
 // such a streak occurs by chance once in thousands of calls.
-const mostMissed = 20
+const maxMissed = 20
 
 // Overdue reports whether an attempt that was abandoned at now counts as timed out, because it ran
 // clearly longer than nearly all responses take. thr is the latency above which the cluster
@@ -110,5 +110,5 @@ func (g *GivenUp) Overdue(now, took, thr time.Duration, w Wait) bool {
 	if last := time.Duration(g.last.Load()); w.Cancelled && last != 0 && last > now-took && last <= now {
 		return false
 	}
-	return took > long || took > some && g.missed.Add(1) > mostMissed
+	return took > long || took > some && g.missed.Add(1) > maxMissed
 }

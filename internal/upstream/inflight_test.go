@@ -2,9 +2,9 @@ package upstream
 
 import "testing"
 
-// TestUnderWay begins a long poll, and then short calls, each of which ends when ten later ones have
-// begun.
-func TestUnderWay(t *testing.T) {
+// TestInFlight checks that a long poll eventually stops counting, while short calls, each of which
+// outlasts ten later ones, count until they end.
+func TestInFlight(t *testing.T) {
 	u := NewUnderWay()
 	poll := u.Begin()
 	var short []*Calls
@@ -41,8 +41,9 @@ func TestUnderWay(t *testing.T) {
 	}
 }
 
-// TestUnanswered: a call that has been answered counts for where the next one goes, but not as one that waits.
-func TestUnanswered(t *testing.T) {
+// TestAwaitingResponse checks that an open call that has its response counts for load balancing,
+// but not as awaiting a response.
+func TestAwaitingResponse(t *testing.T) {
 	u := NewUnderWay()
 	waits, open := u.Begin(), u.Open()
 	if u.Read() != 2 || u.Unanswered() != 1 {

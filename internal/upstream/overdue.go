@@ -9,16 +9,16 @@ import (
 
 // overdueSteps is the number of steps into which an attempt's allowed time is divided. An attempt
 // is overdue one step after that time, so that attempts which end at their own timeout never are.
-const lateParts = 4
+const overdueSteps = 4
 
 // overdueCounter counts the in-flight attempts that have waited for a response clearly longer than
 // expected. An attempt without a timeout gives no evidence until it ends, and by then many more may
 // have been sent to an unresponsive endpoint. To avoid a timer for each attempt, the counter keeps
 // snapshots of the number of attempts sent. In-flight attempts in excess of those sent since an old
 // enough snapshot must be overdue.
-type late struct {
-	may  time.Duration // how long an attempt may take
-	sent [lateParts + 2]struct {
+type overdueCounter struct {
+	allowed time.Duration // how long an attempt may take
+	sent    [overdueSteps + 2]struct {
 		n  uint64 // attempts sent so far
 		at time.Duration
 	} // newest first
@@ -28,27 +28,27 @@ type late struct {
 // is the attempt's timeout, or 0.5 s if it has none, and at least ten times the mean latency of
 // successes. Until the first success the latency is unknown, so an attempt without a timeout is
 // allowed half of the caller timeout.
-func (l *late) note(now time.Duration, s *model.Sample, untimed bool) {
-	l.may = max(s.Timeout, coord.DefaultAttemptTimeout/4)
+func (l *overdueCounter) record(now time.Duration, s *model.Sample, untimed bool) {
+	l.allowed = max(s.Timeout, coord.DefaultAttemptTimeout/4)
 	if untimed {
-		l.may = coord.DefaultAttemptTimeout / 2
+		l.allowed = coord.DefaultAttemptTimeout / 2
 	}
 	if t := &s.Totals; t.OK > 0 {
-		l.may = max(l.may, 10*(t.OKLatency/time.Duration(t.OK)))
+		l.allowed = max(l.allowed, 10*(t.OKLatency/time.Duration(t.OK)))
 	} else if untimed {
-		l.may = max(l.may, s.Timeout/2)
+		l.allowed = max(l.allowed, s.Timeout/2)
 	}
 	// since can be negative at first, when the snapshot has no real time yet.
-	if since := now - l.sent[0].at; since >= l.may/lateParts || since < 0 {
+	if since := now - l.sent[0].at; since >= l.allowed/overdueSteps || since < 0 {
 		copy(l.sent[1:], l.sent[:])
 		l.sent[0].n, l.sent[0].at = s.Flow.Sent, now
 	}
 }
 
 // count returns the number of overdue attempts. waiting is the number now in flight.
-func (l *late) count(now time.Duration, sent, waiting uint64) uint64 {
+func (l *overdueCounter) count(now time.Duration, sent, waiting uint64) uint64 {
 	for _, then := range l.sent {
-		if now-then.at >= l.may+l.may/lateParts && then.n > 0 {
+		if now-then.at >= l.allowed+l.allowed/overdueSteps && then.n > 0 {
 			since := sent - min(then.n, sent)
 			return waiting - min(since, waiting)
 		}

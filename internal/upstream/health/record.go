@@ -52,11 +52,11 @@ type Record struct {
 	costlyFailure atomic.Bool // the last failure was a timeout, or an error that ends its call
 	stalled       atomic.Bool // an attempt has timed out on a new connection, as only the HTTP transport can tell
 
-	hangs atomic.Pointer[hangs] // nil until an attempt without any timeout has failed
+	untimed atomic.Pointer[untimedFailures] // nil until an attempt without any timeout has failed
 
-	awayAt    atomic.Int64 // when the last attempt failed to reach the endpoint; 0 if it did not fail
-	leftAt    atomic.Int64 // when a cancelled attempt last counted
-	renewedAt atomic.Int64 // when an attempt was last asked to use a new connection
+	unreachedAt atomic.Int64 // when the last attempt failed to reach the endpoint; 0 if it did not fail
+	cancelledAt atomic.Int64 // when a cancelled attempt last counted
+	renewedAt   atomic.Int64 // when an attempt was last asked to use a new connection
 }
 
 // Breaker is the interface to the state machine of a circuit breaker.
@@ -149,19 +149,19 @@ func (r *Record) probesEarly(t *attempts.Terms) bool {
 // or the connection was refused.
 func (r *Record) Reached(is bool) {
 	if !is {
-		r.awayAt.Store(int64(clock.Now()))
+		r.unreachedAt.Store(int64(clock.Now()))
 	} else if r.Unreached() {
-		r.awayAt.Store(0)
+		r.unreachedAt.Store(0)
 	}
 }
 
 // Unreached reports whether the last attempt did not reach the endpoint.
-func (r *Record) Unreached() bool { return r.awayAt.Load() != 0 }
+func (r *Record) Unreached() bool { return r.unreachedAt.Load() != 0 }
 
 // RecentlyUnreached is Unreached limited to the last minute. After that the endpoint may be back,
 // and its recovery would go unnoticed if calls kept skipping it.
 func (r *Record) Away() bool {
-	at := r.awayAt.Load()
+	at := r.unreachedAt.Load()
 	return at != 0 && clock.Now()-time.Duration(at) < time.Minute
 }
 
@@ -179,20 +179,20 @@ func (r *Record) SameLeave() bool {
 	if r.abandoned() {
 		return false
 	}
-	last, now := r.leftAt.Load(), int64(clock.Now())
-	if last != 0 && now-last < int64(r.GivenUp.Gap()) || !r.leftAt.CompareAndSwap(last, now) {
+	last, now := r.cancelledAt.Load(), int64(clock.Now())
+	if last != 0 && now-last < int64(r.GivenUp.Gap()) || !r.cancelledAt.CompareAndSwap(last, now) {
 		return true
 	}
-	r.GivenUp.left.Add(1)
+	r.GivenUp.cancellations.Add(1)
 	return false
 }
 
 // maxCancellations is how often callers must have cancelled overdue attempts, at separate times and
 // without any response in between, before the endpoint counts as unresponsive.
-const hangUps = 3
+const maxCancellations = 3
 
 // abandoned reports whether callers keep cancelling because the endpoint is unresponsive.
-func (r *Record) abandoned() bool { return r.GivenUp.left.Load() >= hangUps }
+func (r *Record) abandoned() bool { return r.GivenUp.cancellations.Load() >= maxCancellations }
 
 // Losses deduplicates lost connections to an endpoint. The zero Losses is ready to use, and safe
 // for concurrent use.

@@ -12,72 +12,72 @@ import (
 )
 
 const (
-	namedFor  = 10 * time.Second // how long a response counts for Causes
-	mostNamed = 16               // distinct cause chains tracked per endpoint
+	causePeriod = 10 * time.Second // how long a response counts for Causes
+	maxCauses   = 16               // distinct cause chains tracked per endpoint
 )
 
 // causeCounter counts the cause chains in an endpoint's failed responses. A cause chain names the
 // downstream dependency whose call failed; see package causechain.
-type named struct {
+type causeCounter struct {
 	mu     sync.Mutex
 	all    map[string]uint64 // cumulative, by encoded chain
-	recent []said            // the newest last
+	recent []causeBucket     // the newest last
 
 	excused atomic.Uint64 // see RecordDownstreamFailure
 }
 
 // causeBucket counts the responses that carried one cause chain within one second.
-type said struct {
-	word    string
-	at      time.Duration
-	answers uint64
+type causeBucket struct {
+	chain string
+	at    time.Duration
+	count uint64
 }
 
 // causeCounts returns the endpoint's causeCounter, or nil if nothing has been recorded.
-func (e *Endpoint) answers() *named {
+func (e *Endpoint) causeCounts() *causeCounter {
 	if e == nil {
 		return nil
 	}
-	return e.named.Load()
+	return e.causes.Load()
 }
 
 // RecordCause counts a failed response that carried the encoded cause chain. It ignores an empty
 // chain.
-func (e *Endpoint) Named(now time.Duration, word string) {
-	if e == nil || word == "" {
+func (e *Endpoint) Named(now time.Duration, chain string) {
+	if e == nil || chain == "" {
 		return
 	}
-	n := syncutil.LoadOrInit(&e.named)
+	n := syncutil.LoadOrInit(&e.causes)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.all[word] == 0 && len(n.all) >= mostNamed { // bounds memory if an endpoint invents names
+	if n.all[chain] == 0 && len(n.all) >= maxCauses { // bounds memory if an endpoint invents names
 		return
 	}
 	if n.all == nil {
 		n.all = map[string]uint64{}
 	}
-	n.all[word]++
+	n.all[chain]++
 	for i := range slices.Backward(n.recent) {
-		if s := &n.recent[i]; s.word == word && s.at <= now && now-s.at < time.Second {
-			s.answers++
+		if s := &n.recent[i]; s.chain == chain && s.at <= now && now-s.at < time.Second {
+			s.count++
 			return
 		}
 	}
-	n.recent = append(slices.DeleteFunc(n.recent, func(s said) bool { return now-s.at >= namedFor }), said{word, now, 1})
+	n.recent = append(slices.DeleteFunc(n.recent, func(s causeBucket) bool { return now-s.at >= causePeriod }), causeBucket{chain, now, 1})
 }
 
 // RecordDownstreamFailure counts a failed response that was caused by a downstream dependency and
 // not by the endpoint itself.
 func (e *Endpoint) Excuse(now time.Duration) {
 	if e != nil {
-		e.window.RecordDownstreamFailure(now)
-		syncutil.LoadOrInit(&e.named).excused.Add(1)
+		e.limiter.RecordDownstreamFailure(now)
+		syncutil.LoadOrInit(&e.causes).excused.Add(1)
 	}
 }
 
 // DownstreamFailures returns the number of calls of RecordDownstreamFailure.
 func (e *Endpoint) Excused() uint64 {
-	if n := e.answers(); n != nil {
+	if n := e.causeCounts(); n != nil {
 		return n.excused.Load()
 	}
 	return 0
@@ -86,7 +86,7 @@ func (e *Endpoint) Excused() uint64 {
 // Causes returns the cause chains in the failed responses of the last ten seconds, the most
 // frequent first.
 func (e *Endpoint) Because(now time.Duration) []model.Blame {
-	n := e.answers()
+	n := e.causeCounts()
 	if n == nil {
 		return nil
 	}
@@ -97,11 +97,11 @@ func (e *Endpoint) Because(now time.Duration) []model.Blame {
 	}
 	sums := map[string]uint64{}
 	for _, s := range n.recent {
-		if now-s.at < namedFor {
-			sums[s.word] += s.answers
+		if now-s.at < causePeriod {
+			sums[s.chain] += s.count
 		}
 	}
-	return blames(sums)
+	return topCauses(sums)
 }
 
 // CauseHint returns a suffix for error messages that names the dependency to investigate. It is
@@ -122,7 +122,7 @@ func (e *Endpoint) Look(now time.Duration) string {
 // CausesSince is like Causes for all responses since an earlier call, which returned was. Pass nil
 // in the first call.
 func (e *Endpoint) BecauseSince(was map[string]uint64) (now map[string]uint64, since []model.Blame) {
-	n := e.answers()
+	n := e.causeCounts()
 	if n == nil {
 		return nil, nil
 	}
@@ -132,27 +132,27 @@ func (e *Endpoint) BecauseSince(was map[string]uint64) (now map[string]uint64, s
 		return nil, nil
 	}
 	now, sums := make(map[string]uint64, len(n.all)), map[string]uint64{}
-	for word, answers := range n.all {
-		now[word] = answers
-		if answers > was[word] {
-			sums[word] = answers - was[word]
+	for chain, counts := range n.all {
+		now[chain] = counts
+		if counts > was[chain] {
+			sums[chain] = counts - was[chain]
 		}
 	}
-	return now, blames(sums)
+	return now, topCauses(sums)
 }
 
 // topCauses returns the most frequent chains, at most model.MaxBlames, and removes them from
 // counts.
-func blames(answers map[string]uint64) (all []model.Blame) {
-	for len(answers) > 0 && len(all) < model.MaxBlames {
+func topCauses(counts map[string]uint64) (all []model.Blame) {
+	for len(counts) > 0 && len(all) < model.MaxBlames {
 		most := ""
-		for word, n := range answers {
-			if most == "" || n > answers[most] || n == answers[most] && word < most {
-				most = word
+		for chain, n := range counts {
+			if most == "" || n > counts[most] || n == counts[most] && chain < most {
+				most = chain
 			}
 		}
-		all = append(all, model.Blame{Services: causechain.Services(most), Answers: answers[most]})
-		delete(answers, most)
+		all = append(all, model.Blame{Services: causechain.Services(most), Answers: counts[most]})
+		delete(counts, most)
 	}
 	return all
 }

@@ -6,11 +6,12 @@ import (
 	"testing/synctest"
 )
 
-// A bucket counts its successes elsewhere once it is busy, and loses none of them by that.
-func TestBusyBucket(t *testing.T) {
+// TestShardedBucketLosesNoSuccess checks that a busy bucket switches to a sharded counter without
+// losing a count.
+func TestShardedBucketLosesNoSuccess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := New("e", Config{FailureRatio: .5, ConsecutiveFailures: -1})
-		const successes = busy + 100
+		const successes = shardThreshold + 100
 		for range successes {
 			_ = b.Do(t.Context(), func(context.Context) error { return nil })
 		}

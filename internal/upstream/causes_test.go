@@ -9,8 +9,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// TestNamed checks what an endpoint's answers of the last ten seconds say, and those of an incident.
-func TestNamed(t *testing.T) {
+// TestCauses checks that an endpoint reports the cause chains of the last ten seconds, and those of
+// an incident.
+func TestCauses(t *testing.T) {
 	var none *Endpoint
 	none.Named(0, "payments")
 	if none.Because(0) != nil {
@@ -40,10 +41,10 @@ func TestNamed(t *testing.T) {
 	if all := e.Because(now + 11*time.Second); len(all) != 0 {
 		t.Errorf("still %v", all)
 	}
-	for i := range 100 * mostNamed {
+	for i := range 100 * maxCauses {
 		e.Named(now, fmt.Sprint("made-up-", i))
 	}
-	if all := e.Because(now); len(all) != model.MaxBlames || len(e.answers().all) > mostNamed || !slices.Equal(all[0].Services, []string{"payments", "ledger"}) {
-		t.Errorf("%d words are kept: %v", len(e.answers().all), all)
+	if all := e.Because(now); len(all) != model.MaxBlames || len(e.causeCounts().all) > maxCauses || !slices.Equal(all[0].Services, []string{"payments", "ledger"}) {
+		t.Errorf("%d words are kept: %v", len(e.causeCounts().all), all)
 	}
 }

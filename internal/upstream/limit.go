@@ -12,16 +12,16 @@ import (
 
 // classShares is the share of the concurrency limit that each class may fill, the highest class
 // first. Under overload, lower classes reach their share while capacity remains for higher ones.
-var parts = [criticality.Classes]float64{1.5, 1, .6, .3}
+var classShares = [criticality.Classes]float64{1.5, 1, .6, .3}
 
 // userHashShare is the most by which a user's hash lowers that share. Some users then have all
 // their calls served, rather than all users some of their calls.
-const turnPart = .25
+const userHashShare = .25
 
 // queuedShare scales the share of a call without any timeout once it has waited. Such calls keep
 // waiting in a lasting overload, and would leave no slot for the others. Other waiting calls keep
 // their full share, or new calls would starve them.
-const queuedPart = .9
+const queuedShare = .9
 
 // Request describes an attempt that asks for admission.
 type Asker struct {
@@ -48,31 +48,31 @@ func (e *Endpoint) Enter(now time.Duration, a *model.Advice, as Asker) (limiter.
 	if e == nil || a.Ordered() {
 		return 0, limiter.None
 	}
-	c := e.caller(now, a, as)
-	c.Moved = e.hasMoved()
-	return e.window.Acquire(now, c)
+	c := e.limiterRequest(now, a, as)
+	c.Moved = e.trafficShifted()
+	return e.limiter.Acquire(now, c)
 }
 
 // trafficShifted reports whether a traffic spike at this endpoint is only a shift within the
 // service, as when another endpoint is ejected or the ejection of this one ends.
-func (e *Endpoint) hasMoved() bool {
+func (e *Endpoint) trafficShifted() bool {
 	all := e.service.Endpoints()
-	if len(all) < 2 || e.window.Healthy() {
+	if len(all) < 2 || e.limiter.Healthy() {
 		return false
 	}
 	var here, everywhere limiter.Demand
-	if here.Add(e.window); !here.IsSpike() {
+	if here.Add(e.limiter); !here.IsSpike() {
 		return false
 	}
 	for _, other := range all {
-		everywhere.Add(other.window)
+		everywhere.Add(other.limiter)
 	}
 	return !everywhere.IsSpike()
 }
 
 // HasCapacity reports whether Acquire would succeed.
 func (e *Endpoint) HasRoom(now time.Duration, a *model.Advice, as Asker) bool {
-	return e == nil || a.Ordered() || e.WatchOnly() || e.window.HasCapacity(now, e.caller(now, a, as))
+	return e == nil || a.Ordered() || e.WatchOnly() || e.limiter.HasCapacity(now, e.limiterRequest(now, a, as))
 }
 
 // AcquireFast is the fast path of Acquire for a healthy endpoint. If it returns false, call
@@ -81,19 +81,19 @@ func (e *Endpoint) Counted(now time.Duration) (limiter.Permit, bool) {
 	if e == nil {
 		return 0, true
 	}
-	return e.window.AcquireFast(now)
+	return e.limiter.AcquireFast(now)
 }
 
-func (e *Endpoint) caller(now time.Duration, a *model.Advice, as Asker) limiter.Request {
+func (e *Endpoint) limiterRequest(now time.Duration, a *model.Advice, as Asker) limiter.Request {
 	if as.Timeout <= 0 {
 		as.Timeout = coord.DefaultAttemptTimeout
 	}
-	part := parts[criticality.Of(as.Class)]
+	part := classShares[criticality.Of(as.Class)]
 	if as.Turn != 0 {
-		part -= turnPart * as.Turn.Unit(0)
+		part -= userHashShare * as.Turn.Unit(0)
 	}
 	if as.Queued && as.Unsaid {
-		part *= queuedPart
+		part *= queuedShare
 	}
 	return limiter.Request{Overloaded: a.Phi < model.PhiFull && a.Coordinated() && a.Evidence.Strained(),
 		Timeout: as.Timeout, TimeoutFromClient: as.Chosen, TimeoutUnset: as.Unsaid, Retry: as.Retry, Queued: as.Queued, Ahead: as.Ahead, Share: part, PeersSucceed: a.Answers, ClusterManaged: a.Coordinated() && !a.Told, ClusterThrottles: a.Phi < model.PhiFull,
@@ -104,13 +104,13 @@ func (e *Endpoint) caller(now time.Duration, a *model.Advice, as Asker) limiter.
 // ReleaseFast is the fast path of Release for a healthy endpoint. If it returns false, call
 // Release.
 func (e *Endpoint) EndedWell(s limiter.Permit, took time.Duration) bool {
-	return e == nil || e.window.ReleaseFast(s, took)
+	return e == nil || e.limiter.ReleaseFast(s, took)
 }
 
 // Cancel returns a permit without recording an outcome.
 func (e *Endpoint) Leave(s limiter.Permit) {
 	if e != nil {
-		e.window.Cancel(s)
+		e.limiter.Cancel(s)
 	}
 }
 
@@ -119,23 +119,23 @@ func (e *Endpoint) Over(now time.Duration, s limiter.Permit, o model.Outcome, to
 	switch {
 	case e == nil:
 	case o == model.Neutral:
-		e.window.Cancel(s)
+		e.limiter.Cancel(s)
 	default:
 		a := e.Advice()
-		e.window.Release(now, s, limiter.Result{OK: o == model.Success, TimedOut: o == model.Slow, Latency: took, Timeout: timeout, PeersSucceed: a.Answers, PauseEnd: procpause.LastEnd(now)})
+		e.limiter.Release(now, s, limiter.Result{OK: o == model.Success, TimedOut: o == model.Slow, Latency: took, Timeout: timeout, PeersSucceed: a.Answers, PauseEnd: procpause.LastEnd(now)})
 	}
 }
 
 // RecordProxyTimeout reports to the limiter that a proxy timed out an attempt after took.
 func (e *Endpoint) CutOff(now, took time.Duration) {
 	if e != nil {
-		e.window.RecordProxyTimeout(now, took)
+		e.limiter.RecordProxyTimeout(now, took)
 	}
 }
 
 // LimiterHealthy reports whether the limiter restricts nothing, so that callers can skip
 // LimiterState.
-func (e *Endpoint) Calm() bool { return e == nil || e.window.Healthy() || e.WatchOnly() }
+func (e *Endpoint) Calm() bool { return e == nil || e.limiter.Healthy() || e.WatchOnly() }
 
 // LimiterState returns the state of the concurrency limiter. A nil or watch-only Endpoint has no
 // limit.
@@ -143,5 +143,5 @@ func (e *Endpoint) Window(now time.Duration) limiter.State {
 	if e == nil || e.WatchOnly() {
 		return limiter.State{AdmitRatio: 1}
 	}
-	return e.window.State(now)
+	return e.limiter.State(now)
 }

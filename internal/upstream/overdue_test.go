@@ -8,17 +8,18 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// TestLate sends ten attempts a second for three seconds, and reads each quarter of a second how many are late.
-func TestLate(t *testing.T) {
+// TestOverdue checks that overdue attempts are counted, with ten attempts per second for three
+// seconds and a reading every 250 ms.
+func TestOverdue(t *testing.T) {
 	const never = time.Hour
 	for name, tc := range map[string]struct {
-		timeout time.Duration
-		usual   time.Duration // what attempts took before
-		takes   time.Duration
-		patient bool
-		untimed bool
-		least   uint64 // late in the end
-		most    uint64
+		timeout   time.Duration
+		usual     time.Duration // what attempts took before
+		takes     time.Duration
+		longLived bool
+		untimed   bool
+		least     uint64 // late in the end
+		most      uint64
 	}{
 		"answers come":                       {takes: 20 * time.Millisecond},
 		"no answers come":                    {takes: never, least: 12, most: 20},
@@ -27,7 +28,7 @@ func TestLate(t *testing.T) {
 		"attempts end at their timeout":      {timeout: time.Second, takes: time.Second},
 		"they may take longer":               {timeout: 2 * time.Second, takes: never, least: 2, most: 10},
 		"they usually take long":             {usual: 200 * time.Millisecond, takes: never, least: 2, most: 10},
-		"they wait for news by their nature": {takes: never, patient: true},
+		"they wait for news by their nature": {takes: never, longLived: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -41,7 +42,7 @@ func TestLate(t *testing.T) {
 					for i := range 5 {
 						if (5*tick+i)%2 == 0 {
 							a := e.Send(e.Advice(), tc.timeout, false, 0)
-							if tc.patient {
+							if tc.longLived {
 								a = a.Patient()
 							}
 							time.AfterFunc(tc.takes, func() { a.End(model.Neutral, 0) })

@@ -8,7 +8,7 @@ import (
 )
 
 // localHistory holds the totals of this process's attempts at each tick of the last two seconds.
-type own struct {
+type localHistory struct {
 	seen [9]reading // newest first
 }
 
@@ -19,7 +19,7 @@ type reading struct {
 	demand, ok, failSlow, failFast uint32
 }
 
-func (o *own) note(now time.Duration, t *model.Totals) {
+func (o *localHistory) record(now time.Duration, t *model.Totals) {
 	copy(o.seen[1:], o.seen[:])
 	o.seen[0] = reading{now, t.OKLatency, uint32(t.Demand), uint32(t.OK), uint32(t.FailSlow), uint32(t.FailFast)}
 }
@@ -31,12 +31,12 @@ func (e *Endpoint) Own() model.Evidence {
 		return model.Evidence{}
 	}
 	now := clock.Now()
-	w := e.window.State(now)
+	w := e.limiter.State(now)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	is, was := &e.own.seen[0], &e.own.seen[0]
-	for i := range e.own.seen {
-		if s := &e.own.seen[i]; s.at > 0 {
+	is, was := &e.history.seen[0], &e.history.seen[0]
+	for i := range e.history.seen {
+		if s := &e.history.seen[i]; s.at > 0 {
 			was = s
 		}
 	}

@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// TestGoneWhileOthersAreAnswered checks that an attempt which was cancelled is no evidence if somebody had an answer meanwhile.
-func TestGoneWhileOthersAreAnswered(t *testing.T) {
+// TestCancelledWhileOthersSucceed checks that a cancelled attempt is no evidence if another attempt
+// succeeded while it ran.
+func TestCancelledWhileOthersSucceed(t *testing.T) {
 	const usual, took, now = 5 * time.Millisecond, time.Second, time.Minute
 	for _, tc := range []struct {
 		answered  time.Duration // when somebody was; 0: nobody ever
@@ -32,17 +33,17 @@ func TestGoneWhileOthersAreAnswered(t *testing.T) {
 	}
 }
 
-// TestImpatientCallers has callers give up shortly after nearly all answers came, as when an overloaded server has become
-// so slow that none of them is answered in time any more. A few who do that are no evidence, and a long row is.
-func TestImpatientCallers(t *testing.T) {
+// TestStreakOfAbandonedAttempts checks that attempts abandoned shortly after the usual tail
+// latency, as at an overloaded server, are evidence only in a long streak.
+func TestStreakOfAbandonedAttempts(t *testing.T) {
 	const usual, patience = 200 * time.Millisecond, 230 * time.Millisecond
 	for _, w := range []Wait{{Timeout: time.Second, Own: true, Cancelled: true}, {Timeout: time.Second, Cancelled: true}, {Timeout: time.Second}} {
 		var g GivenUp
 		for range 200 {
 			g.Answered(usual)
 		}
-		for i := range 2 * mostMissed {
-			if overdue := g.Overdue(time.Duration(i)*time.Second, patience, 0, w); overdue != (i >= mostMissed) {
+		for i := range 2 * maxMissed {
+			if overdue := g.Overdue(time.Duration(i)*time.Second, patience, 0, w); overdue != (i >= maxMissed) {
 				t.Errorf("%+v: the %d. in a row is overdue: %v", w, i+1, overdue)
 			}
 		}

@@ -8,11 +8,12 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// TestGuestLeaves checks that an endpoint counts as home again when the one user has left that was a guest there.
-func TestGuestLeaves(t *testing.T) {
+// TestSpilloverUserLeaves checks that an endpoint counts as preferred again once its only spillover
+// user has left.
+func TestSpilloverUserLeaves(t *testing.T) {
 	e := NewService("svc").Endpoint("a")
-	home, guest := e.Join(nil), e.Join(nil)
-	home.Locate(model.Place{})
+	preferred, guest := e.Join(nil), e.Join(nil)
+	preferred.Locate(model.Place{})
 	guest.Locate(model.Place{Away: true})
 	enter := func() (refused bool) {
 		for range 10 { // more than a guest begins with

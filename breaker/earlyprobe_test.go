@@ -45,9 +45,9 @@ func TestHasten(t *testing.T) {
 	})
 }
 
-// TestHastenOverrulesNobody checks that Hasten does nothing if the cluster or an operator
-// has decided.
-func TestHastenOverrulesNobody(t *testing.T) {
+// TestHastenRespectsAdvice checks that Hasten does nothing if the cluster or an operator has
+// decided.
+func TestHastenRespectsAdvice(t *testing.T) {
 	for name, a := range map[string]model.Advice{
 		"retries are off": {Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster},
 		"frozen":          {Phi: model.PhiFull, Frozen: true},
@@ -65,9 +65,9 @@ func TestHastenOverrulesNobody(t *testing.T) {
 	}
 }
 
-// TestLoneEndpointIsProbedSoon checks that the breaker of a group's only endpoint lets a probe through after half a second.
-// That holds in a cluster too if nobody there has decided, as where replicas make few calls.
-func TestLoneEndpointIsProbedSoon(t *testing.T) {
+// TestOnlyEndpointIsProbedEarly checks that the breaker of a group's only endpoint admits a probe
+// after 0.5 s. That also holds in a cluster without a verdict, as when replicas make few calls.
+func TestOnlyEndpointIsProbedEarly(t *testing.T) {
 	for name, a := range map[string]model.Advice{
 		"nobody is heard":      {Phi: model.PhiFull},
 		"the cluster is quiet": {Phi: model.PhiFull, Fresh: 3, Lately: true},

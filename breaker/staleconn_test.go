@@ -11,9 +11,9 @@ import (
 	"github.com/murmuration-go/murmuration/breaker"
 )
 
-// TestOldConnections checks that a breaker stays closed while calls use up connections to a server that has been replaced, and that it
-// opens if new connections break, too.
-func TestOldConnections(t *testing.T) {
+// TestStaleConnections checks that a breaker stays closed while calls use up connections to a
+// server that has been replaced, and that it opens if new connections break too.
+func TestStaleConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := breaker.New("db", breaker.Config{})
 		call := func(err error) error {

@@ -1,0 +1,137 @@
+package upstream
+
+import (
+	"cmp"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/model/criticality"
+)
+
+var noAdvice = &model.Advice{Phi: model.PhiFull}
+
+// Advice returns the advice in force. It is never nil.
+func (e *Endpoint) Advice() *model.Advice {
+	if e == nil {
+		return noAdvice
+	}
+	return e.advice.Load()
+}
+
+// Publish puts a in force and sets its Tag and Era. In shadow mode it only records a. The tagged
+// counters restart from zero when the admit ratio changes. Only the cluster's driver calls Publish.
+func (e *Endpoint) Publish(a model.Advice) {
+	if e != nil {
+		e.update(func(*model.Advice) model.Advice { return a })
+	}
+}
+
+// republish publishes the cluster's last advice again, after a change of a local setting that
+// affects it, such as shadow mode.
+func (e *Endpoint) republish() {
+	e.update(func(was *model.Advice) model.Advice { return *was.Given() })
+}
+
+// update changes the advice, and then notifies routing watchers, wait queues and observers.
+func (e *Endpoint) update(next func(was *model.Advice) model.Advice) {
+	was, is := e.change(next)
+	if is.Routing != was.Routing {
+		e.service.rerouted()
+	}
+	if is.Outage.EndsOutage(was.Outage) {
+		e.limiter.RecordPeerRecovery()
+		for _, q := range e.service.queues() {
+			q.Recovered()
+		}
+	}
+	e.observe()
+}
+
+// begin is Publish for a new endpoint that no caller can see yet. Its tags continue from a's.
+func (e *Endpoint) begin(a model.Advice) {
+	if a == Alone && e.service.InShadow() == 0 {
+		e.advice.Store(&Alone)
+		return
+	}
+	e.advice.Store(&model.Advice{Phi: model.PhiFull, Tag: a.Tag})
+	e.change(func(*model.Advice) model.Advice { return a })
+}
+
+// change replaces the advice with the result of next. It returns the advice in force before and
+// after the change.
+func (e *Endpoint) change(next func(was *model.Advice) model.Advice) (was, is *model.Advice) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	was = e.advice.Load()
+	if !e.ended {
+		given := next(was)
+		e.apply(was, &given)
+	}
+	return was, e.advice.Load()
+}
+
+// apply replaces the advice old with given. In shadow mode it installs standalone advice that
+// refers to given. The caller must hold mu.
+func (e *Endpoint) apply(old, given *model.Advice) {
+	if given.Outage.State == model.Failing && e.tolerant() {
+		given.Outage = model.Outage{}
+	}
+	if was := old.Given(); given.Phi == was.Phi {
+		given.Tag, given.Counts = was.Tag, was.Counts
+	} else {
+		given.Tag, given.Counts = was.Tag+1, new(counters)
+		e.collect(e.countsOf(was), &e.tagged, true)
+		e.tagged = model.TagCounts{}
+	}
+	given.BeginFrom(old.Given())
+	given.Cut = e.cut(given)
+	a := given
+	if e.service.InShadow() != 0 {
+		a = shadowAdvice(given)
+	}
+	if a.Era = old.Era; old.Binds() && !a.Binds() || a.Outage.EndsOutage(old.Outage) {
+		a.Era++
+	}
+	if a.Outage.Down() && !old.Outage.Down() {
+		e.tally().gate.reset()
+	}
+	e.prepareRefusals(a)
+	burn := func(a *model.Advice) bool {
+		return a.Outage.Down() || !a.Told && (a.Phi < model.PhiFull || a.RetryMode() == coord.RetryNone)
+	}
+	if was := cmp.Or(e.logged, old); !skipLog(was, a) {
+		// The decision is logged before the advice is stored, so that a refused caller finds it.
+		if d, ok := decision(e.name, was, a); ok {
+			e.service.log.Add(d)
+		}
+		e.logged = a
+	}
+	if d, ok := ejectionDecision(e.name, old, a); ok {
+		e.service.log.Add(d)
+	}
+	e.advice.Store(a)
+	if burn(a) && !burn(old) {
+		e.service.burns.Add(1)
+	}
+}
+
+// prepareRefusals creates the errors for the first attempts that the advice refuses, so that
+// refusing a call does not allocate.
+func (e *Endpoint) prepareRefusals(a *model.Advice) {
+	f := e.service.refusal.Load()
+	if f == nil || (a.Told || a.Phi == model.PhiFull) && !a.Outage.Down() {
+		return
+	}
+	a.Look = e.Look(clock.Now())
+	if a.Cut == (model.Cut{}) {
+		a.Refusal, a.Refusals = (*f)(e.service.name, e.name, a, criticality.Critical), nil
+		return
+	}
+	a.Refusal, a.Refusals = nil, new([criticality.Classes]error)
+	for i, q := range a.Cut {
+		if q < model.PhiFull {
+			a.Refusals[i] = (*f)(e.service.name, e.name, a, criticality.CriticalPlus+criticality.Class(i))
+		}
+	}
+}
