@@ -179,7 +179,8 @@ func (b *Breaker) replace(a *model.Advice, now time.Duration) *local {
 		b.mu.Unlock() // another goroutine has replaced it
 		return old
 	}
-	probation := old.era >= a.Era && old.probe.Load() != nil // a breaker that has merely been unused starts like a new one
+	// Only a stuck probe leads to probation. A breaker that was merely idle starts like a new one.
+	probation := old.era >= a.Era && old.probe.Load() != nil
 	return b.install(old, newLocal(b, max(old.era, a.Era), probation))
 }
 
