@@ -7,145 +7,153 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
-// Advice is what a member concludes from the fresh verdicts about one endpoint. It is immutable
-// once published; readers load it with one atomic read.
+// Advice is what is in force for one endpoint at a replica. It is derived from the aggregators'
+// fresh verdicts and from operators' overrides. It is immutable once published, so that readers
+// need only one atomic load.
 type Advice struct {
-	Phi  Phi        // fraction of first tries that may go
-	Mode coord.Mode // which retries may go
+	Phi  Phi        // fraction of first attempts that may be sent
+	Mode coord.Mode // which retries may be sent
 
-	// Mix is how the first attempts of all members spread over the classes; zero while nothing is restricted, or if
-	// nobody uses classes. Cut is what it comes to for the members' calls of each class. It is set when the advice is published.
+	// Mix is the distribution of all members' first attempts over the criticality classes. It is
+	// zero while nothing is restricted, or if no caller uses classes. ByClass is the resulting
+	// admit ratio of each class, and is set when the advice is published.
 	Mix Mix
 	Cut Cut
 
-	// Outage is the state of the circuit breaker that the members share. It applies whatever Told says.
+	// Outage is the state of the shared circuit breaker. It applies even if Advisory is set.
 	Outage Outage
 
-	// Source is who decided. It is SourceLocal when only local rules are in force.
+	// Source is who made the decision. It is SourceLocal when only local rules are in force.
 	Source Source
 
-	// Told says that Phi is only what the cluster tells, or what this process's own window has let through: nobody applies it.
-	// A process that makes enough calls knows sooner than the cluster how many may be under way.
+	// Advisory means that AdmitRatio is informational and is not enforced. The ratio is then the
+	// cluster's estimate, or the fraction that the local concurrency limit has admitted. A process
+	// with enough traffic finds the right concurrency sooner than the cluster does.
 	Told bool
 
-	// Answers says that two stewards see the endpoint answer others. A member whose own calls get none then knows that it
-	// does not stand still. With Told it is set only where calls vanish.
+	// PeersSucceed means that two aggregators see the endpoint respond to other members. A member
+	// whose own calls get no response can then rule out that the endpoint has stalled. If Advisory
+	// is set, it is true only where requests are being lost.
 	Answers bool
 
-	// Scripted says that a test has set the advice. Calls do not wait for it to change.
+	// Scripted means that a test has set the advice. Calls do not wait for it to change.
 	Scripted bool
 
-	// Frozen says that an operator has frozen the endpoint while the cluster restricted
-	// nothing. The local breaker then keeps its state.
+	// Frozen means that an operator froze the endpoint while the cluster restricted nothing. The
+	// local breaker then keeps its state.
 	Frozen bool
 
-	// Relief is the share of the first attempts drawn for this endpoint that are drawn again, because its
-	// siblings have less to do.
+	// Rebalance is the probability that the balancer picks again after it has picked this endpoint
+	// for a first attempt, because the endpoint's siblings are less loaded.
 	Relief Share
 
-	// Spillover is how many attempts a second this member may send here in place of a nearer endpoint,
-	// by the endpoint's capacity. It is 0 if the cluster has set no limit.
+	// Spillover is how many attempts per second this member may send to the endpoint in place of a
+	// nearer one, given the endpoint's capacity. It is 0 if the cluster has set no limit.
 	Spillover float32
 
-	// Avoid is the share of the first attempts drawn for this endpoint that go to its siblings instead,
-	// because these do much better, and Fault is the reason; see package avoid. Avoiding says why
-	// this is so, and may be nil while it is not.
+	// Eject is the fraction of the endpoint's first attempts that outlier detection sends to its
+	// siblings instead, and Fault is the reason; see package outlier. Ejection holds the evidence,
+	// and may be nil while Eject is 0.
 	Avoid Phi
 	Fault Fault
 	*Avoiding
 
-	// Fresh is the number of stewards whose verdict is fresh.
+	// FreshVerdicts is the number of aggregators whose verdict is fresh.
 	//
-	// Lately says that there were at least two a short time ago. Stewards change, and until the
-	// new ones have spoken no member should act on its own.
+	// RecentlyCoordinated means that at least two verdicts were fresh a short time ago. When the
+	// aggregators change, members must not act on their own before the new ones have sent verdicts.
 	//
-	// Well is about the local time as of which two stewards had seen most attempts succeed; 0
-	// if never. It is needed because stewards that report no trouble may just have seen no
-	// attempts. WellFrom is since when they have seen successes without a gap.
+	// HealthyUntil is approximately the latest local time at which two aggregators saw most
+	// attempts succeed, or 0 if they never have. It is needed because aggregators that report no
+	// problem may simply have seen no attempts. HealthyFrom is the start of that unbroken period of
+	// successes.
 	Fresh          int
 	Lately         bool
 	Well, WellFrom time.Duration
 
-	// Shaky is the last advice that held back calls, for a while after it has ended; see Troubled. It is nil where the endpoint is the
-	// only one, and with Told.
+	// RecentlyThrottled is the last advice that throttled calls, and is kept for a while after the
+	// throttling has ended; see Degraded. It is nil if the service has no other endpoint, or if
+	// Advisory is set.
 	Shaky *Advice
 
-	// Tag numbers the periods in which Phi did not change; it grows by one with every change of
-	// Phi. Era grows by one whenever a restriction or an outage ends, which is when local breakers start
-	// afresh. Both are set when the advice is published.
+	// Tag identifies a period with a constant AdmitRatio, and increases by one whenever the ratio
+	// changes. Generation increases by one whenever a restriction or an outage ends, which resets
+	// the local breakers. Both are set when the advice is published.
 	Tag, Era uint64
 
-	// Evidence is the evidence of the steward whose verdict decided. AsOf is the local time at
+	// Evidence comes from the aggregator whose verdict was decisive. AsOf is the local time at
 	// which it was current.
 	Evidence Evidence
 	AsOf     time.Duration
 
-	// Begun says why the endpoint began to be restricted, and is nil while it is not. It is set when the advice is
-	// published.
+	// Onset records why the restriction began, and is nil while there is no restriction. It is set
+	// when the advice is published.
 	Begun *Beginning
 
-	// SlowFrom is the latency above which the cluster calls a success slow; 0 when unknown.
+	// SlowFrom is the latency above which the cluster counts a success as slow, or 0 if unknown.
 	SlowFrom time.Duration
 
-	Speed Speed // by the reports of all members
+	Speed Speed // latency according to the reports of all members
 
-	Usual float64 // calls a second that a member usually makes, to within a third; 0: unknown
-	Fleet int     // how many members call the endpoint, to within half; 0: unknown
+	Usual float64 // a member's usual calls per second, to within a third; 0 if unknown
+	Fleet int     // members that call the endpoint, to within half; 0 if unknown
 
-	// Until is the local time until which retries to the endpoint must wait, because it has
-	// asked at least two members for that (pushback); 0 if it has not. First attempts do not
+	// PushbackUntil is the local time until which retries to the endpoint must wait, because it has
+	// sent pushback to at least two members. It is 0 if there is no pushback. First attempts do not
 	// wait.
 	Until time.Duration
 
-	// Failing is about how many members have seen attempts fail lately. The more there are, the
-	// further retries are spread out. It is 0 when unknown.
+	// FailingMembers is the approximate number of members that have recently seen attempts fail, or
+	// 0 if unknown. The higher it is, the more widely retries are spread out in time.
 	Failing int
 
-	// Override is the operator's order that decided, if Source is SourceOperator. Routing is
-	// the order that says where first attempts go; it decides nothing else.
+	// Override is the override that decides admission, if Source is SourceOperator. Routing is the
+	// override that directs first attempts, and has no other effect.
 	Override, Routing *Override
 
-	// RetriesOff is the order that turns retries off, whatever Mode says. Everything else works
-	// as usual: failed calls may be diverted, and the local breaker decides.
+	// RetriesOff is the override that disables retries, regardless of Mode. Everything else works
+	// as usual: failed calls may be diverted, and the local breaker applies.
 	RetriesOff   *Override
-	RetriesOffAt time.Duration // since when it has been in force here
+	RetriesOffAt time.Duration // local time at which RetriesOff took effect
 
-	// Refusal is the error that a dimmed first attempt gets. It is prepared once per change of
-	// advice, so that a refusal allocates nothing, and set when the advice is published. If there is a Cut,
-	// Refusals has an error for each class instead, the highest first.
+	// Refusal is the error for a throttled first attempt. It is prepared when the advice is
+	// published, so that refusing a call allocates nothing. If ByClass is set, Refusals holds one
+	// error per class instead, highest class first.
 	Refusal  error
 	Refusals *[criticality.Classes]error
-	Look     string // ends their texts, if it is known for whom the endpoint fails
+	Look     string // suffix of these errors that names a failing dependency, if known
 
-	// Shadow is what the cluster and operators advise while this process is in shadow mode and
-	// does not follow it; else nil. All other fields then say what this process decides by itself.
+	// Shadow is what the cluster and operators advise while this process is in shadow mode and does
+	// not follow them. All other fields then hold the process's own decisions. It is nil outside
+	// shadow mode.
 	Shadow *Advice
 
-	// Counts counts the attempts that are sent under the advice. It is set when the advice is
-	// published, and only package board knows what it is.
+	// Counts holds the counters for attempts sent under this advice. It is set when the advice is
+	// published, and its type is private to package upstream.
 	Counts any
 }
 
-// Avoiding says why first attempts avoid an endpoint.
+// Ejection records why and when the cluster ejected an endpoint.
 type Avoiding struct {
 	AvoidedOn Evidence
-	AvoidedAt time.Duration // the local time since when they do, and at which the evidence was current
+	AvoidedAt time.Duration // local time of the ejection, at which the evidence was current
 }
 
-// InForce reports whether the advice restricts something or is an operator's override, which may also
-// let everything through. Advice that only delays or spreads retries is not in force.
+// InForce reports whether the advice restricts calls or comes from an override, even one that
+// admits everything. Advice that only delays or spreads out retries is not in force.
 func (a *Advice) InForce() bool { return a.limits() || a.Outage.Down() }
 
-// Binds reports whether the advice replaces the local breaker. Advice that only informs this member does
-// not, and neither does the shared circuit breaker, which applies in addition.
+// ReplacesBreaker reports whether the advice takes the place of the local breaker. Advisory advice
+// does not. Neither does the shared circuit breaker, which applies in addition to the local one.
 func (a *Advice) Binds() bool { return !a.Told && a.limits() }
 
 func (a *Advice) limits() bool {
 	return a.Phi < PhiFull || a.Mode != coord.RetryAll || a.Source == SourceOperator
 }
 
-// Admitted returns the fraction of first attempts that errors, states and the log give while the shared
-// circuit breaker is not closed. Probes of an endpoint that fails fast do not count, as with a local breaker.
+// OutageAdmitRatio returns the admit ratio that errors, states and logs report while the shared
+// circuit breaker is not closed. As with a local breaker, probes of an endpoint that fails fast are
+// not counted.
 func (a *Advice) Admitted() Phi {
 	if a.Outage.State == Unresponsive {
 		return min(a.Phi, Probed)
@@ -153,7 +161,7 @@ func (a *Advice) Admitted() Phi {
 	return 0
 }
 
-// RetryMode returns which retries are allowed, with operators' orders taken into account.
+// RetryMode returns which retries are allowed, taking overrides into account.
 func (a *Advice) RetryMode() coord.Mode {
 	if a.RetriesOff != nil {
 		return coord.RetryNone
@@ -161,20 +169,22 @@ func (a *Advice) RetryMode() coord.Mode {
 	return a.Mode
 }
 
-// Retries reports whether the endpoint gets any retries.
+// AllowsRetries reports whether any retries may be sent to the endpoint.
 func (a *Advice) Retries() bool {
 	return a.RetryMode() != coord.RetryNone && (a.Phi == PhiFull || a.Told) && (a.Shaky == nil || a.Ordered()) && !a.Outage.Down()
 }
 
-// Troubled reports whether anything is in force at the endpoint, or calls were held back a moment ago. Then it gets neither retries nor
-// the calls of its siblings. If all are overloaded, the first one to recover would get those of all, for as long as the cluster needs to
-// say so.
+// Degraded reports whether advice is in force or the endpoint was recently throttled. A degraded
+// endpoint receives neither retries nor its siblings' calls. Otherwise, when all endpoints are
+// overloaded, the first one to recover would receive the excess of all the others until the cluster
+// reacted.
 func (a *Advice) Troubled() bool { return a.InForce() || a.Shaky != nil }
 
-// Ordered reports whether an operator has set Phi, and not the cluster.
+// Overridden reports whether an operator, rather than the cluster, has set AdmitRatio.
 func (a *Advice) Ordered() bool { return a.Source == SourceOperator || a.Frozen }
 
-// Lets returns the share of the first attempts of a class that may go. It is the same for all while nobody uses classes.
+// AdmitRatioOf returns the admit ratio for first attempts of class c. It is the same for all
+// classes if no caller uses them.
 func (a *Advice) Lets(c criticality.Class) Phi {
 	if a.Cut == (Cut{}) {
 		return a.Phi
@@ -182,7 +192,8 @@ func (a *Advice) Lets(c criticality.Class) Phi {
 	return a.Cut[criticality.Of(c)]
 }
 
-// RefusalOf returns the error for a dimmed first attempt of a class, or nil if none is prepared.
+// RefusalOf returns the error for a throttled first attempt of class c, or nil if none has been
+// prepared.
 func (a *Advice) RefusalOf(c criticality.Class) error {
 	if a.Refusals != nil {
 		return a.Refusals[criticality.Of(c)]
@@ -190,19 +201,18 @@ func (a *Advice) RefusalOf(c criticality.Class) error {
 	return a.Refusal
 }
 
-// WellSince reports whether most attempts of other members succeeded all the time from before
-// the given local time until after it. If so, a member whose attempts failed at that time was
-// the only one.
+// HealthyAt reports whether the given local time lies inside a period in which most attempts of
+// other members succeeded. If so, a failure at that time affected only this member.
 func (a *Advice) WellSince(at time.Duration) bool { return a.WellFrom < at && at < a.Well }
 
-// Alone reports whether the member decides by itself, since it hears no cluster.
+// Standalone reports whether the member decides by itself because it receives too few verdicts.
 func (a *Advice) Alone() bool { return a.Told && !a.Coordinated() }
 
-// Coordinated reports whether at least two stewards are fresh, so that the cluster can be
-// expected to act on what this member sees.
+// Coordinated reports whether at least two verdicts are fresh, so that the cluster can be expected
+// to act on this member's reports.
 func (a *Advice) Coordinated() bool { return a.Fresh >= 2 }
 
-// Given returns what the cluster and operators advise, whether or not this process follows it.
+// Advised returns what the cluster and operators advise, whether or not this process follows it.
 func (a *Advice) Given() *Advice {
 	if a.Shadow != nil {
 		return a.Shadow
@@ -210,5 +220,6 @@ func (a *Advice) Given() *Advice {
 	return a
 }
 
-// SpilloverShare is how much of its capacity an endpoint may reach through spillover.
+// SpilloverShare is the fraction of its capacity up to which spillover traffic may load an
+// endpoint.
 const SpilloverShare = 0.75

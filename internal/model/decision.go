@@ -8,15 +8,17 @@ import (
 
 // Decision is a change in how calls to an endpoint are handled.
 type Decision struct {
-	At       time.Time     `json:"at"`                 // when it was decided
-	Endpoint string        `json:"endpoint"`           // which the decision is about
-	Source   Source        `json:"source"`             // who decided; local also when the cluster or an operator ceases to
-	State    string        `json:"state"`              // closed, half-open, open or dimmed
-	Phi      float64       `json:"phi"`                // fraction of first tries that may go
-	Retries  coord.Mode    `json:"retries"`            // which retries may go
-	Evidence Evidence      `json:"evidence,omitzero"`  // what it rests on
-	Age      time.Duration `json:"age,omitzero"`       // of the evidence, when it was decided
-	Override *Override     `json:"override,omitempty"` // of an operator that counts
-	Routing  *Override     `json:"routing,omitempty"`  // by which an operator has calls move
-	Avoided  *Avoidance    `json:"avoided,omitempty"`  // set if first attempts begin to avoid it, or cease to (Share 0); the rest is as before
+	At       time.Time     `json:"at"`                 // when the decision was made
+	Endpoint string        `json:"endpoint"`           // the endpoint that it applies to
+	Source   Source        `json:"source"`             // who decided; local when the cluster or an operator stops deciding
+	State    string        `json:"state"`              // closed, half-open, open or dimmed (throttled)
+	Phi      float64       `json:"phi"`                // admit ratio: fraction of first attempts that may be sent
+	Retries  coord.Mode    `json:"retries"`            // which retries may be sent
+	Evidence Evidence      `json:"evidence,omitzero"`  // what the decision is based on
+	Age      time.Duration `json:"age,omitzero"`       // age of the evidence at the time of the decision
+	Override *Override     `json:"override,omitempty"` // the override that applies, if any
+	Routing  *Override     `json:"routing,omitempty"`  // the override that redirects calls, if any
+	// Avoided is set if the decision ejects the endpoint, or ends its ejection (Share is then 0).
+	// The other restrictions are unchanged by such a decision.
+	Avoided *Avoidance `json:"avoided,omitempty"`
 }

@@ -1,5 +1,7 @@
-// Package model holds the words that the parts of the library share: what a member counts about an
-// endpoint, what the cluster and operators advise about it, on what evidence, and within which limits.
+// Package model defines the domain types that the other packages share: a member's counters for an
+// endpoint, the advice that results from the cluster's verdicts and operators' overrides, the
+// evidence behind it, and the status that is shown to users.
 //
-// It sits below everything else and knows neither calls nor a cluster. Package board is where those meet.
+// The package holds values and pure functions only, and depends on neither the request path nor the
+// cluster. Package upstream connects those two.
 package model

@@ -5,10 +5,10 @@ package model
 type Outage struct {
 	State OutageState
 
-	// ProbeChance is the probability that a member with a call to send may send it as a probe in one
-	// tick. Stewards set it so that the probes of all members add up to the fleet's probe rate. If the
-	// breaker is closed, a value above 0 tells members not to infer an outage from timeouts, as they do
-	// for verdicts of earlier releases.
+	// ProbeChance is the probability per tick that a member with a call to send may send it as a
+	// probe. Aggregators set it so that the probes of all members add up to the fleet's probe rate.
+	// If the breaker is closed, a value above 0 means that members must not infer an outage from
+	// timeouts, as they do for verdicts of earlier releases.
 	ProbeChance Phi
 }
 
@@ -23,7 +23,8 @@ const (
 	Failing                  // all attempts fail fast
 )
 
-// ProbeDemandUnit is what Totals.ProbeDemand grows by in a tick in which a member wants to send all the time.
+// ProbeDemandUnit is the increase of Totals.ProbeDemand in a tick throughout which a member has
+// calls to send.
 const ProbeDemandUnit = 16
 
 // Down reports whether only probes may go to the endpoint.
@@ -32,7 +33,7 @@ func (o Outage) Down() bool { return o.State == Unresponsive || o.State == Faili
 // EndsOutage reports whether a change from the state was to o means that a probe has succeeded.
 func (o Outage) EndsOutage(was Outage) bool { return was.Down() && o.State == Recovering }
 
-// Compare orders outages from the least to the most restrictive.
+// Compare sorts outages from the least to the most restrictive.
 func (o Outage) Compare(other Outage) int {
 	if o.State != other.State {
 		return int(o.State) - int(other.State)

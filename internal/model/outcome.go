@@ -7,20 +7,20 @@ type Outcome uint8
 const (
 	Success Outcome = iota
 	Failure         // the endpoint is at fault
-	Slow            // a failure that counts as slow whatever the clock says: a timeout
-	Neutral         // says nothing about the endpoint: the caller cancelled or made a mistake
+	Slow            // a failure that counts as slow regardless of its duration: a timeout
+	Neutral         // not evidence: the caller cancelled the attempt or made a mistake
 )
 
-// Ending is how an attempt ended, as whoever sent it sees it.
+// AttemptResult describes how an attempt ended, from the sender's point of view.
 type Ending struct {
 	OK       bool
-	Excused  bool // it failed, but through no fault of the endpoint
+	Excused  bool // the attempt failed through no fault of the endpoint
 	TimedOut bool
-	Left     bool // its caller waits no longer, whatever came of it
-	Overdue  bool // by then it had taken longer than it should
+	Left     bool // the caller stopped waiting, whatever the result
+	Overdue  bool // the attempt had already taken longer than expected by then
 }
 
-// Outcome returns what the ending says about the endpoint.
+// Outcome classifies the result as evidence about the endpoint.
 func (e Ending) Outcome() Outcome {
 	switch {
 	case e.Left && !e.Overdue:

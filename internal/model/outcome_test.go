@@ -2,7 +2,7 @@ package model
 
 import "testing"
 
-func TestEnding(t *testing.T) {
+func TestAttemptResult(t *testing.T) {
 	for _, tc := range []struct {
 		name string
 		is   Ending

@@ -14,9 +14,9 @@ import (
 
 var issued = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
 
-// TestWhichOrderCounts checks that an order about the endpoint outranks one about its service,
-// that among equals the later one counts, and that orders of different sorts work together.
-func TestWhichOrderCounts(t *testing.T) {
+// TestOverridePrecedence checks that an override of an endpoint outranks one of its service, that
+// the later of two equals applies, and that overrides of different categories combine.
+func TestOverridePrecedence(t *testing.T) {
 	on := func(id, endpoint string, kind model.OverrideKind, after time.Duration) *model.Override {
 		return &model.Override{ID: id, Service: "svc", Endpoint: endpoint, Kind: kind, Issued: issued.Add(after)}
 	}
@@ -42,9 +42,9 @@ func TestWhichOrderCounts(t *testing.T) {
 	})
 }
 
-// TestOrdersApplied checks that an order overrules the cluster in what it is about, and in
-// nothing else.
-func TestOrdersApplied(t *testing.T) {
+// TestOverridesApplied checks that an override takes precedence over the cluster only in the aspect
+// that it controls.
+func TestOverridesApplied(t *testing.T) {
 	advice := model.Advice{Phi: model.PhiOf(.25), Mode: coord.RetryRatio, Source: model.SourceCluster, Fresh: 3, Evidence: model.Evidence{Outcomes: 9}}
 	frozen := model.Advice{Phi: model.PhiOf(.5), Mode: coord.RetryAll}
 	x := func(kind model.OverrideKind) *model.Override { return &model.Override{Kind: kind} }
@@ -89,8 +89,8 @@ func TestOrdersApplied(t *testing.T) {
 	}
 }
 
-// TestEachKindDoesSomething checks that the table of kinds is complete: an order of each kind
-// has an effect, and only within its sort.
+// TestEachKindDoesSomething checks that the table of kinds is complete: an override of each kind
+// has an effect, and only within its category.
 func TestEachKindDoesSomething(t *testing.T) {
 	advice := model.Advice{Phi: model.PhiOf(.25), Mode: coord.RetryRatio, Source: model.SourceCluster, Fresh: 3}
 	for k := model.OverrideKind(1); k.Known(); k++ {
@@ -153,9 +153,9 @@ func TestOverrideKinds(t *testing.T) {
 	}
 }
 
-// TestUnknownKindsCountForNothing checks that an order of a later release has no effect and
-// does not cancel that of another order.
-func TestUnknownKindsCountForNothing(t *testing.T) {
+// TestUnknownKindsAreIgnored checks that an override of a later release has no effect and does not
+// displace another override.
+func TestUnknownKindsAreIgnored(t *testing.T) {
 	later := &model.Override{ID: "2", Service: "svc", Endpoint: "a", Kind: 200, Issued: issued.Add(time.Hour)}
 	freeze := &model.Override{ID: "1", Service: "svc", Endpoint: "a", Kind: model.Freeze, Issued: issued}
 	if o := model.OrdersOn([]*model.Override{later}, "svc", "a"); o != (model.Orders{}) {
@@ -169,7 +169,7 @@ func TestUnknownKindsCountForNothing(t *testing.T) {
 	}
 }
 
-// TestOverlap checks which orders may come into force where another one ends.
+// TestOverlap checks which overrides may come into force when another one ends.
 func TestOverlap(t *testing.T) {
 	at := func(k model.OverrideKind, service, endpoint string) *model.Override {
 		return &model.Override{Kind: k, Service: service, Endpoint: endpoint}

@@ -9,13 +9,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// OverrideKind is what an operator orders.
+// OverrideKind is what an override does.
 type OverrideKind uint8
 
 // The kinds of override. Later releases add theirs at the end; each kind needs a row in
 // overrideKinds.
 const (
-	Freeze      OverrideKind = iota + 1 // what is in force stays in force, whatever members see
+	Freeze      OverrideKind = iota + 1 // the current restrictions stay, whatever members observe
 	ForceClosed                         // every first attempt is sent, and retries as the budget allows
 	ForceOpen                           // nothing is sent
 	Drain                               // calls move to the other endpoints over several seconds
@@ -24,40 +24,41 @@ const (
 	LocalRules                          // members follow local rules only, in shadow mode
 )
 
-// sort is the subject of an order. For each endpoint only one order of each sort counts.
-type sort uint8
+// category is the aspect of a call that an override controls. Only one override per category
+// applies to an endpoint.
+type category uint8
 
 const (
-	admission sort = iota // how many first attempts are sent, and which retries
-	retries               // no retries, whatever the cluster advises
-	routing               // where first attempts go
-	shadow                // whether members follow the cluster and other orders at all
+	admission category = iota // how many first attempts are sent, and which retries
+	retries                   // no retries, whatever the cluster advises
+	routing                   // where first attempts go
+	shadow                    // whether members follow the cluster and other overrides
 )
 
-// overrideKinds describes what each kind does that this build obeys. Whatever an order does not
-// mention stays as the cluster advises. A new kind needs a constant above and a row here.
+// overrideKinds describes each kind that this build supports. Whatever an override does not control
+// stays as the cluster advises. A new kind needs a constant above and a row here.
 var overrideKinds = [...]struct {
-	name        string
-	oneEndpoint bool // it must name one endpoint and cannot cover a whole service
-	allOfIt     bool // it covers a whole service, or with AllServices every one, and names no endpoint
-	sort        sort // an order replaces others of the same sort
+	name         string
+	oneEndpoint  bool     // must name one endpoint, and cannot cover a whole service
+	wholeService bool     // covers a service, or all with AllServices, and names no endpoint
+	category     category // an override replaces others of the same category
 
-	// admit sets how many first attempts are sent and which retries, for orders of the sort
-	// admission. was is the advice that was in force when the order was given.
+	// admit sets the admit ratio and the retry mode, for overrides in the admission category. was
+	// is the advice that was in force when the override was issued.
 	admit func(a, was *Advice)
 
-	route Route // where first attempts go, for orders of the sort routing
+	route Route // where first attempts go, for overrides in the routing category
 }{
-	Freeze:      {name: "freeze", sort: admission, admit: freeze},
-	ForceClosed: {name: "force-closed", sort: admission, admit: func(a, _ *Advice) { a.Phi, a.Mode, a.Avoid, a.Relief = PhiFull, coord.RetryAll, 0, 0 }},
-	ForceOpen:   {name: "force-open", sort: admission, admit: func(a, _ *Advice) { a.Phi, a.Mode, a.Avoid = 0, coord.RetryNone, 0 }},
-	Drain:       {name: "drain", sort: routing, oneEndpoint: true, route: RouteAway},
-	Prefer:      {name: "prefer", sort: routing, oneEndpoint: true, route: RouteHere},
-	RetriesOff:  {name: "retries-off", sort: retries},
-	LocalRules:  {name: "local-rules", sort: shadow, allOfIt: true},
+	Freeze:      {name: "freeze", category: admission, admit: freeze},
+	ForceClosed: {name: "force-closed", category: admission, admit: func(a, _ *Advice) { a.Phi, a.Mode, a.Avoid, a.Relief = PhiFull, coord.RetryAll, 0, 0 }},
+	ForceOpen:   {name: "force-open", category: admission, admit: func(a, _ *Advice) { a.Phi, a.Mode, a.Avoid = 0, coord.RetryNone, 0 }},
+	Drain:       {name: "drain", category: routing, oneEndpoint: true, route: RouteAway},
+	Prefer:      {name: "prefer", category: routing, oneEndpoint: true, route: RouteHere},
+	RetriesOff:  {name: "retries-off", category: retries},
+	LocalRules:  {name: "local-rules", category: shadow, wholeService: true},
 }
 
-// freeze keeps what was in force.
+// freeze carries the previous restrictions over to the new advice.
 func freeze(a, was *Advice) {
 	a.Phi, a.Mode, a.Source, a.Frozen = was.Phi, was.Mode, SourceLocal, true
 	a.Avoid, a.Fault, a.Avoiding = was.Avoid, was.Fault, was.Avoiding
@@ -66,12 +67,12 @@ func freeze(a, was *Advice) {
 	}
 }
 
-// Route says where an operator wants an endpoint's first attempts to go.
+// Route is where an override directs an endpoint's first attempts.
 type Route uint8
 
 // The routes.
 const (
-	RouteUsual Route = iota // no order: to the endpoints where the member is at home
+	RouteUsual Route = iota // no override: to the member's preferred endpoints
 	RouteAway               // to the other endpoints
 	RouteHere               // the first attempts of all members go to this endpoint
 )
@@ -84,7 +85,7 @@ func (k OverrideKind) Route() Route {
 	return overrideKinds[k].route
 }
 
-// OverrideKinds returns the names of all kinds, for people to read.
+// OverrideKinds returns the names of all kinds as a comma-separated list.
 func OverrideKinds() string {
 	var names []string
 	for _, k := range overrideKinds[1:] {
@@ -93,18 +94,18 @@ func OverrideKinds() string {
 	return strings.Join(names, ", ")
 }
 
-// Known reports whether this process obeys orders of this kind. Orders of a kind that a later
-// release has added are kept and passed on like any other, but have no effect here.
+// Known reports whether this process supports overrides of this kind. Overrides of a kind that a
+// later release has added are stored and forwarded like any other, but have no effect here.
 func (k OverrideKind) Known() bool { return k > 0 && int(k) < len(overrideKinds) }
 
-// Valid is another name of Known.
+// Valid is the same as Known.
 func (k OverrideKind) Valid() bool { return k.Known() }
 
-// laterKind is the prefix for kinds without a name; their number follows.
+// laterKind is the prefix that precedes the number of a kind without a name.
 const laterKind = "kind-"
 
-// String returns the kind's name, or for example kind-7 if this build does not know the
-// seventh.
+// String returns the kind's name. For a kind that this build does not know, it returns the same as
+// Number.
 func (k OverrideKind) String() string {
 	switch {
 	case k == 0:
@@ -115,23 +116,23 @@ func (k OverrideKind) String() string {
 	return overrideKinds[k].name
 }
 
-// Number returns the text that every release can read, such as kind-7 for the seventh, known or
-// not.
+// Number returns the numeric form of the kind, such as "kind-7", which every release can parse
+// whether or not it knows the kind.
 func (k OverrideKind) Number() string { return laterKind + strconv.Itoa(int(k)) }
 
 // OneEndpoint reports whether an override of this kind must name one endpoint and cannot cover
 // a whole service.
 func (k OverrideKind) OneEndpoint() bool { return k.Known() && overrideKinds[k].oneEndpoint }
 
-// NoEndpoint reports whether an override of this kind must not name an endpoint, because it covers a
-// whole service, or with AllServices every one.
-func (k OverrideKind) NoEndpoint() bool { return k.Known() && overrideKinds[k].allOfIt }
+// NoEndpoint reports whether an override of this kind must not name an endpoint, because it covers
+// a whole service or, with the service "*", all services.
+func (k OverrideKind) NoEndpoint() bool { return k.Known() && overrideKinds[k].wholeService }
 
-// MarshalText writes what String returns.
+// MarshalText encodes the kind as String does.
 func (k OverrideKind) MarshalText() ([]byte, error) { return []byte(k.String()), nil }
 
-// UnmarshalText reads the name of a kind, or its number as String writes it. The error lists
-// the names of all kinds.
+// UnmarshalText decodes the name of a kind, or its numeric form (see Number). For any other text it
+// returns an error that lists the names of all kinds.
 func (k *OverrideKind) UnmarshalText(b []byte) error {
 	if n, ok := strings.CutPrefix(string(b), laterKind); ok {
 		if i, err := strconv.ParseUint(n, 10, 8); err == nil && i > 0 {
@@ -148,8 +149,8 @@ func (k *OverrideKind) UnmarshalText(b []byte) error {
 	return fmt.Errorf("unknown kind of override %q; the kinds are %s", b, OverrideKinds())
 }
 
-// UnmarshalJSON is like UnmarshalText, but reads any other text as 0, which is no kind. That
-// makes documents of later releases readable.
+// UnmarshalJSON is like UnmarshalText, but decodes unknown text as 0, which is not a valid kind.
+// This keeps the documents of later releases readable.
 func (k *OverrideKind) UnmarshalJSON(b []byte) error {
 	var text string
 	if err := json.Unmarshal(b, &text); err != nil {

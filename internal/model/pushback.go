@@ -3,20 +3,19 @@ package model
 import "time"
 
 const (
-	// MaxPushback is the longest time for which retries avoid an endpoint at its own request,
-	// whatever it asked for.
+	// MaxPushback caps the time for which an endpoint's pushback delays retries.
 	MaxPushback = 30 * time.Second
 
-	// PushbackTold is how long a pushback that one member has seen counts for others. Two
-	// members must have seen one within that time.
+	// PushbackWindow is how long a member reports a pushback that it has received. The pushback
+	// applies to the cluster only if two members have received one within this time.
 	PushbackTold = 5 * time.Second
 )
 
-// Pushback is an endpoint's request not to be sent retries for a while (Retry-After, or gRPC's
-// retry pushback), as one member has seen it. The zero Pushback means that there is none.
+// Pushback is an endpoint's request to delay retries (Retry-After, or gRPC's retry pushback), as
+// one member has received it. The zero Pushback means that there is none.
 type Pushback struct {
-	Left time.Duration // of the time that was asked for
-	Ago  time.Duration // when it was asked for
+	Left time.Duration // remaining part of the requested delay
+	Ago  time.Duration // time since the request was received
 }
 
 // Pushback returns how long retries to the endpoint must wait according to the cluster; 0 if

@@ -18,8 +18,8 @@ type LocalState struct {
 	InOutage     bool    // the shared circuit breaker is open, and applies to this process
 }
 
-// Restriction says which attempts a process may send to an endpoint, and who has decided that. Only
-// Advice.Restriction computes it, so that all views of an endpoint agree.
+// Restriction describes which attempts a process may send to an endpoint, and who decided that. It
+// is computed in one place, so that all views of an endpoint agree.
 type Restriction struct {
 	State      string  `json:"state"`           // closed, half-open, open or dimmed (throttled)
 	AdmitRatio float64 `json:"admit_ratio"`     // share of first attempts that may be sent
@@ -30,7 +30,7 @@ type Restriction struct {
 	DecidedBy Source `json:"decided_by"`
 
 	Retries          coord.Mode `json:"retries"`            // which retries may be sent
-	RetriesDecidedBy Source     `json:"retries_decided_by"` // who restricts them; local if nobody does
+	RetriesDecidedBy Source     `json:"retries_decided_by"` // who restricts retries; local if unrestricted
 }
 
 // Restricted reports whether any first attempts or retries are rejected.
@@ -38,10 +38,10 @@ func (r Restriction) Restricted() bool {
 	return r.State != StateClosed || r.Retries != coord.RetryAll
 }
 
-// Restriction combines the advice with the local state, in the order in which an attempt is checked:
-// an override, the shared circuit breaker, admission control, the local breaker, and the concurrency
-// limit. DecidedBy is therefore the Source of the errors that callers get. A verdict that this
-// process does not follow (see Told) restricts nothing.
+// Restriction combines the advice with the local state, in the sequence in which an attempt is
+// checked: an override, the shared circuit breaker, admission control, the local breaker, and the
+// concurrency limit. DecidedBy is therefore the Source of the errors that callers get. A verdict
+// that this process does not follow (see Advisory) restricts nothing.
 func (a *Advice) Restriction(l LocalState) Restriction {
 	r := Restriction{State: l.Breaker, AdmitRatio: 1, Shared: l.InOutage}
 	switch {

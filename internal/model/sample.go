@@ -5,32 +5,32 @@ import "time"
 // Sample is a reading of one endpoint's counters.
 type Sample struct {
 	Endpoint string
-	Phi      Phi  // the dimmer now applied
-	Ordered  bool // Phi is an operator's
-	Implicit bool `json:",omitempty"` // the attempts are those of retry.Do without a breaker; not sent to stewards
-	Sorts    bool // not all first attempts are admitted, and those of higher classes go first
-	Mix      Mix  // of the first attempts since the last reading that found any
-	Tag      uint64
+	Phi      Phi    // the admit ratio that is currently applied
+	Ordered  bool   // an override has set the admit ratio
+	Implicit bool   `json:",omitempty"` // retry.Do without a breaker; not sent to aggregators
+	Sorts    bool   // first attempts are throttled, lowest class first
+	Mix      Mix    // class mix of the most recent first attempts
+	Tag      uint64 // see Advice.Tag
 	Timeout  time.Duration
 	Totals   Totals
 	Tagged   TagCounts
-	Pushback Pushback // seen in the last PushbackTold
+	Pushback Pushback // received within the last PushbackWindow
 	Flow     Flow
 	Place    Place
 	Grounds  Grounds
 }
 
-// Grounds is the evidence for a Phi below 1 that the cluster has set, as its stewards sent it.
-// A newly appointed steward takes it over together with the Phi.
+// Grounds is the evidence for an admit ratio below 1 that the cluster has set, as the aggregators
+// sent it. A new aggregator takes it over together with the ratio.
 type Grounds struct {
 	Failures, Outcomes uint64
-	Window             time.Duration // reaches back from now
-	Latency            time.Duration // mean of the successes
+	Window             time.Duration // the period up to now that the counts cover
+	Latency            time.Duration // mean latency of the successes
 }
 
-// Totals are a member's cumulative counters for one endpoint. They only grow.
+// Totals are a member's cumulative counters for one endpoint. They never decrease.
 type Totals struct {
-	Demand    uint64        // first tries wanted, before dimming
+	Demand    uint64        // first attempts offered, before throttling
 	OK        uint64        // attempts that succeeded
 	OKLatency time.Duration // summed over OK, in whole microseconds; see LatencySince
 	FailSlow  uint64        // timed out, or took over half the attempt timeout
@@ -43,19 +43,20 @@ type Totals struct {
 	ProbeDemand uint64
 }
 
-// Flow holds further counters, which packages plan and avoid use in addition to the Totals.
+// Flow holds further counters, which aggregators and outlier detection use in addition to the
+// Totals. Waiting and Late are gauges; the others are cumulative.
 type Flow struct {
-	Sent     uint64 // attempts
-	Need     uint64 // calls whose first try failed, or was dimmed
-	Strained uint64 // successes that took longer than when all is well
-	Denied   uint64 // retries that the budget did not pay for
-	Waiting  uint64 // attempts under way now, but for those that wait by their nature; this and Late are the only numbers here that also fall
-	Late     uint64 // those of them that have had no answer for clearly longer than they should take
+	Sent     uint64 // attempts sent
+	Need     uint64 // calls whose first attempt failed or was throttled
+	Strained uint64 // successes that were slower than at a healthy endpoint
+	Denied   uint64 // retries that the budget denied
+	Waiting  uint64 // in-flight attempts, except those that are long-running by design
+	Late     uint64 // of Waiting, those that are clearly overdue
 }
 
-// TagCounts counts only the attempts that were sent under one tag.
+// TagCounts counts only the attempts that were sent under one Advice.Tag.
 type TagCounts struct {
-	Sent      uint64 // neutral outcomes are taken out again
+	Sent      uint64 // excludes attempts with a neutral outcome
 	OK        uint64
 	OKLatency time.Duration
 	FailSlow  uint64
@@ -65,8 +66,8 @@ type TagCounts struct {
 // Resolved returns the number of attempts whose outcome is known.
 func (c TagCounts) Resolved() uint64 { return c.OK + c.FailSlow + c.FailFast }
 
-// LatencyWrap is where summed latencies start again from zero, in microseconds. It is 285
-// years, which a thousand calls in flight add up in a hundred days.
+// LatencyWrap is the value at which summed latencies wrap around to zero, in microseconds. It is
+// 285 years, which a thousand in-flight calls accumulate in a hundred days.
 const LatencyWrap = 1 << 53
 
 // LatencySince returns the difference between two readings of the same summed latency.
@@ -80,9 +81,9 @@ func LatencySince(now, was time.Duration) time.Duration {
 // Place describes how a member uses an endpoint. The zero Place is that of a service without
 // zones.
 type Place struct {
-	Zone     string  // the member's
-	Capacity float64 // requests a second, as configured; 0: unknown
-	Target   uint16  // stands for the server that is called; 0: unknown
-	Away     bool    // the member is at home elsewhere: what it sends here is diverted
-	Yields   bool    // the member's sheddable calls give way to critical-plus calls from other zones
+	Zone     string  // the member's zone
+	Capacity float64 // configured requests per second; 0 if unknown
+	Target   uint16  // identifies the server that is called; 0 if unknown
+	Away     bool    // the member prefers other endpoints, so its traffic here is spillover
+	Yields   bool    // its sheddable calls yield to critical-plus calls from other zones
 }

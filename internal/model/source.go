@@ -2,18 +2,19 @@ package model
 
 import "fmt"
 
-// Source is who made a decision.
+// Source identifies who made a decision: this process, the cluster or an operator.
 type Source uint8
 
-// The sources of a decision, in rising order of authority.
+// The sources of a decision, from the lowest to the highest authority.
 const (
 	SourceLocal    Source = iota // this member, on its own evidence
-	SourceCluster                // the stewards, on pooled evidence
-	SourceOperator               // a person, by a signed override
+	SourceCluster                // the aggregators, on pooled evidence
+	SourceOperator               // an operator, with a signed override
 
 	lastSource Source = iota - 1 // the last source that this build knows
 )
 
+// String returns the name of the source: local, cluster or operator.
 func (s Source) String() string {
 	switch s {
 	case SourceLocal:
@@ -26,11 +27,11 @@ func (s Source) String() string {
 	return "unknown"
 }
 
-// MarshalText writes the source's name.
+// MarshalText encodes the source as its name.
 func (s Source) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// UnmarshalText reads what MarshalText has written. It reads a source that a later release has
-// added as SourceCluster, because it was not this member alone that decided.
+// UnmarshalText decodes the name of a source. A source added by a later release is decoded as
+// SourceCluster, because the decision was not a local one.
 func (s *Source) UnmarshalText(b []byte) error {
 	*s = named(b, lastSource, SourceCluster)
 	return nil

@@ -105,12 +105,13 @@ type EndpointStatus struct {
 	Serving bool `json:"serving"`          // an attempt has succeeded there within the last 10 s
 }
 
-// ServiceStatus says what the callers of a service experience in one process, and why.
+// ServiceStatus describes what the callers of a service experience in one process, and why.
 type ServiceStatus struct {
 	Service string `json:"service"`
 	Impact  Impact `json:"impact"`
 
-	// Summary is one sentence for people, such as "eu is unresponsive; calls go to us and succeed".
+	// Summary is a one-sentence description, such as "eu is unresponsive; calls go to us and
+	// succeed".
 	Summary string `json:"summary"`
 
 	// Cause is what is wrong with the unhealthy endpoints or, if there are none, why calls fail.
@@ -118,8 +119,8 @@ type ServiceStatus struct {
 	Cause     Cause  `json:"cause,omitempty"`
 	DecidedBy Source `json:"decided_by"`
 
-	// FailedOver says that calls succeed at the endpoints in Serving although a preferred one is unhealthy.
-	// Serving lists the healthy endpoints at which attempts have recently succeeded.
+	// FailedOver means that calls succeed at the endpoints in Serving although a preferred one is
+	// unhealthy. Serving lists the healthy endpoints at which attempts have recently succeeded.
 	FailedOver bool     `json:"failed_over,omitzero"`
 	Serving    []string `json:"serving,omitempty"`
 

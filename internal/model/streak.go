@@ -2,23 +2,23 @@ package model
 
 import "sync/atomic"
 
-// Streak tells whether an endpoint's last outcomes were successes. The zero Streak has seen no failure.
-// It is safe for concurrent use.
-type Streak struct{ lacks atomic.Int32 } // successes that are lacking since the last failure
+// Streak tracks whether an endpoint's most recent outcomes were all successes. The zero Streak has
+// seen no failure. It is safe for concurrent use.
+type Streak struct{ needed atomic.Int32 } // successes still needed to be clean
 
 // cleanAfter is how many successes in a row make an endpoint clean. With one failure in a thousand
 // it is clean 98 % of the time, with one in ten 12 %, and with one in two never.
 const cleanAfter = 20
 
-// Add adds an outcome. A success is a read only, unless there was a failure shortly before.
+// Add records an outcome. A success costs only an atomic load, unless it closely follows a failure.
 func (s *Streak) Add(o Outcome) {
 	switch {
 	case o == Failure || o == Slow:
-		s.lacks.Store(cleanAfter)
-	case o == Success && s.lacks.Load() > 0:
-		s.lacks.Add(-1)
+		s.needed.Store(cleanAfter)
+	case o == Success && s.needed.Load() > 0:
+		s.needed.Add(-1)
 	}
 }
 
-// Clean reports whether the last outcomes were successes.
-func (s *Streak) Clean() bool { return s.lacks.Load() <= 0 }
+// Clean reports whether cleanAfter successes have followed the last failure, if there was one.
+func (s *Streak) Clean() bool { return s.needed.Load() <= 0 }

@@ -11,8 +11,8 @@ type Coordinator interface {
 	// Attempted reports an attempt of retry.Do, unless a breaker reports the attempts of the service.
 	Attempted(Attempt)
 
-	// Grounds returns who has restricted retries to the endpoint and on what evidence. An empty name
-	// stands for any endpoint.
+	// Explain returns who has restricted retries to the endpoint, and on what evidence. An empty
+	// name stands for any endpoint.
 	Grounds(endpoint string) Decision
 }
 
@@ -21,19 +21,19 @@ func CoordinatorOf(s Service) Coordinator {
 	if c, ok := s.(Coordinator); ok {
 		return c
 	}
-	return nobody{}
+	return noCluster{}
 }
 
-func (nobody) Outage() (time.Duration, bool) { return 0, false }
-func (nobody) Attempted(Attempt)             {}
-func (nobody) Grounds(string) Decision       { return Decision{} }
+func (noCluster) Outage() (time.Duration, bool) { return 0, false }
+func (noCluster) Attempted(Attempt)             {}
+func (noCluster) Grounds(string) Decision       { return Decision{} }
 
 // Attempt is an attempt of retry.Do that has ended.
 type Attempt struct {
 	Number           int
 	Failed, TimedOut bool
 	Took, Timeout    time.Duration
-	Pause            time.Duration // that the server has asked for
+	Pause            time.Duration // delay that the server has requested (pushback)
 }
 
 // Decision describes how the cluster has affected a call. See retry.Decision for the fields.
@@ -41,14 +41,14 @@ type Decision struct {
 	Kind      DecisionKind
 	Service   string
 	Endpoint  string        // empty if the decision is about the whole service
-	Operator  bool          // an operator's override has decided, and not the cluster
-	Wait      time.Duration // for which the call is delayed
-	Age       time.Duration // of the evidence
+	Operator  bool          // the decision comes from an override, not from the cluster
+	Wait      time.Duration // how long the call is delayed
+	Age       time.Duration // age of the evidence
 	Reporters int           // members that have reported the evidence; 0 if unknown
-	Failures  uint64        // attempts that have failed
-	Outcomes  uint64        // attempts that have ended in any way
-	Fleet     FleetBudget   // for decisions about tokens
+	Failures  uint64        // failed attempts
+	Outcomes  uint64        // completed attempts
+	Fleet     FleetBudget   // set for decisions about tokens
 }
 
-// DecisionKind says what a Decision is about. Its value is the name that spans use.
+// DecisionKind identifies the subject of a Decision. Its value is the name that spans use.
 type DecisionKind string

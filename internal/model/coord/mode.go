@@ -6,12 +6,13 @@ type Mode uint8
 // The retry modes.
 const (
 	RetryAll   Mode = iota // all that the budget allows
-	RetryRatio             // only what first attempts and the stipend earn; no loans
-	RetryNone              // none at all
+	RetryRatio             // only retries earned by first attempts and the base rate; no loans
+	RetryNone              // no retries
 
 	LastMode = RetryNone // the last mode that this build knows
 )
 
+// String returns the name of the mode: all, ratio or none.
 func (m Mode) String() string {
 	switch m {
 	case RetryAll:
@@ -24,11 +25,11 @@ func (m Mode) String() string {
 	return "unknown"
 }
 
-// MarshalText writes the mode's name.
+// MarshalText encodes the mode as its name.
 func (m Mode) MarshalText() ([]byte, error) { return []byte(m.String()), nil }
 
-// UnmarshalText reads what MarshalText has written. It reads a mode that a later release has
-// added as RetryNone.
+// UnmarshalText decodes the name of a mode. A mode added by a later release is decoded as
+// RetryNone.
 func (m *Mode) UnmarshalText(b []byte) error {
 	for *m = RetryAll; *m < LastMode && m.String() != string(b); {
 		*m++

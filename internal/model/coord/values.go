@@ -34,7 +34,7 @@ func (v Values) Flag(name string, yes bool) Values {
 	return v.Number(name, 1)
 }
 
-// Text adds a text.
+// Text adds a string, unless it is empty.
 func (v Values) Text(name, s string) Values {
 	if s == "" {
 		return v
@@ -44,17 +44,18 @@ func (v Values) Text(name, s string) Values {
 
 func (v Values) text(s string) Values { return append(binary.AppendUvarint(v, uint64(len(s))), s...) }
 
-// Hash is 64-bit FNV-1a.
+// Hash returns the 64-bit FNV-1a hash of the values.
 func (v Values) Hash() uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write(v)
 	return h.Sum64()
 }
 
-// PolicyHashes say in which parts two policies differ. Each is 0 if there is no such part.
+// PolicyHashes holds a hash of each part of a policy, to show where two policies differ. A hash is
+// 0 if the policy has no such part.
 type PolicyHashes struct {
-	All      uint32 // of all settings
-	Group    uint32 // the endpoints, and the settings of retries
-	Budget   uint32
-	Breakers uint32 // of the endpoints
+	All      uint32 // all settings
+	Group    uint32 // the endpoints and the retry settings
+	Budget   uint32 // the retry budget
+	Breakers uint32 // the endpoints' breakers
 }

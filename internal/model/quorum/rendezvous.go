@@ -1,10 +1,6 @@
-// Package quorum selects the stewards of a service: the live members that rank highest by
-// rendezvous hashing (Thaler and Ravishankar, 1998). All members with the same list select the
-// same stewards. When a member joins or leaves, stewards change only for the services for which
-// it ranks high.
 package quorum
 
-// Stewards is the number of stewards of each service.
+// Aggregators is the number of aggregators of each service.
 const Stewards = 3
 
 // Hash is the 64-bit FNV-1a hash.
@@ -17,8 +13,8 @@ func Hash(s string) uint64 {
 	return h
 }
 
-// Mix is the output function of SplitMix64 (Steele, Lea and Flood, 2014) without its increment. It maps numbers one to one and sends
-// neighbours far apart.
+// Mix is the output function of SplitMix64 (Steele, Lea and Flood, 2014) without its increment. It
+// is a bijection that maps adjacent numbers far apart.
 func Mix(z uint64) uint64 {
 	z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9
 	z = (z ^ (z >> 27)) * 0x94d049bb133111eb
@@ -40,8 +36,12 @@ func List(names []string) []Member {
 	return l
 }
 
-// Top returns the names of the highest-ranking members for the service, best first and at most
-// Stewards. A member's score is Mix(Hash(member) xor Hash(service)), and equal scores are ordered by name.
+// Top returns the aggregators of a service: the names of up to Aggregators members that rank
+// highest by rendezvous hashing (Thaler and Ravishankar, 1998), best first. A member's score is
+// Mix(Hash(member) xor Hash(service)), and ties are broken by name.
+//
+// All members with the same list select the same aggregators. When a member joins or leaves, the
+// aggregators change only for the services for which it ranks high.
 func Top(members []Member, service string) []string {
 	type ranked struct {
 		name  string
@@ -52,7 +52,7 @@ func Top(members []Member, service string) []string {
 	h := Hash(service)
 	for _, m := range members {
 		r := ranked{m.Name, Mix(m.hash ^ h)}
-		i := n // behind all that rank higher
+		i := n // insert after all that rank higher
 		for i > 0 && (r.score > top[i-1].score || r.score == top[i-1].score && r.name < top[i-1].name) {
 			i--
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 // golden holds scores that must never change: members of different releases must agree on the
-// stewards of every service.
+// aggregators of every service.
 var golden = []struct {
 	member, service string
 	score           uint64
@@ -118,8 +118,9 @@ func TestTopByScore(t *testing.T) {
 	}
 }
 
-// TestLeave checks that a member that leaves changes only the stewards of services that it was
-// a steward of, where one other member takes its place. The order of the list must not matter.
+// TestLeave checks that a member's departure affects only the services for which it was an
+// aggregator, and that one other member takes its place there. The order of the list must not
+// matter.
 func TestLeave(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		names := memberNames.Filter(func(n []string) bool { return len(n) > 0 }).Draw(t, "members")
@@ -138,7 +139,7 @@ func TestLeave(t *testing.T) {
 	})
 }
 
-// TestSpread checks that no member is a steward of many more services than its share.
+// TestSpread checks that no member is an aggregator of many more services than its share.
 func TestSpread(t *testing.T) {
 	const members, services = 50, 2000
 	names := make([]string, members)
@@ -169,5 +170,5 @@ func BenchmarkTop(b *testing.B) {
 	}
 }
 
-// Score is the score that Top goes by.
+// Score is the score by which Top ranks members.
 func Score(member, service string) uint64 { return Mix(Hash(member) ^ Hash(service)) }

@@ -6,7 +6,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
-// ClassShares has a share for each class, from 0 to 1. The zero ClassShares says that classes make no difference.
+// ClassShares holds a fraction from 0 to 1 for each criticality class. The zero ClassShares means
+// that all classes are treated alike.
 type ClassShares struct {
 	CriticalPlus  float64 `json:"critical_plus"`
 	Critical      float64 `json:"critical"`
@@ -19,17 +20,19 @@ func (s ClassShares) Of(c criticality.Class) float64 {
 	return [criticality.Classes]float64{s.CriticalPlus, s.Critical, s.SheddablePlus, s.Sheddable}[criticality.Of(c)]
 }
 
+// String lists the share of each class as a percentage.
 func (s ClassShares) String() string {
 	return fmt.Sprintf("critical-plus %.3g%%, critical %.3g%%, sheddable-plus %.3g%%, sheddable %.3g%%",
 		100*s.CriticalPlus, 100*s.Critical, 100*s.SheddablePlus, 100*s.Sheddable)
 }
 
-// Told returns the cut as people read it.
+// Shares converts the ratios to their public form.
 func (c Cut) Told() ClassShares {
 	return ClassShares{c[0].Float(), c[1].Float(), c[2].Float(), c[3].Float()}
 }
 
-// ClassCounts counts calls of each class. The zero ClassCounts says that all calls were critical, or that there were none.
+// ClassCounts counts calls by criticality class. The zero ClassCounts means that all calls were
+// critical, or that there were none.
 type ClassCounts struct {
 	CriticalPlus  uint64 `json:"critical_plus"`
 	Critical      uint64 `json:"critical"`
@@ -37,8 +40,9 @@ type ClassCounts struct {
 	Sheddable     uint64 `json:"sheddable"`
 }
 
-// Since returns how many of all calls since another reading were of each class. Readings leave out the critical calls,
-// which are the others.
+// Since returns the counts per class since an earlier reading, given the total number of calls in
+// that period. Cumulative readings do not count critical calls, so these are computed as the
+// remainder.
 func (n ClassCounts) Since(was ClassCounts, all uint64) ClassCounts {
 	d := ClassCounts{CriticalPlus: n.CriticalPlus - was.CriticalPlus, SheddablePlus: n.SheddablePlus - was.SheddablePlus, Sheddable: n.Sheddable - was.Sheddable}
 	if d != (ClassCounts{}) {

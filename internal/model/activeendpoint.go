@@ -6,21 +6,22 @@ import (
 	"time"
 )
 
-// Active says which endpoint of an active/passive group is in use, since when, and why.
+// Active describes which endpoint of an active/passive group is in use, since when, and why.
 type Active struct {
 	Service   string       `json:"service"`
-	Endpoint  string       `json:"endpoint"`           // the entry of the configuration that gets all calls
-	Previous  string       `json:"previous,omitempty"` // the one before the last switch
-	Endpoints []string     `json:"endpoints"`          // all entries, in the order of preference
-	Epoch     uint64       `json:"epoch"`              // grows with each switch
+	Endpoint  string       `json:"endpoint"`           // the configured entry that receives all calls
+	Previous  string       `json:"previous,omitempty"` // the entry that was active before the last switch
+	Endpoints []string     `json:"endpoints"`          // all entries, in order of preference
+	Epoch     uint64       `json:"epoch"`              // increases with each switch
 	Since     time.Time    `json:"since"`              // when the switch was decided
-	Reason    SwitchReason `json:"reason"`             // for the switch
-	Source    Source       `json:"source"`             // who has decided it
+	Reason    SwitchReason `json:"reason"`             // why the switch was made
+	Source    Source       `json:"source"`             // who decided the switch
 	Pinned    bool         `json:"pinned,omitempty"`   // an operator's override forbids a switch
-	Blocked   SwitchBlock  `json:"blocked,omitempty"`  // why there is no switch although this process's calls fail
+	Blocked   SwitchBlock  `json:"blocked,omitempty"`  // why there is no switch although calls fail
 }
 
-// SwitchReason says why an endpoint has become active. The numbers are part of the wire format.
+// SwitchReason is the reason why an endpoint became active. Its numeric values are part of the wire
+// format.
 type SwitchReason uint8
 
 // The reasons for a switch.
@@ -48,10 +49,11 @@ func (r SwitchReason) String() string {
 	return "reason_" + strconv.Itoa(int(r))
 }
 
-// MarshalText writes what String returns.
+// MarshalText encodes the reason as its name.
 func (r SwitchReason) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
-// UnmarshalText reads what MarshalText writes. It reads the reasons of later releases as SwitchInitial.
+// UnmarshalText decodes the name of a reason. A reason added by a later release is decoded as
+// SwitchInitial.
 func (r *SwitchReason) UnmarshalText(text []byte) error {
 	*r = SwitchInitial
 	for i, known := range switchReasons {
@@ -62,10 +64,11 @@ func (r *SwitchReason) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// SwitchBlock says why the active endpoint stays active although the calls of this process fail there.
+// SwitchBlock is the reason why the active endpoint stays active although this process's calls to
+// it fail.
 type SwitchBlock string
 
-// The things that block a switch.
+// The conditions that block a switch.
 const (
 	BlockedByOwnPath   SwitchBlock = "own_path"    // other members reach the endpoint
 	BlockedUnconfirmed SwitchBlock = "unconfirmed" // no other member has seen a failure yet

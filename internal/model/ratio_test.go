@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestPhi(t *testing.T) {
+func TestRatio(t *testing.T) {
 	for _, tc := range []struct {
 		f    float64
 		want Phi

@@ -7,11 +7,11 @@ import (
 // MixFull is the sum of all shares of a Mix.
 const MixFull = 127
 
-// Mix is how first attempts spread over the classes, in parts of MixFull. Critical has what the others leave, so
-// the zero Mix is that of callers that know no classes.
+// Mix is the distribution of first attempts over the criticality classes, in units of 1/MixFull.
+// Critical has the remainder, so the zero Mix describes callers that do not use classes.
 type Mix struct{ Plus, SheddablePlus, Sheddable uint8 }
 
-// MixOf returns the Mix of so many first attempts of each class, the highest first.
+// MixOf returns the Mix for the given numbers of first attempts per class, highest class first.
 func MixOf(n [criticality.Classes]float64) Mix {
 	all := 0.
 	for _, x := range n {
@@ -36,26 +36,28 @@ func (m Mix) Shares() [criticality.Classes]float64 {
 	return [criticality.Classes]float64{part(int(m.Plus)), part(critical), part(int(m.SheddablePlus)), part(int(m.Sheddable))}
 }
 
-// Cut is which share of the first attempts of each class may go, the highest class first. The zero Cut makes no
-// difference between them.
+// ClassRatios holds the admit ratio of each class, highest class first. The zero value means that
+// all classes are treated alike.
 type Cut [criticality.Classes]Phi
 
-// Cut returns what may go if phi of all first attempts may: those of the highest classes.
-func (m Mix) Cut(phi Phi) (c Cut) {
-	left := phi.Float()
+// Split divides an overall admit ratio among the classes. Each class is admitted in full before the
+// next lower class gets anything.
+func (m Mix) Cut(ratio Phi) (c Cut) {
+	left := ratio.Float()
 	for i, share := range m.Shares() {
 		c[i], left = fill(share, left)
 	}
 	return c
 }
 
-// fill returns which part of a share there is room for, and the room that is left.
-func fill(share, room float64) (Phi, float64) {
+// fill returns the fraction of a class's share that fits into the capacity, and the capacity that
+// remains.
+func fill(share, capacity float64) (Phi, float64) {
 	switch {
-	case room < 1e-9: // nothing but what rounding leaves
+	case capacity < 1e-9: // only a rounding error remains
 		return 0, 0
-	case share > room:
-		return PhiOf(room / share), 0
+	case share > capacity:
+		return PhiOf(capacity / share), 0
 	}
-	return PhiFull, room - share
+	return PhiFull, capacity - share
 }

@@ -2,13 +2,15 @@ package model
 
 import "slices"
 
-// Overrules reports whether o decides from now on what p has decided so far somewhere, and differently.
+// Overrules reports whether o takes precedence over p for some endpoint, and has a different effect
+// there.
 func (o *Override) Overrules(p *Override) bool {
 	return o.Kind != p.Kind && Overlap(o, p) && o.outranks(p)
 }
 
-// LeavesNothing returns the orders in force with which o, which is about one endpoint, would leave no endpoint of its
-// service that gets calls. It returns nil if some endpoint is left, or if o does that alone.
+// LeavesNothing checks whether o, which targets one endpoint, would leave its service without any
+// endpoint that receives calls. If so, it returns the overrides in force that stop the other
+// endpoints. It returns nil if an endpoint remains, or if o has that effect by itself.
 func (o *Override) LeavesNothing(inForce []*Override, endpoints []string) (with []*Override) {
 	if o.Endpoint == "" || !slices.Contains(endpoints, o.Endpoint) || !o.stops() {
 		return nil
@@ -30,5 +32,5 @@ func (o *Override) LeavesNothing(inForce []*Override, endpoints []string) (with 
 	return with
 }
 
-// stops reports whether the order keeps calls away from what it is about.
+// stops reports whether the override keeps calls away from its target.
 func (o *Override) stops() bool { return o.Kind == ForceOpen || o.Kind == Drain }

@@ -7,8 +7,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// TestBeginning follows an endpoint through a stall: whatever its last probes say, the reason is how it began.
-func TestBeginning(t *testing.T) {
+// TestOnset follows an endpoint through a stall. The reported reason must be the evidence of the
+// onset, regardless of the latest probes.
+func TestOnset(t *testing.T) {
 	const second = time.Second
 	is := &Advice{Phi: PhiFull}
 	for _, tc := range []struct {

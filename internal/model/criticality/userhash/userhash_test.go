@@ -10,9 +10,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
-// TestTurnsAreSecret: a user has the same turn in all processes with the same key for an hour. Who does not know the key cannot choose a name
-// that comes first.
-func TestTurnsAreSecret(t *testing.T) {
+// TestHashIsKeyed checks that a user has the same hash for an hour in all processes with the same
+// key, and that a name that is admitted first cannot be chosen without the key.
+func TestHashIsKeyed(t *testing.T) {
 	t.Cleanup(func() { Share([]byte("of the other tests")) })
 	at := time.Date(2030, 5, 6, 7, 0, 0, 0, time.UTC)
 	const users = 2000

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestSay(t *testing.T) {
+func TestEncode(t *testing.T) {
 	long := strings.Repeat("ü", 32) // 192 bytes on the way
 	for _, tc := range []struct {
 		calls    []Cause
@@ -35,10 +35,10 @@ func TestSay(t *testing.T) {
 	}
 }
 
-func TestReadsOnlyWhatSayReturns(t *testing.T) {
+func TestReadAcceptsOnlyEncodedValues(t *testing.T) {
 	for _, values := range [][]string{
 		nil, {""}, {"a", "b"}, {"a,b"}, {"a, b, c"}, {"a b c d e"}, {" a"}, {"a "}, {"a  b"}, {"a, "}, {"* a"}, {"a *"}, {"a\nb"}, {"a%0Ab"}, {"%1B[2J"},
-		{"%E2%80%AEa"}, {"%zz"}, {"%2c"}, {"ü"}, {"<b>"}, {"%FF"}, {strings.Repeat("a", longest+1)},
+		{"%E2%80%AEa"}, {"%zz"}, {"%2c"}, {"ü"}, {"<b>"}, {"%FF"}, {strings.Repeat("a", maxBytes+1)},
 	} {
 		if word := Read(values); word != "" {
 			t.Errorf("%q is read as %q", values, word)
@@ -49,8 +49,9 @@ func TestReadsOnlyWhatSayReturns(t *testing.T) {
 	}
 }
 
-// TestEachTierAddsItsWord checks that the next tier can read whatever a server says, and that the nearest service comes first.
-func TestEachTierAddsItsWord(t *testing.T) {
+// TestEachHopExtendsTheChain checks that the next hop can parse any value that a server sends, and
+// that the direct dependency comes first.
+func TestEachHopExtendsTheChain(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		word := ""
 		for range rapid.IntRange(1, 8).Draw(t, "tiers") {

@@ -17,9 +17,9 @@ func drawCounts(t *rapid.T) (n [criticality.Classes]float64) {
 	return n
 }
 
-// TestCut checks that phi of all first attempts go, whichever mix they have, and none of a lower class before all of
-// the higher ones do.
-func TestCut(t *testing.T) {
+// TestSplit checks that, for any mix, the admitted first attempts add up to the admit ratio, and
+// that a lower class gets nothing until the higher ones are admitted in full.
+func TestSplit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n, phi := drawCounts(t), model.Phi(rapid.Uint16().Draw(t, "phi"))
 		m := model.MixOf(n)
@@ -45,8 +45,8 @@ func TestCut(t *testing.T) {
 	})
 }
 
-// TestCutWithoutClasses checks that callers that say nothing get exactly phi.
-func TestCutWithoutClasses(t *testing.T) {
+// TestSplitWithoutClasses checks that callers that set no class get exactly the admit ratio.
+func TestSplitWithoutClasses(t *testing.T) {
 	for phi := range int(model.PhiFull) + 1 {
 		phi := model.Phi(phi)
 		if c := (model.Mix{}).Cut(phi); c[criticality.Of(criticality.Critical)] != phi {
@@ -55,7 +55,7 @@ func TestCutWithoutClasses(t *testing.T) {
 	}
 }
 
-// TestMixOf checks that rounding neither loses calls nor makes some up.
+// TestMixOf checks that rounding preserves the total.
 func TestMixOf(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := drawCounts(t)

@@ -2,17 +2,17 @@ package model
 
 import "time"
 
-// Orders holds the overrides in force for one endpoint, at most one of each sort.
+// Overrides holds the overrides in force for one endpoint, at most one per category.
 type Orders struct {
 	Admission *Override // freeze, force-closed or force-open
 	Retries   *Override // retries-off
 	Routing   *Override // drain or prefer
 }
 
-// AllServices is the Service of an order of the kind LocalRules that covers every service.
+// AllServices is the Service of a LocalRules override that covers every service.
 const AllServices = "*"
 
-// Scope names what an order is about.
+// Scope returns the name of an override's target.
 func Scope(o *Override) string {
 	switch {
 	case o.Endpoint != "":
@@ -23,7 +23,7 @@ func Scope(o *Override) string {
 	return o.Service
 }
 
-// LocalRulesFor returns the order that has members follow local rules only for the service, or nil.
+// LocalRulesFor returns the LocalRules override that covers the service, or nil.
 func LocalRulesFor(all []*Override, service string) *Override {
 	for _, x := range all {
 		if x.Kind == LocalRules && (x.Service == service || x.Service == AllServices) {
@@ -33,33 +33,33 @@ func LocalRulesFor(all []*Override, service string) *Override {
 	return nil
 }
 
-// OrdersOn selects the overrides that count for an endpoint, one of each sort. An order about
-// the endpoint outranks one about the whole service; among equals the one issued last counts.
-// Orders of an unknown kind are ignored.
+// OverridesOn selects the overrides that apply to an endpoint, one per category. An override of the
+// endpoint outranks one of the whole service; among equals, the one issued last applies. Overrides
+// of an unknown kind are ignored.
 func OrdersOn(all []*Override, service, endpoint string) (o Orders) {
-	sorts := [...]**Override{admission: &o.Admission, retries: &o.Retries, routing: &o.Routing}
+	slots := [...]**Override{admission: &o.Admission, retries: &o.Retries, routing: &o.Routing}
 	for _, x := range all {
 		if !x.Kind.Known() || x.Kind == LocalRules || x.Service != service || x.Endpoint != "" && x.Endpoint != endpoint {
 			continue
 		}
-		if first := sorts[overrideKinds[x.Kind].sort]; *first == nil || x.outranks(*first) {
+		if first := slots[overrideKinds[x.Kind].category]; *first == nil || x.outranks(*first) {
 			*first = x
 		}
 	}
 	return o
 }
 
-// Overlap reports whether two orders are of the same sort and both cover some endpoint. Where one of them
-// ends, the other one may come into force.
+// Overlap reports whether two overrides are in the same category and cover a common endpoint. When
+// one of them ends, the other may come into force.
 func Overlap(o, p *Override) bool {
 	all := func(x *Override) bool { return x.Kind == LocalRules && x.Service == AllServices }
-	return o.Kind.Known() && p.Kind.Known() && overrideKinds[o.Kind].sort == overrideKinds[p.Kind].sort &&
+	return o.Kind.Known() && p.Kind.Known() && overrideKinds[o.Kind].category == overrideKinds[p.Kind].category &&
 		(o.Service == p.Service || all(o) || all(p)) && (o.Endpoint == "" || p.Endpoint == "" || o.Endpoint == p.Endpoint)
 }
 
 // Outranks reports whether p has no effect while o is in force.
 func (o *Override) Outranks(p *Override) bool {
-	return o.Kind.Known() && p.Kind.Known() && overrideKinds[o.Kind].sort == overrideKinds[p.Kind].sort &&
+	return o.Kind.Known() && p.Kind.Known() && overrideKinds[o.Kind].category == overrideKinds[p.Kind].category &&
 		o.Service == p.Service && (o.Endpoint == "" || o.Endpoint == p.Endpoint) && o.outranks(p)
 }
 
@@ -73,10 +73,10 @@ func (o *Override) outranks(p *Override) bool {
 	return o.ID > p.ID
 }
 
-// Apply combines the cluster's advice a with the orders and returns the advice in force. was is
-// the advice that was in force when a freeze began, and asOf is since when the orders have been
-// in force. An operator's order overrules the cluster and the local breaker. It never adds to
-// the retry budget: every retry still needs a token.
+// Apply combines the cluster's advice a with the overrides and returns the advice in force. was is
+// the advice that was in force when a freeze began, and asOf is the time at which the overrides
+// took effect. An override takes precedence over the cluster and the local breaker. It never adds
+// to the retry budget: every retry still needs a token.
 func (o *Orders) Apply(a, was Advice, asOf time.Duration) Advice {
 	if x := o.Admission; x != nil {
 		a.Outage = Outage{}

@@ -32,9 +32,9 @@ func (w *window) took(n int, fails func() bool) (longest uint32) {
 func always() bool { return true }
 func never() bool  { return false }
 
-// A backend where part of the calls begins to fail is not mistaken for one that is down,
-// whatever succeeded before.
-func TestRowsThatComeByChance(t *testing.T) {
+// TestRunsByChance checks that a backend at which a fraction of the calls begins to fail is not
+// mistaken for one that is down, however many calls succeeded before.
+func TestRunsByChance(t *testing.T) {
 	gone := 0
 	for seed := range uint64(1000) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -49,8 +49,9 @@ func TestRowsThatComeByChance(t *testing.T) {
 	}
 }
 
-// Ten failures in a row show that a backend is down, even if it was back for a moment.
-func TestRowsThatDoNot(t *testing.T) {
+// TestRunsOfAnOutage checks that ten consecutive failures show that a backend is down, even if it
+// had briefly recovered.
+func TestRunsOfAnOutage(t *testing.T) {
 	var w window
 	for range 3 {
 		w.took(300, never)

@@ -1,0 +1,88 @@
+package model
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// MaxBlames is the maximum number of distinct cause chains in an incident record or on a page.
+const MaxBlames = 4
+
+// Blame counts the failed responses that report the same cause chain, that is, the same failing
+// downstream dependencies.
+type Blame struct {
+	// Services is the cause chain: the service that the endpoint called, then the service that that
+	// one called, and so on. It is empty if none of the endpoint's own calls failed.
+	Services []string `json:"services,omitempty"`
+	// Answers is the number of failed responses that report this chain.
+	Answers uint64 `json:"answers"`
+}
+
+// ChainSeparator separates the services of a cause chain, each of which has called the next.
+const Calls = " > "
+
+// NoneOfItsCalls is printed in place of a cause chain if none of the endpoint's own calls failed.
+// Stored logs contain these words.
+const NoneOfItsCalls = "none of its calls"
+
+// String returns the cause chain and the number of responses. murmurctl parses this format in logs.
+func (b Blame) String() string {
+	name := NoneOfItsCalls
+	if len(b.Services) > 0 {
+		all := make([]string, len(b.Services))
+		for i, s := range b.Services {
+			if all[i] = s; s == "" || s == NoneOfItsCalls || strings.ContainsAny(s, `>("`) || strings.TrimSpace(s) != s {
+				all[i] = strconv.Quote(s)
+			}
+		}
+		name = strings.Join(all, Calls)
+	}
+	return fmt.Sprintf("%s (%d)", name, b.Answers)
+}
+
+// Because is the downstream cause that most failed responses of an endpoint report. The zero
+// Because means that no response has reported a cause.
+type Because struct {
+	// Services is the cause chain: for example "payments", or "payments > bank" if the call from
+	// payments to bank failed. It is empty if none of the endpoint's own calls failed.
+	Services string `json:"services,omitempty"`
+	// Named is the number of failed responses that report this chain.
+	Named uint64 `json:"named"`
+	// Answered is the number of failed responses that report any cause.
+	Answered uint64 `json:"answered"`
+}
+
+// MostBlamed returns the cause that most failed responses report. all must be sorted by descending
+// frequency.
+func Most(all []Blame) (b Because) {
+	for _, x := range all {
+		b.Answered += x.Answers
+	}
+	if len(all) > 0 {
+		b.Services, b.Named = strings.Join(all[0].Services, Calls), all[0].Answers
+	}
+	return b
+}
+
+const (
+	minCauseReports   = 5  // responses that must report a cause before it is logged unprompted
+	minCauseAgreement = .8 // and their minimum fraction of all responses that report a cause
+)
+
+// Certain reports whether enough responses agree on the cause for it to be reported: at least 5,
+// and at least 80 % of those that report a cause.
+func (b Because) Certain() bool {
+	return b.Named >= minCauseReports && float64(b.Named) >= minCauseAgreement*float64(b.Answered)
+}
+
+// String describes the cause in one sentence.
+func (b Because) String() string {
+	switch {
+	case b.Answered == 0:
+		return "no failed response reports a cause"
+	case b.Services == "":
+		return fmt.Sprintf("%d of %d failed responses say that none of its own calls failed", b.Named, b.Answered)
+	}
+	return fmt.Sprintf("%d of %d failed responses say that its call to %s failed", b.Named, b.Answered, b.Services)
+}
