@@ -6,13 +6,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-const AloneFor = aloneFor
+const LocalEjectionLogDelay = localEjectionLogDelay
 
-func (w *Watcher) TellTrouble(now time.Duration, e *Endpoint, a *model.Advice) {
-	w.tellTrouble(now, e, a)
+func (w *Watcher) LogRestriction(now time.Duration, e *Endpoint, a *model.Advice) {
+	w.logRestriction(now, e, a)
 }
-func (w *Watcher) TellAvoided(now time.Duration, e *Endpoint) { w.tellAvoided(now, e) }
-func (w *Watcher) TellBecause(now time.Duration, e *Endpoint) { w.tellBecause(now, e) }
-func (w *Watcher) Blamed() int                                { return len(w.because) }
-func (s *Service) Ails() bool                                 { return s.ailment != nil }
-func (e *Endpoint) Ails() bool                                { return e.past != nil }
+func (w *Watcher) LogEjection(now time.Duration, e *Endpoint)   { w.logEjection(now, e) }
+func (w *Watcher) LogDependency(now time.Duration, e *Endpoint) { w.logDependency(now, e) }
+func (w *Watcher) LoggedDependencies() int                      { return len(w.dependencies) }
+func (s *Service) HasProblem() bool                             { return s.problem != nil }
+func (e *Endpoint) HasHistory() bool                            { return e.history != nil }

@@ -12,15 +12,15 @@ import (
 	"github.com/murmuration-go/murmuration/internal/monitor/incident"
 )
 
-// own is what an endpoint's breaker says.
+// own is a stub for the state of an endpoint's local breaker.
 type own struct{ state string }
 
 func (o *own) OwnPath() bool { return false }
 func (o *own) State() string { return o.state }
 
-// TestAvoidedIsRecorded checks that a bad pod whose calls go to others leaves a record that says so, and on what evidence,
-// although the few attempts that it still gets have the cluster limit retries in the end.
-func TestAvoidedIsRecorded(t *testing.T) {
+// TestEjectionIsRecorded checks that an ejected pod leaves a record with the ejection and its
+// evidence, even if the few attempts that it still receives later make the cluster limit retries.
+func TestEjectionIsRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var records []*incident.Record
 		w := member(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Record: func(r *incident.Record) { records = append(records, r) }})
@@ -53,7 +53,7 @@ func TestAvoidedIsRecorded(t *testing.T) {
 		own.TellAvoided(func(now time.Duration) model.Avoidance {
 			return model.Avoidance{Share: .9, Fault: model.FaultFails, Source: model.SourceLocal, Age: now - since}
 		})
-		run(monitor.AloneFor-tick, model.Advice{})
+		run(monitor.LocalEjectionLogDelay-tick, model.Advice{})
 		own.TellAvoided(func(time.Duration) model.Avoidance { return model.Avoidance{} })
 		run(time.Minute, model.Advice{})
 		if len(records) != 1 {
@@ -70,8 +70,9 @@ func TestAvoidedIsRecorded(t *testing.T) {
 	})
 }
 
-// TestNobodyWatches checks that an incident does not cover the time in which nobody has watched the endpoint.
-func TestNobodyWatches(t *testing.T) {
+// TestUnobservedGap checks that an incident does not include time in which the endpoint was not
+// observed.
+func TestUnobservedGap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var records []*incident.Record
 		w := monitor.New(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Record: func(r *incident.Record) { records = append(records, r) }})

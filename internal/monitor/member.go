@@ -9,16 +9,16 @@ import (
 	"sync/atomic"
 )
 
-// Member is whose records they are.
+// Member identifies the process in its incident records.
 type Member struct {
 	Name    string
-	records atomic.Uint64 // how many there have been
+	records atomic.Uint64 // records emitted so far; numbers their IDs
 }
 
-// NewName returns up to 64 bytes of the host's name, with a random suffix. The name is unique to this start, so that a restarted
-// process is a new member and not in conflict with the old one.
+// NewName returns up to 64 bytes of the host name, with a random suffix. The name is unique to each
+// start, so that a restarted process joins as a new member and does not conflict with the old one.
 func NewName() string {
-	host, _ := os.Hostname() // which is empty after an error
+	host, _ := os.Hostname() // empty after an error
 	host = strings.Map(func(r rune) rune {
 		if strings.ContainsRune("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._", r) {
 			return r

@@ -8,17 +8,19 @@ import (
 	"github.com/murmuration-go/murmuration/internal/monitor/labels"
 )
 
-// settled is how long no pod must come or go until the log says what has changed: a rollout replaces one after the other.
-const settled = 15 * time.Second
+// podSettleTime is how long the set of pods must be stable before a change is logged, because a
+// rollout replaces pods one at a time.
+const podSettleTime = 15 * time.Second
 
-// podChanges counts the pods of a service that have come and gone. Only those that were looked up are pods.
+// podChanges counts the pods that were added to or removed from a service. Only endpoints found by
+// discovery count as pods.
 type podChanges struct {
-	present, came, went int
-	first, last         time.Time // when the first pod came, and when the last one came or went
+	present, added, removed int
+	first, last             time.Time // when the first pod appeared, and when the set last changed
 }
 
-// hearUse takes in whether an endpoint is in use.
-func (s *Service) hearUse(at time.Time, e *Endpoint) {
+// observeUse records whether an endpoint has come into use or gone out of use.
+func (s *Service) observeUse(at time.Time, e *Endpoint) {
 	n, used := &e.outcomes, e.InUse()
 	if used == (n.known && !n.left) {
 		return
@@ -36,36 +38,36 @@ func (s *Service) hearUse(at time.Time, e *Endpoint) {
 		if m.first.IsZero() {
 			m.first = at
 		}
-		if at.Sub(m.first) < settled { // the first ones come together
+		if at.Sub(m.first) < podSettleTime { // the initial pods are not a change
 			return
 		}
-		m.came++
+		m.added++
 	} else {
-		m.present, m.went = m.present-1, m.went+1
+		m.present, m.removed = m.present-1, m.removed+1
 	}
 	m.last = at
 }
 
-// tell logs once that pods have come or gone.
-func (m *podChanges) tell(w *Watcher, service string) {
-	if m == nil || m.came+m.went == 0 || w.at.Sub(m.last) < settled {
+// log writes one line for the accumulated changes, once the set of pods has settled.
+func (m *podChanges) log(w *Watcher, service string) {
+	if m == nil || m.added+m.removed == 0 || w.at.Sub(m.last) < podSettleTime {
 		return
 	}
-	if m.present == 0 && m.came == 0 { // this process does not call the service any more
-		m.went = 0
+	if m.present == 0 && m.added == 0 { // this process no longer calls the service
+		m.removed = 0
 		return
 	}
-	what := fmt.Sprintf("%s replaced", pods(min(m.came, m.went)))
+	what := fmt.Sprintf("%s replaced", pods(min(m.added, m.removed)))
 	switch {
-	case m.went == 0:
-		what = fmt.Sprintf("%s added", pods(m.came))
-	case m.came == 0:
-		what = fmt.Sprintf("%s removed", pods(m.went))
-	case m.came != m.went:
+	case m.removed == 0:
+		what = fmt.Sprintf("%s added", pods(m.added))
+	case m.added == 0:
+		what = fmt.Sprintf("%s removed", pods(m.removed))
+	case m.added != m.removed:
 		what += fmt.Sprintf(", now there are %d", m.present)
 	}
-	w.log(slog.LevelInfo, service+": "+what, slog.String("service", service), slog.Int("came", m.came), slog.Int("went", m.went), slog.Int("pods", m.present))
-	m.came, m.went = 0, 0
+	w.log(slog.LevelInfo, service+": "+what, slog.String("service", service), slog.Int("came", m.added), slog.Int("went", m.removed), slog.Int("pods", m.present))
+	m.added, m.removed = 0, 0
 }
 
 func pods(n int) string {

@@ -16,8 +16,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// evening is a process that calls the three pods of a service.
-type evening struct {
+// caller is a process that calls the three pods of a service.
+type caller struct {
 	*testing.T
 	log     *lines
 	w       *monitor.Watcher
@@ -25,22 +25,23 @@ type evening struct {
 	pods    []*monitor.Endpoint
 }
 
-func newEvening(t *testing.T, service string) *evening {
+func newEvening(t *testing.T, service string) *caller {
 	log := new(lines)
-	v := &evening{T: t, log: log, w: member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, nil))}), service: &monitor.Service{Service: upstream.NewService(service)}}
+	v := &caller{T: t, log: log, w: member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, nil))}), service: &monitor.Service{Service: upstream.NewService(service)}}
 	for i := range 3 {
 		v.pods = append(v.pods, v.pod(fmt.Sprintf("10.0.0.%d:80", i+1)))
 	}
 	return v
 }
 
-func (v *evening) pod(name string) *monitor.Endpoint {
+func (v *caller) pod(name string) *monitor.Endpoint {
 	labels.Tell(clock.Now(), v.service.Name(), map[string]string{name: "dns"})
 	return &monitor.Endpoint{Service: v.service, Endpoint: v.service.Endpoint(name)}
 }
 
-// run has each pod end so many attempts in a tick, after do.
-func (v *evening) run(lasts time.Duration, ok, silent, failed uint64, do ...func(e *monitor.Endpoint)) {
+// run advances the time in ticks. In each tick it completes the given attempts at each pod, and
+// then calls do.
+func (v *caller) run(lasts time.Duration, ok, silent, failed uint64, do ...func(e *monitor.Endpoint)) {
 	for range lasts / tick {
 		time.Sleep(tick)
 		v.w.Next()
@@ -67,7 +68,7 @@ func send(e *monitor.Endpoint, n uint64, o model.Outcome) {
 }
 
 // wants checks the lines since the last call.
-func (v *evening) wants(lines ...string) {
+func (v *caller) wants(lines ...string) {
 	v.Helper()
 	if v.log.count("\n") != len(lines) {
 		v.Errorf("%d lines, want %d:\n%s", v.log.count("\n"), len(lines), v.log)
@@ -82,8 +83,9 @@ func (v *evening) wants(lines ...string) {
 
 const at = `\d\d:\d\d:\d\d`
 
-// TestOneStory checks that a service with three pods has a line in the log when it hangs, and one when it is over.
-func TestOneStory(t *testing.T) {
+// TestOutageIsLoggedOncePerService checks that a service with three pods gets one log line when it
+// becomes unresponsive, and one when it recovers.
+func TestOutageIsLoggedOncePerService(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
 		v.run(time.Minute, 5, 0, 0)
@@ -104,8 +106,8 @@ func TestOneStory(t *testing.T) {
 	})
 }
 
-// TestPodByPod checks that the log has a line when the first pod is back although calls still fail, one if all are bad again, and
-// the last one within two seconds.
+// TestPodByPod checks that the log has a line when the first pod recovers while calls still fail,
+// another if all pods fail again, and the closing line within two seconds of the recovery.
 func TestPodByPod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
@@ -145,9 +147,10 @@ func TestFieldsAgree(t *testing.T) {
 	})
 }
 
-// TestNobodyElseIsBlamed checks that the log does not blame a service that gives no answer while it waits for another one, and
-// names that one as soon as any answer does.
-func TestNobodyElseIsBlamed(t *testing.T) {
+// TestIntermediateServiceIsNotBlamed checks that the log does not blame a service that is
+// unresponsive because it waits for a dependency, and names that dependency as soon as a response
+// does.
+func TestIntermediateServiceIsNotBlamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newEvening(t, "orders")
 		v.run(time.Minute, 5, 0, 0)
@@ -200,7 +203,8 @@ func TestNobodyElseIsBlamed(t *testing.T) {
 	})
 }
 
-// TestOneBadPod checks that the log names a pod whose calls go to others, once that lasts, until it is well.
+// TestOneBadPod checks that the log names an ejected pod once the ejection has lasted, and until
+// the pod recovers.
 func TestOneBadPod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
@@ -225,7 +229,8 @@ func TestOneBadPod(t *testing.T) {
 	})
 }
 
-// TestBadPodAfterAnOutage checks that the log names such a pod also if the last trouble was that of the whole service.
+// TestBadPodAfterAnOutage checks that the log names an ejected pod even if the previous episode
+// affected the whole service.
 func TestBadPodAfterAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
@@ -239,8 +244,8 @@ func TestBadPodAfterAnOutage(t *testing.T) {
 	})
 }
 
-// TestOldVerdict checks that the log says nothing of a pod that the cluster still avoids although it is well again, and of all
-// others that the trouble is over, even if nobody calls them any more.
+// TestOldVerdict checks that the log ignores a recovered pod that the cluster still ejects, and
+// closes the episode of the other pods even if they are no longer called.
 func TestOldVerdict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
@@ -256,7 +261,7 @@ func TestOldVerdict(t *testing.T) {
 	})
 }
 
-// TestPodsComeAndGo checks that the log says once that pods were replaced.
+// TestPodsComeAndGo checks that the replacement of pods is logged once.
 func TestPodsComeAndGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
@@ -282,18 +287,18 @@ func TestPodsComeAndGo(t *testing.T) {
 	})
 }
 
-// TestTroubleIsForgotten checks that a healthy service and its endpoints have none of the notes that trouble needs, and that the
-// service loses them again.
-func TestTroubleIsForgotten(t *testing.T) {
+// TestProblemStateIsDropped checks that a healthy service and its endpoints hold no problem state,
+// and that the service drops it again after an episode.
+func TestProblemStateIsDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
-		if v.run(time.Minute, 5, 0, 0); v.service.Ails() || v.pods[0].Ails() {
+		if v.run(time.Minute, 5, 0, 0); v.service.HasProblem() || v.pods[0].HasHistory() {
 			t.Error("a healthy service has notes of trouble")
 		}
 		v.run(10*time.Second, 1, 0, 2)
 		v.run(time.Minute, 5, 0, 0)
 		v.wants(`payments has been failing on all 3 pods`, `payments has recovered\. From .* 240 of 360 calls failed`)
-		if v.run(2*time.Minute, 5, 0, 0); v.service.Ails() {
+		if v.run(2*time.Minute, 5, 0, 0); v.service.HasProblem() {
 			t.Error("the service still has notes of trouble")
 		}
 	})

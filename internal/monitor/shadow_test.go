@@ -15,9 +15,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// TestShadowIsTold checks that a member in shadow mode tells both what it does by itself, in the words of a process without a
-// cluster, and what the cluster would have done, and that the incident covers both.
-func TestShadowIsTold(t *testing.T) {
+// TestShadowIsLogged checks that a member in shadow mode logs both its own decisions, worded as for
+// a standalone process, and what the cluster would have done, and that the incident covers both.
+func TestShadowIsLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var records []*incident.Record
 		log := new(lines)
@@ -72,10 +72,11 @@ func TestShadowIsTold(t *testing.T) {
 	})
 }
 
-// TestOwnWindowIsTold checks that a member that follows the cluster tells, too, when only its own window holds back calls.
-func TestOwnWindowIsTold(t *testing.T) { synctest.Test(t, testOwnWindowIsTold) }
+// TestLocalLimitIsLogged checks that a member that follows the cluster also logs throttling that is
+// due only to its own concurrency limit.
+func TestLocalLimitIsLogged(t *testing.T) { synctest.Test(t, testLocalLimitIsLogged) }
 
-func testOwnWindowIsTold(t *testing.T) {
+func testLocalLimitIsLogged(t *testing.T) {
 	var records []*incident.Record
 	log := new(lines)
 	w := member(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Record: func(r *incident.Record) { records = append(records, r) }})

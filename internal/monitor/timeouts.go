@@ -11,72 +11,76 @@ import (
 )
 
 const (
-	unansweredFor  = 10 * time.Second // how long attempts must get no answer before the log says so
-	unansweredFrom = 5                // and how many of them
+	minTimeoutRunDuration = 10 * time.Second // minimum duration of a run of timeouts before it is logged
+	minTimeoutRunAttempts = 5                // minimum number of attempts in that run
 
-	// tryTimes is how many times the AttemptTimeout the log recommends to try where nothing is answered within it. How long the
-	// answers take shows only once some come.
-	tryTimes = 10
+	// suggestedTimeoutFactor multiplies the AttemptTimeout to give the value that the log suggests
+	// for an endpoint that never responds in time. The real latency is unknown until responses
+	// arrive.
+	suggestedTimeoutFactor = 10
 )
 
-// unanswered counts the attempts in a row that got no answer from an endpoint.
-type unanswered struct {
-	silent      uint64
-	since, last time.Duration // of the first and the last of them
+// timeoutRun counts consecutive attempts to an endpoint that timed out.
+type timeoutRun struct {
+	attempts    uint64
+	since, last time.Duration // times of the first and the last timeout
 }
 
-func (e *Endpoint) countUnanswered(now time.Duration, was *model.Totals) {
+func (e *Endpoint) countTimeouts(now time.Duration, was *model.Totals) {
 	switch is := &e.Totals; {
 	case is.OK > was.OK || is.FailFast > was.FailFast:
-		if e.past != nil {
-			e.past.unanswered = unanswered{}
+		if e.history != nil {
+			e.history.timeouts = timeoutRun{}
 		}
 	case is.FailSlow > was.FailSlow:
-		v := &e.ails().unanswered
-		if v.silent == 0 {
+		v := &e.ensureHistory().timeouts
+		if v.attempts == 0 {
 			v.since = now
 		}
-		v.silent, v.last = v.silent+is.FailSlow-was.FailSlow, now
+		v.attempts, v.last = v.attempts+is.FailSlow-was.FailSlow, now
 	}
 }
 
-// tellUnanswered logs once for a service that the AttemptTimeout may be too short, if no attempt has ever
-// succeeded. If one has, the timeout was long enough, and the endpoint is simply unresponsive. Where some
-// responses come in time, tellMisfit suggests a timeout.
-func (w *Watcher) tellUnanswered(now time.Duration, e *Endpoint) {
+// logNeverResponded logs, once per service, that the AttemptTimeout may be too short, if no attempt
+// has ever succeeded. If one has, the timeout was long enough, and the endpoint is simply
+// unresponsive. If some responses arrive in time, logUnsuitableTimeout suggests a timeout.
+func (w *Watcher) logNeverResponded(now time.Duration, e *Endpoint) {
 	s := e.Service
-	if e.past == nil || s.saidUnanswered || s.answered || e.Totals.OK > 0 {
+	if e.history == nil || s.loggedNeverResponded || s.everSucceeded || e.Totals.OK > 0 {
 		return
 	}
-	v, timeout := &e.past.unanswered, e.AttemptTimeout()
-	if timeout == 0 || v.silent < unansweredFrom || v.last-v.since < unansweredFor || now-v.last >= Abandoned || !w.troubles.Allow() {
+	v, timeout := &e.history.timeouts, e.AttemptTimeout()
+	if timeout == 0 || v.attempts < minTimeoutRunAttempts || v.last-v.since < minTimeoutRunDuration || now-v.last >= Abandoned || !w.restrictionLimit.Allow() {
 		return
 	}
-	s.saidUnanswered = true
+	s.loggedNeverResponded = true
 	w.log(slog.LevelWarn, "an endpoint has never responded within the AttemptTimeout; if the endpoint is up, the timeout is too short",
-		e.attrs(slog.Duration("timeout", timeout), slog.Uint64("attempts", v.silent), slog.Duration("try", tryTimes*timeout))...)
+		e.attrs(slog.Duration("timeout", timeout), slog.Uint64("attempts", v.attempts), slog.Duration("try", suggestedTimeoutFactor*timeout))...)
 }
 
-// tellMisfit logs once for a service that its AttemptTimeout does not suit, but not while people look for something else.
-func (w *Watcher) tellMisfit(s *Service) {
-	if m := s.Timing().Misfit(); !s.saidMisfit && m != (upstream.Misfit{}) && !slices.ContainsFunc(w.services, (*Service).told) {
-		s.saidMisfit = true
+// logUnsuitableTimeout logs, once per service, that its AttemptTimeout is too short or too long. It
+// waits until no service has a logged problem, so as not to distract from one.
+func (w *Watcher) logUnsuitableTimeout(s *Service) {
+	if m := s.Timing().Misfit(); !s.loggedUnsuitable && m != (upstream.Misfit{}) && !slices.ContainsFunc(w.services, (*Service).problemLogged) {
+		s.loggedUnsuitable = true
 		w.log(slog.LevelInfo, "the AttemptTimeout of a service is unsuitable",
 			slog.String("service", s.Name()), slog.Duration("timeout", m.Timeout), slog.String("why", Misfit(m.Takes, m.Waits)))
 	}
 }
 
-// Misfit says what is wrong with an AttemptTimeout, and which one would do; see upstream.Misfit. Slow answers that were cut off are not
-// in takes, so it allows for twice as much. Two attempts fit into what callers wait, with some time to spare.
-func Misfit(takes, waits time.Duration) string {
-	if takes > 0 {
-		return fmt.Sprintf("it is too short: one response in twenty takes over %v; try %v", rough(takes), rough(2*takes))
+// TimeoutAdvice explains what is wrong with an AttemptTimeout and suggests a better one. latency is
+// the 95th percentile if the timeout is too short, and 0 otherwise. It excludes slow responses that
+// the timeout cut off, so the suggestion is twice as long. If the timeout is too long, the
+// suggestion fits two attempts into callerTimeout with some time to spare.
+func Misfit(latency, callerTimeout time.Duration) string {
+	if latency > 0 {
+		return fmt.Sprintf("it is too short: one response in twenty takes over %v; try %v", roundRoughly(latency), roundRoughly(2*latency))
 	}
-	return fmt.Sprintf("it is too long: callers wait for %v, so no time is left for a retry after a timeout; try %v", rough(waits), rough(waits*2/5))
+	return fmt.Sprintf("it is too long: callers wait for %v, so no time is left for a retry after a timeout; try %v", roundRoughly(callerTimeout), roundRoughly(callerTimeout*2/5))
 }
 
-// rough leaves two or three digits.
-func rough(d time.Duration) time.Duration {
+// roundRoughly rounds d to two or three significant digits.
+func roundRoughly(d time.Duration) time.Duration {
 	unit := time.Microsecond
 	for 100*unit <= d {
 		unit *= 10

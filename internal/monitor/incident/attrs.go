@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Attrs returns the attributes of a log line about the record: all of its fields but Course, by the
-// names and in the format that they have in JSON. So a line that a slog.JSONHandler writes can be read
-// as a Record.
+// Attrs returns the record as log attributes: all fields except Course, with the names and formats
+// that they have in JSON. A line written by a slog.JSONHandler can therefore be decoded as a
+// Record.
 func (r *Record) Attrs() []slog.Attr { return attrs(reflect.ValueOf(*r)) }
 
 func attrs(v reflect.Value) (all []slog.Attr) {

@@ -17,7 +17,7 @@ type causeTime struct {
 }
 
 // noteStatus records the status of the endpoint during an interval.
-func (x *run) noteStatus(took time.Duration, s *Seen) {
+func (x *openIncident) noteStatus(took time.Duration, s *Seen) {
 	if st := &s.Status; st.Restricted() || st.Ejected {
 		x.sources[min(st.DecidedBy, model.SourceOperator)] += took
 		if !s.Shadow { // a record in shadow mode has what the cluster advises
@@ -40,7 +40,7 @@ func (x *run) noteStatus(took time.Duration, s *Seen) {
 }
 
 // conclude fills in what was wrong, who decided, and what callers experienced.
-func (x *run) conclude(r *Record, calls model.CallCounts) {
+func (x *openIncident) conclude(r *Record, calls model.CallCounts) {
 	var longest time.Duration
 	for _, c := range x.causes {
 		if c.took > longest {

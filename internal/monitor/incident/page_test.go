@@ -14,8 +14,8 @@ import (
 
 var capital = regexp.MustCompile(`([a-z])([A-Z])`)
 
-// TestPage checks what the page about telemetry says of records: keys are the names of fields, which the reference describes, and its
-// example is a record.
+// TestPage checks the telemetry page's description of records: its keys are names of fields, which
+// the reference describes, and its example is a valid record.
 func TestPage(t *testing.T) {
 	for _, part := range []any{incident.Record{}, incident.Record{}.Evidence, incident.Calls{}, incident.Would{}, incident.Point{}} {
 		for f := range reflect.TypeOf(part).Fields() {

@@ -9,9 +9,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model"
 )
 
-// TestTrackerProperties checks, whatever comes, that the records' counts are the differences of the
-// counters between their times, that records do not overlap, and that their courses are short and in
-// order.
+// TestTrackerProperties checks, for arbitrary observations, that a record's counts are the
+// differences of the counters between its start and end, that records do not overlap, and that
+// their time series are bounded and sorted.
 func TestTrackerProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		type reading struct {
@@ -31,7 +31,7 @@ func TestTrackerProperties(t *testing.T) {
 					Phi: rapid.SampledFrom([]model.Phi{0, 100, model.PhiFull / 2, model.PhiFull, model.PhiFull}).Draw(t, "phi"),
 				}
 				s.Breaker = rapid.SampledFrom([]string{"closed", "closed", "open"}).Draw(t, "breaker")
-				s.Avoided.Share = rapid.SampledFrom([]float64{0, 0, .9}).Draw(t, "avoided")
+				s.Ejection.Share = rapid.SampledFrom([]float64{0, 0, .9}).Draw(t, "avoided")
 			}
 			now = now.Add(time.Duration(rapid.SampledFrom([]int{1, 250, 250, 250, 250, 251, 3000, 60000}).Draw(t, "ms")) * time.Millisecond)
 			c := &s.Counters
@@ -42,7 +42,7 @@ func TestTrackerProperties(t *testing.T) {
 			} {
 				*n += calls * uint64(i%4)
 			}
-			read = append(read, reading{now, s.Advice.Phi < model.PhiFull || s.Breaker == "open" || s.Avoided.Share > 0, *c})
+			read = append(read, reading{now, s.Advice.Phi < model.PhiFull || s.Breaker == "open" || s.Ejection.Share > 0, *c})
 			if r := tracker.Tick(now, &s); r != nil {
 				records = append(records, r)
 			}
@@ -51,8 +51,8 @@ func TestTrackerProperties(t *testing.T) {
 			records = append(records, r)
 		}
 
-		// The dumb way: an incident is a run of readings in which no gap between two restricted ones is
-		// as long as Calm.
+		// The reference model: an incident is a run of readings in which every gap between two
+		// restricted readings is shorter than QuietPeriod.
 		for i := 1; i < len(read); i++ {
 			if !read[i].restricted {
 				continue
@@ -120,8 +120,9 @@ func check(t *rapid.T, r *Record, from, till time.Time, was, is *Counters) {
 	}
 }
 
-// TestPartsProperties turns shadow mode on and off at any time: the records of the parts never overlap, and no call is in two of them.
-func TestPartsProperties(t *testing.T) {
+// TestSplitProperties turns shadow mode on and off at arbitrary times. The resulting records must
+// not overlap, and no call may be counted in two of them.
+func TestSplitProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now := start
 		tracker := New(now, Counters{})

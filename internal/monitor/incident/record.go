@@ -1,7 +1,7 @@
-// Package incident turns what a member sees of an endpoint, tick by tick, into one record for each
-// incident: what was decided, on what evidence, and what that meant for the calls of this process.
+// Package incident condenses a member's periodic observations of an endpoint into one record per
+// incident: what was decided, on what evidence, and how it affected the calls of this process.
 //
-// The package is pure: values and the time go in, records come out.
+// The package is pure: it takes observations and the time as arguments, and returns records.
 package incident
 
 import (
@@ -12,63 +12,85 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// Version is the version of the format of a Record. It grows only when a field changes its meaning.
-// Readers ignore fields that they do not know.
+// Version is the version of the Record format. It increases only when a field changes its meaning.
+// Readers ignore unknown fields.
 const Version = 1
 
-// Record is what one process saw of an incident of one endpoint. All members that call the endpoint
-// have a record of their own, with the same Service and Endpoint and about the same times.
+// Record describes an incident at one endpoint, as one process observed it. Each member that calls
+// the endpoint has its own record, with the same Service and Endpoint and about the same times.
 //
-// An incident begins when the cluster, an operator or the process itself restricts the endpoint, or has
-// first attempts avoid it, and is over when that has not been so for 10 seconds.
+// An incident begins when the cluster, an operator or the process itself restricts or ejects the
+// endpoint. It is over when the endpoint has been neither restricted nor ejected for 10 seconds.
 type Record struct {
-	Version  int    `json:"version"`        // of the format: 1
+	Version  int    `json:"version"`        // version of the format: 1
 	ID       string `json:"id"`             // unique: the member's name and a number
-	Member   string `json:"member"`         // whose record it is
-	Zone     string `json:"zone,omitempty"` // the member's
+	Member   string `json:"member"`         // the member that made the record
+	Zone     string `json:"zone,omitempty"` // the member's zone
 	Service  string `json:"service"`
 	Endpoint string `json:"endpoint"`
 
-	Alone  bool      `json:"alone,omitempty"` // the process had no cluster, and decided by itself
-	Shadow bool      `json:"shadow"`          // the process was in shadow mode, at least for a part of the time; see Would
-	Began  time.Time `json:"began"`           // when something first restricted the endpoint, to a quarter of a second
-	Ended  time.Time `json:"ended"`           // when nothing did any more
-	Cut    bool      `json:"cut"`             // it was not over when the process stopped using the endpoint or the cluster
+	Alone  bool      `json:"alone,omitempty"` // standalone: the process had no cluster
+	Shadow bool      `json:"shadow"`          // in shadow mode for at least part of the time; see Would
+	Began  time.Time `json:"began"`           // when the first restriction began, to within 250 ms
+	Ended  time.Time `json:"ended"`           // when the last restriction ended
+	Cut    bool      `json:"cut"`             // cut short: the process stopped using the endpoint or the cluster
 
-	Ongoing bool `json:"ongoing,omitzero"` // it is not over: Ended is the time of this interim record
+	Ongoing bool `json:"ongoing,omitzero"` // not over yet: Ended is the time of this interim record
 
-	// Summary says in one sentence what was wrong and what callers experienced, such as "eu is
-	// unresponsive; calls go to us and succeed". Records of earlier releases lack these four fields.
+	// Summary states in one sentence what was wrong and what callers experienced, such as "eu is
+	// unresponsive; calls go to us and succeed". Records of earlier releases lack this field and
+	// the next three.
 	Summary   string       `json:"summary,omitempty"`
-	Cause     model.Cause  `json:"cause,omitempty"`     // what was wrong with the endpoint for the longest time
-	DecidedBy model.Source `json:"decided_by,omitzero"` // who restricted it for the longest time; left out if local
-	Callers   Callers      `json:"callers,omitzero"`
+	Cause     model.Cause  `json:"cause,omitempty"`     // the cause that lasted longest
+	DecidedBy model.Source `json:"decided_by,omitzero"` // who restricted it longest; omitted if local
+	Callers   Callers      `json:"callers,omitzero"`    // the effect on calls to the whole service
 
-	FoundBy  model.Source   `json:"found_by"`           // who restricted it first; local is the process itself
-	Decided  time.Time      `json:"decided,omitzero"`   // when the cluster or an operator first did; zero if neither has
-	Evidence model.Evidence `json:"evidence,omitzero"`  // for the first decision to dim or avoid it or to limit retries, or else for the own breaker's
-	Override string         `json:"override,omitempty"` // the last operator's order, in words
+	// FoundBy is who restricted the endpoint first. Local means the process itself.
+	FoundBy model.Source `json:"found_by"`
+	// Decided is when the cluster or an operator first restricted the endpoint, or zero if neither
+	// did.
+	Decided time.Time `json:"decided,omitzero"`
+	// Evidence is the basis of the first decision to throttle or eject the endpoint or to limit its
+	// retries. If there was no such decision, it is the evidence of the local breaker.
+	Evidence model.Evidence `json:"evidence,omitzero"`
+	// Override describes the last override that applied to the endpoint.
+	Override string `json:"override,omitempty"`
 
-	LowestPhi   float64       `json:"lowest_phi"`   // smallest fraction of first tries that could go, the own breaker aside
-	Dimmed      time.Duration `json:"dimmed"`       // for how long that fraction was below 1
-	Recovery    time.Duration `json:"recovery"`     // from the last time at about LowestPhi until it was 1 again; 0 if it never was
-	Retries     coord.Mode    `json:"retries"`      // the most restrictive mode for retries
-	BreakerOpen time.Duration `json:"breaker_open"` // for how long the process's own breaker was not closed
+	// LowestPhi is the lowest admit ratio: the smallest fraction of first attempts that could be
+	// sent, disregarding the local breaker.
+	LowestPhi float64 `json:"lowest_phi"`
+	// Dimmed is the time for which the endpoint was throttled: its admit ratio was below 1.
+	Dimmed time.Duration `json:"dimmed"`
+	// Recovery is the time that the admit ratio took to return to 1 after it was last near
+	// LowestPhi. It is 0 if the ratio did not return.
+	Recovery time.Duration `json:"recovery"`
+	// Retries is the most restrictive retry mode that applied.
+	Retries coord.Mode `json:"retries"`
+	// BreakerOpen is the time for which the local breaker was open or half-open.
+	BreakerOpen time.Duration `json:"breaker_open"`
 
-	Avoided time.Duration `json:"avoided,omitzero"` // for how long first attempts avoided it, because others that are as near did much better
-	Fault   model.Fault   `json:"fault,omitzero"`   // what was wrong with it then
+	Avoided time.Duration `json:"avoided,omitzero"` // time for which outlier detection ejected the endpoint
+	Fault   model.Fault   `json:"fault,omitzero"`   // why it was ejected
 
-	Because  []model.Blame `json:"because,omitempty"` // what failed answers said about whose call failed, the most frequent first, four at most
-	Calls    Calls         `json:"calls"`
-	Would    Would         `json:"would,omitzero"`
-	Borrowed float64       `json:"borrowed"`         // tokens for retries, for the whole service
-	Course   []Point       `json:"course,omitempty"` // at most 60 points; none in a record that came from another member
+	// Because lists up to four cause chains that failed responses reported, the most frequent
+	// first.
+	Because []model.Blame `json:"because,omitempty"`
+	// Calls counts this process's calls to the endpoint.
+	Calls Calls `json:"calls"`
+	// Would counts what the cluster would have done to calls made in shadow mode.
+	Would Would `json:"would,omitzero"`
+	// Borrowed is the number of retry tokens borrowed for the whole service.
+	Borrowed float64 `json:"borrowed"`
+	// Course is the time series of the incident, in at most 60 points. It is empty in a record that
+	// was received from another member.
+	Course []Point `json:"course,omitempty"`
 }
 
-// MaxHanded is the size of the largest record that members hand to each other, in bytes.
+// MaxHandoverBytes is the size limit of a record that members send to each other.
 const MaxHanded = 4 << 10
 
-// Hand returns the record for another member, without its course, or nil if it is too large.
+// Hand encodes the record, without its Course, for handover to another member. It returns nil if
+// the result is too large.
 func (r *Record) Hand() []byte {
 	brief := *r
 	brief.Course = nil
@@ -79,24 +101,26 @@ func (r *Record) Hand() []byte {
 	return b
 }
 
-// Calls counts what became of the process's calls to the endpoint during an incident. Attempts count
-// when they end; those that the caller cancelled are left out.
+// Calls counts the process's calls to the endpoint during an incident. Attempts are counted when
+// they end, except those that the caller cancelled.
 type Calls struct {
-	Wanted    uint64 `json:"wanted"`     // first tries that callers wanted to send
-	Attempts  uint64 `json:"attempts"`   // that the endpoint got, retries included
-	Failed    uint64 `json:"failed"`     // of Attempts
-	Retries   uint64 `json:"retries"`    // of Attempts
-	Refused   uint64 `json:"refused"`    // first tries that were not sent
-	ByBreaker uint64 `json:"by_breaker"` // of Refused, by the process's own breaker
-	Held      uint64 `json:"held"`       // retries that were not made, because none were allowed
-	Denied    uint64 `json:"denied"`     // retries that were not made, because the budget had no token
+	Wanted    uint64 `json:"wanted"`     // first attempts offered by callers
+	Attempts  uint64 `json:"attempts"`   // attempts sent to the endpoint, including retries
+	Failed    uint64 `json:"failed"`     // of Attempts, those that failed
+	Retries   uint64 `json:"retries"`    // of Attempts, those that were retries
+	Refused   uint64 `json:"refused"`    // first attempts that were not sent
+	ByBreaker uint64 `json:"by_breaker"` // of Refused, those that the local breaker refused
+	Held      uint64 `json:"held"`       // retries suppressed because none were allowed
+	Denied    uint64 `json:"denied"`     // retries denied because the budget had no token
 	Diverted  uint64 `json:"diverted"`   // calls that made their last attempt at another endpoint
 
-	ByClass model.ClassCounts `json:"by_class,omitzero"` // of the others of Refused; zero if all of these were critical
+	// ByClass divides Refused, excluding ByBreaker, by criticality class. It is zero if all of
+	// these calls were critical.
+	ByClass model.ClassCounts `json:"by_class,omitzero"`
 }
 
-// Callers says what became of the process's calls to the whole service during an incident. Incidents
-// of several endpoints that overlap count the same calls.
+// Callers counts the outcomes of the process's calls to the whole service during an incident.
+// Overlapping incidents of several endpoints count the same calls.
 type Callers struct {
 	Impact    model.Impact `json:"impact"`
 	Succeeded uint64       `json:"succeeded"`
@@ -111,22 +135,24 @@ func (c *Callers) Counts() model.CallCounts {
 	return model.CallCounts{Succeeded: c.Succeeded, Failed: c.Failed, Rejected: c.Rejected, Waited: c.Waited}
 }
 
-// Would counts what would have become of calls that were made in shadow mode.
+// Would counts what would have happened to calls made in shadow mode if the process had followed
+// the cluster.
 type Would struct {
-	Refuse model.Spared `json:"refuse"`        // first tries
-	Hold   model.Spared `json:"hold"`          // retries
-	Divert uint64       `json:"divert"`        // of the calls in Refuse, those that another endpoint would have taken
-	Miss   model.Missed `json:"miss,omitzero"` // first tries that the process itself sent to another endpoint
+	Refuse model.Spared `json:"refuse"`        // first attempts that would have been refused
+	Hold   model.Spared `json:"hold"`          // retries that would have been suppressed
+	Divert uint64       `json:"divert"`        // of Refuse, calls that another endpoint would have taken
+	Miss   model.Missed `json:"miss,omitzero"` // first attempts that the process itself diverted
 
-	ByClass model.ClassCounts `json:"by_class,omitzero"` // of Refuse; zero if all were critical
+	ByClass model.ClassCounts `json:"by_class,omitzero"` // Refuse by class; zero if all were critical
 }
 
-// Point is a part of the course of an incident: the time since the point before it.
+// Point is one interval in the time series of an incident. It covers the time since the previous
+// point.
 type Point struct {
-	At       time.Duration `json:"at"`       // when it ended, since Began
-	Phi      float64       `json:"phi"`      // the fraction of first tries that could go, the own breaker aside, on average
-	Attempts float64       `json:"attempts"` // a second, as are the next three
-	Failed   float64       `json:"failed"`
-	Refused  float64       `json:"refused"`
-	Spared   float64       `json:"spared"` // attempts that would have been refused or held back, in shadow mode
+	At       time.Duration `json:"at"`       // end of the interval, relative to the record's Began
+	Phi      float64       `json:"phi"`      // mean admit ratio, disregarding the local breaker
+	Attempts float64       `json:"attempts"` // attempts per second
+	Failed   float64       `json:"failed"`   // failed attempts per second
+	Refused  float64       `json:"refused"`  // refused first attempts per second
+	Spared   float64       `json:"spared"`   // in shadow mode, attempts per second that would not have been sent
 }

@@ -19,7 +19,7 @@ const tick = 250 * time.Millisecond
 
 var start = time.Date(2026, 3, 1, 2, 0, 0, 0, time.UTC)
 
-// stage plays an endpoint for a Tracker. In every tick callers want ten first tries.
+// stage simulates an endpoint for a Tracker. Callers offer ten first attempts in every tick.
 type stage struct {
 	Tracker
 	now  time.Time
@@ -31,7 +31,7 @@ func newStage() *stage {
 	return &stage{Tracker: *New(start, Counters{}), now: start, seen: Seen{Breaker: "closed"}}
 }
 
-// play lets time pass in ticks. What is advised holds for all of it.
+// play advances the time in ticks, with the same advice throughout.
 func (s *stage) play(d time.Duration, a model.Advice, each func(*Counters)) {
 	s.seen.Advice = &a
 	for end := s.now.Add(d); s.now.Before(end); {
@@ -181,8 +181,8 @@ func TestRecord(t *testing.T) {
 	}
 }
 
-// TestLongIncident checks that the course of an incident of a day stays short and says what happened
-// when.
+// TestLongIncident checks that the time series of a day-long incident stays short and still shows
+// when each event happened.
 func TestLongIncident(t *testing.T) {
 	s := newStage()
 	s.play(12*time.Hour, tenth, dimmed)
@@ -228,8 +228,8 @@ func TestCutShort(t *testing.T) {
 	}
 }
 
-// TestSwitchedOff has an operator switch the cluster off in the middle of an incident, and on again. What became of the calls is
-// recorded apart, since different rules decided about them.
+// TestSwitchedOff has an operator switch the cluster off during an incident, and on again. Each
+// period gets its own record, because different rules applied to its calls.
 func TestSwitchedOff(t *testing.T) {
 	s := newStage()
 	s.play(10*time.Second, full, well)
@@ -262,8 +262,8 @@ func TestSwitchedOff(t *testing.T) {
 	}
 }
 
-// TestIdleBreaker checks that a breaker which nobody calls any more does not prolong an incident for
-// ever.
+// TestIdleBreaker checks that a breaker that is no longer called does not prolong an incident
+// indefinitely.
 func TestIdleBreaker(t *testing.T) {
 	s := newStage()
 	s.seen.Breaker = "open"
@@ -280,7 +280,7 @@ func TestIdleBreaker(t *testing.T) {
 	}
 }
 
-// TestLogLine checks that a line which slog writes as JSON can be read as the record that it is about.
+// TestLogLine checks that a record's log line, written as JSON by slog, decodes to that record.
 func TestLogLine(t *testing.T) {
 	s := newStage()
 	s.play(time.Second, tenth, dimmed)

@@ -1,4 +1,5 @@
-// Package handover reads the records of incidents that members of a cluster hand to one that joins.
+// Package handover decodes and validates the incident records that members of a cluster send to a
+// joining member.
 package handover
 
 import (
@@ -13,13 +14,14 @@ import (
 )
 
 const (
-	longestText = 1 << 10   // in a record from another member, in bytes
-	longestName = 128       // of a member, and of a record
-	ahead       = time.Hour // how far another member's clock may be ahead
+	maxTextBytes = 1 << 10   // of an override's description
+	maxNameBytes = 128       // of IDs, names and states
+	maxClockSkew = time.Hour // how far another member's clock may be ahead
 )
 
-// Read reads what incident.Record.Hand has returned at another member. It returns nil for a record that makes no
-// sense or is of a later version. Such a record could crowd out others, or trouble whoever prints it.
+// Read decodes a record that another member has encoded with incident.Record.Hand. It returns nil
+// if the record is invalid or has a later version. Such a record could otherwise displace valid
+// ones, or corrupt the output in which it is printed.
 func Read(b []byte, now time.Time) *incident.Record {
 	var r incident.Record
 	if len(b) > incident.MaxHanded || json.Unmarshal(b, &r) != nil || r.Version < 1 || r.Version > incident.Version {
@@ -27,7 +29,7 @@ func Read(b []byte, now time.Time) *incident.Record {
 	}
 	r.Began, r.Ended, r.Course = r.Began.UTC(), r.Ended.UTC(), nil
 	lasted := r.Ended.Sub(r.Began)
-	if r.Began.Unix() <= 0 || lasted < 0 || r.Ended.After(now.Add(ahead)) {
+	if r.Began.Unix() <= 0 || lasted < 0 || r.Ended.After(now.Add(maxClockSkew)) {
 		return nil
 	}
 	if !r.Decided.IsZero() {
@@ -47,11 +49,11 @@ func Read(b []byte, now time.Time) *incident.Record {
 	if coord.CheckName(r.Service) != nil || coord.CheckName(r.Endpoint) != nil || r.Member == "" || !strings.HasPrefix(r.ID, r.Member+"/") {
 		return nil
 	}
-	if len(r.Override) > longestText || len(r.Because) > model.MaxBlames {
+	if len(r.Override) > maxTextBytes || len(r.Because) > model.MaxBlames {
 		return nil
 	}
 	for _, name := range []string{r.ID, r.Member, r.Zone, e.Steward, e.State} {
-		if len(name) > longestName {
+		if len(name) > maxNameBytes {
 			return nil
 		}
 	}

@@ -16,7 +16,7 @@ import (
 
 var start = time.Date(2026, 3, 1, 2, 0, 0, 0, time.UTC)
 
-// handed is a record with everything in it.
+// handed is a record in which every field is set.
 func handed() *incident.Record {
 	s := incident.Seen{Shadow: true, Breaker: "closed", Advice: &model.Advice{
 		Phi: model.PhiOf(.1), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "a", Failures: 41},
@@ -47,20 +47,20 @@ func TestHandOver(t *testing.T) {
 	}
 }
 
-// TestRefused alters one thing of a record at a time, so that it makes no sense.
+// TestRefused makes one field of a record invalid at a time.
 func TestRefused(t *testing.T) {
 	for name, alter := range map[string]func(*incident.Record){
 		"no ID":             func(r *incident.Record) { r.ID = "" },
 		"another's ID":      func(r *incident.Record) { r.ID = "n/1" },
 		"no member":         func(r *incident.Record) { r.Member = "" },
-		"long member":       func(r *incident.Record) { r.Member = strings.Repeat("m", longestName-1); r.ID = r.Member + "/1" },
+		"long member":       func(r *incident.Record) { r.Member = strings.Repeat("m", maxNameBytes-1); r.ID = r.Member + "/1" },
 		"no service":        func(r *incident.Record) { r.Service = "" },
 		"long endpoint":     func(r *incident.Record) { r.Endpoint = strings.Repeat("e", coord.MaxName+1) },
-		"long order":        func(r *incident.Record) { r.Override = strings.Repeat("o", longestText+1) },
+		"long order":        func(r *incident.Record) { r.Override = strings.Repeat("o", maxTextBytes+1) },
 		"control character": func(r *incident.Record) { r.Zone = "\x1b[2J" },
 		"later version":     func(r *incident.Record) { r.Version++ },
 		"no version":        func(r *incident.Record) { r.Version = 0 },
-		"from the future":   func(r *incident.Record) { r.Ended = r.Ended.Add(2 * ahead) },
+		"from the future":   func(r *incident.Record) { r.Ended = r.Ended.Add(2 * maxClockSkew) },
 		"ends first":        func(r *incident.Record) { r.Began = r.Ended.Add(1) },
 		"decided too early": func(r *incident.Record) { r.Decided = r.Began.Add(-1) },
 		"negative time":     func(r *incident.Record) { r.Dimmed = -1 },
@@ -78,8 +78,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// FuzzRead checks that whatever another member sends, a record that is taken can be shown and
-// handed on.
+// FuzzRead checks that any record that Read accepts can be printed and handed over again.
 func FuzzRead(f *testing.F) {
 	whole := handed().Hand()
 	f.Add(whole)
@@ -94,7 +93,7 @@ func FuzzRead(f *testing.F) {
 			return
 		}
 		for _, text := range []string{r.ID, r.Member, r.Zone, r.Service, r.Endpoint, r.Override, r.Evidence.Steward, r.Evidence.State} {
-			if !utf8.ValidString(text) || len(text) > longestText {
+			if !utf8.ValidString(text) || len(text) > maxTextBytes {
 				t.Errorf("text %q", text)
 			}
 		}

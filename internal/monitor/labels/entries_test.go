@@ -8,8 +8,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/monitor/labels"
 )
 
-// TestEntry checks that the entry of an endpoint is known as long as the endpoint is told of, and for some
-// time after that.
+// TestEntry checks that an endpoint's entry is known while the endpoint is being registered, and
+// for some time afterwards.
 func TestEntry(t *testing.T) {
 	wants := func(now time.Duration, endpoint, want string) {
 		t.Helper()
@@ -42,8 +42,8 @@ func TestEntry(t *testing.T) {
 	wants(time.Hour, "10.0.0.1:80", "10.0.0.1:80")
 }
 
-// TestCalled checks that an endpoint has the name of its host, unless that only says where it is.
-func TestCalled(t *testing.T) {
+// TestHostName checks that an endpoint gets the name of its host, unless that name is generated.
+func TestHostName(t *testing.T) {
 	for host, want := range map[string]string{
 		"payments-0.payments.shop.svc.cluster.local.": "payments-0", "db1.example.com.": "db1", "db": "db",
 		"10-244-1-5.payments.shop.svc.cluster.local.": "", "2001-db8--1.payments.shop.svc.": "", "3437623830356435.payments.": "",

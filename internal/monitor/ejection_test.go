@@ -10,10 +10,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/monitor"
 )
 
-// TestAvoidedIsToldTwice checks that the log has a line when first attempts begin to avoid an endpoint and
-// one when that is over, whoever has decided it and however the share changes in between. A hundred
-// endpoints must not fill the log.
-func TestAvoidedIsToldTwice(t *testing.T) {
+// TestEjectionIsLoggedTwice checks that the log has one line when an endpoint is ejected and one
+// when the ejection ends, regardless of who decided it and of changes in the share. A hundred
+// endpoints must not flood the log.
+func TestEjectionIsLoggedTwice(t *testing.T) {
 	log := new(lines)
 	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	e := endpoint("10.0.0.7:80")
@@ -25,7 +25,7 @@ func TestAvoidedIsToldTwice(t *testing.T) {
 			Avoiding: &model.Avoiding{AvoidedOn: model.Evidence{Steward: "web-1", Failures: 3, Outcomes: 4, Reporters: 5}, AvoidedAt: began},
 		})
 		for range lasting / tick {
-			w.TellAvoided(now, e)
+			w.LogEjection(now, e)
 			now += tick
 		}
 	}
@@ -48,7 +48,7 @@ func TestAvoidedIsToldTwice(t *testing.T) {
 	e.Join(nil).TellAvoided(func(now time.Duration) model.Avoidance {
 		return model.Avoidance{Share: .9, Fault: model.FaultSlow, Source: model.SourceLocal, Age: now - found}
 	})
-	in(0, monitor.AloneFor)
+	in(0, monitor.LocalEjectionLogDelay)
 	if log.count("\n") != 2 {
 		t.Errorf("told before the cluster could have found the same\n%s", log)
 	}
@@ -57,7 +57,7 @@ func TestAvoidedIsToldTwice(t *testing.T) {
 		t.Errorf("told\n%s", log)
 	}
 	for range 100 {
-		w.TellAvoided(now, &monitor.Endpoint{Endpoint: e.Endpoint, Service: e.Service})
+		w.LogEjection(now, &monitor.Endpoint{Endpoint: e.Endpoint, Service: e.Service})
 	}
 	if n := log.count("\n"); n < 10 || n > 50 {
 		t.Errorf("%d lines about a hundred endpoints", n)

@@ -32,9 +32,9 @@ func endpoint(name string) *monitor.Endpoint {
 	return &monitor.Endpoint{Service: &monitor.Service{Service: s}, Endpoint: s.Endpoint(name)}
 }
 
-// TestTroubleIsToldTwice checks that an incident is logged once when it begins and once when it is
-// over, whatever is in force in between. A hundred endpoints must not fill the log.
-func TestTroubleIsToldTwice(t *testing.T) {
+// TestRestrictionIsLoggedTwice checks that a restriction is logged once when it begins and once
+// when it ends, however it changes in between. A hundred endpoints must not flood the log.
+func TestRestrictionIsLoggedTwice(t *testing.T) {
 	log := new(lines)
 	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	e, a := endpoint("eu"), &model.Advice{}
@@ -42,7 +42,7 @@ func TestTroubleIsToldTwice(t *testing.T) {
 	in := func(phi float64, mode coord.Mode, lasting time.Duration) {
 		a = &model.Advice{Fresh: 3, Phi: model.PhiOf(phi), Mode: mode, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "web-1", Failures: 30, Outcomes: 40, Reporters: 5}}
 		for range lasting / tick {
-			w.TellTrouble(now, e, a)
+			w.LogRestriction(now, e, a)
 			now += tick
 		}
 	}
@@ -60,7 +60,7 @@ func TestTroubleIsToldTwice(t *testing.T) {
 		t.Errorf("told\n%s", log)
 	}
 	a = &model.Advice{Phi: model.PhiFull} // this member is cut off
-	w.TellTrouble(now+time.Minute, e, a)
+	w.LogRestriction(now+time.Minute, e, a)
 	in(1, coord.RetryAll, 2*time.Second)
 	if log.count("\n") != 2 || log.count(`level=DEBUG msg="gossip: calls to an endpoint are no longer restricted" service=payments endpoint=eu after=55.75s`) != 1 {
 		t.Errorf("told\n%s", log)
@@ -70,7 +70,7 @@ func TestTroubleIsToldTwice(t *testing.T) {
 		t.Errorf("told\n%s", log)
 	}
 	a = &model.Advice{Phi: model.PhiFull} // calls to the endpoint end, and begin again in the next trouble
-	w.TellTrouble(now, e, a)
+	w.LogRestriction(now, e, a)
 	now += time.Hour
 	in(1, coord.RetryNone, time.Second)
 	if log.count("allows no retries") != 2 {
@@ -88,31 +88,33 @@ func TestTroubleIsToldTwice(t *testing.T) {
 	}
 	for range 100 {
 		other := endpoint("us")
-		w.TellTrouble(now, other, a)
-		w.TellTrouble(now+time.Minute, other, &model.Advice{Phi: model.PhiFull, Fresh: 3})
+		w.LogRestriction(now, other, a)
+		w.LogRestriction(now+time.Minute, other, &model.Advice{Phi: model.PhiFull, Fresh: 3})
 	}
 	if n := strings.Count(log.String(), "\n"); n > 50 {
 		t.Errorf("%d lines about a hundred endpoints", n)
 	}
 }
 
-// TestSlowIsTold checks that the log says why an endpoint is dimmed at which nothing fails.
-func TestSlowIsTold(t *testing.T) {
+// TestLatencyIsLogged checks that the log explains why an endpoint is throttled although nothing
+// fails there.
+func TestLatencyIsLogged(t *testing.T) {
 	log := new(lines)
 	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	a := model.Advice{Phi: model.PhiFull / 4, Source: model.SourceCluster}
 	a.Evidence = model.Evidence{Steward: "web-1", Outcomes: 3, Reporters: 4, Latency: 554 * time.Millisecond, Baseline: 15 * time.Millisecond}
-	w.TellTrouble(time.Hour, endpoint("eu"), &a)
+	w.LogRestriction(time.Hour, endpoint("eu"), &a)
 	a.Evidence.Failures, a.Evidence.Latency = 3, 0 // nothing has succeeded
-	w.TellTrouble(time.Hour, endpoint("us"), &a)
+	w.LogRestriction(time.Hour, endpoint("us"), &a)
 	if log.count("failures=0 outcomes=3 reporters=4 latency=554ms usually=15ms\n") != 1 || log.count("failures=3 outcomes=3 reporters=4\n") != 1 {
 		t.Errorf("told\n%s", log)
 	}
 }
 
-// TestAvoidedIsNoOtherTrouble checks that the log says only once that a pod is bad: the few attempts that it still gets
-// often have the cluster limit retries, even after its recovery. Trouble that the log has told of before goes on.
-func TestAvoidedIsNoOtherTrouble(t *testing.T) {
+// TestEjectedPodIsLoggedOnce checks that a faulty pod is logged only once, although the few
+// attempts that it still receives often make the cluster limit retries, even after its recovery. A
+// restriction that was logged earlier stays open.
+func TestEjectedPodIsLoggedOnce(t *testing.T) {
 	log := new(lines)
 	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	e, now := endpoint("10.0.0.7:80"), time.Hour
@@ -120,7 +122,7 @@ func TestAvoidedIsNoOtherTrouble(t *testing.T) {
 		a := model.Advice{Fresh: 3, Phi: phi, Mode: mode, Source: model.SourceCluster, Avoid: model.PhiOf(avoid), Fault: model.FaultFails}
 		e.Publish(a)
 		for range lasting / tick {
-			w.TellTrouble(now, e, &a)
+			w.LogRestriction(now, e, &a)
 			now += tick
 		}
 	}
@@ -140,8 +142,9 @@ func TestAvoidedIsNoOtherTrouble(t *testing.T) {
 	}
 }
 
-// TestSurgeIsTold checks that the log says when this process holds back its own calls.
-func TestSurgeIsTold(t *testing.T) {
+// TestSpikeIsLogged checks that the log reports when this process throttles a spike in its own
+// traffic.
+func TestSpikeIsLogged(t *testing.T) {
 	log := new(lines)
 	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	e, now := endpoint("eu"), time.Hour
@@ -152,7 +155,7 @@ func TestSurgeIsTold(t *testing.T) {
 				e.Over(now, s, model.Success, took, time.Second)
 			}
 			if now%tick == 0 {
-				w.TellTrouble(now, e, e.Advice())
+				w.LogRestriction(now, e, e.Advice())
 			}
 		}
 	}

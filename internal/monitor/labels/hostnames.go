@@ -5,13 +5,13 @@ import (
 	"sync"
 )
 
-// called has what DNS calls the hosts and pods at some addresses.
-var called struct {
+// hostNames maps addresses to the DNS names of their hosts or pods.
+var hostNames struct {
 	sync.Mutex
 	names map[string]string
 }
 
-const mostCalled = 4096 // names; one that looks up more begins anew
+const maxHostNames = 4096 // when the map is this large, it is cleared
 
 // generated reports whether a name is one that Kubernetes makes of an IPv4 address (10-0-0-7), an IPv6
 // address (fd00--1) or a hash, for a pod that has no name. It avoids package regexp, which would add
@@ -27,23 +27,24 @@ func generated(name string) bool {
 	return ipv4 || ipv6 || len(name) >= 12 && strings.Trim(name, hex) == ""
 }
 
-// Call says by which name of a host DNS leads to an address.
+// SetHostName records that a DNS lookup of host has led to address. It keeps the first label of the
+// name, and ignores generated names.
 func Call(address, host string) {
 	name, _, _ := strings.Cut(host, ".")
 	if generated(name) {
 		return
 	}
-	called.Lock()
-	defer called.Unlock()
-	if called.names == nil || len(called.names) >= mostCalled {
-		called.names = map[string]string{}
+	hostNames.Lock()
+	defer hostNames.Unlock()
+	if hostNames.names == nil || len(hostNames.names) >= maxHostNames {
+		hostNames.names = map[string]string{}
 	}
-	called.names[address] = name
+	hostNames.names[address] = name
 }
 
-// Called returns what people call the host or pod at an address, or "" if DNS has not said.
+// HostName returns the name of the host or pod at an address, or "" if DNS has not provided one.
 func Called(address string) string {
-	called.Lock()
-	defer called.Unlock()
-	return called.names[address]
+	hostNames.Lock()
+	defer hostNames.Unlock()
+	return hostNames.names[address]
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/monitor"
 )
 
-// TestWhoseCallFailed checks that the log names the service whose call failed once for all pods, also if nothing is
-// restricted, and says when that is over.
-func TestWhoseCallFailed(t *testing.T) {
+// TestDependencyIsLogged checks that the log names a failing downstream dependency once for all
+// pods, even if nothing is restricted, and reports when the failure ends.
+func TestDependencyIsLogged(t *testing.T) {
 	log := new(lines)
 	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	pods := []*monitor.Endpoint{endpoint("1"), endpoint("2"), endpoint("3")}
@@ -21,7 +21,7 @@ func TestWhoseCallFailed(t *testing.T) {
 				for _, word := range words {
 					e.Named(now, word)
 				}
-				w.TellBecause(now, e)
+				w.LogDependency(now, e)
 			}
 			now += tick
 		}
@@ -37,7 +37,7 @@ func TestWhoseCallFailed(t *testing.T) {
 		t.Errorf("told\n%s", log)
 	}
 	run(time.Minute)
-	if log.count("\n") != 2 || log.count(`level=DEBUG msg="gossip: a service no longer reports that a downstream dependency fails" service=payments because="payments > ledger" after=`) != 1 || w.Blamed() != 0 {
+	if log.count("\n") != 2 || log.count(`level=DEBUG msg="gossip: a service no longer reports that a downstream dependency fails" service=payments because="payments > ledger" after=`) != 1 || w.LoggedDependencies() != 0 {
 		t.Errorf("told\n%s", log)
 	}
 }

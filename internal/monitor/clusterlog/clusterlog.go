@@ -1,0 +1,116 @@
+// Package clusterlog implements monitor.Cluster. It adds verdicts, overrides and shadow mode to the
+// log lines and incident records of a cluster member.
+package clusterlog
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/model"
+	"github.com/murmuration-go/murmuration/internal/model/coord"
+	"github.com/murmuration-go/murmuration/internal/monitor"
+	"github.com/murmuration-go/murmuration/internal/monitor/incident"
+	"github.com/murmuration-go/murmuration/internal/upstream"
+)
+
+const (
+	// retryRestrictionLogDelay is how long a restriction of retries alone must last before it is
+	// logged. A brief one is harmless, and a single process often imposes one when an endpoint is
+	// busy.
+	retryRestrictionLogDelay = time.Second
+
+	// throttleLogThreshold is the admit ratio of the concurrency limit below which throttling is
+	// logged. A few refusals are normal.
+	throttleLogThreshold = .9
+)
+
+// Cluster adapts a function to monitor.Cluster. The function implements Peer.
+type Cluster func(address string) (name, chain string)
+
+// Peer implements monitor.Cluster.
+func (c Cluster) Peer(address string) (name, chain string) { return c(address) }
+
+// Observe implements monitor.Cluster. An incident record shows the cluster's advice or, if the
+// cluster restricts nothing, the effect of the local concurrency limit.
+func (Cluster) Observe(now time.Duration, e *upstream.Endpoint, s incident.Seen) incident.Seen {
+	a := s.Advice
+	s.Advice, s.Shadow, s.ThrottlesLocally, s.Ejection = a.Given(), a.Shadow != nil, throttlesLocally(now, e), model.Both(a.Given().Avoided(now), s.Ejection)
+	if s.ThrottlesLocally && !s.Shadow && !a.InForce() {
+		own := *a
+		own.Phi, own.Source, own.Evidence, own.AsOf = model.PhiOf(e.Window(now).AdmitRatio), model.SourceLocal, e.Own(), now
+		s.Advice = &own
+	}
+	return s
+}
+
+// Lines implements monitor.Cluster.
+func (Cluster) Lines(now time.Duration, e *upstream.Endpoint, a *model.Advice, l monitor.Line, logged bool) (_, shadowLocal monitor.Line) {
+	here, full := e.Advice(), throttlesLocally(now, e)
+	message := restrictionMessage(now, a, e.Restriction(now, a, e.Window(now), model.StateClosed), here.Shadow != nil)
+	shadow, local := here.Shadow != nil, full && message == "" && here.Shadow == nil
+	l.Throttles, l.Local = l.Throttles && (message != "" || l.Message != "") || local && !logged, local || a.InForce() && a.Source == model.SourceLocal
+	l.Unconfirmed = !a.Coordinated() // too few verdicts, for example because the endpoint is no longer called
+	switch {
+	case l.Message != "":
+	// The ejection is logged separately, and the few attempts that an ejected endpoint still
+	// receives are poor evidence about retries.
+	case message != "" && !logged && !l.Throttles && e.Avoided(now).Share > 0:
+	case message != "":
+		l.Message, l.Attrs = message, monitor.RestrictionAttrs(a)
+	case local:
+		l.Message, l.Attrs = monitor.LocalThrottleMessage, localAttrs(now, e)
+	case e.OwnPathBroken():
+		l.Message = "calls to an endpoint fail for this member but succeed for others; check this member and its network path"
+		l.Attrs, l.Warn = monitor.RestrictionAttrs(a), true
+	}
+	switch notHere := slog.Bool("followed_here", false); {
+	case shadow && l.Message != "": // only the log shows what the cluster would do
+		l.Attrs, l.Level, l.Warn = append(l.Attrs, notHere), slog.LevelWarn, false
+	case shadow && logged:
+		l.Attrs, l.Level = append(l.Attrs, notHere), slog.LevelInfo
+	case here.Override != nil && l.Message != "": // an override takes precedence
+		l.Attrs = append(l.Attrs, notHere)
+	}
+	if shadowLocal.Level = slog.LevelDebug; shadow && full {
+		shadowLocal.Message, shadowLocal.Attrs = monitor.LocalThrottleMessage, localAttrs(now, e)
+	}
+	return l, shadowLocal
+}
+
+// restrictionMessage describes how the advice a restricts calls, or returns "" if it does not. r is
+// the effect of a in this process. In shadow mode a verdict counts even if the process would rely
+// on its own concurrency limit.
+func restrictionMessage(now time.Duration, a *model.Advice, r model.Restriction, shadow bool) string {
+	who := "the cluster"
+	switch {
+	case a.Source == model.SourceLocal: // a member that receives no verdicts decides for itself
+		who = "this process"
+	case !shadow && r.DecidedBy == model.SourceLocal:
+		return ""
+	}
+	switch {
+	case a.Outage.State == model.Failing:
+		return "the cluster has opened the circuit breaker of an endpoint"
+	case a.Phi < model.PhiFull, a.Outage.Down():
+		return who + " throttles calls to an endpoint"
+	case a.Begun != nil && now-a.Begun.At < retryRestrictionLogDelay:
+	case a.Mode == coord.RetryRatio: // only in verdicts of earlier releases
+		return who + " limits retries to an endpoint to a share of its first attempts"
+	case a.Mode != coord.RetryAll:
+		return who + " allows no retries to an endpoint"
+	}
+	return ""
+}
+
+// throttlesLocally reports whether this member's concurrency limit refuses a significant share of
+// calls.
+func throttlesLocally(now time.Duration, e *upstream.Endpoint) bool {
+	return !e.Advice().Ordered() && e.Window(now).AdmitRatio < throttleLogThreshold
+}
+
+// localAttrs returns log attributes with the admit ratio of the concurrency limit and this
+// process's own evidence.
+func localAttrs(now time.Duration, e *upstream.Endpoint) []slog.Attr {
+	v := e.Own()
+	return append([]slog.Attr{slog.Float64("phi", e.Window(now).AdmitRatio)}, monitor.EvidenceAttrs(&v)...)
+}

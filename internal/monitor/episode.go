@@ -1,0 +1,227 @@
+package monitor
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/murmuration-go/murmuration/internal/base/clock"
+	"github.com/murmuration-go/murmuration/internal/model"
+)
+
+// Operators read the log to learn what broke, since when, and which team to page. A failing service
+// therefore gets one line when the problem begins, another if the diagnosis changes or the first
+// pod recovers, and one when it ends. This holds regardless of who restricts the calls and of how
+// many pods there are. Lines about single endpoints are logged at debug level.
+
+const (
+	// podWindowTicks is the number of recent ticks by which a pod is judged. Ticks before the start
+	// of the episode are left out.
+	podWindowTicks = 8
+	// minAffectedCalls and minAffectedFraction are the number and the fraction of calls that must
+	// fail or wait before a problem is logged.
+	minAffectedCalls    = 3
+	minAffectedFraction = .1
+	// logAfterTicks is how long a problem must last before it is logged.
+	logAfterTicks = 4
+	// logUnattributedAfterTicks replaces logAfterTicks if a downstream dependency may be
+	// responsible but has not been named yet.
+	logUnattributedAfterTicks = 7
+	// logEjectionAfterTicks is how long pods must be ejected before that is logged, if no calls
+	// fail. It is long because a pod that restarts is soon back.
+	logEjectionAfterTicks = 60
+	// recoveredAfter is the number of consecutive successes after which a pod that was ejected for
+	// failures counts as healthy, because the verdict is then out of date.
+	recoveredAfter = 8
+	// recoveryTicks is the number of ticks with calls and hardly any failures that end an episode.
+	recoveryTicks = 6
+	// flappingRecoveryTicks replaces recoveryTicks within flapWindow of the previous episode.
+	flappingRecoveryTicks = 40
+	// flapWindow is the time after an episode or a warning in which a new problem counts as a
+	// recurrence.
+	flapWindow = 2 * time.Minute
+	// relogAfterTicks is how long a different diagnosis must persist before it is logged.
+	relogAfterTicks = 20
+	// maxLinesPerEpisode limits the lines about one episode. The closing line is not counted, and a
+	// line that names a deeper cause is always logged.
+	maxLinesPerEpisode = 3
+)
+
+// problem is a Watcher's state for a service while it is unhealthy, and for flapWindow afterwards.
+type problem struct {
+	census
+	responseChain []string  // the cause chain that most failed responses report
+	gossipChain   []string  // the cause chain that most affected pods publish by gossip
+	awaitingPods  bool      // recovery has been logged, but some pods had not responded yet
+	ended         time.Time // end of the previous logged episode
+	warned        time.Time // time of the last warning about one of the endpoints
+	ticks         int       // ticks since the episode began; 0 if there is none
+	episode
+
+	current   *model.ServiceStatus // see Service.status
+	currentAt time.Duration
+}
+
+// census sums up the failures at a service's endpoints in one tick.
+type census struct {
+	tick           counts
+	spilled        bool              // calls succeed, but only at endpoints that this process does not prefer
+	bad            int               // pods that are ejected, or where most attempts fail
+	down           int               // pods in use that have had no success since their last failure
+	affectedPods   int               // pods where a significant share fails, such as all calls of one route
+	ejected        bool              // some of the bad pods are ejected
+	worst          *Endpoint         // one of the bad pods
+	responseChains map[string]uint64 // recent failed responses, by cause chain
+	gossipChains   map[string]uint64 // affected pods, by the cause chain that they publish
+}
+
+// episode is a period in which a service is unhealthy.
+type episode struct {
+	diagnosis    diagnosis // as last logged
+	healthyTicks int       // consecutive healthy ticks up to now
+	changedTicks int       // ticks for which the diagnosis has differed from the logged one
+	lines        int       // lines logged about the episode
+	began, last  time.Time // its start, and its last unhealthy tick
+	sum, recent  counts    // since the start, and since the last log line
+	cost         counts    // from began to last
+}
+
+// ensureProblem returns the service's problem state, creating it if necessary. The state is kept at
+// least until the next tick.
+func (s *Service) ensureProblem() *problem {
+	if s.problem == nil {
+		s.problem = &problem{census: census{responseChains: map[string]uint64{}, gossipChains: map[string]uint64{}}}
+	}
+	return s.problem
+}
+
+// problemLogged reports whether the start of an episode has been logged, and its end has not.
+func (s *Service) problemLogged() bool { return s.problem != nil && s.ticks > 0 && s.lines > 0 }
+
+// allowWarning reports whether a line about an endpoint may be a warning. All endpoints of a
+// service share one warning per flapWindow. There is none during a logged episode of the service,
+// or within flapWindow after it.
+func (s *Service) allowWarning(now time.Time) bool {
+	if x := s.ensureProblem(); s.problemLogged() || now.Sub(x.ended) < flapWindow || now.Sub(x.warned) < flapWindow {
+		return false
+	}
+	s.warned = now
+	return true
+}
+
+// resetCensus clears the census, and drops the whole problem state if it is no longer needed.
+func (s *Service) resetCensus(now time.Time) {
+	clear(s.responseChains)
+	clear(s.gossipChains)
+	s.census = census{responseChains: s.responseChains, gossipChains: s.gossipChains}
+	if s.ticks == 0 && !s.awaitingPods && now.Sub(s.ended) >= flapWindow && now.Sub(s.warned) >= flapWindow {
+		s.problem = nil
+	}
+}
+
+// advance updates the service's episode with the census of one tick, and logs any transition.
+func (s *Service) advance(w *Watcher) {
+	s.responseChain, s.gossipChain = Agreed(s.responseChains, minAffectedCalls), Agreed(s.gossipChains, uint64(s.affectedPods+1)/2)
+	status := s.status(clock.Now())
+	s.tick.ok, s.tick.calls.Succeeded, s.spilled = s.ok, s.succeeded, spilled(status)
+	if s.awaitingPods && s.down == 0 && s.all > 0 {
+		s.awaitingPods = false
+		w.log(slog.LevelInfo, s.Name()+": all pods have recovered", slog.String("service", s.Name()), slog.Int("pods", s.all))
+	}
+	ticksToRecover := recoveryTicks
+	if w.at.Sub(s.ended) < flapWindow {
+		ticksToRecover = flappingRecoveryTicks
+	}
+	fails := s.spilled || s.tick.significant(max(s.tick.timedOut+s.tick.failed+s.tick.calls.Rejected, s.tick.calls.Failed)+s.tick.calls.Waited)
+	switch bad := fails || s.ejected && (s.ticks == 0 || !s.widespread); {
+	case bad && s.ticks == 0:
+		if !fails && w.at.Sub(s.ended) < flapWindow { // ejected pods are being restored gradually after an episode
+			return
+		}
+		s.episode, s.widespread = episode{began: w.before, last: w.at}, false
+	case s.ticks == 0:
+		return
+	case bad:
+		s.healthyTicks, s.last = 0, w.at
+	case s.tick.ok > 0:
+		s.healthyTicks++
+	}
+	s.ticks++
+	s.sum.add(s.tick)
+	s.recent.add(s.tick)
+	if s.healthyTicks == 0 {
+		s.cost = s.sum
+	}
+	s.widespread = s.widespread || fails && 2*s.affectedPods > s.pods
+	is := s.diagnose()
+	if is.matches(&s.diagnosis) {
+		s.changedTicks = 0
+	} else if s.healthyTicks == 0 || is.extent == somePods {
+		s.changedTicks++
+	}
+	switch {
+	case s.healthyTicks >= ticksToRecover, w.at.Sub(s.last) >= Abandoned:
+		s.endEpisode(w)
+	case s.lines == 0 && (s.healthyTicks > 0 || !s.worthLogging(w, &is) || !w.restrictionLimit.Allow()):
+	case s.lines == 0, s.changedTicks >= relogAfterTicks && s.lines < maxLinesPerEpisode, s.changedTicks >= logAfterTicks && is.extends(&s.diagnosis):
+		s.lines, s.diagnosis, s.changedTicks, s.awaitingPods = s.lines+1, is, 0, false
+		s.logProblem(w)
+		s.recent = counts{}
+	}
+}
+
+// spilled reports whether calls succeed only because they go to endpoints that this process does not prefer.
+func spilled(st *model.ServiceStatus) bool {
+	return st.FailedOver && !slices.ContainsFunc(st.Endpoints, func(e model.EndpointStatus) bool { return !e.Spare && e.Serving && e.Cause == "" })
+}
+
+// worthLogging reports whether an episode that has not been logged yet is long and severe enough to
+// log.
+func (s *Service) worthLogging(w *Watcher, is *diagnosis) bool {
+	least := logAfterTicks
+	if is.chain == nil && (is.downstream || s.recent.timedOut > 0) {
+		least = logUnattributedAfterTicks
+	}
+	lost := s.sum.affected()
+	return s.ticks >= least && (lost >= minAffectedCalls && s.sum.significant(lost) || s.spilled) || s.ticks >= logEjectionAfterTicks && s.ejected && w.at.Sub(s.ended) >= flapWindow
+}
+
+// logProblem logs the current diagnosis as a warning, and publishes its cause chain.
+func (s *Service) logProblem(w *Watcher) {
+	names := s.diagnosis.chain
+	s.Cause.Store(&names)
+	st := s.status(clock.Now())
+	w.log(slog.LevelWarn, s.sentence(w, &s.recent), append(s.attrs(&s.recent), slog.Int("pods", s.pods), slog.Int("bad", s.bad),
+		slog.String("impact", string(st.Impact)), slog.String("cause", string(st.Cause)), slog.String("decided_by", st.DecidedBy.String()))...)
+}
+
+// endEpisode ends the episode, and logs its cost if its start was logged.
+func (s *Service) endEpisode(w *Watcher) {
+	if s.ticks = 0; s.lines == 0 {
+		return
+	}
+	s.ended = w.at
+	s.Cause.Store(nil)
+	what := " has recovered. From "
+	if s.healthyTicks == 0 {
+		what = " has not been called for a minute. From "
+	}
+	text := s.Name() + what + s.began.Format(timeOfDay) + " to " + s.last.Format(timeOfDay) + " " + lostCalls(&s.cost.calls)
+	if s.awaitingPods = s.healthyTicks > 0 && !s.diagnosis.downstream && s.down > 0; s.awaitingPods {
+		text += fmt.Sprintf(". No response yet from %d of %d pods", s.down, s.all)
+	}
+	w.log(slog.LevelInfo, text, append(s.attrs(&s.cost), slog.Duration("after", s.last.Sub(s.began).Round(time.Second)))...)
+}
+
+func (s *Service) attrs(c *counts) []slog.Attr {
+	all := []slog.Attr{slog.String("service", s.Name()), slog.Uint64("failures", c.calls.Failed), slog.Uint64("refused", c.calls.Rejected), slog.Uint64("silent", c.timedOut)}
+	if c.calls.Waited > 0 {
+		all = append(all, slog.Uint64("waited", c.calls.Waited))
+	}
+	if s.diagnosis.downstream && len(s.diagnosis.chain) > 0 {
+		all = append(all, slog.String("because", strings.Join(s.diagnosis.chain, model.Calls)))
+	}
+	return all
+}
