@@ -167,7 +167,7 @@ func (x *exchange) sendOnce(loop context.Context, e *failover.Endpoint, nth int)
 	ctx := life.Context()
 	// A base that never looks for a trace does not use net/http, and is spared the allocation.
 	if life.CancelFunc() != nil && x.t.mayBeInstrumented() && !x.t.untraced() {
-		ctx = &timeoutContext{Context: ctx, loop: loop}
+		ctx = lifetime.ExposeTimeout(ctx, loop)
 	}
 	var out *http.Request
 	out, a.trace = r.copyFrom(ctx, life.CancelFunc(), x.req, to, a.pools, x.t.untraced())
