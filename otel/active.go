@@ -7,17 +7,17 @@ import (
 )
 
 func activeGauges(m *meter) func(metric.Observer, []membership.Active) {
-	active := m.count("murmuration.endpoint.active", "1" /* by service, endpoint, switch_reason */, "1 for the active endpoint of an active/passive group, and 0 for the others. The reason is that of the last switch.")
-	since := m.number("murmuration.failover.since", "s" /* by service */, "The Unix time of the last switch of an active/passive group.")
-	epoch := m.count("murmuration.failover.epoch", "1" /* by service */, "The epoch of an active/passive group. It grows with each switch, and is the same at all replicas that agree.")
+	active := m.intGauge("murmuration.endpoint.active", "1" /* by service, endpoint, switch_reason */, "1 for the active endpoint of an active/passive group, and 0 for the others. The reason is that of the last switch.")
+	since := m.floatGauge("murmuration.failover.since", "s" /* by service */, "The Unix time of the last switch of an active/passive group.")
+	epoch := m.intGauge("murmuration.failover.epoch", "1" /* by service */, "The epoch of an active/passive group. It grows with each switch, and is the same at all replicas that agree.")
 	return func(to metric.Observer, all []membership.Active) {
 		for i := range all[:min(len(all), maxTargets)] {
 			a := &all[i]
 			for _, name := range a.Endpoints {
-				active(to, one(name == a.Endpoint), about(a.Service, name, switchReasonKey.String(a.Reason.String()))...)
+				active(to, boolToInt(name == a.Endpoint), observationAttrs(a.Service, name, switchReasonKey.String(a.Reason.String()))...)
 			}
-			since(to, float64(a.Since.UnixMilli())/1000, about(a.Service, "")...)
-			epoch(to, total(a.Epoch), about(a.Service, "")...)
+			since(to, float64(a.Since.UnixMilli())/1000, observationAttrs(a.Service, "")...)
+			epoch(to, toInt64(a.Epoch), observationAttrs(a.Service, "")...)
 		}
 	}
 }

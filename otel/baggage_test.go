@@ -35,9 +35,9 @@ func carried(ctx context.Context) string {
 	return strings.Join(parts, ",")
 }
 
-// told returns a group with one endpoint whose hooks are those of a Telemetry
-// that records nothing.
-func told(tb testing.TB, internal bool, opts ...otel.Option) *failover.Group {
+// groupWithBaggage returns a group with one endpoint and the hooks of a Telemetry that records
+// nothing.
+func groupWithBaggage(tb testing.TB, internal bool, opts ...otel.Option) *failover.Group {
 	tb.Helper()
 	tel, err := otel.New(append(opts, otel.WithTracerProvider(nooptrace.NewTracerProvider()),
 		otel.WithMeterProvider(noopmetric.NewMeterProvider()))...)
@@ -81,7 +81,7 @@ func TestBaggageOfAttempts(t *testing.T) {
 		{"not asked for", nil, true, 2, member + "=9", [2]string{member + "=9", member + "=9"}},
 	} {
 		var got []string
-		g := told(t, tc.internal, tc.opts...)
+		g := groupWithBaggage(t, tc.internal, tc.opts...)
 		_ = g.Do(retry.WithPrevious(carrying(t.Context(), tc.header), tc.previous), func(ctx context.Context, _ failover.Endpoint) error {
 			got = append(got, carried(ctx))
 			return errDown
@@ -99,7 +99,7 @@ func TestBaggageOfNestedCalls(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	inside, outside := told(t, true, otel.WithBaggage()), told(t, false, otel.WithBaggage())
+	inside, outside := groupWithBaggage(t, true, otel.WithBaggage()), groupWithBaggage(t, false, otel.WithBaggage())
 	ctx := retry.WithPrevious(t.Context(), 2)
 	_ = inside.Do(ctx, func(ctx context.Context, _ failover.Endpoint) error {
 		if got := carried(ctx); got != member+"=2" {
@@ -150,8 +150,9 @@ func TestFromBaggage(t *testing.T) {
 	}
 }
 
-// TestBaggageOfStrangers checks that what a client says in its baggage costs its own request the retries, and nobody else any.
-func TestBaggageOfStrangers(t *testing.T) {
+// TestBaggageOfUntrustedClient checks that the attempt count in a client's baggage disables the
+// retries of that request only.
+func TestBaggageOfUntrustedClient(t *testing.T) {
 	for said, want := range map[string]int{"0": 3, "-1": 3, "many": 3, "1": 1, "99999999999999999999": 1} {
 		b := retry.NewBudget(retry.BudgetConfig{Burst: 2, Ratio: -1})
 		n := 0
@@ -165,7 +166,7 @@ func TestBaggageOfStrangers(t *testing.T) {
 	}
 }
 
-func TestBaggageCostsNothingWhileHealthy(t *testing.T) {
+func TestBaggageDoesNotAllocateWhileHealthy(t *testing.T) {
 	if testenv.RaceDetector {
 		t.Skip("the race detector allocates")
 	}
@@ -180,7 +181,7 @@ func TestBaggageCostsNothingWhileHealthy(t *testing.T) {
 	fn := func(context.Context, failover.Endpoint) error { return nil }
 	for name, ctx := range map[string]context.Context{"none": t.Context(), "the program's own": baggage.ContextWithBaggage(t.Context(), b)} {
 		allocs := func(opts ...otel.Option) float64 {
-			g := told(t, true, opts...)
+			g := groupWithBaggage(t, true, opts...)
 			return testing.AllocsPerRun(2000, func() { _ = g.Do(ctx, fn) })
 		}
 		if without, with := allocs(), allocs(otel.WithBaggage()); with != without {

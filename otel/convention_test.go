@@ -13,9 +13,9 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// Tests check spans against this file. It has the semantic conventions, version 1.43.0, and what the
-// package documentation says about its own names. Everything is spelled out here, so that a mistake in
-// the code is not repeated.
+// This file encodes the semantic conventions, version 1.43.0, and the names that the package
+// documents, for tests to check spans against. All names are spelled out, so that the tests cannot
+// inherit a mistake from the code.
 
 const (
 	conventions = "https://opentelemetry.io/schemas/1.43.0"

@@ -14,11 +14,12 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// refused is called for each attempt that a breaker refused. The call may still go to another
-// endpoint, or wait in the queue, which is told only once. Its span describes the first refusal, or the one that the call ends with.
+// refused is called for each attempt that a breaker rejected. The call may still go to another
+// endpoint, or wait in the queue; a waiting call is reported only once. The call span describes the
+// first rejection, or the one with which the call ends.
 func (t *Telemetry) refused(ctx context.Context, e *breaker.OpenError) {
 	if t.inst.breakerRefusal.Enabled(ctx) {
-		o := t.targets.get(e.Service, e.Endpoint).with(refusedBy(e))
+		o := t.targets.get(e.Service, e.Endpoint).with(refusalLabel(e))
 		t.inst.breakerRefusal.Add(ctx, 1, o.add...)
 	}
 	c := t.call(ctx)
@@ -51,7 +52,7 @@ func (t *Telemetry) decided(ctx context.Context, d retry.Decision) {
 		attrs = append(attrs, reportersKey.Int(d.Reporters))
 	}
 	if d.Outcomes > 0 {
-		attrs = append(attrs, failuresKey.Int64(total(d.Failures)), outcomesKey.Int64(total(d.Outcomes)))
+		attrs = append(attrs, failuresKey.Int64(toInt64(d.Failures)), outcomesKey.Int64(toInt64(d.Outcomes)))
 	}
 	if d.Fleet.Members > 0 {
 		attrs = append(attrs, fleetTokensKey.Float64(d.Fleet.Tokens), fleetRetryKey.Float64(d.Fleet.RetryRate))
@@ -71,33 +72,34 @@ func (t *Telemetry) stateChange(service, endpoint string, from, to breaker.State
 func (t *Telemetry) routed(ctx context.Context, _, endpoint string, _ int) {
 	if c := t.call(ctx); c != nil {
 		c.span.SetAttributes(endpointKey.String(endpointName(endpoint)))
-		if why := c.left.Load(); why != nil && why.To != endpoint {
-			c.left.Store(nil)
+		if why := c.diversion.Load(); why != nil && why.To != endpoint {
+			c.diversion.Store(nil)
 		}
 	}
 }
 
-// diverted is called when a call leaves its home for another endpoint. It may come back, so the span tells of that when the
-// call ends.
+// diverted is called when a call spills over from its preferred endpoint. A later attempt may
+// return there, so the reason is written to the span only when the call ends.
 func (t *Telemetry) diverted(ctx context.Context, why *failover.DivertedError) {
 	if c := t.call(ctx); c != nil {
-		c.left.Store(why)
+		c.diversion.Store(why)
 	}
 }
 
-// tellLeft writes why the call has left its home, if it has not come back. If the home refused it, the span already has the reason.
-func (s *scope) tellLeft() {
-	why := s.left.Load()
+// recordDiversion records why the call spilled over, unless it has returned to its preferred
+// endpoint. If that endpoint rejected the call, the span already has the reason.
+func (s *scope) recordDiversion() {
+	why := s.diversion.Load()
 	if why == nil {
 		return
 	}
 	s.span.SetAttributes(divertedFromKey.String(endpointName(why.From)))
 	if !s.refused.Swap(true) {
-		s.span.SetAttributes(reasons(why.Source, why.Age, why.Phi, &why.Evidence, why.Override)...)
+		s.span.SetAttributes(decisionAttributes(why.Source, why.Age, why.Phi, &why.Evidence, why.Override)...)
 	}
 }
 
-// callRefused is called for each call of which nothing was sent.
+// callRefused is called for each call that ended without any attempt being sent.
 func (t *Telemetry) callRefused(ctx context.Context, service string, err error) {
 	if !t.inst.callRefusal.Enabled(ctx) {
 		return
@@ -105,7 +107,7 @@ func (t *Telemetry) callRefused(ctx context.Context, service string, err error) 
 	l := label(success) // not refused by a breaker, so there is no decided_by
 	var e *breaker.OpenError
 	if errors.As(err, &e) {
-		l = refusedBy(e)
+		l = refusalLabel(e)
 	}
 	t.inst.callRefusal.Add(ctx, 1, t.targets.get(service, "").with(l).add...)
 }
@@ -117,8 +119,9 @@ func (t *Telemetry) modeChange(from, to membership.Mode, _ string) {
 	}
 }
 
-// flow returns the hook that counts tokens which enter or leave a budget in one way, other than by the calls of this process.
-func (t *Telemetry) flow(flow string) func(service string, n float64) {
+// tokenFlowHook returns a hook that counts one flow of tokens into or out of a budget. These flows
+// exclude the tokens that the calls of this process earn and spend.
+func (t *Telemetry) tokenFlowHook(flow string) func(service string, n float64) {
 	return func(service string, n float64) {
 		ctx := context.Background() // these tokens do not move on behalf of a call
 		if t.inst.budgetTokens.Enabled(ctx) {

@@ -95,7 +95,7 @@ func TestEjectionIsAnEvent(t *testing.T) {
 		defer g.Close()
 		cluster.Avoid("svc", "b", breaker.FaultHangs)
 		for range 100 {
-			if err := g.Do(t.Context(), answers()); err != nil {
+			if err := g.Do(t.Context(), inSequence()); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -132,7 +132,8 @@ func inTracedFleet(t *testing.T, p retry.Policy, test func(*tracedFleet)) {
 	})
 }
 
-// run starts 50 calls a second in all for d, and waits for them. Each attempt ends with the answer for the number of its call.
+// run starts 50 calls per second across the fleet for d, and waits for them. Each attempt ends with
+// the result for the number of its call.
 func (f *tracedFleet) run(d time.Duration, answer func(call int) error) {
 	const gap = 20 * time.Millisecond
 	var calls sync.WaitGroup

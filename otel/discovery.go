@@ -6,10 +6,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// discoveryGauge observes whether the lookups of each DNS name and resolver fail. One that works is
-// observed as 0, so that its series has no gaps.
+// discoveryGauge observes whether the lookups of each DNS name and resolver fail. A working lookup
+// is observed as 0, so that its series has no gaps.
 func (o *observed) discoveryGauge(m *meter) func(metric.Observer) {
-	gauge := m.count("murmuration.discovery.failing", "1" /* by service, endpoint */, "1 if the latest lookup of a DNS name or by Config.Discover failed or found no endpoints, and 0 otherwise.")
+	gauge := m.intGauge("murmuration.discovery.failing", "1" /* by service, endpoint */, "1 if the latest lookup of a DNS name or by Config.Discover failed or found no endpoints, and 0 otherwise.")
 	return func(to metric.Observer) {
 		lookups := o.cluster.Load().CoordLookups()
 		for g := range o.groups.all() {
@@ -23,7 +23,7 @@ func (o *observed) discoveryGauge(m *meter) func(metric.Observer) {
 			}
 		}
 		for n, is := range failing {
-			gauge(to, one(is), about(n.service, n.endpoint)...)
+			gauge(to, boolToInt(is), observationAttrs(n.service, n.endpoint)...)
 		}
 	}
 }

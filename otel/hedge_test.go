@@ -12,8 +12,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// hedged makes a call that is hedged after 10 ms. The endpoints answer after the times a and b. The
-// attempt that is cut off ends with the error cut.
+// hedged makes a call that is hedged after 10 ms. The endpoints respond after the durations a and
+// b. The superseded attempt ends with the error cut.
 func (l *lab) hedged(a, b time.Duration, cut error) error {
 	g := l.group(func(c *failover.Config) { c.Retry.Hedge = &retry.Hedge{Delay: 10 * time.Millisecond} }, "a", "b")
 	return g.Do(l.tb.Context(), func(ctx context.Context, e failover.Endpoint) error {
@@ -27,8 +27,8 @@ func (l *lab) hedged(a, b time.Duration, cut error) error {
 	})
 }
 
-// Both attempts are children of the call's span, which names the endpoint that answered. The attempt
-// that lost is not a failure.
+// Both attempts are children of the call span, which names the endpoint that responded. The
+// superseded attempt is not a failure.
 func TestSpansOfAHedgedCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const ms = time.Millisecond
@@ -97,8 +97,8 @@ func TestMetricsOfAHedgedCall(t *testing.T) {
 	})
 }
 
-// If an attempt is cut off, the calls that it has made are cut off too.
-func TestCallBelowALoser(t *testing.T) {
+// If an attempt is superseded, so are the calls that it has made.
+func TestNestedCallOfASupersededAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		p := retry.Policy{Hooks: l.Retry(), Hedge: &retry.Hedge{Delay: 10 * time.Millisecond}}

@@ -55,8 +55,8 @@ func newLabWith(tb testing.TB, option otel.Option, opts ...sdktrace.TracerProvid
 	return l
 }
 
-// group makes a group without waits, with all hooks and a roomy budget. The
-// first endpoint is the nearest.
+// group creates a group with no backoff, all hooks and a large budget. The first endpoint is the
+// nearest.
 func (l *lab) group(change func(*failover.Config), endpoints ...string) *failover.Group {
 	l.tb.Helper()
 	c := failover.Config{Hooks: l.Failover(), Budget: retry.BudgetConfig{Ratio: 10, Burst: 1e6}}
@@ -75,8 +75,8 @@ func (l *lab) group(change func(*failover.Config), endpoints ...string) *failove
 	return g
 }
 
-// answers returns a function for Do that returns one error after the other, and then nil.
-func answers(errs ...error) func(context.Context, failover.Endpoint) error {
+// inSequence returns a function for Do that returns the given errors in order, and then nil.
+func inSequence(errs ...error) func(context.Context, failover.Endpoint) error {
 	return func(context.Context, failover.Endpoint) (err error) {
 		if len(errs) > 0 {
 			err, errs = errs[0], errs[1:]
@@ -187,6 +187,6 @@ type advised struct{ clustertest.Cluster }
 
 func (c advised) publish(endpoint string, a model.Advice) { c.Service.Endpoint(endpoint).Publish(a) }
 
-// evidence is the evidence on which the tests' cluster decides. The name of its steward must not get
-// into spans and metrics.
+// evidence is the evidence on which the tests' cluster decides. The name of its aggregator must not
+// appear in spans and metrics.
 var evidence = model.Evidence{Steward: "member-7", Reporters: 5, Failures: 30, Outcomes: 40}

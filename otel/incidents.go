@@ -11,7 +11,7 @@ import (
 	"github.com/murmuration-go/murmuration/gossip/membership"
 )
 
-// incident is called when an incident of an endpoint is over.
+// incident records the metrics and the span of an incident that has ended.
 func (t *Telemetry) incident(r membership.Incident) {
 	ctx := context.Background() // an incident belongs to no call
 	if t.inst.incidentDuration.Enabled(ctx) {
@@ -20,8 +20,8 @@ func (t *Telemetry) incident(r membership.Incident) {
 	}
 	if r.Shadow && t.inst.incidentSpared.Enabled(ctx) {
 		of := t.targets.get(r.Service, r.Endpoint)
-		t.inst.incidentSpared.Add(ctx, total(r.Would.Refuse.OK+r.Would.Hold.OK), of.and(outcomeKey.String("ok")))
-		t.inst.incidentSpared.Add(ctx, total(r.Would.Refuse.Failed+r.Would.Hold.Failed), of.and(outcomeKey.String("failed")))
+		t.inst.incidentSpared.Add(ctx, toInt64(r.Would.Refuse.OK+r.Would.Hold.OK), of.and(outcomeKey.String("ok")))
+		t.inst.incidentSpared.Add(ctx, toInt64(r.Would.Refuse.Failed+r.Would.Hold.Failed), of.and(outcomeKey.String("failed")))
 	}
 	spanName, opts := t.targets.span(incidentSpan, r.Service, r.Endpoint)
 	_, span := t.spans.tracer.Start(ctx, spanName, append(slices.Clip(opts), trace.WithNewRoot(), trace.WithTimestamp(r.Began))...)
@@ -31,8 +31,8 @@ func (t *Telemetry) incident(r membership.Incident) {
 	span.End(trace.WithTimestamp(r.Ended))
 }
 
-// incidentDecidedBy returns who restricted the endpoint. For a record in shadow mode, or one without a
-// summary, that is who found the incident.
+// incidentDecidedBy returns the source that restricted the endpoint. For a record in shadow mode,
+// or one without a summary, it returns the source that detected the incident.
 func incidentDecidedBy(r *membership.Incident) breaker.Source {
 	if r.Shadow || r.Summary == "" {
 		return r.FoundBy
@@ -41,9 +41,9 @@ func incidentDecidedBy(r *membership.Incident) breaker.Source {
 }
 
 func incidentAttributes(r *membership.Incident) []attribute.KeyValue {
-	n := func(k attribute.Key, n uint64) attribute.KeyValue { return k.Int64(total(n)) }
+	n := func(k attribute.Key, n uint64) attribute.KeyValue { return k.Int64(toInt64(n)) }
 	all := []attribute.KeyValue{
-		incidentIDKey.String(r.ID), decidedByKey.String(incidentDecidedBy(r).String()), shadowKey.Bool(r.Shadow), phiKey.Float64(r.LowestPhi),
+		incidentIDKey.String(r.ID), decidedByKey.String(incidentDecidedBy(r).String()), shadowKey.Bool(r.Shadow), admitRatioKey.Float64(r.LowestPhi),
 		n(wantedKey, r.Calls.Wanted), n(sentKey, r.Calls.Attempts), n(failedKey, r.Calls.Failed), n(retriesKey, r.Calls.Retries), n(refusedKey, r.Calls.Refused),
 	}
 	if c := &r.Callers; c.Impact != "" {

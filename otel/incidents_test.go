@@ -13,7 +13,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// An incident has a span from its beginning to its end, with what became of the calls, and is counted.
+// An incident has a span that covers its duration and has the outcomes of the calls. It is also
+// counted in metrics.
 func TestIncident(t *testing.T) {
 	l := newLab(t)
 	began := time.Date(2026, 12, 15, 14, 2, 11, 0, time.UTC)

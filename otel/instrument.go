@@ -6,68 +6,69 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// Instrument adds the hooks of Retry, Budget, Breaker and Failover to a failover.Config. Hooks that are set there
-// already are kept, and run first. Call it once for each Config. A gossip.Config and a quota.Config need those of Gossip and
-// Quota.
+// Instrument adds the hooks of Retry, Budget, Breaker and Failover to a failover.Config. Hooks that
+// are already set are kept, and run first. Call it once for each Config. For a gossip.Config and a
+// quota.Config, set the hooks that Gossip and Quota return.
 func (t *Telemetry) Instrument(c *failover.Config) {
 	calls, ours := &c.Retry.Hooks, t.Retry()
-	calls.CallStart = within(calls.CallStart, ours.CallStart)
-	calls.CallEnd = both2(calls.CallEnd, ours.CallEnd)
-	calls.AttemptStart = within(calls.AttemptStart, ours.AttemptStart)
-	calls.AttemptEnd = both3(calls.AttemptEnd, ours.AttemptEnd)
-	calls.Wait = both4(calls.Wait, ours.Wait)
-	calls.Queued = both3(calls.Queued, ours.Queued)
-	calls.Decided = both2(calls.Decided, ours.Decided)
+	calls.CallStart = chainContext(calls.CallStart, ours.CallStart)
+	calls.CallEnd = chain2(calls.CallEnd, ours.CallEnd)
+	calls.AttemptStart = chainContext(calls.AttemptStart, ours.AttemptStart)
+	calls.AttemptEnd = chain3(calls.AttemptEnd, ours.AttemptEnd)
+	calls.Wait = chain4(calls.Wait, ours.Wait)
+	calls.Queued = chain3(calls.Queued, ours.Queued)
+	calls.Decided = chain2(calls.Decided, ours.Decided)
 
-	budget, tokens := &c.Budget.Hooks, t.Budget()
-	budget.Made = both2(budget.Made, tokens.Made)
-	budget.Lent = both2(budget.Lent, tokens.Lent)
-	budget.Borrowed = both2(budget.Borrowed, tokens.Borrowed)
-	budget.Burned = both2(budget.Burned, tokens.Burned)
+	budget, budgetHooks := &c.Budget.Hooks, t.Budget()
+	budget.Made = chain2(budget.Made, budgetHooks.Made)
+	budget.Lent = chain2(budget.Lent, budgetHooks.Lent)
+	budget.Borrowed = chain2(budget.Borrowed, budgetHooks.Borrowed)
+	budget.Burned = chain2(budget.Burned, budgetHooks.Burned)
 
-	breaker, states := &c.Breaker.Hooks, t.Breaker()
-	breaker.StateChange = both4(breaker.StateChange, states.StateChange)
-	breaker.Refused = both2(breaker.Refused, states.Refused)
+	breaker, breakerHooks := &c.Breaker.Hooks, t.Breaker()
+	breaker.StateChange = chain4(breaker.StateChange, breakerHooks.StateChange)
+	breaker.Refused = chain2(breaker.Refused, breakerHooks.Refused)
 
-	group, moves := &c.Hooks, t.Failover()
-	group.Made = both1(group.Made, moves.Made)
-	group.Routed = both4(group.Routed, moves.Routed)
-	group.DivertedFor = both2(group.DivertedFor, moves.DivertedFor)
-	group.Refused = both3(group.Refused, moves.Refused)
-	group.Incident = both1(group.Incident, moves.Incident)
+	group, groupHooks := &c.Hooks, t.Failover()
+	group.Made = chain1(group.Made, groupHooks.Made)
+	group.Routed = chain4(group.Routed, groupHooks.Routed)
+	group.DivertedFor = chain2(group.DivertedFor, groupHooks.DivertedFor)
+	group.Refused = chain3(group.Refused, groupHooks.Refused)
+	group.Incident = chain1(group.Incident, groupHooks.Incident)
 }
 
-// These return a hook that calls theirs, if there is one, and then ours.
+// The following functions return a hook that calls the program's hook, if it has one, and then
+// ours.
 
-func within[A any](theirs, ours func(context.Context, A) context.Context) func(context.Context, A) context.Context {
+func chainContext[A any](theirs, ours func(context.Context, A) context.Context) func(context.Context, A) context.Context {
 	if theirs == nil {
 		return ours
 	}
 	return func(ctx context.Context, a A) context.Context { return ours(theirs(ctx, a), a) }
 }
 
-func both1[A any](theirs, ours func(A)) func(A) {
+func chain1[A any](theirs, ours func(A)) func(A) {
 	if theirs == nil {
 		return ours
 	}
 	return func(a A) { theirs(a); ours(a) }
 }
 
-func both2[A, B any](theirs, ours func(A, B)) func(A, B) {
+func chain2[A, B any](theirs, ours func(A, B)) func(A, B) {
 	if theirs == nil {
 		return ours
 	}
 	return func(a A, b B) { theirs(a, b); ours(a, b) }
 }
 
-func both3[A, B, C any](theirs, ours func(A, B, C)) func(A, B, C) {
+func chain3[A, B, C any](theirs, ours func(A, B, C)) func(A, B, C) {
 	if theirs == nil {
 		return ours
 	}
 	return func(a A, b B, c C) { theirs(a, b, c); ours(a, b, c) }
 }
 
-func both4[A, B, C, D any](theirs, ours func(A, B, C, D)) func(A, B, C, D) {
+func chain4[A, B, C, D any](theirs, ours func(A, B, C, D)) func(A, B, C, D) {
 	if theirs == nil {
 		return ours
 	}

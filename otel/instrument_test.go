@@ -15,8 +15,9 @@ func hooks(c *failover.Config) []any {
 	return []any{&c.Retry.Hooks, &c.Budget.Hooks, &c.Breaker.Hooks, &c.Hooks}
 }
 
-// TestInstrumentSetsAll checks that Instrument sets every hook that Retry, Budget, Breaker and Failover have.
-func TestInstrumentSetsAll(t *testing.T) {
+// TestInstrumentSetsAllHooks checks that Instrument sets every hook that Retry, Budget, Breaker and
+// Failover return.
+func TestInstrumentSetsAllHooks(t *testing.T) {
 	l := newLab(t)
 	var got failover.Config
 	l.Instrument(&got)
@@ -34,8 +35,9 @@ func TestInstrumentSetsAll(t *testing.T) {
 	}
 }
 
-// TestInstrumentKeeps checks that hooks which are there already are still called, beside those of the Telemetry.
-func TestInstrumentKeeps(t *testing.T) {
+// TestInstrumentKeepsExistingHooks checks that the program's hooks are still called, in addition to
+// those of the Telemetry.
+func TestInstrumentKeepsExistingHooks(t *testing.T) {
 	var c failover.Config
 	var called []string
 	for _, set := range hooks(&c) {
@@ -56,7 +58,7 @@ func TestInstrumentKeeps(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer g.Close()
-	if err := g.Do(t.Context(), answers(errDown)); err != nil {
+	if err := g.Do(t.Context(), inSequence(errDown)); err != nil {
 		t.Fatal(err)
 	}
 	want := []string{"Made", "Made", "CallStart", "Routed", "AttemptStart", "AttemptEnd", "Wait", "Routed", "AttemptStart", "AttemptEnd", "CallEnd"}

@@ -18,7 +18,7 @@ func TestDescriptiveSpanNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLabWith(t, otel.WithDescriptiveSpanNames())
 		g := l.group(func(c *failover.Config) { c.Retry.BaseDelay = time.Second }, "https://user:secret@eu.example/v1")
-		answer := answers(errDown)
+		answer := inSequence(errDown)
 		err := g.Do(t.Context(), func(ctx context.Context, e failover.Endpoint) error {
 			time.Sleep(callLatency)
 			return answer(ctx, e)

@@ -31,7 +31,7 @@ func join(t *testing.T, c gossip.Config) *gossip.Cluster {
 }
 
 // The cluster's metrics are the values of its Health when metrics are collected.
-func TestObservedOfTheCluster(t *testing.T) {
+func TestObservedClusterHealth(t *testing.T) {
 	l := newLab(t)
 	other := join(t, gossip.Config{})
 	hooks, met := l.Gossip(), make(chan struct{}, 1)
@@ -97,9 +97,9 @@ func TestObservedOfTheCluster(t *testing.T) {
 	}
 }
 
-// The metrics show what keeps calls from an endpoint even while phi is 1: retries are off, limited or
-// have to wait, or the process's own breaker is open.
-func TestObservedWherePhiIsOne(t *testing.T) {
+// The metrics show the restrictions that can apply while the admit ratio is 1: retries are off,
+// limited or paused, or the local breaker is open.
+func TestObservedRestrictionsAtFullAdmitRatio(t *testing.T) {
 	l := newLab(t)
 	m := join(t, gossip.Config{Hooks: l.Gossip()})
 	b := breaker.New("broken", breaker.Config{Service: "svc", Cluster: m, ConsecutiveFailures: 1})
@@ -133,8 +133,8 @@ func TestObservedWherePhiIsOne(t *testing.T) {
 	}
 }
 
-// There are metrics for how many calls this process may have under way to an endpoint that answers nobody, and how many it has.
-func TestObservedWindow(t *testing.T) {
+// The metrics show the concurrency limit and the in-flight requests of an unresponsive endpoint.
+func TestObservedConcurrencyLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		g := l.group(func(c *failover.Config) { c.Retry.AttemptTimeout, c.Retry.MaxAttempts = time.Second, 1 }, "a")
@@ -159,8 +159,8 @@ func TestObservedWindow(t *testing.T) {
 	})
 }
 
-// Endpoints that are gone are not observed, and take up no room of present ones.
-func TestObservedEndpointsComeAndGo(t *testing.T) {
+// Removed endpoints are not observed, and do not count against the cardinality limit.
+func TestRemovedEndpointsAreNotObserved(t *testing.T) {
 	l := newLab(t)
 	m := join(t, gossip.Config{Hooks: l.Gossip()})
 	g := l.group(func(c *failover.Config) { c.Cluster = m }, "a")
@@ -188,8 +188,8 @@ func TestObservedEndpointsComeAndGo(t *testing.T) {
 	}
 }
 
-// For a service where replicas of a program have different policies, the metric is how many differ from
-// most. It is not observed for services where all have the same.
+// The drift metric is the number of replicas whose policy differs from that of the majority. It is
+// not observed for services whose replicas all have the same policy.
 func TestObservedDrift(t *testing.T) {
 	l := newLab(t)
 	a := join(t, gossip.Config{})
@@ -243,8 +243,8 @@ func TestObservedBudgets(t *testing.T) {
 	runtime.KeepAlive(last)
 }
 
-// However many services a process has, each instrument keeps within its limit and counts everything
-// beyond it together. The cluster counts the services that it does not coordinate.
+// However many services a process has, each instrument stays within its cardinality limit and
+// aggregates the rest. The cluster counts the services that it does not coordinate.
 func TestTenThousandServices(t *testing.T) {
 	synctest.Test(t, tenThousandServices) // time stands still, or else all groups would work while the others are made
 }
@@ -268,7 +268,7 @@ func tenThousandServices(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer func() { _ = g.Close() }() // or else those without a cluster have work for ten seconds
-		if err := g.Do(t.Context(), answers()); err != nil {
+		if err := g.Do(t.Context(), inSequence()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -307,8 +307,9 @@ func tenThousandServices(t *testing.T) {
 	}
 }
 
-// TestPodsComeAndGo: however many endpoints a service has had, measurements keep the service's name.
-func TestPodsComeAndGo(t *testing.T) {
+// TestPodChurnKeepsServiceName checks that measurements keep the name of the service, however many
+// endpoints it has had.
+func TestPodChurnKeepsServiceName(t *testing.T) {
 	l := newLab(t)
 	pod := func(n int) []failover.Endpoint { return []failover.Endpoint{{Name: fmt.Sprint("10.0.0.", n)}} }
 	g, err := failover.New("payments", failover.Config{Endpoints: pod(0), Retry: retry.Policy{Hooks: l.Retry()}})
@@ -320,7 +321,7 @@ func TestPodsComeAndGo(t *testing.T) {
 		if err := g.Update(pod(n)); err != nil {
 			t.Fatal(err)
 		}
-		if err := g.Do(t.Context(), answers()); err != nil {
+		if err := g.Do(t.Context(), inSequence()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -340,7 +341,7 @@ func TestPodsComeAndGo(t *testing.T) {
 	}
 }
 
-// The key in use is told by its fingerprint, and only while there is one.
+// The key in use is reported by its fingerprint, and only while there is one.
 func TestObservedKey(t *testing.T) {
 	for _, keys := range [][][]byte{nil, {make([]byte, 32)}} {
 		l := newLab(t)

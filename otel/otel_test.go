@@ -49,7 +49,7 @@ func TestNilOptions(t *testing.T) {
 	if err != nil || tel == nil {
 		t.Fatal(err)
 	}
-	if err := hooked(t, tel, nil).Do(t.Context(), answers(errDown)); err != nil {
+	if err := hooked(t, tel, nil).Do(t.Context(), inSequence(errDown)); err != nil {
 		t.Error(err)
 	}
 	h := tel.Gossip()
@@ -67,7 +67,7 @@ func TestNilOptionsChangeNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = hooked(t, tel, nil).Do(t.Context(), answers())
+	_ = hooked(t, tel, nil).Do(t.Context(), inSequence())
 	if n := len(rec.Ended()); n != 2 {
 		t.Errorf("%d spans", n)
 	}
@@ -84,14 +84,14 @@ func TestGlobalProvidersSetLater(t *testing.T) {
 		}
 		g := hooked(t, tel, nil)
 		for range 10 {
-			_ = g.Do(t.Context(), answers())
+			_ = g.Do(t.Context(), inSequence())
 		}
 		rec, reader := tracetest.NewSpanRecorder(), sdkmetric.NewManualReader()
 		api.SetTracerProvider(sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(rec)))
 		api.SetMeterProvider(sdkmetric.NewMeterProvider(sdkmetric.WithReader(reader)))
 		defer api.SetTracerProvider(tracenoop.NewTracerProvider())
 		defer api.SetMeterProvider(metricnoop.NewMeterProvider())
-		_ = g.Do(t.Context(), answers())
+		_ = g.Do(t.Context(), inSequence())
 		l := &lab{tb: t, rec: rec, reader: reader}
 		wantLines(t, l.spans(),
 			"murmuration.call attempt_count=1 endpoint=a service=svc",
@@ -102,7 +102,7 @@ func TestGlobalProvidersSetLater(t *testing.T) {
 	})
 }
 
-// lateTracers make spans only once they are switched on, which cannot be seen from outside.
+// lateTracers create spans only after they are switched on, which the package cannot detect.
 type lateTracers struct {
 	tracenoop.TracerProvider
 	on   *atomic.Bool
@@ -126,7 +126,7 @@ func (t lateTracer) Start(ctx context.Context, name string, o ...trace.SpanStart
 	return t.Tracer.Start(ctx, name, o...)
 }
 
-func TestATracerThatWakesUpIsNoticed(t *testing.T) {
+func TestTracerActivatedLaterIsDetected(t *testing.T) {
 	rec := tracetest.NewSpanRecorder()
 	late := lateTracers{on: new(atomic.Bool), then: sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(rec))}
 	tel, err := otel.New(otel.WithTracerProvider(late), otel.WithMeterProvider(metricnoop.NewMeterProvider()))
@@ -134,16 +134,16 @@ func TestATracerThatWakesUpIsNoticed(t *testing.T) {
 		t.Fatal(err)
 	}
 	g := hooked(t, tel, nil)
-	_ = g.Do(t.Context(), answers())
+	_ = g.Do(t.Context(), inSequence())
 	late.on.Store(true)
 	for i := 0; len(rec.Ended()) == 0; i++ {
 		if i > 100_000 {
 			t.Fatal("it is not noticed")
 		}
-		_ = g.Do(t.Context(), answers())
+		_ = g.Do(t.Context(), inSequence())
 	}
 	n := len(rec.Ended())
-	_ = g.Do(t.Context(), answers())
+	_ = g.Do(t.Context(), inSequence())
 	if got := len(rec.Ended()) - n; got != 2 {
 		t.Errorf("%d spans once it is awake", got)
 	}
@@ -179,7 +179,7 @@ func TestInstrumentErrors(t *testing.T) {
 	if !errors.Is(err, errNoInstrument) || tel == nil {
 		t.Fatalf("%v, %v", tel, err)
 	}
-	_ = hooked(t, tel, nil).Do(t.Context(), answers(errDown))
+	_ = hooked(t, tel, nil).Do(t.Context(), inSequence(errDown))
 	tel.Gossip().ModeChange(0, 1, "")
 	if n := len(rec.Ended()); n != 3 {
 		t.Errorf("%d spans", n)

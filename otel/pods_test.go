@@ -32,8 +32,8 @@ func find(c *failover.Config, after time.Duration) {
 	})
 }
 
-// TestMetricsOfPods checks that metrics do not name endpoints that were found by a lookup, unless that is
-// asked for. Spans name them, and metrics those that the configuration has itself.
+// TestMetricsOfPods checks that metrics name discovered endpoints only with WithPods. Spans always
+// name them, and metrics always name statically configured endpoints.
 func TestMetricsOfPods(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, named := range []bool{false, true} {
@@ -46,7 +46,7 @@ func TestMetricsOfPods(t *testing.T) {
 			defer g.Close()
 			call := func(n int) {
 				for range n {
-					if err := g.Do(t.Context(), answers(errDown)); err != nil {
+					if err := g.Do(t.Context(), inSequence(errDown)); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -78,8 +78,8 @@ func TestMetricsOfPods(t *testing.T) {
 	})
 }
 
-// TestObservedPods checks what the metrics say of several endpoints that were found by one entry of the
-// configuration, and how many of them are avoided.
+// TestObservedPods checks how metrics aggregate the endpoints discovered through one configuration
+// entry, and that they count the ejected ones.
 func TestObservedPods(t *testing.T) {
 	l := newLab(t)
 	m := join(t, gossip.Config{Hooks: l.Gossip()})

@@ -18,8 +18,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestPropagation: over a real connection, the second attempt of a call arrives with its own trace
-// context and the number of attempts before it. A request with neither is served unchanged.
+// TestPropagation checks over a real connection that the second attempt of a call arrives with its
+// own trace context and the number of earlier attempts. A request with neither is served unchanged.
 func TestPropagation(t *testing.T) {
 	seen := tracetest.NewSpanRecorder()
 	tel, err := otel.New(
@@ -91,8 +91,9 @@ func TestPropagation(t *testing.T) {
 	}
 }
 
-// TestPodsByHTTPS: with the wrappers of this package around the base, pods are still called by the name in their certificate.
-func TestPodsByHTTPS(t *testing.T) {
+// TestPodsOverHTTPS checks that pods are still called by the name in their certificate when this
+// package's wrappers are around the base.
+func TestPodsOverHTTPS(t *testing.T) {
 	tel, err := otel.New(otel.WithPropagators(propagation.Baggage{}), otel.WithBaggage())
 	if err != nil {
 		t.Fatal(err)

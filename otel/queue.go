@@ -40,10 +40,10 @@ func queueAttributes(w retry.QueueWait) []attribute.KeyValue {
 	}
 }
 
-// queueGauge observes how many calls wait for each service. A service without waiting calls is observed
-// as 0, so that its series has no gaps.
+// queueGauge observes how many calls wait for each service. A service without waiting calls is
+// observed as 0, so that its series has no gaps.
 func queueGauge(m *meter) func(metric.Observer, []failover.Status) {
-	length := m.count("murmuration.client.queue.length", "{call}" /* by service */, "Calls that are in the wait queue of this process.")
+	length := m.intGauge("murmuration.client.queue.length", "{call}" /* by service */, "Calls that are in the wait queue of this process.")
 	return func(to metric.Observer, all []failover.Status) {
 		waiting := map[string]int64{} // by service, which may have several groups
 		for i := range all {
@@ -52,7 +52,7 @@ func queueGauge(m *meter) func(metric.Observer, []failover.Status) {
 			}
 		}
 		for service, n := range waiting {
-			length(to, n, about(service, "")...)
+			length(to, n, observationAttrs(service, "")...)
 		}
 	}
 }

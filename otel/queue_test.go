@@ -55,7 +55,7 @@ func TestCallThatWaited(t *testing.T) {
 		l.wantMetric(queueLength, "0 {call}")
 		time.AfterFunc(time.Second/2, func() { l.wantMetric(queueLength, "1 {call}") })
 		pause := retry.After(errDown, time.Second)
-		if err := g.Do(t.Context(), answers(pause, pause)); err != nil || len(events) != 2 {
+		if err := g.Do(t.Context(), inSequence(pause, pause)); err != nil || len(events) != 2 {
 			t.Fatalf("the call has ended with %v after the waits %q", err, events)
 		}
 
@@ -79,7 +79,7 @@ func TestCallThatWaited(t *testing.T) {
 func TestCallThatDidNotWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
-		if err := l.waitingGroup(failover.Config{}).Do(t.Context(), answers()); err != nil {
+		if err := l.waitingGroup(failover.Config{}).Do(t.Context(), inSequence()); err != nil {
 			t.Fatal(err)
 		}
 		if all := fmt.Sprint(l.spans(), l.metrics()); strings.Contains(all, "queue.wait") {
@@ -148,7 +148,7 @@ func TestQueueLengthInACluster(t *testing.T) {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	var call sync.WaitGroup
-	call.Go(func() { _ = g.Do(ctx, answers(retry.After(errDown, 10*time.Minute))) })
+	call.Go(func() { _ = g.Do(ctx, inSequence(retry.After(errDown, 10*time.Minute))) })
 	<-joined
 	l.wantMetric(queueLength, "1 {call}")
 	cancel()

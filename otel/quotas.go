@@ -11,12 +11,13 @@ import (
 	"github.com/murmuration-go/murmuration/internal/quota/limits"
 )
 
-func (o *observed) limited(l *limits.Limiter) { o.quotas.add(l, 0) }
+func (o *observed) addQuota(l *limits.Limiter) { o.quotas.add(l, 0) }
 
-// states returns the state of each quota. Limiters of the same name may share one part, so the first of them counts.
-func (o *observed) states() (all []limits.State) {
-	o.usage.Lock()
-	defer o.usage.Unlock()
+// quotaStates returns the state of each quota. Limiters with the same name may use the same share
+// of the quota, so only the first of them is counted.
+func (o *observed) quotaStates() (all []limits.State) {
+	o.usageMu.Lock()
+	defer o.usageMu.Unlock()
 	for l, used := range o.quotas.all() {
 		if slices.ContainsFunc(all, func(s limits.State) bool { return s.Name == l.Name() }) {
 			continue
@@ -30,14 +31,14 @@ func (o *observed) states() (all []limits.State) {
 }
 
 func (o *observed) quotaGauges(m *meter) func(metric.Observer) {
-	usage := m.total("murmuration.quota.usage", "{unit}" /* by quota, outcome */, "Cost of calls in units of the quota, by outcome.")
-	limit := m.number("murmuration.quota.limit", "{unit}" /* by quota */, "The limit that the API provider sets for the whole account.")
-	level := m.number("murmuration.quota.level", "{unit}" /* by quota */, "The share of the quota that this process may use.")
-	wanted := m.number("murmuration.quota.wanted", "{unit}" /* by quota */, "The demand of this process.")
-	needed := m.number("murmuration.quota.needed", "{unit}" /* by quota */, "The limit that would satisfy the demand of all replicas.")
-	others := m.number("murmuration.quota.others", "{unit}" /* by quota */, "Estimated usage by clients outside the cluster.")
+	usage := m.observableCounter("murmuration.quota.usage", "{unit}" /* by quota, outcome */, "Cost of calls in units of the quota, by outcome.")
+	limit := m.floatGauge("murmuration.quota.limit", "{unit}" /* by quota */, "The limit that the API provider sets for the whole account.")
+	level := m.floatGauge("murmuration.quota.level", "{unit}" /* by quota */, "The share of the quota that this process may use.")
+	wanted := m.floatGauge("murmuration.quota.wanted", "{unit}" /* by quota */, "The demand of this process.")
+	needed := m.floatGauge("murmuration.quota.needed", "{unit}" /* by quota */, "The limit that would satisfy the demand of all replicas.")
+	others := m.floatGauge("murmuration.quota.others", "{unit}" /* by quota */, "Estimated usage by clients outside the cluster.")
 	return func(to metric.Observer) {
-		for _, s := range o.states() {
+		for _, s := range o.quotaStates() {
 			with := quotaKey.String(s.Name)
 			for outcome, n := range map[string]float64{"used": s.Sums.Used, "refused": s.Sums.Refused, "waited": s.Sums.Waited, "denied": s.Sums.Denied} {
 				usage(to, int64(math.Round(n)), with, outcomeKey.String(outcome))
@@ -54,7 +55,7 @@ func (o *observed) quotaGauges(m *meter) func(metric.Observer) {
 	}
 }
 
-// waited records how long a call has waited for its turn.
-func (t *Telemetry) waited(ctx context.Context, name string, d time.Duration) {
+// quotaWaited records how long a call waited for a quota.
+func (t *Telemetry) quotaWaited(ctx context.Context, name string, d time.Duration) {
 	t.inst.quotaWait.Record(ctx, d.Seconds(), metric.WithAttributes(quotaKey.String(name)))
 }

@@ -49,7 +49,7 @@ func TestMetricsOfQuotas(t *testing.T) {
 	})
 }
 
-// TestSpanOfAQuota: a call that a quota refuses says so.
+// TestSpanOfAQuota checks that the span of a call records its rejection by a quota.
 func TestSpanOfAQuota(t *testing.T) {
 	l := newLab(t)
 	q, err := quota.New("api", quota.Config{Limit: quota.Limit{Count: 1, Per: time.Hour}, MaxWait: -1})

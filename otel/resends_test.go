@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestRedirectsAreResends: the conventions count every request of a call, those that follow from a redirect and those
-// that are sent again. The last redirect leads out of the group.
+// TestRedirectsAreResends checks that the resend count includes both redirects and retries, as the
+// conventions require. The last redirect leads out of the group.
 func TestRedirectsAreResends(t *testing.T) {
 	elsewhere := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer elsewhere.Close()

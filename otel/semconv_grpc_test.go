@@ -53,8 +53,8 @@ func (h spansGRPC) HandleRPC(ctx context.Context, s stats.RPCStats) {
 func (spansGRPC) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
 func (spansGRPC) HandleConn(context.Context, stats.ConnStats)                       {}
 
-// testServer answers with the code in the request. If the request has a message, only every second
-// one gets that code. For DEADLINE_EXCEEDED it never answers.
+// testServer responds with the code in the request. If the request has a message, only every second
+// request gets that code. For DEADLINE_EXCEEDED it never responds.
 type testServer struct {
 	testpb.UnimplementedTestServiceServer
 	asked atomic.Int64
@@ -108,7 +108,7 @@ func TestGRPCSpansFollowTheConventions(t *testing.T) {
 		t.Cleanup(func() { _ = conn.Close() })
 		return testpb.NewTestServiceClient(conn)
 	}
-	for _, trouble := range troubles {
+	for _, trouble := range scenarios {
 		c := client(trouble())
 		for _, st := range []*testpb.EchoStatus{
 			nil, {Code: int32(grpccodes.NotFound)}, {Code: int32(grpccodes.Internal)}, {Code: int32(grpccodes.Unavailable)},

@@ -91,7 +91,7 @@ var metricRules = map[string]metricRule{
 // documented attributes.
 func TestMetricsFollowTheConventions(t *testing.T) {
 	h := newHTTPLab(t)
-	for name, trouble := range troubles {
+	for name, trouble := range scenarios {
 		c := h.client(trouble())
 		for _, path := range []string{"/", "/500", "/503"} {
 			h.get(t.Context(), c, path)

@@ -58,8 +58,8 @@ type httpLab struct {
 	urls []string
 }
 
-// newHTTPLab starts the servers. The path of a request says what they do: answer with a status code,
-// for every request or every second one, or not answer until the request is given up.
+// newHTTPLab starts the servers. The path of a request selects their behaviour: they respond with a
+// status code, to every request or every second one, or block until the request is canceled.
 func newHTTPLab(t *testing.T) *httpLab {
 	h := &httpLab{lab: newLab(t)}
 	var asked atomic.Int64
@@ -107,9 +107,9 @@ func (h *httpLab) get(ctx context.Context, c *http.Client, path string) {
 	}
 }
 
-// inTrouble returns a change of Config that adds a cluster with advice on endpoint a. Endpoint b takes no calls unless there is
-// room.
-func inTrouble(phi float64, mode coord.Mode, room bool) func(*failover.Config) {
+// withAdvice returns a change of Config that adds a cluster with advice on endpoint a. Endpoint b
+// accepts spillover only if room is true.
+func withAdvice(phi float64, mode coord.Mode, room bool) func(*failover.Config) {
 	svc := upstream.NewService("svc")
 	a := model.Advice{Phi: model.PhiOf(phi), Mode: mode, Fresh: 3, AsOf: clock.Now()}
 	if a.Phi < model.PhiFull || mode != coord.RetryAll {
@@ -127,9 +127,9 @@ func inTrouble(phi float64, mode coord.Mode, room bool) func(*failover.Config) {
 	return func(c *failover.Config) { c.Cluster = advised{clustertest.Of(svc)} }
 }
 
-// troubles are changes of Config with which calls are retried, denied a retry, refused, diverted and
-// hedged.
-var troubles = map[string]func() func(*failover.Config){
+// scenarios are changes of Config with which calls are retried, denied a retry, rejected, diverted
+// and hedged.
+var scenarios = map[string]func() func(*failover.Config){
 	"resent": func() func(*failover.Config) { return nil },
 	"waits": func() func(*failover.Config) {
 		return func(c *failover.Config) { c.Retry.BaseDelay, c.Retry.MaxDelay = time.Millisecond, 2*time.Millisecond }
@@ -152,18 +152,18 @@ var troubles = map[string]func() func(*failover.Config){
 	"own breaker, passed over": func() func(*failover.Config) {
 		return func(c *failover.Config) { c.Breaker.ConsecutiveFailures = 1 }
 	},
-	"dimmed":                     func() func(*failover.Config) { return inTrouble(0, coord.RetryNone, false) },
-	"dimmed and diverted":        func() func(*failover.Config) { return inTrouble(0, coord.RetryNone, true) },
-	"retries off":                func() func(*failover.Config) { return inTrouble(1, coord.RetryNone, false) },
-	"retries off, and diverted":  func() func(*failover.Config) { return inTrouble(1, coord.RetryNone, true) },
-	"fails at home, is diverted": func() func(*failover.Config) { return inTrouble(1, coord.RetryAll, true) },
+	"dimmed":                     func() func(*failover.Config) { return withAdvice(0, coord.RetryNone, false) },
+	"dimmed and diverted":        func() func(*failover.Config) { return withAdvice(0, coord.RetryNone, true) },
+	"retries off":                func() func(*failover.Config) { return withAdvice(1, coord.RetryNone, false) },
+	"retries off, and diverted":  func() func(*failover.Config) { return withAdvice(1, coord.RetryNone, true) },
+	"fails at home, is diverted": func() func(*failover.Config) { return withAdvice(1, coord.RetryAll, true) },
 }
 
 // However HTTP requests end, with instrumentation inside and outside, the spans follow the conventions
 // and the documentation.
 func TestHTTPSpansFollowTheConventions(t *testing.T) {
 	h := newHTTPLab(t)
-	for name, trouble := range troubles {
+	for name, trouble := range scenarios {
 		c := h.client(trouble())
 		for _, path := range []string{"/", "/404", "/429", "/500", "/503", "/503/once", "/slow"} {
 			limit := 100 * time.Millisecond
@@ -180,8 +180,8 @@ func TestHTTPSpansFollowTheConventions(t *testing.T) {
 		}
 	}
 
-	// A tier in between: an instrumented server makes calls of its own, and is called by a client that
-	// retries.
+	// An intermediate hop: an instrumented server makes calls of its own, and is called by a client
+	// that retries.
 	inner := h.client(nil)
 	server := httptest.NewServer(retryhttp.Internal(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h.get(r.Context(), inner, "/503")
@@ -270,7 +270,7 @@ func number(s sdktrace.ReadOnlySpan, key attribute.Key) int64 {
 }
 
 // The check finds what is wrong with spans.
-func TestFaultsAreFound(t *testing.T) {
+func TestConventionCheckFindsViolations(t *testing.T) {
 	well := func() tracetest.SpanStub {
 		s := tracetest.SpanStub{Name: "murmuration.attempt", SpanKind: trace.SpanKindInternal}
 		s.InstrumentationScope.Name, s.InstrumentationScope.SchemaURL = ours, conventions

@@ -13,66 +13,66 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 )
 
-// spans starts spans. It stops asking a tracer that makes none, because even that would allocate on
-// each call.
+// spans starts spans. It stops calling a no-op tracer, because even a no-op tracer would allocate
+// on each call.
 type spans struct {
 	tracer trace.Tracer
 
-	// still is the global provider at the time when the tracer made no span. It is not just a flag,
-	// because the tracer may come from the global provider before the program has set its SDK. The
-	// tracer is asked again once the global provider is another one.
-	still atomic.Pointer[trace.TracerProvider]
-	made  atomic.Bool // a span has been made
+	// idleUnder is the global provider at the time when the tracer last created no span. A flag
+	// would not do, because the tracer may come from the global provider before the program has
+	// installed its SDK. The tracer is tried again once the global provider has changed.
+	idleUnder atomic.Pointer[trace.TracerProvider]
+	started   atomic.Bool // at least one span has been created
 }
 
-// askAgain is the average number of calls after which a tracer that made no spans is asked again. It
-// may make some for a reason that cannot be seen from here, such as an agent that attaches to the
-// process.
-const askAgain = 1024
+// tracerRecheckCalls is the average number of calls after which a no-op tracer is tried again. A
+// tracer may become active for a reason that this package cannot detect, such as an agent that
+// attaches to the process.
+const tracerRecheckCalls = 1024
 
-// idle reports whether begin would make no span.
+// idle reports whether begin would create no span.
 func (s *spans) idle() bool {
-	p := s.still.Load()
-	return p != nil && *p == api.GetTracerProvider() && rand.Uint32()%askAgain != 0
+	p := s.idleUnder.Load()
+	return p != nil && *p == api.GetTracerProvider() && rand.Uint32()%tracerRecheckCalls != 0
 }
 
-// begin starts a span. If the tracer makes none, it returns nil and the context unchanged. A span that
-// is not sampled is not nil, because its context keeps the spans below it from being sampled.
+// begin starts a span. If the tracer is a no-op, it returns the unchanged context and nil. An
+// unsampled span is not nil, because its context keeps its children from being sampled.
 func (s *spans) begin(ctx context.Context, name string, opts []trace.SpanStartOption) (context.Context, trace.Span) {
-	global := api.GetTracerProvider() // read before Start, in case the program is just setting it
+	global := api.GetTracerProvider() // read before Start, in case the program sets it concurrently
 	parent := trace.SpanContextFromContext(ctx).SpanID()
-	with, span := s.tracer.Start(ctx, name, opts...)
+	spanCtx, span := s.tracer.Start(ctx, name, opts...)
 	if !span.IsRecording() && span.SpanContext().SpanID() == parent {
 		if reflect.TypeOf(global).Comparable() {
-			s.still.Store(&global)
+			s.idleUnder.Store(&global)
 		}
 		return ctx, nil
 	}
-	if !s.made.Load() {
-		s.made.Store(true)
+	if !s.started.Load() {
+		s.started.Store(true)
 	}
-	if s.still.Load() != nil {
-		s.still.Store(nil)
+	if s.idleUnder.Load() != nil {
+		s.idleUnder.Store(nil)
 	}
-	return with, span
+	return spanCtx, span
 }
 
-// scope is the context of a call or an attempt, together with what is known about it. It is a context
-// itself, rather than a value in one, to need a single allocation.
+// scope is the context of a call or an attempt, together with its telemetry state. It is a context
+// itself, rather than a value in one, so that it needs only one allocation.
 type scope struct {
 	context.Context //nolint:containedctx // it is a context itself
 	key             any
 	span            trace.Span // nil if there is none
 	start           time.Duration
-	number          int // the attempt's, from 1
+	number          int // of the attempt, from 1
 
 	// These fields are for calls. They are atomic because the hooks of one call may run on several
 	// goroutines.
-	wait     atomic.Int64 // how long the call waits before its next attempt, in nanoseconds
-	waitFrom atomic.Int64 // the clock reading at which that wait began
-	refused  atomic.Bool  // the span has the reason of a refusal or a diversion
-	hedged   atomic.Bool  // a hedge was sent, and no attempt has succeeded since
-	left     atomic.Pointer[failover.DivertedError]
+	wait      atomic.Int64 // how long the call waits before its next attempt, in nanoseconds
+	waitFrom  atomic.Int64 // the clock reading at which that wait began
+	refused   atomic.Bool  // the span has the reason for a rejection or a diversion
+	hedged    atomic.Bool  // a hedge was sent, and no attempt has succeeded since
+	diversion atomic.Pointer[failover.DivertedError]
 }
 
 // The keys of scopes contain their Telemetry, so that two of them can record the same call.
@@ -99,9 +99,9 @@ func scopeOf(ctx context.Context, key any) *scope {
 // recording reports whether there is a span to write to.
 func (s *scope) recording() bool { return s != nil && s.span != nil && s.span.IsRecording() }
 
-// call returns the scope of the call that a context belongs to, or nil unless that has a span to write to.
+// call returns the scope of the call that ctx belongs to, or nil if the call has no recording span.
 func (t *Telemetry) call(ctx context.Context) *scope {
-	if t.spans.made.Load() {
+	if t.spans.started.Load() {
 		if c := scopeOf(ctx, callScope{t}); c.recording() {
 			return c
 		}

@@ -30,7 +30,7 @@ func TestSpansOfACallThatSucceedsInTheEnd(t *testing.T) {
 	l := newLab(t)
 	tracer := l.tracers.Tracer("the caller's")
 	ctx, parent := tracer.Start(t.Context(), "handler")
-	answer := answers(errDown, errDown)
+	answer := inSequence(errDown, errDown)
 	err := l.group(nil, "a", "b").Do(ctx, func(ctx context.Context, e failover.Endpoint) error {
 		_, client := tracer.Start(ctx, "client", trace.WithSpanKind(trace.SpanKindClient))
 		defer client.End()
@@ -63,7 +63,7 @@ func TestSpansOfACallThatSucceedsInTheEnd(t *testing.T) {
 // All spans of a call are in one trace, even if the caller has none.
 func TestSpansWithoutAParent(t *testing.T) {
 	l := newLab(t)
-	_ = l.group(nil, "a").Do(t.Context(), answers(errDown))
+	_ = l.group(nil, "a").Do(t.Context(), inSequence(errDown))
 	_ = retry.Do(t.Context(), retry.Policy{Hooks: l.Retry()}, func(context.Context) error { return nil })
 	wantLines(t, l.spans(),
 		"murmuration.call attempt_count=2 endpoint=a service=svc",
@@ -74,11 +74,11 @@ func TestSpansWithoutAParent(t *testing.T) {
 	)
 }
 
-func TestWaitIsToldByTheNextAttempt(t *testing.T) {
+func TestWaitIsRecordedOnNextAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		start := time.Now()
-		_ = l.group(nil, "a").Do(t.Context(), answers(retry.After(errDown, 1500*time.Millisecond)))
+		_ = l.group(nil, "a").Do(t.Context(), inSequence(retry.After(errDown, 1500*time.Millisecond)))
 		wantLines(t, l.spans(),
 			"murmuration.call attempt_count=2 endpoint=a service=svc",
 			"  murmuration.attempt error.type=_OTHER attempt=1 endpoint=a service=svc Error",
@@ -101,7 +101,7 @@ func TestSpanOfARefusedCall(t *testing.T) {
 				a.Evidence, a.Override, rests = model.Evidence{}, &model.Override{Kind: model.ForceOpen}, " override=force-open"
 			}
 			cluster.publish("a", a)
-			if err := g.Do(t.Context(), answers()); !errors.Is(err, breaker.ErrOpen) {
+			if err := g.Do(t.Context(), inSequence()); !errors.Is(err, breaker.ErrOpen) {
 				t.Fatal(err)
 			}
 			wantLines(t, l.spans(), "murmuration.call error.type=breaker_open attempt_count=0 decided_by="+by.String()+
@@ -123,9 +123,9 @@ func TestSpanOfARefusedCall(t *testing.T) {
 	})
 }
 
-// The span of a call that is refused long after the beginning has the evidence for that, as the error does, and not only that of
-// the last probe.
-func TestSpanSaysWhyItBegan(t *testing.T) {
+// The span of a call that is rejected late in an incident has the initial evidence, as the error
+// does, and not only that of the last probe.
+func TestSpanHasInitialEvidence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		cluster := advised{clustertest.Of(upstream.NewService("svc"))}
@@ -135,7 +135,7 @@ func TestSpanSaysWhyItBegan(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		a.Evidence, a.AsOf = model.Evidence{Steward: "m", Reporters: 1, Failures: 1, Outcomes: 1}, clock.Now()
 		cluster.publish("a", a)
-		if err := g.Do(t.Context(), answers()); !errors.Is(err, breaker.ErrOpen) || !strings.Contains(err.Error(), "30 of 40") {
+		if err := g.Do(t.Context(), inSequence()); !errors.Is(err, breaker.ErrOpen) || !strings.Contains(err.Error(), "30 of 40") {
 			t.Fatal(err)
 		}
 		wantLines(t, l.spans(), "murmuration.call error.type=breaker_open attempt_count=0 decided_by=cluster"+
@@ -143,14 +143,14 @@ func TestSpanSaysWhyItBegan(t *testing.T) {
 	})
 }
 
-// The span and the metrics of a refused call have its class, if that decided.
+// The span and the metrics of a rejected call have its criticality, if that caused the rejection.
 func TestRefusedForItsClass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		cluster := advised{clustertest.Of(upstream.NewService("svc"))}
 		g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a")
 		cluster.publish("a", model.Advice{Phi: model.PhiFull / 2, Mode: coord.RetryNone, Source: model.SourceCluster, Fresh: 3, Mix: model.Mix{Plus: 64, Sheddable: 63}})
-		if err := g.Do(priority.With(t.Context(), priority.Sheddable), answers()); !errors.Is(err, breaker.ErrOpen) {
+		if err := g.Do(priority.With(t.Context(), priority.Sheddable), inSequence()); !errors.Is(err, breaker.ErrOpen) {
 			t.Fatal(err)
 		}
 		if spans := l.spans(); len(spans) != 1 || !strings.Contains(spans[0], " class=sheddable ") {
@@ -174,7 +174,7 @@ func TestSpanOfADivertedCall(t *testing.T) {
 			g.Report("a", errDown)
 		}
 		time.Sleep(time.Second)
-		if err := g.Do(t.Context(), answers()); err != nil {
+		if err := g.Do(t.Context(), inSequence()); err != nil {
 			t.Fatal(err)
 		}
 		wantLines(t, l.spans(),
@@ -194,7 +194,7 @@ func TestSpanOfADivertedCall(t *testing.T) {
 	})
 }
 
-// A breaker inside a retry loop refuses something that the loop takes for an attempt.
+// The retry loop counts a rejection by a breaker inside it as an attempt.
 func TestSpanOfARefusedAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
@@ -295,7 +295,7 @@ func TestErrorTypeOfACallThatWasDeniedARetry(t *testing.T) {
 	t.Run("budget", func(t *testing.T) {
 		l := newLab(t)
 		g := l.group(func(c *failover.Config) { c.Budget = retry.BudgetConfig{Ratio: -1, Burst: -1} }, "a")
-		_ = g.Do(t.Context(), answers(errDown))
+		_ = g.Do(t.Context(), inSequence(errDown))
 		if got := call(t, l); got != "murmuration.call error.type=budget_exhausted attempt_count=1 endpoint=a service=svc stop=budget_exhausted Error" {
 			t.Error(got)
 		}
@@ -303,7 +303,7 @@ func TestErrorTypeOfACallThatWasDeniedARetry(t *testing.T) {
 	t.Run("budget after 429", func(t *testing.T) {
 		l := newLab(t)
 		g := l.group(func(c *failover.Config) { c.Budget = retry.BudgetConfig{Ratio: -1, Burst: -1} }, "a")
-		_ = g.Do(t.Context(), answers(&failoverhttp.StatusError{StatusCode: 429}))
+		_ = g.Do(t.Context(), inSequence(&failoverhttp.StatusError{StatusCode: 429}))
 		if got := call(t, l); got != "murmuration.call http.response.status_code=429 attempt_count=1 endpoint=a service=svc stop=budget_exhausted" {
 			t.Error(got)
 		}
@@ -314,7 +314,7 @@ func TestErrorTypeOfACallThatWasDeniedARetry(t *testing.T) {
 			cluster := advised{clustertest.Of(upstream.NewService("svc"))}
 			g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a")
 			cluster.publish("a", model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: evidence, AsOf: clock.Now()})
-			_ = g.Do(t.Context(), answers(errDown))
+			_ = g.Do(t.Context(), inSequence(errDown))
 			if got := call(t, l); got != "murmuration.call error.type=retries_off attempt_count=1 decided_by=cluster endpoint=a"+
 				" evidence.age=0 evidence.failures=30 evidence.outcomes=40 evidence.reporters=5 phi=1 refused_endpoint=a service=svc stop=retries_off Error" {
 				t.Error(got)
@@ -326,7 +326,7 @@ func TestErrorTypeOfACallThatWasDeniedARetry(t *testing.T) {
 			l := newLab(t)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			_ = l.group(nil, "a").Do(ctx, answers(retry.After(errDown, time.Minute)))
+			_ = l.group(nil, "a").Do(ctx, inSequence(retry.After(errDown, time.Minute)))
 			if got := call(t, l); got != "murmuration.call error.type=timeout attempt_count=1 endpoint=a service=svc stop=timeout Error" {
 				t.Error(got)
 			}
@@ -334,7 +334,7 @@ func TestErrorTypeOfACallThatWasDeniedARetry(t *testing.T) {
 	})
 	t.Run("asked to wait for too long", func(t *testing.T) {
 		l := newLab(t)
-		_ = l.group(nil, "a").Do(t.Context(), answers(retry.After(&failoverhttp.StatusError{StatusCode: 503}, time.Hour)))
+		_ = l.group(nil, "a").Do(t.Context(), inSequence(retry.After(&failoverhttp.StatusError{StatusCode: 503}, time.Hour)))
 		if got := call(t, l); got != "murmuration.call error.type=503 http.response.status_code=503 attempt_count=1 endpoint=a service=svc stop=_OTHER Error" {
 			t.Error(got)
 		}
@@ -389,8 +389,8 @@ func TestHTTPResponses(t *testing.T) {
 	}
 }
 
-// Spans that are not sampled keep those below them from being sampled, and no call takes the span of
-// another call for its own.
+// The children of an unsampled span are not sampled, and no call writes to the span of another
+// call.
 func TestNotSampled(t *testing.T) {
 	never := newLab(t, sdktrace.WithSampler(sdktrace.NeverSample()))
 	inner := never.group(nil, "a")
@@ -416,12 +416,12 @@ func TestNotSampled(t *testing.T) {
 	}
 }
 
-// A call within a call keeps to its own span.
+// A nested call writes only to its own span.
 func TestNestedCalls(t *testing.T) {
 	l := newLab(t)
 	inner := l.group(func(c *failover.Config) { c.Retry.MaxAttempts = 1 }, "in")
 	err := l.group(nil, "out").Do(t.Context(), func(ctx context.Context, _ failover.Endpoint) error {
-		_ = inner.Do(ctx, answers(errDown))
+		_ = inner.Do(ctx, inSequence(errDown))
 		return nil
 	})
 	if err != nil {
@@ -436,7 +436,7 @@ func TestNestedCalls(t *testing.T) {
 }
 
 // Deadlines and values pass through the contexts of calls and attempts.
-func TestContextsGoThrough(t *testing.T) {
+func TestContextsArePreserved(t *testing.T) {
 	l := newLab(t)
 	type key struct{}
 	cause := errors.New("enough")

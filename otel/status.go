@@ -12,46 +12,47 @@ import (
 // impacts are the values of murmuration.impact, from the least to the most severe.
 var impacts = []failover.Impact{failover.ImpactIdle, failover.ImpactSucceeding, failover.ImpactDelayed, failover.ImpactFailing}
 
-// fault is a time series of murmuration.endpoint.unhealthy.
-type fault struct {
+// unhealthySeries identifies a time series of murmuration.endpoint.unhealthy.
+type unhealthySeries struct {
 	name
 	cause     failover.Cause
 	decidedBy breaker.Source
 }
 
-// statusGauges observes the status of services. called returns the name to record for an endpoint.
-func statusGauges(m *meter, called func(service, endpoint string) string) func(metric.Observer, []failover.Status) {
-	impact := m.count("murmuration.service.impact", "1" /* by service, impact */, "1 for what the callers of the service experience (idle, succeeding, delayed or failing), and 0 for the other values.")
-	unhealthy := m.count("murmuration.endpoint.unhealthy", "{endpoint}" /* by service, endpoint, cause, decided_by */, "Unhealthy endpoints, by what is wrong and by who restricts them. Healthy endpoints have no series.")
-	serving := m.count("murmuration.endpoint.serving", "{endpoint}" /* by service, endpoint */, "Healthy endpoints at which an attempt has succeeded within the last ten seconds.")
+// statusGauges observes the status of services. metricName returns the name to record for an
+// endpoint.
+func statusGauges(m *meter, metricName func(service, endpoint string) string) func(metric.Observer, []failover.Status) {
+	impact := m.intGauge("murmuration.service.impact", "1" /* by service, impact */, "1 for what the callers of the service experience (idle, succeeding, delayed or failing), and 0 for the other values.")
+	unhealthy := m.intGauge("murmuration.endpoint.unhealthy", "{endpoint}" /* by service, endpoint, cause, decided_by */, "Unhealthy endpoints, by what is wrong and by who restricts them. Healthy endpoints have no series.")
+	serving := m.intGauge("murmuration.endpoint.serving", "{endpoint}" /* by service, endpoint */, "Healthy endpoints at which an attempt has succeeded within the last ten seconds.")
 	return func(to metric.Observer, all []failover.Status) {
 		worst := map[string]int{} // index into impacts, by service, which may have several groups
-		faults, healthy := map[fault]int64{}, map[name]int64{}
+		faults, healthy := map[unhealthySeries]int64{}, map[name]int64{}
 		for i := range all {
 			s := &all[i]
 			if was, known := worst[s.Service]; known || len(worst) < maxTargets {
 				worst[s.Service] = max(was, slices.Index(impacts, s.Impact))
 			}
 			for _, e := range s.Endpoints {
-				n := name{s.Service, endpointName(called(s.Service, e.Name))}
+				n := name{s.Service, endpointName(metricName(s.Service, e.Name))}
 				if _, known := healthy[n]; !known && len(healthy) >= maxTargets {
 					continue
 				}
-				if healthy[n] += one(e.Cause == "" && e.Serving); e.Cause != "" {
-					faults[fault{n, e.Cause, e.DecidedBy}]++
+				if healthy[n] += boolToInt(e.Cause == "" && e.Serving); e.Cause != "" {
+					faults[unhealthySeries{n, e.Cause, e.DecidedBy}]++
 				}
 			}
 		}
 		for service, is := range worst {
 			for i, each := range impacts {
-				impact(to, one(i == is), about(service, "", impactKey.String(string(each)))...)
+				impact(to, boolToInt(i == is), observationAttrs(service, "", impactKey.String(string(each)))...)
 			}
 		}
 		for n, count := range healthy {
-			serving(to, count, about(n.service, n.endpoint)...)
+			serving(to, count, observationAttrs(n.service, n.endpoint)...)
 		}
 		for f, count := range faults {
-			unhealthy(to, count, about(f.service, f.endpoint, causeKey.String(string(f.cause)), decidedByKey.String(f.decidedBy.String()))...)
+			unhealthy(to, count, observationAttrs(f.service, f.endpoint, causeKey.String(string(f.cause)), decidedByKey.String(f.decidedBy.String()))...)
 		}
 	}
 }

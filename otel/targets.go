@@ -20,20 +20,21 @@ const (
 	maxStatuses = 40  // a target with this many labels counts new HTTP statuses as _OTHER
 )
 
-// targets keeps the attribute sets of every service and endpoint, so that recording does not have to make them.
+// targets caches the attribute sets of every service and endpoint, so that recording a measurement
+// does not have to build them.
 type targets struct {
-	pods     bool // see WithPods
-	named    bool // see WithDescriptiveSpanNames
-	all      syncutil.CopyOnWriteMap[name, *target]
-	overflow *target                                   // for services beyond the limit
-	services syncutil.CopyOnWriteMap[string, struct{}] // those that have a target
+	pods             bool // see WithPods
+	descriptiveNames bool // see WithDescriptiveSpanNames
+	all              syncutil.CopyOnWriteMap[name, *target]
+	overflow         *target                                   // for services beyond the limit
+	services         syncutil.CopyOnWriteMap[string, struct{}] // those that have a target
 }
 
 type name struct{ service, endpoint string }
 
-// entry returns the name that metrics have for an endpoint: for one that was found by a lookup that of its
-// entry in the configuration, unless WithPods wants its own.
-func (ts *targets) entry(service, endpoint string) string {
+// metricName returns the name under which metrics record an endpoint. For a discovered endpoint
+// that is the name of its configuration entry, unless WithPods is set.
+func (ts *targets) metricName(service, endpoint string) string {
 	if ts.pods || endpoint == "" {
 		return endpoint
 	}
@@ -41,10 +42,10 @@ func (ts *targets) entry(service, endpoint string) string {
 }
 
 // get returns the target for a service and an endpoint; an empty endpoint means the service as a
-// whole. Once there are maxTargets, all new endpoints of a known service share one target, and so do
-// all new services. The limit can be reached because pods come and go as long as a process lives.
+// whole. Once there are maxTargets, all new endpoints of a known service share one target, and so
+// do all new services. A long-lived process can reach the limit as pods are replaced.
 func (ts *targets) get(service, endpoint string) *target {
-	n := name{service, ts.entry(service, endpoint)}
+	n := name{service, ts.metricName(service, endpoint)}
 	all := ts.all.All()
 	if all[n] == nil && len(all) >= maxTargets {
 		if _, known := ts.services.All()[service]; !known {
@@ -56,7 +57,7 @@ func (ts *targets) get(service, endpoint string) *target {
 		return t
 	}
 	ts.all.Update(func(next map[name]*target) {
-		if len(next) == len(all) { // otherwise somebody else was faster, and the limit may be reached now
+		if len(next) == len(all) { // otherwise a concurrent update may have reached the limit
 			next[n] = newTarget(n)
 			ts.services.Update(func(known map[string]struct{}) { known[service] = struct{}{} })
 		}
@@ -64,42 +65,44 @@ func (ts *targets) get(service, endpoint string) *target {
 	return ts.get(service, endpoint)
 }
 
-// span returns the name and the start options of a span. kind is callSpan, attemptSpan or incidentSpan.
-// Spans are not aggregated, so their attributes have the true names even beyond the limit, and those of pods.
+// span returns the name and the start options of a span. kind is callSpan, attemptSpan or
+// incidentSpan. Spans are not aggregated, so their attributes have the actual service and endpoint,
+// even for discovered endpoints and beyond the limit.
 func (ts *targets) span(kind, service, endpoint string) (spanName string, opts []trace.SpanStartOption) {
 	n, t := name{service, endpoint}, ts.get(service, endpoint)
 	if spanName, opts = kind, t.start; t.name != n {
 		opts = startOptions(attributes(n))
 	}
-	if ts.named {
+	if ts.descriptiveNames {
 		spanName = t.spanNames[kind]
 	}
 	return spanName, opts
 }
 
-// target holds what is recorded about one endpoint, or a service as a whole.
+// target holds the cached attributes and options of one endpoint, or of a service as a whole.
 type target struct {
 	name  name
 	attrs []attribute.KeyValue
 	start []trace.SpanStartOption
 
-	spanNames map[string]string // descriptive names by the default ones
+	spanNames map[string]string // descriptive span names, by default name
 
 	labels syncutil.CopyOnWriteMap[label, options]
 }
 
-// label stands for the attributes that the measurement of a call has beside those of its target. It is an outcome, or a refusal.
+// label encodes the attributes that a measurement has in addition to those of its target. It is
+// either an outcome, or the source and the criticality of a rejection.
 type label uint16
 
-// decidedBy is the first label of a refusal.
-const decidedBy label = 1000
+// firstRefusalLabel is the lowest label that encodes a rejection.
+const firstRefusalLabel label = 1000
 
-// refusedBy returns the label of a refusal.
-func refusedBy(e *breaker.OpenError) label {
-	return decidedBy + label(e.Source) + 16*label(e.Class-criticality.CriticalPlus)
+// refusalLabel returns the label of a rejection.
+func refusalLabel(e *breaker.OpenError) label {
+	return firstRefusalLabel + label(e.Source) + 16*label(e.Class-criticality.CriticalPlus)
 }
 
-// options are the same attributes for each kind of instrument.
+// options holds one attribute set in the form that each kind of instrument takes.
 type options struct {
 	record []metric.RecordOption
 	add    []metric.AddOption
@@ -135,7 +138,8 @@ func startOptions(attrs []attribute.KeyValue) []trace.SpanStartOption {
 // endpointName returns the name to record for an endpoint.
 func endpointName(s string) string { return labels.Short(s) }
 
-// and returns the attributes of the target and some more. It is for what seldom happens, and keeps nothing.
+// and returns the attributes of the target together with more. The result is not cached, so
+// it is meant for rare events.
 func (t *target) and(more ...attribute.KeyValue) metric.MeasurementOption {
 	return metric.WithAttributes(append(more, t.attrs...)...)
 }
@@ -159,11 +163,11 @@ func (l label) attributes() []attribute.KeyValue {
 	switch {
 	case l == label(success):
 		return nil
-	case l < decidedBy:
+	case l < firstRefusalLabel:
 		return []attribute.KeyValue{outcome(l).errorType()}
 	}
-	class := breaker.Class((l-decidedBy)/16) + criticality.CriticalPlus
-	attrs := []attribute.KeyValue{decidedByKey.String(breaker.Source((l - decidedBy) % 16).String())}
+	class := breaker.Class((l-firstRefusalLabel)/16) + criticality.CriticalPlus
+	attrs := []attribute.KeyValue{decidedByKey.String(breaker.Source((l - firstRefusalLabel) % 16).String())}
 	if class != criticality.Critical {
 		attrs = append(attrs, classKey.String(class.String()))
 	}

@@ -12,9 +12,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// The span of a call that left home for its last attempt says why, however the call ended. It may have
-// been dimmed at home, or failed there, before or after the cluster knew of the trouble.
-func TestSpanOfACallThatLeftHome(t *testing.T) {
+// The span of a call whose last attempt spilled over records the reason, however the call ended.
+// The call may have been throttled at its preferred endpoint, or have failed there before or after
+// the cluster detected the problem.
+func TestSpanOfASpilloverCall(t *testing.T) {
 	known := model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: evidence, Fresh: 3}
 	dims := known
 	dims.Phi, dims.Tag = 0, 1
@@ -53,7 +54,7 @@ func TestSpanOfACallThatLeftHome(t *testing.T) {
 			test.home.AsOf = clock.Now()
 			cluster.publish("a", test.home)
 			cluster.publish("b", model.Advice{Phi: model.PhiFull, Fresh: 3})
-			_ = g.Do(t.Context(), answers(test.errs...))
+			_ = g.Do(t.Context(), inSequence(test.errs...))
 			wantLines(t, l.spans(), test.want...)
 		})
 	}

@@ -15,9 +15,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestWithoutCluster checks that a process without a cluster has the spans and metrics of a member: of refused calls, of what
-// is in force, and of incidents. They say that it was this process that decided.
-func TestWithoutCluster(t *testing.T) {
+// TestStandaloneProcess checks that a process without a cluster records the same spans and metrics
+// as a member: for rejected calls, current restrictions and incidents. Their source is local.
+func TestStandaloneProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		var hangs atomic.Bool

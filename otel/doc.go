@@ -1,0 +1,157 @@
+// Package otel is the OpenTelemetry instrumentation of Murmuration. It records spans and metrics
+// for calls, attempts, rejections, retry budgets, circuit breakers and the cluster. It implements
+// the hooks of the other packages, none of which imports OpenTelemetry.
+//
+//	t, err := otel.New()
+//	if err != nil {
+//		log.Print(err) // t still works, without the instruments that failed
+//	}
+//	config := failover.Config{
+//		Endpoints: endpoints,
+//		Cluster:   cluster, // from gossip.Join with Hooks: t.Gossip()
+//	}
+//	t.Instrument(&config)
+//	g, err := failover.New("payments", config)
+//
+// # Spans
+//
+// Each call has a span "murmuration.call", and each attempt that was sent has a child span
+// "murmuration.attempt". [WithDescriptiveSpanNames] adds the service and the endpoint to these
+// names. Backoff delays and time in the wait queue belong to the call span, never to an attempt
+// span. Both spans are of kind INTERNAL, because they send nothing themselves. Instrument the
+// client that sends the requests, such as the base of the failover transport; its CLIENT spans
+// become children of the attempt span. The semantic conventions require a resend count on HTTP
+// CLIENT spans, which [Telemetry.Resends] sets.
+//
+// The attempt span of a gRPC stream ends with the first response. The call span ends with the
+// stream, and has the error if the stream broke. With HTTP both spans end when the response headers
+// have arrived, so errors in reading the body are not recorded.
+//
+// A call that eventually succeeded has no error, even if some of its attempts failed. Each failed
+// attempt has its own error. An error is recorded as the span status Error and an error.type, which
+// is one of
+//
+//	timeout           the attempt timeout or the caller's deadline expired
+//	canceled          the caller cancelled the call
+//	superseded        the attempt was canceled because a concurrent attempt decided the
+//	                  call; only this type comes without a span status Error
+//	breaker_open      a circuit breaker, the concurrency limit or the cluster rejected the call
+//	budget_exhausted  the call needed a retry, and the budget had no token for it
+//	retries_off       the call needed a retry, and the cluster has turned retries off
+//	quota_exhausted   the wait for a quota would have exceeded the call's deadline
+//	503               or another HTTP status from 400 to 599
+//	UNAVAILABLE       or the name of another gRPC status code
+//	_OTHER            anything else
+//
+// or, if there was no response,
+//
+//	connection_refused       nothing listens at the endpoint's address
+//	connection_reset         the endpoint closed the connection before it responded
+//	name_resolution_error    DNS does not know the endpoint, or DNS failed
+//	secure_connection_error  the TLS handshake failed, or the certificate is not valid
+//
+// The error.type of a call is timeout if its last attempt timed out. Otherwise it is the reason why
+// no further attempt was made, if that reason is in the list, or else the error.type of the last
+// attempt. The attribute murmuration.stop always has that reason.
+//
+// An HTTP status from 400 to 499 is a client error and is not recorded as an error, except that 429
+// is an error of the attempt. The gRPC codes INVALID_ARGUMENT, NOT_FOUND, ALREADY_EXISTS,
+// PERMISSION_DENIED, FAILED_PRECONDITION, ABORTED, OUT_OF_RANGE, UNIMPLEMENTED and UNAUTHENTICATED
+// are not errors either. If a breaker has rejected the call or its retry, the description of the
+// span's status is the text of that rejection, without URLs and without the names of members and
+// operators. No other error message is recorded, because it may contain secrets.
+//
+// The span of a retry or a hedge records how the retry budget paid for it (murmuration.token): with
+// a token that it held (held), with one that was earned during the backoff delay (awaited), or by
+// going into debt (debt).
+//
+// The span of a call that waited in the queue of a failover.Group has the total time
+// (murmuration.queue.wait) and the reason for the last wait (murmuration.queue.reason). It also has
+// an event "murmuration.queued" at the end of each wait, with the same attributes for that wait
+// alone. On the span of an attempt, murmuration.wait includes both backoff and time in the queue.
+//
+// The span of a failed attempt names the downstream dependency that caused the failure
+// (murmuration.because), if an internal endpoint has reported one; see retryhttp.Internal.
+//
+// The span of a call that was rejected, diverted to another endpoint, or denied a retry by a
+// breaker records the source of that decision (murmuration.decided_by: local, cluster or operator)
+// and its evidence: the admit ratio (murmuration.phi), the age of the evidence in seconds, the
+// number of reporting members, and the numbers of failed and completed attempts. If the concurrency
+// limit rejected the call, the span has that limit (murmuration.window). If an operator decided,
+// the span has the kind of override (murmuration.override) instead of the counts. If the last
+// attempt spilled over, because the first attempt failed or was throttled at the preferred
+// endpoint, the span also names the preferred endpoint (murmuration.diverted_from).
+//
+// Each incident of an endpoint has a span "murmuration.incident" that covers its whole duration and
+// is created when the incident ends. The span is the root of its own trace. Its attributes record
+// the source of the restriction, the lowest admit ratio, and the outcomes of the calls; see
+// gossip.Incident. These spans are sampled like any other trace. The log line for the incident has
+// more detail and is never sampled. To export it as an OpenTelemetry log record, give
+// gossip.Config.Logger a handler from go.opentelemetry.io/contrib/bridges/otelslog.
+//
+// # Metrics
+//
+// [Metrics] lists all metrics, with their units and attributes. Attributes with an unknown value
+// are omitted. [WithFewMetrics] records only the metrics that on-call engineers need. The names
+// below have the prefix "murmuration.".
+//
+//   - service.impact, endpoint.unhealthy and endpoint.serving are the fields of failover.Status.
+//     Together they show, for example, that eu is unresponsive, and that calls go to us and
+//     succeed.
+//   - client.call.refusal counts calls for which no attempt was sent. breaker.refusal counts the
+//     attempts that a breaker rejected; the call may then have gone to another endpoint.
+//   - client.queue.wait has one measurement for each call that waited, recorded when the call ends:
+//     the total time, by the reason for the last wait. A call that waits before its first attempt
+//     counts in breaker.refusal, but in client.call.refusal only if it is never sent.
+//   - client.queue.length and discovery.failing need the hooks of [Telemetry.Gossip] in a cluster,
+//     and otherwise those of [Telemetry.Failover].
+//   - client.retry includes hedges. The retry budget counts them as retries too.
+//   - To get the retry amplification, divide the count of client.attempt.duration by that of
+//     client.call.duration.
+//   - budget.earning is the Ratio of the retry.BudgetConfig, or 0 while retries are off. If a
+//     service has several budgets, it is the highest of their values.
+//   - endpoint.phi is the admit ratio. The cluster decides it, or this process does if there is no
+//     cluster or the cluster restricts nothing.
+//   - endpoint.retry_mode has the modes all, ratio (only retries that this process has earned) and
+//     none. Retries may be off while the admit ratio is 1.
+//   - endpoint.pushback is above 0 once the endpoint has asked two members to wait, for example
+//     with Retry-After.
+//   - endpoint.because has the attribute value "own" if the service failed without a failure of a
+//     downstream dependency. It has no series while no response carries a cause chain; see
+//     retryhttp.Internal.
+//   - The decided_by of incident.duration is the source that restricted the endpoint for the
+//     longest time. The outcome of incident.spared is ok if the attempt succeeded, so that
+//     rejecting it would have been wrong, and otherwise failed.
+//   - The quota metrics need the hooks of [Telemetry.Quota]. A unit is what the API provider
+//     counts, such as a request or a token. quota.limit and quota.level are units per second or,
+//     for a quota on concurrency, numbers of calls. quota.usage counts the units that were used,
+//     those of them that the provider refused, those that waited, and those that were denied
+//     because the wait would have been too long.
+//   - policy.drift is observed only for services whose replicas have different policies.
+//   - The reason of cluster.drop is the one under which gossip.Health counts a message as dropped
+//     or malformed. Health also describes the other cluster metrics.
+//
+// Discovered endpoints, such as pods, are recorded under the name of the configuration entry that
+// found them, or as Config.Discover, because there may be hundreds of short-lived ones. Observed
+// metrics then aggregate these endpoints: ratios and durations are means, concurrency limits and
+// in-flight requests are sums, and endpoint.retry_mode and breaker.open are counts. With
+// [WithPods], metrics name each discovered endpoint. Spans always do.
+//
+// The number of attribute sets is limited. After the first 500 pairs of service and endpoint,
+// further endpoints of a known service are counted as the endpoint _OTHER, and further services as
+// the service _OTHER. Observed metrics cover up to 500 endpoints and 500 budgets in use at the time.
+// If an endpoint is named by its URL, only the host is recorded.
+//
+// # Baggage
+//
+// The number of earlier attempts can be propagated as baggage: see [WithBaggage] and [FromBaggage].
+// Client and server then both need a baggage propagator. Use that of your HTTP instrumentation, or
+// use [Telemetry.Inject] and [Telemetry.Extract], whose propagator is set by [WithPropagators].
+//
+// # Cost
+//
+// While no SDK is installed, the hooks allocate nothing and take about 80 ns per call. Metrics add
+// one allocation per attempt. The cost of spans depends on the SDK.
+//
+// [Metrics]: https://github.com/murmuration-go/murmuration/blob/main/docs/telemetry.md#metrics
+package otel
