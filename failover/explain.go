@@ -14,14 +14,14 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// Explanation is the present state of a Group, with the reasons for it.
+// Explanation is the current state of a Group, with the reasons for it.
 type Explanation struct {
 	Service      string
 	Status       Status // what callers experience, and why
 	Zone         string
 	Shadow       bool    // in shadow mode; see EndpointState.Would
 	BudgetTokens float64 // tokens in the retry budget
-	BudgetEarns  float64 // tokens that the next first attempt earns; its success may pay for more, see retry.BudgetConfig
+	BudgetEarns  float64 // tokens that the next first attempt earns; a success may earn more, see retry.BudgetConfig
 
 	Waiting     int              // calls in the wait queue; see QueueConfig
 	WaitReason  retry.WaitReason // why most of them wait; 0 if no call waits
@@ -31,11 +31,12 @@ type Explanation struct {
 
 	Endpoints []EndpointState
 	Decisions []Decision // the last 256 about this service in this process, oldest first
-	Lookups   []Lookup   // where endpoints come from that are looked up
+	Lookups   []Lookup   // the DNS names and resolvers that discover endpoints
 	Quotas    []limits.State
 }
 
-// Decision records a change in how many calls an endpoint gets, who decided it, and why.
+// Decision records a change in the traffic that an endpoint may receive, with its source and its
+// evidence.
 //
 //	At       time.Time          // when it was decided
 //	Endpoint string             // which the decision is about
@@ -54,17 +55,26 @@ type Decision = model.Decision
 type EndpointState struct {
 	Endpoint
 	breaker.Status
-	Drained bool         // out of use, by Group.Drain or by an operator's order
-	Part    breaker.Part // how much of its part of this process's calls it gets, if less than all because it has more to do
-	Would   string       // in shadow mode: how calls would be restricted without it, who decided that, and why; empty if they would not be
+	Drained bool         // taken out of use by Group.Drain or by an operator's override
+	Part    breaker.Part // the weight from load-based rebalancing: the fraction of its normal traffic that a busy endpoint gets, or 0 if it is not reduced
+	Would   string       // in shadow mode: the restriction that would otherwise apply, with its source and reason; empty if there is none
 
-	Because breaker.Because // what most of its failed answers of the last ten seconds say about whose call failed
+	Because breaker.Because // the most frequent cause chain in the failed responses of the last ten seconds
 }
 
-// Explain returns the state of every endpoint, nearest first: who decided it, on what evidence,
-// and how old that evidence is. It also returns the latest decisions that led there.
+// Explain returns the state of every endpoint, nearest first, with the source of each restriction,
+// its evidence and the age of that evidence. It also returns the latest decisions that led to this
+// state.
 func (g *Group) Explain() Explanation {
-	x := Explanation{Service: g.service, Status: g.Status(), Zone: g.config.Zone, Shadow: g.shared.InShadow() != 0 || g.shared.WatchOnly(), BudgetTokens: g.current().Retry.Budget.Tokens(), BudgetEarns: g.current().Retry.Budget.Stats().Earns, Decisions: g.shared.Log().Decisions()}
+	x := Explanation{
+		Service:      g.service,
+		Status:       g.Status(),
+		Zone:         g.config.Zone,
+		Shadow:       g.shared.InShadow() != 0 || g.shared.WatchOnly(),
+		BudgetTokens: g.current().Retry.Budget.Tokens(),
+		BudgetEarns:  g.current().Retry.Budget.Stats().Earns,
+		Decisions:    g.shared.Log().Decisions(),
+	}
 	queue := g.queue.Load().Status()
 	x.Waiting, x.WaitReason, x.LongestWait = queue.Waiting, queue.Reason(), queue.Longest
 	if a, ok := g.Active(); ok {
@@ -74,13 +84,13 @@ func (g *Group) Explain() Explanation {
 	for _, t := range r.targets {
 		st := t.breaker.Status()
 		st.Avoided = model.Both(st.Avoided, t.outcomes.Ejection(clock.Now()))
-		is := EndpointState{Endpoint: t.Endpoint, Status: st, Drained: t.disabled, Part: t.outcomes.TrafficShare()}
+		state := EndpointState{Endpoint: t.Endpoint, Status: st, Drained: t.disabled, Part: t.outcomes.TrafficShare()}
 		for _, e := range g.shared.Endpoints() {
 			if e.Name() == t.Name {
-				is.Would, is.Because = would(e.Advice().Shadow), model.Most(e.Because(clock.Now()))
+				state.Would, state.Because = describeShadow(e.Advice().Shadow), model.Most(e.Because(clock.Now()))
 			}
 		}
-		x.Endpoints = append(x.Endpoints, is)
+		x.Endpoints = append(x.Endpoints, state)
 	}
 	x.Lookups = r.lookups(g.service)
 	for _, q := range g.allQuotas() {
@@ -89,8 +99,9 @@ func (g *Group) Explain() Explanation {
 	return x
 }
 
-// would returns what EndpointState.Would is.
-func would(a *model.Advice) string {
+// describeShadow returns the text of EndpointState.Would for the advice that shadow mode
+// suppresses.
+func describeShadow(a *model.Advice) string {
 	if a == nil || !a.InForce() && a.RetriesOff == nil {
 		return ""
 	}
@@ -98,11 +109,13 @@ func would(a *model.Advice) string {
 	followed.Told = false // the verdict is reported even if this process would rely on its concurrency limit
 	r := followed.Restriction(model.LocalState{Breaker: model.StateClosed, AdmitRatio: 1, InOutage: a.Outage.Down()})
 	return restriction{
-		by: r.DecidedBy, state: r.State, phi: r.AdmitRatio, classes: a.Cut.Told(), retries: r.Retries, age: max(clock.Now()-a.AsOf, 0), evidence: &a.Evidence, order: cmp.Or(a.Override, a.RetriesOff),
+		source: r.DecidedBy, state: r.State, admitRatio: r.AdmitRatio, classes: a.Cut.Told(), retries: r.Retries,
+		age: max(clock.Now()-a.AsOf, 0), evidence: &a.Evidence, override: cmp.Or(a.Override, a.RetriesOff),
 	}.String()
 }
 
-// String returns the explanation as text: first what callers experience, and then a line for each endpoint and each decision.
+// String returns the explanation as text: first what callers experience, and then a line for each
+// endpoint and each decision.
 func (x Explanation) String() string {
 	var b strings.Builder
 	if x.Status.Summary != "" {
@@ -122,7 +135,8 @@ func (x Explanation) String() string {
 	for i := range x.Endpoints {
 		e := &x.Endpoints[i]
 		fmt.Fprintf(&b, "\n%s: %s", e.name(), restriction{
-			by: e.Source, state: e.State.String(), phi: e.Phi, classes: e.Classes, retries: e.Retries, age: e.Age, evidence: &e.Evidence, began: e.Began, ago: e.For, order: cmp.Or(e.Override, e.RetriesOff),
+			source: e.Source, state: e.State.String(), admitRatio: e.Phi, classes: e.Classes, retries: e.Retries,
+			age: e.Age, evidence: &e.Evidence, began: e.Began, ago: e.For, override: cmp.Or(e.Override, e.RetriesOff),
 		})
 		if e.Window > 0 {
 			fmt.Fprintf(&b, "; %d requests are in flight, with a concurrency limit of %d", e.UnderWay, e.Window)
@@ -142,7 +156,7 @@ func (x Explanation) String() string {
 		if e.Avoided.Share > 0 {
 			fmt.Fprintf(&b, "; %v", e.Avoided)
 		}
-		if e.Part > 0 && e.Avoided.Share == 0 && e.Retries == breaker.RetryAll { // otherwise it gets less because it fails
+		if e.Part > 0 && e.Avoided.Share == 0 && e.Retries == breaker.RetryAll { // otherwise failures, not load, explain the lower weight
 			fmt.Fprintf(&b, "; it %v", e.Part)
 		}
 		if e.Speed.Unusual() && e.Speed.Lately >= time.Millisecond {
@@ -166,63 +180,64 @@ func (x Explanation) String() string {
 			continue
 		}
 		b.WriteString(restriction{
-			by: d.Source, state: d.State, phi: d.Phi, retries: d.Retries, age: d.Age, evidence: &d.Evidence, order: cmp.Or(d.Override, d.Routing),
+			source: d.Source, state: d.State, admitRatio: d.Phi, retries: d.Retries,
+			age: d.Age, evidence: &d.Evidence, override: cmp.Or(d.Override, d.Routing),
 		}.String())
 	}
 	return b.String()
 }
 
-// restriction is what may go to an endpoint, and who has decided that.
+// restriction describes which attempts an endpoint may receive, and the source of that decision.
 type restriction struct {
-	by       breaker.Source
-	state    string
-	phi      float64
-	classes  breaker.ClassShares
-	retries  breaker.Mode
-	age      time.Duration
-	evidence *breaker.Evidence
-	began    breaker.Evidence // zero if that is the evidence
-	ago      time.Duration
-	order    *breaker.Override
+	source     breaker.Source
+	state      string
+	admitRatio float64
+	classes    breaker.ClassShares
+	retries    breaker.Mode
+	age        time.Duration
+	evidence   *breaker.Evidence
+	began      breaker.Evidence // the evidence when the restriction began; zero if it is the current one
+	ago        time.Duration    // since the restriction began
+	override   *breaker.Override
 }
 
 func (r restriction) String() string {
-	own := r.by == breaker.SourceLocal && r.state != breaker.Dimmed.String() && r.state != breaker.Closed.String()
-	may := fmt.Sprintf("%.3g%% of first attempts are admitted", 100*r.phi)
+	localBreaker := r.source == breaker.SourceLocal && r.state != breaker.Dimmed.String() && r.state != breaker.Closed.String()
+	text := fmt.Sprintf("%.3g%% of first attempts are admitted", 100*r.admitRatio)
 	switch {
-	case own:
-		may = "its breaker is " + r.state
-	case r.by == breaker.SourceCluster && r.state == breaker.Open.String():
-		may = "its shared circuit breaker is open"
-	case r.phi == 1 && r.retries == breaker.RetryAll && r.order == nil:
+	case localBreaker:
+		text = "its breaker is " + r.state
+	case r.source == breaker.SourceCluster && r.state == breaker.Open.String():
+		text = "its shared circuit breaker is open"
+	case r.admitRatio == 1 && r.retries == breaker.RetryAll && r.override == nil:
 		return "all calls are admitted"
-	case r.phi == 1:
-		may = "all first attempts are admitted"
+	case r.admitRatio == 1:
+		text = "all first attempts are admitted"
 	}
 	if r.classes != (breaker.ClassShares{}) {
-		may += fmt.Sprintf(" (by class: %v)", r.classes)
+		text += fmt.Sprintf(" (by class: %v)", r.classes)
 	}
 	switch r.retries {
 	case breaker.RetryAll:
 	case breaker.RetryRatio:
-		may += ", and only as many retries as they earn"
+		text += ", and only as many retries as they earn"
 	case breaker.RetryNone:
-		may += ", and no retries"
+		text += ", and no retries"
 	}
-	who := map[breaker.Source]string{breaker.SourceLocal: "this process", breaker.SourceCluster: "the cluster", breaker.SourceOperator: "an operator"}[r.by]
-	may += " (decided by " + who
+	decider := map[breaker.Source]string{breaker.SourceLocal: "this process", breaker.SourceCluster: "the cluster", breaker.SourceOperator: "an operator"}[r.source]
+	text += " (decided by " + decider
 	if r.evidence.Outcomes > 0 {
-		may += ": " + model.Reason(*r.evidence, r.began, r.ago)
+		text += ": " + model.Reason(*r.evidence, r.began, r.ago)
 	}
-	if r.order != nil {
-		may += ": " + r.order.String()
+	if r.override != nil {
+		text += ": " + r.override.String()
 	}
 	switch {
 	case r.age < time.Millisecond:
 	case r.began.Outcomes > 0:
-		may += fmt.Sprintf("; confirmed %s ago", clock.Format(r.age))
+		text += fmt.Sprintf("; confirmed %s ago", clock.Format(r.age))
 	default:
-		may += fmt.Sprintf(", %s ago", clock.Format(r.age))
+		text += fmt.Sprintf(", %s ago", clock.Format(r.age))
 	}
-	return may + ")"
+	return text + ")"
 }

@@ -19,9 +19,9 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// Explain returns the decisions that led to the present state, with their evidence: local ones,
-// and those of the cluster if there is one.
-func TestExplainTellsTheDecisions(t *testing.T) {
+// Explain returns the decisions that led to the current state, with their evidence: local ones, and
+// those of the cluster if there is one.
+func TestExplainReportsDecisions(t *testing.T) {
 	for _, clustered := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}}
@@ -75,9 +75,9 @@ func TestExplainTellsTheDecisions(t *testing.T) {
 	}
 }
 
-// TestExplainTellsWhatIsEarned checks that Explain says how many retries a first attempt earns, and that it earns none while an
-// operator has turned them off.
-func TestExplainTellsWhatIsEarned(t *testing.T) {
+// TestExplainReportsBudgetEarnings checks that Explain reports how many retry tokens a first
+// attempt earns, and that it earns none while an operator has turned retries off.
+func TestExplainReportsBudgetEarnings(t *testing.T) {
 	for _, tt := range []struct {
 		budget retry.BudgetConfig
 		earns  float64
@@ -101,8 +101,9 @@ func TestExplainTellsWhatIsEarned(t *testing.T) {
 	}
 }
 
-// TestExplanationInWords checks the text of an Explanation: who decided what, on what evidence, and when.
-func TestExplanationInWords(t *testing.T) {
+// TestExplanationString checks that the text of an Explanation has each decision with its source,
+// evidence and time.
+func TestExplanationString(t *testing.T) {
 	local := breaker.Evidence{State: "dim", Reporters: 1, Failures: 41, Outcomes: 60, Window: 500 * time.Millisecond}
 	cluster := breaker.Evidence{Steward: "m1", State: "dim", Reporters: 5, Outcomes: 60, Window: 500 * time.Millisecond, Latency: 210 * time.Millisecond, Baseline: 23 * time.Millisecond}
 	order := &breaker.Override{Kind: model.ForceOpen, Author: "ann", Reason: "deploy", Expires: time.Unix(0, 0)}
@@ -139,8 +140,9 @@ e: 0% of first attempts are admitted (decided by an operator: force-open by ann 
 	}
 }
 
-// TestBadHasNotMoreToDo: of an endpoint that is avoided or fails it is not said that it gets fewer calls because it has more to do.
-func TestBadHasNotMoreToDo(t *testing.T) {
+// TestFailingEndpointIsNotReportedAsBusy checks that the text does not attribute the reduced
+// traffic of an ejected or failing endpoint to its load.
+func TestFailingEndpointIsNotReportedAsBusy(t *testing.T) {
 	all := make([]failover.EndpointState, 3)
 	all[0].Avoided = breaker.Avoidance{Share: .99, Age: time.Second}
 	all[1].Retries = breaker.RetryRatio
@@ -152,8 +154,9 @@ func TestBadHasNotMoreToDo(t *testing.T) {
 	}
 }
 
-// TestExplainTellsOfSpeed: an endpoint that has become slower is told of before anything is restricted.
-func TestExplainTellsOfSpeed(t *testing.T) {
+// TestExplainReportsLatencyIncrease checks that an increase in latency is reported before the
+// endpoint is restricted.
+func TestExplainReportsLatencyIncrease(t *testing.T) {
 	service := upstream.NewService("svc")
 	g := group(t, failover.Config{Endpoints: named("a", "b"), Cluster: clustertest.Of(service)})
 	a, b := allWell, allWell

@@ -20,10 +20,11 @@ import (
 	"github.com/murmuration-go/murmuration/retry"
 )
 
-// TestOneOfManyPodsHangs follows 40 members that share 160 pods out. One pod hangs, and later members
-// leave and pods are replaced. About six members use each pod, and each of them calls it less than once
-// a second. That is too little for one of them to find out soon that it hangs, but enough for all.
-func TestOneOfManyPodsHangs(t *testing.T) {
+// TestOneOfManyPodsIsUnresponsive runs 40 members that use subsets of 160 pods. One pod becomes
+// unresponsive, and later members leave and pods are replaced. About six members use each pod, and
+// each of them calls it less than once a second. That is too little traffic for one member to
+// detect the failure quickly, but enough for the cluster.
+func TestOneOfManyPodsIsUnresponsive(t *testing.T) {
 	testenv.SlowOnly(t, "forty members take some seconds of two cores")
 	if testenv.RaceDetector {
 		t.Skip("many timers in one bubble trouble the race detector")
@@ -113,7 +114,8 @@ type caller struct {
 	stop context.CancelFunc // ends them
 }
 
-// openShop starts members that make so many calls a second each, once all know each other.
+// openShop starts members, which make calls at the given rate per second once they all know each
+// other.
 func openShop(t *testing.T, members int, rate float64, pods []string) *shop {
 	t.Helper()
 	s := &shop{calls: map[string]int{}}
@@ -151,7 +153,7 @@ func openShop(t *testing.T, members int, rate float64, pods []string) *shop {
 	return s
 }
 
-// drive has a member make calls at random times, whether or not earlier ones have ended.
+// drive makes a member's calls at random times, whether or not earlier ones have ended.
 func (s *shop) drive(ctx context.Context, c *caller, rate float64) {
 	for {
 		time.Sleep(time.Duration(rand.ExpFloat64() / rate * float64(time.Second)))
@@ -198,7 +200,7 @@ func (s *shop) attempts(pod string) int {
 	return s.calls[pod]
 }
 
-// until lets time pass until a condition is true of every member. It returns how long that took.
+// until advances time until a condition holds for every member. It returns how long that took.
 func (s *shop) until(t *testing.T, what string, limit time.Duration, ok func(*caller) bool) time.Duration {
 	t.Helper()
 	began := time.Now()
@@ -211,14 +213,15 @@ func (s *shop) until(t *testing.T, what string, limit time.Duration, ok func(*ca
 	return time.Since(began)
 }
 
-// avoids reports whether most first attempts of the member avoid the pod, or it does not use the pod.
+// avoids reports whether the member has ejected the pod for most first attempts, or does not use
+// it.
 func (c *caller) avoids(pod string) bool {
 	return !slices.ContainsFunc(c.Explain().Endpoints, func(e failover.EndpointState) bool {
 		return e.Name == pod && e.Avoided.Share < .5
 	})
 }
 
-// close has members end their calls and closes them.
+// close stops the calls of members and closes them.
 func (s *shop) close(t *testing.T, gone ...*caller) {
 	t.Helper()
 	for _, c := range gone {
@@ -247,9 +250,9 @@ func (s *shop) links() map[link]bool {
 	return all
 }
 
-// checkLoad checks that no pod has a quarter more or fewer members than the mean, and that the number of
-// its calls differs from what is due to these members only by chance. (Its standard deviation is 1.4 times that of
-// calls which choose a pod at random.) It leaves one pod out.
+// checkLoad checks that the number of members that use each pod is within 25 % of the mean, and
+// that the pod's number of calls differs from the expected one only by chance. (The standard
+// deviation is 1.4 times that of calls that choose a pod at random.) It skips one pod.
 func (s *shop) checkLoad(t *testing.T, links map[link]bool, but string) {
 	t.Helper()
 	s.mu.Lock()

@@ -9,40 +9,40 @@ import (
 
 // watchers are the functions given to Group.Watch.
 type watchers struct {
-	telling sync.Mutex // held while a watcher runs, so that they run one at a time
-	list    []*watcher // guarded by telling
+	mu   sync.Mutex // held while a watcher runs, so that they run one at a time
+	list []*watcher // guarded by mu
 }
 
 type watcher struct{ fn func([]Endpoint) }
 
 // Watch calls fn with the group's endpoints, nearest first: once before Watch returns, and again
-// after each Update and whenever lookups have found other endpoints, until stop is called. Use it to
-// keep something for each endpoint, such as a connection.
+// after each Update and whenever discovery changes the endpoints, until stop is called. Use it to
+// maintain a resource for each endpoint, such as a connection.
 //
-// fn is called by one goroutine at a time, always with the latest endpoints, and is not running
-// any more once stop has returned. After an Update, calls may reach new endpoints before fn has
-// been told of them. fn must not call Update, Watch or stop.
+// fn is called by one goroutine at a time, always with the latest endpoints, and is no longer
+// running once stop has returned. After an Update, calls may reach new endpoints before fn has
+// received them. fn must not call Update, Watch or stop.
 func (g *Group) Watch(fn func([]Endpoint)) (stop func()) {
 	if g.parent != nil {
 		return g.parent.Watch(fn)
 	}
 	w, all := &watcher{fn}, syncutil.LoadOrInit(&g.watchers)
-	all.telling.Lock()
-	defer all.telling.Unlock()
+	all.mu.Lock()
+	defer all.mu.Unlock()
 	all.list = append(all.list, w)
 	fn(g.endpoints())
 	return func() {
-		all.telling.Lock()
-		defer all.telling.Unlock()
+		all.mu.Lock()
+		defer all.mu.Unlock()
 		all.list = slices.DeleteFunc(all.list, func(o *watcher) bool { return o == w })
 	}
 }
 
-// notifyWatchers calls every watcher with the present endpoints.
+// notifyWatchers calls every watcher with the current endpoints.
 func (g *Group) notifyWatchers() {
 	all := syncutil.LoadOrInit(&g.watchers)
-	all.telling.Lock()
-	defer all.telling.Unlock()
+	all.mu.Lock()
+	defer all.mu.Unlock()
 	for _, w := range all.list {
 		w.fn(g.endpoints())
 	}

@@ -1,7 +1,8 @@
-// Package standalone tells what a process decides that has no cluster: in its log, in incident records and to whoever asks. Its own
-// windows decide; see package window.
+// Package standalone implements upstream.Cluster for a process that has no cluster. The local
+// concurrency limits make the decisions (see package limiter). This package samples them on a
+// timer, and reports them as advice, log lines and incident records.
 //
-// Nothing runs while nobody calls.
+// The timer stops while the service gets no calls.
 package standalone
 
 import (
@@ -18,28 +19,28 @@ import (
 )
 
 const (
-	tick     = 250 * time.Millisecond
-	idleFor  = 10 * time.Second // without a call until the ticks end
-	keepIdle = 10 * time.Second // how long an endpoint is kept that is not used any more
-	quiet    = time.Second      // without a new call until nobody is held back
+	tickInterval      = 250 * time.Millisecond // between samples
+	idleTimeout       = 10 * time.Second       // without a call, after which ticking stops
+	endpointRetention = 10 * time.Second       // how long an unused endpoint is kept
+	throttleExpiry    = time.Second            // without a new call, after which no throttling is reported
 )
 
-// Cluster is the upstream.Cluster of one service of a process that is alone. Make one with New.
+// Cluster is the upstream.Cluster of one service in a standalone process. Create one with New.
 type Cluster struct {
 	service *upstream.Service
-	awake   atomic.Bool
+	ticking atomic.Bool // a tick is scheduled or running
 
-	mu       sync.Mutex // guards the fields below
-	closed   bool
-	reporter *reporter     // nil: nobody listens
-	called   uint64        // attempts wanted and under way, as of the last tick
-	since    time.Duration // when that last changed
-	wanted   uint64        // first attempts wanted, as of the last tick
-	asked    time.Duration // when that last changed
+	mu         sync.Mutex // guards the fields below
+	closed     bool
+	reporter   *reporter     // nil if there are no listeners
+	activity   uint64        // sum of demand, sent and in-flight attempts, as of the last tick
+	activityAt time.Duration // when that last changed
+	demand     uint64        // first attempts that callers requested, as of the last tick
+	demandAt   time.Duration // when that last changed
 }
 
-// New returns the Cluster for a service. The audience hears what happens until Close.
-func New(service string, a Audience) *Cluster {
+// New returns the Cluster for a service. It reports to the listeners until Close.
+func New(service string, a Listeners) *Cluster {
 	s := upstream.NewAlone(service)
 	return &Cluster{service: s, reporter: newReporter(s, a)}
 }
@@ -47,27 +48,27 @@ func New(service string, a Audience) *Cluster {
 // CoordService implements upstream.Cluster.
 func (c *Cluster) CoordService(string) coord.Service { return c.service }
 
-// Wake must be called with each call to the service.
+// Wake starts the ticks if they have stopped. It must be called for each call to the service.
 func (c *Cluster) Wake() {
-	if !c.awake.Load() {
-		c.wake()
+	if !c.ticking.Load() {
+		c.startTicking()
 	}
 }
 
-// wake begins a time with calls.
-func (c *Cluster) wake() {
+// startTicking is the slow path of Wake.
+func (c *Cluster) startTicking() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.awake.Swap(true) {
+	if c.ticking.Swap(true) {
 		return
 	}
-	if c.since = clock.Now(); c.reporter != nil {
+	if c.activityAt = clock.Now(); c.reporter != nil {
 		c.reporter.Next()
 	}
-	after(rand.N(tick), c.tick)
+	after(rand.N(tickInterval), c.tick)
 }
 
-// after calls f after d, and notes how late that is: then this process is held up.
+// after calls f after d. It records how late the timer fires, to detect process pauses.
 func after(d time.Duration, f func()) {
 	due := clock.Now() + d
 	time.AfterFunc(d, func() {
@@ -76,91 +77,94 @@ func after(d time.Duration, f func()) {
 	})
 }
 
-// tick does the work of one tick and plans the next one, unless it was the last one until the next call.
+// tick runs one step and schedules the next tick, unless the Cluster is closed or idle.
 func (c *Cluster) tick() {
 	c.mu.Lock()
-	goesOn := !c.closed && c.step(clock.Now())
-	if !goesOn {
-		c.rest()
+	again := !c.closed && c.step(clock.Now())
+	if !again {
+		c.stopTicking()
 	}
-	c.unlock(c.reporter)
-	if goesOn {
-		after(tick, c.tick)
+	c.unlockAndNotify(c.reporter)
+	if again {
+		after(tickInterval, c.tick)
 	}
 }
 
-// unlock unlocks mu, and then says what has waited for that.
-func (c *Cluster) unlock(r *reporter) {
-	var unsaid []func()
+// unlockAndNotify unlocks mu, and then delivers the notifications that r has queued.
+func (c *Cluster) unlockAndNotify(r *reporter) {
+	var pending []func()
 	if r != nil {
-		unsaid, r.unsaid = r.unsaid, nil
+		pending, r.pending = r.pending, nil
 	}
 	c.mu.Unlock()
-	for _, say := range unsaid {
-		say()
+	for _, notify := range pending {
+		notify()
 	}
 }
 
-// step does the work of one tick, and reports whether there have been calls lately.
+// step samples the endpoints, publishes their advice and reports changes. It returns whether there
+// have been recent calls.
 func (c *Cluster) step(now time.Duration) bool {
-	c.service.Forget(now - keepIdle)
+	c.service.Forget(now - endpointRetention)
 	present, r := c.service.Endpoints(), c.reporter
 	if r != nil {
 		r.begin(present)
 	}
-	var called, wanted uint64
+	var active, demand uint64
 	for _, e := range present {
 		s := e.SampleAt(now)
 		if r != nil {
 			r.track(e, &s)
 		}
-		called += s.Totals.Demand + s.Flow.Sent + s.Flow.Waiting
-		wanted += s.Totals.Demand
+		active += s.Totals.Demand + s.Flow.Sent + s.Flow.Waiting
+		demand += s.Totals.Demand
 	}
-	if wanted != c.wanted {
-		c.wanted, c.asked = wanted, now
+	if demand != c.demand {
+		c.demand, c.demandAt = demand, now
 	}
-	if called != c.called {
-		c.called, c.since = called, now
+	if active != c.activity {
+		c.activity, c.activityAt = active, now
 	}
 	for _, e := range present {
-		publish(e, now, now-c.asked < quiet)
+		publish(e, now, now-c.demandAt < throttleExpiry)
 	}
 	if r != nil {
 		for _, e := range r.endpoints {
 			r.Tell(now, e, e.Advice())
 		}
 	}
-	return now-c.since < idleFor
+	return now-c.activityAt < idleTimeout
 }
 
-// publish has the advice say what the window of an endpoint does. It holds back nobody unless somebody calls.
-func publish(e *upstream.Endpoint, now time.Duration, called bool) {
+// publish updates the advice of an endpoint with the admit ratio of its concurrency limit. Without
+// recent calls nothing is being shed, so the advice reports no throttling.
+func publish(e *upstream.Endpoint, now time.Duration, active bool) {
 	w, was := e.Window(now), e.Advice().Given()
-	dims := called && w.AdmitRatio < 1
-	if !dims && was.Phi == model.PhiFull {
+	throttled := active && w.AdmitRatio < 1
+	if !throttled && was.Phi == model.PhiFull {
 		return
 	}
 	a := upstream.Alone
-	if dims {
+	if throttled {
 		a.Phi, a.AsOf, a.Evidence = min(max(model.PhiOf(w.AdmitRatio), 1), model.PhiFull-1), now, e.Own()
 	}
 	e.Publish(a)
 }
 
-// Close ends the ticks. It tells the audience how what it knows of has ended.
+// Close stops the ticks, and reports the end of ongoing incidents to the listeners.
 func (c *Cluster) Close() {
 	c.mu.Lock()
 	r := c.reporter
-	defer c.unlock(r)
+	defer c.unlockAndNotify(r)
 	if c.reporter, c.closed = nil, true; r != nil {
-		r.end(clock.Now(), c.awake.Load())
+		r.end(clock.Now(), c.ticking.Load())
 	}
 }
 
-// rest ends the ticks until the next call, and the incidents. What is told now will not hold any more when that call comes. But the
-// log does not say that trouble is over, since the call may find it again.
-func (c *Cluster) rest() {
+// stopTicking stops the ticks until the next call. It ends the incidents and resets the advice,
+// which would be stale by then. It does not log a recovery, because the next call may find the
+// endpoint still unhealthy.
+func (c *Cluster) stopTicking() {
 	if r := c.reporter; r != nil {
 		for _, e := range r.endpoints {
 			r.End(e)
@@ -171,5 +175,5 @@ func (c *Cluster) rest() {
 			e.Publish(upstream.Alone)
 		}
 	}
-	c.awake.Store(false)
+	c.ticking.Store(false)
 }

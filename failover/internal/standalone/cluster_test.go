@@ -12,8 +12,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// run makes 100 calls a second for a time, as far as there is room for them. Each fails after a second, or succeeds after a
-// millisecond.
+// run makes 100 calls per second, subject to the concurrency limit. Each call fails after a second,
+// or succeeds after a millisecond.
 func run(c *Cluster, lasts time.Duration, well bool) {
 	e := upstream.Resolve(c, "").Endpoint("a")
 	for began := time.Now(); time.Since(began) < lasts; time.Sleep(10 * time.Millisecond) {
@@ -36,11 +36,12 @@ func run(c *Cluster, lasts time.Duration, well bool) {
 	}
 }
 
-// TestTellsOfTheWindow checks that the advice on an endpoint says which share of the calls the window of this process lets
-// through, that nobody applies it, and that it ends soon after the endpoint has recovered.
-func TestTellsOfTheWindow(t *testing.T) {
+// TestAdviceReportsLocalAdmitRatio checks that an endpoint's advice reports the admit ratio of the
+// local concurrency limit, that it is not enforced a second time, and that it ends soon after the
+// endpoint has recovered.
+func TestAdviceReportsLocalAdmitRatio(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := New("svc", Audience{})
+		c := New("svc", Listeners{})
 		defer c.Close()
 		e := upstream.Resolve(c, "").Endpoint("a")
 		run(c, 5*time.Second, true)
@@ -58,15 +59,16 @@ func TestTellsOfTheWindow(t *testing.T) {
 	})
 }
 
-// TestRests checks that nothing runs while nobody calls, and that the next call finds no restriction from before.
-func TestRests(t *testing.T) {
+// TestStopsTickingWhenIdle checks that nothing runs without calls, and that the next call finds no
+// stale restriction.
+func TestStopsTickingWhenIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := New("svc", Audience{})
+		c := New("svc", Listeners{})
 		defer c.Close()
 		e := upstream.Resolve(c, "").Endpoint("a")
 		run(c, 5*time.Second, true)
 		run(c, 5*time.Second, false)
-		if !c.awake.Load() || !e.Advice().InForce() {
+		if !c.ticking.Load() || !e.Advice().InForce() {
 			t.Fatal("it does not see that the endpoint hangs")
 		}
 		time.Sleep(3 * time.Second)
@@ -74,11 +76,11 @@ func TestRests(t *testing.T) {
 			t.Errorf("a moment after the last call: %+v", a)
 		}
 		time.Sleep(time.Minute)
-		if c.awake.Load() {
+		if c.ticking.Load() {
 			t.Error("there are ticks after a minute without calls")
 		}
 		c.Wake()
-		if !c.awake.Load() {
+		if !c.ticking.Load() {
 			t.Error("there are no ticks after the next call")
 		}
 	})

@@ -13,28 +13,29 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream"
 )
 
-// Audience is who wants to know what happens to the calls of a service. The zero Audience is nobody.
-type Audience struct {
+// Listeners receive the log lines and incident records of a service. The zero value has none.
+type Listeners struct {
 	Zone     string // of this process
 	Log      monitor.Logger
 	Incident func(incident.Record)
 }
 
-// member is this process in the records of all services without a cluster.
+// member identifies this process in the incident records of all standalone services.
 var member = sync.OnceValue(func() *monitor.Member { return &monitor.Member{Name: monitor.NewName()} })
 
-// reporter tells the audience what happens. The Cluster's mu guards it. What it has to say waits until mu is free again,
-// since whoever hears it may call the service, or close the group.
+// reporter produces log lines and incident records for the listeners. Cluster.mu guards it. It
+// queues its notifications until mu is released, because a listener may call the service or close
+// the group.
 type reporter struct {
 	*monitor.Watcher
-	to        Audience
+	to        Listeners
 	service   monitor.Service
 	endpoints []*monitor.Endpoint
-	unsaid    []func()
+	pending   []func()
 }
 
-// newReporter returns nil if nobody listens.
-func newReporter(s *upstream.Service, to Audience) *reporter {
+// newReporter returns nil if there are no listeners.
+func newReporter(s *upstream.Service, to Listeners) *reporter {
 	if to.Log == nil && to.Incident == nil {
 		return nil
 	}
@@ -48,16 +49,16 @@ func newReporter(s *upstream.Service, to Audience) *reporter {
 
 // LogAttrs implements monitor.Logger.
 func (r *reporter) LogAttrs(ctx context.Context, level slog.Level, msg string, attrs ...slog.Attr) {
-	r.unsaid = append(r.unsaid, func() { r.to.Log.LogAttrs(ctx, level, msg, attrs...) })
+	r.pending = append(r.pending, func() { r.to.Log.LogAttrs(ctx, level, msg, attrs...) })
 }
 
 func (r *reporter) record(x *incident.Record) {
 	if r.to.Incident != nil {
-		r.unsaid = append(r.unsaid, func() { r.to.Incident(*x) })
+		r.pending = append(r.pending, func() { r.to.Incident(*x) })
 	}
 }
 
-// begin begins a tick, in which the service has these endpoints.
+// begin starts a tick, and stops tracking the endpoints that are no longer present.
 func (r *reporter) begin(present []*upstream.Endpoint) {
 	r.Next()
 	r.endpoints = slices.DeleteFunc(r.endpoints, func(e *monitor.Endpoint) bool {
@@ -69,7 +70,7 @@ func (r *reporter) begin(present []*upstream.Endpoint) {
 	})
 }
 
-// track takes in the counters of an endpoint.
+// track records a sample of an endpoint's counters.
 func (r *reporter) track(e *upstream.Endpoint, sample *model.Sample) {
 	i := slices.IndexFunc(r.endpoints, func(known *monitor.Endpoint) bool { return known.Endpoint == e })
 	if i < 0 {
@@ -78,13 +79,14 @@ func (r *reporter) track(e *upstream.Endpoint, sample *model.Sample) {
 	r.Track(r.endpoints[i], sample)
 }
 
-// end ends what is told, because the group is closed. called says that there have been calls lately.
-func (r *reporter) end(now time.Duration, called bool) {
-	if called {
+// end finishes the reports because the group is closed. If there have been recent calls, it takes a
+// last sample first.
+func (r *reporter) end(now time.Duration, active bool) {
+	if active {
 		r.Next()
 	}
 	for _, e := range r.endpoints {
-		if called {
+		if active {
 			sample := e.Glance(now)
 			r.Track(e, &sample)
 		}
