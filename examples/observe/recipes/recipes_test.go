@@ -33,6 +33,7 @@ import (
 	"github.com/murmuration-go/murmuration/failover"
 	"github.com/murmuration-go/murmuration/failover/failoverhttp"
 	"github.com/murmuration-go/murmuration/otel"
+	"github.com/murmuration-go/murmuration/retry"
 )
 
 // TestPageMatches checks that the page shows the code that the other tests run.
@@ -167,6 +168,59 @@ func TestTracedHTTP(t *testing.T) {
 		return s.SpanKind() == trace.SpanKindClient && slices.Contains(s.Attributes(), attribute.Int("http.request.resend_count", 1))
 	}) {
 		t.Error("no client span has http.request.resend_count")
+	}
+}
+
+// TestClientSpansOfFailedAttempts checks what the real otelhttp transport records for a call that
+// gets a 503, then times out, and then succeeds. The client span of the 503 must not include the
+// backoff, and that of the timeout must report a deadline rather than a cancellation.
+func TestClientSpansOfFailedAttempts(t *testing.T) {
+	spans, telemetry := record(t)
+	var requests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch requests.Add(1) {
+		case 1:
+			http.Error(w, "restarting", http.StatusServiceUnavailable) // otelhttp ends a span with its body
+		case 2:
+			<-r.Context().Done()
+		default:
+			_, _ = io.WriteString(w, "[]")
+		}
+	}))
+	defer server.Close()
+	clientSpans := func() []sdktrace.ReadOnlySpan {
+		return slices.DeleteFunc(spans.Ended(), func(s sdktrace.ReadOnlySpan) bool { return s.SpanKind() != trace.SpanKindClient })
+	}
+	var endedAtBackoff []int // the number of client spans that had ended as each backoff began
+	config := failover.Config{
+		Endpoints: []failover.Endpoint{{URL: server.URL}},
+		Retry:     retry.Policy{AttemptTimeout: time.Second},
+	}
+	config.Retry.Hooks.Wait = func(context.Context, retry.Attempt, error, time.Duration) {
+		endedAtBackoff = append(endedAtBackoff, len(clientSpans()))
+	}
+	telemetry.Instrument(&config)
+	group, err := failover.New("payments", config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer group.Close()
+	if err := getJSON(t.Context(), tracedClient(telemetry, group), server.URL, new([]string)); err != nil {
+		t.Fatal(err)
+	}
+
+	if want := []int{1, 2}; !slices.Equal(endedAtBackoff, want) {
+		t.Errorf("%v client spans had ended when the backoffs began, want %v", endedAtBackoff, want)
+	}
+	got := clientSpans()
+	if len(got) != 3 {
+		t.Fatalf("got %d client spans, want 3", len(got))
+	}
+	if attrs := got[0].Attributes(); !slices.Contains(attrs, attribute.Int("http.response.status_code", http.StatusServiceUnavailable)) {
+		t.Errorf("the first client span has %v, want status 503", attrs)
+	}
+	if text := got[1].Status().Description; !strings.Contains(text, context.DeadlineExceeded.Error()) {
+		t.Errorf("the client span of the timeout has the status %q, want a deadline", text)
 	}
 }
 
