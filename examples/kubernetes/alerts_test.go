@@ -14,8 +14,9 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// seldom is a service that refuses everything from minute 5 to 10, and whose two callers are scraped every 30 s. Later nobody is.
-const seldom = `rule_files: [rules.yaml]
+// slowScrapes is a promtool test in which a service refuses all requests from minute 5 to 10. Its
+// two callers are scraped every 30 s, and later not at all.
+const slowScrapes = `rule_files: [rules.yaml]
 evaluation_interval: 5s
 tests:
   - interval: 30s
@@ -40,8 +41,8 @@ tests:
         exp_samples: [{labels: '{alertname="MurmurationNoMetrics"}', value: 1}]
 `
 
-// TestAlerts replays recorded outages: somebody is woken for those that do not end by themselves, within half a
-// minute, and for no others.
+// TestAlerts replays recorded outages. A sustained outage must page within half a minute, and a
+// transient one must not page.
 func TestAlerts(t *testing.T) {
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
@@ -75,7 +76,7 @@ func TestAlerts(t *testing.T) {
 			}
 		}
 	}
-	put("seldom.yaml", []byte(seldom))
+	put("slow-scrapes.yaml", []byte(slowScrapes))
 	for _, name := range tests {
 		t.Run(filepath.Base(name), func(t *testing.T) {
 			out, err := exec.CommandContext(t.Context(), promtool, "test", "rules", filepath.Join(folder, filepath.Base(name))).CombinedOutput()
@@ -111,9 +112,10 @@ type check struct {
 
 var instance = regexp.MustCompile(`instance="10\.0\.0\.(\d+):`)
 
-// scrapedEvery returns an outage as Prometheus sees it if it scrapes each replica every so many seconds. The same alerts have to fire, after
-// that time, and no others. It returns nil for tests that are no recorded outages, and for stalls of ten seconds: who looks so seldom cannot
-// know that they are over.
+// scrapedEvery returns an outage as Prometheus sees it with the given scrape interval. The same
+// alerts must fire, one interval later, and no others. It returns nil for tests that are not
+// recorded outages, and for the ten-second stalls, whose end such rare scrapes cannot detect in
+// time.
 func scrapedEvery(t *testing.T, name string, seconds int) []byte {
 	t.Helper()
 	text, err := os.ReadFile(name)
@@ -149,7 +151,7 @@ func scrapedEvery(t *testing.T, name string, seconds int) []byte {
 	return text
 }
 
-// thinned leaves one value in so many seconds, which is the first one after the given second.
+// thinned keeps one value per interval of the given length: the first one at or after the offset.
 func thinned(values string, seconds, after int) string {
 	var all []string
 	second, next := 0, after

@@ -1,5 +1,5 @@
-# One of the services. The others have the same label "gossip: shop", seeds and key, and their own names
-# and ports.
+# One service of the cluster. The other services use the same label "gossip: shop", seeds and key,
+# with their own names and ports.
 #
 # Create the key first. It is 32 random bytes, and stays out of version control:
 #
@@ -11,34 +11,34 @@ metadata:
   name: checkout
   labels: {app: checkout}
 spec:
-  replicas: 3 # three stewards decide about each service that the replicas call
+  replicas: 3 # each called service is assigned three aggregators
   selector:
     matchLabels: {app: checkout}
   strategy:
-    rollingUpdate: {maxSurge: 1, maxUnavailable: 0} # one after the other, so that stewards change one by one
+    rollingUpdate: {maxSurge: 1, maxUnavailable: 0} # replaces at most one aggregator at a time
   template:
     metadata:
       labels: {app: checkout, gossip: shop}
       annotations:
-        # With a service mesh: gossip has encryption of its own, and UDP does not pass a sidecar.
+        # With a service mesh: gossip has its own encryption, and sidecars do not proxy UDP.
         traffic.sidecar.istio.io/excludeInboundPorts: "7960"
         traffic.sidecar.istio.io/excludeOutboundPorts: "7960"
         config.linkerd.io/skip-inbound-ports: "7960"
         config.linkerd.io/skip-outbound-ports: "7960"
     spec:
-      securityContext: # what namespaces with the Pod Security Standard "restricted" ask for
+      securityContext: # required by the Pod Security Standard "restricted"
         runAsNonRoot: true
-        runAsUser: 65532 # as in distroless images; another one if your image needs that
+        runAsUser: 65532 # as in distroless images; change it if your image needs another user
         fsGroup: 65532 # lets the program read the key
         seccompProfile: {type: RuntimeDefault}
-      automountServiceAccountToken: false # gossip does not ask Kubernetes
-      topologySpreadConstraints: # a node that fails takes one steward with it, not all three
+      automountServiceAccountToken: false # gossip does not use the Kubernetes API
+      topologySpreadConstraints: # a node failure removes one aggregator, not all three
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {app: checkout}
-      terminationGracePeriodSeconds: 30 # the preStop pause, then requests under way, then two seconds for Leave
+      terminationGracePeriodSeconds: 30 # the preStop pause, then in-flight requests, then two seconds for Leave
       containers:
         - name: checkout
           image: registry.example.com/checkout:1.0.0
@@ -52,19 +52,20 @@ spec:
             - {name: gossip-udp, containerPort: 7960, protocol: UDP}
           env:
             - {name: GOSSIP_SEEDS, value: "dns+shop-gossip:7960"} # the headless Service in gossip.yaml, in the same namespace
-            - {name: GOSSIP_CLUSTER, value: shop-production} # another one in each environment
+            - {name: GOSSIP_CLUSTER, value: shop-production} # must be different in each environment
             - {name: GOSSIP_KEY_FILE, value: /etc/gossip/gossip.key}
             - name: ZONE # replicas prefer endpoints in their own zone; empty before Kubernetes 1.35, which has no such label on pods
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
-            # To overrule the replicas in an incident, allow operators now: docs/deployment.md#overrule-the-cluster has the few lines of code.
+            # Overrides need an operator key, so configure one before an incident.
+            # docs/deployment.md#overrule-the-cluster has the code.
             # - {name: OPERATOR_KEY, value: "what murmurctl keygen has printed"}
           lifecycle:
             preStop:
-              sleep: {seconds: 5} # until no proxy sends new requests any more; needs Kubernetes 1.30
-          readinessProbe: # of what the service itself needs; never of the cluster: a member alone works
+              sleep: {seconds: 5} # until proxies stop sending new requests; needs Kubernetes 1.30
+          readinessProbe: # must not depend on the cluster, because a standalone member works
             httpGet: {path: /ready, port: http}
-          resources: # no limit for the CPU: a replica that is held back decides late, and the others trust it less
+          resources: # no CPU limit: a throttled replica decides late, and its reports get less weight
             requests: {cpu: 100m, memory: 64Mi} # your service's own needs; gossip adds under 1 % of a core
           volumeMounts:
             - {name: gossip, mountPath: /etc/gossip, readOnly: true}
@@ -72,7 +73,7 @@ spec:
         - name: gossip
           secret: {secretName: shop-gossip, defaultMode: 0400}
 ---
-# Nodes that are drained at the same time, as for an upgrade, take one replica after the other.
+# When several nodes are drained, as in an upgrade, only one replica is evicted at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -80,7 +81,7 @@ metadata:
   labels: {app: checkout}
 spec:
   maxUnavailable: 1
-  unhealthyPodEvictionPolicy: AlwaysAllow # a replica that is not ready keeps no node from being drained
+  unhealthyPodEvictionPolicy: AlwaysAllow # an unready replica does not block a node drain
   selector:
     matchLabels: {app: checkout}
 ---
@@ -95,7 +96,7 @@ spec:
     matchLabels: {app: checkout}
   policyTypes: [Ingress]
   ingress:
-    - ports: # open to everybody, as without any policy; 6060 had better be open to Prometheus and operators only
+    - ports: # open to all sources, as without a policy; restrict 6060 to Prometheus and operators
         - {port: 8080, protocol: TCP}
         - {port: 6060, protocol: TCP}
-        - {port: 15008, protocol: TCP} # in Istio's ambient mode all of it comes in here, so there AuthorizationPolicies say who may
+        - {port: 15008, protocol: TCP} # Istio's ambient mode tunnels all traffic to this port; restrict it with AuthorizationPolicies

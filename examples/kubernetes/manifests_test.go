@@ -1,6 +1,7 @@
-// Package kubernetes has manifests for services whose replicas decide together, and a test that
-// reads them by the types of Kubernetes and of the Prometheus operator. docs/deployment.md explains
-// them. It is a module of its own, so that nobody else needs those types.
+// Package kubernetes has manifests for services whose replicas form a cluster, and tests that
+// decode them with the API types of Kubernetes and the Prometheus operator. docs/deployment.md
+// explains them. It is a separate module, so that users of the library do not depend on those
+// types.
 package kubernetes
 
 import (
@@ -21,7 +22,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// read reads all manifests, by kind and name, strictly: a field that does not exist, or twice, is an error.
+// read decodes all manifests, and returns them by kind and name. An unknown or duplicate field is
+// an error.
 func read(t *testing.T) (objects map[string]any) {
 	t.Helper()
 	objects = map[string]any{
@@ -149,8 +151,8 @@ func TestManifests(t *testing.T) {
 	}
 }
 
-// TestRestricted checks that a namespace accepts the pods that enforces the Pod Security Standard "restricted", and that the program
-// can read its key there.
+// TestRestricted checks that the pods meet the Pod Security Standard "restricted", and that the
+// program can still read its key.
 func TestRestricted(t *testing.T) {
 	pod := read(t)["Deployment checkout"].(*apps.Deployment).Spec.Template.Spec
 	all := pod.SecurityContext
@@ -176,8 +178,8 @@ func TestRestricted(t *testing.T) {
 // units matches what Prometheus adds to the name of a metric.
 var units = regexp.MustCompile(`(_ratio|_seconds_count)$`)
 
-// TestAlertsAreExplained checks that the page on alerts has a row for each alert, and that the
-// alerts ask for metrics that there are.
+// TestAlertsAreExplained checks that the documentation has a row for each alert, and that the
+// alerts use only metrics that exist.
 func TestAlertsAreExplained(t *testing.T) {
 	page, err := os.ReadFile("../../docs/observability.md")
 	if err != nil {

@@ -1,8 +1,8 @@
-# For the Prometheus operator. The names are those that Prometheus gives to OpenTelemetry's.
+# Resources for the Prometheus operator. They use the Prometheus names of the OpenTelemetry metrics.
 # docs/observability.md shows how a program serves /metrics.
 #
-# The Prometheus of kube-prometheus-stack reads only what has the name of its Helm release in the label "release".
-# If you have named it otherwise, change the label here, or in an overlay: see kustomization.yaml.
+# kube-prometheus-stack selects only resources whose label "release" is the name of its Helm release.
+# If your release has another name, change the label here, or in an overlay: see kustomization.yaml.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
@@ -12,10 +12,10 @@ spec:
   selector:
     matchLabels: {gossip: shop} # the pods of all services
   podMetricsEndpoints:
-    - {port: console, path: /metrics, interval: 5s} # with 30s or 60s the pages below come that much later
+    - {port: console, path: /metrics, interval: 5s} # a longer interval delays the pages below by as much
 ---
-# What each alert means, and what to do, is in docs/observability.md#alerts. The folder alerts has recorded outages on which the
-# pages are tested.
+# docs/observability.md#alerts explains each alert and what to do about it. The alerts are tested
+# against the recorded outages in the folder alerts.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -32,9 +32,9 @@ spec:
           expr: >-
             sum by (murmuration_service, murmuration_because) (murmuration_endpoint_because_ratio{murmuration_because!="own"})
             > on (murmuration_service) group_left () sum by (murmuration_service) (murmuration_endpoint_because_ratio) / 2
-        # How many calls a second a service gets, by how they end. irate compares the last two scrapes, up to a minute apart, and
-        # so ends with the trouble. A kind of error that has just come up has one scrape only, and all of its calls are new.
-        # The last line leaves out replicas that are gone.
+        # Calls per second to each service, by error type. irate compares the last two scrapes, up to a
+        # minute apart, so the error rate drops as soon as an outage ends. A new error type has only
+        # one sample, so all of its calls count as recent. The last line excludes terminated replicas.
         - record: murmuration_service:calls
           expr: >-
             sum by (murmuration_service, error_type) (
@@ -46,7 +46,7 @@ spec:
             100 * sum by (murmuration_service) (murmuration_service:calls{error_type!~"|canceled"})
             / sum by (murmuration_service) (murmuration_service:calls) > 10
             and sum by (murmuration_service) (sum_over_time(murmuration_service:calls{error_type!~"|canceled"}[1m]) * 5) > 10
-          for: 15s # a stall of some seconds is over before anybody could act
+          for: 15s # a stall of a few seconds ends before an operator could act
           labels: {severity: page}
           annotations: &calls
             summary: >-
@@ -55,7 +55,7 @@ spec:
               {{- $because := . | first | label "murmuration_because" }}, because its calls to
               {{ reReplaceAll "(.+?) > " "$1 fail, and those of $1 to " $because }} fail: look at {{ reReplaceAll ".* > " "" $because }}
               {{- end }}. {{ printf "%.0f" $value }} % of the calls to it failed, after all retries
-        - alert: MurmurationSomeCallsFail # for a smaller part of the calls, or few calls
+        - alert: MurmurationSomeCallsFail # for a lower error rate, or low traffic
           expr: >-
             100 * sum by (murmuration_service) (sum_over_time(murmuration_service:calls{error_type!~"|canceled"}[1m]))
             / sum by (murmuration_service) (sum_over_time(murmuration_service:calls[1m])) > 5
@@ -124,7 +124,7 @@ spec:
               {{ $labels.murmuration_service }} is
               {{ $labels.murmuration_fault | reReplaceAll "^fails$" "failing" | reReplaceAll "^hangs$" "unresponsive" }}
               on {{ $value }} pod{{ if gt $value 1.0 }}s{{ end }}; calls go to the other pods
-        - alert: MurmurationNoMetrics # none of the others can fire then
+        - alert: MurmurationNoMetrics # without metrics, no other alert can fire
           expr: absent(murmuration_cluster_mode_ratio)
           for: 5m
           labels: {severity: ticket}
@@ -134,10 +134,10 @@ spec:
           expr: >-
             max by (instance) (murmuration_cluster_mode_ratio{murmuration_mode!="coordinated"}) == 1
             and on () count(count by (instance) (murmuration_cluster_mode_ratio)) > 1
-          for: 5m # a replica that starts is alone for a moment
+          for: 5m # a starting replica is briefly standalone
           labels: {severity: ticket}
           annotations:
-            summary: "{{ $labels.instance }} decides by itself, because it receives too few verdicts from the other replicas"
+            summary: "{{ $labels.instance }} follows local rules only, because it receives too few verdicts from the other replicas"
         - alert: MurmurationUnreachable
           expr: max by (instance) (murmuration_cluster_unreachable) > 0
           for: 5m
@@ -155,7 +155,7 @@ spec:
           for: 2m
           labels: {severity: page}
           annotations:
-            summary: "The network between the replicas may be split; each side decides for itself"
+            summary: "The network between the replicas may be partitioned; each side decides independently"
         - alert: MurmurationMixedEnvironments
           expr: max(murmuration_cluster_mixed_endpoint) > 0
           for: 5m # also during a rollout that changes an endpoint's URL

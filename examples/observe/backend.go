@@ -14,9 +14,8 @@ import (
 // capacity is how many requests a second each backend can handle.
 const capacity = 60
 
-// backend is a real server with a finite capacity. It handles one request after the
-// other, in order of arrival, and its queue has no bound. Like many real servers it does
-// not notice when a client gives up: a request that has timed out costs it as much as any
+// backend is an HTTP server with bounded capacity: one worker behind an unbounded FIFO queue. Like
+// many real servers it ignores cancellation, so a request that has timed out costs as much as any
 // other.
 type backend struct {
 	service, zone string
@@ -24,7 +23,7 @@ type backend struct {
 	close         func()
 
 	mu     sync.Mutex
-	free   time.Time // when the queue will be empty
+	idleAt time.Time // when the queue will be empty
 	refuse float64   // share of the requests that are refused at once
 	slow   float64   // factor by which each request takes longer; 0 and 1 change nothing
 }
@@ -64,35 +63,35 @@ func (b *backend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// queue adds a request to the queue and returns when it will be done. It returns false for ok if
-// the request is refused, which depends on chance, a random number from 0 to 1.
+// queue adds a request to the queue and returns when it will complete. ok is false if the request
+// is refused, which depends on chance, a uniform random number in [0, 1).
 func (b *backend) queue(now time.Time, chance float64) (due time.Time, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if chance < b.refuse {
 		return now, false
 	}
-	if b.free.Before(now) {
-		b.free = now
+	if b.idleAt.Before(now) {
+		b.idleAt = now
 	}
 	takes := max(b.slow, 1) / capacity
-	b.free = b.free.Add(time.Duration(takes * float64(time.Second)))
-	return b.free, true
+	b.idleAt = b.idleAt.Add(time.Duration(takes * float64(time.Second)))
+	return b.idleAt, true
 }
 
-// stall makes the backend do nothing for a while. Its queue stays.
+// stall pauses the backend for a duration. Queued requests are served afterwards.
 func (b *backend) stall(now time.Time, while time.Duration) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.free.Before(now) {
-		b.free = now
+	if b.idleAt.Before(now) {
+		b.idleAt = now
 	}
-	b.free = b.free.Add(while)
+	b.idleAt = b.idleAt.Add(while)
 }
 
-// behave sets the share of requests that the backend refuses from now on, and the factor by
+// setFaults sets the share of requests that the backend refuses from now on, and the factor by
 // which requests take longer.
-func (b *backend) behave(refuse, slow float64) {
+func (b *backend) setFaults(refuse, slow float64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.refuse, b.slow = refuse, slow

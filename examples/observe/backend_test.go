@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestBackend checks when a backend answers requests and which it refuses, in virtual time.
+// TestBackend checks in virtual time when a backend responds, and which requests it refuses.
 func TestBackend(t *testing.T) {
 	const takes = time.Second / capacity
 	b, start := &backend{}, time.Now()
@@ -25,14 +25,14 @@ func TestBackend(t *testing.T) {
 	if got, want := due(time.Second), 3*time.Second+takes; got != want {
 		t.Errorf("in a stall until 3 s one is done at %v, not %v", got, want)
 	}
-	b.behave(0, 4)
+	b.setFaults(0, 4)
 	if got, want := due(10*time.Second), 10*time.Second+4*takes; got.Round(time.Microsecond) != want.Round(time.Microsecond) {
 		t.Errorf("one that takes four times as long is done at %v, not %v", got, want)
 	}
-	if b.behave(.6, 0); due(20*time.Second) != -1 {
+	if b.setFaults(.6, 0); due(20*time.Second) != -1 {
 		t.Error("a chance of .5 is not refused with .6")
 	}
-	if b.behave(.4, 0); due(20*time.Second) == -1 {
+	if b.setFaults(.4, 0); due(20*time.Second) == -1 {
 		t.Error("a chance of .5 is refused with .4")
 	}
 }

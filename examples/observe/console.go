@@ -17,10 +17,10 @@ const (
 	metricsPath = "/metrics"
 )
 
-// show serves the consoles of members 1 and 2, the second one at a free port. With two consoles
-// one can see that an override placed at one member is in force at the other a moment later. With the
-// exporter "prometheus" every member also serves its metrics, as a pod would beside its console.
-func (f *fleet) show() error {
+// serveConsoles serves the consoles of members 1 and 2, the second one at a free port. Two consoles
+// show that an override placed at one member takes effect at the other a moment later. With the
+// exporter "prometheus" every member also serves its metrics, on the same port as a pod would.
+func (f *fleet) serveConsoles() error {
 	host, _, err := net.SplitHostPort(f.console)
 	if err != nil {
 		return err
@@ -40,16 +40,16 @@ func (f *fleet) show() error {
 		if i < len(f.consoles) {
 			mux.Handle(consolePath, f.operator.console(m.cluster))
 			f.consoles[i] = "http://" + l.Addr().String() + consolePath
-			f.note("console of member %d: %s", m.number, f.consoles[i])
+			f.logf("console of member %d: %s", m.number, f.consoles[i])
 		}
 		if m.providers.page != nil {
 			f.metrics = append(f.metrics, "http://"+l.Addr().String()+metricsPath)
-			f.note("metrics of member %d: %s", m.number, f.metrics[i])
+			f.logf("metrics of member %d: %s", m.number, f.metrics[i])
 		}
 		f.serving = append(f.serving, serve(&http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}, l))
 		at = net.JoinHostPort(host, "0")
 	}
-	f.operator.explain(f)
+	f.operator.logUsage(f)
 	return nil
 }
 

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// step is a part of the cycle.
+// step is one phase of the fault cycle.
 type step struct {
 	lasts   time.Duration
 	backend string // the backend that misbehaves; empty if all are healthy
@@ -15,20 +15,20 @@ type step struct {
 	slow    float64 // factor by which requests take longer
 }
 
-// misbehaviour is the cycle, which takes a minute and a half. The pauses let all backends
-// and members recover.
-var misbehaviour = []step{
+// faultCycle takes about a minute and a half. The healthy phases let all backends and members
+// recover.
+var faultCycle = []step{
 	{lasts: 20 * time.Second},
 	{lasts: 10 * time.Second, backend: "payments-a", what: "stalls", stall: true},
 	{lasts: 20 * time.Second},
-	{lasts: 10 * time.Second, backend: "search-a", what: "answers a third of its requests with 503", refuse: 1. / 3},
+	{lasts: 10 * time.Second, backend: "search-a", what: "fails a third of its requests with 503", refuse: 1. / 3},
 	{lasts: 15 * time.Second},
 	{lasts: 8 * time.Second, backend: "payments-b", what: "takes four times as long", slow: 4},
 	{lasts: 12 * time.Second},
 }
 
-// misbehave repeats the cycle until ctx ends, and reports each step.
-func (f *fleet) misbehave(ctx context.Context) {
+// injectFaults repeats the cycle until ctx ends, and reports each step.
+func (f *fleet) injectFaults(ctx context.Context) {
 	for {
 		for _, s := range f.steps {
 			f.begin(s)
@@ -37,9 +37,9 @@ func (f *fleet) misbehave(ctx context.Context) {
 			case <-ctx.Done():
 				return
 			}
-			f.tally.tell(f.note)
+			f.tally.flush(f.logf)
 			if b := f.backend(s.backend); b != nil {
-				b.behave(0, 0)
+				b.setFaults(0, 0)
 			}
 		}
 	}
@@ -48,11 +48,11 @@ func (f *fleet) misbehave(ctx context.Context) {
 func (f *fleet) begin(s step) {
 	b := f.backend(s.backend)
 	if b == nil {
-		f.note("all backends are healthy for %v", s.lasts)
+		f.logf("all backends are healthy for %v", s.lasts)
 		return
 	}
-	f.note("%s %s for %v", s.backend, s.what, s.lasts)
-	b.behave(s.refuse, s.slow)
+	f.logf("%s %s for %v", s.backend, s.what, s.lasts)
+	b.setFaults(s.refuse, s.slow)
 	if s.stall {
 		b.stall(time.Now(), s.lasts)
 	}

@@ -25,7 +25,7 @@ type fleet struct {
 	began time.Time
 	stop  context.CancelFunc
 	work  sync.WaitGroup
-	said  sync.Mutex
+	logMu sync.Mutex
 }
 
 // start starts a fleet that makes calls until ctx ends. The caller must close the fleet, even
@@ -35,19 +35,19 @@ func start(ctx context.Context, s settings) (*fleet, error) {
 		return nil, err
 	}
 	f := &fleet{settings: s, began: time.Now(), stop: func() {}}
-	if err := f.gather(ctx); err != nil {
+	if err := f.startParts(ctx); err != nil {
 		return nil, errors.Join(err, f.close())
 	}
 	ctx, f.stop = context.WithCancel(ctx)
 	f.traffic(ctx)
 	if s.cycle {
-		f.work.Go(func() { f.misbehave(ctx) })
+		f.work.Go(func() { f.injectFaults(ctx) })
 	}
 	return f, nil
 }
 
-// gather starts the backends, the members and the consoles.
-func (f *fleet) gather(ctx context.Context) (err error) {
+// startParts starts the backends, the members and the consoles.
+func (f *fleet) startParts(ctx context.Context) (err error) {
 	if f.operator, err = newOperator(f.key); err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (f *fleet) gather(ctx context.Context) (err error) {
 	}
 	var seeds []string
 	for i := range f.settings.members {
-		m, err := newMember(ctx, f.settings, i+1, []string{"a", "b"}[i%2], f.backends, seeds, f.operator.public, f.tell)
+		m, err := newMember(ctx, f.settings, i+1, []string{"a", "b"}[i%2], f.backends, seeds, f.operator.public, f.logIncident)
 		if err != nil {
 			return err
 		}
@@ -69,19 +69,19 @@ func (f *fleet) gather(ctx context.Context) (err error) {
 			seeds = append(seeds, m.cluster.Addr())
 		}
 	}
-	if err := f.meet(ctx); err != nil {
+	if err := f.awaitMembership(ctx); err != nil {
 		return err
 	}
-	return f.show()
+	return f.serveConsoles()
 }
 
-// patience is how long meet waits for the members to find each other. Usually that takes
-// only a moment.
-const patience = 10 * time.Second
+// joinTimeout is how long awaitMembership waits for the members to find each other. That usually
+// takes only a moment.
+const joinTimeout = 10 * time.Second
 
-// meet waits until every member knows all others. After patience it goes on regardless.
-func (f *fleet) meet(ctx context.Context) error {
-	late := time.NewTimer(patience)
+// awaitMembership waits until every member knows all others, or until joinTimeout has passed.
+func (f *fleet) awaitMembership(ctx context.Context) error {
+	late := time.NewTimer(joinTimeout)
 	defer late.Stop()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
@@ -90,7 +90,7 @@ func (f *fleet) meet(ctx context.Context) error {
 			select {
 			case <-tick.C:
 			case <-late.C:
-				f.note("member %d knows only %d members; starting anyway", m.number, m.cluster.Health().Members)
+				f.logf("member %d knows only %d members; starting anyway", m.number, m.cluster.Health().Members)
 				return nil
 			case <-ctx.Done():
 				return ctx.Err()
@@ -100,24 +100,24 @@ func (f *fleet) meet(ctx context.Context) error {
 	return nil
 }
 
-// tell notes what a member with a console has recorded of an incident.
-func (f *fleet) tell(member int, r gossip.Incident) {
+// logIncident logs an incident record, if it is from a member with a console.
+func (f *fleet) logIncident(member int, r gossip.Incident) {
 	if member > len(f.consoles) {
 		return
 	}
 	lasted := r.Ended.Sub(r.Began).Round(100 * time.Millisecond)
 	if r.Shadow {
-		f.note("member %d only watched an incident of %s for %v: %d of %d calls would have been refused, and %d of those succeeded",
+		f.logf("member %d recorded an incident of %s in shadow mode for %v: %d of %d calls would have been rejected, and %d of those succeeded",
 			member, r.Endpoint, lasted, r.Would.Refuse.OK+r.Would.Refuse.Failed, r.Calls.Wanted, r.Would.Refuse.OK)
 		return
 	}
-	f.note("member %d recorded an incident of %s for %v: %d of %d calls were refused", member, r.Endpoint, lasted, r.Calls.Refused, r.Calls.Wanted)
+	f.logf("member %d recorded an incident of %s for %v: %d of %d calls were rejected", member, r.Endpoint, lasted, r.Calls.Refused, r.Calls.Wanted)
 }
 
-// note writes a line to the log, with the time since the start.
-func (f *fleet) note(format string, args ...any) {
-	f.said.Lock()
-	defer f.said.Unlock()
+// logf writes a line to the log, with the time since the start.
+func (f *fleet) logf(format string, args ...any) {
+	f.logMu.Lock()
+	defer f.logMu.Unlock()
 	fmt.Fprintf(f.log, "%6.1f s  %s\n", time.Since(f.began).Seconds(), fmt.Sprintf(format, args...))
 }
 
@@ -129,14 +129,14 @@ func (f *fleet) close() error {
 	for _, end := range f.serving {
 		end()
 	}
-	faults := make([]error, len(f.members))
+	errs := make([]error, len(f.members))
 	var ends sync.WaitGroup
 	for i, m := range f.members {
-		ends.Go(func() { faults[i] = m.close() })
+		ends.Go(func() { errs[i] = m.close() })
 	}
 	ends.Wait()
 	for _, b := range f.backends {
 		b.close()
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

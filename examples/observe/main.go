@@ -1,12 +1,13 @@
-// Command observe runs a cluster to look at: its consoles, its metrics and its spans, while
-// the backends that it calls misbehave in turn.
+// Command observe runs a local cluster with consoles, metrics and spans, and injects faults into
+// the backends that it calls.
 //
-// Members in two zones, each with its own gossip node, clients and telemetry, call two
-// services on loopback: payments, which has a backend in each zone, and search, which has
-// one backend. First a backend of payments stalls, then search refuses a third of its requests,
-// then the other backend of payments becomes slow. This repeats until the program is interrupted.
-// It reports what happens on stderr, with the URLs of the consoles of two members, and what these have
-// recorded of each incident. With -shadow, the second of them only watches what the cluster decides.
+// Members in two zones, each with its own gossip node, clients and telemetry, call two services on
+// loopback: payments, which has a backend in each zone, and search, which has one backend. First a
+// backend of payments stalls, then search refuses a third of its requests, then the other backend
+// of payments becomes slow. This repeats until the program is interrupted. The program logs each
+// phase to stderr, together with the console URLs of two members and their incident records. With
+// -shadow, the second of these members runs in shadow mode: it records the cluster's decisions
+// without applying them.
 //
 //	go run -C examples/observe .
 //	go run -C examples/observe . -shadow
@@ -14,10 +15,11 @@
 //	go run -C examples/observe . -exporter prometheus
 //	OTEL_EXPORTER_OTLP_ENDPOINT=http://localhost:4318 go run -C examples/observe . -exporter otlp
 //
-// With -exporter prometheus each member serves its metrics for Prometheus, and the program prints where.
-// The other exporters read the environment variables of OpenTelemetry: OTEL_METRIC_EXPORT_INTERVAL
-// (default here: 5 s), OTEL_TRACES_SAMPLER and all of OTEL_EXPORTER_OTLP_*. The file
-// grafana.json is a dashboard for Grafana that uses the names that Prometheus gives the metrics.
+// With -exporter prometheus each member serves its metrics for scraping, and the program prints the
+// URLs. The other exporters read the environment variables of OpenTelemetry:
+// OTEL_METRIC_EXPORT_INTERVAL (default here: 5 s), OTEL_TRACES_SAMPLER and all of
+// OTEL_EXPORTER_OTLP_*. The file grafana.json is a Grafana dashboard that uses the Prometheus names
+// of the metrics.
 //
 // The command is a module of its own, so that the exporters do not become dependencies of
 // programs that use Murmuration.
@@ -40,10 +42,10 @@ import (
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 )
 
-// settings are the values of the flags, and what only tests change.
+// settings are the values of the flags, and the settings that only tests change.
 type settings struct {
 	members  int
-	load     float64 // calls, as a share of what the backends can handle
+	load     float64 // request rate, as a fraction of the backends' capacity
 	cycle    bool
 	shadow   bool
 	console  string
@@ -51,25 +53,25 @@ type settings struct {
 	key      string
 	duration time.Duration
 
-	steps  []step                  // the cycle of misbehaviour
-	log    io.Writer               // receives the report of what happens
+	steps  []step                  // the fault cycle
+	log    io.Writer               // receives the progress log
 	out    io.Writer               // receives what the exporter "stdout" writes
 	reader func() sdkmetric.Reader // returns one more reader for each member's metrics; may be nil
 }
 
 func defaults() settings {
 	return settings{
-		members: 6, load: .5, cycle: true, console: "127.0.0.1:6060", exporter: "none",
-		steps: misbehaviour, log: os.Stderr, out: os.Stdout,
+		members: 6, load: 0.5, cycle: true, console: "127.0.0.1:6060", exporter: "none",
+		steps: faultCycle, log: os.Stderr, out: os.Stdout,
 	}
 }
 
 func main() {
 	s := defaults()
 	flag.IntVar(&s.members, "members", s.members, "number of members in both zones together")
-	flag.Float64Var(&s.load, "load", s.load, "calls, as a share of what the backends can handle")
-	flag.BoolVar(&s.cycle, "cycle", s.cycle, "let the backends misbehave in turn")
-	flag.BoolVar(&s.shadow, "shadow", s.shadow, "put member 2 in shadow mode: it makes all its calls, and records what the cluster would have refused")
+	flag.Float64Var(&s.load, "load", s.load, "request rate, as a fraction of the backends' capacity")
+	flag.BoolVar(&s.cycle, "cycle", s.cycle, "inject faults into the backends in turn")
+	flag.BoolVar(&s.shadow, "shadow", s.shadow, "put member 2 in shadow mode: it makes all its calls, and records what the cluster would have rejected")
 	flag.StringVar(&s.console, "console", s.console, "host:port for the console of member 1; port 0 picks a free one. The console of member 2 always gets a free port")
 	flag.StringVar(&s.exporter, "exporter", s.exporter, "where metrics and spans go: "+strings.Join(exporters, ", "))
 	flag.StringVar(&s.key, "key", s.key, "file to write the operator's private key to, for murmurctl; it must not exist yet")
@@ -101,8 +103,8 @@ func run(ctx context.Context, s settings) error {
 }
 
 func (s settings) check() error {
-	var faults []error
-	bad := func(format string, args ...any) { faults = append(faults, fmt.Errorf(format, args...)) }
+	var errs []error
+	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if s.members < 2 || s.members > 100 {
 		bad("-members is %d; it must be from 2 to 100", s.members)
 	}
@@ -118,5 +120,5 @@ func (s settings) check() error {
 	if s.duration < 0 {
 		bad("-duration is %v; it must not be negative (0 runs until interrupted)", s.duration)
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

@@ -19,7 +19,7 @@ import (
 
 const attemptTimeout = time.Second
 
-// member is a replica of the calling service. It stands for a process of its own.
+// member is a replica of the calling service. It simulates a separate process.
 type member struct {
 	number    int // from 1
 	zone      string
@@ -30,8 +30,8 @@ type member struct {
 }
 
 // newMember creates the member's telemetry, joins the cluster, and wraps a transport for each
-// service. tell is called for each incident that the member has recorded.
-func newMember(ctx context.Context, s settings, number int, zone string, backends []*backend, seeds []string, operator ed25519.PublicKey, tell func(int, gossip.Incident)) (_ *member, err error) {
+// service. onIncident is called for each incident that the member records.
+func newMember(ctx context.Context, s settings, number int, zone string, backends []*backend, seeds []string, operator ed25519.PublicKey, onIncident func(int, gossip.Incident)) (_ *member, err error) {
 	m := &member{number: number, zone: zone, clients: map[string]*http.Client{}}
 	defer func() {
 		if err != nil {
@@ -49,7 +49,7 @@ func newMember(ctx context.Context, s settings, number int, zone string, backend
 	counted := hooks.Incident
 	hooks.Incident = func(r gossip.Incident) {
 		counted(r)
-		tell(number, r)
+		onIncident(number, r)
 	}
 	m.cluster, err = gossip.Join(ctx, gossip.Config{
 		Cluster: "observe", Bind: "127.0.0.1:0", Seeds: seeds, Zone: zone,
@@ -89,23 +89,23 @@ func newMember(ctx context.Context, s settings, number int, zone string, backend
 }
 
 const (
-	leaveWithin  = time.Second     // longest time to tell the others that a member leaves
-	exportWithin = 5 * time.Second // longest time to export the last metrics and spans
+	leaveTimeout  = time.Second     // for announcing to the cluster that a member leaves
+	exportTimeout = 5 * time.Second // for exporting the last metrics and spans
 )
 
 // close leaves the cluster, closes the member, and exports its last metrics and spans.
 func (m *member) close() error {
-	ctx, cancel := context.WithTimeout(context.Background(), leaveWithin)
-	_ = m.cluster.Leave(ctx) // fails if all members leave at once, since nobody is left to hear of it
+	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
+	_ = m.cluster.Leave(ctx) // fails if all members leave at once, since no member remains to receive the message
 	cancel()
-	faults := []error{m.cluster.Close()}
+	errs := []error{m.cluster.Close()}
 	for _, c := range m.closers {
-		faults = append(faults, c())
+		errs = append(errs, c())
 	}
 	if m.providers != nil {
-		ctx, cancel := context.WithTimeout(context.Background(), exportWithin)
+		ctx, cancel := context.WithTimeout(context.Background(), exportTimeout)
 		defer cancel()
-		faults = append(faults, m.providers.close(ctx))
+		errs = append(errs, m.providers.close(ctx))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

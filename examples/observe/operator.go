@@ -29,9 +29,9 @@ func newOperator(file string) (*operator, error) {
 	return o, o.save(file)
 }
 
-// explain logs how to place an override, on a console or with murmurctl.
-func (o *operator) explain(f *fleet) {
-	f.note("to place an override there, use the token %s", o.token)
+// logUsage logs how to place an override, on a console or with murmurctl.
+func (o *operator) logUsage(f *fleet) {
+	f.logf("to place an override there, use the token %s", o.token)
 	if f.key == "" {
 		return
 	}
@@ -39,7 +39,7 @@ func (o *operator) explain(f *fleet) {
 	if err != nil {
 		file = f.key
 	}
-	f.note("or run this from the root of the repository: MURMURCTL_TOKEN=%s go run ./gossip/console/murmurctl place -console %s -key %s -cluster observe "+
+	f.logf("or run this from the root of the repository: MURMURCTL_TOKEN=%s go run ./gossip/console/murmurctl place -console %s -key %s -cluster observe "+
 		"-kind force-open -service payments -endpoint payments-b -for 1m -reason \"to see what happens\"", o.token, f.consoles[0], file)
 }
 

@@ -23,7 +23,7 @@ import (
 var record = flag.String("record", "", "`folder` to which TestOutages writes what Prometheus scrapes during outages")
 
 const (
-	calm     = 30 * time.Second  // before the trouble begins
+	calm     = 30 * time.Second  // before the outage begins
 	deploy   = 105 * time.Second // until the first of the members is replaced
 	watched  = 150 * time.Second
 	scraping = 5 // seconds from one scrape of a member to the next: everyFifth
@@ -31,13 +31,13 @@ const (
 	load     = 12. // calls a second to each service
 )
 
-// outage is what happens to one service, and whether somebody should be woken for it.
+// outage describes the faults of one service, and the pages that they must trigger.
 type outage struct {
 	service string
 	about   string
 	pods    int
-	steps   []step   // after the calm
-	pages   []string // what has to fire half a minute after the trouble began, and not long after its end
+	steps   []step   // after the healthy period
+	pages   []string // alerts that must fire 30 s into the outage, and resolve soon after it
 }
 
 const (
@@ -48,22 +48,22 @@ const (
 // outages all happen at the same time, each to a service of its own.
 var outages = []outage{
 	{
-		"hangs", "does not answer for 45 s", 1,
+		"hangs", "is unresponsive for 45 s", 1,
 		[]step{{lasts: 45 * time.Second, backend: "hangs-0", what: "stalls", stall: true}},
 		[]string{fails, dimmed},
 	},
 	{
-		"refuses", "answers every request with 503 for 45 s", 1,
+		"refuses", "fails every request with 503 for 45 s", 1,
 		[]step{{lasts: 45 * time.Second, backend: "refuses-0", what: "refuses", refuse: 1}},
 		[]string{fails},
 	},
 	{
-		"overloaded", "can take half of its calls for a minute", 1,
+		"overloaded", "has capacity for half of its calls for a minute", 1,
 		[]step{{lasts: 60 * time.Second, backend: "overloaded-0", what: "is slow", slow: 2 * capacity / load}},
 		[]string{fails, dimmed},
 	},
 	{
-		"stalls", "does not answer for 10 s, and half a minute later for 5 s", 1,
+		"stalls", "is unresponsive for 10 s, and half a minute later for 5 s", 1,
 		[]step{
 			{lasts: 10 * time.Second, backend: "stalls-0", what: "stalls", stall: true}, {lasts: 30 * time.Second},
 			{lasts: 5 * time.Second, backend: "stalls-0", what: "stalls", stall: true},
@@ -76,7 +76,7 @@ var outages = []outage{
 		nil,
 	},
 	{
-		"errs", "answers a quarter of its requests with 503 for a minute, which retries make up for", 1,
+		"errs", "fails a quarter of its requests with 503 for a minute, which retries mask", 1,
 		[]step{{lasts: 60 * time.Second, backend: "errs-0", what: "refuses a quarter", refuse: .25}},
 		nil,
 	},
@@ -131,12 +131,12 @@ func TestOutages(t *testing.T) {
 		all.Go(func() {
 			first, end := context.WithTimeout(ctx, deploy+time.Duration(i)*8*time.Second)
 			defer end()
-			r.live(first, i)
-			r.live(ctx, i+replicas)
+			r.runMember(first, i)
+			r.runMember(ctx, i+replicas)
 		})
 	}
 	for _, o := range outages {
-		all.Go(func() { r.befall(ctx, o) })
+		all.Go(func() { r.inject(ctx, o) })
 	}
 	all.Wait()
 	for _, o := range outages {
@@ -146,8 +146,8 @@ func TestOutages(t *testing.T) {
 	}
 }
 
-// befall lets one outage happen.
-func (r *recording) befall(ctx context.Context, o outage) {
+// inject runs the steps of one outage.
+func (r *recording) inject(ctx context.Context, o outage) {
 	for _, s := range slices.Concat([]step{{lasts: calm}}, o.steps) {
 		r.begin(s)
 		select {
@@ -156,15 +156,15 @@ func (r *recording) befall(ctx context.Context, o outage) {
 			return
 		}
 		if b := r.backend(s.backend); b != nil {
-			b.behave(0, 0)
+			b.setFaults(0, 0)
 		}
 	}
 }
 
-// live runs one member, which calls all services, until ctx ends.
-func (r *recording) live(ctx context.Context, number int) {
+// runMember runs one member, which calls all services, until ctx ends.
+func (r *recording) runMember(ctx context.Context, number int) {
 	r.mu.Lock()
-	m, err := newMember(context.WithoutCancel(ctx), r.settings, number, "", r.backends, r.seeds, r.operator.public, r.tell)
+	m, err := newMember(context.WithoutCancel(ctx), r.settings, number, "", r.backends, r.seeds, r.operator.public, r.logIncident)
 	if err != nil {
 		r.mu.Unlock()
 		r.t.Error(err)
@@ -241,7 +241,7 @@ func (r *recording) test(o outage) string {
 			fmt.Fprintf(&s, "      - series: '%s'\n        values: '%s'\n", name, everyFifth(r.series[name], number%replicas))
 		}
 	}
-	over, within := 15*time.Second, watched // when all has to be silent: at last, or always
+	over, within := 15*time.Second, watched // the period without alerts: the end of the run, or all of it
 	for _, step := range o.steps {
 		over += step.lasts
 	}
@@ -254,7 +254,7 @@ func (r *recording) test(o outage) string {
 			fmt.Fprintf(&s, "          - {labels: '{alertname=\"%s\"}', value: 1}\n", name)
 		}
 	}
-	fmt.Fprintf(&s, "      - eval_time: %v # none in all that time\n", watched)
+	fmt.Fprintf(&s, "      - eval_time: %v # no alert fired in this range\n", watched)
 	fmt.Fprintf(&s, "        expr: last_over_time(ALERTS{alertstate=\"firing\"}[%v])\n", within)
 	return s.String()
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/clustertest"
 )
 
-// TestScraped checks that with the exporter "prometheus" every member serves its own metrics, under the names that the
-// alerts in examples/kubernetes use.
+// TestScraped checks that with the exporter "prometheus" every member serves its own metrics, under
+// the names that the alerts in examples/kubernetes use.
 func TestScraped(t *testing.T) {
 	s := shortened()
 	s.exporter = "prometheus"

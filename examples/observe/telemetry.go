@@ -25,15 +25,15 @@ import (
 // exporters are the values that the flag -exporter accepts.
 var exporters = []string{"none", "stdout", "otlp", "prometheus"}
 
-// providers are the OpenTelemetry providers of one member, which stands for a process of its own.
+// providers are the OpenTelemetry providers of one member, which simulates a separate process.
 type providers struct {
 	meters  *sdkmetric.MeterProvider
 	tracers *sdktrace.TracerProvider
-	page    http.Handler // has the metrics for Prometheus; may be nil
+	page    http.Handler // serves the metrics to Prometheus; may be nil
 }
 
 func newProviders(ctx context.Context, s settings, number int) (*providers, error) {
-	who, err := resource.Merge(resource.Default(), resource.NewSchemaless(
+	res, err := resource.Merge(resource.Default(), resource.NewSchemaless(
 		attribute.String("service.name", "observe-client"),
 		attribute.String("service.instance.id", strconv.Itoa(number)),
 	))
@@ -44,56 +44,58 @@ func newProviders(ctx context.Context, s settings, number int) (*providers, erro
 	if err != nil {
 		return nil, err
 	}
-	ofMetrics := []sdkmetric.Option{sdkmetric.WithResource(who)}
+	meterOptions := []sdkmetric.Option{sdkmetric.WithResource(res)}
 	if metrics != nil {
-		ofMetrics = append(ofMetrics, sdkmetric.WithReader(sdkmetric.NewPeriodicReader(metrics, interval()...)))
+		meterOptions = append(meterOptions, sdkmetric.WithReader(sdkmetric.NewPeriodicReader(metrics, interval()...)))
 	}
 	var page http.Handler
 	if s.exporter == "prometheus" {
 		var reader sdkmetric.Reader
-		if reader, page, err = scraped(); err != nil {
+		if reader, page, err = newPrometheusReader(); err != nil {
 			return nil, err
 		}
-		ofMetrics = append(ofMetrics, sdkmetric.WithReader(reader))
+		meterOptions = append(meterOptions, sdkmetric.WithReader(reader))
 	}
 	if s.reader != nil {
-		ofMetrics = append(ofMetrics, sdkmetric.WithReader(s.reader()))
+		meterOptions = append(meterOptions, sdkmetric.WithReader(s.reader()))
 	}
-	ofSpans := []sdktrace.TracerProviderOption{sdktrace.WithResource(who)}
+	tracerOptions := []sdktrace.TracerProviderOption{sdktrace.WithResource(res)}
 	if spans != nil {
-		ofSpans = append(ofSpans, sdktrace.WithBatcher(spans))
+		tracerOptions = append(tracerOptions, sdktrace.WithBatcher(spans))
 	}
-	return &providers{sdkmetric.NewMeterProvider(ofMetrics...), sdktrace.NewTracerProvider(ofSpans...), page}, nil
+	return &providers{sdkmetric.NewMeterProvider(meterOptions...), sdktrace.NewTracerProvider(tracerOptions...), page}, nil
 }
 
-// scraped returns a reader for a provider of metrics, and the page from which Prometheus scrapes them. A
-// process that has only one provider needs no registry of its own: prometheus.New() and promhttp.Handler() do.
-func scraped() (sdkmetric.Reader, http.Handler, error) {
+// newPrometheusReader returns a reader for a MeterProvider, and the handler that Prometheus
+// scrapes. A process with only one provider needs no registry of its own: prometheus.New() and
+// promhttp.Handler() are enough.
+func newPrometheusReader() (sdkmetric.Reader, http.Handler, error) {
 	registry := promclient.NewRegistry()
 	reader, err := prometheus.New(prometheus.WithRegisterer(registry), prometheus.WithoutScopeInfo(),
-		prometheus.WithTranslationStrategy(otlptranslator.UnderscoreEscapingWithSuffixes)) // as the alerts have the names
+		prometheus.WithTranslationStrategy(otlptranslator.UnderscoreEscapingWithSuffixes)) // the names that the alerts use
 	if err != nil {
 		return nil, nil, err
 	}
 	return reader, promhttp.HandlerFor(registry, promhttp.HandlerOpts{}), nil
 }
 
-// newExporters returns the exporters that the flag -exporter selects, or nil for those that send nothing.
+// newExporters returns the exporters that the flag -exporter selects, or nil if it selects none
+// that pushes data.
 func newExporters(ctx context.Context, s settings) (metrics sdkmetric.Exporter, spans sdktrace.SpanExporter, err error) {
-	var faults [2]error
+	var errs [2]error
 	switch s.exporter {
 	case "stdout":
-		metrics, faults[0] = stdoutmetric.New(stdoutmetric.WithWriter(s.out))
-		spans, faults[1] = stdouttrace.New(stdouttrace.WithWriter(s.out))
+		metrics, errs[0] = stdoutmetric.New(stdoutmetric.WithWriter(s.out))
+		spans, errs[1] = stdouttrace.New(stdouttrace.WithWriter(s.out))
 	case "otlp":
-		metrics, faults[0] = otlpmetrichttp.New(ctx)
-		spans, faults[1] = otlptracehttp.New(ctx)
+		metrics, errs[0] = otlpmetrichttp.New(ctx)
+		spans, errs[1] = otlptracehttp.New(ctx)
 	}
-	return metrics, spans, errors.Join(faults[:]...)
+	return metrics, spans, errors.Join(errs[:]...)
 }
 
-// interval sets how often metrics are exported. Without OTEL_METRIC_EXPORT_INTERVAL that is every
-// 5 s, since the SDK's default of a minute is too long for somebody who is watching.
+// interval sets how often metrics are exported. Without OTEL_METRIC_EXPORT_INTERVAL that is every 5
+// s, since the SDK's default of a minute is too long for a live demo.
 func interval() []sdkmetric.PeriodicReaderOption {
 	if os.Getenv("OTEL_METRIC_EXPORT_INTERVAL") != "" {
 		return nil

@@ -19,8 +19,8 @@ type tally struct {
 	calls, failed, refused atomic.Int64
 }
 
-// ended counts a call, unless it was interrupted by the end of the program.
-func (t *tally) ended(ctx context.Context, err error) {
+// record counts a call, unless it was interrupted by the end of the program.
+func (t *tally) record(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -32,28 +32,28 @@ func (t *tally) ended(ctx context.Context, err error) {
 	}
 }
 
-// tell logs the counts since it was last called.
-func (t *tally) tell(note func(string, ...any)) {
+// flush logs the counts since it was last called.
+func (t *tally) flush(logf func(string, ...any)) {
 	calls, failed, refused := t.calls.Swap(0), t.failed.Swap(0), t.refused.Swap(0)
-	note("  of %d calls %d failed, and a breaker or the cluster refused another %d", calls, failed, refused)
+	logf("  of %d calls %d failed, and a breaker or the cluster rejected another %d", calls, failed, refused)
 }
 
 // traffic starts the calls of all members to both services. The calls to payments from each
 // zone are a share, settings.load, of the capacity of the backend there. The calls to search are
 // the same share of its only backend, and are spread over all members.
 func (f *fleet) traffic(ctx context.Context) {
-	living := map[string]int{} // number of members by zone
+	zoneSize := map[string]int{} // number of members by zone
 	for _, m := range f.members {
-		living[m.zone]++
+		zoneSize[m.zone]++
 	}
 	for _, m := range f.members {
-		f.work.Go(func() { f.drive(ctx, m, "payments", f.load*capacity/float64(living[m.zone])) })
+		f.work.Go(func() { f.drive(ctx, m, "payments", f.load*capacity/float64(zoneSize[m.zone])) })
 		f.work.Go(func() { f.drive(ctx, m, "search", f.load*capacity/float64(len(f.members))) })
 	}
 }
 
-// drive makes a member's calls to a service, at random times and on average rate of them a second.
-// It does not wait for earlier calls (an open loop: users do not wait for each other).
+// drive makes a member's calls to a service as a Poisson process with the given rate per second. It
+// does not wait for earlier calls (an open loop: users do not wait for each other).
 func (f *fleet) drive(ctx context.Context, m *member, service string, rate float64) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
@@ -64,7 +64,7 @@ func (f *fleet) drive(ctx context.Context, m *member, service string, rate float
 		case <-ctx.Done():
 			return
 		}
-		calls.Go(func() { f.tally.ended(ctx, get(ctx, m.clients[service], service)) })
+		calls.Go(func() { f.tally.record(ctx, get(ctx, m.clients[service], service)) })
 	}
 }
 

@@ -1,5 +1,5 @@
-# Recorded from a gateway that calls orders, and from a replica of orders, which calls payments. That does not answer from
-# second 10 to 50. The page for orders has to name payments, since the answers of orders do.
+# Recorded from a gateway that calls orders, and from a replica of orders, which calls payments. Payments is unresponsive from
+# second 10 to 50. The page for orders must name payments, as the cause chain in its responses does.
 rule_files: [rules.yaml]
 evaluation_interval: 5s
 tests:

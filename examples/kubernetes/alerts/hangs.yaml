@@ -1,4 +1,4 @@
-# Four members call a service that does not answer for 45 s. They are replaced from second 105 on.
+# Four members call a service that is unresponsive for 45 s. They are replaced from second 105 on.
 # Recorded by go test -run TestOutages -record ../kubernetes/alerts in examples/observe.
 rule_files: [rules.yaml]
 evaluation_interval: 5s
@@ -67,5 +67,5 @@ tests:
         exp_samples:
           - {labels: '{alertname="MurmurationCallsFail"}', value: 1}
           - {labels: '{alertname="MurmurationEndpointDimmed"}', value: 1}
-      - eval_time: 2m30s # none in all that time
+      - eval_time: 2m30s # no alert fired in this range
         expr: last_over_time(ALERTS{alertstate="firing"}[1m0s])

@@ -1,4 +1,4 @@
-# Four members call a service that can take half of its calls for a minute. They are replaced from second 105 on.
+# Four members call a service that has capacity for half of its calls for a minute. They are replaced from second 105 on.
 # Recorded by go test -run TestOutages -record ../kubernetes/alerts in examples/observe.
 rule_files: [rules.yaml]
 evaluation_interval: 5s
@@ -59,5 +59,5 @@ tests:
         exp_samples:
           - {labels: '{alertname="MurmurationCallsFail"}', value: 1}
           - {labels: '{alertname="MurmurationEndpointDimmed"}', value: 1}
-      - eval_time: 2m30s # none in all that time
+      - eval_time: 2m30s # no alert fired in this range
         expr: last_over_time(ALERTS{alertstate="firing"}[45s])

@@ -76,5 +76,5 @@ tests:
       - series: 'murmuration_endpoint_phi_ratio{instance="10.0.0.7:6060",murmuration_endpoint="restarts-2",murmuration_service="restarts"}'
         values: '_x133 1 _x4 1 _x4 1 _x4 1'
     promql_expr_test:
-      - eval_time: 2m30s # none in all that time
+      - eval_time: 2m30s # no alert fired in this range
         expr: last_over_time(ALERTS{alertstate="firing"}[2m30s])

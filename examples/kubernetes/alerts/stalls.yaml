@@ -1,4 +1,4 @@
-# Four members call a service that does not answer for 10 s, and half a minute later for 5 s. They are replaced from second 105 on.
+# Four members call a service that is unresponsive for 10 s, and half a minute later for 5 s. They are replaced from second 105 on.
 # Recorded by go test -run TestOutages -record ../kubernetes/alerts in examples/observe.
 rule_files: [rules.yaml]
 evaluation_interval: 5s
@@ -60,5 +60,5 @@ tests:
       - series: 'murmuration_endpoint_phi_ratio{instance="10.0.0.7:6060",murmuration_endpoint="stalls-0",murmuration_service="stalls"}'
         values: '_x133 1 _x4 1 _x4 1 _x4 1'
     promql_expr_test:
-      - eval_time: 2m30s # none in all that time
+      - eval_time: 2m30s # no alert fired in this range
         expr: last_over_time(ALERTS{alertstate="firing"}[2m30s])

@@ -1,4 +1,4 @@
-# What the pages say: whose call failed, if most answers of the service name the same one, and nothing about that if not.
+# The summaries of pages name a downstream dependency only if most failed responses name the same one.
 rule_files: [rules.yaml]
 evaluation_interval: 5s
 tests:
@@ -38,7 +38,7 @@ tests:
           - exp_labels: {severity: page, murmuration_service: search}
             exp_annotations:
               summary: "search is throttled at b. Some calls to it are delayed or rejected"
-  - interval: 5s # bad pods
+  - interval: 5s # ejected pods
     input_series:
       - series: 'murmuration_endpoint_avoided{instance="10.0.0.1:6060",murmuration_service="orders",murmuration_fault="slow"}'
         values: '1x100'

@@ -38,12 +38,12 @@ func main() {
 	exporter, err := prometheus.New(prometheus.WithoutScopeInfo(), prometheus.WithTranslationStrategy(otlptranslator.UnderscoreEscapingWithSuffixes))
 	must(err)
 	meters := sdkmetric.NewMeterProvider(sdkmetric.WithReader(exporter))
-	metrics, err := otel.New(otel.WithMeterProvider(meters), otel.WithDescriptiveSpanNames(), otel.WithFewMetrics()) // what alerts need; the whole dashboard needs all
+	metrics, err := otel.New(otel.WithMeterProvider(meters), otel.WithDescriptiveSpanNames(), otel.WithFewMetrics()) // enough for the alerts; the full dashboard needs all metrics
 	must(err)
 
 	member := gossip.Config{
 		Bind:   *members,
-		Shadow: true, // at first only watch what the cluster would do; each replica decides by itself
+		Shadow: true, // start in shadow mode: record the cluster's decisions, but follow local rules
 		Hooks:  metrics.Gossip(),
 	}
 	must(member.FromEnvironment()) // GOSSIP_CLUSTER, GOSSIP_SEEDS, GOSSIP_KEY_FILE, ZONE
@@ -55,10 +55,11 @@ func main() {
 		Cluster:   cluster,
 		Retry: retry.Policy{
 			MaxAttempts:    3,           // RetryMax 2
-			AttemptTimeout: time.Second, // HTTPClient.Timeout, which is for each attempt there
+			AttemptTimeout: time.Second, // HTTPClient.Timeout, which go-retryablehttp applies to each attempt
 		},
-		Queue: failover.QueueConfig{MaxWait: 10 * time.Second}, // RetryWaitMin and RetryWaitMax outlasted a restart
-		// Breaker.OpenTimeout is Timeout. Without it a service with a single endpoint is back sooner.
+		Queue: failover.QueueConfig{MaxWait: 10 * time.Second}, // waits out a restart, as RetryWaitMin and RetryWaitMax did
+		// Breaker.OpenTimeout is gobreaker's Timeout. A service with a single endpoint recovers
+		// sooner if it is not set.
 	}
 	config.Breaker.Hooks.StateChange = func(service, endpoint string, from, to breaker.State) { // OnStateChange
 		slog.Warn("breaker", "service", service, "endpoint", endpoint, "from", from, "to", to)
@@ -89,7 +90,7 @@ func main() {
 		w.WriteHeader(resp.StatusCode)
 		io.Copy(w, resp.Body)
 	})
-	shop.HandleFunc("/ready", func(http.ResponseWriter, *http.Request) {}) // for Kubernetes; do not let it ask the cluster
+	shop.HandleFunc("/ready", func(http.ResponseWriter, *http.Request) {}) // for Kubernetes; readiness must not depend on the cluster
 	debug := http.NewServeMux()
 	debug.Handle("/metrics", promhttp.Handler())
 	debug.Handle("/debug/murmuration/", console.Handler(cluster, console.Options{}))

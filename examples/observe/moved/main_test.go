@@ -26,8 +26,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestProgram runs two replicas as processes of their own. They call a payments that fails now and then, find each other, and end in
-// good order.
+// TestProgram runs two replicas as separate processes. They call a payments service that fails
+// intermittently, find each other, and shut down cleanly.
 func TestProgram(t *testing.T) {
 	var asked atomic.Int64
 	payments := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
