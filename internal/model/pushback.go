@@ -6,7 +6,7 @@ const (
 	// MaxPushback caps the time for which an endpoint's pushback delays retries.
 	MaxPushback = 30 * time.Second
 
-	// PushbackWindow is how long a member reports a pushback that it has received. The pushback
+	// PushbackTTL is how long a member reports a pushback that it has received. The pushback
 	// applies to the cluster only if two members have received one within this time.
 	PushbackTold = 5 * time.Second
 )

@@ -14,7 +14,7 @@ type Sample struct {
 	Timeout  time.Duration
 	Totals   Totals
 	Tagged   TagCounts
-	Pushback Pushback // received within the last PushbackWindow
+	Pushback Pushback // received within the last PushbackTTL
 	Flow     Flow
 	Place    Place
 	Grounds  Grounds

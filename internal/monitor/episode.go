@@ -17,9 +17,9 @@ import (
 // many pods there are. Lines about single endpoints are logged at debug level.
 
 const (
-	// podWindowTicks is the number of recent ticks by which a pod is judged. Ticks before the start
+	// podRecentTicks is the number of recent ticks by which a pod is judged. Ticks before the start
 	// of the episode are left out.
-	podWindowTicks = 8
+	podRecentTicks = 8
 	// minAffectedCalls and minAffectedFraction are the number and the fraction of calls that must
 	// fail or wait before a problem is logged.
 	minAffectedCalls    = 3
@@ -37,11 +37,11 @@ const (
 	recoveredAfter = 8
 	// recoveryTicks is the number of ticks with calls and hardly any failures that end an episode.
 	recoveryTicks = 6
-	// flappingRecoveryTicks replaces recoveryTicks within flapWindow of the previous episode.
+	// flappingRecoveryTicks replaces recoveryTicks within flapPeriod of the previous episode.
 	flappingRecoveryTicks = 40
-	// flapWindow is the time after an episode or a warning in which a new problem counts as a
+	// flapPeriod is the time after an episode or a warning in which a new problem counts as a
 	// recurrence.
-	flapWindow = 2 * time.Minute
+	flapPeriod = 2 * time.Minute
 	// relogAfterTicks is how long a different diagnosis must persist before it is logged.
 	relogAfterTicks = 20
 	// maxLinesPerEpisode limits the lines about one episode. The closing line is not counted, and a
@@ -49,7 +49,7 @@ const (
 	maxLinesPerEpisode = 3
 )
 
-// problem is a Watcher's state for a service while it is unhealthy, and for flapWindow afterwards.
+// problem is a Watcher's state for a service while it is unhealthy, and for flapPeriod afterwards.
 type problem struct {
 	census
 	responseChain []string  // the cause chain that most failed responses report
@@ -101,10 +101,10 @@ func (s *Service) ensureProblem() *problem {
 func (s *Service) problemLogged() bool { return s.problem != nil && s.ticks > 0 && s.lines > 0 }
 
 // allowWarning reports whether a line about an endpoint may be a warning. All endpoints of a
-// service share one warning per flapWindow. There is none during a logged episode of the service,
-// or within flapWindow after it.
+// service share one warning per flapPeriod. There is none during a logged episode of the service,
+// or within flapPeriod after it.
 func (s *Service) allowWarning(now time.Time) bool {
-	if x := s.ensureProblem(); s.problemLogged() || now.Sub(x.ended) < flapWindow || now.Sub(x.warned) < flapWindow {
+	if x := s.ensureProblem(); s.problemLogged() || now.Sub(x.ended) < flapPeriod || now.Sub(x.warned) < flapPeriod {
 		return false
 	}
 	s.warned = now
@@ -116,7 +116,7 @@ func (s *Service) resetCensus(now time.Time) {
 	clear(s.responseChains)
 	clear(s.gossipChains)
 	s.census = census{responseChains: s.responseChains, gossipChains: s.gossipChains}
-	if s.ticks == 0 && !s.awaitingPods && now.Sub(s.ended) >= flapWindow && now.Sub(s.warned) >= flapWindow {
+	if s.ticks == 0 && !s.awaitingPods && now.Sub(s.ended) >= flapPeriod && now.Sub(s.warned) >= flapPeriod {
 		s.problem = nil
 	}
 }
@@ -131,13 +131,13 @@ func (s *Service) advance(w *Watcher) {
 		w.log(slog.LevelInfo, s.Name()+": all pods have recovered", slog.String("service", s.Name()), slog.Int("pods", s.all))
 	}
 	ticksToRecover := recoveryTicks
-	if w.at.Sub(s.ended) < flapWindow {
+	if w.at.Sub(s.ended) < flapPeriod {
 		ticksToRecover = flappingRecoveryTicks
 	}
 	fails := s.spilled || s.tick.significant(max(s.tick.timedOut+s.tick.failed+s.tick.calls.Rejected, s.tick.calls.Failed)+s.tick.calls.Waited)
 	switch bad := fails || s.ejected && (s.ticks == 0 || !s.widespread); {
 	case bad && s.ticks == 0:
-		if !fails && w.at.Sub(s.ended) < flapWindow { // ejected pods are being restored gradually after an episode
+		if !fails && w.at.Sub(s.ended) < flapPeriod { // ejected pods are being restored gradually after an episode
 			return
 		}
 		s.episode, s.widespread = episode{began: w.before, last: w.at}, false
@@ -185,7 +185,7 @@ func (s *Service) worthLogging(w *Watcher, is *diagnosis) bool {
 		least = logUnattributedAfterTicks
 	}
 	lost := s.sum.affected()
-	return s.ticks >= least && (lost >= minAffectedCalls && s.sum.significant(lost) || s.spilled) || s.ticks >= logEjectionAfterTicks && s.ejected && w.at.Sub(s.ended) >= flapWindow
+	return s.ticks >= least && (lost >= minAffectedCalls && s.sum.significant(lost) || s.spilled) || s.ticks >= logEjectionAfterTicks && s.ejected && w.at.Sub(s.ended) >= flapPeriod
 }
 
 // logProblem logs the current diagnosis as a warning, and publishes its cause chain.

@@ -40,20 +40,20 @@ func (e *Endpoint) read() counts {
 		unsent: more(is.unsent, was.unsent), downstream: more(is.downstream, was.downstream)}
 }
 
-// recordTick records the attempts of one tick. It returns the sum over the last podWindowTicks
+// recordTick records the attempts of one tick. It returns the sum over the last podRecentTicks
 // ticks, leaving out those before the service's current episode.
 func (e *Endpoint) recordTick(d *counts) (since counts) {
 	n := &e.outcomes
 	since = counts{ok: d.ok, failed: d.unsuccessful()}
 	if s := e.Service.problem; s != nil && s.ticks > 0 {
 		p := e.ensureHistory()
-		p.ticks = append(p.ticks[max(len(p.ticks)+1-min(s.ticks, podWindowTicks-1), 0):], n.last)
+		p.ticks = append(p.ticks[max(len(p.ticks)+1-min(s.ticks, podRecentTicks-1), 0):], n.last)
 		for _, c := range p.ticks {
 			since.add(counts{ok: uint64(c.ok), failed: uint64(c.unsuccessful)})
 		}
 	}
 	if n.last = (attempts{uint32(d.ok), uint32(d.unsuccessful())}); n.last != (attempts{}) {
-		n.calledTicks = podWindowTicks
+		n.calledTicks = podRecentTicks
 	} else if n.calledTicks > 0 {
 		n.calledTicks--
 	}

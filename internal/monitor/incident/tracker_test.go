@@ -240,7 +240,7 @@ func TestSwitchedOff(t *testing.T) {
 	s.play(time.Second, tenth, dimmed) // the first interval still belongs to the part before
 	s.play(5*time.Second, full, well)
 	s.seen.Shadow = true
-	s.play(time.Second, tenth, dimmed) // a relapse within Calm
+	s.play(time.Second, tenth, dimmed) // a relapse within QuietPeriod
 	s.play(5*time.Second, full, well)
 	s.seen.Shadow = false
 	s.play(time.Second, tenth, dimmed)
