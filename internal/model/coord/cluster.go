@@ -24,7 +24,7 @@ type Cluster interface {
 type Service interface {
 	// Attach returns the value stored under key. If there is none, it stores the result of create.
 	Attach(key any, create func() any) any
-	Company() *Company // nil without a cluster
+	Company() *Company // nil without a cluster, and in shadow mode
 	Mode() Mode        // which retries are allowed
 	Burns() uint64     // how many times verdicts have emptied the retry budget
 	// Pushback returns how long retries must wait, and how many members are failing.
