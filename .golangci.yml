@@ -66,6 +66,8 @@ linters:
         linters: [containedctx] # keeping an attempt's context alive as long as its body is what this package is for
       - linters: [staticcheck]
         text: "SA1019.*Cancel" # net/http's deprecated Request.Cancel is part of the contract a RoundTripper keeps
+      - linters: [staticcheck]
+        text: "SA1019.*library's own use" # these names are deprecated only to fold them away on pkg.go.dev
 
 formatters:
   enable:

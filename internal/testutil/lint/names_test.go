@@ -42,8 +42,8 @@ func TestNamesAreDocumented(t *testing.T) {
 	}
 }
 
-// TestLogLinesAreDocumented checks that the log lines in docs/telemetry.md exist. Package watch puts together who writes a
-// line, who decides, and what.
+// TestLogLinesAreDocumented checks that the log lines in docs/telemetry.md exist. Package monitor assembles some lines
+// from a prefix, the deciding party and the decision.
 func TestLogLinesAreDocumented(t *testing.T) {
 	lines := logLine.FindAllStringSubmatch(read(t, "docs/telemetry.md"), -1)
 	if len(lines) < 10 {

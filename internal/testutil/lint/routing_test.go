@@ -10,17 +10,16 @@ import (
 	"testing"
 )
 
-// routed are the packages that send calls by package route, each with the one file that tells
-// it what is known of endpoints.
+// routed lists the packages that choose endpoints with package balancer, each with the one file that
+// implements its balancer.View.
 var routed = map[string]string{"failover": "targets.go", "internal/sim": "view.go"}
 
-// telling are the methods by which a breaker, or what it knows of an endpoint, tells where calls may go.
-var telling = []string{"Takes", "HasRoom", "InTrouble", "Strained", "Retryable", "OpenFor"}
+// routingInputs are the methods whose results decide where an attempt may go.
+var routingInputs = []string{"Takes", "HasRoom", "InTrouble", "Strained", "Retryable", "OpenFor"}
 
-// TestRouteDecides: package failover and the simulator leave it to package route where an
-// attempt goes, so that one cannot come to differ from the other. They do not even ask what
-// that depends on, but in the file that implements a balancer.View.
-func TestRouteDecides(t *testing.T) {
+// TestBalancerDecides checks that package failover and the simulator leave the choice of an endpoint
+// to package balancer, so that the two cannot diverge. Only their balancer.View may read its inputs.
+func TestBalancerDecides(t *testing.T) {
 	for folder, view := range routed {
 		files, err := filepath.Glob(filepath.Join("..", "..", "..", folder, "*.go"))
 		if err != nil || len(files) == 0 {
@@ -39,17 +38,17 @@ func TestRouteDecides(t *testing.T) {
 			ast.Inspect(f, func(n ast.Node) bool {
 				s, ok := n.(*ast.SelectorExpr)
 				switch {
-				case !ok || !slices.Contains(telling, s.Sel.Name):
+				case !ok || !slices.Contains(routingInputs, s.Sel.Name):
 				case filepath.Base(file) == view:
 					asked++
 				default:
-					t.Errorf("%v asks for %s; let package route decide, to which %s tells it", set.Position(s.Pos()), s.Sel.Name, view)
+					t.Errorf("%v reads %s; only %s may, to pass it to package balancer", set.Position(s.Pos()), s.Sel.Name, view)
 				}
 				return true
 			})
 		}
 		if asked < 4 {
-			t.Errorf("%s/%s tells package route %d things; is it still where a route.View is made?", folder, view, asked)
+			t.Errorf("%s/%s reads only %d routing inputs; does it still implement balancer.View?", folder, view, asked)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // TestSizeOfAClient checks what a program without a cluster and quotas has of this module: nothing that only they need, and at most
-// 2.25 MiB more than a client of net/http alone. Debug information, which is not loaded, does not count.
+// 2.125 MiB more than a client of net/http alone. Debug information, which is not loaded, does not count.
 func TestSizeOfAClient(t *testing.T) {
 	deps, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "./testdata/group").Output()
 	if err != nil {
@@ -40,7 +40,7 @@ func TestSizeOfAClient(t *testing.T) {
 		}
 		return built.Size()
 	}
-	const most = 2<<20 + 256<<10
+	const most = 2<<20 + 128<<10
 	more := size("group") - size("plain")
 	t.Logf("a group adds %d bytes", more)
 	if more > most {

@@ -1,4 +1,5 @@
-// Package lint holds the house rules that the compiler cannot know.
+// Package lint has the tests that check the repository itself: its import rules, the size of a
+// client, and that the documentation matches the code.
 package lint
 
 import (
@@ -56,7 +57,7 @@ var arrows = []struct {
 	{
 		from:   []string{"retry"},
 		never:  []string{"breaker", "failover", "gossip", "otel"},
-		reason: "refusals are known by NotSent, not by their package",
+		reason: "retry recognises a rejection by NotSent, and not by its package",
 	},
 	{
 		from:   []string{"retry", "breaker", "failover"},
@@ -77,12 +78,12 @@ var arrows = []struct {
 	{
 		from:   []string{"gossip"},
 		never:  []string{"retry", "breaker", "failover", "otel", "internal/attempts"},
-		reason: "the shell moves counters and advice and does not know who uses them",
+		reason: "gossip carries counters and advice, and does not depend on their users",
 	},
 	{
 		from:   []string{"gossip", "otel", "internal/cluster/member", "internal/cluster/wire"},
 		never:  []string{"internal/quota/client", "internal/quota/quotaqueue"},
-		reason: "a member without quotas may become a steward of one, but makes no calls that take from it",
+		reason: "a member without quotas may become the aggregator of one, but makes no calls under it",
 	},
 	{
 		from:   []string{"gossip/membership"},
@@ -93,7 +94,7 @@ var arrows = []struct {
 		from:   []string{"."},
 		never:  []string{"github.com/hashicorp"},
 		except: []string{"gossip", "internal/cluster/network", "internal/testutil/nettest", "benchmarks"},
-		reason: "only gossip, and what it travels over, knows memberlist",
+		reason: "only gossip and its transports import memberlist",
 	},
 	{
 		from:   []string{"."},
@@ -111,18 +112,18 @@ var arrows = []struct {
 		from:   []string{"."},
 		never:  []string{"google.golang.org/grpc", "google.golang.org/protobuf", "google.golang.org/genproto"},
 		except: []string{"failover/failovergrpc", "retry/retrygrpc", "examples", "benchmarks"},
-		reason: "only the gRPC adapters know gRPC; who uses none builds none",
+		reason: "only the gRPC adapters import gRPC, so that other programs do not build it",
 	},
 	{
 		from:   []string{"retry", "breaker", "failover"},
 		never:  []string{"net/http"},
 		except: []string{"retry/retryhttp", "retry/quota/quotahttp", "failover/failoverhttp"},
-		reason: "policy knows no protocol; what an HTTP status means is for the adapters",
+		reason: "policies do not depend on a protocol; the adapters interpret HTTP",
 	},
 	{
 		from:   []string{"retry/retryhttp", "retry/retrygrpc"},
 		never:  []string{"internal/retry/budget", "internal/cluster/aggregator", "internal/limiter", "internal/cluster/member", "internal/cluster/wire"},
-		reason: "an adapter carries numbers and words; what they cost is decided in retry",
+		reason: "an adapter only carries values; package retry decides what they cost",
 	},
 }
 
