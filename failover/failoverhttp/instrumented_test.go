@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -223,6 +224,45 @@ func TestBaseSeesCallersCancellation(t *testing.T) {
 		}), "http://a")
 		if _, err := s.transport.RoundTrip(request(t, "GET", "http://svc/", "").WithContext(ctx)); !errors.Is(err, context.Canceled) { //nolint:bodyclose // there is no response
 			t.Errorf("the caller got %v", err)
+		}
+	})
+}
+
+// watchedBody returns one byte after a delay, and records whether it was closed during a read.
+type watchedBody struct {
+	reading, closed, overlapped atomic.Bool
+}
+
+func (b *watchedBody) Read(p []byte) (int, error) {
+	b.reading.Store(true)
+	defer b.reading.Store(false)
+	time.Sleep(failoverhttp.DefaultDrainTimeout / 2)
+	return copy(p, "x"), io.EOF
+}
+
+func (b *watchedBody) Close() error {
+	b.overlapped.Store(b.reading.Load())
+	b.closed.Store(true)
+	return nil
+}
+
+func TestCloseDoesNotOverlapPrefetch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		body := new(watchedBody)
+		base := stub(func(*http.Request) (*http.Response, error) {
+			resp := respond(http.StatusServiceUnavailable)
+			resp.Body, resp.ContentLength = body, 1
+			return resp, nil
+		})
+		s := newSetup(t, failover.Config{Retry: retry.Policy{MaxAttempts: 1}}, base, "http://a")
+		resp, err := s.client.Get("http://svc/")
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp.Body.Close()
+		time.Sleep(failoverhttp.DefaultDrainTimeout)
+		if !body.closed.Load() || body.overlapped.Load() {
+			t.Errorf("closed: %v; during a read: %v", body.closed.Load(), body.overlapped.Load())
 		}
 	})
 }

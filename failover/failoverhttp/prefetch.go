@@ -34,16 +34,16 @@ func (a *attempt) prefetch(resp *http.Response) *http.Response {
 	// looking at the response at that time, so it gets a copy.
 	copied := *resp
 	copied.Trailer = resp.Trailer.Clone()
-	b := &prefetchedBody{source: resp, trailer: &copied.Trailer, filling: true}
+	b := &prefetchedBody{source: resp, trailer: &copied.Trailer, filling: true, filled: make(chan struct{})}
+	b.closeBy = time.Now().Add(orDefault(a.t.DrainTimeout, defaultDrainTimeout))
 	b.changed.L = &b.mu
 	copied.Body = b
-	done := make(chan struct{})
 	go func() {
-		defer close(done)
+		defer close(b.filled)
 		b.fill(limit + 1) // The extra byte finds the end of a body that is exactly at the limit.
 	}()
 	if copied.ContentLength >= 0 {
-		await(done, prefetchWait)
+		await(b.filled, prefetchWait)
 	}
 	return &copied
 }
@@ -56,6 +56,9 @@ func (t *Transport) mayBeInstrumented() bool { return t.wraps || t.pools.httpTra
 type prefetchedBody struct {
 	source  *http.Response
 	trailer *http.Header // receives the source's trailer when Read reaches the end
+
+	filled  chan struct{} // closed when fill has returned
+	closeBy time.Time     // until when a read by fill may delay the closing of the source
 
 	mu      sync.Mutex
 	changed sync.Cond // signals changes to the fields below
@@ -113,11 +116,24 @@ func (b *prefetchedBody) readBuffered(p []byte) (n int, buffered bool, err error
 	return 0, b.err != nil, b.err
 }
 
-// Close closes the source, which interrupts a read by fill.
+// Close closes the source. A base's body need not allow Close during a Read, so a read by fill may finish
+// in the background until closeBy. After that, closing the source interrupts it.
 func (b *prefetchedBody) Close() error {
 	b.mu.Lock()
+	reading, again := b.filling, b.closed
 	b.closed = true
 	b.changed.Broadcast()
 	b.mu.Unlock()
-	return b.source.Body.Close()
+	wait := time.Until(b.closeBy)
+	switch {
+	case again:
+		return nil
+	case !reading || wait <= 0:
+		return b.source.Body.Close()
+	}
+	go func() {
+		await(b.filled, wait)
+		_ = b.source.Body.Close()
+	}()
+	return nil
 }
