@@ -120,6 +120,31 @@ func TestUrgentCallTakesTheNextProbe(t *testing.T) {
 	}
 }
 
+func TestBadRequestTakesFewTurns(t *testing.T) {
+	r := newRig()
+	end := r.now + time.Minute
+	bad, _ := r.add(Request{Reason: Unavailable, ProbeAt: end, Until: end, Deadline: end + usual, MayHurry: true})
+	bad.since -= time.Minute // It has used half of its time.
+	r.fill(3, Request{Reason: Unavailable})
+	turns := 0
+	for range 20 {
+		c := r.advance(DefaultProbeInterval)[0]
+		if c == bad {
+			turns++
+		}
+		r.fail(c)
+		r.join(r.now, c, c.request, false)
+		for _, other := range r.main.calls {
+			if other != bad {
+				other.request.ProbeAt = 0
+			}
+		}
+	}
+	if turns != maxHurriedProbes {
+		t.Errorf("the bad request was %d of 20 probes, want %d", turns, maxHurriedProbes)
+	}
+}
+
 func TestSlowStart(t *testing.T) {
 	for _, tc := range []struct {
 		name    string

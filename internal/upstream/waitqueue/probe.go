@@ -24,6 +24,10 @@ const (
 	// cannot be repeated, and still be preferred as the probe. Without a bound, a single bad request
 	// would be the only probe.
 	unrepeatableHandicap = 8
+
+	// maxHurriedProbes is how often one call may take the turn of another. Without a bound, a single
+	// bad request would take many of the probes and delay the recovery.
+	maxHurriedProbes = 4
 )
 
 // sendProbe releases a call as the probe if one is due, and returns when to ask again.
@@ -123,11 +127,12 @@ func (q *core) yieldToUrgent(now time.Duration, due *Call) *Call {
 	for _, c := range q.main.calls {
 		r := &c.request
 		inTime := r.Deadline-now > q.expected && !c.hurried(now)
-		if r.MayHurry && !r.Unrepeatable && inTime && c.shortOfTime(now) && before(c, best) {
+		if r.MayHurry && c.hurries < maxHurriedProbes && !r.Unrepeatable && inTime && c.shortOfTime(now) && before(c, best) {
 			best = c
 		}
 	}
 	if best != due {
+		best.hurries++
 		due.request.ProbeAt = max(best.request.ProbeAt, now+q.ProbeInterval)
 	}
 	return best

@@ -113,7 +113,8 @@ type Call struct {
 	index   int           // in the heap of that lane, plus one; 0 while the call is not in the heap
 	waiting bool
 	outcome Outcome
-	swapped bool // it was released in the place of a new call
+	hurries uint8 // probes for which it has taken the turn of another call
+	swapped bool  // it was released in the place of a new call
 
 	failures  int    // attempts that were sent and failed for a Reason
 	successes uint64 // of the whole queue, as of the last of these failures
