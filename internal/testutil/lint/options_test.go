@@ -27,7 +27,7 @@ var options = []struct {
 	}},
 	{"failover.Endpoint", map[string][]string{"Weight": {"failover defaultWeight"}}},
 	{"retry.Policy", map[string][]string{
-		"MaxAttempts":   {"internal/retry/budget DefaultMaxAttempts", "internal/retry/budget GrantedAttempts"},
+		"MaxAttempts":   {"internal/retry/budget DefaultMaxAttempts", "internal/retry/budget CreditMaxAttempts"},
 		"BaseDelay":     {"internal/retry/backoff DefaultBaseDelay", "internal/retry/backoff DefaultMaxDelay"}, // and MaxDelay
 		"MaxRetryAfter": {"internal/retry/backoff DefaultMaxRetryAfter"},
 	}},
@@ -35,8 +35,8 @@ var options = []struct {
 	{"retry.BudgetConfig", map[string][]string{
 		"Ratio":    {"internal/retry/budget DefaultRatio"},
 		"MaxRatio": {"internal/retry/budget DefaultMaxRatio"},
-		"Burst":    {"internal/retry/budget PaidBurst", "internal/retry/budget DefaultBurst", "internal/retry/budget LeastClusterBurst", "internal/retry/budget MostClusterBurst"},
-		"Stipend":  {"internal/retry/budget DefaultStipend"},
+		"Burst":    {"internal/retry/budget CreditBurst", "internal/retry/budget DefaultBurst", "internal/retry/budget MinClusterBurst", "internal/retry/budget MaxClusterBurst"},
+		"Stipend":  {"internal/retry/budget DefaultBaseRate"},
 	}},
 	{"breaker.Config", map[string][]string{
 		"Window":              {"internal/model DefaultBreakerWindow"},
