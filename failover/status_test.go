@@ -64,6 +64,32 @@ func TestStatusCountsFailedCalls(t *testing.T) {
 	}
 }
 
+// TestStatusCountsBrokenResponses checks that a call whose response body breaks is no success.
+func TestStatusCountsBrokenResponses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, err := failover.New("svc", failover.Config{Endpoints: []failover.Endpoint{{Name: "a"}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = g.Close() }()
+		run := func(reported error) failover.Status {
+			for range 150 {
+				if err := g.Do(t.Context(), func(context.Context, failover.Endpoint) error { return nil }); err == nil {
+					g.Report("a", reported)
+				}
+				time.Sleep(100 * time.Millisecond)
+			}
+			return g.Status()
+		}
+		if s := run(breaker.Neutral(errors.New("not found"))); s.Impact != failover.ImpactSucceeding || s.Calls.Failed > 0 {
+			t.Errorf("with neutral errors: %+v", s)
+		}
+		if s := run(errors.New("unexpected EOF")); s.Impact != failover.ImpactFailing || s.Calls.Succeeded > 0 {
+			t.Errorf("with broken bodies: %+v", s)
+		}
+	})
+}
+
 // TestCauseExpires checks that an endpoint which is no longer called does not stay unhealthy.
 func TestCauseExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -63,7 +63,7 @@ func (a *Advice) Restriction(l LocalState) Restriction {
 	case l.AdmitRatio < 1 && !a.Frozen:
 		r.State, r.AdmitRatio = StateThrottled, l.AdmitRatio
 	}
-	r.Retries, r.RetriesDecidedBy = a.RetryRule(l.Unresponsive, l.Breaker == StateOpen)
+	r.Retries, r.RetriesDecidedBy = a.RetryRule(l.Unresponsive, l.Breaker == StateOpen || a.Frozen && l.Breaker == StateHalfOpen)
 	if r.State == StateClosed && r.Retries != coord.RetryAll {
 		r.DecidedBy = r.RetriesDecidedBy
 	}

@@ -23,10 +23,16 @@ const (
 type callCounter struct {
 	exact                    atomic.Bool   // see Service.CountCalls
 	failed, rejected, waited atomic.Uint64 // not yet added to total
+	broken                   atomic.Uint64 // likewise; see Service.CallBroke
 
 	mu      sync.Mutex
 	total   model.CallCounts
 	seconds *[windowSeconds]callBucket // a ring; nil until there is a call
+
+	// excess is how many successes must not be counted because their calls broke later. It applies
+	// until the end of the second after excessAt, since a long call's success has left the window.
+	excess   uint32
+	excessAt int32
 }
 
 // callBucket holds the calls of one second.
@@ -51,6 +57,9 @@ func (s *Service) CallFailed(sent bool) {
 	}
 }
 
+// CallBroke counts a call as failed that had counted as a success, as when its response body breaks.
+func (s *Service) CallBroke() { s.calls.broken.Add(1) }
+
 // Queue counts a call that joins a wait queue for the first time.
 func (s *Service) Queue() { s.calls.waited.Add(1) }
 
@@ -65,6 +74,7 @@ func (c *callCounter) add(now time.Duration, d model.CallCounts, failed model.Fa
 	defer c.mu.Unlock()
 	rejected := c.rejected.Swap(0)
 	d.Add(model.CallCounts{Failed: c.failed.Swap(0) + rejected, Rejected: rejected, Waited: c.waited.Swap(0)})
+	c.countBroken(secondOf(now), &d)
 	if d == (model.CallCounts{}) && failed == (model.FailedAttempts{}) {
 		return c.total
 	}
@@ -83,6 +93,20 @@ func (c *callCounter) add(now time.Duration, d model.CallCounts, failed model.Fa
 	b.failedAttempts += uint32(failed.Other)
 	c.total.Add(d)
 	return c.total
+}
+
+// countBroken adds the calls that broke after their success to the failures in d, in place of as
+// many successes. The caller holds mu.
+func (c *callCounter) countBroken(second int32, d *model.CallCounts) {
+	if second-c.excessAt > 1 {
+		c.excess = 0
+	}
+	if n := c.broken.Swap(0); n > 0 {
+		d.Failed += n
+		c.excess, c.excessAt = c.excess+uint32(n), second
+	}
+	n := min(uint64(c.excess), d.Succeeded)
+	d.Succeeded, c.excess = d.Succeeded-n, c.excess-uint32(n)
 }
 
 func (c *callCounter) bucket(second int32) *callBucket {
@@ -148,7 +172,7 @@ func (e *Endpoint) countOutcomes(now time.Duration) {
 	if !c.exact.Load() {
 		d.Failed, d.Rejected = timedOut+failed-min(retries, timedOut+failed)+rejected, rejected
 	}
-	if d != (model.CallCounts{}) || timedOut|failed|c.failed.Load()|c.rejected.Load()|c.waited.Load() != 0 {
+	if d != (model.CallCounts{}) || timedOut|failed|c.failed.Load()|c.broken.Load()|c.rejected.Load()|c.waited.Load() != 0 {
 		c.add(now, d, model.FailedAttempts{TimedOut: timedOut, Other: failed})
 	}
 }
