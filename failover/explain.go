@@ -49,6 +49,8 @@ type Explanation struct {
 //	Override *breaker.Override  // of an operator that counts
 //	Routing  *breaker.Override  // by which an operator has calls move
 //	Avoided  *breaker.Avoidance // set if first attempts begin to avoid it, or cease to (Share 0); the rest is as before
+//
+//	SharedBreaker bool // the shared circuit breaker is open; Phi then only stands for the probes
 type Decision = model.Decision
 
 // EndpointState is the state of one endpoint, with the reasons for it.

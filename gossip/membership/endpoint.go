@@ -148,6 +148,8 @@ type Verdict struct {
 //	Override *Override      // of an operator that counts
 //	Routing  *Override      // by which an operator has calls move
 //	Avoided  *Avoidance     // set if first attempts begin to avoid it, or cease to (Share 0); the rest is as before
+//
+//	SharedBreaker bool // the shared circuit breaker is open; Phi then only stands for the probes
 type Decision struct {
 	Service string `json:"service"`
 	model.Decision

@@ -21,4 +21,7 @@ type Decision struct {
 	// Avoided is set if the decision ejects the endpoint, or ends its ejection (Share is then 0).
 	// The other restrictions are unchanged by such a decision.
 	Avoided *Avoidance `json:"avoided,omitempty"`
+
+	// SharedBreaker is set if the shared circuit breaker is open. Phi then only stands for the probes.
+	SharedBreaker bool `json:"shared_breaker,omitzero"`
 }

@@ -70,6 +70,7 @@ func inForce(endpoint string, is *model.Advice) model.Decision {
 	d := model.Decision{At: time.Now(), Endpoint: endpoint, Source: is.Source, State: "closed", Phi: is.Phi.Float(), Retries: is.RetryMode()}
 	if is.Outage.Down() {
 		d.Phi, d.Retries = is.Admitted().Float(), coord.RetryNone
+		d.SharedBreaker = true
 	}
 	switch {
 	case d.Phi == 0:
