@@ -22,14 +22,14 @@ func newAdvisor() *advisor { return &advisor{newCluster()} }
 
 func (c *advisor) publish(a model.Advice) { c.endpoint().Publish(a) }
 
-func (c *advisor) clear() { c.publish(model.Advice{Phi: model.PhiFull}) }
+func (c *advisor) clear() { c.publish(model.Advice{AdmitRatio: model.AdmitAll}) }
 
 func TestThrottlingAdmitsAFraction(t *testing.T) {
 	const n = 20_000
 	for _, phi := range []float64{0, .01, .25, .9} {
 		c := newAdvisor()
 		b := breaker.New("a", in(c))
-		c.publish(model.Advice{Phi: model.PhiOf(phi), Mode: coord.RetryNone, Source: model.SourceCluster})
+		c.publish(model.Advice{AdmitRatio: model.RatioOf(phi), Mode: coord.RetryNone, Source: model.SourceCluster})
 		ran := times(n, b, nil)
 		if got := float64(ran) / n; math.Abs(got-phi) > 6*math.Sqrt(phi*(1-phi)/n)+1e-4 {
 			t.Errorf("phi %v let %v through", phi, got)
@@ -42,7 +42,7 @@ func TestThrottlingAdmitsAFraction(t *testing.T) {
 		if phi == 0 {
 			state = breaker.Open
 		}
-		if b.State() != state || b.Status().Phi != model.PhiOf(phi).Float() {
+		if b.State() != state || b.Status().Phi != model.RatioOf(phi).Float() {
 			t.Errorf("the status is %+v", b.Status())
 		}
 	}
@@ -80,9 +80,9 @@ func TestRefusalHasSourceAndEvidence(t *testing.T) {
 // force, and restarts with empty counts when the advice ends.
 func TestAdviceBypassesLocalBreaker(t *testing.T) {
 	for _, a := range []model.Advice{
-		{Phi: model.PhiFull, Mode: coord.RetryRatio, Source: model.SourceCluster},
-		{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster},
-		{Phi: model.PhiFull, Source: model.SourceOperator}, // ordered to stay in use
+		{AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio, Source: model.SourceCluster},
+		{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster},
+		{AdmitRatio: model.AdmitAll, Source: model.SourceOperator}, // ordered to stay in use
 	} {
 		c := newAdvisor()
 		b := breaker.New("a", in(c))
@@ -116,7 +116,7 @@ func TestClusterDoesNotDelayLocalTrip(t *testing.T) {
 		rules := in(c)
 		rules.ConsecutiveFailures = 10
 		b := breaker.New("a", rules)
-		c.publish(model.Advice{Phi: model.PhiFull, Lately: lately})
+		c.publish(model.Advice{AdmitRatio: model.AdmitAll, RecentlyCoordinated: lately})
 		if ran := times(20, b, errDown); ran != 10 || b.State() != breaker.Open {
 			t.Errorf("stewards lately %v: %d calls ran and the breaker is %v, want 10 and open", lately, ran, b.State())
 		}
@@ -138,7 +138,7 @@ func TestClusterHandlesPartialFailures(t *testing.T) {
 		} {
 			c := newAdvisor()
 			b := breaker.New("a", in(c))
-			c.publish(model.Advice{Phi: model.PhiFull, Lately: tc.lately})
+			c.publish(model.Advice{AdmitRatio: model.AdmitAll, RecentlyCoordinated: tc.lately})
 			for range 60 {
 				times(10-tc.failures, b, nil)
 				times(tc.failures, b, errDown)
@@ -158,10 +158,10 @@ func TestRetriesUnderAdvice(t *testing.T) {
 		mode    breaker.Mode
 		refused breaker.Source
 	}{
-		{advice: model.Advice{Phi: model.PhiFull}, goes: true, mode: breaker.RetryAll},
-		{advice: model.Advice{Phi: model.PhiFull, Mode: coord.RetryRatio, Source: model.SourceCluster}, goes: true, mode: breaker.RetryRatio},
-		{advice: model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster}, mode: breaker.RetryNone, refused: breaker.SourceCluster},
-		{advice: model.Advice{Phi: model.PhiOf(.9), Mode: coord.RetryNone, Source: model.SourceOperator}, mode: breaker.RetryNone, refused: breaker.SourceOperator},
+		{advice: model.Advice{AdmitRatio: model.AdmitAll}, goes: true, mode: breaker.RetryAll},
+		{advice: model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio, Source: model.SourceCluster}, goes: true, mode: breaker.RetryRatio},
+		{advice: model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster}, mode: breaker.RetryNone, refused: breaker.SourceCluster},
+		{advice: model.Advice{AdmitRatio: model.RatioOf(.9), Mode: coord.RetryNone, Source: model.SourceOperator}, mode: breaker.RetryNone, refused: breaker.SourceOperator},
 	} {
 		c := newAdvisor()
 		b := breaker.New("a", in(c))
@@ -192,7 +192,7 @@ func TestRetriesUnderARetryLoop(t *testing.T) {
 	b := breaker.New("a", in(c))
 	err := retry.Do(t.Context(), retry.Policy{BaseDelay: -1}, func(ctx context.Context) error {
 		return b.Do(ctx, func(context.Context) error {
-			c.publish(model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster})
+			c.publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster})
 			return errDown
 		})
 	})
@@ -209,7 +209,7 @@ func TestAllowUnderAdvice(t *testing.T) {
 	if done, err := b.Allow(); !errors.Is(err, breaker.ErrOpen) || done != nil {
 		t.Errorf("allowed under phi 0: %v", err)
 	}
-	c.publish(model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone})
+	c.publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone})
 	done, err := b.Allow()
 	if err != nil {
 		t.Fatal(err)

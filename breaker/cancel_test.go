@@ -225,7 +225,7 @@ func TestLongPollsDoNotAffectTiming(t *testing.T) {
 				return nil
 			})
 		}
-		if m := cl.endpoint().Timing().Misfit(); m.Takes != 0 || b.Latency() != 0 {
+		if m := cl.endpoint().Timing().Mismatch(); m.Latency != 0 || b.Latency() != 0 {
 			t.Errorf("%+v, latency %v", m, b.Latency())
 		}
 	})

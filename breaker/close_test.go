@@ -23,7 +23,7 @@ func TestClose(t *testing.T) {
 	if len(c.Service.Endpoints()) != 1 || first.State() != breaker.Open || times(1, first, nil) != 0 {
 		t.Fatal("the endpoint was forgotten, though it is in use")
 	}
-	e.Publish(model.Advice{Phi: model.PhiFull, Fresh: 3})
+	e.Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3})
 	if err := second.Do(t.Context(), func(context.Context) error {
 		second.Close()
 		c.Service.Forget(clock.Now())

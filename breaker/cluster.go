@@ -24,7 +24,7 @@ func (b *Breaker) OwnPath() bool {
 		return false
 	}
 	a := b.shared.Advice()
-	return a.Coordinated() && !a.Binds() && l.era == a.Era && a.WellSince(time.Duration(l.brokenAt.Load()))
+	return a.Coordinated() && !a.ReplacesBreaker() && l.era == a.Generation && a.HealthyAt(time.Duration(l.brokenAt.Load()))
 }
 
 // logChange records a state change of the local state machine in the decision log.
@@ -42,7 +42,7 @@ func (b *Breaker) logChange(c change) {
 // if several arrive in a row and no attempt succeeds for 2 s. First attempts do not wait, and the
 // breaker refuses no call because of a pause.
 func (b *Breaker) Pushback() time.Duration {
-	if a := b.shared.Advice(); a.Until != 0 { // else there is no need to read the clock
+	if a := b.shared.Advice(); a.PushbackUntil != 0 { // else there is no need to read the clock
 		return a.Pushback(clock.Now())
 	}
 	return 0
@@ -52,4 +52,4 @@ func (b *Breaker) Pushback() time.Duration {
 // last 0.5 s, or 0 if that is unknown.
 //
 // Deprecated: Failing is for the library's own use. Read Status.Failing.
-func (b *Breaker) Failing() int { return b.shared.Advice().Failing }
+func (b *Breaker) Failing() int { return b.shared.Advice().FailingMembers }

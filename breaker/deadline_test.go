@@ -46,7 +46,7 @@ func TestShortDeadlinesAreNeutral(t *testing.T) {
 			c := breaker.Config{}
 			if thr > 0 {
 				cl := newCluster()
-				cl.endpoint().Publish(model.Advice{Phi: model.PhiFull, SlowFrom: thr})
+				cl.endpoint().Publish(model.Advice{AdmitRatio: model.AdmitAll, SlowFrom: thr})
 				c = in(cl)
 			}
 			b := breaker.New("a", c)
@@ -83,7 +83,7 @@ func TestDeadlinesDetectUnresponsiveEndpoint(t *testing.T) {
 				c := breaker.Config{ConsecutiveFailures: row} // so that it has no concurrency limit
 				if tc.thr > 0 {
 					cl := newCluster()
-					cl.endpoint().Publish(model.Advice{Phi: model.PhiFull, SlowFrom: tc.thr})
+					cl.endpoint().Publish(model.Advice{AdmitRatio: model.AdmitAll, SlowFrom: tc.thr})
 					c = in(cl)
 				}
 				b := breaker.New("a", c)

@@ -11,12 +11,12 @@ import (
 // another endpoint.
 //
 // Deprecated: a failover.Group does this for you.
-func (b *Breaker) Takes() bool { return b.record.Takes() }
+func (b *Breaker) Takes() bool { return b.record.AcceptsSpillover() }
 
 // Needed counts a call that could be diverted from this endpoint.
 //
 // Deprecated: a failover.Group does this for you.
-func (b *Breaker) Needed() { b.shared.Needed() }
+func (b *Breaker) Needed() { b.shared.CountSpilloverDemand() }
 
 // Planned always returns false. Each member decides on spillover by itself; see Takes.
 //
@@ -33,7 +33,7 @@ func (b *Breaker) Hasten() bool { return b.record.Hasten() }
 //
 // Deprecated: a failover.Group does this for you.
 func (b *Breaker) Locate(zone string, away bool, capacity float64) {
-	b.record.User.Locate(model.Place{Zone: zone, Away: away, Capacity: capacity})
+	b.record.User.Locate(model.Place{Zone: zone, Spillover: away, Capacity: capacity})
 }
 
 // LogTo records the state changes of a breaker without a cluster in a log.

@@ -49,8 +49,8 @@ func TestHasten(t *testing.T) {
 // decided.
 func TestHastenRespectsAdvice(t *testing.T) {
 	for name, a := range map[string]model.Advice{
-		"retries are off": {Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster},
-		"frozen":          {Phi: model.PhiFull, Frozen: true},
+		"retries are off": {AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster},
+		"frozen":          {AdmitRatio: model.AdmitAll, Frozen: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			cl := newCluster()
@@ -69,13 +69,13 @@ func TestHastenRespectsAdvice(t *testing.T) {
 // after 0.5 s. That also holds in a cluster without a verdict, as when replicas make few calls.
 func TestOnlyEndpointIsProbedEarly(t *testing.T) {
 	for name, a := range map[string]model.Advice{
-		"nobody is heard":      {Phi: model.PhiFull},
-		"the cluster is quiet": {Phi: model.PhiFull, Fresh: 3, Lately: true},
+		"nobody is heard":      {AdmitRatio: model.AdmitAll},
+		"the cluster is quiet": {AdmitRatio: model.AdmitAll, FreshVerdicts: 3, RecentlyCoordinated: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			cl := newCluster()
 			b := breaker.New("a", in(cl))
-			breaker.RecordOf(b).OnlyOne.Store(true)
+			breaker.RecordOf(b).OnlyEndpoint.Store(true)
 			cl.endpoint().Publish(a)
 			times(row, b, errDown)
 			time.Sleep(2 * time.Second) // in a cluster the row must last for so long
@@ -98,7 +98,7 @@ func TestRestart(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := breaker.New("a", breaker.Config{})
-			breaker.RecordOf(b).OnlyOne.Store(true)
+			breaker.RecordOf(b).OnlyEndpoint.Store(true)
 			began := time.Now()
 			for b.Do(t.Context(), func(context.Context) error {
 				if time.Since(began) < gone {

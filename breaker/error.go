@@ -224,7 +224,7 @@ func (e *OpenError) decision() string {
 		s += fmt.Sprintf(": only %.3g%% of first attempts are admitted%s", 100*e.Phi, e.ofClass())
 	}
 	if e.Override != nil {
-		s += " (" + model.Ordered(e.Override, e.Age) + ")"
+		s += " (" + model.DescribeOverride(e.Override, e.Age) + ")"
 	}
 	if e.Evidence.Steward != "" {
 		s += " (" + model.Decided(model.Reason(e.Evidence, e.Began, e.For), &e.Evidence, e.Age) + ")"
@@ -285,14 +285,14 @@ func (e *OpenError) Temporary() bool { return true }
 func throttleError(service, endpoint string, a *model.Advice, c Class) error {
 	e := &OpenError{
 		Service: service, Endpoint: endpoint, Source: a.Source,
-		Age: max(clock.Now()-a.AsOf, 0), Phi: a.Phi.Float(), Evidence: a.Evidence, Override: a.Override, causeHint: a.Look,
+		Age: max(clock.Now()-a.AsOf, 0), Phi: a.AdmitRatio.Float(), Evidence: a.Evidence, Override: a.Override, causeHint: a.CauseHint,
 	}
-	e.Began, e.For = a.Began(clock.Now())
-	if a.Outage.Down() || a.Outage.State == model.Recovering && !a.Binds() {
-		e.Source, e.Outage, e.Phi = SourceCluster, true, a.Admitted().Float()
+	e.Began, e.For = a.OnsetEvidence(clock.Now())
+	if a.Outage.Down() || a.Outage.State == model.Recovering && !a.ReplacesBreaker() {
+		e.Source, e.Outage, e.Phi = SourceCluster, true, a.OutageAdmitRatio().Float()
 	}
-	if a.Cut != (model.Cut{}) {
-		e.Class, e.Classes = c, a.Cut.Told()
+	if a.ByClass != (model.ClassRatios{}) {
+		e.Class, e.Classes = c, a.ByClass.Shares()
 	}
 	return e
 }

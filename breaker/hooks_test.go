@@ -86,8 +86,8 @@ func TestClusterReadsLocalState(t *testing.T) {
 		want := func(when, state string, through float64, told int) {
 			t.Helper()
 			synctest.Wait() // for the hook
-			if e := c.endpoint(); e.Breaker() != state || e.Through() != through || changes != told {
-				t.Errorf("%s: %s, lets %v through, %d changes; want %s, %v, %d", when, e.Breaker(), e.Through(), changes, state, through, told)
+			if e := c.endpoint(); e.Breaker() != state || e.AdmitRatio() != through || changes != told {
+				t.Errorf("%s: %s, lets %v through, %d changes; want %s, %v, %d", when, e.Breaker(), e.AdmitRatio(), changes, state, through, told)
 			}
 		}
 		want("at first", "closed", 1, 0)
@@ -95,13 +95,13 @@ func TestClusterReadsLocalState(t *testing.T) {
 		want("after a failure", "open", 0, 1)
 		time.Sleep(11*time.Second + 1)
 		want("when a probe may go", "half-open", 0, 1)
-		c.endpoint().Publish(model.Advice{Phi: model.PhiFull, Frozen: true})
+		c.endpoint().Publish(model.Advice{AdmitRatio: model.AdmitAll, Frozen: true})
 		want("frozen by an operator", "open", 0, 1)
-		c.endpoint().Publish(model.Advice{Phi: model.PhiOf(.5), Tag: 1, Source: model.SourceCluster})
-		want("while the cluster decides", "closed", model.PhiOf(.5).Float(), 2)
+		c.endpoint().Publish(model.Advice{AdmitRatio: model.RatioOf(.5), Tag: 1, Source: model.SourceCluster})
+		want("while the cluster decides", "closed", model.RatioOf(.5).Float(), 2)
 		times(20, b, nil)
-		want("after the first call that the cluster lets through", "closed", model.PhiOf(.5).Float(), 2)
-		c.endpoint().Publish(model.Advice{Phi: model.PhiFull, Tag: 2, Era: 1})
+		want("after the first call that the cluster lets through", "closed", model.RatioOf(.5).Float(), 2)
+		c.endpoint().Publish(model.Advice{AdmitRatio: model.AdmitAll, Tag: 2, Generation: 1})
 		times(1, b, nil)
 		want("afterwards", "closed", 1, 3)
 	})

@@ -12,7 +12,7 @@ import (
 // attempts, traffic spikes and retries.
 type limitErrors [3]atomic.Pointer[refusal]
 
-func (m *machine) Crowded(now time.Duration, surge, retry bool) error {
+func (m *machine) LimitError(now time.Duration, surge, retry bool) error {
 	b, c := (*Breaker)(m), syncutil.LoadOrInit(&m.limitErrors)
 	at := &c[0]
 	if surge {
@@ -35,17 +35,17 @@ func (m *machine) Crowded(now time.Duration, surge, retry bool) error {
 
 // newLimitError returns the error for a call that the concurrency limit refuses.
 func (b *Breaker) newLimitError(now time.Duration) *OpenError {
-	w := b.shared.Window(now)
+	w := b.shared.LimiterState(now)
 	return &OpenError{
 		Service: b.config.Load().Service, Endpoint: b.endpoint, Source: SourceLocal,
-		Phi: max(w.AdmitRatio, .01), Window: max(int(w.Limit), 1), Evidence: b.limitEvidence(&w), causeHint: b.shared.Look(now),
+		Phi: max(w.AdmitRatio, .01), Window: max(int(w.Limit), 1), Evidence: b.limitEvidence(&w), causeHint: b.shared.CauseHint(now),
 	}
 }
 
 // limitEvidence returns the evidence behind the concurrency limit. If no attempt has ended
 // recently, it counts the attempts that timed out earlier or are overdue.
 func (b *Breaker) limitEvidence(w *limiter.State) Evidence {
-	v, n := b.shared.Own(), uint64(w.Missed)
+	v, n := b.shared.LocalEvidence(), uint64(w.Missed)
 	if v.Outcomes == 0 {
 		v.Outcomes, v.Failures, v.Silent = n, n, n
 	}

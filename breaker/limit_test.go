@@ -16,7 +16,7 @@ import (
 // strained returns a breaker whose endpoint answers one call in a tenth of a second, and has just had ten of this process.
 func strained(t *testing.T) *breaker.Breaker {
 	c := newAdvisor()
-	c.publish(upstream.Alone)
+	c.publish(upstream.Standalone)
 	config := in(c)
 	config.AttemptTimeout = time.Second
 	b := breaker.New("a", config)
@@ -97,7 +97,7 @@ func TestConcurrencyLimit(t *testing.T) {
 func TestLimitEvidenceWithoutOutcomes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newAdvisor()
-		c.publish(upstream.Alone)
+		c.publish(upstream.Standalone)
 		config := in(c)
 		config.AttemptTimeout = 10 * time.Second
 		b := breaker.New("a", config)
@@ -180,7 +180,7 @@ func TestWhenTimeoutsOpenTheBreaker(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := newAdvisor()
-				c.publish(upstream.Alone)
+				c.publish(upstream.Standalone)
 				tc.config.Service, tc.config.Cluster, tc.config.AttemptTimeout = "svc", c, 200*time.Millisecond
 				b := breaker.New("a", tc.config)
 				defer b.Close()

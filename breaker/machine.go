@@ -27,12 +27,12 @@ func (m *machine) Reconfigure(c Config) {
 	next.OpenTimeout, next.AttemptTimeout, next.adaptiveStreak = c.OpenTimeout, c.AttemptTimeout, false
 	next = next.withDefaults()
 	m.config.Store(&next)
-	m.shared.TellPolicy(next.policy())
+	m.shared.SetPolicy(next.policy())
 	(*Breaker)(m).updateRecord()
 	m.current.Load().refusal.Store(nil) // it has the time of the next probe
 }
 
-func (m *machine) Dimmed(a *model.Advice, c criticality.Class, retry bool) error {
+func (m *machine) ThrottleError(a *model.Advice, c criticality.Class, retry bool) error {
 	if !retry {
 		if err := a.RefusalOf(c); err != nil {
 			return err
@@ -41,8 +41,8 @@ func (m *machine) Dimmed(a *model.Advice, c criticality.Class, retry bool) error
 		return throttleError(m.config.Load().Service, m.endpoint, a, c)
 	}
 	by := a
-	if !a.InForce() && a.Shaky != nil {
-		by = a.Shaky
+	if !a.InForce() && a.RecentlyThrottled != nil {
+		by = a.RecentlyThrottled
 	}
 	e := throttleError(m.config.Load().Service, m.endpoint, by, criticality.Critical).(*OpenError)
 	e.Retry = true
@@ -77,13 +77,13 @@ func (m *machine) Accepts() bool {
 	if a.Outage.Down() {
 		return false
 	}
-	if a.Binds() {
-		return a.Phi == model.PhiFull && a.Mode != coord.RetryNone
+	if a.ReplacesBreaker() {
+		return a.AdmitRatio == model.AdmitAll && a.Mode != coord.RetryNone
 	}
 	return !b.machine(a, now).open(now)
 }
 
-func (m *machine) Deserted() bool {
+func (m *machine) FailsFast() bool {
 	l := m.current.Load()
 	return l.unreachable.Load() && l.earlyProbes.Load() == 0
 }
@@ -97,7 +97,7 @@ func (m *machine) Expedite() bool { return m.hasten(true) }
 func (m *machine) hasten(atOnce bool) bool {
 	b := (*Breaker)(m)
 	a := b.shared.Advice()
-	if a.Binds() || a.Frozen || a.Outage.Down() {
+	if a.ReplacesBreaker() || a.Frozen || a.Outage.Down() {
 		return false
 	}
 	now := clock.Now()
@@ -118,13 +118,13 @@ func (m *machine) hasten(atOnce bool) bool {
 // its state.
 func (m *machine) Enter(a *model.Advice, t *attempts.Terms, retry bool, now time.Duration) (_ health.Pass, probe bool, _ error) {
 	b, l := (*Breaker)(m), m.current.Load()
-	if a.Binds() {
+	if a.ReplacesBreaker() {
 		if State(l.state.Load()) != Closed && !a.Frozen {
 			b.reset(l)
 		}
 		return nil, false, nil
 	}
-	if p := l.pass.Load(); p != nil && now < p.until && l.era == a.Era && !a.Frozen { // it is closed
+	if p := l.pass.Load(); p != nil && now < p.until && l.era == a.Generation && !a.Frozen { // it is closed
 		return p, false, nil
 	}
 	second := retry && l.secondProbe.Load()
@@ -165,7 +165,7 @@ func (b *Breaker) frozen(l *local, a *model.Advice) error {
 // has ended since the machine began, and if the machine is stuck.
 func (b *Breaker) machine(a *model.Advice, now time.Duration) *local {
 	l := b.current.Load()
-	if l.era == a.Era && !l.stuck(now) {
+	if l.era == a.Generation && !l.stuck(now) {
 		return l
 	}
 	return b.replace(a, now)
@@ -175,13 +175,13 @@ func (b *Breaker) replace(a *model.Advice, now time.Duration) *local {
 	b.mu.Lock()
 	old := b.current.Load()
 	stuck := old.stuck(now)
-	if old.era >= a.Era && !stuck {
+	if old.era >= a.Generation && !stuck {
 		b.mu.Unlock() // another goroutine has replaced it
 		return old
 	}
 	// Only a stuck probe leads to probation. A breaker that was merely idle starts like a new one.
-	probation := old.era >= a.Era && old.probe.Load() != nil
-	return b.install(old, newLocal(b, max(old.era, a.Era), probation))
+	probation := old.era >= a.Generation && old.probe.Load() != nil
+	return b.install(old, newLocal(b, max(old.era, a.Generation), probation))
 }
 
 // reset replaces a state machine that is not closed with a closed one, when the cluster takes over

@@ -101,7 +101,7 @@ func TestOutcomes(t *testing.T) {
 				cl := newCluster()
 				tc.config.Service, tc.config.Cluster = "svc", cl
 				b := breaker.New("a", tc.config)
-				cl.endpoint().Publish(model.Advice{Phi: model.PhiFull, SlowFrom: tc.thr})
+				cl.endpoint().Publish(model.Advice{AdmitRatio: model.AdmitAll, SlowFrom: tc.thr})
 				ctx, stop := context.WithCancel(t.Context())
 				if tc.cancel > none {
 					time.AfterFunc(tc.cancel, stop)

@@ -15,7 +15,7 @@ import (
 // concurrency limit and the cluster. It then opens only if almost no attempt succeeds. A rule for
 // opening that the program has set takes precedence over the limit, but not over the cluster.
 func (b *Breaker) delegatesOverload(a *model.Advice) bool {
-	return a.Lately && !(b.config.Load().customRule && a.Alone()) && !b.shared.WatchOnly()
+	return a.RecentlyCoordinated && !(b.config.Load().customRule && a.Standalone()) && !b.shared.WatchOnly()
 }
 
 // staleConnectionPeriod is how long after a success broken connections may all be stale ones to a
@@ -27,11 +27,11 @@ const staleConnectionPeriod = 5 * time.Second
 // neutral for failures that stale connections or overload explain. The limiter has already recorded
 // the attempt.
 func (b *Breaker) localOutcome(o model.Outcome, err error, now time.Duration) model.Outcome {
-	elsewhere := b.record.Service != nil && !b.record.OnlyOne.Load()
+	elsewhere := b.record.Service != nil && !b.record.OnlyEndpoint.Load()
 	switch {
-	case o == model.Failure && !b.config.Load().customRule && !elsewhere && attempts.Broke(err) && b.record.GivenUp.AnsweredWithin(staleConnectionPeriod, now),
+	case o == model.Failure && !b.config.Load().customRule && !elsewhere && attempts.Broke(err) && b.record.Responses.SucceededWithin(staleConnectionPeriod, now),
 		o == model.Failure && !b.config.Load().customRule && b.fullButWorking(err, now),
-		o == model.Slow && b.shared != nil && b.delegatesOverload(b.shared.Advice()) && (b.record.OnlyOne.Load() || !b.sequential(now) && !b.unresponsive(now)):
+		o == model.Slow && b.shared != nil && b.delegatesOverload(b.shared.Advice()) && (b.record.OnlyEndpoint.Load() || !b.sequential(now) && !b.unresponsive(now)):
 		return model.Neutral
 	}
 	return o
@@ -50,8 +50,8 @@ func (b *Breaker) fullButWorking(err error, now time.Duration) bool {
 	}
 	r := b.record
 	rejectingFor := syncutil.LoadOrInit(&b.rejections).add(now)
-	return r.GivenUp.AnsweredWithin(min(responseGaps*(r.Latency.Value()+r.GivenUp.Gap()), staleConnectionPeriod), now) &&
-		(r.GivenUp.AnsweredWithin(rejectingFor, now) || b.shared.Window(now).InFlight > 0)
+	return r.Responses.SucceededWithin(min(responseGaps*(r.Latency.Value()+r.Responses.Gap()), staleConnectionPeriod), now) &&
+		(r.Responses.SucceededWithin(rejectingFor, now) || b.shared.LimiterState(now).InFlight > 0)
 }
 
 // rejections has the times of the first and the last rejection by a server, in a run without long gaps.
@@ -72,7 +72,7 @@ func (b *Breaker) unresponsive(now time.Duration) bool {
 	if !b.record.Standalone {
 		return false
 	}
-	w := b.shared.Window(now)
+	w := b.shared.LimiterState(now)
 	return w.NoRetry && w.Limit > 0
 }
 
@@ -80,6 +80,6 @@ func (b *Breaker) unresponsive(now time.Duration) bool {
 // admits such calls, so if each of them times out, only the local state machine can redirect the
 // next ones.
 func (b *Breaker) sequential(now time.Duration) bool {
-	w := b.shared.Window(now)
+	w := b.shared.LimiterState(now)
 	return w.InFlight == 0 && w.AdmitRatio == 1
 }

@@ -59,7 +59,7 @@ func TestOwnPathIsProbedEachSecond(t *testing.T) {
 		if got := times(5, b, nil); got != 0 {
 			t.Fatalf("%d calls went while nobody knows better", got)
 		}
-		c.publish(model.Advice{Phi: model.PhiFull, Fresh: 2, Well: math.MaxInt64, WellFrom: math.MinInt64})
+		c.publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 2, HealthyUntil: math.MaxInt64, HealthyFrom: math.MinInt64})
 		for range 5 {
 			if got := times(5, b, errDown); got != 1 || b.State() != breaker.Open {
 				t.Fatalf("%d probes, then %v", got, b.State())

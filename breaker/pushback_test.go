@@ -72,7 +72,7 @@ func TestPushbackRefusesNoCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newAdvisor()
 		b := breaker.New("a", in(c))
-		c.publish(model.Advice{Phi: model.PhiFull, Until: clock.Now() + 9*time.Second, Failing: 32})
+		c.publish(model.Advice{AdmitRatio: model.AdmitAll, PushbackUntil: clock.Now() + 9*time.Second, FailingMembers: 32})
 		if ran := times(100, b, nil); ran != 100 {
 			t.Errorf("%d of 100 first tries went", ran)
 		}

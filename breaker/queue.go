@@ -65,7 +65,7 @@ func (b *Breaker) waitForSlot(ctx context.Context, t *attempts.Terms, at *health
 // onlyBusy reports whether a rejection comes from the concurrency limit of a responsive endpoint.
 func (b *Breaker) onlyBusy(rejection error) bool {
 	e, ok := rejection.(*OpenError)
-	return ok && e.Window > 0 && !b.record.Silent()
+	return ok && e.Window > 0 && !b.record.Unresponsive()
 }
 
 // waitsForSlots reports whether calls wait at the concurrency limit. They do not if the program has

@@ -51,8 +51,8 @@ func TestTimeoutsOfTheRetryLoop(t *testing.T) {
 				if n := cl.endpoint().Sample().Totals.FailSlow; n > 1 || (n == 1) != tc.counts {
 					t.Errorf("%d slow failures", n)
 				}
-				if m := cl.endpoint().Timing().Misfit(); m.Waits != 0 {
-					t.Errorf("callers are said to wait for %v only", m.Waits)
+				if m := cl.endpoint().Timing().Mismatch(); m.CallerTimeout != 0 {
+					t.Errorf("callers are said to wait for %v only", m.CallerTimeout)
 				}
 			})
 		})

@@ -78,29 +78,29 @@ func (b *Breaker) State() State { return b.Status().State }
 // Status returns the state, who decided it, on what evidence, and how old that is.
 func (b *Breaker) Status() Status {
 	a, now := b.shared.Advice(), clock.Now()
-	w, l := b.shared.Window(now), b.current.Load()
+	w, l := b.shared.LimiterState(now), b.current.Load()
 	own := l.stateAt(a, now)
 	r := b.shared.Restriction(now, a, w, own.String())
 	st := Status{
 		State: stateNamed(r.State), Source: r.DecidedBy, Phi: r.AdmitRatio, Retries: r.Retries,
 		Override: a.Override, RetriesOff: a.RetriesOff, Routing: a.Routing,
 		UnderWay: w.InFlight, Window: int(w.Limit), Surge: w.SpikeAdmitRatio,
-		Pushback: a.Pushback(now), Failing: a.Failing, Avoided: a.Avoided(now), Speed: a.Given().Speed,
+		Pushback: a.Pushback(now), Failing: a.FailingMembers, Avoided: a.Ejected(now), Speed: a.Advised().Speed,
 	}
 	switch {
-	case a.Binds() || r.DecidedBy == SourceCluster:
+	case a.ReplacesBreaker() || r.DecidedBy == SourceCluster:
 		by := a
-		if !a.InForce() && a.Shaky != nil {
-			by = a.Shaky
+		if !a.InForce() && a.RecentlyThrottled != nil {
+			by = a.RecentlyThrottled
 		}
-		st.Classes, st.Evidence, st.Age = a.Cut.Told(), by.Evidence, max(now-by.AsOf, 0)
-		st.Began, st.For = by.Began(now)
+		st.Classes, st.Evidence, st.Age = a.ByClass.Shares(), by.Evidence, max(now-by.AsOf, 0)
+		st.Began, st.For = by.OnsetEvidence(now)
 	case own != Closed:
 		st.Evidence, st.Age = l.evidence(), max(now-time.Duration(l.openedAt.Load()), 0)
 	case st.State == Dimmed:
 		st.Evidence = b.limitEvidence(&w)
 	}
-	if a.Coordinated() && st.State == Closed && b.shared.HasRoom(now, a, upstream.Asker{}) {
+	if a.Coordinated() && st.State == Closed && b.shared.HasCapacity(now, a, upstream.Request{}) {
 		st.Spill = 1
 	}
 	return st
@@ -130,7 +130,7 @@ func (b *Breaker) localState() State {
 // gobreaker, whose State method turns an open breaker half-open. A state machine that advice
 // overrules counts as closed: it rejects nothing, and restarts afterwards.
 func (l *local) stateAt(a *model.Advice, now time.Duration) State {
-	if a.Binds() || l.era < a.Era || l.stuck(now) {
+	if a.ReplacesBreaker() || l.era < a.Generation || l.stuck(now) {
 		return Closed
 	}
 	s := State(l.state.Load())

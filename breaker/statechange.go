@@ -75,7 +75,7 @@ func (b *Breaker) observe() bool {
 		return false
 	}
 	a, now := b.shared.Advice(), clock.Now()
-	w := b.shared.Window(now)
+	w := b.shared.LimiterState(now)
 	state := stateNamed(b.shared.Restriction(now, a, w, b.current.Load().stateAt(a, now).String()).State)
 	if state == HalfOpen && b.notifier.state() == Open {
 		// An early probe may come twice a second, so only one that succeeds is reported.

@@ -158,7 +158,7 @@ func TestExplain(t *testing.T) {
 		c.Endpoints[0].Capacity = 50
 		g := group(t, c)
 		trip(g, "b")
-		a := model.Advice{Phi: model.PhiOf(.25), Mode: coord.RetryNone, Source: model.SourceCluster, AsOf: clock.Now(), Evidence: model.Evidence{Steward: "m2"}}
+		a := model.Advice{AdmitRatio: model.RatioOf(.25), Mode: coord.RetryNone, Source: model.SourceCluster, AsOf: clock.Now(), Evidence: model.Evidence{Steward: "m2"}}
 		advise(s, "c", a)
 		time.Sleep(3 * time.Second)
 		if err := g.Drain("d"); err != nil {
@@ -178,7 +178,7 @@ func TestExplain(t *testing.T) {
 		}{
 			{breaker.Closed, breaker.SourceLocal, 1, breaker.RetryAll, 0, false},
 			{breaker.Open, breaker.SourceLocal, 0, breaker.RetryNone, 3 * time.Second, false},
-			{breaker.Dimmed, breaker.SourceCluster, a.Phi.Float(), breaker.RetryNone, 3 * time.Second, false},
+			{breaker.Dimmed, breaker.SourceCluster, a.AdmitRatio.Float(), breaker.RetryNone, 3 * time.Second, false},
 			{breaker.Closed, breaker.SourceLocal, 1, breaker.RetryAll, 0, true},
 		} {
 			e := x.Endpoints[i]

@@ -29,7 +29,7 @@ func TestSpilloverPrefersHigherCriticality(t *testing.T) {
 	}
 	far, now := s.Endpoint("far"), clock.Now()
 	for range 3 {
-		if _, no := far.Enter(now, far.Advice(), upstream.Asker{Timeout: time.Second}); no != limiter.None {
+		if _, no := far.Acquire(now, far.Advice(), upstream.Request{Timeout: time.Second}); no != limiter.None {
 			t.Fatal("there is no room for three")
 		}
 	}

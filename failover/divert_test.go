@@ -74,7 +74,7 @@ func (d diversion) check(t *testing.T, arrange func(*failover.Config)) {
 
 // heard returns the advice as it is when three stewards are heard.
 func heard(a model.Advice) model.Advice {
-	a.Fresh, a.Lately = 3, true
+	a.FreshVerdicts, a.RecentlyCoordinated = 3, true
 	return a
 }
 
@@ -157,7 +157,7 @@ func TestDivertedIsNoDemand(t *testing.T) {
 	if a.Totals.Demand != n || a.Flow.Sent != n || b.Flow.Sent != n || b.Totals.Demand != 0 || b.Totals.Retries != 0 || s.Endpoint("a").Tally().Diverted != n {
 		t.Errorf("counted %+v at home, %+v elsewhere", a, b)
 	}
-	if a.Place.Away || !b.Place.Away {
+	if a.Place.Spillover || !b.Place.Spillover {
 		t.Errorf("located at %+v and %+v", a.Place, b.Place)
 	}
 }
@@ -200,8 +200,8 @@ func TestBrokenLocalPath(t *testing.T) {
 		c, s := inCluster("a", "b")
 		g := group(t, c)
 		well := allWell
-		well.Well = clock.Now()
-		well.WellFrom = well.Well
+		well.HealthyUntil = clock.Now()
+		well.HealthyFrom = well.HealthyUntil
 		advise(s, "a", well)
 		advise(s, "b", allWell)
 		time.Sleep(3 * time.Second)
@@ -221,11 +221,11 @@ func TestBrokenLocalPath(t *testing.T) {
 		advise(s, "a", well)
 		check("who have found nothing amiss and seen nobody succeed", false)
 		again := well
-		again.Well = clock.Now()
-		again.WellFrom = again.Well
+		again.HealthyUntil = clock.Now()
+		again.HealthyFrom = again.HealthyUntil
 		advise(s, "a", again)
 		check("who see others succeed again: these may have failed when it did", false)
-		well.Well = clock.Now()
+		well.HealthyUntil = clock.Now()
 		advise(s, "a", well)
 		check("who have seen others succeed all the time", true)
 	})

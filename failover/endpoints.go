@@ -29,8 +29,8 @@ func (g *Group) rebuildTable(old *endpointTable, keepDrains bool) *endpointTable
 		}
 		if t.outcomes == nil && (old != nil || len(targets) > 1) {
 			t.outcomes = new(outlier.Stats)
-			t.User.TellAvoided(t.outcomes.Ejection)
-			t.User.TellPart(t.outcomes.TrafficShare)
+			t.User.SetEjectionFunc(t.outcomes.Ejection)
+			t.User.SetWeightFunc(t.outcomes.TrafficShare)
 		}
 		t.drained = g.isDrained(t)
 		targets[i] = t
@@ -56,7 +56,7 @@ func (g *Group) buildTable(targets []*target) *endpointTable {
 		case !r.HasSibling(i):
 			t.inFlight = nil
 		case t.inFlight == nil:
-			t.inFlight = upstream.NewUnderWay()
+			t.inFlight = upstream.NewInFlight()
 		}
 		switch {
 		case t.Capacity == 0 || r.IsPreferred(i) || t.disabled:
@@ -64,8 +64,8 @@ func (g *Group) buildTable(targets []*target) *endpointTable {
 		case t.spillover == nil:
 			t.spillover = newSpilloverLimiter()
 		}
-		t.OnlyOne.Store(len(r.targets) == 1 && g.current().Breaker.OpenTimeout == 0)
-		p := model.Place{Zone: g.config.Zone, Away: !r.IsPreferred(i), Capacity: t.Capacity, Yields: g.config.GiveWay}
+		t.OnlyEndpoint.Store(len(r.targets) == 1 && g.current().Breaker.OpenTimeout == 0)
+		p := model.Place{Zone: g.config.Zone, Spillover: !r.IsPreferred(i), Capacity: t.Capacity, Yields: g.config.GiveWay}
 		if g.standalone == nil { // serverHash reads a file, and only other members need it
 			p.Target = t.serverHash()
 		}

@@ -105,7 +105,7 @@ func TestRefusalNamesTheFailingDependency(t *testing.T) {
 			c.Await = -1
 			g := group(t, c)
 			for range 9 {
-				s.Endpoint("a").Named(clock.Now(), "payments bank")
+				s.Endpoint("a").RecordCause(clock.Now(), "payments bank")
 			}
 			if full {
 				clustertest.FillLimit(s.Endpoint("a"), 10*time.Second)

@@ -85,11 +85,11 @@ func (g *Group) Explain() Explanation {
 	r := g.table.Load()
 	for _, t := range r.targets {
 		st := t.breaker.Status()
-		st.Avoided = model.Both(st.Avoided, t.outcomes.Ejection(clock.Now()))
+		st.Avoided = model.CombineEjections(st.Avoided, t.outcomes.Ejection(clock.Now()))
 		state := EndpointState{Endpoint: t.Endpoint, Status: st, Drained: t.disabled, Part: t.outcomes.TrafficShare()}
 		for _, e := range g.shared.Endpoints() {
 			if e.Name() == t.Name {
-				state.Would, state.Because = describeShadow(e.Advice().Shadow), model.Most(e.Because(clock.Now()))
+				state.Would, state.Because = describeShadow(e.Advice().Shadow), model.MostBlamed(e.Causes(clock.Now()))
 			}
 		}
 		x.Endpoints = append(x.Endpoints, state)
@@ -108,10 +108,10 @@ func describeShadow(a *model.Advice) string {
 		return ""
 	}
 	followed := *a
-	followed.Told = false // the verdict is reported even if this process would rely on its concurrency limit
+	followed.Advisory = false // the verdict is reported even if this process would rely on its concurrency limit
 	r := followed.Restriction(model.LocalState{Breaker: model.StateClosed, AdmitRatio: 1, InOutage: a.Outage.Down()})
 	return restriction{
-		source: r.DecidedBy, state: r.State, admitRatio: r.AdmitRatio, classes: a.Cut.Told(), retries: r.Retries,
+		source: r.DecidedBy, state: r.State, admitRatio: r.AdmitRatio, classes: a.ByClass.Shares(), retries: r.Retries,
 		age: max(clock.Now()-a.AsOf, 0), evidence: &a.Evidence, override: cmp.Or(a.Override, a.RetriesOff),
 	}.String()
 }

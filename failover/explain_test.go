@@ -55,8 +55,8 @@ func TestExplainReportsDecisions(t *testing.T) {
 			want := []string{"local open 0 3/3", "local half-open 1 0/0", "local closed 1 0/0"}
 			if clustered {
 				why := model.Evidence{Steward: "m", Reporters: 5, Failures: 30, Outcomes: 40}
-				service.Endpoint("a").Publish(model.Advice{Phi: model.PhiOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, Tag: 1, Evidence: why})
-				service.Endpoint("a").Publish(model.Advice{Phi: model.PhiFull, Tag: 2, Era: 1})
+				service.Endpoint("a").Publish(model.Advice{AdmitRatio: model.RatioOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, Tag: 1, Evidence: why})
+				service.Endpoint("a").Publish(model.Advice{AdmitRatio: model.AdmitAll, Tag: 2, Generation: 1})
 				want = append(want, "cluster dimmed 0.2 40/30", "local closed 1 0/0")
 			}
 			var got []string
@@ -148,7 +148,7 @@ func TestFailingEndpointIsNotReportedAsBusy(t *testing.T) {
 	all[1].Retries = breaker.RetryRatio
 	for i, says := range []bool{false, false, true} {
 		all[i].Part = .16
-		if text := (failover.Explanation{Endpoints: all[i : i+1]}).String(); strings.Contains(text, "more to do") != says {
+		if text := (failover.Explanation{Endpoints: all[i : i+1]}).String(); strings.Contains(text, "more loaded than its siblings") != says {
 			t.Errorf("it says %s", text)
 		}
 	}

@@ -86,8 +86,8 @@ func advise(s *upstream.Service, endpoint string, a model.Advice) {
 
 var (
 	dimmedOut  = model.Advice{Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Outcomes: 9, Failures: 9}}
-	retriesOff = model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster}
-	allWell    = model.Advice{Phi: model.PhiFull, Fresh: 3, Lately: true}
+	retriesOff = model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster}
+	allWell    = model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, RecentlyCoordinated: true}
 )
 
 // state returns what Explain says about an endpoint.

@@ -22,7 +22,7 @@ func (t *target) unresolved() bool {
 
 // needsNoLookup reports whether a first attempt can go to the discovered endpoint t without waiting
 // for a lookup.
-func (t *target) needsNoLookup() bool { return !t.placeholder && !t.Away() }
+func (t *target) needsNoLookup() bool { return !t.placeholder && !t.RecentlyUnreached() }
 
 // needsLookup reports whether the call waits for a lookup before it goes to t. It waits if t is a
 // DNS name whose first lookup is pending. Other provisional endpoints are worth trying first: those
@@ -40,12 +40,12 @@ func (l *retryLoop) needsLookup(t *target) bool {
 	case t.firstLookup != nil && l.lastErr != nil && attempts.Unreached(l.lastErr) && !t.pod.source.reached.Load():
 		return true
 	}
-	return !t.placeholder && t.Away() && l.allUnreachable()
+	return !t.placeholder && t.RecentlyUnreached() && l.allUnreachable()
 }
 
 // allUnreachable reports whether the latest attempt at every endpoint in use failed to reach it.
 func (r *endpointTable) allUnreachable() bool {
-	return !slices.ContainsFunc(r.targets, func(t *target) bool { return !t.disabled && !t.Away() })
+	return !slices.ContainsFunc(r.targets, func(t *target) bool { return !t.disabled && !t.RecentlyUnreached() })
 }
 
 // awaitLookup waits for a lookup if the call needs one, and chooses its endpoint again from the

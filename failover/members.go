@@ -79,7 +79,7 @@ func (g *Group) reportPolicy(endpoints []Endpoint) {
 	for i, e := range endpoints {
 		list[i] = g.entry(e, g.entries).Endpoint
 	}
-	g.shared.Policy().Tell(upstream.PartGroup, g.current().policy(list))
+	g.shared.Policy().Set(upstream.PartGroup, g.current().policy(list))
 }
 
 // entry returns the entry for a configured endpoint. It reuses the entry in old that already looks
@@ -138,7 +138,7 @@ func (g *Group) selectMembers(now time.Duration) []*member {
 		entries[m.Name] = m.pod.source.name
 		list = append(list, m)
 	}
-	labels.Tell(now, g.service, entries)
+	labels.Register(now, g.service, entries)
 	return list
 }
 

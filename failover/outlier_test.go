@@ -158,7 +158,7 @@ func TestLocalEjectionInTheDecisionLog(t *testing.T) {
 		run()
 		run("a") // found by this process alone
 		led := allWell
-		led.Avoid, led.Fault, led.Avoiding = model.PhiOf(.9), model.FaultFails, &model.Avoiding{AvoidedOn: model.Evidence{Steward: "m1", Reporters: 5}, AvoidedAt: clock.Now()}
+		led.Eject, led.Fault, led.Ejection = model.RatioOf(.9), model.FaultFails, &model.Ejection{EjectedOn: model.Evidence{Steward: "m1", Reporters: 5}, EjectedAt: clock.Now()}
 		advise(s, "a", led)
 		run("a")
 		if a := state(t, g, "a").Avoided; a.Source != breaker.SourceCluster || a.Evidence.Reporters != 5 || a.Age != 3*time.Second {
@@ -199,7 +199,7 @@ func TestDrainOfEjectedPod(t *testing.T) {
 				}
 				if led {
 					avoided := allWell
-					avoided.Avoid, avoided.Fault = model.PhiOf(.99), model.FaultFails
+					avoided.Eject, avoided.Fault = model.RatioOf(.99), model.FaultFails
 					advise(s, "a", avoided)
 				}
 				run()
@@ -232,7 +232,7 @@ func TestOverrideOutranksLocalEjection(t *testing.T) {
 		if avoided() == 0 {
 			t.Fatal("it is not avoided while it fails")
 		}
-		order := model.Orders{Admission: an(model.ForceClosed)}
+		order := model.Overrides{Admission: an(model.ForceClosed)}
 		advise(s, "a", order.Apply(allWell, allWell, clock.Now()))
 		if share := avoided(); share > 0 {
 			t.Errorf("%.2f of its calls avoid it against the order", share)

@@ -16,7 +16,7 @@ import (
 )
 
 // ordered returns allWell with an operator's order.
-func ordered(o model.Orders) model.Advice { return o.Apply(allWell, allWell, clock.Now()) }
+func ordered(o model.Overrides) model.Advice { return o.Apply(allWell, allWell, clock.Now()) }
 
 func an(kind model.OverrideKind) *model.Override {
 	return &model.Override{ID: "1f", Kind: kind, Author: "ada", Reason: "the deploy went wrong", Expires: time.Now().Add(time.Hour)}
@@ -29,12 +29,12 @@ func TestOperatorRoutes(t *testing.T) {
 	c.Cluster = clustertest.Of(svc)
 	g := group(t, c)
 	wants(t, g, true, []string{"a"})
-	advise(svc, "a", ordered(model.Orders{Routing: an(model.Drain)}))
+	advise(svc, "a", ordered(model.Overrides{Routing: an(model.Drain)}))
 	wants(t, g, true, []string{"b"})
 	if s := state(t, g, "a"); !s.Drained || s.Routing == nil || s.Routing.Author != "ada" {
 		t.Errorf("a: %+v", s)
 	}
-	advise(svc, "c", ordered(model.Orders{Routing: an(model.Prefer)}))
+	advise(svc, "c", ordered(model.Overrides{Routing: an(model.Prefer)}))
 	wants(t, g, true, []string{"c"})
 	if err := g.Update(c.Endpoints); err != nil { // ends no order
 		t.Fatal(err)
@@ -57,7 +57,7 @@ func TestOperatorRoutes(t *testing.T) {
 	}
 
 	g2 := group(t, c) // an order that was there before
-	advise(svc, "b", ordered(model.Orders{Routing: an(model.Prefer)}))
+	advise(svc, "b", ordered(model.Overrides{Routing: an(model.Prefer)}))
 	wants(t, g2, true, []string{"b"})
 	if err := g.Close(); err != nil {
 		t.Fatal(err)
@@ -76,9 +76,9 @@ func TestOperatorDrainsAll(t *testing.T) {
 	if err := g.Drain("a"); err != nil {
 		t.Fatal(err)
 	}
-	drain := model.Orders{Routing: an(model.Drain)}
+	drain := model.Overrides{Routing: an(model.Drain)}
 	for _, e := range []string{"b", "c"} {
-		advise(svc, e, drain.Apply(model.Advice{Phi: model.PhiFull}, model.Advice{}, 0))
+		advise(svc, e, drain.Apply(model.Advice{AdmitRatio: model.AdmitAll}, model.Advice{}, 0))
 	}
 	wants(t, g, true, []string{"b"})
 	wants(t, g, true, []string{"b", "c"}, "b")
@@ -93,7 +93,7 @@ func TestOverrideBeforeTheGroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		svc := upstream.NewService("svc")
 		svc.BeginWith(func(e *upstream.Endpoint) model.Advice {
-			var o model.Orders
+			var o model.Overrides
 			if e.Name() == "a" {
 				o.Routing = an(model.Drain)
 			}
@@ -120,7 +120,7 @@ func TestSiblingsOfAForcedOpen(t *testing.T) {
 	for _, e := range []string{"b", "c"} {
 		advise(svc, e, allWell)
 	}
-	advise(svc, "a", ordered(model.Orders{Admission: an(model.ForceOpen)}))
+	advise(svc, "a", ordered(model.Overrides{Admission: an(model.ForceOpen)}))
 	for range 100 {
 		wants(t, g, true, []string{"b"})
 	}
@@ -133,9 +133,9 @@ func TestRetriesOffByOverride(t *testing.T) {
 	c := quick("a", "b")
 	c.Cluster = clustertest.Of(svc)
 	g := group(t, c)
-	off := model.Orders{Retries: an(model.RetriesOff)}
+	off := model.Overrides{Retries: an(model.RetriesOff)}
 	alone := func(endpoint string) {
-		advise(svc, endpoint, off.Apply(model.Advice{Phi: model.PhiFull}, model.Advice{}, clock.Now()))
+		advise(svc, endpoint, off.Apply(model.Advice{AdmitRatio: model.AdmitAll}, model.Advice{}, clock.Now()))
 	}
 	alone("a")
 	alone("b")
@@ -163,8 +163,8 @@ func TestFreeze(t *testing.T) {
 	g := group(t, c)
 	trip(g, "a")
 	freeze := func(endpoint string) {
-		alone := model.Advice{Phi: model.PhiFull}
-		o := model.Orders{Admission: an(model.Freeze)}
+		alone := model.Advice{AdmitRatio: model.AdmitAll}
+		o := model.Overrides{Admission: an(model.Freeze)}
 		advise(svc, endpoint, o.Apply(alone, alone, clock.Now()))
 	}
 	freeze("a")
@@ -178,7 +178,7 @@ func TestFreeze(t *testing.T) {
 		t.Errorf("a: %+v\nb: %+v", a, b)
 	}
 	for _, e := range []string{"a", "b"} {
-		advise(svc, e, model.Advice{Phi: model.PhiFull})
+		advise(svc, e, model.Advice{AdmitRatio: model.AdmitAll})
 	}
 	if a, b := state(t, g, "a"), state(t, g, "b"); a.State != breaker.Open || b.State != breaker.Closed {
 		t.Errorf("afterwards a: %+v\nb: %+v", a, b)
@@ -205,7 +205,7 @@ func TestOperatorDrainIsGradual(t *testing.T) {
 			advice model.Advice
 			want   []int
 		}{
-			{ordered(model.Orders{Routing: an(model.Drain)}), []int{1000, 750, 500, 250, 0}},
+			{ordered(model.Overrides{Routing: an(model.Drain)}), []int{1000, 750, 500, 250, 0}},
 			{allWell, []int{0, 250, 500, 750, 1000}},
 		} {
 			advise(svc, "a", way.advice)
@@ -226,8 +226,8 @@ func TestOperatorForcesOpen(t *testing.T) {
 	c := quick("a", "b")
 	c.Cluster = clustertest.Of(svc)
 	g := group(t, c)
-	open := model.Orders{Admission: an(model.ForceOpen)}
-	advise(svc, "a", open.Apply(model.Advice{Phi: model.PhiFull}, model.Advice{}, clock.Now()))
+	open := model.Overrides{Admission: an(model.ForceOpen)}
+	advise(svc, "a", open.Apply(model.Advice{AdmitRatio: model.AdmitAll}, model.Advice{}, clock.Now()))
 	wants(t, g, true, []string{"b"})
 	advise(svc, "a", ordered(open))
 	advise(svc, "b", ordered(open))
@@ -255,7 +255,7 @@ func TestOperatorKeepsClosed(t *testing.T) {
 	c := quick("a", "b")
 	c.Cluster = clustertest.Of(svc)
 	g := group(t, c)
-	closed := model.Orders{Admission: an(model.ForceClosed)}
+	closed := model.Overrides{Admission: an(model.ForceClosed)}
 	advise(svc, "a", closed.Apply(dimmedOut, model.Advice{}, clock.Now()))
 	trip(g, "a")
 	wants(t, g, true, []string{"a"})

@@ -15,7 +15,7 @@ import (
 )
 
 func alone(d time.Duration) model.Advice {
-	return model.Advice{Phi: model.PhiFull, Fresh: 3, Lately: true, Until: clock.Now() + d}
+	return model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, RecentlyCoordinated: true, PushbackUntil: clock.Now() + d}
 }
 
 // A retry goes to an endpoint without pushback, if there is one. Otherwise it waits as long as its

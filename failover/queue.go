@@ -93,7 +93,7 @@ func (l *retryLoop) ensureWaiter() *waiter {
 // continues.
 func (l *retryLoop) holdNewCall(ctx context.Context) error {
 	g, t := l.group, l.targets[l.step.At]
-	if !g.mayWait(l.terms) || t.Advice().Ordered() || t.MayNest(l.terms, clock.Now()) {
+	if !g.mayWait(l.terms) || t.Advice().Overridden() || t.MayNest(l.terms, clock.Now()) {
 		return nil
 	}
 	failed, age, holds := g.queue.Load().Holds()
@@ -261,7 +261,7 @@ func (l *retryLoop) postpone() {
 	if w == nil || r == nil || !l.group.mayWait(l.terms) || w.outcome == waitqueue.Evicted || w.outcome == waitqueue.Declined {
 		return
 	}
-	if w.reason == waitqueue.Dependency || w.reason == waitqueue.Unavailable && l.group.queue.Load().InShortOutage() && !w.at.Window().HighBaseline {
+	if w.reason == waitqueue.Dependency || w.reason == waitqueue.Unavailable && l.group.queue.Load().InShortOutage() && !w.at.LimiterState().HighBaseline {
 		r.Postpone()
 	}
 }

@@ -150,7 +150,7 @@ func TestWaitEndsOnUpdateOrOverride(t *testing.T) {
 			done := inLine(t, g)
 			waited, refused := g.Explain().Waiting, 0
 			if order {
-				advise(s, "a", ordered(model.Orders{Admission: an(model.ForceOpen)}))
+				advise(s, "a", ordered(model.Overrides{Admission: an(model.ForceOpen)}))
 			} else if err := g.Update(named("new")); err != nil {
 				t.Error(err)
 			}

@@ -20,10 +20,10 @@ func TestRecentlyThrottledPods(t *testing.T) {
 		c.Endpoints[1].Priority, c.Endpoints[1].Zone = c.Endpoints[0].Priority, c.Endpoints[0].Zone
 		g := group(t, c)
 		held := model.Advice{
-			Phi: 1, Mode: coord.RetryNone, Source: model.SourceCluster, Fresh: 3, AsOf: clock.Now(),
+			AdmitRatio: 1, Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3, AsOf: clock.Now(),
 			Evidence: model.Evidence{Steward: "steward", Outcomes: 10},
 		}
-		well, shaky := model.Advice{Phi: model.PhiFull, Fresh: 3}, model.Advice{Phi: model.PhiFull, Fresh: 3, Shaky: &held}
+		well, shaky := model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3}, model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, RecentlyThrottled: &held}
 		refused := func() (n int) {
 			for range 100 {
 				if _, err := call(t, g); errors.Is(err, breaker.ErrOpen) {

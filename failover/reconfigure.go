@@ -213,7 +213,7 @@ func (g *Group) install(c *snapshot) {
 	for _, t := range targets {
 		t.Record.Breaker.(interface{ Reconfigure(breaker.Config) }).Reconfigure(c.breaker(g.service))
 		t.SingleAttempt.Store(c.singleAttempt())
-		t.OnlyOne.Store(len(targets) == 1 && c.Breaker.OpenTimeout == 0)
+		t.OnlyEndpoint.Store(len(targets) == 1 && c.Breaker.OpenTimeout == 0)
 	}
 	g.updateQueue()
 }
@@ -232,7 +232,7 @@ func (g *Group) updateQueue() {
 func (g *Group) updateBudget() {
 	rules := budgetRules(&g.current().Config)
 	g.shared.Attached(budget.Key{}).(*budget.Budget).SetRules(clock.Now(), rules)
-	g.shared.Policy().Tell(upstream.PartBudget, rules.Values(coord.ValuesOf("budget")))
+	g.shared.Policy().Set(upstream.PartBudget, rules.Values(coord.ValuesOf("budget")))
 }
 
 func budgetRules(c *Config) budget.Rules {

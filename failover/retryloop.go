@@ -295,5 +295,5 @@ func (l *retryLoop) reroute() {
 // timedOutWhileSlow reports whether err is a timeout at an endpoint whose baseline latency exceeds
 // half the caller's timeout. A retry there would add load and probably time out too.
 func (t *target) timedOutWhileSlow(err error) bool {
-	return errors.Is(err, context.DeadlineExceeded) && t.Window().HighBaseline
+	return errors.Is(err, context.DeadlineExceeded) && t.LimiterState().HighBaseline
 }

@@ -153,8 +153,8 @@ func TestRoutesInCluster(t *testing.T) {
 	c.Cluster = all
 	g := group(t, c)
 	reports := g.Route("reports")
-	advise(all["svc/reports"], "a", model.Advice{Phi: 0, Mode: coord.RetryNone, Source: model.SourceCluster})
-	advise(all["svc/reports"], "b", model.Advice{Phi: 0, Mode: coord.RetryNone, Source: model.SourceCluster})
+	advise(all["svc/reports"], "a", model.Advice{AdmitRatio: 0, Mode: coord.RetryNone, Source: model.SourceCluster})
+	advise(all["svc/reports"], "b", model.Advice{AdmitRatio: 0, Mode: coord.RetryNone, Source: model.SourceCluster})
 	wants(t, g, true, []string{"a"})
 	var open *breaker.OpenError
 	if _, err := call(t, reports); !errors.As(err, &open) || open.Service != "svc/reports" {
@@ -163,7 +163,7 @@ func TestRoutesInCluster(t *testing.T) {
 	advise(all["svc/reports"], "a", allWell)
 	advise(all["svc/reports"], "b", allWell)
 	wants(t, reports, true, []string{"a"})
-	advise(all["svc"], "a", ordered(model.Orders{Routing: an(model.Drain)}))
+	advise(all["svc"], "a", ordered(model.Overrides{Routing: an(model.Drain)}))
 	wants(t, g, true, []string{"b"})
 	wants(t, reports, true, []string{"b"})
 	wants(t, g.Route("late"), true, []string{"b"})

@@ -51,8 +51,8 @@ func TestShadowActsStandalone(t *testing.T) {
 			for step := range steps {
 				if rng.IntN(3) == 0 {
 					advise(s, []string{"near", "far"}[rng.IntN(2)], model.Advice{
-						Phi: model.PhiOf(rng.Float64() * 2), Mode: coord.Mode(rng.IntN(3)), Source: model.SourceCluster, Fresh: rng.IntN(4),
-						Lately: rng.IntN(2) == 0, Failing: rng.IntN(9),
+						AdmitRatio: model.RatioOf(rng.Float64() * 2), Mode: coord.Mode(rng.IntN(3)), Source: model.SourceCluster, FreshVerdicts: rng.IntN(4),
+						RecentlyCoordinated: rng.IntN(2) == 0, FailingMembers: rng.IntN(9),
 					})
 					s.SetLoad(clock.Now(), rng.Uint64N(100), 1+rng.IntN(9))
 				}
@@ -89,12 +89,12 @@ func TestShadowPredictsFailures(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				lost := func(shadow bool) (n int, told model.Tally) {
 					s := upstream.NewService("svc")
-					s.Shadow(upstream.ShadowByOrder, shadow)
+					s.Shadow(upstream.ShadowByOverride, shadow)
 					endpoints := named("near", "far")
 					endpoints[1].Priority = 1
 					g := group(t, failover.Config{Endpoints: endpoints, Cluster: clustertest.Of(s), Retry: retry.Policy{AttemptTimeout: time.Second, MaxAttempts: 1}})
-					advise(s, "near", model.Advice{Phi: model.PhiOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, Fresh: 3, Lately: true})
-					advise(s, "far", model.Advice{Phi: model.PhiFull, Mode: spare, Source: model.SourceCluster, Fresh: 3, Lately: true})
+					advise(s, "near", model.Advice{AdmitRatio: model.RatioOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3, RecentlyCoordinated: true})
+					advise(s, "far", model.Advice{AdmitRatio: model.AdmitAll, Mode: spare, Source: model.SourceCluster, FreshVerdicts: 3, RecentlyCoordinated: true})
 					for range 1000 {
 						if g.Do(t.Context(), func(_ context.Context, e failover.Endpoint) error {
 							if e.Name == "near" {
@@ -170,7 +170,7 @@ func TestShadowThrottlesLocally(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := newShaded(t)
 		e := x.service.Endpoint("a")
-		x.service.Shadow(upstream.ShadowByOrder, true)
+		x.service.Shadow(upstream.ShadowByOverride, true)
 		if err := x.run(t, 5*time.Second); err != nil {
 			t.Fatalf("while all is well: %v", err)
 		}
@@ -183,7 +183,7 @@ func TestShadowThrottlesLocally(t *testing.T) {
 		if sent, wanted := reported(); sent != uint64(x.served.Load()) || wanted != 1000 || e.Tally().Refused+e.Tally().ByBreaker != wanted-sent {
 			t.Errorf("of %d calls %d were reported as sent; the server got %d, and %+v", wanted, sent, x.served.Load(), e.Tally())
 		}
-		advise(x.service, "a", model.Advice{Phi: model.PhiOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "m1", Failures: 41, Outcomes: 60}})
+		advise(x.service, "a", model.Advice{AdmitRatio: model.RatioOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "m1", Failures: 41, Outcomes: 60}})
 		if says := x.group.Explain().String(); !strings.Contains(says, "decided by this process: ") || !strings.Contains(says, "without shadow mode: 50% of first attempts are admitted, and no retries (decided by the cluster: 41 of 60 attempts failed") {
 			t.Errorf("explained:\n%s", says)
 		}
@@ -202,7 +202,7 @@ func TestShadowThrottlesLocally(t *testing.T) {
 		x.hangs.Store(true)
 		_ = x.run(t, 5*time.Second)
 		advise(x.service, "a", allWell)
-		x.service.Shadow(upstream.ShadowByOrder, false)
+		x.service.Shadow(upstream.ShadowByOverride, false)
 		if a := e.Advice(); a.InForce() || a.Shadow != nil || !a.Coordinated() {
 			t.Errorf("after shadow mode: %+v", a)
 		}
@@ -225,7 +225,7 @@ func TestShadowUnderLoad(t *testing.T) {
 			})
 			done.Go(func() {
 				for range 100 {
-					advise(x.service, "a", model.Advice{Phi: model.PhiOf([]float64{.5, 1}[i%2]), Source: model.SourceCluster})
+					advise(x.service, "a", model.Advice{AdmitRatio: model.RatioOf([]float64{.5, 1}[i%2]), Source: model.SourceCluster})
 					time.Sleep(time.Duration(3+i) * 31 * time.Millisecond)
 				}
 			})
@@ -238,8 +238,8 @@ func TestShadowUnderLoad(t *testing.T) {
 		}
 		s, n := e.Sample(), e.Tally()
 		ended := s.Totals.OK + s.Totals.FailSlow + s.Totals.FailFast
-		if would := n.WouldRefuse.OK + n.WouldRefuse.Failed; s.Flow.Waiting != 0 || ended+would != uint64(x.served.Load()) || s.Totals.Demand != 3000 {
-			t.Errorf("of %d attempts %d were reported, and the cluster would have refused %d; %d are under way", x.served.Load(), ended, would, s.Flow.Waiting)
+		if would := n.WouldRefuse.OK + n.WouldRefuse.Failed; s.Flow.InFlight != 0 || ended+would != uint64(x.served.Load()) || s.Totals.Demand != 3000 {
+			t.Errorf("of %d attempts %d were reported, and the cluster would have refused %d; %d are under way", x.served.Load(), ended, would, s.Flow.InFlight)
 		}
 	})
 }

@@ -23,7 +23,7 @@ func (t *target) checkSpillover() error {
 	limit := float64(t.Advice().Spillover)
 	if limit == 0 { // the cluster has not seen any spillover yet, or there is no cluster
 		r := t.group.table.Load()
-		limit = model.SpilloverShare * t.Capacity / float64(cmp.Or(r.targets[r.Nearest()].Advice().Fleet, 1))
+		limit = model.SpilloverShare * t.Capacity / float64(cmp.Or(r.targets[r.Nearest()].Advice().FleetSize, 1))
 	}
 	now := time.Now()
 	if t.spillover.Limit() != rate.Limit(limit) {

@@ -170,8 +170,8 @@ func (s *switcher) step() {
 // it is too late to fail over.
 func (g *Group) unresponsiveWithoutTimeout() bool {
 	return g.current().Retry.AttemptTimeout <= 0 && !slices.ContainsFunc(g.table.Load().targets, func(t *target) bool {
-		w := t.Window()
-		return w.InFlight == 0 || !w.NoRetry && !t.Advice().Given().Outage.Down()
+		w := t.LimiterState()
+		return w.InFlight == 0 || !w.NoRetry && !t.Advice().Advised().Outage.Down()
 	})
 }
 
@@ -179,7 +179,7 @@ func (g *Group) unresponsiveWithoutTimeout() bool {
 func (s *switcher) view() switchover.View {
 	v := switchover.View{Random: rand.Uint64()}
 	v.Down = !slices.ContainsFunc(s.group.table.Load().targets, func(t *target) bool {
-		return !t.Advice().Given().Outage.Down() && t.State() == "closed"
+		return !t.Advice().Advised().Outage.Down() && t.State() == "closed"
 	})
 	if s.link == nil {
 		return v

@@ -45,13 +45,13 @@ type paddedCounter struct {
 type target struct {
 	*member
 	*endpointStats
-	inFlight *upstream.UnderWay // nil if it has no sibling to be compared with
+	inFlight *upstream.InFlight // nil if it has no sibling to be compared with
 	outcomes *outlier.Stats     // for outlier detection; nil if the group never had another endpoint
 
 	drained        bool        // by Group.Drain
 	override       model.Route // the operator's routing override
 	disabled       bool        // out of use, by Group.Drain or an operator
-	frozenEjection model.Phi   // see endpointTable.freezeEjections
+	frozenEjection model.Ratio // see endpointTable.freezeEjections
 
 	spillover *rate.Limiter // nil unless it has a Capacity and is not a preferred endpoint
 }
@@ -108,7 +108,7 @@ func (t *target) forcedClosed() bool {
 
 // restricted reports whether the cluster, an operator or the local concurrency limit restricts
 // calls to the endpoint.
-func (t *target) restricted() bool { return t.Advice().Troubled() || t.Window().Limit > 0 }
+func (t *target) restricted() bool { return t.Advice().Degraded() || t.LimiterState().Limit > 0 }
 
 func (t *target) place() balancer.Place {
 	return balancer.Place{Zone: t.Zone, Priority: t.Priority, Weight: t.weight() * t.warmup, Preferred: t.override == model.RouteHere, Off: t.disabled}
@@ -119,9 +119,9 @@ func (r *endpointTable) siblings() []outlier.Sibling {
 	all := make([]outlier.Sibling, len(r.targets))
 	for i, t := range r.targets {
 		all[i] = outlier.Sibling{
-			Name: t.Name, Stats: t.outcomes, InFlight: max(t.inFlight.Unanswered()-t.Shared.Patient(), 0), Weight: t.weight() * t.warmup, Rebalanced: r.RebalanceShare(i), Capacity: t.Capacity,
+			Name: t.Name, Stats: t.outcomes, InFlight: max(t.inFlight.AwaitingResponse()-t.Shared.LongLived(), 0), Weight: t.weight() * t.warmup, Rebalanced: r.RebalanceShare(i), Capacity: t.Capacity,
 			SlowFrom:   t.Advice().SlowFrom,
-			Restricted: r.Restricted(i), OtherTier: !r.IsPreferred(i), ClusterEjected: t.Advice().Avoid > 0, Forced: t.forcedClosed(),
+			Restricted: r.Restricted(i), OtherTier: !r.IsPreferred(i), ClusterEjected: t.Advice().Eject > 0, Forced: t.forcedClosed(),
 		}
 	}
 	return all
@@ -133,25 +133,25 @@ func (r *endpointTable) Rand() float64            { return rand.Float64() }
 func (r *endpointTable) RoundRobin() uint32       { return r.roundRobin.Add(1) }
 func (r *endpointTable) RetriesPaused(i int) bool { return r.targets[i].breaker.Pushback() > 0 }
 func (r *endpointTable) InFlight(i int) int       { return r.targets[i].inFlight.Read() }
-func (r *endpointTable) EjectedShare(i int) model.Phi {
+func (r *endpointTable) EjectedShare(i int) model.Ratio {
 	t := r.targets[i]
-	return max(t.Advice().Avoid, t.outcomes.EjectedShare(), t.frozenEjection)
+	return max(t.Advice().Eject, t.outcomes.EjectedShare(), t.frozenEjection)
 }
-func (r *endpointTable) RebalanceShare(i int) model.Share { return r.targets[i].Advice().Relief }
+func (r *endpointTable) RebalanceShare(i int) model.Share { return r.targets[i].Advice().Rebalance }
 func (r *endpointTable) RecentLatency(i int) float64      { return r.targets[i].outcomes.RecentLatency() }
 func (r *endpointTable) EjectedFor(i int) time.Duration {
 	t := r.targets[i]
-	return model.Both(t.breaker.Status().Avoided, t.outcomes.Ejection(clock.Now())).Age
+	return model.CombineEjections(t.breaker.Status().Avoided, t.outcomes.Ejection(clock.Now())).Age
 }
 func (r *endpointTable) Latency(i int) time.Duration { return r.targets[i].breaker.Latency() }
-func (r *endpointTable) Unreachable(i int) bool      { return r.targets[i].Away() }
+func (r *endpointTable) Unreachable(i int) bool      { return r.targets[i].RecentlyUnreached() }
 func (r *endpointTable) Clean(i int) bool            { return r.targets[i].Clean() }
 func (r *endpointTable) Restricted(i int) bool       { return r.targets[i].restricted() }
-func (r *endpointTable) Slow(i int) bool             { return r.targets[i].Window().HighBaseline }
-func (r *endpointTable) AcceptsSpillover(i int) bool { return r.targets[i].Takes() }
+func (r *endpointTable) Slow(i int) bool             { return r.targets[i].LimiterState().HighBaseline }
+func (r *endpointTable) AcceptsSpillover(i int) bool { return r.targets[i].AcceptsSpillover() }
 
 func (r *endpointTable) Retries(i int) coord.Mode {
-	if len(r.targets) > 1 && !r.targets[i].HasRoom(true) {
+	if len(r.targets) > 1 && !r.targets[i].HasCapacity(true) {
 		return coord.RetryNone
 	}
 	mode, _ := r.targets[i].breaker.Retryable()
@@ -177,5 +177,5 @@ func (r *endpointTable) retryRoute(i int) retry.Route {
 	if err != nil {
 		return retry.Route{Endpoint: t.Name, Mode: retry.ModeNone, Off: err}
 	}
-	return retry.Route{Endpoint: t.Name, Mode: mode, Latency: b.Latency(), Pushback: b.Pushback(), Failing: b.Failing(), Silent: t.Silent()}
+	return retry.Route{Endpoint: t.Name, Mode: mode, Latency: b.Latency(), Pushback: b.Pushback(), Failing: b.Failing(), Silent: t.Unresponsive()}
 }

@@ -166,7 +166,7 @@ func TestConcurrentUse(t *testing.T) {
 	c.Breaker.Hooks.StateChange = func(string, string, breaker.State, breaker.State) {}
 	g := group(t, c)
 	lists := [][]failover.Endpoint{named("a", "b"), named("b", "c", "d"), named("a", "c")}
-	advice := []model.Advice{allWell, retriesOff, {Phi: model.PhiOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster}}
+	advice := []model.Advice{allWell, retriesOff, {AdmitRatio: model.RatioOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster}}
 	var wg sync.WaitGroup
 	for w := range 4 {
 		wg.Go(func() {

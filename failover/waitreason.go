@@ -68,7 +68,7 @@ func isServerResponse(err error) bool {
 // clusterSeesOverload reports whether the cluster restricts calls to t, or has just done so.
 func (t *target) clusterSeesOverload() bool {
 	a := t.Advice()
-	return a.Coordinated() && a.Troubled()
+	return a.Coordinated() && a.Degraded()
 }
 
 // timedOut reports whether an attempt has timed out, here or at a proxy.
@@ -83,7 +83,7 @@ func (t *target) unresponsive(terms *attempts.Terms) bool {
 	if timeout <= 0 {
 		timeout = coord.DefaultAttemptTimeout
 	}
-	return !t.GivenUp.AnsweredWithin(timeout/2, clock.Now())
+	return !t.Responses.SucceededWithin(timeout/2, clock.Now())
 }
 
 // rejectionReason returns the reason to wait after t has rejected an attempt, or 0 if there is
@@ -98,7 +98,7 @@ func (t *target) rejectionReason(err error) waitqueue.Reason {
 		return waitqueue.Limited
 	case e.Surge:
 		return waitqueue.Spike
-	case e.Source == breaker.SourceCluster && !e.Evidence.Stalled(), e.Window > 0 && (!t.Silent() || t.GivenUp.AnsweredWithin(respondingWithin, clock.Now())):
+	case e.Source == breaker.SourceCluster && !e.Evidence.Stalled(), e.Window > 0 && (!t.Unresponsive() || t.Responses.SucceededWithin(respondingWithin, clock.Now())):
 		return waitqueue.Limited
 	}
 	return waitqueue.Unavailable
@@ -132,7 +132,7 @@ func (t *target) untimedWait(ctx context.Context, terms *attempts.Terms, err err
 	if _, limited := ctx.Deadline(); limited {
 		return 0
 	}
-	return min(c.maxWait(), t.Hangs())
+	return min(c.maxWait(), t.ExpectedHang())
 }
 
 // rejectedForLatency reports whether t rejected a call because it is slow or unresponsive.
@@ -143,7 +143,7 @@ func (t *target) rejectedForLatency(e *breaker.OpenError) bool {
 	case e.Source == breaker.SourceCluster:
 		return e.Evidence.Late()
 	}
-	return e.Window > 0 || t.Silent()
+	return e.Window > 0 || t.Unresponsive()
 }
 
 // mayWait reports whether calls with the given terms may wait for any reason.
@@ -231,7 +231,7 @@ func (l *retryLoop) retriesInQueue() bool {
 	if w.awaited || w.reason == waitqueue.Dependency {
 		return true
 	}
-	if pushback, _ := l.pushbackDelay(); len(l.targets) == 1 && (pushback > 0 || w.at.Silent() || w.reason == waitqueue.Limited) {
+	if pushback, _ := l.pushbackDelay(); len(l.targets) == 1 && (pushback > 0 || w.at.Unresponsive() || w.reason == waitqueue.Limited) {
 		return true
 	}
 	return w.Saturated || w.Outage && (!l.anyHealthy() || l.reachedServer >= len(l.targets))

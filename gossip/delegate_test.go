@@ -23,7 +23,7 @@ import (
 // network's goroutine.
 func TestNotifyMsgNeverBlocks(t *testing.T) {
 	d := bench(t)
-	msg := verdictsBy(t, "somebody", 1, wire.VerdictRow{Service: "s", Endpoint: "e", Phi: model.PhiFull})
+	msg := verdictsBy(t, "somebody", 1, wire.VerdictRow{Service: "s", Endpoint: "e", Phi: model.AdmitAll})
 	const over = 1000
 	for range inboxSize + over {
 		d.c.delegate.NotifyMsg(msg)

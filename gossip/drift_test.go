@@ -32,7 +32,7 @@ func newHearing(t *testing.T, services int) *hearing {
 	for i := range services {
 		name := fmt.Sprintf("svc-%02d", i)
 		b.used.Set(&usedService{name: name})
-		b.samples = append(b.samples, member.Samples{Service: name, Policy: 5, Endpoints: []model.Sample{{Endpoint: "e", Phi: model.PhiFull}}})
+		b.samples = append(b.samples, member.Samples{Service: name, Policy: 5, Endpoints: []model.Sample{{Endpoint: "e", AdmitRatio: model.AdmitAll}}})
 	}
 	b.node.Tick(b.now, b.samples, 255)
 	return b
@@ -43,7 +43,7 @@ func (b *hearing) hear(services int, policy uint32, drift uint64) {
 	b.t.Helper()
 	v := &wire.Verdicts{Origin: wire.Origin{Incarnation: 1}}
 	for _, s := range b.samples[:services] {
-		v.Rows = append(v.Rows, wire.VerdictRow{Service: s.Service, Endpoint: "e", Phi: model.PhiFull, Policy: policy, Drift: drift})
+		v.Rows = append(v.Rows, wire.VerdictRow{Service: s.Service, Endpoint: "e", Phi: model.AdmitAll, Policy: policy, Drift: drift})
 	}
 	for _, v.Origin.Member = range []string{"b", "c"} {
 		e := wire.Encoder{Size: wire.MaxMessage, NextSeq: func() uint64 { b.seq++; return b.seq }}

@@ -344,7 +344,7 @@ func (d *driver) revertToLocal() {
 		for _, u := range s.endpoints.All() {
 			sample := u.ep.Sample()
 			d.watcher.endpoint.Track(&u.notes.Endpoint, &sample)
-			d.watcher.endpoint.Gone(&u.notes.Endpoint)
+			d.watcher.endpoint.Release(&u.notes.Endpoint)
 		}
 		leaveBudget(clock.Now(), s)
 		s.svc.Release()

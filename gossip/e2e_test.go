@@ -15,7 +15,7 @@ import (
 func call(e *upstream.Endpoint, ok bool) {
 	const timeout = 100 * time.Millisecond
 	spread := rand.Uint32()
-	e.Wanted(spread)
+	e.CountDemand(spread)
 	at := e.Send(e.Advice(), timeout, false, spread)
 	if ok {
 		at.End(model.Success, 5*time.Millisecond)
@@ -47,7 +47,7 @@ func TestMembersActAsOne(t *testing.T) {
 				call(bad[i], false)
 				call(good[i], true)
 			}
-			if bad[i].Advice().Phi < model.PhiFull {
+			if bad[i].Advice().AdmitRatio < model.AdmitAll {
 				dimmed++
 			}
 		}
@@ -55,7 +55,7 @@ func TestMembersActAsOne(t *testing.T) {
 	})
 	for i, m := range all {
 		switch adv := bad[i].Advice(); {
-		case adv.Source != model.SourceCluster || adv.Fresh < 2 || adv.Evidence.Reporters < 2:
+		case adv.Source != model.SourceCluster || adv.FreshVerdicts < 2 || adv.Evidence.Reporters < 2:
 			t.Errorf("advice %+v", adv)
 		case clock.Now()-adv.AsOf > 5*time.Second || adv.AsOf > clock.Now():
 			t.Errorf("advice is of %v, now is %v", adv.AsOf, clock.Now())
@@ -66,7 +66,7 @@ func TestMembersActAsOne(t *testing.T) {
 		// Retry budgets depend on this rate.
 		clustertest.Poll(t, "the load", func() bool {
 			call(good[i], true)
-			return upstream.Resolve(m, "payments").Company().Rate() > 0
+			return upstream.Resolve(m, "payments").ClusterSize().Rate() > 0
 		})
 	}
 	m := all[2]
@@ -92,7 +92,7 @@ func TestMembersActAsOne(t *testing.T) {
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if adv := bad[2].Advice(); adv.InForce() || adv.Fresh != 0 || adv.Tag == was.Tag {
+	if adv := bad[2].Advice(); adv.InForce() || adv.FreshVerdicts != 0 || adv.Tag == was.Tag {
 		t.Errorf("advice after close %+v", adv)
 	}
 }

@@ -36,8 +36,8 @@ func (c *cluster) Endpoints() []Endpoint {
 // describeEndpoint takes the state, the admit ratio, the retry mode and their sources from the
 // endpoint's Status, as errors, metrics and the log do. The other fields are supporting detail.
 func describeEndpoint(now time.Duration, service string, ep *upstream.Endpoint) Endpoint {
-	status, a, limit := ep.Status(now), ep.Advice(), ep.Window(now)
-	given := a.Given()
+	status, a, limit := ep.Status(now), ep.Advice(), ep.LimiterState(now)
+	given := a.Advised()
 	e := Endpoint{
 		Service: service, Name: ep.Name(),
 		Opinion: Opinion{Phi: status.AdmitRatio, Retries: status.Retries.String()},
@@ -46,22 +46,22 @@ func describeEndpoint(now time.Duration, service string, ep *upstream.Endpoint) 
 		Override: cmp.Or(a.Override, a.RetriesOff), Routing: a.Routing,
 		Window: int(limit.Limit), UnderWay: limit.InFlight, Surge: limit.SpikeAdmitRatio,
 		Breaker: ep.Breaker(), Pushback: a.Pushback(now), OwnPathBroken: ep.OwnPathBroken(),
-		Avoided: ep.Avoided(now), Part: ep.Part(), Because: model.Most(ep.Because(now)),
-		Fresh: given.Fresh, Classes: given.Cut.Told(), Speed: given.Speed,
+		Avoided: ep.Ejection(now), Part: ep.Weight(), Because: model.MostBlamed(ep.Causes(now)),
+		Fresh: given.FreshVerdicts, Classes: given.ByClass.Shares(), Speed: given.Speed,
 	}
 	if e.Breaker != model.StateClosed && status.DecidedBy == model.SourceLocal {
 		e.Phi = 1 // Phi excludes the local breaker, and programs rely on that
 	}
 	if a.Shadow != nil {
-		would := opinion(a.Shadow.Phi, a.Shadow.RetryMode())
+		would := opinion(a.Shadow.AdmitRatio, a.Shadow.RetryMode())
 		e.Shadow = &would
 	}
-	if a.Phi == model.PhiFull && e.Breaker == model.StateClosed && ep.HasRoom(now, a, upstream.Asker{}) {
+	if a.AdmitRatio == model.AdmitAll && e.Breaker == model.StateClosed && ep.HasCapacity(now, a, upstream.Request{}) {
 		e.Spill = 1
 	}
 	if a.InForce() {
 		e.Evidence, e.Age = a.Evidence, max(now-a.AsOf, 0)
-		e.Began, e.For = a.Began(now)
+		e.Began, e.For = a.OnsetEvidence(now)
 	}
 	return e
 }
@@ -69,7 +69,7 @@ func describeEndpoint(now time.Duration, service string, ep *upstream.Endpoint) 
 // reason translates a status to the released values of Endpoint.Reason.
 func reason(s *model.EndpointStatus, a *model.Advice) string {
 	switch {
-	case a.Ordered():
+	case a.Overridden():
 		return "an operator decides"
 	case !s.Restricted() || s.Cause == "":
 		return "well"

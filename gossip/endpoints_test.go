@@ -185,7 +185,7 @@ func TestConcurrencyLimitIsReported(t *testing.T) {
 		if e := look(20 * time.Second); e.UnderWay != 0 || e.Reason != "well" || e.Phi != 1 {
 			t.Errorf("afterwards: %+v", e)
 		}
-		upstream.Resolve(m, "svc").Endpoint("a").Publish(model.Advice{Phi: 0, Source: model.SourceOperator})
+		upstream.Resolve(m, "svc").Endpoint("a").Publish(model.Advice{AdmitRatio: 0, Source: model.SourceOperator})
 		if e := m.Endpoints()[0]; e.Reason != "an operator decides" || e.Phi != 0 {
 			t.Errorf("by order: %+v", e)
 		}

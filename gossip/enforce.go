@@ -52,10 +52,10 @@ func (d *driver) refreshOverrides(now time.Duration) {
 func (d *driver) enforce(now time.Duration, u *usedEndpoint) {
 	overrides := d.c.overrides.on(u.service, u.ep.Name())
 	if u.enforcer == nil {
-		if overrides == (model.Orders{}) {
+		if overrides == (model.Overrides{}) {
 			u.ep.Publish(*u.advice)
 			if !u.advice.InForce() {
-				u.advice = u.ep.Advice().Given() // equal in value; healthy endpoints then keep one copy
+				u.advice = u.ep.Advice().Advised() // equal in value; healthy endpoints then keep one copy
 			}
 			return
 		}

@@ -34,7 +34,7 @@ func TestNewcomerFollowsAtOnce(t *testing.T) {
 			down := 0
 			for _, ep := range f.eps {
 				call(ep, false)
-				if ep.Advice().Phi.Float() < .1 {
+				if ep.Advice().AdmitRatio.Float() < .1 {
 					down++
 				}
 			}
@@ -57,7 +57,7 @@ func TestNewcomerFollowsAtOnce(t *testing.T) {
 		bad, other := s.Endpoint("eu"), s.Endpoint("us")
 		began := time.Now()
 		for i := range 4 * int(time.Second/tick) { // no gap when the driver takes over from the first advice
-			if a := bad.Advice(); a.Phi == model.PhiFull || a.Mode != coord.RetryNone || a.Evidence.Steward == "" {
+			if a := bad.Advice(); a.AdmitRatio == model.AdmitAll || a.Mode != coord.RetryNone || a.Evidence.Steward == "" {
 				t.Fatalf("%v after it has joined: %+v", time.Since(began), *a)
 			}
 			if i%8 == 0 { // so seldom that it does what the cluster says

@@ -70,13 +70,13 @@ func (c *cluster) Health() Health {
 // checkTimeouts sets h.TimeoutFaults.
 func (w *watcher) checkTimeouts(k *driverState, h *Health) {
 	for _, s := range k.used.All() {
-		if m := s.svc.Timing().Misfit(); m != (upstream.Misfit{}) && len(h.TimeoutFaults) < maxListed {
-			h.TimeoutFaults = append(h.TimeoutFaults, TimeoutFault{Service: s.name, AttemptTimeout: m.Timeout, CallersWait: m.Waits, AnswersTake: m.Takes})
+		if m := s.svc.Timing().Mismatch(); m != (upstream.TimeoutMismatch{}) && len(h.TimeoutFaults) < maxListed {
+			h.TimeoutFaults = append(h.TimeoutFaults, TimeoutFault{Service: s.name, AttemptTimeout: m.Timeout, CallersWait: m.CallerTimeout, AnswersTake: m.Latency})
 		}
 	}
 }
 
-func opinion(ratio model.Phi, m coord.Mode) Opinion {
+func opinion(ratio model.Ratio, m coord.Mode) Opinion {
 	return Opinion{Phi: ratio.Float(), Retries: m.String()}
 }
 
@@ -105,7 +105,7 @@ type verdictSummary struct {
 // verdicts that are unanimous.
 func (t *verdictSummary) add(service, endpoint string, verdicts []member.Verdict) {
 	counts := func(v *member.Verdict) bool { return v.Fresh && !v.Elsewhere }
-	ratios, modes := make([]model.Phi, 0, quorum.Stewards), make([]coord.Mode, 0, quorum.Stewards)
+	ratios, modes := make([]model.Ratio, 0, quorum.Aggregators), make([]coord.Mode, 0, quorum.Aggregators)
 	for i := range verdicts {
 		v := &verdicts[i]
 		t.ages = append(t.ages, v.Age)

@@ -42,24 +42,24 @@ func TestHealthUpdatesBeforeAdvice(t *testing.T) {
 	}
 	at := time.Duration(0)
 	for ; at < 3*time.Second; at += tick {
-		verdicts(at, uint64(at)+1, wire.VerdictRow{Phi: model.PhiFull})
+		verdicts(at, uint64(at)+1, wire.VerdictRow{Phi: model.AdmitAll})
 		tickAt(at)
 	}
 	if h := d.c.Health(); h.Mode != ModeCoordinated || h.Coverage != 1 || h.Disagree != 0 {
 		t.Fatalf("before the trouble: %+v", h)
 	}
 
-	verdicts(at, uint64(at)+1, wire.VerdictRow{Phi: model.PhiOf(.2), Mode: coord.RetryNone, State: wire.Throttled, Reporters: 3})
+	verdicts(at, uint64(at)+1, wire.VerdictRow{Phi: model.RatioOf(.2), Mode: coord.RetryNone, State: wire.Throttled, Reporters: 3})
 	if len(told) != 1 || told[0].Disagree != 1 {
 		t.Fatalf("this member's own verdict lets everything go; told before the first call was dimmed: %+v", told)
 	}
-	for ; ep.Advice().Fresh > 1; at += tick {
+	for ; ep.Advice().FreshVerdicts > 1; at += tick {
 		if at > 20*time.Second {
 			t.Fatal("verdicts count for ever")
 		}
 		tickAt(at)
 	}
-	if last := told[len(told)-1]; ep.Advice().Phi == model.PhiFull || last.Coverage > .34 {
+	if last := told[len(told)-1]; ep.Advice().AdmitRatio == model.AdmitAll || last.Coverage > .34 {
 		t.Errorf("two of three are heard no more; told before calls were refused for it: coverage %v", last.Coverage)
 	}
 }
@@ -77,7 +77,7 @@ func TestMassFailureDoesNotSwampTheWatcher(t *testing.T) {
 	d.tick(now)
 	looks, last := 0, d.c.Health().Repeated
 	for i := range model.MaxEndpoints {
-		row := wire.VerdictRow{Service: "payments", Endpoint: fmt.Sprint("pod-", i), Phi: model.PhiOf(.2), Mode: coord.RetryNone, State: wire.Throttled, Reporters: 3}
+		row := wire.VerdictRow{Service: "payments", Endpoint: fmt.Sprint("pod-", i), Phi: model.RatioOf(.2), Mode: coord.RetryNone, State: wire.Throttled, Reporters: 3}
 		for _, m := range []string{one, one, other} { // one is repeated, so that Health shows by its count when it was written
 			d.handle(now, verdictsBy(t, m, uint64(i)+1, row))
 		}
@@ -86,7 +86,7 @@ func TestMassFailureDoesNotSwampTheWatcher(t *testing.T) {
 		}
 	}
 	for _, ep := range svc.Endpoints() {
-		if ep.Advice().Phi == model.PhiFull {
+		if ep.Advice().AdmitRatio == model.AdmitAll {
 			t.Errorf("%s is not dimmed", ep.Name())
 		}
 	}

@@ -92,7 +92,7 @@ func lies(t testing.TB, member string, seq uint64) [][]byte {
 	other := dim
 	other.Service, other.Endpoint = "elsewhere", "us"
 	bad := wire.ReportRow{Service: "payments", Health: 255, Sample: model.Sample{
-		Endpoint: "eu", Phi: model.PhiFull, Timeout: time.Second,
+		Endpoint: "eu", AdmitRatio: model.AdmitAll, Timeout: time.Second,
 		Totals: model.Totals{Demand: 1 << 50, FailSlow: 1 << 50}, Tagged: model.TagCounts{Sent: 1 << 50, FailSlow: 1 << 50},
 	}}
 	worse := bad
@@ -199,7 +199,7 @@ func TestHostileMessages(t *testing.T) {
 	self := d.c.name
 	svc := upstream.Resolve(membership.Of(d.c), "payments")
 	ep := svc.Endpoint("eu")
-	well := wire.VerdictRow{Service: "payments", Endpoint: "eu", Phi: model.PhiFull}
+	well := wire.VerdictRow{Service: "payments", Endpoint: "eu", Phi: model.AdmitAll}
 	last := clock.Now()
 	rows := func() (n uint64) { // rows that were used or dropped one by one
 		s := d.node.Stats()
@@ -231,7 +231,7 @@ func TestHostileMessages(t *testing.T) {
 	tickNow()
 	feed(verdictsBy(t, honest, 1, well))
 	tickNow()
-	if adv := ep.Advice(); adv.Fresh != 2 || adv.InForce() {
+	if adv := ep.Advice(); adv.FreshVerdicts != 2 || adv.InForce() {
 		t.Fatalf("advice before %+v", adv)
 	}
 	was := *ep.Advice()
@@ -265,7 +265,7 @@ func TestHostileMessages(t *testing.T) {
 	if end := heap(); end > halfway+8<<20 {
 		t.Errorf("the heap grew from %d to %d bytes", halfway, end)
 	}
-	if adv := *ep.Advice(); adv.Phi != was.Phi || adv.Mode != was.Mode || adv.Source != was.Source || adv.Tag != was.Tag || adv.Era != was.Era {
+	if adv := *ep.Advice(); adv.AdmitRatio != was.AdmitRatio || adv.Mode != was.Mode || adv.Source != was.Source || adv.Tag != was.Tag || adv.Generation != was.Generation {
 		t.Errorf("advice was %+v, is %+v", was, adv)
 	}
 	s := d.node.Stats()

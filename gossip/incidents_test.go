@@ -44,10 +44,10 @@ func TestFleetRecordsIncident(t *testing.T) {
 			for i, ep := range f.eps {
 				a, spread := ep.Advice(), rng.Uint32()
 				c := made{at: time.Now()}
-				if c.refused = !ep.Admit(a.Phi, spread); c.refused {
+				if c.refused = !ep.Admit(a.AdmitRatio, spread); c.refused {
 					ep.Refused(criticality.Critical, spread)
 				} else {
-					ep.Wanted(spread)
+					ep.CountDemand(spread)
 					at := ep.Send(a, 200*time.Millisecond, false, spread)
 					if c.fail = !healthy; c.fail {
 						at.End(model.Slow, 200*time.Millisecond)
@@ -173,7 +173,7 @@ func TestHostileIncidents(t *testing.T) {
 		large[i] = record("c", i)
 		large[i].Override = strings.Repeat("o", 3000)
 	}
-	if n := len(state(large...)); n > maxIncidentState || n < maxIncidentState-2*incident.MaxHanded {
+	if n := len(state(large...)); n > maxIncidentState || n < maxIncidentState-2*incident.MaxHandoverBytes {
 		t.Errorf("%d bytes for incidents", n)
 	}
 }

@@ -36,10 +36,10 @@ func TestDecisionsAndBudgetsOfAllServices(t *testing.T) {
 		t.Errorf("%d decisions where none are wanted", n)
 	}
 
-	b.TellBudget(coord.ValuesOf("budget"), func() coord.BudgetStats { return coord.BudgetStats{Tokens: 1.5} })
-	b.TellBudget(coord.ValuesOf("budget"), func() coord.BudgetStats { return coord.BudgetStats{Tokens: 2} })
+	b.RegisterBudget(coord.ValuesOf("budget"), func() coord.BudgetStats { return coord.BudgetStats{Tokens: 1.5} })
+	b.RegisterBudget(coord.ValuesOf("budget"), func() coord.BudgetStats { return coord.BudgetStats{Tokens: 2} })
 	ep := b.Endpoint("x")
-	ep.Publish(model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster})
+	ep.Publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster})
 	if got := m.Budgets(); len(got) != 1 || got[0] != (Budget{Service: "b", BudgetStats: coord.BudgetStats{Tokens: 1.5}, Burns: 1}) {
 		t.Errorf("budgets %+v", got)
 	}

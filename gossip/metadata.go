@@ -96,7 +96,7 @@ func (d *driver) announceFailingDependency(now time.Duration) {
 	}
 	dependency := ""
 	if before < maxAnnouncers {
-		dependency = d.watcher.endpoint.Below()
+		dependency = d.watcher.endpoint.FailingDependency()
 	}
 	if d.c.delegate.updateMeta(func(m *roster.Meta) { m.Below = dependency }) {
 		d.c.metadataChanged()

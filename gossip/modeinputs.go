@@ -105,4 +105,4 @@ func joinHint(err error) string {
 }
 
 // aggregatorCount returns how many aggregators an endpoint has in a cluster of the given size.
-func aggregatorCount(members int) int { return min(members, quorum.Stewards) }
+func aggregatorCount(members int) int { return min(members, quorum.Aggregators) }

@@ -86,7 +86,7 @@ func overrideReachesAll(t testing.TB) {
 	all := []*hooked{first, second, third}
 	clustertest.Poll(t, "the order to be in force", func() bool {
 		for _, m := range all {
-			if a := eu(m); a.Phi != 0 || a.Mode != coord.RetryNone || a.Source != model.SourceOperator || a.Override.ID != o.ID {
+			if a := eu(m); a.AdmitRatio != 0 || a.Mode != coord.RetryNone || a.Source != model.SourceOperator || a.Override.ID != o.ID {
 				return false
 			}
 		}
@@ -111,7 +111,7 @@ func overrideReachesAll(t testing.TB) {
 	}
 	clustertest.Poll(t, "the order to be over", func() bool {
 		for _, m := range all {
-			if a := eu(m); a.InForce() || a.Phi != model.PhiFull || len(m.Overrides()) != 0 {
+			if a := eu(m); a.InForce() || a.AdmitRatio != model.AdmitAll || len(m.Overrides()) != 0 {
 				return false
 			}
 		}
@@ -131,7 +131,7 @@ func operatorsSetAnew(t testing.TB) {
 	is, operators := operator(2)
 	m := join(t, Config{Operators: formerly})
 	ep := upstream.Resolve(m, "payments").Endpoint("eu")
-	phi := func(want model.Phi) func() bool { return func() bool { return ep.Advice().Phi == want } }
+	phi := func(want model.Ratio) func() bool { return func() bool { return ep.Advice().AdmitRatio == want } }
 	if _, err := m.PlaceOverride(signed(t, was, anOrder(ForceOpen))); err != nil {
 		t.Fatal(err)
 	}
@@ -139,7 +139,7 @@ func operatorsSetAnew(t testing.TB) {
 	if err := m.SetOperators(operators); err != nil {
 		t.Fatal(err)
 	}
-	clustertest.Poll(t, "the order to be over", phi(model.PhiFull))
+	clustertest.Poll(t, "the order to be over", phi(model.AdmitAll))
 	var refused *OverrideError
 	if _, err := m.PlaceOverride(signed(t, was, anOrder(ForceOpen))); !errors.As(err, &refused) || refused.Refusal.String() != "unknown-key" {
 		t.Errorf("an order of the former operator: %v", err)
@@ -364,7 +364,7 @@ func TestFreeze(t *testing.T) {
 	s := d.used.Get("payments")
 	u := s.endpoints.Get("eu")
 	said := func(phi float64) {
-		d.advise(now, u, &model.Advice{Phi: model.PhiOf(phi), Fresh: 3, Source: model.SourceCluster, Mode: coord.RetryNone})
+		d.advise(now, u, &model.Advice{AdmitRatio: model.RatioOf(phi), FreshVerdicts: 3, Source: model.SourceCluster, Mode: coord.RetryNone})
 	}
 	if _, err := d.c.overrides.accept(time.Now(), signed(t, k, anOrder(Freeze)), override.Gossiped); err != nil {
 		t.Fatal(err)
@@ -377,7 +377,7 @@ func TestFreeze(t *testing.T) {
 	tag := ep.Advice().Tag
 	said(.25)
 	said(1)
-	if a := ep.Advice(); a.Phi != model.PhiOf(.5) || a.Source != model.SourceOperator || a.Tag != tag {
+	if a := ep.Advice(); a.AdmitRatio != model.RatioOf(.5) || a.Source != model.SourceOperator || a.Tag != tag {
 		t.Errorf("%+v", a)
 	}
 	later := anOrder(ForceClosed)
@@ -386,14 +386,14 @@ func TestFreeze(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.enforceAll(now)
-	if a := ep.Advice(); a.Phi != model.PhiFull || a.Mode != coord.RetryAll || a.Source != model.SourceOperator {
+	if a := ep.Advice(); a.AdmitRatio != model.AdmitAll || a.Mode != coord.RetryAll || a.Source != model.SourceOperator {
 		t.Errorf("issued later: %+v", a)
 	}
 	if d.c.overrides.expire(time.Now().Add(2 * time.Hour)); len(d.c.overrides.active()) != 0 {
 		t.Fatal("in force for ever")
 	}
 	said(.125)
-	if a := ep.Advice(); a.Phi != model.PhiOf(.125) || a.Source != model.SourceCluster || a.Override != nil {
+	if a := ep.Advice(); a.AdmitRatio != model.RatioOf(.125) || a.Source != model.SourceCluster || a.Override != nil {
 		t.Errorf("afterwards: %+v", a)
 	}
 }
@@ -410,14 +410,14 @@ func TestOverridesEndWithTheCluster(t *testing.T) {
 	}
 	svc := upstream.Resolve(m, "payments")
 	eu := svc.Endpoint("eu")
-	if eu.Advice().Phi != 0 {
+	if eu.Advice().AdmitRatio != 0 {
 		t.Errorf("begins with %+v", eu.Advice())
 	}
 	if err := m.Close(); err != nil {
 		t.Fatal(err)
 	}
 	for _, e := range []*upstream.Endpoint{eu, svc.Endpoint("us")} {
-		if a := e.Advice(); a.InForce() || a.Phi != model.PhiFull || a.Override != nil {
+		if a := e.Advice(); a.InForce() || a.AdmitRatio != model.AdmitAll || a.Override != nil {
 			t.Errorf("%s: %+v", e.Name(), a)
 		}
 	}

@@ -66,8 +66,8 @@ func (o *overrideSet) setOperators(keys []ed25519.PublicKey) {
 func (o *overrideSet) active() []*model.Override { return *o.inForce.Load() }
 
 // on returns the overrides that apply to an endpoint.
-func (o *overrideSet) on(service, endpoint string) model.Orders {
-	return model.OrdersOn(o.active(), service, endpoint)
+func (o *overrideSet) on(service, endpoint string) model.Overrides {
+	return model.OverridesOn(o.active(), service, endpoint)
 }
 
 // accept verifies and stores a signed override, and forwards it if it is new.

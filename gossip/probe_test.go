@@ -22,7 +22,7 @@ import (
 // use makes a member use services with the given ratio of their budgets.
 func use(c *opened, services int, ratio float64) {
 	for i := range services {
-		upstream.Resolve(c, fmt.Sprintf("a-service-with-a-long-name-%02d", i)).Policy().Tell(upstream.PartBudget, coord.ValuesOf("budget").Number("ratio", ratio))
+		upstream.Resolve(c, fmt.Sprintf("a-service-with-a-long-name-%02d", i)).Policy().Set(upstream.PartBudget, coord.ValuesOf("budget").Number("ratio", ratio))
 	}
 }
 

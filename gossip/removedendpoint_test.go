@@ -19,7 +19,7 @@ func TestRemovedEndpointIsLogged(t *testing.T) {
 		for _, name := range []string{"good", "bad"} {
 			ep, done := s.Hold(name)
 			if name == "bad" {
-				ep.Join(nil).TellAvoided(func(time.Duration) model.Avoidance {
+				ep.Join(nil).SetEjectionFunc(func(time.Duration) model.Avoidance {
 					return model.Avoidance{Share: .9, Fault: model.FaultFails, Source: model.SourceLocal, Age: time.Minute}
 				})
 			}

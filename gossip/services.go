@@ -71,7 +71,7 @@ func (c *cluster) refuseEndpoint(service, endpoint string) {
 func (c *cluster) newService(name string) *upstream.Service {
 	s := upstream.NewService(name)
 	if !c.roster.Met() {
-		s.Company().BeginAlone()
+		s.ClusterSize().BeginStandalone()
 	}
 	c.applyShadow(s)
 	s.ReportAttempts()

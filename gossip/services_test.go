@@ -164,7 +164,7 @@ func TestServiceBeginsAfresh(t *testing.T) {
 		f.until(t, "dimmed", 10*time.Second, func() bool {
 			load(others...)
 			load(first)
-			return first.Advice().Phi.Float() < .25
+			return first.Advice().AdmitRatio.Float() < .25
 		})
 		done()
 		f.until(t, "let go", keepIdle+2*tick, func() bool {
@@ -180,16 +180,16 @@ func TestServiceBeginsAfresh(t *testing.T) {
 		f.until(t, "dimmed again", 2*time.Second, func() bool {
 			load(others...)
 			load(first)
-			return first.Advice().Phi.Float() < .25
+			return first.Advice().AdmitRatio.Float() < .25
 		})
-		if rate := s.Company().Rate(); rate > 1000 {
+		if rate := s.ClusterSize().Rate(); rate > 1000 {
 			t.Errorf("%d first tries a second", rate)
 		}
 		healthy = true
 		f.until(t, "well again", 2*time.Minute, func() bool {
 			load(others...)
 			load(first)
-			return !first.Advice().InForce() && first.Advice().Fresh == 3
+			return !first.Advice().InForce() && first.Advice().FreshVerdicts == 3
 		})
 	})
 }

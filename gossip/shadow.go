@@ -51,13 +51,13 @@ func suspendedByEnvironment() bool {
 func (c *cluster) applyShadow(s *upstream.Service) {
 	s.Shadow(upstream.ShadowBySwitch, c.suspended.Load())
 	s.Shadow(upstream.ShadowByCluster, c.cfg.Shadow)
-	s.Shadow(upstream.ShadowByOrder, model.LocalRulesFor(c.overrides.active(), s.Name()) != nil)
+	s.Shadow(upstream.ShadowByOverride, model.LocalRulesFor(c.overrides.active(), s.Name()) != nil)
 }
 
 // applyShadowOverrides turns shadow mode on or off according to the LocalRules overrides.
 func (c *cluster) applyShadowOverrides() {
 	for _, s := range held(c, &c.services) {
-		s.Shadow(upstream.ShadowByOrder, model.LocalRulesFor(c.overrides.active(), s.Name()) != nil)
+		s.Shadow(upstream.ShadowByOverride, model.LocalRulesFor(c.overrides.active(), s.Name()) != nil)
 	}
 }
 

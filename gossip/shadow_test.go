@@ -31,7 +31,7 @@ func TestSuspend(t *testing.T) {
 		dimmed := func() bool {
 			load()
 			for _, ep := range f.eps {
-				if ep.Advice().Given().Phi.Float() > .5 {
+				if ep.Advice().Advised().AdmitRatio.Float() > .5 {
 					return false
 				}
 			}
@@ -67,7 +67,7 @@ func TestSuspend(t *testing.T) {
 			t.Error("a service that is used later is not in shadow mode")
 		}
 		m.Resume()
-		if a := ep.Advice(); a.Phi.Float() > .5 || m.Health().Shadow != "" || m.Endpoints()[0].Shadow != nil {
+		if a := ep.Advice(); a.AdmitRatio.Float() > .5 || m.Health().Shadow != "" || m.Endpoints()[0].Shadow != nil {
 			t.Errorf("after Resume: %+v", *a)
 		}
 	})
@@ -107,7 +107,7 @@ func TestLocalRulesByOverride(t *testing.T) {
 	if !shadowed("search", false)() || a.Health().Shadow != "" {
 		t.Error("search is in shadow mode too")
 	}
-	if x := upstream.Resolve(b, "payments").Endpoint("eu").Advice(); x.InForce() || x.Phi != model.PhiFull {
+	if x := upstream.Resolve(b, "payments").Endpoint("eu").Advice(); x.InForce() || x.AdmitRatio != model.AdmitAll {
 		t.Errorf("another order is in force: %+v", *x)
 	}
 	all := one

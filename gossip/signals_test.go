@@ -85,8 +85,8 @@ func TestSignalsOfAggregatorCrashes(t *testing.T) {
 func TestSignalsOfALiar(t *testing.T) {
 	testenv.SlowOnly(t, "takes some seconds of fleets on sockets")
 	for name, lie := range map[string]wire.VerdictRow{
-		"closed to all": {Phi: model.PhiOf(.001), Mode: coord.RetryNone, State: wire.Throttled, Reporters: 5, Failures: 90, Outcomes: 90, Window: time.Second},
-		"all is well":   {Phi: model.PhiFull, Reporters: 5, Outcomes: 90, Window: time.Second},
+		"closed to all": {Phi: model.RatioOf(.001), Mode: coord.RetryNone, State: wire.Throttled, Reporters: 5, Failures: 90, Outcomes: 90, Window: time.Second},
+		"all is well":   {Phi: model.AdmitAll, Reporters: 5, Outcomes: 90, Window: time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -95,7 +95,7 @@ func TestSignalsOfALiar(t *testing.T) {
 			disagrees := func(h *Health) bool {
 				return slices.ContainsFunc(h.Disagreements, func(d Disagreement) bool { return d.Steward == liar })
 			}
-			if lie.Phi < model.PhiFull {
+			if lie.Phi < model.AdmitAll {
 				s.waitFor("the lie to be noticed", func(p *process) bool { h := p.cluster.Health(); return disagrees(&h) })
 				if n := s.log.count(-1, func(l line) bool { return l.what == "failure" }); n > 0 {
 					t.Errorf("%d requests failed for what one steward says", n)

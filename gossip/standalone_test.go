@@ -14,14 +14,14 @@ func TestFirstBeginsStandalone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := launch(t, 2, 4)
 		first := upstream.Resolve(f.members[0], "payments")
-		if !first.Company().Alone() {
+		if !first.ClusterSize().Standalone() {
 			t.Error("the first is not alone")
 		}
 		f.until(t, "company", 3*time.Second, func() bool {
-			f.eps[0].Wanted(0)
-			return !first.Company().Alone()
+			f.eps[0].CountDemand(0)
+			return !first.ClusterSize().Standalone()
 		})
-		if upstream.Resolve(f.members[1], "another").Company().Alone() {
+		if upstream.Resolve(f.members[1], "another").ClusterSize().Standalone() {
 			t.Error("who has joined is alone")
 		}
 		if err := f.members[1].Close(); err != nil {
@@ -29,7 +29,7 @@ func TestFirstBeginsStandalone(t *testing.T) {
 		}
 		f.members = f.members[:1]
 		f.until(t, "a short list", time.Minute, func() bool { return f.members[0].Health().Members == 1 })
-		if upstream.Resolve(f.members[0], "another").Company().Alone() {
+		if upstream.Resolve(f.members[0], "another").ClusterSize().Standalone() {
 			t.Error("who was left counts as one who never had company")
 		}
 	})

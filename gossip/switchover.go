@@ -162,7 +162,7 @@ func (l *switchoverLink) Inbox() <-chan *switchover.Message { return l.inbox }
 func (l *switchoverLink) Publish(a model.Active)            { l.active.Store(&a) }
 func (l *switchoverLink) Logger() monitor.Logger            { return l.cluster.cfg.Logger }
 
-func (l *switchoverLink) Orders(endpoint string) model.Orders {
+func (l *switchoverLink) Orders(endpoint string) model.Overrides {
 	return l.cluster.overrides.on(l.service, endpoint)
 }
 

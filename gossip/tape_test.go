@@ -131,10 +131,10 @@ func record(t *testing.T) []*replay.Tape {
 	clustertest.Poll(t, "verdicts that all is well", all(func(i int) bool { return advice(i).Coordinated() && !advice(i).InForce() }))
 	srv.stalled.Store(true)
 	// Not the breakers' status: a member's own window dims it before any aggregator has seen enough.
-	clustertest.Poll(t, "verdicts that dim", all(func(i int) bool { return advice(i).Coordinated() && advice(i).Phi < model.PhiFull }))
+	clustertest.Poll(t, "verdicts that dim", all(func(i int) bool { return advice(i).Coordinated() && advice(i).AdmitRatio < model.AdmitAll }))
 	dimmed := time.Since(began)
 	srv.stalled.Store(false)
-	clustertest.Poll(t, "all members to recover", all(func(i int) bool { return advice(i).Phi == model.PhiFull && breakers[i].Status().Phi == 1 }))
+	clustertest.Poll(t, "all members to recover", all(func(i int) bool { return advice(i).AdmitRatio == model.AdmitAll && breakers[i].Status().Phi == 1 }))
 	t.Logf("all dimmed after %v and back after %v", dimmed, time.Since(began))
 
 	stop()
@@ -163,9 +163,9 @@ type said struct{ dimmed, raised, followed, eased int }
 
 func hear(t *testing.T, tape *replay.Tape) (n said) {
 	t.Helper()
-	verdict, advised := model.PhiFull, model.PhiFull
-	count := func(now model.Phi, was *model.Phi, restricts, rises *int) {
-		if now < model.PhiFull {
+	verdict, advised := model.AdmitAll, model.AdmitAll
+	count := func(now model.Ratio, was *model.Ratio, restricts, rises *int) {
+		if now < model.AdmitAll {
 			*restricts++
 		}
 		if now > *was {
@@ -187,7 +187,7 @@ func hear(t *testing.T, tape *replay.Tape) (n said) {
 			}
 		}
 		for _, a := range c.Advice {
-			count(a.Phi, &advised, &n.followed, &n.eased)
+			count(a.AdmitRatio, &advised, &n.followed, &n.eased)
 		}
 	}
 	return n
@@ -253,7 +253,7 @@ func forge(t *testing.T, tape *replay.Tape) {
 		"a byte heard":    func() { heeded[0] ^= 1 },
 		"a byte sent":     func() { sent[len(sent)-1] ^= 1 },
 		"a byte cast":     func() { cast[len(cast)-1] ^= 1 },
-		"a phi to follow": func() { advice[0].Phi ^= 1 },
+		"a phi to follow": func() { advice[0].AdmitRatio ^= 1 },
 		"a phi decided":   func() { decision[0].Is.Phi ^= 1 },
 	} {
 		flip()

@@ -16,7 +16,7 @@ import (
 
 func TestDisagreements(t *testing.T) {
 	verdict := func(phi float64, mode coord.Mode) member.Verdict {
-		return member.Verdict{Row: &member.CompactVerdict{Phi: model.PhiOf(phi), Mode: mode}, Fresh: true}
+		return member.Verdict{Row: &member.CompactVerdict{Phi: model.RatioOf(phi), Mode: mode}, Fresh: true}
 	}
 	healthy, throttled := verdict(1, coord.RetryAll), verdict(.1, coord.RetryNone)
 	stale, elsewhere := throttled, throttled
@@ -71,7 +71,7 @@ func TestStanding(t *testing.T) {
 			Origin: wire.Origin{Member: fmt.Sprintf("m%03d", i)}, Row: &member.CompactVerdict{Phi: 1},
 			Age: time.Duration(i) * time.Millisecond, Fresh: true,
 		}
-		healthy := member.Verdict{Row: &member.CompactVerdict{Phi: model.PhiFull}, Age: v.Age, Fresh: true}
+		healthy := member.Verdict{Row: &member.CompactVerdict{Phi: model.AdmitAll}, Age: v.Age, Fresh: true}
 		s.add("svc", "a", []member.Verdict{healthy, healthy, v})
 	}
 	s.fillHealth(&h)
@@ -98,10 +98,10 @@ func TestEndpoints(t *testing.T) {
 	}
 	why := model.Evidence{Steward: "m1", State: "dim", Reporters: 3, Failures: 9, Outcomes: 10}
 	upstream.Resolve(m, "b").Endpoint("x").Publish(model.Advice{
-		Phi: 1, Mode: coord.RetryNone, Source: model.SourceCluster, Fresh: 3, AsOf: clock.Now(), Evidence: why,
+		AdmitRatio: 1, Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3, AsOf: clock.Now(), Evidence: why,
 	})
-	upstream.Resolve(m, "a").Endpoint("y").Publish(model.Advice{Phi: model.PhiFull, Fresh: 2, AsOf: clock.Now(), Evidence: why})
-	upstream.Resolve(m, "a").Endpoint("x").Publish(model.Advice{Phi: model.PhiFull})
+	upstream.Resolve(m, "a").Endpoint("y").Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 2, AsOf: clock.Now(), Evidence: why})
+	upstream.Resolve(m, "a").Endpoint("x").Publish(model.Advice{AdmitRatio: model.AdmitAll})
 	all := m.Endpoints()
 	for i := range all {
 		if e := &all[i]; e.DecidedBy == "cluster" {

@@ -49,8 +49,8 @@ func TestFleetThrottlesAndRecovers(t *testing.T) {
 				wanted++
 				adv := ep.Advice()
 				spread := rng.Uint32()
-				ep.Wanted(spread)
-				if model.Phi(rng.Uint32N(65536)) > adv.Phi {
+				ep.CountDemand(spread)
+				if model.Ratio(rng.Uint32N(65536)) > adv.AdmitRatio {
 					continue
 				}
 				let++
@@ -93,11 +93,11 @@ func TestFleetThrottlesAndRecovers(t *testing.T) {
 		healthy = false
 		f.until(t, "dimmed everywhere", 5*time.Second, func() bool {
 			load()
-			return count(func(a *model.Advice) bool { return a.Phi < model.PhiFull && a.Mode == coord.RetryNone }) == n
+			return count(func(a *model.Advice) bool { return a.AdmitRatio < model.AdmitAll && a.Mode == coord.RetryNone }) == n
 		})
 		f.until(t, "probes only", 20*time.Second, func() bool {
 			load()
-			return count(func(a *model.Advice) bool { return a.Phi.Float() < 2/float64(n) }) == n
+			return count(func(a *model.Advice) bool { return a.AdmitRatio.Float() < 2/float64(n) }) == n
 		})
 		let, wanted = 0, 0
 		for range 400 { // 20 s
@@ -175,22 +175,22 @@ func TestLostMemberFadesToLocalRules(t *testing.T) {
 		}
 		f.until(t, "dimmed", 20*time.Second, func() bool {
 			load()
-			return ep.Advice().Phi.Float() <= .5
+			return ep.Advice().AdmitRatio.Float() <= .5
 		})
 		for range 60 { // 3 s: a steward that had not tripped yet would still count as "closed" for 15 s
 			load()
 			time.Sleep(tick / 5)
 		}
 		f.net.Split(lost.Addr())
-		phi := ep.Advice().Phi
+		phi := ep.Advice().AdmitRatio
 		cut := time.Now()
 		f.until(t, "local rules", 40*time.Second, func() bool {
 			load()
 			now := ep.Advice()
-			if now.Phi < phi && now.Fresh < 2 {
-				t.Fatalf("phi fell from %v to %v with %d fresh verdicts", phi, now.Phi, now.Fresh)
+			if now.AdmitRatio < phi && now.FreshVerdicts < 2 {
+				t.Fatalf("phi fell from %v to %v with %d fresh verdicts", phi, now.AdmitRatio, now.FreshVerdicts)
 			}
-			phi = now.Phi
+			phi = now.AdmitRatio
 			return !now.InForce()
 		})
 		if took := time.Since(cut); took < 10*time.Second {
@@ -252,13 +252,13 @@ func TestAggregatorsCrash(t *testing.T) {
 			load()
 			time.Sleep(tick / 5)
 			for _, ep := range alive {
-				if a := ep.Advice(); !a.InForce() || a.Fresh > 0 && a.Fresh < 2 && a.Phi == model.PhiFull {
+				if a := ep.Advice(); !a.InForce() || a.FreshVerdicts > 0 && a.FreshVerdicts < 2 && a.AdmitRatio == model.AdmitAll {
 					t.Fatalf("let go with the steward gone: %+v", a)
 				}
 			}
 		}
 		for _, ep := range alive {
-			if a := ep.Advice(); a.Evidence.Steward == steward || a.Fresh != 3 {
+			if a := ep.Advice(); a.Evidence.Steward == steward || a.FreshVerdicts != 3 {
 				t.Errorf("advice %+v", a)
 			}
 		}

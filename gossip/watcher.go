@@ -81,7 +81,7 @@ func (w *watcher) recordIncident(r *Incident) {
 // removeEndpoint drops the history of an endpoint that is no longer used, and ends its incident.
 func (w *watcher) removeEndpoint(u *usedEndpoint) {
 	w.c.history.forget(u.notes.series)
-	w.endpoint.Gone(&u.notes.Endpoint)
+	w.endpoint.Release(&u.notes.Endpoint)
 }
 
 // track records the counters of an endpoint, and determines whether it is in use: it had traffic in
@@ -164,10 +164,10 @@ func (w *watcher) checkEndpoints(now time.Duration, k *driverState, h *Health) (
 	var verdicts []member.Verdict // reused for each endpoint
 	fresh := 0
 	for u := range k.endpoints {
-		w.endpoint.Tell(now, &u.notes.Endpoint, u.advice)
+		w.endpoint.LogEndpoint(now, &u.notes.Endpoint, u.advice)
 		// Calls fail over from an unreachable endpoint, and the remaining probes are too few to
 		// count as use.
-		if now-u.notes.last < monitor.Abandoned && u.ep.OwnPathBroken() {
+		if now-u.notes.last < monitor.IdleTimeout && u.ep.OwnPathBroken() {
 			h.OwnPaths = append(h.OwnPaths, u.service+"/"+u.ep.Name())
 		}
 		if !u.notes.inUse {
@@ -184,8 +184,8 @@ func (w *watcher) checkEndpoints(now time.Duration, k *driverState, h *Health) (
 			h.MixedEndpoints = append(h.MixedEndpoints, u.service+"/"+u.ep.Name())
 		}
 		h.Endpoints++
-		fresh += min(u.advice.Fresh, aggregatorCount(h.Members))
-		if u.advice.Fresh < 2 {
+		fresh += min(u.advice.FreshVerdicts, aggregatorCount(h.Members))
+		if u.advice.FreshVerdicts < 2 {
 			uncovered++
 		}
 	}

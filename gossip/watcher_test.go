@@ -29,7 +29,7 @@ func TestOwnPathIsReportedBetweenProbes(t *testing.T) {
 		return slices.Equal(d.c.Health().OwnPaths, []string{"payments/eu"})
 	}
 	for probe := range 3 {
-		ep.Wanted(0)
+		ep.CountDemand(0)
 		for after := time.Duration(0); after < 10*time.Second; after += tick {
 			if !told() {
 				t.Fatalf("Health is silent %v after probe %d", after, probe)

@@ -47,9 +47,9 @@ func TestObservedClusterHealth(t *testing.T) {
 	}
 	svc := upstream.Resolve(m, "svc")
 	svc.Endpoint("a").Publish(model.Advice{
-		Phi: model.PhiOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, Fresh: 3,
+		AdmitRatio: model.RatioOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3,
 	})
-	svc.Endpoint("https://user:secret@b.example/x").Publish(model.Advice{Phi: model.PhiFull, Fresh: 3})
+	svc.Endpoint("https://user:secret@b.example/x").Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3})
 
 	got := l.metrics()
 	for key, want := range map[string]string{
@@ -107,9 +107,9 @@ func TestObservedRestrictionsAtFullAdmitRatio(t *testing.T) {
 
 	var got map[string]string
 	clustertest.WithAdvice(upstream.Resolve(m, "svc"), map[string]model.Advice{
-		"off":     {Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster},
-		"limited": {Phi: model.PhiFull, Mode: coord.RetryRatio, Source: model.SourceCluster},
-		"asked":   {Phi: model.PhiFull, Until: clock.Now() + time.Hour},
+		"off":     {AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster},
+		"limited": {AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio, Source: model.SourceCluster},
+		"asked":   {AdmitRatio: model.AdmitAll, PushbackUntil: clock.Now() + time.Hour},
 	}, func() { got = l.metrics() })
 	for endpoint, want := range map[string]struct{ all, ratio, none, open string }{
 		"off":     {"0 1", "0 1", "1 1", "0 1"},
@@ -194,15 +194,15 @@ func TestObservedDrift(t *testing.T) {
 	l := newLab(t)
 	a := join(t, gossip.Config{})
 	b := join(t, gossip.Config{Seeds: []string{a.Addr()}, Hooks: l.Gossip()})
-	upstream.Resolve(a, "svc").Policy().Tell("budget", coord.ValuesOf("a"))
-	upstream.Resolve(b, "svc").Policy().Tell("budget", coord.ValuesOf("b"))
+	upstream.Resolve(a, "svc").Policy().Set("budget", coord.ValuesOf("a"))
+	upstream.Resolve(b, "svc").Policy().Set("budget", coord.ValuesOf("b"))
 	got := l.metrics()
 	for tick := time.NewTicker(10 * time.Millisecond); got["policy.drift{service=svc}"] == ""; got = l.metrics() {
 		<-tick.C
 		for _, m := range []*gossip.Cluster{a, b} {
 			for _, service := range []string{"svc", "same"} {
 				e := upstream.Resolve(m, service).Endpoint("e")
-				e.Wanted(0)
+				e.CountDemand(0)
 				e.Send(e.Advice(), time.Second, false, 0).End(model.Success, time.Millisecond)
 			}
 		}

@@ -96,13 +96,13 @@ func TestObservedPods(t *testing.T) {
 	stop()
 	for i := range 8 {
 		for _, pod := range []string{"a", "b"} {
-			upstream.Resolve(m, "svc").Endpoint(pod).Named(clock.Now(), []string{"payments ledger", "payments ledger", "payments ledger", "*"}[i%4])
+			upstream.Resolve(m, "svc").Endpoint(pod).RecordCause(clock.Now(), []string{"payments ledger", "payments ledger", "payments ledger", "*"}[i%4])
 		}
 	}
 	var got map[string]string
 	clustertest.WithAdvice(upstream.Resolve(m, "svc"), map[string]model.Advice{
-		"a": {Phi: 0, Mode: coord.RetryNone, Source: model.SourceCluster, Avoid: model.PhiOf(.9), Fault: model.FaultHangs},
-		"b": {Phi: model.PhiFull, Avoid: model.PhiOf(.9), Fault: model.FaultHangs},
+		"a": {AdmitRatio: 0, Mode: coord.RetryNone, Source: model.SourceCluster, Eject: model.RatioOf(.9), Fault: model.FaultHangs},
+		"b": {AdmitRatio: model.AdmitAll, Eject: model.RatioOf(.9), Fault: model.FaultHangs},
 	}, func() { got = l.metrics() })
 	const of = "{endpoint=Config.Discover "
 	for key, want := range map[string]string{

@@ -101,8 +101,8 @@ func TestMetricsFollowTheConventions(t *testing.T) {
 		}
 	}
 	m := join(t, gossip.Config{Hooks: h.Gossip(), Keys: [][]byte{make([]byte, 32)}})
-	upstream.Resolve(m, "svc").Endpoint("a").Publish(model.Advice{Phi: model.PhiOf(.5)})
-	upstream.Resolve(m, "svc").Endpoint("a").Named(clock.Now(), "payments")
+	upstream.Resolve(m, "svc").Endpoint("a").Publish(model.Advice{AdmitRatio: model.RatioOf(.5)})
+	upstream.Resolve(m, "svc").Endpoint("a").RecordCause(clock.Now(), "payments")
 	upstream.Resolve(m, "svc").AddLookup(&upstream.Lookup{Service: "svc", Entry: "a"})
 	h.Gossip().ModeChange(gossip.ModeAlone, gossip.ModeCoordinated, "a member came")
 	h.Gossip().Incident(gossip.Incident{Service: "svc", Endpoint: "a", Shadow: true})

@@ -111,17 +111,17 @@ func (h *httpLab) get(ctx context.Context, c *http.Client, path string) {
 // accepts spillover only if room is true.
 func withAdvice(phi float64, mode coord.Mode, room bool) func(*failover.Config) {
 	svc := upstream.NewService("svc")
-	a := model.Advice{Phi: model.PhiOf(phi), Mode: mode, Fresh: 3, AsOf: clock.Now()}
-	if a.Phi < model.PhiFull || mode != coord.RetryAll {
+	a := model.Advice{AdmitRatio: model.RatioOf(phi), Mode: mode, FreshVerdicts: 3, AsOf: clock.Now()}
+	if a.AdmitRatio < model.AdmitAll || mode != coord.RetryAll {
 		a.Source, a.Evidence = model.SourceCluster, evidence
 	}
-	if a.Phi < model.PhiFull {
+	if a.AdmitRatio < model.AdmitAll {
 		a.Tag = 1
 	}
 	svc.Endpoint("a").Publish(a)
-	b := model.Advice{Phi: model.PhiFull, Fresh: 3}
+	b := model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3}
 	if !room {
-		b.Phi, b.Mode, b.Source, b.Evidence, b.AsOf, b.Tag = 0, coord.RetryNone, model.SourceCluster, evidence, clock.Now(), 1
+		b.AdmitRatio, b.Mode, b.Source, b.Evidence, b.AsOf, b.Tag = 0, coord.RetryNone, model.SourceCluster, evidence, clock.Now(), 1
 	}
 	svc.Endpoint("b").Publish(b)
 	return func(c *failover.Config) { c.Cluster = advised{clustertest.Of(svc)} }

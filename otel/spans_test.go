@@ -94,7 +94,7 @@ func TestSpanOfARefusedCall(t *testing.T) {
 			cluster := advised{clustertest.Of(upstream.NewService("svc"))}
 			g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a")
 			a := model.Advice{
-				Phi: 0, Mode: coord.RetryNone, Source: by, Tag: 1, Evidence: evidence, AsOf: clock.Now() - 250*time.Millisecond,
+				AdmitRatio: 0, Mode: coord.RetryNone, Source: by, Tag: 1, Evidence: evidence, AsOf: clock.Now() - 250*time.Millisecond,
 			}
 			rests := " evidence.failures=30 evidence.outcomes=40 evidence.reporters=5"
 			if by == breaker.SourceOperator {
@@ -130,7 +130,7 @@ func TestSpanHasInitialEvidence(t *testing.T) {
 		l := newLab(t)
 		cluster := advised{clustertest.Of(upstream.NewService("svc"))}
 		g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a")
-		a := model.Advice{Phi: 0, Mode: coord.RetryNone, Source: model.SourceCluster, Tag: 1, Evidence: evidence, AsOf: clock.Now()}
+		a := model.Advice{AdmitRatio: 0, Mode: coord.RetryNone, Source: model.SourceCluster, Tag: 1, Evidence: evidence, AsOf: clock.Now()}
 		cluster.publish("a", a)
 		time.Sleep(20 * time.Second)
 		a.Evidence, a.AsOf = model.Evidence{Steward: "m", Reporters: 1, Failures: 1, Outcomes: 1}, clock.Now()
@@ -149,7 +149,7 @@ func TestRefusedForItsClass(t *testing.T) {
 		l := newLab(t)
 		cluster := advised{clustertest.Of(upstream.NewService("svc"))}
 		g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a")
-		cluster.publish("a", model.Advice{Phi: model.PhiFull / 2, Mode: coord.RetryNone, Source: model.SourceCluster, Fresh: 3, Mix: model.Mix{Plus: 64, Sheddable: 63}})
+		cluster.publish("a", model.Advice{AdmitRatio: model.AdmitAll / 2, Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3, Mix: model.Mix{Plus: 64, Sheddable: 63}})
 		if err := g.Do(priority.With(t.Context(), priority.Sheddable), inSequence()); !errors.Is(err, breaker.ErrOpen) {
 			t.Fatal(err)
 		}
@@ -313,7 +313,7 @@ func TestErrorTypeOfACallThatWasDeniedARetry(t *testing.T) {
 			l := newLab(t)
 			cluster := advised{clustertest.Of(upstream.NewService("svc"))}
 			g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a")
-			cluster.publish("a", model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: evidence, AsOf: clock.Now()})
+			cluster.publish("a", model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: evidence, AsOf: clock.Now()})
 			_ = g.Do(t.Context(), inSequence(errDown))
 			if got := call(t, l); got != "murmuration.call error.type=retries_off attempt_count=1 decided_by=cluster endpoint=a"+
 				" evidence.age=0 evidence.failures=30 evidence.outcomes=40 evidence.reporters=5 phi=1 refused_endpoint=a service=svc stop=retries_off Error" {

@@ -16,9 +16,9 @@ import (
 // The call may have been throttled at its preferred endpoint, or have failed there before or after
 // the cluster detected the problem.
 func TestSpanOfASpilloverCall(t *testing.T) {
-	known := model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: evidence, Fresh: 3}
+	known := model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: evidence, FreshVerdicts: 3}
 	dims := known
-	dims.Phi, dims.Tag = 0, 1
+	dims.AdmitRatio, dims.Tag = 0, 1
 	const clusters = " evidence.age=0 evidence.failures=30 evidence.outcomes=40 evidence.reporters=5"
 	for _, test := range []struct {
 		home model.Advice
@@ -34,13 +34,13 @@ func TestSpanOfASpilloverCall(t *testing.T) {
 			"  murmuration.attempt error.type=_OTHER attempt=1 endpoint=a service=svc Error",
 			"  murmuration.attempt attempt=2 endpoint=b service=svc",
 		}},
-		{model.Advice{Phi: model.PhiFull, Fresh: 3}, []error{errDown, coded(14)}, []string{
+		{model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3}, []error{errDown, coded(14)}, []string{
 			"murmuration.call attempt_count=3 endpoint=a service=svc", // where it has come back to
 			"  murmuration.attempt error.type=_OTHER attempt=1 endpoint=a service=svc Error",
 			"  murmuration.attempt error.type=UNAVAILABLE attempt=2 endpoint=b service=svc rpc.response.status_code=UNAVAILABLE Error",
 			"  murmuration.attempt attempt=3 endpoint=a service=svc token=held",
 		}},
-		{model.Advice{Phi: model.PhiFull, Fresh: 3}, []error{errDown}, []string{
+		{model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3}, []error{errDown}, []string{
 			"murmuration.call attempt_count=2 decided_by=local diverted_from=a endpoint=b" +
 				" evidence.age=0 evidence.failures=1 evidence.outcomes=1 evidence.reporters=1 phi=1 service=svc",
 			"  murmuration.attempt error.type=_OTHER attempt=1 endpoint=a service=svc Error",
@@ -53,7 +53,7 @@ func TestSpanOfASpilloverCall(t *testing.T) {
 			g := l.group(func(c *failover.Config) { c.Cluster = cluster }, "a", "b")
 			test.home.AsOf = clock.Now()
 			cluster.publish("a", test.home)
-			cluster.publish("b", model.Advice{Phi: model.PhiFull, Fresh: 3})
+			cluster.publish("b", model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3})
 			_ = g.Do(t.Context(), inSequence(test.errs...))
 			wantLines(t, l.spans(), test.want...)
 		})

@@ -156,7 +156,7 @@ func NewBudget(c BudgetConfig) *Budget {
 	}
 	made := false
 	shared := coord.Resolve(c.Cluster, c.Service)
-	b := cmp.Or[coord.Service](shared, coord.Nobody).Attach(budgetKey{}, func() any {
+	b := cmp.Or[coord.Service](shared, coord.NoCluster).Attach(budgetKey{}, func() any {
 		made = true
 		return newBudget(c, shared)
 	}).(*Budget)
@@ -169,7 +169,7 @@ func NewBudget(c BudgetConfig) *Budget {
 
 func newBudget(c BudgetConfig, shared coord.Service) *Budget {
 	rules := budget.Rules{Ratio: c.Ratio, MaxRatio: c.MaxRatio, Burst: c.Burst, BaseRate: c.Stipend, MaxMembers: c.MaxMembers, PerSecond: max(c.PerSecond, 0)}
-	b := &Budget{service: c.Service, shared: cmp.Or[coord.Service](shared, coord.Nobody), budget: budget.New(clock.Now(), rules, shared)}
+	b := &Budget{service: c.Service, shared: cmp.Or[coord.Service](shared, coord.NoCluster), budget: budget.New(clock.Now(), rules, shared)}
 	b.coordinator, b.reports = coord.CoordinatorOf(b.shared), shared != nil
 	hook := func(f func(string, float64)) func(budget.Tokens) {
 		if f == nil {
@@ -178,7 +178,7 @@ func newBudget(c BudgetConfig, shared coord.Service) *Budget {
 		return func(t budget.Tokens) { f(b.service, t.Float()) }
 	}
 	b.budget.Burned, b.budget.Lent, b.budget.Borrowed = hook(c.Hooks.Burned), hook(c.Hooks.Lent), hook(c.Hooks.Borrowed)
-	b.shared.TellBudget(rules.Values(coord.ValuesOf("budget")), b.Stats)
+	b.shared.RegisterBudget(rules.Values(coord.ValuesOf("budget")), b.Stats)
 	return b
 }
 

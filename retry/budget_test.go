@@ -192,7 +192,7 @@ func TestVerdictEmptiesTheBudget(t *testing.T) {
 		b := retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl, Ratio: 1, Burst: 50, MaxMembers: 1})
 		p := retry.Policy{Budget: b}
 		time.Sleep(time.Minute)
-		e.Publish(model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone})
+		e.Publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone})
 		if got := b.Tokens(); got != 0 {
 			t.Fatalf("%v tokens are left", got)
 		}
@@ -206,7 +206,7 @@ func TestVerdictEmptiesTheBudget(t *testing.T) {
 		}
 		c := retry.Begin(&p)
 		c.FirstTry(retry.ModeNone)
-		e.Publish(model.Advice{Phi: model.PhiFull})
+		e.Publish(model.Advice{AdmitRatio: model.AdmitAll})
 		if got := spend(t, retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl}), 10); got != 10 {
 			t.Errorf("10 first tries with ratio 1 paid for %d retries", got)
 		}
@@ -226,12 +226,12 @@ func TestDoObeysTheVerdict(t *testing.T) {
 		err = retry.Do(t.Context(), p, func(context.Context) error { n++; return errDown })
 		return n, err
 	}
-	off := model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone}
+	off := model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone}
 	a.Publish(off)
 	if n, err := attempts(); n != 3 {
 		t.Errorf("with one endpoint left: %d attempts, %v", n, err)
 	}
-	b.Publish(model.Advice{Phi: model.PhiFull / 2, Mode: coord.RetryNone, Tag: 1})
+	b.Publish(model.Advice{AdmitRatio: model.AdmitAll / 2, Mode: coord.RetryNone, Tag: 1})
 	if n, err := attempts(); n != 1 || !errors.Is(err, retry.ErrRetriesOff) {
 		t.Errorf("with retries off everywhere: %d attempts, %v", n, err)
 	}

@@ -67,7 +67,7 @@ func (c *Call) notifyDecision(ctx context.Context, kind DecisionKind, endpoint s
 	if kind == DecisionTokenGranted || kind == DecisionTokenDenied {
 		d.Fleet, _, _ = b.budget.FleetStats(clock.Now())
 		d.Age, d.Reporters = d.Fleet.Age, d.Fleet.Members
-	} else if d = b.coordinator.Grounds(endpoint); d.Endpoint == "" && kind == DecisionRetriesOff {
+	} else if d = b.coordinator.Explain(endpoint); d.Endpoint == "" && kind == DecisionRetriesOff {
 		return // the decision was local
 	}
 	d.Kind, d.Service, d.Wait = kind, b.service, wait
@@ -176,7 +176,7 @@ func (c *Call) report(ctx context.Context, err error, took time.Duration) {
 	}
 	at := coord.Attempt{Number: c.Try(), Took: took, Timeout: p.AttemptTimeout}
 	if err != nil {
-		at.Pause, at.Failed = p.classifyByMarks(err) // a permanent error shows a working server
+		at.Pushback, at.Failed = p.classifyByMarks(err) // a permanent error shows a working server
 		at.TimedOut = errors.Is(err, context.DeadlineExceeded)
 	}
 	b.coordinator.Attempted(at)

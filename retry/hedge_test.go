@@ -226,7 +226,7 @@ func TestNoHedge(t *testing.T) {
 	e := cl.Service.Endpoint("a")
 	restricted := func(m retry.Mode) func(*retry.Policy) {
 		return func(p *retry.Policy) {
-			e.Publish(model.Advice{Phi: model.PhiFull, Mode: m})
+			e.Publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: m})
 			p.Budget = retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl, Burst: 5})
 		}
 	}

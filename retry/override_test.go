@@ -24,8 +24,8 @@ func TestOverridesCreateNoTokens(t *testing.T) {
 		attempts, calls := 0, 0
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
 			if kind := rapid.SampledFrom(kinds).Draw(t, "order"); rapid.Bool().Draw(t, "changes") {
-				a := model.Advice{Phi: model.Phi(rapid.Uint16Min(1).Draw(t, "phi")), Mode: coord.Mode(rapid.IntRange(0, 2).Draw(t, "mode")), Source: model.SourceCluster}
-				var o model.Orders
+				a := model.Advice{AdmitRatio: model.Ratio(rapid.Uint16Min(1).Draw(t, "phi")), Mode: coord.Mode(rapid.IntRange(0, 2).Draw(t, "mode")), Source: model.SourceCluster}
+				var o model.Overrides
 				switch x := (&model.Override{Kind: kind}); kind {
 				case 0:
 				case model.RetriesOff:
@@ -35,7 +35,7 @@ func TestOverridesCreateNoTokens(t *testing.T) {
 				default:
 					o.Admission = x
 				}
-				e.Publish(o.Apply(a, model.Advice{Phi: model.PhiFull}, clock.Now()))
+				e.Publish(o.Apply(a, model.Advice{AdmitRatio: model.AdmitAll}, clock.Now()))
 			}
 			calls++
 			_ = retry.Do(t.Context(), p, func(context.Context) error { attempts++; return errDown })

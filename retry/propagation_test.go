@@ -174,7 +174,7 @@ func TestReasonsToDiscourageTheCaller(t *testing.T) {
 	empty := func() *retry.Budget { return retry.NewBudget(retry.BudgetConfig{Burst: -1, Ratio: -1}) }
 	off := func() *retry.Budget {
 		cl := newCluster()
-		cl.Service.Endpoint("a").Publish(model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone})
+		cl.Service.Endpoint("a").Publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone})
 		return retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl})
 	}
 	second := func(err error) func(int) error {

@@ -70,8 +70,8 @@ func TestDoObeysThePushback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := newCluster()
 		p := retry.Policy{Budget: retry.NewBudget(retry.BudgetConfig{Service: "svc", Cluster: cl, Burst: 50})}
-		cl.Service.Endpoint("a").Publish(model.Advice{Phi: model.PhiFull, Until: clock.Now() + 20*time.Second})
-		cl.Service.Endpoint("b").Publish(model.Advice{Phi: model.PhiFull, Until: clock.Now() + 8*time.Second})
+		cl.Service.Endpoint("a").Publish(model.Advice{AdmitRatio: model.AdmitAll, PushbackUntil: clock.Now() + 20*time.Second})
+		cl.Service.Endpoint("b").Publish(model.Advice{AdmitRatio: model.AdmitAll, PushbackUntil: clock.Now() + 8*time.Second})
 		start := time.Now()
 		var at []time.Duration
 		err := retry.Do(t.Context(), p, func(context.Context) error {

@@ -113,5 +113,5 @@ func newDependencies(n int, name string) (l []*dependency) {
 
 // admitRatio returns the admit ratio that is in force at a member.
 func (f *fleet) admitRatio(m *gossip.Cluster, u *dependency) float64 {
-	return upstream.Resolve(m, u.name).Endpoint(endpoints(f.pods)[0].Name).Advice().Phi.Float()
+	return upstream.Resolve(m, u.name).Endpoint(endpoints(f.pods)[0].Name).Advice().AdmitRatio.Float()
 }

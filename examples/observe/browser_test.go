@@ -337,7 +337,7 @@ func TestManyPodsInABrowser(t *testing.T) {
 	for n := range failover.MaxEndpoints {
 		upstream.Resolve(m, "payments").Endpoint(pod(n))
 	}
-	upstream.Resolve(m, "payments").Endpoint(pod(40)).Join(nil).TellAvoided(func(time.Duration) model.Avoidance {
+	upstream.Resolve(m, "payments").Endpoint(pod(40)).Join(nil).SetEjectionFunc(func(time.Duration) model.Avoidance {
 		return model.Avoidance{Share: .95, Fault: model.FaultHangs, Source: model.SourceLocal, Age: time.Minute}
 	})
 	s := httptest.NewServer(console.Handler(m, console.Options{Logger: slog.New(slog.DiscardHandler)}))

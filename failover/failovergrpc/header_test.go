@@ -92,7 +92,7 @@ func TestSubscription(t *testing.T) {
 	late := time.After(10 * time.Second)
 	for {
 		got := service.Endpoint("a").Sample()
-		if got.Totals.OK == 1 && got.Flow.Waiting == 0 {
+		if got.Totals.OK == 1 && got.Flow.InFlight == 0 {
 			return
 		}
 		select {

@@ -68,7 +68,7 @@ type shop struct {
 	front string
 	bank  *upstream.Endpoint // as payments sees it
 	class priority.Class
-	turn  criticality.Turn // these are those of the last call to the bank
+	turn  criticality.UserHash // these are those of the last call to the bank
 }
 
 func newShop(t *testing.T) *shop {
@@ -145,13 +145,13 @@ func TestClassThroughTiers(t *testing.T) {
 // are admitted, or none.
 func TestPagesAreServedWhole(t *testing.T) {
 	s := newShop(t)
-	s.bank.Publish(model.Advice{Phi: model.PhiFull / 2, Mode: coord.RetryNone, Source: model.SourceCluster, Fresh: 3})
+	s.bank.Publish(model.Advice{AdmitRatio: model.AdmitAll / 2, Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3})
 	now, whole, refused := time.Now(), 0, 0
 	for i := 0; whole < 3 || refused < 3; i++ {
 		user := fmt.Sprint("user ", i)
 		turn := userhash.Of(user, now)
-		goes, want := turn < criticality.Turn(model.PhiFull/4), 0
-		if !goes && turn < criticality.Turn(model.PhiFull/4*3) {
+		goes, want := turn < criticality.UserHash(model.AdmitAll/4), 0
+		if !goes && turn < criticality.UserHash(model.AdmitAll/4*3) {
 			continue // it depends on the others
 		}
 		if goes {

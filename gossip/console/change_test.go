@@ -114,8 +114,8 @@ func TestPlaceAndRevoke(t *testing.T) {
 	}
 }
 
-// TestOrdersRefused checks that a refused request changes nothing and gets the right status.
-func TestOrdersRefused(t *testing.T) {
+// TestOverridesRefused checks that a refused request changes nothing and gets the right status.
+func TestOverridesRefused(t *testing.T) {
 	key, pub := operatorKey(1)
 	other, _ := operatorKey(2)
 	o := console.Options{Authorize: console.Bearer(map[string]string{"ada": "s3cret"})}

@@ -97,8 +97,8 @@ type history struct {
 // fail makes a call, which times out if the endpoint's advice admits it.
 func fail(ep *upstream.Endpoint) {
 	a, spread := ep.Advice(), rand.Uint32()
-	ep.Wanted(spread)
-	if ep.Admit(a.Phi, rand.Uint32N(65536)) {
+	ep.CountDemand(spread)
+	if ep.Admit(a.AdmitRatio, rand.Uint32N(65536)) {
 		ep.Send(a, 200*time.Millisecond, false, spread).End(model.Slow, 200*time.Millisecond)
 	}
 }

@@ -28,7 +28,7 @@ func (h *handler) resolve(kind gossip.OverrideKind, typed scope.Scope) scope.Res
 func (h *handler) knownEndpoints() (known []scope.Endpoint) {
 	hosts := memberHosts(h.c.Members())
 	for _, e := range h.c.Endpoints() {
-		pod := labels.Called(e.Name)
+		pod := labels.HostName(e.Name)
 		if at, err := netip.ParseAddrPort(e.Name); err == nil && pod == "" {
 			pod = hosts[at.Addr().Unmap()]
 		}

@@ -37,7 +37,7 @@ func TestPageResolvesSpellings(t *testing.T) {
 	c, url := signingConsole(t)
 	upstream.Resolve(c, "stock").Endpoint("10.0.0.1:80")
 	upstream.Resolve(c, "stock").Endpoint("10.0.0.2:80")
-	labels.Tell(clock.Now(), "stock", map[string]string{"10.0.0.1:80": "near", "10.0.0.2:80": "far"})
+	labels.Register(clock.Now(), "stock", map[string]string{"10.0.0.1:80": "near", "10.0.0.2:80": "far"})
 	for _, tt := range []struct{ service, endpoint, want string }{
 		{"payments", "http://eu:80", "http://eu:80"},
 		{"payments", "eu:80", "http://eu:80"},

@@ -109,7 +109,7 @@ func endpoints(c *gossip.Cluster, decisions []gossip.Decision) []endpoint {
 	type key struct{ service, endpoint string }
 	last := map[key]*gossip.Decision{}
 	for i := range slices.Backward(decisions) { // oldest first, so that the newest stays in the map
-		if d := &decisions[i]; d.Avoided == nil { // ejections are shown in Endpoint.Avoided instead
+		if d := &decisions[i]; d.Avoided == nil { // ejections are shown in Endpoint.Ejection instead
 			last[key{d.Service, d.Endpoint}] = d
 		}
 	}

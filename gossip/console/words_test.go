@@ -49,10 +49,10 @@ func TestRestrictionsAtFullAdmitRatio(t *testing.T) {
 
 	var all []endpoint
 	clustertest.WithAdvice(upstream.Resolve(m, "svc"), map[string]model.Advice{
-		"well":    {Phi: model.PhiFull},
-		"off":     {Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster},
-		"limited": {Phi: model.PhiFull, Mode: coord.RetryRatio, Source: model.SourceCluster},
-		"asked":   {Phi: model.PhiFull, Until: clock.Now() + time.Hour},
+		"well":    {AdmitRatio: model.AdmitAll},
+		"off":     {AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster},
+		"limited": {AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio, Source: model.SourceCluster},
+		"asked":   {AdmitRatio: model.AdmitAll, PushbackUntil: clock.Now() + time.Hour},
 	}, func() { all = read[[]endpoint](t, at) })
 	for _, e := range all {
 		retries := map[string]string{"off": "none", "limited": "ratio", "broken": "none"}[e.Name]
@@ -99,18 +99,18 @@ func TestEjection(t *testing.T) {
 	m := live.Join(t, 1, gossip.Config{Cluster: "shop"})[0]
 	at := serve(t, console.Handler(m, quiet)).URL + "/api/v1/"
 	s := upstream.Resolve(m, "svc")
-	s.Endpoint("alone").Join(nil).TellAvoided(func(time.Duration) model.Avoidance {
+	s.Endpoint("alone").Join(nil).SetEjectionFunc(func(time.Duration) model.Avoidance {
 		return model.Avoidance{Share: .95, Fault: model.FaultSlow, Source: model.SourceLocal, Age: time.Minute}
 	})
-	s.Endpoint("slower").Join(nil).TellPart(func() model.Part { return .62 })
+	s.Endpoint("slower").Join(nil).SetWeightFunc(func() model.Part { return .62 })
 	s.Log().Add(model.Decision{Endpoint: "led", State: "closed", Phi: 1, At: time.Now()})
 	why := model.Evidence{Steward: "web-1", Reporters: 5, Failures: 3, Outcomes: 4}
 	var all []endpoint
 	var text string
 	clustertest.WithAdvice(s, map[string]model.Advice{
-		"well":   {Phi: model.PhiFull},
-		"slower": {Phi: model.PhiFull},
-		"led":    {Phi: model.PhiFull, Avoid: model.PhiOf(.99), Fault: model.FaultHangs, Avoiding: &model.Avoiding{AvoidedOn: why, AvoidedAt: clock.Now() - time.Minute}},
+		"well":   {AdmitRatio: model.AdmitAll},
+		"slower": {AdmitRatio: model.AdmitAll},
+		"led":    {AdmitRatio: model.AdmitAll, Eject: model.RatioOf(.99), Fault: model.FaultHangs, Ejection: &model.Ejection{EjectedOn: why, EjectedAt: clock.Now() - time.Minute}},
 	}, func() {
 		all = read[[]endpoint](t, at+"endpoints")
 		_, text = get(t, at+"endpoints")
@@ -126,7 +126,7 @@ func TestEjection(t *testing.T) {
 			t.Errorf("the last decision is %+v", e.Last)
 		}
 	}
-	s.Endpoint("led").Publish(model.Advice{Phi: model.PhiFull})
+	s.Endpoint("led").Publish(model.Advice{AdmitRatio: model.AdmitAll})
 	log := m.Decisions(100)
 	ceased := slices.IndexFunc(log, func(d gossip.Decision) bool { return d.Avoided != nil && d.Avoided.Share == 0 })
 	began := slices.IndexFunc(log, func(d gossip.Decision) bool { return d.Avoided != nil && d.Avoided.Share > 0 })

@@ -54,7 +54,7 @@ func (c *Cluster) service(name string) *upstream.Service {
 	if s == nil {
 		s = upstream.NewService(name)
 		s.BeginWith(func(*upstream.Endpoint) model.Advice { return healthy() })
-		s.Company().BeginAlone()
+		s.ClusterSize().BeginStandalone()
 		c.services[name] = s
 	}
 	return s
@@ -76,7 +76,7 @@ func (c *Cluster) Well(service, endpoint string) { c.set(service, endpoint, heal
 // admitted and those below it are all refused, unless through is 0 or 1.
 func (c *Cluster) Dim(service, endpoint string, through float64) {
 	a := restricted()
-	if a.Phi = model.PhiOf(min(max(through, 0), 1)); a.Phi == 0 { // an outage, so siblings take the calls
+	if a.AdmitRatio = model.RatioOf(min(max(through, 0), 1)); a.AdmitRatio == 0 { // an outage, so siblings take the calls
 		a.Evidence.Failures = a.Evidence.Outcomes
 	}
 	// The other classes are negligible, so the admit ratio applies to critical calls.
@@ -95,8 +95,8 @@ type Fault = model.Fault
 // Avoid ejects an endpoint as an outlier: nearly all first attempts go to its siblings.
 func (c *Cluster) Avoid(service, endpoint string, fault Fault) {
 	a := healthy()
-	a.Avoid, a.Fault = model.PhiOf(.97), fault
-	a.Avoiding = &model.Avoiding{AvoidedOn: evidence(), AvoidedAt: clock.Now()}
+	a.Eject, a.Fault = model.RatioOf(.97), fault
+	a.Ejection = &model.Ejection{EjectedOn: evidence(), EjectedAt: clock.Now()}
 	c.set(service, endpoint, a)
 }
 
@@ -118,12 +118,12 @@ func (c *Cluster) set(service, endpoint string, a model.Advice) {
 }
 
 func healthy() model.Advice {
-	return model.Advice{Phi: model.PhiFull, Fresh: 3, Lately: true}
+	return model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, RecentlyCoordinated: true}
 }
 
 func restricted() model.Advice {
 	return model.Advice{
-		Phi: model.PhiFull, Mode: coord.RetryNone, Fresh: 3, Lately: true, Scripted: true,
+		AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, FreshVerdicts: 3, RecentlyCoordinated: true, Scripted: true,
 		Source: model.SourceCluster, AsOf: clock.Now(), Evidence: evidence(),
 	}
 }

@@ -63,7 +63,7 @@ func (c *Cluster) routesOf(service string) (routes []string) {
 }
 
 func called(s *upstream.Service) bool {
-	return slices.ContainsFunc(s.Endpoints(), func(e *upstream.Endpoint) bool { return e.Glance(clock.Now()).Totals.Demand > 0 })
+	return slices.ContainsFunc(s.Endpoints(), func(e *upstream.Endpoint) bool { return e.Peek(clock.Now()).Totals.Demand > 0 })
 }
 
 func quoted(names []string) string {

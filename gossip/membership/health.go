@@ -218,7 +218,7 @@ type TimeoutFault struct {
 	AnswersTake time.Duration `json:"answers_take,omitempty"`
 }
 
-func (f *TimeoutFault) String() string { return monitor.Misfit(f.AnswersTake, f.CallersWait) }
+func (f *TimeoutFault) String() string { return monitor.TimeoutAdvice(f.AnswersTake, f.CallersWait) }
 
 // Unreachable is a path between this member and another one that does not work. Most likely a
 // firewall or a network policy blocks a port.

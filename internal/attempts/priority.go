@@ -11,8 +11,8 @@ import (
 
 // Priority is the criticality of a context's calls, which decides the order of load shedding.
 type Priority struct {
-	UserHash       criticality.Turn // hash of the user for whom the calls are made; 0 if unknown
-	HashFromClient bool             // the hash came from a client
+	UserHash       criticality.UserHash // hash of the user for whom the calls are made; 0 if unknown
+	HashFromClient bool                 // the hash came from a client
 	Class          criticality.Class
 	HasClass       bool              // the class was set explicitly
 	MaxClass       criticality.Class // the highest class allowed: that of the request being served
@@ -36,7 +36,7 @@ func WithPriority(ctx context.Context, change func(*Priority)) context.Context {
 // UserHash returns the user hash of the calls. Without a user, it is a random value that all calls for
 // the same incoming request share. It is 0 if there is no such request, or if this process does not
 // use classes.
-func (t *Terms) UserHash() criticality.Turn {
+func (t *Terms) UserHash() criticality.UserHash {
 	if t.Priority.UserHash > 0 || !HasClasses() {
 		return t.Priority.UserHash
 	}

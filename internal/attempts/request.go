@@ -73,14 +73,14 @@ func (r *Request) Discouraged() bool {
 
 // UserHash returns a random user hash for all calls that are made for the request. The response needs
 // all of them, so they should be shed together. It is 0 for a nil Request.
-func (r *Request) UserHash() criticality.Turn {
+func (r *Request) UserHash() criticality.UserHash {
 	if r == nil {
 		return 0
 	}
 	if r.userHash.Load() == 0 {
-		r.userHash.CompareAndSwap(0, uint32(criticality.DrawnTurn(rand.Uint32())))
+		r.userHash.CompareAndSwap(0, uint32(criticality.UserHashOf(rand.Uint32())))
 	}
-	return criticality.Turn(r.userHash.Load())
+	return criticality.UserHash(r.userHash.Load())
 }
 
 // MinDownstreamWait is the shortest wait that Waited records.

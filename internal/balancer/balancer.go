@@ -88,7 +88,7 @@ type View interface {
 	Clean(endpoint int) bool
 	// EjectedShare returns the share of the first attempts drawn for the endpoint that should go to
 	// its siblings, because it is an outlier.
-	EjectedShare(endpoint int) model.Phi
+	EjectedShare(endpoint int) model.Ratio
 	// RebalanceShare returns the share of the first attempts drawn for the endpoint that should be
 	// drawn again, because its siblings are less busy.
 	RebalanceShare(endpoint int) model.Share

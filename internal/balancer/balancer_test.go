@@ -21,7 +21,7 @@ type known struct {
 	failed                     uint64            // the endpoints that are not clean
 	openFor                    []time.Duration
 	lost                       uint64
-	avoid                      map[int]model.Phi
+	avoid                      map[int]model.Ratio
 	relief                     map[int]model.Share
 	avoidedFor                 time.Duration
 	latency                    []time.Duration
@@ -57,7 +57,7 @@ func (k *known) RebalanceShare(i int) model.Share { return k.relief[i] }
 func (k *known) RecentLatency(int) float64        { return 1 }
 func (k *known) InFlight(i int) int               { return k.calls[i] }
 func (k *known) Clean(i int) bool                 { return k.failed&(1<<i) == 0 }
-func (k *known) EjectedShare(i int) model.Phi     { return k.avoid[i] }
+func (k *known) EjectedShare(i int) model.Ratio   { return k.avoid[i] }
 func (k *known) EjectedFor(int) time.Duration     { return k.avoidedFor }
 func (k *known) Latency(i int) time.Duration      { return k.latency[i] }
 func (k *known) Unreachable(i int) bool           { return k.lost&(1<<i) != 0 }

@@ -10,7 +10,7 @@ import (
 const (
 	// probeEjectedShare is the ejected share from which an endpoint's remaining first
 	// attempts count as probes.
-	probeEjectedShare = model.PhiFull / 4 * 3
+	probeEjectedShare = model.AdmitAll / 4 * 3
 
 	probeTimeoutFactor     = 10                    // as a multiple of the siblings' latency
 	minProbeTimeout        = 50 * time.Millisecond // shortest probe timeout

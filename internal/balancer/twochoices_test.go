@@ -194,7 +194,7 @@ func TestHasSibling(t *testing.T) {
 func TestRebalancing(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	table := NewTable("", tier(4, 0))
-	v := &known{rand: random.Float64, relief: map[int]model.Share{0: model.ShareOf(.5)}, avoid: map[int]model.Phi{3: model.PhiFull - 1}}
+	v := &known{rand: random.Float64, relief: map[int]model.Share{0: model.ShareOf(.5)}, avoid: map[int]model.Ratio{3: model.AdmitAll - 1}}
 	var got [4]float64
 	const n = 100_000
 	for range n {

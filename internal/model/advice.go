@@ -11,14 +11,14 @@ import (
 // fresh verdicts and from operators' overrides. It is immutable once published, so that readers
 // need only one atomic load.
 type Advice struct {
-	Phi  Phi        // fraction of first attempts that may be sent
-	Mode coord.Mode // which retries may be sent
+	AdmitRatio Ratio      // fraction of first attempts that may be sent
+	Mode       coord.Mode // which retries may be sent
 
 	// Mix is the distribution of all members' first attempts over the criticality classes. It is
 	// zero while nothing is restricted, or if no caller uses classes. ByClass is the resulting
 	// admit ratio of each class, and is set when the advice is published.
-	Mix Mix
-	Cut Cut
+	Mix     Mix
+	ByClass ClassRatios
 
 	// Outage is the state of the shared circuit breaker. It applies even if Advisory is set.
 	Outage Outage
@@ -29,12 +29,12 @@ type Advice struct {
 	// Advisory means that AdmitRatio is informational and is not enforced. The ratio is then the
 	// cluster's estimate, or the fraction that the local concurrency limit has admitted. A process
 	// with enough traffic finds the right concurrency sooner than the cluster does.
-	Told bool
+	Advisory bool
 
 	// PeersSucceed means that two aggregators see the endpoint respond to other members. A member
 	// whose own calls get no response can then rule out that the endpoint has stalled. If Advisory
 	// is set, it is true only where requests are being lost.
-	Answers bool
+	PeersSucceed bool
 
 	// Scripted means that a test has set the advice. Calls do not wait for it to change.
 	Scripted bool
@@ -45,7 +45,7 @@ type Advice struct {
 
 	// Rebalance is the probability that the balancer picks again after it has picked this endpoint
 	// for a first attempt, because the endpoint's siblings are less loaded.
-	Relief Share
+	Rebalance Share
 
 	// Spillover is how many attempts per second this member may send to the endpoint in place of a
 	// nearer one, given the endpoint's capacity. It is 0 if the cluster has set no limit.
@@ -54,9 +54,9 @@ type Advice struct {
 	// Eject is the fraction of the endpoint's first attempts that outlier detection sends to its
 	// siblings instead, and Fault is the reason; see package outlier. Ejection holds the evidence,
 	// and may be nil while Eject is 0.
-	Avoid Phi
+	Eject Ratio
 	Fault Fault
-	*Avoiding
+	*Ejection
 
 	// FreshVerdicts is the number of aggregators whose verdict is fresh.
 	//
@@ -67,19 +67,19 @@ type Advice struct {
 	// attempts succeed, or 0 if they never have. It is needed because aggregators that report no
 	// problem may simply have seen no attempts. HealthyFrom is the start of that unbroken period of
 	// successes.
-	Fresh          int
-	Lately         bool
-	Well, WellFrom time.Duration
+	FreshVerdicts             int
+	RecentlyCoordinated       bool
+	HealthyUntil, HealthyFrom time.Duration
 
 	// RecentlyThrottled is the last advice that throttled calls, and is kept for a while after the
 	// throttling has ended; see Degraded. It is nil if the service has no other endpoint, or if
 	// Advisory is set.
-	Shaky *Advice
+	RecentlyThrottled *Advice
 
 	// Tag identifies a period with a constant AdmitRatio, and increases by one whenever the ratio
 	// changes. Generation increases by one whenever a restriction or an outage ends, which resets
 	// the local breakers. Both are set when the advice is published.
-	Tag, Era uint64
+	Tag, Generation uint64
 
 	// Evidence comes from the aggregator whose verdict was decisive. AsOf is the local time at
 	// which it was current.
@@ -88,24 +88,24 @@ type Advice struct {
 
 	// Onset records why the restriction began, and is nil while there is no restriction. It is set
 	// when the advice is published.
-	Begun *Beginning
+	Onset *Onset
 
 	// SlowFrom is the latency above which the cluster counts a success as slow, or 0 if unknown.
 	SlowFrom time.Duration
 
 	Speed Speed // latency according to the reports of all members
 
-	Usual float64 // a member's usual calls per second, to within a third; 0 if unknown
-	Fleet int     // members that call the endpoint, to within half; 0 if unknown
+	UsualRate float64 // a member's usual calls per second, to within a third; 0 if unknown
+	FleetSize int     // members that call the endpoint, to within half; 0 if unknown
 
 	// PushbackUntil is the local time until which retries to the endpoint must wait, because it has
 	// sent pushback to at least two members. It is 0 if there is no pushback. First attempts do not
 	// wait.
-	Until time.Duration
+	PushbackUntil time.Duration
 
 	// FailingMembers is the approximate number of members that have recently seen attempts fail, or
 	// 0 if unknown. The higher it is, the more widely retries are spread out in time.
-	Failing int
+	FailingMembers int
 
 	// Override is the override that decides admission, if Source is SourceOperator. Routing is the
 	// override that directs first attempts, and has no other effect.
@@ -119,9 +119,9 @@ type Advice struct {
 	// Refusal is the error for a throttled first attempt. It is prepared when the advice is
 	// published, so that refusing a call allocates nothing. If ByClass is set, Refusals holds one
 	// error per class instead, highest class first.
-	Refusal  error
-	Refusals *[criticality.Classes]error
-	Look     string // suffix of these errors that names a failing dependency, if known
+	Refusal   error
+	Refusals  *[criticality.Classes]error
+	CauseHint string // suffix of these errors that names a failing dependency, if known
 
 	// Shadow is what the cluster and operators advise while this process is in shadow mode and does
 	// not follow them. All other fields then hold the process's own decisions. It is nil outside
@@ -134,9 +134,9 @@ type Advice struct {
 }
 
 // Ejection records why and when the cluster ejected an endpoint.
-type Avoiding struct {
-	AvoidedOn Evidence
-	AvoidedAt time.Duration // local time of the ejection, at which the evidence was current
+type Ejection struct {
+	EjectedOn Evidence
+	EjectedAt time.Duration // local time of the ejection, at which the evidence was current
 }
 
 // InForce reports whether the advice restricts calls or comes from an override, even one that
@@ -145,18 +145,18 @@ func (a *Advice) InForce() bool { return a.limits() || a.Outage.Down() }
 
 // ReplacesBreaker reports whether the advice takes the place of the local breaker. Advisory advice
 // does not. Neither does the shared circuit breaker, which applies in addition to the local one.
-func (a *Advice) Binds() bool { return !a.Told && a.limits() }
+func (a *Advice) ReplacesBreaker() bool { return !a.Advisory && a.limits() }
 
 func (a *Advice) limits() bool {
-	return a.Phi < PhiFull || a.Mode != coord.RetryAll || a.Source == SourceOperator
+	return a.AdmitRatio < AdmitAll || a.Mode != coord.RetryAll || a.Source == SourceOperator
 }
 
 // OutageAdmitRatio returns the admit ratio that errors, states and logs report while the shared
 // circuit breaker is not closed. As with a local breaker, probes of an endpoint that fails fast are
 // not counted.
-func (a *Advice) Admitted() Phi {
+func (a *Advice) OutageAdmitRatio() Ratio {
 	if a.Outage.State == Unresponsive {
-		return min(a.Phi, Probed)
+		return min(a.AdmitRatio, ProbeRatio)
 	}
 	return 0
 }
@@ -170,26 +170,26 @@ func (a *Advice) RetryMode() coord.Mode {
 }
 
 // AllowsRetries reports whether any retries may be sent to the endpoint.
-func (a *Advice) Retries() bool {
-	return a.RetryMode() != coord.RetryNone && (a.Phi == PhiFull || a.Told) && (a.Shaky == nil || a.Ordered()) && !a.Outage.Down()
+func (a *Advice) AllowsRetries() bool {
+	return a.RetryMode() != coord.RetryNone && (a.AdmitRatio == AdmitAll || a.Advisory) && (a.RecentlyThrottled == nil || a.Overridden()) && !a.Outage.Down()
 }
 
 // Degraded reports whether advice is in force or the endpoint was recently throttled. A degraded
 // endpoint receives neither retries nor its siblings' calls. Otherwise, when all endpoints are
 // overloaded, the first one to recover would receive the excess of all the others until the cluster
 // reacted.
-func (a *Advice) Troubled() bool { return a.InForce() || a.Shaky != nil }
+func (a *Advice) Degraded() bool { return a.InForce() || a.RecentlyThrottled != nil }
 
 // Overridden reports whether an operator, rather than the cluster, has set AdmitRatio.
-func (a *Advice) Ordered() bool { return a.Source == SourceOperator || a.Frozen }
+func (a *Advice) Overridden() bool { return a.Source == SourceOperator || a.Frozen }
 
 // AdmitRatioOf returns the admit ratio for first attempts of class c. It is the same for all
 // classes if no caller uses them.
-func (a *Advice) Lets(c criticality.Class) Phi {
-	if a.Cut == (Cut{}) {
-		return a.Phi
+func (a *Advice) AdmitRatioOf(c criticality.Class) Ratio {
+	if a.ByClass == (ClassRatios{}) {
+		return a.AdmitRatio
 	}
-	return a.Cut[criticality.Of(c)]
+	return a.ByClass[criticality.Of(c)]
 }
 
 // RefusalOf returns the error for a throttled first attempt of class c, or nil if none has been
@@ -203,17 +203,17 @@ func (a *Advice) RefusalOf(c criticality.Class) error {
 
 // HealthyAt reports whether the given local time lies inside a period in which most attempts of
 // other members succeeded. If so, a failure at that time affected only this member.
-func (a *Advice) WellSince(at time.Duration) bool { return a.WellFrom < at && at < a.Well }
+func (a *Advice) HealthyAt(at time.Duration) bool { return a.HealthyFrom < at && at < a.HealthyUntil }
 
 // Standalone reports whether the member decides by itself because it receives too few verdicts.
-func (a *Advice) Alone() bool { return a.Told && !a.Coordinated() }
+func (a *Advice) Standalone() bool { return a.Advisory && !a.Coordinated() }
 
 // Coordinated reports whether at least two verdicts are fresh, so that the cluster can be expected
 // to act on this member's reports.
-func (a *Advice) Coordinated() bool { return a.Fresh >= 2 }
+func (a *Advice) Coordinated() bool { return a.FreshVerdicts >= 2 }
 
 // Advised returns what the cluster and operators advise, whether or not this process follows it.
-func (a *Advice) Given() *Advice {
+func (a *Advice) Advised() *Advice {
 	if a.Shadow != nil {
 		return a.Shadow
 	}

@@ -27,7 +27,7 @@ func (s ClassShares) String() string {
 }
 
 // Shares converts the ratios to their public form.
-func (c Cut) Told() ClassShares {
+func (c ClassRatios) Shares() ClassShares {
 	return ClassShares{c[0].Float(), c[1].Float(), c[2].Float(), c[3].Float()}
 }
 

@@ -38,11 +38,11 @@ func (m Mix) Shares() [criticality.Classes]float64 {
 
 // ClassRatios holds the admit ratio of each class, highest class first. The zero value means that
 // all classes are treated alike.
-type Cut [criticality.Classes]Phi
+type ClassRatios [criticality.Classes]Ratio
 
 // Split divides an overall admit ratio among the classes. Each class is admitted in full before the
 // next lower class gets anything.
-func (m Mix) Cut(ratio Phi) (c Cut) {
+func (m Mix) Split(ratio Ratio) (c ClassRatios) {
 	left := ratio.Float()
 	for i, share := range m.Shares() {
 		c[i], left = fill(share, left)
@@ -52,12 +52,12 @@ func (m Mix) Cut(ratio Phi) (c Cut) {
 
 // fill returns the fraction of a class's share that fits into the capacity, and the capacity that
 // remains.
-func fill(share, capacity float64) (Phi, float64) {
+func fill(share, capacity float64) (Ratio, float64) {
 	switch {
 	case capacity < 1e-9: // only a rounding error remains
 		return 0, 0
 	case share > capacity:
-		return PhiOf(capacity / share), 0
+		return RatioOf(capacity / share), 0
 	}
-	return PhiFull, capacity - share
+	return AdmitAll, capacity - share
 }

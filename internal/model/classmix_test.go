@@ -21,10 +21,10 @@ func drawCounts(t *rapid.T) (n [criticality.Classes]float64) {
 // that a lower class gets nothing until the higher ones are admitted in full.
 func TestSplit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		n, phi := drawCounts(t), model.Phi(rapid.Uint16().Draw(t, "phi"))
+		n, phi := drawCounts(t), model.Ratio(rapid.Uint16().Draw(t, "phi"))
 		m := model.MixOf(n)
 		sum, goes, all := 0., 0., 0.
-		for i, q := range m.Cut(phi) {
+		for i, q := range m.Split(phi) {
 			sum += m.Shares()[i] * q.Float()
 			goes += n[i] * q.Float()
 			all += n[i]
@@ -35,10 +35,10 @@ func TestSplit(t *testing.T) {
 		if all > 0 && math.Abs(goes/all-phi.Float()) > 1./model.MixFull {
 			t.Errorf("of %v %.4f goes, want %.4f", n, goes/all, phi.Float())
 		}
-		above := model.PhiFull
-		for _, q := range m.Cut(phi) {
-			if q > above || q > 0 && above < model.PhiFull {
-				t.Errorf("%v lets a class go before a higher one", m.Cut(phi))
+		above := model.AdmitAll
+		for _, q := range m.Split(phi) {
+			if q > above || q > 0 && above < model.AdmitAll {
+				t.Errorf("%v lets a class go before a higher one", m.Split(phi))
 			}
 			above = q
 		}
@@ -47,9 +47,9 @@ func TestSplit(t *testing.T) {
 
 // TestSplitWithoutClasses checks that callers that set no class get exactly the admit ratio.
 func TestSplitWithoutClasses(t *testing.T) {
-	for phi := range int(model.PhiFull) + 1 {
-		phi := model.Phi(phi)
-		if c := (model.Mix{}).Cut(phi); c[criticality.Of(criticality.Critical)] != phi {
+	for phi := range int(model.AdmitAll) + 1 {
+		phi := model.Ratio(phi)
+		if c := (model.Mix{}).Split(phi); c[criticality.Of(criticality.Critical)] != phi {
 			t.Fatalf("phi %d: got %v", phi, c)
 		}
 	}

@@ -20,7 +20,7 @@ type Blame struct {
 }
 
 // ChainSeparator separates the services of a cause chain, each of which has called the next.
-const Calls = " > "
+const ChainSeparator = " > "
 
 // NoneOfItsCalls is printed in place of a cause chain if none of the endpoint's own calls failed.
 // Stored logs contain these words.
@@ -36,7 +36,7 @@ func (b Blame) String() string {
 				all[i] = strconv.Quote(s)
 			}
 		}
-		name = strings.Join(all, Calls)
+		name = strings.Join(all, ChainSeparator)
 	}
 	return fmt.Sprintf("%s (%d)", name, b.Answers)
 }
@@ -55,12 +55,12 @@ type Because struct {
 
 // MostBlamed returns the cause that most failed responses report. all must be sorted by descending
 // frequency.
-func Most(all []Blame) (b Because) {
+func MostBlamed(all []Blame) (b Because) {
 	for _, x := range all {
 		b.Answered += x.Answers
 	}
 	if len(all) > 0 {
-		b.Services, b.Named = strings.Join(all[0].Services, Calls), all[0].Answers
+		b.Services, b.Named = strings.Join(all[0].Services, ChainSeparator), all[0].Answers
 	}
 	return b
 }

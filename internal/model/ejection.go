@@ -40,20 +40,20 @@ func (a Avoidance) String() string {
 
 // Ejected describes the cluster's ejection of the endpoint. It returns the zero Avoidance if there
 // is none.
-func (a *Advice) Avoided(now time.Duration) Avoidance {
-	if a.Avoid == 0 {
+func (a *Advice) Ejected(now time.Duration) Avoidance {
+	if a.Eject == 0 {
 		return Avoidance{}
 	}
-	is := Avoidance{Share: a.Avoid.Float(), Fault: a.Fault, Source: SourceCluster}
-	if a.Avoiding != nil {
-		is.Age, is.Evidence = max(now-a.AvoidedAt, 0), a.AvoidedOn
+	is := Avoidance{Share: a.Eject.Float(), Fault: a.Fault, Source: SourceCluster}
+	if a.Ejection != nil {
+		is.Age, is.Evidence = max(now-a.EjectedAt, 0), a.EjectedOn
 	}
 	return is
 }
 
 // CombineEjections merges the cluster's ejection of an endpoint with the local one. The larger
 // share applies. The cluster's explanation is preferred, because it is the same on all members.
-func Both(cluster, own Avoidance) Avoidance {
+func CombineEjections(cluster, own Avoidance) Avoidance {
 	if cluster.Share == 0 {
 		return own
 	}

@@ -5,7 +5,7 @@ import "math"
 // FailureRuns tracks consecutive failures at one endpoint, and tests whether a run of them can be
 // explained by the error rate. When a fraction of the calls begins to fail, its estimate of that
 // rate adapts quickly, however many calls succeeded before.
-type Rows struct {
+type FailureRuns struct {
 	Last uint32 // length of the current run
 
 	ok                uint32  // successes in the rolling window at the last failure
@@ -14,7 +14,7 @@ type Rows struct {
 
 // Add records a failure. inRow is the number of consecutive failures including this one, and ok is
 // the number of successes in the rolling window.
-func (r *Rows) Add(inRow, ok uint32) {
+func (r *FailureRuns) Add(inRow, ok uint32) {
 	if inRow <= r.Last {
 		fade(&r.failed, &r.succeeded, r.Last)
 		fade(&r.succeeded, &r.failed, max(ok, r.ok+1)-r.ok)
@@ -34,7 +34,7 @@ func fade(sum, other *float64, n uint32) {
 // given the error rate before it. That rate is the higher of the recent rate and the rate in the
 // rolling window, which contains failed failures. Both rates assume ten extra successes, because
 // there are few samples at first.
-func (r *Rows) ByChance(failed uint32) bool {
+func (r *FailureRuns) ByChance(failed uint32) bool {
 	before := max(float64(failed)-float64(r.Last), 0) // a run may outlast the rolling window
 	fail := max(r.failed/(r.failed+r.succeeded+10), before/(before+float64(r.ok)+10))
 	return math.Pow(fail, float64(r.Last)) > 1e-7

@@ -9,7 +9,7 @@ import (
 
 // window counts outcomes as a breaker does, but never forgets any.
 type window struct {
-	rows              model.Rows
+	rows              model.FailureRuns
 	ok, failed, inRow uint32
 }
 

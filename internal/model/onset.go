@@ -9,7 +9,7 @@ import (
 
 // Onset records the evidence on which a restriction began. It is kept because the evidence of the
 // current advice often covers only the latest probes.
-type Beginning struct {
+type Onset struct {
 	Evidence Evidence
 	At       time.Duration // local time at which the evidence was current
 }
@@ -19,24 +19,24 @@ type Beginning struct {
 const onsetGatherPeriod = time.Second
 
 // CarryOnset sets a.Onset, given the previous advice: it keeps, updates or restarts the onset.
-func (a *Advice) BeginFrom(was *Advice) {
-	b := was.Begun
+func (a *Advice) CarryOnset(was *Advice) {
+	b := was.Onset
 	switch {
 	case !a.InForce() || a.Source == SourceOperator:
-		a.Begun = nil
-	case b == nil, a.Phi < PhiFull && was.Phi == PhiFull && !was.Outage.Down(), a.Outage.Down() && !was.Outage.Down() && was.Phi == PhiFull, b.Evidence.Outcomes == 0:
-		a.Begun = &Beginning{a.Evidence, a.AsOf}
+		a.Onset = nil
+	case b == nil, a.AdmitRatio < AdmitAll && was.AdmitRatio == AdmitAll && !was.Outage.Down(), a.Outage.Down() && !was.Outage.Down() && was.AdmitRatio == AdmitAll, b.Evidence.Outcomes == 0:
+		a.Onset = &Onset{a.Evidence, a.AsOf}
 	case a.AsOf-b.At < onsetGatherPeriod && a.Evidence.Failures > b.Evidence.Failures:
-		a.Begun = &Beginning{a.Evidence, b.At}
+		a.Onset = &Onset{a.Evidence, b.At}
 	default:
-		a.Begun = b
+		a.Onset = b
 	}
 }
 
 // OnsetEvidence returns the evidence on which the restriction began, and its age. It returns zero
 // values if the current Evidence is not noticeably newer.
-func (a *Advice) Began(now time.Duration) (e Evidence, ago time.Duration) {
-	if b := a.Begun; b != nil && b.Evidence.Outcomes > 0 && a.AsOf-b.At >= onsetGatherPeriod {
+func (a *Advice) OnsetEvidence(now time.Duration) (e Evidence, ago time.Duration) {
+	if b := a.Onset; b != nil && b.Evidence.Outcomes > 0 && a.AsOf-b.At >= onsetGatherPeriod {
 		return b.Evidence, max(now-b.At, 0)
 	}
 	return Evidence{}, 0

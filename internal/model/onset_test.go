@@ -11,7 +11,7 @@ import (
 // onset, regardless of the latest probes.
 func TestOnset(t *testing.T) {
 	const second = time.Second
-	is := &Advice{Phi: PhiFull}
+	is := &Advice{AdmitRatio: AdmitAll}
 	for _, tc := range []struct {
 		at                 time.Duration
 		phi                float64
@@ -31,13 +31,13 @@ func TestOnset(t *testing.T) {
 		{at: 40 * second, phi: 1, mode: coord.RetryRatio, by: SourceCluster, failures: 5, outcomes: 20, want: "5 of 20 attempts timed out"},
 		{at: 45 * second, phi: .2, mode: coord.RetryNone, by: SourceCluster, failures: 20, outcomes: 20, want: "20 of 20 attempts timed out"},
 	} {
-		next := &Advice{Phi: PhiOf(tc.phi), Mode: tc.mode, Source: tc.by, AsOf: tc.at, Evidence: Evidence{Failures: tc.failures, Silent: tc.failures, Outcomes: tc.outcomes}}
-		next.BeginFrom(is)
+		next := &Advice{AdmitRatio: RatioOf(tc.phi), Mode: tc.mode, Source: tc.by, AsOf: tc.at, Evidence: Evidence{Failures: tc.failures, Silent: tc.failures, Outcomes: tc.outcomes}}
+		next.CarryOnset(is)
 		is = next
 		if tc.want == "" {
 			continue
 		}
-		began, ago := is.Began(tc.at)
+		began, ago := is.OnsetEvidence(tc.at)
 		if got := Reason(is.Evidence, began, ago); got != tc.want {
 			t.Errorf("after %v: %s, want %s", tc.at, got, tc.want)
 		}

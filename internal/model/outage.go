@@ -9,7 +9,7 @@ type Outage struct {
 	// probe. Aggregators set it so that the probes of all members add up to the fleet's probe rate.
 	// If the breaker is closed, a value above 0 means that members must not infer an outage from
 	// timeouts, as they do for verdicts of earlier releases.
-	ProbeChance Phi
+	ProbeChance Ratio
 }
 
 // OutageState is a state of the shared circuit breaker. A higher value is more restrictive.

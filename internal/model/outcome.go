@@ -12,24 +12,24 @@ const (
 )
 
 // AttemptResult describes how an attempt ended, from the sender's point of view.
-type Ending struct {
-	OK       bool
-	Excused  bool // the attempt failed through no fault of the endpoint
-	TimedOut bool
-	Left     bool // the caller stopped waiting, whatever the result
-	Overdue  bool // the attempt had already taken longer than expected by then
+type AttemptResult struct {
+	OK         bool
+	Excused    bool // the attempt failed through no fault of the endpoint
+	TimedOut   bool
+	CallerLeft bool // the caller stopped waiting, whatever the result
+	Overdue    bool // the attempt had already taken longer than expected by then
 }
 
 // Outcome classifies the result as evidence about the endpoint.
-func (e Ending) Outcome() Outcome {
+func (e AttemptResult) Outcome() Outcome {
 	switch {
-	case e.Left && !e.Overdue:
+	case e.CallerLeft && !e.Overdue:
 		return Neutral
 	case e.OK:
 		return Success
 	case e.Excused:
 		return Neutral
-	case e.Left, e.TimedOut:
+	case e.CallerLeft, e.TimedOut:
 		return Slow
 	}
 	return Failure

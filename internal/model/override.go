@@ -34,7 +34,7 @@ func (o *Override) String() string {
 
 // DescribeOverride describes an override and how long it has been in force in this process or, if
 // it is revoked, how long ago it ended.
-func Ordered(o *Override, age time.Duration) string {
+func DescribeOverride(o *Override, age time.Duration) string {
 	if o.Revoked {
 		return fmt.Sprintf("%v; that ended %s ago, and traffic is restored gradually", o, clock.Format(age))
 	}

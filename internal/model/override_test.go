@@ -30,13 +30,13 @@ func TestOverridePrecedence(t *testing.T) {
 	all := []*model.Override{service, early, late, drain, prefer, retries, foreign}
 	rapid.Check(t, func(t *rapid.T) {
 		all := rapid.Permutation(all).Draw(t, "orders")
-		if o := model.OrdersOn(all, "svc", "a"); o != (model.Orders{Admission: late, Retries: retries, Routing: prefer}) {
+		if o := model.OverridesOn(all, "svc", "a"); o != (model.Overrides{Admission: late, Retries: retries, Routing: prefer}) {
 			t.Fatalf("on a: %+v", o)
 		}
-		if o := model.OrdersOn(all, "svc", "b"); o != (model.Orders{Admission: service, Retries: retries}) {
+		if o := model.OverridesOn(all, "svc", "b"); o != (model.Overrides{Admission: service, Retries: retries}) {
 			t.Fatalf("on b: %+v", o)
 		}
-		if o := model.OrdersOn(all, "third", "a"); o != (model.Orders{}) {
+		if o := model.OverridesOn(all, "third", "a"); o != (model.Overrides{}) {
 			t.Fatalf("on another service: %+v", o)
 		}
 	})
@@ -45,25 +45,25 @@ func TestOverridePrecedence(t *testing.T) {
 // TestOverridesApplied checks that an override takes precedence over the cluster only in the aspect
 // that it controls.
 func TestOverridesApplied(t *testing.T) {
-	advice := model.Advice{Phi: model.PhiOf(.25), Mode: coord.RetryRatio, Source: model.SourceCluster, Fresh: 3, Evidence: model.Evidence{Outcomes: 9}}
-	frozen := model.Advice{Phi: model.PhiOf(.5), Mode: coord.RetryAll}
+	advice := model.Advice{AdmitRatio: model.RatioOf(.25), Mode: coord.RetryRatio, Source: model.SourceCluster, FreshVerdicts: 3, Evidence: model.Evidence{Outcomes: 9}}
+	frozen := model.Advice{AdmitRatio: model.RatioOf(.5), Mode: coord.RetryAll}
 	x := func(kind model.OverrideKind) *model.Override { return &model.Override{Kind: kind} }
 	for _, tc := range []struct {
-		orders model.Orders
+		orders model.Overrides
 		phi    float64
 		mode   coord.Mode
 		source model.Source
 	}{
-		{model.Orders{}, .25, coord.RetryRatio, model.SourceCluster},
-		{model.Orders{Admission: x(model.ForceClosed)}, 1, coord.RetryAll, model.SourceOperator},
-		{model.Orders{Admission: x(model.ForceOpen)}, 0, coord.RetryNone, model.SourceOperator},
-		{model.Orders{Admission: x(model.Freeze)}, .5, coord.RetryAll, model.SourceOperator},
-		{model.Orders{Retries: x(model.RetriesOff)}, .25, coord.RetryRatio, model.SourceCluster},
-		{model.Orders{Admission: x(model.ForceClosed), Retries: x(model.RetriesOff)}, 1, coord.RetryAll, model.SourceOperator},
-		{model.Orders{Routing: x(model.Drain)}, .25, coord.RetryRatio, model.SourceCluster},
+		{model.Overrides{}, .25, coord.RetryRatio, model.SourceCluster},
+		{model.Overrides{Admission: x(model.ForceClosed)}, 1, coord.RetryAll, model.SourceOperator},
+		{model.Overrides{Admission: x(model.ForceOpen)}, 0, coord.RetryNone, model.SourceOperator},
+		{model.Overrides{Admission: x(model.Freeze)}, .5, coord.RetryAll, model.SourceOperator},
+		{model.Overrides{Retries: x(model.RetriesOff)}, .25, coord.RetryRatio, model.SourceCluster},
+		{model.Overrides{Admission: x(model.ForceClosed), Retries: x(model.RetriesOff)}, 1, coord.RetryAll, model.SourceOperator},
+		{model.Overrides{Routing: x(model.Drain)}, .25, coord.RetryRatio, model.SourceCluster},
 	} {
 		a := tc.orders.Apply(advice, frozen, time.Second)
-		if a.Phi != model.PhiOf(tc.phi) || a.Mode != tc.mode || a.Source != tc.source || a.Fresh != 3 || a.Routing != tc.orders.Routing {
+		if a.AdmitRatio != model.RatioOf(tc.phi) || a.Mode != tc.mode || a.Source != tc.source || a.FreshVerdicts != 3 || a.Routing != tc.orders.Routing {
 			t.Errorf("%+v: %+v", tc.orders, a)
 		}
 		if op := tc.source == model.SourceOperator; (a.Override != nil) != op || op != (a.AsOf == time.Second) || op == (a.Evidence.Outcomes == 9) {
@@ -73,18 +73,18 @@ func TestOverridesApplied(t *testing.T) {
 		if want := map[bool]coord.Mode{false: tc.mode, true: coord.RetryNone}[off]; a.RetryMode() != want || off != (a.RetriesOffAt == time.Second) {
 			t.Errorf("%+v: retries %v since %v", tc.orders, a.RetryMode(), a.RetriesOffAt)
 		}
-		if a.Ordered() != (tc.orders.Admission != nil) {
-			t.Errorf("%+v: ordered %v", tc.orders, a.Ordered())
+		if a.Overridden() != (tc.orders.Admission != nil) {
+			t.Errorf("%+v: ordered %v", tc.orders, a.Overridden())
 		}
 	}
 	// If the cluster restricts nothing, a freeze can only keep the state of the local breaker.
-	well := model.Advice{Phi: model.PhiFull, Source: model.SourceLocal}
-	freeze := model.Orders{Admission: x(model.Freeze)}
-	if a := freeze.Apply(advice, well, time.Second); a.InForce() || !a.Frozen || !a.Ordered() || a.Override == nil || a.AsOf != time.Second {
+	well := model.Advice{AdmitRatio: model.AdmitAll, Source: model.SourceLocal}
+	freeze := model.Overrides{Admission: x(model.Freeze)}
+	if a := freeze.Apply(advice, well, time.Second); a.InForce() || !a.Frozen || !a.Overridden() || a.Override == nil || a.AsOf != time.Second {
 		t.Errorf("frozen while all was well: %+v", a)
 	}
-	off := model.Orders{Retries: x(model.RetriesOff)}
-	if a := off.Apply(model.Advice{Phi: model.PhiFull}, well, 0); a.InForce() || a.RetryMode() != coord.RetryNone {
+	off := model.Overrides{Retries: x(model.RetriesOff)}
+	if a := off.Apply(model.Advice{AdmitRatio: model.AdmitAll}, well, 0); a.InForce() || a.RetryMode() != coord.RetryNone {
 		t.Errorf("without retries: %+v", a)
 	}
 }
@@ -92,18 +92,18 @@ func TestOverridesApplied(t *testing.T) {
 // TestEachKindDoesSomething checks that the table of kinds is complete: an override of each kind
 // has an effect, and only within its category.
 func TestEachKindDoesSomething(t *testing.T) {
-	advice := model.Advice{Phi: model.PhiOf(.25), Mode: coord.RetryRatio, Source: model.SourceCluster, Fresh: 3}
+	advice := model.Advice{AdmitRatio: model.RatioOf(.25), Mode: coord.RetryRatio, Source: model.SourceCluster, FreshVerdicts: 3}
 	for k := model.OverrideKind(1); k.Known(); k++ {
 		x := &model.Override{Service: "svc", Endpoint: "a", Kind: k}
-		o := model.OrdersOn([]*model.Override{x}, "svc", "a")
+		o := model.OverridesOn([]*model.Override{x}, "svc", "a")
 		if k.NoEndpoint() { // it decides whether the others count
 			if a := o.Apply(advice, advice, 0); a != advice || model.LocalRulesFor([]*model.Override{x}, "svc") != x {
 				t.Errorf("%v: %+v", k, a)
 			}
 			continue
 		}
-		a := o.Apply(advice, model.Advice{Phi: model.PhiFull}, time.Second)
-		admits, stops, routes := a.Phi != advice.Phi, a.Mode == advice.Mode && a.RetryMode() == coord.RetryNone, k.Route() != model.RouteUsual
+		a := o.Apply(advice, model.Advice{AdmitRatio: model.AdmitAll}, time.Second)
+		admits, stops, routes := a.AdmitRatio != advice.AdmitRatio, a.Mode == advice.Mode && a.RetryMode() == coord.RetryNone, k.Route() != model.RouteUsual
 		if n := count(admits, stops, routes); n != 1 || admits != (a.Override == x) || stops != (a.RetriesOff == x) || routes != (a.Routing == x) {
 			t.Errorf("%v: %d effects: %+v", k, n, a)
 		}
@@ -158,10 +158,10 @@ func TestOverrideKinds(t *testing.T) {
 func TestUnknownKindsAreIgnored(t *testing.T) {
 	later := &model.Override{ID: "2", Service: "svc", Endpoint: "a", Kind: 200, Issued: issued.Add(time.Hour)}
 	freeze := &model.Override{ID: "1", Service: "svc", Endpoint: "a", Kind: model.Freeze, Issued: issued}
-	if o := model.OrdersOn([]*model.Override{later}, "svc", "a"); o != (model.Orders{}) {
+	if o := model.OverridesOn([]*model.Override{later}, "svc", "a"); o != (model.Overrides{}) {
 		t.Errorf("alone: %+v", o)
 	}
-	if o := model.OrdersOn([]*model.Override{later, freeze}, "svc", "a"); o != (model.Orders{Admission: freeze}) {
+	if o := model.OverridesOn([]*model.Override{later, freeze}, "svc", "a"); o != (model.Overrides{Admission: freeze}) {
 		t.Errorf("before a freeze: %+v", o)
 	}
 	if later.Outranks(freeze) || freeze.Outranks(later) || later.Outranks(later) {

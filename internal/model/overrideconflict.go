@@ -17,7 +17,7 @@ func (o *Override) LeavesNothing(inForce []*Override, endpoints []string) (with 
 	}
 	all := append(slices.Clone(inForce), o)
 	for _, e := range endpoints {
-		on := OrdersOn(all, o.Service, e)
+		on := OverridesOn(all, o.Service, e)
 		by := on.Admission
 		if by == nil || !by.stops() {
 			by = on.Routing

@@ -50,8 +50,8 @@ var overrideKinds = [...]struct {
 	route Route // where first attempts go, for overrides in the routing category
 }{
 	Freeze:      {name: "freeze", category: admission, admit: freeze},
-	ForceClosed: {name: "force-closed", category: admission, admit: func(a, _ *Advice) { a.Phi, a.Mode, a.Avoid, a.Relief = PhiFull, coord.RetryAll, 0, 0 }},
-	ForceOpen:   {name: "force-open", category: admission, admit: func(a, _ *Advice) { a.Phi, a.Mode, a.Avoid = 0, coord.RetryNone, 0 }},
+	ForceClosed: {name: "force-closed", category: admission, admit: func(a, _ *Advice) { a.AdmitRatio, a.Mode, a.Eject, a.Rebalance = AdmitAll, coord.RetryAll, 0, 0 }},
+	ForceOpen:   {name: "force-open", category: admission, admit: func(a, _ *Advice) { a.AdmitRatio, a.Mode, a.Eject = 0, coord.RetryNone, 0 }},
 	Drain:       {name: "drain", category: routing, oneEndpoint: true, route: RouteAway},
 	Prefer:      {name: "prefer", category: routing, oneEndpoint: true, route: RouteHere},
 	RetriesOff:  {name: "retries-off", category: retries},
@@ -60,8 +60,8 @@ var overrideKinds = [...]struct {
 
 // freeze carries the previous restrictions over to the new advice.
 func freeze(a, was *Advice) {
-	a.Phi, a.Mode, a.Source, a.Frozen = was.Phi, was.Mode, SourceLocal, true
-	a.Avoid, a.Fault, a.Avoiding = was.Avoid, was.Fault, was.Avoiding
+	a.AdmitRatio, a.Mode, a.Source, a.Frozen = was.AdmitRatio, was.Mode, SourceLocal, true
+	a.Eject, a.Fault, a.Ejection = was.Eject, was.Fault, was.Ejection
 	if was.Outage.Down() {
 		a.Outage = was.Outage
 	}

@@ -3,7 +3,7 @@ package model
 import "time"
 
 // Overrides holds the overrides in force for one endpoint, at most one per category.
-type Orders struct {
+type Overrides struct {
 	Admission *Override // freeze, force-closed or force-open
 	Retries   *Override // retries-off
 	Routing   *Override // drain or prefer
@@ -36,7 +36,7 @@ func LocalRulesFor(all []*Override, service string) *Override {
 // OverridesOn selects the overrides that apply to an endpoint, one per category. An override of the
 // endpoint outranks one of the whole service; among equals, the one issued last applies. Overrides
 // of an unknown kind are ignored.
-func OrdersOn(all []*Override, service, endpoint string) (o Orders) {
+func OverridesOn(all []*Override, service, endpoint string) (o Overrides) {
 	slots := [...]**Override{admission: &o.Admission, retries: &o.Retries, routing: &o.Routing}
 	for _, x := range all {
 		if !x.Kind.Known() || x.Kind == LocalRules || x.Service != service || x.Endpoint != "" && x.Endpoint != endpoint {
@@ -77,11 +77,11 @@ func (o *Override) outranks(p *Override) bool {
 // the advice that was in force when a freeze began, and asOf is the time at which the overrides
 // took effect. An override takes precedence over the cluster and the local breaker. It never adds
 // to the retry budget: every retry still needs a token.
-func (o *Orders) Apply(a, was Advice, asOf time.Duration) Advice {
+func (o *Overrides) Apply(a, was Advice, asOf time.Duration) Advice {
 	if x := o.Admission; x != nil {
 		a.Outage = Outage{}
 		overrideKinds[x.Kind].admit(&a, &was)
-		a.Override, a.AsOf, a.Evidence, a.Told = x, asOf, Evidence{}, false
+		a.Override, a.AsOf, a.Evidence, a.Advisory = x, asOf, Evidence{}, false
 		if !a.Frozen || a.InForce() {
 			a.Source, a.Frozen = SourceOperator, false
 		}

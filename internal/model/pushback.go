@@ -8,7 +8,7 @@ const (
 
 	// PushbackTTL is how long a member reports a pushback that it has received. The pushback
 	// applies to the cluster only if two members have received one within this time.
-	PushbackTold = 5 * time.Second
+	PushbackTTL = 5 * time.Second
 )
 
 // Pushback is an endpoint's request to delay retries (Retry-After, or gRPC's retry pushback), as
@@ -21,8 +21,8 @@ type Pushback struct {
 // Pushback returns how long retries to the endpoint must wait according to the cluster; 0 if
 // they need not.
 func (a *Advice) Pushback(now time.Duration) time.Duration {
-	if a.Until == 0 {
+	if a.PushbackUntil == 0 {
 		return 0
 	}
-	return max(a.Until-now, 0)
+	return max(a.PushbackUntil-now, 0)
 }

@@ -10,7 +10,7 @@ func TestPushbackOverrulesNothing(t *testing.T) {
 	if left := (&Advice{}).Pushback(-time.Hour); left != 0 {
 		t.Errorf("%v left of none", left)
 	}
-	if a := (&Advice{Phi: PhiFull, Until: time.Hour, Failing: 100}); a.InForce() {
+	if a := (&Advice{AdmitRatio: AdmitAll, PushbackUntil: time.Hour, FailingMembers: 100}); a.InForce() {
 		t.Error("a pushback is in force")
 	}
 }

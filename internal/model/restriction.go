@@ -46,10 +46,10 @@ func (a *Advice) Restriction(l LocalState) Restriction {
 	r := Restriction{State: l.Breaker, AdmitRatio: 1, Shared: l.InOutage}
 	switch {
 	case l.InOutage && (a.Outage.State == Failing || l.Breaker == StateClosed):
-		r.DecidedBy, r.AdmitRatio = SourceCluster, a.Admitted().Float()
+		r.DecidedBy, r.AdmitRatio = SourceCluster, a.OutageAdmitRatio().Float()
 		r.State = stateOf(r.AdmitRatio)
-	case a.Binds():
-		r.DecidedBy, r.AdmitRatio = a.Source, a.Phi.Float()
+	case a.ReplacesBreaker():
+		r.DecidedBy, r.AdmitRatio = a.Source, a.AdmitRatio.Float()
 		r.State = stateOf(r.AdmitRatio)
 	case l.Breaker != StateClosed:
 		if l.Breaker == StateOpen {
@@ -74,15 +74,15 @@ func (a *Advice) Restriction(l LocalState) Restriction {
 // are the states of its limiter and of its local breaker.
 func (a *Advice) RetryRule(unresponsive, open bool) (coord.Mode, Source) {
 	switch {
-	case a.RetriesOff != nil, !a.Retries() && a.Source == SourceOperator:
+	case a.RetriesOff != nil, !a.AllowsRetries() && a.Source == SourceOperator:
 		return coord.RetryNone, SourceOperator
 	case a.Outage.Down():
 		return coord.RetryNone, SourceCluster
-	case !a.Retries() && !a.InForce(): // admission control has only just ended
-		return coord.RetryNone, a.Shaky.Source
-	case !a.Retries():
+	case !a.AllowsRetries() && !a.InForce(): // admission control has only just ended
+		return coord.RetryNone, a.RecentlyThrottled.Source
+	case !a.AllowsRetries():
 		return coord.RetryNone, a.Source
-	case a.Binds():
+	case a.ReplacesBreaker():
 		return a.Mode, a.Source
 	case open && a.Frozen:
 		return coord.RetryNone, SourceOperator

@@ -4,20 +4,20 @@ import "time"
 
 // Sample is a reading of one endpoint's counters.
 type Sample struct {
-	Endpoint string
-	Phi      Phi    // the admit ratio that is currently applied
-	Ordered  bool   // an override has set the admit ratio
-	Implicit bool   `json:",omitempty"` // retry.Do without a breaker; not sent to aggregators
-	Sorts    bool   // first attempts are throttled, lowest class first
-	Mix      Mix    // class mix of the most recent first attempts
-	Tag      uint64 // see Advice.Tag
-	Timeout  time.Duration
-	Totals   Totals
-	Tagged   TagCounts
-	Pushback Pushback // received within the last PushbackTTL
-	Flow     Flow
-	Place    Place
-	Grounds  Grounds
+	Endpoint     string
+	AdmitRatio   Ratio  // the admit ratio that is currently applied
+	Overridden   bool   // an override has set the admit ratio
+	Implicit     bool   `json:",omitempty"` // retry.Do without a breaker; not sent to aggregators
+	ShedsByClass bool   // first attempts are throttled, lowest class first
+	Mix          Mix    // class mix of the most recent first attempts
+	Tag          uint64 // see Advice.Tag
+	Timeout      time.Duration
+	Totals       Totals
+	Tagged       TagCounts
+	Pushback     Pushback // received within the last PushbackTTL
+	Flow         Flow
+	Place        Place
+	Grounds      Grounds
 }
 
 // Grounds is the evidence for an admit ratio below 1 that the cluster has set, as the aggregators
@@ -48,9 +48,9 @@ type Totals struct {
 type Flow struct {
 	Sent     uint64 // attempts sent
 	Need     uint64 // calls whose first attempt failed or was throttled
-	Strained uint64 // successes that were slower than at a healthy endpoint
+	SlowOK   uint64 // successes that were slower than at a healthy endpoint
 	Denied   uint64 // retries that the budget denied
-	Waiting  uint64 // in-flight attempts, except those that are long-running by design
+	InFlight uint64 // in-flight attempts, except those that are long-running by design
 	Late     uint64 // of Waiting, those that are clearly overdue
 }
 
@@ -81,9 +81,9 @@ func LatencySince(now, was time.Duration) time.Duration {
 // Place describes how a member uses an endpoint. The zero Place is that of a service without
 // zones.
 type Place struct {
-	Zone     string  // the member's zone
-	Capacity float64 // configured requests per second; 0 if unknown
-	Target   uint16  // identifies the server that is called; 0 if unknown
-	Away     bool    // the member prefers other endpoints, so its traffic here is spillover
-	Yields   bool    // its sheddable calls yield to critical-plus calls from other zones
+	Zone      string  // the member's zone
+	Capacity  float64 // configured requests per second; 0 if unknown
+	Target    uint16  // identifies the server that is called; 0 if unknown
+	Spillover bool    // the member prefers other endpoints, so its traffic here is spillover
+	Yields    bool    // its sheddable calls yield to critical-plus calls from other zones
 }

@@ -8,28 +8,28 @@ import (
 
 func TestRestriction(t *testing.T) {
 	closed, open := LocalState{Breaker: StateClosed, AdmitRatio: 1}, LocalState{Breaker: StateOpen, AdmitRatio: 1}
-	throttling := Advice{Phi: 0, Mode: coord.RetryNone, Source: SourceCluster}
+	throttling := Advice{AdmitRatio: 0, Mode: coord.RetryNone, Source: SourceCluster}
 	for name, tt := range map[string]struct {
 		advice Advice
 		local  LocalState
 		want   Restriction
 	}{
-		"healthy":                   {Advice{Phi: PhiFull}, closed, Restriction{State: StateClosed, AdmitRatio: 1}},
-		"the local breaker is open": {Advice{Phi: PhiFull}, open, Restriction{State: StateOpen, Retries: coord.RetryNone}},
+		"healthy":                   {Advice{AdmitRatio: AdmitAll}, closed, Restriction{State: StateClosed, AdmitRatio: 1}},
+		"the local breaker is open": {Advice{AdmitRatio: AdmitAll}, open, Restriction{State: StateOpen, Retries: coord.RetryNone}},
 		"a verdict that the process does not follow": {
-			Advice{Phi: Probed, Told: true, Source: SourceCluster}, LocalState{Breaker: StateClosed, AdmitRatio: 0.5, Unresponsive: true},
+			Advice{AdmitRatio: ProbeRatio, Advisory: true, Source: SourceCluster}, LocalState{Breaker: StateClosed, AdmitRatio: 0.5, Unresponsive: true},
 			Restriction{State: StateThrottled, AdmitRatio: 0.5, Retries: coord.RetryNone},
 		},
 		"the shared breaker comes before the local one": {
-			Advice{Phi: Probed, Told: true, Source: SourceCluster, Outage: Outage{State: Unresponsive}}, LocalState{Breaker: StateOpen, AdmitRatio: 1, InOutage: true},
+			Advice{AdmitRatio: ProbeRatio, Advisory: true, Source: SourceCluster, Outage: Outage{State: Unresponsive}}, LocalState{Breaker: StateOpen, AdmitRatio: 1, InOutage: true},
 			Restriction{State: StateOpen, Shared: true, DecidedBy: SourceCluster, Retries: coord.RetryNone, RetriesDecidedBy: SourceCluster},
 		},
 		"admission control has just ended": {
-			Advice{Phi: PhiFull, Shaky: &throttling}, closed,
+			Advice{AdmitRatio: AdmitAll, RecentlyThrottled: &throttling}, closed,
 			Restriction{State: StateClosed, AdmitRatio: 1, DecidedBy: SourceCluster, Retries: coord.RetryNone, RetriesDecidedBy: SourceCluster},
 		},
 		"an operator has turned retries off while the local breaker is open": {
-			Advice{Phi: PhiFull, RetriesOff: &Override{}}, open,
+			Advice{AdmitRatio: AdmitAll, RetriesOff: &Override{}}, open,
 			Restriction{State: StateOpen, Retries: coord.RetryNone, RetriesDecidedBy: SourceOperator},
 		},
 	} {

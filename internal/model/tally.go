@@ -4,17 +4,17 @@ package model
 // cumulative. The first group counts what happened. The second counts what would have happened to
 // calls made in shadow mode.
 type Tally struct {
-	Refused   uint64      // first attempts that the cluster or an operator refused
-	ByBreaker uint64      // first attempts that this process's own breaker refused
-	Held      uint64      // retries that were suppressed because none were allowed
-	Diverted  uint64      // calls that made their last attempt at another endpoint
-	ByClass   ClassCounts // Refused by class; see ClassCounts.Since
+	Refused    uint64      // first attempts that the cluster or an operator refused
+	ByBreaker  uint64      // first attempts that this process's own breaker refused
+	Suppressed uint64      // retries that were suppressed because none were allowed
+	Diverted   uint64      // calls that made their last attempt at another endpoint
+	ByClass    ClassCounts // Refused by class; see ClassCounts.Since
 
-	WouldRefuse  Spared      // first attempts that would have been refused
-	WouldHold    Spared      // retries that would have been suppressed
-	WouldDivert  uint64      // of WouldRefuse, calls that would have been diverted
-	WouldByClass ClassCounts // WouldRefuse by class
-	WouldMiss    Missed      // first attempts that this process itself refused and diverted
+	WouldRefuse   Spared      // first attempts that would have been refused
+	WouldSuppress Spared      // retries that would have been suppressed
+	WouldDivert   uint64      // of WouldRefuse, calls that would have been diverted
+	WouldByClass  ClassCounts // WouldRefuse by class
+	WouldMiss     Missed      // first attempts that this process itself refused and diverted
 }
 
 // Missed counts calls that a process in shadow mode diverted to another endpoint by its own

@@ -19,7 +19,7 @@ const ownFailure = "own"
 // not counted against it.
 func (w *Watcher) logDependency(now time.Duration, e *Endpoint) {
 	service := e.Service.Name()
-	if b := model.Most(e.Because(now)); b.Certain() && b.Services != "" {
+	if b := model.MostBlamed(e.Causes(now)); b.Certain() && b.Services != "" {
 		k := dependencyKey{service, b.Services}
 		switch t := w.dependencies[k]; {
 		case t != nil:
@@ -45,7 +45,7 @@ func (w *Watcher) logDependency(now time.Duration, e *Endpoint) {
 // causeAttrs returns a log attribute with the cause that the endpoint's failed responses report, if
 // enough of them agree.
 func causeAttrs(now time.Duration, e *Endpoint) []slog.Attr {
-	b := model.Most(e.Because(now))
+	b := model.MostBlamed(e.Causes(now))
 	switch {
 	case !b.Certain():
 		return nil

@@ -19,7 +19,7 @@ func TestDependencyIsLogged(t *testing.T) {
 		for range lasting / tick {
 			for _, e := range pods {
 				for _, word := range words {
-					e.Named(now, word)
+					e.RecordCause(now, word)
 				}
 				w.LogDependency(now, e)
 			}

@@ -77,7 +77,7 @@ func (s *Service) diagnoseCause() diagnosis {
 // AgreedChain returns the cause chain that at least 80 % of the reports, and no fewer than least,
 // support. It returns nil if there is none. A report of "payments" also supports "payments > bank",
 // provided that the longer chain has at least half as many reports.
-func Agreed(names map[string]uint64, least uint64) []string {
+func AgreedChain(names map[string]uint64, least uint64) []string {
 	var all, most uint64
 	for _, n := range names {
 		all += n
@@ -86,7 +86,7 @@ func Agreed(names map[string]uint64, least uint64) []string {
 	for name, own := range names {
 		n := own
 		for other, m := range names {
-			if strings.HasPrefix(name, other+model.Calls) && m <= 2*own {
+			if strings.HasPrefix(name, other+model.ChainSeparator) && m <= 2*own {
 				n += m
 			}
 		}
@@ -97,12 +97,12 @@ func Agreed(names map[string]uint64, least uint64) []string {
 	if best == "" || most < least || 5*most < 4*all {
 		return nil
 	}
-	return strings.Split(best, model.Calls)
+	return strings.Split(best, model.ChainSeparator)
 }
 
 // FaultPhrase returns the predicate of a sentence about an endpoint that was ejected for the fault
 // f.
-func Does(f model.Fault) string {
+func FaultPhrase(f model.Fault) string {
 	return [...]string{"is degraded", "is failing", "is unresponsive", "is slow", "is degraded"}[min(f, model.LastFault+1)]
 }
 
@@ -131,15 +131,15 @@ func (s *Service) sentence(w *Watcher, c *counts) string {
 			pod = w.podName(s.worst.Name())
 		}
 	}
-	return s.Name() + " has been " + state + where + since + Why(t.downstream, t.chain, pod) + ". " + lostCalls(&c.calls)
+	return s.Name() + " has been " + state + where + since + CauseSuffix(t.downstream, t.chain, pod) + ". " + lostCalls(&c.calls)
 }
 
 // CauseSuffix returns the end of a sentence about an unhealthy service. It names the responsible
 // downstream dependency or the single unhealthy pod, as far as these are known.
-func Why(downstream bool, names []string, pod string) string {
+func CauseSuffix(downstream bool, names []string, pod string) string {
 	switch {
 	case names != nil:
-		return causechain.Look(names)
+		return causechain.Hint(names)
 	case downstream:
 		return ", because of a downstream dependency, which its own log may name"
 	case pod != "":
@@ -150,7 +150,7 @@ func Why(downstream bool, names []string, pod string) string {
 
 // podName returns the name of a pod with its address, or only the address if the name is unknown.
 func (w *Watcher) podName(address string) string {
-	name := labels.Called(address)
+	name := labels.HostName(address)
 	if name == "" && w.Cluster != nil {
 		name, _ = w.Cluster.Peer(address)
 	}

@@ -21,8 +21,8 @@ func TestEjectionIsLoggedTwice(t *testing.T) {
 	now := began
 	in := func(share float64, lasting time.Duration) {
 		e.Publish(model.Advice{
-			Phi: model.PhiFull, Fresh: 3, Avoid: model.PhiOf(share), Fault: model.FaultHangs,
-			Avoiding: &model.Avoiding{AvoidedOn: model.Evidence{Steward: "web-1", Failures: 3, Outcomes: 4, Reporters: 5}, AvoidedAt: began},
+			AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(share), Fault: model.FaultHangs,
+			Ejection: &model.Ejection{EjectedOn: model.Evidence{Steward: "web-1", Failures: 3, Outcomes: 4, Reporters: 5}, EjectedAt: began},
 		})
 		for range lasting / tick {
 			w.LogEjection(now, e)
@@ -45,7 +45,7 @@ func TestEjectionIsLoggedTwice(t *testing.T) {
 	}
 
 	found := now // by this process alone
-	e.Join(nil).TellAvoided(func(now time.Duration) model.Avoidance {
+	e.Join(nil).SetEjectionFunc(func(now time.Duration) model.Avoidance {
 		return model.Avoidance{Share: .9, Fault: model.FaultSlow, Source: model.SourceLocal, Age: now - found}
 	})
 	in(0, monitor.LocalEjectionLogDelay)

@@ -35,7 +35,7 @@ type logPeriod struct {
 // expire ends a logged period whose condition has not held for incident.QuietPeriod, and reports
 // whether it did so.
 func (s *logPeriod) expire(now time.Duration) bool {
-	if !s.logged || now-s.last < incident.Calm {
+	if !s.logged || now-s.last < incident.QuietPeriod {
 		return false
 	}
 	s.logged = false
@@ -65,7 +65,7 @@ const LocalThrottleMessage = "this process throttles calls to an endpoint"
 
 // LogEndpoint logs the conditions that have begun or ended at an endpoint. a is the cluster's
 // advice, or the process's own if it has no cluster.
-func (w *Watcher) Tell(now time.Duration, e *Endpoint, a *model.Advice) {
+func (w *Watcher) LogEndpoint(now time.Duration, e *Endpoint, a *model.Advice) {
 	if w.Log == nil {
 		return
 	}
@@ -78,8 +78,8 @@ func (w *Watcher) Tell(now time.Duration, e *Endpoint, a *model.Advice) {
 
 // logRestriction logs when calls to an endpoint become restricted, and when the restriction ends.
 func (w *Watcher) logRestriction(now time.Duration, e *Endpoint, a *model.Advice) {
-	l, shadowLocal := Line{Level: slog.LevelDebug, Throttles: a.Phi < model.PhiFull}, Line{}
-	if spike := e.Window(now).SpikeAdmitRatio; spike > 0 {
+	l, shadowLocal := Line{Level: slog.LevelDebug, Throttles: a.AdmitRatio < model.AdmitAll}, Line{}
+	if spike := e.LimiterState(now).SpikeAdmitRatio; spike > 0 {
 		l.Message = "this process throttles a spike in its own traffic to an endpoint"
 		l.Attrs, l.Warn = []slog.Attr{slog.Float64("keeps_to", spike)}, true
 	}
@@ -105,7 +105,7 @@ func (w *Watcher) logRestriction(now time.Duration, e *Endpoint, a *model.Advice
 // logTransition logs l if it begins the period t or makes it more severe, and logs the end of the
 // period.
 func (w *Watcher) logTransition(now time.Duration, e *Endpoint, t *logPeriod, l *Line) {
-	switch ongoing := t.logged && now-t.last < Abandoned; {
+	switch ongoing := t.logged && now-t.last < IdleTimeout; {
 	case l.Message == "":
 		if (t.local || !l.Unconfirmed) && t.expire(now) {
 			w.log(l.Level, "calls to an endpoint are no longer restricted", append(e.attrs(t.durationAttr()), l.Attrs...)...)
@@ -135,15 +135,15 @@ func RestrictionAttrs(a *model.Advice) []slog.Attr {
 		return nil
 	}
 	why := &a.Evidence
-	if a.Begun != nil && a.Begun.Evidence.Outcomes > 0 {
-		why = &a.Begun.Evidence
+	if a.Onset != nil && a.Onset.Evidence.Outcomes > 0 {
+		why = &a.Onset.Evidence
 	}
-	return append([]slog.Attr{slog.Float64("phi", a.Phi.Float()), slog.String("retries", a.Mode.String())}, EvidenceAttrs(why)...)
+	return append([]slog.Attr{slog.Float64("phi", a.AdmitRatio.Float()), slog.String("retries", a.Mode.String())}, EvidenceAttrs(why)...)
 }
 
 // logEjection logs when an endpoint is ejected, and when the ejection ends.
 func (w *Watcher) logEjection(now time.Duration, e *Endpoint) {
-	a := e.Avoided(now)
+	a := e.Ejection(now)
 	if a.Share == 0 && e.history == nil {
 		return
 	}
@@ -194,7 +194,7 @@ func countAttrs(e *model.Evidence) (all []slog.Attr) {
 // Release stops monitoring an endpoint that this process no longer uses, at least for now. It logs
 // that if a logged restriction or ejection is still open, which typically means that a faulty pod
 // was replaced.
-func (w *Watcher) Gone(e *Endpoint) {
+func (w *Watcher) Release(e *Endpoint) {
 	w.End(e)
 	if p := e.history; p != nil && (p.restriction.logged || p.shadowLocal.logged || p.ejection.logged) {
 		w.log(slog.LevelDebug, "this process no longer uses an endpoint that was restricted or ejected", e.attrs()...)

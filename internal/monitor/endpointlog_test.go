@@ -40,7 +40,7 @@ func TestRestrictionIsLoggedTwice(t *testing.T) {
 	e, a := endpoint("eu"), &model.Advice{}
 	now := time.Hour
 	in := func(phi float64, mode coord.Mode, lasting time.Duration) {
-		a = &model.Advice{Fresh: 3, Phi: model.PhiOf(phi), Mode: mode, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "web-1", Failures: 30, Outcomes: 40, Reporters: 5}}
+		a = &model.Advice{FreshVerdicts: 3, AdmitRatio: model.RatioOf(phi), Mode: mode, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "web-1", Failures: 30, Outcomes: 40, Reporters: 5}}
 		for range lasting / tick {
 			w.LogRestriction(now, e, a)
 			now += tick
@@ -59,7 +59,7 @@ func TestRestrictionIsLoggedTwice(t *testing.T) {
 	if log.count("\n") != 1 || log.count(begins) != 1 || log.count("retries=none steward=web-1 failures=30 outcomes=40 reporters=5") != 1 {
 		t.Errorf("told\n%s", log)
 	}
-	a = &model.Advice{Phi: model.PhiFull} // this member is cut off
+	a = &model.Advice{AdmitRatio: model.AdmitAll} // this member is cut off
 	w.LogRestriction(now+time.Minute, e, a)
 	in(1, coord.RetryAll, 2*time.Second)
 	if log.count("\n") != 2 || log.count(`level=DEBUG msg="gossip: calls to an endpoint are no longer restricted" service=payments endpoint=eu after=55.75s`) != 1 {
@@ -69,7 +69,7 @@ func TestRestrictionIsLoggedTwice(t *testing.T) {
 	if log.count("allows no retries") != 1 {
 		t.Errorf("told\n%s", log)
 	}
-	a = &model.Advice{Phi: model.PhiFull} // calls to the endpoint end, and begin again in the next trouble
+	a = &model.Advice{AdmitRatio: model.AdmitAll} // calls to the endpoint end, and begin again in the next trouble
 	w.LogRestriction(now, e, a)
 	now += time.Hour
 	in(1, coord.RetryNone, time.Second)
@@ -89,7 +89,7 @@ func TestRestrictionIsLoggedTwice(t *testing.T) {
 	for range 100 {
 		other := endpoint("us")
 		w.LogRestriction(now, other, a)
-		w.LogRestriction(now+time.Minute, other, &model.Advice{Phi: model.PhiFull, Fresh: 3})
+		w.LogRestriction(now+time.Minute, other, &model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3})
 	}
 	if n := strings.Count(log.String(), "\n"); n > 50 {
 		t.Errorf("%d lines about a hundred endpoints", n)
@@ -101,7 +101,7 @@ func TestRestrictionIsLoggedTwice(t *testing.T) {
 func TestLatencyIsLogged(t *testing.T) {
 	log := new(lines)
 	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
-	a := model.Advice{Phi: model.PhiFull / 4, Source: model.SourceCluster}
+	a := model.Advice{AdmitRatio: model.AdmitAll / 4, Source: model.SourceCluster}
 	a.Evidence = model.Evidence{Steward: "web-1", Outcomes: 3, Reporters: 4, Latency: 554 * time.Millisecond, Baseline: 15 * time.Millisecond}
 	w.LogRestriction(time.Hour, endpoint("eu"), &a)
 	a.Evidence.Failures, a.Evidence.Latency = 3, 0 // nothing has succeeded
@@ -118,25 +118,25 @@ func TestEjectedPodIsLoggedOnce(t *testing.T) {
 	log := new(lines)
 	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
 	e, now := endpoint("10.0.0.7:80"), time.Hour
-	in := func(avoid float64, phi model.Phi, mode coord.Mode, lasting time.Duration) {
-		a := model.Advice{Fresh: 3, Phi: phi, Mode: mode, Source: model.SourceCluster, Avoid: model.PhiOf(avoid), Fault: model.FaultFails}
+	in := func(avoid float64, phi model.Ratio, mode coord.Mode, lasting time.Duration) {
+		a := model.Advice{FreshVerdicts: 3, AdmitRatio: phi, Mode: mode, Source: model.SourceCluster, Eject: model.RatioOf(avoid), Fault: model.FaultFails}
 		e.Publish(a)
 		for range lasting / tick {
 			w.LogRestriction(now, e, &a)
 			now += tick
 		}
 	}
-	in(.99, model.PhiFull, coord.RetryRatio, time.Minute)
-	in(.5, model.PhiFull, coord.RetryAll, time.Minute)
+	in(.99, model.AdmitAll, coord.RetryRatio, time.Minute)
+	in(.5, model.AdmitAll, coord.RetryAll, time.Minute)
 	if log.String() != "" {
 		t.Errorf("told\n%s", log)
 	}
-	in(.5, model.PhiFull/4, coord.RetryNone, time.Minute)
-	in(.5, model.PhiFull, coord.RetryRatio, time.Minute)
+	in(.5, model.AdmitAll/4, coord.RetryNone, time.Minute)
+	in(.5, model.AdmitAll, coord.RetryRatio, time.Minute)
 	if log.count("\n") != 1 || log.count("throttles calls to an endpoint") != 1 {
 		t.Errorf("told\n%s", log)
 	}
-	in(0, model.PhiFull, coord.RetryAll, time.Minute)
+	in(0, model.AdmitAll, coord.RetryAll, time.Minute)
 	if log.count("\n") != 2 || log.count("no longer restricted") != 1 {
 		t.Errorf("told\n%s", log)
 	}
@@ -151,8 +151,8 @@ func TestSpikeIsLogged(t *testing.T) {
 	calls := func(lasts time.Duration, rate int, took time.Duration) {
 		for range int(lasts.Seconds()) * rate {
 			now += time.Second / time.Duration(rate)
-			if s, no := e.Enter(now, e.Advice(), upstream.Asker{Timeout: time.Second, Spread: uint32(now / time.Millisecond)}); no == limiter.None {
-				e.Over(now, s, model.Success, took, time.Second)
+			if s, no := e.Acquire(now, e.Advice(), upstream.Request{Timeout: time.Second, Spread: uint32(now / time.Millisecond)}); no == limiter.None {
+				e.Release(now, s, model.Success, took, time.Second)
 			}
 			if now%tick == 0 {
 				w.LogRestriction(now, e, e.Advice())

@@ -123,7 +123,7 @@ func (s *Service) resetCensus(now time.Time) {
 
 // advance updates the service's episode with the census of one tick, and logs any transition.
 func (s *Service) advance(w *Watcher) {
-	s.responseChain, s.gossipChain = Agreed(s.responseChains, minAffectedCalls), Agreed(s.gossipChains, uint64(s.affectedPods+1)/2)
+	s.responseChain, s.gossipChain = AgreedChain(s.responseChains, minAffectedCalls), AgreedChain(s.gossipChains, uint64(s.affectedPods+1)/2)
 	status := s.status(clock.Now())
 	s.tick.ok, s.tick.calls.Succeeded, s.spilled = s.ok, s.succeeded, spilled(status)
 	if s.awaitingPods && s.down == 0 && s.all > 0 {
@@ -162,7 +162,7 @@ func (s *Service) advance(w *Watcher) {
 		s.changedTicks++
 	}
 	switch {
-	case s.healthyTicks >= ticksToRecover, w.at.Sub(s.last) >= Abandoned:
+	case s.healthyTicks >= ticksToRecover, w.at.Sub(s.last) >= IdleTimeout:
 		s.endEpisode(w)
 	case s.lines == 0 && (s.healthyTicks > 0 || !s.worthLogging(w, &is) || !w.restrictionLimit.Allow()):
 	case s.lines == 0, s.changedTicks >= relogAfterTicks && s.lines < maxLinesPerEpisode, s.changedTicks >= logAfterTicks && is.extends(&s.diagnosis):
@@ -221,7 +221,7 @@ func (s *Service) attrs(c *counts) []slog.Attr {
 		all = append(all, slog.Uint64("waited", c.calls.Waited))
 	}
 	if s.diagnosis.downstream && len(s.diagnosis.chain) > 0 {
-		all = append(all, slog.String("because", strings.Join(s.diagnosis.chain, model.Calls)))
+		all = append(all, slog.String("because", strings.Join(s.diagnosis.chain, model.ChainSeparator)))
 	}
 	return all
 }

@@ -16,8 +16,8 @@ func (w *Watcher) Track(e *Endpoint, sample *model.Sample) {
 	now, was := clock.Now(), e.Totals
 	e.Totals = sample.Totals
 	e.countTimeouts(now, &was)
-	seen := incident.Seen{
-		Advice: e.Advice(), Breaker: e.Breaker(), Ejection: e.Avoided(now),
+	seen := incident.Observation{
+		Advice: e.Advice(), Breaker: e.Breaker(), Ejection: e.Ejection(now),
 		Counters: incident.Counters{Totals: sample.Totals, Tally: e.Tally(), Denied: sample.Flow.Denied},
 	}
 	if e.WatchOnly() {
@@ -43,7 +43,7 @@ func (w *Watcher) Track(e *Endpoint, sample *model.Sample) {
 	}
 	p.incidents.Skip(w.before) // the time since End, if any
 	if p.incidents.Began().IsZero() {
-		p.causesAtStart, _ = e.BecauseSince(nil)
+		p.causesAtStart, _ = e.CausesSince(nil)
 	}
 	w.emit(e, p.incidents.Tick(w.at, &seen))
 }
@@ -77,7 +77,7 @@ func (w *Watcher) complete(e *Endpoint, r *incident.Record) {
 	if r.Evidence == (model.Evidence{}) && r.Avoided > 0 {
 		r.Evidence.State = model.StateClosed // otherwise older releases would say that the local breaker had opened
 	}
-	_, r.Because = e.BecauseSince(e.history.causesAtStart)
+	_, r.Because = e.CausesSince(e.history.causesAtStart)
 	subject := r.Endpoint
 	if len(e.Service.Endpoints()) == 1 {
 		subject = r.Service

@@ -26,7 +26,7 @@ func TestEjectionIsRecorded(t *testing.T) {
 		w := member(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Record: func(r *incident.Record) { records = append(records, r) }})
 		e := endpoint("10.0.0.7:80")
 		run := func(lasts time.Duration, a model.Advice) {
-			a.Phi = model.PhiFull
+			a.AdmitRatio = model.AdmitAll
 			e.Publish(a)
 			for range lasts / tick {
 				time.Sleep(tick)
@@ -36,7 +36,7 @@ func TestEjectionIsRecorded(t *testing.T) {
 			}
 		}
 		found := model.Evidence{Steward: "web-1", Failures: 3, Outcomes: 4, Reporters: 5}
-		avoided := model.Advice{Avoid: model.PhiOf(.99), Fault: model.FaultHangs, Avoiding: &model.Avoiding{AvoidedOn: found, AvoidedAt: clock.Now()}}
+		avoided := model.Advice{Eject: model.RatioOf(.99), Fault: model.FaultHangs, Ejection: &model.Ejection{EjectedOn: found, EjectedAt: clock.Now()}}
 		run(20*time.Second, avoided)
 		avoided.Mode, avoided.Source, avoided.Evidence = coord.RetryRatio, model.SourceCluster, model.Evidence{Steward: "web-2", Outcomes: 1}
 		run(10*time.Second, avoided)
@@ -50,16 +50,16 @@ func TestEjectionIsRecorded(t *testing.T) {
 
 		since := clock.Now() // this process alone avoids it
 		own := e.Join(nil)
-		own.TellAvoided(func(now time.Duration) model.Avoidance {
+		own.SetEjectionFunc(func(now time.Duration) model.Avoidance {
 			return model.Avoidance{Share: .9, Fault: model.FaultFails, Source: model.SourceLocal, Age: now - since}
 		})
 		run(monitor.LocalEjectionLogDelay-tick, model.Advice{})
-		own.TellAvoided(func(time.Duration) model.Avoidance { return model.Avoidance{} })
+		own.SetEjectionFunc(func(time.Duration) model.Avoidance { return model.Avoidance{} })
 		run(time.Minute, model.Advice{})
 		if len(records) != 1 {
 			t.Errorf("a record of what the log does not tell: %+v", *records[1])
 		}
-		own.TellAvoided(func(time.Duration) model.Avoidance {
+		own.SetEjectionFunc(func(time.Duration) model.Avoidance {
 			return model.Avoidance{Share: .9, Fault: model.FaultFails, Source: model.SourceLocal, Age: time.Minute}
 		})
 		run(5*time.Second, model.Advice{})
@@ -82,7 +82,7 @@ func TestUnobservedGap(t *testing.T) {
 			for range lasts / tick {
 				time.Sleep(tick)
 				w.Next()
-				e.Wanted(0)
+				e.CountDemand(0)
 				w.Track(e, &model.Sample{Totals: e.Sample().Totals})
 			}
 		}

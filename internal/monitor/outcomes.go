@@ -27,7 +27,7 @@ type attempts struct{ ok, unsuccessful uint32 }
 
 // read returns the outcomes of the endpoint's attempts since the last tick.
 func (e *Endpoint) read() counts {
-	n, t, tally, downstream := &e.outcomes, &e.Totals, e.Tally(), e.Excused()
+	n, t, tally, downstream := &e.outcomes, &e.Totals, e.Tally(), e.DownstreamFailures()
 	unsent := tally.Refused + tally.ByBreaker - min(tally.Diverted, tally.Refused)
 	is, was := reading{uint32(t.OK), uint32(t.FailSlow), uint32(t.FailFast + downstream), uint32(unsent), uint32(downstream)}, n.was
 	if !n.known {
@@ -103,10 +103,10 @@ func (w *Watcher) observe(now time.Duration, e *Endpoint) {
 	if n.down = d.ok == 0 && (n.down || d.timedOut+d.failed > 0); n.down {
 		s.ensureProblem().down++
 	}
-	for _, b := range e.Because(now) {
-		s.ensureProblem().responseChains[strings.Join(b.Services, model.Calls)] += b.Answers
+	for _, b := range e.Causes(now) {
+		s.ensureProblem().responseChains[strings.Join(b.Services, model.ChainSeparator)] += b.Answers
 	}
-	a := e.Avoided(now)
+	a := e.Ejection(now)
 	ejected := a.Share > .5 && reportable(&a) && (a.Fault == model.FaultSlow || n.successes < recoveredAfter)
 	if ejected || since.unsuccessful() > since.ok {
 		x := s.ensureProblem()
@@ -116,7 +116,7 @@ func (w *Watcher) observe(now time.Duration, e *Endpoint) {
 		s.ensureProblem().affectedPods++
 		if w.Cluster != nil {
 			if _, downstream := w.Cluster.Peer(e.Name()); downstream != "" {
-				s.gossipChains[strings.Join(causechain.Services(downstream), model.Calls)]++
+				s.gossipChains[strings.Join(causechain.Services(downstream), model.ChainSeparator)]++
 			}
 		}
 	}

@@ -119,7 +119,7 @@ type Trouble struct {
 // FailingDependency returns the cause chain of the service at which most calls of this process are
 // affected, in the format of package causechain, or "" if there is none. This process's own callers
 // need it by gossip, because they may receive no response while it waits for that service.
-func (w *Watcher) Below() (chain string) {
+func (w *Watcher) FailingDependency() (chain string) {
 	var worst *Service
 	for _, s := range w.services {
 		if s.problem == nil || s.ticks < logAfterTicks || !s.widespread {
@@ -134,7 +134,7 @@ func (w *Watcher) Below() (chain string) {
 	}
 	is := worst.diagnose()
 	for _, name := range slices.Backward(append([]string{worst.Name()}, is.chain...)) {
-		chain = causechain.Say([]causechain.Cause{{Service: name, Below: chain}})
+		chain = causechain.Encode([]causechain.Cause{{Service: name, Downstream: chain}})
 	}
 	return chain
 }

@@ -35,7 +35,7 @@ func newEvening(t *testing.T, service string) *caller {
 }
 
 func (v *caller) pod(name string) *monitor.Endpoint {
-	labels.Tell(clock.Now(), v.service.Name(), map[string]string{name: "dns"})
+	labels.Register(clock.Now(), v.service.Name(), map[string]string{name: "dns"})
 	return &monitor.Endpoint{Service: v.service, Endpoint: v.service.Endpoint(name)}
 }
 
@@ -55,7 +55,7 @@ func (v *caller) run(lasts time.Duration, ok, silent, failed uint64, do ...func(
 			e.Totals = e.Sample().Totals
 		}
 		for _, e := range v.pods {
-			v.w.Tell(clock.Now(), e, &model.Advice{Phi: model.PhiFull, Fresh: 3})
+			v.w.LogEndpoint(clock.Now(), e, &model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3})
 		}
 	}
 }
@@ -159,8 +159,8 @@ func TestIntermediateServiceIsNotBlamed(t *testing.T) {
 		say := func(words ...string) func(*monitor.Endpoint) {
 			return func(e *monitor.Endpoint) {
 				for _, word := range words {
-					e.Excuse(0)
-					e.Named(clock.Now(), word)
+					e.RecordDownstreamFailure(0)
+					e.RecordCause(clock.Now(), word)
 				}
 			}
 		}
@@ -174,23 +174,23 @@ func TestIntermediateServiceIsNotBlamed(t *testing.T) {
 		v.w.Cluster = clusterlog.Cluster(func(string) (string, string) { return "", below })
 		v.run(time.Minute, 5, 0, 0)
 		v.run(time.Second, 0, 3, 0)
-		if v.run(tick, 0, 3, 0); v.w.Below() != "orders" {
-			t.Errorf("others hear of %q", v.w.Below())
+		if v.run(tick, 0, 3, 0); v.w.FailingDependency() != "orders" {
+			t.Errorf("others hear of %q", v.w.FailingDependency())
 		}
 		below = "payments bank"
 		v.run(10*time.Second, 0, 3, 0)
 		v.wants(`gossip: orders has been unresponsive since ` + at + `, because its calls to payments fail, and those of payments to bank fail: look at bank\. `)
-		if v.w.Below() != "orders payments bank" {
-			t.Errorf("others hear of %q", v.w.Below())
+		if v.w.FailingDependency() != "orders payments bank" {
+			t.Errorf("others hear of %q", v.w.FailingDependency())
 		}
-		if refusals := v.pods[0].Look(clock.Now()); refusals != ", because its calls to payments fail, and those of payments to bank fail: look at bank" {
+		if refusals := v.pods[0].CauseHint(clock.Now()); refusals != ", because its calls to payments fail, and those of payments to bank fail: look at bank" {
 			t.Errorf("refusals say %q", refusals)
 		}
 		below = "payments bank ledger" // its pods have found out more
 		v.run(2*time.Second, 0, 3, 0)
 		v.wants(`orders has been unresponsive since ` + at + `, because its calls to payments fail, and those of payments to bank fail, and those of bank to ledger fail: look at ledger\. `)
 
-		if v.run(10*time.Second, 5, 0, 0); v.pods[0].Look(clock.Now()) != "" {
+		if v.run(10*time.Second, 5, 0, 0); v.pods[0].CauseHint(clock.Now()) != "" {
 			t.Error("refusals still say where to look")
 		}
 
@@ -213,7 +213,7 @@ func TestOneBadPod(t *testing.T) {
 		})
 		v.run(time.Minute, 5, 0, 0)
 		avoid := func(share float64) {
-			v.pods[0].Publish(model.Advice{Phi: model.PhiFull, Fresh: 3, Avoid: model.PhiOf(share), Fault: model.FaultSlow})
+			v.pods[0].Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(share), Fault: model.FaultSlow})
 		}
 		avoid(.99)
 		v.run(2*time.Second, 5, 0, 0) // it restarts
@@ -238,7 +238,7 @@ func TestBadPodAfterAnOutage(t *testing.T) {
 		v.run(10*time.Second, 0, 0, 2)
 		v.run(3*time.Minute, 5, 0, 0)
 		v.wants(`payments has been failing on all 3 pods`, `payments has recovered`)
-		v.pods[0].Publish(model.Advice{Phi: model.PhiFull, Fresh: 3, Avoid: model.PhiOf(.99), Fault: model.FaultSlow})
+		v.pods[0].Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(.99), Fault: model.FaultSlow})
 		v.run(20*time.Second, 5, 0, 0)
 		v.wants(`payments has been slow on 1 of 3 pods`)
 	})
@@ -250,10 +250,10 @@ func TestOldVerdict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := newEvening(t, "payments")
 		v.run(time.Minute, 5, 0, 0)
-		v.pods[0].Publish(model.Advice{Phi: model.PhiFull, Fresh: 3, Avoid: model.PhiOf(.99), Fault: model.FaultFails})
+		v.pods[0].Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, Eject: model.RatioOf(.99), Fault: model.FaultFails})
 		v.run(time.Minute, 5, 0, 0)
 		v.wants()
-		v.pods[0].Publish(model.Advice{Phi: model.PhiFull, Fresh: 3})
+		v.pods[0].Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3})
 		v.run(5*time.Second, 0, 0, 2)
 		v.wants(`payments has been failing on all 3 pods since`)
 		v.run(70*time.Second, 0, 0, 0)

@@ -23,28 +23,28 @@ func TestShadowIsLogged(t *testing.T) {
 		log := new(lines)
 		w := member(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Record: func(r *incident.Record) { records = append(records, r) }})
 		e := endpoint("eu")
-		e.Service.Shadow(upstream.ShadowByOrder, true)
+		e.Service.Shadow(upstream.ShadowByOverride, true)
 		run := func(hangs bool, cluster model.Advice, lasts time.Duration) {
 			e.Publish(cluster)
 			for range lasts / tick {
 				for range 10 {
-					s, no := e.Enter(clock.Now(), e.Advice(), upstream.Asker{Timeout: time.Second})
+					s, no := e.Acquire(clock.Now(), e.Advice(), upstream.Request{Timeout: time.Second})
 					switch {
 					case no != limiter.None:
 					case hangs:
-						time.AfterFunc(time.Second, func() { e.Over(clock.Now(), s, model.Slow, time.Second, time.Second) })
+						time.AfterFunc(time.Second, func() { e.Release(clock.Now(), s, model.Slow, time.Second, time.Second) })
 					default:
-						e.Over(clock.Now(), s, model.Success, time.Millisecond, time.Second)
+						e.Release(clock.Now(), s, model.Success, time.Millisecond, time.Second)
 					}
 				}
 				time.Sleep(tick)
 				w.Next()
 				sample := e.Sample()
 				w.Track(e, &sample)
-				w.Tell(clock.Now(), e, e.Advice().Given())
+				w.LogEndpoint(clock.Now(), e, e.Advice().Advised())
 			}
 		}
-		well := model.Advice{Phi: model.PhiFull, Fresh: 3}
+		well := model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3}
 		run(false, well, 5*time.Second)
 		if log.String() != "" {
 			t.Errorf("told of nothing\n%s", log)
@@ -55,7 +55,7 @@ func TestShadowIsLogged(t *testing.T) {
 			t.Errorf("told\n%s", log)
 		}
 		would := model.Advice{
-			Phi: model.PhiOf(.1), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "web-1", Failures: 41, Outcomes: 60, Reporters: 3},
+			AdmitRatio: model.RatioOf(.1), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "web-1", Failures: 41, Outcomes: 60, Reporters: 3},
 		}
 		run(true, would, 2*time.Second)
 		const itWould = `level=WARN msg="gossip: the cluster throttles calls to an endpoint" service=payments endpoint=eu phi=0.1`
@@ -81,25 +81,25 @@ func testLocalLimitIsLogged(t *testing.T) {
 	log := new(lines)
 	w := member(monitor.Watcher{Member: &monitor.Member{Name: "m"}, Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})), Record: func(r *incident.Record) { records = append(records, r) }})
 	e := endpoint("eu")
-	e.Publish(model.Advice{Phi: model.PhiFull, Fresh: 3, Lately: true, Told: true})
+	e.Publish(model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3, RecentlyCoordinated: true, Advisory: true})
 	calls := func(lasts time.Duration, o model.Outcome, took time.Duration) {
 		var open []limiter.Permit
 		for range lasts / tick {
 			time.Sleep(tick)
 			now := clock.Now()
 			for _, s := range open {
-				e.Over(now, s, o, took, time.Second)
+				e.Release(now, s, o, took, time.Second)
 			}
 			open = nil
 			for range 20 {
-				if s, no := e.Enter(now, e.Advice(), upstream.Asker{Timeout: time.Second}); no == limiter.None {
+				if s, no := e.Acquire(now, e.Advice(), upstream.Request{Timeout: time.Second}); no == limiter.None {
 					open = append(open, s)
 				}
 			}
 			w.Next()
 			sample := e.Sample()
 			w.Track(e, &sample)
-			w.Tell(now, e, e.Advice())
+			w.LogEndpoint(now, e, e.Advice())
 		}
 	}
 	calls(5*time.Second, model.Success, time.Millisecond)

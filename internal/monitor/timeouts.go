@@ -50,7 +50,7 @@ func (w *Watcher) logNeverResponded(now time.Duration, e *Endpoint) {
 		return
 	}
 	v, timeout := &e.history.timeouts, e.AttemptTimeout()
-	if timeout == 0 || v.attempts < minTimeoutRunAttempts || v.last-v.since < minTimeoutRunDuration || now-v.last >= Abandoned || !w.restrictionLimit.Allow() {
+	if timeout == 0 || v.attempts < minTimeoutRunAttempts || v.last-v.since < minTimeoutRunDuration || now-v.last >= IdleTimeout || !w.restrictionLimit.Allow() {
 		return
 	}
 	s.loggedNeverResponded = true
@@ -61,10 +61,10 @@ func (w *Watcher) logNeverResponded(now time.Duration, e *Endpoint) {
 // logUnsuitableTimeout logs, once per service, that its AttemptTimeout is too short or too long. It
 // waits until no service has a logged problem, so as not to distract from one.
 func (w *Watcher) logUnsuitableTimeout(s *Service) {
-	if m := s.Timing().Misfit(); !s.loggedUnsuitable && m != (upstream.Misfit{}) && !slices.ContainsFunc(w.services, (*Service).problemLogged) {
+	if m := s.Timing().Mismatch(); !s.loggedUnsuitable && m != (upstream.TimeoutMismatch{}) && !slices.ContainsFunc(w.services, (*Service).problemLogged) {
 		s.loggedUnsuitable = true
 		w.log(slog.LevelInfo, "the AttemptTimeout of a service is unsuitable",
-			slog.String("service", s.Name()), slog.Duration("timeout", m.Timeout), slog.String("why", Misfit(m.Takes, m.Waits)))
+			slog.String("service", s.Name()), slog.Duration("timeout", m.Timeout), slog.String("why", TimeoutAdvice(m.Latency, m.CallerTimeout)))
 	}
 }
 
@@ -72,7 +72,7 @@ func (w *Watcher) logUnsuitableTimeout(s *Service) {
 // the 95th percentile if the timeout is too short, and 0 otherwise. It excludes slow responses that
 // the timeout cut off, so the suggestion is twice as long. If the timeout is too long, the
 // suggestion fits two attempts into callerTimeout with some time to spare.
-func Misfit(latency, callerTimeout time.Duration) string {
+func TimeoutAdvice(latency, callerTimeout time.Duration) string {
 	if latency > 0 {
 		return fmt.Sprintf("it is too short: one response in twenty takes over %v; try %v", roundRoughly(latency), roundRoughly(2*latency))
 	}

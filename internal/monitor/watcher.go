@@ -19,7 +19,7 @@ import (
 
 // IdleTimeout is the time without traffic after which a problem at an endpoint is no longer
 // reported.
-const Abandoned = time.Minute
+const IdleTimeout = time.Minute
 
 // Logger receives log lines. *slog.Logger implements it. It is an interface so that a program that
 // logs nothing does not link all of package slog and its JSON encoder.
@@ -33,7 +33,7 @@ type Cluster interface {
 	// publishes for its failing calls, in the format of package causechain. Either may be empty.
 	Peer(address string) (name, chain string)
 	// Observe extends the process's own observation with the cluster's view.
-	Observe(now time.Duration, e *upstream.Endpoint, own incident.Seen) incident.Seen
+	Observe(now time.Duration, e *upstream.Endpoint, own incident.Observation) incident.Observation
 	// Lines extends the process's own log line for an endpoint, given the cluster's advice a.
 	// logged is whether a restriction has already been logged. In shadow mode, the second result
 	// describes what the process does by itself.

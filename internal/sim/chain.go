@@ -35,7 +35,7 @@ type callOrigin struct {
 	call     *call // the upstream attempt that caused the call; nil if a user makes it
 	gen      uint32
 	class    criticality.Class
-	userHash criticality.Turn
+	userHash criticality.UserHash
 	page     *page         // the page that the call belongs to, or nil
 	deadline time.Duration // the caller's deadline; 0 means none
 	needs    float64       // selects the services that the call needs, alike for all attempts; see Service.needs

@@ -145,7 +145,7 @@ func (a *auditor) look(w *sim.World) {
 			if m.Node() == nil {
 				return
 			}
-			if m.Advice(0, e).Phi < model.PhiFull {
+			if m.Advice(0, e).AdmitRatio < model.AdmitAll {
 				throttled++
 			}
 			if m.Advice(0, e).InForce() {

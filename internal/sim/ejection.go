@@ -29,7 +29,7 @@ func (m *Member) Warns(service, endpoint int) bool {
 // local breaker, or were recently refused by the concurrency limit.
 func (c *libraryClient) restricts(at int) bool {
 	now, adv := c.now(), c.eps[at].Advice()
-	return adv.InForce() || c.eps[at].Window(now).AdmitRatio < 1 || c.breakers[at].State(now, adv) == simbreaker.Open
+	return adv.InForce() || c.eps[at].LimiterState(now).AdmitRatio < 1 || c.breakers[at].State(now, adv) == simbreaker.Open
 }
 
 // Ejects implements Ejector.

@@ -28,7 +28,7 @@ func (s *hashWatch) Delivered(w *sim.World, m *sim.Member, data []byte) {
 }
 
 func (s *hashWatch) Published(w *sim.World, m *sim.Member, service, endpoint int, a sim.Advice) {
-	fmt.Fprintln(s.sum, w.Now(), m.Name, service, endpoint, a.Phi, a.Mode, a.Tag)
+	fmt.Fprintln(s.sum, w.Now(), m.Name, service, endpoint, a.AdmitRatio, a.Mode, a.Tag)
 }
 
 func (s *hashWatch) MembersChanged(w *sim.World, m *sim.Member) {

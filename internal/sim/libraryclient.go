@@ -17,7 +17,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/upstream/health"
 )
 
-const admitAll = model.PhiFull
+const admitAll = model.AdmitAll
 
 // Options configure the library's client. The zero value of a field means the library's default.
 type Options struct {
@@ -65,19 +65,19 @@ func Murmuration(o Options) Strategy {
 		o.Breaker.InGroup, o.Breaker.SoleEndpoint = true, len(c.eps) == 1 && o.Breaker.OpenTimeout == 0
 		for _, ep := range c.eps {
 			o.Breaker.Sequential = func(now time.Duration) bool {
-				w := ep.Window(now)
+				w := ep.LimiterState(now)
 				return w.InFlight == 0 && w.AdmitRatio == 1
 			}
 			c.breakers = append(c.breakers, simbreaker.NewAt(c.m.local(now), o.Breaker, e.Rand, ep.Advice()))
 		}
 		for range e.Endpoints {
-			c.inFlight = append(c.inFlight, upstream.NewUnderWay())
+			c.inFlight = append(c.inFlight, upstream.NewInFlight())
 		}
 		c.streaks = make([]model.Streak, e.Endpoints)
 		c.outcomes = make([]outlier.Stats, e.Endpoints)
 		c.lost = make([]bool, e.Endpoints)
 		c.latency = make([]quantile.Median, e.Endpoints)
-		c.givenUp = make([]health.GivenUp, e.Endpoints)
+		c.givenUp = make([]health.ResponseTracker, e.Endpoints)
 		return c
 	}}
 }
@@ -96,8 +96,8 @@ type libraryClient struct {
 	resort   balancer.EarlyProbeLimiter
 	account  *budget.Budget
 	latency  []quantile.Median
-	givenUp  []health.GivenUp
-	inFlight []*upstream.UnderWay
+	givenUp  []health.ResponseTracker
+	inFlight []*upstream.InFlight
 	streaks  []model.Streak
 	outcomes []outlier.Stats // how attempts ended, by endpoint
 	outliers outlier.Local
@@ -185,7 +185,7 @@ func (c *libraryClient) try(now time.Duration, a *Attempt) (sent bool, by balanc
 	ep := c.eps[at]
 	adv, spread := ep.Advice(), c.rand.Uint32()
 	t.timeout = c.attemptTimeout(a)
-	gate := ep.Gate(now, adv, upstream.Asker{Retry: !first && !diverted, Diverted: diverted, Spread: spread})
+	gate := ep.Gate(now, adv, upstream.Request{Retry: !first && !diverted, Diverted: diverted, Spread: spread})
 	switch {
 	case gate == upstream.AsProbe:
 	case gate == upstream.Rejected:
@@ -200,19 +200,19 @@ func (c *libraryClient) try(now time.Duration, a *Attempt) (sent bool, by balanc
 		if a.Until > 0 && a.Until-c.m.w.now <= c.latency[at].Value() {
 			return false, by
 		}
-		if adv.Mode == coord.RetryNone || !adv.Told && adv.Phi < model.PhiFull {
+		if adv.Mode == coord.RetryNone || !adv.Advisory && adv.AdmitRatio < model.AdmitAll {
 			return false, balancer.Refusal{By: adv.Source, Retry: true}
 		}
 	case !first:
-		if !adv.Retries() {
+		if !adv.AllowsRetries() {
 			return false, balancer.Refusal{By: adv.Source, Retry: true}
 		}
-	case !adv.Told && adv.Phi < model.PhiFull && !ep.Lets(adv, a.Class, a.UserHash, spread):
+	case !adv.Advisory && adv.AdmitRatio < model.AdmitAll && !ep.AdmitClass(adv, a.Class, a.UserHash, spread):
 		ep.Refused(a.Class, spread>>16)
-		return false, balancer.Refusal{By: adv.Source, Partial: adv.Phi > 0}
+		return false, balancer.Refusal{By: adv.Source, Partial: adv.AdmitRatio > 0}
 	}
-	asker := upstream.Asker{Class: a.Class, Turn: a.UserHash, Retry: !first && !diverted, Diverted: diverted, Probe: gate == upstream.AsProbe, Only: len(c.eps) == 1, Timeout: t.timeout, Spread: c.rand.Uint32()}
-	remaining, full := ep.Enter(now, adv, asker)
+	asker := upstream.Request{Class: a.Class, UserHash: a.UserHash, Retry: !first && !diverted, Diverted: diverted, Probe: gate == upstream.AsProbe, OnlyEndpoint: len(c.eps) == 1, Timeout: t.timeout, Spread: c.rand.Uint32()}
+	remaining, full := ep.Acquire(now, adv, asker)
 	if full != limiter.None {
 		if first && !diverted {
 			ep.Refused(a.Class, spread>>16)
@@ -220,7 +220,7 @@ func (c *libraryClient) try(now time.Duration, a *Attempt) (sent bool, by balanc
 		return false, balancer.Refusal{By: model.SourceLocal, Partial: true, Spike: full == limiter.Spike}
 	}
 	t.local = simbreaker.Ticket{}
-	if !adv.Binds() {
+	if !adv.ReplacesBreaker() {
 		var ok bool
 		allow := c.breakers[at].Allow
 		if asker.Retry {
@@ -230,7 +230,7 @@ func (c *libraryClient) try(now time.Duration, a *Attempt) (sent bool, by balanc
 			if first && !diverted {
 				ep.RefusedByBreaker(a.Class, spread)
 			}
-			ep.Leave(remaining)
+			ep.Cancel(remaining)
 			return false, by
 		}
 	}
@@ -265,14 +265,14 @@ func (c *libraryClient) attemptTimeout(a *Attempt) time.Duration {
 
 func (c *libraryClient) End(now time.Duration, a *Attempt, o Outcome, took time.Duration) {
 	now = c.m.local(now)
-	e := model.Ending{OK: o == OK, Excused: o == Failed && a.DownstreamFailed, TimedOut: o == TimedOut, Left: o == GivenUp}
+	e := model.AttemptResult{OK: o == OK, Excused: o == Failed && a.DownstreamFailed, TimedOut: o == TimedOut, CallerLeft: o == GivenUp}
 	if o == OK {
 		c.latency[a.Endpoint].Add(took)
-		c.givenUp[a.Endpoint].Answered(took)
+		c.givenUp[a.Endpoint].AddLatency(took)
 		c.givenUp[a.Endpoint].Succeeded(now)
 	}
 	if o == GivenUp {
-		e.Overdue = c.givenUp[a.Endpoint].Overdue(now, took, c.eps[a.Endpoint].Advice().SlowFrom, health.Wait{Timeout: c.env.Timeout, Own: true, Cancelled: true})
+		e.Overdue = c.givenUp[a.Endpoint].Overdue(now, took, c.eps[a.Endpoint].Advice().SlowFrom, health.TimeLimit{Timeout: c.env.Timeout, Configured: true, Cancelled: true})
 	}
 	outcome := e.Outcome()
 	took = max(took-a.DownstreamWait, 0) // downstream time does not count against the endpoint
@@ -287,9 +287,9 @@ func (c *libraryClient) End(now time.Duration, a *Attempt, o Outcome, took time.
 		c.detectOutliers(now)
 	}
 	if e.Excused {
-		c.eps[a.Endpoint].Excuse(now)
+		c.eps[a.Endpoint].RecordDownstreamFailure(now)
 	}
-	c.eps[a.Endpoint].Over(now, t.permit, outcome, took, t.timeout)
+	c.eps[a.Endpoint].Release(now, t.permit, outcome, took, t.timeout)
 	if o == OK {
 		c.account.Succeeded(&t.tries)
 	}
@@ -368,9 +368,9 @@ func (c *libraryClient) backoffInput(now time.Duration, a *Attempt, at int) back
 		p.SharedPause = adv.Pushback(now)
 	}
 	if !c.options.Unspread {
-		p.Backoff.Failing = adv.Failing
+		p.Backoff.Failing = adv.FailingMembers
 	}
-	if c.eps[at].Window(now).Unresponsive { // set last, since the remaining time must not depend on it
+	if c.eps[at].LimiterState(now).Unresponsive { // set last, since the remaining time must not depend on it
 		p.Latency = 2 * c.env.Timeout
 	}
 	return p

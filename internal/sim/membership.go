@@ -171,7 +171,7 @@ func (w *World) remove(m *Member) {
 	}
 	for i := range m.eps {
 		for _, ep := range m.eps[i] {
-			w.services[i].Count.recordAdvice(w, ep.Advice(), &Advice{Phi: admitAll})
+			w.services[i].Count.recordAdvice(w, ep.Advice(), &Advice{AdmitRatio: admitAll})
 		}
 	}
 }
@@ -193,7 +193,7 @@ func (w *World) Restart(m *Member) {
 	m.incarnation++
 	for i := range m.eps {
 		for _, ep := range m.eps[i] {
-			w.services[i].Count.recordAdvice(w, ep.Advice(), &Advice{Phi: admitAll})
+			w.services[i].Count.recordAdvice(w, ep.Advice(), &Advice{AdmitRatio: admitAll})
 		}
 	}
 	m.view = 0

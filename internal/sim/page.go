@@ -20,7 +20,7 @@ const pageGap = 20 * time.Millisecond // between the calls of a page
 // same user hash.
 func (w *World) openPage(s *Service, m *Member, user callOrigin) {
 	if s.Mix != (model.Mix{}) {
-		user.userHash = criticality.DrawnTurn(w.classRand.Uint32())
+		user.userHash = criticality.UserHashOf(w.classRand.Uint32())
 	}
 	p := &page{counts: &s.Count.Pages[criticality.Of(user.class)], second: w.Second(), left: s.Page}
 	bump(&p.counts.Wanted, p.second)

@@ -122,7 +122,7 @@ type adviceLog struct {
 type advisedAt struct{ at, until time.Duration }
 
 func (d *adviceLog) Published(w *sim.World, m *sim.Member, _, _ int, a sim.Advice) {
-	d.advised[m] = append(d.advised[m], advisedAt{w.Now(), a.Until})
+	d.advised[m] = append(d.advised[m], advisedAt{w.Now(), a.PushbackUntil})
 }
 
 func (d *adviceLog) Sent(w *sim.World, m *sim.Member, _ int, a *sim.Attempt) {

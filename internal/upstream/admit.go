@@ -12,9 +12,9 @@ import (
 // Each attempt adds a step to an accumulator, and is admitted if the sum passes a whole number. The
 // average step is phi. Steps vary by half of that, so that no periodic traffic can synchronise with
 // them. Above a ratio of 0.5, where gaps are rare, Admit makes an independent draw.
-func (e *Endpoint) Admit(phi model.Phi, r uint32) bool {
-	if e == nil || phi > model.PhiFull/2 {
-		return model.Phi(r) < phi || phi == model.PhiFull
+func (e *Endpoint) Admit(phi model.Ratio, r uint32) bool {
+	if e == nil || phi > model.AdmitAll/2 {
+		return model.Ratio(r) < phi || phi == model.AdmitAll
 	}
 	passed := &e.tally().passed
 	if passed.Load() == 0 {

@@ -13,7 +13,7 @@ import (
 func TestAdmitIsFair(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, f := range []float64{.003, .01, .1, .25, .3333, .4, .5, .7, .99} {
-		phi := model.PhiOf(f)
+		phi := model.RatioOf(f)
 		e := NewService("svc").Endpoint("a")
 		const tries = 600_000
 		var went [6]int
@@ -41,7 +41,7 @@ func TestAdmitIsFair(t *testing.T) {
 func TestAdmitIsEven(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	e := NewService("svc").Endpoint("a")
-	phi := model.PhiOf(.02)
+	phi := model.RatioOf(.02)
 	gap, longest := 0, 0
 	for range 200_000 {
 		gap++
@@ -57,7 +57,7 @@ func TestAdmitIsEven(t *testing.T) {
 func TestAdmitAtTheEnds(t *testing.T) {
 	for _, e := range []*Endpoint{nil, NewService("svc").Endpoint("a")} {
 		for r := range uint32(200_000) {
-			if !e.Admit(model.PhiFull, r) {
+			if !e.Admit(model.AdmitAll, r) {
 				t.Fatalf("full phi refuses %d", r)
 			}
 			if e.Admit(0, r) {

@@ -9,7 +9,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/criticality"
 )
 
-var noAdvice = &model.Advice{Phi: model.PhiFull}
+var noAdvice = &model.Advice{AdmitRatio: model.AdmitAll}
 
 // Advice returns the advice in force. It is never nil.
 func (e *Endpoint) Advice() *model.Advice {
@@ -19,7 +19,7 @@ func (e *Endpoint) Advice() *model.Advice {
 	return e.advice.Load()
 }
 
-// Publish puts a in force and sets its Tag and Era. In shadow mode it only records a. The tagged
+// Publish puts a in force and sets its Tag and Generation. In shadow mode it only records a. The tagged
 // counters restart from zero when the admit ratio changes. Only the cluster's driver calls Publish.
 func (e *Endpoint) Publish(a model.Advice) {
 	if e != nil {
@@ -30,7 +30,7 @@ func (e *Endpoint) Publish(a model.Advice) {
 // republish publishes the cluster's last advice again, after a change of a local setting that
 // affects it, such as shadow mode.
 func (e *Endpoint) republish() {
-	e.update(func(was *model.Advice) model.Advice { return *was.Given() })
+	e.update(func(was *model.Advice) model.Advice { return *was.Advised() })
 }
 
 // update changes the advice, and then notifies routing watchers, wait queues and observers.
@@ -50,11 +50,11 @@ func (e *Endpoint) update(next func(was *model.Advice) model.Advice) {
 
 // begin is Publish for a new endpoint that no caller can see yet. Its tags continue from a's.
 func (e *Endpoint) begin(a model.Advice) {
-	if a == Alone && e.service.InShadow() == 0 {
-		e.advice.Store(&Alone)
+	if a == Standalone && e.service.InShadow() == 0 {
+		e.advice.Store(&Standalone)
 		return
 	}
-	e.advice.Store(&model.Advice{Phi: model.PhiFull, Tag: a.Tag})
+	e.advice.Store(&model.Advice{AdmitRatio: model.AdmitAll, Tag: a.Tag})
 	e.change(func(*model.Advice) model.Advice { return a })
 }
 
@@ -77,28 +77,28 @@ func (e *Endpoint) apply(old, given *model.Advice) {
 	if given.Outage.State == model.Failing && e.tolerant() {
 		given.Outage = model.Outage{}
 	}
-	if was := old.Given(); given.Phi == was.Phi {
+	if was := old.Advised(); given.AdmitRatio == was.AdmitRatio {
 		given.Tag, given.Counts = was.Tag, was.Counts
 	} else {
 		given.Tag, given.Counts = was.Tag+1, new(counters)
 		e.collect(e.countsOf(was), &e.tagged, true)
 		e.tagged = model.TagCounts{}
 	}
-	given.BeginFrom(old.Given())
-	given.Cut = e.cut(given)
+	given.CarryOnset(old.Advised())
+	given.ByClass = e.cut(given)
 	a := given
 	if e.service.InShadow() != 0 {
 		a = shadowAdvice(given)
 	}
-	if a.Era = old.Era; old.Binds() && !a.Binds() || a.Outage.EndsOutage(old.Outage) {
-		a.Era++
+	if a.Generation = old.Generation; old.ReplacesBreaker() && !a.ReplacesBreaker() || a.Outage.EndsOutage(old.Outage) {
+		a.Generation++
 	}
 	if a.Outage.Down() && !old.Outage.Down() {
 		e.tally().gate.reset()
 	}
 	e.prepareRefusals(a)
 	burn := func(a *model.Advice) bool {
-		return a.Outage.Down() || !a.Told && (a.Phi < model.PhiFull || a.RetryMode() == coord.RetryNone)
+		return a.Outage.Down() || !a.Advisory && (a.AdmitRatio < model.AdmitAll || a.RetryMode() == coord.RetryNone)
 	}
 	if was := cmp.Or(e.logged, old); !skipLog(was, a) {
 		// The decision is logged before the advice is stored, so that a refused caller finds it.
@@ -120,17 +120,17 @@ func (e *Endpoint) apply(old, given *model.Advice) {
 // refusing a call does not allocate.
 func (e *Endpoint) prepareRefusals(a *model.Advice) {
 	f := e.service.refusal.Load()
-	if f == nil || (a.Told || a.Phi == model.PhiFull) && !a.Outage.Down() {
+	if f == nil || (a.Advisory || a.AdmitRatio == model.AdmitAll) && !a.Outage.Down() {
 		return
 	}
-	a.Look = e.Look(clock.Now())
-	if a.Cut == (model.Cut{}) {
+	a.CauseHint = e.CauseHint(clock.Now())
+	if a.ByClass == (model.ClassRatios{}) {
 		a.Refusal, a.Refusals = (*f)(e.service.name, e.name, a, criticality.Critical), nil
 		return
 	}
 	a.Refusal, a.Refusals = nil, new([criticality.Classes]error)
-	for i, q := range a.Cut {
-		if q < model.PhiFull {
+	for i, q := range a.ByClass {
+		if q < model.AdmitAll {
 			a.Refusals[i] = (*f)(e.service.name, e.name, a, criticality.CriticalPlus+criticality.Class(i))
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // CountDemand counts a first attempt that the caller wants to send, and that is counted neither as
 // sent nor as refused. spread selects a counter shard; it can be any number that varies between
 // calls.
-func (e *Endpoint) Wanted(spread uint32) {
+func (e *Endpoint) CountDemand(spread uint32) {
 	if e == nil {
 		return
 	}
@@ -23,7 +23,7 @@ func (e *Endpoint) Wanted(spread uint32) {
 
 // CountSpilloverDemand counts a call whose first attempt failed or was throttled at this endpoint,
 // its preferred one.
-func (e *Endpoint) Needed() {
+func (e *Endpoint) CountSpilloverDemand() {
 	if e != nil {
 		e.tally().need.Add(1)
 	}
@@ -69,12 +69,12 @@ func (e *Endpoint) SendClassed(a *model.Advice, c criticality.Class, timeout tim
 	at, chain := Attempt{endpoint: e, counts: e.countsOf(a).shard(spread), timeout: timeout}, uint64(1)
 	if at.as.retry = n > 1; n == 1 {
 		chain += 1 << wantedShift
-		e.Classed(c, spread)
+		e.CountClass(c, spread)
 	}
 	if a.Shadow == nil || !e.wouldRefuse(a.Shadow, c, n > 1, spread) {
 		at.counts.calls.Add(chain) // if the counters were just retired, End collects this
 	} else if at.as.spared = int8(criticality.Of(c)) + 1; n == 1 {
-		e.Wanted(spread)
+		e.CountDemand(spread)
 	}
 	return at
 }
@@ -89,7 +89,7 @@ func (e *Endpoint) AttemptTimeout() time.Duration {
 
 // SetUntimed records whether attempts lack a timeout of their own, so that only their callers end
 // them.
-func (e *Endpoint) Untimed(is bool) {
+func (e *Endpoint) SetUntimed(is bool) {
 	if e != nil && e.untimed.Load() != is {
 		e.untimed.Store(is)
 	}
@@ -97,7 +97,7 @@ func (e *Endpoint) Untimed(is bool) {
 
 // LongLived returns the attempt marked as a long poll, a stream or an upload. Such an attempt waits
 // for events or for its caller by design, so it never counts as overdue while it is in flight.
-func (at Attempt) Patient() Attempt {
+func (at Attempt) LongLived() Attempt {
 	e := at.endpoint
 	if e == nil {
 		return at
@@ -110,7 +110,7 @@ func (at Attempt) Patient() Attempt {
 }
 
 // LongLived returns the number of long-lived attempts in flight.
-func (e *Endpoint) Patient() int {
+func (e *Endpoint) LongLived() int {
 	if e == nil {
 		return 0
 	}
@@ -131,14 +131,14 @@ func (at Attempt) End(o model.Outcome, took time.Duration) {
 		e.longLived.Add(-1)
 	}
 	c, a := at.counts, e.advice.Load()
-	if a.Outage.State != model.NoOutage && o != model.Neutral && !a.Ordered() {
+	if a.Outage.State != model.NoOutage && o != model.Neutral && !a.Overridden() {
 		e.tally().gate.working.Store(o == model.Success)
 		e.tally().gate.timedOut.Store(o == model.Slow)
 	}
 	switch {
 	case o == model.Success:
 		c.ok.Add(okWord(took))
-		if a = a.Given(); took > a.SlowFrom && a.SlowFrom > 0 {
+		if a = a.Advised(); took > a.SlowFrom && a.SlowFrom > 0 {
 			c.slowOK.Add(1)
 		}
 	case o == model.Neutral:

@@ -4,10 +4,10 @@ import (
 	"github.com/murmuration-go/murmuration/internal/model/coord"
 )
 
-// TellBudget records the settings of the service's retry budget, and sets the function that returns
+// RegisterBudget records the settings of the service's retry budget, and sets the function that returns
 // its state. Only the first such function is kept.
-func (s *Service) TellBudget(rules coord.Values, stats func() coord.BudgetStats) {
-	s.policy.Tell(PartBudget, rules)
+func (s *Service) RegisterBudget(rules coord.Values, stats func() coord.BudgetStats) {
+	s.policy.Set(PartBudget, rules)
 	s.budget.CompareAndSwap(nil, &stats)
 }
 

@@ -168,7 +168,7 @@ func (e *Endpoint) countOutcomes(now time.Duration) {
 		r.okAt, r.everOK, r.streak = secondOf(now), true, 0
 	}
 	d, c := model.CallCounts{Succeeded: ok}, &e.service.calls
-	failed += grown(&r.excused, e.Excused()) // failures of a downstream dependency are not part of a streak
+	failed += grown(&r.excused, e.DownstreamFailures()) // failures of a downstream dependency are not part of a streak
 	if !c.exact.Load() {
 		d.Failed, d.Rejected = timedOut+failed-min(retries, timedOut+failed)+rejected, rejected
 	}

@@ -43,7 +43,7 @@ func (e *Endpoint) causeCounts() *causeCounter {
 
 // RecordCause counts a failed response that carried the encoded cause chain. It ignores an empty
 // chain.
-func (e *Endpoint) Named(now time.Duration, chain string) {
+func (e *Endpoint) RecordCause(now time.Duration, chain string) {
 	if e == nil || chain == "" {
 		return
 	}
@@ -68,7 +68,7 @@ func (e *Endpoint) Named(now time.Duration, chain string) {
 
 // RecordDownstreamFailure counts a failed response that was caused by a downstream dependency and
 // not by the endpoint itself.
-func (e *Endpoint) Excuse(now time.Duration) {
+func (e *Endpoint) RecordDownstreamFailure(now time.Duration) {
 	if e != nil {
 		e.limiter.RecordDownstreamFailure(now)
 		syncutil.LoadOrInit(&e.causes).excused.Add(1)
@@ -76,7 +76,7 @@ func (e *Endpoint) Excuse(now time.Duration) {
 }
 
 // DownstreamFailures returns the number of calls of RecordDownstreamFailure.
-func (e *Endpoint) Excused() uint64 {
+func (e *Endpoint) DownstreamFailures() uint64 {
 	if n := e.causeCounts(); n != nil {
 		return n.excused.Load()
 	}
@@ -85,7 +85,7 @@ func (e *Endpoint) Excused() uint64 {
 
 // Causes returns the cause chains in the failed responses of the last ten seconds, the most
 // frequent first.
-func (e *Endpoint) Because(now time.Duration) []model.Blame {
+func (e *Endpoint) Causes(now time.Duration) []model.Blame {
 	n := e.causeCounts()
 	if n == nil {
 		return nil
@@ -106,22 +106,22 @@ func (e *Endpoint) Because(now time.Duration) []model.Blame {
 
 // CauseHint returns a suffix for error messages that names the dependency to investigate. It is
 // empty unless the log has named one, or the failed responses agree on one.
-func (e *Endpoint) Look(now time.Duration) string {
+func (e *Endpoint) CauseHint(now time.Duration) string {
 	if e == nil {
 		return ""
 	}
 	if names := e.service.Cause.Load(); names != nil && *names != nil {
-		return causechain.Look(*names)
+		return causechain.Hint(*names)
 	}
-	if all := e.Because(now); model.Most(all).Certain() && all[0].Services != nil {
-		return causechain.Look(all[0].Services)
+	if all := e.Causes(now); model.MostBlamed(all).Certain() && all[0].Services != nil {
+		return causechain.Hint(all[0].Services)
 	}
 	return ""
 }
 
 // CausesSince is like Causes for all responses since an earlier call, which returned was. Pass nil
 // in the first call.
-func (e *Endpoint) BecauseSince(was map[string]uint64) (now map[string]uint64, since []model.Blame) {
+func (e *Endpoint) CausesSince(was map[string]uint64) (now map[string]uint64, since []model.Blame) {
 	n := e.causeCounts()
 	if n == nil {
 		return nil, nil

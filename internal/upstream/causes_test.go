@@ -13,38 +13,38 @@ import (
 // an incident.
 func TestCauses(t *testing.T) {
 	var none *Endpoint
-	none.Named(0, "payments")
-	if none.Because(0) != nil {
+	none.RecordCause(0, "payments")
+	if none.Causes(0) != nil {
 		t.Error("there is no endpoint")
 	}
 	e := NewService("orders").Endpoint("eu")
 	now := time.Hour
-	e.Named(now, "stock")
-	from, _ := e.BecauseSince(nil)
+	e.RecordCause(now, "stock")
+	from, _ := e.CausesSince(nil)
 	for range 40 {
 		now += 100 * time.Millisecond
-		e.Named(now, "payments ledger")
+		e.RecordCause(now, "payments ledger")
 	}
-	e.Named(now, "*")
-	e.Named(now, "")
+	e.RecordCause(now, "*")
+	e.RecordCause(now, "")
 	tell := func(all []model.Blame) string { return fmt.Sprint(all) }
-	if got, want := tell(e.Because(now)), "[payments > ledger (40) none of its calls (1) stock (1)]"; got != want {
+	if got, want := tell(e.Causes(now)), "[payments > ledger (40) none of its calls (1) stock (1)]"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
-	if got, want := model.Most(e.Because(now)).String(), "40 of 42 failed answers say that its call to payments > ledger failed"; got != want {
+	if got, want := model.MostBlamed(e.Causes(now)).String(), "40 of 42 failed responses say that its call to payments > ledger failed"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
-	_, since := e.BecauseSince(from)
+	_, since := e.CausesSince(from)
 	if got, want := tell(since), "[payments > ledger (40) none of its calls (1)]"; got != want {
 		t.Errorf("since then %s, want %s", got, want)
 	}
-	if all := e.Because(now + 11*time.Second); len(all) != 0 {
+	if all := e.Causes(now + 11*time.Second); len(all) != 0 {
 		t.Errorf("still %v", all)
 	}
 	for i := range 100 * maxCauses {
-		e.Named(now, fmt.Sprint("made-up-", i))
+		e.RecordCause(now, fmt.Sprint("made-up-", i))
 	}
-	if all := e.Because(now); len(all) != model.MaxBlames || len(e.causeCounts().all) > maxCauses || !slices.Equal(all[0].Services, []string{"payments", "ledger"}) {
+	if all := e.Causes(now); len(all) != model.MaxBlames || len(e.causeCounts().all) > maxCauses || !slices.Equal(all[0].Services, []string{"payments", "ledger"}) {
 		t.Errorf("%d words are kept: %v", len(e.causeCounts().all), all)
 	}
 }

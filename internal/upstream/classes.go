@@ -25,7 +25,7 @@ type classShard struct {
 
 // CountClass counts the class of a first attempt that the caller wants to send. It complements
 // CountDemand, and takes the same spread.
-func (e *Endpoint) Classed(c criticality.Class, spread uint32) {
+func (e *Endpoint) CountClass(c criticality.Class, spread uint32) {
 	if e != nil && c != criticality.Critical {
 		e.countClass(c, spread)
 	}
@@ -71,19 +71,19 @@ const (
 // AdmitClass decides whether a first attempt of class c may be sent under advice that throttles. t
 // is the user hash, or 0 if the call has none. Users with low hashes are admitted first, so that
 // each user's calls are mostly all admitted or all refused. r is uniformly random.
-func (e *Endpoint) Lets(a *model.Advice, c criticality.Class, t criticality.Turn, r uint32) bool {
+func (e *Endpoint) AdmitClass(a *model.Advice, c criticality.Class, t criticality.UserHash, r uint32) bool {
 	if e == nil {
 		return true
 	}
-	phi := a.Lets(c)
-	if t == 0 || phi <= model.Probed || phi == model.PhiFull || a.Evidence.Stalled() {
+	phi := a.AdmitRatioOf(c)
+	if t == 0 || phi <= model.ProbeRatio || phi == model.AdmitAll || a.Evidence.Stalled() {
 		return e.Admit(phi, r) // probes must be evenly spaced, regardless of the user
 	}
 	all := e.classes()
-	owed := all.deficit.Add(int64(phi)) / int64(model.PhiFull)
+	owed := all.deficit.Add(int64(phi)) / int64(model.AdmitAll)
 	goes := owed > maxDeficit || int64(t) <= int64(phi)+int64(phi)*owed/doublingDeficit
 	if goes {
-		all.deficit.Add(-int64(model.PhiFull))
+		all.deficit.Add(-int64(model.AdmitAll))
 	}
 	return goes
 }
@@ -151,22 +151,22 @@ func (e *Endpoint) localMix() model.Mix {
 
 // cut computes the admit ratio of each class under the advice. If the advice lacks the cluster-wide
 // class mix, the local mix is used. The caller must hold mu.
-func (e *Endpoint) cut(a *model.Advice) model.Cut {
-	if a.Phi == model.PhiFull || a.Ordered() {
-		return model.Cut{}
+func (e *Endpoint) cut(a *model.Advice) model.ClassRatios {
+	if a.AdmitRatio == model.AdmitAll || a.Overridden() {
+		return model.ClassRatios{}
 	}
 	mix := a.Mix
 	if mix == (model.Mix{}) {
 		mix = e.localMix()
 	}
-	switch phi := a.Phi; {
+	switch phi := a.AdmitRatio; {
 	case mix == model.Mix{}:
-		return model.Cut{}
+		return model.ClassRatios{}
 	// All classes probe equally. A client that could choose a class to send all the probes could
 	// also make all of them fail.
 	case a.Evidence.Stalled():
-		return model.Cut{phi, phi, phi, phi}
+		return model.ClassRatios{phi, phi, phi, phi}
 	default:
-		return mix.Cut(phi)
+		return mix.Split(phi)
 	}
 }

@@ -17,9 +17,9 @@ func call(e *upstream.Endpoint, n int, rng *rand.Rand) (went [criticality.Classe
 	for i := range n {
 		c := [...]criticality.Class{criticality.CriticalPlus, criticality.Critical, criticality.Sheddable}[i%3]
 		r := rng.Uint32()
-		e.Wanted(r >> 16)
-		e.Classed(c, r>>16)
-		if e.Admit(e.Advice().Lets(c), r) {
+		e.CountDemand(r >> 16)
+		e.CountClass(c, r>>16)
+		if e.Admit(e.Advice().AdmitRatioOf(c), r) {
 			went[criticality.Of(c)]++
 		}
 	}
@@ -38,11 +38,11 @@ func TestHigherClassesGoFirst(t *testing.T) {
 			e := upstream.NewService("s").Endpoint("e")
 			call(e, 3000, rng)
 			s := e.SampleAt(time.Second)
-			if s.Mix.Plus != 42 || s.Mix.Sheddable != 42 || s.Sorts {
-				t.Errorf("reports %v, sorts %v", s.Mix, s.Sorts)
+			if s.Mix.Plus != 42 || s.Mix.Sheddable != 42 || s.ShedsByClass {
+				t.Errorf("reports %v, sorts %v", s.Mix, s.ShedsByClass)
 			}
-			e.Publish(model.Advice{Phi: model.PhiFull / 2, Mode: coord.RetryNone, Source: model.SourceCluster, Mix: mix})
-			if !e.SampleAt(2 * time.Second).Sorts {
+			e.Publish(model.Advice{AdmitRatio: model.AdmitAll / 2, Mode: coord.RetryNone, Source: model.SourceCluster, Mix: mix})
+			if !e.SampleAt(2 * time.Second).ShedsByClass {
 				t.Error("does not report that it sends higher classes first")
 			}
 			if went := call(e, 30000, rng); went[0] < 9900 || went[1] < 4500 || went[1] > 5500 || went[3] > 100 {
@@ -58,7 +58,7 @@ func TestAllClassesProbe(t *testing.T) {
 	e := upstream.NewService("s").Endpoint("e")
 	call(e, 3000, rng)
 	e.SampleAt(time.Second)
-	e.Publish(model.Advice{Phi: model.PhiFull / 100, Source: model.SourceCluster, Evidence: model.Evidence{Failures: 50, Outcomes: 50}})
+	e.Publish(model.Advice{AdmitRatio: model.AdmitAll / 100, Source: model.SourceCluster, Evidence: model.Evidence{Failures: 50, Outcomes: 50}})
 	if went := call(e, 30000, rng); min(went[0], went[1], went[3]) < 60 || max(went[0], went[1], went[3]) > 140 {
 		t.Errorf("%v went, want 100 of each class", went)
 	}
@@ -68,21 +68,21 @@ func TestAllClassesProbe(t *testing.T) {
 // classes, and while an operator has set it.
 func TestWithoutClasses(t *testing.T) {
 	e := upstream.NewService("s").Endpoint("e")
-	e.Wanted(0)
+	e.CountDemand(0)
 	e.SampleAt(time.Second)
-	advice := model.Advice{Phi: 1234, Source: model.SourceCluster}
+	advice := model.Advice{AdmitRatio: 1234, Source: model.SourceCluster}
 	e.Publish(advice)
 	for c := criticality.CriticalPlus; c <= criticality.Sheddable; c++ {
-		if got := e.Advice().Lets(c); got != 1234 {
+		if got := e.Advice().AdmitRatioOf(c); got != 1234 {
 			t.Errorf("%v: %d", c, got)
 		}
 	}
-	if s := e.SampleAt(2 * time.Second); s.Sorts || s.Mix != (model.Mix{}) {
-		t.Errorf("reports %v, sorts %v", s.Mix, s.Sorts)
+	if s := e.SampleAt(2 * time.Second); s.ShedsByClass || s.Mix != (model.Mix{}) {
+		t.Errorf("reports %v, sorts %v", s.Mix, s.ShedsByClass)
 	}
 	advice.Source, advice.Mix = model.SourceOperator, model.Mix{Plus: 100}
 	e.Publish(advice)
-	if got := e.Advice().Lets(criticality.Sheddable); got != 1234 {
+	if got := e.Advice().AdmitRatioOf(criticality.Sheddable); got != 1234 {
 		t.Errorf("an operator's order lets %d of the sheddable calls go", got)
 	}
 }
@@ -92,13 +92,13 @@ func TestWithoutClasses(t *testing.T) {
 func TestUsersAreAdmittedConsistently(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	e := upstream.NewService("s").Endpoint("e")
-	e.Publish(model.Advice{Phi: model.PhiFull / 2, Source: model.SourceCluster})
+	e.Publish(model.Advice{AdmitRatio: model.AdmitAll / 2, Source: model.SourceCluster})
 	const users, calls = 1000, 10
 	whole, parts := 0, 0
 	for range users {
-		turn, went := criticality.DrawnTurn(rng.Uint32()), 0
+		turn, went := criticality.UserHashOf(rng.Uint32()), 0
 		for range calls {
-			if e.Lets(e.Advice(), criticality.Critical, turn, rng.Uint32()) {
+			if e.AdmitClass(e.Advice(), criticality.Critical, turn, rng.Uint32()) {
 				went++
 			}
 		}
@@ -118,13 +118,13 @@ func TestUsersAreAdmittedConsistently(t *testing.T) {
 // TestOneUser checks that the admit ratio holds in the long run if a single user makes all calls.
 func TestOneUser(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	for _, turn := range []criticality.Turn{1, criticality.Turn(model.PhiFull)} {
+	for _, turn := range []criticality.UserHash{1, criticality.UserHash(model.AdmitAll)} {
 		e := upstream.NewService("s").Endpoint("e")
-		e.Publish(model.Advice{Phi: model.PhiFull / 4, Source: model.SourceCluster})
+		e.Publish(model.Advice{AdmitRatio: model.AdmitAll / 4, Source: model.SourceCluster})
 		went := 0
 		const calls = 10_000
 		for range calls {
-			if e.Lets(e.Advice(), criticality.Critical, turn, rng.Uint32()) {
+			if e.AdmitClass(e.Advice(), criticality.Critical, turn, rng.Uint32()) {
 				went++
 			}
 		}
@@ -141,11 +141,11 @@ func TestRefusedByClass(t *testing.T) {
 		s := upstream.NewService("s")
 		s.Shadow(upstream.ShadowByCluster, shadow)
 		e := s.Endpoint("e")
-		e.Publish(model.Advice{Phi: model.PhiFull / 2, Mode: coord.RetryNone, Source: model.SourceCluster, Mix: model.Mix{Plus: 42, Sheddable: 42}})
+		e.Publish(model.Advice{AdmitRatio: model.AdmitAll / 2, Mode: coord.RetryNone, Source: model.SourceCluster, Mix: model.Mix{Plus: 42, Sheddable: 42}})
 		for i := range 30_000 {
 			c := [...]criticality.Class{criticality.CriticalPlus, criticality.Critical, criticality.Sheddable}[i%3]
 			r, a := rng.Uint32(), e.Advice()
-			if a.Phi < model.PhiFull && !e.Lets(a, c, 0, r) {
+			if a.AdmitRatio < model.AdmitAll && !e.AdmitClass(a, c, 0, r) {
 				e.Refused(c, r>>16)
 				continue
 			}

@@ -58,7 +58,7 @@ func TestOnlyBusyEndpointsHaveShards(t *testing.T) {
 	}
 	tick(10 * shardThreshold)
 	under := e.SendClassed(e.Advice(), criticality.Critical, 0, 1, 2)
-	e.Publish(model.Advice{Phi: model.PhiFull / 2})
+	e.Publish(model.Advice{AdmitRatio: model.AdmitAll / 2})
 	under.End(model.Success, 0)
 	const calls = 13*shardThreshold - 1
 	if s := e.Sample(); s.Totals != (model.Totals{Demand: calls, OK: calls}) || s.Tagged != (model.TagCounts{}) || s.Flow != (model.Flow{Sent: calls}) {
@@ -75,7 +75,7 @@ func TestNoCountIsLostWhileTagsChange(t *testing.T) {
 		writing.Go(func() {
 			for i := range uint32(calls) {
 				e.SendClassed(e.Advice(), criticality.Critical, 0, 1, i/4).End(model.Outcome(i%4), time.Microsecond)
-				e.Wanted(i)
+				e.CountDemand(i)
 				e.Refused(criticality.Critical, i)
 				e.RefusedByBreaker(criticality.Critical, i)
 			}
@@ -89,7 +89,7 @@ func TestNoCountIsLostWhileTagsChange(t *testing.T) {
 			writes = false
 		default:
 		}
-		e.Publish(model.Advice{Phi: model.PhiFull - model.Phi(i/3%2)})
+		e.Publish(model.Advice{AdmitRatio: model.AdmitAll - model.Ratio(i/3%2)})
 		if n := e.Sample().Tagged; n.Resolved() > n.Sent || n.Sent > writers*calls {
 			t.Errorf("%d outcomes of %d sent", n.Resolved(), n.Sent)
 		}

@@ -26,7 +26,7 @@ func (o *localHistory) record(now time.Duration, t *model.Totals) {
 
 // LocalEvidence returns this process's recent outcomes at the endpoint. It explains decisions of
 // the concurrency limiter.
-func (e *Endpoint) Own() model.Evidence {
+func (e *Endpoint) LocalEvidence() model.Evidence {
 	if e == nil {
 		return model.Evidence{}
 	}

@@ -83,7 +83,7 @@ func (e *Endpoint) end() {
 	defer e.mu.Unlock()
 	e.ended = true
 	was := e.advice.Load()
-	e.apply(was, &model.Advice{Phi: model.PhiFull, SlowFrom: was.SlowFrom})
+	e.apply(was, &model.Advice{AdmitRatio: model.AdmitAll, SlowFrom: was.SlowFrom})
 }
 
 // Release puts local rules in force for all current and future endpoints, because the cluster will
@@ -95,7 +95,7 @@ func (s *Service) Release() {
 	all := s.Endpoints()
 	s.mu.Unlock()
 	for _, e := range all {
-		e.Publish(model.Advice{Phi: model.PhiFull, SlowFrom: e.Advice().SlowFrom})
+		e.Publish(model.Advice{AdmitRatio: model.AdmitAll, SlowFrom: e.Advice().SlowFrom})
 	}
 }
 

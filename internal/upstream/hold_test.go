@@ -92,8 +92,8 @@ func TestUnusedEndpointIsEvicted(t *testing.T) {
 func TestForgottenEndpointIsLocal(t *testing.T) {
 	s := NewService("svc")
 	e, done := s.Hold("a")
-	e.TellPolicy(coord.ValuesOf("patient"))
-	dim := model.Advice{Phi: model.PhiOf(.1), Mode: coord.RetryNone, Source: model.SourceCluster}
+	e.SetPolicy(coord.ValuesOf("patient"))
+	dim := model.Advice{AdmitRatio: model.RatioOf(.1), Mode: coord.RetryNone, Source: model.SourceCluster}
 	e.Publish(dim)
 	done()
 	if !e.Advice().InForce() || s.Policy().Hash() == 0 {
@@ -101,7 +101,7 @@ func TestForgottenEndpointIsLocal(t *testing.T) {
 	}
 	s.Forget(clock.Now())
 	for range 2 {
-		if a := e.Advice(); a.InForce() || a.Era != 1 || s.Policy().Hash() != 0 {
+		if a := e.Advice(); a.InForce() || a.Generation != 1 || s.Policy().Hash() != 0 {
 			t.Errorf("in force is %+v, by policy %x", a, s.Policy())
 		}
 		e.Publish(dim) // by a driver that has not noticed

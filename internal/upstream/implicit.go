@@ -30,10 +30,10 @@ func (s *Service) Attempted(at coord.Attempt) {
 	if e == nil {
 		return
 	}
-	outcome := model.Ending{OK: !at.Failed, TimedOut: at.TimedOut}.Outcome()
+	outcome := model.AttemptResult{OK: !at.Failed, TimedOut: at.TimedOut}.Outcome()
 	e.SendClassed(e.Advice(), criticality.Critical, at.Timeout, at.Number, uint32(at.Took)).End(outcome, at.Took)
-	if at.Pause > 0 {
-		e.PushedBack(clock.Now(), at.Pause)
+	if at.Pushback > 0 {
+		e.PushedBack(clock.Now(), at.Pushback)
 	}
 }
 
@@ -62,15 +62,15 @@ func (s *Service) implicitEndpoint() *Endpoint {
 	return e
 }
 
-// Grounds implements coord.Coordinator.
-func (s *Service) Grounds(endpoint string) (d coord.Decision) {
+// Explain implements coord.Coordinator.
+func (s *Service) Explain(endpoint string) (d coord.Decision) {
 	now := clock.Now()
 	for _, e := range s.Endpoints() {
 		a := e.Advice()
-		if endpoint != "" && e.name != endpoint || a.Retries() && a.Pushback(now) == 0 {
+		if endpoint != "" && e.name != endpoint || a.AllowsRetries() && a.Pushback(now) == 0 {
 			continue
 		}
-		d = coord.Decision{Endpoint: e.name, Operator: a.Source == model.SourceOperator || a.RetriesOff != nil, Reporters: a.Failing}
+		d = coord.Decision{Endpoint: e.name, Operator: a.Source == model.SourceOperator || a.RetriesOff != nil, Reporters: a.FailingMembers}
 		if why := &a.Evidence; a.InForce() {
 			d.Age, d.Reporters, d.Failures, d.Outcomes = max(now-a.AsOf, 0), why.Reporters, why.Failures, why.Outcomes
 		}

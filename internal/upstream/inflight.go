@@ -13,7 +13,7 @@ import "sync/atomic"
 // Periodically the older generation is dropped, the younger one takes its place, and new calls are
 // counted in a fresh one. Each call keeps a pointer to its generation and decrements that when it
 // ends, even if the generation has been dropped.
-type UnderWay struct {
+type InFlight struct {
 	generations [2]atomic.Pointer[Calls]
 	young       atomic.Uint32 // the index of the generation that counts new calls
 	_           [40]byte
@@ -32,8 +32,8 @@ type Calls struct {
 type Open Calls
 
 // NewInFlight returns an InFlight without calls.
-func NewUnderWay() *UnderWay {
-	u := new(UnderWay)
+func NewInFlight() *InFlight {
+	u := new(InFlight)
 	for i := range u.generations {
 		u.generations[i].Store(new(Calls))
 	}
@@ -42,7 +42,7 @@ func NewUnderWay() *UnderWay {
 
 // Begin counts a new call. Call End on the result when the call ends. On a nil InFlight, Begin
 // returns nil.
-func (u *UnderWay) Begin() *Calls {
+func (u *InFlight) Begin() *Calls {
 	if u == nil {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (c *Calls) End() {
 }
 
 // Open is Begin for a stream or a response body that stays open after the response has arrived.
-func (u *UnderWay) Open() *Open {
+func (u *InFlight) Open() *Open {
 	c := u.Begin()
 	if c != nil {
 		c.open.Add(1)
@@ -77,7 +77,7 @@ func (o *Open) End() {
 
 // AwaitingResponse returns how many in-flight calls have no response yet. On a nil InFlight it
 // returns 0.
-func (u *UnderWay) Unanswered() (n int) {
+func (u *InFlight) AwaitingResponse() (n int) {
 	if u == nil {
 		return 0
 	}
@@ -91,7 +91,7 @@ func (u *UnderWay) Unanswered() (n int) {
 // Read returns the number of in-flight calls. Call it once for each call that might go to the
 // endpoint, because InFlight measures the age of a call by the number of reads. On a nil InFlight
 // it returns 0.
-func (u *UnderWay) Read() int {
+func (u *InFlight) Read() int {
 	if u == nil {
 		return 0
 	}
@@ -109,7 +109,7 @@ func (u *UnderWay) Read() int {
 
 // rotate drops the older generation. A generation whose calls have all ended is reused, so that
 // nothing is allocated unless there are long-lived calls.
-func (u *UnderWay) rotate() {
+func (u *InFlight) rotate() {
 	older := 1 - u.young.Load()
 	if u.generations[older].Load().n.Load() != 0 {
 		u.generations[older].Store(new(Calls))

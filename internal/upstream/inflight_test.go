@@ -5,7 +5,7 @@ import "testing"
 // TestInFlight checks that a long poll eventually stops counting, while short calls, each of which
 // outlasts ten later ones, count until they end.
 func TestInFlight(t *testing.T) {
-	u := NewUnderWay()
+	u := NewInFlight()
 	poll := u.Begin()
 	var short []*Calls
 	for range 10 {
@@ -34,7 +34,7 @@ func TestInFlight(t *testing.T) {
 	if n := u.Read(); n != 0 {
 		t.Errorf("%d calls are under way after all have ended", n)
 	}
-	var none *UnderWay
+	var none *InFlight
 	none.Begin().End()
 	if none.Read() != 0 {
 		t.Error("a nil UnderWay counts")
@@ -44,22 +44,22 @@ func TestInFlight(t *testing.T) {
 // TestAwaitingResponse checks that an open call that has its response counts for load balancing,
 // but not as awaiting a response.
 func TestAwaitingResponse(t *testing.T) {
-	u := NewUnderWay()
+	u := NewInFlight()
 	waits, open := u.Begin(), u.Open()
-	if u.Read() != 2 || u.Unanswered() != 1 {
-		t.Errorf("%d calls, %d without an answer", u.Read(), u.Unanswered())
+	if u.Read() != 2 || u.AwaitingResponse() != 1 {
+		t.Errorf("%d calls, %d without an answer", u.Read(), u.AwaitingResponse())
 	}
 	open.End()
-	if u.Read() != 1 || u.Unanswered() != 1 {
-		t.Errorf("%d calls, %d without an answer", u.Read(), u.Unanswered())
+	if u.Read() != 1 || u.AwaitingResponse() != 1 {
+		t.Errorf("%d calls, %d without an answer", u.Read(), u.AwaitingResponse())
 	}
 	waits.End()
-	if u.Read() != 0 || u.Unanswered() != 0 {
-		t.Errorf("%d calls, %d without an answer", u.Read(), u.Unanswered())
+	if u.Read() != 0 || u.AwaitingResponse() != 0 {
+		t.Errorf("%d calls, %d without an answer", u.Read(), u.AwaitingResponse())
 	}
-	var none *UnderWay
+	var none *InFlight
 	none.Open().End()
-	if none.Unanswered() != 0 {
+	if none.AwaitingResponse() != 0 {
 		t.Error("nobody has calls")
 	}
 }

@@ -24,28 +24,28 @@ const userHashShare = .25
 const queuedShare = .9
 
 // Request describes an attempt that asks for admission.
-type Asker struct {
-	Class    criticality.Class
-	Turn     criticality.Turn
-	Retry    bool
-	Diverted bool // it spills over from another endpoint
-	Queued   bool // its call has been refused before, and has waited
-	Resent   bool // its call has been sent before, and has waited since
-	Renews   bool // its transport replaces stale connections by itself
-	Probe    bool // Gate has admitted it as one of the fleet's probes
-	Ahead    int  // waiting calls that have precedence over it
-	Only     bool // no other endpoint could take it
-	Lenient  bool // see limiter.Request
-	Timeout  time.Duration
-	Chosen   bool   // a client of this process chose Timeout
-	Unsaid   bool   // the program set no timeout
-	Spread   uint32 // any number that varies between calls
+type Request struct {
+	Class             criticality.Class
+	UserHash          criticality.UserHash
+	Retry             bool
+	Diverted          bool // it spills over from another endpoint
+	Queued            bool // its call has been refused before, and has waited
+	Resent            bool // its call has been sent before, and has waited since
+	Renews            bool // its transport replaces stale connections by itself
+	Probe             bool // Gate has admitted it as one of the fleet's probes
+	Ahead             int  // waiting calls that have precedence over it
+	OnlyEndpoint      bool // no other endpoint could take it
+	Lenient           bool // see limiter.Request
+	Timeout           time.Duration
+	TimeoutFromClient bool   // a client of this process chose Timeout
+	TimeoutUnset      bool   // the program set no timeout
+	Spread            uint32 // any number that varies between calls
 }
 
 // Acquire takes a slot of the concurrency limit for an attempt that is about to be sent, or returns
 // the reason for refusing it. When the attempt ends, pass the permit to Release.
-func (e *Endpoint) Enter(now time.Duration, a *model.Advice, as Asker) (limiter.Permit, limiter.Refusal) {
-	if e == nil || a.Ordered() {
+func (e *Endpoint) Acquire(now time.Duration, a *model.Advice, as Request) (limiter.Permit, limiter.Refusal) {
+	if e == nil || a.Overridden() {
 		return 0, limiter.None
 	}
 	c := e.limiterRequest(now, a, as)
@@ -71,63 +71,63 @@ func (e *Endpoint) trafficShifted() bool {
 }
 
 // HasCapacity reports whether Acquire would succeed.
-func (e *Endpoint) HasRoom(now time.Duration, a *model.Advice, as Asker) bool {
-	return e == nil || a.Ordered() || e.WatchOnly() || e.limiter.HasCapacity(now, e.limiterRequest(now, a, as))
+func (e *Endpoint) HasCapacity(now time.Duration, a *model.Advice, as Request) bool {
+	return e == nil || a.Overridden() || e.WatchOnly() || e.limiter.HasCapacity(now, e.limiterRequest(now, a, as))
 }
 
 // AcquireFast is the fast path of Acquire for a healthy endpoint. If it returns false, call
 // Acquire.
-func (e *Endpoint) Counted(now time.Duration) (limiter.Permit, bool) {
+func (e *Endpoint) AcquireFast(now time.Duration) (limiter.Permit, bool) {
 	if e == nil {
 		return 0, true
 	}
 	return e.limiter.AcquireFast(now)
 }
 
-func (e *Endpoint) limiterRequest(now time.Duration, a *model.Advice, as Asker) limiter.Request {
+func (e *Endpoint) limiterRequest(now time.Duration, a *model.Advice, as Request) limiter.Request {
 	if as.Timeout <= 0 {
 		as.Timeout = coord.DefaultAttemptTimeout
 	}
 	part := classShares[criticality.Of(as.Class)]
-	if as.Turn != 0 {
-		part -= userHashShare * as.Turn.Unit(0)
+	if as.UserHash != 0 {
+		part -= userHashShare * as.UserHash.Unit(0)
 	}
-	if as.Queued && as.Unsaid {
+	if as.Queued && as.TimeoutUnset {
 		part *= queuedShare
 	}
-	return limiter.Request{Overloaded: a.Phi < model.PhiFull && a.Coordinated() && a.Evidence.Strained(),
-		Timeout: as.Timeout, TimeoutFromClient: as.Chosen, TimeoutUnset: as.Unsaid, Retry: as.Retry, Queued: as.Queued, Ahead: as.Ahead, Share: part, PeersSucceed: a.Answers, ClusterManaged: a.Coordinated() && !a.Told, ClusterThrottles: a.Phi < model.PhiFull,
-		UsualRate: a.Usual, FleetSize: a.Fleet, OnlyEndpoint: as.Only, Lenient: as.Lenient, Probe: as.Probe, Random: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), PauseEnd: procpause.LastEnd(now),
+	return limiter.Request{Overloaded: a.AdmitRatio < model.AdmitAll && a.Coordinated() && a.Evidence.Strained(),
+		Timeout: as.Timeout, TimeoutFromClient: as.TimeoutFromClient, TimeoutUnset: as.TimeoutUnset, Retry: as.Retry, Queued: as.Queued, Ahead: as.Ahead, Share: part, PeersSucceed: a.PeersSucceed, ClusterManaged: a.Coordinated() && !a.Advisory, ClusterThrottles: a.AdmitRatio < model.AdmitAll,
+		UsualRate: a.UsualRate, FleetSize: a.FleetSize, OnlyEndpoint: as.OnlyEndpoint, Lenient: as.Lenient, Probe: as.Probe, Random: float64(as.Spread*0x9e3779b9>>8) / (1 << 24), PauseEnd: procpause.LastEnd(now),
 	}
 }
 
 // ReleaseFast is the fast path of Release for a healthy endpoint. If it returns false, call
 // Release.
-func (e *Endpoint) EndedWell(s limiter.Permit, took time.Duration) bool {
+func (e *Endpoint) ReleaseFast(s limiter.Permit, took time.Duration) bool {
 	return e == nil || e.limiter.ReleaseFast(s, took)
 }
 
 // Cancel returns a permit without recording an outcome.
-func (e *Endpoint) Leave(s limiter.Permit) {
+func (e *Endpoint) Cancel(s limiter.Permit) {
 	if e != nil {
 		e.limiter.Cancel(s)
 	}
 }
 
 // Release returns a permit and records the outcome of its attempt.
-func (e *Endpoint) Over(now time.Duration, s limiter.Permit, o model.Outcome, took, timeout time.Duration) {
+func (e *Endpoint) Release(now time.Duration, s limiter.Permit, o model.Outcome, took, timeout time.Duration) {
 	switch {
 	case e == nil:
 	case o == model.Neutral:
 		e.limiter.Cancel(s)
 	default:
 		a := e.Advice()
-		e.limiter.Release(now, s, limiter.Result{OK: o == model.Success, TimedOut: o == model.Slow, Latency: took, Timeout: timeout, PeersSucceed: a.Answers, PauseEnd: procpause.LastEnd(now)})
+		e.limiter.Release(now, s, limiter.Result{OK: o == model.Success, TimedOut: o == model.Slow, Latency: took, Timeout: timeout, PeersSucceed: a.PeersSucceed, PauseEnd: procpause.LastEnd(now)})
 	}
 }
 
 // RecordProxyTimeout reports to the limiter that a proxy timed out an attempt after took.
-func (e *Endpoint) CutOff(now, took time.Duration) {
+func (e *Endpoint) RecordProxyTimeout(now, took time.Duration) {
 	if e != nil {
 		e.limiter.RecordProxyTimeout(now, took)
 	}
@@ -135,11 +135,11 @@ func (e *Endpoint) CutOff(now, took time.Duration) {
 
 // LimiterHealthy reports whether the limiter restricts nothing, so that callers can skip
 // LimiterState.
-func (e *Endpoint) Calm() bool { return e == nil || e.limiter.Healthy() || e.WatchOnly() }
+func (e *Endpoint) LimiterHealthy() bool { return e == nil || e.limiter.Healthy() || e.WatchOnly() }
 
 // LimiterState returns the state of the concurrency limiter. A nil or watch-only Endpoint has no
 // limit.
-func (e *Endpoint) Window(now time.Duration) limiter.State {
+func (e *Endpoint) LimiterState(now time.Duration) limiter.State {
 	if e == nil || e.WatchOnly() {
 		return limiter.State{AdmitRatio: 1}
 	}

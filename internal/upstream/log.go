@@ -67,9 +67,9 @@ func (l *Log) Decisions() []model.Decision {
 
 // inForce returns a Decision that describes the restrictions of the advice.
 func inForce(endpoint string, is *model.Advice) model.Decision {
-	d := model.Decision{At: time.Now(), Endpoint: endpoint, Source: is.Source, State: "closed", Phi: is.Phi.Float(), Retries: is.RetryMode()}
+	d := model.Decision{At: time.Now(), Endpoint: endpoint, Source: is.Source, State: "closed", Phi: is.AdmitRatio.Float(), Retries: is.RetryMode()}
 	if is.Outage.Down() {
-		d.Phi, d.Retries = is.Admitted().Float(), coord.RetryNone
+		d.Phi, d.Retries = is.OutageAdmitRatio().Float(), coord.RetryNone
 		d.SharedBreaker = true
 	}
 	switch {
@@ -84,15 +84,15 @@ func inForce(endpoint string, is *model.Advice) model.Decision {
 // ejectionDecision returns the Decision that records the start or the end of an endpoint's ejection
 // by the cluster, or false if the change of advice is neither.
 func ejectionDecision(endpoint string, was, is *model.Advice) (model.Decision, bool) {
-	if (is.Avoid > 0) == (was.Avoid > 0) {
+	if (is.Eject > 0) == (was.Eject > 0) {
 		return model.Decision{}, false
 	}
 	d, now := inForce(endpoint, is), clock.Now()
-	a := is.Avoided(now)
+	a := is.Ejected(now)
 	if a.Share > 0 {
 		d.Source, d.Evidence, d.Age = a.Source, a.Evidence, a.Age
 	} else {
-		a = was.Avoided(now)
+		a = was.Ejected(now)
 		a.Share = 0
 	}
 	d.Avoided = &a
@@ -104,7 +104,7 @@ func ejectionDecision(endpoint string, was, is *model.Advice) (model.Decision, b
 // could flip the retry mode with every other probe for hours. Restrictions that remain when the
 // ejection ends are logged then.
 func skipLog(was, is *model.Advice) bool {
-	return is.Avoid > 0 && is.Mode != coord.RetryAll && was.Phi == model.PhiFull && is.Phi == model.PhiFull &&
+	return is.Eject > 0 && is.Mode != coord.RetryAll && was.AdmitRatio == model.AdmitAll && is.AdmitRatio == model.AdmitAll &&
 		is.Override == was.Override && is.RetriesOff == was.RetriesOff && is.Routing == was.Routing
 }
 
@@ -112,9 +112,9 @@ func skipLog(was, is *model.Advice) bool {
 // nothing for callers.
 func decision(endpoint string, was, is *model.Advice) (model.Decision, bool) {
 	// An informational admit ratio follows the concurrency limit, which changes constantly.
-	same := is.Phi == was.Phi || is.Told && was.Told && max(is.Phi, was.Phi) < model.PhiFull
+	same := is.AdmitRatio == was.AdmitRatio || is.Advisory && was.Advisory && max(is.AdmitRatio, was.AdmitRatio) < model.AdmitAll
 	if is.Outage.Down() || was.Outage.Down() {
-		same = is.Outage.State == was.Outage.State && is.Admitted() == was.Admitted()
+		same = is.Outage.State == was.Outage.State && is.OutageAdmitRatio() == was.OutageAdmitRatio()
 	}
 	if same && is.Mode == was.Mode && is.Source == was.Source && is.Override == was.Override && is.RetriesOff == was.RetriesOff && is.Routing == was.Routing {
 		return model.Decision{}, false

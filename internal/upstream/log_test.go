@@ -42,12 +42,12 @@ func TestDecisionsOfAdvice(t *testing.T) {
 	e := s.Endpoint("a")
 	why := model.Evidence{Steward: "m1", State: "dim", Failures: 3, Outcomes: 4}
 	for _, a := range []model.Advice{
-		{Phi: model.PhiFull, Fresh: 2},
-		{Phi: model.PhiFull, Fresh: 3},
-		{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster, AsOf: clock.Now(), Evidence: why},
-		{Phi: model.PhiOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, Tag: 1, AsOf: clock.Now(), Evidence: why},
-		{Phi: model.PhiOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, Tag: 1, AsOf: clock.Now()},
-		{Phi: model.PhiFull, Tag: 2},
+		{AdmitRatio: model.AdmitAll, FreshVerdicts: 2},
+		{AdmitRatio: model.AdmitAll, FreshVerdicts: 3},
+		{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster, AsOf: clock.Now(), Evidence: why},
+		{AdmitRatio: model.RatioOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, Tag: 1, AsOf: clock.Now(), Evidence: why},
+		{AdmitRatio: model.RatioOf(.2), Mode: coord.RetryNone, Source: model.SourceCluster, Tag: 1, AsOf: clock.Now()},
+		{AdmitRatio: model.AdmitAll, Tag: 2},
 	} {
 		e.Publish(a)
 	}
@@ -102,10 +102,10 @@ func TestEjectionDecisions(t *testing.T) {
 	why := model.Evidence{Steward: "m1", Reporters: 5, Failures: 3, Outcomes: 4}
 	at := clock.Now() - time.Minute
 	for _, a := range []model.Advice{
-		{Phi: model.PhiFull, Avoid: model.PhiOf(.9), Fault: model.FaultSlow, Avoiding: &model.Avoiding{AvoidedOn: why, AvoidedAt: at}},
-		{Phi: model.PhiFull, Avoid: model.PhiOf(.5), Fault: model.FaultSlow, Avoiding: &model.Avoiding{AvoidedOn: why, AvoidedAt: at}},
-		{Phi: model.PhiOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster, Avoid: model.PhiOf(.5), Fault: model.FaultSlow, Avoiding: &model.Avoiding{AvoidedOn: why, AvoidedAt: at}},
-		{Phi: model.PhiOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster},
+		{AdmitRatio: model.AdmitAll, Eject: model.RatioOf(.9), Fault: model.FaultSlow, Ejection: &model.Ejection{EjectedOn: why, EjectedAt: at}},
+		{AdmitRatio: model.AdmitAll, Eject: model.RatioOf(.5), Fault: model.FaultSlow, Ejection: &model.Ejection{EjectedOn: why, EjectedAt: at}},
+		{AdmitRatio: model.RatioOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster, Eject: model.RatioOf(.5), Fault: model.FaultSlow, Ejection: &model.Ejection{EjectedOn: why, EjectedAt: at}},
+		{AdmitRatio: model.RatioOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster},
 	} {
 		e.Publish(a)
 	}
@@ -132,12 +132,12 @@ func TestEjectionDecisions(t *testing.T) {
 func TestProbesDoNotFloodTheLog(t *testing.T) {
 	s := NewService("svc")
 	e := s.Endpoint("a")
-	well := model.Advice{Phi: model.PhiFull}
-	ratio := model.Advice{Phi: model.PhiFull, Mode: coord.RetryRatio, Source: model.SourceCluster}
-	none := model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster}
-	dimmed := model.Advice{Phi: model.PhiOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster}
+	well := model.Advice{AdmitRatio: model.AdmitAll}
+	ratio := model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio, Source: model.SourceCluster}
+	none := model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster}
+	dimmed := model.Advice{AdmitRatio: model.RatioOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster}
 	avoided := func(a model.Advice) model.Advice {
-		a.Avoid, a.Fault = model.PhiOf(.9), model.FaultHangs
+		a.Eject, a.Fault = model.RatioOf(.9), model.FaultHangs
 		return a
 	}
 	e.Publish(ratio)
@@ -171,11 +171,11 @@ func TestDecisionIsLoggedBeforeAdvice(t *testing.T) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for n := uint64(1); n <= rounds; n++ {
-			phi := model.PhiOf(.2)
+			phi := model.RatioOf(.2)
 			if n%2 == 0 {
-				phi = model.PhiFull
+				phi = model.AdmitAll
 			}
-			e.Publish(model.Advice{Phi: phi, Mode: coord.RetryNone, Source: model.SourceCluster, Tag: n, Evidence: model.Evidence{Outcomes: n}})
+			e.Publish(model.Advice{AdmitRatio: phi, Mode: coord.RetryNone, Source: model.SourceCluster, Tag: n, Evidence: model.Evidence{Outcomes: n}})
 		}
 	})
 	for followed := uint64(0); followed < rounds; {

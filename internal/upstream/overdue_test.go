@@ -33,7 +33,7 @@ func TestOverdue(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				e := NewService("svc").Endpoint("a")
-				e.Untimed(tc.untimed)
+				e.SetUntimed(tc.untimed)
 				for range 100 {
 					e.Send(e.Advice(), tc.timeout, false, 0).End(model.Success, max(tc.usual, time.Millisecond))
 				}
@@ -43,7 +43,7 @@ func TestOverdue(t *testing.T) {
 						if (5*tick+i)%2 == 0 {
 							a := e.Send(e.Advice(), tc.timeout, false, 0)
 							if tc.longLived {
-								a = a.Patient()
+								a = a.LongLived()
 							}
 							time.AfterFunc(tc.takes, func() { a.End(model.Neutral, 0) })
 						}
@@ -53,11 +53,11 @@ func TestOverdue(t *testing.T) {
 					s = e.Sample()
 				}
 				if n := s.Flow.Late; n < tc.least || n > tc.most {
-					t.Errorf("%d of %d attempts are late, want %d to %d", n, s.Flow.Waiting, tc.least, tc.most)
+					t.Errorf("%d of %d attempts are late, want %d to %d", n, s.Flow.InFlight, tc.least, tc.most)
 				}
 				time.Sleep(2 * never)
-				if s = e.Sample(); s.Flow.Late != 0 || s.Flow.Waiting != 0 {
-					t.Errorf("%d attempts are late when all have ended, and %d wait", s.Flow.Late, s.Flow.Waiting)
+				if s = e.Sample(); s.Flow.Late != 0 || s.Flow.InFlight != 0 {
+					t.Errorf("%d attempts are late when all have ended, and %d wait", s.Flow.Late, s.Flow.InFlight)
 				}
 			})
 		})

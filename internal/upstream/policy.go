@@ -27,7 +27,7 @@ type policyPart struct {
 
 // Set sets the values of one part of the settings. They must be the values in force, with defaults
 // filled in, and the same in every process. The last call for a part wins.
-func (p *Policy) Tell(part string, v coord.Values) { p.replace(part, policyPart{part, v.Hash()}) }
+func (p *Policy) Set(part string, v coord.Values) { p.replace(part, policyPart{part, v.Hash()}) }
 
 // forget removes a part.
 func (p *Policy) forget(part string) { p.replace(part) }
@@ -84,9 +84,9 @@ func (p *Policy) Hashes() coord.PolicyHashes {
 }
 
 // SetPolicy sets this process's settings for its calls of the endpoint.
-func (e *Endpoint) TellPolicy(v coord.Values) {
+func (e *Endpoint) SetPolicy(v coord.Values) {
 	if e != nil {
-		e.service.policy.Tell(e.part(), v)
+		e.service.policy.Set(e.part(), v)
 	}
 }
 

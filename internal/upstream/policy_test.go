@@ -22,17 +22,17 @@ func TestPolicyHashUsesLatestValues(t *testing.T) {
 		}
 		s, again := NewService("svc"), NewService("svc")
 		for part, v := range last {
-			s.Policy().Tell(part, v)
+			s.Policy().Set(part, v)
 		}
 		for _, part := range rapid.Permutation(parts).Draw(t, "order") {
-			again.Policy().Tell(part, values.Draw(t, "before"))
-			again.Policy().Tell(part, last[part])
+			again.Policy().Set(part, values.Draw(t, "before"))
+			again.Policy().Set(part, last[part])
 		}
-		again.Policy().Tell("one more", last[parts[0]])
+		again.Policy().Set("one more", last[parts[0]])
 		if s.Policy().Hash() == 0 || s.Policy().Hash() != again.Policy().Hash() {
 			t.Fatalf("%x, and in another order %x", s.Policy().Hash(), again.Policy().Hash())
 		}
-		s.Policy().Tell(parts[0], coord.ValuesOf("something else"))
+		s.Policy().Set(parts[0], coord.ValuesOf("something else"))
 		if s.Policy().Hash() == again.Policy().Hash() {
 			t.Fatalf("the same %x of other values", s.Policy().Hash())
 		}
@@ -46,9 +46,9 @@ func TestPolicyVector(t *testing.T) {
 	if s.Policy().Hash() != 0 {
 		t.Errorf("of nothing: %x", s.Policy().Hash())
 	}
-	s.Policy().Tell("budget", coord.ValuesOf("budget").Number("ratio", .1).Flag("strict", true))
+	s.Policy().Set("budget", coord.ValuesOf("budget").Number("ratio", .1).Flag("strict", true))
 	for i := range model.MaxEndpoints + 1 {
-		s.Endpoint(fmt.Sprint(i)).TellPolicy(coord.ValuesOf("breaker").Number("window", 1e10).Text("zone", "eu"))
+		s.Endpoint(fmt.Sprint(i)).SetPolicy(coord.ValuesOf("breaker").Number("window", 1e10).Text("zone", "eu"))
 	}
 	if got, want := s.Policy().Hash(), uint32(0xd0a82509); got != want {
 		t.Errorf("got %#x, want %#x", got, want)
@@ -56,8 +56,8 @@ func TestPolicyVector(t *testing.T) {
 	if n := len(s.policy.parts); n != model.MaxEndpoints+1 {
 		t.Errorf("%d parts are kept", n)
 	}
-	none := NewAlone("svc")
-	none.Policy().Tell("budget", coord.ValuesOf("x"))
+	none := NewStandalone("svc")
+	none.Policy().Set("budget", coord.ValuesOf("x"))
 	if none.Policy() != nil {
 		t.Error("a process without a cluster keeps hashes of its policy")
 	}

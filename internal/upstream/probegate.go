@@ -41,7 +41,7 @@ type probeGate struct {
 
 // Gate applies the shared circuit breaker to an attempt. It uses only the fields Retry, Diverted,
 // Queued, Resent, Renews and Spread of the Request.
-func (e *Endpoint) Gate(now time.Duration, a *model.Advice, as Asker) Admission {
+func (e *Endpoint) Gate(now time.Duration, a *model.Advice, as Request) Admission {
 	if e == nil || a.Outage.State == model.NoOutage {
 		return Unaffected
 	}
@@ -65,7 +65,7 @@ func (e *Endpoint) InOutage(now time.Duration, a *model.Advice) bool {
 	if e == nil || !a.Outage.Down() || e.tally().gate.working.Load() {
 		return false
 	}
-	if a.Outage.State == model.Failing || !a.Told {
+	if a.Outage.State == model.Failing || !a.Advisory {
 		return true
 	}
 	// A pool that the library does not manage may be full of connections to a server that has gone. Each
@@ -113,8 +113,8 @@ func (s *Service) Outage() (since time.Duration, down bool) {
 		if !a.Outage.Down() {
 			return 0, false
 		}
-		if down = true; a.Begun != nil && (i == 0 || a.Begun.At > since) {
-			since = a.Begun.At
+		if down = true; a.Onset != nil && (i == 0 || a.Onset.At > since) {
+			since = a.Onset.At
 		}
 	}
 	return since, down

@@ -32,7 +32,7 @@ func (e *Endpoint) PushedBack(now, d time.Duration) {
 	for {
 		old := e.pushed.Load()
 		seen, until := unpack(old)
-		if old != 0 && now-seen <= model.PushbackTold && until > now+d || e.pushed.CompareAndSwap(old, next) {
+		if old != 0 && now-seen <= model.PushbackTTL && until > now+d || e.pushed.CompareAndSwap(old, next) {
 			return
 		}
 	}
@@ -90,7 +90,7 @@ func (e *Endpoint) confirmQuota(now time.Duration) {
 func (e *Endpoint) pushback(now time.Duration) model.Pushback {
 	chain := e.pushed.Load()
 	seen, until := unpack(chain)
-	if chain == 0 || now-seen > model.PushbackTold || until <= now {
+	if chain == 0 || now-seen > model.PushbackTTL || until <= now {
 		return model.Pushback{}
 	}
 	return model.Pushback{Left: until - now, Ago: max(now-seen, 0)}
@@ -103,11 +103,11 @@ func (s *Service) Pushback(now time.Duration) (left time.Duration, failing int) 
 	found := false
 	for _, e := range *s.endpoints.Load() {
 		a := e.advice.Load()
-		if a.Phi < model.PhiFull || a.RetryMode() == coord.RetryNone {
+		if a.AdmitRatio < model.AdmitAll || a.RetryMode() == coord.RetryNone {
 			continue
 		}
-		if l := a.Pushback(now); !found || l < left || l == left && a.Failing < failing {
-			found, left, failing = true, l, a.Failing
+		if l := a.Pushback(now); !found || l < left || l == left && a.FailingMembers < failing {
+			found, left, failing = true, l, a.FailingMembers
 		}
 	}
 	return left, failing

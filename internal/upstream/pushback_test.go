@@ -126,13 +126,13 @@ func TestPushbackOfAService(t *testing.T) {
 		}
 	}
 	check(0, 0)
-	s.Endpoint("a").Publish(model.Advice{Phi: model.PhiFull, Until: 15 * time.Second, Failing: 8})
+	s.Endpoint("a").Publish(model.Advice{AdmitRatio: model.AdmitAll, PushbackUntil: 15 * time.Second, FailingMembers: 8})
 	check(5*time.Second, 8)
-	s.Endpoint("b").Publish(model.Advice{Phi: model.PhiFull, Until: 12 * time.Second, Failing: 16})
+	s.Endpoint("b").Publish(model.Advice{AdmitRatio: model.AdmitAll, PushbackUntil: 12 * time.Second, FailingMembers: 16})
 	check(2*time.Second, 16)
-	s.Endpoint("c").Publish(model.Advice{Phi: model.PhiFull / 2, Mode: coord.RetryNone})
-	s.Endpoint("d").Publish(model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone})
+	s.Endpoint("c").Publish(model.Advice{AdmitRatio: model.AdmitAll / 2, Mode: coord.RetryNone})
+	s.Endpoint("d").Publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone})
 	check(2*time.Second, 16)
-	s.Endpoint("b").Publish(model.Advice{Phi: model.PhiFull, Until: 9 * time.Second, Failing: 2})
+	s.Endpoint("b").Publish(model.Advice{AdmitRatio: model.AdmitAll, PushbackUntil: 9 * time.Second, FailingMembers: 2})
 	check(0, 2)
 }

@@ -15,7 +15,7 @@ func (e *Endpoint) Sample() model.Sample { return e.SampleAt(clock.Now()) }
 // there is traffic it must be called at least every few minutes (see okShift).
 func (e *Endpoint) SampleAt(now time.Duration) model.Sample {
 	if e == nil {
-		return model.Sample{Phi: model.PhiFull}
+		return model.Sample{AdmitRatio: model.AdmitAll}
 	}
 	defer e.observe()
 	e.mu.Lock()
@@ -32,9 +32,9 @@ func (e *Endpoint) SampleAt(now time.Duration) model.Sample {
 }
 
 // Peek reads the counters between two ticks, without advancing the per-tick history.
-func (e *Endpoint) Glance(now time.Duration) model.Sample {
+func (e *Endpoint) Peek(now time.Duration) model.Sample {
 	if e == nil {
-		return model.Sample{Phi: model.PhiFull}
+		return model.Sample{AdmitRatio: model.AdmitAll}
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -46,13 +46,13 @@ const maxReportedTimeout = 5 * time.Minute
 
 // read reads the counters. The caller must hold mu.
 func (e *Endpoint) read(now time.Duration) model.Sample {
-	a := e.advice.Load().Given()
-	s := model.Sample{Endpoint: e.name, Phi: a.Phi, Tag: a.Tag, Timeout: time.Duration(e.timeout.Load()), Ordered: a.Ordered(), Implicit: e.implicit.Load()}
+	a := e.advice.Load().Advised()
+	s := model.Sample{Endpoint: e.name, AdmitRatio: a.AdmitRatio, Tag: a.Tag, Timeout: time.Duration(e.timeout.Load()), Overridden: a.Overridden(), Implicit: e.implicit.Load()}
 	// Aggregators use the same estimate of the caller timeout as the limiter.
 	if p := e.limiter.CallerTimeout(); p > 0 && e.untimed.Load() {
 		s.Timeout = min(p, maxReportedTimeout)
 	}
-	s.Sorts = a.Cut != model.Cut{}
+	s.ShedsByClass = a.ByClass != model.ClassRatios{}
 	if c := e.byClass.Load(); c != nil {
 		s.Mix = c.mix.last
 	}
@@ -65,14 +65,14 @@ func (e *Endpoint) read(now time.Duration) model.Sample {
 	s.Totals.Demand = e.sums.wanted + t.refused.Load() + t.byBreaker.Load()
 	s.Totals.OK, s.Totals.OKLatency, s.Totals.FailSlow, s.Totals.FailFast = all.OK, all.OKLatency, all.FailSlow, all.FailFast
 	s.Tagged = e.tagged
-	s.Flow = model.Flow{Sent: all.Sent + e.sums.neutral, Need: t.need.Load(), Strained: e.sums.slowOK, Denied: t.denied.Load()}
-	s.Flow.Waiting = all.Sent - min(all.Resolved()+uint64(e.Patient()), all.Sent)
-	s.Flow.Late = e.overdue.count(now, s.Flow.Sent, s.Flow.Waiting)
+	s.Flow = model.Flow{Sent: all.Sent + e.sums.neutral, Need: t.need.Load(), SlowOK: e.sums.slowOK, Denied: t.denied.Load()}
+	s.Flow.InFlight = all.Sent - min(all.Resolved()+uint64(e.LongLived()), all.Sent)
+	s.Flow.Late = e.overdue.count(now, s.Flow.Sent, s.Flow.InFlight)
 	s.Pushback = e.pushback(now)
 	if p := lastReported(e, func(u *User) *model.Place { return u.place.Load() }); p != nil {
 		s.Place = *p
 	}
-	if why := &a.Evidence; a.Phi < model.PhiFull && a.Source == model.SourceCluster {
+	if why := &a.Evidence; a.AdmitRatio < model.AdmitAll && a.Source == model.SourceCluster {
 		s.Grounds = model.Grounds{Failures: why.Failures, Outcomes: why.Outcomes, Window: max(now-a.AsOf, 0) + why.Window, Latency: why.Latency}
 	}
 	return s

@@ -28,7 +28,7 @@ func TestSampleLosesNothing(t *testing.T) {
 				spread := r.Uint32()
 				retry := r.IntN(4) == 0
 				if !retry {
-					e.Wanted(spread)
+					e.CountDemand(spread)
 					sum.demand++
 				}
 				o, took := model.Outcome(r.IntN(4)), time.Duration(r.IntN(900))*time.Millisecond
@@ -68,7 +68,7 @@ func TestSampleLosesNothing(t *testing.T) {
 				t.Errorf("%d outcomes of %d sent", s.Tagged.Resolved(), s.Tagged.Sent)
 			}
 			if tag%64 == 0 {
-				e.Publish(model.Advice{Phi: model.PhiFull, Tag: tag})
+				e.Publish(model.Advice{AdmitRatio: model.AdmitAll, Tag: tag})
 			}
 			select {
 			case <-stop:
@@ -108,12 +108,12 @@ func TestTaggedCountsBelongToTheirTag(t *testing.T) {
 		t.Fatalf("tagged counts are %+v, want %+v", got, want)
 	}
 
-	e.Publish(model.Advice{Phi: model.PhiFull, Mode: coord.RetryRatio}) // the same tag
+	e.Publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio}) // the same tag
 	if got := e.Sample().Tagged.Sent; got != 2 {
 		t.Errorf("%d sent after publishing under the same tag, want 2", got)
 	}
-	e.Publish(model.Advice{Phi: model.PhiOf(.5), Tag: 1})
-	if got := e.Sample(); got.Tagged != (model.TagCounts{}) || got.Tag != 1 || got.Phi != model.PhiOf(.5) {
+	e.Publish(model.Advice{AdmitRatio: model.RatioOf(.5), Tag: 1})
+	if got := e.Sample(); got.Tagged != (model.TagCounts{}) || got.Tag != 1 || got.AdmitRatio != model.RatioOf(.5) {
 		t.Errorf("after a new tag the sample is %+v", got)
 	}
 	old.End(model.Failure, 0) // evidence from before the change
@@ -133,15 +133,15 @@ func TestGrounds(t *testing.T) {
 	why := model.Evidence{Failures: 30, Outcomes: 40, Window: time.Second, Latency: time.Millisecond}
 	at := clock.Now()
 	for _, c := range []struct {
-		phi  model.Phi
+		phi  model.Ratio
 		by   model.Source
 		want model.Grounds
 	}{
-		{model.PhiOf(.5), model.SourceCluster, model.Grounds{Failures: 30, Outcomes: 40, Window: 4 * time.Second, Latency: time.Millisecond}},
-		{model.PhiFull, model.SourceCluster, model.Grounds{}},
-		{model.PhiOf(.5), model.SourceOperator, model.Grounds{}},
+		{model.RatioOf(.5), model.SourceCluster, model.Grounds{Failures: 30, Outcomes: 40, Window: 4 * time.Second, Latency: time.Millisecond}},
+		{model.AdmitAll, model.SourceCluster, model.Grounds{}},
+		{model.RatioOf(.5), model.SourceOperator, model.Grounds{}},
 	} {
-		e.Publish(model.Advice{Phi: c.phi, Mode: coord.RetryNone, Source: c.by, AsOf: at, Evidence: why})
+		e.Publish(model.Advice{AdmitRatio: c.phi, Mode: coord.RetryNone, Source: c.by, AsOf: at, Evidence: why})
 		if got := e.SampleAt(at + 3*time.Second).Grounds; got != c.want {
 			t.Errorf("phi %d by %v: %+v, want %+v", c.phi, c.by, got, c.want)
 		}
@@ -150,7 +150,7 @@ func TestGrounds(t *testing.T) {
 
 func TestNilEndpointCountsNothing(t *testing.T) {
 	var e *Endpoint
-	e.Wanted(1)
+	e.CountDemand(1)
 	e.Send(e.Advice(), time.Second, true, 3).End(model.Success, time.Second)
 	Attempt{}.End(model.Failure, 0)
 	if a := e.Advice(); a.InForce() || a.Coordinated() {

@@ -20,7 +20,7 @@ type Service struct {
 	// Cause is the chain of downstream dependencies that the log last blamed for this service's
 	// failures, nearest first. It is nil if there is none.
 	Cause       atomic.Pointer[[]string]
-	clusterSize coord.Company
+	clusterSize coord.ClusterSize
 	policy      *Policy // nil without a cluster, where there are no peers to compare with
 	timing      Timing
 	log         Log
@@ -49,10 +49,10 @@ func NewService(name string) *Service { return newService(name, new(Policy)) }
 
 // NewStandalone is NewService for a process without a cluster. Its endpoints begin with the advice
 // Standalone.
-func NewAlone(name string) *Service {
+func NewStandalone(name string) *Service {
 	s := newService(name, nil)
-	s.clusterSize.BeginAlone()
-	s.BeginWith(func(*Endpoint) model.Advice { return Alone })
+	s.clusterSize.BeginStandalone()
+	s.BeginWith(func(*Endpoint) model.Advice { return Standalone })
 	return s
 }
 
@@ -69,9 +69,9 @@ func (s *Service) CoordService(string) coord.Service { return s }
 // Name returns the service's name.
 func (s *Service) Name() string { return s.name }
 
-// Company returns the estimate of the cluster size for the service. It returns nil in shadow mode,
+// ClusterSize returns the estimate of the cluster size for the service. It returns nil in shadow mode,
 // in which the process acts as if it had no cluster.
-func (s *Service) Company() *coord.Company {
+func (s *Service) ClusterSize() *coord.ClusterSize {
 	if s.InShadow() != 0 {
 		return nil
 	}
@@ -104,7 +104,7 @@ func (s *Service) Mode() coord.Mode {
 	least := coord.RetryNone
 	for _, e := range list {
 		a := e.advice.Load()
-		if a.Phi == model.PhiFull || a.Told {
+		if a.AdmitRatio == model.AdmitAll || a.Advisory {
 			least = min(least, a.RetryMode())
 		}
 	}
@@ -121,7 +121,7 @@ func (s *Service) RefuseWith(f func(service, endpoint string, a *model.Advice, c
 // SetLoad sets the number of first attempts in the last second, and the number of live members,
 // this one included. Only the cluster's driver calls it.
 func (s *Service) SetLoad(now time.Duration, rate uint64, members int) {
-	s.clusterSize.See(now, rate, members)
+	s.clusterSize.Record(now, rate, members)
 }
 
 // Attach returns the value kept under key. If there is none it calls create to make it; create

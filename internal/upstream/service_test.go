@@ -75,12 +75,12 @@ func TestClusterSize(t *testing.T) {
 		{5 * time.Hour, 6, 6},
 	} {
 		s.SetLoad(step.at, 7, step.members)
-		if got := s.Company().Width(step.at); got != step.want {
+		if got := s.ClusterSize().Peak(step.at); got != step.want {
 			t.Errorf("at %v, with %d members, the width is %d, want %d", step.at, step.members, got, step.want)
 		}
 	}
-	if s.Company().Rate() != 7 {
-		t.Errorf("the rate is %d, want 7", s.Company().Rate())
+	if s.ClusterSize().Rate() != 7 {
+		t.Errorf("the rate is %d, want 7", s.ClusterSize().Rate())
 	}
 }
 
@@ -125,20 +125,20 @@ func TestPublish(t *testing.T) {
 		inForce bool
 		burns   uint64
 	}{
-		{model.Advice{Phi: model.PhiFull, Fresh: 3}, false, 0},
-		{model.Advice{Phi: model.PhiFull, Mode: coord.RetryRatio}, true, 0},
-		{model.Advice{Phi: model.PhiFull, Mode: coord.RetryNone}, true, 1},
-		{model.Advice{Phi: 100, Mode: coord.RetryNone, Tag: 1}, true, 1}, // still the same trouble
-		{model.Advice{Phi: model.PhiFull, Tag: 2}, false, 1},
-		{model.Advice{Phi: 100, Mode: coord.RetryNone, Tag: 3}, true, 2},
-		{model.Advice{Phi: model.PhiFull, Tag: 4, Source: model.SourceOperator}, true, 2}, // kept dimmed by an order
+		{model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3}, false, 0},
+		{model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio}, true, 0},
+		{model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone}, true, 1},
+		{model.Advice{AdmitRatio: 100, Mode: coord.RetryNone, Tag: 1}, true, 1}, // still the same trouble
+		{model.Advice{AdmitRatio: model.AdmitAll, Tag: 2}, false, 1},
+		{model.Advice{AdmitRatio: 100, Mode: coord.RetryNone, Tag: 3}, true, 2},
+		{model.Advice{AdmitRatio: model.AdmitAll, Tag: 4, Source: model.SourceOperator}, true, 2}, // kept dimmed by an order
 	} {
 		e.Publish(step.advice)
 		a := e.Advice()
-		if a.InForce() != step.inForce || s.Burns() != step.burns || a.Coordinated() != (step.advice.Fresh >= 2) {
+		if a.InForce() != step.inForce || s.Burns() != step.burns || a.Coordinated() != (step.advice.FreshVerdicts >= 2) {
 			t.Errorf("step %d: in force %v, burns %d, coordinated %v", i, a.InForce(), s.Burns(), a.Coordinated())
 		}
-		if dims := a.Phi < model.PhiFull; errors.Is(a.Refusal, down) != dims {
+		if dims := a.AdmitRatio < model.AdmitAll; errors.Is(a.Refusal, down) != dims {
 			t.Errorf("step %d: the refusal is %v", i, a.Refusal)
 		}
 	}

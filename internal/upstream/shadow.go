@@ -26,10 +26,10 @@ type ShadowBy uint32
 
 // The sources that can turn shadow mode on.
 const (
-	ShadowBySwitch  ShadowBy = 1 << iota // the program's or the environment's switch
-	ShadowByOrder                        // an operator's override
-	ShadowByCluster                      // the configuration of the cluster's member
-	ShadowByService                      // the configuration of the service
+	ShadowBySwitch   ShadowBy = 1 << iota // the program's or the environment's switch
+	ShadowByOverride                      // an operator's override
+	ShadowByCluster                       // the configuration of the cluster's member
+	ShadowByService                       // the configuration of the service
 )
 
 // Shadow turns shadow mode on or off for the service. It takes effect at once.
@@ -49,11 +49,11 @@ func (s *Service) Shadow(by ShadowBy, on bool) {
 
 // Standalone is the advice of a process that decides by itself. Its concurrency limits handle
 // overload, so its breakers open only if almost no attempt succeeds.
-var Alone = model.Advice{Phi: model.PhiFull, Told: true, Lately: true}
+var Standalone = model.Advice{AdmitRatio: model.AdmitAll, Advisory: true, RecentlyCoordinated: true}
 
 // shadowAdvice returns the advice in force in shadow mode, given the cluster's advice.
 func shadowAdvice(given *model.Advice) *model.Advice {
-	a := Alone
+	a := Standalone
 	a.Shadow, a.Counts = given, given.Counts
 	return &a
 }
@@ -78,14 +78,14 @@ func (e *Endpoint) WouldReject(now time.Duration) bool {
 }
 
 // SendWouldReject is SendClassed for an attempt that the concurrency limit would have rejected.
-func (e *Endpoint) SendSpared(a *model.Advice, c criticality.Class, timeout time.Duration, n int, spread uint32) Attempt {
+func (e *Endpoint) SendWouldReject(a *model.Advice, c criticality.Class, timeout time.Duration, n int, spread uint32) Attempt {
 	if e == nil {
 		return Attempt{timeout: timeout}
 	}
 	at := Attempt{endpoint: e, counts: e.countsOf(a).shard(spread), timeout: timeout}
 	if at.as.retry, at.as.spared = n > 1, int8(criticality.Of(c))+1; n == 1 {
-		e.Classed(c, spread)
-		e.Wanted(spread)
+		e.CountClass(c, spread)
+		e.CountDemand(spread)
 	}
 	return at
 }
@@ -94,14 +94,14 @@ func (e *Endpoint) SendSpared(a *model.Advice, c criticality.Class, timeout time
 // being sent. spread is as for CountDemand.
 func (e *Endpoint) wouldRefuse(given *model.Advice, c criticality.Class, retry bool, spread uint32) bool {
 	if retry {
-		return !given.Retries()
+		return !given.AllowsRetries()
 	}
 	// This approximates the probe share of a member that has a call in every tick.
 	if given.Outage.State == model.Failing {
 		return !e.Admit(given.Outage.ProbeChance, e.tally().draw(spread))
 	}
-	would := given.Lets(c)
-	return !given.Told && would < model.PhiFull && !e.Admit(would, e.tally().draw(spread))
+	would := given.AdmitRatioOf(c)
+	return !given.Advisory && would < model.AdmitAll && !e.Admit(would, e.tally().draw(spread))
 }
 
 // countWouldRefuse counts the outcome of an attempt that would have been refused.
@@ -131,7 +131,7 @@ func (e *Endpoint) countWouldRefuse(c criticality.Class, retry bool, o model.Out
 // can take, with what the cluster's advice would have done: send it here, or lose it. Nothing is
 // counted unless the advice is binding, because otherwise the local breakers decide in both modes.
 func (e *Endpoint) countLocalSpillover(given *model.Advice, c criticality.Class, spread uint32) {
-	if !given.Binds() || !e.service.canSpillOver(e, func(o *Endpoint) *model.Advice {
+	if !given.ReplacesBreaker() || !e.service.canSpillOver(e, func(o *Endpoint) *model.Advice {
 		if o.Breaker() != "closed" {
 			return nil
 		}
@@ -151,7 +151,7 @@ func (e *Endpoint) countLocalSpillover(given *model.Advice, c criticality.Class,
 // a call that was refused at preferred.
 func (s *Service) wouldSpillOver(preferred *Endpoint) bool {
 	return s.canSpillOver(preferred, func(e *Endpoint) *model.Advice {
-		if a := e.Advice().Given(); a.Phi == model.PhiFull && a.Mode != coord.RetryNone {
+		if a := e.Advice().Advised(); a.AdmitRatio == model.AdmitAll && a.Mode != coord.RetryNone {
 			return a
 		}
 		return nil
@@ -169,7 +169,7 @@ func (s *Service) canSpillOver(preferred *Endpoint, by func(*Endpoint) *model.Ad
 		if e == preferred {
 			continue
 		}
-		if a := by(e); a != nil && e.HasRoom(now, a, Asker{Class: criticality.Critical}) {
+		if a := by(e); a != nil && e.HasCapacity(now, a, Request{Class: criticality.Critical}) {
 			return true
 		}
 	}

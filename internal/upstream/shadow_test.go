@@ -22,10 +22,10 @@ func TestShadow(t *testing.T) {
 	routed := 0
 	defer s.WatchRouting(func() { routed++ })()
 
-	e.Publish(model.Advice{Phi: model.PhiOf(.25), Mode: coord.RetryNone, Source: model.SourceCluster, Fresh: 3, Lately: true, Routing: &model.Override{}})
-	other.Publish(model.Advice{Phi: model.PhiFull})
+	e.Publish(model.Advice{AdmitRatio: model.RatioOf(.25), Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3, RecentlyCoordinated: true, Routing: &model.Override{}})
+	other.Publish(model.Advice{AdmitRatio: model.AdmitAll})
 	a := e.Advice()
-	if a.InForce() || a.Coordinated() || !a.Told || a.Routing != nil || s.Burns() != 0 || s.Company() != nil || routed != 0 {
+	if a.InForce() || a.Coordinated() || !a.Advisory || a.Routing != nil || s.Burns() != 0 || s.ClusterSize() != nil || routed != 0 {
 		t.Errorf("something is in force: %+v", *a)
 	}
 	const calls = 1000
@@ -34,28 +34,28 @@ func TestShadow(t *testing.T) {
 		if i%2 == 0 {
 			o = model.Failure
 		}
-		e.Wanted(i)
+		e.CountDemand(i)
 		e.Send(a, time.Second, false, i).End(o, time.Millisecond)
 		e.Send(a, time.Second, true, i).End(o, time.Millisecond)
 	}
 	r, n := e.Sample(), e.Tally()
 	sent := r.Totals.OK + r.Totals.FailFast
-	if r.Phi != model.PhiOf(.25) || r.Totals.Demand != calls || r.Tagged.Sent != sent || r.Totals.Retries != 0 {
+	if r.AdmitRatio != model.RatioOf(.25) || r.Totals.Demand != calls || r.Tagged.Sent != sent || r.Totals.Retries != 0 {
 		t.Errorf("reported: %+v", r)
 	}
 	if first := n.WouldRefuse.OK + n.WouldRefuse.Failed; first+sent != calls || first < 700 || first > 800 || n.WouldRefuse.Failed < first/3 || n.WouldDivert != first {
 		t.Errorf("%d sent and %+v", sent, n)
 	}
-	if n.WouldHold != (model.Spared{OK: calls / 2, Failed: calls / 2}) || n.Refused+n.Held+n.Diverted != 0 {
+	if n.WouldSuppress != (model.Spared{OK: calls / 2, Failed: calls / 2}) || n.Refused+n.Suppressed+n.Diverted != 0 {
 		t.Errorf("%+v", n)
 	}
 
 	s.Shadow(ShadowBySwitch, false)
-	if a := e.Advice(); a.Phi != model.PhiOf(.25) || a.Shadow != nil || a.Tag != r.Tag || routed != 1 || s.Burns() != 1 {
+	if a := e.Advice(); a.AdmitRatio != model.RatioOf(.25) || a.Shadow != nil || a.Tag != r.Tag || routed != 1 || s.Burns() != 1 {
 		t.Errorf("not followed when it is over: %+v", *a)
 	}
-	s.Shadow(ShadowByOrder, true)
-	if a := e.Advice(); a.InForce() || a.Era != 1 || a.Shadow.Phi != model.PhiOf(.25) {
+	s.Shadow(ShadowByOverride, true)
+	if a := e.Advice(); a.InForce() || a.Generation != 1 || a.Shadow.AdmitRatio != model.RatioOf(.25) {
 		t.Errorf("still followed: %+v", *a)
 	}
 }

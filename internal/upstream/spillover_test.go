@@ -14,10 +14,10 @@ func TestSpilloverUserLeaves(t *testing.T) {
 	e := NewService("svc").Endpoint("a")
 	preferred, guest := e.Join(nil), e.Join(nil)
 	preferred.Locate(model.Place{})
-	guest.Locate(model.Place{Away: true})
+	guest.Locate(model.Place{Spillover: true})
 	enter := func() (refused bool) {
 		for range 10 { // more than a guest begins with
-			_, no := e.Enter(time.Hour, e.Advice(), Asker{Timeout: time.Second})
+			_, no := e.Acquire(time.Hour, e.Advice(), Request{Timeout: time.Second})
 			refused = refused || no != limiter.None
 		}
 		return refused

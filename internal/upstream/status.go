@@ -35,7 +35,7 @@ func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
 	if e == nil {
 		return model.EndpointStatus{Restriction: noAdvice.Restriction(model.LocalState{Breaker: model.StateClosed, AdmitRatio: 1})}
 	}
-	a, w, ejected := e.Advice(), e.Window(now), e.Avoided(now)
+	a, w, ejected := e.Advice(), e.LimiterState(now), e.Ejection(now)
 	e.mu.Lock()
 	e.collectPresent()
 	e.countOutcomes(now)
@@ -47,7 +47,7 @@ func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
 		Ejected: ejected.Share > 0, Serving: recent.serving(now),
 	}
 	if p := lastReported(e, func(u *User) *model.Place { return u.place.Load() }); p != nil {
-		st.Spare = p.Away
+		st.Spare = p.Spillover
 	}
 	if w.InFlight == 0 && !recent.failedLately(now) {
 		w.Unresponsive, w.NoRetry = false, false // the limiter learns of a recovery only from the next attempt
@@ -67,7 +67,7 @@ func (e *Endpoint) Restriction(now time.Duration, a *model.Advice, w limiter.Sta
 
 // cause returns what is wrong with an endpoint. own is what this process's latest attempts suggest.
 func cause(r model.Restriction, a *model.Advice, w *limiter.State, ejected *model.Avoidance, own model.Cause) model.Cause {
-	throttled := a.Binds() && a.Phi < model.PhiFull
+	throttled := a.ReplacesBreaker() && a.AdmitRatio < model.AdmitAll
 	switch {
 	case r.DecidedBy == model.SourceOperator && r.State != model.StateClosed:
 		return model.CauseOverride
@@ -89,7 +89,7 @@ func cause(r model.Restriction, a *model.Advice, w *limiter.State, ejected *mode
 		return own
 	case r.State == model.StateOpen:
 		return model.CauseFailing
-	case a.Binds() && a.Source == model.SourceCluster && a.Mode == coord.RetryNone:
+	case a.ReplacesBreaker() && a.Source == model.SourceCluster && a.Mode == coord.RetryNone:
 		return model.CauseOverloaded
 	}
 	return ""

@@ -47,8 +47,8 @@ func (e *Endpoint) Tally() model.Tally {
 	refused, would := e.refusedByClass() // read first, so that they never exceed the totals
 	t := cmp.Or(e.tallied.Load(), &noTally)
 	return model.Tally{
-		Refused: t.refused.Load(), ByBreaker: t.byBreaker.Load(), Held: t.held.Load(), Diverted: t.diverted.Load(),
-		WouldRefuse: t.wouldRefuse.read(), WouldHold: t.wouldHold.read(), WouldDivert: t.wouldDivert.Load(),
+		Refused: t.refused.Load(), ByBreaker: t.byBreaker.Load(), Suppressed: t.held.Load(), Diverted: t.diverted.Load(),
+		WouldRefuse: t.wouldRefuse.read(), WouldSuppress: t.wouldHold.read(), WouldDivert: t.wouldDivert.Load(),
 		WouldMiss: model.Missed{Sent: t.wouldSend.Load(), Lost: t.wouldLose.Load()},
 		ByClass:   refused, WouldByClass: would,
 	}
@@ -61,7 +61,7 @@ func (e *Endpoint) Refused(c criticality.Class, spread uint32) {
 		return
 	}
 	e.tally().refused.Add(1)
-	if e.Classed(c, spread); c != criticality.Critical {
+	if e.CountClass(c, spread); c != criticality.Critical {
 		e.byClass.Load().refused[criticality.Of(c)].Add(1)
 	}
 	if given := e.advice.Load().Shadow; given != nil {
@@ -74,7 +74,7 @@ func (e *Endpoint) RefusedByBreaker(c criticality.Class, spread uint32) {
 	if e == nil {
 		return
 	}
-	e.Classed(c, spread)
+	e.CountClass(c, spread)
 	e.tally().byBreaker.Add(1)
 	if given := e.advice.Load().Shadow; given != nil {
 		e.countLocalSpillover(given, criticality.Critical, 0)
@@ -82,7 +82,7 @@ func (e *Endpoint) RefusedByBreaker(c criticality.Class, spread uint32) {
 }
 
 // RetryRefused counts a retry that was not sent because retries are not allowed.
-func (e *Endpoint) Held() {
+func (e *Endpoint) RetryRefused() {
 	if e != nil {
 		e.tally().held.Add(1)
 	}
@@ -99,7 +99,7 @@ func (e *Endpoint) Diverted() {
 func (s *Service) Held(endpoint string) {
 	for _, e := range s.Endpoints() {
 		if e.name == endpoint {
-			e.Held()
+			e.RetryRefused()
 		}
 	}
 }

@@ -30,10 +30,10 @@ func (t *Timing) Add(timeout, took, wait time.Duration) {
 
 // TimeoutMismatch describes an AttemptTimeout that is too short or too long. The zero value means
 // that it fits.
-type Misfit struct {
-	Timeout time.Duration
-	Takes   time.Duration // the 95th percentile, if it is too close to Timeout
-	Waits   time.Duration // the median, if it is no longer than Timeout
+type TimeoutMismatch struct {
+	Timeout       time.Duration
+	Latency       time.Duration // the 95th percentile, if it is too close to Timeout
+	CallerTimeout time.Duration // the median, if it is no longer than Timeout
 }
 
 // maxTailFraction is the largest acceptable ratio of the 95th percentile of the latency to the
@@ -42,13 +42,13 @@ const maxTailFraction = .7
 
 // Mismatch returns what is wrong with the AttemptTimeout. It reports nothing until there are enough
 // samples.
-func (t *Timing) Misfit() (m Misfit) {
+func (t *Timing) Mismatch() (m TimeoutMismatch) {
 	timeout := time.Duration(t.timeout.Load())
 	if takes := t.latency.Value(); t.latency.Warm() && takes > time.Duration(maxTailFraction*float64(timeout)) {
-		m = Misfit{Timeout: timeout, Takes: takes}
+		m = TimeoutMismatch{Timeout: timeout, Latency: takes}
 	}
 	if wait := t.wait.Value(); t.wait.Warm() && wait <= timeout {
-		m.Timeout, m.Waits = timeout, wait
+		m.Timeout, m.CallerTimeout = timeout, wait
 	}
 	return m
 }

@@ -13,7 +13,7 @@ import (
 // it wins. When the last user leaves, its properties stay in effect.
 type User struct {
 	endpoint *Endpoint // nil if there is no shared state to report to
-	own      Own
+	own      LocalBreaker
 	place    atomic.Pointer[model.Place]
 	ejection atomic.Pointer[func(now time.Duration) model.Avoidance]
 	weight   atomic.Pointer[func() model.Part]
@@ -21,7 +21,7 @@ type User struct {
 }
 
 // LocalBreaker gives access to the local state of an endpoint's breaker.
-type Own interface {
+type LocalBreaker interface {
 	OwnPath() bool // only this member fails to reach the endpoint
 	State() string // closed, half-open or open
 }
@@ -38,7 +38,7 @@ func (e *Endpoint) observe() {
 }
 
 // Join adds a user with its breaker, which is nil if it has none. The user calls Leave in the end.
-func (e *Endpoint) Join(own Own) *User {
+func (e *Endpoint) Join(own LocalBreaker) *User {
 	u := &User{endpoint: e, own: own}
 	if e == nil {
 		return u
@@ -69,7 +69,7 @@ func (u *User) Leave() {
 		all = slices.DeleteFunc(slices.Clone(all), func(other *User) bool { return other == u })
 		e.users.Store(&all)
 		if p := lastReported(e, func(u *User) *model.Place { return u.place.Load() }); p != nil {
-			e.limiter.SetSpillover(p.Away)
+			e.limiter.SetSpillover(p.Spillover)
 		}
 	}
 }
@@ -89,7 +89,7 @@ func (e *Endpoint) InUse() bool {
 func (u *User) Locate(p model.Place) {
 	u.place.Store(&p)
 	if u.endpoint != nil {
-		u.endpoint.limiter.SetSpillover(p.Away)
+		u.endpoint.limiter.SetSpillover(p.Spillover)
 	}
 }
 
@@ -111,10 +111,10 @@ func (e *Endpoint) tolerant() bool {
 
 // SetEjectionFunc sets the function that reports whether local outlier detection has ejected the
 // endpoint.
-func (u *User) TellAvoided(f func(now time.Duration) model.Avoidance) { u.ejection.Store(&f) }
+func (u *User) SetEjectionFunc(f func(now time.Duration) model.Avoidance) { u.ejection.Store(&f) }
 
 // SetWeightFunc sets the function that returns the result of Endpoint.Weight.
-func (u *User) TellPart(f func() model.Part) { u.weight.Store(&f) }
+func (u *User) SetWeightFunc(f func() model.Part) { u.weight.Store(&f) }
 
 // joined returns the users in the order in which they joined.
 func (e *Endpoint) joined() []*User {
@@ -139,7 +139,7 @@ func lastReported[T any](e *Endpoint, by func(u *User) *T) *T {
 	return nil
 }
 
-func (u *User) breaker() *Own {
+func (u *User) breaker() *LocalBreaker {
 	if u.own == nil {
 		return nil
 	}
@@ -162,7 +162,7 @@ func (e *Endpoint) Breaker() string {
 }
 
 // Ejection returns whether and why the endpoint is ejected, by the cluster or by this member.
-func (e *Endpoint) Avoided(now time.Duration) model.Avoidance {
+func (e *Endpoint) Ejection(now time.Duration) model.Avoidance {
 	if e == nil {
 		return model.Avoidance{}
 	}
@@ -170,12 +170,12 @@ func (e *Endpoint) Avoided(now time.Duration) model.Avoidance {
 	if f := lastReported(e, func(u *User) *func(time.Duration) model.Avoidance { return u.ejection.Load() }); f != nil {
 		own = (*f)(now)
 	}
-	return model.Both(e.Advice().Avoided(now), own)
+	return model.CombineEjections(e.Advice().Ejected(now), own)
 }
 
 // Weight returns the fraction of its configured share of this member's first attempts that the
 // endpoint gets after load-based rebalancing, or 0 if it gets its full share.
-func (e *Endpoint) Part() model.Part {
+func (e *Endpoint) Weight() model.Part {
 	if f := lastReported(e, func(u *User) *func() model.Part { return u.weight.Load() }); f != nil {
 		return (*f)()
 	}
@@ -184,9 +184,9 @@ func (e *Endpoint) Part() model.Part {
 
 // AdmitRatio returns the admit ratio of the advice in force. It returns 0 while the local breaker
 // is not closed, although that breaker sends probes.
-func (e *Endpoint) Through() float64 {
+func (e *Endpoint) AdmitRatio() float64 {
 	if e.Breaker() != "closed" {
 		return 0
 	}
-	return e.Advice().Phi.Float()
+	return e.Advice().AdmitRatio.Float()
 }

@@ -17,14 +17,14 @@ func TestUsers(t *testing.T) {
 	e := NewService("payments").Endpoint("a")
 	check := func(when, breaker string, target uint16, avoided float64) {
 		t.Helper()
-		if b, p, a := e.Breaker(), e.Sample().Place.Target, e.Avoided(0).Share; b != breaker || p != target || a != avoided || e.OwnPathBroken() != (breaker == "open") {
+		if b, p, a := e.Breaker(), e.Sample().Place.Target, e.Ejection(0).Share; b != breaker || p != target || a != avoided || e.OwnPathBroken() != (breaker == "open") {
 			t.Errorf("%s: breaker %s, target %d, avoided %v; want %s, %d, %v", when, b, p, a, breaker, target, avoided)
 		}
 	}
 	check("nobody", "closed", 0, 0)
 	group := e.Join(state("open"))
 	group.Locate(model.Place{Target: 1})
-	group.TellAvoided(func(time.Duration) model.Avoidance { return model.Avoidance{Share: .9} })
+	group.SetEjectionFunc(func(time.Duration) model.Avoidance { return model.Avoidance{Share: .9} })
 	check("a group", "open", 1, .9)
 	single := e.Join(state("half-open"))
 	check("a breaker that knows no place", "half-open", 1, .9)

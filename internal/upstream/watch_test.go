@@ -18,17 +18,17 @@ func TestWatchRouting(t *testing.T) {
 		a    model.Advice
 		want int
 	}{
-		{model.Advice{Phi: model.PhiFull}, 0},
-		{model.Advice{Phi: 9, Routing: drain}, 1},
-		{model.Advice{Phi: 10, Routing: drain}, 1},
-		{model.Advice{Phi: 10}, 2},
+		{model.Advice{AdmitRatio: model.AdmitAll}, 0},
+		{model.Advice{AdmitRatio: 9, Routing: drain}, 1},
+		{model.Advice{AdmitRatio: 10, Routing: drain}, 1},
+		{model.Advice{AdmitRatio: 10}, 2},
 	} {
 		if e.Publish(tc.a); told != tc.want {
 			t.Errorf("told %d times after number %d", told, i)
 		}
 	}
 	stop()
-	if e.Publish(model.Advice{Phi: model.PhiFull, Routing: drain}); told != 2 {
+	if e.Publish(model.Advice{AdmitRatio: model.AdmitAll, Routing: drain}); told != 2 {
 		t.Error("told afterwards")
 	}
 }

@@ -126,7 +126,7 @@ func (n *Name) rank(records []*net.SRV) []Server {
 			}
 			seen[at] = true
 			to := n.server(at)
-			labels.Call(to.Name, s.Target)
+			labels.SetHostName(to.Name, s.Target)
 			to.Priority = slices.Index(order, s.Priority)
 			if sum := sums[s.Priority]; sum > 0 {
 				to.Weight = max(float64(s.Weight)/(sum/counts[s.Priority]), .01) // a weight of 0 means rarely (RFC 2782)

@@ -41,7 +41,7 @@ type Cluster struct {
 
 // New returns the Cluster for a service. It reports to the listeners until Close.
 func New(service string, a Listeners) *Cluster {
-	s := upstream.NewAlone(service)
+	s := upstream.NewStandalone(service)
 	return &Cluster{service: s, reporter: newReporter(s, a)}
 }
 
@@ -116,7 +116,7 @@ func (c *Cluster) step(now time.Duration) bool {
 		if r != nil {
 			r.track(e, &s)
 		}
-		active += s.Totals.Demand + s.Flow.Sent + s.Flow.Waiting
+		active += s.Totals.Demand + s.Flow.Sent + s.Flow.InFlight
 		demand += s.Totals.Demand
 	}
 	if demand != c.demand {
@@ -130,7 +130,7 @@ func (c *Cluster) step(now time.Duration) bool {
 	}
 	if r != nil {
 		for _, e := range r.endpoints {
-			r.Tell(now, e, e.Advice())
+			r.LogEndpoint(now, e, e.Advice())
 		}
 	}
 	return now-c.activityAt < idleTimeout
@@ -139,14 +139,14 @@ func (c *Cluster) step(now time.Duration) bool {
 // publish updates the advice of an endpoint with the admit ratio of its concurrency limit. Without
 // recent calls nothing is being shed, so the advice reports no throttling.
 func publish(e *upstream.Endpoint, now time.Duration, active bool) {
-	w, was := e.Window(now), e.Advice().Given()
+	w, was := e.LimiterState(now), e.Advice().Advised()
 	throttled := active && w.AdmitRatio < 1
-	if !throttled && was.Phi == model.PhiFull {
+	if !throttled && was.AdmitRatio == model.AdmitAll {
 		return
 	}
-	a := upstream.Alone
+	a := upstream.Standalone
 	if throttled {
-		a.Phi, a.AsOf, a.Evidence = min(max(model.PhiOf(w.AdmitRatio), 1), model.PhiFull-1), now, e.Own()
+		a.AdmitRatio, a.AsOf, a.Evidence = min(max(model.RatioOf(w.AdmitRatio), 1), model.AdmitAll-1), now, e.LocalEvidence()
 	}
 	e.Publish(a)
 }
@@ -171,8 +171,8 @@ func (c *Cluster) stopTicking() {
 		}
 	}
 	for _, e := range c.service.Endpoints() {
-		if e.Advice().Given().Phi < model.PhiFull {
-			e.Publish(upstream.Alone)
+		if e.Advice().Advised().AdmitRatio < model.AdmitAll {
+			e.Publish(upstream.Standalone)
 		}
 	}
 	c.ticking.Store(false)

@@ -19,19 +19,19 @@ func run(c *Cluster, lasts time.Duration, well bool) {
 	for began := time.Now(); time.Since(began) < lasts; time.Sleep(10 * time.Millisecond) {
 		c.Wake()
 		a, now, spread := e.Advice(), clock.Now(), uint32(time.Since(began)/time.Millisecond*7919)
-		room, no := e.Enter(now, a, upstream.Asker{Timeout: time.Second, Spread: spread})
+		room, no := e.Acquire(now, a, upstream.Request{Timeout: time.Second, Spread: spread})
 		if no != limiter.None {
 			e.Refused(criticality.Critical, spread)
 			continue
 		}
-		e.Wanted(spread)
+		e.CountDemand(spread)
 		at, o, took := e.Send(a, time.Second, false, spread), model.Slow, time.Second
 		if well {
 			o, took = model.Success, time.Millisecond
 		}
 		time.AfterFunc(took, func() {
 			at.End(o, took)
-			e.Over(now+took, room, o, took, time.Second)
+			e.Release(now+took, room, o, took, time.Second)
 		})
 	}
 }
@@ -49,7 +49,7 @@ func TestAdviceReportsLocalAdmitRatio(t *testing.T) {
 			t.Fatalf("while all is well: %+v", a)
 		}
 		run(c, 5*time.Second, false)
-		if a := e.Advice(); a.Phi > model.PhiFull/2 || a.Binds() || a.Source != model.SourceLocal || a.Evidence.Steward != "" || a.Evidence.Outcomes == 0 {
+		if a := e.Advice(); a.AdmitRatio > model.AdmitAll/2 || a.ReplacesBreaker() || a.Source != model.SourceLocal || a.Evidence.Steward != "" || a.Evidence.Outcomes == 0 {
 			t.Errorf("while it hangs: %+v", a)
 		}
 		run(c, 20*time.Second, true)

@@ -64,7 +64,7 @@ func (r *reporter) begin(present []*upstream.Endpoint) {
 	r.endpoints = slices.DeleteFunc(r.endpoints, func(e *monitor.Endpoint) bool {
 		gone := !slices.Contains(present, e.Endpoint)
 		if gone {
-			r.Gone(e)
+			r.Release(e)
 		}
 		return gone
 	})
@@ -87,9 +87,9 @@ func (r *reporter) end(now time.Duration, active bool) {
 	}
 	for _, e := range r.endpoints {
 		if active {
-			sample := e.Glance(now)
+			sample := e.Peek(now)
 			r.Track(e, &sample)
 		}
-		r.Gone(e)
+		r.Release(e)
 	}
 }

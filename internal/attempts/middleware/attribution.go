@@ -30,14 +30,14 @@ func End(ctx context.Context, failed bool) (downstream bool, cause string) {
 		failureRate, optional := dependencies.record(now, failureKind{c.Service, c.Final}, failed)
 		downstream = downstream || failed && failureRate > blameThreshold && !optional
 		if failed && failureRate >= namingThreshold && !optional && !c.Uncertain {
-			causes = append(causes, causechain.Cause{Service: c.Service, Below: c.Cause})
+			causes = append(causes, causechain.Cause{Service: c.Service, Downstream: c.Cause})
 		}
 		paused = paused || c.Timeout > 0 && procpause.LongestDelay(now, pauseLookback(&c)) > c.Timeout/2
 	}
 	if paused { // a process pause may have caused the timeout, rather than the service
 		return downstream, ""
 	}
-	return downstream, causechain.Say(causes)
+	return downstream, causechain.Encode(causes)
 }
 
 // recentPauses is how long after a process pause a timeout may be due to it.

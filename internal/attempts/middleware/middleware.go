@@ -57,7 +57,7 @@ func ServeClass(ctx context.Context, values ...string) context.Context {
 		return ctx
 	}
 	trusted := attempts.Of(ctx).Priority.Trusted
-	class, known, hash := trusted, trusted > criticality.Critical, criticality.Turn(0)
+	class, known, hash := trusted, trusted > criticality.Critical, criticality.UserHash(0)
 	for _, value := range values {
 		for word := range strings.SplitSeq(value, ";") { // a later release may add more words
 			word = strings.ToLower(strings.TrimSpace(word))
@@ -66,7 +66,7 @@ func ServeClass(ctx context.Context, values ...string) context.Context {
 			}
 			if number, ok := strings.CutPrefix(word, attempts.UserHashPrefix); ok && trusted == criticality.CriticalPlus {
 				n, _ := strconv.ParseUint(number, 10, 16) // 0 if it is not a number
-				hash = max(hash, criticality.Turn(n))
+				hash = max(hash, criticality.UserHash(n))
 			}
 		}
 	}

@@ -53,7 +53,7 @@ func (d *Detector) redistribute(dt float64) {
 	}
 	fits = math.Floor(4*min(max(fits, 0), 1)) / 4 // in coarse steps, because each change is gossiped
 	for _, s := range d.siblings.All() {
-		s.redirected = min(model.PhiOf((1-s.admitted)*fits), model.PhiFull-1)
+		s.redirected = min(model.RatioOf((1-s.admitted)*fits), model.AdmitAll-1)
 		if s.admitted == 1 {
 			s.redirected = 0
 		}

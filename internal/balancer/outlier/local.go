@@ -34,7 +34,7 @@ type Stats struct {
 
 // ejection describes this process's ejection of an endpoint.
 type ejection struct {
-	share model.Phi
+	share model.Ratio
 	fault model.Fault
 	since time.Duration
 	last  time.Duration // when Step last confirmed it
@@ -73,7 +73,7 @@ func (c *Stats) Add(o model.Outcome, took time.Duration) {
 
 // EjectedShare returns the share of the endpoint's first attempts that this process's own detector
 // sends to its siblings. On a nil Stats it returns 0.
-func (c *Stats) EjectedShare() model.Phi {
+func (c *Stats) EjectedShare() model.Ratio {
 	if c == nil {
 		return 0
 	}

@@ -102,7 +102,7 @@ type sibling struct {
 	admitted   float64       // share of its first attempts that it gets; 1 if it is not ejected
 	since      time.Duration // when admitted last changed
 	persistent bool          // the fault is known to be more than a brief pause
-	redirected model.Phi     // share of its first attempts that goes to the siblings
+	redirected model.Ratio   // share of its first attempts that goes to the siblings
 }
 
 // Name returns the endpoint's name.
@@ -153,7 +153,7 @@ func (d *Detector) Step(now time.Duration, endpoints []Endpoint) (dt float64) {
 
 // Ejection returns the share of the endpoint's first attempts that should go to its siblings, and
 // the reason.
-func (d *Detector) Ejection(name string) (model.Phi, model.Fault) {
+func (d *Detector) Ejection(name string) (model.Ratio, model.Fault) {
 	if s := d.siblings.Get(name); s != nil && s.redirected > 0 {
 		return s.redirected, s.fault
 	}

@@ -465,7 +465,7 @@ func TestBounds(t *testing.T) {
 			well := 0
 			for i := range all {
 				a, fault := tier.Ejection(all[i].Name)
-				if a == model.PhiFull || (a > 0) != (fault != model.FaultNone) {
+				if a == model.AdmitAll || (a > 0) != (fault != model.FaultNone) {
 					t.Fatalf("%s: %v for %v", all[i].Name, a, fault)
 				}
 				if a == 0 {

@@ -48,10 +48,10 @@ type Aggregator struct {
 	breaker *sharedBreaker // nil unless attempts have failed recently
 
 	controller       controller
-	previous         completed      // of the previous tick
-	failureWitnesses *quorum.Voices // members that have seen failures; nil until one has
-	pushbackUntil    time.Duration  // end of the shared pushback; see sharePushback
-	classes          *classes       // nil until a member uses criticality classes
+	previous         completed         // of the previous tick
+	failureWitnesses *quorum.Witnesses // members that have seen failures; nil until one has
+	pushbackUntil    time.Duration     // end of the shared pushback; see sharePushback
+	classes          *classes          // nil until a member uses criticality classes
 	last             lastDecision
 }
 
@@ -65,7 +65,7 @@ type lastDecision struct {
 // peerVerdict is the latest admit ratio that a peer aggregator has decided.
 type peerVerdict struct {
 	from       wire.Origin
-	admitRatio model.Phi
+	admitRatio model.Ratio
 	at         time.Duration
 }
 
@@ -105,7 +105,7 @@ func (agg *Aggregator) Report(now time.Duration, from wire.Origin, row *wire.Rep
 
 // RecordPeer records the admit ratio from a peer aggregator's verdict, if the verdict is newer than
 // that peer's last one. at is the local time at which it was decided.
-func (agg *Aggregator) RecordPeer(at time.Duration, from wire.Origin, admitRatio model.Phi) {
+func (agg *Aggregator) RecordPeer(at time.Duration, from wire.Origin, admitRatio model.Ratio) {
 	// An admit ratio of 0 would also stop the probes, so the endpoint could never recover.
 	h := peerVerdict{from, max(admitRatio, 1), at}
 	switch i := slices.IndexFunc(agg.peers, func(p peerVerdict) bool { return p.from.Member == from.Member }); {
@@ -199,18 +199,18 @@ func (agg *Aggregator) observe(t *Pool, rebalanced model.Share) observation {
 // effectiveRatio returns the admit ratio that members apply: the second most restrictive one among
 // the aggregators, or this aggregator's own if it has no fresh verdict from a peer.
 func (agg *Aggregator) effectiveRatio(now time.Duration) float64 {
-	held := quorum.Largest[model.Phi]{First: model.PhiFull - model.PhiOf(agg.controller.admitRatio)}
+	held := quorum.Largest[model.Ratio]{First: model.AdmitAll - model.RatioOf(agg.controller.admitRatio)}
 	alone := true
 	for _, h := range agg.peers {
 		if now-h.at < peerVerdictExpiry {
-			held.Add(model.PhiFull - h.admitRatio)
+			held.Add(model.AdmitAll - h.admitRatio)
 			alone = false
 		}
 	}
 	if alone {
 		return agg.controller.admitRatio
 	}
-	return (model.PhiFull - held.Second).Float()
+	return (model.AdmitAll - held.Second).Float()
 }
 
 // decide builds the Decision from the aggregator's state. missing is the number of attempts that
@@ -219,12 +219,12 @@ func (agg *Aggregator) decide(t *Pool, reason Reason, outage model.Outage, missi
 	w := agg.previous.plus(t.completed)
 	agg.previous = t.completed
 	d := Decision{
-		Phi: max(model.PhiOf(agg.controller.admitRatio), 1), Reason: reason, Outage: outage,
+		Phi: max(model.RatioOf(agg.controller.admitRatio), 1), Reason: reason, Outage: outage,
 		L0: seconds(agg.baseline.value), SlowFrom: seconds(agg.slowThreshold()), Demand: agg.demand.value, Reporters: t.present,
 		Failing: t.count(func(r *contribution) bool { return r.failingTicks > 0 }), Pushback: agg.pushbackUntil - t.now, Mix: agg.updateMix(t), Target: t.target,
 	}
 	switch {
-	case d.Phi < model.PhiFull:
+	case d.Phi < model.AdmitAll:
 		d.State, d.Mode, d.CallerTimeout = wire.Throttled, coord.RetryNone, seconds(agg.timeout)
 	case reason == Overridden:
 	case agg.controller.shedding.bansRetries():

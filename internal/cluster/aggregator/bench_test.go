@@ -42,10 +42,10 @@ const healthy = 10 * time.Millisecond
 func newBench(t *testing.T, members int) *bench {
 	b := &bench{t: t, now: time.Hour, fellows: true}
 	b.s = aggregator.New(b.now)
-	b.d = aggregator.Decision{Phi: model.PhiFull}
+	b.d = aggregator.Decision{Phi: model.AdmitAll}
 	for i := range members {
 		m := &member{origin: wire.Origin{Member: fmt.Sprint("member-", i), Incarnation: 1}}
-		m.row.Endpoint, m.row.Health, m.row.Phi, m.row.Timeout = "e", 255, model.PhiFull, time.Second
+		m.row.Endpoint, m.row.Health, m.row.AdmitRatio, m.row.Timeout = "e", 255, model.AdmitAll, time.Second
 		b.members = append(b.members, m)
 	}
 	b.tick() // a steward ignores what was counted before a member's first report
@@ -99,10 +99,10 @@ func (b *bench) tick(loads ...load) aggregator.Decision {
 func (b *bench) step() { b.d = b.s.Step(b.now, b.relief, &b.pool) }
 
 // follow makes all members apply an admit ratio.
-func (b *bench) follow(admitRatio model.Phi) {
+func (b *bench) follow(admitRatio model.Ratio) {
 	for _, m := range b.members {
-		if m.row.Phi != admitRatio {
-			m.row.Phi, m.row.Tagged = admitRatio, model.TagCounts{}
+		if m.row.AdmitRatio != admitRatio {
+			m.row.AdmitRatio, m.row.Tagged = admitRatio, model.TagCounts{}
 			m.row.Tag++
 		}
 	}

@@ -122,7 +122,7 @@ func (agg *Aggregator) stepBreaker(t *Pool, x *observation) model.Outage {
 	}
 	if b.state == model.NoOutage && b.slow > 0 {
 		// A nonzero probe chance keeps members from inferring an outage from the timeouts.
-		return model.Outage{ProbeChance: model.PhiFull}
+		return model.Outage{ProbeChance: model.AdmitAll}
 	}
 	return b.outage(t.now, x.demand)
 }
@@ -283,5 +283,5 @@ func (b *sharedBreaker) outage(now time.Duration, demand float64) model.Outage {
 		perTick = min(max(stalledProbeFraction*demand, floor), probeRate) * Tick.Seconds()
 	case model.Failing:
 	}
-	return model.Outage{State: b.state, ProbeChance: max(model.PhiOf(perTick/max(b.contenders, 0.01)), 1)}
+	return model.Outage{State: b.state, ProbeChance: max(model.RatioOf(perTick/max(b.contenders, 0.01)), 1)}
 }

@@ -38,7 +38,7 @@ func TestMixWithoutOldMembers(t *testing.T) {
 		b.tick(load{slow: 100})
 	}
 	for _, m := range b.members[:3] {
-		m.row.Sorts = true
+		m.row.ShedsByClass = true
 	}
 	if b.ticks(20, load{slow: 1, dimmed: 99}); b.d.Mix.Plus != 64 || b.d.Mix.Sheddable != 63 {
 		t.Errorf("got %v, want that of the others", b.d.Mix)
@@ -59,7 +59,7 @@ func TestFullyShedMembersCount(t *testing.T) {
 		b.tick(load{ok: 60, latency: 60 * healthy, slow: 40})
 	}
 	for _, m := range b.members {
-		m.row.Sorts = true
+		m.row.ShedsByClass = true
 	}
 	b.ticks(12, load{ok: 60, latency: 60 * healthy, slow: 10, dimmed: 30}, load{ok: 60, latency: 60 * healthy, slow: 10, dimmed: 30}, load{dimmed: 100})
 	if b.d.State != wire.Throttled || b.d.Demand < 1100 {
@@ -88,7 +88,7 @@ func TestLoadSheddingBansRetries(t *testing.T) {
 				b.tick(c.some)
 				b.tick(c.more)
 			}
-			if b.d.Mode != c.want || b.d.Phi != model.PhiFull {
+			if b.d.Mode != c.want || b.d.Phi != model.AdmitAll {
 				t.Errorf("%v: retries %v, phi %v; want %v", b.d.State, b.d.Mode, b.d.Phi, c.want)
 			}
 			if b.ticks(80, well); b.d.Mode != coord.RetryAll {

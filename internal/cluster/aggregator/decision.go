@@ -11,7 +11,7 @@ import (
 // Decision is an aggregator's decision about an endpoint, with the evidence for it. Phi is the
 // admit ratio, L0 the baseline latency, and SlowFrom the latency above which a success is slow.
 type Decision struct {
-	Phi           model.Phi
+	Phi           model.Ratio
 	Mode          coord.Mode
 	State         wire.State
 	Outage        model.Outage

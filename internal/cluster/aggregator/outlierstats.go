@@ -33,9 +33,9 @@ func (agg *Aggregator) outlierStats(t *Pool) (c OutlierStats) {
 		c.Long += min(r.slowOK, r.ok)
 		if n := r.slow + r.fast; n > 0 {
 			if agg.failureWitnesses == nil {
-				agg.failureWitnesses = new(quorum.Voices)
+				agg.failureWitnesses = new(quorum.Witnesses)
 			}
-			agg.failureWitnesses.Hear(t.now, r.Name())
+			agg.failureWitnesses.Record(t.now, r.Name())
 			c.Failed += n
 			c.Slow += r.slow
 			failed.Add(n)

@@ -22,7 +22,7 @@ type tested struct {
 }
 
 func newTested(now time.Duration) *tested {
-	return &tested{Aggregator: New(now), d: Decision{Phi: model.PhiFull}}
+	return &tested{Aggregator: New(now), d: Decision{Phi: model.AdmitAll}}
 }
 
 func (s *tested) step(now time.Duration) Decision {
@@ -37,7 +37,7 @@ type op struct {
 	from  wire.Origin
 	row   wire.ReportRow
 	name  string
-	phi   model.Phi
+	phi   model.Ratio
 }
 
 func (o op) apply(s *tested, now time.Duration) {
@@ -59,8 +59,8 @@ var (
 	spans = rapid.OneOf(rapid.Map(rapid.Int64Range(0, 2e6), func(us int64) time.Duration { return time.Duration(us) * time.Microsecond }),
 		rapid.SampledFrom([]time.Duration{0, time.Microsecond, wire.MaxSpan}))
 	sums = rapid.OneOf(spans, rapid.SampledFrom([]time.Duration{wire.MaxSum - time.Microsecond, wire.MaxSum}))
-	phis = rapid.OneOf(rapid.SampledFrom([]model.Phi{0, 1, 164, 4096, 6554, 16384, model.PhiFull}),
-		rapid.Map(rapid.Uint16(), func(p uint16) model.Phi { return model.Phi(p) }))
+	phis = rapid.OneOf(rapid.SampledFrom([]model.Ratio{0, 1, 164, 4096, 6554, 16384, model.AdmitAll}),
+		rapid.Map(rapid.Uint16(), func(p uint16) model.Ratio { return model.Ratio(p) }))
 )
 
 var names = []string{"self", "b", "c", "d", "e", "f"}
@@ -94,18 +94,18 @@ func (w *world) report(t *rapid.T, name string) op {
 	r := w.rows[name]
 	if r == nil {
 		r = &wire.ReportRow{Health: 255}
-		r.Phi, r.Timeout = model.PhiFull, time.Second
+		r.AdmitRatio, r.Timeout = model.AdmitAll, time.Second
 		w.rows[name] = r
 	}
 	tot, flow := &r.Totals, &r.Flow
-	fields := []*uint64{&tot.Demand, &tot.OK, &tot.FailSlow, &tot.FailFast, &flow.Sent, &flow.Need, &flow.Strained}
+	fields := []*uint64{&tot.Demand, &tot.OK, &tot.FailSlow, &tot.FailFast, &flow.Sent, &flow.Need, &flow.SlowOK}
 	if rapid.IntRange(0, 9).Draw(t, "odd") == 0 { // counters run backwards, or overflow
 		for _, f := range fields {
 			*f = counts.Draw(t, "count")
 		}
-		flow.Waiting, flow.Late = counts.Draw(t, "waiting"), counts.Draw(t, "late")
+		flow.InFlight, flow.Late = counts.Draw(t, "waiting"), counts.Draw(t, "late")
 		tot.OKLatency = sums.Draw(t, "sum")
-		r.Place = model.Place{Zone: rapid.StringN(0, 2, 4).Draw(t, "zone"), Away: rapid.Bool().Draw(t, "away"), Capacity: rapid.Float64Range(0, 1e9).Draw(t, "capacity")}
+		r.Place = model.Place{Zone: rapid.StringN(0, 2, 4).Draw(t, "zone"), Spillover: rapid.Bool().Draw(t, "away"), Capacity: rapid.Float64Range(0, 1e9).Draw(t, "capacity")}
 		r.Timeout, r.L0, r.Health = spans.Draw(t, "timeout"), spans.Draw(t, "L0"), rapid.Uint8().Draw(t, "health")
 	}
 	if r.Pushback = (model.Pushback{}); rapid.IntRange(0, 3).Draw(t, "pushed back") == 0 {
@@ -169,7 +169,7 @@ func check(t *rapid.T, s *tested) {
 	switch {
 	case d.Phi == 0 || d.Phi.Float() < .99*floor && d.Reason != Overridden && d.Phi > 1:
 		t.Fatalf("phi is %v where %.1f calls a second are wanted: too few probes to find out when it ends", d.Phi, d.Demand)
-	case d.State != wire.Throttled && d.Phi != model.PhiFull:
+	case d.State != wire.Throttled && d.Phi != model.AdmitAll:
 		t.Fatalf("state %v at phi %v", d.State, d.Phi)
 	case d.State == wire.Throttled && (d.Mode != coord.RetryNone || d.CallerTimeout == 0 && s.timeout > 0):
 		t.Fatalf("dimmed: %+v", d)
@@ -217,12 +217,12 @@ func TestSingleReporterCannotRestrict(t *testing.T) {
 			for i := range honest {
 				r := &honest[i]
 				n := uint64(rapid.IntRange(5, 50).Draw(t, "calls"))
-				r.Health, r.Phi, r.Timeout = 255, model.PhiFull, time.Second
+				r.Health, r.AdmitRatio, r.Timeout = 255, model.AdmitAll, time.Second
 				r.Totals.Demand, r.Totals.OK, r.Flow.Sent = r.Totals.Demand+n, r.Totals.OK+n, r.Flow.Sent+n
 				r.Totals.OKLatency += time.Duration(n) * 10 * time.Millisecond
 				s.Report(now, wire.Origin{Member: names[1+i], Incarnation: 1, Seq: seq}, r)
 			}
-			if d := s.step(now); d.Phi < model.PhiFull {
+			if d := s.step(now); d.Phi < model.AdmitAll {
 				t.Fatalf("tick %d: %+v", seq, d)
 			}
 		}
@@ -238,7 +238,7 @@ func TestReportOrderIsIrrelevant(t *testing.T) {
 		var tick, past []op
 		for _, name := range names { // a process's first report only sets where its counters begin
 			first := op{what: "report", from: wire.Origin{Member: name, Incarnation: 1}, row: wire.ReportRow{Health: 255}}
-			first.row.Phi = model.PhiFull
+			first.row.AdmitRatio = model.AdmitAll
 			first.apply(s, now)
 			first.apply(shuffled, now)
 		}

@@ -18,7 +18,7 @@ func (agg *Aggregator) sharePushback(t *Pool) {
 	ends := quorum.AtLeast(t.now)
 	for r := range t.all {
 		p := r.distress.Get().pushback
-		if p.Left == 0 || t.now-r.receivedAt+p.Ago > model.PushbackTold {
+		if p.Left == 0 || t.now-r.receivedAt+p.Ago > model.PushbackTTL {
 			continue
 		}
 		ends.Add(r.receivedAt + min(p.Left, model.MaxPushback))

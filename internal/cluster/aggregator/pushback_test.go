@@ -22,7 +22,7 @@ type pushbackBench struct {
 func (h *pushbackBench) told(member string, left, ago time.Duration) {
 	h.seq++
 	row := &wire.ReportRow{Health: 255}
-	row.Phi = model.PhiFull
+	row.AdmitRatio = model.AdmitAll
 	row.Pushback = model.Pushback{Left: left, Ago: ago}
 	h.Report(h.now, wire.Origin{Member: member, Incarnation: 1, Seq: h.seq}, row)
 }
@@ -89,7 +89,7 @@ func TestPushbackTimeline(t *testing.T) {
 				if d.Pushback != x.want {
 					t.Errorf("after %v, %q saying %v: %v, want %v", x.at, x.member, x.left, d.Pushback, x.want)
 				}
-				if d.State != wire.Closed || d.Phi != model.PhiFull || d.Mode != coord.RetryAll {
+				if d.State != wire.Closed || d.Phi != model.AdmitAll || d.Mode != coord.RetryAll {
 					t.Errorf("after %v: %+v", x.at, d)
 				}
 			}

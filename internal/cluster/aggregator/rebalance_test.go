@@ -19,7 +19,7 @@ func TestRebalancingPrecedesThrottling(t *testing.T) {
 		b := newBench(t, 4)
 		b.ticks(40, well)
 		b.relief = model.ShareOf(tc.relief)
-		if b.ticks(8, tc.load); (b.d.Phi < model.PhiFull) != tc.dims {
+		if b.ticks(8, tc.load); (b.d.Phi < model.AdmitAll) != tc.dims {
 			t.Errorf("%+v: phi is %.2f", tc, b.d.Phi.Float())
 		}
 	}

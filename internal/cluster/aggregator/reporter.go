@@ -73,7 +73,7 @@ func (r *reporter) present(now time.Duration) bool { return now-r.activeAt < pre
 // record stores a newer row. If first is set, the row's counters become the starting point.
 func (r *reporter) record(now time.Duration, from wire.Origin, row *wire.ReportRow, first bool) {
 	t, p := &row.Totals, &row.Place
-	reported := totals{t.Demand, t.OK, t.FailSlow, t.FailFast, row.Flow.Strained, t.Retries - min(t.RetriesOK, t.Retries), t.ProbeDemand, t.OKLatency}
+	reported := totals{t.Demand, t.OK, t.FailSlow, t.FailFast, row.Flow.SlowOK, t.Retries - min(t.RetriesOK, t.Retries), t.ProbeDemand, t.OKLatency}
 	if first {
 		r.pooled, r.pooledAt = reported, now
 	}
@@ -84,9 +84,9 @@ func (r *reporter) record(now time.Duration, from wire.Origin, row *wire.ReportR
 		r.activeAt = now
 	}
 	r.origin, r.reported, r.receivedAt, r.pending = from, reported, now, true
-	r.inFlight, r.timeout, r.mix, r.overridden = row.Flow.Waiting, row.Timeout, row.Mix, row.Ordered
-	r.usesClasses, r.throttles = row.Sorts, row.Phi < model.PhiFull && row.Tagged.Sent > 0
-	r.zone, r.capacity, r.target, r.spillover = p.Zone, p.Capacity, p.Target, p.Away
+	r.inFlight, r.timeout, r.mix, r.overridden = row.Flow.InFlight, row.Timeout, row.Mix, row.Overridden
+	r.usesClasses, r.throttles = row.ShedsByClass, row.AdmitRatio < model.AdmitAll && row.Tagged.Sent > 0
+	r.zone, r.capacity, r.target, r.spillover = p.Zone, p.Capacity, p.Target, p.Spillover
 	r.distress.Set(distress{row.Flow.Late, row.Pushback, row.Grounds})
 }
 

@@ -70,7 +70,7 @@ func (p *play) tick() {
 			l.slow++
 		default:
 			still = append(still, c)
-			p.members[c.member].row.Flow.Waiting++
+			p.members[c.member].row.Flow.InFlight++
 		}
 	}
 	p.open = still
@@ -79,7 +79,7 @@ func (p *play) tick() {
 	}
 	p.bench.tick(seen...)
 	for _, m := range p.members {
-		m.row.Flow.Waiting = 0
+		m.row.Flow.InFlight = 0
 	}
 }
 
@@ -196,7 +196,7 @@ func TestTimelines(t *testing.T) {
 func TestEvidenceBeforeAnyEnd(t *testing.T) {
 	b := newBench(t, 2)
 	for _, m := range b.members {
-		m.row.Flow.Waiting, m.row.Flow.Late = 30, 30
+		m.row.Flow.InFlight, m.row.Flow.Late = 30, 30
 	}
 	if d := b.tick(load{lost: 30}); d.Reason != aggregator.Unresponsive || d.Failures != 60 || d.Outcomes != 60 {
 		t.Errorf("%v, since %d of %d attempts have failed; want unresponsive, and 60 of 60", d.Reason, d.Failures, d.Outcomes)

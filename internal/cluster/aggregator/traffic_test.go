@@ -17,7 +17,7 @@ func TestTraffic(t *testing.T) {
 	for i, m := range b.members {
 		m.row.Place = model.Place{Zone: "a", Capacity: 100}
 		if i >= 4 {
-			m.row.Place = model.Place{Zone: "b", Away: true, Capacity: 300}
+			m.row.Place = model.Place{Zone: "b", Spillover: true, Capacity: 300}
 		}
 	}
 	b.ticks(4, well)
@@ -27,7 +27,7 @@ func TestTraffic(t *testing.T) {
 			n = 1_000_000
 		}
 		m.see(load{ok: int(n), latency: healthy})
-		m.row.Flow.Strained += n / 5
+		m.row.Flow.SlowOK += n / 5
 	}
 	b.tick()
 	got := b.pool.Traffic
@@ -92,7 +92,7 @@ func TestPreferredByQuorum(t *testing.T) {
 	}{{1, 0, true}, {0, 1, false}, {1, 1, true}, {1, 2, false}, {1, 9, false}, {2, 9, true}, {5, 0, true}} {
 		b := newBench(t, c.home+c.away)
 		for i, m := range b.members {
-			m.row.Place = model.Place{Zone: "z", Away: i >= c.home}
+			m.row.Place = model.Place{Zone: "z", Spillover: i >= c.home}
 		}
 		b.ticks(2, well)
 		z := b.pool.Traffic.Zones
@@ -122,7 +122,7 @@ func TestNotCalledAnyMore(t *testing.T) {
 	if b.ticks(12, load{slow: 100}); b.d.State != wire.Throttled {
 		t.Fatalf("%v", b.d.State)
 	}
-	if b.ticks(int(20 * time.Second / aggregator.Tick)); b.d.Phi != model.PhiFull {
+	if b.ticks(int(20 * time.Second / aggregator.Tick)); b.d.Phi != model.AdmitAll {
 		t.Errorf("after 20 s without calls: %+v", b.d)
 	}
 	for _, m := range b.members {

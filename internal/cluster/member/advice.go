@@ -44,8 +44,8 @@ func (s *service) nextAdvice(now time.Duration, v *view, members int) model.Advi
 	if members < 2 {
 		return v.fade(now, 0, true)
 	}
-	var fresh [quorum.Stewards]*storedVerdict
-	var relaxed [quorum.Stewards]storedVerdict // relaxed copies of verdicts that do not bind this member
+	var fresh [quorum.Aggregators]*storedVerdict
+	var relaxed [quorum.Aggregators]storedVerdict // relaxed copies of verdicts that do not bind this member
 	n := 0
 	for i := range v.verdicts {
 		h := &v.verdicts[i]
@@ -55,10 +55,10 @@ func (s *service) nextAdvice(now time.Duration, v *view, members int) model.Advi
 		if alone, exempt := h.row.Reporters == 1 && !v.reporting(now), aggregator.Exempt(h.row.CallerTimeout, v.timeout); !h.unrestricted() && (alone || exempt) {
 			other := &relaxed[n]
 			*other = *h
-			other.row.Phi, other.row.Mode, other.row.Outage = model.PhiFull, coord.RetryAll, model.Outage{}
+			other.row.Phi, other.row.Mode, other.row.Outage = model.AdmitAll, coord.RetryAll, model.Outage{}
 			// If the endpoint is already ejected, the ejection explains why there is only one
 			// reporter.
-			if alone && v.advice.Avoid == 0 {
+			if alone && v.advice.Eject == 0 {
 				other.row.Avoid = 0
 			}
 			h = other
@@ -82,54 +82,54 @@ func (s *service) nextAdvice(now time.Duration, v *view, members int) model.Advi
 		return f[1]
 	}
 	l0 := second(func(a, b *CompactVerdict) int { return cmp.Compare(a.L0, b.L0) }).row.L0
-	a := model.Advice{Fresh: n, Lately: true}
-	a.Well, a.WellFrom = v.healthyPeriod(f)
-	a.Answers, a.Told = seenResponding(f, v.selfLimiting), v.selfLimiting
+	a := model.Advice{FreshVerdicts: n, RecentlyCoordinated: true}
+	a.HealthyUntil, a.HealthyFrom = v.healthyPeriod(f)
+	a.PeersSucceed, a.Advisory = seenResponding(f, v.selfLimiting), v.selfLimiting
 	v.coordinated, v.coordinatedAt = true, now
 	a.Speed = model.Speed{Lately: second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Latency, a.Latency) }).row.Latency, Usually: l0}
 	a.SlowFrom = second(func(a, b *CompactVerdict) int { return cmp.Compare(a.SlowFrom, b.SlowFrom) }).row.SlowFrom
 	a.Mode = second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Mode, a.Mode) }).row.Mode
-	a.Failing = floorPowerOfTwo(second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Failing, a.Failing) }).row.Failing)
-	a.Phi = second(func(a, b *CompactVerdict) int { return cmp.Compare(a.Phi, b.Phi) }).row.Phi
+	a.FailingMembers = floorPowerOfTwo(second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Failing, a.Failing) }).row.Failing)
+	a.AdmitRatio = second(func(a, b *CompactVerdict) int { return cmp.Compare(a.Phi, b.Phi) }).row.Phi
 	a.Outage = second(func(a, b *CompactVerdict) int { return b.outage().Compare(a.outage()) }).row.outage()
 	back := shedRatio(f)
-	if back > 0 && a.Phi == model.PhiFull && mixOf(f, model.PhiFull-back) != (model.Mix{}) {
+	if back > 0 && a.AdmitRatio == model.AdmitAll && mixOf(f, model.AdmitAll-back) != (model.Mix{}) {
 		// No member can see on its own how many more critical calls the others make.
-		a.Phi, a.Told = model.PhiFull-back, false
+		a.AdmitRatio, a.Advisory = model.AdmitAll-back, false
 	}
 	// The member's own concurrency limit decides how many retries fit.
-	if a.Told && a.Phi < model.PhiFull && back == 0 {
+	if a.Advisory && a.AdmitRatio < model.AdmitAll && back == 0 {
 		a.Mode = coord.RetryAll
 	}
 	if a.InForce() {
-		a.Mix = mixOf(f, a.Phi)
+		a.Mix = mixOf(f, a.AdmitRatio)
 	}
 	ejection := second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Avoid, a.Avoid) })
 	if was := v.advice; ejection.row.Avoid > 0 {
-		a.Avoid, a.Fault, a.Avoiding = ejection.row.Avoid, ejection.row.Fault, was.Avoiding
-		if was.Avoid == 0 {
-			a.Avoiding = &model.Avoiding{AvoidedOn: ejection.evidence(), AvoidedAt: now}
+		a.Eject, a.Fault, a.Ejection = ejection.row.Avoid, ejection.row.Fault, was.Ejection
+		if was.Eject == 0 {
+			a.Ejection = &model.Ejection{EjectedOn: ejection.evidence(), EjectedAt: now}
 		}
 	}
-	a.Usual = meanRateOf(&second(func(a, b *CompactVerdict) int { return cmp.Compare(a.Demand, b.Demand) }).row)
-	a.Fleet = fleetOf(&second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Reporters, a.Reporters) }).row)
+	a.UsualRate = meanRateOf(&second(func(a, b *CompactVerdict) int { return cmp.Compare(a.Demand, b.Demand) }).row)
+	a.FleetSize = fleetOf(&second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Reporters, a.Reporters) }).row)
 	a.Spillover = second(func(a, b *CompactVerdict) int { return cmp.Compare(b.Spillover, a.Spillover) }).row.Spillover
-	a.Relief = v.rebalancing(now, f)
-	a.Until = v.until(now, f)
+	a.Rebalance = v.rebalancing(now, f)
+	a.PushbackUntil = v.until(now, f)
 	if a.InForce() {
 		by := decisive(f, &a)
 		a.Source, a.AsOf, a.Evidence = model.SourceCluster, by.asOf, by.evidence()
 	}
-	if a.Phi == model.PhiFull && !a.Told && s.own > 1 {
-		a.Shaky = v.recentThrottling(now)
+	if a.AdmitRatio == model.AdmitAll && !a.Advisory && s.own > 1 {
+		a.RecentlyThrottled = v.recentThrottling(now)
 	}
 	return a
 }
 
 // recentThrottling returns the last advice that throttled calls, or nil if that was not recent.
 func (v *view) recentThrottling(now time.Duration) *model.Advice {
-	last := cmp.Or(v.advice.Shaky, v.advice)
-	if last.Phi == model.PhiFull || now-last.AsOf > throttleMemory {
+	last := cmp.Or(v.advice.RecentlyThrottled, v.advice)
+	if last.AdmitRatio == model.AdmitAll || now-last.AsOf > throttleMemory {
 		return nil
 	}
 	return last
@@ -160,7 +160,7 @@ func seenResponding(fresh []*storedVerdict, selfLimiting bool) bool {
 	n := 0
 	for _, h := range fresh {
 		r := &h.row
-		lossy := r.Phi == model.PhiFull && r.Latency <= r.SlowFrom && r.Silent*5 >= r.Outcomes
+		lossy := r.Phi == model.AdmitAll && r.Latency <= r.SlowFrom && r.Silent*5 >= r.Outcomes
 		if r.Outcomes > 0 && r.Failures*10 < r.Outcomes*9 && (!selfLimiting || lossy) {
 			n++
 		}
@@ -218,18 +218,18 @@ func (v *view) healthyPeriod(fresh []*storedVerdict) (at, from time.Duration) {
 // send verdicts. After that the member decides on its own, like a process without a cluster.
 func (v *view) fade(now time.Duration, fresh int, alone bool) model.Advice {
 	a := model.Advice{
-		Phi: model.PhiFull, Fresh: fresh, SlowFrom: v.compact.slowFrom, Speed: v.compact.speed, Well: v.compact.healthyAt, WellFrom: v.compact.healthySince, Until: notYet(now, v.advice.Until),
-		Lately: v.coordinated && now-v.coordinatedAt < aggregatorGrace,
+		AdmitRatio: model.AdmitAll, FreshVerdicts: fresh, SlowFrom: v.compact.slowFrom, Speed: v.compact.speed, HealthyUntil: v.compact.healthyAt, HealthyFrom: v.compact.healthySince, PushbackUntil: notYet(now, v.advice.PushbackUntil),
+		RecentlyCoordinated: v.coordinated && now-v.coordinatedAt < aggregatorGrace,
 	}
-	if was := v.advice; a.Lately && !alone {
-		a.Avoid, a.Fault, a.Avoiding = was.Avoid, was.Fault, was.Avoiding
+	if was := v.advice; a.RecentlyCoordinated && !alone {
+		a.Eject, a.Fault, a.Ejection = was.Eject, was.Fault, was.Ejection
 	}
 	ok, failed := v.lastTotals.OK, v.lastTotals.FailSlow+v.lastTotals.FailFast
 	lost := v.fading.Get()
 	if !lost.active {
-		lost = fadeState{true, v.advice.Phi, now, ok, failed}
+		lost = fadeState{true, v.advice.AdmitRatio, now, ok, failed}
 		if v.compact.informational {
-			lost.admitRatio = model.PhiFull
+			lost.admitRatio = model.AdmitAll
 		}
 	}
 	if alone && ok >= lost.ok+successesToLift && failed == lost.failed {
@@ -239,15 +239,15 @@ func (v *view) fade(now time.Duration, fresh int, alone bool) model.Advice {
 	admitRatio := lost.admitRatio
 	if gone := now - lost.at; gone > holdFor {
 		doublings := min(int((gone-holdFor)/time.Second)+1, 17)
-		admitRatio = model.PhiOf(min(admitRatio.Float()*float64(uint32(1)<<doublings), 1))
+		admitRatio = model.RatioOf(min(admitRatio.Float()*float64(uint32(1)<<doublings), 1))
 	}
-	if admitRatio == model.PhiFull {
-		if !a.Lately {
-			a.Told, a.Lately = true, true
+	if admitRatio == model.AdmitAll {
+		if !a.RecentlyCoordinated {
+			a.Advisory, a.RecentlyCoordinated = true, true
 		}
 		return a
 	}
-	a.Phi, a.Mode, a.Source, a.Mix = admitRatio, coord.RetryNone, v.advice.Source, v.advice.Mix
+	a.AdmitRatio, a.Mode, a.Source, a.Mix = admitRatio, coord.RetryNone, v.advice.Source, v.advice.Mix
 	a.AsOf, a.Evidence = v.advice.AsOf, v.advice.Evidence
 	return a
 }

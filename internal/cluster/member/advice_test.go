@@ -86,7 +86,7 @@ func TestAdviceFades(t *testing.T) {
 		for _, x := range s.stewards {
 			s.hear(x, dim)
 		}
-		heard, tag, era := s.now, s.advice.Tag, s.advice.Era
+		heard, tag, era := s.now, s.advice.Tag, s.advice.Generation
 		for s.now < heard+19*time.Second {
 			if voices > 0 {
 				s.hear(s.stewards[0], verdict(.01, coord.RetryNone, wire.Throttled))
@@ -98,7 +98,7 @@ func TestAdviceFades(t *testing.T) {
 			case gone <= 15*time.Second:
 				s.wants(.25, coord.RetryNone, voices)
 			case gone < 16*time.Second:
-				s.wants(float64(2*model.PhiOf(.25))/65535, coord.RetryNone, voices)
+				s.wants(float64(2*model.RatioOf(.25))/65535, coord.RetryNone, voices)
 			default:
 				s.wants(1, coord.RetryAll, voices)
 			}
@@ -106,8 +106,8 @@ func TestAdviceFades(t *testing.T) {
 		if s.advice.Tag != tag+2 {
 			t.Errorf("tag %d after two changes from %d", s.advice.Tag, tag)
 		}
-		if s.advice.Era != era+1 {
-			t.Errorf("era %d after advice ended once in %d", s.advice.Era, era)
+		if s.advice.Generation != era+1 {
+			t.Errorf("era %d after advice ended once in %d", s.advice.Generation, era)
 		}
 	}
 }
@@ -149,8 +149,8 @@ func TestBusyMembersLimitThemselves(t *testing.T) {
 		s.wait(5 * time.Second)
 		is := func(when string, admitRatio float64, binds bool) {
 			t.Helper()
-			if a := s.advice; a.Binds() != binds || a.Phi != model.PhiOf(admitRatio) || a.Retries() == binds {
-				t.Errorf("busy %v, %s: %v may go, retries %v, and it binds: %v; want %v, %v", busy, when, a.Phi.Float(), a.Retries(), a.Binds(), admitRatio, binds)
+			if a := s.advice; a.ReplacesBreaker() != binds || a.AdmitRatio != model.RatioOf(admitRatio) || a.AllowsRetries() == binds {
+				t.Errorf("busy %v, %s: %v may go, retries %v, and it binds: %v; want %v, %v", busy, when, a.AdmitRatio.Float(), a.AllowsRetries(), a.ReplacesBreaker(), admitRatio, binds)
 			}
 		}
 		all := func(row wire.VerdictRow) {
@@ -191,8 +191,8 @@ func TestEndOfRestriction(t *testing.T) {
 		for _, x := range s.stewards {
 			s.hear(x, c.row)
 		}
-		if s.advice.Tag != c.tag || s.advice.Era != c.era {
-			t.Errorf("after %v at %.4f: tag %d, era %d; want %d, %d", c.row.State, c.row.Phi.Float(), s.advice.Tag, s.advice.Era, c.tag, c.era)
+		if s.advice.Tag != c.tag || s.advice.Generation != c.era {
+			t.Errorf("after %v at %.4f: tag %d, era %d; want %d, %d", c.row.State, c.row.Phi.Float(), s.advice.Tag, s.advice.Generation, c.tag, c.era)
 		}
 		s.tick()
 	}
@@ -263,8 +263,8 @@ func TestHealthNeedsTwo(t *testing.T) {
 		if tc.want {
 			want = at - fine.Window
 		}
-		if s.advice.Well != want {
-			t.Errorf("%+v: well as of %v, want %v", tc.rows, s.advice.Well, want)
+		if s.advice.HealthyUntil != want {
+			t.Errorf("%+v: well as of %v, want %v", tc.rows, s.advice.HealthyUntil, want)
 		}
 	}
 }
@@ -306,8 +306,8 @@ func TestHealthyPeriodRestarts(t *testing.T) {
 		if !tc.always {
 			want = last
 		}
-		if a := &s.advice; a.Well != last || a.WellFrom != want {
-			t.Errorf("%s: well from %v to %v, want %v to %v", tc.what, a.WellFrom, a.Well, want, last)
+		if a := &s.advice; a.HealthyUntil != last || a.HealthyFrom != want {
+			t.Errorf("%s: well from %v to %v, want %v to %v", tc.what, a.HealthyFrom, a.HealthyUntil, want, last)
 		}
 	}
 }

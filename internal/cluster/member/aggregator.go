@@ -18,11 +18,11 @@ const legacySpilloverShare = .25
 // endpointState is an aggregator's state for one endpoint and one program.
 type endpointState struct {
 	endpoint        string
-	mentions        quorum.Voices // members that report about it
+	mentions        quorum.Witnesses // members that report about it
 	agg             aggregator.Aggregator
 	sent            verdictSummary // the last verdict that was sent as a change
 	sentShed        model.Share    // the last shed ratio that was sent as a change
-	sentProbeChance model.Phi      // the last probe chance that was sent as a change
+	sentProbeChance model.Ratio    // the last probe chance that was sent as a change
 	sentSpillover   float32        // the last spillover limit that was sent as a change
 	rebalanced      model.Share    // the last rebalancing share that was decided
 	changeSentAt    time.Duration  // when a change was last sent
@@ -136,7 +136,7 @@ func (n *Member) receiveRow(now time.Duration, from wire.Origin, row *wire.Repor
 			taken = d.agg.Report(now, from, row)
 		}
 		if taken == aggregator.Recorded {
-			d.mentions.Hear(now, from.Member)
+			d.mentions.Record(now, from.Member)
 		}
 		if c != own {
 			continue
@@ -182,7 +182,7 @@ func (n *Member) endpointFor(now time.Duration, s *service, c *programState, end
 	if n.full(s) && !s.evictEndpoint(now, reporter) {
 		return nil
 	}
-	d = &endpointState{endpoint: endpoint, agg: aggregator.New(now), sent: verdictSummary{admitRatio: model.PhiFull}}
+	d = &endpointState{endpoint: endpoint, agg: aggregator.New(now), sent: verdictSummary{admitRatio: model.AdmitAll}}
 	if v := s.views.Get(endpoint); v != nil {
 		for _, h := range v.verdicts {
 			if row := h.verdict(s.name, endpoint); h.origin.Member != n.self && row.Concerns(c.program) {
@@ -234,7 +234,7 @@ func (s *service) evictEndpoint(now time.Duration, reporter string) bool {
 	victim := slices.MinFunc(all, func(a, b post) int { return cmp.Compare(a.mentions.At, b.mentions.At) })
 	if now-victim.mentions.At < endpointGoneAfter {
 		var ok bool
-		if victim, ok = pickVictim(now, reporter, all, func(p post) *quorum.Voices { return &p.mentions }); !ok {
+		if victim, ok = pickVictim(now, reporter, all, func(p post) *quorum.Witnesses { return &p.mentions }); !ok {
 			return false
 		}
 	}

@@ -45,14 +45,14 @@ func (f *flooded) deliver(data []byte, err error) *Output {
 
 func (f *flooded) report(from, service, endpoint string) *Output {
 	f.t.Helper()
-	row := wire.ReportRow{Service: service, Health: 255, Sample: model.Sample{Endpoint: endpoint, Phi: model.PhiFull, Timeout: time.Second}}
+	row := wire.ReportRow{Service: service, Health: 255, Sample: model.Sample{Endpoint: endpoint, AdmitRatio: model.AdmitAll, Timeout: time.Second}}
 	row.Totals = model.Totals{Demand: f.seq, OK: f.seq}
 	return f.deliver(wire.AppendReport(nil, &wire.Report{Origin: f.origin(from), Rows: []wire.ReportRow{row}}))
 }
 
 func (f *flooded) verdict(from, service, endpoint string, admitRatio float64, state wire.State) *Output {
 	f.t.Helper()
-	row := wire.VerdictRow{Service: service, Endpoint: endpoint, Phi: model.PhiOf(admitRatio), State: state, Reporters: 2}
+	row := wire.VerdictRow{Service: service, Endpoint: endpoint, Phi: model.RatioOf(admitRatio), State: state, Reporters: 2}
 	if state == wire.Throttled {
 		row.Mode = coord.RetryNone
 	}
@@ -82,7 +82,7 @@ func (f *flooded) bounded() {
 			f.t.Fatalf("%d views, %d duties", s.views.Len(), s.aggregatedCount())
 		}
 		for _, v := range s.views.All() {
-			if len(v.verdicts) > quorum.Stewards {
+			if len(v.verdicts) > quorum.Aggregators {
 				f.t.Fatalf("verdicts of %d stewards", len(v.verdicts))
 			}
 		}
@@ -99,7 +99,7 @@ func (f *flooded) bounded() {
 func use(endpoints ...string) Samples {
 	u := Samples{Service: "svc"}
 	for _, e := range endpoints {
-		u.Endpoints = append(u.Endpoints, model.Sample{Endpoint: e, Phi: model.PhiFull, Timeout: time.Second})
+		u.Endpoints = append(u.Endpoints, model.Sample{Endpoint: e, AdmitRatio: model.AdmitAll, Timeout: time.Second})
 	}
 	return u
 }
@@ -173,7 +173,7 @@ func TestFloodDisplacesNoOthers(t *testing.T) {
 		f.report("honest", "real", "e")
 		f.tick(mine)
 		for _, a := range f.last.Advice {
-			if a.Endpoint == "mine-0" && a.Phi == model.PhiOf(.5) {
+			if a.Endpoint == "mine-0" && a.AdmitRatio == model.RatioOf(.5) {
 				advised++
 			}
 		}

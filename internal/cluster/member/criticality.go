@@ -11,19 +11,19 @@ import (
 // mixOf returns the distribution of all members' first attempts over the criticality classes. Among
 // the verdicts that carry a mix, it picks the second most restrictive one at the given admit ratio,
 // so that no single aggregator decides. It returns the zero Mix if there are fewer than two.
-func mixOf(fresh []*storedVerdict, admitRatio model.Phi) model.Mix {
+func mixOf(fresh []*storedVerdict, admitRatio model.Ratio) model.Mix {
 	type candidate struct {
 		mix      model.Mix
 		admitted int // sum of the admitted shares of all classes
 	}
 	// Pointers keep binaries small, because the code that sorts them is already linked.
-	candidates := make([]*candidate, 0, quorum.Stewards)
+	candidates := make([]*candidate, 0, quorum.Aggregators)
 	for _, h := range fresh {
 		if h.row.Mix == (model.Mix{}) {
 			continue
 		}
 		c := &candidate{mix: h.row.Mix}
-		for _, q := range c.mix.Cut(admitRatio) {
+		for _, q := range c.mix.Split(admitRatio) {
 			c.admitted += int(q)
 		}
 		candidates = append(candidates, c)
@@ -41,10 +41,10 @@ func mixOf(fresh []*storedVerdict, admitRatio model.Phi) model.Mix {
 
 // shedRatio returns the share of first attempts to shed for an endpoint that is itself shedding
 // load. It applies only if calls have criticality classes.
-func shedRatio(fresh []*storedVerdict) model.Phi {
+func shedRatio(fresh []*storedVerdict) model.Ratio {
 	var back quorum.Largest[model.Share]
 	for _, h := range fresh {
 		back.Add(h.row.Back)
 	}
-	return model.PhiOf(back.Second.Float())
+	return model.RatioOf(back.Second.Float())
 }

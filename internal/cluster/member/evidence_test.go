@@ -44,16 +44,16 @@ func TestEvidenceIsTheDecision(t *testing.T) {
 			return
 		}
 		same := func(row wire.VerdictRow) bool {
-			return row.Phi == a.Phi && a.Phi < model.PhiFull || row.Mode == a.Mode && a.Phi == model.PhiFull
+			return row.Phi == a.AdmitRatio && a.AdmitRatio < model.AdmitAll || row.Mode == a.Mode && a.AdmitRatio == model.AdmitAll
 		}
 		seen := false
 		for _, row := range said {
 			seen = seen || same(row) && row.Outcomes > 0
 		}
 		e, by := &a.Evidence, said[a.Evidence.Steward]
-		instead := !seen && by.Phi < model.PhiFull && by.Outcomes > 0 // of those who have no evidence
+		instead := !seen && by.Phi < model.AdmitAll && by.Outcomes > 0 // of those who have no evidence
 		if !same(by) && !instead || by.State.String() != e.State || by.Failures != e.Failures || by.Outcomes != e.Outcomes || seen && e.Outcomes == 0 {
-			t.Fatalf("phi %d, retries %v in force, by %+v; it has said %+v", a.Phi, a.Mode, e, by)
+			t.Fatalf("phi %d, retries %v in force, by %+v; it has said %+v", a.AdmitRatio, a.Mode, e, by)
 		}
 	})
 }

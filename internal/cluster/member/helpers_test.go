@@ -58,7 +58,7 @@ func names(count int) (names []string) {
 func newAmong(t tester, names []string, aggregatorName bool) *single {
 	top := quorum.Top(quorum.List(names), "svc")
 	self := top[0]
-	s := &single{t: t, now: time.Hour, ep: upstream.NewService("svc").Endpoint("e"), advice: model.Advice{Phi: model.PhiFull}}
+	s := &single{t: t, now: time.Hour, ep: upstream.NewService("svc").Endpoint("e"), advice: model.Advice{AdmitRatio: model.AdmitAll}}
 	for _, name := range names {
 		if name == top[0] || name == top[1] || name == top[2] {
 			continue
@@ -74,7 +74,7 @@ func newAmong(t tester, names []string, aggregatorName bool) *single {
 	s.self = self
 	s.node = member.New(self, 1)
 	s.node.SetMembers(member.NewRoster(names))
-	s.samples = []member.Samples{{Service: "svc", Endpoints: []model.Sample{{Endpoint: "e", Phi: model.PhiFull}}}}
+	s.samples = []member.Samples{{Service: "svc", Endpoints: []model.Sample{{Endpoint: "e", AdmitRatio: model.AdmitAll}}}}
 	return s
 }
 
@@ -140,7 +140,7 @@ func (s *single) wait(d time.Duration) {
 // verdict returns a verdict that is based on several reporters.
 func verdict(admitRatio float64, mode coord.Mode, state wire.State) wire.VerdictRow {
 	return wire.VerdictRow{
-		Service: "svc", Endpoint: "e", Phi: model.PhiOf(admitRatio), Mode: mode, State: state, Reporters: 5,
+		Service: "svc", Endpoint: "e", Phi: model.RatioOf(admitRatio), Mode: mode, State: state, Reporters: 5,
 		L0: 10 * time.Millisecond, SlowFrom: 110 * time.Millisecond,
 	}
 }
@@ -179,8 +179,8 @@ func (s *single) report(from string, rows ...wire.ReportRow) *member.Output {
 func (s *single) wants(admitRatio float64, mode coord.Mode, fresh int) {
 	s.t.Helper()
 	a := s.advice
-	if a.Phi != model.PhiOf(admitRatio) || a.Mode != mode || a.Fresh != fresh {
-		s.t.Fatalf("at %v: phi %.4f, retries %v, %d fresh; want %.4f, %v, %d", s.now-time.Hour, a.Phi.Float(), a.Mode, a.Fresh, admitRatio, mode, fresh)
+	if a.AdmitRatio != model.RatioOf(admitRatio) || a.Mode != mode || a.FreshVerdicts != fresh {
+		s.t.Fatalf("at %v: phi %.4f, retries %v, %d fresh; want %.4f, %v, %d", s.now-time.Hour, a.AdmitRatio.Float(), a.Mode, a.FreshVerdicts, admitRatio, mode, fresh)
 	}
 	source := model.SourceLocal
 	if admitRatio < 1 || mode != coord.RetryAll {

@@ -26,8 +26,8 @@ func TestLeftAlone(t *testing.T) {
 		if well {
 			want, mode = 1, coord.RetryAll
 		}
-		if a := s.advice; a.Phi != model.PhiOf(want) || a.Mode != mode {
-			t.Errorf("own calls succeed: %v; after 5 s phi is %.2f, retries %v", well, a.Phi.Float(), a.Mode)
+		if a := s.advice; a.AdmitRatio != model.RatioOf(want) || a.Mode != mode {
+			t.Errorf("own calls succeed: %v; after 5 s phi is %.2f, retries %v", well, a.AdmitRatio.Float(), a.Mode)
 		}
 	}
 }
@@ -37,12 +37,12 @@ func TestLeftAlone(t *testing.T) {
 func TestProcessPause(t *testing.T) {
 	s := newAggregator(t)
 	counts := map[string]*model.Sample{}
-	round := func(well bool) (admitRatio model.Phi) {
-		admitRatio = model.PhiFull
+	round := func(well bool) (admitRatio model.Ratio) {
+		admitRatio = model.AdmitAll
 		for _, from := range append(s.others, s.stewards...) {
 			c := counts[from]
 			if c == nil {
-				c = &model.Sample{Endpoint: "e", Phi: model.PhiFull, Timeout: time.Second}
+				c = &model.Sample{Endpoint: "e", AdmitRatio: model.AdmitAll, Timeout: time.Second}
 				counts[from] = c
 			}
 			c.Totals.Demand += 10
@@ -72,16 +72,16 @@ func TestProcessPause(t *testing.T) {
 		}
 		return admitRatio
 	}
-	least := model.PhiFull
+	least := model.AdmitAll
 	for range 20 {
 		least = min(least, round(false))
 	}
-	if least == model.PhiFull {
+	if least == model.AdmitAll {
 		t.Fatal("the steward has not dimmed")
 	}
 	s.now += 20*time.Second - aggregator.Tick
 	for i := range 20 {
-		if admitRatio := round(true); admitRatio < model.PhiFull {
+		if admitRatio := round(true); admitRatio < model.AdmitAll {
 			t.Fatalf("in tick %d after a sleep it tells of phi %.3f", i, admitRatio.Float())
 		}
 	}

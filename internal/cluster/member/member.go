@@ -65,9 +65,9 @@ type Member struct {
 // service is a member's state for one service, both as a reporter and as an aggregator.
 type service struct {
 	name         string
-	aggregators  []string      // the three aggregators, highest rank first
-	mentions     quorum.Voices // its other aggregators, and its reporters if isAggregator
-	isAggregator bool          // this member is one of the aggregators
+	aggregators  []string         // the three aggregators, highest rank first
+	mentions     quorum.Witnesses // its other aggregators, and its reporters if isAggregator
+	isAggregator bool             // this member is one of the aggregators
 
 	used    bool
 	policy  uint32 // hash of this member's policy, if it uses the service

@@ -26,7 +26,7 @@ func TestHealthyTick(t *testing.T) {
 	}
 	samples := make([]member.Samples, services)
 	for i := range samples {
-		samples[i] = member.Samples{Service: fmt.Sprint("svc", i), Endpoints: []model.Sample{{Endpoint: "e", Phi: model.PhiFull, Timeout: time.Second}}}
+		samples[i] = member.Samples{Service: fmt.Sprint("svc", i), Endpoints: []model.Sample{{Endpoint: "e", AdmitRatio: model.AdmitAll, Timeout: time.Second}}}
 	}
 	var before, after runtime.MemStats
 	others := 0 // allocations that are neither messages nor advice

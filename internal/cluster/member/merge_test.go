@@ -19,7 +19,7 @@ var anyVerdict = rapid.Custom(func(t *rapid.T) wire.VerdictRow {
 	count := rapid.Uint64Range(0, wire.MaxCount)
 	return wire.VerdictRow{
 		Service: "svc", Endpoint: "e",
-		Phi:   model.Phi(rapid.SampledFrom([]uint16{0, 1, 100, 655, 4096, 16384, 40000, 65535}).Draw(t, "phi")),
+		Phi:   model.Ratio(rapid.SampledFrom([]uint16{0, 1, 100, 655, 4096, 16384, 40000, 65535}).Draw(t, "phi")),
 		Mode:  rapid.SampledFrom([]coord.Mode{coord.RetryAll, coord.RetryRatio, coord.RetryNone}).Draw(t, "mode"),
 		State: rapid.SampledFrom([]wire.State{wire.Closed, wire.NotLoad, wire.Throttled}).Draw(t, "state"),
 		L0:    span.Draw(t, "L0"), SlowFrom: span.Draw(t, "thr"), Latency: span.Draw(t, "latency"), Window: span.Draw(t, "window"),
@@ -59,8 +59,8 @@ func TestMergeLaws(t *testing.T) {
 		}
 		for range 100 { // and they do not begin to differ later
 			a, b := s.advice, shuffled.advice
-			if a.Phi != b.Phi || a.Mode != b.Mode || a.Fresh != b.Fresh || a.Source != b.Source || a.SlowFrom != b.SlowFrom ||
-				a.Failing != b.Failing || a.Mix != b.Mix || (max(a.Until, s.now)-max(b.Until, s.now)).Abs() >= 250*time.Millisecond {
+			if a.AdmitRatio != b.AdmitRatio || a.Mode != b.Mode || a.FreshVerdicts != b.FreshVerdicts || a.Source != b.Source || a.SlowFrom != b.SlowFrom ||
+				a.FailingMembers != b.FailingMembers || a.Mix != b.Mix || (max(a.PushbackUntil, s.now)-max(b.PushbackUntil, s.now)).Abs() >= 250*time.Millisecond {
 				t.Fatalf("in order %+v, shuffled %+v", a, b)
 			}
 			s.tick()
@@ -83,14 +83,14 @@ func TestStaleOnlyFades(t *testing.T) {
 		}
 		was := s.advice
 		for end := s.now + 43*time.Second; s.now < end; was = s.advice { // 15 s valid, 10 s kept, 17 doublings
-			if s.tick(); s.advice.Phi < was.Phi {
-				t.Fatalf("phi fell from %d to %d with nothing new to hear", was.Phi, s.advice.Phi)
+			if s.tick(); s.advice.AdmitRatio < was.AdmitRatio {
+				t.Fatalf("phi fell from %d to %d with nothing new to hear", was.AdmitRatio, s.advice.AdmitRatio)
 			}
-			if s.advice.Until > was.Until+250*time.Millisecond { // less than that is due to rounded ages
-				t.Fatalf("retries wait until %v, not %v any more, with nothing new to hear", s.advice.Until, was.Until)
+			if s.advice.PushbackUntil > was.PushbackUntil+250*time.Millisecond { // less than that is due to rounded ages
+				t.Fatalf("retries wait until %v, not %v any more, with nothing new to hear", s.advice.PushbackUntil, was.PushbackUntil)
 			}
-			if s.advice.Fresh > was.Fresh {
-				t.Fatalf("%d fresh after %d", s.advice.Fresh, was.Fresh)
+			if s.advice.FreshVerdicts > was.FreshVerdicts {
+				t.Fatalf("%d fresh after %d", s.advice.FreshVerdicts, was.FreshVerdicts)
 			}
 		}
 		s.wants(1, coord.RetryAll, 0)
@@ -117,11 +117,11 @@ func TestNoSingleAggregatorDecides(t *testing.T) {
 				s.hear(liar, anyVerdict.Draw(t, "lie"))
 			}
 			a := s.advice
-			if a.Phi < min(x.Phi, y.Phi) || a.Mode > max(x.Mode, y.Mode) {
-				t.Fatalf("phi %d and retries %v, more restrictive than %d, %v and %d, %v", a.Phi, a.Mode, x.Phi, x.Mode, y.Phi, y.Mode)
+			if a.AdmitRatio < min(x.Phi, y.Phi) || a.Mode > max(x.Mode, y.Mode) {
+				t.Fatalf("phi %d and retries %v, more restrictive than %d, %v and %d, %v", a.AdmitRatio, a.Mode, x.Phi, x.Mode, y.Phi, y.Mode)
 			}
-			if both && (a.Phi > max(x.Phi, y.Phi) || a.Mode < min(x.Mode, y.Mode)) {
-				t.Fatalf("phi %d and retries %v, less than %d, %v and %d, %v agree on", a.Phi, a.Mode, x.Phi, x.Mode, y.Phi, y.Mode)
+			if both && (a.AdmitRatio > max(x.Phi, y.Phi) || a.Mode < min(x.Mode, y.Mode)) {
+				t.Fatalf("phi %d and retries %v, less than %d, %v and %d, %v agree on", a.AdmitRatio, a.Mode, x.Phi, x.Mode, y.Phi, y.Mode)
 			}
 			if rapid.Bool().Draw(t, "tick") {
 				s.tick()
@@ -151,7 +151,7 @@ func TestIsolatedMember(t *testing.T) {
 			members = append(members, fmt.Sprint("member-", i))
 		}
 		n.SetMembers(member.NewRoster(append(members, "self")))
-		sample := model.Sample{Endpoint: "e", Phi: model.PhiFull, Timeout: time.Second}
+		sample := model.Sample{Endpoint: "e", AdmitRatio: model.AdmitAll, Timeout: time.Second}
 		now := time.Hour
 		for range rapid.IntRange(1, 100).Draw(t, "ticks") {
 			now += 250 * time.Millisecond
@@ -166,7 +166,7 @@ func TestIsolatedMember(t *testing.T) {
 			out := n.Tick(now, []member.Samples{{Service: "svc", Endpoints: []model.Sample{sample}}}, 255)
 			for _, a := range out.Advice {
 				restricted := a.InForce() && (others > 0 || a.Source != model.SourceLocal || a.Evidence.Steward != "")
-				if restricted || a.Lately && !a.Told || a.Avoid > 0 || a.Until != 0 || a.Failing != 0 {
+				if restricted || a.RecentlyCoordinated && !a.Advisory || a.Eject > 0 || a.PushbackUntil != 0 || a.FailingMembers != 0 {
 					t.Fatalf("%+v", a)
 				}
 			}

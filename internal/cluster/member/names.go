@@ -24,7 +24,7 @@ const mentionExpiry = time.Minute
 // has mentioned recently. Otherwise it finds the member with the most names that only it mentions,
 // and picks the least recently mentioned of them. It picks nothing if by would then have as many
 // such names as that member.
-func pickVictim[N any](now time.Duration, by string, names []N, heard func(name N) *quorum.Voices) (victim N, ok bool) {
+func pickVictim[N any](now time.Duration, by string, names []N, heard func(name N) *quorum.Witnesses) (victim N, ok bool) {
 	count := map[string]int{}
 	most := by
 	for _, name := range names {
@@ -69,7 +69,7 @@ func (n *Member) serviceFor(now time.Duration, name, by, aggregatorName string, 
 		n.stats.Drop(otherwise)
 		return nil
 	}
-	s.mentions.Hear(now, by)
+	s.mentions.Record(now, by)
 	return s
 }
 
@@ -132,7 +132,7 @@ func (n *Member) remoteView(now time.Duration, s *service, endpoint, aggregatorN
 		}
 		v = s.addView(endpoint)
 	}
-	v.mentions.Hear(now, aggregatorName)
+	v.mentions.Record(now, aggregatorName)
 	return v
 }
 
@@ -141,7 +141,7 @@ func (n *Member) remoteView(now time.Duration, s *service, endpoint, aggregatorN
 // model.MaxEndpoints candidates.
 func (n *Member) evictView(now time.Duration, s *service, by string, force bool) bool {
 	others := slices.DeleteFunc(slices.Clone(s.views.All()), func(v *view) bool { return v.own || s.aggregates(v.endpoint) })
-	victim, ok := pickVictim(now, by, others, func(v *view) *quorum.Voices { return &v.mentions })
+	victim, ok := pickVictim(now, by, others, func(v *view) *quorum.Witnesses { return &v.mentions })
 	if !ok && force && len(others) > 0 {
 		victim, ok = slices.MinFunc(others, func(a, b *view) int { return cmp.Compare(a.mentions.At, b.mentions.At) }), true
 	}

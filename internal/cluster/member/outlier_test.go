@@ -16,7 +16,7 @@ func TestZonesComeAndGo(t *testing.T) {
 	const pods = 5
 	s := newAmong(t, names(8), true)
 	totals := map[string]*[pods]model.Totals{}
-	ejected := model.Phi(0) // the share as last told
+	ejected := model.Ratio(0) // the share as last told
 	tick := func(zones ...string) {
 		for i, zone := range zones {
 			from := s.others[i]
@@ -33,7 +33,7 @@ func TestZonesComeAndGo(t *testing.T) {
 					c.OKLatency += 50 * time.Millisecond
 				}
 				rows = append(rows, wire.ReportRow{Service: "svc", Health: 255, Sample: model.Sample{
-					Endpoint: fmt.Sprint("pod-", p), Phi: model.PhiFull, Timeout: time.Second, Totals: *c, Place: model.Place{Zone: zone},
+					Endpoint: fmt.Sprint("pod-", p), AdmitRatio: model.AdmitAll, Timeout: time.Second, Totals: *c, Place: model.Place{Zone: zone},
 				}})
 			}
 			s.report(from, rows...)
@@ -73,26 +73,26 @@ func TestZonesComeAndGo(t *testing.T) {
 func TestEjectionSurvivesAggregatorChange(t *testing.T) {
 	s := newMember(t)
 	row := closed
-	row.Avoid, row.Fault = model.PhiOf(.9), model.FaultHangs
+	row.Avoid, row.Fault = model.RatioOf(.9), model.FaultHangs
 	for _, name := range s.stewards[:2] {
 		s.hear(name, row)
 	}
 	was := s.advice
-	if was.Avoid != row.Avoid {
+	if was.Eject != row.Avoid {
 		t.Fatalf("it is not avoided: %+v", was)
 	}
 	s.wait(7 * time.Second) // verdicts like these count for 5 s
-	if a := &s.advice; a.Fresh > 0 || a.Avoid != was.Avoid || a.Fault != was.Fault || a.Avoiding != was.Avoiding {
+	if a := &s.advice; a.FreshVerdicts > 0 || a.Eject != was.Eject || a.Fault != was.Fault || a.Ejection != was.Ejection {
 		t.Errorf("2 s after the last verdict has expired: %+v", a)
 	}
-	if s.wait(4 * time.Second); s.advice.Avoid > 0 {
+	if s.wait(4 * time.Second); s.advice.Eject > 0 {
 		t.Errorf("6 s after the last verdict has expired: %+v", s.advice)
 	}
 	for _, name := range s.stewards[:2] {
 		s.hear(name, row)
 	}
 	s.node.SetMembers(member.NewRoster([]string{s.self}))
-	if s.tick(); s.advice.Avoid > 0 {
+	if s.tick(); s.advice.Eject > 0 {
 		t.Errorf("alone: %+v", s.advice)
 	}
 }
@@ -102,13 +102,13 @@ func TestEjectionSurvivesAggregatorChange(t *testing.T) {
 // ejection at the others.
 func TestEjectionSurvivesFewReporters(t *testing.T) {
 	row := closed
-	row.Avoid, row.Fault = model.PhiOf(.9), model.FaultFails
+	row.Avoid, row.Fault = model.RatioOf(.9), model.FaultFails
 	alone := row
 	alone.Reporters = 1
 	for _, tc := range []struct {
 		name  string
 		first wire.VerdictRow
-		want  model.Phi
+		want  model.Ratio
 	}{
 		{"all have seen it fail", row, row.Avoid},
 		{"one has seen it fail", alone, 0},
@@ -123,8 +123,8 @@ func TestEjectionSurvivesFewReporters(t *testing.T) {
 				}
 				s.wait(time.Second)
 			}
-			if s.advice.Avoid != tc.want {
-				t.Errorf("%.2f of the calls avoid it, want %.2f", s.advice.Avoid.Float(), tc.want.Float())
+			if s.advice.Eject != tc.want {
+				t.Errorf("%.2f of the calls avoid it, want %.2f", s.advice.Eject.Float(), tc.want.Float())
 			}
 		})
 	}
@@ -150,7 +150,7 @@ func TestRebalancingNeedsTwo(t *testing.T) {
 		for i, row := range tc.rows {
 			s.hear(s.stewards[i], row)
 		}
-		if got := s.advice.Relief; got != model.ShareOf(tc.want) {
+		if got := s.advice.Rebalance; got != model.ShareOf(tc.want) {
 			t.Errorf("%d stewards, the first wants %.2f: relief is %.2f, want %.2f", len(tc.rows), tc.rows[0].Relief.Float(), got.Float(), tc.want)
 		}
 	}
@@ -169,9 +169,9 @@ func TestSlowerPodIsRebalanced(t *testing.T) {
 		for _, from := range s.others[:3] {
 			var rows []wire.ReportRow
 			for p := range pods {
-				row := wire.ReportRow{Service: "svc", Health: 255, Sample: model.Sample{Endpoint: fmt.Sprint("pod-", p), Phi: model.PhiFull, Timeout: time.Second, Totals: totals}}
-				if row.Flow.Waiting = 2; p == 0 {
-					row.Flow.Waiting += totals.OK / 20
+				row := wire.ReportRow{Service: "svc", Health: 255, Sample: model.Sample{Endpoint: fmt.Sprint("pod-", p), AdmitRatio: model.AdmitAll, Timeout: time.Second, Totals: totals}}
+				if row.Flow.InFlight = 2; p == 0 {
+					row.Flow.InFlight += totals.OK / 20
 				}
 				rows = append(rows, row)
 			}
@@ -199,7 +199,7 @@ func TestSlowerPodIsRebalanced(t *testing.T) {
 func TestIdleMemberPollsEjections(t *testing.T) {
 	s := newMember(t)
 	row := closed
-	row.Avoid, row.Fault = model.PhiOf(.9), model.FaultHangs
+	row.Avoid, row.Fault = model.RatioOf(.9), model.FaultHangs
 	for _, name := range s.stewards {
 		s.hear(name, row)
 	}
@@ -216,8 +216,8 @@ func TestIdleMemberPollsEjections(t *testing.T) {
 	idle(3 * time.Second) // it goes on to report for 2 s
 	asked = 0
 	idle(50 * time.Second)
-	if s.advice.Avoid != row.Avoid {
-		t.Errorf("after 53 s without calls %.2f of them avoid it, want %.2f", s.advice.Avoid.Float(), row.Avoid.Float())
+	if s.advice.Eject != row.Avoid {
+		t.Errorf("after 53 s without calls %.2f of them avoid it, want %.2f", s.advice.Eject.Float(), row.Avoid.Float())
 	}
 	if n := asked / len(s.stewards); n > 15 {
 		t.Errorf("it has asked each steward %d times in 50 s", n)

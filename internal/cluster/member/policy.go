@@ -131,7 +131,7 @@ func (s *service) drift(now time.Duration, program string) (d Drift, ok bool) {
 // the number of replicas with another. It returns false if fewer than two claims are fresh. own is
 // this member's count, if it is an aggregator.
 func (s *service) agreed(now time.Duration, own *programState) (policy uint32, members int, ok bool) {
-	fresh := make([]claim, 0, quorum.Stewards)
+	fresh := make([]claim, 0, quorum.Aggregators)
 	for _, c := range s.claims {
 		if now-c.asOf < validClosed {
 			fresh = append(fresh, c)

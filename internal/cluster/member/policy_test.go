@@ -450,7 +450,7 @@ func TestDriftNamesMatchCount(t *testing.T) {
 	s, drifts := newAggregator(t), 0
 	for i := range 140 {
 		for j, from := range s.others {
-			row := wire.ReportRow{Service: "svc", Policy: 7, Sample: model.Sample{Endpoint: "e", Phi: model.PhiFull}}
+			row := wire.ReportRow{Service: "svc", Policy: 7, Sample: model.Sample{Endpoint: "e", AdmitRatio: model.AdmitAll}}
 			if j == 0 {
 				if row.Policy = 8; i > 0 { // it reports once, and falls silent
 					continue

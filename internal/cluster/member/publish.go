@@ -150,7 +150,7 @@ func (s *service) refreshInterval() (every time.Duration, unhealthy bool) {
 
 // verdictSummary is the part of a verdict whose changes are broadcast immediately.
 type verdictSummary struct {
-	admitRatio, ejected model.Phi
+	admitRatio, ejected model.Ratio
 	mode                coord.Mode
 	throttled           bool
 	outage              model.OutageState
@@ -164,7 +164,7 @@ func (r *CompactVerdict) summary() verdictSummary {
 // ignoring pushback. Fields that only earlier releases follow can wait for the next refresh.
 func (a verdictSummary) differs(b verdictSummary) bool {
 	admitRatio, was := a.admitRatio.Float(), b.admitRatio.Float()
-	return max(admitRatio, was) > (1+admitRatioChangeThreshold)*min(admitRatio, was) || (a.admitRatio == model.PhiFull) != (b.admitRatio == model.PhiFull) || a.mode != b.mode || a.throttled != b.throttled || a.ejected != b.ejected ||
+	return max(admitRatio, was) > (1+admitRatioChangeThreshold)*min(admitRatio, was) || (a.admitRatio == model.AdmitAll) != (b.admitRatio == model.AdmitAll) || a.mode != b.mode || a.throttled != b.throttled || a.ejected != b.ejected ||
 		a.outage != b.outage
 }
 

@@ -18,7 +18,7 @@ func TestFirstReportGetsVerdict(t *testing.T) {
 		s := newAggregator(t)
 		about := func(i int) wire.ReportRow {
 			return wire.ReportRow{Service: "svc", Health: 255, Sample: model.Sample{
-				Endpoint: fmt.Sprint("pod-", i), Phi: model.PhiFull, Timeout: time.Second, Totals: model.Totals{Demand: 1, OK: 1},
+				Endpoint: fmt.Sprint("pod-", i), AdmitRatio: model.AdmitAll, Timeout: time.Second, Totals: model.Totals{Demand: 1, OK: 1},
 			}}
 		}
 		for i := range endpoints {
@@ -52,7 +52,7 @@ func TestVerdictsAreRepeatedInTime(t *testing.T) {
 				}
 				for _, member := range s.others[:2] {
 					s.report(member, wire.ReportRow{Service: "svc", Health: 255, Sample: model.Sample{
-						Endpoint: fmt.Sprint("pod-", i), Phi: model.PhiFull, Timeout: time.Second, Totals: totals[i],
+						Endpoint: fmt.Sprint("pod-", i), AdmitRatio: model.AdmitAll, Timeout: time.Second, Totals: totals[i],
 					}})
 				}
 			}

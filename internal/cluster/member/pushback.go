@@ -64,7 +64,7 @@ func (v *view) until(now time.Duration, fresh []*storedVerdict) time.Duration {
 		ends.Add(h.until())
 	}
 	second := ends.Second
-	if was := v.advice.Until; was != 0 && was > now && second >= was && second-was < pushbackTolerance {
+	if was := v.advice.PushbackUntil; was != 0 && was > now && second >= was && second-was < pushbackTolerance {
 		second = was
 	}
 	return notYet(now, second)

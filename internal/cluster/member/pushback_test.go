@@ -39,7 +39,7 @@ func TestPushbackNeedsTwoAggregators(t *testing.T) {
 				if want > 0 {
 					want += m.now
 				}
-				if m.advice.Until != want || m.advice.InForce() || m.advice.Tag != 0 || m.advice.Era != 0 {
+				if m.advice.PushbackUntil != want || m.advice.InForce() || m.advice.Tag != 0 || m.advice.Generation != 0 {
 					t.Errorf("after %d: %+v at %v, want until %v", i+1, m.advice, m.now, want)
 				}
 			}
@@ -68,7 +68,7 @@ func TestPushbackRunsOut(t *testing.T) {
 			switch left := m.advice.Pushback(m.now); {
 			case m.now < end-2*time.Millisecond && (left > end-m.now || left < end-m.now-2*time.Millisecond):
 				t.Fatalf("%v left %v after the beginning", left, m.now-began)
-			case m.now >= end && (left != 0 || m.advice.Until != 0):
+			case m.now >= end && (left != 0 || m.advice.PushbackUntil != 0):
 				t.Fatalf("%v left after the end", left)
 			}
 		}
@@ -88,13 +88,13 @@ func TestFailingNeedsTwoAggregators(t *testing.T) {
 		row := closed
 		row.Failing = c.says
 		m.hear(m.stewards[i], row)
-		if m.advice.Failing != c.want {
-			t.Errorf("%d failing, want %d", m.advice.Failing, c.want)
+		if m.advice.FailingMembers != c.want {
+			t.Errorf("%d failing, want %d", m.advice.FailingMembers, c.want)
 		}
 	}
 	m.wait(16 * time.Second)
-	if m.advice.Failing != 0 {
-		t.Errorf("%d failing by verdicts of long ago", m.advice.Failing)
+	if m.advice.FailingMembers != 0 {
+		t.Errorf("%d failing by verdicts of long ago", m.advice.FailingMembers)
 	}
 }
 
@@ -210,7 +210,7 @@ func TestPushbackIsSharedBetweenNodes(t *testing.T) {
 			now += aggregator.Tick
 			for _, name := range names {
 				calls[name]++
-				sample := model.Sample{Endpoint: "e", Phi: model.PhiFull, Totals: model.Totals{Demand: calls[name], OK: calls[name]}}
+				sample := model.Sample{Endpoint: "e", AdmitRatio: model.AdmitAll, Totals: model.Totals{Demand: calls[name], OK: calls[name]}}
 				sample.Pushback.Left = max(wishes[name]-now, 0)
 				deliver(name, nodes[name].Tick(now, []member.Samples{{Service: "svc", Endpoints: []model.Sample{sample}}}, 255))
 			}
@@ -232,7 +232,7 @@ func TestPushbackIsSharedBetweenNodes(t *testing.T) {
 			want = ends[len(ends)-2]
 		}
 		for _, name := range names {
-			if got := advice[name].Until; (got - want).Abs() > aggregator.Tick {
+			if got := advice[name].PushbackUntil; (got - want).Abs() > aggregator.Tick {
 				t.Errorf("%v is pushed back; %s waits until %v, want %v (stewards %v)", pushedBack, name, got, want, quorum.Top(quorum.List(names), "svc"))
 			}
 		}
@@ -254,8 +254,8 @@ func TestNoSinglePushback(t *testing.T) {
 			for range rapid.IntRange(0, 20).Draw(t, "ticks") {
 				m.tick()
 			}
-			if m.advice.Until > until || m.advice.Until > m.now+30*time.Second {
-				t.Fatalf("at %v retries wait until %v; the honest say %v", m.now, m.advice.Until, until)
+			if m.advice.PushbackUntil > until || m.advice.PushbackUntil > m.now+30*time.Second {
+				t.Fatalf("at %v retries wait until %v; the honest say %v", m.now, m.advice.PushbackUntil, until)
 			}
 		}
 	})

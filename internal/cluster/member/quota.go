@@ -25,7 +25,7 @@ type Level struct {
 type quotaState struct {
 	name     string
 	agg      *quota.Aggregator
-	mentions quorum.Voices // members that report about it
+	mentions quorum.Witnesses // members that report about it
 }
 
 // Name returns the quota's name.
@@ -100,7 +100,7 @@ func (n *Member) quotaFor(now time.Duration, name, by string) *quotaState {
 			return nil
 		}
 		if n.quotas.Len() >= maxQuotas {
-			victim, ok := pickVictim(now, by, n.quotas.All(), func(p *quotaState) *quorum.Voices { return &p.mentions })
+			victim, ok := pickVictim(now, by, n.quotas.All(), func(p *quotaState) *quorum.Witnesses { return &p.mentions })
 			if !ok {
 				n.stats.Drop(DropFull)
 				return nil
@@ -111,7 +111,7 @@ func (n *Member) quotaFor(now time.Duration, name, by string) *quotaState {
 		p.agg.SetMembership(live, missing, n.roster.Has)
 		n.quotas.Set(p)
 	}
-	p.mentions.Hear(now, by)
+	p.mentions.Record(now, by)
 	return p
 }
 

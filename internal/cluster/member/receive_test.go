@@ -14,7 +14,7 @@ import (
 
 func reportRow(endpoint string, calls uint64) wire.ReportRow {
 	return wire.ReportRow{Service: "svc", Health: 255, Sample: model.Sample{
-		Endpoint: endpoint, Phi: model.PhiFull, Timeout: time.Second,
+		Endpoint: endpoint, AdmitRatio: model.AdmitAll, Timeout: time.Second,
 		Totals: model.Totals{Demand: calls, OK: calls},
 	}}
 }

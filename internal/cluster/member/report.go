@@ -134,11 +134,11 @@ func (n *Member) selectSamples(now time.Duration, s *service, samples []model.Sa
 		if v == nil {
 			continue
 		}
-		ejected := v.advice.Avoid > 0 && s.idle <= pollDurationTicks
+		ejected := v.advice.Eject > 0 && s.idle <= pollDurationTicks
 		if ejected {
 			v.untilReport = min(v.untilReport, ejectedPollTicks)
 		}
-		if told[i] || v.untilReport <= 0 && (ejected || active && samples[i].Place.Away) {
+		if told[i] || v.untilReport <= 0 && (ejected || active && samples[i].Place.Spillover) {
 			told[i], v.untilReport = true, idleTicks
 		}
 		v.untilReport--
@@ -232,9 +232,9 @@ func (v *view) urgent(e *model.Sample) bool {
 	}
 	t, failed := v.rotation, e.Totals.FailSlow+e.Totals.FailFast
 	news := failed != t.failed || e.Flow.Denied != t.denied || e.Pushback.Left > 0 || !v.seenTraffic
-	moves := e.Flow.Waiting != t.waiting // aggregators use the last value that they received
-	t.failed, t.denied, t.waiting = failed, e.Flow.Denied, e.Flow.Waiting
-	if t.healthy++; news || v.advice.InForce() || v.advice.Avoid > 0 {
+	moves := e.Flow.InFlight != t.waiting // aggregators use the last value that they received
+	t.failed, t.denied, t.waiting = failed, e.Flow.Denied, e.Flow.InFlight
+	if t.healthy++; news || v.advice.InForce() || v.advice.Eject > 0 {
 		t.healthy = 0
 	}
 	return moves || t.healthy <= trailingTicks

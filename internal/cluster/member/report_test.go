@@ -17,7 +17,7 @@ func manySamples(services, endpoints int) (all []member.Samples) {
 		u := member.Samples{Service: fmt.Sprintf("service-%050d", i)}
 		for j := range endpoints {
 			u.Endpoints = append(u.Endpoints, model.Sample{
-				Endpoint: fmt.Sprintf("endpoint-%050d", j), Phi: model.PhiFull, Timeout: time.Second,
+				Endpoint: fmt.Sprintf("endpoint-%050d", j), AdmitRatio: model.AdmitAll, Timeout: time.Second,
 				Totals: model.Totals{Demand: uint64(100*i + j + 1), OK: 1 << 40, OKLatency: time.Duration(1<<52) * time.Microsecond},
 			})
 		}
@@ -129,7 +129,7 @@ func TestConstantWork(t *testing.T) {
 // TestUnusedIsNotReported checks that an endpoint which never had traffic is not reported.
 func TestUnusedIsNotReported(t *testing.T) {
 	s := newMember(t)
-	s.samples = append(s.samples, member.Samples{Service: "other", Endpoints: []model.Sample{{Endpoint: "e", Phi: model.PhiFull}}})
+	s.samples = append(s.samples, member.Samples{Service: "other", Endpoints: []model.Sample{{Endpoint: "e", AdmitRatio: model.AdmitAll}}})
 	s.idle = true
 	s.wait(5 * time.Second)
 	if n := len(s.tick().Sends); n != 0 {
@@ -143,7 +143,7 @@ func TestUnusedIsNotReported(t *testing.T) {
 func TestIdleElsewhereIsReported(t *testing.T) {
 	for _, away := range []bool{false, true} {
 		s := newMember(t)
-		s.samples[0].Endpoints = append(s.samples[0].Endpoints, model.Sample{Endpoint: "idle", Phi: model.PhiFull, Place: model.Place{Zone: "z", Away: away}})
+		s.samples[0].Endpoints = append(s.samples[0].Endpoints, model.Sample{Endpoint: "idle", AdmitRatio: model.AdmitAll, Place: model.Place{Zone: "z", Spillover: away}})
 		told := func(d time.Duration) (n int) {
 			for end := s.now + d; s.now < end; {
 				for i := range s.samples[0].Endpoints {
@@ -196,7 +196,7 @@ func TestReportCarriesWhatIsApplied(t *testing.T) {
 		s.hear(x, dim)
 	}
 	e := &s.samples[0].Endpoints[0]
-	e.Phi, e.Tag, e.Timeout = s.advice.Phi, s.advice.Tag, 3*time.Second
+	e.AdmitRatio, e.Tag, e.Timeout = s.advice.AdmitRatio, s.advice.Tag, 3*time.Second
 	e.Totals.Demand++
 	s.now += aggregator.Tick
 	out := s.node.Tick(s.now, s.samples, 77)

@@ -43,7 +43,7 @@ func isBudget(row *wire.QuotaRow) bool {
 type retryPool struct {
 	key, quota string
 	pool       *quota.RetryPool
-	mentions   quorum.Voices
+	mentions   quorum.Witnesses
 }
 
 // Name returns the key, which combines the names of the program and the quota.
@@ -60,7 +60,7 @@ func (n *Member) receiveBudget(now time.Duration, from wire.Origin, row *wire.Qu
 			return quota.Allocation{}, false
 		}
 		if n.retryPools.Len() >= maxQuotas {
-			victim, ok := pickVictim(now, from.Member, n.retryPools.All(), func(p *retryPool) *quorum.Voices { return &p.mentions })
+			victim, ok := pickVictim(now, from.Member, n.retryPools.All(), func(p *retryPool) *quorum.Witnesses { return &p.mentions })
 			if !ok {
 				n.stats.Drop(DropFull)
 				return quota.Allocation{}, false
@@ -70,7 +70,7 @@ func (n *Member) receiveBudget(now time.Duration, from wire.Origin, row *wire.Qu
 		p = &retryPool{key: key, quota: row.Name, pool: quota.NewRetryPool(now)}
 		n.retryPools.Set(p)
 	}
-	p.mentions.Hear(now, from.Member)
+	p.mentions.Record(now, from.Member)
 	if p.pool.Report(now, from.Member, from.Incarnation, from.Seq, row.Report); !row.Urgent {
 		return quota.Allocation{}, false
 	}

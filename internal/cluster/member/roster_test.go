@@ -49,7 +49,7 @@ func TestSharedRoster(t *testing.T) {
 		names = append(names, fmt.Sprint("member-", i))
 	}
 	r := member.NewRoster(names)
-	samples := []member.Samples{{Service: "svc", Endpoints: []model.Sample{{Endpoint: "e", Phi: model.PhiFull, Totals: model.Totals{Demand: 1, OK: 1}}}}}
+	samples := []member.Samples{{Service: "svc", Endpoints: []model.Sample{{Endpoint: "e", AdmitRatio: model.AdmitAll, Totals: model.Totals{Demand: 1, OK: 1}}}}}
 	var nodes sync.WaitGroup
 	for _, name := range append(names, "stranger") {
 		nodes.Go(func() {

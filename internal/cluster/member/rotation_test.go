@@ -16,7 +16,7 @@ func TestManyEndpointsRotate(t *testing.T) {
 	n.SetMembers(NewRoster([]string{"self", "a", "b", "c", "d"}))
 	samples := []Samples{{Service: "svc"}}
 	for i := range model.MaxEndpoints {
-		samples[0].Endpoints = append(samples[0].Endpoints, model.Sample{Endpoint: fmt.Sprint("pod-", i), Phi: model.PhiFull})
+		samples[0].Endpoints = append(samples[0].Endpoints, model.Sample{Endpoint: fmt.Sprint("pod-", i), AdmitRatio: model.AdmitAll})
 	}
 	now, told := aggregator.Tick, map[string]int{}
 	tick := func(i int) (rows map[string]bool) {

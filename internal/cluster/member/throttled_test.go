@@ -15,7 +15,7 @@ func TestRecentlyThrottled(t *testing.T) {
 	for _, tc := range []struct{ siblings, busy, want bool }{{true, false, true}, {false, false, false}, {true, true, false}} {
 		s := newMember(t)
 		if s.busy = tc.busy; tc.siblings {
-			s.samples[0].Endpoints = append(s.samples[0].Endpoints, model.Sample{Endpoint: "f", Phi: model.PhiFull})
+			s.samples[0].Endpoints = append(s.samples[0].Endpoints, model.Sample{Endpoint: "f", AdmitRatio: model.AdmitAll})
 		}
 		s.wait(5 * time.Second)
 		for _, row := range []wire.VerdictRow{dim, verdict(1, coord.RetryAll, wire.Closed)} {
@@ -24,12 +24,12 @@ func TestRecentlyThrottled(t *testing.T) {
 			}
 		}
 		s.wait(9 * time.Second)
-		if a := s.advice; a.InForce() || a.Troubled() != tc.want || a.Retries() == tc.want {
-			t.Errorf("%+v: after 9 s in force %v, troubled %v, retries %v", tc, a.InForce(), a.Troubled(), a.Retries())
+		if a := s.advice; a.InForce() || a.Degraded() != tc.want || a.AllowsRetries() == tc.want {
+			t.Errorf("%+v: after 9 s in force %v, troubled %v, retries %v", tc, a.InForce(), a.Degraded(), a.AllowsRetries())
 		}
 		s.wait(2 * time.Second)
-		if a := s.advice; a.Troubled() || !a.Retries() {
-			t.Errorf("%+v: after 11 s troubled %v, retries %v", tc, a.Troubled(), a.Retries())
+		if a := s.advice; a.Degraded() || !a.AllowsRetries() {
+			t.Errorf("%+v: after 11 s troubled %v, retries %v", tc, a.Degraded(), a.AllowsRetries())
 		}
 	}
 }

@@ -29,7 +29,7 @@ type CompactVerdict struct {
 
 	Program      uint32
 	Target       uint16
-	Phi, Avoid   model.Phi
+	Phi, Avoid   model.Ratio
 	Mode         coord.Mode
 	State        wire.State
 	Fault        model.Fault
@@ -77,7 +77,7 @@ func (h *storedVerdict) fresh(now time.Duration) bool {
 
 // unrestricted reports whether the verdict restricts nothing and grants nothing.
 func (h *storedVerdict) unrestricted() bool {
-	return h.row.State == wire.Closed && h.row.Phi == model.PhiFull && h.row.Mode == coord.RetryAll && h.row.Avoid == 0 &&
+	return h.row.State == wire.Closed && h.row.Phi == model.AdmitAll && h.row.Mode == coord.RetryAll && h.row.Avoid == 0 &&
 		h.row.Outage.State == model.NoOutage
 }
 
@@ -92,11 +92,11 @@ func (h *storedVerdict) elsewhere(target uint16) bool {
 // if necessary one with a different admit ratio below 1.
 func decisive(fresh []*storedVerdict, a *model.Advice) (by *storedVerdict) {
 	for _, h := range fresh {
-		same := h.row.Phi == a.Phi || h.row.Back > 0 && a.Mode == coord.RetryNone
-		if a.Phi == model.PhiFull {
+		same := h.row.Phi == a.AdmitRatio || h.row.Back > 0 && a.Mode == coord.RetryNone
+		if a.AdmitRatio == model.AdmitAll {
 			same = h.row.Mode == a.Mode
 		}
-		if a.Phi == model.PhiFull && a.Outage.Down() {
+		if a.AdmitRatio == model.AdmitAll && a.Outage.Down() {
 			same = h.row.outage().Down()
 		}
 		if same && (by == nil || by.row.Outcomes == 0) {
@@ -104,7 +104,7 @@ func decisive(fresh []*storedVerdict, a *model.Advice) (by *storedVerdict) {
 		}
 	}
 	for _, h := range fresh { // a newly appointed aggregator only follows its peers
-		if by != nil && by.row.Outcomes == 0 && by.row.Phi < model.PhiFull && h.row.Phi < model.PhiFull && h.row.Outcomes > 0 {
+		if by != nil && by.row.Outcomes == 0 && by.row.Phi < model.AdmitAll && h.row.Phi < model.AdmitAll && h.row.Outcomes > 0 {
 			by = h
 		}
 	}
@@ -129,9 +129,9 @@ func (r *CompactVerdict) outage() model.Outage {
 	switch {
 	case r.Outage.State != model.NoOutage:
 		return r.Outage
-	case r.Outage.ProbeChance > 0, r.Phi > model.Probed, !stalled:
+	case r.Outage.ProbeChance > 0, r.Phi > model.ProbeRatio, !stalled:
 		return model.Outage{}
 	}
 	probesPerTick := r.Phi.Float() * float64(r.Demand) / 1000 * aggregator.Tick.Seconds()
-	return model.Outage{State: model.Unresponsive, ProbeChance: max(model.PhiOf(probesPerTick/float64(max(r.Reporters, 1))), 1)}
+	return model.Outage{State: model.Unresponsive, ProbeChance: max(model.RatioOf(probesPerTick/float64(max(r.Reporters, 1))), 1)}
 }

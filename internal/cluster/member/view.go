@@ -26,8 +26,8 @@ const (
 // derived from them.
 type view struct {
 	endpoint string
-	verdicts []storedVerdict // at most one per aggregator
-	mentions quorum.Voices   // aggregators that mention the endpoint
+	verdicts []storedVerdict  // at most one per aggregator
+	mentions quorum.Witnesses // aggregators that mention the endpoint
 
 	compact compactAdvice // from the last advice
 	// advice is the last advice if compact cannot represent it, and otherwise defaultAdvice. It is
@@ -55,14 +55,14 @@ type compactAdvice struct {
 }
 
 func compactOf(a *model.Advice) compactAdvice {
-	return compactAdvice{a.Well, a.WellFrom, a.SlowFrom, a.Speed, a.Usual, int32(a.Fleet), int32(a.Failing), a.Spillover, uint8(a.Fresh), a.Relief, a.Told, a.Answers, a.Lately}
+	return compactAdvice{a.HealthyUntil, a.HealthyFrom, a.SlowFrom, a.Speed, a.UsualRate, int32(a.FleetSize), int32(a.FailingMembers), a.Spillover, uint8(a.FreshVerdicts), a.Rebalance, a.Advisory, a.PeersSucceed, a.RecentlyCoordinated}
 }
 
 // advice expands p into a model.Advice.
 func (p *compactAdvice) advice() model.Advice {
 	return model.Advice{
-		Phi: model.PhiFull, Well: p.healthyAt, WellFrom: p.healthySince, SlowFrom: p.slowFrom, Speed: p.speed, Usual: p.meanRate, Fleet: int(p.fleet),
-		Failing: int(p.failing), Fresh: int(p.fresh), Relief: p.rebalanced, Spillover: p.spillover, Told: p.informational, Answers: p.responding, Lately: p.recent,
+		AdmitRatio: model.AdmitAll, HealthyUntil: p.healthyAt, HealthyFrom: p.healthySince, SlowFrom: p.slowFrom, Speed: p.speed, UsualRate: p.meanRate, FleetSize: int(p.fleet),
+		FailingMembers: int(p.failing), FreshVerdicts: int(p.fresh), Rebalance: p.rebalanced, Spillover: p.spillover, Advisory: p.informational, PeersSucceed: p.responding, RecentlyCoordinated: p.recent,
 	}
 }
 
@@ -78,13 +78,13 @@ func (v *view) last() model.Advice {
 // ratio is kept for a while, and then relaxed.
 type fadeState struct {
 	active     bool
-	admitRatio model.Phi
+	admitRatio model.Ratio
 	at         time.Duration
 	ok, failed uint64 // this member's counters
 }
 
 // defaultAdvice is the advice about an endpoint of which nothing is known.
-var defaultAdvice = &model.Advice{Phi: model.PhiFull}
+var defaultAdvice = &model.Advice{AdmitRatio: model.AdmitAll}
 
 // Name returns the endpoint's name.
 func (v *view) Name() string { return v.endpoint }

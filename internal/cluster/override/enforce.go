@@ -9,14 +9,14 @@ import (
 // Enforcer combines the cluster's advice about one endpoint with operators' overrides into the
 // advice in force. The zero value is ready for use.
 type Enforcer struct {
-	overrides model.Orders
+	overrides model.Overrides
 	asOf      time.Duration // when the admission override took effect here
 	offAt     time.Duration // when the retry override took effect here
 	frozen    *model.Advice // the advice in force when a freeze began
 	since     time.Duration // when the freeze began
 
 	throttledBy *model.Override // the last override that throttled calls; nil after the ramp-up
-	admitRatio  model.Phi       // the admit ratio under that override
+	admitRatio  model.Ratio     // the admit ratio under that override
 	ended       time.Duration   // when that override ended
 }
 
@@ -24,7 +24,7 @@ type Enforcer struct {
 const maxFreezeDelay = 15 * time.Second
 
 // Enforce returns the advice in force. a is the cluster's advice.
-func (x *Enforcer) Enforce(now time.Duration, a model.Advice, overrides model.Orders) model.Advice {
+func (x *Enforcer) Enforce(now time.Duration, a model.Advice, overrides model.Overrides) model.Advice {
 	freeze := freezes(overrides)
 	if overrides != x.overrides {
 		if !freeze || !freezes(x.overrides) {
@@ -58,13 +58,13 @@ func (x *Enforcer) Enforce(now time.Duration, a model.Advice, overrides model.Or
 	if overrides.Admission == nil {
 		return x.reopen(now, is)
 	}
-	if x.throttledBy = nil; is.Phi < model.PhiFull {
-		x.throttledBy, x.admitRatio, x.ended = overrides.Admission, is.Phi, now
+	if x.throttledBy = nil; is.AdmitRatio < model.AdmitAll {
+		x.throttledBy, x.admitRatio, x.ended = overrides.Admission, is.AdmitRatio, now
 	}
 	return is
 }
 
-func freezes(o model.Orders) bool { return o.Admission != nil && o.Admission.Kind == model.Freeze }
+func freezes(o model.Overrides) bool { return o.Admission != nil && o.Admission.Kind == model.Freeze }
 
 // Reopening reports whether an override that throttled first attempts has ended and the admit ratio
 // is still ramping up.
@@ -86,11 +86,11 @@ func (x *Enforcer) reopen(now time.Duration, a model.Advice) model.Advice {
 		x.throttledBy = &ended
 	}
 	step := min(max(now-x.ended, 0)/time.Second, rampDoublings)
-	admitRatio := model.Phi(min(uint32(max(x.admitRatio, model.PhiFull/32))<<step, uint32(model.PhiFull)))
-	if step == rampDoublings || admitRatio >= a.Phi {
+	admitRatio := model.Ratio(min(uint32(max(x.admitRatio, model.AdmitAll/32))<<step, uint32(model.AdmitAll)))
+	if step == rampDoublings || admitRatio >= a.AdmitRatio {
 		x.throttledBy = nil
 		return a
 	}
-	a.Phi, a.Source, a.Override, a.AsOf, a.Evidence, a.Told = admitRatio, model.SourceOperator, x.throttledBy, x.ended, model.Evidence{}, false
+	a.AdmitRatio, a.Source, a.Override, a.AsOf, a.Evidence, a.Advisory = admitRatio, model.SourceOperator, x.throttledBy, x.ended, model.Evidence{}, false
 	return a
 }

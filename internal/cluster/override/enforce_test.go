@@ -13,40 +13,40 @@ import (
 // them all, still attributed to that override, and that a second freeze keeps the frozen advice.
 func TestEnforce(t *testing.T) {
 	x, now := override.Enforcer{}, time.Hour
-	well := model.Advice{Phi: model.PhiFull, Fresh: 3}
-	open := model.Orders{Admission: &model.Override{Kind: model.ForceOpen}}
-	if a := x.Enforce(now, well, open); a.Phi != 0 || a.Source != model.SourceOperator {
+	well := model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3}
+	open := model.Overrides{Admission: &model.Override{Kind: model.ForceOpen}}
+	if a := x.Enforce(now, well, open); a.AdmitRatio != 0 || a.Source != model.SourceOperator {
 		t.Fatalf("%+v", a)
 	}
-	last := model.Phi(0)
+	last := model.Ratio(0)
 	for s := range 4 {
 		now += time.Second
-		a := x.Enforce(now, well, model.Orders{})
-		if a.Phi <= last || a.Phi == model.PhiFull || !a.Override.Revoked || a.Override.Kind != model.ForceOpen || a.AsOf != time.Hour || !a.Ordered() {
+		a := x.Enforce(now, well, model.Overrides{})
+		if a.AdmitRatio <= last || a.AdmitRatio == model.AdmitAll || !a.Override.Revoked || a.Override.Kind != model.ForceOpen || a.AsOf != time.Hour || !a.Overridden() {
 			t.Errorf("%d s after: %+v", s+1, a)
 		}
-		last = a.Phi
+		last = a.AdmitRatio
 	}
 	now += time.Second
-	if a := x.Enforce(now, well, model.Orders{}); a.Phi != model.PhiFull || a.InForce() || x.Reopening() {
+	if a := x.Enforce(now, well, model.Overrides{}); a.AdmitRatio != model.AdmitAll || a.InForce() || x.Reopening() {
 		t.Errorf("at last: %+v", a)
 	}
-	closed := model.Orders{Admission: &model.Override{Kind: model.ForceClosed}}
+	closed := model.Overrides{Admission: &model.Override{Kind: model.ForceClosed}}
 	x.Enforce(now, well, open)
-	if a := x.Enforce(now, well, closed); a.Phi != model.PhiFull {
+	if a := x.Enforce(now, well, closed); a.AdmitRatio != model.AdmitAll {
 		t.Errorf("forced closed at once: %+v", a)
 	}
-	if a := x.Enforce(now, well, model.Orders{}); a.InForce() {
+	if a := x.Enforce(now, well, model.Overrides{}); a.InForce() {
 		t.Errorf("what was not held down does not come back slowly: %+v", a)
 	}
 
-	dimmed := model.Advice{Phi: model.PhiOf(.05), Mode: coord.RetryNone, Source: model.SourceCluster, Fresh: 3}
+	dimmed := model.Advice{AdmitRatio: model.RatioOf(.05), Mode: coord.RetryNone, Source: model.SourceCluster, FreshVerdicts: 3}
 	for range 2 {
-		freeze := model.Orders{Admission: &model.Override{Kind: model.Freeze}}
-		if a := x.Enforce(now, well, freeze); a.Phi != model.PhiFull || !a.Frozen {
+		freeze := model.Overrides{Admission: &model.Override{Kind: model.Freeze}}
+		if a := x.Enforce(now, well, freeze); a.AdmitRatio != model.AdmitAll || !a.Frozen {
 			t.Errorf("frozen: %+v", a)
 		}
-		if a := x.Enforce(now, dimmed, freeze); a.Phi != model.PhiFull || a.Mode != coord.RetryAll {
+		if a := x.Enforce(now, dimmed, freeze); a.AdmitRatio != model.AdmitAll || a.Mode != coord.RetryAll {
 			t.Errorf("frozen, and changed: %+v", a)
 		}
 		well = dimmed // the cluster's advice when the next freeze comes
@@ -57,7 +57,7 @@ func TestEnforce(t *testing.T) {
 // or ends.
 func TestAgeOfOverrides(t *testing.T) {
 	var x override.Enforcer
-	overrides, want := model.Orders{}, model.Advice{}
+	overrides, want := model.Overrides{}, model.Advice{}
 	for now := time.Hour; now < time.Hour+time.Minute; now += time.Second {
 		switch now {
 		case time.Hour:
@@ -71,7 +71,7 @@ func TestAgeOfOverrides(t *testing.T) {
 		case time.Hour + 40*time.Second:
 			overrides.Admission, want.AsOf = &model.Override{Kind: model.ForceOpen}, now
 		}
-		if a := x.Enforce(now, model.Advice{Phi: model.PhiFull, Fresh: 3}, overrides); a.AsOf != want.AsOf || a.RetriesOffAt != want.RetriesOffAt {
+		if a := x.Enforce(now, model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3}, overrides); a.AsOf != want.AsOf || a.RetriesOffAt != want.RetriesOffAt {
 			t.Errorf("%v: in force since %v, and retries off since %v; want %v and %v", now, a.AsOf, a.RetriesOffAt, want.AsOf, want.RetriesOffAt)
 		}
 	}
@@ -95,15 +95,15 @@ func TestReopens(t *testing.T) {
 		}
 		var x override.Enforcer
 		says := func(admitRatio float64) model.Advice {
-			return model.Advice{Phi: model.PhiOf(admitRatio), Source: model.SourceCluster, Fresh: 3}
+			return model.Advice{AdmitRatio: model.RatioOf(admitRatio), Source: model.SourceCluster, FreshVerdicts: 3}
 		}
-		x.Enforce(time.Minute, says(tc.from), model.Orders{Admission: held})
+		x.Enforce(time.Minute, says(tc.from), model.Overrides{Admission: held})
 		advice := says(tc.cluster)
 		for s, want := range tc.want {
-			a := x.Enforce(time.Minute+time.Duration(s)*time.Second, advice, model.Orders{})
+			a := x.Enforce(time.Minute+time.Duration(s)*time.Second, advice, model.Overrides{})
 			over := !x.Reopening()
-			if d := a.Phi.Float() - want; d > .001 || d < -.001 || over != (a.Phi == advice.Phi) || over == a.Ordered() || over != (want == tc.cluster) {
-				t.Errorf("from %v, %d s later: %v, over %v; want %v", tc.from, s, a.Phi.Float(), over, want)
+			if d := a.AdmitRatio.Float() - want; d > .001 || d < -.001 || over != (a.AdmitRatio == advice.AdmitRatio) || over == a.Overridden() || over != (want == tc.cluster) {
+				t.Errorf("from %v, %d s later: %v, over %v; want %v", tc.from, s, a.AdmitRatio.Float(), over, want)
 			}
 		}
 	}
@@ -112,13 +112,13 @@ func TestReopens(t *testing.T) {
 // TestBusyMembersObey checks that overrides bind members that otherwise use their own concurrency
 // limit, also during the ramp-up afterwards.
 func TestBusyMembersObey(t *testing.T) {
-	told := model.Advice{Phi: model.PhiFull / 2, Source: model.SourceCluster, Fresh: 3, Lately: true, Told: true}
+	told := model.Advice{AdmitRatio: model.AdmitAll / 2, Source: model.SourceCluster, FreshVerdicts: 3, RecentlyCoordinated: true, Advisory: true}
 	for _, kind := range []model.OverrideKind{model.Freeze, model.ForceClosed, model.ForceOpen} {
 		x, now := override.Enforcer{}, time.Hour
-		if a := x.Enforce(now, told, model.Orders{Admission: &model.Override{Kind: kind}}); !a.Binds() {
+		if a := x.Enforce(now, told, model.Overrides{Admission: &model.Override{Kind: kind}}); !a.ReplacesBreaker() {
 			t.Errorf("%v does not bind: %+v", kind, a)
 		}
-		if a := x.Enforce(now+time.Second, told, model.Orders{}); a.Binds() != x.Reopening() {
+		if a := x.Enforce(now+time.Second, told, model.Overrides{}); a.ReplacesBreaker() != x.Reopening() {
 			t.Errorf("after %v: %+v", kind, a)
 		}
 	}

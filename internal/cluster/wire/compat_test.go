@@ -25,12 +25,12 @@ func TestNewerMinor(t *testing.T) {
 		Origin: Origin{Member: "m", Incarnation: 5, Seq: 7},
 		Rows: []VerdictRow{
 			{
-				Service: "s", Endpoint: "e", Phi: model.PhiFull - 1, Mode: coord.RetryRatio, State: Throttled,
+				Service: "s", Endpoint: "e", Phi: model.AdmitAll - 1, Mode: coord.RetryRatio, State: Throttled,
 				L0: 3 * us, SlowFrom: 4 * us, Latency: 5 * us, Window: 6 * us,
 				Demand: 7, Reporters: 8, Failures: 9, Outcomes: 10, Failing: 11, Pushback: 12 * us,
 				Good: .013, Zones: []ZoneShare{{"z", 100, .014}}, Policy: 15, Drift: 16,
 			},
-			{Service: "s", Endpoint: "f", Phi: model.PhiFull},
+			{Service: "s", Endpoint: "f", Phi: model.AdmitAll},
 		},
 	}
 	plain := section(tagOrigin, 1, 'm', 5, 7)
@@ -81,7 +81,7 @@ func TestOlderMinor(t *testing.T) {
 		if err != nil || skipped {
 			t.Fatalf("%d: skipped %v, error %v", n, skipped, err)
 		}
-		want := VerdictRow{Service: "s", Endpoint: "e", Phi: model.PhiFull - 1}
+		want := VerdictRow{Service: "s", Endpoint: "e", Phi: model.AdmitAll - 1}
 		if len(optional) > 0 {
 			want.Failing = uint64(optional[0])
 		}
@@ -120,7 +120,7 @@ func TestOlderZones(t *testing.T) {
 			continue
 		}
 		want := c.want
-		want.Service, want.Endpoint, want.Phi = "s", "e", model.PhiFull
+		want.Service, want.Endpoint, want.Phi = "s", "e", model.AdmitAll
 		want.Zones = []ZoneShare{{"y", 100, .014}, {"z", 0, 0}}
 		if got := m.Verdicts.Rows[0]; !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v\nwant %+v", name, got, want)
@@ -177,12 +177,12 @@ func TestLimits(t *testing.T) {
 // TestMinRows checks that the shortest rows have the length that countRows assumes.
 func TestMinRows(t *testing.T) {
 	var w codec
-	(&ReportRow{Health: 255, Sample: model.Sample{Endpoint: "e", Phi: model.PhiFull}}).fields(&w)
+	(&ReportRow{Health: 255, Sample: model.Sample{Endpoint: "e", AdmitRatio: model.AdmitAll}}).fields(&w)
 	if len(w.b) != minReportRow {
 		t.Errorf("the shortest report row has %d bytes, not %d", len(w.b), minReportRow)
 	}
 	w.b = nil
-	(&VerdictRow{Endpoint: "e", Phi: model.PhiFull}).fields(&w)
+	(&VerdictRow{Endpoint: "e", Phi: model.AdmitAll}).fields(&w)
 	if len(w.b) != minVerdictRow {
 		t.Errorf("the shortest verdict row has %d bytes, not %d", len(w.b), minVerdictRow)
 	}

@@ -97,13 +97,13 @@ func TestUnknownValuesCostNoRow(t *testing.T) {
 		}
 	}
 	var w codec
-	(&ReportRow{Health: 255, Sample: model.Sample{Endpoint: "e", Phi: model.PhiFull, Ordered: true, Place: model.Place{Away: true}}}).fields(&w)
+	(&ReportRow{Health: 255, Sample: model.Sample{Endpoint: "e", AdmitRatio: model.AdmitAll, Overridden: true, Place: model.Place{Spillover: true}}}).fields(&w)
 	if n := bytes.Count(w.b, []byte{1}); n != 3 { // including the length of the name
 		t.Fatalf("%x has %d ones", w.b, n)
 	}
 	row := append(w.b[:2:2], bytes.ReplaceAll(w.b[2:], []byte{1}, []byte{7})...)
 	m, skipped, err := decode(report(origin, service("s", row)))
-	if err != nil || !skipped || !m.Report.Rows[0].Ordered || !m.Report.Rows[0].Place.Away {
+	if err != nil || !skipped || !m.Report.Rows[0].Overridden || !m.Report.Rows[0].Place.Spillover {
 		t.Errorf("flags: skipped %t, %v", skipped, err)
 	}
 }

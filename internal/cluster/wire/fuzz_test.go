@@ -98,12 +98,12 @@ func FuzzRoundTrip(f *testing.F) {
 		o := Origin{Member: member, Incarnation: x, Seq: y}
 		a, b := time.Duration(d1), time.Duration(d2)
 		sample := model.Sample{
-			Endpoint: endpoint, Phi: model.Phi(phi), Tag: y, Timeout: a,
-			Totals:   model.Totals{Demand: x, OK: y, OKLatency: b, FailSlow: x, FailFast: y, Retries: x, RetriesOK: y},
-			Tagged:   model.TagCounts{Sent: x, OK: y, OKLatency: a, FailSlow: x, FailFast: y},
-			Pushback: model.Pushback{Left: a, Ago: b},
-			Ordered:  x&1 == 1,
-			Grounds:  model.Grounds{Failures: x, Outcomes: y, Window: a, Latency: b},
+			Endpoint: endpoint, AdmitRatio: model.Ratio(phi), Tag: y, Timeout: a,
+			Totals:     model.Totals{Demand: x, OK: y, OKLatency: b, FailSlow: x, FailFast: y, Retries: x, RetriesOK: y},
+			Tagged:     model.TagCounts{Sent: x, OK: y, OKLatency: a, FailSlow: x, FailFast: y},
+			Pushback:   model.Pushback{Left: a, Ago: b},
+			Overridden: x&1 == 1,
+			Grounds:    model.Grounds{Failures: x, Outcomes: y, Window: a, Latency: b},
 		}
 		roundTrip(t, Message{Kind: KindReport, Report: &Report{Origin: o, Rows: []ReportRow{
 			{Service: s1, Health: health, Policy: uint32(x), L0: a, Sample: sample},
@@ -111,7 +111,7 @@ func FuzzRoundTrip(f *testing.F) {
 		}}}, sendable(member, s1, s2, endpoint) && a >= 0 && b >= 0)
 
 		row := VerdictRow{
-			Endpoint: endpoint, Phi: model.Phi(phi), Mode: coord.Mode(small & 15), State: State(small >> 4),
+			Endpoint: endpoint, Phi: model.Ratio(phi), Mode: coord.Mode(small & 15), State: State(small >> 4),
 			L0: a, SlowFrom: b, Latency: a, Window: b, Demand: x, Reporters: y, Failures: x, Outcomes: y,
 			Failing: y, Pushback: b, Policy: uint32(y), Drift: x, Program: uint32(x),
 		}

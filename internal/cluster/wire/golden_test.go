@@ -32,10 +32,10 @@ func typicalReport(rows int) *Report {
 			Health:  255,
 			L0:      11840 * us,
 			Sample: model.Sample{
-				Endpoint: fmt.Sprintf("10.4.17.%d:8443", 100+i),
-				Phi:      model.PhiFull,
-				Tag:      3,
-				Timeout:  time.Second,
+				Endpoint:   fmt.Sprintf("10.4.17.%d:8443", 100+i),
+				AdmitRatio: model.AdmitAll,
+				Tag:        3,
+				Timeout:    time.Second,
 				Totals: model.Totals{
 					Demand: 812345, OK: 811002, OKLatency: 9_718_334_201 * us,
 					FailSlow: 941, FailFast: 377, Retries: 1204, RetriesOK: 1077,
@@ -60,11 +60,11 @@ func typicalVerdicts() *Verdicts {
 				Demand: 1_204_250, Reporters: 41, Failures: 3120, Outcomes: 4417,
 			},
 			{
-				Service: "payments", Endpoint: "10.4.17.101:8443", Phi: model.PhiFull, Mode: coord.RetryRatio, State: NotLoad,
+				Service: "payments", Endpoint: "10.4.17.101:8443", Phi: model.AdmitAll, Mode: coord.RetryRatio, State: NotLoad,
 				L0: 9001 * us, SlowFrom: 99010 * us, Latency: 9100 * us, Window: 5 * time.Second,
 				Demand: 980_000, Reporters: 40, Failures: 310, Outcomes: 4800,
 			},
-			{Service: "search", Endpoint: "east", Phi: model.PhiFull},
+			{Service: "search", Endpoint: "east", Phi: model.AdmitAll},
 		},
 	}
 }
@@ -133,8 +133,8 @@ func longestVerdictRow() VerdictRow {
 
 func longestReportRow() ReportRow {
 	row := largestPushedRow()
-	row.Flow = model.Flow{Sent: MaxCount, Need: MaxCount, Strained: MaxCount}
-	row.Place = model.Place{Zone: strings.Repeat("z", coord.MaxName), Away: true, Capacity: maxRate / 1000}
+	row.Flow = model.Flow{Sent: MaxCount, Need: MaxCount, SlowOK: MaxCount}
+	row.Place = model.Place{Zone: strings.Repeat("z", coord.MaxName), Spillover: true, Capacity: maxRate / 1000}
 	row.Policy = math.MaxUint32
 	row.Grounds = model.Grounds{Failures: MaxCount, Outcomes: MaxCount, Window: MaxSpan, Latency: MaxSpan}
 	return row
@@ -173,7 +173,7 @@ func goldenMessages() map[string]Message {
 	several := typicalReport(3)
 	several.Rows[1].Service = "search"
 	several.Rows[2].Service = "payments" // the name of the service is written again
-	several.Rows[2].Phi, several.Rows[2].Health = 655, 128
+	several.Rows[2].AdmitRatio, several.Rows[2].Health = 655, 128
 	report := func(r *Report) Message { return Message{Kind: KindReport, Report: r} }
 	verdicts := func(v *Verdicts) Message { return Message{Kind: KindVerdicts, Verdicts: v} }
 	return map[string]Message{
@@ -188,28 +188,28 @@ func goldenMessages() map[string]Message {
 		"verdicts-pushed": verdicts(pushedVerdicts()),
 		"verdicts-empty":  verdicts(&Verdicts{Origin: Origin{Member: "m"}}),
 		"verdicts-zones": verdicts(&Verdicts{Origin: typicalVerdicts().Origin, Rows: []VerdictRow{
-			{Service: "payments", Endpoint: "east", Phi: model.PhiFull, Good: 812.5, Zones: []ZoneShare{
+			{Service: "payments", Endpoint: "east", Phi: model.AdmitAll, Good: 812.5, Zones: []ZoneShare{
 				{Name: "", Sigma: 12}, {Name: "east", Memory: 640.125}, {Name: "west", Sigma: 255},
 			}},
-			{Service: "payments", Endpoint: "west", Phi: model.PhiFull, Good: 90},
+			{Service: "payments", Endpoint: "west", Phi: model.AdmitAll, Good: 90},
 		}}),
 		"verdicts-largest": verdicts(&Verdicts{Origin: largestOrigin, Age: MaxAge, Rows: []VerdictRow{largestVerdictRow()}}),
 		"report-zone": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
-			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", Phi: model.PhiFull, Flow: model.Flow{Sent: 7, Need: 2, Strained: 1}, Place: model.Place{Zone: "z", Away: true, Capacity: 400}}},
-			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "f", Phi: model.PhiFull, Flow: model.Flow{Sent: 7}}},
+			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", AdmitRatio: model.AdmitAll, Flow: model.Flow{Sent: 7, Need: 2, SlowOK: 1}, Place: model.Place{Zone: "z", Spillover: true, Capacity: 400}}},
+			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "f", AdmitRatio: model.AdmitAll, Flow: model.Flow{Sent: 7}}},
 		}}),
 		"report-policy": report(policyReport()),
 		"report-late": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
-			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", Phi: model.PhiFull, Flow: model.Flow{Sent: 700, Waiting: 41, Late: 12}}},
-			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "f", Phi: model.PhiFull, Flow: model.Flow{Sent: 700, Waiting: 41}}},
+			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", AdmitRatio: model.AdmitAll, Flow: model.Flow{Sent: 700, InFlight: 41, Late: 12}}},
+			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "f", AdmitRatio: model.AdmitAll, Flow: model.Flow{Sent: 700, InFlight: 41}}},
 		}}),
 		"report-ordered": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
-			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", Ordered: true}},
-			{Service: "s", Health: 255, Policy: 7, Sample: model.Sample{Endpoint: "f", Phi: model.PhiFull, Ordered: true, Place: model.Place{Zone: "east\x00"}}},
+			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", Overridden: true}},
+			{Service: "s", Health: 255, Policy: 7, Sample: model.Sample{Endpoint: "f", AdmitRatio: model.AdmitAll, Overridden: true, Place: model.Place{Zone: "east\x00"}}},
 		}}),
 		"report-grounds": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
-			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", Phi: 655, Grounds: model.Grounds{Failures: 41, Outcomes: 52, Window: 750 * ms, Latency: 310 * ms}}},
-			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "f", Phi: 655, Grounds: model.Grounds{Failures: 3, Outcomes: 3, Window: 500 * ms}}},
+			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", AdmitRatio: 655, Grounds: model.Grounds{Failures: 41, Outcomes: 52, Window: 750 * ms, Latency: 310 * ms}}},
+			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "f", AdmitRatio: 655, Grounds: model.Grounds{Failures: 3, Outcomes: 3, Window: 500 * ms}}},
 		}}),
 		"verdicts-policy": verdicts(policyVerdicts()),
 		"verdicts-patience": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
@@ -217,16 +217,16 @@ func goldenMessages() map[string]Message {
 			{Service: "s", Endpoint: "f", Phi: 655, Mode: coord.RetryNone, State: Throttled},
 		}}),
 		"verdicts-relief": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
-			{Service: "s", Endpoint: "e", Phi: model.PhiFull, Relief: model.ShareOf(.4)},
-			{Service: "s", Endpoint: "f", Phi: model.PhiFull},
+			{Service: "s", Endpoint: "e", Phi: model.AdmitAll, Relief: model.ShareOf(.4)},
+			{Service: "s", Endpoint: "f", Phi: model.AdmitAll},
 		}}),
 		"report-mix": report(&Report{Origin: Origin{Member: "m"}, Rows: []ReportRow{
-			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", Phi: 655, Mix: model.Mix{Plus: 42, SheddablePlus: 3, Sheddable: 40}, Sorts: true}},
-			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "f", Phi: model.PhiFull, Mix: model.Mix{Plus: 127}}},
+			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", AdmitRatio: 655, Mix: model.Mix{Plus: 42, SheddablePlus: 3, Sheddable: 40}, ShedsByClass: true}},
+			{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "f", AdmitRatio: model.AdmitAll, Mix: model.Mix{Plus: 127}}},
 		}}),
 		"verdicts-mix": verdicts(&Verdicts{Origin: Origin{Member: "m"}, Rows: []VerdictRow{
 			{Service: "s", Endpoint: "e", Phi: 655, Mode: coord.RetryNone, State: Throttled, Mix: model.Mix{Plus: 42, SheddablePlus: 3, Sheddable: 40}},
-			{Service: "s", Endpoint: "f", Phi: model.PhiFull, Mix: model.Mix{Sheddable: 1}},
+			{Service: "s", Endpoint: "f", Phi: model.AdmitAll, Mix: model.Mix{Sheddable: 1}},
 		}}),
 		"verdicts-program": verdicts(programVerdicts()),
 		"report-full":      report(&Report{Origin: largestOrigin, Rows: []ReportRow{longestReportRow()}}),

@@ -33,7 +33,7 @@ func allocBound(n int) uint64 { return 2048 + 44*uint64(n) }
 func TestDecodeAllocations(t *testing.T) {
 	var full, each Report
 	full.Origin.Member, each.Origin.Member = "m", "m"
-	row := ReportRow{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", Phi: model.PhiFull}}
+	row := ReportRow{Service: "s", Health: 255, Sample: model.Sample{Endpoint: "e", AdmitRatio: model.AdmitAll}}
 	for i := range 45 {
 		each.Rows = append(each.Rows, row)
 		each.Rows[i].Service = string(rune('a' + i%2))

@@ -97,7 +97,7 @@ type Verdicts struct {
 type VerdictRow struct {
 	Service  string
 	Endpoint string
-	Phi      model.Phi
+	Phi      model.Ratio
 	Mode     coord.Mode
 	State    State
 	// Policy is the policy hash of most members that run Program and report on the service. It is 0
@@ -127,7 +127,7 @@ type VerdictRow struct {
 	Target uint16
 	// Avoid is the share of first attempts that outlier ejection moves to the endpoint's siblings;
 	// see package outlier.
-	Avoid model.Phi
+	Avoid model.Ratio
 	// Fault is the reason for the ejection. A later release may add values.
 	Fault model.Fault
 	// Relief is the share of first attempts for which rebalancing picks the endpoint again; see

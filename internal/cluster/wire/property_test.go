@@ -121,9 +121,9 @@ func genReport(rows int) *rapid.Generator[*Report] {
 			Policy:  perhaps(rapid.Uint32()).Draw(t, "policy"),
 			L0:      span.Draw(t, "L0"),
 			Sample: model.Sample{
-				Endpoint: genName(coord.MaxName).Draw(t, "endpoint"),
-				Ordered:  rapid.Bool().Draw(t, "ordered"),
-				Phi:      model.Phi(rapid.Uint16().Draw(t, "phi")),
+				Endpoint:   genName(coord.MaxName).Draw(t, "endpoint"),
+				Overridden: rapid.Bool().Draw(t, "ordered"),
+				AdmitRatio: model.Ratio(rapid.Uint16().Draw(t, "phi")),
 				Grounds: perhaps(rapid.Custom(func(t *rapid.T) model.Grounds {
 					return model.Grounds{
 						Failures: count.Draw(t, "failures"), Outcomes: count.Draw(t, "outcomes"),
@@ -141,11 +141,11 @@ func genReport(rows int) *rapid.Generator[*Report] {
 					Sent: count.Draw(t, "sent"), OK: count.Draw(t, "taggedOK"), OKLatency: sum.Draw(t, "taggedLatency"),
 					FailSlow: count.Draw(t, "taggedSlow"), FailFast: count.Draw(t, "taggedFast"),
 				},
-				Pushback: model.Pushback{Left: perhaps(span).Draw(t, "pushback"), Ago: perhaps(span).Draw(t, "ago")},
-				Flow:     model.Flow{Sent: perhaps(count).Draw(t, "attempts"), Need: perhaps(count).Draw(t, "need"), Strained: perhaps(count).Draw(t, "strained"), Late: perhaps(count).Draw(t, "late")},
-				Mix:      genMix(t),
-				Sorts:    rapid.Bool().Draw(t, "sorts"),
-				Place:    model.Place{Zone: genZone().Draw(t, "zone"), Away: rapid.Bool().Draw(t, "away"), Capacity: genRate().Draw(t, "capacity"), Yields: rapid.Bool().Draw(t, "yields")},
+				Pushback:     model.Pushback{Left: perhaps(span).Draw(t, "pushback"), Ago: perhaps(span).Draw(t, "ago")},
+				Flow:         model.Flow{Sent: perhaps(count).Draw(t, "attempts"), Need: perhaps(count).Draw(t, "need"), SlowOK: perhaps(count).Draw(t, "strained"), Late: perhaps(count).Draw(t, "late")},
+				Mix:          genMix(t),
+				ShedsByClass: rapid.Bool().Draw(t, "sorts"),
+				Place:        model.Place{Zone: genZone().Draw(t, "zone"), Spillover: rapid.Bool().Draw(t, "away"), Capacity: genRate().Draw(t, "capacity"), Yields: rapid.Bool().Draw(t, "yields")},
 			},
 		}
 	})
@@ -160,7 +160,7 @@ func genVerdicts(rows int) *rapid.Generator[*Verdicts] {
 		return VerdictRow{
 			Service:  genService().Draw(t, "service"),
 			Endpoint: genName(coord.MaxName).Draw(t, "endpoint"),
-			Phi:      model.Phi(rapid.Uint16().Draw(t, "phi")),
+			Phi:      model.Ratio(rapid.Uint16().Draw(t, "phi")),
 			Mode:     coord.Mode(rapid.Uint8Range(0, uint8(coord.LastMode)).Draw(t, "mode")),
 			State:    State(rapid.Uint8Range(0, uint8(LastState)).Draw(t, "state")),
 			L0:       span.Draw(t, "L0"), SlowFrom: span.Draw(t, "thr"),

@@ -26,11 +26,11 @@ const (
 )
 
 // Cause is a failed call to a service. Downstream is the cause chain in its response, or "".
-type Cause struct{ Service, Below string }
+type Cause struct{ Service, Downstream string }
 
 // Encode returns the header value for a response that failed after the given calls had failed. It
 // returns "" if there is no call to name.
-func Say(calls []Cause) string {
+func Encode(calls []Cause) string {
 	var chains []string
 	size := 0
 	for _, c := range calls {
@@ -38,7 +38,7 @@ func Say(calls []Cause) string {
 			continue
 		}
 		own := url.QueryEscape(c.Service)
-		for downstream := range strings.SplitSeq(c.Below, ", ") {
+		for downstream := range strings.SplitSeq(c.Downstream, ", ") {
 			path := own
 			if downstream != Own && downstream != "" {
 				hops := strings.Fields(downstream)
@@ -114,15 +114,15 @@ func Sentence(value string) string {
 		return ""
 	}
 	first, second, two := strings.Cut(value, ", ")
-	s := Told(names(first))
+	s := Clause(names(first))
 	if two {
-		s += ", and " + Told(names(second))
+		s += ", and " + Clause(names(second))
 	}
 	return s
 }
 
 // Clause is like Sentence for a single call, given the result of Services.
-func Told(services []string) string {
+func Clause(services []string) string {
 	if len(services) == 0 {
 		return ""
 	}
@@ -131,7 +131,7 @@ func Told(services []string) string {
 
 // Hint returns the end of a sentence about a failing service. It gives the cause chain, and points
 // to the last service in it as the one to investigate.
-func Look(services []string) string {
+func Hint(services []string) string {
 	return ", because its calls to " + Path(services, " fail", "those") + ": look at " + services[len(services)-1]
 }
 

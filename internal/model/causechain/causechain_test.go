@@ -28,7 +28,7 @@ func TestEncode(t *testing.T) {
 		{[]Cause{{long, "ledger+book"}, {"payments", ""}}, strings.Repeat("%C3%BC", 32), "its call to " + long + " failed"},
 		{[]Cause{{long + long, ""}}, "", ""},
 	} {
-		word := Say(tc.calls)
+		word := Encode(tc.calls)
 		if word != tc.word || Sentence(word) != tc.sentence {
 			t.Errorf("%q: %q (%s)", tc.calls, word, Sentence(word))
 		}
@@ -59,7 +59,7 @@ func TestEachHopExtendsTheChain(t *testing.T) {
 			if rapid.Bool().Draw(t, "two") {
 				calls = append(calls, Cause{rapid.StringN(1, 64, 64).Draw(t, "other"), ""})
 			}
-			word = Say(calls)
+			word = Encode(calls)
 			if word != "" && Read([]string{word}) != word {
 				t.Fatalf("%q says %q, which nobody reads", calls, word)
 			}

@@ -24,15 +24,15 @@ type Cluster interface {
 type Service interface {
 	// Attach returns the value stored under key. If there is none, it stores the result of create.
 	Attach(key any, create func() any) any
-	Company() *Company // nil without a cluster, and in shadow mode
-	Mode() Mode        // which retries are allowed
-	Burns() uint64     // how many times verdicts have emptied the retry budget
+	ClusterSize() *ClusterSize // nil without a cluster, and in shadow mode
+	Mode() Mode                // which retries are allowed
+	Burns() uint64             // how many times verdicts have emptied the retry budget
 	// Pushback returns how long retries must wait, and how many members are failing.
 	Pushback(now time.Duration) (left time.Duration, failing int)
 	Held(endpoint string)   // counts a retry that was suppressed because none are allowed
 	Denied(endpoint string) // counts a retry that the budget denied
 	// RegisterBudget gives the cluster the retry budget's settings and a source of its statistics.
-	TellBudget(rules Values, stats func() BudgetStats)
+	RegisterBudget(rules Values, stats func() BudgetStats)
 }
 
 // Present reports whether c is a cluster, that is, neither nil nor a nil pointer.
@@ -56,15 +56,15 @@ func Resolve(c Cluster, service string) Service {
 }
 
 // NoCluster is the no-op Service of a client without a cluster.
-var Nobody Service = noCluster{}
+var NoCluster Service = noCluster{}
 
 type noCluster struct{}
 
 func (noCluster) Attach(_ any, create func() any) any         { return create() }
-func (noCluster) Company() *Company                           { return nil }
+func (noCluster) ClusterSize() *ClusterSize                   { return nil }
 func (noCluster) Mode() Mode                                  { return RetryAll }
 func (noCluster) Burns() uint64                               { return 0 }
 func (noCluster) Pushback(time.Duration) (time.Duration, int) { return 0, 0 }
 func (noCluster) Held(string)                                 {}
 func (noCluster) Denied(string)                               {}
-func (noCluster) TellBudget(Values, func() BudgetStats)       {}
+func (noCluster) RegisterBudget(Values, func() BudgetStats)   {}

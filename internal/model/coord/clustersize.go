@@ -10,7 +10,7 @@ import (
 // ClusterSize tracks the number of members whose retry budgets for a service can add up, and this
 // member's own request rate. On a nil ClusterSize, the methods that have a result return its zero
 // value.
-type Company struct {
+type ClusterSize struct {
 	rate       atomic.Uint64 // first attempts in the last second
 	meanRate   atomic.Uint64 // float64 bits of the moving average of rate
 	small      atomic.Bool
@@ -33,7 +33,7 @@ const (
 
 // Record must be called once a second with the number of first attempts since the last call, and
 // the number of live members including this one.
-func (c *Company) See(now time.Duration, rate uint64, members int) {
+func (c *ClusterSize) Record(now time.Duration, rate uint64, members int) {
 	c.rate.Store(rate)
 	usual := math.Float64frombits(c.meanRate.Load())
 	c.meanRate.Store(math.Float64bits(usual + (float64(rate)-usual)/rateAveragingSeconds))
@@ -59,14 +59,14 @@ func (c *Company) See(now time.Duration, rate uint64, members int) {
 
 // BeginStandalone marks this member as never having had a peer. It must be called before the
 // Service is used. The state ends when Record sees a second member.
-func (c *Company) BeginAlone() { c.standalone.Store(true) }
+func (c *ClusterSize) BeginStandalone() { c.standalone.Store(true) }
 
 // Standalone reports whether this member has never had a peer. If so, its retries cannot add up
 // with those of other members.
-func (c *Company) Alone() bool { return c != nil && c.standalone.Load() }
+func (c *ClusterSize) Standalone() bool { return c != nil && c.standalone.Load() }
 
 // Rate returns the number of this member's first attempts in the last second.
-func (c *Company) Rate() uint64 {
+func (c *ClusterSize) Rate() uint64 {
 	if c == nil {
 		return 0
 	}
@@ -75,7 +75,7 @@ func (c *Company) Rate() uint64 {
 
 // UsualRate returns this member's first attempts per second: the moving average, or the last
 // second's count if that is higher. The average covers seconds without any attempts.
-func (c *Company) Usual() float64 {
+func (c *ClusterSize) UsualRate() float64 {
 	if c == nil {
 		return 0
 	}
@@ -84,11 +84,11 @@ func (c *Company) Usual() float64 {
 
 // Small reports whether the cluster is so small that the sum of the members' saved tokens hardly
 // matters.
-func (c *Company) Few() bool { return c != nil && c.small.Load() }
+func (c *ClusterSize) Small() bool { return c != nil && c.small.Load() }
 
 // Peak returns the largest membership of about the last ten minutes. It returns 0 until five
 // seconds after this member first had a peer.
-func (c *Company) Width(now time.Duration) int {
+func (c *ClusterSize) Peak(now time.Duration) int {
 	if c == nil {
 		return 0
 	}

@@ -13,7 +13,7 @@ type Coordinator interface {
 
 	// Explain returns who has restricted retries to the endpoint, and on what evidence. An empty
 	// name stands for any endpoint.
-	Grounds(endpoint string) Decision
+	Explain(endpoint string) Decision
 }
 
 // CoordinatorOf returns s as a Coordinator, or one that shares nothing.
@@ -26,14 +26,14 @@ func CoordinatorOf(s Service) Coordinator {
 
 func (noCluster) Outage() (time.Duration, bool) { return 0, false }
 func (noCluster) Attempted(Attempt)             {}
-func (noCluster) Grounds(string) Decision       { return Decision{} }
+func (noCluster) Explain(string) Decision       { return Decision{} }
 
 // Attempt is an attempt of retry.Do that has ended.
 type Attempt struct {
 	Number           int
 	Failed, TimedOut bool
 	Took, Timeout    time.Duration
-	Pause            time.Duration // delay that the server has requested (pushback)
+	Pushback         time.Duration // delay that the server has requested (pushback)
 }
 
 // Decision describes how the cluster has affected a call. See retry.Decision for the fields.

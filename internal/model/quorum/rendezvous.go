@@ -1,7 +1,7 @@
 package quorum
 
 // Aggregators is the number of aggregators of each service.
-const Stewards = 3
+const Aggregators = 3
 
 // Hash is the 64-bit FNV-1a hash.
 func Hash(s string) uint64 {
@@ -47,7 +47,7 @@ func Top(members []Member, service string) []string {
 		name  string
 		score uint64
 	}
-	var top [Stewards]ranked
+	var top [Aggregators]ranked
 	n := 0
 	h := Hash(service)
 	for _, m := range members {
@@ -56,10 +56,10 @@ func Top(members []Member, service string) []string {
 		for i > 0 && (r.score > top[i-1].score || r.score == top[i-1].score && r.name < top[i-1].name) {
 			i--
 		}
-		if i == Stewards {
+		if i == Aggregators {
 			continue
 		}
-		n = min(n+1, Stewards)
+		n = min(n+1, Aggregators)
 		copy(top[i+1:n], top[i:n-1])
 		top[i] = r
 	}

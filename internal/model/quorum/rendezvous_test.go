@@ -76,7 +76,7 @@ func dumbTop(members []Member, service string) []string {
 		return cmp.Or(cmp.Compare(y, x), cmp.Compare(a.Name, b.Name))
 	})
 	top := []string{}
-	for _, m := range members[:min(len(members), Stewards)] {
+	for _, m := range members[:min(len(members), Aggregators)] {
 		top = append(top, m.Name)
 	}
 	return top
@@ -133,7 +133,7 @@ func TestLeave(t *testing.T) {
 		left := slices.DeleteFunc(slices.Clone(names), func(n string) bool { return n == gone })
 		after := Top(List(left), service)
 		stay := slices.DeleteFunc(slices.Clone(before), func(n string) bool { return n == gone })
-		if !slices.Equal(after[:len(stay)], stay) || len(after) != min(len(left), Stewards) {
+		if !slices.Equal(after[:len(stay)], stay) || len(after) != min(len(left), Aggregators) {
 			t.Fatalf("%q, without %q %q", before, gone, after)
 		}
 	})
@@ -153,7 +153,7 @@ func TestSpread(t *testing.T) {
 		}
 	}
 	for _, name := range names {
-		if n, mean := load[name], services*Stewards/members; n < mean/2 || n > 2*mean {
+		if n, mean := load[name], services*Aggregators/members; n < mean/2 || n > 2*mean {
 			t.Errorf("%s watches over %d services, the mean is %d", name, n, mean)
 		}
 	}

@@ -4,7 +4,7 @@ import "time"
 
 // Witnesses tracks the last two distinct members that reported an event. The zero Witnesses has no
 // reports.
-type Voices struct {
+type Witnesses struct {
 	Last  string        // the member that reported last
 	At    time.Duration // the time of its report
 	other time.Duration // the time of the last report by a different member
@@ -15,7 +15,7 @@ type Voices struct {
 const longAgo = 1000 * time.Hour
 
 // Record records that a member has reported the event.
-func (v *Voices) Hear(now time.Duration, member string) {
+func (v *Witnesses) Record(now time.Duration, member string) {
 	if v.Last == "" {
 		v.other = now - longAgo
 	} else if v.Last != member {
@@ -26,7 +26,7 @@ func (v *Voices) Hear(now time.Duration, member string) {
 
 // Since returns how many members have reported the event after the given time: 0, 1, or 2 for two
 // or more.
-func (v *Voices) Since(then time.Duration) int {
+func (v *Witnesses) Since(then time.Duration) int {
 	switch {
 	case v.Last == "" || v.At <= then:
 		return 0

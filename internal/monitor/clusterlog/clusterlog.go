@@ -32,12 +32,12 @@ func (c Cluster) Peer(address string) (name, chain string) { return c(address) }
 
 // Observe implements monitor.Cluster. An incident record shows the cluster's advice or, if the
 // cluster restricts nothing, the effect of the local concurrency limit.
-func (Cluster) Observe(now time.Duration, e *upstream.Endpoint, s incident.Seen) incident.Seen {
+func (Cluster) Observe(now time.Duration, e *upstream.Endpoint, s incident.Observation) incident.Observation {
 	a := s.Advice
-	s.Advice, s.Shadow, s.ThrottlesLocally, s.Ejection = a.Given(), a.Shadow != nil, throttlesLocally(now, e), model.Both(a.Given().Avoided(now), s.Ejection)
+	s.Advice, s.Shadow, s.ThrottlesLocally, s.Ejection = a.Advised(), a.Shadow != nil, throttlesLocally(now, e), model.CombineEjections(a.Advised().Ejected(now), s.Ejection)
 	if s.ThrottlesLocally && !s.Shadow && !a.InForce() {
 		own := *a
-		own.Phi, own.Source, own.Evidence, own.AsOf = model.PhiOf(e.Window(now).AdmitRatio), model.SourceLocal, e.Own(), now
+		own.AdmitRatio, own.Source, own.Evidence, own.AsOf = model.RatioOf(e.LimiterState(now).AdmitRatio), model.SourceLocal, e.LocalEvidence(), now
 		s.Advice = &own
 	}
 	return s
@@ -46,7 +46,7 @@ func (Cluster) Observe(now time.Duration, e *upstream.Endpoint, s incident.Seen)
 // Lines implements monitor.Cluster.
 func (Cluster) Lines(now time.Duration, e *upstream.Endpoint, a *model.Advice, l monitor.Line, logged bool) (_, shadowLocal monitor.Line) {
 	here, full := e.Advice(), throttlesLocally(now, e)
-	message := restrictionMessage(now, a, e.Restriction(now, a, e.Window(now), model.StateClosed), here.Shadow != nil)
+	message := restrictionMessage(now, a, e.Restriction(now, a, e.LimiterState(now), model.StateClosed), here.Shadow != nil)
 	shadow, local := here.Shadow != nil, full && message == "" && here.Shadow == nil
 	l.Throttles, l.Local = l.Throttles && (message != "" || l.Message != "") || local && !logged, local || a.InForce() && a.Source == model.SourceLocal
 	l.Unconfirmed = !a.Coordinated() // too few verdicts, for example because the endpoint is no longer called
@@ -54,7 +54,7 @@ func (Cluster) Lines(now time.Duration, e *upstream.Endpoint, a *model.Advice, l
 	case l.Message != "":
 	// The ejection is logged separately, and the few attempts that an ejected endpoint still
 	// receives are poor evidence about retries.
-	case message != "" && !logged && !l.Throttles && e.Avoided(now).Share > 0:
+	case message != "" && !logged && !l.Throttles && e.Ejection(now).Share > 0:
 	case message != "":
 		l.Message, l.Attrs = message, monitor.RestrictionAttrs(a)
 	case local:
@@ -91,9 +91,9 @@ func restrictionMessage(now time.Duration, a *model.Advice, r model.Restriction,
 	switch {
 	case a.Outage.State == model.Failing:
 		return "the cluster has opened the circuit breaker of an endpoint"
-	case a.Phi < model.PhiFull, a.Outage.Down():
+	case a.AdmitRatio < model.AdmitAll, a.Outage.Down():
 		return who + " throttles calls to an endpoint"
-	case a.Begun != nil && now-a.Begun.At < retryRestrictionLogDelay:
+	case a.Onset != nil && now-a.Onset.At < retryRestrictionLogDelay:
 	case a.Mode == coord.RetryRatio: // only in verdicts of earlier releases
 		return who + " limits retries to an endpoint to a share of its first attempts"
 	case a.Mode != coord.RetryAll:
@@ -105,12 +105,12 @@ func restrictionMessage(now time.Duration, a *model.Advice, r model.Restriction,
 // throttlesLocally reports whether this member's concurrency limit refuses a significant share of
 // calls.
 func throttlesLocally(now time.Duration, e *upstream.Endpoint) bool {
-	return !e.Advice().Ordered() && e.Window(now).AdmitRatio < throttleLogThreshold
+	return !e.Advice().Overridden() && e.LimiterState(now).AdmitRatio < throttleLogThreshold
 }
 
 // localAttrs returns log attributes with the admit ratio of the concurrency limit and this
 // process's own evidence.
 func localAttrs(now time.Duration, e *upstream.Endpoint) []slog.Attr {
-	v := e.Own()
-	return append([]slog.Attr{slog.Float64("phi", e.Window(now).AdmitRatio)}, monitor.EvidenceAttrs(&v)...)
+	v := e.LocalEvidence()
+	return append([]slog.Attr{slog.Float64("phi", e.LimiterState(now).AdmitRatio)}, monitor.EvidenceAttrs(&v)...)
 }

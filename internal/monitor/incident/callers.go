@@ -17,7 +17,7 @@ type causeTime struct {
 }
 
 // noteStatus records the status of the endpoint during an interval.
-func (x *openIncident) noteStatus(took time.Duration, s *Seen) {
+func (x *openIncident) noteStatus(took time.Duration, s *Observation) {
 	if st := &s.Status; st.Restricted() || st.Ejected {
 		x.sources[min(st.DecidedBy, model.SourceOperator)] += took
 		if !s.Shadow { // a record in shadow mode has what the cluster advises

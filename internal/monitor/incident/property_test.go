@@ -23,12 +23,12 @@ func TestTrackerProperties(t *testing.T) {
 		read := []reading{{at: now}}
 		tracker := New(now, Counters{})
 		var records []*Record
-		s := Seen{Advice: &model.Advice{Phi: model.PhiFull}, Breaker: "closed"}
+		s := Observation{Advice: &model.Advice{AdmitRatio: model.AdmitAll}, Breaker: "closed"}
 		few := rapid.Uint64Range(0, 20)
 		for range rapid.IntRange(1, 200).Draw(t, "ticks") {
 			if rapid.IntRange(0, 9).Draw(t, "change") == 0 {
 				s.Advice = &model.Advice{
-					Phi: rapid.SampledFrom([]model.Phi{0, 100, model.PhiFull / 2, model.PhiFull, model.PhiFull}).Draw(t, "phi"),
+					AdmitRatio: rapid.SampledFrom([]model.Ratio{0, 100, model.AdmitAll / 2, model.AdmitAll, model.AdmitAll}).Draw(t, "phi"),
 				}
 				s.Breaker = rapid.SampledFrom([]string{"closed", "closed", "open"}).Draw(t, "breaker")
 				s.Ejection.Share = rapid.SampledFrom([]float64{0, 0, .9}).Draw(t, "avoided")
@@ -37,12 +37,12 @@ func TestTrackerProperties(t *testing.T) {
 			c := &s.Counters
 			calls := few.Draw(t, "calls")
 			for i, n := range []*uint64{
-				&c.Demand, &c.OK, &c.FailSlow, &c.FailFast, &c.Retries, &c.Refused, &c.ByBreaker, &c.Held, &c.Denied, &c.Diverted,
-				&c.WouldRefuse.OK, &c.WouldRefuse.Failed, &c.WouldHold.OK, &c.WouldHold.Failed, &c.WouldDivert,
+				&c.Demand, &c.OK, &c.FailSlow, &c.FailFast, &c.Retries, &c.Refused, &c.ByBreaker, &c.Suppressed, &c.Denied, &c.Diverted,
+				&c.WouldRefuse.OK, &c.WouldRefuse.Failed, &c.WouldSuppress.OK, &c.WouldSuppress.Failed, &c.WouldDivert,
 			} {
 				*n += calls * uint64(i%4)
 			}
-			read = append(read, reading{now, s.Advice.Phi < model.PhiFull || s.Breaker == "open" || s.Ejection.Share > 0, *c})
+			read = append(read, reading{now, s.Advice.AdmitRatio < model.AdmitAll || s.Breaker == "open" || s.Ejection.Share > 0, *c})
 			if r := tracker.Tick(now, &s); r != nil {
 				records = append(records, r)
 			}
@@ -64,7 +64,7 @@ func TestTrackerProperties(t *testing.T) {
 					till, cut = read[i], true
 				} else if cut {
 					till, cut = read[i], false
-				} else if read[i].at.Sub(till.at) >= Calm {
+				} else if read[i].at.Sub(till.at) >= QuietPeriod {
 					break
 				}
 			}
@@ -88,14 +88,14 @@ func check(t *rapid.T, r *Record, from, till time.Time, was, is *Counters) {
 	if !r.Began.Equal(from) || !r.Ended.Equal(till) {
 		t.Errorf("from %v to %v, want from %v to %v", r.Began, r.Ended, from, till)
 	}
-	hold := model.Spared{OK: is.WouldHold.OK - was.WouldHold.OK, Failed: is.WouldHold.Failed - was.WouldHold.Failed}
+	hold := model.Spared{OK: is.WouldSuppress.OK - was.WouldSuppress.OK, Failed: is.WouldSuppress.Failed - was.WouldSuppress.Failed}
 	refuse := model.Spared{OK: is.WouldRefuse.OK - was.WouldRefuse.OK, Failed: is.WouldRefuse.Failed - was.WouldRefuse.Failed}
 	failed := is.FailSlow + is.FailFast - was.FailSlow - was.FailFast + hold.Failed + refuse.Failed
 	want := Calls{
 		Wanted: is.Demand - was.Demand, Attempts: is.OK - was.OK + hold.OK + refuse.OK + failed, Failed: failed,
 		Retries: is.Retries - was.Retries + hold.OK + hold.Failed,
 		Refused: is.Refused - was.Refused + is.ByBreaker - was.ByBreaker, ByBreaker: is.ByBreaker - was.ByBreaker,
-		Held: is.Held - was.Held, Denied: is.Denied - was.Denied, Diverted: is.Diverted - was.Diverted,
+		Held: is.Suppressed - was.Suppressed, Denied: is.Denied - was.Denied, Diverted: is.Diverted - was.Diverted,
 	}
 	if would := (Would{Refuse: refuse, Hold: hold, Divert: is.WouldDivert - was.WouldDivert}); r.Calls != want || r.Would != would {
 		t.Errorf("got %+v and %+v, want %+v and %+v", r.Calls, r.Would, want, would)
@@ -126,12 +126,12 @@ func TestSplitProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now := start
 		tracker := New(now, Counters{})
-		s := Seen{Advice: &model.Advice{Phi: model.PhiFull}, Breaker: "closed"}
+		s := Observation{Advice: &model.Advice{AdmitRatio: model.AdmitAll}, Breaker: "closed"}
 		var records []*Record
 		for range rapid.IntRange(1, 200).Draw(t, "ticks") {
 			if rapid.IntRange(0, 5).Draw(t, "change") == 0 {
 				s.Shadow = rapid.Bool().Draw(t, "shadow")
-				s.Advice = &model.Advice{Phi: rapid.SampledFrom([]model.Phi{0, model.PhiFull}).Draw(t, "phi")}
+				s.Advice = &model.Advice{AdmitRatio: rapid.SampledFrom([]model.Ratio{0, model.AdmitAll}).Draw(t, "phi")}
 			}
 			now = now.Add(time.Duration(rapid.SampledFrom([]int{250, 250, 3000, 10000}).Draw(t, "ms")) * time.Millisecond)
 			s.Demand += 3

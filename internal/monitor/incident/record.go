@@ -87,7 +87,7 @@ type Record struct {
 }
 
 // MaxHandoverBytes is the size limit of a record that members send to each other.
-const MaxHanded = 4 << 10
+const MaxHandoverBytes = 4 << 10
 
 // Hand encodes the record, without its Course, for handover to another member. It returns nil if
 // the result is too large.
@@ -95,7 +95,7 @@ func (r *Record) Hand() []byte {
 	brief := *r
 	brief.Course = nil
 	b, err := json.Marshal(&brief)
-	if err != nil || len(b) > MaxHanded {
+	if err != nil || len(b) > MaxHandoverBytes {
 		return nil
 	}
 	return b

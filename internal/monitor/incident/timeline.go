@@ -31,10 +31,12 @@ type bucket struct {
 
 // bucketOf returns the difference between two readings of the counters. It adds the attempts that
 // were sent only because of shadow mode, which the endpoint received but the Totals do not include.
-func bucketOf(took time.Duration, ratio model.Phi, was, is *Counters) bucket {
-	failed := func(c *Counters) uint64 { return c.FailSlow + c.FailFast + c.WouldRefuse.Failed + c.WouldHold.Failed }
-	ok := func(c *Counters) uint64 { return c.OK + c.WouldRefuse.OK + c.WouldHold.OK }
-	spared := func(c *Counters) uint64 { return total(c.WouldRefuse) + total(c.WouldHold) }
+func bucketOf(took time.Duration, ratio model.Ratio, was, is *Counters) bucket {
+	failed := func(c *Counters) uint64 {
+		return c.FailSlow + c.FailFast + c.WouldRefuse.Failed + c.WouldSuppress.Failed
+	}
+	ok := func(c *Counters) uint64 { return c.OK + c.WouldRefuse.OK + c.WouldSuppress.OK }
+	spared := func(c *Counters) uint64 { return total(c.WouldRefuse) + total(c.WouldSuppress) }
 	p := bucket{took: took, admitRatio: ratio.Float() * took.Seconds(), failed: failed(is) - failed(was), spared: spared(is) - spared(was)}
 	p.attempts = p.failed + ok(is) - ok(was)
 	p.refused = is.Refused + is.ByBreaker - was.Refused - was.ByBreaker

@@ -11,7 +11,7 @@ import (
 
 // QuietPeriod is how long an endpoint must be unrestricted before its incident is over. A relapse
 // within that time belongs to the same incident.
-const Calm = 10 * time.Second
+const QuietPeriod = 10 * time.Second
 
 // Counters holds the cumulative counters of one endpoint. They never decrease.
 type Counters struct {
@@ -24,7 +24,7 @@ type Counters struct {
 }
 
 // Observation is a member's view of an endpoint at one moment.
-type Seen struct {
+type Observation struct {
 	Advice           *model.Advice // the cluster's and operators' advice, whether or not it is followed
 	Shadow           bool          // the process is in shadow mode and does not follow Advice
 	ThrottlesLocally bool          // the process throttles calls by its own decision
@@ -38,16 +38,16 @@ type Seen struct {
 
 // Quiet reports whether the endpoint is unrestricted and no restriction has ever affected its
 // calls. Such an endpoint needs no Tracker.
-func (s *Seen) Quiet() bool {
+func (s *Observation) Quiet() bool {
 	_, restricted := s.restrictedBy(true)
 	return !restricted && s.Tally == model.Tally{} && s.Denied == 0
 }
 
 // restrictedBy returns whether the endpoint is restricted, and by whom. called is whether it was
 // recently called: an idle breaker stays half-open indefinitely, but restricts no calls.
-func (s *Seen) restrictedBy(called bool) (who model.Source, restricted bool) {
+func (s *Observation) restrictedBy(called bool) (who model.Source, restricted bool) {
 	switch a := s.Advice; {
-	case a.Phi < model.PhiFull || a.Mode != coord.RetryAll || a.Outage.Down():
+	case a.AdmitRatio < model.AdmitAll || a.Mode != coord.RetryAll || a.Outage.Down():
 		return a.Source, true
 	case a.RetriesOff != nil:
 		return model.SourceOperator, true
@@ -68,13 +68,13 @@ type Tracker struct {
 // openIncident is an incident whose record has not been emitted yet.
 type openIncident struct {
 	record    Record
-	lowest    model.Phi
+	lowest    model.Ratio
 	lowAt     time.Time // when the admit ratio was last near lowest
 	fullAt    time.Time // when it first returned to 1 after that; zero if it has not
 	override  *model.Override
-	onset     *model.Beginning // the source of record.Evidence; nil if that came from elsewhere
-	ejectedOn model.Evidence   // the evidence for the first ejection, if the cluster decided it
-	from      Counters         // the counters at the start
+	onset     *model.Onset   // the source of record.Evidence; nil if that came from elsewhere
+	ejectedOn model.Evidence // the evidence for the first ejection, if the cluster decided it
+	from      Counters       // the counters at the start
 	timeline  timeline
 
 	causes  []causeTime
@@ -104,7 +104,7 @@ func (t *Tracker) Skip(to time.Time) { t.at = to }
 
 // Tick ends an interval. If an incident is now over, Tick returns its record, in which the caller
 // must still fill in the member and the endpoint. Tick does nothing if no time has passed.
-func (t *Tracker) Tick(now time.Time, s *Seen) (over *Record) {
+func (t *Tracker) Tick(now time.Time, s *Observation) (over *Record) {
 	took := now.Sub(t.at)
 	if took <= 0 {
 		return nil
@@ -114,10 +114,10 @@ func (t *Tracker) Tick(now time.Time, s *Seen) (over *Record) {
 		over = t.split()
 	}
 	if restricted && t.open == nil {
-		t.open = &openIncident{record: Record{Version: Version, Began: t.at, FoundBy: who, Shadow: s.Shadow}, lowest: model.PhiFull, from: t.last}
+		t.open = &openIncident{record: Record{Version: Version, Began: t.at, FoundBy: who, Shadow: s.Shadow}, lowest: model.AdmitAll, from: t.last}
 	}
 	if x := t.open; x != nil {
-		x.timeline.add(bucketOf(took, s.Advice.Phi, &t.last, &s.Counters))
+		x.timeline.add(bucketOf(took, s.Advice.AdmitRatio, &t.last, &s.Counters))
 		switch {
 		case restricted:
 			x.liftedAt, x.timeline.kept = time.Time{}, 0
@@ -125,7 +125,7 @@ func (t *Tracker) Tick(now time.Time, s *Seen) (over *Record) {
 		case x.liftedAt.IsZero(): // the restriction was lifted within this interval
 			x.liftedAt, x.till, x.timeline.kept = now, s.Counters, len(x.timeline.buckets)
 			x.observe(t.at, now, who, s)
-		case now.Sub(x.liftedAt) >= Calm:
+		case now.Sub(x.liftedAt) >= QuietPeriod:
 			over, t.open = x.end(), nil
 		}
 	}
@@ -174,7 +174,7 @@ func (t *Tracker) Ongoing() *Record {
 }
 
 // observe records the observation at the end of an interval.
-func (x *openIncident) observe(was, now time.Time, who model.Source, s *Seen) {
+func (x *openIncident) observe(was, now time.Time, who model.Source, s *Observation) {
 	r, a, took := &x.record, s.Advice, now.Sub(was)
 	r.Retries = max(r.Retries, a.RetryMode())
 	x.noteStatus(took, s)
@@ -200,20 +200,20 @@ func (x *openIncident) observe(was, now time.Time, who model.Source, s *Seen) {
 		x.override = a.RetriesOff
 	}
 	switch {
-	case a.Phi == model.PhiFull:
+	case a.AdmitRatio == model.AdmitAll:
 		if x.fullAt.IsZero() {
 			x.fullAt = now
 		}
 		return
-	case nearLowest(a.Phi, x.lowest):
-		x.lowest, x.lowAt, x.fullAt = min(x.lowest, a.Phi), now, time.Time{}
+	case nearLowest(a.AdmitRatio, x.lowest):
+		x.lowest, x.lowAt, x.fullAt = min(x.lowest, a.AdmitRatio), now, time.Time{}
 	}
 	r.Dimmed += took
 }
 
 // nearLowest reports whether the admit ratio is close to its minimum so far. A tolerance is needed
 // because the ratio that probes amount to varies with the load.
-func nearLowest(ratio, lowest model.Phi) bool {
+func nearLowest(ratio, lowest model.Ratio) bool {
 	l := lowest.Float()
 	return ratio.Float() <= min(1.5*l, l+.05)
 }
@@ -221,8 +221,8 @@ func nearLowest(ratio, lowest model.Phi) bool {
 // noteOnset records the evidence for the first restriction, which may still be updated.
 func (x *openIncident) noteOnset(a *model.Advice) {
 	switch r := &x.record; {
-	case a.Begun != nil && (x.onset == nil && r.Evidence == (model.Evidence{}) || x.onset != nil && x.onset.At == a.Begun.At):
-		x.onset, r.Evidence = a.Begun, a.Begun.Evidence
+	case a.Onset != nil && (x.onset == nil && r.Evidence == (model.Evidence{}) || x.onset != nil && x.onset.At == a.Onset.At):
+		x.onset, r.Evidence = a.Onset, a.Onset.Evidence
 	case r.Evidence == (model.Evidence{}):
 		r.Evidence = a.Evidence
 	}
@@ -253,13 +253,13 @@ func (x *openIncident) end() *Record {
 	p := bucketOf(0, 0, from, till)
 	r.Calls = Calls{
 		Wanted: till.Demand - from.Demand, Attempts: p.attempts, Failed: p.failed,
-		Retries: till.Retries - from.Retries + total(till.WouldHold) - total(from.WouldHold),
+		Retries: till.Retries - from.Retries + total(till.WouldSuppress) - total(from.WouldSuppress),
 		Refused: p.refused, ByBreaker: till.ByBreaker - from.ByBreaker,
-		Held: till.Held - from.Held, Denied: till.Denied - from.Denied, Diverted: till.Diverted - from.Diverted,
+		Held: till.Suppressed - from.Suppressed, Denied: till.Denied - from.Denied, Diverted: till.Diverted - from.Diverted,
 		ByClass: till.ByClass.Since(from.ByClass, till.Refused-from.Refused),
 	}
 	r.Would = Would{
-		Refuse: since(till.WouldRefuse, from.WouldRefuse), Hold: since(till.WouldHold, from.WouldHold),
+		Refuse: since(till.WouldRefuse, from.WouldRefuse), Hold: since(till.WouldSuppress, from.WouldSuppress),
 		Divert:  till.WouldDivert - from.WouldDivert,
 		Miss:    model.Missed{Sent: till.WouldMiss.Sent - from.WouldMiss.Sent, Lost: till.WouldMiss.Lost - from.WouldMiss.Lost},
 		ByClass: till.WouldByClass.Since(from.WouldByClass, total(till.WouldRefuse)-total(from.WouldRefuse)),

@@ -23,12 +23,12 @@ var start = time.Date(2026, 3, 1, 2, 0, 0, 0, time.UTC)
 type stage struct {
 	Tracker
 	now  time.Time
-	seen Seen
+	seen Observation
 	over []*Record
 }
 
 func newStage() *stage {
-	return &stage{Tracker: *New(start, Counters{}), now: start, seen: Seen{Breaker: "closed"}}
+	return &stage{Tracker: *New(start, Counters{}), now: start, seen: Observation{Breaker: "closed"}}
 }
 
 // play advances the time in ticks, with the same advice throughout.
@@ -46,13 +46,13 @@ func (s *stage) play(d time.Duration, a model.Advice, each func(*Counters)) {
 
 func well(c *Counters)   { c.OK += 10 }
 func fails(c *Counters)  { c.FailSlow += 10 }
-func dimmed(c *Counters) { c.Refused += 9; c.FailSlow++; c.Held++ }
+func dimmed(c *Counters) { c.Refused += 9; c.FailSlow++; c.Suppressed++ }
 
 var (
-	full    = model.Advice{Phi: model.PhiFull}
-	tenth   = model.Advice{Phi: model.PhiOf(.1), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "a", Failures: 41}}
-	half    = model.Advice{Phi: model.PhiOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "b"}}
-	noLoans = model.Advice{Phi: model.PhiFull, Mode: coord.RetryRatio, Source: model.SourceCluster}
+	full    = model.Advice{AdmitRatio: model.AdmitAll}
+	tenth   = model.Advice{AdmitRatio: model.RatioOf(.1), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "a", Failures: 41}}
+	half    = model.Advice{AdmitRatio: model.RatioOf(.5), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "b"}}
+	noLoans = model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio, Source: model.SourceCluster}
 )
 
 // TestRecord plays one incident each, and checks the record that it leaves.
@@ -74,7 +74,7 @@ func TestRecord(t *testing.T) {
 		}},
 		"only probes, which are a little more at last": {func(s *stage) {
 			more := tenth
-			more.Phi = model.PhiOf(.12)
+			more.AdmitRatio = model.RatioOf(.12)
 			s.play(time.Second, tenth, dimmed)
 			s.play(time.Minute, more, dimmed)
 			s.play(time.Second, half, dimmed)
@@ -136,7 +136,7 @@ func TestRecord(t *testing.T) {
 				c.OK++
 				c.WouldRefuse.OK += 3
 				c.WouldRefuse.Failed += 6
-				c.WouldHold.Failed += 2
+				c.WouldSuppress.Failed += 2
 				c.WouldDivert++
 				c.Borrowed += .5
 			})

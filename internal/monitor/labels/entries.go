@@ -30,7 +30,7 @@ var all syncutil.CopyOnWriteMap[name, *registration]
 // Register records the endpoints of a service that are in use. entries maps each endpoint to the
 // name of its configuration entry, which is its own name if it is configured directly. Call
 // Register before the endpoints receive any calls, and again every few minutes.
-func Tell(now time.Duration, service string, entries map[string]string) {
+func Register(now time.Duration, service string, entries map[string]string) {
 	if renew(now, service, entries) {
 		return
 	}

@@ -19,7 +19,7 @@ func TestEntry(t *testing.T) {
 	}
 	wants(0, "10.0.0.1:80", "10.0.0.1:80")
 	both := map[string]string{"10.0.0.1:80": "eu", "10.0.0.2:80": "us"}
-	labels.Tell(0, "payments", both)
+	labels.Register(0, "payments", both)
 	wants(0, "10.0.0.1:80", "eu")
 	wants(0, "10.0.0.2:80", "us")
 	wants(0, "10.0.0.3:80", "10.0.0.3:80")
@@ -29,8 +29,8 @@ func TestEntry(t *testing.T) {
 
 	delete(both, "10.0.0.2:80") // it has gone
 	for now := time.Duration(0); now < time.Hour; now += time.Minute {
-		labels.Tell(now, "payments", both)
-		labels.Tell(now, "payments", map[string]string{fmt.Sprint(now): "eu"}) // pods come and go
+		labels.Register(now, "payments", both)
+		labels.Register(now, "payments", map[string]string{fmt.Sprint(now): "eu"}) // pods come and go
 		wants(now, "10.0.0.1:80", "eu")
 		if now < 9*time.Minute {
 			wants(now, "10.0.0.2:80", "us")
@@ -38,7 +38,7 @@ func TestEntry(t *testing.T) {
 	}
 	wants(time.Hour, "10.0.0.2:80", "10.0.0.2:80")
 
-	labels.Tell(time.Hour, "payments", map[string]string{"10.0.0.1:80": "10.0.0.1:80"}) // the configuration names it now
+	labels.Register(time.Hour, "payments", map[string]string{"10.0.0.1:80": "10.0.0.1:80"}) // the configuration names it now
 	wants(time.Hour, "10.0.0.1:80", "10.0.0.1:80")
 }
 
@@ -49,8 +49,8 @@ func TestHostName(t *testing.T) {
 		"10-244-1-5.payments.shop.svc.cluster.local.": "", "2001-db8--1.payments.shop.svc.": "", "3437623830356435.payments.": "",
 	} {
 		at := "10.0.0.1:80 " + host
-		if labels.Call(at, host); labels.Called(at) != want {
-			t.Errorf("%s is called %q, want %q", host, labels.Called(at), want)
+		if labels.SetHostName(at, host); labels.HostName(at) != want {
+			t.Errorf("%s is called %q, want %q", host, labels.HostName(at), want)
 		}
 	}
 }

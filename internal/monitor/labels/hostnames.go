@@ -29,7 +29,7 @@ func generated(name string) bool {
 
 // SetHostName records that a DNS lookup of host has led to address. It keeps the first label of the
 // name, and ignores generated names.
-func Call(address, host string) {
+func SetHostName(address, host string) {
 	name, _, _ := strings.Cut(host, ".")
 	if generated(name) {
 		return
@@ -43,7 +43,7 @@ func Call(address, host string) {
 }
 
 // HostName returns the name of the host or pod at an address, or "" if DNS has not provided one.
-func Called(address string) string {
+func HostName(address string) string {
 	hostNames.Lock()
 	defer hostNames.Unlock()
 	return hostNames.names[address]

@@ -105,7 +105,7 @@ type Budget struct {
 func New(now time.Duration, r Rules, shared coord.Service) *Budget {
 	noCluster := shared == nil
 	if noCluster {
-		shared = coord.Nobody
+		shared = coord.NoCluster
 	}
 	b := &Budget{shared: shared, coordinator: coord.CoordinatorOf(shared)}
 	rules := r.resolve(noCluster)
@@ -368,8 +368,8 @@ func (b *Budget) standalone(r *resolvedRules) bool {
 	if r.burst != 0 {
 		return false
 	}
-	c := b.shared.Company() // nil in shadow mode, too
-	return c == nil || r.maxMembers == 0 && c.Alone()
+	c := b.shared.ClusterSize() // nil in shadow mode, too
+	return c == nil || r.maxMembers == 0 && c.Standalone()
 }
 
 // limit returns the most that the bucket may hold now, including tokens that it has yet to lend.
@@ -387,8 +387,8 @@ func (b *Budget) size() Tokens {
 	case r.burst < 0:
 		return One
 	}
-	c, limit := b.shared.Company(), Of(MaxClusterBurst)
-	if !c.Few() {
+	c, limit := b.shared.ClusterSize(), Of(MaxClusterBurst)
+	if !c.Small() {
 		limit = One * Tokens(min(max(c.Rate(), MinClusterBurst), MaxClusterBurst))
 	}
 	return limit
@@ -403,9 +403,9 @@ func (b *Budget) baseRate(now time.Duration, mode coord.Mode) float64 {
 	if r.maxMembers > 0 {
 		return r.baseRate / float64(r.maxMembers)
 	}
-	members := b.shared.Company().Width(now)
+	members := b.shared.ClusterSize().Peak(now)
 	if members == 0 {
 		return 0
 	}
-	return min(r.baseRate/float64(members), b.shared.Company().Usual()/2)
+	return min(r.baseRate/float64(members), b.shared.ClusterSize().UsualRate()/2)
 }

@@ -77,7 +77,7 @@ func TestBudgetBoundHoldsInEveryPeriod(t *testing.T) {
 		}
 		ratio, success, stipend, saved := bound(rules, service != nil, width)
 		if service != nil && rapid.Bool().Draw(t, "alone at first") {
-			if service.Company().BeginAlone(); rules.Burst == 0 && rules.MaxMembers == 0 && success == 0 {
+			if service.ClusterSize().BeginStandalone(); rules.Burst == 0 && rules.MaxMembers == 0 && success == 0 {
 				saved = DefaultBurst // the same as without a cluster
 			}
 		}
@@ -133,7 +133,7 @@ func TestBudgetBoundHoldsInEveryPeriod(t *testing.T) {
 				}
 				if rapid.Bool().Draw(t, "verdict") {
 					burns := service.Burns()
-					service.Endpoint("a").Publish(model.Advice{Phi: model.PhiFull, Mode: mode})
+					service.Endpoint("a").Publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: mode})
 					if a.Tokens(m.now) > 0 && service.Burns() > burns {
 						t.Fatalf("a verdict left %v tokens", a.Tokens(m.now))
 					}
@@ -186,9 +186,9 @@ func TestBudgetBoundHoldsConcurrently(t *testing.T) {
 				now := time.Duration(clock.Add(1000))
 				switch k := r.IntN(300); {
 				case k == 0:
-					service.Endpoint("a").Publish(model.Advice{Phi: model.PhiFull, Mode: none})
+					service.Endpoint("a").Publish(model.Advice{AdmitRatio: model.AdmitAll, Mode: none})
 				case k == 1:
-					service.Endpoint("a").Publish(model.Advice{Phi: model.PhiFull})
+					service.Endpoint("a").Publish(model.Advice{AdmitRatio: model.AdmitAll})
 				case k < 200:
 					firsts.Add(1)
 					a.FirstAttempt(now, all)

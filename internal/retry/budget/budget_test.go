@@ -71,8 +71,8 @@ func load(rate uint64, members int) act {
 	return func(s *scene) { s.service.SetLoad(s.now, rate, members) }
 }
 
-func advise(phi model.Phi, m coord.Mode) act {
-	return func(s *scene) { s.service.Endpoint("a").Publish(model.Advice{Phi: phi, Mode: m}) }
+func advise(phi model.Ratio, m coord.Mode) act {
+	return func(s *scene) { s.service.Endpoint("a").Publish(model.Advice{AdmitRatio: phi, Mode: m}) }
 }
 
 func inTurn(acts ...act) act {
@@ -195,39 +195,39 @@ func TestBudgetTimelines(t *testing.T) {
 		}},
 		{name: "a ratio that a verdict asks for changes nothing", rules: Rules{Burst: 2, MaxMembers: 1}, cluster: true, steps: []step{
 			{0, take(all, unlucky, true), 1, 1},
-			{0, advise(model.PhiFull, ratioOnly), 1, 1}, // does not empty
+			{0, advise(model.AdmitAll, ratioOnly), 1, 1}, // does not empty
 			{s, first(1, ratioOnly), 1.1, 1},
 			{s, take(ratioOnly, unlucky, true), 1, 2},
 			{s + 50*ms, take(all, unlucky, true), .5, 3}, // the base rate continues
 		}},
 		{name: "emptied by a verdict", rules: Rules{Ratio: 1, Burst: 50, MaxMembers: 1}, cluster: true, steps: []step{
 			{0, take(all, unlucky, true), 49, 1},
-			{60 * s, advise(model.PhiFull, none), 0, 1},
+			{60 * s, advise(model.AdmitAll, none), 0, 1},
 			{61 * s, first(10, none), 0, 1}, // nothing is earned
 			{61 * s, take(none, 0, false), 0, 1},
-			{90 * s, advise(model.PhiFull/2, none), 0, 1}, // the same trouble
+			{90 * s, advise(model.AdmitAll/2, none), 0, 1}, // the same trouble
 			{120 * s, first(1, none), 0, 1},
-			{120 * s, advise(model.PhiFull, all), 0, 1},
+			{120 * s, advise(model.AdmitAll, all), 0, 1},
 			{120 * s, first(3, all), 3, 1},
 			{121 * s, take(all, unlucky, true), 12, 2}, // the base rate since then
-			{122 * s, advise(model.PhiFull/2, all), 0, 2},
+			{122 * s, advise(model.AdmitAll/2, all), 0, 2},
 			{123 * s, take(all, unlucky, true), 9, 3},
 		}},
 		{name: "emptied by whatever comes first after a verdict", rules: Rules{Ratio: 1, Burst: 50, MaxMembers: 1}, cluster: true, steps: []step{
-			{s, inTurn(advise(model.PhiFull, none), advise(model.PhiFull, all), first(1, all)), 1, 0},
-			{2 * s, inTurn(advise(model.PhiFull, none), advise(model.PhiFull, all), take(all, unlucky, false)), 0, 0},
-			{3 * s, inTurn(advise(model.PhiFull, none), advise(model.PhiFull, all), first(3, none)), 0, 0},
+			{s, inTurn(advise(model.AdmitAll, none), advise(model.AdmitAll, all), first(1, all)), 1, 0},
+			{2 * s, inTurn(advise(model.AdmitAll, none), advise(model.AdmitAll, all), take(all, unlucky, false)), 0, 0},
+			{3 * s, inTurn(advise(model.AdmitAll, none), advise(model.AdmitAll, all), first(3, none)), 0, 0},
 			{4 * s, take(all, unlucky, true), 9, 1}, // one second of the base rate
 		}},
 		{name: "a verdict forgives no debt", rules: Rules{Burst: -1}, cluster: true, steps: []step{
 			{0, first(5, all), .5, 0},
 			{0, take(all, 0, true), -.5, 1},
-			{0, advise(model.PhiFull, none), -.5, 1},
-			{0, advise(model.PhiFull, all), -.5, 1},
+			{0, advise(model.AdmitAll, none), -.5, 1},
+			{0, advise(model.AdmitAll, all), -.5, 1},
 			{0, first(5, all), 0, 1},
 		}},
 		{name: "what another endpoint's first try earns in trouble", rules: Rules{Ratio: 1, Burst: 5}, cluster: true, steps: []step{
-			{0, advise(model.PhiFull, none), 0, 0},
+			{0, advise(model.AdmitAll, none), 0, 0},
 			{0, first(2, all), 2, 0},
 			{0, take(none, 0, false), 2, 0}, // not to the one in trouble
 			{0, take(all, unlucky, true), 1, 1},
@@ -239,7 +239,7 @@ func TestBudgetTimelines(t *testing.T) {
 			{0, first(1, all), 3, 1},
 			{0, back, 3, 0}, // no more than the burst
 			{0, take(all, unlucky, true), 2, 1},
-			{0, advise(model.PhiFull, none), 0, 1},
+			{0, advise(model.AdmitAll, none), 0, 1},
 			{0, back, 0, 1}, // gone with the rest
 		}},
 		{name: "a debt given back", rules: Rules{Burst: -1}, steps: []step{
@@ -254,7 +254,7 @@ func TestBudgetTimelines(t *testing.T) {
 				s.service = upstream.NewService("svc")
 			}
 			if tc.alone {
-				s.service.Company().BeginAlone()
+				s.service.ClusterSize().BeginStandalone()
 			}
 			tc.rules.Ratio, tc.rules.BaseRate = cmp.Or(tc.rules.Ratio, .1), cmp.Or(tc.rules.BaseRate, 10)
 			s.account = New(0, tc.rules, joined(s.service))

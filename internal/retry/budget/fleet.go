@@ -39,7 +39,7 @@ func (b *Budget) Join(f Fleet) { b.fleet.Store(&f) }
 // Pool makes the budget a part of the fleet's budget. It may spend own tokens of its bucket without
 // asking, and collects up to surplus tokens for the next call of Lend.
 func (b *Budget) Pool(own, surplus Tokens) {
-	if b.shared.Company() == nil {
+	if b.shared.ClusterSize() == nil {
 		surplus = 0
 	}
 	b.own.Store(int64(own))
@@ -54,7 +54,7 @@ func (b *Budget) Unpool() {
 }
 
 // Pooled reports whether the budget is a part of the fleet's budget. It is false in shadow mode.
-func (b *Budget) Pooled() bool { return b.surplus.Load() > 0 && b.shared.Company() != nil }
+func (b *Budget) Pooled() bool { return b.surplus.Load() > 0 && b.shared.ClusterSize() != nil }
 
 // Reserve returns how many tokens of the bucket cannot be spent at present.
 func (b *Budget) Reserve() Tokens {

@@ -21,7 +21,7 @@ func (b *Budget) withinRate(now time.Duration, t Token) bool {
 		return true
 	}
 	at := time.Unix(0, int64(now))
-	share := r.perSecond / float64(max(r.maxMembers, b.shared.Company().Width(now), 1))
+	share := r.perSecond / float64(max(r.maxMembers, b.shared.ClusterSize().Peak(now), 1))
 	if r.limiter.Limit() != rate.Limit(share) {
 		r.limiter.SetLimitAt(at, rate.Limit(share))
 		r.limiter.SetBurstAt(at, burstAt(share))

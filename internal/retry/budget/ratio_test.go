@@ -50,7 +50,7 @@ func TestEarnedTokens(t *testing.T) {
 			}
 		}
 		a := New(0, tt.rules, s)
-		s.Endpoint("a").Publish(model.Advice{Phi: model.PhiFull, RetriesOff: &model.Override{Kind: model.RetriesOff}})
+		s.Endpoint("a").Publish(model.Advice{AdmitRatio: model.AdmitAll, RetriesOff: &model.Override{Kind: model.RetriesOff}})
 		if got := a.Ratio(); got != 0 {
 			t.Errorf("%s: %v is earned while an operator has turned retries off", tt.name, got.Float())
 		}

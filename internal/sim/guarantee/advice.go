@@ -42,7 +42,7 @@ type verdictLog struct {
 type entry struct {
 	origin     wire.Origin
 	asOf       time.Duration // by the member's clock
-	admitRatio model.Phi
+	admitRatio model.Ratio
 	mode       coord.Mode
 	shedShare  model.Share // share to shed although the admit ratio is 1, if calls have criticalities
 	state      wire.State
@@ -53,7 +53,7 @@ type entry struct {
 }
 
 func (e *entry) fresh(now time.Duration) bool {
-	if e.state == wire.Closed && e.admitRatio == model.PhiFull && e.mode == coord.RetryAll && !e.ejects {
+	if e.state == wire.Closed && e.admitRatio == model.AdmitAll && e.mode == coord.RetryAll && !e.ejects {
 		return now-e.asOf < closedValidity
 	}
 	return now-e.asOf < restrictiveValidity
@@ -61,12 +61,12 @@ func (e *entry) fresh(now time.Duration) bool {
 
 // adviceState is a member's advice at the last check, and the state of its fading.
 type adviceState struct {
-	admitRatio    model.Phi
+	admitRatio    model.Ratio
 	informational bool // the admit ratio was only informational, and so is not held
 	until         time.Duration
 	fading        bool          // there are fewer than two fresh verdicts
 	since         time.Duration // since when it fades
-	held          model.Phi     // admit ratio at that time
+	held          model.Ratio   // admit ratio at that time
 	counts        model.Totals  // the member's own calls at that time
 	proven        bool          // the member has no peers left, and its own calls succeed again
 }
@@ -78,7 +78,7 @@ func newVerdictLog(w *sim.World, m *sim.Member) *verdictLog {
 	}
 	for p := range places(w) {
 		b.verdicts[p] = map[string]entry{}
-		b.advice[p] = &adviceState{admitRatio: model.PhiFull}
+		b.advice[p] = &adviceState{admitRatio: model.AdmitAll}
 		b.demand[p] = &demandHistory{}
 	}
 	return b
@@ -169,7 +169,7 @@ func (b *verdictLog) recordOwnDecision(m *sim.Member, w *sim.World, now time.Dur
 			}
 		}
 		b.verdicts[p][b.self] = e
-		b.unresponsive[p] = d.Reason == aggregator.Unresponsive || b.unresponsive[p] && d.Phi < model.PhiFull
+		b.unresponsive[p] = d.Reason == aggregator.Unresponsive || b.unresponsive[p] && d.Phi < model.AdmitAll
 	}
 }
 
@@ -185,14 +185,14 @@ func (c *Checker) checkAdvice(w *sim.World, m *sim.Member, p place) {
 	now := m.Local(w.Now())
 	a := m.Advice(p.service, p.endpoint)
 	was := b.advice[p]
-	defer func() { was.admitRatio, was.informational, was.until = a.Phi, a.Told, a.Until }()
+	defer func() { was.admitRatio, was.informational, was.until = a.AdmitRatio, a.Advisory, a.PushbackUntil }()
 	c.checkPushback(w, m, p, now, a)
 	if len(b.members) < 2 {
 		c.checkFading(w, m, p, now, a, 0)
 		return
 	}
 
-	var ratios []model.Phi
+	var ratios []model.Ratio
 	var modes []coord.Mode
 	var backs []model.Share
 	// A verdict may bind only some members: its sole reporter, or those with short timeouts. The
@@ -213,18 +213,18 @@ func (c *Checker) checkAdvice(w *sim.World, m *sim.Member, p place) {
 	slices.Sort(modes)
 	slices.Sort(backs)
 	ratio, mode, back := ratios[1], modes[len(modes)-2], backs[len(backs)-2]
-	if back > 0 && ratio == model.PhiFull && a.Phi < ratio {
-		ratio -= model.PhiOf(back.Float())
+	if back > 0 && ratio == model.AdmitAll && a.AdmitRatio < ratio {
+		ratio -= model.RatioOf(back.Float())
 	}
-	if a.Told && a.Phi < model.PhiFull && back == 0 {
+	if a.Advisory && a.AdmitRatio < model.AdmitAll && back == 0 {
 		mode = coord.RetryAll
 	}
-	c.check(w, "G3", a.Phi >= ratio && a.Mode <= mode,
-		"%s: admit ratio %.4f, retries %v; no two of its aggregators' fresh verdicts agree on more than %.4f, %v", m.Name, a.Phi.Float(), a.Mode, ratio.Float(), mode)
-	c.check(w, "G3", partial || a.Phi == ratio && a.Mode == mode,
-		"%s: admit ratio %.4f, retries %v; the second most restrictive of its aggregators' fresh verdicts is %.4f, %v", m.Name, a.Phi.Float(), a.Mode, ratio.Float(), mode)
-	c.check(w, "G3", c.unhealthy || liars(w) > 1 || !m.Honest() || m.Tampered() || a.Phi == model.PhiFull,
-		"%s: admit ratio %.4f of an endpoint that has been healthy all the time, with %d member(s) broken", m.Name, a.Phi.Float(), liars(w))
+	c.check(w, "G3", a.AdmitRatio >= ratio && a.Mode <= mode,
+		"%s: admit ratio %.4f, retries %v; no two of its aggregators' fresh verdicts agree on more than %.4f, %v", m.Name, a.AdmitRatio.Float(), a.Mode, ratio.Float(), mode)
+	c.check(w, "G3", partial || a.AdmitRatio == ratio && a.Mode == mode,
+		"%s: admit ratio %.4f, retries %v; the second most restrictive of its aggregators' fresh verdicts is %.4f, %v", m.Name, a.AdmitRatio.Float(), a.Mode, ratio.Float(), mode)
+	c.check(w, "G3", c.unhealthy || liars(w) > 1 || !m.Honest() || m.Tampered() || a.AdmitRatio == model.AdmitAll,
+		"%s: admit ratio %.4f of an endpoint that has been healthy all the time, with %d member(s) broken", m.Name, a.AdmitRatio.Float(), liars(w))
 }
 
 // checkEvidence checks that advice in force names its source and its evidence. It checks nothing
@@ -236,7 +236,7 @@ func (c *Checker) checkEvidence(w *sim.World, m *sim.Member, p place) {
 	a, now := m.Advice(p.service, p.endpoint), m.Local(w.Now())
 	why := &a.Evidence
 	c.check(w, "why", w.Forged() || !a.InForce() || (why.Steward != "") == (a.Source == model.SourceCluster) && why.State != wire.Closed.String() && why.Reporters > 0 && why.Outcomes > 0 && a.AsOf <= now,
-		"%s: admit ratio %.4f, retries %v as of %v, %v, because of %+v", m.Name, a.Phi.Float(), a.Mode, a.AsOf, now, *why)
+		"%s: admit ratio %.4f, retries %v as of %v, %v, because of %+v", m.Name, a.AdmitRatio.Float(), a.Mode, a.AsOf, now, *why)
 }
 
 // checkFading checks G4. Without two fresh verdicts, the last admit ratio is held for ten seconds
@@ -249,30 +249,30 @@ func (c *Checker) checkFading(w *sim.World, m *sim.Member, p place, now time.Dur
 	if !was.fading {
 		was.fading, was.since, was.held, was.counts, was.proven = true, now, was.admitRatio, counts, false
 		if was.informational {
-			was.held = model.PhiFull
+			was.held = model.AdmitAll
 		}
 	}
 	if counts.FailSlow+counts.FailFast == was.counts.FailSlow+was.counts.FailFast && counts.OK >= was.counts.OK+recoverySuccesses {
 		was.proven = was.proven || len(c.logs[m].members) < 2
 	}
 	gone := now - was.since
-	if was.held == model.PhiFull {
+	if was.held == model.AdmitAll {
 		guarantee := "G4"
 		if fresh > 0 {
 			guarantee = "G3" // a single verdict must not restrict
 		}
-		c.check(w, guarantee, a.Phi == model.PhiFull && a.Mode == coord.RetryAll,
-			"%s: admit ratio %.4f, retries %v, with fewer than two fresh verdicts", m.Name, a.Phi.Float(), a.Mode)
+		c.check(w, guarantee, a.AdmitRatio == model.AdmitAll && a.Mode == coord.RetryAll,
+			"%s: admit ratio %.4f, retries %v, with fewer than two fresh verdicts", m.Name, a.AdmitRatio.Float(), a.Mode)
 		return
 	}
 	least := was.held.Float()
 	if steps := math.Floor((gone - holdFor - fadeSlack).Seconds()) + 1; steps > 0 {
 		least = min(least*math.Exp2(steps), 1)
 	}
-	c.check(w, "G4", a.Phi >= was.admitRatio && a.Phi.Float() >= least-1./65535,
-		"%s: admit ratio %.4f after %.4f, %v after the last two fresh verdicts; at least %.4f is due", m.Name, a.Phi.Float(), was.admitRatio.Float(), gone, least)
-	c.check(w, "G4", gone >= holdFor || was.proven || a.Phi == was.held,
-		"%s: admit ratio %.4f, %v after the last two fresh verdicts; %.4f is to be held", m.Name, a.Phi.Float(), gone, was.held.Float())
-	c.check(w, "G4", a.Phi == model.PhiFull || a.Told || a.Mode == coord.RetryNone,
+	c.check(w, "G4", a.AdmitRatio >= was.admitRatio && a.AdmitRatio.Float() >= least-1./65535,
+		"%s: admit ratio %.4f after %.4f, %v after the last two fresh verdicts; at least %.4f is due", m.Name, a.AdmitRatio.Float(), was.admitRatio.Float(), gone, least)
+	c.check(w, "G4", gone >= holdFor || was.proven || a.AdmitRatio == was.held,
+		"%s: admit ratio %.4f, %v after the last two fresh verdicts; %.4f is to be held", m.Name, a.AdmitRatio.Float(), gone, was.held.Float())
+	c.check(w, "G4", a.AdmitRatio == model.AdmitAll || a.Advisory || a.Mode == coord.RetryNone,
 		"%s: retries %v while advice fades", m.Name, a.Mode)
 }

@@ -163,10 +163,10 @@ func cutOff(w *sim.World, x *rigged) (far *sim.Member) {
 }
 
 // injectVerdict delivers an aggregator's verdict to the checker, and not to the member's node.
-func injectVerdict(t *testing.T, w *sim.World, x *rigged, member, agg *sim.Member, ratio model.Phi) {
+func injectVerdict(t *testing.T, w *sim.World, x *rigged, member, agg *sim.Member, ratio model.Ratio) {
 	t.Helper()
 	state := wire.Throttled
-	if ratio == model.PhiFull {
+	if ratio == model.AdmitAll {
 		state = wire.Closed
 	}
 	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{
@@ -184,12 +184,12 @@ func injectRise(t *testing.T, w *sim.World, x *rigged, from, to float64, why agg
 	t.Helper()
 	agg := w.Aggregators(0)[0]
 	for _, other := range w.Aggregators(0)[1:] {
-		injectVerdict(t, w, x, agg, other, model.PhiOf(from))
+		injectVerdict(t, w, x, agg, other, model.RatioOf(from))
 	}
 	x.Decided(w, agg, &sim.Decision{
 		Service: "svc", Endpoint: "a",
-		Was: aggregator.Decision{Phi: model.PhiOf(from), State: wire.Throttled},
-		Is:  aggregator.Decision{Phi: model.PhiOf(to), State: wire.Throttled, Demand: 800, Reason: why},
+		Was: aggregator.Decision{Phi: model.RatioOf(from), State: wire.Throttled},
+		Is:  aggregator.Decision{Phi: model.RatioOf(to), State: wire.Throttled, Demand: 800, Reason: why},
 	})
 }
 
@@ -225,7 +225,7 @@ func TestDetectsViolations(t *testing.T) {
 			w.Service(0).Servers[0].Fate = oneOfThree(w)
 		}, false},
 		{"advice that no aggregator has given", "G3", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
-			x.before = func(_ *sim.World, m *sim.Member) { m.Advice(0, 0).Phi = 1000 }
+			x.before = func(_ *sim.World, m *sim.Member) { m.Advice(0, 0).AdmitRatio = 1000 }
 		}, false},
 		{"advice that is laxer than two have given", "G3", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
 			x.before = func(_ *sim.World, m *sim.Member) { m.Advice(0, 0).Mode = coord.RetryAll }
@@ -242,15 +242,15 @@ func TestDetectsViolations(t *testing.T) {
 			x.before = func(_ *sim.World, m *sim.Member) {
 				if m == far && w.Now() > sim.Start+57*time.Second {
 					a := m.Advice(0, 0)
-					a.Phi, a.Mode = model.PhiOf(3./800), coord.RetryNone // the value that was held
+					a.AdmitRatio, a.Mode = model.RatioOf(3./800), coord.RetryNone // the value that was held
 				}
 			}
 		}, true},
 		{"advice that fades too soon", "G4", sim.Strategy{}, func(t *testing.T, w *sim.World, x *rigged) {
 			far := cutOff(w, x)
 			x.before = func(_ *sim.World, m *sim.Member) {
-				if a := m.Advice(0, 0); m == far && a.Fresh < 2 && a.InForce() {
-					a.Phi *= 2
+				if a := m.Advice(0, 0); m == far && a.FreshVerdicts < 2 && a.InForce() {
+					a.AdmitRatio *= 2
 				}
 			}
 		}, true},
@@ -266,7 +266,7 @@ func TestDetectsViolations(t *testing.T) {
 			for _, m := range w.Members() {
 				if a := m.Advice(0, 1); !m.Prefers(0, 1) {
 					was := *a
-					a.Phi, a.Fresh, a.Evidence.Latency, a.Evidence.Baseline = was.Phi/2, 3, time.Second, time.Millisecond
+					a.AdmitRatio, a.FreshVerdicts, a.Evidence.Latency, a.Evidence.Baseline = was.AdmitRatio/2, 3, time.Second, time.Millisecond
 					for range 100 {
 						x.Sent(w, m, 0, &sim.Attempt{N: 1, Endpoint: 1, Diverted: true})
 					}
@@ -279,7 +279,7 @@ func TestDetectsViolations(t *testing.T) {
 			if agg == member {
 				agg = w.Aggregators(0)[1]
 			}
-			injectVerdict(t, w, x, member, agg, model.PhiFull)
+			injectVerdict(t, w, x, member, agg, model.AdmitAll)
 		}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {

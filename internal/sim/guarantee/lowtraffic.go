@@ -40,12 +40,12 @@ func (x *demandHistory) last(ticks int) (n uint64) {
 func (c *Checker) checkLowTraffic(w *sim.World, m *sim.Member, p place) {
 	x, a := c.logs[m].demand[p], m.Advice(p.service, p.endpoint)
 	x.add(m.Counted(p.service, p.endpoint).Demand)
-	if !a.Coordinated() || a.Phi <= model.Probed && a.Evidence.Stalled() { // all members apply it at an unresponsive endpoint
+	if !a.Coordinated() || a.AdmitRatio <= model.ProbeRatio && a.Evidence.Stalled() { // all members apply it at an unresponsive endpoint
 		return
 	}
 	if n := x.last(shortTicks); n >= highTrafficCalls {
-		c.check(w, "G3", a.Told, "%s applies admit ratio %.4f although it has made %d calls in the last %d ticks", m.Name, a.Phi.Float(), n, shortTicks)
+		c.check(w, "G3", a.Advisory, "%s applies admit ratio %.4f although it has made %d calls in the last %d ticks", m.Name, a.AdmitRatio.Float(), n, shortTicks)
 	}
 	n := x.last(longTicks)
-	c.check(w, "G3", n >= lowTrafficCalls || !a.Told || a.Phi == model.PhiFull, "%s does not apply admit ratio %.4f although it has made only %d calls in the last %d ticks", m.Name, a.Phi.Float(), n, longTicks)
+	c.check(w, "G3", n >= lowTrafficCalls || !a.Advisory || a.AdmitRatio == model.AdmitAll, "%s does not apply admit ratio %.4f although it has made only %d calls in the last %d ticks", m.Name, a.AdmitRatio.Float(), n, longTicks)
 }

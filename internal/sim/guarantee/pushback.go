@@ -24,10 +24,10 @@ func pushbackEnd(asOf, pushback time.Duration) time.Duration {
 // fresh verdicts. Retries never wait for more than thirty seconds.
 func (c *Checker) checkPushback(w *sim.World, m *sim.Member, p place, now time.Duration, a *sim.Advice) {
 	b := c.logs[m]
-	c.check(w, "G3", a.Until <= now+maxPushback, "%s: retries wait for %v", m.Name, a.Until-now)
+	c.check(w, "G3", a.PushbackUntil <= now+maxPushback, "%s: retries wait for %v", m.Name, a.PushbackUntil-now)
 	s := w.Service(p.service).Servers[p.endpoint]
-	c.check(w, "G3", a.Until == 0 || s.PushedBack > 0 || !m.Honest() || c.recentLiars(w) > 1,
-		"%s: retries wait for %v for an endpoint that has never asked for it, with %d member(s) broken", m.Name, a.Until-now, liars(w))
+	c.check(w, "G3", a.PushbackUntil == 0 || s.PushedBack > 0 || !m.Honest() || c.recentLiars(w) > 1,
+		"%s: retries wait for %v for an endpoint that has never asked for it, with %d member(s) broken", m.Name, a.PushbackUntil-now, liars(w))
 
 	var first, second time.Duration
 	fresh := 0
@@ -43,14 +43,14 @@ func (c *Checker) checkPushback(w *sim.World, m *sim.Member, p place, now time.D
 		}
 	}
 	if fresh < 2 || len(b.members) < 2 {
-		c.check(w, "G4", a.Until <= b.advice[p].until,
-			"%s: retries wait for %v with fewer than two fresh verdicts, not for %v as before", m.Name, a.Until-now, b.advice[p].until-now)
+		c.check(w, "G4", a.PushbackUntil <= b.advice[p].until,
+			"%s: retries wait for %v with fewer than two fresh verdicts, not for %v as before", m.Name, a.PushbackUntil-now, b.advice[p].until-now)
 		return
 	}
-	c.check(w, "G3", a.Until <= second,
-		"%s: retries wait for %v; the second of its aggregators' fresh verdicts is %v", m.Name, a.Until-now, second-now)
-	c.check(w, "G3", second <= now || second-a.Until < aggregator.Tick+time.Microsecond, // verdicts have whole microseconds
-		"%s: retries wait for %v only; the second of its aggregators' fresh verdicts is %v", m.Name, max(a.Until-now, 0), second-now)
+	c.check(w, "G3", a.PushbackUntil <= second,
+		"%s: retries wait for %v; the second of its aggregators' fresh verdicts is %v", m.Name, a.PushbackUntil-now, second-now)
+	c.check(w, "G3", second <= now || second-a.PushbackUntil < aggregator.Tick+time.Microsecond, // verdicts have whole microseconds
+		"%s: retries wait for %v only; the second of its aggregators' fresh verdicts is %v", m.Name, max(a.PushbackUntil-now, 0), second-now)
 }
 
 // recentLiars returns the number of members that lie, or that lied so recently that a pushback

@@ -45,7 +45,7 @@ var incidents = []struct {
 type retryWatch struct{ throttledRetries int }
 
 func (l *retryWatch) Sent(_ *sim.World, m *sim.Member, service int, a *sim.Attempt) {
-	if adv := m.Advice(service, a.Endpoint); a.N > 1 && adv.Phi < model.PhiFull && adv.Binds() {
+	if adv := m.Advice(service, a.Endpoint); a.N > 1 && adv.AdmitRatio < model.AdmitAll && adv.ReplacesBreaker() {
 		l.throttledRetries++
 	}
 }

@@ -95,7 +95,7 @@ func freshness(w *sim.World, ages *[]time.Duration) float64 {
 		for i := range w.Services() {
 			a := m.Advice(i, 0)
 			all++
-			if a.Fresh >= 2 {
+			if a.FreshVerdicts >= 2 {
 				fresh++
 			}
 			if a.InForce() {

@@ -139,7 +139,7 @@ func callsOf(members []*sim.Member) (n calls) {
 	for _, m := range members {
 		c, would := m.Counted(0, 0), m.Tally(0, 0)
 		n.wanted += float64(c.Demand)
-		n.ok += float64(c.OK + would.WouldRefuse.OK + would.WouldHold.OK)
+		n.ok += float64(c.OK + would.WouldRefuse.OK + would.WouldSuppress.OK)
 	}
 	return n
 }

@@ -31,7 +31,7 @@ var mutants = []struct {
 	{"G3", "who calls often follows phi", "cluster/member/advice.go", "v.selfLimiting), v.selfLimiting", "v.selfLimiting), false", 0},
 	{"G3", "one steward delays retries", "cluster/member/pushback.go", "second := ends.Second", "second := ends.First", 0},
 	{"G3", "one reporter delays retries", "cluster/aggregator/pushback.go", "max(agg.pushbackUntil, ends.Second)", "max(agg.pushbackUntil, ends.First)", 0},
-	{"G4", "lost verdicts delay retries for longer", "cluster/member/advice.go", "Until: notYet(now, v.advice.Until)", "Until: notYet(now, v.advice.Until) + time.Millisecond", 0},
+	{"G4", "lost verdicts delay retries for longer", "cluster/member/advice.go", "PushbackUntil: notYet(now, v.advice.PushbackUntil)", "PushbackUntil: notYet(now, v.advice.PushbackUntil) + time.Millisecond", 0},
 	{"G4", "what has faded is held on to", "cluster/member/advice.go", "gone > holdFor {", "gone > 6*holdFor {", 0},
 	{"G4", "who was only told phi follows it once it is lost", "cluster/member/advice.go", "if v.compact.informational {", "if false {", 0},
 	{"G4", "retries go on while advice fades", "cluster/member/advice.go", "= admitRatio, coord.RetryNone", "= admitRatio, coord.RetryAll", 0},

@@ -21,15 +21,15 @@ func (r *run) poison(m *sim.Member) {
 	m.LieInReports(func(row *wire.ReportRow) {
 		v.names(&row.Service, &row.Endpoint)
 		row.Health, row.L0 = uint8(v.IntN(256)), v.span()
-		row.Phi, row.Tag, row.Timeout = v.admitRatio(), v.count(), v.span()
+		row.AdmitRatio, row.Tag, row.Timeout = v.admitRatio(), v.count(), v.span()
 		row.Totals = model.Totals{
 			Demand: v.count(), OK: v.count(), OKLatency: v.sum(), FailSlow: v.count(), FailFast: v.count(),
 			Retries: v.count(), RetriesOK: v.count(),
 		}
 		row.Tagged = model.TagCounts{Sent: v.count(), OK: v.count(), OKLatency: v.sum(), FailSlow: v.count(), FailFast: v.count()}
 		row.Pushback = model.Pushback{Left: v.span(), Ago: v.span()}
-		row.Flow = model.Flow{Sent: v.count(), Need: v.count(), Strained: v.count()}
-		row.Place = model.Place{Zone: v.zone(), Away: v.IntN(2) == 0, Capacity: float64(v.count() % 1e9)}
+		row.Flow = model.Flow{Sent: v.count(), Need: v.count(), SlowOK: v.count()}
+		row.Place = model.Place{Zone: v.zone(), Spillover: v.IntN(2) == 0, Capacity: float64(v.count() % 1e9)}
 	})
 	m.LieInVerdicts(func(row *wire.VerdictRow) {
 		v.names(&row.Service, &row.Endpoint)
@@ -84,8 +84,8 @@ func (v fuzzer) span() time.Duration { return v.sum() % (wire.MaxSpan + 1) }
 
 func (v fuzzer) sum() time.Duration { return time.Duration(v.count() % uint64(wire.MaxSum+1)) }
 
-func (v fuzzer) admitRatio() model.Phi {
-	return []model.Phi{0, 1, model.PhiFull / 2, model.PhiFull - 1, model.PhiFull, model.Phi(v.IntN(int(model.PhiFull) + 1))}[v.IntN(6)]
+func (v fuzzer) admitRatio() model.Ratio {
+	return []model.Ratio{0, 1, model.AdmitAll / 2, model.AdmitAll - 1, model.AdmitAll, model.Ratio(v.IntN(int(model.AdmitAll) + 1))}[v.IntN(6)]
 }
 
 // names replaces half of the names by random ones. A few of these have the maximum length.

@@ -113,7 +113,7 @@ func play(t *testing.T, s subject, tr trace, wrong func(*Breaker) machine) (diff
 		}
 		if w.cluster != nil {
 			tr.Config.Sequential = func(time.Duration) bool {
-				is := w.cluster.endpoint().Window(clock.Now())
+				is := w.cluster.endpoint().LimiterState(clock.Now())
 				return is.InFlight == 0 && is.AdmitRatio == 1
 			}
 		}

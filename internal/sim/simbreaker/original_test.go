@@ -128,7 +128,7 @@ func newPlain(from breaker.Config) original {
 		Window: from.Window, OpenTimeout: from.OpenTimeout,
 		MinRequests: from.MinRequests, FailureRatio: from.FailureRatio, ConsecutiveFailures: from.ConsecutiveFailures,
 	}.withDefaults()
-	var all model.Rows
+	var all model.FailureRuns
 	return plain{timeout: c.OpenTimeout, g: gobreaker.NewTwoStepCircuitBreaker[any](gobreaker.Settings{
 		Interval: c.Window, BucketPeriod: c.Window / 10, Timeout: c.OpenTimeout,
 		IsExcluded: func(err error) bool { return err == errAside },
@@ -141,7 +141,7 @@ func newPlain(from breaker.Config) original {
 			return c.MinRequests > 0 && done >= uint32(c.MinRequests) &&
 				float64(n.TotalFailures) >= c.FailureRatio*float64(done)
 		},
-		OnStateChange: func(string, gobreaker.State, gobreaker.State) { all = model.Rows{} },
+		OnStateChange: func(string, gobreaker.State, gobreaker.State) { all = model.FailureRuns{} },
 	})}
 }
 

@@ -22,7 +22,7 @@
 //  3. The trip condition is checked only after failures. While overload is left to the concurrency
 //     limiter and the cluster, at least nine of ten attempts must have failed. Timeouts are then
 //     not counted, unless the process calls sequentially and has another endpoint.
-//  4. While advice binds the member, every attempt is allowed and none is counted. When the Era of
+//  4. While advice binds the member, every attempt is allowed and none is counted. When the Generation of
 //     the advice has changed, a new life begins: closed, with empty counters.
 //  5. A new life also begins if a probe has taken longer than both the open time and ten seconds,
 //     or if an open breaker has been unused for a minute after its open time (20 s in a group).
@@ -135,7 +135,7 @@ type Breaker struct {
 	earlyProbe  bool          // an early probe was requested
 	earlyProbes int           // doublings of the wait for an early probe
 	rolling     rollingWindow
-	rows        model.Rows
+	rows        model.FailureRuns
 	probing     bool          // a probe is in flight
 	probeAt     time.Duration // when that probe began
 }
@@ -158,7 +158,7 @@ func NewAt(now time.Duration, c Config, r *rand.Rand, a *model.Advice) *Breaker 
 	}
 	b := &Breaker{config: c, random: r}
 	b.period, b.rolling.n = buckets(c.Window)
-	b.begin(now, orNoAdvice(a).Era, false)
+	b.begin(now, orNoAdvice(a).Generation, false)
 	return b
 }
 
@@ -180,10 +180,10 @@ func (c Config) withDefaults() Config {
 // admits, call Done once with its outcome.
 func (b *Breaker) Allow(now time.Duration, a *model.Advice) (Ticket, bool) {
 	a = orNoAdvice(a)
-	if a.Binds() {
+	if a.ReplacesBreaker() {
 		return Ticket{}, true
 	}
-	b.renew(now, a.Era)
+	b.renew(now, a.Generation)
 	b.advance(now, a)
 	switch {
 	case b.state == Open, b.state == HalfOpen && b.probing:
@@ -238,7 +238,7 @@ func (b *Breaker) Done(now time.Duration, t Ticket, o model.Outcome, a *model.Ad
 }
 
 // State returns the state of the local machine under advice a, which must not be in force. It does
-// not look at the Era of a: if the end of advice should begin a new life, State returns the old
+// not look at the Generation of a: if the end of advice should begin a new life, State returns the old
 // state until the next Allow.
 //
 // It changes nothing.
@@ -255,7 +255,7 @@ func (b *Breaker) State(now time.Duration, a *model.Advice) State {
 // OpenFor returns how long the local machine has been open. It returns 0 if the machine is not
 // open, or if advice a is in force.
 func (b *Breaker) OpenFor(now time.Duration, a *model.Advice) time.Duration {
-	if orNoAdvice(a).Binds() || b.State(now, a) != Open {
+	if orNoAdvice(a).ReplacesBreaker() || b.State(now, a) != Open {
 		return 0
 	}
 	return now - b.since
@@ -264,10 +264,10 @@ func (b *Breaker) OpenFor(now time.Duration, a *model.Advice) time.Duration {
 // ProbeEarly makes an open machine allow the next attempt, and reports whether it did. See rule 7.
 func (b *Breaker) ProbeEarly(now time.Duration, a *model.Advice) bool {
 	a = orNoAdvice(a)
-	if a.Binds() || a.Outage.Down() {
+	if a.ReplacesBreaker() || a.Outage.Down() {
 		return false
 	}
-	b.renew(now, a.Era)
+	b.renew(now, a.Generation)
 	wait := min(earlyProbeDelay<<min(b.earlyProbes, 10), b.openFor)
 	if b.state != Open || now-b.since <= wait || b.earlyProbe {
 		return false
@@ -281,7 +281,7 @@ func (b *Breaker) ProbeEarly(now time.Duration, a *model.Advice) bool {
 // although the cluster finds the endpoint healthy.
 func (b *Breaker) OwnPath(a *model.Advice) bool {
 	a = orNoAdvice(a)
-	return a.Coordinated() && !a.Binds() && b.era == a.Era && b.state != Closed && a.WellSince(b.trippedAt)
+	return a.Coordinated() && !a.ReplacesBreaker() && b.era == a.Generation && b.state != Closed && a.HealthyAt(b.trippedAt)
 }
 
 // probed handles the outcome of a probe.
@@ -314,10 +314,10 @@ func (b *Breaker) trips(a *model.Advice) bool {
 // defersOverload reports whether failures that may be overload are left to the concurrency limiter
 // and the cluster. An explicitly configured trip condition defers only to a cluster.
 func (b *Breaker) defersOverload(a *model.Advice) bool {
-	return a.Lately && !(b.config.customTrip && a.Alone())
+	return a.RecentlyCoordinated && !(b.config.customTrip && a.Standalone())
 }
 
-func (c *Config) tripped(ratio float64, n counts, r *model.Rows) bool {
+func (c *Config) tripped(ratio float64, n counts, r *model.FailureRuns) bool {
 	if c.ConsecutiveFailures > 0 && int64(r.Last) >= int64(c.ConsecutiveFailures) && !(c.defaultStreak && r.ByChance(n.failed)) {
 		return true
 	}
@@ -392,14 +392,14 @@ func (b *Breaker) setState(now time.Duration, s State) {
 	}
 	b.state, b.since = s, now
 	b.rolling.clear()
-	b.rows = model.Rows{}
+	b.rows = model.FailureRuns{}
 	b.probing, b.earlyProbe = false, false
 	if s == Closed {
 		b.earlyProbes, b.secondProbe = 0, false
 	}
 }
 
-var noAdvice = &model.Advice{Phi: model.PhiFull}
+var noAdvice = &model.Advice{AdmitRatio: model.AdmitAll}
 
 func orNoAdvice(a *model.Advice) *model.Advice {
 	if a == nil {

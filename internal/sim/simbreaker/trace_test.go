@@ -34,7 +34,7 @@ type step struct {
 	Once    bool          // of call and begin: use Allow, if the machine supports it
 	Which   int           // of land
 	Wait    time.Duration // of wait; of edge, from it
-	Advice  model.Advice  // of publish; Tag and Era follow from the advice before,
+	Advice  model.Advice  // of publish; Tag and Generation follow from the advice before,
 }
 
 func (s step) String() string {
@@ -51,7 +51,7 @@ func (s step) String() string {
 		return fmt.Sprintf("wait for edge %d and %v", s.Which, s.Wait)
 	case publish:
 		return fmt.Sprintf("publish admit ratio %.3g, retries %v, by %v, lately %v, told %v, others fare well %v",
-			s.Advice.Phi.Float(), s.Advice.Mode, s.Advice.Source, s.Advice.Lately, s.Advice.Told, s.Advice.Well > 0)
+			s.Advice.AdmitRatio.Float(), s.Advice.Mode, s.Advice.Source, s.Advice.RecentlyCoordinated, s.Advice.Advisory, s.Advice.HealthyUntil > 0)
 	case probeEarly:
 		return "hasten"
 	default:
@@ -97,13 +97,13 @@ var (
 // advices are the kinds of advice that a cluster may publish. The number of fresh verdicts is
 // drawn.
 var advices = []model.Advice{
-	{Phi: model.PhiFull}, {Phi: model.PhiFull}, {Phi: model.PhiFull}, {Phi: model.PhiFull},
-	{Phi: model.PhiFull, Mode: coord.RetryRatio, Source: model.SourceCluster},
-	{Phi: model.PhiFull, Mode: coord.RetryNone, Source: model.SourceCluster},
-	{Phi: model.PhiFull, Source: model.SourceOperator},
-	{Phi: model.PhiOf(.6), Mode: coord.RetryNone, Source: model.SourceCluster},
-	{Phi: model.PhiOf(.05), Mode: coord.RetryNone, Source: model.SourceCluster},
-	{Phi: 0, Mode: coord.RetryNone, Source: model.SourceOperator},
+	{AdmitRatio: model.AdmitAll}, {AdmitRatio: model.AdmitAll}, {AdmitRatio: model.AdmitAll}, {AdmitRatio: model.AdmitAll},
+	{AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio, Source: model.SourceCluster},
+	{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone, Source: model.SourceCluster},
+	{AdmitRatio: model.AdmitAll, Source: model.SourceOperator},
+	{AdmitRatio: model.RatioOf(.6), Mode: coord.RetryNone, Source: model.SourceCluster},
+	{AdmitRatio: model.RatioOf(.05), Mode: coord.RetryNone, Source: model.SourceCluster},
+	{AdmitRatio: 0, Mode: coord.RetryNone, Source: model.SourceOperator},
 }
 
 func drawConfig(t *rapid.T, openTimes []time.Duration) Config {
@@ -180,10 +180,10 @@ func drawStep(t *rapid.T, do what) step {
 
 func drawAdvice(t *rapid.T) model.Advice {
 	a := rapid.SampledFrom(advices).Draw(t, "advice")
-	a.Lately = rapid.Bool().Draw(t, "lately")
-	a.Told = a.Source != model.SourceOperator && rapid.IntRange(0, 2).Draw(t, "told") == 2
+	a.RecentlyCoordinated = rapid.Bool().Draw(t, "lately")
+	a.Advisory = a.Source != model.SourceOperator && rapid.IntRange(0, 2).Draw(t, "told") == 2
 	if rapid.IntRange(0, 3).Draw(t, "others fare well") == 3 {
-		a.Fresh, a.WellFrom, a.Well = 2, math.MinInt64, math.MaxInt64
+		a.FreshVerdicts, a.HealthyFrom, a.HealthyUntil = 2, math.MinInt64, math.MaxInt64
 	}
 	return a
 }

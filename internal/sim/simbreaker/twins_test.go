@@ -34,7 +34,7 @@ func (w *twins) now() time.Duration { return w.born + time.Since(w.began) }
 // lacks, has closed by then.
 func (w *twins) run(tr trace) (difference error) {
 	defer func() { // no attempt may be left waiting after a difference
-		if w.cluster != nil && w.cluster.endpoint().Window(clock.Now()).NoRetry {
+		if w.cluster != nil && w.cluster.endpoint().LimiterState(clock.Now()).NoRetry {
 			difference = nil
 		}
 		for _, f := range w.flying {
@@ -149,7 +149,7 @@ func (w *twins) done(ticket Ticket, r result) error {
 func (w *twins) read() time.Duration {
 	if w.cluster != nil {
 		was := *w.advice
-		w.publish(model.Advice{Phi: model.PhiFull})
+		w.publish(model.Advice{AdmitRatio: model.AdmitAll})
 		defer w.publish(was)
 	}
 	return w.original.openFor()
@@ -158,7 +158,7 @@ func (w *twins) read() time.Duration {
 // stateIsLocal reports whether State means the local machine for both: no advice binds them, and
 // the stand-in has seen the end of the last advice that did.
 func (w *twins) stateIsLocal() bool {
-	return w.advice == nil || !w.advice.Binds() && w.advice.Era <= w.standIn.era
+	return w.advice == nil || !w.advice.ReplacesBreaker() && w.advice.Generation <= w.standIn.era
 }
 
 func (w *twins) look() error {

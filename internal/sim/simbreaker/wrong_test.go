@@ -124,14 +124,14 @@ func TestFaultsAreFound(t *testing.T) {
 			}
 			return tk, o
 		}}},
-		{"the ratio of a lone breaker in a cluster", byDo, wrong{hear: func(_ *Breaker, a model.Advice) model.Advice { a.Lately = false; return a }}},
+		{"the ratio of a lone breaker in a cluster", byDo, wrong{hear: func(_ *Breaker, a model.Advice) model.Advice { a.RecentlyCoordinated = false; return a }}},
 		{"half is enough in company", byDo, wrong{hear: func(b *Breaker, a model.Advice) model.Advice {
-			if a.Lately && b.config.MinRequests > 0 && float64(b.rolling.sum.failed) >= .5*float64(b.rolling.sum.ok+b.rolling.sum.failed) {
-				a.Lately = false
+			if a.RecentlyCoordinated && b.config.MinRequests > 0 && float64(b.rolling.sum.failed) >= .5*float64(b.rolling.sum.ok+b.rolling.sum.failed) {
+				a.RecentlyCoordinated = false
 			}
 			return a
 		}}},
-		{"the ratio of a cluster without one", byDo, wrong{hear: func(_ *Breaker, a model.Advice) model.Advice { a.Lately = true; return a }}},
+		{"the ratio of a cluster without one", byDo, wrong{hear: func(_ *Breaker, a model.Advice) model.Advice { a.RecentlyCoordinated = true; return a }}},
 		{"not wary", byDo, wrong{before: func(b *Breaker, _ time.Duration) { b.wary = false }}},
 		{"wary for ever", byDo, wrong{after: func(b *Breaker, _ model.Outcome, was Breaker) { b.wary = was.wary }}},
 		{"probes are never given up", byDo, wrong{before: func(b *Breaker, now time.Duration) { b.probeAt = now }}},
@@ -141,9 +141,9 @@ func TestFaultsAreFound(t *testing.T) {
 			}
 			return tk, ok
 		}}},
-		{"advice leaves the machine as it is", byDo, wrong{hear: func(b *Breaker, a model.Advice) model.Advice { a.Era = b.era; return a }}},
+		{"advice leaves the machine as it is", byDo, wrong{hear: func(b *Breaker, a model.Advice) model.Advice { a.Generation = b.era; return a }}},
 		{"the machine works under advice", byDo, wrong{hear: func(_ *Breaker, a model.Advice) model.Advice {
-			return model.Advice{Phi: model.PhiFull, Lately: a.Lately, Era: a.Era}
+			return model.Advice{AdmitRatio: model.AdmitAll, RecentlyCoordinated: a.RecentlyCoordinated, Generation: a.Generation}
 		}}},
 		{"outcomes under advice count", byDo, wrong{end: func(b *Breaker, tk Ticket, o model.Outcome) (Ticket, model.Outcome) {
 			if tk.generation == 0 {

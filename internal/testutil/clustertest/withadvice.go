@@ -17,7 +17,7 @@ func WithAdvice(s *upstream.Service, all map[string]model.Advice, look func()) {
 		held = true
 		for endpoint, a := range all {
 			is := s.Endpoint(endpoint).Advice()
-			held = held && is.Mode == a.Mode && is.Until == a.Until && is.Avoid == a.Avoid
+			held = held && is.Mode == a.Mode && is.PushbackUntil == a.PushbackUntil && is.Eject == a.Eject
 		}
 	}
 }

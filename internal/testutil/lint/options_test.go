@@ -41,7 +41,7 @@ var options = []struct {
 	{"breaker.Config", map[string][]string{
 		"Window":              {"internal/model DefaultBreakerWindow"},
 		"MinRequests":         {"internal/model DefaultMinRequests"},
-		"FailureRatio":        {"internal/model DefaultFailureRatio", "breaker ownPath"},
+		"FailureRatio":        {"internal/model DefaultFailureRatio", "breaker coordinatedFailureRatio"},
 		"ConsecutiveFailures": {"internal/model DefaultConsecutiveFailures"},
 		"OpenTimeout":         {"internal/model DefaultOpenTimeout"},
 	}},

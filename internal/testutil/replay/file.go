@@ -8,7 +8,7 @@ import (
 	"io"
 )
 
-const version = 5 // raised whenever the fields of Call, or of a type in it, change
+const version = 6 // raised whenever the fields of Call, or of a type in it, change
 
 // head is the first line of a written tape. Each further line is a Call.
 type head struct {

@@ -66,7 +66,7 @@ func TestSimulatedRunReplays(t *testing.T) {
 			}
 			decided += len(c.Decisions)
 			for _, a := range c.Advice {
-				if a.Phi < model.PhiFull {
+				if a.AdmitRatio < model.AdmitAll {
 					throttled++
 				}
 			}
@@ -83,9 +83,9 @@ func TestTapeIsACopy(t *testing.T) {
 	n := member.New("self", 7)
 	n.Listen(&tape)
 	n.SetMembers(member.NewRoster([]string{"self", "other"}))
-	samples := []member.Samples{{Service: "svc", Endpoints: []model.Sample{{Endpoint: "e", Phi: model.PhiFull, Totals: model.Totals{Demand: 1, OK: 1}}}}}
+	samples := []member.Samples{{Service: "svc", Endpoints: []model.Sample{{Endpoint: "e", AdmitRatio: model.AdmitAll, Totals: model.Totals{Demand: 1, OK: 1}}}}}
 	n.Tick(time.Hour, samples, 200)
-	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{Origin: wire.Origin{Member: "other", Seq: 1}, Rows: []wire.VerdictRow{{Service: "svc", Endpoint: "e", State: wire.Throttled, Phi: model.PhiOf(.25), Mode: coord.RetryNone, Outcomes: 10, Failures: 9, Reporters: 3}}})
+	data, err := wire.AppendVerdicts(nil, &wire.Verdicts{Origin: wire.Origin{Member: "other", Seq: 1}, Rows: []wire.VerdictRow{{Service: "svc", Endpoint: "e", State: wire.Throttled, Phi: model.RatioOf(.25), Mode: coord.RetryNone, Outcomes: 10, Failures: 9, Reporters: 3}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,14 +129,14 @@ func TestFullTape(t *testing.T) {
 
 func TestReadTapeErrors(t *testing.T) {
 	const (
-		head    = `{"tape":5,"name":"self","incarnation":1,"calls":1}`
+		head    = `{"tape":6,"name":"self","incarnation":1,"calls":1}`
 		members = `{"do":"members","names":["self"]}`
 	)
 	for _, c := range []struct{ name, file, want string }{
 		{"empty", "", "first line"},
 		{"no tape", "once upon a time", "first line"},
-		{"an older one", `{"tape":1,"name":"self","incarnation":1,"calls":0}`, "version 1; this build reads version 5"},
-		{"a newer one", `{"tape":6,"name":"self","incarnation":1,"calls":0}`, "version 6; this build reads version 5"},
+		{"an older one", `{"tape":1,"name":"self","incarnation":1,"calls":0}`, "version 1; this build reads version 6"},
+		{"a newer one", `{"tape":7,"name":"self","incarnation":1,"calls":0}`, "version 7; this build reads version 6"},
 		{"cut between lines", head + "\n", "after 0 calls of 1: unexpected EOF"},
 		{"cut within a line", head + "\n" + members[:20], "after 0 calls of 1: unexpected EOF"},
 		{"too much", head + "\n" + members + "\n" + members, "after 1 calls of 1: the tape is too long"},
@@ -173,7 +173,7 @@ func FuzzReadTape(f *testing.F) {
 		tape.Calls = tape.Calls[:min(len(tape.Calls), 12)]
 		f.Add(written(f, tape))
 	}
-	f.Add([]byte(`{"tape":5,"name":"self","incarnation":1,"calls":1}` + "\n" + `{"do":"members"}`))
+	f.Add([]byte(`{"tape":6,"name":"self","incarnation":1,"calls":1}` + "\n" + `{"do":"members"}`))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		tape, err := replay.Read(bytes.NewReader(file))
 		if err != nil {

@@ -52,7 +52,7 @@ type Attempt struct {
 	advice      *model.Advice // under which it was sent
 	pass        Pass          // nil if the state machine is bypassed
 	counts      upstream.Attempt
-	limit       Wait
+	limit       TimeLimit
 	slot        limiter.Permit
 }
 
@@ -69,7 +69,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	if (t.Nested() || r.nesting.slots.Load() != 0) && at.beginNested(ctx) {
 		return nil
 	}
-	if n != 1 || !a.Told && a.Phi < model.PhiFull || a.Outage.State != model.NoOutage {
+	if n != 1 || !a.Advisory && a.AdmitRatio < model.AdmitAll || a.Outage.State != model.NoOutage {
 		if refusal = at.admit(); refusal != nil {
 			return at.refused(ctx, refusal)
 		}
@@ -78,7 +78,7 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	at.Start = clock.Now()
 	var counted bool
 	if at.Ahead == 0 { // the fast path checks no limit, so it would overtake waiting calls
-		at.slot, counted = at.record.Shared.Counted(at.Start)
+		at.slot, counted = at.record.Shared.AcquireFast(at.Start)
 	}
 	if !counted && !longLived(at.terms) {
 		if refusal = at.acquireSlot(); refusal != nil {
@@ -92,25 +92,25 @@ func (at *Attempt) Begin(ctx context.Context, t *attempts.Terms, r *Record, n in
 	procpause.RecordCall(at.Start)
 	shared := at.record.Shared
 	at.Probe = at.Probe || probe || at.shared && a.Outage.Down()
-	if at.restricted = at.Probe || !shared.Calm() || a.Phi < model.PhiFull || a.Outage.State != model.NoOutage; at.restricted {
+	if at.restricted = at.Probe || !shared.LimiterHealthy() || a.AdmitRatio < model.AdmitAll || a.Outage.State != model.NoOutage; at.restricted {
 		at.beginNesting()
 	} else if r.nesting.slots.Load() != 0 {
 		r.nesting.slots.Store(0)
 	}
-	shared.Untimed(!at.limit.Own)
+	shared.SetUntimed(!at.limit.Configured)
 	if n = int(at.n); at.Resent {
 		n = 2
 	} else if at.Queued {
 		n = 0
 	}
 	if at.wouldReject {
-		at.counts = shared.SendSpared(at.advice, at.class(), at.limit.reported(), n, Spread(at.Start))
+		at.counts = shared.SendWouldReject(at.advice, at.class(), at.limit.reported(), n, Spread(at.Start))
 	} else {
 		at.counts = shared.SendClassed(at.advice, at.class(), at.limit.reported(), n, Spread(at.Start))
 	}
 	if longLived(at.terms) {
-		at.counts = at.counts.Patient()
-		at.record.Shared.Leave(at.slot)
+		at.counts = at.counts.LongLived()
+		at.record.Shared.Cancel(at.slot)
 		at.slot = 0
 	}
 	return nil
@@ -125,7 +125,7 @@ func (at *Attempt) beginNested(ctx context.Context) bool {
 	at.limit.set(ctx, at.terms, time.Duration(at.record.Timeout.Load()))
 	at.counts = at.record.Shared.SendClassed(at.advice, at.class(), at.limit.reported(), 0, Spread(at.Start))
 	if longLived(at.terms) {
-		at.counts = at.counts.Patient()
+		at.counts = at.counts.LongLived()
 	}
 	return true
 }
@@ -139,33 +139,33 @@ func (at *Attempt) class() criticality.Class {
 }
 
 // set computes the time limit of an attempt. configured is the AttemptTimeout of its breaker.
-func (w *Wait) set(ctx context.Context, t *attempts.Terms, configured time.Duration) {
+func (w *TimeLimit) set(ctx context.Context, t *attempts.Terms, configured time.Duration) {
 	if own := t.AttemptTimeout(configured); own > 0 {
-		w.Timeout, w.Patience, w.Own = own, own, true
+		w.Timeout, w.CallerTimeout, w.Configured = own, own, true
 	} else if deadline, ok := ctx.Deadline(); ok {
 		*w = limitFromDeadline(deadline, t)
 	} else {
-		w.Timeout, w.Unsaid = coord.DefaultAttemptTimeout, true
+		w.Timeout, w.Unset = coord.DefaultAttemptTimeout, true
 	}
 }
 
 // limitFromDeadline returns the TimeLimit of an attempt that only its caller's deadline ends.
-func limitFromDeadline(deadline time.Time, t *attempts.Terms) Wait {
+func limitFromDeadline(deadline time.Time, t *attempts.Terms) TimeLimit {
 	left := time.Until(deadline)
 	own, _ := t.EnclosingAttempt()
 	client := t.IsClientDeadline(deadline)
 	// If the enclosing attempt has only just begun, this call is all of it and inherits its
 	// timeout.
 	if own > 0 && left > own-min(own/10, 100*time.Millisecond) {
-		return Wait{Timeout: own, Own: true, Patience: own}
+		return TimeLimit{Timeout: own, Configured: true, CallerTimeout: own}
 	}
 	left = max(left, 100*time.Millisecond)
-	return Wait{Timeout: min(left, 10*time.Second), Cancelled: client, Unsaid: client, Patience: left}
+	return TimeLimit{Timeout: min(left, 10*time.Second), Cancelled: client, Unset: client, CallerTimeout: left}
 }
 
 // reported returns the timeout against which an outcome counts as slow. A deadline that a client
 // chose for its own request is not trusted for that.
-func (w *Wait) reported() time.Duration {
+func (w *TimeLimit) reported() time.Duration {
 	if w.Cancelled {
 		return coord.DefaultAttemptTimeout
 	}
@@ -179,37 +179,37 @@ func (at *Attempt) admit() error {
 	random := rand.Uint32()
 	gate := upstream.Unaffected
 	if a.Outage.State != model.NoOutage {
-		gate = r.Shared.Gate(clock.Now(), a, upstream.Asker{Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Resent: at.Resent, Renews: at.terms.ByTransport() || r.stalled.Load(), Spread: random})
+		gate = r.Shared.Gate(clock.Now(), a, upstream.Request{Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Resent: at.Resent, Renews: at.terms.ByTransport() || r.stalled.Load(), Spread: random})
 	}
 	switch at.shared = gate == upstream.AsProbe; {
 	case at.shared:
 		return nil
-	case n == 0 && gate == upstream.Unaffected && a.Mode != coord.RetryNone && (a.Told || a.Phi == model.PhiFull):
+	case n == 0 && gate == upstream.Unaffected && a.Mode != coord.RetryNone && (a.Advisory || a.AdmitRatio == model.AdmitAll):
 		return nil // spillover is not a retry, so it is allowed even if retries are off
-	case n != 1 && a.Retries():
+	case n != 1 && a.AllowsRetries():
 		return nil
 	case n != 1:
-		r.Shared.Held()
-		return r.Dimmed(a, class, true)
+		r.Shared.RetryRefused()
+		return r.ThrottleError(a, class, true)
 	}
-	if gate == upstream.Unaffected && (a.Told || a.Phi == model.PhiFull || r.Shared.Lets(a, class, at.terms.UserHash(), random)) {
+	if gate == upstream.Unaffected && (a.Advisory || a.AdmitRatio == model.AdmitAll || r.Shared.AdmitClass(a, class, at.terms.UserHash(), random)) {
 		return nil
 	}
 	if !at.Queued {
 		r.Shared.Refused(class, random>>16)
 	}
-	return r.Dimmed(a, class, false)
+	return r.ThrottleError(a, class, false)
 }
 
 // acquireSlot takes a slot of the concurrency limit, or returns the refusal if none is free.
 func (at *Attempt) acquireSlot() error {
 	r, n, now := at.record, at.n, at.Start
-	as := upstream.Asker{Turn: at.terms.UserHash(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Probe: at.shared, Ahead: int(at.Ahead), Only: (r.OnlyOne.Load() || r.Standalone) && !r.abandoned(), Lenient: r.Standalone, Timeout: at.limit.Patience, Chosen: at.limit.Cancelled, Unsaid: at.limit.Unsaid, Spread: Spread(now)}
+	as := upstream.Request{UserHash: at.terms.UserHash(), Retry: n > 1, Diverted: n == 0, Queued: at.Queued, Probe: at.shared, Ahead: int(at.Ahead), OnlyEndpoint: (r.OnlyEndpoint.Load() || r.Standalone) && !r.abandoned(), Lenient: r.Standalone, Timeout: at.limit.CallerTimeout, TimeoutFromClient: at.limit.Cancelled, TimeoutUnset: at.limit.Unset, Spread: Spread(now)}
 	if n <= 1 {
 		as.Class = at.terms.Priority.Class
 	}
 	var refusal limiter.Refusal
-	switch at.slot, refusal = r.Shared.Enter(now, at.advice, as); {
+	switch at.slot, refusal = r.Shared.Acquire(now, at.advice, as); {
 	case refusal == limiter.None:
 		return nil
 	case r.Service != nil && at.terms.Permits(r.Service, now): // outer attempts at two endpoints would wait for each other's slots
@@ -220,9 +220,9 @@ func (at *Attempt) acquireSlot() error {
 	case n == 1 && !at.Queued:
 		r.Shared.Refused(as.Class, Spread(now))
 	case n > 1:
-		r.Shared.Held()
+		r.Shared.RetryRefused()
 	}
-	return r.Crowded(now, refusal == limiter.Spike, n > 1)
+	return r.LimitError(now, refusal == limiter.Spike, n > 1)
 }
 
 // Reject counts a first attempt that a wait queue refuses with err, as if the breaker had rejected
@@ -236,7 +236,7 @@ func (r *Record) Reject(ctx context.Context, t *attempts.Terms, err error) {
 // counts the refusal, and returns err.
 func (at *Attempt) rejectedByBreaker(err error) error {
 	shared := at.record.Shared
-	shared.Leave(at.slot)
+	shared.Cancel(at.slot)
 	if at.n == 1 && !at.Queued {
 		shared.RefusedByBreaker(at.class(), Spread(at.Start))
 	}
@@ -278,7 +278,7 @@ func (at *Attempt) Context(ctx context.Context) context.Context {
 const renewInterval = time.Second
 
 func (at *Attempt) marked(ctx context.Context) context.Context {
-	if r := at.record; at.Probe || r.Shared.Window(at.Start).Unresponsive {
+	if r := at.record; at.Probe || r.Shared.LimiterState(at.Start).Unresponsive {
 		last := r.renewedAt.Load()
 		if (last == 0 || at.Start-time.Duration(last) >= renewInterval) && r.renewedAt.CompareAndSwap(last, int64(at.Start)) {
 			ctx = attempts.WithRenew(ctx)
@@ -327,13 +327,13 @@ func (at *Attempt) End(ctx context.Context, err error) {
 	at.counted = true
 	at.record.Streak.Add(model.Success)
 	at.counts.End(model.Success, at.Took)
-	if shared := at.record.Shared; !shared.EndedWell(at.slot, at.Took) {
-		shared.Over(at.Ended, at.slot, model.Success, at.Took, at.limit.Known())
+	if shared := at.record.Shared; !shared.ReleaseFast(at.slot, at.Took) {
+		shared.Release(at.Ended, at.slot, model.Success, at.Took, at.limit.Known())
 	}
 	if at.pass != nil {
 		at.pass.Succeeded(Spread(at.Start))
 	}
-	at.record.GivenUp.Succeeded(at.Ended)
+	at.record.Responses.Succeeded(at.Ended)
 	if !at.record.Latency.Warm() || Spread(at.Start)&15 == 0 {
 		at.recordLatency(ctx, took)
 	}
@@ -356,18 +356,18 @@ func (at *Attempt) judge(ctx context.Context, err error) {
 		return
 	}
 	took := at.Took
-	e := Ending{Err: err, Took: took, Stood: paused, Wait: at.limit, SlowFrom: at.advice.SlowFrom, Request: request}
+	e := Ending{Err: err, Took: took, Paused: paused, Limit: at.limit, SlowFrom: at.advice.SlowFrom, Request: request}
 	if err != nil {
 		e.inspectCaller(ctx, at.terms)
 	}
 	o := r.Judge(e)
-	if at.Outcome = o; at.Own == nil && o != model.Success && o != model.Neutral && at.limit.Unsaid && !at.limit.Cancelled {
+	if at.Outcome = o; at.Own == nil && o != model.Success && o != model.Neutral && at.limit.Unset && !at.limit.Cancelled {
 		r.recordUntimedFailure(now, took, e.Ended, o == model.Slow)
 	}
 	// A gateway timeout close to the caller's deadline comes from that deadline, not from a proxy's
 	// own.
-	if most := at.limit.Patience; o == model.Failure && (most == 0 || took < most-most/4) && attempts.IsGatewayTimeout(err) {
-		r.Shared.CutOff(now, took)
+	if most := at.limit.CallerTimeout; o == model.Failure && (most == 0 || took < most-most/4) && attempts.IsGatewayTimeout(err) {
+		r.Shared.RecordProxyTimeout(now, took)
 	}
 }
 
@@ -402,8 +402,8 @@ func (at *Attempt) count(err error) {
 		}
 	}
 	at.counts.End(o, took)
-	if !r.Shared.EndedWell(at.slot, took) {
-		r.Shared.Over(at.Ended, at.slot, o, took, at.limit.Known())
+	if !r.Shared.ReleaseFast(at.slot, took) {
+		r.Shared.Release(at.Ended, at.slot, o, took, at.limit.Known())
 	}
 	if at.pass != nil {
 		at.pass.End(o, err, at.Ended)
@@ -417,7 +417,7 @@ func (at *Attempt) recordLatency(ctx context.Context, took time.Duration) {
 		return
 	}
 	r.Latency.Add(took)
-	r.GivenUp.Answered(took)
+	r.Responses.AddLatency(took)
 	// Calls that override the timeout say nothing about the configured one.
 	if own := time.Duration(r.Timeout.Load()); own > 0 && own == t.AttemptTimeout(own) {
 		wait := time.Duration(0)

@@ -12,8 +12,8 @@ import (
 type Ending struct {
 	Err      error
 	Took     time.Duration
-	Stood    bool              // this process was paused for most of the attempt
-	Wait     Wait              // how long the attempt was allowed to take
+	Paused   bool              // this process was paused for most of the attempt
+	Limit    TimeLimit         // how long the attempt was allowed to take
 	SlowFrom time.Duration     // of the advice under which it was sent
 	Request  *attempts.Request // the inbound request that it was made for, or nil
 
@@ -24,7 +24,7 @@ type Ending struct {
 	// CallerGone is set if the context has ended, or is so close to its deadline that the server
 	// may have given up. A server that receives the caller's deadline stops slightly early, to
 	// report why it failed.
-	Left bool
+	CallerGone bool
 
 	// HungUp is set if the caller cancelled before its deadline, or reached a deadline that the
 	// client of an inbound request chose. Both are weak evidence about the endpoint, because any
@@ -41,15 +41,15 @@ type Ending struct {
 // inspectCaller fills in the fields that describe the caller. t must be the Terms of ctx.
 func (e *Ending) inspectCaller(ctx context.Context, t *attempts.Terms) {
 	gone := ctx.Err()
-	e.Ended, e.Left = gone != nil, gone != nil
+	e.Ended, e.CallerGone = gone != nil, gone != nil
 	e.Cancelled = e.Ended && !errors.Is(gone, context.DeadlineExceeded)
 	until, limited := ctx.Deadline()
-	if limited && !e.Left {
+	if limited && !e.CallerGone {
 		left := time.Until(until)
 		// Deadlines are propagated in whole milliseconds.
-		e.Left = left <= attempts.Margin(left+e.Took)+time.Millisecond
+		e.CallerGone = left <= attempts.Margin(left+e.Took)+time.Millisecond
 	}
-	if e.Left {
+	if e.CallerGone {
 		e.HungUp = e.Cancelled || limited && t.IsClientDeadline(until)
 		streams := t.Stopwatch != nil && t.Stopwatch.Open.Load()
 		e.GaveUp = !t.LongPoll && (!e.HungUp || !streams && (!e.Cancelled || context.Cause(ctx) == context.Canceled))

@@ -33,7 +33,7 @@ type nesting struct {
 // admitNested reports whether the attempt is made within another one at the same endpoint.
 func (at *Attempt) admitNested(now time.Duration) bool {
 	r, n := at.record, &at.record.nesting
-	if at.advice.Ordered() {
+	if at.advice.Overridden() {
 		return false
 	}
 	if at.terms.Permits(r, now) {
@@ -63,9 +63,9 @@ func (r *Record) MayNest(t *attempts.Terms, now time.Duration) bool {
 func (at *Attempt) beginNesting() {
 	r, a := at.record, at.advice
 	r.nesting.outer.Add(1)
-	w := r.Shared.Window(at.Start)
+	w := r.Shared.LimiterState(at.Start)
 	full := w.Unresponsive || w.Limit > 0 && float64(w.InFlight+1) > w.Limit
-	if full || at.Probe || !a.Told && a.Phi < model.PhiFull || a.Outage.Down() || r.nesting.slots.Load() != 0 {
+	if full || at.Probe || !a.Advisory && a.AdmitRatio < model.AdmitAll || a.Outage.Down() || r.nesting.slots.Load() != 0 {
 		at.permit = attempts.NewPermit(at.terms, r, r.Service, at.Start)
 	}
 }

@@ -39,12 +39,12 @@ type Record struct {
 
 	// OnlyEndpoint is set if no other endpoint could take the calls, and the program has not
 	// configured how long the breaker stays open.
-	OnlyOne atomic.Bool
-	Streak  model.Streak
-	Latency quantile.Median // of the attempts that succeed
-	GivenUp GivenUp
-	Losses  Losses
-	nesting nesting
+	OnlyEndpoint atomic.Bool
+	Streak       model.Streak
+	Latency      quantile.Median // of the attempts that succeed
+	Responses    ResponseTracker
+	Losses       Losses
+	nesting      nesting
 
 	OwnOpenTimeout atomic.Bool // the program has set how long the breaker stays open
 	SingleAttempt  atomic.Bool // the program allows calls only one attempt
@@ -61,7 +61,7 @@ type Record struct {
 
 // Breaker is the interface to the state machine of a circuit breaker.
 type Breaker interface {
-	upstream.Own
+	upstream.LocalBreaker
 
 	// Enter asks the state machine to admit an attempt, and reports whether the attempt is the
 	// probe. The Pass is nil if the state machine is bypassed.
@@ -72,8 +72,8 @@ type Breaker interface {
 
 	// ThrottleError returns the error for an attempt that the advice refuses, and LimitError the
 	// error for one that the concurrency limit refuses.
-	Dimmed(a *model.Advice, c criticality.Class, retry bool) error
-	Crowded(now time.Duration, surge, retry bool) error
+	ThrottleError(a *model.Advice, c criticality.Class, retry bool) error
+	LimitError(now time.Duration, surge, retry bool) error
 
 	// Refused reports a refusal to the hook and to the inbound request, if there is one. timeout is
 	// how long the attempt could have taken.
@@ -87,7 +87,7 @@ type Breaker interface {
 
 	// FailsFast reports whether the breaker was opened by attempts that could not connect, and no
 	// early probe has timed out since. A probe then costs almost nothing.
-	Deserted() bool
+	FailsFast() bool
 
 	// Hasten admits the next call as the probe before OpenTimeout has passed, for callers that have
 	// no other endpoint. It returns false and changes nothing unless the local rules, not advice,
@@ -121,28 +121,30 @@ func (r *Record) Open(shared *upstream.Endpoint, b Breaker) {
 func (r *Record) Advice() *model.Advice { return r.Shared.Advice() }
 
 // LimiterState returns the state of the concurrency limiter.
-func (r *Record) Window() limiter.State { return r.Shared.Window(clock.Now()) }
+func (r *Record) LimiterState() limiter.State { return r.Shared.LimiterState(clock.Now()) }
 
 // Unresponsive reports whether the limiter considers the endpoint unresponsive.
-func (r *Record) Silent() bool { return !r.Shared.Calm() && r.Window().Unresponsive }
+func (r *Record) Unresponsive() bool {
+	return !r.Shared.LimiterHealthy() && r.LimiterState().Unresponsive
+}
 
 // HasCapacity reports whether the concurrency limit would admit one more first attempt or retry.
-func (r *Record) HasRoom(retry bool) bool {
-	return r.Shared.HasRoom(clock.Now(), r.Advice(), upstream.Asker{Retry: retry})
+func (r *Record) HasCapacity(retry bool) bool {
+	return r.Shared.HasCapacity(clock.Now(), r.Advice(), upstream.Request{Retry: retry})
 }
 
 // AcceptsSpillover reports whether the endpoint would admit an attempt that failed or was refused
 // at the caller's preferred endpoint. It counts and reserves nothing.
-func (r *Record) Takes() bool { return r.HasRoom(false) && r.Accepts() }
+func (r *Record) AcceptsSpillover() bool { return r.HasCapacity(false) && r.Accepts() }
 
 // NoRetry returns the error for a retry that the concurrency limit refuses.
-func (r *Record) NoRetry() error { return r.Crowded(clock.Now(), false, true) }
+func (r *Record) NoRetry() error { return r.LimitError(clock.Now(), false, true) }
 
 // probesEarly reports whether a probe of the shared circuit breaker may pass this process's open
 // breaker. It may not if that risks a call that another endpoint would have served.
 func (r *Record) probesEarly(t *attempts.Terms) bool {
 	harmless := r.Unreached() || !r.costlyFailure.Load() && !r.SingleAttempt.Load() && t.Attempts != 1
-	return !r.OwnOpenTimeout.Load() && (r.Service == nil || r.OnlyOne.Load() || harmless)
+	return !r.OwnOpenTimeout.Load() && (r.Service == nil || r.OnlyEndpoint.Load() || harmless)
 }
 
 // Reached records whether an attempt reached the endpoint. It did not if the name does not resolve
@@ -160,7 +162,7 @@ func (r *Record) Unreached() bool { return r.unreachedAt.Load() != 0 }
 
 // RecentlyUnreached is Unreached limited to the last minute. After that the endpoint may be back,
 // and its recovery would go unnoticed if calls kept skipping it.
-func (r *Record) Away() bool {
+func (r *Record) RecentlyUnreached() bool {
 	at := r.unreachedAt.Load()
 	return at != 0 && clock.Now()-time.Duration(at) < time.Minute
 }
@@ -175,15 +177,15 @@ func (r *Record) Clean() bool { return r.Streak.Clean() && !r.Unreached() }
 //
 // After maxCancellations counted cancellations without a response in between, every cancellation
 // counts.
-func (r *Record) SameLeave() bool {
+func (r *Record) DuplicateCancel() bool {
 	if r.abandoned() {
 		return false
 	}
 	last, now := r.cancelledAt.Load(), int64(clock.Now())
-	if last != 0 && now-last < int64(r.GivenUp.Gap()) || !r.cancelledAt.CompareAndSwap(last, now) {
+	if last != 0 && now-last < int64(r.Responses.Gap()) || !r.cancelledAt.CompareAndSwap(last, now) {
 		return true
 	}
-	r.GivenUp.cancellations.Add(1)
+	r.Responses.cancellations.Add(1)
 	return false
 }
 
@@ -192,7 +194,7 @@ func (r *Record) SameLeave() bool {
 const maxCancellations = 3
 
 // abandoned reports whether callers keep cancelling because the endpoint is unresponsive.
-func (r *Record) abandoned() bool { return r.GivenUp.cancellations.Load() >= maxCancellations }
+func (r *Record) abandoned() bool { return r.Responses.cancellations.Load() >= maxCancellations }
 
 // Losses deduplicates lost connections to an endpoint. The zero Losses is ready to use, and safe
 // for concurrent use.

@@ -16,7 +16,7 @@ import (
 // own client may disconnect and so cancel the inbound request. The latter is normal in a chain of
 // services with equal timeouts, because the outer one expires a few milliseconds earlier. If
 // cancellations were ignored, an unresponsive service would leave no evidence.
-type GivenUp struct {
+type ResponseTracker struct {
 	tail          quantile.P95    // of the latency of successful attempts
 	missed        atomic.Uint32   // attempts abandoned since the last success
 	cancellations atomic.Uint32   // distinct cancellations since then; see Record.DuplicateCancel
@@ -29,10 +29,10 @@ type GivenUp struct {
 const successResolution = 10 * time.Millisecond
 
 // AddLatency records the latency of a successful attempt. A sample of the attempts is enough.
-func (g *GivenUp) Answered(took time.Duration) { g.tail.Add(took) }
+func (g *ResponseTracker) AddLatency(took time.Duration) { g.tail.Add(took) }
 
 // Succeeded records that an attempt succeeded at now.
-func (g *GivenUp) Succeeded(now time.Duration) {
+func (g *ResponseTracker) Succeeded(now time.Duration) {
 	if g.missed.Load() != 0 { // the check spares healthy calls the write
 		g.missed.Store(0)
 	}
@@ -47,33 +47,33 @@ func (g *GivenUp) Succeeded(now time.Duration) {
 }
 
 // Tail returns the 95th percentile of the latency of successful attempts, or 0 if that is unknown.
-func (g *GivenUp) Tail() time.Duration { return g.tail.Value() }
+func (g *ResponseTracker) Tail() time.Duration { return g.tail.Value() }
 
 // Gap returns the median time between two successes, or successResolution if that is shorter or
 // unknown.
-func (g *GivenUp) Gap() time.Duration { return max(g.gap.Value(), successResolution) }
+func (g *ResponseTracker) Gap() time.Duration { return max(g.gap.Value(), successResolution) }
 
 // SucceededWithin reports whether an attempt succeeded less than d before now.
-func (g *GivenUp) AnsweredWithin(d, now time.Duration) bool {
+func (g *ResponseTracker) SucceededWithin(d, now time.Duration) bool {
 	last := time.Duration(g.last.Load())
 	return last != 0 && now-last < d
 }
 
 // TimeLimit describes how long an attempt is allowed to take.
-type Wait struct {
-	Timeout   time.Duration // its own timeout, or else the time to the deadline, or else 1 s
-	Patience  time.Duration // how long a response is useful to the caller
-	Own       bool          // the attempt has a timeout of its own
-	Cancelled bool          // it was cancelled early, or a client chose its deadline
-	Unsaid    bool          // there is no deadline, or a client chose it
+type TimeLimit struct {
+	Timeout       time.Duration // its own timeout, or else the time to the deadline, or else 1 s
+	CallerTimeout time.Duration // how long a response is useful to the caller
+	Configured    bool          // the attempt has a timeout of its own
+	Cancelled     bool          // it was cancelled early, or a client chose its deadline
+	Unset         bool          // there is no deadline, or a client chose it
 }
 
 // Known returns CallerTimeout, or 0 if the program has not set it.
-func (w *Wait) Known() time.Duration {
-	if w.Unsaid {
+func (w *TimeLimit) Known() time.Duration {
+	if w.Unset {
 		return 0
 	}
-	return w.Patience
+	return w.CallerTimeout
 }
 
 // maxMissed is how many consecutive attempts may be abandoned before they count as evidence, even
@@ -90,18 +90,18 @@ const maxMissed = 20
 //
 // Until the latency is known, the threshold is half of the allowed time. The whole of it would not
 // work: it is usually the time left until the deadline.
-func (g *GivenUp) Overdue(now, took, thr time.Duration, w Wait) bool {
+func (g *ResponseTracker) Overdue(now, took, thr time.Duration, w TimeLimit) bool {
 	long := max(thr, 2*g.tail.Value())
 	switch {
-	case long == 0 && !w.Own && w.Cancelled:
+	case long == 0 && !w.Configured && w.Cancelled:
 		long = math.MaxInt64 // there is no basis for a threshold
 	case long == 0:
 		long = w.Timeout / 2
-	case w.Own:
+	case w.Configured:
 		long = min(long, w.Timeout-w.Timeout/5) // it was about to time out
 	}
 	some := w.Timeout / 2 // some responses should have arrived by then
-	if !w.Own && w.Cancelled {
+	if !w.Configured && w.Cancelled {
 		some = max(some, g.tail.Value()/2) // the time allowed is only a guess
 	}
 	if tail := g.tail.Value(); tail > 0 { // nearly all responses arrive sooner

@@ -20,14 +20,14 @@ func TestCancelledWhileOthersSucceed(t *testing.T) {
 		{now - took/2, false, true},
 		{2 * now, true, true}, // by another clock
 	} {
-		var g GivenUp
+		var g ResponseTracker
 		for range 200 {
-			g.Answered(usual)
+			g.AddLatency(usual)
 		}
 		if tc.answered > 0 {
 			g.Succeeded(tc.answered)
 		}
-		if overdue := g.Overdue(now, took, 0, Wait{Timeout: time.Second, Cancelled: tc.cancelled}); overdue != tc.overdue {
+		if overdue := g.Overdue(now, took, 0, TimeLimit{Timeout: time.Second, Cancelled: tc.cancelled}); overdue != tc.overdue {
 			t.Errorf("%+v: overdue %v", tc, overdue)
 		}
 	}
@@ -37,10 +37,10 @@ func TestCancelledWhileOthersSucceed(t *testing.T) {
 // latency, as at an overloaded server, are evidence only in a long streak.
 func TestStreakOfAbandonedAttempts(t *testing.T) {
 	const usual, patience = 200 * time.Millisecond, 230 * time.Millisecond
-	for _, w := range []Wait{{Timeout: time.Second, Own: true, Cancelled: true}, {Timeout: time.Second, Cancelled: true}, {Timeout: time.Second}} {
-		var g GivenUp
+	for _, w := range []TimeLimit{{Timeout: time.Second, Configured: true, Cancelled: true}, {Timeout: time.Second, Cancelled: true}, {Timeout: time.Second}} {
+		var g ResponseTracker
 		for range 200 {
-			g.Answered(usual)
+			g.AddLatency(usual)
 		}
 		for i := range 2 * maxMissed {
 			if overdue := g.Overdue(time.Duration(i)*time.Second, patience, 0, w); overdue != (i >= maxMissed) {

@@ -29,7 +29,7 @@ func (r *Record) recordUntimedFailure(now, took time.Duration, left, timedOut bo
 	h := syncutil.LoadOrInit(&r.untimed)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if r.GivenUp.AnsweredWithin(now-h.at, now) {
+	if r.Responses.SucceededWithin(now-h.at, now) {
 		h.short = 0
 	}
 	if h.short, h.at = h.short+1, now; left && took >= minHang {
@@ -43,7 +43,7 @@ func (r *Record) recordUntimedFailure(now, took time.Duration, left, timedOut bo
 // ExpectedHang estimates from earlier attempts how long an attempt without a configured timeout
 // would block if it got no response. The function that makes the attempt may have a timeout of its
 // own. The result is 0 while such attempts end soon anyway, and math.MaxInt64 if no bound is known.
-func (r *Record) Hangs() time.Duration {
+func (r *Record) ExpectedHang() time.Duration {
 	h, now := r.untimed.Load(), clock.Now()
 	if h == nil {
 		return math.MaxInt64
@@ -51,7 +51,7 @@ func (r *Record) Hangs() time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
-	case h.short >= shortStreak && !r.GivenUp.AnsweredWithin(now-h.at, now):
+	case h.short >= shortStreak && !r.Responses.SucceededWithin(now-h.at, now):
 		return 0
 	case h.timeout > 0 && now-h.timeoutAt < observedTimeoutTTL:
 		return h.timeout

@@ -23,7 +23,7 @@ type Link interface {
 	Siblings() bool
 	Inbox() <-chan *switchover.Message
 	Send(switchover.Send)
-	Orders(endpoint string) model.Orders
+	Orders(endpoint string) model.Overrides
 	Publish(model.Active) // for the console and the metrics
 	Logger() monitor.Logger
 	Close()

@@ -34,10 +34,10 @@ func Share(key []byte) {
 }
 
 // Of returns the hash of a user at the given time.
-func Of(user string, at time.Time) criticality.Turn {
+func Of(user string, at time.Time) criticality.UserHash {
 	b := make([]byte, 0, 128)
 	b = append(b, hashKey.Load()[:]...)
 	b = binary.BigEndian.AppendUint64(b, uint64(at.Unix()/int64(rotationPeriod/time.Second)))
 	sum := sha256.Sum256(append(b, user...))
-	return criticality.DrawnTurn(binary.BigEndian.Uint32(sum[:]))
+	return criticality.UserHashOf(binary.BigEndian.Uint32(sum[:]))
 }

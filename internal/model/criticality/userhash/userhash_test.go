@@ -16,7 +16,7 @@ func TestHashIsKeyed(t *testing.T) {
 	t.Cleanup(func() { Share([]byte("of the other tests")) })
 	at := time.Date(2030, 5, 6, 7, 0, 0, 0, time.UTC)
 	const users = 2000
-	with := func(key byte, at time.Time) (all []criticality.Turn) {
+	with := func(key byte, at time.Time) (all []criticality.UserHash) {
 		Share(bytes.Repeat([]byte{key}, 32))
 		for i := range users {
 			all = append(all, Of(fmt.Sprint("user ", i), at))
@@ -24,9 +24,9 @@ func TestHashIsKeyed(t *testing.T) {
 		return all
 	}
 	first := with(1, at)
-	early := func(all []criticality.Turn) (n int) { // of the users who come among the first tenth with the first key
+	early := func(all []criticality.UserHash) (n int) { // of the users who come among the first tenth with the first key
 		for i := range all {
-			if first[i] <= criticality.Turn(model.PhiFull/10) && all[i] <= criticality.Turn(model.PhiFull/10) {
+			if first[i] <= criticality.UserHash(model.AdmitAll/10) && all[i] <= criticality.UserHash(model.AdmitAll/10) {
 				n++
 			}
 		}

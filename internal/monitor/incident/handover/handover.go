@@ -24,7 +24,7 @@ const (
 // ones, or corrupt the output in which it is printed.
 func Read(b []byte, now time.Time) *incident.Record {
 	var r incident.Record
-	if len(b) > incident.MaxHanded || json.Unmarshal(b, &r) != nil || r.Version < 1 || r.Version > incident.Version {
+	if len(b) > incident.MaxHandoverBytes || json.Unmarshal(b, &r) != nil || r.Version < 1 || r.Version > incident.Version {
 		return nil
 	}
 	r.Began, r.Ended, r.Course = r.Began.UTC(), r.Ended.UTC(), nil

@@ -18,14 +18,14 @@ var start = time.Date(2026, 3, 1, 2, 0, 0, 0, time.UTC)
 
 // handed is a record in which every field is set.
 func handed() *incident.Record {
-	s := incident.Seen{Shadow: true, Breaker: "closed", Advice: &model.Advice{
-		Phi: model.PhiOf(.1), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "a", Failures: 41},
+	s := incident.Observation{Shadow: true, Breaker: "closed", Advice: &model.Advice{
+		AdmitRatio: model.RatioOf(.1), Mode: coord.RetryNone, Source: model.SourceCluster, Evidence: model.Evidence{Steward: "a", Failures: 41},
 		Override: &model.Override{Kind: model.ForceOpen, Author: "ann", Reason: "line\nbreak"},
 	}}
-	s.Demand, s.Refused, s.FailSlow, s.Held = 40, 36, 4, 4
+	s.Demand, s.Refused, s.FailSlow, s.Suppressed = 40, 36, 4, 4
 	tracker := incident.New(start, incident.Counters{})
 	tracker.Tick(start.Add(time.Second), &s)
-	s.Advice, s.Demand, s.OK = &model.Advice{Phi: model.PhiFull}, 50, 10
+	s.Advice, s.Demand, s.OK = &model.Advice{AdmitRatio: model.AdmitAll}, 50, 10
 	tracker.Tick(start.Add(1250*time.Millisecond), &s)
 	r := tracker.Tick(start.Add(time.Minute), &s)
 	r.ID, r.Member, r.Zone, r.Service, r.Endpoint = "m/1", "m", "z", "payments", "eu"
@@ -41,7 +41,7 @@ func TestHandOver(t *testing.T) {
 	if got := Read(r.Hand(), r.Ended); got == nil || !reflect.DeepEqual(*got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
-	r.Override = strings.Repeat("x", incident.MaxHanded)
+	r.Override = strings.Repeat("x", incident.MaxHandoverBytes)
 	if r.Hand() != nil {
 		t.Error("a record that is too large is handed over")
 	}

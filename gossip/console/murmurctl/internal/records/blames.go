@@ -25,7 +25,7 @@ func parseBlames(text string) (all []model.Blame, err error) {
 				rest = rest[len(quoted):]
 			} else {
 				end := strings.Index(rest, " (")
-				if next := strings.Index(rest, model.Calls); next >= 0 && next < end {
+				if next := strings.Index(rest, model.ChainSeparator); next >= 0 && next < end {
 					end = next
 				}
 				if end < 0 {
@@ -36,7 +36,7 @@ func parseBlames(text string) (all []model.Blame, err error) {
 				}
 			}
 			b.Services = append(b.Services, name)
-			rest, more = strings.CutPrefix(rest, model.Calls)
+			rest, more = strings.CutPrefix(rest, model.ChainSeparator)
 		}
 		count, after, found := strings.Cut(rest, ")")
 		if b.Answers, err = strconv.ParseUint(strings.TrimPrefix(count, " ("), 10, 64); err != nil || !found {

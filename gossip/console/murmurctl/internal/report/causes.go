@@ -16,7 +16,7 @@ func (x *Incident) causeParagraph() string {
 	responses, sum := map[string]uint64{}, uint64(0)
 	for i := range x.Records {
 		for _, b := range x.Records[i].Because {
-			responses[textutil.Printable(causechain.Told(b.Services))] += b.Answers
+			responses[textutil.Printable(causechain.Clause(b.Services))] += b.Answers
 			sum += b.Answers
 		}
 	}

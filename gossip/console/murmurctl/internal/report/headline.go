@@ -22,7 +22,7 @@ func (x *Incident) Headline() string {
 	}
 	if summary := x.summary(); summary != "" {
 		if because != nil {
-			summary += monitor.Why(true, because, "")
+			summary += monitor.CauseSuffix(true, because, "")
 		}
 		return textutil.Printable(summary + " (" + lasted + ")")
 	}
@@ -30,10 +30,10 @@ func (x *Incident) Headline() string {
 	// Records of earlier releases have no summary, so the fault is inferred from their evidence.
 	fault := x.fault()
 	at := x.endpoints(func(r *gossip.Incident) bool { return fault == model.FaultNone || faultOf(r) == fault })
-	state, where, pod := monitor.Does(fault), "", ""
+	state, where, pod := monitor.FaultPhrase(fault), "", ""
 	switch {
 	case because != nil:
-		state = monitor.Does(model.FaultFails)
+		state = monitor.FaultPhrase(model.FaultFails)
 	case len(at) > 1:
 		where = fmt.Sprintf(" on %d pods", len(at))
 	case x.firstEjection() != nil:
@@ -44,7 +44,7 @@ func (x *Incident) Headline() string {
 	if fault == model.FaultNone && because == nil {
 		return textutil.Printable(x.Service + " was restricted" + where + " for " + lasted)
 	}
-	return textutil.Printable(x.Service + " was" + strings.TrimPrefix(state, "is") + where + " for " + lasted + monitor.Why(because != nil, because, pod))
+	return textutil.Printable(x.Service + " was" + strings.TrimPrefix(state, "is") + where + " for " + lasted + monitor.CauseSuffix(because != nil, because, pod))
 }
 
 // fault returns the fault that accounts for the most calls that failed, were rejected, or would
@@ -87,10 +87,10 @@ func (x *Incident) rootCause() []string {
 	names, failed := map[string]uint64{}, x.Enforcing.Failed+x.Shadow.Failed
 	for i := range x.Records {
 		for _, b := range x.Records[i].Because {
-			names[strings.Join(b.Services, model.Calls)] += b.Answers
+			names[strings.Join(b.Services, model.ChainSeparator)] += b.Answers
 		}
 	}
-	return monitor.Agreed(names, max(3, failed/4))
+	return monitor.AgreedChain(names, max(3, failed/4))
 }
 
 // endpoints returns the sorted endpoint names of the matching records.
