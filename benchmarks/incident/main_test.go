@@ -123,7 +123,7 @@ func TestBadFlags(t *testing.T) {
 	if err := run(t.Context(), []string{"-protocol", "carrier-pigeon"}, io.Discard, io.Discard); err == nil {
 		t.Error("the protocol is accepted")
 	}
-	if err := run(t.Context(), []string{"-scenario", "S1,P1"}, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), "a run of their own") {
+	if err := run(t.Context(), []string{"-scenario", "S1,P1"}, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), "a separate run") {
 		t.Errorf("pods and servers in one run: %v", err)
 	}
 	if err := run(t.Context(), []string{"-scenario", "F1r", "-members", "1"}, io.Discard, io.Discard); err == nil || !strings.Contains(err.Error(), "one in each zone") {

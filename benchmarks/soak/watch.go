@@ -38,7 +38,9 @@ func soak(ctx context.Context, s settings, log io.Writer) (*summary, error) {
 		f.watch(watching)
 	}()
 	sum := &summary{Seed: s.seed, Members: s.members, For: s.duration.Seconds()}
-	err = f.runFaults(ctx, sum)
+	if err = f.runFaults(ctx, sum); err != nil {
+		err = fmt.Errorf("interrupted: %w", err)
+	}
 	stop()
 	<-done
 	if closed := f.close(); closed != nil {
