@@ -27,51 +27,55 @@ const (
 
 // Evidence holds the observations on which a decision is based.
 //
-//	Steward   string        // who decided; "" for this member
-//	State     string        // closed, not-load or dim
-//	Reporters int           // members whose reports were heard
-//	Failures  uint64        // failed attempts in the window
-//	Silent    uint64        // of Failures, those that got no answer in time
-//	Outcomes  uint64        // attempts that ended in the window
-//	Window    time.Duration // the span that Failures and Outcomes cover
-//	Latency   time.Duration // mean latency of the successes in the window
-//	Baseline  time.Duration // the healthy mean latency (L0)
-//	Demand    float64       // first tries wanted per second, cluster-wide
+//	Steward   string        // the aggregator that decided; "" for this process
+//	State     string        // closed, not-load (failures not caused by load) or dim (throttled)
+//	Reporters int           // members whose reports were received
+//	Failures  uint64        // failed attempts
+//	Silent    uint64        // unresponsive: the Failures that got no response in time
+//	Outcomes  uint64        // completed attempts
+//	Window    time.Duration // length of the rolling window
+//	Latency   time.Duration // mean latency of the successes
+//	Baseline  time.Duration // mean latency while the endpoint is healthy
+//	Demand    float64       // first attempts offered per second, cluster-wide
 type Evidence = model.Evidence
 
 // Grant is the number of retries that each first attempt to an endpoint earned. It occurs only in
 // the records of earlier releases, and is otherwise zero.
 //
-//	Retries  float64       // that a first try may earn; a budget may have a limit of its own
-//	Evidence Evidence      // what that rests on
-//	Age      time.Duration // of the evidence
+//	Retries  float64       // retries earned per first attempt; a budget may cap it
+//	Evidence Evidence      // what the grant is based on
+//	Age      time.Duration // age of the evidence
 type Grant = model.Grant
 
 // Avoidance describes an ejection by outlier detection: first attempts skip the endpoint because
 // others in its tier perform much better. A few probes still go there, to detect its recovery. The
 // zero Avoidance means that the endpoint is not ejected. String describes it in a sentence.
 //
-//	Share    float64       // of its first attempts that go to the others
-//	Fault    Fault         // what is wrong with it
-//	Source   Source        // the cluster, or local if only this process avoids it
-//	Age      time.Duration // since when
-//	Evidence Evidence      // what that rests on, if the cluster has decided it
+//	Share    float64       // fraction of its first attempts sent to siblings
+//	Fault    Fault         // why it is ejected
+//	Source   Source        // the cluster, or local if only this process ejects it
+//	Age      time.Duration // time since the ejection
+//	Evidence Evidence      // set if the cluster decided the ejection
 type Avoidance = model.Avoidance
 
 // Speed holds the recent and the usual latency of an endpoint's successful attempts, from the
 // reports of all members. The zero Speed means unknown. String describes it in words.
 //
-//	Lately  time.Duration // in the last half second with any
-//	Usually time.Duration // while all is well
+//	Lately  time.Duration // recent latency: in the last half second with successes
+//	Usually time.Duration // baseline latency, while the endpoint is healthy
 type Speed = model.Speed
 
 // Because is the cause chain that most failed responses of an endpoint carry. Only internal servers
 // send one; see retryhttp.Internal. The zero Because means that no response carried one. String
 // describes it in a sentence.
 //
-//	Services string // "payments", or "payments > ledger" if that one's call to ledger has failed; "": no call of the endpoint's own failed
-//	Named    uint64 // failed answers that say so
-//	Answered uint64 // failed answers that say anything about that
+//	// Services is the cause chain: for example "payments", or "payments > bank" if the call from
+//	// payments to bank failed. It is empty if none of the endpoint's own calls failed.
+//	Services string
+//	// Named is the number of failed responses that report this chain.
+//	Named uint64
+//	// Answered is the number of failed responses that report any cause.
+//	Answered uint64
 type Because = model.Because
 
 // Part is an endpoint's weight after load-based rebalancing: the fraction of its configured share
@@ -102,8 +106,8 @@ type Class = criticality.Class
 //	Sheddable     float64
 type ClassShares = model.ClassShares
 
-// Override is an operator's override. Do not modify it. See gossip/membership.Override for its
-// fields.
+// Override is an operator's override. Do not modify it.
+// See gossip/membership.Override for its fields.
 type Override = model.Override
 
 // OpenError is the error of a call that was refused: nothing was sent. It matches ErrOpen.

@@ -56,15 +56,15 @@ type ActivePassive struct {
 // Active says which entry of an active/passive group is in use, since when, and why.
 //
 //	Service   string
-//	Endpoint  string         // the entry of the configuration that gets all calls
-//	Previous  string         // the one before the last switch
-//	Endpoints []string       // all entries, in the order of preference
-//	Epoch     uint64         // grows with each switch
+//	Endpoint  string         // the configured entry that receives all calls
+//	Previous  string         // the entry that was active before the last switch
+//	Endpoints []string       // all entries, in order of preference
+//	Epoch     uint64         // increases with each switch
 //	Since     time.Time      // when the switch was decided
-//	Reason    SwitchReason   // for the switch
-//	Source    breaker.Source // who has decided it
+//	Reason    SwitchReason   // why the switch was made
+//	Source    breaker.Source // who decided the switch
 //	Pinned    bool           // an operator's override forbids a switch
-//	Blocked   SwitchBlock    // why there is no switch although this process's calls fail
+//	Blocked   SwitchBlock    // why there is no switch although calls fail
 type Active = model.Active
 
 // SwitchReason says why an endpoint has become active.

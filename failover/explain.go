@@ -38,19 +38,21 @@ type Explanation struct {
 // Decision records a change in the traffic that an endpoint may receive, with its source and its
 // evidence.
 //
-//	At       time.Time          // when it was decided
-//	Endpoint string             // which the decision is about
-//	Source   breaker.Source     // who decided; local also when the cluster or an operator ceases to
-//	State    string             // closed, half-open, open or dimmed
-//	Phi      float64            // fraction of first tries that may go
-//	Retries  breaker.Mode       // which retries may go
-//	Evidence breaker.Evidence   // what it rests on
-//	Age      time.Duration      // of the evidence, when it was decided
-//	Override *breaker.Override  // of an operator that counts
-//	Routing  *breaker.Override  // by which an operator has calls move
-//	Avoided  *breaker.Avoidance // set if first attempts begin to avoid it, or cease to (Share 0); the rest is as before
-//
-//	SharedBreaker bool // the shared circuit breaker is open; Phi then only stands for the probes
+//	At       time.Time         // when the decision was made
+//	Endpoint string            // the endpoint that it applies to
+//	Source   breaker.Source    // who decided; local when the cluster or an operator stops deciding
+//	State    string            // closed, half-open, open or dimmed (throttled)
+//	Phi      float64           // admit ratio: fraction of first attempts that may be sent
+//	Retries  breaker.Mode      // which retries may be sent
+//	Evidence breaker.Evidence  // what the decision is based on
+//	Age      time.Duration     // age of the evidence at the time of the decision
+//	Override *breaker.Override // the override that applies, if any
+//	Routing  *breaker.Override // the override that redirects calls, if any
+//	// Avoided is set if the decision ejects the endpoint, or ends its ejection (Share is then 0).
+//	// The other restrictions are unchanged by such a decision.
+//	Avoided *breaker.Avoidance
+//	// SharedBreaker is set if the shared circuit breaker is open. Phi then only stands for the probes.
+//	SharedBreaker bool
 type Decision = model.Decision
 
 // EndpointState is the state of one endpoint, with the reasons for it.

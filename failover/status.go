@@ -15,14 +15,15 @@ import (
 //
 //	Service string
 //	Impact  Impact
-//	// Summary is one sentence for people, such as "eu is unresponsive; calls go to us and succeed".
+//	// Summary is a one-sentence description, such as "eu is unresponsive; calls go to us and
+//	// succeed".
 //	Summary string
 //	// Cause is what is wrong with the unhealthy endpoints or, if there are none, why calls fail.
 //	// DecidedBy is the highest authority that restricts one of them, and local if none is restricted.
 //	Cause     Cause
 //	DecidedBy breaker.Source
-//	// FailedOver says that calls succeed at the endpoints in Serving although a preferred one is unhealthy.
-//	// Serving lists the healthy endpoints at which attempts have recently succeeded.
+//	// FailedOver means that calls succeed at the endpoints in Serving although a preferred one is
+//	// unhealthy. Serving lists the healthy endpoints at which attempts have recently succeeded.
 //	FailedOver bool
 //	Serving    []string
 //	// Calls counts the calls within Window: the last 3 s, or up to 10 s if there are few calls.

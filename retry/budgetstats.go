@@ -27,18 +27,22 @@ type BudgetHooks struct {
 //
 //	Tokens   float64 // current balance; negative is a debt
 //	Start    float64 // initial balance
-//	Earned   float64 // by first attempts and successes
-//	Minted   float64 // added at the base rate (BudgetConfig.Stipend)
-//	Borrowed float64 // from the fleet's pool
-//	Spent    float64 // on retries that were sent, or are about to be
-//	Lent     float64 // to the fleet's pool
-//	Burned   float64 // drained by the cluster's verdicts
-//	Cut      float64 // discarded because they exceeded the burst and were not lent
-//	Asked    uint64  // requests to the aggregators for tokens
-//	Short    uint64  // such requests that were not granted in full
-//	Earns    float64 // what the next first attempt earns by itself; 0 while retries are off
-//	Reserve  float64 // part of Tokens that is spent only if the aggregators are unreachable
-//	Fleet    FleetBudget
+//	Earned   float64 // earned by first attempts and by successful calls
+//	Minted   float64 // added at the base retry rate
+//	Borrowed float64 // borrowed from the fleet's pool
+//	Spent    float64 // spent on retries that were sent, or are about to be
+//	Lent     float64 // lent to the fleet's pool
+//	Burned   float64 // discarded because of the cluster's verdicts
+//	Cut      float64 // discarded because the bucket was full, and not lent
+//	Asked    uint64  // token requests sent to the aggregators
+//	Short    uint64  // token requests that were not granted in full
+//	// Earns is the number of tokens that the next first attempt earns, not counting the reward for
+//	// its success. It is 0 while retries are not allowed.
+//	Earns float64
+//	// Reserve is the part of Tokens that is spent only if the aggregators cannot be reached.
+//	Reserve float64
+//	// Fleet describes the budget that the replicas share.
+//	Fleet FleetBudget
 //
 // The numbers add up, except for changes while they are read:
 //
@@ -50,11 +54,11 @@ type BudgetStats = coord.BudgetStats
 // are averages over about a second.
 //
 //	Members   int           // replicas that have reported within the last minute
-//	Tokens    float64       // in the pool, without those that members may spend by themselves
+//	Tokens    float64       // tokens in the pool, excluding members' own allowances
 //	PerSecond float64       // BudgetConfig.PerSecond of most replicas; 0 if there is none
-//	LendRate  float64       // tokens per second that the replicas have to spare
-//	RetryRate float64       // tokens per second that they spend on retries
-//	DenyRate  float64       // retries per second that could not be paid for
+//	LendRate  float64       // spare tokens per second across the replicas
+//	RetryRate float64       // tokens per second spent on retries
+//	DenyRate  float64       // retries per second denied for lack of tokens
 //	Age       time.Duration // age of these figures
 type FleetBudget = coord.FleetBudget
 

@@ -35,13 +35,13 @@ const (
 //	Kind      DecisionKind
 //	Service   string
 //	Endpoint  string        // empty if the decision is about the whole service
-//	Operator  bool          // an operator's override has decided, and not the cluster
+//	Operator  bool          // the decision comes from an override, not from the cluster
 //	Wait      time.Duration // how long the call is delayed
 //	Age       time.Duration // age of the evidence
 //	Reporters int           // members that have reported the evidence; 0 if unknown
-//	Failures  uint64        // attempts that have failed
-//	Outcomes  uint64        // attempts that have ended in any way
-//	Fleet     FleetBudget   // for decisions about tokens
+//	Failures  uint64        // failed attempts
+//	Outcomes  uint64        // completed attempts
+//	Fleet     FleetBudget   // set for decisions about tokens
 type Decision = coord.Decision
 
 // DecisionKind identifies what a Decision is about.

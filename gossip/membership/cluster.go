@@ -195,15 +195,15 @@ func (c *Cluster) Queues() []Queue {
 // failover.Active for its fields.
 //
 //	Service   string
-//	Endpoint  string                // the entry of the configuration that gets all calls
-//	Previous  string                // the one before the last switch
-//	Endpoints []string              // all entries, in the order of preference
-//	Epoch     uint64                // grows with each switch
+//	Endpoint  string                // the configured entry that receives all calls
+//	Previous  string                // the entry that was active before the last switch
+//	Endpoints []string              // all entries, in order of preference
+//	Epoch     uint64                // increases with each switch
 //	Since     time.Time             // when the switch was decided
-//	Reason    failover.SwitchReason // for the switch
-//	Source    breaker.Source        // who has decided it
+//	Reason    failover.SwitchReason // why the switch was made
+//	Source    breaker.Source        // who decided the switch
 //	Pinned    bool                  // an operator's override forbids a switch
-//	Blocked   failover.SwitchBlock  // why there is no switch although this process's calls fail
+//	Blocked   failover.SwitchBlock  // why there is no switch although calls fail
 type Active = model.Active
 
 // Active returns the state of the active/passive groups of this process, sorted by service.

@@ -137,19 +137,21 @@ type Verdict struct {
 
 // Decision is a change in how this process treats an endpoint. Its embedded Decision has
 //
-//	At       time.Time      // when it was decided
-//	Endpoint string         // which the decision is about
-//	Source   breaker.Source // who decided; local also when the cluster or an operator ceases to
-//	State    string         // closed, half-open, open or dimmed
-//	Phi      float64        // fraction of first tries that may go
-//	Retries  breaker.Mode   // which retries may go
-//	Evidence Evidence       // what it rests on
-//	Age      time.Duration  // of the evidence, when it was decided
-//	Override *Override      // of an operator that counts
-//	Routing  *Override      // by which an operator has calls move
-//	Avoided  *Avoidance     // set if first attempts begin to avoid it, or cease to (Share 0); the rest is as before
-//
-//	SharedBreaker bool // the shared circuit breaker is open; Phi then only stands for the probes
+//	At       time.Time      // when the decision was made
+//	Endpoint string         // the endpoint that it applies to
+//	Source   breaker.Source // who decided; local when the cluster or an operator stops deciding
+//	State    string         // closed, half-open, open or dimmed (throttled)
+//	Phi      float64        // admit ratio: fraction of first attempts that may be sent
+//	Retries  breaker.Mode   // which retries may be sent
+//	Evidence Evidence       // what the decision is based on
+//	Age      time.Duration  // age of the evidence at the time of the decision
+//	Override *Override      // the override that applies, if any
+//	Routing  *Override      // the override that redirects calls, if any
+//	// Avoided is set if the decision ejects the endpoint, or ends its ejection (Share is then 0).
+//	// The other restrictions are unchanged by such a decision.
+//	Avoided *Avoidance
+//	// SharedBreaker is set if the shared circuit breaker is open. Phi then only stands for the probes.
+//	SharedBreaker bool
 type Decision struct {
 	Service string `json:"service"`
 	model.Decision
@@ -159,20 +161,24 @@ type Decision struct {
 // tokens since the budget was created, and their field Fleet describes the budget of all replicas.
 // See retry.BudgetStats and retry.FleetBudget.
 //
-//	Tokens   float64 // held now; negative is a debt
-//	Start    float64 // held when it was made
-//	Earned   float64 // by first attempts, and by calls that succeeded
-//	Minted   float64 // of the stipend
-//	Borrowed float64 // from the fleet's pool
-//	Spent    float64 // on retries that were sent, or are about to be
-//	Lent     float64 // to the fleet's pool
-//	Burned   float64 // by the cluster's verdicts
-//	Cut      float64 // beyond what the budget may hold, and not lent
-//	Asked    uint64  // requests to the stewards for tokens
-//	Short    uint64  // those of them that were not granted in full
-//	Earns    float64 // by the next first attempt, without what its success pays; 0 while there are no retries
-//	Reserve  float64 // the part of Tokens that is spent only if the stewards cannot be reached
-//	Fleet    retry.FleetBudget
+//	Tokens   float64 // current balance; negative is a debt
+//	Start    float64 // initial balance
+//	Earned   float64 // earned by first attempts and by successful calls
+//	Minted   float64 // added at the base retry rate
+//	Borrowed float64 // borrowed from the fleet's pool
+//	Spent    float64 // spent on retries that were sent, or are about to be
+//	Lent     float64 // lent to the fleet's pool
+//	Burned   float64 // discarded because of the cluster's verdicts
+//	Cut      float64 // discarded because the bucket was full, and not lent
+//	Asked    uint64  // token requests sent to the aggregators
+//	Short    uint64  // token requests that were not granted in full
+//	// Earns is the number of tokens that the next first attempt earns, not counting the reward for
+//	// its success. It is 0 while retries are not allowed.
+//	Earns float64
+//	// Reserve is the part of Tokens that is spent only if the aggregators cannot be reached.
+//	Reserve float64
+//	// Fleet describes the budget that the replicas share.
+//	Fleet retry.FleetBudget
 type Budget struct {
 	Service string `json:"service"`
 	coord.BudgetStats
@@ -222,16 +228,16 @@ type Because = model.Because
 // It never allows more retries than the budget has tokens for.
 //
 //	ID       string       // 32 hexadecimal digits
-//	Version  uint64       // the highest of an ID counts
-//	Kind     OverrideKind // what is ordered
-//	Service  string       // that it is about
-//	Endpoint string       // "": all of the service
-//	Author   string       // who orders it; refusals name them
-//	Reason   string       // for those who wonder
-//	Issued   time.Time    // when it was ordered
-//	Expires  time.Time    // when it ends, a day later at most
-//	Revoked  bool         // it is not in force any more
-//	Key      string       // which key signed it: the beginning of its hash, told by who took it
+//	Version  uint64       // the highest version of an ID applies
+//	Kind     OverrideKind // what the override does
+//	Service  string       // the service that it applies to
+//	Endpoint string       // the endpoint; "" for the whole service
+//	Author   string       // who issued it; named in the errors of refused calls
+//	Reason   string       // the author's explanation
+//	Issued   time.Time    // when it was issued
+//	Expires  time.Time    // when it ends, at most a day after Issued
+//	Revoked  bool         // it was ended before it expired
+//	Key      string       // hash prefix of the signing key, set by the receiving member
 //
 // To revoke an override, sign and place what its method Revocation returns.
 //

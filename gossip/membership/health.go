@@ -146,7 +146,7 @@ type Health struct {
 // Trouble is the diagnosis for a service whose calls fail.
 //
 //	Service string
-//	Says    string // a sentence or two for people
+//	Says    string // one or two human-readable sentences
 type Trouble = monitor.Trouble
 
 // Seed is the result of the last round of joining for one entry of Config.Seeds.

@@ -40,62 +40,88 @@ type Point struct {
 // Every member that calls the endpoint keeps its own record. The JSON, the log line and the file
 // are described in docs/telemetry.md#incident-records.
 //
-//	Version  int    // of the format: 1
+//	Version  int    // version of the format: 1
 //	ID       string // unique: the member's name and a number
-//	Member   string // whose record it is
-//	Zone     string // the member's
+//	Member   string // the member that made the record
+//	Zone     string // the member's zone
 //	Service  string
 //	Endpoint string
-//	Alone    bool      // the process had no cluster, and decided by itself
-//	Shadow   bool      // the process was in shadow mode, at least for a part of the time; see Would
-//	Began    time.Time // when something first restricted the endpoint, to a quarter of a second
-//	Ended    time.Time // when nothing did any more
-//	Cut      bool      // it was not over when the process stopped using the endpoint or the cluster
-//	Ongoing  bool      // it is not over: Ended is the time of this interim record
-//	// Summary says in one sentence what was wrong and what callers experienced, such as "eu is
-//	// unresponsive; calls go to us and succeed". Records of earlier releases lack these four fields.
-//	Summary     string
-//	Cause       Cause          // what was wrong with the endpoint for the longest time
-//	DecidedBy   breaker.Source // who restricted it for the longest time; left out if local
-//	Callers     IncidentCallers
-//	FoundBy     breaker.Source // who restricted it first; local is the process itself
-//	Decided     time.Time      // when the cluster or an operator first did; zero if neither has
-//	Evidence    Evidence       // for the first decision to dim or avoid it or to limit retries, or else for the own breaker's
-//	Override    string         // the last operator's order, in words
-//	LowestPhi   float64        // smallest fraction of first tries that could go, the own breaker aside
-//	Dimmed      time.Duration  // for how long that fraction was below 1
-//	Recovery    time.Duration  // from the last time at about LowestPhi until it was 1 again; 0 if it never was
-//	Retries     breaker.Mode   // the most restrictive mode for retries
-//	BreakerOpen time.Duration  // for how long the process's own breaker was not closed
-//	Avoided     time.Duration  // for how long first attempts avoided it, because others that are as near did much better
-//	Fault       breaker.Fault  // what was wrong with it then
-//	Because     []Blame        // what failed answers said about whose call failed, the most frequent first, four at most
-//	Calls       IncidentCalls
-//	Would       IncidentWould
-//	Borrowed    float64         // tokens for retries, for the whole service
-//	Course      []IncidentPoint // at most 60 points; none in a record that came from another member
+//	Alone    bool      // standalone: the process had no cluster
+//	Shadow   bool      // in shadow mode for at least part of the time; see Would
+//	Began    time.Time // when the first restriction began, to within 250 ms
+//	Ended    time.Time // when the last restriction ended
+//	Cut      bool      // cut short: the process stopped using the endpoint or the cluster
+//	Ongoing  bool      // not over yet: Ended is the time of this interim record
+//	// Summary states in one sentence what was wrong and what callers experienced, such as "eu is
+//	// unresponsive; calls go to us and succeed". Records of earlier releases lack this field and
+//	// the next three.
+//	Summary   string
+//	Cause     Cause           // the cause that lasted longest
+//	DecidedBy breaker.Source  // who restricted it longest; omitted if local
+//	Callers   IncidentCallers // the effect on calls to the whole service
+//	// FoundBy is who restricted the endpoint first. Local means the process itself.
+//	FoundBy breaker.Source
+//	// Decided is when the cluster or an operator first restricted the endpoint, or zero if neither
+//	// did.
+//	Decided time.Time
+//	// Evidence is the basis of the first decision to throttle or eject the endpoint or to limit its
+//	// retries. If there was no such decision, it is the evidence of the local breaker.
+//	Evidence Evidence
+//	// Override describes the last override that applied to the endpoint.
+//	Override string
+//	// LowestPhi is the lowest admit ratio: the smallest fraction of first attempts that could be
+//	// sent, disregarding the local breaker.
+//	LowestPhi float64
+//	// Dimmed is the time for which the endpoint was throttled: its admit ratio was below 1.
+//	Dimmed time.Duration
+//	// Recovery is the time that the admit ratio took to return to 1 after it was last near
+//	// LowestPhi. It is 0 if the ratio did not return.
+//	Recovery time.Duration
+//	// Retries is the most restrictive retry mode that applied.
+//	Retries breaker.Mode
+//	// BreakerOpen is the time for which the local breaker was open or half-open.
+//	BreakerOpen time.Duration
+//	Avoided     time.Duration // time for which outlier detection ejected the endpoint
+//	Fault       breaker.Fault // why it was ejected
+//	// Because lists up to four cause chains that failed responses reported, the most frequent
+//	// first.
+//	Because []Blame
+//	// Calls counts this process's calls to the endpoint.
+//	Calls IncidentCalls
+//	// Would counts what the cluster would have done to calls made in shadow mode.
+//	Would IncidentWould
+//	// Borrowed is the number of retry tokens borrowed for the whole service.
+//	Borrowed float64
+//	// Course is the time series of the incident, in at most 60 points. It is empty in a record that
+//	// was received from another member.
+//	Course []IncidentPoint
 type Incident = incident.Record
 
 // Blame counts the failed responses that carried the same cause chain. Internal servers send these
 // chains; see retryhttp.Internal. String names the dependency and the number of responses.
 //
-//	Services []string // the one that the endpoint called, then the one that that called; none: no call of the endpoint's own failed
-//	Answers  uint64
+//	// Services is the cause chain: the service that the endpoint called, then the service that that
+//	// one called, and so on. It is empty if none of the endpoint's own calls failed.
+//	Services []string
+//	// Answers is the number of failed responses that report this chain.
+//	Answers uint64
 type Blame = model.Blame
 
 // IncidentCalls counts the outcomes of a process's calls to an endpoint during an incident. An
 // attempt is counted when it ends, unless the caller cancelled it.
 //
-//	Wanted    uint64      // first tries that callers wanted to send
-//	Attempts  uint64      // that the endpoint got, retries included
-//	Failed    uint64      // of Attempts
-//	Retries   uint64      // of Attempts
-//	Refused   uint64      // first tries that were not sent
-//	ByBreaker uint64      // of Refused, by the process's own breaker
-//	Held      uint64      // retries that were not made, because none were allowed
-//	Denied    uint64      // retries that were not made, because the budget had no token
-//	Diverted  uint64      // calls that made their last attempt at another endpoint
-//	ByClass   ClassCounts // of the others of Refused; zero if all of these were critical
+//	Wanted    uint64 // first attempts offered by callers
+//	Attempts  uint64 // attempts sent to the endpoint, including retries
+//	Failed    uint64 // of Attempts, those that failed
+//	Retries   uint64 // of Attempts, those that were retries
+//	Refused   uint64 // first attempts that were not sent
+//	ByBreaker uint64 // of Refused, those that the local breaker refused
+//	Held      uint64 // retries suppressed because none were allowed
+//	Denied    uint64 // retries denied because the budget had no token
+//	Diverted  uint64 // calls that made their last attempt at another endpoint
+//	// ByClass divides Refused, excluding ByBreaker, by criticality class. It is zero if all of
+//	// these calls were critical.
+//	ByClass ClassCounts
 type IncidentCalls = incident.Calls
 
 // IncidentCallers says what the callers of the whole service experienced during an incident, after
@@ -111,33 +137,36 @@ type IncidentCallers = incident.Callers
 
 // IncidentWould counts what the cluster would have done with calls made in shadow mode.
 //
-//	Refuse  Spared      // first tries
-//	Hold    Spared      // retries
-//	Divert  uint64      // of the calls in Refuse, those that another endpoint would have taken
-//	Miss    Missed      // first tries that the process itself sent to another endpoint
-//	ByClass ClassCounts // of Refuse; zero if all were critical
+//	Refuse  Spared      // first attempts that would have been refused
+//	Hold    Spared      // retries that would have been suppressed
+//	Divert  uint64      // of Refuse, calls that another endpoint would have taken
+//	Miss    Missed      // first attempts that the process itself diverted
+//	ByClass ClassCounts // Refuse by class; zero if all were critical
 type IncidentWould = incident.Would
 
 // IncidentPoint is one interval of an incident's timeline, which begins at the previous point.
 //
-//	At       time.Duration // when it ended, since Began
-//	Phi      float64       // the fraction of first tries that could go, the own breaker aside, on average
-//	Attempts float64       // a second, as are the next three
-//	Failed   float64
-//	Refused  float64
-//	Spared   float64 // attempts that would have been refused or held back, in shadow mode
+//	At       time.Duration // end of the interval, relative to the record's Began
+//	Phi      float64       // mean admit ratio, disregarding the local breaker
+//	Attempts float64       // attempts per second
+//	Failed   float64       // failed attempts per second
+//	Refused  float64       // refused first attempts per second
+//	Spared   float64       // in shadow mode, attempts per second that would not have been sent
 type IncidentPoint = incident.Point
 
 // Missed counts calls that a process diverted to another endpoint by its local rules, and that
 // might have failed if it had followed the cluster.
 //
-//	Sent uint64 // the cluster would have sent them to this endpoint
-//	Lost uint64 // it would have refused them, and no other endpoint would have taken them
+//	Sent uint64 // calls that the cluster would have sent to this endpoint
+//	Lost uint64 // calls that it would have refused, with no other endpoint to take them
 type Missed = model.Missed
 
 // Spared counts the attempts that the cluster would have refused, by outcome.
 //
-//	OK     uint64 // wrong to refuse, unless that had left room for others
+//	// OK counts the attempts that succeeded. Refusing them would have been a loss, unless it had
+//	// freed capacity for other calls.
+//	OK uint64
+//	// Failed counts the attempts that failed.
 //	Failed uint64
 type Spared = model.Spared
 

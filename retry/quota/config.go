@@ -60,8 +60,7 @@ type Config struct {
 // Hooks are optional functions that report what a Limiter does. They run on the goroutine of the
 // call, so they should return quickly.
 //
-//	// New calls Made with the Limiter that it is about to return.
-//	Made func(l *Limiter)
+//	Made func(l *Limiter) // New calls Made with the Limiter that it is about to return.
 //	// Waited is called when a call is admitted after waiting.
 //	Waited func(ctx context.Context, quota string, d time.Duration)
 //	// Refused is called when a call is rejected. It must not change the error.

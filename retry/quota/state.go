@@ -6,20 +6,20 @@ import (
 
 // State is a process's view of a quota. Its fields are:
 //
-//	Name        string        // of the quota
-//	Limit       Limit         // zero if not known yet
-//	Learned     bool          // the limit was learned from the provider
-//	Rate        float64       // the limit in units per second; 0 if not known yet
-//	By          By            // who decides Level
+//	Name        string  // of the quota
+//	Limit       Limit   // zero if not known yet
+//	Learned     bool    // the limit was learned from the provider
+//	Rate        float64 // the limit in units per second; 0 if not known yet
+//	By          By
 //	Live        int           // members, this one included
 //	Missing     int           // members that have recently crashed or become unreachable
 //	Level       float64       // this member's allowed rate per second, or its concurrency slots
 //	Wanted      float64       // its demand, in the same unit
 //	Waiting     float64       // the total cost of the queued calls
 //	Paused      time.Duration // the remaining time for which the provider accepts no calls
-//	Sums        Sums          // totals since the process started
-//	Others      float64       // estimated usage per second by clients outside the cluster
-//	FleetWanted float64       // the demand per second of all members
+//	Sums        Sums
+//	Others      float64 // estimated usage per second by clients outside the cluster
+//	FleetWanted float64 // the demand per second of all members
 //
 // Its methods are:
 //
