@@ -26,7 +26,7 @@ type Logger interface {
 
 // listeners returns the receivers of a standalone group's log lines and incident records. A nil
 // pointer in Logger counts as no logger.
-func (c *Config) audience() standalone.Listeners {
+func (c *Config) listeners() standalone.Listeners {
 	a := standalone.Listeners{Zone: c.Zone, Incident: c.Hooks.Incident}
 	if l := c.Logger; l != nil {
 		if v := reflect.ValueOf(l); v.Kind() != reflect.Pointer || !v.IsNil() {

@@ -30,7 +30,7 @@ type lookupReporter struct {
 }
 
 func (g *Group) newLookupReporter(s *source) *lookupReporter {
-	r := &lookupReporter{status: upstream.Lookup{Service: g.service, Entry: s.name}, log: g.config.audience().Log}
+	r := &lookupReporter{status: upstream.Lookup{Service: g.service, Entry: s.name}, log: g.config.listeners().Log}
 	if c, ok := g.config.Cluster.(interface{ CoordLogger() monitor.Logger }); ok && g.standalone == nil {
 		r.log = c.CoordLogger()
 	}

@@ -228,11 +228,11 @@ func (l *retryLoop) recordFailure(ctx context.Context, t *target, err error) {
 		l.undivertedErr = err
 	}
 
-	f := balancer.Failure{Retryable: l.call.MayDivert(ctx, err), Downstream: attempts.MarkOf(err).Downstream, NeedsToken: l.config.Retry.Budget.Hard()}
+	f := balancer.Failure{MayResend: l.call.MayDivert(ctx, err), Downstream: attempts.MarkOf(err).Downstream, NeedsToken: l.config.Retry.Budget.Hard()}
 	if limit := l.maxAttempts(); limit != 0 && l.reachedServer >= limit { // whatever the errors say
-		f.Retryable = false
+		f.MayResend = false
 	}
-	f.Unreached = f.Retryable && attempts.Unreached(err)
+	f.Unreached = f.MayResend && attempts.Unreached(err)
 	l.step = l.course.Failed(&l.Table, l.endpointTable, f)
 	switch {
 	case l.step.For == balancer.TakeOver:

@@ -51,7 +51,7 @@ type switcher struct {
 func newSwitcher(g *Group) (*switcher, error) {
 	c := &g.config.Config
 	s := &switcher{
-		group: g, config: c.ActivePassive.withDefaults(), log: c.audience().Log, epoch: time.Now().Add(-clock.Now()),
+		group: g, config: c.ActivePassive.withDefaults(), log: c.listeners().Log, epoch: time.Now().Add(-clock.Now()),
 		pending: make(chan Active, maxPendingSwitches), checks: map[string]*healthCheck{},
 	}
 	if cluster, ok := c.Cluster.(peerlink.Cluster); ok && upstream.Present(c.Cluster) {

@@ -37,7 +37,7 @@ func init() {
 	}
 	startup.LogError = func(group any, msg string, err error) {
 		g := group.(*Group)
-		logger := g.config.audience().Log
+		logger := g.config.listeners().Log
 		if logger == nil {
 			log.Printf("%s: %v", msg, err) // slog.Default would add 200 kB to every client.
 			return

@@ -78,7 +78,7 @@ const (
 // Failure describes an attempt that was sent and has failed.
 type Failure struct {
 	Unreached  bool // it did not reach its endpoint
-	Retryable  bool // another attempt may succeed
+	MayResend  bool // another attempt may succeed
 	Downstream bool // the endpoint is healthy, but one of its dependencies has failed
 	NeedsToken bool // a further attempt needs a token wherever it goes, so the call is not diverted
 }
@@ -182,7 +182,7 @@ func (p *Picker) Failed(t *Table, v View, f Failure) Step {
 	p.downstream = f.Downstream
 	switch {
 	case p.diverted:
-		if !f.Retryable {
+		if !f.MayResend {
 			return Step{}
 		}
 		if !f.Unreached {
@@ -192,7 +192,7 @@ func (p *Picker) Failed(t *Table, v View, f Failure) Step {
 		}
 		p.tried |= 1 << p.chosen
 		return p.nextSpillover(t, v)
-	case !f.Retryable:
+	case !f.MayResend:
 		return Step{}
 	case f.Unreached && p.unreached(t, v):
 		return Step{Do: Send, At: p.at, For: TakeOver}

@@ -68,7 +68,7 @@ func happen(c *Picker, t *Table, v View, what rune) Step {
 		c.Next(t, v)
 		return c.BeginRetry(t, v)
 	}
-	return c.Failed(t, v, Failure{Unreached: what == 'u', Retryable: what != 'x'})
+	return c.Failed(t, v, Failure{Unreached: what == 'u', MayResend: what != 'x'})
 }
 
 func told(s Step) string {
@@ -128,7 +128,7 @@ func TestFailoverRetries(t *testing.T) {
 	} {
 		table, c := NewTable("", tier(tc.endpoints, 0)), Picker{}
 		c.Begin(&table, &tc.view)
-		c.Failed(&table, &tc.view, Failure{Retryable: true, Downstream: tc.below})
+		c.Failed(&table, &tc.view, Failure{MayResend: true, Downstream: tc.below})
 		if a := c.Next(&table, &tc.view); a.Failover != tc.want {
 			t.Errorf("%s: %+v", tc.name, a)
 		}

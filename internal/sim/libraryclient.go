@@ -300,7 +300,7 @@ func (c *libraryClient) Retry(now time.Duration, a *Attempt, o Outcome) (time.Du
 	now = c.m.local(now)
 	t := &a.state
 	t.step = t.course.Failed(c.table, c, balancer.Failure{
-		Unreached: a.Unreached, Retryable: !a.DoNotRetry && t.tries.MayMove(c.maxAttempts(a, nil), false, a.Unreached), Downstream: a.DownstreamFailed, NeedsToken: c.account.Hard(),
+		Unreached: a.Unreached, MayResend: !a.DoNotRetry && t.tries.MayMove(c.maxAttempts(a, nil), false, a.Unreached), Downstream: a.DownstreamFailed, NeedsToken: c.account.Hard(),
 	})
 	if t.step.Do == balancer.Send {
 		if t.step.For == balancer.TakeOver {

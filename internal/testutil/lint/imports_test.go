@@ -111,7 +111,7 @@ var arrows = []struct {
 	{
 		from:   []string{"."},
 		never:  []string{"google.golang.org/grpc", "google.golang.org/protobuf", "google.golang.org/genproto"},
-		except: []string{"failover/failovergrpc", "retry/retrygrpc", "examples", "benchmarks"},
+		except: []string{"failover/failovergrpc", "retry/retrygrpc", "internal/testutil/testbed", "examples", "benchmarks"},
 		reason: "only the gRPC adapters import gRPC, so that other programs do not build it",
 	},
 	{
