@@ -1,4 +1,4 @@
-# Every rule says why it is here. What is not listed is off.
+# Each rule has a comment with its reason. Linters that are not listed are off.
 version: "2"
 
 run:
@@ -7,18 +7,18 @@ run:
 linters:
   default: none
   enable:
-    - bodyclose # a response left open leaks its connection, the very fault this library is to prevent
+    - bodyclose # an unclosed response body leaks its connection
     - containedctx # a context kept in a struct outlives its call
     - copyloopvar # leftovers from before Go 1.22 mislead readers
     - durationcheck # time.Second * time.Second compiles
-    - errcheck # an error nobody looked at is an incident nobody saw
+    - errcheck # an unchecked error hides a failure
     - errname # ErrX for values and XError for types: callers match by them
-    - errorlint # errors are wrapped here; == and type switches miss what is wrapped
+    - errorlint # == and type switches miss wrapped errors
     - exhaustive # a state added later must not fall through a switch unseen
-    - gocritic # catches slips that compile
-    - govet # the compiler's own second look
-    - ineffassign # a value never read is a decision never taken
-    - makezero # append after make with a length gives zero values nobody meant
+    - gocritic # catches mistakes that compile
+    - govet # the standard checks of go vet
+    - ineffassign # a value that is never read usually indicates a bug
+    - makezero # append after make with a length leaves unintended zero values
     - misspell # docs are read during incidents
     - nilerr # returning nil where an error was found hides it
     - noctx # a request without a context cannot be cancelled
@@ -26,20 +26,20 @@ linters:
     - predeclared # shadowing len or cap confuses the next reader
     - revive # exported names carry a comment; see the settings
     - rowserrcheck # cheap to keep, and examples may grow a store
-    - staticcheck # the best set of checks there is for Go
-    - unconvert # a conversion that does nothing suggests that it does
-    - unparam # a parameter that is always the same is a lie about what varies
-    - unused # dead code is read as if it mattered
+    - staticcheck # broad checks for bugs and deprecated APIs
+    - unconvert # a redundant conversion suggests that the types differ
+    - unparam # a parameter that always has the same value misleads readers
+    - unused # dead code misleads readers
     - usestdlibvars # http.MethodGet says more than "GET"
     - wastedassign # the same as ineffassign, across branches
   settings:
     errcheck:
-      exclude-functions: [fmt.Fprint, fmt.Fprintf, fmt.Fprintln] # to a terminal or a table: nothing could be done
+      exclude-functions: [fmt.Fprint, fmt.Fprintf, fmt.Fprintln] # errors in writing to a terminal or a table cannot be handled
     errorlint:
-      asserts: false # identity is meant where the library looks at what it made itself
+      asserts: false # the library checks its own, unwrapped errors by identity
       comparison: false # the same
     exhaustive:
-      default-signifies-exhaustive: true # a default is a decision about what is added later
+      default-signifies-exhaustive: true # a default case handles values that are added later
     gocritic:
       disabled-checks:
         - ifElseChain # a matter of taste
@@ -52,18 +52,18 @@ linters:
         - name: error-return # the last result, as everywhere
         - name: var-naming # initialisms as Go writes them
           arguments: [[], [], [{skipPackageNameChecks: true}]] # package otel shares its name with what it wraps, on purpose
-        - name: receiver-naming # one name for one thing
-        - name: unreachable-code # what cannot run misleads
+        - name: receiver-naming # all methods of a type use the same receiver name
+        - name: unreachable-code # unreachable code misleads readers
     staticcheck:
-      checks: ["all", "-ST1000", "-QF1001", "-QF1008"] # package comments are revive's; the two quick fixes are taste
+      checks: ["all", "-ST1000", "-QF1001", "-QF1008"] # revive checks package comments; the two quick fixes are a matter of taste
   exclusions:
     rules:
       - path: _test\.go
         linters: [errcheck, noctx, unparam, containedctx, bodyclose, exhaustive, usestdlibvars, gocritic, staticcheck] # tests break rules to see what happens
       - path: (examples/(replica|quotas)|moved)/
-        linters: [errcheck, noctx, revive] # programs on pages are as short as theirs will be
+        linters: [errcheck, noctx, revive] # example programs are kept short
       - path: failover/failoverhttp/
-        linters: [containedctx] # keeping an attempt's context alive as long as its body is what this package is for
+        linters: [containedctx] # this package exists to keep an attempt's context alive as long as its body
       - linters: [staticcheck]
         text: "SA1019.*Cancel" # net/http's deprecated Request.Cancel is part of the contract a RoundTripper keeps
       - linters: [staticcheck]

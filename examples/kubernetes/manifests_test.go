@@ -70,7 +70,7 @@ func read(t *testing.T) (objects map[string]any) {
 	return objects
 }
 
-const ambient = 15008 // the port at which TCP between pods comes in, in Istio's ambient mode
+const ambient = 15008 // the port for inbound TCP between pods in Istio's ambient mode
 
 // TestManifests checks that the manifests are valid and fit together.
 func TestManifests(t *testing.T) {
@@ -108,7 +108,7 @@ func TestManifests(t *testing.T) {
 		}
 		return strings.Join(all, " ")
 	}
-	for _, p := range []*networking.NetworkPolicy{policy, ports} { // each lets in others
+	for _, p := range []*networking.NetworkPolicy{policy, ports} { // Each policy admits different peers.
 		if !slices.ContainsFunc(p.Spec.Ingress[0].Ports, func(x networking.NetworkPolicyPort) bool {
 			return x.Port.IntVal == ambient && *x.Protocol == core.ProtocolTCP
 		}) {
@@ -126,7 +126,7 @@ func TestManifests(t *testing.T) {
 		if p.ContainerPort == 7960 {
 			open = append(open, p.Protocol)
 		}
-		if !letIn[p.ContainerPort] { // to apply the manifests would cut the service off
+		if !letIn[p.ContainerPort] { // Applying the manifests would cut the service off.
 			t.Errorf("the NetworkPolicies close port %d", p.ContainerPort)
 		}
 	}

@@ -66,7 +66,7 @@ func (b tab) open(url string) tab {
 	b.Cleanup(late)
 	p := tab{b.TB, ctx, new(atomic.Value)}
 	p.expected.Store("")
-	p.do("about:blank", chromedp.Navigate("about:blank")) // there is nothing to watch before
+	p.do("about:blank", chromedp.Navigate("about:blank")) // The page must be open before it can be watched.
 	watched := make(chan struct{})
 	go func() {
 		defer close(watched)
@@ -187,7 +187,7 @@ func TestConsoleInABrowser(t *testing.T) {
 	bad := f.backend("payments-a")
 	bad.stall(time.Now(), 12*time.Second)
 	page.until("the reasons", says("#now", "ed by ")+" && "+says("#now", "attempts"))
-	page.until("the log", says("#decisions", "payments / payments-a")+" && "+says("#decisions", "attempts")) // on a busy machine the member's own breaker is first
+	page.until("the log", says("#decisions", "payments / payments-a")+" && "+says("#decisions", "attempts")) // On a busy machine, the local breaker decides first.
 	page.shoot("incident")
 	page.until("its end", says("#now", "nothing is restricted"))
 
@@ -236,7 +236,7 @@ func TestConsoleInABrowser(t *testing.T) {
 	page.until("the order's end", says("#overrides", "None in force"))
 	other.until("the order's end at the other console", says("#overrides", "None in force"))
 
-	// Who contradicts another person's order is asked first.
+	// An override that conflicts with another operator's needs a confirmation.
 	now := time.Now()
 	signed, err := gossip.SignOverride(f.operator.key, "observe", gossip.Override{
 		Kind: gossip.ForceOpen, Service: "search", Author: "eve", Reason: "it loses data", Issued: now.Add(-time.Second), Expires: now.Add(time.Minute),
@@ -284,13 +284,14 @@ func TestConsoleInABrowser(t *testing.T) {
 	page.shoot("names")
 }
 
-// TestShadowModeInABrowser checks that the console of a member in shadow mode says what is in force and
-// what would be, and that an order can put all services into that mode but no single endpoint.
+// TestShadowModeInABrowser checks that the console of a member in shadow mode shows both what is in
+// force and what the cluster advises, and that an override can put all services into that mode, but
+// not a single endpoint.
 func TestShadowModeInABrowser(t *testing.T) {
 	b := browse(t)
 	s := shortened()
 	s.cycle, s.shadow = false, true
-	s.load = .9 // with fewer calls the windows may close before the stewards have heard of enough that hang
+	s.load = .9 // With fewer calls, local limits may apply before the aggregators see enough hung calls.
 	f, _ := launch(t, s)
 
 	page := b.open(f.consoles[1])
@@ -324,8 +325,8 @@ func TestShadowModeInABrowser(t *testing.T) {
 	}
 }
 
-// TestManyPodsInABrowser checks that the console is readable for a service with as many endpoints as a
-// process can have: the one that is avoided comes first, and each of the others has a line that opens.
+// TestManyPodsInABrowser checks that the console is readable for a service with the maximum number
+// of endpoints: the ejected one comes first, and each of the others has an expandable row.
 func TestManyPodsInABrowser(t *testing.T) {
 	b := browse(t)
 	m, err := gossip.Join(t.Context(), gossip.Config{Cluster: "observe", Bind: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
@@ -348,7 +349,7 @@ func TestManyPodsInABrowser(t *testing.T) {
 	page.openServices()
 	page.until("the pod", says("#services .many > :first-child h3", pod(40)))
 	page.until("the others", `document.querySelectorAll("#services .line").length === 63`)
-	page.shoot("pods") // which leaves the window as wide as a desktop
+	page.shoot("pods") // This leaves the browser window at desktop width.
 	if high := eval[int64](page, `document.querySelector("#services").offsetHeight`); high > 1000 {
 		t.Errorf("the list is %d high", high)
 	}
@@ -369,7 +370,7 @@ func TestPodsComeAndGoInABrowser(t *testing.T) {
 	payments := upstream.Resolve(m, "payments")
 	payments.Endpoint("stays")
 	var gone []func()
-	for n := range 2 { // with more endpoints most have a line instead
+	for n := range 2 { // With more endpoints, most get a row instead of a plot.
 		_, done := payments.Hold(fmt.Sprintf("10.0.0.%d:8080", n))
 		gone = append(gone, done)
 	}

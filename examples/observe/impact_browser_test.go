@@ -83,8 +83,9 @@ func cell(column, text string) string {
 	return fmt.Sprintf(`document.querySelector("#services .row [data-label='%s']")?.textContent.includes(%q) === true`, column, text)
 }
 
-// TestImpactInABrowser checks that the first screen says whether callers are affected, what is
-// broken and who decided what: on a quiet day, during a failover that works, and during an outage.
+// TestImpactInABrowser checks that the first screen shows whether callers are affected, what is
+// broken and the source of each decision: in normal operation, during a successful failover, and
+// during an outage.
 func TestImpactInABrowser(t *testing.T) {
 	b := browse(t)
 	s := startShop(t)

@@ -26,7 +26,7 @@ const (
 	calm     = 30 * time.Second  // before the outage begins
 	deploy   = 105 * time.Second // until the first of the members is replaced
 	watched  = 150 * time.Second
-	scraping = 5 // seconds from one scrape of a member to the next: everyFifth
+	scraping = 5 // seconds between scrapes of a member; see everyFifth
 	replicas = 4
 	load     = 12. // calls a second to each service
 )

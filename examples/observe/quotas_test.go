@@ -11,7 +11,8 @@ import (
 	"github.com/murmuration-go/murmuration/retry/quota"
 )
 
-// TestQuotasInABrowser checks that the console shows what vendors allow, and when one of them wants no calls.
+// TestQuotasInABrowser checks that the console shows the quotas of API providers, and when a
+// provider has asked for a pause.
 func TestQuotasInABrowser(t *testing.T) {
 	b := browse(t)
 	quiet := slog.New(slog.DiscardHandler)

@@ -16,7 +16,8 @@ var programs = []string{"llm", "hourly"}
 
 var address = regexp.MustCompile(`replica at (\S+): .*\d a second`)
 
-// TestReplicas checks that a replica learns the limit alone, and that it shares it with a second one.
+// TestReplicas checks that a standalone replica learns the limit, and then shares it with a second
+// replica.
 func TestReplicas(t *testing.T) {
 	testenv.SlowOnly(t, "builds two programs and runs them for some seconds")
 	for _, name := range programs {

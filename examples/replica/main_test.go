@@ -19,7 +19,8 @@ func TestMain(m *testing.M) {
 
 var address = regexp.MustCompile(`^.*1 replicas, this one at (\S+); error: <nil>$`)
 
-// TestReplicas checks that a replica runs alone, and that a second one finds it by its address.
+// TestReplicas checks that a replica runs standalone, and that a second one finds it by its
+// address.
 func TestReplicas(t *testing.T) {
 	first := start(t)
 	var seed string

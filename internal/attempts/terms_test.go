@@ -56,7 +56,7 @@ func TestTermsAreInherited(t *testing.T) {
 	}
 }
 
-// A consumer that connects again from within its last attempt nests contexts without end.
+// A consumer that reconnects from within its last attempt nests contexts indefinitely.
 func TestDeepHedgesAndProbes(t *testing.T) {
 	call := t.Context()
 	for depth := 1; depth < 600; depth++ {

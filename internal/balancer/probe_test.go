@@ -13,7 +13,7 @@ func TestProbeTimeout(t *testing.T) {
 		avoid:   map[int]model.Ratio{0: model.AdmitAll - 1},
 		latency: []time.Duration{time.Second, 10 * time.Millisecond, 20 * time.Millisecond, time.Minute},
 	}
-	k.rand = func() float64 { return .99999999 } // the endpoint whose turn it is, and no other one in its place
+	k.rand = func() float64 { return .99999999 } // Keep the round-robin choice.
 	var c Picker
 	if s := c.Begin(&table, &k); s != (Step{Do: Send, At: 0, For: EjectionProbe}) {
 		t.Errorf("the first step is %+v, want a trial at endpoint 0", s)
@@ -36,7 +36,7 @@ func TestProbeTimeout(t *testing.T) {
 	if got := table.ProbeTimeout(&k, 0, time.Second); got != time.Second {
 		t.Errorf("with unknown latencies it may take %v, want the limit", got)
 	}
-	k.avoid[0] = model.AdmitAll / 2 // it gets half of its calls back: they are usual ones
+	k.avoid[0] = model.AdmitAll / 2 // It gets half of its calls back, and these are not probes.
 	if s := c.Begin(&table, &k); s.For != Normal {
 		t.Errorf("half avoided: the first step is %+v", s)
 	}

@@ -205,7 +205,7 @@ type State struct {
 	InFlight        int           // in-flight requests, excluding overtaken and abandoned ones
 	AdmitRatio      float64       // share of recent first attempts that were admitted
 	SpikeAdmitRatio float64       // the admit ratio if a traffic spike is being throttled; otherwise 0
-	Unresponsive    bool          // several responses are missing, and none has met the target lately
+	Unresponsive    bool          // several responses are missing, and no recent one has met the target
 	Missed          int           // length of the current or last streak of missed responses
 	ToleratesMisses bool          // misses do not yet cut the limit; see harmlessMisses
 	NoRetry         bool          // retries are refused because the endpoint is unresponsive

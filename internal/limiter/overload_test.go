@@ -60,7 +60,7 @@ func TestVerySlowResponses(t *testing.T) {
 		answers := 0
 		for ; answers < 10 && p.State(p.now).Limit != 1; answers++ {
 			s, _ := p.Acquire(p.now, limiter.Request{Timeout: time.Second})
-			other, _ := p.Acquire(p.now, limiter.Request{Timeout: time.Second}) // alone, it would take that long by itself
+			other, _ := p.Acquire(p.now, limiter.Request{Timeout: time.Second}) // A single request's latency would count as the baseline.
 			p.now += took
 			p.Release(p.now, s, limiter.Result{OK: true, Latency: took})
 			p.Cancel(other)

@@ -12,7 +12,7 @@ type calls struct {
 	after     time.Duration
 	n         int
 	took      time.Duration
-	patience  time.Duration // 0: a second
+	patience  time.Duration // caller timeout; 0 means 1 s
 	mayRefuse bool
 }
 

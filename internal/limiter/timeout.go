@@ -101,7 +101,7 @@ func (t *timeoutEstimator) responsesStopped(now time.Duration) bool {
 }
 
 // recordResponse records a successful response, and reports whether it appears to have passed
-// through the endpoint's queue. healthy means that no response has been slow or missing lately.
+// through the endpoint's queue. healthy means that no recent response has been slow or missing.
 func (t *timeoutEstimator) recordResponse(now, latency, baseline time.Duration, healthy bool) bool {
 	if latency >= t.peak || now-t.peakAt > 2*limitExpiry {
 		t.peak, t.peakAt = latency, now

@@ -21,7 +21,7 @@ func one(w *limiter.Limiter, now, took time.Duration, ok bool) bool {
 // the endpoint from responding to any.
 func TestColdStart(t *testing.T) {
 	w, now, sent := limiter.New(), time.Hour, 0
-	for range 300 { // two seconds each: a call, and a pause as programs make it
+	for range 300 { // two seconds each: a call, and the program's pause after it
 		if one(w, now, time.Second, false) {
 			sent++
 		}

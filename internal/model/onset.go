@@ -42,7 +42,8 @@ func (a *Advice) OnsetEvidence(now time.Duration) (e Evidence, ago time.Duration
 	return Evidence{}, 0
 }
 
-// Decided extends a reason with who reported the evidence, who decided, and how long ago.
+// Decided extends a reason with the reporters of the evidence, the source of the decision, and its
+// age.
 func Decided(reason string, e *Evidence, age time.Duration) string {
 	if e.Steward == "" {
 		return fmt.Sprintf("%s; this process decided %s ago", reason, clock.Format(age))

@@ -25,7 +25,7 @@ func TestOnset(t *testing.T) {
 		{at: 1*second + second/4, phi: .1, mode: coord.RetryNone, by: SourceCluster, failures: 41, outcomes: 60, want: "41 of 60 attempts timed out"},
 		{at: 9 * second, phi: .05, mode: coord.RetryNone, by: SourceCluster, failures: 0, outcomes: 1, want: "since 41 of 60 attempts timed out, 8 s ago"},
 		{at: 20 * second, phi: 1, mode: coord.RetryNone, by: SourceCluster, failures: 0, outcomes: 70, want: "since 41 of 60 attempts timed out, 19 s ago"},
-		{at: 21 * second, phi: .5, mode: coord.RetryNone, by: SourceCluster, failures: 30, outcomes: 70, want: "30 of 70 attempts timed out"}, // again
+		{at: 21 * second, phi: .5, mode: coord.RetryNone, by: SourceCluster, failures: 30, outcomes: 70, want: "30 of 70 attempts timed out"}, // a new onset
 		{at: 30 * second, phi: 0, by: SourceOperator, want: "0 of 0 attempts failed"},
 		{at: 31 * second, phi: 1, want: "0 of 0 attempts failed"},
 		{at: 40 * second, phi: 1, mode: coord.RetryRatio, by: SourceCluster, failures: 5, outcomes: 20, want: "5 of 20 attempts timed out"},

@@ -96,7 +96,7 @@ func TestEachKindDoesSomething(t *testing.T) {
 	for k := model.OverrideKind(1); k.Known(); k++ {
 		x := &model.Override{Service: "svc", Endpoint: "a", Kind: k}
 		o := model.OverridesOn([]*model.Override{x}, "svc", "a")
-		if k.NoEndpoint() { // it decides whether the others count
+		if k.NoEndpoint() { // This kind decides whether the others apply.
 			if a := o.Apply(advice, advice, 0); a != advice || model.LocalRulesFor([]*model.Override{x}, "svc") != x {
 				t.Errorf("%v: %+v", k, a)
 			}

@@ -19,7 +19,7 @@ func TestContradictions(t *testing.T) {
 	}{
 		{model.ForceOpen, "eu", model.ForceClosed, "eu", overrules},
 		{model.ForceOpen, "", model.ForceClosed, "eu", overrules},
-		{model.ForceOpen, "eu", model.ForceClosed, "", neither}, // the order for the endpoint still counts there
+		{model.ForceOpen, "eu", model.ForceClosed, "", neither}, // The endpoint's override still applies there.
 		{model.ForceOpen, "eu", model.ForceOpen, "eu", neither}, // they agree
 		{model.Drain, "eu", model.Prefer, "eu", overrules},
 		{model.Drain, "eu", model.Drain, "us", leavesNothing},
@@ -27,7 +27,7 @@ func TestContradictions(t *testing.T) {
 		{model.ForceOpen, "eu", model.Drain, "us", leavesNothing},
 		{model.ForceOpen, "eu", model.RetriesOff, "us", neither},
 		{model.RetriesOff, "eu", model.ForceOpen, "us", neither},
-		{model.ForceOpen, "eu", model.ForceOpen, "", neither}, // who stops a whole service knows it
+		{model.ForceOpen, "eu", model.ForceOpen, "", neither}, // Blocking a whole service is deliberate.
 		{200, "eu", model.ForceOpen, "eu", neither},
 	} {
 		was := &model.Override{ID: "1", Kind: c.was, Service: "payments", Endpoint: c.wasAt, Issued: first}

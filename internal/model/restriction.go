@@ -70,8 +70,8 @@ func (a *Advice) Restriction(l LocalState) Restriction {
 	return r
 }
 
-// RetryRule returns which retries a process may send, and who has decided that. unresponsive and open
-// are the states of its limiter and of its local breaker.
+// RetryRule returns which retries a process may send, and the source of that decision. unresponsive
+// and open are the states of its limiter and of its local breaker.
 func (a *Advice) RetryRule(unresponsive, open bool) (coord.Mode, Source) {
 	switch {
 	case a.RetriesOff != nil, !a.AllowsRetries() && a.Source == SourceOperator:

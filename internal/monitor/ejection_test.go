@@ -11,8 +11,8 @@ import (
 )
 
 // TestEjectionIsLoggedTwice checks that the log has one line when an endpoint is ejected and one
-// when the ejection ends, regardless of who decided it and of changes in the share. A hundred
-// endpoints must not flood the log.
+// when the ejection ends, regardless of the source of the decision and of changes in the share. A
+// hundred endpoints must not flood the log.
 func TestEjectionIsLoggedTwice(t *testing.T) {
 	log := new(lines)
 	w := member(monitor.Watcher{Log: slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))})
@@ -32,7 +32,7 @@ func TestEjectionIsLoggedTwice(t *testing.T) {
 	for range 5 {
 		in(.99, 3*time.Second)
 		in(.5, 3*time.Second)
-		in(0, 9*time.Second) // the others have no room for its calls
+		in(0, 9*time.Second) // The siblings have no capacity for its calls.
 	}
 	const begins = `level=DEBUG msg="gossip: an endpoint is ejected, because its siblings perform much better" ` +
 		`service=payments endpoint=10.0.0.7:80 fault=hangs decided_by=cluster steward=web-1 failures=3 outcomes=4 reporters=5`
@@ -44,7 +44,7 @@ func TestEjectionIsLoggedTwice(t *testing.T) {
 		t.Errorf("told\n%s", log)
 	}
 
-	found := now // by this process alone
+	found := now // by this process only
 	e.Join(nil).SetEjectionFunc(func(now time.Duration) model.Avoidance {
 		return model.Avoidance{Share: .9, Fault: model.FaultSlow, Source: model.SourceLocal, Age: now - found}
 	})

@@ -69,7 +69,7 @@ func TestRestrictionIsLoggedTwice(t *testing.T) {
 	if log.count("allows no retries") != 1 {
 		t.Errorf("told\n%s", log)
 	}
-	a = &model.Advice{AdmitRatio: model.AdmitAll} // calls to the endpoint end, and begin again in the next trouble
+	a = &model.Advice{AdmitRatio: model.AdmitAll} // Calls to the endpoint stop, and resume during the next fault.
 	w.LogRestriction(now, e, a)
 	now += time.Hour
 	in(1, coord.RetryNone, time.Second)

@@ -48,7 +48,7 @@ func TestEjectionIsRecorded(t *testing.T) {
 			t.Errorf("recorded: %+v", *r)
 		}
 
-		since := clock.Now() // this process alone avoids it
+		since := clock.Now() // Only this process ejects it.
 		own := e.Join(nil)
 		own.SetEjectionFunc(func(now time.Duration) model.Avoidance {
 			return model.Avoidance{Share: .9, Fault: model.FaultFails, Source: model.SourceLocal, Age: now - since}

@@ -169,7 +169,7 @@ func TestIntermediateServiceIsNotBlamed(t *testing.T) {
 		v.run(2*time.Second, 5, 0, 0)
 		v.wants(`orders has recovered`)
 
-		v = newEvening(t, "orders") // no answer ever comes, but its pods are members of the cluster
+		v = newEvening(t, "orders") // No response ever arrives, but its pods are members of the cluster.
 		below := ""
 		v.w.Cluster = clusterlog.Cluster(func(string) (string, string) { return "", below })
 		v.run(time.Minute, 5, 0, 0)
@@ -186,7 +186,7 @@ func TestIntermediateServiceIsNotBlamed(t *testing.T) {
 		if refusals := v.pods[0].CauseHint(clock.Now()); refusals != ", because its calls to payments fail, and those of payments to bank fail: look at bank" {
 			t.Errorf("refusals say %q", refusals)
 		}
-		below = "payments bank ledger" // its pods have found out more
+		below = "payments bank ledger" // Its pods now report a longer cause chain.
 		v.run(2*time.Second, 0, 3, 0)
 		v.wants(`orders has been unresponsive since ` + at + `, because its calls to payments fail, and those of payments to bank fail, and those of bank to ledger fail: look at ledger\. `)
 
@@ -194,7 +194,7 @@ func TestIntermediateServiceIsNotBlamed(t *testing.T) {
 			t.Error("refusals still say where to look")
 		}
 
-		v = newEvening(t, "orders") // the first answer that names somebody comes late
+		v = newEvening(t, "orders") // The first response that names a dependency comes late.
 		v.run(time.Minute, 5, 0, 0)
 		v.run(3*time.Second, 0, 3, 0)
 		v.wants(`gossip: orders has been unresponsive on all 3 pods`)

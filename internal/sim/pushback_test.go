@@ -73,7 +73,7 @@ func TestSharedPushback(t *testing.T) {
 		refused, cut float64
 		most         float64 // retries during the fault, divided by those without sharing
 	}{
-		{"all are refused", 10 * time.Second, 1, 0, 1.5}, // these are hardly any
+		{"all are refused", 10 * time.Second, 1, 0, 1.5}, // There are few retries in either case.
 		{"5 % refused, 12 % cut off, 10 s", 10 * time.Second, .05, .12, .6},
 		{"10 % refused, 8 % cut off, 10 s", 10 * time.Second, .10, .08, .7},
 		{"15 % refused, 10 s", 10 * time.Second, .15, 0, .9},

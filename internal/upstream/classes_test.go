@@ -31,7 +31,7 @@ func call(e *upstream.Endpoint, n int, rng *rand.Rand) (went [criticality.Classe
 func TestHigherClassesGoFirst(t *testing.T) {
 	for name, mix := range map[string]model.Mix{
 		"by the mix of all members": {Plus: 42, Sheddable: 42},
-		"by its own mix":            {}, // old stewards tell none
+		"by its own mix":            {}, // Aggregators of older releases report no mix.
 	} {
 		t.Run(name, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(1, 2))

@@ -11,7 +11,7 @@ func TestInFlight(t *testing.T) {
 	for range 10 {
 		short = append(short, u.Begin())
 	}
-	forgotten := 0 // how many calls had begun
+	forgotten := 0 // number of calls begun when the long poll stopped counting
 	for n := range 5000 {
 		switch got := u.Read(); {
 		case got == 10 && forgotten == 0:

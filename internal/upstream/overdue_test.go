@@ -14,11 +14,11 @@ func TestOverdue(t *testing.T) {
 	const never = time.Hour
 	for name, tc := range map[string]struct {
 		timeout   time.Duration
-		usual     time.Duration // what attempts took before
+		usual     time.Duration // latency of earlier attempts
 		takes     time.Duration
 		longLived bool
 		untimed   bool
-		least     uint64 // late in the end
+		least     uint64 // minimum final count of overdue attempts
 		most      uint64
 	}{
 		"answers come":                       {takes: 20 * time.Millisecond},

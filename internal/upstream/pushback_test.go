@@ -48,8 +48,8 @@ func TestPushbackTimeline(t *testing.T) {
 	(*Endpoint)(nil).PushedBack(time.Second, time.Second)
 }
 
-// TestQuota checks that a quota is shared with other members only if several attempts have met
-// it and nothing has succeeded for two seconds. Otherwise it concerns only some customer.
+// TestQuota checks that a quota is shared with other members only if several attempts have hit it
+// and nothing has succeeded for two seconds. Otherwise it may apply to a single customer only.
 func TestQuota(t *testing.T) {
 	const s = time.Second
 	for _, zero := range []time.Duration{0, -1e6 * time.Hour} {
@@ -88,7 +88,7 @@ func TestQuota(t *testing.T) {
 		want(32*s, model.Pushback{})
 		want(33*s, model.Pushback{Left: 18 * s})
 
-		meet(5, 50*s, s) // ends before it is clear whom it concerns
+		meet(5, 50*s, s) // ends before its scope is known
 		want(52*s, model.Pushback{})
 	}
 	(*Endpoint)(nil).OverQuota(time.Second, time.Second)
@@ -115,7 +115,7 @@ func TestPushbackIsTheLastToEnd(t *testing.T) {
 	})
 }
 
-// TestPushbackOfAService checks that for a whole service the endpoint counts that accepts
+// TestPushbackOfAService checks that a service's pushback is that of the endpoint that accepts
 // retries soonest.
 func TestPushbackOfAService(t *testing.T) {
 	s := NewService("svc")

@@ -61,16 +61,16 @@ func TestClusterSize(t *testing.T) {
 		members int
 		want    int
 	}{
-		{0, 1, 0}, // alone from the start
+		{0, 1, 0}, // standalone from the start
 		{time.Minute, 1, 0},
-		{2 * time.Minute, 3, 0}, // in company, but not for long enough
+		{2 * time.Minute, 3, 0}, // The member has peers, but not yet for long enough.
 		{2*time.Minute + 4*time.Second, 3, 0},
 		{2*time.Minute + 5*time.Second, 3, 3},
 		{5 * time.Minute, 10, 10},
 		{8 * time.Minute, 4, 10},
 		{13 * time.Minute, 4, 10}, // the period before counts too
 		{24 * time.Minute, 4, 4},
-		{2 * time.Hour, 1, 4}, // alone again: the share stays the same
+		{2 * time.Hour, 1, 4}, // standalone again: the share stays the same
 		{4 * time.Hour, 1, 4},
 		{5 * time.Hour, 6, 6},
 	} {
@@ -128,10 +128,10 @@ func TestPublish(t *testing.T) {
 		{model.Advice{AdmitRatio: model.AdmitAll, FreshVerdicts: 3}, false, 0},
 		{model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryRatio}, true, 0},
 		{model.Advice{AdmitRatio: model.AdmitAll, Mode: coord.RetryNone}, true, 1},
-		{model.Advice{AdmitRatio: 100, Mode: coord.RetryNone, Tag: 1}, true, 1}, // still the same trouble
+		{model.Advice{AdmitRatio: 100, Mode: coord.RetryNone, Tag: 1}, true, 1}, // still the same incident
 		{model.Advice{AdmitRatio: model.AdmitAll, Tag: 2}, false, 1},
 		{model.Advice{AdmitRatio: 100, Mode: coord.RetryNone, Tag: 3}, true, 2},
-		{model.Advice{AdmitRatio: model.AdmitAll, Tag: 4, Source: model.SourceOperator}, true, 2}, // kept dimmed by an order
+		{model.Advice{AdmitRatio: model.AdmitAll, Tag: 4, Source: model.SourceOperator}, true, 2}, // kept throttled by an override
 	} {
 		e.Publish(step.advice)
 		a := e.Advice()

@@ -16,7 +16,7 @@ func TestSpilloverUserLeaves(t *testing.T) {
 	preferred.Locate(model.Place{})
 	guest.Locate(model.Place{Spillover: true})
 	enter := func() (refused bool) {
-		for range 10 { // more than a guest begins with
+		for range 10 { // more than the initial spillover limit
 			_, no := e.Acquire(time.Hour, e.Advice(), Request{Timeout: time.Second})
 			refused = refused || no != limiter.None
 		}

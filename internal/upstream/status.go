@@ -29,8 +29,8 @@ func (s *Service) Status(now time.Duration) model.ServiceStatus {
 	return st
 }
 
-// Status returns what is wrong with the endpoint, which attempts may be sent to it, and who has decided
-// that. In shadow mode it describes what this process does, not what the cluster advises.
+// Status returns the endpoint's fault, which attempts may be sent to it, and the source of that
+// decision. In shadow mode it describes what this process does, not what the cluster advises.
 func (e *Endpoint) Status(now time.Duration) model.EndpointStatus {
 	if e == nil {
 		return model.EndpointStatus{Restriction: noAdvice.Restriction(model.LocalState{Breaker: model.StateClosed, AdmitRatio: 1})}

@@ -8,8 +8,9 @@ import (
 	"github.com/murmuration-go/murmuration/internal/sim"
 )
 
-// podRetries is the maximum number of retries of a call with many endpoints. It is the same for all
-// strategies, so that they differ only in where attempts go.
+// podRetries is the maximum number of retries of a call with many endpoints. All peers use it, so
+// that they differ only in where attempts go. They make up to three attempts, whereas the simulated
+// Murmuration client makes up to five.
 const podRetries = 2
 
 // Pods returns the strategies that balance over the pods of a service, in table order. The tuned

@@ -77,7 +77,7 @@ func main() {
 		must(err)
 		resp, err := client.Do(req)
 		switch {
-		case retry.NotSent(err): // ErrOpenState; the error says who decided that, and why
+		case retry.NotSent(err): // ErrOpenState; the error gives the source and the reason
 			slog.Error("checkout", "error", err)
 			http.Error(w, "please try again", http.StatusServiceUnavailable)
 			return

@@ -43,7 +43,7 @@ func TestProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	pid := os.Getpid()
-	address := func(n int) string { return fmt.Sprintf("127.%d.%d.%d", 64+pid>>14&63, pid>>6&255, 1+pid<<2&252+n) } // no other test has these
+	address := func(n int) string { return fmt.Sprintf("127.%d.%d.%d", 64+pid>>14&63, pid>>6&255, 1+pid<<2&252+n) } // addresses that no other test uses
 	var all []*exec.Cmd
 	for n := range 2 {
 		ip := address(n)
@@ -61,7 +61,7 @@ func TestProgram(t *testing.T) {
 		if err != nil {
 			return err.Error()
 		}
-		req.Header.Set("Accept", "text/plain;version=1.0.0;escaping=allow-utf-8,*/*;q=0.1") // as Prometheus 3 does, which takes dots
+		req.Header.Set("Accept", "text/plain;version=1.0.0;escaping=allow-utf-8,*/*;q=0.1") // like Prometheus 3, which accepts dots in names
 		resp, err := http.DefaultClient.Do(req)
 		if err != nil {
 			return err.Error()

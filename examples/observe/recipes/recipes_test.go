@@ -68,7 +68,7 @@ func TestFallback(t *testing.T) {
 		name   string
 		server roundTripFunc
 		want   string
-		last   time.Duration // the most that the last call may take
+		last   time.Duration // maximum duration of the last call
 	}{
 		{"healthy", respond(http.StatusOK, `["fresh"]`), "fresh", 0},
 		{"503", respond(http.StatusServiceUnavailable, `["error"]`), "fallback", 0},

@@ -206,7 +206,7 @@ func whatAnAnswerSays(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		calls []attempts.Failure
-		held  time.Duration // by which this process has been held up
+		held  time.Duration // delay that this process has incurred
 		ago   time.Duration
 		want  string
 	}{
@@ -257,7 +257,7 @@ func TestNamesOnlyRequiredDependencies(t *testing.T) {
 	for i := range 100 {
 		ctx, _ := request(t)
 		of(ctx).Failed(attempts.Failure{Service: "recommendations"})
-		if _, word := End(ctx, i%2 == 1); word != "" { // by a fault of the server's own
+		if _, word := End(ctx, i%2 == 1); word != "" { // The request fails because of the server itself.
 			named++
 		}
 	}

@@ -55,7 +55,7 @@ func TestLatencyAverage(t *testing.T) {
 	if a, b := siblings[0].Stats.RecentLatency(), siblings[4].Stats.RecentLatency(); b < 1.8*a || b > 2.2*a {
 		t.Errorf("a pod that is half as fast has a pace of %.1f times that of another", b/a)
 	}
-	run(60, func(pod int) time.Duration { return time.Duration(1-pod/4) * 5 * time.Millisecond }) // none at the last
+	run(60, func(pod int) time.Duration { return time.Duration(1-pod/4) * 5 * time.Millisecond }) // Pod 4 gets no calls.
 	if most() > 1.1 {
 		t.Errorf("after 15 s without calls it is still taken to be %.1f times as slow", most())
 	}

@@ -26,8 +26,8 @@ type pod struct {
 	latency float64 // default 20 ms
 	waiting float64
 	polls   float64 // long polls and the like, which are in flight all the time
-	serves  float64 // calls a second; the others wait in a queue. 0: any number
-	told    float64 // capacity
+	serves  float64 // capacity in calls per second, above which calls queue; 0 means unlimited
+	told    float64 // configured capacity
 	dimmed  bool
 }
 
@@ -145,7 +145,7 @@ func TestOneBadPodIsEjected(t *testing.T) {
 			if _, fault := f.t.Ejection(name(3)); fault != tc.fault {
 				t.Errorf("after %v the fault is %v, want %v", tc.known, fault, tc.fault)
 			}
-			f.run(5 * time.Second) // until the others take all
+			f.run(5 * time.Second) // until the siblings take all of its calls
 			f.count(3)
 			f.run(time.Minute)
 			if n := f.count(3); n < 12 || n > 50 {

@@ -14,7 +14,7 @@ import (
 func TestSlowerPodIsRebalanced(t *testing.T) {
 	f := newFleet(10, 1000)
 	f.run(time.Minute)
-	f.pods[3].serves = 60 // of the 100 that are its part
+	f.pods[3].serves = 60 // of the 100 calls per second that are its share
 	f.run(10 * time.Second)
 	f.count(3)
 	for range 120 {

@@ -134,8 +134,8 @@ func TestP95FollowsAShift(t *testing.T) {
 	}
 }
 
-// TestP95OfWhatIsCutOff checks that samples that were cut off somewhere above the estimate
-// do not distort it.
+// TestP95OfWhatIsCutOff checks that samples that were truncated above the estimate do not distort
+// it.
 func TestP95OfWhatIsCutOff(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	var p P95

@@ -34,7 +34,7 @@ type load struct {
 	ok, slow, fast int
 	latency        time.Duration // of the successes
 	lost           int           // attempts that never end
-	dimmed         int           // first attempts that were not sent
+	dimmed         int           // first attempts that were shed
 }
 
 const healthy = 10 * time.Millisecond
@@ -48,7 +48,7 @@ func newBench(t *testing.T, members int) *bench {
 		m.row.Endpoint, m.row.Health, m.row.AdmitRatio, m.row.Timeout = "e", 255, model.AdmitAll, time.Second
 		b.members = append(b.members, m)
 	}
-	b.tick() // a steward ignores what was counted before a member's first report
+	b.tick() // An aggregator ignores what was counted before a member's first report.
 	return b
 }
 

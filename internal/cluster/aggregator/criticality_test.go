@@ -30,7 +30,7 @@ func TestMixWithoutOldMembers(t *testing.T) {
 	b := newBench(t, 4)
 	for i, m := range b.members {
 		if m.row.Mix = (model.Mix{Plus: 64, Sheddable: 63}); i == 3 {
-			m.row.Mix = model.Mix{} // knows no classes
+			m.row.Mix = model.Mix{} // This member does not support classes.
 		}
 	}
 	b.ticks(40, well)

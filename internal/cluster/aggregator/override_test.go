@@ -37,7 +37,7 @@ func TestOverrideSuspendsDecisions(t *testing.T) {
 		t.Errorf("after the order, attempts failing: %+v", b.d)
 	}
 
-	// A steward is appointed while an order lets nothing through.
+	// An aggregator is chosen while an override blocks all calls.
 	b = newBench(t, 5)
 	applyOverride(b, 5)
 	for range 8 {

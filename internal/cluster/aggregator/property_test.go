@@ -162,7 +162,7 @@ func check(t *rapid.T, s *tested) {
 			t.Fatalf("number %d is %v", i, x)
 		}
 	}
-	floor := 1. // of the calls that go: probes, or all if there are so few
+	floor := 1. // minimum admit ratio: enough for the probes, or 1 if demand is lower than that
 	if demand := d.Demand; demand > 0 {
 		floor = min(max(stalledProbeRPS/demand, minAdmitFraction), 1)
 	}
@@ -236,7 +236,7 @@ func TestReportOrderIsIrrelevant(t *testing.T) {
 		now := time.Hour
 		s, shuffled := newTested(now), newTested(now)
 		var tick, past []op
-		for _, name := range names { // a process's first report only sets where its counters begin
+		for _, name := range names { // A process's first report only sets the baseline of its counters.
 			first := op{what: "report", from: wire.Origin{Member: name, Incarnation: 1}, row: wire.ReportRow{Health: 255}}
 			first.row.AdmitRatio = model.AdmitAll
 			first.apply(s, now)

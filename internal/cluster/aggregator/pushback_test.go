@@ -27,13 +27,13 @@ func (h *pushbackBench) told(member string, left, ago time.Duration) {
 	h.Report(h.now, wire.Origin{Member: member, Incarnation: 1, Seq: h.seq}, row)
 }
 
-// TestPushbackTimeline checks that a pushback which two members have seen within five seconds
-// holds for all members, for as long as the second longest says.
+// TestPushbackTimeline checks that a pushback that two members have seen within five seconds
+// applies to all members, for the second longest of the reported durations.
 func TestPushbackTimeline(t *testing.T) {
 	const s = time.Second
 	type step struct {
 		at        time.Duration // since the beginning
-		member    string        // "": nobody
+		member    string        // empty if no member reports
 		left, ago time.Duration
 		want      time.Duration // after the following tick
 	}

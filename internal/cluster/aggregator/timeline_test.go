@@ -9,35 +9,35 @@ import (
 
 // server serves calls in order, including those whose callers have given up.
 type server struct {
-	bears   float64       // calls a second; 0: it stands still
-	takes   time.Duration // what an answer takes besides
-	refuses int           // calls in its queue from which on it refuses more; each refusal costs a quarter of an answer. 0: never
+	bears   float64       // capacity in calls per second; 0 means stalled
+	takes   time.Duration // latency without queueing
+	refuses int           // queue length at which it refuses calls, each at a quarter of the cost of a response; 0 means never
 	fails   float64       // share of the calls that fail at once, whatever the load
 }
 
 // call is a call to a server.
 type call struct {
 	member     int
-	at, served time.Duration // served is 0 until it is
+	at, served time.Duration // served is 0 until the call is served
 }
 
 // play simulates members that call a server, subject to the aggregator's admit ratio.
 type play struct {
 	*bench
 	server
-	each    float64 // calls a second that each member wants to make
+	each    float64 // demand of each member, in calls per second
 	lies    func(m *member)
-	through float64       // part of a call that may go
-	owed    []float64     // part of a call
-	fail    float64       // the same of one that fails
-	free    time.Duration // when the server has answered what it has begun
+	through float64       // fractional admitted call, carried over
+	owed    []float64     // fractional call of each member, carried over
+	fail    float64       // fractional failure, carried over
+	free    time.Duration // when the server finishes the work that it has begun
 	ticks   int
 	queue   []*call
 	open    []*call
-	good    float64 // calls that were answered in the last step
+	good    float64 // calls that got a response in the last step
 }
 
-// tick plays a tick. Calls are spread evenly over it, but there are more in one tick than in another.
+// tick simulates one tick. Calls are spread evenly over it, but their number varies between ticks.
 func (p *play) tick() {
 	seen, now := make([]load, len(p.members)), p.now
 	const steps = 50
@@ -112,13 +112,13 @@ func TestTimelines(t *testing.T) {
 	type step struct {
 		lasts     time.Duration
 		server    server
-		phi, most float64 // the share of the calls that may go in the end is between these
-		good      float64 // the least number of calls a second that are answered
+		phi, most float64 // bounds of the final admit ratio
+		good      float64 // minimum goodput, in calls per second
 		why       aggregator.Reason
 	}
 	for _, tc := range []struct {
 		name  string
-		lies  func(m *member) // of the first member
+		lies  func(m *member) // falsifies the reports of the first member
 		steps []step
 	}{
 		{name: "all is well", steps: []step{
@@ -145,7 +145,7 @@ func TestTimelines(t *testing.T) {
 		}},
 		{name: "it is slow by itself", steps: []step{
 			{10 * s, server{bears: 1000, takes: 700 * ms}, 1, 1, 340, aggregator.Healthy},
-			{40 * s, server{bears: 1000, takes: 900 * ms}, 1, 1, 250, aggregator.Healthy}, // it takes some seconds to find out that load is not why
+			{40 * s, server{bears: 1000, takes: 900 * ms}, 1, 1, 250, aggregator.Healthy}, // It takes some seconds to rule out load as the cause.
 		}},
 		{name: "it refuses what it has no room for", steps: []step{
 			{10 * s, good, 1, 1, 390, aggregator.Healthy},

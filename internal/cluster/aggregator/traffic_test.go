@@ -55,7 +55,7 @@ func TestReportsThatWereLost(t *testing.T) {
 		b.now += aggregator.Tick
 		for k, m := range b.members {
 			see(m, 10)
-			if k >= 3 || i < 100 || i >= 180 { // the first three are not heard for 20 s
+			if k >= 3 || i < 100 || i >= 180 { // The reports of the first three members are lost for 20 s.
 				b.report(m)
 			}
 		}

@@ -14,7 +14,7 @@ import (
 // separately, the second most restrictive retry mode.
 func TestSecondMostRestrictive(t *testing.T) {
 	deeper := verdict(.125, coord.RetryNone, wire.Throttled)
-	odd := verdict(.5, coord.RetryAll, wire.Throttled) // no honest steward decides this
+	odd := verdict(.5, coord.RetryAll, wire.Throttled) // No correct aggregator decides this.
 	for _, c := range []struct {
 		name string
 		rows []wire.VerdictRow
@@ -180,7 +180,7 @@ func TestEndOfRestriction(t *testing.T) {
 		tag, era uint64
 	}{
 		{closed, 0, 0},
-		{notLoad, 0, 0}, // phi stays 1
+		{notLoad, 0, 0}, // The admit ratio stays 1.
 		{dim, 1, 0},
 		{verdict(.5, coord.RetryNone, wire.Throttled), 2, 0},
 		{verdict(1, coord.RetryNone, wire.Throttled), 3, 0}, // on probation
@@ -277,7 +277,7 @@ func TestHealthyPeriodRestarts(t *testing.T) {
 	failing.Outcomes, failing.Failures, failing.Window = 40, 40, 500*time.Millisecond
 	for _, tc := range []struct {
 		what   string
-		rows   []wire.VerdictRow // what two stewards say in each second
+		rows   []wire.VerdictRow // the verdicts of two aggregators in each second
 		gap    time.Duration     // in the seconds before the last
 		always bool
 	}{

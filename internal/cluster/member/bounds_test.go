@@ -159,7 +159,7 @@ func TestFloodDisplacesNoOthers(t *testing.T) {
 	var advised int
 	for range 10 {
 		for i, e := range names {
-			if i < model.MaxEndpoints/2 { // the rest of the room is for the names that this member uses
+			if i < model.MaxEndpoints/2 { // The remaining entries are for the names that this member uses.
 				f.report("honest", "svc", e)
 			}
 			f.verdict("honest", "svc", e, .5, wire.Throttled)
@@ -221,7 +221,7 @@ func TestAgreedNamesStay(t *testing.T) {
 			t.Errorf("e%d has given way", i)
 		}
 	}
-	// A minute after its last mention any name makes room.
+	// A minute after its last mention, any name may be evicted.
 	f.now += time.Minute
 	f.report("liar", "svc", "late")
 	if !f.n.services.Get("svc").aggregates("late") {
@@ -310,7 +310,7 @@ func TestForgottenAdviceIsTakenBack(t *testing.T) {
 			note(f.verdict("honest", "svc", name, .1, wire.Throttled))
 		}
 		if i%40 == 39 {
-			f.now += time.Minute // all of them may make room
+			f.now += time.Minute // All of them may now be evicted.
 		}
 	}
 	if len(inForce) > 2*model.MaxEndpoints {

@@ -51,7 +51,7 @@ func TestEvidenceIsTheDecision(t *testing.T) {
 			seen = seen || same(row) && row.Outcomes > 0
 		}
 		e, by := &a.Evidence, said[a.Evidence.Steward]
-		instead := !seen && by.Phi < model.AdmitAll && by.Outcomes > 0 // of those who have no evidence
+		instead := !seen && by.Phi < model.AdmitAll && by.Outcomes > 0 // named in place of aggregators without evidence
 		if !same(by) && !instead || by.State.String() != e.State || by.Failures != e.Failures || by.Outcomes != e.Outcomes || seen && e.Outcomes == 0 {
 			t.Fatalf("phi %d, retries %v in force, by %+v; it has said %+v", a.AdmitRatio, a.Mode, e, by)
 		}

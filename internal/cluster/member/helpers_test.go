@@ -29,11 +29,11 @@ type single struct {
 	now      time.Duration
 	seq      uint64
 	self     string
-	stewards []string // stewards of svc, without the member itself
-	others   []string // members that are not stewards of svc
+	stewards []string // aggregators of svc, without the member itself
+	others   []string // members that are not aggregators of svc
 	samples  []member.Samples
-	idle     bool // it makes no calls
-	busy     bool // it makes so many that it knows by itself how many may be under way
+	idle     bool // The member makes no calls.
+	busy     bool // The member has enough traffic to find its own concurrency limit.
 	ticks    int
 	out      *member.Output // output of the last call
 	ep       *upstream.Endpoint

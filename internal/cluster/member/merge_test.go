@@ -57,7 +57,7 @@ func TestMergeLaws(t *testing.T) {
 		for _, v := range rapid.Permutation(slices.Concat(all, all)).Draw(t, "shuffled") {
 			shuffled.hearAs(v.origin, 0, v.row)
 		}
-		for range 100 { // and they do not begin to differ later
+		for range 100 { // They must not diverge later either.
 			a, b := s.advice, shuffled.advice
 			if a.AdmitRatio != b.AdmitRatio || a.Mode != b.Mode || a.FreshVerdicts != b.FreshVerdicts || a.Source != b.Source || a.SlowFrom != b.SlowFrom ||
 				a.FailingMembers != b.FailingMembers || a.Mix != b.Mix || (max(a.PushbackUntil, s.now)-max(b.PushbackUntil, s.now)).Abs() >= 250*time.Millisecond {
@@ -86,7 +86,7 @@ func TestStaleOnlyFades(t *testing.T) {
 			if s.tick(); s.advice.AdmitRatio < was.AdmitRatio {
 				t.Fatalf("phi fell from %d to %d with nothing new to hear", was.AdmitRatio, s.advice.AdmitRatio)
 			}
-			if s.advice.PushbackUntil > was.PushbackUntil+250*time.Millisecond { // less than that is due to rounded ages
+			if s.advice.PushbackUntil > was.PushbackUntil+250*time.Millisecond { // Smaller differences come from rounded ages.
 				t.Fatalf("retries wait until %v, not %v any more, with nothing new to hear", s.advice.PushbackUntil, was.PushbackUntil)
 			}
 			if s.advice.FreshVerdicts > was.FreshVerdicts {

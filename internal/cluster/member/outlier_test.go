@@ -16,7 +16,7 @@ func TestZonesComeAndGo(t *testing.T) {
 	const pods = 5
 	s := newAmong(t, names(8), true)
 	totals := map[string]*[pods]model.Totals{}
-	ejected := model.Ratio(0) // the share as last told
+	ejected := model.Ratio(0) // the most recently published share
 	tick := func(zones ...string) {
 		for i, zone := range zones {
 			from := s.others[i]
@@ -161,7 +161,7 @@ func TestRebalancingNeedsTwo(t *testing.T) {
 func TestSlowerPodIsRebalanced(t *testing.T) {
 	const pods = 4
 	s := newAmong(t, names(8), true)
-	told := map[string]model.Share{} // to a reporter
+	told := map[string]model.Share{} // shares sent to a reporter
 	var totals model.Totals
 	for range 20 {
 		totals.Demand += 20

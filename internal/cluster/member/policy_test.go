@@ -161,7 +161,7 @@ func TestAggregatorCountsPolicies(t *testing.T) {
 		if d == nil || d.Policy != x.most && x.odd != nil || d.Members != len(x.odd) || !slices.Equal(d.Odd, x.odd) || d.IsOdd() {
 			t.Errorf("%d: counted %+v", x.policies, d)
 		}
-		for end := s.now + 6*time.Second; s.now < end && s.lastVerdict().Endpoint == ""; { // the steward answers every 5 s
+		for end := s.now + 6*time.Second; s.now < end && s.lastVerdict().Endpoint == ""; { // The aggregator responds every 5 s.
 			s.tick()
 		}
 		if row := s.lastVerdict(); row.Endpoint != "e" || row.Policy != x.most || row.Drift != uint64(len(x.odd)) {
@@ -296,7 +296,7 @@ func TestPoliciesAreComparedWithinAProgram(t *testing.T) {
 				t.Errorf("%s: of %q: %+v", x.what, program, is)
 			}
 		}
-		// The steward answers whoever has reported since the last answer.
+		// The aggregator responds to all members that have reported since its last response.
 		heard := map[string]wire.VerdictRow{}
 		for _, name := range all {
 			if name != s.self {
@@ -452,7 +452,7 @@ func TestDriftNamesMatchCount(t *testing.T) {
 		for j, from := range s.others {
 			row := wire.ReportRow{Service: "svc", Policy: 7, Sample: model.Sample{Endpoint: "e", AdmitRatio: model.AdmitAll}}
 			if j == 0 {
-				if row.Policy = 8; i > 0 { // it reports once, and falls silent
+				if row.Policy = 8; i > 0 { // This member reports only once.
 					continue
 				}
 			}

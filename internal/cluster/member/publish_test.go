@@ -37,7 +37,7 @@ func TestFirstReportGetsVerdict(t *testing.T) {
 // TestVerdictsAreRepeatedInTime checks that each verdict is refreshed before it expires, also after
 // an incident, and however many endpoints the service has.
 func TestVerdictsAreRepeatedInTime(t *testing.T) {
-	const expires = 15 * time.Second // while nothing is amiss
+	const expires = 15 * time.Second // while the endpoint is healthy
 	for _, endpoints := range []int{2, model.MaxEndpoints} {
 		s := newAggregator(t)
 		totals := make([]model.Totals, endpoints)

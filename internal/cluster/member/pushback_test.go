@@ -72,7 +72,7 @@ func TestPushbackRunsOut(t *testing.T) {
 				t.Fatalf("%v left after the end", left)
 			}
 		}
-		if most := 12 + int(heard/time.Second); published > most { // only that stewards are heard is new, once a second
+		if most := 12 + int(heard/time.Second); published > most { // Only the arrival of verdicts causes new advice, once a second.
 			t.Errorf("published %d times", published)
 		}
 	}
@@ -195,7 +195,7 @@ func TestPushbackIsSharedBetweenNodes(t *testing.T) {
 			nodes[name].SetMembers(roster)
 		}
 		now := time.Hour
-		wishes := map[string]time.Duration{} // when it ends
+		wishes := map[string]time.Duration{} // when each pushback ends
 		var deliver func(by string, out *member.Output)
 		deliver = func(by string, out *member.Output) {
 			for _, a := range out.Advice {

@@ -143,7 +143,8 @@ func TestLevels(t *testing.T) {
 	}
 }
 
-// TestMadeUpQuotas: one member cannot crowd out the quotas of others, however many names it makes up.
+// TestMadeUpQuotas checks that one member cannot crowd out the quotas of others, however many names
+// it fabricates.
 func TestMadeUpQuotas(t *testing.T) {
 	s := newAggregator(t)
 	s.reportQuota(s.others[0], wants("svc", false))

@@ -140,7 +140,7 @@ func TestRelay(t *testing.T) {
 			t.Errorf("verdict %d again: %d casts", i, n)
 		}
 	}
-	// The first verdict of a steward is a change if it reports trouble.
+	// An aggregator's first verdict is a change if it reports an unhealthy endpoint.
 	if n := casts(wire.Origin{Member: s.stewards[1], Seq: 1}, 0, notLoad); n != 1 {
 		t.Errorf("%d casts", n)
 	}
@@ -188,7 +188,7 @@ func TestPeerAggregatorsAreInformed(t *testing.T) {
 					t.Fatal(err)
 				}
 				for _, row := range m.Verdicts.Rows {
-					if row.Endpoint == "e" || s.now < unhealthy { // in trouble verdicts about other endpoints come too, because their shares change
+					if row.Endpoint == "e" || s.now < unhealthy { // During a fault, verdicts about other endpoints are sent too, because their shares change.
 						rows++
 					}
 				}
@@ -215,8 +215,8 @@ func TestPeerAggregatorsAreInformed(t *testing.T) {
 	if n := feed(10, false); n != 0 {
 		t.Errorf("told %d rows while all is well", n)
 	}
-	// Changes are sent at once, then once a second, to two stewards, about one endpoint. Besides the state,
-	// the share of calls that avoid the endpoint changes.
+	// Changes about one endpoint are sent to two aggregators, immediately and then once a second.
+	// Besides the state, the endpoint's ejected share changes.
 	if n := feed(10, true); n < 2*10 || n > 2*13 {
 		t.Errorf("told %d rows in 10 s of trouble, want about 22", n)
 	}

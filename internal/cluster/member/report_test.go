@@ -73,7 +73,7 @@ func TestSplitReports(t *testing.T) {
 	if len(rows) < services*endpoints*2/3 || total != 3*services*endpoints {
 		t.Errorf("%d endpoints and %d rows reported, want %d rows", len(rows), total, 3*services*endpoints)
 	}
-	// The answers come back in the same way.
+	// The verdicts come back in the same way.
 	for name, p := range peers {
 		for _, s := range p.Tick(now+aggregator.Tick, nil, 255).Sends {
 			if s.To != "self" || len(s.Data) > wire.MaxMessage {

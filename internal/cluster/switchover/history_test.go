@@ -191,7 +191,7 @@ func TestRandomHistoriesConverge(t *testing.T) {
 		}
 		w.changed = w.now
 		w.run(4 * time.Second)
-		if w.config.FailbackAfter == 0 || !w.agrees() { // a failback may be under way at any one instant
+		if w.config.FailbackAfter == 0 || !w.agrees() { // A failback may be in progress at any given instant.
 			w.run(time.Second)
 		}
 		if !w.agrees() {

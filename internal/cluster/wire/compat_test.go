@@ -18,7 +18,7 @@ func TestNewerMinor(t *testing.T) {
 	longOrigin := section(tagOrigin, 1, 'm', 5, 7, 0xde, 0xad)
 	row := verdictRow("e", 1, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10)
 	full := append(slices.Clone(row), 11, 12, 13, 1, 1, 'z', 100, 14, 0, 0, 15, 16)
-	unheard := append(make([]byte, 30), 0xff, 0xff, 0xff) // leaves room for fields that may be added
+	unheard := append(make([]byte, 30), 0xff, 0xff, 0xff) // leaves space for fields that may be added
 	longRow := slices.Concat(full, unheard)
 	unknown := slices.Concat(section(9, 1, 2, 3), section(9), section(300, make([]byte, 200)...))
 	want := &Verdicts{

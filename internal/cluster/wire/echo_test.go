@@ -101,7 +101,7 @@ func FuzzDecodeEcho(f *testing.F) {
 		if !ok || len(back.Policies) > len(e.Policies) {
 			t.Fatalf("got %+v, %v\nwant %+v", back, ok, e)
 		}
-		e.Policies = slices.Clip(e.Policies[:len(back.Policies)]) // there may have been no room for the last one
+		e.Policies = slices.Clip(e.Policies[:len(back.Policies)]) // The last one may not have fitted.
 		if len(e.Policies) == 0 {
 			e.Policies = nil
 		}

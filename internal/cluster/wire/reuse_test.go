@@ -15,7 +15,7 @@ func sameAfterOthers(t *testing.T, b []byte, want Message, wantErr error) {
 		if _, err := d.Decode(mustEncode(t, before)); err != nil {
 			t.Fatal(err)
 		}
-		// In print a list without rows is the same whether or not it has memory.
+		// An empty list prints the same whether or not it is nil.
 		got, err := d.Decode(b)
 		if got, want := fmt.Sprint(got.Report, got.Verdicts, got.Loan, err), fmt.Sprint(want.Report, want.Verdicts, want.Loan, wantErr); got != want {
 			t.Fatalf("after another message\n%s\nwant\n%s", got, want)

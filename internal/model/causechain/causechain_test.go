@@ -8,7 +8,7 @@ import (
 )
 
 func TestEncode(t *testing.T) {
-	long := strings.Repeat("ü", 32) // 192 bytes on the way
+	long := strings.Repeat("ü", 32) // 192 bytes when encoded
 	for _, tc := range []struct {
 		calls    []Cause
 		word     string

@@ -11,8 +11,8 @@ type Coordinator interface {
 	// Attempted reports an attempt of retry.Do, unless a breaker reports the attempts of the service.
 	Attempted(Attempt)
 
-	// Explain returns who has restricted retries to the endpoint, and on what evidence. An empty
-	// name stands for any endpoint.
+	// Explain returns the source of the restriction on retries to the endpoint, and its evidence.
+	// An empty name stands for any endpoint.
 	Explain(endpoint string) Decision
 }
 

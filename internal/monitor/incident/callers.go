@@ -39,7 +39,7 @@ func (x *openIncident) noteStatus(took time.Duration, s *Observation) {
 	}
 }
 
-// conclude fills in what was wrong, who decided, and what callers experienced.
+// conclude fills in the fault, the source of the decision, and the effect on callers.
 func (x *openIncident) conclude(r *Record, calls model.CallCounts) {
 	var longest time.Duration
 	for _, c := range x.causes {

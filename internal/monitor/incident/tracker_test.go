@@ -60,7 +60,7 @@ func TestRecord(t *testing.T) {
 	order := &model.Override{Kind: model.ForceOpen, Author: "ann", Reason: "deploy"}
 	for name, c := range map[string]struct {
 		play func(*stage)
-		want Record // Began and Decided are those of the test, after 10 s in which all is well
+		want Record // The test sets Began and Decided, after 10 healthy seconds.
 	}{
 		"dimmed, and brought back in steps": {func(s *stage) {
 			s.play(time.Second, tenth, dimmed)

@@ -149,7 +149,7 @@ func TestHonorsItsOwnPause(t *testing.T) {
 			}
 		}
 		switch now {
-		case 0: // that is less than a second, rounded up
+		case 0: // The real wait is less than a second, rounded up.
 			m.RecordResponse(now, 1, limits.Status{Refused: true, RetryAfter: time.Second})
 			if s := m.Explain(now); s.Level != 10 {
 				t.Errorf("a short pause stops the member: %+v", s)
@@ -158,7 +158,7 @@ func TestHonorsItsOwnPause(t *testing.T) {
 			m.RecordResponse(now, 1, limits.Status{Refused: true, RetryAfter: time.Minute})
 		}
 	}
-	if sent[true] > 2 || sent[false] < 30 { // what came in since the last call may still go
+	if sent[true] > 2 || sent[false] < 30 { // Tokens that accrued since the last call may still be spent.
 		t.Errorf("%d calls went during the pause, and %d at other times", sent[true], sent[false])
 	}
 }
@@ -231,7 +231,7 @@ func TestIdleMember(t *testing.T) {
 			next = append(next, r.Next)
 		}
 	}
-	m.Settle(10*time.Second, 1, 5) // its call has lasted for so long, and stewards must hear what it has cost
+	m.Settle(10*time.Second, 1, 5) // Its call ends only now, and its cost must be reported to the aggregators.
 	if r, ok := m.Tick(10 * time.Second); !ok || r.Lately != 4 || r.Next != 0 {
 		t.Errorf("a late answer is reported as %+v, %v", r, ok)
 	}

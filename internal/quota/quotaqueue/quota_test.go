@@ -44,7 +44,7 @@ func books(t *testing.T, seed uint64) {
 				case <-ready:
 				case <-time.After(patience + time.Second):
 					if q.Return(clock.Now(), turn, cost) {
-						return // the line has moved more slowly than expected, since others have settled
+						return // The queue has moved more slowly than expected, because other calls have settled.
 					}
 					t.Errorf("seed %d: a call was let go and not woken", seed)
 				}
@@ -77,7 +77,7 @@ func TestUrgentReport(t *testing.T) {
 		q.OnUrgent(func() { asked <- struct{}{} })
 		stewards := []string{"a", "b", "c"}
 		q.SetMembership(clock.Now(), 100, 0, stewards)
-		for range 3 { // the part of one among a hundred is far less
+		for range 3 { // far more than the share of one member in a hundred
 			q.Take(clock.Now(), 1, 0)
 		}
 		turn, ready, ok := q.Take(clock.Now(), 1, time.Hour)

@@ -29,7 +29,7 @@ func TestRead(t *testing.T) {
 	for _, tc := range []struct {
 		name, headers string
 		want          Wanted
-		limit         Limit // without names; a zero Limit is nothing
+		limit         Limit // without names; a zero Limit means none
 	}{
 		{"nothing", "Content-Type: text/plain\nX-Operate-Limit: 7", Wanted{}, Limit{}},
 		{
@@ -240,7 +240,7 @@ func FuzzRead(f *testing.F) {
 	f.Add("anthropic-ratelimit-tokens-reset", "2030-05-06T07:08:11Z", "anthropic-ratelimit-tokens-remaining", "0", "tokens")
 	f.Add("X-Rate-Limit-Reset-", "\"\\", "ratelimit-used", "1e400,,;;==", "x")
 	f.Fuzz(func(t *testing.T, a, v, b, w, unit string) {
-		// Both HTTP and gRPC write names in one way.
+		// HTTP and gRPC each use one canonical form of header names.
 		h := map[string][]string{http.CanonicalHeaderKey(a): {v, w}, http.CanonicalHeaderKey(b): {w, v}}
 		l, ok := Read(h, Wanted{Unit: unit}, now)
 		if again, same := Read(h, Wanted{Unit: unit}, now); again != l || same != ok {

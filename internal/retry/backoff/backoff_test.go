@@ -66,7 +66,7 @@ func TestFullJitter(t *testing.T) {
 		{Backoff{Base: 1}, .5, 1},
 		{Backoff{Base: -1}, last, 0},
 		{Backoff{Base: forever, Max: forever}, .5, 1 << 62},
-		{Backoff{Base: forever, Max: forever}, last, forever - 1023}, // what a float64 tells apart
+		{Backoff{Base: forever, Max: forever}, last, forever - 1023}, // limited by the precision of a float64
 	} {
 		if got := wait(tc.backoff, tc.u); got != tc.want {
 			t.Errorf("%+v at %v: waits %v, want %v", tc.backoff, tc.u, got, tc.want)

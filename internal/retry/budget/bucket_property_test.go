@@ -20,7 +20,7 @@ func TestBoundHoldsInEveryPeriod(t *testing.T) {
 		top := Of(rapid.Float64Range(0, 5).Draw(t, "cap")) + 1
 		rate := rapid.Float64Range(0, 20).Draw(t, "stipend")
 		type mark struct {
-			in   float64 // earned, minted and given back, in Tokens
+			in   float64 // tokens earned, added by the base rate, and refunded
 			sent int
 		}
 		var now, minted time.Duration

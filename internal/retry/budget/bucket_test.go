@@ -37,7 +37,7 @@ func TestTake(t *testing.T) {
 		want          bool
 	}{
 		{2, .99, true},
-		{1, .99, true}, // a whole token needs no luck
+		{1, .99, true}, // A whole token always pays for a retry.
 		{.5, .49, true},
 		{.5, .5, false},
 		{0, 0, false},

@@ -174,7 +174,7 @@ func TestBudgetBoundHoldsConcurrently(t *testing.T) {
 	service := upstream.NewService("svc")
 	service.SetLoad(0, 1000, width)
 	ratio, _, stipend, saved := bound(rules, true, width)
-	const start = 5 * time.Second // the member is old enough to mint
+	const start = 5 * time.Second // The member is old enough to get the base rate.
 	a := New(start, rules, joined(service))
 	var clock, sent, firsts atomic.Int64
 	clock.Store(int64(start))

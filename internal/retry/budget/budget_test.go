@@ -16,7 +16,7 @@ const (
 	ratioOnly = coord.RetryRatio
 	none      = coord.RetryNone
 
-	unlucky = 1 - 1e-9 // with this coin only whole tokens pay for a retry
+	unlucky = 1 - 1e-9 // With this random number, only whole tokens pay for a retry.
 )
 
 // scene is a budget in the middle of a timeline, with its cluster.
@@ -25,7 +25,7 @@ type scene struct {
 	account *Budget
 	service *upstream.Service // nil: no cluster
 	now     time.Duration
-	out     []Token // taken and neither sent nor given back
+	out     []Token // taken, and neither spent nor refunded
 }
 
 // joined returns the service as the interface that a budget uses; nil means that there is no
@@ -92,14 +92,14 @@ func TestBudgetTimelines(t *testing.T) {
 	type step struct {
 		at     time.Duration
 		do     act
-		tokens float64 // then
-		spent  float64 // then
+		tokens float64 // expected balance after the step
+		spent  float64 // expected number of spent tokens after the step
 	}
 	for _, tc := range []struct {
 		name    string
 		rules   Rules
 		cluster bool
-		alone   bool // in it
+		alone   bool // The member is the only one in its cluster.
 		steps   []step
 	}{
 		{name: "alone", rules: Rules{Burst: 10}, steps: []step{
@@ -131,16 +131,16 @@ func TestBudgetTimelines(t *testing.T) {
 			{0, load(7, 300), least, 0},
 			{s, first(5, all), most, 0},
 			{2 * s, load(1, 300), most, 0},
-			{2 * s, first(1, all), least, 0}, // cut
+			{2 * s, first(1, all), least, 0}, // capped
 		}},
 		{name: "elastic stipend", rules: Rules{Ratio: -1, Burst: 5}, cluster: true, steps: []step{
 			{0, take(all, unlucky, true), 4, 1},
 			{0, load(100, 40), 4, 1},
-			{4900 * ms, take(all, unlucky, true), 3, 2}, // a newcomer yet
+			{4900 * ms, take(all, unlucky, true), 3, 2}, // still a new member
 			{8900 * ms, take(all, unlucky, true), 3, 3}, // 10 / 40 a second
-			{9 * s, load(100, 1), 3, 3},                 // lost the others, keeps the share
+			{9 * s, load(100, 1), 3, 3},                 // The member has lost its peers, and keeps its share.
 			{12900 * ms, take(all, unlucky, true), 3, 4},
-			{13 * s, load(100, 80), 3, 4}, // others came: a smaller one
+			{13 * s, load(100, 80), 3, 4}, // More members have joined, so the share is smaller.
 			{20900 * ms, take(all, unlucky, true), 3, 5},
 			{time.Hour, take(all, unlucky, true), 4, 6}, // no more than the burst
 		}},
@@ -162,7 +162,7 @@ func TestBudgetTimelines(t *testing.T) {
 			{s, load(5, 1), DefaultBurst - 1, 1},
 			{time.Hour, first(1, all), DefaultBurst - .9, 1},
 			{time.Hour, load(5, 3), DefaultBurst - .9, 1},
-			{time.Hour, first(1, all), most, 1}, // the rest is cut
+			{time.Hour, first(1, all), most, 1}, // The excess is discarded.
 			{2 * time.Hour, load(5, 1), most, 1},
 			{2 * time.Hour, take(all, unlucky, true), most - 1, 2}, // never again
 			{2 * time.Hour, first(100, all), most, 2},
@@ -173,9 +173,9 @@ func TestBudgetTimelines(t *testing.T) {
 		}},
 		{name: "strict stipend", rules: Rules{Ratio: -1, Burst: 5, BaseRate: 50, MaxMembers: 100}, cluster: true, steps: []step{
 			{0, take(all, unlucky, true), 4, 1},
-			{2 * s, take(all, unlucky, true), 4, 2}, // from the start, whoever is there
+			{2 * s, take(all, unlucky, true), 4, 2}, // from the start, regardless of the cluster size
 			{2 * s, load(100, 4), 4, 2},
-			{8 * s, take(all, unlucky, true), 4, 3}, // 4 + 3, cut to 5
+			{8 * s, take(all, unlucky, true), 4, 3}, // 4 + 3, capped at 5
 			{10 * s, take(all, unlucky, true), 4, 4},
 		}},
 		{name: "strict stipend, alone", rules: Rules{Burst: -1, MaxMembers: 20}, steps: []step{
@@ -195,7 +195,7 @@ func TestBudgetTimelines(t *testing.T) {
 		}},
 		{name: "a ratio that a verdict asks for changes nothing", rules: Rules{Burst: 2, MaxMembers: 1}, cluster: true, steps: []step{
 			{0, take(all, unlucky, true), 1, 1},
-			{0, advise(model.AdmitAll, ratioOnly), 1, 1}, // does not empty
+			{0, advise(model.AdmitAll, ratioOnly), 1, 1}, // does not empty the bucket
 			{s, first(1, ratioOnly), 1.1, 1},
 			{s, take(ratioOnly, unlucky, true), 1, 2},
 			{s + 50*ms, take(all, unlucky, true), .5, 3}, // the base rate continues
@@ -205,7 +205,7 @@ func TestBudgetTimelines(t *testing.T) {
 			{60 * s, advise(model.AdmitAll, none), 0, 1},
 			{61 * s, first(10, none), 0, 1}, // nothing is earned
 			{61 * s, take(none, 0, false), 0, 1},
-			{90 * s, advise(model.AdmitAll/2, none), 0, 1}, // the same trouble
+			{90 * s, advise(model.AdmitAll/2, none), 0, 1}, // the same incident
 			{120 * s, first(1, none), 0, 1},
 			{120 * s, advise(model.AdmitAll, all), 0, 1},
 			{120 * s, first(3, all), 3, 1},
@@ -229,7 +229,7 @@ func TestBudgetTimelines(t *testing.T) {
 		{name: "what another endpoint's first try earns in trouble", rules: Rules{Ratio: 1, Burst: 5}, cluster: true, steps: []step{
 			{0, advise(model.AdmitAll, none), 0, 0},
 			{0, first(2, all), 2, 0},
-			{0, take(none, 0, false), 2, 0}, // not to the one in trouble
+			{0, take(none, 0, false), 2, 0}, // no retry to the restricted endpoint
 			{0, take(all, unlucky, true), 1, 1},
 		}},
 		{name: "given back", rules: Rules{Ratio: 1, Burst: 3}, cluster: true, steps: []step{
@@ -240,7 +240,7 @@ func TestBudgetTimelines(t *testing.T) {
 			{0, back, 3, 0}, // no more than the burst
 			{0, take(all, unlucky, true), 2, 1},
 			{0, advise(model.AdmitAll, none), 0, 1},
-			{0, back, 0, 1}, // gone with the rest
+			{0, back, 0, 1}, // discarded with the other tokens
 		}},
 		{name: "a debt given back", rules: Rules{Burst: -1}, steps: []step{
 			{0, first(5, all), .5, 0},
@@ -403,10 +403,10 @@ func TestElasticBaseRateInAPartition(t *testing.T) {
 	for _, tc := range []struct {
 		lasts       time.Duration
 		side        int
-		least, most float64 // a second
+		least, most float64 // tokens per second
 	}{
 		{5 * time.Minute, members, 9.9, 10.001},
-		{10 * time.Minute, members / 2, 9.9, 10.001}, // two sides, which remember the whole
+		{10 * time.Minute, members / 2, 9.9, 10.001}, // two sides, which remember the full cluster size
 		{10 * time.Minute, members / 2, 10, 20.001},
 		{10 * time.Minute, members / 2, 19.9, 20.001},
 		{5 * time.Minute, members, 9.9, 10.2}, // together again

@@ -16,7 +16,7 @@ func TestEarnedTokens(t *testing.T) {
 		name    string
 		rules   Rules
 		first   float64
-		success float64 // in a cluster; alone it is nothing
+		success float64 // in a cluster; a standalone process earns nothing
 	}{
 		{"as it comes", Rules{}, DefaultRatio, SuccessCredit},
 		{"a ratio", Rules{Ratio: .2}, .2, 0},

@@ -107,7 +107,7 @@ func TestNonstandardForms(t *testing.T) {
 	}
 }
 
-// TestRetryAfterMs: milliseconds are more exact than the seconds beside them.
+// TestRetryAfterMs checks that a wait in milliseconds takes precedence over one in seconds.
 func TestRetryAfterMs(t *testing.T) {
 	for _, tc := range []struct {
 		ms   string
@@ -119,7 +119,7 @@ func TestRetryAfterMs(t *testing.T) {
 	}
 }
 
-// TestMetadata: gRPC writes the names of headers in lower case.
+// TestMetadata covers the lower-case header names of gRPC.
 func TestMetadata(t *testing.T) {
 	if d, ok := Read(map[string][]string{"retry-after": {"3"}}, time.Now()); !ok || d != 3*time.Second {
 		t.Errorf("got %v, %v", d, ok)

@@ -25,7 +25,7 @@ var reference = map[string]struct{ goodput, recovery float64 }{
 // worse has the known cases in which the goodput of the library's client is more than 0.01 below
 // that of clients that never retry, with the largest difference.
 var worse = map[string]float64{
-	// The own path of one of three members is broken for 60 s. After that the member's breaker
+	// The network path of one of three members is broken for 60 s. After that the member's breaker
 	// may stay open for another 10 s, which costs a third of the calls in up to 10 of 120 s.
 	"S10, 3 members": .025,
 	// At first, responses that all exceed the timeout look like a stall.
@@ -37,7 +37,7 @@ func sizes(id string) []int {
 	_, known := reference[id]
 	switch {
 	case strings.HasPrefix(id, "S9rc-"):
-		return nil // a tenth of so few members is the one that lies in S9r
+		return nil // With so few members, the lying tenth is the single liar of S9r.
 	case brief():
 		return []int{10}
 	case id == "S1" || id == "S3" || id == "S11":

@@ -34,7 +34,7 @@ type step struct {
 	Once    bool          // of call and begin: use Allow, if the machine supports it
 	Which   int           // of land
 	Wait    time.Duration // of wait; of edge, from it
-	Advice  model.Advice  // of publish; Tag and Generation follow from the advice before,
+	Advice  model.Advice  // of publish; Tag and Generation follow from the previous advice
 }
 
 func (s step) String() string {
@@ -128,7 +128,7 @@ func drawTrace(t *rapid.T, sub subject) trace {
 		Watched: rapid.IntRange(0, 2).Draw(t, "watched") == 2,
 	}
 	if tr.Config.MinRequests < 0 && tr.Config.ConsecutiveFailures < 0 {
-		tr.Alone = false // else it would not be a config
+		tr.Alone = false // Otherwise the configuration would be invalid.
 	}
 	tr.Alone = tr.Alone || sub.jitter == jitterNone
 	kinds := []what{call, call, call, begin, begin, begin, land, land, land, wait, wait, edge, edge, edge, look, publish, publish}

@@ -185,7 +185,7 @@ func TestRareTraces(t *testing.T) {
 	fails := step{Do: call, Times: 1, Attempt: 1, Result: failure}
 	waits := func(d time.Duration) step { return step{Do: wait, Wait: d} }
 	looks := step{Do: look}
-	advances := step{Do: call, Times: 1, Attempt: 1, Result: result{Err: breaker.Neutral(errDown), Outcome: model.Neutral}} // moves the window on, and counts nothing
+	advances := step{Do: call, Times: 1, Attempt: 1, Result: result{Err: breaker.Neutral(errDown), Outcome: model.Neutral}} // advances the rolling window, and counts nothing
 	// Two failures in the second bucket, then a success and a failure of attempts that began in the
 	// first one. That gives a row of one consecutive failure. When either bucket leaves the window,
 	// the row is not all the failures in the window, and so it stays.

@@ -24,11 +24,10 @@ type declared struct {
 	doc          *ast.CommentGroup
 }
 
-// TestHiddenFields: some public types are other names of internal ones, or have one
-// embedded, since packages share them that may not import each other. go doc shows no
-// field of those, so the comment has to: as an indented block, the very lines of the
-// declaration without tags. Where a type has two public names, one of them has the fields,
-// and the other one says which.
+// TestHiddenFields checks the comments of public types that alias or embed an internal type, which
+// they do because packages that may not import each other share them. go doc shows no fields of
+// such types, so the comment must list them in an indented block, exactly as declared but without
+// tags. If a type has two public names, one lists the fields and the other refers to it.
 func TestHiddenFields(t *testing.T) {
 	types := allTypes(t)
 	found := 0
@@ -45,7 +44,7 @@ func TestHiddenFields(t *testing.T) {
 			}
 			want := fields(t, types, types[i], public.folder)
 			if want == "" {
-				continue // it has none
+				continue // The type has no exported fields.
 			}
 			found++
 			if other := fieldsAt.FindStringSubmatch(comment(public.doc)); other != nil {
@@ -111,8 +110,7 @@ func allTypes(t *testing.T) (all []declared) {
 	return all
 }
 
-// hidden returns folder and name of each internal type of the module that d is another
-// name of, or embeds.
+// hidden returns the folder and name of each internal type of the module that d aliases or embeds.
 func hidden(d declared) (all [][2]string) {
 	look := func(e ast.Expr) {
 		if s, ok := e.(*ast.SelectorExpr); ok {
@@ -134,7 +132,7 @@ func hidden(d declared) (all [][2]string) {
 	return all
 }
 
-// imported is the folder of the module that a name comes from.
+// imported returns the folder of the module from which a name is imported.
 func imported(f *ast.File, s *ast.SelectorExpr) (folder string, ok bool) {
 	pkg, _ := s.X.(*ast.Ident)
 	for _, spec := range f.Imports {
@@ -146,8 +144,8 @@ func imported(f *ast.File, s *ast.SelectorExpr) (folder string, ok bool) {
 	return "", false
 }
 
-// fields are the lines of a struct's exported fields, as a reader in the folder reader
-// would write them.
+// fields returns the lines of a struct's exported fields, as code in the folder reader would write
+// them.
 func fields(t *testing.T, types []declared, d declared, reader string) string {
 	t.Helper()
 	s, ok := d.spec.Type.(*ast.StructType)
@@ -178,8 +176,8 @@ func fields(t *testing.T, types []declared, d declared, reader string) string {
 	return strings.TrimSuffix(lines, "}\n")
 }
 
-// text writes a type of the folder home by the name that it has for a reader: that in the
-// reader's own package, or else in the first that has one.
+// text formats a type of the folder home under its public name: the one in the reader's own
+// package, or else in the first package that has one.
 func text(t *testing.T, types []declared, home, reader string, e ast.Expr) string {
 	t.Helper()
 	switch e := e.(type) {
@@ -216,7 +214,7 @@ func text(t *testing.T, types []declared, home, reader string, e ast.Expr) strin
 				return d.name
 			}
 			if public == "" {
-				public = filepath.Base(strings.TrimSuffix(d.folder, "/membership")) + "." + d.name // programs know its types from gossip
+				public = filepath.Base(strings.TrimSuffix(d.folder, "/membership")) + "." + d.name // Programs use its types through package gossip.
 			}
 		}
 		if public != "" {
@@ -227,7 +225,7 @@ func text(t *testing.T, types []declared, home, reader string, e ast.Expr) strin
 	return ""
 }
 
-// comment is what follows the slashes of each line.
+// comment returns the text after the slashes of each line.
 func comment(g *ast.CommentGroup) string {
 	var b strings.Builder
 	if g != nil {

@@ -18,7 +18,7 @@ import (
 	"github.com/murmuration-go/murmuration/internal/testutil/testenv"
 )
 
-// context is what every block of Go on a page may use without declaring it.
+// context declares the names that every Go block on a page may use without declaring them.
 const context = `
 var (
 	ctx      context.Context
@@ -60,12 +60,12 @@ var importable = func() map[string]string {
 	return all
 }()
 
-// TestBlocksCompile checks that every block of Go in the documentation is formatted and compiles.
+// TestBlocksCompile checks that every Go block in the documentation is formatted and compiles.
 //
-// A block is a program, declarations, perhaps with their imports, or statements. A program stands alone. All other blocks of
-// one page see each other's declarations, and the packages and variables above. Values that a block
-// only shows, or declares for the next one, need not be used. A page that shows other libraries is
-// compiled in a module that has them.
+// A block is a program, a list of declarations with optional imports, or a list of statements. A
+// program is compiled by itself. All other blocks of one page see each other's declarations, and
+// the packages and variables above. Values that a block only shows, or declares for the next one,
+// need not be used. A page that shows other libraries is compiled in a module that requires them.
 func TestBlocksCompile(t *testing.T) {
 	root, err := filepath.Abs("../../..")
 	if err != nil {
@@ -134,7 +134,7 @@ func TestBlocksCompile(t *testing.T) {
 			if home != root {
 				testenv.SlowOnly(t, "builds other libraries")
 			}
-			const quickly = "-gcflags=-N -l -dwarf=false" // holds for the blocks alone, which never run
+			const quickly = "-gcflags=-N -l -dwarf=false" // applies only to the blocks, which never run
 			build := exec.CommandContext(t.Context(), "go", append([]string{"build", quickly, "-overlay", replace}, names...)...)
 			build.Dir = home
 			if out, err := build.CombinedOutput(); err != nil {
@@ -144,13 +144,14 @@ func TestBlocksCompile(t *testing.T) {
 	}
 }
 
-// goFile makes a source file of a block of Go that stands on a line of a page and is no program.
+// goFile turns a Go block that is not a program into a source file. The block begins at the given
+// line of a page.
 func goFile(t *testing.T, code, file string, line int) string {
 	t.Helper()
 	set := token.NewFileSet()
 	before, after := "", ""
 	f, err := parser.ParseFile(set, "", "package page;"+code, 0)
-	if err != nil { // no declarations, so statements
+	if err != nil { // These are not declarations, so they must be statements.
 		before = "func _() {\n"
 		if f, err = parser.ParseFile(set, "", "package page;"+before+code+"}", 0); err != nil {
 			t.Errorf("%s:%d: %v", file, line, err)
@@ -162,7 +163,7 @@ func goFile(t *testing.T, code, file string, line int) string {
 	}
 	var imports strings.Builder
 	var known []string
-	for _, i := range f.Imports { // to paste, a block may have its own
+	for _, i := range f.Imports { // A block may have its own imports, so that it can be pasted.
 		known = append(known, path.Base(strings.Trim(i.Path.Value, `"`)))
 	}
 	for _, id := range f.Unresolved {
@@ -190,7 +191,7 @@ func shown(set *token.FileSet, body []ast.Stmt, code string, offset int) string 
 	return code
 }
 
-// results are those of a function with these statements: as many as the last one returns.
+// results returns the result list of a function with these statements, based on what they return.
 func results(body []ast.Stmt) string {
 	most := 0
 	for _, s := range body {

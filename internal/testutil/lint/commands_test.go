@@ -35,7 +35,7 @@ func (p page) commands(t *testing.T) (all [][]string) {
 		scripts = append(scripts, strings.ReplaceAll(m[1], "\n", " "))
 	}
 	for _, script := range scripts {
-		all = append(all, []string{"cd", "/"}) // each begins at the top of the page's module
+		all = append(all, []string{"cd", "/"}) // Each block starts at the root of the page's module.
 		for line := range strings.Lines(script) {
 			line, _, _ = strings.Cut(line, " #")
 			var command []string
@@ -53,13 +53,13 @@ func (p page) commands(t *testing.T) (all [][]string) {
 	return slices.DeleteFunc(all, func(c []string) bool { return len(c) < 2 })
 }
 
-// TestCommandsExist checks the commands on all pages that run something of this repository: the
-// program or test must exist, and the program must have the flags. (Those that print figures are
-// also tried by the module benchmarks, and those of murmurctl beside it.)
+// TestCommandsExist checks the commands on all pages that run a program or test of this repository:
+// it must exist, and a program must have the flags. The module benchmarks also tries the commands
+// that print figures, and murmurctl's tests try its commands.
 func TestCommandsExist(t *testing.T) {
 	checked := 0
 	for _, p := range allPages(t) {
-		home := "." // the pages of a module run theirs at its top
+		home := "." // The pages of a module run their commands at its root.
 		if strings.HasPrefix(p.file, "benchmarks/") {
 			home = "benchmarks"
 		}

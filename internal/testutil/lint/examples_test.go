@@ -11,7 +11,8 @@ import (
 
 var clusterName = regexp.MustCompile(`Cluster:\s+"([a-z-]+)"`)
 
-// TestExamplesApart checks that each example has a cluster of its own. Otherwise two that run on a host at the same time may become one.
+// TestExamplesApart checks that each example has its own cluster. Otherwise two that run on a host
+// at the same time may merge.
 func TestExamplesApart(t *testing.T) {
 	folders := map[string]string{}
 	err := filepath.WalkDir("../../../examples", func(path string, _ fs.DirEntry, err error) error {
@@ -33,8 +34,8 @@ func TestExamplesApart(t *testing.T) {
 	}
 }
 
-// TestSamplesToCopy checks what no compiler does in the samples that people begin with. Without the translation the alerts may find
-// no metrics, and without a key Join fails.
+// TestSamplesToCopy checks the starter samples for omissions that the compiler cannot detect.
+// Without the translation of names the alerts may find no metrics, and without a key Join fails.
 func TestSamplesToCopy(t *testing.T) {
 	for _, file := range []string{"docs/observability.md", "examples/observe/moved/main.go"} {
 		for _, want := range []string{"prometheus.WithTranslationStrategy(otlptranslator.UnderscoreEscapingWithSuffixes)", ", otel.WithFewMetrics())"} {

@@ -10,13 +10,14 @@ import (
 
 var update = flag.Bool("update", false, "write the tables anew that docs/configuration.md and docs/telemetry.md have of the code")
 
-// mark stands on a page before what is made of the code, and madeEnd behind it.
+// mark precedes generated text on a page, and madeEnd follows it.
 const (
 	mark    = "<!-- made by go test ./internal/testutil/lint -update: "
 	madeEnd = "<!-- made -->"
 )
 
-// made checks that a page has a text that is made of the code, behind the mark with this name. With -update it writes the text there.
+// made checks that a page has the generated text after the mark with this name. With -update it
+// writes the text there.
 func made(t *testing.T, file, name, text string) {
 	t.Helper()
 	page := read(t, file)

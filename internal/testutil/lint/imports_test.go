@@ -16,12 +16,11 @@ import (
 
 const module = "github.com/murmuration-go/murmuration"
 
-// arrows are the rules about who may import whom. A package in "from" may not
-// import what "never" names: a package of ours by its folder, any other by its
-// path. Both cover what lies below.
+// arrows are the import rules. A package in "from" may not import what "never" names: a package of
+// this module by its folder, any other by its path. Both include subfolders.
 var arrows = []struct {
 	from, never []string
-	except      []string // folders below from that may
+	except      []string // subfolders of from that are exempt
 	reason      string
 }{
 	{
@@ -212,7 +211,7 @@ func check(t *testing.T, folder, file, imported string) {
 		if !below(folder, a.from) || below(folder, a.except) {
 			continue
 		}
-		// A folder of ours and a path of another are told apart by the module.
+		// The module prefix distinguishes a folder of this module from another module's path.
 		ours, isOurs := strings.CutPrefix(imported, module+"/")
 		for _, never := range a.never {
 			local := isFolder(never)
@@ -231,7 +230,7 @@ func isFolder(name string) bool {
 	return err == nil && st.IsDir()
 }
 
-// TestTopLevel keeps the top of the repository as small as it was meant to be.
+// TestTopLevel limits the entries at the root of the repository.
 func TestTopLevel(t *testing.T) {
 	allowed := []string{
 		"go.mod", "go.sum", "README.md", "ARCHITECTURE.md", "LICENSE", "retry", "breaker", "failover",

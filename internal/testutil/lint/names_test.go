@@ -29,7 +29,7 @@ func TestNamesAreDocumented(t *testing.T) {
 		t.Errorf("package otel has %d names only; are they elsewhere?", len(known))
 	}
 	for _, name := range known {
-		// Attributes of metrics stand in a column, without their prefix.
+		// Attributes of metrics are listed in a column, without their prefix.
 		column := regexp.MustCompile(`[|,] ` + regexp.QuoteMeta(strings.TrimPrefix(name, "murmuration.")) + `(,| \|)`)
 		if !slices.Contains(shown, name) && !column.MatchString(page) && name != "murmuration.previous_attempts" { // baggage
 			t.Errorf("docs/telemetry.md does not have %s", name)

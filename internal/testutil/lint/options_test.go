@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// options are the types that docs/configuration.md describes field by field, in its order, and the constants that the comment on a field
-// must name: folder, then name.
+// options are the types that docs/configuration.md describes field by field, in the page's order,
+// and the constants (folder, then name) whose values a field's comment must state.
 var options = []struct {
 	name     string
 	defaults map[string][]string
@@ -63,8 +63,8 @@ var options = []struct {
 	{"console.Options", nil},
 }
 
-// TestOptionsTable makes the tables of docs/configuration.md of the comments on the fields, and checks that these name the defaults that
-// the code has.
+// TestOptionsTable generates the tables of docs/configuration.md from the field comments, and
+// checks that these state the defaults that the code has.
 func TestOptionsTable(t *testing.T) {
 	types := allTypes(t)
 	for _, d := range types {
@@ -126,7 +126,7 @@ func TestOptionsTable(t *testing.T) {
 	made(t, "docs/configuration.md", "options", strings.TrimSuffix(tables.String(), "\n"))
 }
 
-// ofDefault finds what a comment says of the default.
+// ofDefault matches the statement of the default in a comment.
 var ofDefault = regexp.MustCompile(`(?:The default is|Default:|defaults to|[Zz]ero means|Nil means|Empty means|By default|If it is (?:nil|empty|zero),) (?:that )?(.+?)(?:; |: |, and a negative|, because|, or to| \(|\.(?: |$))`)
 
 // defaultIn returns the default that a comment on a field names.
@@ -140,8 +140,8 @@ func defaultIn(doc string) string {
 	return strings.Join(all, ", ")
 }
 
-// constant returns the value of a constant as the pages write it, which is named by its folder and
-// its name. What has no folder is a value itself.
+// constant returns the value of a constant, given by its folder and name, as the pages write it. An
+// argument without a folder is a literal value.
 func constant(t *testing.T, named string) string {
 	t.Helper()
 	folder, name, ok := strings.Cut(named, " ")
@@ -174,7 +174,7 @@ func constant(t *testing.T, named string) string {
 	return ""
 }
 
-// units are how pages write what a number in the source is multiplied by.
+// units maps the multipliers in the source to the units that the pages use.
 var units = map[string]string{"time.Millisecond": " ms", "time.Second": " s", "time.Minute": " min", "10": " KiB"}
 
 // value writes a number, or a number and its unit, as the pages do.

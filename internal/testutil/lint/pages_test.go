@@ -14,7 +14,7 @@ import (
 
 // page is a page of the documentation.
 type page struct {
-	file string // below the root of the repository, with slashes
+	file string // relative to the root of the repository, with slashes
 	text string
 }
 
@@ -33,7 +33,7 @@ func allPages(t *testing.T) (all []page) {
 	return all
 }
 
-// read reads a file that is named from the root of the repository.
+// read reads a file, given its path from the root of the repository.
 func read(t *testing.T, file string) string {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("..", "..", "..", filepath.FromSlash(file)))
@@ -46,7 +46,7 @@ func read(t *testing.T, file string) string {
 // fence is a block of code on a page.
 type fence struct {
 	language string
-	line     int // of the page, where the code begins
+	line     int // line of the page on which the code begins
 	code     string
 }
 
@@ -84,16 +84,16 @@ var (
 	heading = regexp.MustCompile(`(?m)^#+ +(.+)$`)
 	span    = regexp.MustCompile("`[^`]+`")
 	unkept  = regexp.MustCompile(`[^\p{L}\p{N}_ -]`)
-	// named finds pages of ours in comments and texts of the program.
+	// named matches references to documentation pages in comments and strings.
 	named = regexp.MustCompile(`\b(?:docs/[a-z-]+\.md|benchmarks/(?:[a-z]+/)?[A-Za-z-]+\.md)(?:#[\w-]+)?`)
 )
 
-// moved reports whether a page is one line that says where its text is now. It is there for those who have a link to it.
+// moved reports whether a page is a one-line redirect, which is kept so that existing links work.
 func (p page) moved() bool {
 	return strings.Count(strings.TrimSpace(p.text), "\n") == 0 && link.MatchString(p.text)
 }
 
-// anchors are the names by which GitHub finds the headings of a page.
+// anchors returns the anchors that GitHub generates for the headings of a page.
 func (p page) anchors(t *testing.T) (all []string) {
 	t.Helper()
 	_, text := p.fences(t)
@@ -104,8 +104,8 @@ func (p page) anchors(t *testing.T) (all []string) {
 	return all
 }
 
-// TestLinks checks that every link between pages leads to a file and a heading that exist, and
-// every page that the source names. None leads to a page that has moved.
+// TestLinks checks that every link between pages, and every page that the source names, leads to an
+// existing file and heading. No link may lead to a page that has moved.
 func TestLinks(t *testing.T) {
 	anchors, moved := map[string][]string{}, map[string]bool{}
 	pages := allPages(t)
@@ -153,7 +153,7 @@ func TestLinks(t *testing.T) {
 	})
 }
 
-// TestMapOfTheCode checks that the folders and files exist that ARCHITECTURE.md names.
+// TestMapOfTheCode checks that the folders and files named in ARCHITECTURE.md exist.
 func TestMapOfTheCode(t *testing.T) {
 	_, places, found := strings.Cut(read(t, "ARCHITECTURE.md"), "\n## Where to change what\n")
 	all := regexp.MustCompile("`([a-z]+(?:/[a-z0-9.]+)+)`").FindAllStringSubmatch(places, -1)

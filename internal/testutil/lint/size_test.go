@@ -8,8 +8,9 @@ import (
 	"testing"
 )
 
-// TestSizeOfAClient checks what a program without a cluster and quotas has of this module: nothing that only they need, and at most
-// 2.125 MiB more than a client of net/http alone. Debug information, which is not loaded, does not count.
+// TestSizeOfAClient checks that a program without a cluster and quotas links no code that only they
+// need, and is at most 2.125 MiB larger than a plain net/http client. Debug information, which is
+// not loaded, does not count.
 func TestSizeOfAClient(t *testing.T) {
 	deps, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "./testdata/group").Output()
 	if err != nil {

@@ -18,8 +18,8 @@ import (
 	"github.com/murmuration-go/murmuration/otel"
 )
 
-// metricLine is where package otel makes an instrument, with the name and the attributes of its metric. The package's own tests
-// check what it records.
+// metricLine matches the line in which package otel creates an instrument, with the name and the
+// attributes of its metric. The package's own tests check what it records.
 var metricLine = regexp.MustCompile(`= m\.\w+\("(murmuration\.[a-z_.]+)"(?:.* /\* by (.*) \*/)?`)
 
 // otelSource returns the source of package otel, without its tests.
@@ -32,7 +32,8 @@ func otelSource(t *testing.T) (all string) {
 	return all
 }
 
-// TestMetricsTable makes the table of metrics in docs/telemetry.md of the instruments of package otel.
+// TestMetricsTable generates the table of metrics in docs/telemetry.md from the instruments of
+// package otel.
 func TestMetricsTable(t *testing.T) {
 	attributes := map[string]string{}
 	for _, m := range metricLine.FindAllStringSubmatch(otelSource(t), -1) {
@@ -55,7 +56,7 @@ func TestMetricsTable(t *testing.T) {
 		if with != "" {
 			with = " by " + with
 		}
-		if !strings.HasPrefix(i.unit, "{") { // braces only say what is counted, as the description does
+		if !strings.HasPrefix(i.unit, "{") { // A unit in braces only repeats the description.
 			with = " (" + i.unit + ")" + with
 		}
 		table += fmt.Sprintf("| `%s`%s | %s |\n", i.name, with, i.description)
@@ -63,8 +64,9 @@ func TestMetricsTable(t *testing.T) {
 	made(t, "docs/telemetry.md", "metrics", table)
 }
 
-// TestFewMetrics compares what otel.WithFewMetrics keeps with what those ask for who are on call: the alerts, the dashboard's
-// variables and its row "Calls", and the first table of docs/telemetry.md.
+// TestFewMetrics compares the metrics that otel.WithFewMetrics keeps with those that on-call
+// engineers need: the metrics of the alerts, of the dashboard's variables and its row "Calls", and
+// of the first table of docs/telemetry.md.
 func TestFewMetrics(t *testing.T) {
 	between := func(file, from, to string) string {
 		_, text, begins := strings.Cut(read(t, file), from)
@@ -95,7 +97,8 @@ func TestFewMetrics(t *testing.T) {
 	}
 }
 
-// TestAttributesTable makes the table of attributes in docs/telemetry.md of the comments in otel/keys.go.
+// TestAttributesTable generates the table of attributes in docs/telemetry.md from the comments in
+// otel/keys.go.
 func TestAttributesTable(t *testing.T) {
 	f, err := parser.ParseFile(token.NewFileSet(), "../../../otel/keys.go", nil, parser.ParseComments)
 	if err != nil {
@@ -123,7 +126,7 @@ func TestAttributesTable(t *testing.T) {
 	made(t, "docs/telemetry.md", "attributes", table)
 }
 
-// instruments is a meter that keeps what instruments say about themselves.
+// instruments is a meter that records the metadata of its instruments.
 type instruments struct {
 	noop.Meter
 	told []instrument

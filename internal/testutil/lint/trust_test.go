@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// proof is a link to a test, under its name.
+// proof matches a link to a test whose text is the test's name.
 var proof = regexp.MustCompile("\\[`(Test\\w+)`\\]\\(([^)]+)\\)")
 
-// TestTrustIsTested checks that each row about who can do what names a test, and that it exists.
+// TestTrustIsTested checks that each row about permissions names a test, and that the test exists.
 func TestTrustIsTested(t *testing.T) {
 	const page = "docs/trust.md"
 	rows := 0

@@ -10,7 +10,7 @@ import (
 func TestCancelledWhileOthersSucceed(t *testing.T) {
 	const usual, took, now = 5 * time.Millisecond, time.Second, time.Minute
 	for _, tc := range []struct {
-		answered  time.Duration // when somebody was; 0: nobody ever
+		answered  time.Duration // time of the last response; 0 if there has been none
 		cancelled bool
 		overdue   bool
 	}{

@@ -22,8 +22,8 @@ const (
 	rejectionMemory    = 10 * time.Second // for how long a loaded server counts as saturated after a rejection
 )
 
-// health is the outage detector. It tells an outage from random errors, from a single bad request
-// and from a server that is full but working.
+// health is the outage detector. It distinguishes an outage from random errors, from a single bad
+// request and from a server that is full but working.
 type health struct {
 	down        bool          // the service has been unavailable since the last success
 	downSince   time.Duration // when that began

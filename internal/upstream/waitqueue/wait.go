@@ -97,7 +97,7 @@ type Request struct {
 	LastChance   bool // at Until the call may be released once more, if the rules allow it
 	Late         bool // responses are late or missing, so the concurrency limit has rejected the call
 	Exempt       bool // it keeps waiting in a long outage and in a lasting overload
-	NewestFirst  bool // it has no timeout at all
+	NewestFirst  bool // The call has no timeout.
 	Resent       bool // it has been sent before, so a call that has not is preferred as a probe
 	MayHurry     bool // when it is short of time, it may take the turn of another probe before its ProbeAt
 	Unrepeatable bool // it is lost if it fails as a probe, so other calls are preferred for that

@@ -20,7 +20,7 @@ type (
 
 func place(p Pod) *balancer.Place { return &balancer.Place{Zone: p.Zone, Priority: p.Priority} }
 
-// fleet returns members and pods with names as Kubernetes gives them, in the given zones by turns.
+// fleet returns members and pods with Kubernetes-style names, assigned to the zones round robin.
 func fleet(members, pods int, zones ...string) (m []Member, p []Pod) {
 	zone := func(i int) string {
 		if len(zones) == 0 {
@@ -40,7 +40,7 @@ func fleet(members, pods int, zones ...string) (m []Member, p []Pod) {
 // link is a connection of a member to a pod.
 type link struct{ member, pod string }
 
-// links returns the connections of all members, who agree about members and pods.
+// links returns the connections of all members, which have the same view of members and pods.
 func links(members []Member, pods []Pod, size, most int) map[link]bool {
 	all := map[link]bool{}
 	names := map[uint64]Member{}
@@ -65,7 +65,7 @@ func links(members []Member, pods []Pod, size, most int) map[link]bool {
 	return all
 }
 
-// loads returns the fewest and the most members that a pod has from its own zone, and the mean.
+// loads returns the minimum, maximum and mean number of same-zone members per pod.
 func loads(links map[link]bool, members []Member, pods []Pod) (least, most int, mean float64) {
 	zone := map[string]string{}
 	for _, m := range members {
@@ -102,7 +102,7 @@ func TestBalanceAndMovement(t *testing.T) {
 	for _, tt := range []struct {
 		members, pods int
 		zones         []string
-		apart         float64 // the most that the numbers of members may be apart, as a share of the mean
+		apart         float64 // maximum spread of the members per pod, as a share of the mean
 		moves         float64
 	}{
 		{1000, 400, nil, .1, .02},
@@ -118,7 +118,7 @@ func TestBalanceAndMovement(t *testing.T) {
 		all := links(members, pods, 24, 64)
 		least, most, mean := loads(all, members, pods)
 		var worst [4]float64
-		for i := range 2 { // of the first and of one in the middle
+		for i := range 2 { // Remove the first, and then one in the middle.
 			m := slices.Delete(slices.Clone(members), i*tt.members/2, i*tt.members/2+1)
 			p := slices.Delete(slices.Clone(pods), i*tt.pods/2, i*tt.pods/2+1)
 			without, missing := links(m, pods, 24, 64), links(members, p, 24, 64)
@@ -278,8 +278,8 @@ func TestMatchesByScore(t *testing.T) {
 	})
 }
 
-// TestMembersThatKnowDifferentFleets: while some members do not know of the latest changes yet, the
-// pods are loaded nearly as evenly.
+// TestMembersThatKnowDifferentFleets checks that the pods are loaded almost as evenly while some
+// members have not yet seen the latest changes.
 func TestMembersThatKnowDifferentFleets(t *testing.T) {
 	members, pods := fleet(1000, 400)
 	before, after := links(members[10:], pods[:395], 24, 64), links(members, pods, 24, 64)
@@ -297,7 +297,7 @@ func TestMembersThatKnowDifferentFleets(t *testing.T) {
 	}
 	for i, p := range pods {
 		least, most := 50, 70
-		if i >= 395 { // half of the members know it
+		if i >= 395 { // Only half of the members know this pod.
 			least = 20
 		}
 		if n := load[p.Name]; n < least || n > most {

@@ -24,7 +24,7 @@ func TestHashIsKeyed(t *testing.T) {
 		return all
 	}
 	first := with(1, at)
-	early := func(all []criticality.UserHash) (n int) { // of the users who come among the first tenth with the first key
+	early := func(all []criticality.UserHash) (n int) { // counts the users that are in the first tenth with both keys
 		for i := range all {
 			if first[i] <= criticality.UserHash(model.AdmitAll/10) && all[i] <= criticality.UserHash(model.AdmitAll/10) {
 				n++
